@@ -130,9 +130,16 @@ func Import(about Manifest, train, test Split) (*Set, error) {
 func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) {
 	about.Photos, about.Fitted, about.ValAside = job.Reduction{}, "", nil
 	about.Train, about.Val, about.Test = train.Len(), 0, test.Len()
-	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readerOf(train), Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
+	labels := make([]int32, train.Len())
+	readTrain := func(i int, pixels []byte) (int, error) {
+		label := train.Example(i, pixels)
+		labels[i] = int32(label)
+		return label, nil
+	}
+	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readTrain, Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
 	if err != nil {
 		return nil, err
 	}
+	m.Scales = scalesOf(m.table(), labels)
 	return &Set{Manifest: m, Train: train, Test: test}, nil
 }

@@ -53,7 +53,11 @@ func Corrected(ctx context.Context, s *Set, dir string, o Options) (_ *Set, err 
 // labelsOf returns the labels of all splits, in the order of dataset.Splits.
 func labelsOf(ctx context.Context, s *Set) (amend.Labels, error) {
 	m := s.Manifest
-	l := amend.Labels{Classes: m.NamesOfClasses(), Sets: m.LabelSets}
+	labelled, err := s.labelling(ctx)
+	if err != nil {
+		return amend.Labels{}, err
+	}
+	l := amend.Labels{Classes: m.NamesOfClasses()[:labelled.Classes], Targets: labelled.Targets}
 	for _, name := range dataset.Splits {
 		files, err := s.Files(name)
 		if err != nil {
@@ -93,9 +97,9 @@ func (s *Set) relabelled(ctx context.Context, r amend.Result, p Progress) (*Set,
 		}
 		*e = split.Selected(*e, kept)
 	}
-	files.Classes, files.ClassNames, files.LabelSets, files.Corrected = len(r.Classes), r.Classes, r.Sets, r.Corrected
+	files.Classes, files.ClassNames, files.Targets, files.Corrected = len(r.Classes), r.Classes, r.Targets, r.Corrected
 	files.LeftOut = slices.Concat(files.LeftOut, dataset.LeftOutExcluded(r.Corrected))
-	m.Classes, m.ClassNames, m.LabelSets = files.Classes, files.ClassNames, files.LabelSets
+	m.setTargets(files)
 	corrected, err := newSharder(ctx, m, split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped}, p)
 	if err != nil {
 		return nil, err

@@ -76,7 +76,11 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 		copy(first, alike.Near)
 	}
 	split.JoinGroups(first, s.groupings, files)
-	labelled := dataset.Set{Classes: m.Classes, LabelSets: m.LabelSets, Train: dataset.Examples{Labels: labels[:n]}}
+	labelled, err := s.labelling(ctx)
+	if err != nil {
+		return nil, err
+	}
+	labelled.Train.Labels = labels[:n]
 	if m.FoldOf, err = split.Folds(labelled, first, o.Folds); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/data/internal/dataset"
 	"convoy/internal/target"
 	"convoy/job"
 )
@@ -75,4 +76,35 @@ func (m Manifest) checkLabelSetsFit() error {
 			len(m.LabelSets), len(listed), maxLabelSetsBytes)
 	}
 	return err
+}
+
+// setTargets records what the labels of some files stand for.
+func (m *Manifest) setTargets(files dataset.Set) {
+	t := files.Targets
+	m.Classes, m.ClassNames = files.Classes+len(t.Names), slices.Concat(files.ClassNames, t.Names)
+	m.Target, m.LabelSets, m.Numbers = string(t.Kind), t.Sets, t.Numbers
+}
+
+// labelling is the inverse of setTargets. Its result has no examples.
+func (s *Set) labelling(ctx context.Context) (dataset.Set, error) {
+	m := s.Manifest
+	table, err := TargetsOf(ctx, s)
+	table.Outputs = len(m.Scales)
+	classes := m.Classes - table.Outputs
+	return dataset.Set{
+		Classes: classes, ClassNames: m.ClassNames[:min(classes, len(m.ClassNames))],
+		Targets: dataset.Targets{Table: table, Names: m.NamesOfClasses()[classes:]},
+	}, err
+}
+
+// scalesOf returns Manifest.Scales for training examples with these labels. A target may be constant
+// in a fold, or in a set that is only evaluated. It then keeps its unit.
+func scalesOf(t target.Table, labels []int32) []target.Scale {
+	scales := t.Scales(labels)
+	for i, s := range scales {
+		if s.Std < target.MinStd {
+			scales[i].Std = 1
+		}
+	}
+	return scales
 }

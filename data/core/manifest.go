@@ -156,10 +156,10 @@ func (m Manifest) Labelled() int { return m.Train - m.Unlabelled }
 
 // ClassesOf returns the classes of an example with this label. Do not change the result.
 func (m Manifest) ClassesOf(label int) []int32 {
-	if m.multiLabel() {
-		return m.LabelSets[label]
+	if !m.Kind().Has(target.Classes) {
+		return nil
 	}
-	return []int32{int32(label)}
+	return m.table().Value(label).Classes
 }
 
 // NamesOfClasses returns a name for each class: its number if the set has no names.

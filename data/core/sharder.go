@@ -124,6 +124,7 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress) (sharder, error) {
 	files, err := withFitted(ctx, d.Files, p)
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
+	about.Scales = scalesOf(files.Targets.Table, files.Train.Labels)
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
 		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
@@ -178,10 +179,8 @@ func (s sharder) names() func() (fileNames, error) {
 // describe returns the part of a manifest that is known before the examples are
 // read.
 func describe(s dataset.Set) Manifest {
-	m := Manifest{Classes: s.Classes, ClassNames: s.ClassNames, Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}, Fitted: s.Fit, Values: s.Values}
-	if s.LabelSets != nil {
-		m.Target, m.LabelSets = job.TargetSeveral, s.LabelSets
-	}
+	m := Manifest{Channels: s.Channels, Height: s.Height, Width: s.Width, Photos: job.Reduction{Side: s.Side}, Fitted: s.Fit, Values: s.Values}
+	m.setTargets(s)
 	return m
 }
 

@@ -149,9 +149,10 @@ func AsFiles(ctx context.Context, s *Set, p Progress) (dataset.Set, error) {
 // asFiles returns the set as a reader of files would. It passes each stored image to see.
 func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files dataset.Set, err error) {
 	m := s.Manifest
+	labelled, err := s.labelling(ctx)
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Coding: s.coding, Corrected: s.Corrected,
-		Classes: m.Classes, ClassNames: m.ClassNames, LabelSets: m.LabelSets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, LeftOut: s.LeftOut, Close: s.Close,
+		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, LeftOut: s.LeftOut, Close: s.Close,
 		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {

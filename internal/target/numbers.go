@@ -33,6 +33,16 @@ func (numbers) value(t Table, label int) Value {
 	return Value{Numbers: t.Numbers[label*t.Outputs:][:t.Outputs:t.Outputs]}
 }
 
+func (n numbers) add(t *Table, v Value) int {
+	for _, number := range v.Numbers {
+		if number == 0 { // −0 would change a digest
+			number = 0
+		}
+		t.Numbers = append(t.Numbers, number)
+	}
+	return n.labels(*t) - 1
+}
+
 func (numbers) probabilities(Decoder, []float32) []float64 { return nil }
 
 func (numbers) decode(d Decoder, scores []float32) Value {

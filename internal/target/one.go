@@ -32,7 +32,14 @@ var everyClass = sync.OnceValue(func() []int32 {
 	return all
 })
 
-func (one) value(_ Table, label int) Value { return Value{Classes: everyClass()[label:][:1:1]} }
+func (one) value(_ Table, label int) Value {
+	if label >= maxClasses { // in a set that is about to be refused
+		return Value{Classes: []int32{int32(label)}}
+	}
+	return Value{Classes: everyClass()[label:][:1:1]}
+}
+
+func (one) add(_ *Table, v Value) int { return int(v.Classes[0]) }
 
 func (one) probabilities(d Decoder, scores []float32) []float64 { return d.Temperature.Softmax(scores) }
 

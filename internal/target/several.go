@@ -25,6 +25,11 @@ func (several) labels(t Table) int { return len(t.Sets) }
 
 func (several) value(t Table, label int) Value { return Value{Classes: t.Sets[label]} }
 
+func (several) add(t *Table, v Value) int {
+	t.Sets = append(t.Sets, append([]int32{}, v.Classes...))
+	return len(t.Sets) - 1
+}
+
 func (several) probabilities(d Decoder, scores []float32) []float64 {
 	return lists.Map(scores, d.Temperature.Sigmoid)
 }

@@ -10,6 +10,7 @@
 //	metric.go   the metrics, with their direction and format
 //	table.go    what the label of an example stands for
 //	decoder.go  how a network's outputs become an answer
+//	cells.go    how people type numbers
 //	scale.go    how numbers are standardised and printed
 package target
 
@@ -53,6 +54,7 @@ type traits struct {
 type coder interface {
 	labels(Table) int
 	value(t Table, label int) Value
+	add(*Table, Value) (label int)
 	probabilities(d Decoder, scores []float32) []float64
 	decode(d Decoder, scores []float32) Value
 	put(d Decoder, row []float32, truth Value, scores []float32)

@@ -129,7 +129,7 @@ func (e *edit) warnOfStrays(l Labels, table string, rows []corrections.Row) []re
 		others := namesakes[path.Base(r.File)]
 		label := corrections.Class(strings.Join(r.Labels, corrections.Separator))
 		class, known := e.index[label]
-		moved := known && slices.ContainsFunc(others, func(i int) bool { return slices.Equal(l.classesOf(l.Of[i]), []int32{class}) })
+		moved := known && slices.ContainsFunc(others, func(i int) bool { return slices.Equal(l.Targets.ClassesOf(l.Of[i]), []int32{class}) })
 		return r.Exclude && others == nil || !r.Exclude && moved
 	})
 	if len(rows) == 0 {

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/internal/dataset"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text/suggest"
 	"convoy/job/reading"
 )
@@ -14,20 +16,13 @@ import (
 // Labels says which classes the images of a set have.
 type Labels struct {
 	Classes []string
-	Sets    [][]int32 // as dataset.Set.LabelSets
+	Targets dataset.Targets
 	Files   []string
-	Of      []int // for each file, an index into Sets if there are any, else into Classes; or Excluded
+	Of      []int // the label of each file, or Excluded
 }
 
 // Excluded is the label of an image that a correction leaves out.
 const Excluded = -1
-
-func (l Labels) classesOf(label int) []int32 {
-	if l.Sets != nil {
-		return l.Sets[label]
-	}
-	return []int32{int32(label)}
-}
 
 // An edit collects changes of labels.
 type edit struct {
@@ -56,7 +51,7 @@ func (e *edit) correct(i int, c corrections.Correction) error {
 		return nil
 	}
 	classes, err := e.find(c.Labels)
-	if err != nil || slices.Equal(classes, e.classesOf(e.Of[i])) {
+	if err != nil || slices.Equal(classes, e.Targets.ClassesOf(e.Of[i])) {
 		return err
 	}
 	e.changed[i] = classes
@@ -68,9 +63,9 @@ func (e *edit) correct(i int, c corrections.Correction) error {
 func (e *edit) find(parts []string) (classes []int32, _ error) {
 	names := e.namesIn(parts)
 	switch {
-	case e.Sets == nil && len(names) == 0:
+	case e.Targets.Exclusive() && len(names) == 0:
 		return nil, fmt.Errorf("has no label: write one of %s, or yes in the column exclude", e.some())
-	case e.Sets == nil && len(names) > 1:
+	case e.Targets.Exclusive() && len(names) > 1:
 		return nil, fmt.Errorf("has the labels %.80q, but each image of this set has one: choose one", strings.Join(parts, corrections.Separator))
 	}
 	for _, name := range names {
@@ -100,7 +95,7 @@ func (e *edit) namesIn(parts []string) (names []string) {
 		}
 		name := strings.Join(parts[:n], corrections.Separator)
 		parts = parts[n:]
-		if between := reading.Between(e.Separator); e.Sets != nil && between != "" && !e.has(name) {
+		if between := reading.Between(e.Separator); !e.Targets.Exclusive() && between != "" && !e.has(name) {
 			names = append(names, strings.Split(name, between)...)
 		} else {
 			names = append(names, name)
@@ -124,7 +119,7 @@ func (e *edit) result(before Labels) (after Labels, emptied []string) {
 	had, has := make([]bool, len(e.Classes)), make([]bool, len(e.Classes))
 	classes := make([][]int32, len(e.Files))
 	for i, label := range before.Of {
-		classes[i] = before.classesOf(label)
+		classes[i] = before.Targets.ClassesOf(label)
 		mark(had, classes[i])
 		if changed, is := e.changed[i]; is {
 			classes[i] = changed
@@ -143,20 +138,20 @@ func (e *edit) result(before Labels) (after Labels, emptied []string) {
 			after.Classes = append(after.Classes, name)
 		}
 	}
-	for i := range classes {
-		classes[i] = lists.Map(classes[i], func(class int32) int32 { return number[class] })
-		if e.Sets != nil && after.Of[i] != Excluded {
-			after.Sets = append(after.Sets, classes[i])
+	var kept []int
+	for i, label := range after.Of {
+		if label != Excluded {
+			kept = append(kept, i)
 		}
 	}
-	slices.SortFunc(after.Sets, slices.Compare)
-	after.Sets = slices.Clone(slices.CompactFunc(after.Sets, slices.Equal))
-	for i, label := range after.Of {
-		if label != Excluded && e.Sets != nil {
-			after.Of[i], _ = slices.BinarySearchFunc(after.Sets, classes[i], slices.Compare)
-		} else if label != Excluded {
-			after.Of[i] = int(classes[i][0])
-		}
+	var labels []int
+	after.Targets, labels = dataset.Tabulate(e.Targets.Kind, e.Targets.Names, lists.Map(kept, func(i int) target.Value {
+		v := e.Targets.Value(before.Of[i])
+		v.Classes = lists.Map(classes[i], func(class int32) int32 { return number[class] })
+		return v
+	}))
+	for k, i := range kept {
+		after.Of[i] = labels[k]
 	}
 	return after, emptied
 }

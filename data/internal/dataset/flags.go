@@ -1,6 +1,8 @@
 package dataset
 
 import (
+	"cmp"
+
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -37,3 +39,6 @@ func (o Options) Evaluates() bool { return o.Whole && o.Summary == nil }
 func (o Options) NamesSources() bool {
 	return o.Layout.TrainFrom != "" || o.Layout.ValFrom != "" || o.Layout.TestFrom != ""
 }
+
+// NamedLabels returns the value of --label-column or --target-column.
+func (o Options) NamedLabels() string { return cmp.Or(o.Table.LabelColumn, o.Table.TargetColumn) }

@@ -78,10 +78,10 @@ func (e Examples) Each(ctx context.Context, size int, advance func(int), see fun
 type Set struct {
 	Shape
 	Classes     int
-	ClassNames  []string  // one for each class, or none
-	LabelSets   [][]int32 // as in data.Manifest; nil if each example has one class
-	Train, Test Examples  // Test is empty if the files have no test examples
-	Val         Examples  // empty unless the files have validation examples beside the test examples
+	ClassNames  []string // one for each class, or none
+	Targets     Targets
+	Train, Test Examples // Test is empty if the files have no test examples
+	Val         Examples // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
 	Fit         string     // the prepare.FitName for which Examples.Fitted works, or ""

@@ -17,6 +17,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 )
 
@@ -168,8 +169,9 @@ func (s *List) leaveOutBroken(o dataset.Options) (skipped []string, _ []dataset.
 	}
 	names := lists.Map(broken, func(f File) string { return filepath.ToSlash(f.Path) })
 	leftOut := dataset.LeftOutSkipped(dataset.Unreadable, names, len(s.Files), s.depleted(&before))
-	if o.OnlyDamaged { // an import keeps its released digest
-		s.dropUnusedLabelSets()
+	// Values that no file has would be part of the digest. An import of classes keeps its released digest.
+	if o.OnlyDamaged || len(s.Classes) == 0 {
+		s.Relabel(lists.Map(s.Files, func(f File) target.Value { return s.Targets.Value(f.Label) }))
 	}
 	return skipped, leftOut, s.checkAside(o)
 }
@@ -196,10 +198,7 @@ func (s *List) checkLost(before *List, o dataset.Options) error {
 }
 
 func (s *List) hasClass(f File, class int) bool {
-	if s.LabelSets == nil {
-		return f.Label == class
-	}
-	return slices.Contains(s.LabelSets[f.Label], int32(class))
+	return slices.Contains(s.Targets.ClassesOf(f.Label), int32(class))
 }
 
 // depleted describes the classes that have lost most of their training images.
@@ -211,18 +210,6 @@ func (s *List) depleted(before *List) (classes []string) {
 		}
 	}
 	return classes
-}
-
-// dropUnusedLabelSets removes the combinations of classes that no file has, because they are part of the digest.
-func (s *List) dropUnusedLabelSets() {
-	if s.LabelSets == nil {
-		return
-	}
-	used := slices.Compact(slices.Sorted(slices.Values(lists.Map(s.Files, func(f File) int { return f.Label }))))
-	s.LabelSets = lists.Map(used, func(label int) []int32 { return s.LabelSets[label] })
-	for i, f := range s.Files {
-		s.Files[i].Label, _ = slices.BinarySearch(used, f.Label)
-	}
 }
 
 // excludingUnconverted returns the flag that leaves out the files without a converter.

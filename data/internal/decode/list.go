@@ -19,16 +19,17 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/internal/target"
 	"convoy/job/reading"
 )
 
 // List is a set as a list of image files with their labels.
 type List struct {
-	From      fs.FS  // opens the files, which must implement io.ReaderAt
-	Root      string // the folder, for messages
-	Classes   []string
-	LabelSets [][]int32 // as in dataset.Set
-	Files     []File    // with path, split and label
+	From    fs.FS  // opens the files, which must implement io.ReaderAt
+	Root    string // the folder, for messages
+	Classes []string
+	Targets dataset.Targets
+	Files   []File // with path, split and label
 	// TestFolder and ValFolder hold these splits. They are "" if no folder does.
 	TestFolder, ValFolder string
 	Notes                 []string
@@ -41,7 +42,7 @@ type List struct {
 type File struct {
 	Path       string // its name in the listing's files
 	Split      string // Train, Val or Test
-	Label      int    // index into the label sets if there are any, else into the classes
+	Label      int    // as the Targets explain it
 	kept       decoded
 	jpeg, deep bool // by its header
 	read
@@ -75,7 +76,7 @@ func (s *List) checkLimits(o dataset.Options) error {
 		return fmt.Errorf("%s holds %d files: at most %d are read", s.Root, len(s.Files), dataset.MaxExamples)
 	case len(s.Classes) > dataset.MaxClasses:
 		return fmt.Errorf("%s holds %d classes: at most %d are read", s.Root, len(s.Classes), dataset.MaxClasses)
-	case len(s.Classes) == 1 && s.LabelSets == nil && !o.Whole:
+	case len(s.Classes) == 1 && s.Targets.Exclusive() && !o.Whole:
 		return fmt.Errorf("%s holds only one class, %s: a network needs at least two to tell apart", s.Root, s.Classes[0])
 	}
 	for _, name := range s.Classes {
@@ -125,4 +126,13 @@ func (s *List) leaveOut(split, note string) {
 func (s *List) InSplit(split string) int {
 	n, _ := s.Count(func(f *File) bool { return f.Split == split })
 	return n
+}
+
+// Relabel gives each file its value. The Targets keep their kind and names.
+func (s *List) Relabel(values []target.Value) {
+	var labels []int
+	s.Targets, labels = dataset.Tabulate(s.Targets.Kind, s.Targets.Names, values)
+	for i, label := range labels {
+		s.Files[i].Label = label
+	}
 }

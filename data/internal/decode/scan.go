@@ -169,7 +169,7 @@ func (s *List) eachFile(ctx context.Context, bytes int64, advance func(files int
 
 // set returns the set without its examples.
 func (s *List) set(shape dataset.Shape) dataset.Set {
-	return dataset.Set{Shape: shape, Classes: len(s.Classes), ClassNames: s.Classes, LabelSets: s.LabelSets, TestFolder: s.TestFolder, Notes: s.Notes}
+	return dataset.Set{Shape: shape, Classes: len(s.Classes), ClassNames: s.Classes, Targets: s.Targets, TestFolder: s.TestFolder, Notes: s.Notes}
 }
 
 // filesOf returns the files of a split. They must be sorted.
@@ -248,12 +248,8 @@ func (s *List) mixesGrey() bool {
 func (s *List) Counts() []int {
 	count := make([]int, len(s.Classes))
 	for _, f := range s.Files {
-		switch {
-		case f.Split != dataset.Train:
-		case s.LabelSets == nil:
-			count[f.Label]++
-		default:
-			for _, class := range s.LabelSets[f.Label] {
+		if f.Split == dataset.Train {
+			for _, class := range s.Targets.ClassesOf(f.Label) {
 				count[class]++
 			}
 		}
@@ -262,9 +258,20 @@ func (s *List) Counts() []int {
 }
 
 // checkAside returns an error if the classes are too small to set test examples
-// aside.
+// aside, or if a numeric target is constant.
 func (s *List) checkAside(o dataset.Options) error {
-	if o.Whole || s.InSplit(dataset.Test) > 0 {
+	if o.Whole {
+		return nil
+	}
+	var trained []int32
+	for _, f := range s.Files {
+		if f.Split == dataset.Train {
+			trained = append(trained, int32(f.Label))
+		}
+	}
+	if err := s.Targets.CheckSpread(trained); err != nil {
+		return fmt.Errorf("%s: %w", s.Root, err)
+	} else if s.InSplit(dataset.Test) > 0 {
 		return nil
 	}
 	var single []string
@@ -273,7 +280,7 @@ func (s *List) checkAside(o dataset.Options) error {
 			single = append(single, s.Classes[class])
 		}
 	}
-	if len(single) >= len(s.Files) && s.LabelSets == nil || len(s.Files) == 1 {
+	if len(single) >= len(s.Files) && s.Targets.Exclusive() || len(s.Files) == 1 {
 		return fmt.Errorf("%s has one image of each class, so that none can be set aside for the test: add images, or a folder of test images beside a folder train", s.Root)
 	}
 	if len(single) > 0 {

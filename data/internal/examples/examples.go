@@ -10,10 +10,14 @@
 //	an Example on each further line
 //	the offset of the Header, in 8 bytes, little-endian
 //
+// For regression, the Header has "targets": ["count", "area"] and no classes, and each Example has
+// "values": [27, 0.5] and no labels. Leave both keys out otherwise: older programs refuse them.
+//
 // Runs name such files in their job.yaml, so the format must stay readable.
 package examples
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -25,6 +29,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/internal/target"
 )
 
 // Ending ends the name of such a file.
@@ -35,18 +40,20 @@ func HasEnding(name string) bool { return strings.HasSuffix(name, Ending) }
 
 // Header describes the whole set.
 type Header struct {
-	Count      int      `json:"count"`       // of examples
-	Classes    int      `json:"classes"`     // 0 if the images are unlabelled
-	ClassNames []string `json:"class_names"` // one for each class, or none
-	RGB        bool     `json:"rgb"`         // grey images get three channels too
+	Count      int      `json:"count"`             // of examples
+	Classes    int      `json:"classes"`           // 0 if the images are unlabelled, or have Targets
+	ClassNames []string `json:"class_names"`       // one for each class, or none
+	Targets    []string `json:"targets,omitempty"` // their names, for regression
+	RGB        bool     `json:"rgb"`               // grey images get three channels too
 }
 
 // Example is an image with its labels. Examples with the same name have the same image and group.
 type Example struct {
-	Name   string  `json:"name"`
-	Split  string  `json:"split"`
-	Labels []int32 `json:"labels"` // ascending; the set is multi-label unless each example has one
-	Group  string  `json:"group"`
+	Name   string    `json:"name"`
+	Split  string    `json:"split"`
+	Labels []int32   `json:"labels"`           // ascending; the set is multi-label unless each example has one
+	Values []float64 `json:"values,omitempty"` // one for each target
+	Group  string    `json:"group"`
 	// The image is the file at Path, or else Size bytes at Offset in this file.
 	Path   string `json:"path"`
 	Offset int64  `json:"offset"`
@@ -99,7 +106,7 @@ func (f *File) readIndex() error {
 		if err := lines.Decode(&e); err != nil {
 			return fmt.Errorf("example %d: %w", i, err)
 		}
-		if err := e.check(f.Classes, start); err != nil {
+		if err := cmp.Or(e.check(f.Classes, start), e.checkValues(len(f.Targets))); err != nil {
 			return fmt.Errorf("example %d: %w", i, err)
 		}
 		f.byName[e.Name] = i
@@ -114,6 +121,10 @@ func (h Header) check() error {
 		return fmt.Errorf("%d classes, want at most %d", h.Classes, dataset.MaxClasses)
 	case len(h.ClassNames) > 0 && len(h.ClassNames) != h.Classes:
 		return fmt.Errorf("%d names for %d classes", len(h.ClassNames), h.Classes)
+	case len(h.Targets) > 0 && h.Classes > 0:
+		return errors.New("both classes and targets")
+	case len(h.Targets) > target.Numbers.MaxOutputs():
+		return fmt.Errorf("%d targets, want at most %d", len(h.Targets), target.Numbers.MaxOutputs())
 	}
 	return dataset.AffordExamples(h.Count, 2*dataset.FileBytes)
 }
@@ -133,6 +144,24 @@ func (e Example) check(classes int, imageBytes int64) error {
 		previous = label
 	}
 	return nil
+}
+
+func (e Example) checkValues(targets int) error {
+	if len(e.Values) != targets {
+		return fmt.Errorf("%d values for %d targets", len(e.Values), targets)
+	}
+	return dataset.CheckNumbers(e.Values)
+}
+
+// Kind returns the kind of the examples' targets.
+func (f *File) Kind() target.Kind {
+	switch {
+	case len(f.Targets) > 0:
+		return target.Numbers
+	case slices.ContainsFunc(f.Examples, func(e Example) bool { return len(e.Labels) != 1 }):
+		return target.Several
+	}
+	return target.One
 }
 
 // Open opens the image of an example.

@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/job/reading"
 )
 
@@ -63,21 +64,12 @@ func listOf(file *examples.File, path string) (*decode.List, error) {
 	for class := len(list.Classes); class < file.Classes; class++ {
 		list.Classes = append(list.Classes, strconv.Itoa(class))
 	}
-	if file.Classes == 0 {
+	if file.Classes+len(file.Targets) == 0 {
 		return nil, fmt.Errorf("%s has no labels: name it with --unlabelled-data", path)
 	}
-	if slices.ContainsFunc(file.Examples, func(e examples.Example) bool { return len(e.Labels) != 1 }) {
-		sets := lists.Map(file.Examples, func(e examples.Example) []int32 { return append([]int32{}, e.Labels...) })
-		slices.SortFunc(sets, slices.Compare)
-		list.LabelSets = slices.CompactFunc(sets, slices.Equal)
-	}
-	list.Files = lists.Map(file.Examples, func(e examples.Example) decode.File {
-		if list.LabelSets == nil {
-			return decode.File{Path: e.Name, Split: e.Split, Label: int(e.Labels[0])}
-		}
-		set, _ := slices.BinarySearchFunc(list.LabelSets, e.Labels, slices.Compare)
-		return decode.File{Path: e.Name, Split: e.Split, Label: set}
-	})
+	list.Files = lists.Map(file.Examples, func(e examples.Example) decode.File { return decode.File{Path: e.Name, Split: e.Split} })
+	list.Targets.Kind, list.Targets.Names = file.Kind(), file.Targets
+	list.Relabel(lists.Map(file.Examples, func(e examples.Example) target.Value { return target.Value{Classes: e.Labels, Numbers: e.Values} }))
 	return list, nil
 }
 

@@ -13,7 +13,7 @@ import (
 // value of --label-column. Without it, the likeliest columns are taken if they have no rival.
 func Choose(t *sheet.Table, free Columns, want string) (Columns, error) {
 	if want != "" {
-		return wanted(t, free, want)
+		return Wanted(t, free, "--label-column", want)
 	}
 	free = withCells(free)
 	found := likeliest(free)

@@ -63,17 +63,17 @@ func Find(t *sheet.Table, want string) (found Columns, err error) {
 	return found, nil
 }
 
-// wanted returns the columns of --label-column.
-func wanted(t *sheet.Table, free Columns, want string) (Columns, error) {
+// Wanted returns the columns that a flag names.
+func Wanted(t *sheet.Table, free Columns, flag, want string) (Columns, error) {
 	found, err := Find(t, want)
 	if err != nil {
-		return nil, fmt.Errorf("--label-column: %w", err)
+		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	for _, c := range found {
 		if c.Holds != "" {
-			return nil, fmt.Errorf("--label-column: the column %s holds %s: the others are %s", c, c.Holds, sheet.Describe(free))
+			return nil, fmt.Errorf("%s: the column %s holds %s: the others are %s", flag, c, c.Holds, sheet.Describe(free))
 		} else if !slices.Contains(free, c) {
-			return nil, fmt.Errorf("--label-column: the column %s holds the images, their splits or their groups: the others are %s", c, sheet.Describe(free))
+			return nil, fmt.Errorf("%s: the column %s holds the images, their splits or their groups: the others are %s", flag, c, sheet.Describe(free))
 		}
 	}
 	return found, nil

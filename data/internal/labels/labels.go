@@ -8,8 +8,10 @@ import (
 	"sort"
 	"strings"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
@@ -53,7 +55,7 @@ type Row struct {
 	Table, Index int
 	Image        int // from 0, or Missing
 	Split        int // 0 for training, else 1 or 2
-	Label        int // Read fills it in: an index into the sets if there are any, else into the classes
+	Label        int // Read fills it in, as the Targets explain it
 }
 
 // Missing is the Image of a row whose file does not exist.
@@ -61,11 +63,11 @@ const Missing = -1
 
 // Set is what the tables say.
 type Set struct {
-	Classes  []string  // in bytewise order
-	Sets     [][]int32 // the combinations of classes, as in data.Manifest; nil if each image has one class
-	Examples []Row     // the first row of each image that has labels
-	Missing  []Row     // rows with labels and without an image
-	Lost     []string  // the classes that only those rows have
+	Classes  []string // in bytewise order
+	Targets  dataset.Targets
+	Examples []Row    // the first row of each image that has labels
+	Missing  []Row    // rows with labels and without an image
+	Lost     []string // the classes that only those rows have
 	Notes    []string
 	// Ambiguities say what else the cells may mean, although a flag has decided.
 	Ambiguities []*reading.Ambiguity
@@ -215,14 +217,16 @@ func (r *reader) cellsOf(t Table) func(row int) (string, error) {
 	}
 }
 
-// join keeps one row of each image. If many images have rows with different labels and no flag says
-// otherwise, the set is multi-label and each image gets the labels of all its rows. If only a few
-// images do, they may be mistakes.
-func (r *reader) join(multi bool) (joined bool, err error) {
+// A laterRow names the image of an example again.
+type laterRow struct {
+	Row
+	example int
+}
+
+// firstRows makes an example of each image's first row, and returns the rows that disagree with it.
+func (r *reader) firstRows(agree func(a, b Row) bool) (differing []laterRow, _ error) {
 	r.Examples = make([]Row, 0, len(r.rows))
 	first := make(map[int]int, len(r.rows)) // for each image, its example
-	more := map[int][]int32{}               // for some examples, the classes of further rows
-	var differ [2]Row                       // the first two rows that do
 	var repeated []Row
 	for _, row := range r.rows {
 		at, seen := first[row.Image]
@@ -232,27 +236,37 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		case !seen:
 			first[row.Image], r.Examples = len(r.Examples), append(r.Examples, row)
 		case r.Examples[at].Split != row.Split:
-			return false, fmt.Errorf("%s, in different splits: remove one of the rows", r.both(r.Examples[at], row))
+			return nil, fmt.Errorf("%s, in different splits: remove one of the rows", r.both(r.Examples[at], row))
 		case r.Examples[at].Table != row.Table:
-			return false, Ambiguity(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
+			return nil, Ambiguity(r.both(r.Examples[at], row), lists.Map([]Row{r.Examples[at], row}, func(row Row) reading.Choice {
 				name := r.tables[row.Table].Name
 				return Choice("the labels are in "+name, job.Table{Path: name}, false)
 			})...)
-		case slices.Equal(r.sets[r.Examples[at].Label], r.sets[row.Label]):
+		case agree(r.Examples[at], row):
 			repeated = append(repeated, row)
 		default:
-			if len(more) == 0 {
-				differ = [2]Row{r.Examples[at], row}
-			}
-			more[at] = append(more[at], r.sets[row.Label]...)
+			differing = append(differing, laterRow{row, at})
 		}
 	}
 	if len(repeated) > 0 {
 		r.note("rows that repeat an earlier one are left out: %d, such as %s", len(repeated), r.rowName(repeated[0]))
 	}
-	if len(more) == 0 {
-		return false, nil
+	return differing, nil
+}
+
+// join keeps one row of each image. If many images have rows with different labels and no flag says
+// otherwise, the set is multi-label and each image gets the labels of all its rows. If only a few
+// images do, they may be mistakes.
+func (r *reader) join(multi bool) (joined bool, err error) {
+	differing, err := r.firstRows(func(a, b Row) bool { return slices.Equal(r.sets[a.Label], r.sets[b.Label]) })
+	if len(differing) == 0 {
+		return false, err
 	}
+	more := map[int][]int32{} // for some examples, the classes of further rows
+	for _, row := range differing {
+		more[row.example] = append(more[row.example], r.sets[row.Label]...)
+	}
+	differ := [2]Row{r.Examples[differing[0].example], differing[0].Row}
 	labels := fmt.Sprintf("%s, with the labels %.40q and %.40q", r.both(differ[0], differ[1]), r.cells.Values[differ[0].Label], r.cells.Values[differ[1].Label])
 	many := len(more) >= 3 && 10*len(more) >= len(r.Examples)
 	if sure := many && !multi && r.o.Separator == ""; !r.given && r.tables[0].Presence == nil && (!sure || r.hasVotes()) {
@@ -352,14 +366,19 @@ func (r *reader) number(multi bool) {
 			set = append(set, numbers[class])
 		}
 		r.sets[label] = sortedSet(set)
-		r.Sets = append(r.Sets, r.sets[label])
 	}
-	slices.SortFunc(r.Sets, slices.Compare)
-	r.Sets = slices.CompactFunc(r.Sets, slices.Equal)
-	for i, e := range r.Examples {
-		r.Examples[i].Label, _ = slices.BinarySearchFunc(r.Sets, r.sets[e.Label], slices.Compare)
+	kind := target.One
+	if multi {
+		kind = target.Several
 	}
-	if !multi { // then set i is class i
-		r.Sets = nil
+	r.tabulate(kind, nil, lists.Map(r.Examples, func(e Row) target.Value { return target.Value{Classes: r.sets[e.Label]} }))
+}
+
+// tabulate gives each example its value. names are those of the numeric targets.
+func (r *reader) tabulate(k target.Kind, names []string, values []target.Value) {
+	var labels []int
+	r.Targets, labels = dataset.Tabulate(k, names, values)
+	for i, label := range labels {
+		r.Examples[i].Label = label
 	}
 }

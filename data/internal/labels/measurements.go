@@ -39,7 +39,7 @@ func checkFractions(classes []string) error {
 func (s Set) CheckRepeats() error {
 	const fewest = 10
 	numbers := lists.Where(s.Classes, quantity.MatchString)
-	if s.Sets == nil && len(numbers) > fewest && 3*len(numbers) > 2*len(s.Examples) {
+	if s.Targets.Exclusive() && len(numbers) > fewest && 3*len(numbers) > 2*len(s.Examples) {
 		return errMeasured(numbers)
 	}
 	return nil
@@ -51,7 +51,7 @@ func (s Set) CheckRepeats() error {
 func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	numbers := lists.Where(s.Classes, quantity.MatchString)
 	identifies := stem(c.Heading) != sheet.Key(c.Heading) // as class_id does
-	if s.Sets != nil || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies {
+	if !s.Targets.Exclusive() || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies {
 		return nil
 	}
 	gaps := slices.ContainsFunc(numbers, func(class string) bool {

@@ -16,7 +16,7 @@ import (
 // be broken, and has no say in the images' size.
 func (s *listing) correct(at tree.Location, o dataset.Options) (amend.Result, error) {
 	r, err := amend.Apply(amend.Labels{
-		Classes: s.Classes, Sets: s.LabelSets,
+		Classes: s.Classes, Targets: s.Targets,
 		Files: lists.Map(s.Files, func(f decode.File) string { return filepath.ToSlash(f.Path) }),
 		Of:    lists.Map(s.Files, func(f decode.File) int { return f.Label }),
 	}, amend.Options{
@@ -32,6 +32,6 @@ func (s *listing) correct(at tree.Location, o dataset.Options) (amend.Result, er
 		s.Files[i].Label = label
 	}
 	s.Files = slices.DeleteFunc(s.Files, func(f decode.File) bool { return f.Label == amend.Excluded })
-	s.Classes, s.LabelSets, r.Labels = r.Classes, r.Sets, amend.Labels{}
+	s.Classes, s.Targets, r.Labels = r.Classes, r.Targets, amend.Labels{}
 	return r, s.checkLearnable(o)
 }

@@ -147,7 +147,7 @@ func newUsedImages(s *listing) usedImages {
 		dir, stem := path.Dir(file), stemOf(file)
 		u.folders[dir], u.stems[stem], u.stems[dir+"/"+stem] = true, true, true
 		u.derived = u.derived || isDerived(stem)
-		if s.LabelSets == nil && slices.Contains(strings.Split(dir, "/"), s.Classes[f.Label]) {
+		if s.Targets.Exclusive() && slices.Contains(strings.Split(dir, "/"), s.Classes[f.Label]) {
 			inClass++
 		}
 	}

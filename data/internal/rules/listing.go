@@ -49,14 +49,6 @@ func (s *listing) byRows() bool {
 	return len(s.tables) > 0 && s.tables[0].ending == "" && s.tables[0].keyed == nil
 }
 
-// classesOf returns the classes of a file.
-func (s *listing) classesOf(f decode.File) []int32 {
-	if s.LabelSets != nil {
-		return s.LabelSets[f.Label]
-	}
-	return []int32{int32(f.Label)}
-}
-
 // around returns the folder that holds all files, with a separator at its end, or "".
 func (s *listing) around() string {
 	if len(s.Files) == 0 {
@@ -89,7 +81,7 @@ func (s *listing) noteAlike() []string {
 
 // checkLearnable returns an error if the network would be tested on a class that it cannot learn.
 func (s *listing) checkLearnable(o dataset.Options) error {
-	if o.Whole || s.LabelSets != nil || s.InSplit(dataset.Train) == 0 {
+	if o.Whole || !s.Targets.Exclusive() || s.InSplit(dataset.Train) == 0 {
 		return nil
 	}
 	for class, n := range s.Counts() {

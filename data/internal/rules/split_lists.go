@@ -42,7 +42,7 @@ func (t *surveyed) mayListSplits() bool {
 
 // isBareList reports whether what look like the labels of t are splits, or parts of names with spaces.
 func (l *labelled) isBareList(ctx context.Context, t *surveyed) bool {
-	if t.Files.Heading != "" || l.o.Table.LabelColumn != "" && !isPartition(t.path) {
+	if t.Files.Heading != "" || l.o.NamedLabels() != "" && !isPartition(t.path) {
 		return false
 	}
 	list, err := l.readList(ctx, t)

@@ -109,7 +109,7 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 		l.findImages(t)
 	}
 	switch {
-	case err != nil && (t.Files == nil || l.o.Table.LabelColumn != "" && !undecided):
+	case err != nil && (t.Files == nil || l.o.NamedLabels() != "" && !undecided):
 		t.why, t.faulty = err.Error(), t.Files == nil && !isAnyText(path)
 	case why != "":
 	case t.content == nil && l.isBareList(ctx, t):
@@ -119,7 +119,7 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	case t.size == 1 && len(t.Lines) > 2 && len(l.omitted) == 0 && !l.index.joinOf(t.Files).paths: // such as a heading loss, and loss.png
 		t.why = "only one of its rows names an image"
 	default:
-		t.weighColumns(l.o.Table.LabelColumn != "")
+		t.weighColumns(l.o.NamedLabels() != "")
 	}
 	return t
 }

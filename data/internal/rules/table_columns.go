@@ -118,7 +118,7 @@ func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 	}
 	key, o := [4]string{l.full(t.path)}, l.o.Table
 	if l.at.Tree.IsFile(key[0]) || l.at.Tree.Made[key[0]] != nil { // a pipe can be read only once
-		key = [4]string{key[0], o.FileColumn, o.LabelColumn, o.SplitColumn}
+		key = [4]string{key[0], o.FileColumn, l.o.NamedLabels(), o.SplitColumn}
 	}
 	if t.Table.Table = l.sheets[key]; t.Table.Table != nil {
 		return nil
@@ -156,11 +156,11 @@ func (l *labelled) hints() sheet.Hints {
 
 // isHeading reports whether a cell is a usual heading, or one that a flag names.
 func (l *labelled) isHeading(cell string) bool {
-	t := l.o.Table
-	if sheet.Key(cell) == "" || strings.ContainsAny(cell, "0123456789,;|\t") && cell != t.FileColumn && cell != t.LabelColumn {
+	t, wanted := l.o.Table, l.o.NamedLabels()
+	if sheet.Key(cell) == "" || strings.ContainsAny(cell, "0123456789,;|\t") && cell != t.FileColumn && cell != wanted {
 		return false
 	}
-	named := append(strings.Split(t.LabelColumn, ","), t.LabelColumn, t.FileColumn, t.SplitColumn)
+	named := append(strings.Split(wanted, ","), wanted, t.FileColumn, t.SplitColumn)
 	return headingRank(cell) < len(fileHeadings) || len(strings.Fields(cell)) <= 2 && labels.IsHeading(cell) || isSplitHeading(cell) ||
 		slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, cell) })
 }
@@ -194,26 +194,12 @@ func (t *labelTable) viewBy(c *sheet.Column) view {
 
 // labelColumns returns the columns of labels. Later tables follow the first.
 func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
-	named, _ := t.Find(l.o.Table.LabelColumn) // labels.Choose reports the error
+	named, _ := t.Find(l.o.NamedLabels()) // labels.Choose reports the error
 	free := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
 		return t.hasRole(c) || c.Holds != "" || c != named && (l.o.Table.SplitColumn == job.TableNone && isSplitHeading(c.Heading) ||
 			!labels.IsHeading(c.Heading) && 2*c.Count(imagefile.HasEnding) > len(c.Cells))
 	})
-	if len(l.tables) > 0 {
-		return l.tables[0].Labels.In(t.Table.Table, free), nil
-	}
-	if l.o.Table.LabelColumn == "" && !l.o.Recorded { // released job files depend on Choose
-		const flagBytes = 1000
-		if classes := labels.OneHot(free); classes != nil {
-			t.oneHot = classes.Flag(t.Table.Table, flagBytes)
-			return classes, nil
-		}
-	}
-	chosen, err := labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
-	if l.o.Table.LabelColumn == "" && err == nil {
-		t.labelDoubt = labels.Doubt(t.Table.Table, free, chosen)
-	}
-	return chosen, err
+	return l.labeller().columns(t, free)
 }
 
 // hasRole reports whether a column is read for something other than labels.

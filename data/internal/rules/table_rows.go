@@ -35,11 +35,11 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 		tables = append(tables, t.Table)
 	}
 	l.splitByFolders(rows)
-	found, err := labels.Read(tables, rows, l.o.Table)
+	found, err := l.labeller().read(tables, rows)
 	if err != nil {
 		return nil, err
 	}
-	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, LabelSets: found.Sets}, tables: l.tables, separator: found.Separator, ambiguities: found.Ambiguities}
+	s = &listing{List: decode.List{From: l.at, Root: l.at.Path, Classes: found.Classes, Targets: found.Targets}, tables: l.tables, separator: found.Separator, ambiguities: found.Ambiguities}
 	if s.missing, err = l.missing(found); err == nil && !l.o.Recorded {
 		err = l.checkClasses(s, found)
 	}
@@ -262,7 +262,7 @@ func (l *labelled) checkSplits(s *listing) error {
 	}
 	switch {
 	case len(unseen) == 0:
-	case s.LabelSets == nil:
+	case s.Targets.Exclusive():
 		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows",
 			s.Root, dataset.Plural(len(unseen), "class", "classes"), few(unseen))
 	default: // rare labels are usual here, and their images have others

@@ -99,7 +99,7 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 		}
 		return c, nil
 	}
-	named, _ := t.Find(l.o.Table.LabelColumn) // labels.Choose reports the error
+	named, _ := t.Find(l.o.NamedLabels()) // labels.Choose reports the error
 	found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
 		if c == t.Files || labels.IsHeading(c.Heading) || c == named {
 			return true

@@ -95,7 +95,7 @@ func (l *labelled) openSheet(ctx context.Context, t *labelTable, b *book) error 
 }
 
 func (l *labelled) worksheet(ctx context.Context, b *book, i int) (*worksheet, error) {
-	s, key := &b.sheets[i], sheetKey{i, [3]string{l.o.Table.FileColumn, l.o.Table.LabelColumn, l.o.Table.SplitColumn}}
+	s, key := &b.sheets[i], sheetKey{i, [3]string{l.o.Table.FileColumn, l.o.NamedLabels(), l.o.Table.SplitColumn}}
 	if s.Err != nil || b.tables[key] != nil {
 		return b.tables[key], s.Err
 	}

@@ -3,6 +3,7 @@ package rules
 import (
 	"cmp"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"convoy/data/internal/labels"
@@ -16,7 +17,12 @@ type view map[string]string
 func (s *listing) view() view {
 	v := make(view, len(s.Files))
 	for _, f := range s.Files {
-		v[f.Path] = strings.Join(lists.Map(s.classesOf(f), func(class int32) string { return s.Classes[class] }), "+")
+		value := s.Targets.Value(f.Label)
+		names := lists.Map(value.Classes, func(class int32) string { return s.Classes[class] })
+		for _, number := range value.Numbers {
+			names = append(names, strconv.FormatFloat(number, 'g', -1, 64))
+		}
+		v[f.Path] = strings.Join(names, "+")
 	}
 	return v
 }

@@ -116,7 +116,7 @@ func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
 
 // fill makes a table of the first rows, and of those that more returns until it returns none.
 func fill(ctx context.Context, header row, rows []row, more func() ([]row, error), comma byte) (t *Table, err error) {
-	t = &Table{}
+	t = &Table{Separator: comma}
 	for _, heading := range header.cells {
 		if _, err := t.AddColumn(heading); err != nil {
 			return nil, err

@@ -9,7 +9,7 @@ import (
 // Repeat returns a table with some rows of t, which may repeat. Its columns share their values with those of
 // t, so change only columns that are added later.
 func (t *Table) Repeat(rows []int) (*Table, error) {
-	to := &Table{Lines: lists.Map(rows, func(row int) int32 { return t.Lines[row] })}
+	to := &Table{Separator: t.Separator, Lines: lists.Map(rows, func(row int) int32 { return t.Lines[row] })}
 	for _, from := range t.Columns {
 		c, err := to.AddColumn(from.Heading)
 		if err != nil {
@@ -27,7 +27,7 @@ func (t *Table) Repeat(rows []int) (*Table, error) {
 
 // WithoutHeader returns a table without headings, whose first row has those of t.
 func (t *Table) WithoutHeader() (*Table, error) {
-	to := &Table{Lines: slices.Insert(slices.Clone(t.Lines), 0, t.Lines[0]-1)}
+	to := &Table{Separator: t.Separator, Lines: slices.Insert(slices.Clone(t.Lines), 0, t.Lines[0]-1)}
 	for _, from := range t.Columns {
 		c, err := to.AddColumn("")
 		if err == nil {

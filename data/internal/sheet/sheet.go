@@ -28,9 +28,10 @@ const (
 
 // Table is a list of columns of one length.
 type Table struct {
-	Columns []*Column
-	Lines   []int32 // the number by which a message names each row
-	bytes   int64   // about the memory that the columns need
+	Columns   []*Column
+	Lines     []int32 // the number by which a message names each row
+	Separator byte    // between the cells of CSV, else 0
+	bytes     int64   // about the memory that the columns need
 
 	headings map[string][]*Column // by their heading in lower case
 }

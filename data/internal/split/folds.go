@@ -23,7 +23,7 @@ func JoinGroups(first []int32, groupings []Grouping, files []string) {
 // in JoinGroups. As in scikit-learn's StratifiedGroupKFold, large units go first, each to the fold
 // that has the smallest share of its classes. The result depends only on the labels and the units.
 func Folds(set dataset.Set, first []int32, k int) ([]byte, error) {
-	s := newStrata(set.Train.Labels, set.Classes, set.LabelSets)
+	s := strataOf(set, distinct(first)/k)
 	units := Aside{}.units(s, first, nil, dataset.Test)
 	if len(units) < k {
 		return nil, tooFew(k, len(units), len(first))
@@ -70,13 +70,13 @@ func tooFew(k, units, images int) error {
 
 // InOneFold returns the classes whose training examples all lie in one fold.
 func InOneFold(set dataset.Set, folds []byte) (classes []int) {
-	s, in := newStrata(set.Train.Labels, set.Classes, set.LabelSets), make([]uint32, set.Classes+1)
+	in := make([]uint32, set.Classes)
 	for i, fold := range folds {
-		for _, c := range s.of(i) {
+		for _, c := range set.Targets.ClassesOf(int(set.Train.Labels[i])) {
 			in[c] |= 1 << fold
 		}
 	}
-	for class, bits := range in[:set.Classes] {
+	for class, bits := range in {
 		if bits != 0 && bits&(bits-1) == 0 {
 			classes = append(classes, class)
 		}

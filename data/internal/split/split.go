@@ -1,5 +1,5 @@
 // Package split holds examples out from training, for the test and for validation. Splits are
-// stratified by class, and keep duplicates and groups together. They depend only on the seed, the
+// stratified by class or by quantile, and keep duplicates and groups together. They depend only on the seed, the
 // labels, the groups, which images are equal, and which have trained the job's weights.
 //
 // suspects.go and paths.go find the columns and paths that look like groups.
@@ -51,10 +51,10 @@ type Divider struct {
 // SetTestAside takes a part of every class's training examples as test examples. A set
 // with one image of each class has none to spare, so it counts as one class.
 func (d *Divider) SetTestAside(ctx context.Context, a Aside) (err error) {
-	s, files := d.strata(), &d.Files
+	s, files := d.strata(a, d.Files.Train.Len()), &d.Files
 	aside := a.choose(s, dataset.Test)
 	if !slices.Contains(aside, true) {
-		s = newStrata(make([]int32, files.Train.Len()), 1, nil)
+		s = exclusive(make([]int32, files.Train.Len()), 1)
 		aside = a.choose(s, dataset.Test)
 		files.Notes = append(files.Notes, "one image of each class: the accuracy says nothing")
 	}
@@ -70,7 +70,7 @@ func (d *Divider) SetValAside(ctx context.Context, a Aside) (err error) {
 	if d.Files.Val.Len() > 0 {
 		return ErrOwnVal
 	}
-	s := d.strata()
+	s := d.strata(a, d.Files.Train.Len())
 	aside := a.choose(s, dataset.Val)
 	if !slices.Contains(aside, true) {
 		return errors.New("no class has two training examples, so that none can be set aside for validation: add examples, or leave out the validation")
@@ -79,9 +79,8 @@ func (d *Divider) SetValAside(ctx context.Context, a Aside) (err error) {
 	return err
 }
 
-func (d *Divider) strata() strata {
-	return newStrata(d.Files.Train.Labels, d.Files.Classes, d.Files.LabelSets)
-}
+// strata takes the number of independent units among the training examples.
+func (d *Divider) strata(a Aside, units int) strata { return strataOf(d.Files, a.take(units)) }
 
 // take removes the marked examples from the training examples and returns them. It chooses others
 // if those would leak.
@@ -136,6 +135,9 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 	if split == dataset.Test {
 		later = d.LaterVal
 	}
+	if grouped && d.Files.Classes == 0 { // few groups cannot fill many quantiles
+		s = d.strata(a, distinct(first))
+	}
 	var dealt []bool
 	if d.Roles != nil {
 		dealt = a.deal(s, a.units(s, first, d.Roles[dataset.Train], split), later)
@@ -172,7 +174,7 @@ func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
 		}
 	}
 	var missing []string
-	for c := range len(s.sizes) - 1 {
+	for c := range min(d.Files.Classes, len(s.sizes)-1) {
 		if had[c] && !has[c] && c < len(d.Files.ClassNames) {
 			missing = append(missing, printable.Text(d.Files.ClassNames[c]))
 		} else if had[c] && !has[c] {
@@ -254,10 +256,7 @@ func drawOf(split string) uint64 {
 // each class's size, rounded to the nearest integer, but at least one example
 // and never all.
 func (a Aside) choose(s strata, split string) []bool {
-	if s.multiLabel {
-		return a.stratify(s, drawOf(split))
-	}
-	return a.byClass(s, drawOf(split))
+	return s.choose(a, s, drawOf(split))
 }
 
 // take returns how many of a class's n examples are set aside.

@@ -5,23 +5,44 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/internal/numeric/rng"
+	"convoy/internal/target"
 )
 
-// strata are the groups of examples that each give a share to a split: the classes, and as the last
-// one the examples without a class.
+// strata are the groups of examples that each give a share to a split: the classes or quantiles, and
+// as the last one the examples without a class.
 type strata struct {
-	labels     []int32
-	sets       [][]int32 // the strata of each label
-	sizes      []int
-	multiLabel bool
+	labels []int32
+	sets   [][]int32 // the strata of each label
+	sizes  []int
+	choose func(a Aside, s strata, draw uint64) []bool
 }
 
-// newStrata takes sets as in dataset.Set.LabelSets.
-func newStrata(labels []int32, classes int, sets [][]int32) strata {
-	s := strata{labels, slices.Clone(sets), make([]int, classes+1), sets != nil}
-	for class := 0; !s.multiLabel && class < classes; class++ {
-		s.sets = append(s.sets, []int32{int32(class)})
+// strataOf returns the strata of a set's training examples. held is the number of independent units
+// that a split or a fold should get.
+func strataOf(set dataset.Set, held int) strata {
+	return target.Choose(set.Targets.Kind, byClasses, byCombinations, byQuantiles)(set, held)
+}
+
+func byClasses(set dataset.Set, _ int) strata { return exclusive(set.Train.Labels, set.Classes) }
+
+func byCombinations(set dataset.Set, _ int) strata {
+	return newStrata(set.Train.Labels, set.Classes, set.Targets.Sets)
+}
+
+// exclusive returns a stratum for each of n labels.
+func exclusive(labels []int32, n int) strata {
+	sets := make([][]int32, n)
+	for label := range sets {
+		sets[label] = []int32{int32(label)}
 	}
+	s := newStrata(labels, n, sets)
+	s.choose = Aside.byClass
+	return s
+}
+
+// newStrata takes the classes of each label.
+func newStrata(labels []int32, classes int, sets [][]int32) strata {
+	s := strata{labels, slices.Clone(sets), make([]int, classes+1), Aside.stratify}
 	for label, set := range s.sets {
 		if len(set) == 0 {
 			s.sets[label] = []int32{int32(classes)}
@@ -37,7 +58,13 @@ func newStrata(labels []int32, classes int, sets [][]int32) strata {
 
 // ClassSizes returns the number of a split's examples in each class.
 func ClassSizes(set dataset.Set, split string) []int {
-	return newStrata(set.Split(split).Labels, set.Classes, set.LabelSets).sizes[:set.Classes]
+	sizes := make([]int, set.Classes)
+	for _, label := range set.Split(split).Labels {
+		for _, class := range set.Targets.ClassesOf(int(label)) {
+			sizes[class]++
+		}
+	}
+	return sizes
 }
 
 // of returns the strata of example i.

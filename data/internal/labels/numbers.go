@@ -1,0 +1,118 @@
+package labels
+
+import (
+	"fmt"
+	"slices"
+
+	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
+	"convoy/internal/target"
+	"convoy/job"
+)
+
+// ReadNumbers is Read for regression: each column of labels has a target. o must suit that.
+func ReadNumbers(tables []Table, rows []Row, o job.Table) (Set, error) {
+	r, names := &reader{tables: tables, rows: slices.Clone(rows), o: o}, tables[0].Labels.headings()
+	if most := target.Numbers.MaxOutputs(); len(names) > most {
+		return Set{}, fmt.Errorf("--target-column names %d columns of %s: choose at most %d", len(names), tables[0].Name, most)
+	}
+	if err := r.leaveOutBlanks(); err != nil {
+		return Set{}, err
+	}
+	values, err := r.parseNumbers(len(names))
+	if err == nil {
+		values, err = r.joinNumbers(values)
+	}
+	if err != nil {
+		return Set{}, err
+	}
+	r.tabulate(target.Numbers, names, values)
+	return r.Set, nil
+}
+
+// blankIn returns the index of the first target that a row lacks, or -1.
+func (r *reader) blankIn(row Row) int {
+	return slices.IndexFunc(r.tables[row.Table].Labels, func(c *sheet.Column) bool { return c.Cell(row.Index) == "" || sheet.IsNull(c.Cell(row.Index)) })
+}
+
+// leaveOutBlanks removes the rows that lack a target, if the user allows it.
+func (r *reader) leaveOutBlanks() error {
+	isBlank := func(row Row) bool { return r.blankIn(row) >= 0 }
+	blanks := lists.Where(r.rows, isBlank)
+	switch {
+	case len(blanks) == len(r.rows):
+		return fmt.Errorf("no row of %s has a number in %s: fill them in, or choose another column with --target-column", r.tables[0].Name, r.tables[0].Labels)
+	case len(blanks) == 0:
+		return nil
+	case r.o.Blank != job.MarkSkip:
+		return fmt.Errorf("%s, and a number is missing in %d of %d rows: fill them in, or leave their images out with `--blank skip`",
+			r.cellAt(blanks[0], r.blankIn(blanks[0])), len(blanks), len(r.rows))
+	}
+	r.note("rows without a number are left out: %d of %d, such as %s", len(blanks), len(r.rows), r.rowName(blanks[0]))
+	r.rows = slices.DeleteFunc(r.rows, isBlank)
+	return nil
+}
+
+// cellAt says what a row has for target k.
+func (r *reader) cellAt(row Row, k int) string {
+	c := r.tables[row.Table].Labels[k]
+	if cell := c.Cell(row.Index); cell != "" && cell != sheet.Null {
+		return fmt.Sprintf("%s has %.40q in the column %s", r.rowName(row), cell, c)
+	}
+	return fmt.Sprintf("%s is blank in the column %s", r.rowName(row), c)
+}
+
+// parseNumbers returns the value of each row. A target has one notation in all tables.
+func (r *reader) parseNumbers(targets int) ([]target.Value, error) {
+	all := make([]float64, len(r.rows)*targets)
+	commasLikely := slices.ContainsFunc(r.tables, func(t Table) bool { return t.Separator == ';' })
+	for k := range targets {
+		cells := lists.Map(r.rows, func(row Row) string { return r.tables[row.Table].Labels[k].Cell(row.Index) })
+		numbers, at, err := target.ParseCells(cells, commasLikely)
+		if err != nil {
+			return nil, fmt.Errorf("%s, %w", r.cellAt(r.rows[at], k), err)
+		}
+		for i, number := range numbers {
+			all[i*targets+k] = number
+		}
+	}
+	values := make([]target.Value, len(r.rows))
+	for i := range values {
+		values[i].Numbers = all[i*targets:][:targets]
+	}
+	return values, nil
+}
+
+// joinNumbers keeps one row of each image, and returns the values of these examples.
+func (r *reader) joinNumbers(ofRows []target.Value) ([]target.Value, error) {
+	for i := range r.rows {
+		r.rows[i].Label = i
+	}
+	numbers := func(row Row) []float64 { return ofRows[row.Label].Numbers }
+	differing, err := r.firstRows(func(a, b Row) bool { return slices.Equal(numbers(a), numbers(b)) })
+	if err != nil {
+		return nil, err
+	}
+	if len(differing) > 0 {
+		a, b, k := r.Examples[differing[0].example], differing[0].Row, 0
+		for numbers(a)[k] == numbers(b)[k] {
+			k++
+		}
+		return nil, fmt.Errorf("%s, with the values %v and %v in the column %s: keep one row for each image, for example with their mean",
+			r.both(a, b), numbers(a)[k], numbers(b)[k], r.tables[a.Table].Labels[k])
+	}
+	return lists.Map(r.Examples, func(e Row) target.Value { return ofRows[e.Label] }), nil
+}
+
+// TargetsIn returns the columns of another table of the set that have the targets cs, in their order. A
+// table without any of them has no labels.
+func (cs Columns) TargetsIn(t *sheet.Table, free Columns) (Columns, error) {
+	lacking := Columns(lists.Where(cs, func(c *sheet.Column) bool { return !slices.Contains(free, t.Like(c)) }))
+	switch len(lacking) {
+	case 0:
+		return lists.Map(cs, t.Like), nil
+	case len(cs):
+		return nil, nil
+	}
+	return nil, fmt.Errorf("it lacks the column %s of --target-column: give all tables the same headings", lacking)
+}

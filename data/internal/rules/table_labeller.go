@@ -1,0 +1,76 @@
+package rules
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"convoy/data/internal/labels"
+)
+
+// A labeller is the part of reading tables in which classes and numbers differ.
+type labeller interface {
+	// columns chooses among the columns that have no other role.
+	columns(t *labelTable, free labels.Columns) (labels.Columns, error)
+	read([]labels.Table, []labels.Row) (labels.Set, error)
+}
+
+func (l *labelled) labeller() labeller {
+	if l.o.Table.TargetColumn != "" {
+		return byNumbers{l}
+	}
+	return byClasses{l}
+}
+
+type byClasses struct{ *labelled }
+
+func (l byClasses) columns(t *labelTable, free labels.Columns) (labels.Columns, error) {
+	if len(l.tables) > 0 {
+		return l.tables[0].Labels.In(t.Table.Table, free), nil
+	}
+	if l.o.Table.LabelColumn == "" && !l.o.Recorded { // released job files depend on Choose
+		const flagBytes = 1000
+		if classes := labels.OneHot(free); classes != nil {
+			t.oneHot = classes.Flag(t.Table.Table, flagBytes)
+			return classes, nil
+		}
+	}
+	chosen, err := labels.Choose(t.Table.Table, free, l.o.Table.LabelColumn)
+	if l.o.Table.LabelColumn == "" && err == nil {
+		t.labelDoubt = labels.Doubt(t.Table.Table, free, chosen)
+	}
+	return chosen, err
+}
+
+func (l byClasses) read(tables []labels.Table, rows []labels.Row) (labels.Set, error) {
+	return labels.Read(tables, rows, l.o.Table)
+}
+
+type byNumbers struct{ *labelled }
+
+func (l byNumbers) columns(t *labelTable, free labels.Columns) (labels.Columns, error) {
+	if len(l.tables) > 0 {
+		return l.tables[0].Labels.TargetsIn(t.Table.Table, free)
+	}
+	return labels.Wanted(t.Table.Table, free, "--target-column", l.o.Table.TargetColumn)
+}
+
+// read sorts the examples by their images, so that a table can be sorted without changing the set.
+func (l byNumbers) read(tables []labels.Table, rows []labels.Row) (labels.Set, error) {
+	found, err := labels.ReadNumbers(tables, rows, l.o.Table)
+	name := func(e labels.Row) string {
+		t := l.tables[e.Table]
+		if t.content != nil { // the names of its images begin with their rows
+			return t.Files.Cell(e.Index)
+		}
+		return filepath.ToSlash(t.images[e.Index])
+	}
+	slices.SortFunc(found.Examples, func(a, b labels.Row) int {
+		if a.Label != b.Label {
+			return a.Label - b.Label
+		}
+		return cmp.Or(strings.Compare(name(a), name(b)), a.Image-b.Image)
+	})
+	return found, err
+}
