@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/checkpoint/onnx"
+	"convoy/internal/target"
 	"convoy/lab/speed"
 )
 
@@ -102,7 +103,7 @@ func exportUntrained(model, path string) error {
 	if err != nil {
 		return err
 	}
-	file, err := onnx.Encode(layers, net, params, 0, nil)
+	file, err := onnx.Encode(layers, net, params, target.Decoder{}, nil)
 	if err != nil {
 		return err
 	}

@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"slices"
 
-	"convoy/internal/lists"
+	"convoy/internal/target"
 )
 
 // An Answer is the result for one image. The caller owns its Scores.
 type Answer struct {
 	Image ImageInfo
 	// Scores has the network's output for each class, the logits. They are not divided by a
-	// calibrated model's temperature.
+	// calibrated model's temperature. A regression model's are standardised: see Values.
 	Scores []float32
 	// Unfamiliar is true if the image is far from the training images, and so probably of none of the
 	// classes: its Distance is above Description.MaxDistance. If that is 0, both are zero.
 	Unfamiliar bool
 	Distance   float32
 
-	classes *classes
+	outputs *outputs
 }
 
 // A Class is one class in an Answer.
@@ -27,25 +27,47 @@ type Class struct {
 	Name        string
 	Score       float32
 	Probability float64
-	// In a multi-label model, a class is a Label of the image if its probability is above
-	// Threshold. Otherwise both are zero.
+	// In a model with Description.Thresholds, a class is a Label of the image if its probability is
+	// above Threshold. Otherwise both are zero.
 	Label     bool
 	Threshold float64
 }
 
-// Probabilities returns the softmax of the scores, or for a multi-label model the sigmoid of each.
-// A calibrated model first divides the scores by its temperature.
-func (a Answer) Probabilities() []float64 {
-	if a.classes == nil {
-		return nil
-	}
-	if !a.classes.multiLabel {
-		return a.classes.temperature.Softmax(a.Scores)
-	}
-	return lists.Map(a.Scores, a.classes.temperature.Sigmoid)
+// A Value is a regression model's prediction for one target.
+type Value struct {
+	Index int // in Answer.Scores
+	Name  string
+	Value float64 // in the units of the training data
+
+	scale target.Scale
 }
 
-// Best returns the most probable class. It is the zero Class for the Answer that comes with an error.
+// Rounded writes the value for people. It ends at the third digit of the target's standard deviation.
+func (v Value) Rounded() string { return v.scale.Format(v.Value) }
+
+// Values returns a regression model's predictions, in the order of Description.Targets. It returns nil
+// for other models.
+func (a Answer) Values() (values []Value) {
+	if a.outputs == nil {
+		return nil
+	}
+	for i, number := range a.outputs.Decode(a.Scores).Numbers {
+		values = append(values, Value{i, a.outputs.targets[i], number, a.outputs.Scales[i]})
+	}
+	return values
+}
+
+// Probabilities returns the softmax of the scores, or for a multi-label model the sigmoid of each.
+// A calibrated model first divides the scores by its temperature. A regression model has none.
+func (a Answer) Probabilities() []float64 {
+	if a.outputs == nil {
+		return nil
+	}
+	return a.outputs.Probabilities(a.Scores)
+}
+
+// Best returns the first class of Top. It is the zero Class for a regression model, and for the Answer
+// that comes with an error.
 func (a Answer) Best() (best Class) {
 	if top := a.Top(1); len(top) > 0 {
 		best = top[0]
@@ -54,7 +76,8 @@ func (a Answer) Best() (best Class) {
 }
 
 // Top returns the n most probable classes, or all if there are fewer. The highest score comes
-// first, and ties go to the lower index.
+// first, and ties go to the lower index. But a model of two classes with a decision threshold puts its
+// decision first, even if that class is less probable.
 func (a Answer) Top(n int) []Class {
 	return a.ranked(n, func(int) bool { return true })
 }
@@ -62,10 +85,10 @@ func (a Answer) Top(n int) []Class {
 // Labels returns the classes above their thresholds, in the order of Top. There may be none. For a
 // single-label model it is Top(1).
 func (a Answer) Labels() []Class {
-	if a.classes == nil || !a.classes.multiLabel {
+	if a.outputs == nil || a.outputs.cutoffs == nil {
 		return a.Top(1)
 	}
-	return a.ranked(len(a.Scores), a.isLabel)
+	return a.ranked(len(a.Scores), a.labelled())
 }
 
 // Leading returns Top(n), followed by all further Labels.
@@ -79,25 +102,36 @@ func (a Answer) Leading(n int) []Class {
 	return list
 }
 
-func (a Answer) isLabel(i int) bool {
-	return a.classes.multiLabel && a.Scores[i] > a.classes.thresholds[i]
+// labelled returns a function that reports whether the model answers a class.
+func (a Answer) labelled() func(int) bool {
+	labels := a.outputs.Decode(a.Scores).Classes
+	return func(class int) bool {
+		_, found := slices.BinarySearch(labels, int32(class))
+		return found
+	}
 }
 
 // ranked returns the best n of the wanted classes.
 func (a Answer) ranked(n int, wanted func(int) bool) []Class {
 	p := a.Probabilities()
+	if len(p) == 0 {
+		return []Class{}
+	}
+	o, isLabel := a.outputs, a.labelled()
 	order := make([]int, 0, len(p))
 	for i := range p {
 		if wanted(i) {
 			order = append(order, i)
 		}
 	}
-	slices.SortFunc(order, func(i, j int) int { return cmp.Or(cmp.Compare(a.Scores[j], a.Scores[i]), i-j) })
+	slices.SortFunc(order, func(i, j int) int {
+		return cmp.Or(cmp.Compare(a.Scores[j]-o.offsets[j], a.Scores[i]-o.offsets[i]), i-j)
+	})
 	list := make([]Class, max(0, min(n, len(order))))
 	for k, i := range order[:len(list)] {
-		list[k] = Class{Index: i, Name: a.classes.names[i], Score: a.Scores[i], Probability: p[i], Label: a.isLabel(i)}
-		if a.classes.multiLabel {
-			list[k].Threshold = a.classes.temperature.Sigmoid(a.classes.thresholds[i])
+		list[k] = Class{Index: i, Name: o.classes[i], Score: a.Scores[i], Probability: p[i]}
+		if o.cutoffs != nil {
+			list[k].Label, list[k].Threshold = isLabel(i), o.cutoffs[i]
 		}
 	}
 	return list
@@ -116,6 +150,7 @@ type Embedding struct {
 type Explanation struct {
 	Answer
 	Class Class // the class that is explained
+	Value Value // replaces Class in a regression model
 	// Evidence is a grid of Rows × Columns, row by row, over Image.Seen. A value says how much that
 	// place adds to the class's score.
 	Evidence      []float32

@@ -1,4 +1,5 @@
-// Package infer runs inference: it classifies images with a model's file, in pure Go.
+// Package infer runs inference: it classifies images with a model's file, or predicts numbers for
+// them, in pure Go.
 //
 // The file has the network, the names of the classes and every step that prepares an image.
 // Inference is deterministic. An image gets the same scores on every machine, with any number of
@@ -23,16 +24,13 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strconv"
 
 	"convoy/checkpoint/modelfile"
 	"convoy/data/imagefile"
 	"convoy/data/prepare"
-	"convoy/internal/lists"
-	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/host"
+	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/nn"
 	"convoy/nn/onepass"
 )
@@ -66,10 +64,10 @@ type Options struct {
 // maxThreads is more than any machine has.
 const maxThreads = 1 << 12
 
-// A Model is a trained network that classifies images.
+// A Model is a trained network that classifies images, or a regression model.
 type Model struct {
 	file    modelfile.Model
-	classes *classes
+	outputs *outputs
 	steps   *prepare.Files
 	network onepass.Inference
 	cores   *cores
@@ -150,6 +148,9 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 			return nil, err
 		}
 	}
+	if has, want := file.Card.Kind(), file.Recipe.Data.Kind(); has.Has(target.Classes) && !want.Has(target.Classes) {
+		return nil, errors.New("its metadata has lost the scales of its targets: export it again from its run")
+	}
 	if file, err = file.InPrecision(o.Precision); err != nil {
 		return nil, err
 	}
@@ -157,7 +158,7 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 	if err := file.Card.Fits(in.C, in.H, in.W, file.Net.Classes()); err != nil {
 		return nil, err
 	}
-	m := &Model{file: file, classes: classesOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
+	m := &Model{file: file, outputs: outputsOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
 	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Values: o.Values, Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
 	if err != nil {
 		return nil, err
@@ -184,26 +185,6 @@ func batchOf(net *nn.Net, cores int) (int, error) {
 	return max(1, min(images, values/net.Input().Len(), int(host.Memory()/4/int64(cores)/each))), err
 }
 
-// classes says what a network's outputs mean.
-type classes struct {
-	names       []string
-	multiLabel  bool
-	thresholds  []float32 // in logits; only for a multi-label model
-	temperature calibration.Temperature
-}
-
-func classesOf(c *card.Card) *classes {
-	all := &classes{names: c.Classes, multiLabel: c.Several, temperature: c.Calibration.Temperature}
-	for i := len(all.names); i < c.Outputs; i++ {
-		all.names = append(all.names, strconv.Itoa(i))
-	}
-	if c.Several {
-		all.thresholds = make([]float32, c.Outputs)
-		copy(all.thresholds, c.Thresholds)
-	}
-	return all
-}
-
 // Description says what a Model is, and how it computes.
 type Description struct {
 	Network    string // such as "resnet18"
@@ -213,8 +194,13 @@ type Description struct {
 
 	// Classes has a name for each score. They are numbers if the file has no names.
 	Classes []string
+	// Targets replaces Classes in a regression model. It has a name for each of Answer.Values.
+	Targets []string
+	// Positive is the class that a model of two classes should find, or "".
+	Positive string
 	// MultiLabel is true for a multi-label model, in which an image has any number of labels. Thresholds
-	// then has the probability above which each class is a label.
+	// then has the probability above which each class is a label. A model of two classes has
+	// Thresholds if `coordinator model calibrate` gave it a decision threshold.
 	MultiLabel bool
 	Thresholds []float64
 	Features   int // the length of an Embedding
@@ -244,10 +230,11 @@ func (m *Model) Describe() Description {
 	preparation, _ := json.Marshal(f.Card.Input) // it was read as JSON, or checked
 	return Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
-		Classes: slices.Clone(m.classes.names), MultiLabel: m.classes.multiLabel, Several: m.classes.multiLabel, Features: m.network.FeatureLen(),
+		Classes: slices.Clone(m.outputs.classes), Targets: slices.Clone(m.outputs.targets), Positive: m.outputs.positive,
+		MultiLabel: f.Card.Several, Several: f.Card.Several, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation), Precision: modelfile.PrecisionOf(f.Recipe),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
-		Thresholds:  lists.Map(m.classes.thresholds, m.classes.temperature.Sigmoid),
-		Temperature: float32(m.classes.temperature), MaxDistance: f.Card.Calibration.MaxDistance,
+		Thresholds:  slices.Clone(m.outputs.cutoffs),
+		Temperature: float32(m.outputs.Temperature), MaxDistance: f.Card.Calibration.MaxDistance,
 	}
 }

@@ -27,10 +27,14 @@ func (e Explanation) Draw(file []byte, side int) (image.Image, error) {
 
 // Legend says what the colours of Draw's picture mean.
 func (e Explanation) Legend() string {
-	legend := "yellow is the strongest evidence for this class"
+	subject := "this class"
+	if e.Value != (Value{}) {
+		subject = "a higher value"
+	}
+	legend := "yellow is the strongest evidence for " + subject
 	switch {
 	case !slices.ContainsFunc(e.Evidence, func(v float32) bool { return v > 0 }):
-		legend = "no place speaks for this class"
+		legend = "no place speaks for " + subject
 	case len(e.Evidence) == 1:
 		legend = "the network's last maps have one pixel, so they cannot tell places apart"
 	}

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"convoy/data/prepare"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/system/panics"
 	"convoy/kernels"
 	"convoy/nn/onepass"
@@ -81,7 +81,7 @@ func (m *Model) scores() output {
 
 func (m *Model) answer(image ImageInfo, result []float32) Answer {
 	classes := m.file.Net.Classes()
-	a := Answer{Image: image, Scores: slices.Clip(result[:classes]), classes: m.classes}
+	a := Answer{Image: image, Scores: slices.Clip(result[:classes]), outputs: m.outputs}
 	if len(result) > classes {
 		a.Distance, a.Unfamiliar = result[classes], result[classes] > m.file.Card.Calibration.MaxDistance
 	}
@@ -129,14 +129,14 @@ func (m *Model) check(inputs ...*Input) error {
 	return nil
 }
 
-// Best is the class for Explain that stands for the most probable one.
+// Best is the class for Explain that stands for Answer.Best, or for a regression model's first target.
 const Best = -1
 
 // Explain classifies a prepared image, and shows which regions support a class: an index of
-// Answer.Scores, or Best.
+// Answer.Scores, or Best. For a regression model it shows the regions that raise a target.
 func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation, error) {
-	if n := len(m.classes.names); class < Best || class >= n {
-		return Explanation{}, fmt.Errorf("the model has no class %d: its classes are 0 to %d", class, n-1)
+	if n, kind := m.file.Net.Classes(), m.outputs.Kind; class < Best || class >= n {
+		return Explanation{}, fmt.Errorf("the model has no %s %d: its %s are 0 to %d", kind.Noun(1), class, kind.Noun(2), n-1)
 	}
 	if err := m.check(in); err != nil {
 		return Explanation{}, err
@@ -149,14 +149,15 @@ func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation,
 		o.compute(r, image, result)
 		e.Answer = m.answer(in.Image(), result)
 		if class == Best {
-			class = measure.Greatest(e.Scores)
+			class = e.Best().Index
 		}
 		e.Evidence, e.Rows, e.Columns, unexplained = r.Evidence(image, class)
 	})
 	if err = cmp.Or(err, unexplained); err != nil {
 		return Explanation{}, err
 	}
-	e.Class = e.ranked(1, func(i int) bool { return i == class })[0]
+	e.Class = lists.Find(e.Top(len(e.Scores)), func(c Class) bool { return c.Index == class })
+	e.Value = lists.Find(e.Values(), func(v Value) bool { return v.Index == class })
 	return e, nil
 }
 

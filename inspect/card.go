@@ -24,6 +24,7 @@ func (t *Trained) Card() (_ *card.Card, err error) {
 	}
 	c := *base
 	c.Thresholds, c.Calibration = t.thresholds, t.calibration
+	c.Positive, c.ChosenOn = t.positive, t.chosenOn
 	if t.KnowsNames() || !t.numbered() {
 		c.Classes = t.names
 	}

@@ -85,16 +85,22 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 	notes = append(notes, m.UnmatchedValues("the exported network")...)
 	switch format {
 	case ONNX:
-		file, err = onnx.Encode(m.Layers, m.Net, m.Params, float32(m.Card.Calibration.Temperature), meta)
-		return file, notes, err
+		file, err = onnx.Encode(m.Layers, m.Net, m.Params, m.Card.Decoder(), meta)
+		return file, append(notes, t.graphNotes()...), err
 	case Safetensors:
+		if m.Card.Scales != nil {
+			notes = append(notes, "the weights give standardised values: other programs must multiply each by its std and add its mean, which are in the metadata output.scales; an ONNX graph does that itself")
+		}
+		if t.Rule() != "" {
+			notes = append(notes, "Convoy obeys the file's threshold, but the weights are unchanged: other programs must apply the metadata output.thresholds themselves")
+		}
 		file, err = WeightsFile(StateDict(m), meta)
 		return file, notes, err
 	}
 	return nil, nil, fmt.Errorf("format %q: want %s or %s", format, ONNX, Safetensors)
 }
 
-// ExportWithPreprocessing is Export for an ONNX graph from an image's pixels to its probabilities.
+// ExportWithPreprocessing is Export for an ONNX graph from an image's pixels to its answer.
 func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err error) {
 	m, notes, err := t.Exportable()
 	if err != nil {
@@ -111,8 +117,16 @@ func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err er
 	} else {
 		notes = append(notes, m.UnmatchedValues("the graph")...)
 	}
-	notes = append(notes, takes)
+	notes = slices.Concat(notes, []string{takes}, t.graphNotes())
 	return file, append(notes, m.Unmatched("the graph")...), err
+}
+
+// graphNotes says where an ONNX graph has a decision that its first output does not show.
+func (t *Trained) graphNotes() []string {
+	if t.Rule() == "" {
+		return nil
+	}
+	return []string{"the model answers " + t.Rule() + ": read the graph's output labels, because the most probable class may be the other one"}
 }
 
 // valuesTaken describes the input of a graph that takes this many bands, or any number for 0.

@@ -19,8 +19,10 @@ import (
 
 // outputs says what a network's outputs mean.
 type outputs struct {
-	names       []string  // of the classes
-	thresholds  []float32 // see measure.Result; nil if they are not known
+	names       []string      // of the classes
+	thresholds  []float32     // see measure.Result; nil if they are not known
+	chosenOn    card.Examples // see card.Card
+	positive    *int          // likewise
 	calibration card.Calibration
 }
 
@@ -60,13 +62,18 @@ func (t *Trained) SetThresholds(scores []float32) {
 	}
 }
 
+// LacksThresholds reports whether the network needs a threshold for each class, and has none yet.
+func (t *Trained) LacksThresholds() bool {
+	return t.Kind().Has(target.Thresholds) && t.thresholds == nil
+}
+
 // Rows returns the rows of a job's ledger from a step on.
 type Rows func(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
 
 // ReadThresholds loads the thresholds that were recorded when exactly this state was validated. A
 // state in the middle of an epoch has none.
 func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
-	if !t.Several() || t.Recipe.Data.Val == 0 || t.thresholds != nil {
+	if !t.LacksThresholds() || t.Recipe.Data.Val == 0 {
 		return nil
 	}
 	for row, err := range rows(ctx, uint64(max(0, t.Step-1))) {
@@ -88,7 +95,7 @@ func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
 func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, progress func(done, total int)) (note string, _ error) {
 	const half = "all thresholds are 50 %, because "
 	switch {
-	case !t.Several() || t.thresholds != nil:
+	case !t.LacksThresholds():
 		return "", nil
 	case t.Recipe.Data.Untested():
 		return half + "all images were in the job's folds, and none was left to choose them", nil

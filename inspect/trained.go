@@ -91,6 +91,7 @@ func OfModel(file string, m modelfile.Model) (*Trained, error) {
 			return nil, err
 		}
 		t.thresholds, t.calibration = c.Thresholds, c.Calibration
+		t.positive, t.chosenOn = c.Positive, c.ChosenOn
 		if c.Classes != nil {
 			t.SetClassNames(c.Classes, nil)
 		}

@@ -4,28 +4,21 @@ import (
 	"fmt"
 	"math"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/novelty"
+	"convoy/internal/target"
 	"convoy/job/card"
 )
 
-// answers adds the outputs for one image, as package infer computes them: "probabilities" [classes],
-// "labels" [classes] if the model is multi-label, and the scalar "unfamiliar" if its calibration has
-// a summary. logits and features have a row for each view.
+// answers adds the outputs for one image, as package infer computes them: "probabilities" [classes] or
+// "values" [targets], "labels" [classes] if the model has thresholds, and the scalar "unfamiliar" if
+// its calibration has a summary. logits and features have a row for each view.
 func (g *graph) answers(c *card.Card, logits, features value, weights []float32) error {
 	mean := func(x value) value {
 		x.name = g.op("Reshape", g.op("MatMul", g.vectorOf(weights, 1, len(weights)), x.name), g.indices(x.C))
 		return x
 	}
-	logits = mean(logits)
-	cooled, classes := g.cooled(logits, float32(c.Calibration.Temperature)).name, fixed(c.Outputs)
-	if c.Several {
-		thresholds := make([]float32, c.Outputs)
-		copy(thresholds, c.Thresholds)
-		g.output("probabilities", g.op("Sigmoid", cooled), float32Type, classes)
-		g.output("labels", g.op("Greater", logits.name, g.vectorOf(thresholds, c.Outputs)), boolType, classes)
-	} else {
-		g.output("probabilities", g.op("Softmax", cooled), float32Type, classes)
-	}
+	target.Choose(c.Kind(), g.oneClass, g.severalLabels, g.numbers)(c.Decoder(), mean(logits))
 	summary := c.Calibration.Summary
 	if summary == nil {
 		return nil
@@ -41,6 +34,40 @@ func (g *graph) answers(c *card.Card, logits, features value, weights []float32)
 	familiar := g.op("LessOrEqual", g.distance(mean(g.vector(features)).name, summary), g.scalar(c.Calibration.MaxDistance))
 	g.output("unfamiliar", g.op("Not", familiar), boolType)
 	return nil
+}
+
+func (g *graph) oneClass(d target.Decoder, logits value) {
+	g.output("probabilities", g.op("Softmax", g.cooled(logits, float32(d.Temperature)).name), float32Type, fixed(logits.C))
+	g.decision(d, logits, fixed(logits.C))
+}
+
+func (g *graph) severalLabels(d target.Decoder, logits value) {
+	thresholds := make([]float32, logits.C)
+	copy(thresholds, d.Thresholds)
+	g.output("probabilities", g.op("Sigmoid", g.cooled(logits, float32(d.Temperature)).name), float32Type, fixed(logits.C))
+	g.output("labels", g.op("Greater", logits.name, g.vectorOf(thresholds, logits.C)), boolType, fixed(logits.C))
+}
+
+func (g *graph) numbers(d target.Decoder, scores value) {
+	g.output("values", g.restored(scores, d.Scales).name, float32Type, fixed(scores.C))
+}
+
+// restored is target.Scale.Restore in float32.
+func (g *graph) restored(scores value, scales []target.Scale) value {
+	stds := lists.Map(scales, func(s target.Scale) float32 { return float32(s.Std) })
+	means := lists.Map(scales, func(s target.Scale) float32 { return float32(s.Mean) })
+	return g.apply("Add", g.apply("Mul", scores, g.vectorOf(stds, scores.C)), g.vectorOf(means, scores.C))
+}
+
+// decision adds the output "labels" if a model of two classes has a threshold. It is true for the class
+// that leads after the thresholds are subtracted.
+func (g *graph) decision(d target.Decoder, logits value, sides ...message) {
+	if d.Thresholds == nil || !card.Binary(d.Kind, logits.C) {
+		return
+	}
+	const belowZero = -0x1p-126 // the first class wins a tie
+	leads := g.op("MatMul", g.op("Sub", logits.name, g.vectorOf(d.Thresholds, 2)), g.vectorOf([]float32{1, -1, -1, 1}, 2, 2))
+	g.output("labels", g.op("Greater", leads, g.vectorOf([]float32{belowZero, 0}, 2)), boolType, sides...)
 }
 
 func (g *graph) output(name, x string, elements int, sides ...message) {

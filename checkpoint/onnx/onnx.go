@@ -22,6 +22,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/target"
 	"convoy/nn"
 )
 
@@ -32,17 +33,22 @@ const (
 )
 
 // Encode returns the file of a network. net is built from model, and params are its parameters.
-// The logits are divided by temperature, unless that is 0.
-func Encode(model nn.Chain, net *nn.Net, params []float32, temperature float32, metadata map[string]string) ([]byte, error) {
+// The logits are divided by the decoder's temperature. A regression model has the output "values" in
+// their place, and a model of two classes with a threshold has "labels" too.
+func Encode(model nn.Chain, net *nn.Net, params []float32, d target.Decoder, metadata map[string]string) ([]byte, error) {
 	g, in := newGraph(net, params), net.Input()
 	out, _, err := g.network(model, net, value{name: "images", Shape: in})
 	if err != nil {
 		return nil, err
 	}
-	out = g.cooled(out, temperature)
-	g.body = g.body.bytes(graphNode, nodeProto("Identity", "logits", []string{out.name}, nil)).text(graphName, "convoy").
+	name, result := "logits", g.cooled(out, float32(d.Temperature))
+	if d.Scales != nil {
+		name, result = "values", g.restored(out, d.Scales)
+	}
+	g.body = g.body.bytes(graphNode, nodeProto("Identity", name, []string{result.name}, nil)).text(graphName, "convoy").
 		bytes(graphInput, valueProto("images", float32Type, free("batch"), fixed(in.C), fixed(in.H), fixed(in.W))).
-		bytes(graphOutput, valueProto("logits", float32Type, free("batch"), fixed(out.C)))
+		bytes(graphOutput, valueProto(name, float32Type, free("batch"), fixed(out.C)))
+	g.decision(d, out, free("batch"), fixed(out.C))
 	return g.file(metadata)
 }
 

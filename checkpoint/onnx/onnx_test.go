@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/internal/target"
 	"convoy/models"
 	"convoy/nn"
 )
@@ -65,7 +66,7 @@ func TestEveryTypeHasARule(t *testing.T) {
 		if out := g.layer(model[0], value{Shape: in}); out.Len() != layers[len(layers)-2].Out.C {
 			t.Errorf("%s ends in %v", kind, out.Shape)
 		}
-		file, err := Encode(model, net, params, 0, map[string]string{"b": "1", "a": "2"})
+		file, err := Encode(model, net, params, target.Decoder{}, map[string]string{"b": "1", "a": "2"})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
@@ -103,7 +104,7 @@ func encoded(t testing.TB, model nn.Chain, in nn.Shape) (file []byte, net *nn.Ne
 	for i := range params {
 		params[i] = float32(max(0, i-4))
 	}
-	if file, err = Encode(model, net, params, 0, map[string]string{"key": "value"}); err != nil {
+	if file, err = Encode(model, net, params, target.Decoder{}, map[string]string{"key": "value"}); err != nil {
 		t.Fatal(err)
 	}
 	return file, net, params

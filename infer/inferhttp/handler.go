@@ -67,6 +67,8 @@ const statusGone = 499
 //	GET  /health   200
 //	GET  /         a page that takes a dropped photo
 //
+// A regression model answers {"values": [{"name", "value"}]}.
+//
 // Errors are JSON, {"error": cause}. Queued requests are batched dynamically, but none waits for a
 // batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md
 // describes the requests.
@@ -178,7 +180,7 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	case explain:
 		return asJSON(t.explanation)
 	}
-	return asJSON(t.predictions(t.answer))
+	return asJSON(t.result())
 }
 
 func (h *Handler) busy() error {

@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"image/jpeg"
 	"net/http"
+	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/infer"
+	"convoy/internal/text"
 )
 
 // predictionJSON is a class in an answer.
@@ -17,7 +19,7 @@ type predictionJSON struct {
 	Label string  `json:"label"`
 	Score float64 `json:"score"`
 	Class *int    `json:"class,omitempty"` // only from /explain
-	// Only for a multi-label model. Threshold is a probability.
+	// Only for a model with decision thresholds. Threshold is a probability.
 	Threshold      *float64 `json:"threshold,omitempty"`
 	AboveThreshold *bool    `json:"above_threshold,omitempty"`
 	// Only for a model that marks unfamiliar images. They are about the image, but each class repeats
@@ -26,6 +28,38 @@ type predictionJSON struct {
 	Distance   *float32 `json:"distance,omitempty"`
 	// Warning is repeated likewise. It says why the image's values may not suit the model.
 	Warning string `json:"warning,omitempty"`
+}
+
+// valuesJSON is a regression model's answer. Hugging Face has no such task.
+type valuesJSON struct {
+	Values  []valueJSON `json:"values,omitempty"`
+	Warning string      `json:"warning,omitempty"`
+}
+
+type valueJSON struct {
+	Name    string  `json:"name"`
+	Value   float64 `json:"value"`
+	Rounded string  `json:"rounded,omitempty"` // only from /explain
+}
+
+func (t *ticket) values(a infer.Answer) (j valuesJSON) {
+	for _, v := range a.Values() {
+		j.Values = append(j.Values, valueJSON{v.Name, v.Value, text.If(t.explain, v.Rounded())})
+		j.Warning = warningOf(a)
+	}
+	return j
+}
+
+func warningOf(a infer.Answer) string {
+	return cmp.Or(a.Image.Unlike, (a.Image.Lost & imagefile.LostInWindow).String())
+}
+
+// result returns the answer of /predict.
+func (t *ticket) result() any {
+	if list := t.predictions(t.answer); list != nil {
+		return list
+	}
+	return t.values(t.answer)
 }
 
 // defaultTop is that of Hugging Face's pipeline.
@@ -45,7 +79,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		softmax = t.temperature.Softmax(a.Scores)
 	}
 	for _, c := range classes {
-		p := predictionJSON{Label: c.Name, Score: c.Probability, Warning: cmp.Or(a.Image.Unlike, (a.Image.Lost & imagefile.LostInWindow).String())}
+		p := predictionJSON{Label: c.Name, Score: c.Probability, Warning: warningOf(a)}
 		switch t.function {
 		case "softmax":
 			p.Score = softmax[c.Index]
@@ -57,7 +91,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		if t.explain {
 			p.Class = &c.Index
 		}
-		if t.multiLabel {
+		if t.thresholded {
 			p.Threshold, p.AboveThreshold = &c.Threshold, &c.Label
 		}
 		if t.marks {
@@ -70,11 +104,12 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 
 // explanationJSON is the answer of /explain.
 type explanationJSON struct {
-	Predictions []predictionJSON `json:"predictions"`
-	Class       int              `json:"class"` // that is explained
-	Label       string           `json:"label"`
-	Picture     string           `json:"picture"` // a data URL: the upright photo with the map
-	Legend      string           `json:"legend"`
+	Predictions []predictionJSON `json:"predictions,omitempty"`
+	valuesJSON
+	Class   int    `json:"class"` // or the target that is explained
+	Label   string `json:"label"`
+	Picture string `json:"picture"` // a data URL: the upright photo with the map
+	Legend  string `json:"legend"`
 }
 
 // pictureSide is the longer side of an explanation's picture, in pixels.
@@ -82,7 +117,7 @@ const pictureSide = 720
 
 // explain draws the map of a prepared ticket.
 func (m *served) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
-	class, err := t.explained(m.about.Classes)
+	class, err := t.explained(slices.Concat(m.about.Classes, m.about.Targets))
 	if err != nil {
 		return j, err
 	}
@@ -90,7 +125,8 @@ func (m *served) explain(t *ticket, file []byte) (j explanationJSON, _ error) {
 	if err != nil {
 		return j, err
 	}
-	j.Predictions, j.Class, j.Label = t.predictions(e.Answer), e.Class.Index, e.Class.Name
+	j.Predictions, j.valuesJSON = t.predictions(e.Answer), t.values(e.Answer)
+	j.Class, j.Label = cmp.Or(e.Class.Index, e.Value.Index), cmp.Or(e.Class.Name, e.Value.Name)
 	picture, err := e.Draw(file, pictureSide)
 	if err != nil {
 		return j, refusal{err, http.StatusBadRequest}
@@ -109,7 +145,9 @@ type descriptionJSON struct {
 	Step       int             `json:"step"`
 	Digest     string          `json:"digest"`
 	Precision  string          `json:"arithmetic"`
-	Classes    []string        `json:"classes"`
+	Classes    []string        `json:"classes,omitempty"`
+	Targets    []string        `json:"targets,omitempty"`
+	Positive   string          `json:"positive_class,omitempty"`
 	MultiLabel bool            `json:"several_labels"`
 	Thresholds []float64       `json:"thresholds,omitempty"`
 	Input      json.RawMessage `json:"input"`
@@ -126,7 +164,7 @@ func (h *Handler) describe() descriptionJSON {
 	defer m.users.Done()
 	d := m.about
 	return descriptionJSON{
-		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Precision, d.Classes, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
+		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Precision, d.Classes, d.Targets, d.Positive, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting, d.Temperature, d.MaxDistance,
 	}
 }

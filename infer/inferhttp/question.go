@@ -2,6 +2,7 @@ package inferhttp
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"convoy/infer"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/text"
 )
 
 // question has the parameters of a request. Their names are those of Hugging Face's task
@@ -56,6 +58,14 @@ func (q *question) set(name, value string) error {
 	}
 	if !ok {
 		return refuse(http.StatusBadRequest, "%s %.40q: want %s", name, value, want)
+	}
+	return nil
+}
+
+// suits refuses the parameters that need classes, if the model has none.
+func (q question) suits(classes []string) error {
+	if asked := cmp.Or(text.If(q.top > 0, "top_k"), text.If(q.function != "", "function_to_apply")); asked != "" && len(classes) == 0 {
+		return refuse(http.StatusBadRequest, "%s does not work with a regression model: its answers are numbers, so leave it out", asked)
 	}
 	return nil
 }

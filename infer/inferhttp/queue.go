@@ -2,6 +2,7 @@ package inferhttp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -21,8 +22,8 @@ type ticket struct {
 	body        *upload
 
 	// These describe the model that answers. A pointer to it would keep it in memory after Replace.
-	multiLabel, marks bool
-	temperature       calibration.Temperature
+	thresholded, marks bool
+	temperature        calibration.Temperature
 
 	input       *infer.Input
 	answer      infer.Answer
@@ -138,7 +139,7 @@ var scratches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // prepare reports whether a ticket needs scores. Otherwise it has finished the ticket.
 func (h *Handler) prepare(m *served, t *ticket) bool {
-	t.multiLabel, t.marks, t.temperature = m.about.MultiLabel, m.about.MaxDistance > 0, calibration.Temperature(m.about.Temperature)
+	t.thresholded, t.marks, t.temperature = m.about.Thresholds != nil, m.about.MaxDistance > 0, calibration.Temperature(m.about.Temperature)
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
 	scratch.Reset()
@@ -146,6 +147,7 @@ func (h *Handler) prepare(m *served, t *ticket) bool {
 	err := catching(func() error {
 		file, err := t.unpack(t.contentType, t.body.reader(), scratch)
 		t.body.release()
+		err = cmp.Or(err, t.suits(m.about.Classes))
 		if err == nil {
 			t.input, err = m.Prepare(t.ctx, infer.Bytes(file))
 		}

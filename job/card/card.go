@@ -1,5 +1,5 @@
 // Package card describes a model's preprocessing and postprocessing: how the image is prepared,
-// what the classes are called, and how scores become probabilities.
+// what the classes are called, and how scores become probabilities and decisions, or values.
 //
 // Checkpoints and exports carry a card in their metadata, as JSON under the keys "input", "classes"
 // and "output", and "calibration" if it has one. docs/reference/files.md describes them for other programs.
@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -30,14 +29,18 @@ const (
 // Card says how to use a network. Copies share their slices: replace one, but do not change it.
 type Card struct {
 	Input   Input
-	Outputs int      // the number of classes; 0 only in a Partial card
+	Outputs int      // the number of classes or targets; 0 only in a Partial card
 	Classes []string // a name for each output; nil if they are not known
-	// Several is true for a multi-label model. Each output then has its own sigmoid. Otherwise all
-	// share a softmax.
+	// Several is true for a multi-label model. Each output then has its own sigmoid.
 	Several bool
 	// Thresholds holds a multi-label model's decision threshold for each class, as a logit. It is nil
-	// if no validation chose them: then all are 0, a probability of 0.5.
+	// if no validation chose them: then all are 0, a probability of 0.5. A single-label model of two
+	// classes may have them too, and then answers the class whose logit exceeds its threshold by more.
 	Thresholds []float32
+	// ChosenOn names the held-out images on which a calibration chose the Thresholds, if one did.
+	ChosenOn Examples
+	// Positive is the class that a model of two classes should find, or nil.
+	Positive *int
 	// Scales is nil except for regression. Each output is then a standardised target, and Classes names them.
 	Scales []target.Scale
 
@@ -48,8 +51,11 @@ type Card struct {
 // it, and mean and std are its data.InputMoments. classes may be nil. The caller adds what a recipe
 // does not say: Thresholds, Scales, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
 func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
-	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
+	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Kind().Activation() == sigmoid}
 	c.Input.Views = Views(r.Views(t))
+	if class := slices.Index(classes, r.Positive); class >= 0 && r.Positive != "" {
+		c.Positive = &class
+	}
 	return c
 }
 
@@ -87,43 +93,10 @@ func (c *Card) Complete(r job.Recipe, in job.Input) (*Card, error) {
 func (c *Card) Fits(channels, height, width, outputs int) error {
 	in := c.Input
 	if h, w := in.Size(); in.Channels != channels || h != height || w != width || c.Outputs != outputs {
-		return advise(fmt.Errorf("it describes an input of %d×%d×%d and %d classes, but the network has %d×%d×%d and %d",
-			in.Channels, h, w, c.Outputs, channels, height, width, outputs))
+		return advise(fmt.Errorf("it describes an input of %d×%d×%d and %d %s, but the network has %d×%d×%d and %d",
+			in.Channels, h, w, c.Outputs, c.Kind().Noun(c.Outputs), channels, height, width, outputs))
 	}
 	return nil
-}
-
-// The activations turn scores into probabilities.
-const (
-	softmax = "softmax"
-	sigmoid = "sigmoid"
-)
-
-// output is the value of OutputKey.
-type output struct {
-	Activation  string         `json:"activation"`
-	Independent bool           `json:"independent"`
-	Classes     int            `json:"classes"`
-	Thresholds  []float64      `json:"thresholds,omitempty"`
-	Logits      []float32      `json:"logit_thresholds,omitempty"` // the same before temperature and sigmoid, without rounding
-	Default     bool           `json:"default_thresholds,omitempty"`
-	Scales      []target.Scale `json:"scales,omitempty"`
-}
-
-func (c *Card) output() output {
-	if !c.Several {
-		return output{Activation: c.Kind().Activation(), Classes: c.Outputs, Scales: c.Scales}
-	}
-	out := output{Activation: sigmoid, Independent: true, Classes: c.Outputs, Logits: make([]float32, c.Outputs), Default: c.Thresholds == nil}
-	copy(out.Logits, c.Thresholds)
-	for class, logit := range out.Logits {
-		if math.IsNaN(float64(logit)) { // no score is above it
-			logit = math.MaxFloat32
-		}
-		out.Logits[class] = min(max(logit, -math.MaxFloat32), math.MaxFloat32) // JSON has no infinity
-		out.Thresholds = append(out.Thresholds, c.Calibration.Temperature.Sigmoid(logit))
-	}
-	return out
 }
 
 // Write adds the card to a file's metadata. It refuses a card that Read would refuse.
@@ -184,19 +157,17 @@ func read(meta map[string]string) (*Card, error) {
 	if err := decode(meta, OutputKey, maxOutputText, &out); err != nil {
 		return nil, err
 	}
-	c := &Card{Input: in.Input, Outputs: out.Classes, Several: out.Activation == sigmoid, Thresholds: out.Logits, Scales: out.Scales}
-	if out.Default {
-		c.Thresholds = nil
+	c, err := out.card()
+	if err != nil {
+		return nil, err
 	}
+	c.Input = in.Input
 	if text, ok := meta[ClassesKey]; ok {
-		var err error
 		if c.Classes, err = readNames(text); err != nil {
 			return nil, fmt.Errorf("%s: %w", ClassesKey, err)
 		}
 	}
 	switch steps := c.Input.Steps(); {
-	case out.Activation != c.Kind().Activation():
-		return nil, fmt.Errorf("%s has the activation %.40q, want %s or %s", OutputKey, out.Activation, softmax, sigmoid)
 	case c.Partial() && in.Steps == nil:
 		return c, c.Input.checkReleased()
 	case !slices.Equal(in.Steps, steps):
@@ -245,22 +216,8 @@ func readNames(text string) (names []string, _ error) {
 
 // Check returns an error if the card is Partial, contradicts itself or exceeds a limit.
 func (c *Card) Check() error {
-	switch {
-	case c.Outputs < 1 || c.Outputs > maxClasses:
-		return fmt.Errorf("%s has %d classes, want 1 to %d", OutputKey, c.Outputs, maxClasses)
-	case c.Classes != nil && len(c.Classes) != c.Outputs:
-		return fmt.Errorf("%d names for %d classes", len(c.Classes), c.Outputs)
-	case c.Thresholds != nil && !c.Several:
-		return errors.New("thresholds for a network without several labels")
-	case c.Thresholds != nil && len(c.Thresholds) != c.Outputs:
-		return fmt.Errorf("%d thresholds for %d classes", len(c.Thresholds), c.Outputs)
-	case c.Scales != nil && len(c.Scales) != c.Outputs:
-		return fmt.Errorf("%d scales for %d targets", len(c.Scales), c.Outputs)
-	}
-	for _, s := range c.Scales {
-		if err := s.Check(); err != nil {
-			return fmt.Errorf("%s has %w", OutputKey, err)
-		}
+	if err := c.checkOutput(); err != nil {
+		return err
 	}
 	return c.Input.check()
 }

@@ -58,8 +58,12 @@ var errNoPhoto = refusal(codes.PermissionDenied, "this link is only for watching
 type photoAnswer struct {
 	Step       int
 	Classes    []infer.Class
-	Explained  infer.Class
-	Unlabelled bool // multi-label only: no class is above its threshold
+	Values     []infer.Value // of a regression model, which has no Classes
+	Explained  int           // the class or the target of the map
+	Name       string        // of that
+	Noun       string        // "class" or "target"
+	Rule       string        // see inspect.Trained.Rule
+	Unlabelled bool          // multi-label only: no class is above its threshold
 	Changes    string
 	Picture    template.URL
 	Legend     string
@@ -137,7 +141,7 @@ func (v *visit) explainCalibrated(run string, checkpoint *inspect.Trained, file 
 	switch {
 	case err != nil:
 		return nil, err
-	case calibrated != nil:
+	case calibrated != nil && calibrated.Calibration().Temperature != 0:
 		a.Calibrated = calibrated.File
 		return a, nil
 	}
@@ -163,7 +167,8 @@ func explain(ctx context.Context, m *inspect.Trained, file []byte, class int) (*
 	}
 	var urls encoder
 	a := &photoAnswer{
-		Step: m.Step, Classes: e.Answer.Leading(inspect.TopN), Explained: e.Class, Unlabelled: len(e.Labels()) == 0,
+		Step: m.Step, Classes: e.Answer.Leading(inspect.TopN), Values: e.Values(), Unlabelled: len(e.Labels()) == 0,
+		Explained: cmp.Or(e.Class.Index, e.Value.Index), Name: cmp.Or(e.Class.Name, e.Value.Name), Rule: m.Rule(), Noun: m.Kind().Noun(1),
 		Changes: e.Image.Changes.String(), Picture: urls.url(picture), Legend: e.Legend(),
 		MaxDistance: network.Describe().MaxDistance, Distance: e.Distance, Unfamiliar: e.Unfamiliar,
 	}

@@ -13,6 +13,8 @@ function credentials() {
   return token ? { Authorization: "Bearer " + token } : {};
 }
 
+const rule = m => `${m.positive_class} above ${percent(m.thresholds[m.classes.indexOf(m.positive_class)])}`;
+
 // nameModel shows which model the server has, and reports whether that has changed.
 async function nameModel() {
   const response = await fetch("model", { headers: credentials() });
@@ -20,7 +22,10 @@ async function nameModel() {
   if (!response.ok) return false;
   const m = await response.json(), before = named;
   const state = m.step > 0 && `step ${m.step}, digest ${m.digest.slice(0, 12)}`;
-  $("model").textContent = named = [m.name, m.network, `${m.classes.length} classes`, state].filter(Boolean).join(" · ");
+  const [verb, outputs] = m.classes ? ["Classify", `${m.classes.length} classes`] : ["Measure", "regression"];
+  document.querySelector("h1").textContent = verb + " a photo";
+  document.title = verb + " a photo · Convoy";
+  $("model").textContent = named = [m.name, m.network, outputs, m.thresholds && m.positive_class && rule(m), state].filter(Boolean).join(" · ");
   return named !== before;
 }
 
@@ -32,7 +37,7 @@ async function ask(chosen) {
   if (chosen === undefined) {
     $("answer").hidden = true;
     $("unfamiliar").textContent = "";
-    $("status").textContent = "Classifying…";
+    $("status").textContent = "Computing…";
   }
   try {
     if (await nameModel()) chosen = undefined; // the list has the classes of another model
@@ -42,7 +47,7 @@ async function ask(chosen) {
     });
     const answer = await response.json().catch(() => ({ error: `the server answers with status ${response.status}` }));
     if (answer.error) throw new Error(answer.error);
-    if (chosen === undefined) list(answer.predictions);
+    if (chosen === undefined) list(answer.predictions?.map(classRow) ?? answer.values.map(valueRow));
     show(answer);
   } catch (error) {
     if (signal.aborted) return;
@@ -51,6 +56,9 @@ async function ask(chosen) {
   }
 }
 
+const classRow = p => ({ ...p, figure: percent(p.score) });
+const valueRow = (v, index) => ({ class: index, label: v.name, figure: v.rounded });
+
 function list(predictions) {
   $("classes").replaceChildren(...predictions.map(p => {
     const item = $("class").content.cloneNode(true), button = item.querySelector("button");
@@ -58,11 +66,11 @@ function list(predictions) {
     button.onclick = () => ask(p.class);
     item.querySelector(".name").textContent = p.label;
     item.querySelector(".mark").textContent = p.above_threshold ? "✓ above " + percent(p.threshold) : "";
-    item.querySelector(".score").textContent = percent(p.score);
-    item.querySelector("progress").value = p.score;
+    item.querySelector(".score").textContent = p.figure;
+    Object.assign(item.querySelector("progress"), { value: p.score ?? 0, hidden: p.score === undefined });
     return item;
   }));
-  $("status").textContent = `${photo.name}: ${predictions[0].label}, ${percent(predictions[0].score)}`;
+  $("status").textContent = `${photo.name}: ${predictions[0].label}, ${predictions[0].figure}`;
   $("unfamiliar").textContent = predictions[0].unfamiliar ? "Unfamiliar: this photo is unlike the training images, so it may be none of these classes." : "";
 }
 

@@ -44,7 +44,7 @@ var (
 	Export  = Kind{name: "a network that Convoy exported", mode: public, holds: func(path string) bool {
 		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
 	}}
-	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", `{"image":`, "[\n  {\n    \"image\": ")}
+	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
 	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(npy.Wrote)}
 	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
 	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n")}

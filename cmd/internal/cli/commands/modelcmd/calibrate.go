@@ -23,6 +23,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/kernels"
@@ -82,6 +83,9 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+		if err := t.Kind().Refuse(target.Probabilities, "`model calibrate`"); err != nil {
+			return failure.Usage(err)
+		}
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 )
 
@@ -32,7 +33,7 @@ func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run 
 		lack = "this model cannot tell unfamiliar images, so all go to its classes"
 		suffices = func(t *inspect.Trained) bool { return t.Calibration().MaxDistance > 0 }
 	}
-	if f.published.backbone || f.calibrates || suffices(t) {
+	if f.published.backbone || f.calibrates || suffices(t) || !t.Kind().Has(target.Probabilities) {
 		return j
 	}
 	if run == nil || t.IsPublished() {
@@ -109,6 +110,9 @@ func (f *networkFlags) notYetCalibrated(c *cobra.Command, name string) error {
 		t, err := f.open(c, run)
 		if err != nil {
 			return failure.Usagef("%s does not exist, and %w", platform.Quote(name), err)
+		}
+		if !t.Kind().Has(target.Probabilities) {
+			return failure.Usagef("%s does not exist, because a %s model has no calibration: name %s", platform.Quote(name), t.Kind().Adjective(), platform.Quote(dir))
 		}
 		return failure.Usagef("%s does not exist: write it with %v; or name %s for the model without a calibration",
 			platform.Quote(name), f.advice(c, t, run, dir), platform.Quote(dir))

@@ -2,8 +2,8 @@ package modelcmd
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +33,10 @@ func explainCommand() *cobra.Command {
 		Long: `Draws a class activation map over an image, and shows the prediction. Yellow
 marks the regions that contribute most to the score of the most probable class,
 or of --class. Parts that were cropped before the network saw the image are
-grey. The image is read as by ` + "`coordinator model predict`" + `.` + networkHelp,
+grey. The image is read as by ` + "`coordinator model predict`" + `.
+
+For a regression model, yellow marks the regions that raise the value of its
+first target, or of the target that --class names.` + networkHelp,
 		Example: `  coordinator model explain runs/pets photo.jpg -o map.png
   coordinator model explain runs/pets photo.jpg --class dog -o map.png`,
 		Args: cobra.ExactArgs(2),
@@ -60,13 +63,14 @@ grey. The image is read as by ` + "`coordinator model predict`" + `.` + networkH
 type ExplanationJSON struct {
 	File string `json:"file"`
 	PredictionJSON
-	Explained classJSON `json:"explained"`
+	Explained      *classJSON `json:"explained,omitempty"`
+	ExplainedValue *valueJSON `json:"explained_value,omitempty"` // replaces it for a regression model
 	CalibratedJSON
 }
 
 func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {
-	shown := choice{Description: m.Describe()}
-	class, err := classCalled(f.class, shown.Classes)
+	shown := choice{}.forModel(m)
+	class, err := classCalled(f.class, slices.Concat(shown.Classes, shown.Targets))
 	if err != nil {
 		return err
 	}
@@ -82,15 +86,10 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if err != nil {
 		return cmp.Or(c.Context().Err(), failure.Usage(err))
 	}
-	short := func(name string) string { return text.Abridged([]string{name}, 60)[0] }
-	g := picture.Grid{Title: short(e.Class.Name) + ": " + text.Percent(e.Class.Probability), Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
-	if best := e.Best(); best.Index != e.Class.Index {
-		g.Lines = append(g.Lines, fmt.Sprintf("the most probable class is %s, %s", short(best.Name), text.Percent(best.Probability)))
-	}
-	if e.Unfamiliar {
-		g.Lines = append(g.Lines, "the image is unfamiliar, so it may be of none of the classes")
-	}
-	g.Lines = append(g.Lines, shown.Network+" on "+short(filepath.Base(e.Image.Name)), e.Legend())
+	j := ExplanationJSON{File: file.Path, PredictionJSON: shown.json(e.Answer), CalibratedJSON: m.calibrated}
+	name, figure, remarks := shown.explained(&j, e)
+	g := picture.Grid{Title: inTitle(name) + ": " + figure, Lines: remarks, Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
+	g.Lines = append(g.Lines, shown.Network+" on "+inTitle(filepath.Base(e.Image.Name)), e.Legend())
 	if err := file.Draw(g.Draw); err != nil {
 		return err
 	}
@@ -99,8 +98,11 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 			return err
 		}
 	}
-	return f.out.Print(c, ExplanationJSON{file.Path, shown.json(e.Answer), shown.classJSON(e.Class), m.calibrated}, "%s: the map of %s", file.Path, e.Class.Name)
+	return f.out.Print(c, j, "%s: the map of %s", file.Path, name)
 }
+
+// inTitle shortens a name for a picture.
+func inTitle(name string) string { return text.Abridged([]string{name}, 60)[0] }
 
 // classCalled returns the class of --class.
 func classCalled(given string, names []string) (int, error) {

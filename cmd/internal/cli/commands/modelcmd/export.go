@@ -44,7 +44,10 @@ state_dict that PyTorch expects. The metadata of both has the names of the
 classes, and says how to preprocess an image. For a multi-label model it also
 has the decision thresholds. A path that ends in a slash becomes a folder that
 timm or Transformers loads, with class names and preprocessing. The output
-appears only once it is complete.` + networkHelp,
+appears only once it is complete.
+
+The ONNX graph of a regression model returns values in the units of its training
+data. A graph of two classes with a decision threshold has the output "labels".` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 --with-preprocessing -o pets.onnx
   coordinator model export runs/resnet18-1 -o pets/
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors

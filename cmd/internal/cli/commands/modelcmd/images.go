@@ -18,6 +18,7 @@ import (
 	"convoy/infer"
 	"convoy/inspect"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -51,6 +52,8 @@ func (f *imageFlags) inputs(args []string) []string {
 // A classifier is a network that is ready for the user's images.
 type classifier struct {
 	*infer.Model
+	kind      target.Kind
+	rule      string // see inspect.Trained.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
 	calibrated CalibratedJSON
@@ -83,6 +86,7 @@ func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classif
 	if m.Model, err = t.Model(f.options); err != nil {
 		return m, failure.Usage(err)
 	}
+	m.kind, m.rule = t.Kind(), t.Rule()
 	m.macs, m.identify = t.Net.MACs(), func() (string, error) { return identify(t, f.options) }
 	m.search.All = cmp.Or(f.options.Values.Intensity, t.Recipe.Data.Values.Intensity) != job.Intensity{}
 	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {

@@ -216,7 +216,7 @@ func (s subject) prepare(c *cobra.Command, t *inspect.Trained, threads int) erro
 // findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
 // none, it returns a note.
 func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (string, error) {
-	if !t.Several() {
+	if !t.LacksThresholds() {
 		return "", nil
 	}
 	if s.run != nil {

@@ -20,6 +20,7 @@ import (
 	"convoy/cmd/internal/cli/sorter"
 	"convoy/infer"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -58,7 +59,11 @@ says when it did so. --as-is uses the whole image instead; add --invert if the
 figure is dark on light.
 
 A multi-label network gives each class an independent probability. All classes
-above their thresholds are shown, and marked as the image's labels.
+above their thresholds are shown, and marked as the image's labels. A model of
+two classes with a decision threshold shows its decision first.
+
+A regression model shows the value of each target, in the units of its training
+data. CSV then has the columns file, predicted_NAME for each target, and error.
 
 A model from ` + "`coordinator model calibrate`" + ` also marks unfamiliar images, which
 probably belong to none of its classes. JSON and CSV then have the fields
@@ -121,7 +126,12 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 		return err
 	}
 	return f.withClassifier(c, args[0], func(m classifier) error {
-		f.choice.Description = m.Describe()
+		asked := cmp.Or(text.If(f.sortInto != "", "--sort-into"), text.If(f.choice.top > 0, "--top"), text.If(f.choice.all, "--all-scores"))
+		if err := m.kind.Refuse(target.Classes, asked); err != nil && asked != "" {
+			return failure.Usage(err)
+		}
+		note(c, text.If(m.rule != "", "the model answers "+m.rule))
+		f.choice = f.choice.forModel(m)
 		if fromParent(args[1:]) {
 			return f.answerRequests(c, m, format)
 		}

@@ -2,7 +2,6 @@ package modelcmd
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -11,10 +10,9 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/text"
+	"convoy/internal/target"
 	"convoy/internal/text/printable"
 )
 
@@ -53,31 +51,41 @@ func (d plainDocument) add(row []byte) error {
 	return err
 }
 
-// A choice says which classes of an image are shown.
+// A choice says which parts of an answer are shown.
 type choice struct {
 	infer.Description
 	top int // 0 for the format's default
 	all bool
+
+	presenter
 }
 
-func (c choice) of(a infer.Answer) []infer.Class {
-	if c.all {
-		return a.Top(len(c.Classes))
-	}
-	return a.Leading(cmp.Or(c.top, inspect.TopN))
+// A presenter writes the answers of one kind of model.
+type presenter interface {
+	lines(a infer.Answer) string // of text; each begins with a line break
+	fill(j *PredictionJSON, a infer.Answer)
+	// headings returns the columns of CSV after the file's, and rows their cells.
+	headings() []string
+	rows(a infer.Answer) [][]string
+	// entries returns about the largest number of classes or values that are shown for an image.
+	entries() int
+	// explained names what a map shows, with its figure and remarks, and adds it to j.
+	explained(j *ExplanationJSON, e infer.Explanation) (name, figure string, remarks []string)
+}
+
+// forModel completes the choice of the flags.
+func (c choice) forModel(m classifier) choice {
+	c.Description = m.Describe()
+	classes := classPresenter{c.Description, c.top, c.all}
+	c.presenter = target.Choose[presenter](m.kind, classes, labelPresenter{classes}, valuePresenter{c.Targets})
+	return c
 }
 
 // rowBytes is about the most that a format writes for an image.
 func (c choice) rowBytes() int {
-	const classBytes = 100
-	if c.all {
-		return classBytes * len(c.Classes)
-	}
-	return classBytes * min(len(c.Classes), cmp.Or(c.top, inspect.TopN))
+	const entryBytes = 100
+	return entryBytes * c.entries()
 }
-
-// marks reports whether the model marks unfamiliar images.
-func (c choice) marks() bool { return c.MaxDistance > 0 }
 
 // textFormat is for people. They find unread files on stderr.
 type textFormat struct{ choice }
@@ -86,19 +94,8 @@ func (textFormat) unread(io.Writer, string, error) error { return nil }
 func (textFormat) document(to io.Writer) document        { return plainDocument{to} }
 
 func (f textFormat) answer(to io.Writer, a infer.Answer) error {
-	var lines strings.Builder
-	lines.WriteString(strings.TrimSuffix(printable.Sprintf("%s, %d×%d: %s", a.Image.Name, a.Image.Width, a.Image.Height, a.Image.Changes), ": "))
-	labelled := false
-	for _, c := range f.of(a) {
-		lines.WriteString(printable.Sprintf("\n  %6.2f %%  %s", 100*c.Probability, c.Name))
-		lines.WriteString(text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold))))
-		labelled = labelled || c.Label
-	}
-	lines.WriteString(text.If(f.Several && !labelled, "\n  no class is above its threshold"))
-	if a.Unfamiliar {
-		fmt.Fprintf(&lines, "\n  unfamiliar, so it may be none of these: its distance %.3g is above %.3g", a.Distance, f.MaxDistance)
-	}
-	_, err := fmt.Fprintln(to, lines.String())
+	head := strings.TrimSuffix(printable.Sprintf("%s, %d×%d: %s", a.Image.Name, a.Image.Width, a.Image.Height, a.Image.Changes), ": ")
+	_, err := fmt.Fprintln(to, head+f.lines(a))
 	return err
 }
 
@@ -107,7 +104,8 @@ type PredictionJSON struct {
 	Image       string      `json:"image"`
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
-	Predictions []classJSON `json:"predictions"` // the most probable first
+	Predictions []classJSON `json:"predictions,omitempty"` // in the order of infer.Answer.Top
+	Values      []valueJSON `json:"values,omitempty"`      // of a regression model, which has no Predictions
 	// Labels is set only for multi-label models. It lists the classes above their thresholds, and may
 	// be empty.
 	Labels *[]string `json:"labels,omitempty"`
@@ -131,13 +129,6 @@ type boxJSON struct {
 	Height int `json:"height"`
 }
 
-type classJSON struct {
-	Class       int      `json:"class"`
-	Name        string   `json:"name"`
-	Probability float64  `json:"probability"`
-	Threshold   *float64 `json:"threshold,omitempty"` // for multi-label models
-}
-
 // UnreadJSON is the line of `model predict -o jsonl` for a file without an answer.
 type UnreadJSON struct {
 	Image string `json:"image"`
@@ -148,28 +139,9 @@ func (c choice) json(a infer.Answer) PredictionJSON {
 	p, changes := a.Image, a.Image.Changes
 	j := PredictionJSON{Image: p.Name, Height: p.Height, Width: p.Width, Turned: changes.Turned, Background: changes.Background, Inverted: changes.Inverted}
 	j.Bands, j.Intensity = changes.Values.Bands.String(), changes.Values.Intensity.String()
-	if c.Several {
-		j.Labels = &[]string{}
-	}
-	if c.marks() {
-		j.Unfamiliar, j.Distance = &a.Unfamiliar, &a.Distance
-	}
-	for _, class := range c.of(a) {
-		j.Predictions = append(j.Predictions, c.classJSON(class))
-		if class.Label {
-			*j.Labels = append(*j.Labels, class.Name)
-		}
-	}
+	c.fill(&j, a)
 	if at := changes.Figure; !at.Empty() {
 		j.Figure = &boxJSON{at.Min.X, at.Min.Y, at.Dx(), at.Dy()}
-	}
-	return j
-}
-
-func (c choice) classJSON(class infer.Class) classJSON {
-	j := classJSON{Class: class.Index, Name: class.Name, Probability: class.Probability}
-	if c.Several {
-		j.Threshold = &class.Threshold
 	}
 	return j
 }
@@ -207,31 +179,15 @@ type arrayDocument struct{ cli.JSONList }
 
 func (d *arrayDocument) add(row []byte) error { return d.Copy(string(row)) }
 
-// csvFormat has a row for an image's most probable class, or for each of its top classes. For a
-// multi-label model it has a row for each label, or one row without a label.
+// csvFormat begins each row with the file.
 type csvFormat struct{ choice }
 
+// errorColumn says why a file has no answer.
+const errorColumn = "error"
+
 func (f csvFormat) answer(to io.Writer, a infer.Answer) error {
-	var more []string
-	if f.marks() {
-		more = []string{strconv.FormatBool(a.Unfamiliar), strconv.FormatFloat(float64(a.Distance), 'g', -1, 32)}
-	}
-	if f.all {
-		for _, p := range a.Probabilities() {
-			more = append(more, shortest(p))
-		}
-	}
-	classes := a.Labels()
-	switch {
-	case len(classes) == 0:
-		return csvRow(to, a.Image.Name, "", "", "", more)
-	case f.top > 0 && f.Several:
-		classes = classes[:min(f.top, len(classes))]
-	case f.top > 0:
-		classes = a.Top(f.top)
-	}
-	for _, c := range classes {
-		if err := csvRow(to, a.Image.Name, c.Name, shortest(c.Probability), "", more); err != nil {
+	for _, cells := range f.rows(a) {
+		if err := csvRow(to, a.Image.Name, cells); err != nil {
 			return err
 		}
 	}
@@ -242,24 +198,14 @@ func (f csvFormat) answer(to io.Writer, a infer.Answer) error {
 func shortest(x float64) string { return strconv.FormatFloat(x, 'g', -1, 64) }
 
 func (f csvFormat) unread(to io.Writer, path string, why error) error {
-	return csvRow(to, path, "", "", why.Error(), make([]string, len(f.more())))
+	headings := f.headings()
+	cells := make([]string, len(headings))
+	cells[slices.Index(headings, errorColumn)] = csvout.Text(why.Error())
+	return csvRow(to, path, cells)
 }
 
-// more returns the headings of the columns after the first four.
-func (f csvFormat) more() (headings []string) {
-	if f.marks() {
-		headings = []string{"unfamiliar", "distance"}
-	}
-	if f.all {
-		for _, name := range f.Classes {
-			headings = append(headings, "score_"+name) // a class may be called "file"
-		}
-	}
-	return headings
-}
-
-func csvRow(to io.Writer, path, label, score, problem string, more []string) error {
-	return (&csvout.Writer{To: to}).Row(append([]string{csvout.Path(path), csvout.Text(label), score, csvout.Text(problem)}, more...)...)
+func csvRow(to io.Writer, path string, cells []string) error {
+	return (&csvout.Writer{To: to}).Row(append([]string{csvout.Path(path)}, cells...)...)
 }
 
 // renameInCSV replaces the file's name in the first cell of each line of row[start:].
@@ -277,7 +223,7 @@ func renameInCSV(row []byte, start int, from, to string) []byte {
 }
 
 func (f csvFormat) document(to io.Writer) document {
-	return &csvDocument{csvout.Writer{To: to}, append([]string{"file", "label", "score", "error"}, f.more()...)}
+	return &csvDocument{csvout.Writer{To: to}, append([]string{"file"}, f.headings()...)}
 }
 
 type csvDocument struct {

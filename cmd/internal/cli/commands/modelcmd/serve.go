@@ -44,7 +44,9 @@ func serveCommand() *cobra.Command {
 		Short: "Serve a model for inference over HTTP",
 		Long: `Runs an HTTP inference server. POST /predict takes an image as the request body
 or as a file in a multipart form. It returns [{"label", "score"}], highest score
-first, so Hugging Face's InferenceClient works with it.
+first, so Hugging Face's InferenceClient works with it. A model of two classes
+with a decision threshold puts its decision first. A regression model returns
+{"values": [{"name", "value"}]}.
 
 The web UI at / shows
 class activation maps. GET /health, /model and /metrics describe the server. On

@@ -25,6 +25,7 @@ import (
 	"convoy/internal/netplan"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -70,7 +71,8 @@ the weights that --pretrained downloads.`,
 type summaryFlags struct {
 	inspect.SummaryOptions
 	auxiliary bool
-	values    job.Values // of a trained network
+	kind      target.Kind // of a job
+	values    job.Values  // of a trained network
 	published publishedFlags
 	cluster   remote.Flags
 }
@@ -124,7 +126,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 				return failure.Usage(err)
 			}
 			sum.Bands, sum.Intensity = s.values.Bands.String(), s.values.Intensity.String()
-			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum) })
+			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum, s.kind) })
 		},
 	}
 	c.Flags().Var((*inputs.ImageShape)(&s.Input), "input", "channels, height and width of an image, as in 3x32x32 (default: that of the model, or of the job's data)")
@@ -224,7 +226,7 @@ func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 		s.Algorithm = r.Algorithm
 	}
 	if !flags.Changed("classes") {
-		s.Classes = r.Data.Classes
+		s.Classes, s.kind = r.Data.Classes, r.Data.Kind()
 	}
 	if s.Input == (nn.Shape{}) {
 		s.Input, err = models.ShapeOf(r)
@@ -234,9 +236,9 @@ func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 
 func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.String() }
 
-func printSummary(w io.Writer, s inspect.Summary) error {
+func printSummary(w io.Writer, s inspect.Summary, kind target.Kind) error {
 	out := cli.Printer{To: w}
-	out.Printf("%s for images of %s and %d classes\n\n", s.Model, shapeOf(s.Input), s.Classes)
+	out.Printf("%s for images of %s and %d %s\n\n", s.Model, shapeOf(s.Input), s.Classes, kind.Noun(s.Classes))
 	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "FIELD", "STRIDE", "ALGORITHM", "ACTIVATIONS"}}
 	examples, total := max(1, s.Batch), 0
 	for _, l := range s.Layers {

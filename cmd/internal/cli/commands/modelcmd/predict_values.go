@@ -1,0 +1,51 @@
+package modelcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"convoy/infer"
+	"convoy/internal/lists"
+	"convoy/internal/text/printable"
+)
+
+// valuePresenter shows the values of a regression model.
+type valuePresenter struct{ targets []string }
+
+func (p valuePresenter) entries() int { return len(p.targets) }
+
+func (valuePresenter) lines(a infer.Answer) string {
+	values, width := a.Values(), len("100.00 %")
+	for _, v := range values {
+		width = max(width, len(v.Rounded()))
+	}
+	var lines strings.Builder
+	for _, v := range values {
+		fmt.Fprintf(&lines, "\n  %*s  %s", width, v.Rounded(), printable.Text(v.Name))
+	}
+	return lines.String()
+}
+
+type valueJSON struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"` // in the units of the training data
+}
+
+func (valuePresenter) fill(j *PredictionJSON, a infer.Answer) {
+	j.Values = lists.Map(a.Values(), func(v infer.Value) valueJSON { return valueJSON{v.Name, v.Value} })
+}
+
+// headings has a prefix for each name, so that the table can be joined with the true values, and no
+// heading is a formula.
+func (p valuePresenter) headings() []string {
+	return append(lists.Map(p.targets, func(name string) string { return "predicted_" + name }), errorColumn)
+}
+
+func (valuePresenter) rows(a infer.Answer) [][]string {
+	return [][]string{append(lists.Map(a.Values(), func(v infer.Value) string { return shortest(v.Value) }), "")}
+}
+
+func (valuePresenter) explained(j *ExplanationJSON, e infer.Explanation) (name, figure string, remarks []string) {
+	j.ExplainedValue = &valueJSON{e.Value.Name, e.Value.Value}
+	return e.Value.Name, e.Value.Rounded(), nil
+}
