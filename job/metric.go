@@ -66,8 +66,8 @@ func (f File) fitsLabels(d Data) (key string, err error) {
 		return "data", fmt.Errorf("data set %s evaluates %d examples, but for %s data with %d %s the limit is %d: take a smaller validation or test split",
 			d.Name, examples, kind.Adjective(), d.Classes, kind.Noun(d.Classes), maxAnswers/row)
 	}
-	for _, k := range [][2]string{{"early_stop.metric", f.EarlyStop.Metric}, {"checkpoint.best", f.BestBy()}} {
-		if err := d.CheckMetric(k[1]); k[1] != "" && err != nil {
+	for _, k := range [][2]string{{"early_stop.metric", f.EarlyStop.Metric}, {"checkpoint.best", f.Checkpoint.Best}} {
+		if err := d.CheckMetric(k[1]); k[1] != "" && k[1] != BestNone && err != nil {
 			return k[0], fmt.Errorf("%s %w", k[0], err)
 		}
 	}
