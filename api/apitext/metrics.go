@@ -40,19 +40,23 @@ func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
 			case m.Name == measure.BalancedAccuracy:
 				return math.Abs(value-s.Accuracy) > 0.01
 			}
-			return s.Several() && m.Name != measure.Accuracy
+			return !s.Kind().Has(target.Ranking) && m.Name != measure.Accuracy
 		}
 		if slices.ContainsFunc(all, shows) {
 			metrics = append(metrics, m.Name)
 		}
 	}
-	switch {
-	case len(metrics) > 0:
+	if len(metrics) > 0 {
 		return metrics
-	case slices.Contains(deciding, measure.MeanAP): // nothing is evaluated yet
-		return []string{measure.MeanAP}
 	}
-	return []string{measure.Accuracy}
+	// Nothing is evaluated yet, so only a deciding metric can show that accuracy will not lead.
+	unranked := func(metric string) bool { return !target.Measuring(metric).Has(target.Ranking) }
+	return []string{cmp.Or(lists.Find(deciding, unranked), measure.Accuracy)}
+}
+
+// AccuracyWords names the accuracy of a kind. Unless the classes compete, all of an example's must be right.
+func AccuracyWords(k target.Kind) string {
+	return cmp.Or(text.If(k.Has(target.Ranking), "accuracy"), "exact match")
 }
 
 // Heading returns a metric's heading in a table.
@@ -78,7 +82,7 @@ func Results(s *api.Scores, metrics []string, hasTop5 bool) (figures [][2]string
 	for _, metric := range append([]string{measure.Loss}, metrics...) {
 		figures = append(figures, [2]string{Words(metric), Metric(s, metric)})
 	}
-	if !slices.Contains(metrics, measure.MeanAP) {
+	if target.Measuring(metrics...).Has(target.Ranking) {
 		figures = append(figures, [2]string{"top-5", text.If(hasTop5, text.Percent(s.GetTop5()))})
 	}
 	return figures

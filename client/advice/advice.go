@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/ledger"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -61,7 +62,7 @@ func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
 
 // judged reports whether a job has an accuracy to judge by.
 func judged(history []ledger.Epoch, r job.Recipe) bool {
-	return len(history) > 0 && r.Simulated() == 0 && !r.Data.Several() && !r.Data.Untested()
+	return len(history) > 0 && r.Simulated() == 0 && r.Data.Kind().Has(target.Ranking) && !r.Data.Untested()
 }
 
 func besideGuessing(e ledger.Epoch, r job.Recipe) string {

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"cmp"
 	"fmt"
 
 	"convoy/api"
@@ -63,8 +62,7 @@ func (j *ComparisonJSON) Rows(testExamples int) [][]string {
 	if j.Taught > 0 {
 		remark := fmt.Sprintf("the teacher trained on %d of the %d test images", j.Taught, testExamples)
 		if pooled := j.Teacher.CrossValidated; pooled != nil {
-			_, multiLabel := j.Teacher.TestMetrics[job.MetricMeanAP]
-			remark += "; its cross-validated " + cmp.Or(text.If(multiLabel, "exact match"), "accuracy") + " is " + text.Percent(*pooled)
+			remark += "; its cross-validated " + apitext.AccuracyWords(j.Teacher.TestMetrics.kind()) + " is " + text.Percent(*pooled)
 		}
 		rows = append(rows, []string{"optimistic", remark})
 	}

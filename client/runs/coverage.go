@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -44,7 +45,7 @@ func (e Evaluated) unknownClasses() []Caution {
 		omitted = "a label of " + omitted
 	}
 	c.Text = fmt.Sprintf("The network does not know the class%s %s, so the figures leave out %s. With those images counted as mistakes, the %s is %s. Train on images of %s, or use the network's own names.",
-		text.If(n > 1, "es"), u.Listed, omitted, cmp.Or(text.If(e.Scores.Several(), "exact match ratio"), "accuracy"), text.Percent(accuracy), these(n))
+		text.If(n > 1, "es"), u.Listed, omitted, cmp.Or(text.If(e.Scores.Kind().Has(target.Ranking), "accuracy"), "exact match ratio"), text.Percent(accuracy), these(n))
 	return []Caution{c}
 }
 

@@ -2,6 +2,8 @@ package runs
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"convoy/api"
 	"convoy/internal/lists"
@@ -22,6 +24,8 @@ func MetricsOf(s *api.Scores) (all Metrics) {
 	}
 	return all
 }
+
+func (all Metrics) kind() target.Kind { return target.Measuring(slices.Collect(maps.Keys(all))...) }
 
 // measured is the reverse of MetricsOf.
 func (all Metrics) measured() *api.Measured {
@@ -77,7 +81,7 @@ func fieldsOf(s *api.Scores, withTop5 bool) (loss, accuracy, top5 *float64) {
 	if s == nil {
 		return nil, nil, nil
 	}
-	if withTop5 && !s.Several() {
+	if withTop5 && s.Kind().Has(target.Ranking) {
 		top5 = &s.Top5
 	}
 	return &s.Loss, &s.Accuracy, top5

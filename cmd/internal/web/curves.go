@@ -143,9 +143,9 @@ func (c curves) Staged() bool {
 	return slices.ContainsFunc(c.Runs, func(r run) bool { return len(r.History.stages) > 0 })
 }
 
-// Several reports whether any of the runs is multi-label.
-func (c curves) Several() bool {
-	return slices.ContainsFunc(c.Runs, func(r run) bool { return dataOf(r.JobStatus).Several() })
+// MatchesExactly reports whether the accuracy of any run is its exact match ratio.
+func (c curves) MatchesExactly() bool {
+	return slices.ContainsFunc(c.Runs, func(r run) bool { return r.HasAccuracy() && !r.HasTop1() })
 }
 
 // Cautions says why the runs' results may mislead.

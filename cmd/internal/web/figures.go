@@ -10,6 +10,7 @@ import (
 	"convoy/api/apitext"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -60,16 +61,17 @@ func dataOf(j *api.JobStatus) job.Data {
 	return recipe.Data
 }
 
-// leadingOf returns the primary metric of some jobs: mAP if all are multi-label.
+// leadingOf returns the primary metric of some jobs. If theirs differ, it is the first in target.Metrics.
 func leadingOf(jobs ...*api.JobStatus) string {
-	if len(jobs) == 0 || slices.ContainsFunc(jobs, func(j *api.JobStatus) bool { return !dataOf(j).Several() }) {
-		return measure.Accuracy
-	}
-	return measure.MeanAP
+	own := lists.Map(runsOf(jobs...), run.Leading)
+	return cmp.Or(lists.Find(target.MetricNames(), func(metric string) bool { return slices.Contains(own, metric) }), measure.Accuracy)
 }
 
 // Leading returns the job's primary metric, for views that show only one.
-func (r run) Leading() string { return leadingOf(r.JobStatus) }
+func (r run) Leading() string {
+	d := dataOf(r.JobStatus)
+	return d.Kind().Leading(d.Classes)
+}
 
 // deciding returns the metric that chooses the job's best epoch, if its history is known.
 func (r run) deciding() []string {

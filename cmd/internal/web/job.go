@@ -13,8 +13,10 @@ import (
 	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/job"
 	"convoy/job/query"
 )
 
@@ -144,6 +146,12 @@ func (r run) Validates() bool { return dataOf(r.JobStatus).Val > 0 }
 
 // Untested reports whether the job has no examples to evaluate.
 func (r run) Untested() bool { return dataOf(r.JobStatus).Untested() }
+
+// HasAccuracy reports whether the job's steps count correct answers.
+func (r run) HasAccuracy() bool { return dataOf(r.JobStatus).Kind().Measures(job.MetricAccuracy) }
+
+// HasTop1 reports whether that accuracy is the top-1 accuracy.
+func (r run) HasTop1() bool { return dataOf(r.JobStatus).Kind().Has(target.Ranking) }
 
 // Cautions says why the job's result may mislead.
 func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }

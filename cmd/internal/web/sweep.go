@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/internal/numeric/measure"
@@ -70,11 +71,10 @@ func (v *visit) sweepNamed(id string) view {
 
 // sumUp chooses the metrics to show, and describes the winner.
 func (s *sweepView) sumUp(metric string) {
-	leading, all := measure.Accuracy, []*api.Scores{}
+	leading, all := apitext.Shown([]string{metric})[0], []*api.Scores{}
 	for _, t := range s.Sweep.Trials {
-		all = append(all, t.Deciding())
-		if t.Deciding().Several() || metric == measure.MeanAP {
-			leading = measure.MeanAP
+		if t.Epochs > 0 {
+			leading, all = t.Deciding().Leading(), append(all, t.Deciding())
 		}
 	}
 	s.Validates, s.Metrics = s.Sweep.Split() != api.SplitOf(nil), shownMetrics(leading, []string{metric}, all...)

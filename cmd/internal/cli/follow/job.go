@@ -14,6 +14,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -56,16 +57,16 @@ func historyRows(history []runs.EpochJSON, deciding []string) [][]string {
 	top5 := func(e runs.EpochJSON) string {
 		return text.If(cmp.Or(e.ValidationTop5, e.TestTop5) != nil, text.Percent(e.Deciding().Top5))
 	}
-	metrics, several := apitext.Shown(deciding, last.Deciding()), last.Deciding().Several()
+	metrics, ranked := apitext.Shown(deciding, last.Deciding()), last.Deciding().Kind().Has(target.Ranking)
 	add("EPOCH", func(e runs.EpochJSON) string { return fmt.Sprint(e.Epoch) })
 	add("LR", func(e runs.EpochJSON) string { return fmt.Sprintf("%.4g", e.LearningRate) })
 	add("TRAIN LOSS", func(e runs.EpochJSON) string { return text.Loss(e.TrainLoss) })
-	if !several {
+	if ranked {
 		add("TRAIN ACCURACY", func(e runs.EpochJSON) string { return text.Percent(e.TrainAccuracy) })
 	}
 	evaluated(cmp.Or(text.If(last.Validation() != nil, "VAL"), "TEST")+" LOSS", job.MetricLoss)
 	for _, metric := range metrics {
-		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && !several, "TOP-1"), apitext.Heading(metric)), metric)
+		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && ranked, "TOP-1"), apitext.Heading(metric)), metric)
 	}
 	if len(metrics) == 1 && !untested || top5(last) != "" {
 		add("TOP-5", top5)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"convoy/api"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -107,7 +108,8 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 		split, done = row.Split()+"/", int(row.Step) // after an early stop, the recipe has a training step here
 	}
 	values := [][]byte{scalar(split+"loss", row.LossSum/examples)}
-	if !r.Data.Several() {
+	ranked := r.Data.Kind().Has(target.Ranking)
+	if ranked {
 		values = append(values, scalar(split+"accuracy", float64(row.Correct)/examples))
 	}
 	for _, m := range row.Measured.GetMetrics() {
@@ -115,7 +117,7 @@ func stepEvent(r *job.Recipe, recent []*api.LedgerRow) []byte {
 	}
 	if row.Evaluation {
 		values = append(values, scalar("epoch", float64(row.Epoch)))
-		if r.Data.Classes > 5 && !r.Data.Several() {
+		if r.Data.Classes > 5 && ranked {
 			values = append(values, scalar(split+"top5", float64(row.Top5)/examples))
 		}
 	} else {

@@ -10,10 +10,11 @@ import (
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/job"
 	"convoy/job/query"
 )
 
@@ -50,7 +51,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 		tests, validations, pooled = append(tests, s.Test()), append(validations, s.Validation), append(pooled, s.Pooled())
 	}
 	leading := apitext.Leading(slices.Concat(tests, validations, pooled)...)
-	heading, key := strings.ToUpper(leading), cmp.Or(text.If(leading == apitext.Words(job.MetricMeanAP), job.MetricMeanAP), leading)
+	heading, key := strings.ToUpper(leading), cmp.Or(lists.Find(target.MetricNames(), func(name string) bool { return apitext.Words(name) == leading }), leading)
 	rows := [][]string{{"JOB", "PHASE", "EPOCH", "STEP", "LOSS", heading, "SUBMITTED"}}
 	for i, s := range jobs {
 		rows = append(rows, []string{
