@@ -62,7 +62,7 @@ func (p *previousRun) matchClasses(j source.Job) (note string, err error) {
 	if fits, err := p.rearrange(j.Recipe, change.Rows); err != nil || !fits {
 		return "", cmp.Or(err, source.OtherClasses(p.run, j.File, change))
 	}
-	return fmt.Sprintf("%d of %d classes continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, run, change), nil
+	return fmt.Sprintf("%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
 }
 
 // rearrange makes the run's state one for the network of r, in which each class has the given row of

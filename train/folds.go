@@ -17,7 +17,8 @@ import (
 
 // CrossValidation is the pooled result of a Summary with data.folds. It has Folds, Examples, Accuracy
 // (0 to 1) with its 95 % Interval, Metrics by name, the number of Suspects, and the paths
-// CalibratedFile, SuspectsFile and SuspectsPicture.
+// CalibratedFile, SuspectsFile and SuspectsPicture. A regression has Intervals, Baselines and Targets in place
+// of Accuracy and Interval.
 type CrossValidation = runs.CrossValidationJSON
 
 // foldJobs returns the jobs that train the folds of the folder's job.

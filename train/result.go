@@ -30,6 +30,10 @@ type (
 	// other metrics by name, such as job.MetricMacroF1. For a multi-label model, Thresholds has the
 	// probability above which each class is predicted. With data.folds it has a [CrossValidation], and
 	// TestAccuracy and TestLoss are NaN if the set has no test split.
+	//
+	// A regression has no accuracy, so those fields are NaN or nil. Its TestMetrics have job.MetricMAE,
+	// job.MetricRMSE and job.MetricR2, as means over the targets. TestBaselines has the same metrics for the
+	// best constant guess, and TestTargets has a [Target] for each of the first eight targets.
 	Summary = runs.Result
 	// Epoch is an element of a Summary's History. It has Epoch (from 1), LearningRate, TrainLoss,
 	// TrainAccuracy, Seconds, and pointers to the figures of its evaluation: ValidationLoss,
@@ -40,8 +44,11 @@ type (
 	// SHA256 of its checkpoint.
 	Best = runs.BestJSON
 	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, UnlabelledExamples,
-	// ValidationExamples, TestExamples and TestSource.
+	// ValidationExamples, TestExamples and TestSource. If TargetKind is job.TargetNumbers, Classes counts the targets.
 	Data = runs.DataJSON
+	// Target has the Name of a numeric target, its MAE, RMSE and R2, and the ConstantMAE and ConstantRMSE of
+	// the best constant guess.
+	Target = runs.TargetJSON
 	// Comparison has the figures of a Summary's Student and Teacher, each with Model, TestAccuracy and the
 	// Latency for an image in seconds. Only a job with a teacher has one.
 	Comparison = runs.ComparisonJSON
@@ -63,7 +70,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
 		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s), Unfamiliar: s.GetUnfamiliar(),
-		CrossValidation: runs.PooledOf(s.GetCrossValidation()),
+		CrossValidation: runs.PooledOf(s),
 	}
 	if res.Best != nil {
 		res.Best.Thresholds = h.Thresholds(res.Best.Epoch)

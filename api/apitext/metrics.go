@@ -2,6 +2,7 @@ package apitext
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -24,10 +25,32 @@ func Metric(s *api.Scores, metric string) string {
 	return text.If(ok, target.MetricNamed(metric).Format(value))
 }
 
+// Baseline returns the value of a metric for the best constant guess, or "" if the evaluation has none.
+func Baseline(s *api.Scores, metric string) string {
+	value, ok := s.Baseline(metric)
+	return text.If(ok, cmp.Or(text.If(value == 0, "0"), target.MetricNamed(metric).Format(value)))
+}
+
+// Bounded returns the metric of a cross-validation's pooled figures that has a confidence interval.
+func Bounded(pooled *api.Scores) string {
+	if _, ok := pooled.Metric(measure.Accuracy); ok {
+		return measure.Accuracy
+	}
+	return pooled.Leading()
+}
+
+// Interval writes a range of a metric's values, such as "91.0 to 94.5 %".
+func Interval(metric string, low, high float64) string {
+	if m := target.MetricNamed(metric); !m.Share {
+		return m.Format(low) + " to " + m.Format(high)
+	}
+	return fmt.Sprintf("%.1f to %.1f %%", 100*low, 100*high)
+}
+
 // Shown returns the names of the metrics to display for some evaluations, without the loss. For a
 // multi-label set these are all but accuracy. For a single-label set they are accuracy, and
-// balanced accuracy where the two differ by more than a point. The deciding metrics are shown in
-// any case.
+// balanced accuracy where the two differ by more than a point. For regression they are all, but only
+// R² for several targets, whose units may differ. The deciding metrics are shown in any case.
 func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
 	for _, m := range target.Metrics {
 		shows := func(s *api.Scores) bool {
@@ -37,6 +60,8 @@ func Shown(deciding []string, all ...*api.Scores) (metrics []string) {
 				return false
 			case slices.Contains(deciding, m.Name) || m.Name == s.Leading():
 				return true
+			case len(s.Measured.GetTargets()) > 1:
+				return false
 			case m.Name == measure.BalancedAccuracy:
 				return math.Abs(value-s.Accuracy) > 0.01
 			}

@@ -18,8 +18,8 @@ import (
 )
 
 // Of returns at most two sentences for a finished job. It returns "" if the network learned, or if
-// there are too few examples to tell. Multi-label jobs have no accuracy to judge by, so only the
-// cautions of package runs apply to them. again is the shell command that trains the recipe's
+// there are too few examples to tell. Multi-label and regression jobs have no accuracy to judge by,
+// so only the cautions of package runs apply to them. again is the shell command that trains the recipe's
 // resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`.
 func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	if fault := OfOptimizer(history, r, again); fault != "" || !judged(history, r) {

@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/nn/zoo"
@@ -38,7 +39,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 		return Step{"start from pretrained weights, usually far more accurate", train(f, append(teacherOf(f), "--pretrained")...)}
 	case !photos(d) || f.Weights.From == "" || f.Weights.Partial || f.Teacher.From != "":
 		return Step{}
-	case !weak(s) && m.Probe:
+	case !weak(s) && m.Probe && d.Kind().Has(target.Probabilities):
 		f.Data.Folds = 0
 		return Step{"teach a far faster network, best with --unlabelled-data", train(f, "--model", fastModel, "--pretrained", "--teacher", dir)}
 	case !weak(s):
@@ -48,7 +49,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
 	case d.Labelled() >= fewPerClass*d.Classes && slices.Contains(f.Weights.Freeze, gradient.Backbone):
 		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", zoo.BeforeLastBlocks)}
 	}
-	return Step{"more images help most: see which classes need them, and whether labels are wrong", Mistakes(dir)}
+	return Step{"more images help most: see which " + wordsFor(d.Kind()).lacking + " need them, and whether labels are wrong", Mistakes(d.Kind(), dir).Args}
 }
 
 // MoreEffort returns the step that repeats a weak run with a higher effort, or the zero Step. flags
@@ -77,12 +78,32 @@ func Folds(f job.File, d job.Data, path string, isImported func(dir string) bool
 	if d.ValShare > 0 && !isImported(f.Data.Dir) {
 		args = append(args, "--validation", "none")
 	}
-	return Step{"cross-validate on all images, calibrate, and find wrong labels", args}
+	return Step{"cross-validate on all images, " + wordsFor(d.Kind()).folds, args}
 }
 
-// Mistakes returns the command that evaluates each class of a run, and draws the worst mistakes.
-func Mistakes(dir string) []string {
-	return []string{"model", "eval", dir, "--mistakes-picture", "mistakes.png"}
+// Mistakes returns the step that evaluates a run in detail, and draws the worst mistakes.
+func Mistakes(k target.Kind, dir string) Step {
+	w := wordsFor(k)
+	return Step{w.evaluate + ", and draw the worst mistakes", slices.Concat([]string{"model", "eval", dir}, w.evalFlags, []string{"--mistakes-picture", "mistakes.png"})}
+}
+
+// Predict returns the step that tries a run's model on an image.
+func Predict(k target.Kind, dir string) Step {
+	return Step{wordsFor(k).predict + " your own image", []string{"model", "predict", dir, "IMAGE"}}
+}
+
+// words are the parts of the steps that depend on the kind of target.
+type words struct {
+	lacking, folds, evaluate, predict string
+	evalFlags                         []string
+}
+
+func wordsFor(k target.Kind) words {
+	classes := words{lacking: "classes", folds: "calibrate, and find wrong labels", evaluate: "evaluate each class", predict: "classify"}
+	return target.Choose(k, classes, classes, words{
+		lacking: "values", folds: "for a surer result", evaluate: "plot predicted against true values", predict: "predict the values of",
+		evalFlags: []string{"--plot", "predicted.png"},
+	})
 }
 
 // weak looks at the balanced accuracy too, because the classes that matter are often rare.
@@ -90,7 +111,7 @@ func weak(s *api.Scores) bool {
 	if s == nil {
 		return false
 	}
-	return slices.ContainsFunc([]string{s.Leading(), job.MetricBalancedAccuracy}, func(metric string) bool {
+	return slices.ContainsFunc([]string{s.Kind().Score(), job.MetricBalancedAccuracy}, func(metric string) bool {
 		score, measured := s.Metric(metric)
 		return measured && score < weakScore
 	})
@@ -115,6 +136,9 @@ func train(f job.File, flags ...string) []string {
 	}
 	if !f.ClassWeights.IsZero() {
 		args = append(args, "--class-weights", f.ClassWeights.String())
+	}
+	if f.Positive != "" {
+		args = append(args, "--positive", f.Positive)
 	}
 	if f.Data.Folds > 0 {
 		args = append(args, "--folds", strconv.Itoa(f.Data.Folds))

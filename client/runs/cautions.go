@@ -3,14 +3,12 @@ package runs
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"convoy/api"
 	"convoy/internal/lists"
-	"convoy/internal/numeric/fmath"
-	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -28,12 +26,14 @@ type Caution struct {
 	// These are for NeverPredicted, and for NoBetterThanCommonest, which includes it.
 	Unpredicted      []string `json:"unpredicted_classes,omitempty"` // the first five
 	UnpredictedCount int      `json:"unpredicted_count,omitempty"`
+	// Unlearned is for NoBetterThanConstant. It names those of the first eight targets to which that applies.
+	Unlearned []string `json:"unlearned_targets,omitempty"`
 	// These are for Cropped.
 	CroppedImages float64 `json:"cropped_images_share,omitempty"`
 	CroppedLength float64 `json:"cropped_length_share,omitempty"`
 	// BetterEpoch is for WorseStage.
 	BetterEpoch int `json:"better_epoch,omitempty"`
-	// These are for FewExamples, and Examples also for UnknownClasses. There is no interval for multi-label data.
+	// These are for FewExamples, and Examples also for UnknownClasses. Only single-label data has an interval.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
 	// These are for the kinds of leakage.
@@ -58,6 +58,7 @@ type Caution struct {
 // These are the kinds of cautions.
 const (
 	NoBetterThanCommonest = "no_better_than_commonest" // the same answer for all examples would do as well
+	NoBetterThanConstant  = "no_better_than_constant"  // likewise, for regression
 	NeverPredicted        = "never_predicted"          // a class has examples, but is never the answer
 	FewExamples           = "few_examples"             // the figures depend much on chance
 	Copies                = "copies"                   // evaluated examples are also training examples
@@ -121,113 +122,27 @@ func Remarks(advice string, cautions []Caution) string {
 // A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases.
 const oneSided = 1.645
 
-// answers cautions if a network is no better than the majority-class baseline, or never predicts
-// some classes. The two have one remedy, so they are one caution.
-func (e Evaluated) answers() []Caution {
-	m := e.Scores.Measured
-	if m.GetLabels() == 0 {
-		return nil
-	}
-	c := Caution{Kind: NoBetterThanCommonest, Unpredicted: lists.Map(m.SomeUnpredicted, e.name), UnpredictedCount: int(m.Unpredicted)}
-	if e.Scores.Several() {
-		c.Text = e.likeEqualScores()
-	} else if c.Text = e.likeCommonest(); c.Text != "" {
-		c.Commonest, c.CommonestShare = e.name(m.Commonest), e.share(m.CommonestExamples)
-	}
-	switch {
-	case c.Text == "" && m.Unpredicted == 0:
-		return nil
-	case c.Text == "":
-		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+". "
-	case m.Unpredicted > 0:
-		c.Text += "The network never predicts " + classList(c.Unpredicted, c.UnpredictedCount) + ". "
-	}
-	c.Text += e.remedy()
-	return []Caution{c}
+// A critic has the cautions that differ between the kinds of target.
+type critic struct {
+	answers     func(Evaluated) []Caution // if one answer for all examples would do as well
+	fewExamples func(Evaluated) []Caution
+	handed      string // examples of targets that mirroring changes
 }
 
-// likeCommonest returns a sentence unless the accuracy is significantly above the commonest class's
-// share.
-func (e Evaluated) likeCommonest() string {
-	m, accuracy := e.Scores.Measured, e.Scores.Accuracy
-	share := e.share(m.CommonestExamples)
-	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
-		return ""
-	}
-	return fmt.Sprintf("The %s is %s than always answering %.40q, which gives %s. ",
-		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share))
+func (e Evaluated) critic() critic {
+	return target.Choose(e.Scores.Kind(),
+		critic{Evaluated.likeCommonest, Evaluated.uncertainAccuracy, "arrows or letters"},
+		critic{Evaluated.likeEqualScores, Evaluated.rareClass, "arrows or letters"},
+		critic{Evaluated.likeConstant, Evaluated.uncertainErrors, "positions or angles"})
 }
 
-// likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a
-// class's average precision is its prevalence. Random scores give about ln(n)/n more.
-func (e Evaluated) likeEqualScores() string {
-	m, n := e.Scores.Measured, float64(e.Examples)
-	share := e.share(m.Labels) / float64(m.Occurring)
-	precision, _ := e.Scores.Metric(measure.MeanAP)
-	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+float64(e.luck(share)) {
-		return ""
-	}
-	return fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",
-		e.of("mAP"), notBetter(precision, share), text.Percent(share))
-}
-
-// luck returns by how much chance may raise a share of the examples.
-func (e Evaluated) luck(share float64) float64 {
-	return oneSided * math.Sqrt(share*(1-share)/float64(e.Examples))
-}
-
-func notBetter(figure, than float64) string {
-	if figure > than {
-		return "not clearly better"
-	}
-	return "no better"
-}
-
-const balanceClasses = "The classes are unequal: train with --sampling balanced or --class-weights balanced."
-
-// remedy says how a network comes to tell all its classes apart.
-func (e Evaluated) remedy() string {
-	m, r := e.Scores.Measured, e.Recipe
-	balanced, _ := e.Scores.Metric(measure.BalancedAccuracy)
-	chance := 1 / float64(m.Occurring)
-	switch {
-	case lacksParts(e.Set.Counts, r.Data):
-		return "What tells the classes apart may be in the channels, pages or frames that are not read."
-	case m.Unequal() && r.ClassWeights.IsZero() && r.Sampling == "":
-		return balanceClasses
-	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
-		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
-	case r.Stored() == job.Start{} && r.Data.Channels == 3:
+// moreTraining is the remedy for a network that has learned little, if no cause stands out.
+func (e Evaluated) moreTraining() string {
+	if e.Recipe.Stored() == (job.Start{}) && e.Recipe.Data.Channels == 3 {
 		return "Train with --pretrained, on more examples, or for more --epochs."
 	}
 	return "Train for more --epochs, or on more examples."
 }
-
-// An accuracy is uncertain if its confidence interval reaches further than this on each side.
-// Multi-label metrics are uncertain if a class has fewer examples.
-const widestMargin, fewestOfClass = 0.03, 30
-
-func (e Evaluated) fewExamples() []Caution {
-	c := Caution{Kind: FewExamples, Examples: e.Examples}
-	low, high := measure.Wilson(e.Scores.Accuracy, float64(e.Examples))
-	if e.Split == PooledSplit { // the mistakes of folds are correlated
-		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
-	}
-	switch rarest := e.Scores.Measured.GetRarestExamples(); {
-	case e.Scores.Several() && rarest > 0 && rarest < fewestOfClass:
-		c.Text = fmt.Sprintf("The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))
-	case !e.Scores.Several() && high-low > 2*widestMargin:
-		c.Interval = []float64{low, high}
-		c.Text = fmt.Sprintf("With only %d %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence). More of them narrow this.",
-			e.Examples, e.of("example"+text.If(e.Examples > 1, "s")), 100*low, 100*high)
-		c.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
-	default:
-		return nil
-	}
-	return []Caution{c}
-}
-
-func (e Evaluated) share(examples uint32) float64 { return float64(examples) / float64(e.Examples) }
 
 // of puts the split before a noun.
 func (e Evaluated) of(noun string) string { return strings.TrimSpace(e.Split + " " + noun) }

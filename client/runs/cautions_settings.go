@@ -32,7 +32,7 @@ const goodScore = 0.95
 
 func (e Evaluated) cropped(s *api.JobStatus) []Caution {
 	lost := crop.InJob(e.Recipe, s.GetAspectRatios)
-	score, _ := e.Scores.Metric(e.Scores.Leading())
+	score, _ := e.Scores.Metric(e.Scores.Kind().Score())
 	if balanced, measured := e.Scores.Metric(job.MetricBalancedAccuracy); measured { // defects are often rare
 		score = min(score, balanced)
 	}
@@ -43,7 +43,9 @@ func (e Evaluated) cropped(s *api.JobStatus) []Caution {
 		"The centre crop %s. If their ends matter, train with `%s`.", lost, crop.Flags(e.Recipe.Input))}}
 }
 
-const stopMirroring = "If left and right matter, as for arrows or letters, train with `--set augment.flip=false`."
+func (e Evaluated) stopMirroring() string {
+	return "If left and right matter, as for " + e.critic().handed + ", train with `--set augment.flip=false`."
+}
 
 // poorTuning is a score that fine-tuning exceeds on most sets.
 const poorTuning = 0.8
@@ -58,9 +60,9 @@ func (e Evaluated) mirrored(c *api.Course) []Caution {
 	if !flips || c.GetLast() == nil || c.Staged != nil {
 		return nil
 	}
-	guesses := e.answers() != nil && !e.Scores.Measured.Unequal()
+	guesses := e.critic().answers(e) != nil && !e.Scores.Measured.Unequal()
 	if tunedBadly := len(r.Stages) > 1 && c.Last.Score < poorTuning; !guesses && !tunedBadly {
 		return nil
 	}
-	return []Caution{{Kind: Mirrored, Text: "The training mirrored half of the images. " + stopMirroring}}
+	return []Caution{{Kind: Mirrored, Text: "The training mirrored half of the images. " + e.stopMirroring()}}
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/gradient"
+	"convoy/internal/target"
 	"convoy/internal/text"
 )
 
@@ -28,30 +28,34 @@ func (e Evaluated) worseStage(course *api.Course) []Caution {
 	}
 	earlier, augment := r.Stages[before.Stage], r.Stages[last.Stage].Augmentation(r.Augment)
 	mirrors, evaluated := augment.Flip && !earlier.Augmentation(r.Augment).Flip, cmp.Or(r.Data.Val, r.Data.Test)
+	metric := target.MetricNamed(e.Scores.Kind().Score())
 	fall := func(figure string, from, to float64) string {
-		return fmt.Sprintf("the %s fell from %s after epoch %d to %s. ", figure, text.Percent(from), before.Epoch, text.Percent(to))
+		return fmt.Sprintf("the %s fell from %s after epoch %d to %s. ", figure, metric.Format(from), before.Epoch, metric.Format(to))
 	}
 	c := Caution{Kind: WorseStage, BetterEpoch: int(before.Epoch), Text: fmt.Sprintf("Stage %d", last.Stage+1) + text.If(mirrors, ", which mirrors images,")}
-	score := cmp.Or(text.If(r.Data.Val > 0, "validation "), "test ") + apitext.Words(e.Scores.Leading())
-	collapsed := lowest.GetEpoch() > before.Epoch && falls(before.Score, lowest.Score, evaluated, leastCollapse)
+	score := cmp.Or(text.If(r.Data.Val > 0, "validation "), "test ") + metric.Words
+	collapsed := lowest.GetEpoch() > before.Epoch && falls(metric, before.Score, lowest.Score, evaluated, leastCollapse)
 	switch {
-	case falls(before.Score, last.Score, evaluated, leastFall):
+	case falls(metric, before.Score, last.Score, evaluated, leastFall):
 		c.Text += " made the model worse: " + fall(score, before.Score, last.Score)
 	case collapsed && last.Score < before.Score:
-		c.Text += " made the model worse: " + fall(score, before.Score, lowest.Score) + "It recovered only to " + text.Percent(last.Score) + ". "
-	case mirrors && !augment.Mixes() && !falls(last.Score, before.Score, evaluated, 0) &&
-		falls(min(before.TrainAccuracy, before.Score), last.TrainAccuracy, r.Data.Train, leastConfusion):
+		c.Text += " made the model worse: " + fall(score, before.Score, lowest.Score) + "It recovered only to " + metric.Format(last.Score) + ". "
+	case mirrors && e.Scores.Kind().Has(target.Classes) && !augment.Mixes() && !falls(metric, last.Score, before.Score, evaluated, 0) &&
+		falls(metric, min(before.TrainAccuracy, before.Score), last.TrainAccuracy, r.Data.Train, leastConfusion):
 		c.Text += " seems to confuse the classes: " + fall("training accuracy", before.TrainAccuracy, last.TrainAccuracy)
 	default:
 		return nil
 	}
-	c.Text += cmp.Or(text.If(mirrors, stopMirroring+" Otherwise try"), "Try") + " a lower --lr"
+	c.Text += cmp.Or(text.If(mirrors, e.stopMirroring()+" Otherwise try"), "Try") + " a lower --lr"
 	c.Text += text.If(slices.Contains(earlier.Freeze, gradient.Backbone), ", or `--freeze backbone`") + "."
 	return []Caution{c}
 }
 
-// falls reports whether a share of n examples has fallen by more than least, and than chance explains.
-func falls(from, to float64, n int, least float64) bool {
-	variance := (float64(from*(1-from)) + float64(to*(1-to))) / float64(n)
-	return from-to > max(least, oneSided*math.Sqrt(variance))
+// falls reports whether a score of n examples has fallen by more than least, and than chance explains.
+func falls(metric target.Metric, from, to float64, n int, least float64) bool {
+	variance := float64(from*(1-from)) + float64(to*(1-to))
+	if !metric.Share { // 1 − R² is a mean of squares, and the square of a normal residual has the variance 2σ⁴
+		variance = 4 * (1 - from) * (1 - to)
+	}
+	return from-to > max(least, oneSided*math.Sqrt(variance/float64(n)))
 }

@@ -39,7 +39,7 @@ func (j *PerformanceJSON) SetScores(s *api.Scores) {
 func (j PerformanceJSON) String() string {
 	figure := ""
 	if j.TestAccuracy != nil {
-		s := scoresOf(new(0.0), j.TestAccuracy, nil, j.TestMetrics)
+		s := scoresOf(new(0.0), j.TestAccuracy, nil, measuredOf(j.TestMetrics, nil, nil))
 		figure = fmt.Sprintf("test %s %s, ", apitext.Words(s.Leading()), apitext.Metric(s, s.Leading()))
 	}
 	return fmt.Sprintf("%s: %s%s ms an image", printable.Text(j.Model), figure, text.Significant(1000*j.Latency))

@@ -17,7 +17,7 @@ import (
 )
 
 // Evaluated says what a network was trained on, and what one evaluation has scored. Every command that
-// prints an accuracy fills one in, and passes it to CautionsFor.
+// prints a metric fills one in, and passes it to CautionsFor.
 type Evaluated struct {
 	Scores   *api.Scores
 	Examples int                    // that were scored
@@ -111,7 +111,7 @@ func CautionsFor(e Evaluated) []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return slices.Concat(e.answers(), e.fewExamples(), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings))
+	return slices.Concat(e.critic().answers(e), e.critic().fewExamples(e), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its

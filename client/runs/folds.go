@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/data/core"
 	"convoy/digest"
@@ -135,12 +136,17 @@ type CrossValidationJSON struct {
 	Folds    int `json:"folds"`
 	Examples int `json:"examples"`
 	// Accuracy is of all held-out predictions, 0 to 1. For a multi-label set it is the exact match ratio.
+	// For regression it is NaN, and Interval is empty.
 	Accuracy    float64   `json:"pooled_accuracy"`
 	Interval    []float64 `json:"accuracy_interval"` // 95 % confidence
 	Metrics     Metrics   `json:"pooled_metrics,omitempty"`
 	MultiLabel  bool      `json:"multi_label,omitempty"`
 	Suspects    int       `json:"suspect_count"`
 	Temperature float32   `json:"temperature,omitempty"` // none with too few examples
+	// These are for regression. Intervals has the 95 % confidence interval of mae, or of r2 with several targets.
+	Intervals map[string][]float64 `json:"pooled_intervals,omitempty"`
+	Baselines Metrics              `json:"pooled_baselines,omitempty"`
+	Targets   []TargetJSON         `json:"pooled_targets,omitempty"`
 	// These are set where the files were written.
 	CalibratedFile  string `json:"calibrated_file,omitempty"`
 	SuspectsFile    string `json:"suspects_file,omitempty"`
@@ -149,35 +155,53 @@ type CrossValidationJSON struct {
 
 // CrossValidationOf sums up held-out predictions. It returns nil for nil.
 func CrossValidationOf(h *folds.HeldOut) *CrossValidationJSON {
-	if h == nil {
-		return nil
-	}
-	return PooledOf(h.Pooled())
+	return PooledOf(WithFolds(&api.JobStatus{}, h))
 }
 
-// PooledOf converts a result, which may be nil.
-func PooledOf(v *api.CrossValidation) *CrossValidationJSON {
+// PooledOf converts the result of a job's folds. It returns nil if the status has none.
+func PooledOf(s *api.JobStatus) *CrossValidationJSON {
+	v, pooled := s.GetCrossValidation(), s.Pooled()
 	if v == nil {
 		return nil
 	}
 	j := &CrossValidationJSON{
-		Folds: int(v.Folds), Examples: int(v.Examples), Accuracy: v.Accuracy, Interval: []float64{v.Low, v.High},
-		Metrics: Metrics{}, MultiLabel: v.MultiLabel, Suspects: int(v.Suspects), Temperature: v.Temperature,
+		Folds: int(v.Folds), Examples: int(v.Examples), Accuracy: accuracyFor(pooled.Kind(), v.Accuracy),
+		Metrics: byName(v.Metrics), Baselines: BaselinesOf(pooled), Targets: TargetsOf(pooled, s.ClassNames),
+		MultiLabel: v.MultiLabel, Suspects: int(v.Suspects), Temperature: v.Temperature,
 	}
-	for _, m := range v.Metrics {
-		j.Metrics[m.Name] = m.Value
+	if metric := apitext.Bounded(pooled); metric == job.MetricAccuracy {
+		j.Interval = []float64{v.Low, v.High}
+	} else {
+		j.Intervals = map[string][]float64{metric: {v.Low, v.High}}
 	}
 	return j
 }
 
+// IntervalOf returns the 95 % confidence interval of a metric. Only one metric has one.
+func (j *CrossValidationJSON) IntervalOf(metric string) (low, high float64, ok bool) {
+	ends := j.Intervals[metric]
+	if metric == job.MetricAccuracy {
+		ends = j.Interval
+	}
+	if len(ends) != 2 {
+		return 0, 0, false
+	}
+	return ends[0], ends[1], true
+}
+
 // message is the reverse of PooledOf.
 func (j *CrossValidationJSON) message() *api.CrossValidation {
-	if j == nil || len(j.Interval) != 2 {
+	if j == nil {
+		return nil
+	}
+	pooled := j.Scores()
+	low, high, ok := j.IntervalOf(apitext.Bounded(pooled))
+	if !ok {
 		return nil
 	}
 	return &api.CrossValidation{
-		Folds: uint32(j.Folds), Examples: uint32(j.Examples), Accuracy: j.Accuracy, Low: j.Interval[0], High: j.Interval[1],
-		Metrics: j.Metrics.measured().GetMetrics(), MultiLabel: j.MultiLabel, Suspects: uint32(j.Suspects), Temperature: j.Temperature,
+		Folds: uint32(j.Folds), Examples: uint32(j.Examples), Accuracy: pooled.Accuracy, Low: low, High: high, Measured: pooled.Measured,
+		Metrics: j.Metrics.list(), MultiLabel: j.MultiLabel, Suspects: uint32(j.Suspects), Temperature: j.Temperature,
 	}
 }
 
@@ -198,5 +222,5 @@ func (j *CrossValidationJSON) Scores() *api.Scores {
 	if j == nil {
 		return nil
 	}
-	return scoresOf(new(float64), &j.Accuracy, nil, j.Metrics)
+	return scoresOf(new(float64), &j.Accuracy, nil, measuredOf(j.Metrics, j.Baselines, j.Targets))
 }

@@ -21,19 +21,21 @@ type EpochJSON struct {
 	Stage         int     `json:"training_stage,omitempty"` // of the last training step, from 1; 0 unless the job has several
 	LearningRate  float32 `json:"lr"`                       // of the last training step
 	TrainLoss     float64 `json:"train_loss"`
-	TrainAccuracy float64 `json:"train_accuracy"` // 0 to 1
+	TrainAccuracy float64 `json:"train_accuracy"` // 0 to 1; NaN for regression
 	ValidationJSON
 	TestLoss     *float64 `json:"test_loss"`     // see Test
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
 	TestTop5     *float64 `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
 	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
-	Seconds      float64  `json:"seconds"`
+	TestErrorsJSON
+	Seconds float64 `json:"seconds"`
 }
 
 // History is the outcome of a job's epochs.
 type History struct {
 	recipe     job.Recipe
 	epochs     []ledger.Epoch
+	names      map[uint32]string // as a status's ClassNames
 	lacksParts bool
 }
 
@@ -42,6 +44,7 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
+	h.names = s.GetClassNames()
 	h.lacksParts = lacksParts(s.GetCopies(), h.recipe.Data)
 	h.epochs, err = ledger.History(h.recipe, rows)
 	return h, err
@@ -71,18 +74,22 @@ func (h History) JSON() []EpochJSON {
 	for i, e := range h.epochs {
 		list[i] = EpochJSON{
 			Epoch: e.Epoch, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
-			ValidationJSON: validationOf(e.Validation, withTop5), Seconds: e.Took.Round(time.Millisecond).Seconds(),
+			ValidationJSON: validationOf(e.Validation, withTop5, h.names), Seconds: e.Took.Round(time.Millisecond).Seconds(),
 		}
-		list[i].TestMetrics = MetricsOf(e.Test)
+		list[i].TestMetrics, list[i].TestErrorsJSON = MetricsOf(e.Test), testErrorsOf(e.Test, h.names)
 		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
 	}
-	return withStages(list, h.recipe)
+	return completed(list, h.recipe)
 }
 
-// withStages sets the stages of epochs, which the results of earlier releases lack.
-func withStages(epochs []EpochJSON, r job.Recipe) []EpochJSON {
-	for i := 0; i < len(epochs) && len(r.Stages) > 1; i++ {
-		epochs[i].Stage = r.StageAt((i+1)*r.Sequence().PerEpoch()-1).Index + 1
+// completed sets what follows from the recipe: the stages of epochs, which the results of earlier releases
+// lack, and whether they have an accuracy.
+func completed(epochs []EpochJSON, r job.Recipe) []EpochJSON {
+	for i, e := range epochs {
+		epochs[i].TrainAccuracy = accuracyFor(r.Data.Kind(), e.TrainAccuracy)
+		if len(r.Stages) > 1 {
+			epochs[i].Stage = r.StageAt((i+1)*r.Sequence().PerEpoch()-1).Index + 1
+		}
 	}
 	return epochs
 }

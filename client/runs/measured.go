@@ -42,10 +42,10 @@ func (r *folder) storedMeasured() *api.JobStatus {
 }
 
 // measuredIn is storedMeasured for a run without a result. Only one that has ended has cautions,
-// and needs the names of classes.
+// and needs the names of classes. The names of numeric targets are always shown.
 func (r *folder) measuredIn(last ledger.Epoch, ended bool) *api.JobStatus {
 	s := &api.JobStatus{Validation: last.Validation, TestMeasured: last.Test.GetMeasured(), ClassNames: map[uint32]string{}}
-	if !ended {
+	if !ended && len(last.Deciding().GetMeasured().GetTargets()) == 0 {
 		return s
 	}
 	if m, err := r.Manifest(context.Background()); err == nil && m != nil {

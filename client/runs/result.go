@@ -12,6 +12,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -21,12 +22,13 @@ type BestJSON struct {
 	Epoch uint32 `json:"epoch"`
 	Step  uint64 `json:"step"`
 	ValidationJSON
-	TestAccuracy *float64  `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
-	TestLoss     *float64  `json:"test_loss"`
-	TestMetrics  Metrics   `json:"test_metrics,omitempty"`
-	Thresholds   []float64 `json:"thresholds,omitempty"` // multi-label only, as probabilities
-	SHA256       string    `json:"checkpoint_sha256,omitempty"`
-	File         string    `json:"model_file,omitempty"` // in the folder of a run
+	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
+	TestLoss     *float64 `json:"test_loss"`
+	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestErrorsJSON
+	Thresholds []float64 `json:"thresholds,omitempty"` // multi-label only, as probabilities
+	SHA256     string    `json:"checkpoint_sha256,omitempty"`
+	File       string    `json:"model_file,omitempty"` // in the folder of a run
 }
 
 // BestOf returns nil for a job without a best checkpoint.
@@ -35,9 +37,9 @@ func BestOf(s *api.JobStatus) *BestJSON {
 	if b == nil {
 		return nil
 	}
-	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5), SHA256: s.BestSha256}
+	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5, s.ClassNames), SHA256: s.BestSha256}
 	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
-	j.TestMetrics = MetricsOf(s.BestTest())
+	j.TestMetrics, j.TestErrorsJSON = MetricsOf(s.BestTest()), testErrorsOf(s.BestTest(), s.ClassNames)
 	return j
 }
 
@@ -46,7 +48,7 @@ func (b *BestJSON) evaluated() *api.Evaluated {
 	if b == nil {
 		return nil
 	}
-	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.TestMetrics))
+	return api.NewEvaluated(b.Step, b.Epoch, b.Validation(), scoresOf(b.TestLoss, b.TestAccuracy, nil, b.measured(b.TestMetrics)))
 }
 
 // Describe returns the epoch and its figures for people. deciding is as in apitext.Shown.
@@ -63,19 +65,20 @@ type Result struct {
 	Job   string `json:"job"`
 	Model string `json:"model"`
 	DataJSON
-	Recipe          json.RawMessage      `json:"recipe"`
-	RecipeHash      string               `json:"recipe_hash"`
-	Workers         int                  `json:"workers" common:"worker_count"`
-	WorkersUsed     map[string]uint64    `json:"workers_used"` // accepted partials by worker
-	Epochs          uint32               `json:"epochs"`
-	Steps           uint64               `json:"steps" common:"training_steps"` // of training
-	ImagesPerSecond float64              `json:"images_per_second"`
-	TrainLoss       float64              `json:"train_loss"` // of the last step
-	ValidationJSON                       // of the last state
-	TestAccuracy    float64              `json:"test_accuracy"` // of the last state, 0 to 1
-	TestLoss        float64              `json:"test_loss"`
-	TestTop5        *float64             `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	TestMetrics     Metrics              `json:"test_metrics,omitempty"`
+	Recipe          json.RawMessage   `json:"recipe"`
+	RecipeHash      string            `json:"recipe_hash"`
+	Workers         int               `json:"workers" common:"worker_count"`
+	WorkersUsed     map[string]uint64 `json:"workers_used"` // accepted partials by worker
+	Epochs          uint32            `json:"epochs"`
+	Steps           uint64            `json:"steps" common:"training_steps"` // of training
+	ImagesPerSecond float64           `json:"images_per_second"`
+	TrainLoss       float64           `json:"train_loss"` // of the last step
+	ValidationJSON                    // of the last state
+	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1; NaN for regression
+	TestLoss        float64           `json:"test_loss"`
+	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
+	TestErrorsJSON
 	Thresholds      []float64            `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	CrossValidation *CrossValidationJSON `json:"cross_validation,omitempty"`
 	Digest          string               `json:"digest"` // of the last state
@@ -92,7 +95,7 @@ type Result struct {
 
 // Complete computes the fields that derive from the history and the other fields. sweep is the ID
 // of the run's sweep, or "". The test figures become NaN for a trial that its sweep stopped before
-// the test.
+// the test, and so do all accuracies of a regression.
 func (res *Result) Complete(sweep string) {
 	s := &api.JobStatus{
 		Phase: api.Phase_PHASE_FINISHED, Sweep: sweep, Epoch: res.Epochs, HasTest: true,
@@ -101,9 +104,17 @@ func (res *Result) Complete(sweep string) {
 	if n := len(res.History); n > 0 {
 		last := res.History[n-1]
 		res.ValidationJSON, res.TestMetrics, s.Validation = last.ValidationJSON, last.TestMetrics, last.Validation()
+		res.TestErrorsJSON = last.TestErrorsJSON
 		if last.Test() == nil {
 			res.TestAccuracy, res.TestLoss = math.NaN(), math.NaN()
 		}
+	}
+	res.TestAccuracy = accuracyFor(res.Kind(), res.TestAccuracy)
+	for i, e := range res.History {
+		res.History[i].TrainAccuracy = accuracyFor(res.Kind(), e.TrainAccuracy)
+	}
+	if pooled := res.CrossValidation; pooled != nil {
+		pooled.Accuracy = accuracyFor(res.Kind(), pooled.Accuracy)
 	}
 	if len(res.Cautions) == 0 {
 		res.Cautions = CautionsOf(s)
@@ -112,10 +123,10 @@ func (res *Result) Complete(sweep string) {
 
 // Test returns the test figures of the last state, or nil if it was not tested.
 func (res *Result) Test() *api.Scores {
-	if math.IsNaN(res.TestAccuracy) {
+	if math.IsNaN(res.TestLoss) {
 		return nil
 	}
-	return scoresOf(&res.TestLoss, &res.TestAccuracy, res.TestTop5, res.TestMetrics)
+	return scoresOf(&res.TestLoss, &res.TestAccuracy, res.TestTop5, res.measured(res.TestMetrics))
 }
 
 // Locate sets the paths of the models in a run's folder.
@@ -130,7 +141,8 @@ func (res *Result) Locate(dir string) {
 // DataJSON describes the data that a job is trained and tested on.
 type DataJSON struct {
 	Data               string `json:"data"`
-	Classes            int    `json:"classes"`
+	Classes            int    `json:"classes"`               // for regression, the number of targets
+	TargetKind         string `json:"target_kind,omitempty"` // as job.Data.Target
 	TrainExamples      int    `json:"train_examples"`
 	UnlabelledExamples int    `json:"unlabelled_examples,omitempty"` // they train too, but are not among TrainExamples
 	ValidationExamples int    `json:"validation_examples,omitempty"`
@@ -138,6 +150,9 @@ type DataJSON struct {
 	TestSource         string `json:"test_source,omitempty"` // where the test examples come from
 	CorrectionsJSON
 }
+
+// Kind returns the kind of target.
+func (d DataJSON) Kind() target.Kind { return target.Kind(d.TargetKind) }
 
 // CorrectionsJSON counts the images of a data set that corrections have changed.
 type CorrectionsJSON struct {
@@ -166,7 +181,7 @@ func AboutSet(set *core.Set) DataJSON {
 
 // AboutRecipe describes the data of a recipe.
 func AboutRecipe(d job.Data) DataJSON {
-	return DataJSON{Data: d.Name, Classes: d.Classes, TrainExamples: d.Labelled(), UnlabelledExamples: d.Unlabelled, ValidationExamples: d.Val, TestExamples: d.Test}
+	return DataJSON{Data: d.Name, Classes: d.Classes, TargetKind: d.Target, TrainExamples: d.Labelled(), UnlabelledExamples: d.Unlabelled, ValidationExamples: d.Val, TestExamples: d.Test}
 }
 
 // DataOf describes the data of a job, which may be nil or another release's.
@@ -188,12 +203,13 @@ func (d DataJSON) String() string {
 	if d.Data == "" {
 		return ""
 	}
+	outputs := fmt.Sprint(d.Classes, " ", d.Kind().Noun(d.Classes))
 	others := text.If(d.UnlabelledExamples > 0, fmt.Sprintf(", %d unlabelled", d.UnlabelledExamples)) +
 		text.If(d.ValidationExamples > 0, fmt.Sprintf(", %d validation", d.ValidationExamples))
 	if d.TestExamples == 0 {
-		return fmt.Sprintf("%s: %d classes, %d training examples, all in the folds%s", d.Data, d.Classes, d.TrainExamples, others) + d.Clause()
+		return fmt.Sprintf("%s: %s, %d training examples, all in the folds%s", d.Data, outputs, d.TrainExamples, others) + d.Clause()
 	}
-	text := fmt.Sprintf("%s: %d classes, %d training%s and %d test examples", d.Data, d.Classes, d.TrainExamples, others, d.TestExamples)
+	text := fmt.Sprintf("%s: %s, %d training%s and %d test examples", d.Data, outputs, d.TrainExamples, others, d.TestExamples)
 	if d.TestSource != "" {
 		text += " (" + d.TestSource + ")"
 	}

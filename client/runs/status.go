@@ -164,7 +164,7 @@ func (o *reading) readResult(dir string) error {
 		return fmt.Errorf("%s: %w", rundir.Result, err)
 	}
 	s, seq := o.status, recipe.Sequence()
-	o.epochs = withStages(res.History, recipe)
+	o.epochs = completed(res.History, recipe)
 	s.Phase, s.Reason, s.StoppedEarly = api.Phase_PHASE_FINISHED, res.Reason, res.StoppedEarly
 	s.Epoch, s.TrainingSteps, s.TrainingStepsTotal = res.Epochs, res.Steps, res.Steps
 	s.Step = uint64(max(0, int(res.Epochs)-seq.Before) * seq.PerEpoch())
@@ -174,7 +174,7 @@ func (o *reading) readResult(dir string) error {
 	s.Steps, s.Digest, s.DigestStep = s.Step, res.Digest, s.Step
 	s.HasTrainLoss, s.TrainLoss, s.ImagesPerSecond, s.WorkersUsed = true, res.TrainLoss, res.ImagesPerSecond, res.WorkersUsed
 	if s.CrossValidation = res.CrossValidation.message(); s.CrossValidation != nil {
-		s.CrossValidation.Measured = o.measured.GetCrossValidation().GetMeasured()
+		s.CrossValidation.Measured = cmp.Or(o.measured.GetCrossValidation().GetMeasured(), s.CrossValidation.Measured)
 	}
 	if b := res.Best; b != nil {
 		s.Best, s.BestSha256 = b.evaluated(), b.SHA256
@@ -197,7 +197,7 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 	if r.plan != nil && len(r.checkpoints()) == 0 {
 		// The plan has enough of the recipe to count steps, but not to show it.
 		d := r.plan.Trials[r.number-1].Data
-		canonical = file.Recipe(job.Data{Train: d.TrainExamples + d.UnlabelledExamples, Unlabelled: d.UnlabelledExamples, Val: d.ValidationExamples, Test: d.TestExamples, Classes: d.Classes}).Canonical()
+		canonical = file.Recipe(job.Data{Train: d.TrainExamples + d.UnlabelledExamples, Unlabelled: d.UnlabelledExamples, Val: d.ValidationExamples, Test: d.TestExamples, Classes: d.Classes, Target: d.TargetKind}).Canonical()
 	} else if canonical, err = r.Recipe(); err != nil {
 		return err
 	} else if len(canonical) == 0 {
@@ -235,10 +235,11 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 		seq.Stop = int(recent[n-1].Step)
 		s.Steps, s.TrainingStepsTotal = s.Step, uint64(seq.BatchesBefore(seq.Len()))
 	}
-	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.BatchesBefore(int(s.Step)))
 	if n := len(h.epochs); n > 0 && o.measured == nil {
 		o.measured = r.measuredIn(h.epochs[n-1], s.Phase.Ended())
 	}
+	h.names = o.measured.GetClassNames()
+	o.epochs, s.TrainingSteps = h.JSON(), uint64(seq.BatchesBefore(int(s.Step)))
 	if rung := r.rung(o.epochs); s.Phase == api.Phase_PHASE_RUNNING && rung > 0 && s.Step == uint64(rung*seq.PerEpoch()) && s.Step < s.Steps {
 		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
 	}

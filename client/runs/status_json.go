@@ -29,10 +29,11 @@ type StatusJSON struct {
 	TrainLoss          *float64        `json:"train_loss"`
 	EpochTrainLoss     *float64        `json:"epoch_train_loss,omitempty"`
 	ValidationJSON
-	TestAccuracy     *float64             `json:"test_accuracy"` // 0 to 1
-	TestLoss         *float64             `json:"test_loss"`
-	TestTop5         *float64             `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	TestMetrics      Metrics              `json:"test_metrics,omitempty"`
+	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
+	TestLoss     *float64 `json:"test_loss"`
+	TestTop5     *float64 `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestErrorsJSON
 	Thresholds       []float64            `json:"thresholds,omitempty"`       // multi-label only, as probabilities
 	CrossValidation  *CrossValidationJSON `json:"cross_validation,omitempty"` // of a finished job
 	ImagesPerSecond  float64              `json:"images_per_second"`
@@ -83,8 +84,8 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
-		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
-		CrossValidation: PooledOf(s.GetCrossValidation()), FoldOf: s.GetFoldOf(),
+		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
+		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

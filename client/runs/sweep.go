@@ -142,10 +142,8 @@ func readTable(r *api.SweepRecord) error {
 		t := r.Trials[i]
 		t.Outcome = api.Outcome(api.Outcome_value["OUTCOME_"+strings.ToUpper(row.Outcome)])
 		t.Epochs, t.Reason, t.Validation = row.Epochs, row.Reason, cmp.Or(row.Validation(), t.Validation)
-		if row.TestAccuracy != nil && row.TestLoss != nil {
-			t.TestAccuracy, t.TestLoss = *row.TestAccuracy, *row.TestLoss
-			t.TestMeasured = row.TestMetrics.measured()
-		}
+		test := scoresOf(row.TestLoss, row.TestAccuracy, nil, row.measured(row.TestMetrics))
+		t.TestAccuracy, t.TestLoss, t.TestMeasured = test.GetAccuracy(), test.GetLoss(), test.GetMeasured()
 		if table.Winner != nil && table.Winner.Trial == i+1 {
 			r.Winner = uint32(i + 1)
 		}

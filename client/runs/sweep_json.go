@@ -32,8 +32,9 @@ type TrialJSON struct {
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
 	TestLoss     *float64 `json:"test_loss"`
 	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
-	Digest       string   `json:"digest"`
-	Reason       string   `json:"reason,omitempty"`
+	TestErrorsJSON
+	Digest string `json:"digest"`
+	Reason string `json:"reason,omitempty"`
 }
 
 // SweepOf converts a sweep's record. Its cautions are those of SweepCautions.
@@ -60,11 +61,10 @@ func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
 		Epochs: t.GetEpochs(), Digest: hex.EncodeToString(t.GetDigest()), Reason: t.GetReason(),
 	}
 	if j.Epochs > 0 {
-		j.ValidationJSON = validationOf(t.Validation, false)
+		j.ValidationJSON = validationOf(t.Validation, false, nil)
 	}
-	if t.Tested() {
-		j.TestAccuracy, j.TestLoss, j.TestMetrics = &t.TestAccuracy, &t.TestLoss, MetricsOf(t.Test())
-	}
+	j.TestLoss, j.TestAccuracy, _ = fieldsOf(t.Test(), false)
+	j.TestMetrics, j.TestErrorsJSON = MetricsOf(t.Test()), testErrorsOf(t.Test(), nil)
 	return j
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"convoy/api"
+	"convoy/internal/numeric/measure"
 )
 
 // Cluster is what only the leader shows, so that nothing is counted twice.
@@ -49,8 +50,8 @@ var (
 	jobTestAccuracy = describe("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
 	jobValLoss      = describe("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
 	jobValAccuracy  = describe("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
-	jobTestMetric   = describe("job_test_metric", "Further metrics of the last evaluation of the test examples, 0 to 1.", jobLabel, "metric")
-	jobValMetric    = describe("job_validation_metric", "Further metrics of the last evaluation of the validation examples, 0 to 1.", jobLabel, "metric")
+	jobTestMetric   = describe("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobValMetric    = describe("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
 	jobSpeed        = describe("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
 	jobWorkers      = describe("job_workers", "Workers in the job's plan.", jobLabel)
 	jobInRound      = describe("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
@@ -96,11 +97,15 @@ func (j Job) show(out gauges) {
 	}
 	if j.HasTest {
 		out.set(jobTestLoss, j.TestLoss, j.Job)
-		out.set(jobTestAccuracy, j.TestAccuracy, j.Job)
+	}
+	if accuracy, ok := j.Test().Metric(measure.Accuracy); ok {
+		out.set(jobTestAccuracy, accuracy, j.Job)
 	}
 	if v := j.Validation; v != nil {
 		out.set(jobValLoss, v.Loss, j.Job)
-		out.set(jobValAccuracy, v.Accuracy, j.Job)
+	}
+	if accuracy, ok := j.Validation.Metric(measure.Accuracy); ok {
+		out.set(jobValAccuracy, accuracy, j.Job)
 	}
 	for _, m := range j.TestMeasured.GetMetrics() {
 		out.set(jobTestMetric, m.Value, j.Job, m.Name)

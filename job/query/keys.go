@@ -27,9 +27,10 @@ const (
 	tags
 	phase
 	truth
-	number // this kind and the following ones have an order
-	single // float32
-	share  // 0 to 1
+	number   // this kind and the following ones have an order
+	single   // float32
+	share    // 0 to 1
+	quantity // of any magnitude, such as an error in the units of a target
 	seconds
 	instant // Unix seconds
 	age     // the negative of an instant, so that page tokens do not depend on the clock
@@ -78,6 +79,28 @@ type subject struct {
 
 func (j subject) status() *api.JobStatus { return j.statusOf(j.JobRecord) }
 
+// test, pooled and best return nil if the job has no such figures.
+func (j subject) test() *api.Scores {
+	if !j.HasTest {
+		return nil
+	}
+	return &api.Scores{Accuracy: j.TestAccuracy, Measured: j.TestMeasured}
+}
+
+func (j subject) pooled() *api.Scores {
+	if j.CrossValidation.GetFolds() == 0 {
+		return nil
+	}
+	return (&api.JobStatus{CrossValidation: j.CrossValidation}).Pooled()
+}
+
+func (j subject) best() *api.Scores {
+	if j.Best == nil {
+		return nil
+	}
+	return j.Best.Deciding()
+}
+
 // recordOf returns a record with those fields of a status that keys read.
 func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 	sum, _ := hex.DecodeString(s.Digest) // a damaged digest matches no condition
@@ -110,10 +133,8 @@ var results = slices.Concat([]Key{
 	{"step", number, func(j subject) value { return numeric(float64(j.Committed), true) }},
 	{"epoch", number, func(j subject) value { return numeric(float64(j.status().Epoch), true) }},
 	{"place", number, func(j subject) value { n := j.status().Place; return numeric(float64(n), n > 0) }},
-	{"accuracy", share, func(j subject) value { return numeric(j.TestAccuracy, j.HasTest) }},
-	{"pooled_accuracy", share, func(j subject) value {
-		return numeric(j.CrossValidation.GetAccuracy(), j.CrossValidation.GetFolds() > 0)
-	}},
+	{"accuracy", share, func(j subject) value { return accuracyOf(j.test()) }},
+	{"pooled_accuracy", share, func(j subject) value { return accuracyOf(j.pooled()) }},
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},
 	{"epoch_train_loss", number, func(j subject) value { e := j.Course.GetLast(); return numeric(e.GetTrainLoss(), e != nil) }},
@@ -121,8 +142,8 @@ var results = slices.Concat([]Key{
 	{"validation_accuracy", share, func(j subject) value { return accuracyOf(j.Validation) }},
 	{"validation_loss", number, func(j subject) value { return lossOf(j.Validation) }},
 	{"validation_top5", share, func(j subject) value { s := j.status(); return numeric(s.Validation.GetTop5(), s.HasValidationTop5) }},
-	{"best_accuracy", share, func(j subject) value { return numeric(j.Best.Deciding().Accuracy, j.Best != nil) }},
-	{"best_loss", number, func(j subject) value { return numeric(j.Best.Deciding().Loss, j.Best != nil) }},
+	{"best_accuracy", share, func(j subject) value { return accuracyOf(j.best()) }},
+	{"best_loss", number, func(j subject) value { return lossOf(j.best()) }},
 	{"best.test_accuracy", share, func(j subject) value { return accuracyOf(j.status().BestTest()) }},
 	{"best.test_loss", number, func(j subject) value { return lossOf(j.status().BestTest()) }},
 	{"best.validation_accuracy", share, func(j subject) value { return accuracyOf(j.Best.GetValidation()) }},
@@ -148,18 +169,20 @@ var results = slices.Concat([]Key{
 // metricKeys returns the keys of the metrics beyond loss and accuracy, named like those of accuracy.
 func metricKeys() (keys []Key) {
 	for _, name := range slices.DeleteFunc(target.MetricNames(), measure.Summed) {
+		k := quantity
+		if target.MetricNamed(name).Share {
+			k = share
+		}
 		keys = append(keys,
-			Key{name, share, func(j subject) value { return numeric((&api.Scores{Measured: j.TestMeasured}).Metric(name)) }},
-			Key{"validation_" + name, share, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
-			Key{"pooled_" + name, share, func(j subject) value {
-				return numeric((&api.JobStatus{CrossValidation: j.CrossValidation}).Pooled().Metric(name))
-			}},
-			Key{"best_" + name, share, func(j subject) value { return numeric(j.Best.Deciding().Metric(name)) }})
+			Key{name, k, func(j subject) value { return numeric(j.test().Metric(name)) }},
+			Key{"validation_" + name, k, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
+			Key{"pooled_" + name, k, func(j subject) value { return numeric(j.pooled().Metric(name)) }},
+			Key{"best_" + name, k, func(j subject) value { return numeric(j.best().Metric(name)) }})
 	}
 	return keys
 }
 
-func accuracyOf(s *api.Scores) value { return numeric(s.GetAccuracy(), s != nil) }
+func accuracyOf(s *api.Scores) value { return numeric(s.Metric(measure.Accuracy)) }
 
 func lossOf(s *api.Scores) value { return numeric(s.GetLoss(), s != nil) }
 
@@ -242,6 +265,8 @@ func (k Key) Show(s *api.JobStatus) string {
 		return v.Text
 	case k.kind == share:
 		return fmt.Sprintf("%.2f %%", 100*v.Number)
+	case k.kind == quantity:
+		return fmt.Sprintf("%.4g", v.Number)
 	case k.kind == seconds:
 		return time.Duration(v.Number * 1e9).Round(time.Second / 10).String()
 	case k.kind == instant:

@@ -6,7 +6,10 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/digest"
+	"convoy/internal/lists"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/system/logs"
 )
 
@@ -30,7 +33,9 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	}
 	step, scores := m.sequence().At(int(r.Step)), api.SummaryOf(r)
 	f.Epoch = step.Epoch + 1
-	split, accuracy, loss := "test", zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
+	measured := lists.Map(scores.Measured.GetMetrics(), func(m *api.Metric) zap.Field { return zap.Float64(m.Name, m.Value) })
+	split, metrics := "test", zap.Dict("test_metrics", measured...)
+	accuracy, loss := zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
 	switch {
 	case !step.Evaluation:
 		f.HasTrain, f.TrainLoss = true, scores.Loss
@@ -39,15 +44,20 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 		return
 	case step.Validation:
 		f.Validation = scores
-		split, accuracy, loss = "validation", zap.Float64("validation_accuracy", scores.Accuracy), zap.Float64("validation_loss", scores.Loss)
+		split, metrics = "validation", zap.Dict("validation_metrics", measured...)
+		accuracy, loss = zap.Float64("validation_accuracy", scores.Accuracy), zap.Float64("validation_loss", scores.Loss)
 	default:
 		f.Test = scores
 	}
 	if m.lead == nil {
 		return
 	}
-	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), accuracy, loss}
-	results := fmt.Sprintf("%s accuracy %.2f %%, %s loss %.4f", split, 100*scores.Accuracy, split, scores.Loss)
+	figure, words := metrics, apitext.Listed(apitext.Figures(scores), ", ")
+	if value := apitext.Metric(scores, measure.Accuracy); value != "" {
+		figure, words = accuracy, "accuracy "+value
+	}
+	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), figure, loss}
+	results := fmt.Sprintf("%s %s, %s loss %.4f", split, words, split, scores.Loss)
 	if step.Final {
 		m.out.Note(logs.Event("model tested", fields...), "the model after epoch %d: %s", f.Epoch, results)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 )
@@ -29,6 +30,10 @@ func compareMeasured(a, b *api.Measured) (fields []Field) {
 			return ""
 		})
 	}
+	add("baselines", func(m *api.Measured) string { return fmt.Sprint(lists.Map(m.Baselines, (*api.Metric).GetValue)) })
+	add("targets", func(m *api.Measured) string {
+		return fmt.Sprintf("%+v", lists.Map(m.Targets, (*api.TargetErrors).Errors))
+	})
 	count := func(name string, of func(*api.Measured) uint32) {
 		add(name, func(m *api.Measured) string { return fmt.Sprint(of(m)) })
 	}

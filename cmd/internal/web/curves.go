@@ -9,6 +9,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
+	"convoy/internal/text"
 )
 
 const (
@@ -72,7 +73,9 @@ func (c curves) inFull() curves {
 		return c
 	}
 	c.Full = true
-	c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
+	if slices.ContainsFunc(c.Runs, run.HasAccuracy) {
+		c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
+	}
 	for _, m := range target.Metrics {
 		c = c.with(m.Name)
 	}
@@ -96,9 +99,10 @@ func (c curves) with(metric string) curves {
 
 // addMetric adds the chart of a metric of the epochs' evaluations, unless it is there.
 func (c *curves) addMetric(metric string, detail bool) {
-	title, scale := heading(c.Split(), metric)+", %", picture.Linear
-	if metric == measure.Loss {
-		title, scale = heading(c.Split(), metric), scales[c.Scale]
+	m := target.MetricNamed(metric)
+	title, scale := heading(c.Split(), metric)+text.If(m.Share, ", %"), picture.Linear
+	if m.Lower {
+		scale = scales[c.Scale]
 	}
 	if slices.ContainsFunc(c.Charts, func(old chart) bool { return old.Title == title }) {
 		return

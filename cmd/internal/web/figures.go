@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/api/apitext"
+	"convoy/client/runs"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
@@ -30,6 +31,11 @@ func heading(split, metric string) string {
 	return string(unicode.ToUpper(rune(words[0]))) + words[1:]
 }
 
+// bestFirst returns the sort order that begins with the best value of a metric. prefix is that of its key.
+func bestFirst(prefix, metric string) string {
+	return text.If(!target.MetricNamed(metric).Lower, "-") + prefix + metric
+}
+
 // labelled returns a metric's value, with its name unless the reader expects that metric.
 func labelled(s *api.Scores, metric, expected string) string {
 	value := apitext.Metric(s, metric)
@@ -37,10 +43,13 @@ func labelled(s *api.Scores, metric, expected string) string {
 }
 
 // figuresOf returns an evaluation's values for some metrics, of which the first is the primary one.
-// s is nil before the evaluation.
+// s is nil before the evaluation. Unless there is room for only one metric, each error has its baseline.
 func figuresOf(split string, s *api.Scores, metrics []string) (list []figure) {
 	for i, metric := range metrics {
 		list = append(list, figure{heading(split, metric), cmp.Or(apitext.Metric(s, metric), "–"), i == 0})
+		if baseline, _ := s.Baseline(metric); baseline != 0 && len(metrics) > 1 {
+			list = append(list, figure{Heading: "Constant guess, " + apitext.Words(metric), Value: apitext.Baseline(s, metric)})
+		}
 	}
 	return list
 }
@@ -97,6 +106,29 @@ func (r run) Figures() []figure {
 	test := figuresOf("test", r.Test(), metrics)
 	test[0].Heading += ", last state"
 	return append(figuresOf("validation", r.Validation, metrics[:1]), test...)
+}
+
+// targetTable has the errors of each numeric target in one evaluation.
+type targetTable struct {
+	Split   string
+	Targets []runs.TargetJSON
+	Metrics []string
+	All     int // targets, of which only the first are recorded
+}
+
+// ByTarget returns the job's last evaluation by target, or nil unless it has several targets.
+func (r run) ByTarget() *targetTable {
+	split, s := runs.TestSplit, r.Test()
+	if s == nil && r.Validation != nil {
+		split, s = runs.ValidationSplit, r.Validation
+	} else if s == nil {
+		split, s = runs.PooledSplit, r.Pooled()
+	}
+	targets := runs.TargetsOf(s, r.ClassNames)
+	if len(targets) < 2 {
+		return nil
+	}
+	return &targetTable{split, targets, apitext.Shown(nil, targets[0].Scores()), dataOf(r.JobStatus).Classes}
 }
 
 // Metrics returns the columns of the table of epochs, without the losses.

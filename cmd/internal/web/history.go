@@ -11,7 +11,6 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/ledger"
 	"convoy/internal/formats/picture"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/job"
 )
@@ -27,6 +26,7 @@ type history struct {
 
 	recipe *job.Recipe // nil if this release cannot read it
 	metric string      // that chooses the best epoch
+	counts bool        // its steps count correct answers
 	best   epoch
 
 	loss, accuracy, rate picture.Trace            // of the training steps
@@ -53,7 +53,7 @@ type stageStart struct{ steps, seconds float64 }
 func (h *history) Staged() bool { return h.recipe != nil && len(h.recipe.Stages) > 1 }
 
 func newHistory(j *api.JobStatus) *history {
-	h := &history{metric: leadingOf(j), evaluated: map[string]picture.Trace{}}
+	h := &history{metric: leadingOf(j), counts: run{JobStatus: j}.HasAccuracy(), evaluated: map[string]picture.Trace{}}
 	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {
 		h.recipe, h.tally.Recipe = &recipe, &recipe
 	}
@@ -72,7 +72,9 @@ func (h *history) add(row *api.LedgerRow) {
 	steps := h.tally.TrainingSteps
 	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
-		h.accuracy.Add(float64(steps), h.seconds, 100*float64(row.Correct)/float64(max(1, row.Examples)))
+		if h.counts {
+			h.accuracy.Add(float64(steps), h.seconds, 100*float64(row.Correct)/float64(max(1, row.Examples)))
+		}
 		if h.recipe != nil && row.Step < uint64(h.recipe.Sequence().Len()) {
 			h.rate.Add(float64(steps), h.seconds, float64(h.recipe.LearningRate(int(row.Step))))
 		}
@@ -94,13 +96,10 @@ func (h *history) add(row *api.LedgerRow) {
 	h.Epochs = keepLast(h.Epochs, e, maxEpochs)
 }
 
-// plotted returns a metric's value as charts have it: a share in percent.
+// plotted returns a metric's value as charts have it.
 func plotted(s *api.Scores, metric string) (value float64, measured bool) {
 	value, measured = s.Metric(metric)
-	if metric != measure.Loss {
-		value *= 100
-	}
-	return value, measured
+	return picture.Plotted(metric, value), measured
 }
 
 // keepLast appends an element, and keeps at most n.

@@ -50,7 +50,7 @@ func (v *visit) job(id string) view {
 		d.Run.History = v.history(d.Run.JobStatus)
 		d.Curves = v.curves("Curves", []run{d.Run}).inFull()
 		d.Folds = v.folds(d.Run)
-	}, "folds", "curves", "timing", "results")
+	}, "folds", "targets", "curves", "timing", "results")
 }
 
 // Unsaid returns the cautions that the job's heading does not have.
@@ -122,7 +122,7 @@ func Report(ctx context.Context, reader runs.Reader, job string, best bool) ([]b
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return v.document(view{shown.Job, d, []string{"job", "folds", "curves", "timing", "suspects", "examined", "mistakes", "corrections", "network", "results", "log", "ledger"}})
+	return v.document(view{shown.Job, d, []string{"job", "folds", "targets", "curves", "timing", "suspects", "examined", "mistakes", "corrections", "network", "results", "log", "ledger"}})
 }
 
 // run is a job as templates see it.

@@ -64,6 +64,8 @@ var templates = sync.OnceValue(func() *template.Template {
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": apitext.Outcome, "sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"count": text.NumberOf, "name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
+		"baseline":   apitext.Baseline,
+		"bestFirst":  bestFirst,
 		"whyLagging": runs.WhyLagging,
 		"loading":    runs.Loading,
 		"extracting": runs.Extracting,

@@ -50,10 +50,7 @@ func (v *visit) sweepNamed(id string) view {
 	}
 	metric := cmp.Or(record.Plan.GetMetric(), measure.Accuracy)
 	s.sumUp(metric)
-	sort := api.SplitOf(record.Trials[0].Validation) + "_" + metric
-	if metric != measure.Loss {
-		sort = "-" + sort
-	}
+	sort := bestFirst(api.SplitOf(record.Trials[0].Validation)+"_", metric)
 	s.Trials = slices.SortedStableFunc(slices.Values(record.Trials), func(a, b *api.Trial) int {
 		return cmp.Or(cmp.Compare(min(b.Epochs, 1), min(a.Epochs, 1)), cmp.Compare(b.Deciding().Gain(a.Deciding(), metric), 0))
 	})[s.Pager.From:s.Pager.End]

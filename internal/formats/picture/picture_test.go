@@ -187,10 +187,10 @@ func TestPNG(t *testing.T) {
 
 func TestCurves(t *testing.T) {
 	runs := []Run{
-		{Name: "lenet-1", Loss: []Point{{1, 2.3}, {2, 1.1}, {3, 0.4}}, Accuracy: []Point{{1, 0.5}, {2, 0.9}}},
+		{Name: "lenet-1", Loss: []Point{{1, 2.3}, {2, 1.1}, {3, 0.4}}, Scores: []Point{{1, 0.5}, {2, 0.9}}},
 		{Name: "lenet-2", Loss: []Point{{1, 2.3}}},
 	}
-	svg, err := Curves(runs, "test", "accuracy", "svg")
+	svg, err := Curves(runs, "test", "svg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func TestCurves(t *testing.T) {
 			t.Errorf("the drawing has no %s", want)
 		}
 	}
-	b, err := Curves(runs, "test", "accuracy", "png")
+	b, err := Curves(runs, "test", "png")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func TestCurves(t *testing.T) {
 	if size := img.Bounds().Size(); size != (image.Point{1100, 539}) {
 		t.Errorf("a picture of %v", size)
 	}
-	if _, err := Curves(runs, "test", "accuracy", "gif"); err == nil || !strings.Contains(err.Error(), "want png or svg") {
+	if _, err := Curves(runs, "test", "gif"); err == nil || !strings.Contains(err.Error(), "want png or svg") {
 		t.Errorf("another format: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ func TestNamesStayTextAndOutputIsRecognised(t *testing.T) {
 		{Name: "empty"},
 	}
 	for _, format := range Formats {
-		file, err := Comparison(runs, [][]string{{"lr", "0.1", ""}}, "test", "accuracy", format)
+		file, err := Comparison(runs, [][]string{{"lr", "0.1", ""}}, "test", format)
 		if err != nil || !Drew(bytes.NewReader(file)) {
 			t.Fatalf("%s is not recognised: %v", format, err)
 		}

@@ -4,31 +4,37 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/internal/system/platform"
-	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
-// PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs.
-func PooledRows(j *runs.CrossValidationJSON) (rows [][]string) {
+// PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. outputs is
+// as in an Evaluation.
+func PooledRows(j *runs.CrossValidationJSON, outputs int) (rows [][]string) {
 	if j == nil {
 		return nil
 	}
 	rows = [][]string{{"folds", fmt.Sprintf("%d, with %d held-out predictions", j.Folds, j.Examples)}}
-	for _, m := range target.Metrics {
-		if value, ok := j.Metrics[m.Name]; ok && j.MultiLabel {
-			rows = append(rows, []string{"pooled " + m.Words, text.Percent(value)})
+	e := Evaluation{"pooled", j.Scores(), j.Targets, outputs}
+	interval := func(metric string) string {
+		low, high, ok := j.IntervalOf(metric)
+		return text.If(ok, " ("+apitext.Interval(metric, low, high)+" with 95 % confidence)")
+	}
+	if e.Scores.Leading() != job.MetricAccuracy {
+		for _, metric := range apitext.Shown(nil, e.Scores) {
+			rows = append(rows, e.row(metric, interval(metric)))
 		}
 	}
-	name := "pooled accuracy"
-	if j.MultiLabel {
-		name = "pooled exact match"
+	if accuracy := apitext.Metric(e.Scores, job.MetricAccuracy); accuracy != "" {
+		rows = append(rows, []string{"pooled " + apitext.AccuracyWords(e.Scores.Kind()), accuracy + interval(job.MetricAccuracy)})
 	}
-	return append(rows, []string{name, fmt.Sprintf("%s (%.1f to %.1f %% with 95 %% confidence)", text.Percent(j.Accuracy), 100*j.Interval[0], 100*j.Interval[1])})
+	return append(rows, e.targetRows()...)
 }
 
 // FoldFileRows names the files that a cross-validation, which may be nil, has written.

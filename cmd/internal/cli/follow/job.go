@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"convoy/api"
 	"convoy/api/apitext"
@@ -61,14 +62,14 @@ func historyRows(history []runs.EpochJSON, deciding []string) [][]string {
 	add("EPOCH", func(e runs.EpochJSON) string { return fmt.Sprint(e.Epoch) })
 	add("LR", func(e runs.EpochJSON) string { return fmt.Sprintf("%.4g", e.LearningRate) })
 	add("TRAIN LOSS", func(e runs.EpochJSON) string { return text.Loss(e.TrainLoss) })
-	if ranked {
+	if ranked && !math.IsNaN(last.TrainAccuracy) { // epochs without an evaluation do not show their kind
 		add("TRAIN ACCURACY", func(e runs.EpochJSON) string { return text.Percent(e.TrainAccuracy) })
 	}
 	evaluated(cmp.Or(text.If(last.Validation() != nil, "VAL"), "TEST")+" LOSS", job.MetricLoss)
 	for _, metric := range metrics {
 		evaluated(cmp.Or(text.If(metric == job.MetricAccuracy && ranked, "TOP-1"), apitext.Heading(metric)), metric)
 	}
-	if len(metrics) == 1 && !untested || top5(last) != "" {
+	if hasRoom := ranked && len(metrics) == 1 && !untested; hasRoom || top5(last) != "" {
 		add("TOP-5", top5)
 	}
 	if last.Stage > 0 {

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -67,6 +68,15 @@ type compared struct {
 }
 
 func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
+
+// leading returns the job's leading metric, also before its first evaluation.
+func (o compared) leading() string {
+	if best := o.Status.Best; best != nil {
+		return best.Deciding().Leading()
+	}
+	d := runs.DataOf(o.Status)
+	return d.Kind().Leading(d.Classes)
+}
 
 func (jobs comparison) statuses() []*api.JobStatus {
 	return lists.Map(jobs, func(o compared) *api.JobStatus { return o.Status })
@@ -168,21 +178,22 @@ func (jobs comparison) pooled() (columns []column) {
 	}
 	for _, metric := range apitext.Shown([]string{job.MetricAccuracy}, scores...) {
 		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return apitext.Metric(s.Pooled(), metric) }))
-		if metric == job.MetricAccuracy {
-			columns = append(columns, columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
-				v := s.GetCrossValidation()
-				return text.If(v != nil, fmt.Sprintf("%.1f to %.1f %%", 100*v.GetLow(), 100*v.GetHigh()))
-			}))
+		interval := columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
+			v := s.GetCrossValidation()
+			return text.If(v != nil && apitext.Bounded(s.Pooled()) == metric, apitext.Interval(metric, v.GetLow(), v.GetHigh()))
+		})
+		if interval.hasOther("") {
+			columns = append(columns, interval)
 		}
 	}
 	return columns
 }
 
-// lastScores returns the figures of the jobs' last epochs.
+// lastScores returns the figures of the jobs' last epochs, nil for a job that evaluates nothing.
 func (jobs comparison) lastScores() (all []*api.Scores) {
 	for _, o := range jobs {
 		if len(o.Epochs) > 0 {
-			all = append(all, o.Last().Deciding())
+			all = append(all, cmp.Or(o.Last().Validation(), o.Last().Test()))
 		}
 	}
 	return all
@@ -220,16 +231,17 @@ func (jobs comparison) draw(c *cobra.Command, file *outfile.PictureFile) error {
 	runs := make([]picture.Compared, len(jobs))
 	for i, o := range jobs {
 		runs[i] = picture.Compared{Name: names[i+1], Best: int(o.Status.Best.GetEpoch()), Stages: stagesOf([]byte(o.Status.Recipe)), Untested: o.Status.Best == nil}
+		runs[i].Metric = o.leading()
 		for _, e := range o.Epochs {
-			leading, _ := e.Deciding().Metric(e.Deciding().Leading())
-			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Accuracy: leading})
+			leading, _ := e.Deciding().Metric(runs[i].Metric)
+			runs[i].Epochs = append(runs[i].Epochs, picture.Epoch{Number: e.Epoch, TrainLoss: e.TrainLoss, Loss: e.Deciding().Loss, Score: leading})
 		}
 	}
 	var columns [][]string
 	for _, more := range append(jobs.headline(), jobs.settings(drawnWidth)...) {
 		columns = append(columns, more)
 	}
-	content, err := picture.Comparison(runs, columns, jobs.split(), apitext.Leading(jobs.lastScores()...), file.Format)
+	content, err := picture.Comparison(runs, columns, jobs.split(), file.Format)
 	if err != nil {
 		return failure.Usage(err)
 	}

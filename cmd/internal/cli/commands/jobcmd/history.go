@@ -25,7 +25,8 @@ run, which may still be training.
 
 Training loss and accuracy are measured before each step's update. Top-5
 accuracy needs more than five classes. Multi-label jobs show mAP and F1 instead
-of accuracy. The time includes the evaluation, but no pauses or interruptions.`,
+of accuracy. Regression shows MAE, RMSE and R², or the mean R² of several
+targets. The time includes the evaluation, but no pauses or interruptions.`,
 		Example: "  coordinator job history lenet-relu-k3v9qa\n  coordinator job history runs/lenet-relu-1 -o json",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -194,11 +194,15 @@ func measuredOf(m *api.Measured) measuredJSON {
 	if m == nil {
 		return measuredJSON{}
 	}
-	return measuredJSON{
+	j := measuredJSON{
 		Metrics: runs.MetricsOf(&api.Scores{Measured: m}), Thresholds: runs.Probabilities(m.Thresholds),
-		Commonest: &m.Commonest, CommonestExamples: m.CommonestExamples,
-		RarestExamples: m.RarestExamples, Occurring: m.Occurring, Labels: m.Labels, Unpredicted: m.Unpredicted, FirstUnpredicted: m.SomeUnpredicted,
+		CommonestExamples: m.CommonestExamples,
+		RarestExamples:    m.RarestExamples, Occurring: m.Occurring, Labels: m.Labels, Unpredicted: m.Unpredicted, FirstUnpredicted: m.SomeUnpredicted,
 	}
+	if len(m.Targets) == 0 {
+		j.Commonest = &m.Commonest
+	}
+	return j
 }
 
 // shareJSON is one partial: micro-batches [low, high) by a worker.
@@ -280,7 +284,7 @@ func ledgerCells(r RowJSON) []string {
 	var metrics []string
 	for _, m := range target.Metrics {
 		if value, ok := r.Metrics[m.Name]; ok {
-			metrics = append(metrics, m.Words+" "+text.Percent(value))
+			metrics = append(metrics, m.Words+" "+m.Format(value))
 		}
 	}
 	return []string{

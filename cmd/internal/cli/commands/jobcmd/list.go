@@ -54,8 +54,8 @@ recipe_hash.
 
 accuracy and top5 are measured on the test split. The best_ keys use the
 validation split, or the test split if there is none. The metrics
-balanced_accuracy, macro_f1, micro_f1 and mean_average_precision are keys too,
-and also take the prefixes validation_, pooled_ and best_.`,
+balanced_accuracy, macro_f1, micro_f1, mean_average_precision, mae, rmse and r2
+are keys too, and also take the prefixes validation_, pooled_ and best_.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr<=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,

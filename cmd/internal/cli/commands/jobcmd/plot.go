@@ -32,9 +32,9 @@ func plotCommand(r *remote.Flags) *cobra.Command {
 		Short: "Plot the learning curves of one or more runs",
 		Long: `Plots the training loss by step and the validation accuracy by epoch, or the
 test accuracy if there is no validation split. Multi-label jobs show mAP
-instead. Several runs share one picture. RUN is the folder of a run, which may
-still be training; JOB is the id of a cluster's job. The file name ends in .svg
-or .png.`,
+instead, and regression shows MAE, or the mean R² of several targets. Several
+runs share one picture. RUN is the folder of a run, which may still be training;
+JOB is the id of a cluster's job. The file name ends in .svg or .png.`,
 		Example: `  coordinator job plot runs/lenet-relu-1 -o curves.svg
   coordinator job plot runs/lenet-1 runs/lenet-relu-1 -o both.png
   coordinator job plot lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o job.png`,
@@ -69,14 +69,14 @@ or .png.`,
 			if err != nil {
 				return err
 			}
-			content, err := picture.Curves(drawn, splitOf(drawn), apitext.Leading(evaluated...), file.Format)
+			content, err := picture.Curves(drawn, splitOf(drawn), file.Format)
 			if err != nil {
 				return err
 			}
 			if err := file.Write(content); err != nil {
 				return err
 			}
-			return printCurves(c, out, drawn, losses, apitext.Leading(evaluated...))
+			return printCurves(c, out, drawn, losses, evaluated)
 		},
 	}
 	out.Flag(c, "SVG or PNG file to write")
@@ -109,6 +109,7 @@ func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Ru
 	curves.Stages = stagesOf(canonical)
 	if recipe, err := job.ParseRecipe(canonical); err == nil { // else each row is one step
 		tally.Recipe = &recipe
+		curves.Metric = recipe.Data.Kind().Leading(recipe.Data.Classes)
 	}
 	for row, err := range run.Rows(ctx, 0) {
 		if err != nil {
@@ -119,8 +120,9 @@ func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Ru
 		}
 		if e, ended := tally.Add(row); ended && !row.GetBlank() {
 			last = e.Deciding()
-			leading, _ := last.Metric(last.Leading())
-			curves.Accuracy = append(curves.Accuracy, picture.Point{X: float64(e.Epoch), Y: leading})
+			curves.Metric = last.Leading()
+			leading, _ := last.Metric(curves.Metric)
+			curves.Scores = append(curves.Scores, picture.Point{X: float64(e.Epoch), Y: leading})
 			curves.Validated = e.Validation != nil
 		} else if !row.GetEvaluation() {
 			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
@@ -137,20 +139,18 @@ func splitOf(drawn []picture.Run) string {
 }
 
 // printCurves prints what was drawn.
-func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, losses []string, metric string) error {
+func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, losses []string, evaluated []*api.Scores) error {
 	if out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), cli.FileJSON{File: out.Path})
 	}
+	metric := apitext.Leading(evaluated...)
 	rows := [][]string{{"RUN", "STEPS", "LOSS", "EPOCHS", strings.ToUpper(metric)}}
 	if split := splitOf(drawn); split != api.SplitOf(nil) {
 		rows[0][4] = strings.ToUpper(split + " " + metric)
 	}
 	for i, r := range drawn {
-		last, accuracy := r.Loss[len(r.Loss)-1], ""
-		if n := len(r.Accuracy); n > 0 {
-			accuracy = text.Percent(r.Accuracy[n-1].Y)
-		}
-		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), cmp.Or(losses[i], text.Loss(last.Y)), fmt.Sprint(len(r.Accuracy)), accuracy})
+		last := r.Loss[len(r.Loss)-1]
+		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), cmp.Or(losses[i], text.Loss(last.Y)), fmt.Sprint(len(r.Scores)), leadingValue(evaluated[i], metric)})
 	}
 	if err := cli.Table(c.OutOrStdout(), rows); err != nil {
 		return err

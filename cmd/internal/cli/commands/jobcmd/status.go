@@ -22,6 +22,7 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/inspect/folds"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -34,7 +35,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "status JOB|SWEEP|RUN",
 		Short:   "Show the status of a job or run",
-		Long:    "Shows a job's phase, progress, loss, accuracy and digest, and the reason if it is waiting.",
+		Long:    "Shows a job's phase, progress, loss, metrics and digest, and the reason if it is waiting.",
 		Example: "  coordinator job status lenet-relu-k3v9qa\n  coordinator job status runs/lenet-relu-1 -o json | jq .test_accuracy",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -98,9 +99,9 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"loss", apitext.TrainLoss(s)},
 	}
 	deciding := runs.DecidingMetrics(s.GetJobFile())
-	rows = append(rows, follow.PooledRows(pooled)...)
+	rows = append(rows, follow.PooledRows(pooled, about.Classes)...)
 	if about.Data == "" || about.TestExamples > 0 {
-		rows = append(rows, evaluationRows(s, deciding)...)
+		rows = append(rows, evaluationRows(s, about, deciding)...)
 	}
 	rows = append(rows, [][]string{
 		{"images/s", text.Rate(s.GetImagesPerSecond())},
@@ -133,20 +134,25 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 }
 
 // evaluationRows returns the figures of a job's last evaluations.
-func evaluationRows(s *api.JobStatus, deciding []string) (rows [][]string) {
-	validation, metrics := s.GetValidation(), apitext.Shown(deciding, s.GetValidation(), s.Test())
-	if validation != nil {
-		for _, f := range apitext.Results(validation, metrics, s.HasValidationTop5) {
-			rows = append(rows, []string{"validation " + f[0], f[1]})
+func evaluationRows(s *api.JobStatus, about runs.DataJSON, deciding []string) (rows [][]string) {
+	validation := s.GetValidation()
+	if validation == nil && !s.GetHasTest() {
+		deciding = append(deciding, about.Kind().Leading(about.Classes))
+	}
+	metrics := apitext.Shown(deciding, validation, s.Test())
+	add := func(split string, scores *api.Scores, hasTop5 bool, remark string) {
+		e := follow.Evaluation{Split: split, Scores: scores, Targets: runs.TargetsOf(scores, s.GetClassNames()), Outputs: about.Classes}
+		rows = append(rows, []string{split + " loss", apitext.Metric(scores, job.MetricLoss)})
+		rows = append(rows, e.Rows(metrics, remark)...)
+		if target.Measuring(metrics...).Has(target.Ranking) {
+			rows = append(rows, []string{split + " top-5", text.If(hasTop5, text.Percent(scores.GetTop5()))})
 		}
 	}
-	test := apitext.Results(s.Test(), metrics, s.GetHasTestTop5())
-	if s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED {
-		test[1][1] += follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil) // after the loss
+	if validation != nil {
+		add("validation", validation, s.HasValidationTop5, "")
 	}
-	for _, f := range test {
-		rows = append(rows, []string{"test " + f[0], f[1]})
-	}
+	isFinal := s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED
+	add("test", s.Test(), s.GetHasTestTop5(), text.If(isFinal, follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil)))
 	return rows
 }
 

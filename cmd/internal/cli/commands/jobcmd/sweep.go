@@ -300,12 +300,13 @@ func sweepSummaries(ctx context.Context, f *runs.Finder, sweeps []*api.SweepSumm
 
 func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 	tests := lists.Map(sweeps, func(s *api.SweepSummary) *api.Scores { return s.GetWinner().Test() })
-	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(apitext.Leading(tests...)), "LOSS", "SUBMITTED"}}
+	leading := apitext.Leading(tests...)
+	rows := [][]string{{"SWEEP", "OWNER", "PHASE", "ENDED", "WINNER", strings.ToUpper(leading), "LOSS", "SUBMITTED"}}
 	for i, s := range sweeps {
 		r, test := s.GetRecord(), tests[i]
 		rows = append(rows, []string{
 			printable.Text(r.GetSweep()), printable.Text(r.GetOwner()), apitext.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
-			printable.Text(s.GetWinner().GetJob()), leadingValue(test), apitext.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
+			printable.Text(s.GetWinner().GetJob()), leadingValue(test, leading), apitext.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
 	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "WINNER", "OWNER"}}).Print(w, rows)

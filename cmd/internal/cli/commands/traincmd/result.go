@@ -18,6 +18,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -45,7 +46,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
 	}
-	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, follow.PooledRows(res.CrossValidation), metricRows(res, deciding), [][]string{
+	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
@@ -81,15 +82,13 @@ func noteCautions(c *cobra.Command, cautions []runs.Caution) {
 func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	v, test := res.Validation(), res.Test()
 	metrics := apitext.Shown(deciding, v, test)
-	add := func(split string, s *api.Scores, remark string) {
-		for i, metric := range metrics {
-			if s != nil {
-				rows = append(rows, []string{split + " " + apitext.Words(metric), apitext.Metric(s, metric) + text.If(i == 0, remark)})
-			}
-		}
+	if v != nil {
+		rows = follow.Evaluation{Split: "validation", Scores: v, Targets: res.ValidationTargets, Outputs: res.Classes}.Rows(metrics, "")
 	}
-	add("validation", v, "")
-	add("test", test, follow.OfLastState(res.Epochs, res.Best, v != nil))
+	if test != nil {
+		e := follow.Evaluation{Split: "test", Scores: test, Targets: res.TestTargets, Outputs: res.Classes}
+		rows = append(rows, e.Rows(metrics, follow.OfLastState(res.Epochs, res.Best, v != nil))...)
+	}
 	return rows
 }
 
@@ -114,18 +113,19 @@ func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
 			next.Add(step.What, step.Args...)
 		}
 	}
-	if mistakes := advice.Mistakes(platform.Operand(dir)); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes, better.Args) {
-		next.Add("evaluate each class, and draw the worst mistakes", mistakes...)
+	if mistakes := advice.Mistakes(res.Kind(), platform.Operand(dir)); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes.Args, better.Args) {
+		next.Add(mistakes.What, mistakes.Args...)
 	}
 	if pooled := res.CrossValidation; pooled != nil && pooled.Suspects > 0 {
 		next.Add("review the labels that may be wrong", "job", "web", platform.Operand(dir))
 	}
-	next.Predict(dir)
+	predict := advice.Predict(res.Kind(), platform.Operand(dir))
+	next.Add(predict.What, predict.Args...)
 	switch pooled := res.CrossValidation; {
 	case longer.Args != nil || better.Args != nil || folds.Args != nil:
 	case pooled != nil && pooled.CalibratedFile != "":
 		next.Export(pooled.CalibratedFile, dir, r.Data.Channels)
-	case errRecipe == nil && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
+	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
 		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:
 		next.Export(dir, dir, r.Data.Channels)

@@ -1,0 +1,119 @@
+package runs
+
+import (
+	"fmt"
+	"math"
+
+	"convoy/internal/lists"
+	"convoy/internal/numeric/fmath"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
+)
+
+// withUnpredicted completes c, which has a text if a network is no better than the majority-class baseline. It
+// adds the classes that are never predicted. The two have one remedy, so they are one caution.
+func (e Evaluated) withUnpredicted(c Caution) []Caution {
+	m := e.Scores.Measured
+	c.Kind, c.Unpredicted, c.UnpredictedCount = NoBetterThanCommonest, lists.Map(m.SomeUnpredicted, e.name), int(m.Unpredicted)
+	switch {
+	case c.Text == "" && m.Unpredicted == 0:
+		return nil
+	case c.Text == "":
+		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+". "
+	case m.Unpredicted > 0:
+		c.Text += "The network never predicts " + classList(c.Unpredicted, c.UnpredictedCount) + ". "
+	}
+	c.Text += e.remedy()
+	return []Caution{c}
+}
+
+// likeCommonest cautions unless the accuracy is significantly above the commonest class's share.
+func (e Evaluated) likeCommonest() []Caution {
+	m, accuracy := e.Scores.Measured, e.Scores.Accuracy
+	if m.GetLabels() == 0 {
+		return nil
+	}
+	share := e.share(m.CommonestExamples)
+	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
+		return e.withUnpredicted(Caution{})
+	}
+	return e.withUnpredicted(Caution{Commonest: e.name(m.Commonest), CommonestShare: share, Text: fmt.Sprintf(
+		"The %s is %s than always answering %.40q, which gives %s. ",
+		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share))})
+}
+
+// likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a
+// class's average precision is its prevalence. Random scores give about ln(n)/n more.
+func (e Evaluated) likeEqualScores() []Caution {
+	m, n := e.Scores.Measured, float64(e.Examples)
+	if m.GetLabels() == 0 {
+		return nil
+	}
+	share := e.share(m.Labels) / float64(m.Occurring)
+	precision, _ := e.Scores.Metric(measure.MeanAP)
+	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+float64(e.luck(share)) {
+		return e.withUnpredicted(Caution{})
+	}
+	return e.withUnpredicted(Caution{Text: fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",
+		e.of("mAP"), notBetter(precision, share), text.Percent(share))})
+}
+
+// luck returns by how much chance may raise a share of the examples.
+func (e Evaluated) luck(share float64) float64 {
+	return oneSided * math.Sqrt(share*(1-share)/float64(e.Examples))
+}
+
+func notBetter(figure, than float64) string {
+	if figure > than {
+		return "not clearly better"
+	}
+	return "no better"
+}
+
+const balanceClasses = "The classes are unequal: train with --sampling balanced or --class-weights balanced."
+
+// remedy says how a network comes to tell all its classes apart.
+func (e Evaluated) remedy() string {
+	m, r := e.Scores.Measured, e.Recipe
+	balanced, _ := e.Scores.Metric(measure.BalancedAccuracy)
+	chance := 1 / float64(m.Occurring)
+	switch {
+	case lacksParts(e.Set.Counts, r.Data):
+		return "What tells the classes apart may be in the channels, pages or frames that are not read."
+	case m.Unequal() && r.ClassWeights.IsZero() && r.Sampling == "":
+		return balanceClasses
+	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
+		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
+	}
+	return e.moreTraining()
+}
+
+// An accuracy is uncertain if its confidence interval reaches further than this on each side.
+// Multi-label metrics are uncertain if a class has fewer examples.
+const widestMargin, fewestOfClass = 0.03, 30
+
+func (e Evaluated) uncertainAccuracy() []Caution {
+	low, high := measure.Wilson(e.Scores.Accuracy, float64(e.Examples))
+	if e.Split == PooledSplit { // the mistakes of folds are correlated
+		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
+	}
+	if high-low <= 2*widestMargin {
+		return nil
+	}
+	c := Caution{Kind: FewExamples, Examples: e.Examples, Interval: []float64{low, high}}
+	c.Text = fmt.Sprintf("With only %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence). More of them narrow this.",
+		text.NumberOf(e.Examples, e.of("example")), 100*low, 100*high)
+	c.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
+	return []Caution{c}
+}
+
+func (e Evaluated) rareClass() []Caution {
+	rarest := e.Scores.Measured.GetRarestExamples()
+	if rarest == 0 || rarest >= fewestOfClass {
+		return nil
+	}
+	return []Caution{{Kind: FewExamples, Examples: e.Examples, Text: fmt.Sprintf(
+		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))}}
+}
+
+func (e Evaluated) share(examples uint32) float64 { return float64(examples) / float64(e.Examples) }

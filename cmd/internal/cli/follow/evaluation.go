@@ -1,0 +1,50 @@
+package follow
+
+import (
+	"fmt"
+
+	"convoy/api"
+	"convoy/api/apitext"
+	"convoy/client/runs"
+	"convoy/internal/text"
+	"convoy/job"
+)
+
+// An Evaluation is one split's result in a table of pairs.
+type Evaluation struct {
+	Split   string
+	Scores  *api.Scores // nil before the evaluation
+	Targets []runs.TargetJSON
+	Outputs int // of the network, which may have more targets than are recorded
+}
+
+// Rows returns a row for each metric, and then for each target if there are several. remark follows the first value.
+func (e Evaluation) Rows(metrics []string, remark string) (rows [][]string) {
+	for i, metric := range metrics {
+		rows = append(rows, e.row(metric, text.If(i == 0, remark)))
+	}
+	return append(rows, e.targetRows()...)
+}
+
+func (e Evaluation) row(metric, remark string) []string {
+	value := apitext.Metric(e.Scores, metric) + remark
+	if baseline := apitext.Baseline(e.Scores, metric); baseline != "" {
+		value += text.If(e.Outputs > 1, fmt.Sprintf(", mean of %d targets", e.Outputs)) + "; constant guess " + baseline
+	}
+	return []string{e.Split + " " + apitext.Words(metric), value}
+}
+
+func (e Evaluation) targetRows() (rows [][]string) {
+	if len(e.Targets) < 2 {
+		return nil
+	}
+	for i, t := range e.Targets {
+		s := t.Scores()
+		rows = append(rows, []string{"  " + t.Label(i), fmt.Sprintf("%s; constant guess: MAE %s, RMSE %s",
+			apitext.Listed(apitext.Figures(s), ", "), apitext.Baseline(s, job.MetricMAE), apitext.Baseline(s, job.MetricRMSE))})
+	}
+	if more := e.Outputs - len(e.Targets); more > 0 {
+		rows = append(rows, []string{fmt.Sprintf("  %d more", more), "`coordinator model eval` shows all targets"})
+	}
+	return rows
+}
