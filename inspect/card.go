@@ -7,6 +7,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/job/coding"
@@ -80,8 +81,8 @@ func PublishedData(in job.Input, channels, classes int) job.Data {
 
 // Published returns the network of weights that were trained elsewhere. It reads full-size photos.
 // r has PublishedData and a normalisation, and name is for messages. With border, job.FitBorder
-// replaces its fit.
-func Published(name string, r job.Recipe, params []float32, border bool) (*Trained, error) {
+// replaces its fit. scales is nil except for regression.
+func Published(name string, r job.Recipe, params []float32, scales []target.Scale, border bool) (*Trained, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return nil, err
@@ -91,6 +92,7 @@ func Published(name string, r job.Recipe, params []float32, border bool) (*Train
 		return nil, err
 	}
 	c.Input = card.Whole(r.Input, c.Input.Mean, c.Input.Std)
+	c.Scales = scales
 	if border {
 		c.Input.Fit = job.FitBorder
 	}

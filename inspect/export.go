@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -88,12 +89,14 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 		file, err = onnx.Encode(m.Layers, m.Net, m.Params, m.Card.Decoder(), meta)
 		return file, append(notes, t.graphNotes()...), err
 	case Safetensors:
-		if m.Card.Scales != nil {
-			notes = append(notes, "the weights give standardised values: other programs must multiply each by its std and add its mean, which are in the metadata output.scales; an ONNX graph does that itself")
-		}
 		if t.Rule() != "" {
 			notes = append(notes, "Convoy obeys the file's threshold, but the weights are unchanged: other programs must apply the metadata output.thresholds themselves")
 		}
+		m, more, err := m.InUnits()
+		if err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(meta, more)
 		file, err = WeightsFile(StateDict(m), meta)
 		return file, notes, err
 	}

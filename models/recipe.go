@@ -139,8 +139,8 @@ func adjust(net *nn.Net, r job.Recipe, params []float32) {
 	if r.Init == job.InitBalanced {
 		balance(net, params)
 	}
-	if r.Data.Several() {
-		expectFewLabels(net, params)
+	if start := headRuleOf(r.Data.Kind()).start; start != nil {
+		start(net, params)
 	}
 }
 

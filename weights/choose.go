@@ -12,14 +12,14 @@ import (
 	"convoy/models"
 )
 
-// choices are the ways in which a source can give weights to a target.
+// choices are the ways in which a source can give weights to a recipient.
 type choices struct {
 	key   string     // job.Weights.Key
 	all   []*mapping // one for each part, the best fit first
 	named []*mapping // those that key names
 }
 
-func (s *Source) choices(t target, key string) (*choices, error) {
+func (s *Source) choices(t recipient, key string) (*choices, error) {
 	c := &choices{key: key}
 	for _, part := range s.parts() {
 		p, err := mappingOf(t, part)
@@ -205,7 +205,7 @@ func (c *choices) notes(p *mapping) []string {
 		notes = append(notes, fmt.Sprintf(takenNote+"%s; left: %s; model.weights_key chooses", taken, keysOf(left)))
 	}
 	notes = append(notes, p.lines(file)...)
-	if p.classes.note != "" && slices.ContainsFunc(p.layers, func(l *layer) bool { return l.head && p.taken[l] != nil }) {
+	if p.classes.note != "" && p.takesHead() {
 		notes = append(notes, p.classes.note)
 	}
 	if flaw := p.flaw(); flaw != "" {

@@ -33,7 +33,7 @@ func TestTorchvisionsMobileNetV3(t *testing.T) {
 			checkpoint.NewNamed(c.norm+".running_var", []int{40}, make([]float32, 40)),
 			checkpoint.NewNamed(c.hidden+".weight", c.dims, make([]float32, 1024*576)),
 		}})
-		p, err := mappingOf(target{net: net, layers: layersOf(net, make([]float32, net.NumParams()))}, part{file: file})
+		p, err := mappingOf(recipient{net: net, layers: layersOf(net, make([]float32, net.NumParams()))}, part{file: file})
 		if err == nil {
 			err = p.apply()
 		}

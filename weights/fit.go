@@ -7,37 +7,39 @@ import (
 	"slices"
 
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/internal/text/printable"
 	"convoy/models"
 	"convoy/nn"
 	"convoy/weights/classifier"
 )
 
-// target is the network that gets weights, and what its job asks of them.
-type target struct {
+// recipient is the network that gets weights, and what its job asks of them.
+type recipient struct {
 	net             *nn.Net
 	layers          []*layer
 	classes         head
+	kind            target.Kind
 	keepsStatistics bool
 	partial         bool // job.Weights.Partial
 	whole           bool // no layer may be new, so partial would not help
 	sketched        bool // only the main layers are certain
 }
 
-// sketch returns a model as a target for unknown data.
-func sketch(m models.Model) (_ target, ok bool) {
+// sketch returns a model as a recipient for unknown data.
+func sketch(m models.Model) (_ recipient, ok bool) {
 	net, err := m.Build(2, m.Input, nn.Options{})
 	if err != nil {
-		return target{}, false
+		return recipient{}, false
 	}
 	layers := layersOf(net, nil)
 	layers[0].anyChannels = true
-	return target{net: net, layers: layers, sketched: true}, true
+	return recipient{net: net, layers: layers, sketched: true}, true
 }
 
-// A mapping says which layers of a target get which layers of a part of a file.
+// A mapping says which layers of a recipient get which layers of a part of a file.
 type mapping struct {
-	target
+	recipient
 	part
 	how    string
 	paired pairs
@@ -49,8 +51,8 @@ type mapping struct {
 	adapted, head, misfit, missing []string // for the notes
 }
 
-func mappingOf(t target, from part) (*mapping, error) {
-	p := &mapping{target: t, part: from, taken: pairs{}}
+func mappingOf(t recipient, from part) (*mapping, error) {
+	p := &mapping{recipient: t, part: from, taken: pairs{}}
 	if err := p.pair(); err != nil {
 		return nil, err
 	}
@@ -184,7 +186,7 @@ func (l *layer) checkValues(a array) error {
 	return nil
 }
 
-// apply writes the values of a usable mapping into the target's layers.
+// apply writes the values of a usable mapping into the recipient's layers.
 func (p *mapping) apply() error {
 	return p.each(func(l *layer, to array, from *layer, a array) error {
 		if l.head && p.classes.rows != nil && classifier.ByClass(to.name) {
@@ -249,7 +251,7 @@ func (p *mapping) lines(file []*layer) (lines []string) {
 		}
 	}
 	add("adapted to the images' channels", p.adapted)
-	add("new, because the classes differ", p.head)
+	add("new, because the "+p.kind.Noun(2)+" differ", p.head)
 	add("new, because the shapes differ", p.misfit)
 	add("new, because no weights are given", p.missing)
 	add("given, but not used", p.unused(file))

@@ -44,7 +44,7 @@ func fitted(t *testing.T, model nn.Chain, s *Source, w job.Weights) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := s.choices(target{net: net, layers: layersOf(net, make([]float32, net.NumParams())), classes: head{renewed: s.Classes != nil}, partial: w.Partial}, w.Key)
+	c, err := s.choices(recipient{net: net, layers: layersOf(net, make([]float32, net.NumParams())), classes: head{renewed: s.Classes != nil}, partial: w.Partial}, w.Key)
 	if err != nil {
 		return err.Error()
 	}

@@ -6,6 +6,9 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/target"
+	"convoy/job"
+	"convoy/models/outputs"
 	"convoy/weights/classifier"
 )
 
@@ -17,7 +20,8 @@ type head struct {
 	// that many outputs.
 	rows    []int32
 	outputs int
-	note    string // says how the classes were matched, if the classifier is taken
+	scales  []target.Scale // for regression: with which the given head answers for each target
+	note    string         // says how the classes were matched, if the classifier is taken
 }
 
 // headFor matches the classes of a data set with those of the source.
@@ -25,6 +29,10 @@ func (s *Source) headFor(m data.Manifest) head {
 	names := m.NamesOfClasses()
 	h := head{outputs: len(s.Classes)}
 	switch {
+	case !m.Kind().Has(target.Classes):
+		return s.regressionHead(m)
+	case s.Scales != nil:
+		return head{renewed: true}
 	case slices.Equal(s.Classes, names):
 		return head{}
 	case s.Classes == nil && s.Converted != nil: // its outputs return to the module in this order
@@ -64,9 +72,9 @@ func (s *Source) headFor(m data.Manifest) head {
 }
 
 // keepsHead reports whether a layer of the classifier starts from a file's layer.
-func (t target) keepsHead(from *layer) bool {
+func (t recipient) keepsHead(from *layer) bool {
 	if t.classes.rows == nil {
-		return !t.classes.renewed && from.dims()[0] == t.net.Classes()
+		return !t.classes.renewed && from.dims()[0] == outputs.Count(t.net)
 	}
 	mixing := 0 // in a second such layer, as in NiN, the columns would have to move too
 	for _, other := range t.layers {
@@ -74,7 +82,27 @@ func (t target) keepsHead(from *layer) bool {
 			mixing++
 		}
 	}
-	return mixing == 1 && from.dims()[0] == t.classes.outputs
+	return mixing == 1 && from.dims()[0] == t.classes.outputs && outputs.Count(t.net) == t.net.Classes()
+}
+
+// takesHead reports whether the classifier starts from given weights.
+func (p *mapping) takesHead() bool {
+	return slices.ContainsFunc(p.layers, func(l *layer) bool { return l.head && p.taken[l] != nil })
+}
+
+// opposes reports whether the source and a recipe each have one logit, but for different classes.
+func (s *Source) opposes(r job.Recipe) bool {
+	given, hasOne := outputs.LogitOf(s.recipe.Layers)
+	wanted, wantsOne := outputs.LogitOf(r.Layers)
+	return hasOne && wantsOne && given != wanted
+}
+
+// logitNotes says which class a network's one logit stands for, unless that is label 1.
+func logitNotes(r job.Recipe, classes []string) []string {
+	if class, ok := outputs.LogitOf(r.Layers); ok && classes[class] != "1" {
+		return []string{fmt.Sprintf("the network has one output, which is high for the class %.80q and low for %.80q", classes[class], classes[1-class])}
+	}
+	return nil
 }
 
 // asGiven returns a layer with the shapes that a file must have for it.

@@ -113,7 +113,7 @@ func TestConvNeXtTakesImageNetInputs(t *testing.T) {
 		t.Fatal(err)
 	}
 	net, _ := sketch(m)
-	p := &mapping{target: net, part: part{file: net.layers}, taken: pairs{net.layers[0]: net.layers[0]}}
+	p := &mapping{recipient: net, part: part{file: net.layers}, taken: pairs{net.layers[0]: net.layers[0]}}
 	if in, why := new(Source).normalisation(p, inputs{}, m.Name, ""); in.Normalize != job.NormalizeImageNet {
 		t.Errorf("%s, %s", in.Normalize, why)
 	}

@@ -54,6 +54,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 		return j, err
 	}
 	j.Notes, j.Routine = j.defaultsNotes(net)
+	j.Notes = append(j.Notes, logitNotes(j.Recipe, set.Manifest.NamesOfClasses())...)
 	if s == nil && len(f.Weights.Freeze) > 0 {
 		j.Notes = append(j.Notes, "model.freeze without model.weights: the frozen layers keep their random weights")
 	}
@@ -156,7 +157,11 @@ func (l *loader) load(recorded job.Loaded) (err error) {
 // take loads one of the source's networks. If one has the recorded digest, that is the one: a
 // run's job file gives the same job again, whatever a new job would take or refuse.
 func (l *loader) take(recorded job.Loaded) error {
-	c, err := l.choices(l.source.headFor(l.set.Manifest))
+	classes := l.source.headFor(l.set.Manifest)
+	if l.source.opposes(l.Recipe) {
+		classes = head{renewed: true}
+	}
+	c, err := l.choices(classes)
 	if err != nil {
 		return misfit(l.File, err)
 	}
@@ -195,8 +200,9 @@ func (l *loader) report(c *choices, p *mapping) {
 
 func (l *loader) choices(classes head) (*choices, error) {
 	w := l.File.Weights
-	return l.source.choices(target{
-		net: l.net, layers: layersOf(l.net, l.given.Params), classes: classes, partial: w.Partial, keepsStatistics: keepsStatistics(l.Recipe),
+	return l.source.choices(recipient{
+		net: l.net, layers: layersOf(l.net, l.given.Params), classes: classes, kind: l.Recipe.Data.Kind(),
+		partial: w.Partial, keepsStatistics: keepsStatistics(l.Recipe),
 	}, w.Key)
 }
 
@@ -235,6 +241,9 @@ func (l *loader) fill(p *mapping) error {
 		l.Notes = append(l.Notes, notes...)
 		if err := p.apply(); err != nil {
 			return misfit(l.File, err)
+		}
+		if err := l.standardiseHead(p); err != nil {
+			return err
 		}
 	}
 	absent := func(t nn.Tensor) bool { return math.IsNaN(float64(params[t.Offset])) }

@@ -216,7 +216,7 @@ func TestNamesOfTransformers(t *testing.T) {
 			s.Tensors = append(s.Tensors, checkpoint.NewNamed(name+"."+a.name, a.dims, zeros[:a.len()]))
 		}
 	}
-	c, err := s.choices(target{net: ours.net, layers: ours.layers}, "")
+	c, err := s.choices(recipient{net: ours.net, layers: ours.layers}, "")
 	if err != nil || len(c.all[0].taken) != 107 || c.all[0].how != "name" {
 		t.Fatalf("%v, %+v", err, c)
 	}
@@ -257,7 +257,7 @@ func TestNamesOfConvNeXt(t *testing.T) {
 		}
 	}
 	for _, s := range []*Source{timm, torchvision} {
-		c, err := s.choices(target{net: ours.net, layers: ours.layers}, "")
+		c, err := s.choices(recipient{net: ours.net, layers: ours.layers}, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,12 +1,14 @@
 package weights
 
 import (
+	"context"
 	"math"
 	"slices"
 
 	"convoy/cluster/resolve"
 	"convoy/cluster/state"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/gradient"
 	"convoy/internal/converted"
 	"convoy/internal/lists"
@@ -49,28 +51,22 @@ func (l *loader) measure() (m converted.Measures, err error) {
 	if l.File.Weights.Partial {
 		return m, nil
 	}
-	images, labels, err := l.someExamples()
+	sample, err := l.someExamples(measuredImages)
 	if err != nil {
 		return m, err
 	}
-	params := make([]float32, l.net.NumParams())
-	l.net.Init(0, params)
-	for i, v := range l.given.Params {
-		if !math.IsNaN(float64(v)) { // otherwise it is absent
-			params[i] = v
-		}
-	}
+	params := l.completed()
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	inference := l.net.NewInference(params, nn.Views{})
 	features := make([]float32, measuredImages*inference.FeatureLen())
 	run := inference.NewRun(pool)
-	run.Features(images, features)
-	if l.source.Converted != nil && !l.File.Gives("optimizer.lr") && l.misleads(run, images, labels) {
-		l.renewHead()
+	run.Features(sample.images, features)
+	if l.source.Converted != nil && !l.File.Gives("optimizer.lr") && l.misleads(run, sample) {
+		l.renewHead("the module's own do far worse than guessing; a job with its own learning rate keeps them")
 	}
 	m.Features = math.Sqrt(kernels.SumOfSquares(features) / measuredImages)
-	size, err := l.gradientSize(pool, params, images, m.Features)
+	size, err := l.gradientSize(pool, params, sample.images, m.Features)
 	m.Sensitivity = size / resNetGradient
 	if sum := m.Features + m.Sensitivity; math.IsNaN(sum) || math.IsInf(sum, 0) { // training will say what is wrong
 		m.Features, m.Sensitivity = 0, 0
@@ -80,22 +76,27 @@ func (l *loader) measure() (m converted.Measures, err error) {
 
 // misleads reports whether the network's loss is far above that of equal scores. timm gives a new head of
 // a MobileNet such large weights that a short fine-tuning does not unlearn them.
-func (l *loader) misleads(run *nn.Run, images []float32, labels []int32) bool {
-	scores, losses := make([]float32, len(labels)*l.net.Classes()), make([]float64, len(labels))
-	loss := func() (sum float64) {
-		run.LossesFor(scores, labels, nn.Targets{Sets: l.set.Manifest.LabelSets}, losses)
-		for _, each := range losses {
-			sum += each
+func (l *loader) misleads(run *nn.Run, s sample) bool {
+	scores := make([]float32, len(s.labels)*l.net.Classes())
+	guessing := s.loss(run, scores)
+	run.Scores(s.images, scores)
+	return s.loss(run, scores) > 1.5*guessing
+}
+
+// completed returns a copy of the given parameters, with random ones in place of those that are absent.
+func (l *loader) completed() []float32 {
+	params := make([]float32, l.net.NumParams())
+	l.net.Init(0, params)
+	for i, v := range l.given.Params {
+		if !math.IsNaN(float64(v)) {
+			params[i] = v
 		}
-		return sum
 	}
-	guessing := loss()
-	run.Scores(images, scores)
-	return loss() > 1.5*guessing
+	return params
 }
 
 // renewHead gives the classifier the job's initial weights, unless it is frozen or new already.
-func (l *loader) renewHead() {
+func (l *loader) renewHead(cause string) {
 	names := classifier.Layers(l.net)
 	head := lists.Where(l.net.Tensors(), func(t nn.Tensor) bool {
 		layer, _ := split(t.Name)
@@ -108,7 +109,7 @@ func (l *loader) renewHead() {
 	for _, t := range head {
 		state.MarkAbsent(l.given.Params[t.Offset:][:t.Len])
 	}
-	l.Notes = append(l.Notes, listed(names)+" starts from new weights, because the module's own do far worse than guessing; a job with its own learning rate keeps them")
+	l.Notes = append(l.Notes, listed(names)+" starts from new weights, because "+cause)
 }
 
 // widestPlainLayer returns converted.Measures.FanIn.
@@ -123,19 +124,41 @@ func widestPlainLayer(net *nn.Net) (widest int) {
 	return widest
 }
 
-// someExamples returns evenly spread training examples.
-func (l *loader) someExamples() (images []float32, labels []int32, _ error) {
+// A sample is some prepared training examples.
+type sample struct {
+	images  []float32
+	labels  []int32
+	targets nn.Targets
+}
+
+// loss returns the sum of the examples' losses.
+func (s sample) loss(run *nn.Run, scores []float32) (sum float64) {
+	losses := make([]float64, len(s.labels))
+	run.LossesFor(scores, s.labels, s.targets, losses)
+	for _, each := range losses {
+		sum += each
+	}
+	return sum
+}
+
+// someExamples returns n evenly spread training examples.
+func (l *loader) someExamples(n int) (s sample, _ error) {
 	p, err := plainPreparation(l.Recipe, l.set)
 	if err != nil {
-		return nil, nil, err
+		return s, err
 	}
-	examples := make([]int, measuredImages)
+	table, err := core.TargetsOf(context.Background(), l.set)
+	if err != nil {
+		return s, err
+	}
+	examples := make([]int, n)
 	for i := range examples {
-		examples[i] = i * l.Recipe.Data.Labelled() / measuredImages
+		examples[i] = i * l.Recipe.Data.Labelled() / n
 	}
-	images, labels = make([]float32, measuredImages*l.net.Input().Len()), make([]int32, measuredImages)
-	p.Evaluate(l.set.Train, examples, images, labels)
-	return images, labels, l.set.Err()
+	s.images, s.labels = make([]float32, n*l.net.Input().Len()), make([]int32, n)
+	s.targets = nn.Targets{Sets: table.Sets, Numbers: table.Standardised(l.set.Manifest.Scales)}
+	p.Evaluate(l.set.Train, examples, s.images, s.labels)
+	return s, l.set.Err()
 }
 
 // plainPreparation prepares a recipe's images without augmentation.
@@ -151,7 +174,11 @@ func plainPreparation(r job.Recipe, set *data.Set) (*data.Preparation, error) {
 // statistics are given, and the head in params becomes a random one whose logits have a size of about 1.
 func (l *loader) gradientSize(pool *kernels.Pool, params, images []float32, features float64) (size float64, err error) {
 	r := l.Recipe
-	r.Data.Target, r.Loss = "", job.LossCrossEntropy
+	if r.Data.Classes > 1 {
+		r.Data.Target, r.Loss = "", job.LossCrossEntropy
+	} else { // the softmax of one output has no gradient
+		r.Loss = job.LossAbsoluteError
+	}
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return 0, err

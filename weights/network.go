@@ -9,7 +9,9 @@ import (
 
 	"convoy/inspect"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
+	"convoy/models/outputs"
 )
 
 // Network is a model with pretrained weights.
@@ -57,7 +59,7 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`, or take their features with `coordinator model embed`")
 	case head == nil:
 		optional, n.Notes = []string{last.name}, []string{"the weights have no classifier, so the last layer is an untrained one for two classes"}
-	case head.dims()[0] == 1:
+	case head.dims()[0] == 1 && s.Scales == nil:
 		return n, errors.New("the classifier has one output, and Convoy needs at least two classes: fine-tune the weights with `coordinator train --weights`")
 	default:
 		classes = head.dims()[0]
@@ -67,20 +69,24 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	if err != nil {
 		return n, err
 	}
-	if n.Recipe, err = publishedRecipe(f, channels, classes); err != nil {
+	if n.Recipe, err = s.publishedRecipe(f, channels, classes); err != nil {
 		return n, err
 	}
 	if n.Params, err = wholly(n.Recipe, p.part, optional); err != nil {
 		return n, err
 	}
 	n.Notes = slices.Concat(notes, n.Notes, slices.DeleteFunc(c.notes(p), func(note string) bool { return !strings.HasPrefix(note, takenNote) }))
-	return n, nil
+	return n, s.standardise(n)
 }
 
 // convertedNetwork is Network for a file that has the source's own layers.
 func (s *Source) convertedNetwork(f job.File) (n Network, err error) {
 	f.Input.Fit = cmp.Or(f.Input.Fit, job.FitSquash)
-	if n.Recipe, err = publishedRecipe(f, s.Converted.Shape[0], s.Converted.Classes); err != nil {
+	classes := s.Converted.Classes
+	if classes == 1 {
+		f.Layers, classes = outputs.WithLogit(f.Layers, 1), 2
+	}
+	if n.Recipe, err = s.publishedRecipe(f, s.Converted.Shape[0], classes); err != nil {
 		return n, err
 	}
 	n.Recipe.Weights.Freeze = f.Weights.Freeze
@@ -89,7 +95,7 @@ func (s *Source) convertedNetwork(f job.File) (n Network, err error) {
 }
 
 // publishedRecipe returns a recipe with the model and the input of f, and defaults otherwise.
-func publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
+func (s *Source) publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
 	if f.Input.Normalize == job.NormalizeSet {
 		return job.Recipe{}, errors.New("input.normalize is dataset, but the weights come without one: set it to custom, with input.mean and input.std")
 	}
@@ -99,6 +105,7 @@ func publishedRecipe(f job.File, channels, classes int) (job.Recipe, error) {
 	}
 	plain.Model, plain.Layers = f.Model, f.Layers
 	d := inspect.PublishedData(f.Input, channels, classes)
+	d.Target = string((&card.Card{Scales: s.Scales}).Kind())
 	plain.ApplyDefaults(d)
 	plain.Input, plain.Augment = f.Input, job.Augment{}
 	r := plain.Recipe(d)
@@ -113,7 +120,7 @@ func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 		return nil, err
 	}
 	params := make([]float32, net.NumParams())
-	p, err := mappingOf(target{net: net, layers: layersOf(net, params)}, from)
+	p, err := mappingOf(recipient{net: net, layers: layersOf(net, params)}, from)
 	if err != nil {
 		return nil, err
 	}

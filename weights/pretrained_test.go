@@ -44,7 +44,7 @@ func network(t *testing.T, name string, channels int, settings string, change fu
 	for i := range params {
 		params[i] = float32(1+i%1009) / 1024
 	}
-	trained, err := inspect.Published(name, f.Recipe(d), params, false)
+	trained, err := inspect.Published(name, f.Recipe(d), params, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}

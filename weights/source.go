@@ -20,6 +20,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/converted"
 	"convoy/internal/system/host"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/job/coding"
@@ -33,17 +34,21 @@ type Source struct {
 	Aliases []string // another name for each class, such as its synset; may be nil
 	// Converted is not nil if the weights came with their layers, from the Python package.
 	Converted *converted.Network
+	// Scales is not nil if the weights were trained for regression. Classes then names the targets. Only
+	// a checkpoint's outputs are standardised by these scales: an export answers in the user's units.
+	Scales []target.Scale
 
 	// A file can have several dictionaries of tensors. Weights is the first.
 	key     string
 	unusual bool
 	others  []checkpoint.Network
 
-	recipe   job.Recipe   // zero if the file is not from Convoy
-	files    coding.Files // that it was trained on; zero if they are unknown
-	ownOrder bool         // Convoy has trained the classifier, with the classes in the order of its data set
-	input    job.Input    // zero if it is unknown
-	changed  bool         // it is a checkpoint that fails its checks
+	recipe       job.Recipe   // zero if the file is not from Convoy
+	files        coding.Files // that it was trained on; zero if they are unknown
+	standardised bool         // see Scales
+	ownOrder     bool         // Convoy has trained the classifier, with the classes in the order of its data set
+	input        job.Input    // zero if it is unknown
+	changed      bool         // it is a checkpoint that fails its checks
 }
 
 // Open reads the weights of a run's folder, a checkpoint, an export, any other safetensors file, or
@@ -73,7 +78,7 @@ func Open(path string) (*Source, error) {
 			s.recipe, s.input, s.ownOrder = r, in, !inspect.IsPublished(r)
 		}
 		if c, err := card.Read(w.Meta); err == nil && c != nil {
-			s.files = c.Input.Files
+			s.files, s.Scales, s.standardised = c.Input.Files, c.Scales, s.changed
 		}
 	}
 	return s, nil
@@ -85,7 +90,7 @@ func sourceOf(t *inspect.Trained) (*Source, error) {
 		return nil, err
 	}
 	s := &Source{Weights: checkpoint.Weights{Tensors: tensorsOf(p.Net, p.Params), Ordered: true}, recipe: t.Recipe, ownOrder: !t.IsPublished()}
-	s.files = t.TrainedFiles().Files
+	s.files, s.Scales, s.standardised = t.TrainedFiles().Files, t.Decoder().Scales, true
 	if t.KnowsNames() {
 		s.Classes = t.ClassNames()
 	}

@@ -164,7 +164,7 @@ func ReadTensors(meta map[string]string, size int64, tensor func(name string, va
 				return fmt.Errorf("it has no tensor %q with %d values of float32", names[i], t.Len)
 			}
 		}
-		return nil
+		return m.standardise(meta)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/jobfacts"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
 	"convoy/nn"
 	"convoy/optim"
@@ -51,6 +52,9 @@ func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	if f.Positive, err = positiveAmong(f.Positive, m.NamesOfClasses()); err != nil {
 		return f, job.Recipe{}, f.Errorf("positive", "%w", err)
 	}
+	if f.Loss == job.LossBinary && card.Binary(m.Kind(), m.Classes) {
+		f.Loss = job.LossCrossEntropy // for two classes they are the same function
+	}
 	f.ApplyDefaults(m.ForRecipe())
 	r := f.Recipe(m.ForRecipe())
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
@@ -59,6 +63,8 @@ func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	if err := optim.Check(r.Optimizer); err != nil {
 		return f, r, f.Errorf("optimizer.type", "%w", err)
 	}
+	f.Layers = withLogit(r, m.NamesOfClasses())
+	r.Layers = f.Layers
 	net, err := models.ForRecipe(r)
 	if errors.Is(err, models.ErrStage) && len(f.Stages) == 2 {
 		// The defaults train the head first, but this network has no backbone, or a frozen head.

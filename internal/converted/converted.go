@@ -19,6 +19,8 @@ type Network struct {
 	Shape      [3]int `json:"input_size"`
 	Classes    int    `json:"num_classes"`
 	Pretrained bool   `json:"pretrained"`
+	// LogSoftmax says that the module ends in one, which Layers leave out.
+	LogSoftmax bool `json:"log_softmax"`
 	// Exact forbids other shapes and classes, because the module is waiting for the trained weights.
 	Exact bool `json:"exact"`
 }

@@ -11,8 +11,12 @@ import (
 	"convoy/internal/converted"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
+	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/models"
+	"convoy/models/outputs"
 	"convoy/nn"
 	"convoy/weights/hub"
 )
@@ -72,17 +76,50 @@ func (p *preparation) fitConverted(context.Context) error {
 		p.File.Layers, in.C = append(job.List(nn.Chain{repeat}), p.File.Layers...), own.C
 		p.notes("the images are grey, so the module gets each of them in all three channels")
 	}
+	fits := n.Classes == d.Classes || n.Classes == 1 && card.Binary(d.Kind(), d.Classes)
 	switch {
-	case n.Exact && n.Classes != d.Classes:
-		return failure.Usagef("the module has %d outputs, but the data has %d classes: give its last layer %[2]d outputs, as num_classes=%[2]d does in timm and torchvision", n.Classes, d.Classes)
+	case n.Exact && !fits:
+		return failure.Usagef("the module has %s, but the data has %d %s: give its last layer %s, as num_classes=%[2]d does in timm and torchvision%[5]s",
+			text.NumberOf(n.Classes, "output"), d.Classes, d.Kind().Noun(d.Classes), text.NumberOf(d.Classes, "output"), offerRegression(n, d))
+	case n.LogSoftmax && !d.Kind().Has(target.Probabilities):
+		return failure.Usage(d.Kind().Refuse(target.Probabilities, "the module's final log_softmax"))
 	case n.Exact && own != in:
 		return failure.Usagef("the module takes images of %v, but the job's have %v: give both the same channels and size, as in_chans=%d does in timm", own, in, in.C)
 	case own.H != in.H || own.W != in.W:
 		p.notes(fmt.Sprintf("the module was converted for images of %d×%d; if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", own.H, own.W, in.H, in.W))
 	}
-	resizeHead(&p.File, n.Classes, d.Classes)
+	if !fits {
+		resizeHead(&p.File, n.Classes, d)
+	}
 	if p.File.QuickenStatistics() {
 		p.notes("batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind; a job with its own optimizer and lr keeps the module's")
+	}
+	if n.Exact && p.Set.Manifest.Scales != nil {
+		return checkUnits(p.File.Recipe(d), nn.Shape{C: d.Channels, H: height, W: width})
+	}
+	return nil
+}
+
+// offerRegression returns a second remedy for a module with one output, whose labels were read as classes.
+func offerRegression(n *converted.Network, d job.Data) string {
+	if n.Classes > 1 || !d.Kind().Has(target.Classes) {
+		return ""
+	}
+	return "; if the labels are measurements, name them with targets= or target_column="
+}
+
+// checkUnits returns an error if no weights can make a module answer in the units of its targets.
+func checkUnits(r job.Recipe, in nn.Shape) error {
+	layers, err := r.Network()
+	if err != nil {
+		return failure.Usage(err)
+	}
+	net, err := nn.Build(layers, in, nn.Options{})
+	if err != nil {
+		return failure.Usage(err)
+	}
+	if _, err := outputs.HeadOf(layers, net); err != nil {
+		return failure.Usagef("the trained module could not answer in the targets' units, because %v: end it with nn.Linear(…, %d), with its bias and without an activation", err, net.Classes())
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"convoy/job"
+	"convoy/job/card"
+	"convoy/models/outputs"
 )
 
 // inherit gives a job without a model the network and the input of the run that trained its weights.
@@ -40,12 +42,12 @@ func (c *cache) takeRun(f *job.File, r job.Recipe) error {
 
 // followRun completes inherit once the number of classes is known: an inherited list of layers gets an
 // output for each. A job that has not inherited is told which settings of the run it lacks.
-func (c *cache) followRun(f *job.File, g *initialWeights, classes int) {
+func (c *cache) followRun(f *job.File, g *initialWeights, d job.Data) {
 	r, ok := g.source.Recipe()
 	switch {
 	case !ok, g.config.Architecture != "", f.Weights.Loaded != job.Loaded{}:
 	case f.Origin("model.layers") == job.OriginWeights:
-		resizeHead(f, r.Data.Classes, classes)
+		resizeHead(f, r.Data.Classes, d)
 	default:
 		other := *f
 		taken, err := other.Inherit(r)
@@ -56,12 +58,19 @@ func (c *cache) followRun(f *job.File, g *initialWeights, classes int) {
 	}
 }
 
-// resizeHead changes the outputs of the last listed layer that has one for each class.
-func resizeHead(f *job.File, from, to int) {
+// resizeHead changes the outputs of the last listed layer that has one for each class. One logit
+// stays if the data has two classes.
+func resizeHead(f *job.File, from int, d job.Data) {
+	if _, hasLogit := outputs.LogitOf(f.Layers); hasLogit {
+		if card.Binary(d.Kind(), d.Classes) {
+			return
+		}
+		f.Layers, from = f.Layers[:len(f.Layers)-1], 1
+	}
 	f.Layers = slices.Clone(f.Layers)
 	for i, l := range slices.Backward(f.Layers) {
 		if l.Out == from {
-			f.Layers[i].Out = to
+			f.Layers[i].Out = d.Classes
 			return
 		}
 	}

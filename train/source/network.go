@@ -100,7 +100,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if err != nil {
 		return nil, err
 	}
-	s.Converted = g.config.Converted
+	g.describe(s)
 	load := s.Network
 	if c.Backbone {
 		load = s.Backbone
@@ -110,10 +110,8 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 		return nil, fmt.Errorf("weights %s: %w", platform.Quote(name), err)
 	}
 	c.notes(n.Notes...)
-	if g.config.MultiLabel {
-		n.Recipe.Data.Target = job.TargetSeveral
-	}
-	t, err := inspect.Published(name, n.Recipe, n.Params, g.config.Border && !f.Gives("input.fit"))
+	n.Recipe.Data.Target = cmp.Or(n.Recipe.Data.Target, string(g.config.Kind))
+	t, err := inspect.Published(name, n.Recipe, n.Params, s.Scales, g.config.Border && !f.Gives("input.fit"))
 	if err != nil || g.model == nil {
 		return t, err
 	}

@@ -148,7 +148,7 @@ func (p *preparation) matchClasses(context.Context) error {
 		return err
 	}
 	if p.weights != nil {
-		p.followRun(&p.File, p.weights, p.Set.Manifest.Classes)
+		p.followRun(&p.File, p.weights, p.Set.Manifest.ForRecipe())
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err e
 	if g.source, err = weights.Open(path); err != nil || g.model == nil {
 		return err
 	}
-	g.source.Converted = g.config.Converted
+	g.describe(g.source)
 	switch l, err := g.model.Classes(ctx, classnames.Any); {
 	case len(g.config.OtherOutput) > 0:
 		g.source.Classes = []string{} // no output belongs to a class
@@ -78,10 +78,18 @@ func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err e
 	case errors.Is(err, classnames.ErrNone):
 	case err != nil:
 		c.notes(err.Error())
-	case classnames.Displaced(l.Names) != classnames.Unknown: // LABEL_0, LABEL_1 and so on are no names
+	case classnames.Displaced(l.Names) != classnames.Unknown, g.config.Scales != nil: // LABEL_0, LABEL_1 and so on are no names
 		g.source.Classes, g.source.Aliases = l.Names, l.IDs
 	}
 	return nil
+}
+
+// describe adds what config.json knows to the weights beside it.
+func (g *initialWeights) describe(s *weights.Source) {
+	s.Converted = g.config.Converted
+	if g.config.Scales != nil {
+		s.Scales = g.config.Scales
+	}
 }
 
 // withStoredWeights opens the job file of a run with the weights in the run's folder. It fails if a

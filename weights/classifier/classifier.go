@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/formats/classnames"
+	"convoy/models/outputs"
 	"convoy/nn"
 )
 
@@ -47,9 +48,10 @@ func split(name string) (layer, tensor string) {
 	return name[:max(dot, 0)], name[dot+1:]
 }
 
-// Layers returns the names of the last layers of a network that have an output for each class.
+// Layers returns the names of the last layers of a network that have an output for each class, or its
+// one logit.
 func Layers(net *nn.Net) (names []string) {
-	for _, l := range head(net.Tensors(), net.Classes()) {
+	for _, l := range head(net.Tensors(), outputs.Count(net)) {
 		names = append(names, l.name)
 	}
 	return names

@@ -20,7 +20,7 @@ import (
 	"convoy/internal/converted"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
-	"convoy/internal/numeric/fmath"
+	"convoy/internal/target"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/nn/zoo"
@@ -38,8 +38,9 @@ type Config struct {
 	Border       bool               // the bars of input.fit=pad have the mean colour
 	Timm         bool               // the config.json is timm's
 	Converted    *converted.Network // nil unless the Python package has written the files
-	MultiLabel   bool
-	Thresholds   []float32 // of a multi-label model that Convoy exported, as logits
+	Kind         target.Kind        // by problem_type
+	Scales       []target.Scale     // of a regression model that Convoy exported
+	Thresholds   []float32          // of a multi-label model that Convoy exported, as logits
 
 	// OtherInput and OtherOutput are the settings for images and for scores that Convoy cannot obey.
 	// Those for the network are part of Architecture.
@@ -65,7 +66,13 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 	if err := m.decode(ctx, configFile, &all); err != nil {
 		return c, err
 	}
-	c.MultiLabel = all["problem_type"] == multiLabel
+	c.Kind = kindOf(all)
+	if all[scalesKey] != nil && !c.Kind.Has(target.Classes) {
+		if c.Scales, err = m.scales(ctx); err != nil {
+			return c, err
+		}
+		delete(all, problemKey) // it is obeyed, unlike another program's regression, whose units are unknown
+	}
 	switch {
 	case all[converted.Key] != nil:
 		return m.converted(ctx, all)
@@ -87,23 +94,6 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 		c.Thresholds, err = m.thresholds(all[thresholdsKey])
 	}
 	return c, err
-}
-
-// thresholdsKey has the probability above which a multi-label model predicts each class. Neither
-// library has a key for that.
-const thresholdsKey = "convoy_thresholds"
-
-func (m *Model) thresholds(value any) (logits []float32, _ error) {
-	list, ok := value.([]any)
-	for _, entry := range list {
-		p, isNumber := entry.(float64)
-		ok = ok && isNumber && p >= 0 && p <= 1
-		logits = append(logits, float32(fmath.Log(p)-fmath.Log(1-p)))
-	}
-	if !ok {
-		return nil, fmt.Errorf("%s of %s cannot be read (%s is not a list of probabilities): correct it, or export it again", configFile, m.Name, thresholdsKey)
-	}
-	return logits, nil
 }
 
 // Classes returns the names that config.json gives that many classes. The error wraps
@@ -204,7 +194,7 @@ func (m *Model) timm(ctx context.Context, c *Config, all map[string]any) error {
 	c.account(inTimm, all)
 	c.account(inTimm, inner)
 	c.account(inArguments, file.Arguments)
-	c.Border, c.MultiLabel = in.CropMode == "border", c.MultiLabel || inner["problem_type"] == multiLabel
+	c.Border, c.Kind = in.CropMode == "border", cmp.Or(c.Kind, kindOf(inner))
 	if len(in.Size) == 3 {
 		fit := cmp.Or(map[string]string{"squash": job.FitSquash, "border": job.FitPad}[in.CropMode], job.FitCrop)
 		c.fit(in.Size[1], in.Size[2], fit, in.CropPct, in.Interpolation)

@@ -55,8 +55,9 @@ var settings = []struct {
 	{inDINOv2, harmless, `hidden_dropout_prob attention_probs_dropout_prob drop_path_rate layerscale_value use_mask_token head_dim
 		apply_layernorm reshape_hidden_states`, ""},
 
-	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes " + thresholdsKey, ""},
-	{inConfig, onOutput, "problem_type", "single_label_classification " + multiLabel},
+	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes", ""},
+	{inConfig, obeyed, thresholdsKey + " " + scalesKey, ""},
+	{inConfig, onOutput, problemKey, singleLabel + " " + multiLabel},
 	{inConfig, onOutput, "label_offset", "0"},
 	{inConfig, onNetwork, "auto_map quantization_config per_layer_config", ""},
 	{inConfig, onNetwork, "architectures", `[ResNetForImageClassification] [TFResNetForImageClassification] [FlaxResNetForImageClassification]
@@ -89,8 +90,6 @@ var settings = []struct {
 	{inPreprocessor, harmless, `processor_class _processor_class _valid_processor_keys do_convert_rgb data_format input_data_format device
 		return_tensors disable_grouping pad_size image_seq_length do_reduce_labels reduce_labels`, ""},
 }
-
-const multiLabel = "multi_label_classification"
 
 // effectOf looks a setting up in the table.
 func effectOf(in section, key string, value any) effect {

@@ -3,10 +3,10 @@ package hub
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/nn/zoo"
 )
@@ -31,6 +31,8 @@ type Description struct {
 	Names       zoo.Names
 	First, Last string // the layers that take the image and give the scores
 	Classes     []string
+	Kind        target.Kind
+	Scales      []target.Scale
 	Thresholds  []float64 // probabilities; nil unless the model is multi-label
 
 	Input     job.Input // its Height, Width, Fit, CropPct and Filter
@@ -50,9 +52,7 @@ func (d Description) Files(library string) (map[string][]byte, error) {
 		}
 		objects = map[string]object{configFile: config, preprocessorFile: d.preprocessor()}
 	}
-	if d.Thresholds != nil {
-		maps.Copy(objects[configFile], object{"problem_type": multiLabel, thresholdsKey: d.Thresholds})
-	}
+	d.addOutput(objects[configFile])
 	files := map[string][]byte{}
 	for name, o := range objects {
 		text, err := json.MarshalIndent(o, "", "  ")

@@ -73,7 +73,7 @@ func differences(m *export.Model, library string) (notes []string) {
 	note(in.Stored != [2]int{}, "Convoy first resizes an image to the %d×%d pixels of the training images, and %s does not: for other sizes the probabilities will differ", in.Stored[0], in.Stored[1], title)
 	note(in.Channels == 1, "the model is for grey images, and its exported first layer converts RGB to grey: give it RGB images")
 	note(in.Views != card.Views{}, "%s sees each image once, without evaluation.flip and evaluation.shift: its probabilities will differ", title)
-	note(m.Card.Several, "%s does not apply the decision thresholds: they are in config.json", title)
+	note(m.Card.DecisionThresholds() != nil, "%s does not apply the decision thresholds: they are in config.json", title)
 	note(c.Temperature != 0, "the exported last layer divides by the temperature")
 	note(c.Summary != nil, "%s does not mark unfamiliar images: for that, %s", title, useONNX)
 	return notes

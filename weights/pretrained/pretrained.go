@@ -2,7 +2,8 @@
 // weights. Package hub writes its config.json, and reads the folder as it reads a published one.
 //
 // Both libraries give a network RGB images and take a softmax of its output. So the first layer
-// takes over the conversion to grey or BGR, and the last one the temperature.
+// takes over the conversion to grey or BGR, and the last one the temperature or the scales of numeric
+// targets.
 package pretrained
 
 import (
@@ -38,8 +39,12 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
+	if m, _, err = m.InUnits(); err != nil {
+		return nil, err
+	}
 	model, _ := zoo.Find(m.Recipe.Model) // LibraryFor has found it
 	d := hub.Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
+	d.Kind, d.Scales = t.Kind(), m.Card.Scales
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
 	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
