@@ -11,6 +11,7 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/novelty"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/job/card"
 	"convoy/kernels"
 	"convoy/nn/onepass"
@@ -41,6 +42,25 @@ type Calibrated struct {
 	card.Calibration
 	Before, After calibration.Reliability // on the held-out images, without and with the temperature
 	Notes         []string                // for the user
+	Scored        Scored
+}
+
+// Scored has the scores of held-out images.
+type Scored struct {
+	Source    card.Examples
+	Examples  []calibration.Example
+	Positions []Position // of the images in their set, for their groups
+}
+
+// BestThresholds returns the threshold of each class, as a validation would choose it. It returns nil for a
+// kind without them.
+func (s Scored) BestThresholds(kind target.Kind) []float32 {
+	form := kind.Form(len(s.Examples[0].Scores))
+	answers := make([]float32, len(s.Examples)*form.Row())
+	for i, e := range s.Examples {
+		target.Decoder{Kind: kind}.Put(answers[i*form.Row():], target.Value{Classes: e.Classes}, e.Scores)
+	}
+	return form.Choosing(answers).Thresholds
 }
 
 // Calibration returns that of the network's file, or the last one of Calibrate.
@@ -51,7 +71,7 @@ func (t *Trained) SetCalibration(c card.Calibration) { t.calibration = c }
 
 // Calibrate fits a temperature on examples of a set that did not train the network, and summarises the
 // network's training images. The result replaces the network's calibration. It is bit-identical on every
-// machine.
+// machine. A network that LacksThresholds gets them from the same examples.
 func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.Set, o CalibrateOptions) (c Calibrated, err error) {
 	m := core.AmendedManifest(set)
 	labels, err := t.labelling(ctx, set)
@@ -77,13 +97,19 @@ func (t *Trained) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.S
 			return c, err
 		}
 	}
-	examples, distances, err := w.score(ctx, heldOut, labels, c.Summary)
+	scored, distances, err := w.score(ctx, heldOut, labels, c.Summary)
+	examples := scored.Examples
 	if err = cmp.Or(err, enough(len(examples), m, o.Accept)); err != nil {
 		return c, err
 	}
-	c.Temperature, c.FittedOn = calibration.Fit(examples, t.Several()), card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
+	c.Temperature, c.FittedOn = calibration.Fit(examples, !t.Kind().Has(target.Ranking)), card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
 	if c.Summary != nil {
 		c.Accept, c.MaxDistance = o.Accept, novelty.Threshold(distances, o.Accept)
+	}
+	c.Scored = scored
+	c.Scored.Source = card.Examples{Manifest: set.Manifest.Digest().String(), Split: o.Split, Count: len(examples)} // corrections keep the images
+	if t.LacksThresholds() && o.Split != core.Train {
+		t.SetChosenThresholds(scored.BestThresholds(t.Kind()), c.Scored.Source)
 	}
 	for _, e := range examples {
 		t.judge(&c.Before, 0, e)
@@ -208,7 +234,7 @@ func taken(counts map[int]int, quota int) (n int) {
 
 // score returns the held-out examples of classes that the network knows, and their distances from a
 // summary, which may be nil.
-func (w *calibrator) score(ctx context.Context, s selection, l labelling, summary *novelty.Summary) (examples []calibration.Example, distances []float32, _ error) {
+func (w *calibrator) score(ctx context.Context, s selection, l labelling, summary *novelty.Summary) (scored Scored, distances []float32, _ error) {
 	classes := w.Net.Classes()
 	err := w.blocks(ctx, s, l, func(b block) error {
 		scores, features := make([]float32, len(b.labels)*classes), make([]float32, len(b.labels)*w.features)
@@ -217,14 +243,15 @@ func (w *calibrator) score(ctx context.Context, s selection, l labelling, summar
 			return errDiverged
 		}
 		for k, label := range b.labels {
-			examples = append(examples, calibration.Example{Scores: scores[k*classes:][:classes], Classes: l.truth.Value(int(label)).Classes})
+			scored.Positions = append(scored.Positions, s.position(b.indices[k]))
+			scored.Examples = append(scored.Examples, calibration.Example{Scores: scores[k*classes:][:classes], Classes: l.truth.Value(int(label)).Classes})
 			if summary != nil {
 				distances = append(distances, summary.Distance(features[k*w.features:][:w.features]))
 			}
 		}
 		return nil
 	})
-	return examples, distances, err
+	return scored, distances, err
 }
 
 // EachOutput passes the scores and the features of some examples of a set with the network's classes

@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/host"
+	"convoy/job/card"
 )
 
 // MaxProbabilities is the largest number of examples times classes that gets ROC curves and the figures of
@@ -61,10 +62,14 @@ type Rates struct {
 // A Diagnosis takes each class as the positive one, against all others.
 type Diagnosis struct {
 	ByClass []Rates
-	// Overall has the means of the classes. If Binary, it has the rates of the second class instead.
-	Overall Rates
-	Binary  bool // each example has one of two classes
+	// Overall has the means of the classes. If Binary, it has the rates of the class Positive instead.
+	Overall  Rates
+	Binary   bool // each example has one of two classes
+	Positive int  // the second class, until SetPositive
 }
+
+// SetPositive chooses the positive class of a Binary diagnosis.
+func (d *Diagnosis) SetPositive(class int) { d.Positive, d.Overall = class, d.ByClass[class] }
 
 // Diagnose needs the evaluation's Outcomes. It gives intervals only if the examples are independent.
 func (e Evaluation) Diagnose(independent bool) Diagnosis {
@@ -78,14 +83,10 @@ func (e Evaluation) Diagnose(independent bool) Diagnosis {
 
 // diagnose takes the labels of examples or groups, and a function that gives their probabilities of a class.
 func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independent bool, probabilities func(class int) []float64) Diagnosis {
-	d := Diagnosis{Binary: len(counts) == 2 && !e.Result.Several()}
+	d := Diagnosis{Binary: card.Binary(e.decoder.Kind, len(counts))}
 	for class, c := range counts {
-		negatives := len(labels) - c.Examples
-		r := Rates{
-			Sensitivity: proportion(c.Correct, c.Examples, independent),
-			Specificity: proportion(negatives-(c.Predicted-c.Correct), negatives, independent),
-			ROC:         measure.NewROC(probabilities(class), func(i int) bool { return slices.Contains(labels[i], int32(class)) }),
-		}
+		r := ratesOf(c, len(labels), independent)
+		r.ROC = measure.NewROC(probabilities(class), func(i int) bool { return slices.Contains(labels[i], int32(class)) })
 		if r.ROC != nil {
 			r.AUC = &Estimate{Value: r.ROC.AUC()}
 			if low, high, ok := r.ROC.DeLong(); ok && independent {
@@ -95,7 +96,7 @@ func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independe
 		d.ByClass = append(d.ByClass, r)
 	}
 	if d.Binary {
-		d.Overall = d.ByClass[1]
+		d.SetPositive(1)
 		return d
 	}
 	d.Overall = Rates{
@@ -104,6 +105,15 @@ func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independe
 		AUC:         d.mean(func(r Rates) *Estimate { return r.AUC }),
 	}
 	return d
+}
+
+// ratesOf returns the sensitivity and the specificity of a class among n examples.
+func ratesOf(c measure.Class, n int, independent bool) Rates {
+	negatives := n - c.Examples
+	return Rates{
+		Sensitivity: proportion(c.Correct, c.Examples, independent),
+		Specificity: proportion(negatives-(c.Predicted-c.Correct), negatives, independent),
+	}
 }
 
 func proportion(n, of int, independent bool) *Estimate {

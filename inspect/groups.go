@@ -19,16 +19,21 @@ type WholeGroups struct {
 }
 
 // Members returns the indices of each group's examples, or nil if no two examples share a group.
-func (o *Outcomes) Members(groups core.Groups) (members [][]int) {
+func (o *Outcomes) Members(groups core.Groups) [][]int { return membersOf(o.positions, groups) }
+
+// Members is like Outcomes.Members.
+func (s Scored) Members(groups core.Groups) [][]int { return membersOf(s.Positions, groups) }
+
+func membersOf(positions []Position, groups core.Groups) (members [][]int) {
 	index := map[int]int{}
-	for i, p := range o.positions {
+	for i, p := range positions {
 		group := groups.Of(p.Split, p.Index)
 		if _, found := index[group]; !found {
 			index[group], members = len(members), append(members, nil)
 		}
 		members[index[group]] = append(members[index[group]], i)
 	}
-	if len(members) == len(o.positions) {
+	if len(members) == len(positions) {
 		return nil
 	}
 	return members

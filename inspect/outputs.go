@@ -11,7 +11,6 @@ import (
 	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/job/card"
 	"convoy/kernels"
@@ -98,11 +97,11 @@ func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 	case !t.LacksThresholds():
 		return "", nil
 	case t.Recipe.Data.Untested():
-		return half + "all images were in the job's folds, and none was left to choose them", nil
+		return half + "all images were in the job's folds, whose own thresholds apply only to the calibrated model on new images", nil
 	case t.IsPublished():
 		return half + "the weights were published without any", nil
 	case t.Recipe.Data.Val == 0:
-		return half + "the job had no validation examples to choose them: train with --set data.validation=0.1", nil
+		return half + "the job had no validation examples to choose them: run `coordinator model calibrate`, or train with --set data.validation=0.1", nil
 	}
 	if err := t.search(); err != nil {
 		return "", err
@@ -115,26 +114,17 @@ func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 	return "", err
 }
 
-// threshold returns the score above which a class is predicted. The default is a probability of 0.5.
-func (o outputs) threshold(class int) float32 {
-	if o.thresholds == nil {
-		return 0
-	}
-	return o.thresholds[class]
-}
-
 // judge adds the network's answers for an example to r: its most probable class, or each label that a
 // multi-label model predicts.
 func (t *Trained) judge(r *calibration.Reliability, temperature calibration.Temperature, e calibration.Example) {
-	if !t.Several() {
-		best := measure.Greatest(e.Scores)
-		r.Add(temperature.Softmax(e.Scores)[best], best == int(e.Classes[0]))
-		return
+	d := t.Decoder()
+	d.Temperature = temperature
+	if t.positive != nil { // the calibration error is about the probabilities, which a decision does not change
+		d.Thresholds = nil
 	}
-	for class, score := range e.Scores {
-		if score > t.threshold(class) {
-			r.Add(temperature.Sigmoid(score), slices.Contains(e.Classes, int32(class)))
-		}
+	probabilities := d.Probabilities(e.Scores)
+	for _, class := range d.Decode(e.Scores).Classes {
+		r.Add(probabilities[class], slices.Contains(e.Classes, class))
 	}
 }
 

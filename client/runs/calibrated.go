@@ -67,7 +67,7 @@ func openCalibrated(path string, state digest.Sum) (*inspect.Trained, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s cannot be read", platform.Quote(path))
-	case t.Calibration().Temperature == 0:
+	case t.Calibration().Temperature == 0 && t.Positive() == nil:
 		return nil, fmt.Errorf("%s has no calibration", platform.Quote(path))
 	case t.Digest != state:
 		return nil, fmt.Errorf("%s %w", platform.Quote(path), ErrOtherWeights)

@@ -128,6 +128,9 @@ func HeldOutOf(ctx context.Context, run Run, t *inspect.Trained) (*folds.HeldOut
 func calibrate(t *inspect.Trained, h *folds.HeldOut) error {
 	c, err := card.DecodeCalibration(h.Calibration)
 	t.SetCalibration(c)
+	if t.LacksThresholds() && h.Thresholds != nil {
+		t.SetChosenThresholds(h.Thresholds, c.FittedOn)
+	}
 	return err
 }
 

@@ -19,6 +19,7 @@ import (
 	"convoy/inspect"
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/novelty"
 	"convoy/internal/target"
@@ -34,6 +35,9 @@ type HeldOut struct {
 	Examples []Example `json:"examples"`
 	// Calibration is the final model's, as in its metadata. Too few examples give none.
 	Calibration json.RawMessage `json:"calibration,omitempty"`
+	// Thresholds go with the Calibration of a multi-label model. The pooled figures do not use them,
+	// because these examples have chosen them. Earlier releases chose none.
+	Thresholds []float32 `json:"logit_thresholds,omitempty"`
 }
 
 // An Example is a crossval.Example.
@@ -50,6 +54,9 @@ func Parse(content []byte) (*HeldOut, error) {
 	var h HeldOut
 	if err := json.Unmarshal(content, &h); err != nil {
 		return nil, err
+	}
+	if h.Thresholds != nil && len(h.Thresholds) != len(h.Classes) {
+		return nil, fmt.Errorf("%d thresholds for %d classes", len(h.Thresholds), len(h.Classes))
 	}
 	return &h, h.Predictions().Check()
 }
@@ -197,8 +204,19 @@ func (p *predictor) calibrate(ctx context.Context, m core.Manifest, from Models)
 	if c.Summary, err = p.summarise(ctx, net, all); err != nil {
 		return err
 	}
+	p.Thresholds = p.Scored(c.FittedOn).BestThresholds(m.Kind())
 	p.Calibration, err = card.EncodeCalibration(c)
 	return err
+}
+
+// Scored returns the examples for the choice of thresholds.
+func (h *HeldOut) Scored(source card.Examples) inspect.Scored {
+	s := inspect.Scored{Source: source}
+	for i, e := range h.Examples {
+		s.Examples = append(s.Examples, calibration.Example{Scores: e.Logits, Classes: e.Labels})
+		s.Positions = append(s.Positions, inspect.Position{Split: core.Train, Index: i})
+	}
+	return s
 }
 
 // Pooled sums up the predictions.

@@ -3,10 +3,8 @@ package modelcmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,20 +19,19 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/job/card"
 	"convoy/kernels"
 )
 
 // calibrateFlags are the flags of `model calibrate`.
 type calibrateFlags struct {
 	networkFlags
-	accept  float64
-	threads int
-	out     cli.Destination
+	accept                 float64
+	sensitivity, threshold float64 // 0 unless they are given
+	threads                int
+	out                    cli.Destination
 }
 
 // With fewer than reliableFit images, the share that a threshold for 95 % accepts varies by more than
@@ -45,9 +42,9 @@ func calibrateCommand() *cobra.Command {
 	f := calibrateFlags{networkFlags: networkFlags{calibrates: true}}
 	c := &cobra.Command{
 		Use:   "calibrate RUN|JOB|FILE",
-		Short: "Calibrate probabilities, and mark unfamiliar images",
+		Short: "Calibrate probabilities, set a threshold, mark unfamiliar images",
 		Long: `Writes a copy of a trained network whose probabilities match its accuracy
-(temperature scaling). Its predicted classes stay the same. The copy also marks
+(temperature scaling). That changes no predicted class. The copy also marks
 images that are unlike the training images as unfamiliar (out-of-distribution
 detection). Name the new file in predict, serve, eval, explain and export.
 
@@ -58,25 +55,39 @@ then uses it for photos.
 The fit takes images that did not train the network: the validation split if it
 has at least 20, or else the test split. --data names other labelled images. At
 most 10,000 count. The file keeps the features of at most 1,024 training images.
-Without --data, a run or a job with --folds gets the calibration of its folds.` + networkHelp,
+Without --data, a run or a job with --folds gets the calibration of its folds.
+
+A model of two classes can get a decision threshold for its --positive class.
+--sensitivity chooses it on the same images, so that the expected sensitivity on
+new ones is at least that share. --threshold sets it as a probability. That flag
+needs no images, and keeps an earlier calibration unless you add --data or
+--accept. A later calibration keeps the decisions; --threshold 0.5 removes the
+threshold. A multi-label model without thresholds gets them from the fit.` + networkHelp,
 		Example: `  coordinator model calibrate runs/pets
+  coordinator model calibrate runs/skin --positive melanoma --sensitivity 0.95
   coordinator model calibrate runs/pets --data new-photos --accept 0.99 -o pets.safetensors`,
 		Args: cli.One(aNetwork),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
 	c.Flags().Float64Var(&f.accept, "accept", 0.95, "share of the held-out images that count as familiar; 1 marks no image")
+	c.Flags().Float64Var(&f.sensitivity, "sensitivity", 0, "choose the threshold that finds this share of the positive images, such as 0.95")
+	c.Flags().Float64Var(&f.threshold, "threshold", 0, "answer the positive class above this probability; 0.5 removes a threshold")
+	f.positiveFlag(c)
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.out.Flag(c, ".safetensors or .onnx file to write (default "+rundir.Calibrated+" in the run's folder)")
 	outfile.Flag(c)
 	f.flags(c)
 	help.Performance.Add(c.Flags(), "threads")
-	help.Common(c, "out", "data", "accept", "best")
+	help.Common(c, "out", "data", "accept", "positive", "sensitivity", "threshold", "best")
 	return c
 }
 
 func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 	if !(f.accept >= 0.5 && f.accept <= 1) {
 		return failure.Usagef("--accept %v: want a share from 0.5 to 1, such as 0.95", f.accept)
+	}
+	if err := f.checkDecision(c); err != nil {
+		return err
 	}
 	file, format, err := f.claim(c, name)
 	if err != nil {
@@ -89,7 +100,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}
-		r, err := f.calibrate(c, t, s, name)
+		r, err := f.adjust(c, t, s, name, file.Path)
 		if err != nil {
 			return err
 		}
@@ -126,7 +137,8 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 	return file, format, err
 }
 
-func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
+// calibrate fits the network. It leaves the set of the held-out images in s.
+func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subject, name string) (r CalibrationJSON, err error) {
 	_, errOwn := t.Set()
 	switch {
 	case s.set == nil && errOwn != nil && t.IsPublished():
@@ -144,11 +156,14 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 	// A file outside its run has no folds. Its training images can fit a temperature, but no distance.
 	withoutFolds := (f.data.Name != "" || f.data.Dir != "") && s.status(c) == nil && f.accept == 1
 	if m.Test == 0 && !withoutFolds {
-		return f.byFolds(c, t, s, name)
+		return f.byFolds(c, t, *s, name)
 	}
 	o := inspect.CalibrateOptions{Split: core.SampleSplit(m), Accept: f.accept}
 	if m.Val >= inspect.FewestToCalibrate {
 		o.Split = data.Val
+	}
+	if f.sensitivity != 0 && o.Split == data.Train {
+		return r, failure.Usagef("--sensitivity needs images that did not train the network: name the folder of its run, or new images with --data")
 	}
 	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); errors.Is(err, errAllTrained) {
 		return r, failure.Usagef("%w: run %v", err, f.advice(c, t, s.run, name))
@@ -159,13 +174,14 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 	var fit inspect.Calibrated
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
 		why, err := s.findThresholds(c, t, pool)
-		if note(c, why); err != nil {
+		if err != nil {
 			return err
 		}
 		meter := progress.Start(c, "calibrating", "images")
 		defer meter.Close()
 		o.Progress = meter.Count
 		fit, err = t.Calibrate(c.Context(), pool, s.set, o)
+		fit.Notes = append(fit.Notes, text.If(t.LacksThresholds(), why))
 		return err
 	})
 	if err != nil {
@@ -174,10 +190,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s subje
 	note(c, fit.Notes...)
 	warnAbout(c, fit)
 	r.Data, r.Split, r.Examples, r.whole = m.Name, o.Split, fit.FittedOn.Count, m.Train+m.Val == 0
-	r.Temperature, r.Before, r.After, r.Accept = float32(fit.Temperature), errorOf(fit.Before), errorOf(fit.After), f.accept
-	if fit.Summary != nil {
-		r.MaxDistance, r.Prototypes = fit.MaxDistance, fit.Summary.Len()
-	}
+	r.Before, r.After, r.scored = errorOf(fit.Before), errorOf(fit.After), fit.Scored
 	return r, nil
 }
 
@@ -219,42 +232,4 @@ func warnAbout(c *cobra.Command, fit inspect.Calibrated) {
 	case n < reliableFit:
 		warn(c, "%d images give only a rough fit: name %d or more with --data", n, reliableFit)
 	}
-}
-
-// CalibrationJSON is the result of `model calibrate`.
-type CalibrationJSON struct {
-	File        string         `json:"file"`
-	Bytes       int            `json:"bytes"`
-	Data        string         `json:"data"`
-	Split       string         `json:"split"`
-	Examples    int            `json:"examples"`
-	Temperature float32        `json:"temperature"`
-	Before      *float64       `json:"calibration_error_before,omitempty"`
-	After       *float64       `json:"calibration_error,omitempty"`
-	Accept      float64        `json:"accept"`
-	MaxDistance float32        `json:"max_distance,omitempty"`
-	Prototypes  int            `json:"prototypes,omitempty"`
-	Cautions    []runs.Caution `json:"cautions,omitempty"`
-
-	whole bool // the set has no other splits
-}
-
-func (r CalibrationJSON) print(w io.Writer) error {
-	kind := text.If(!r.whole, strings.NewReplacer(data.Val, "validation", card.Folds, "held-out").Replace(r.Split)+" ")
-	rows := [][]string{
-		{"fitted on", fmt.Sprintf("%d %simages of %s", r.Examples, kind, r.Data)},
-		{"temperature", fmt.Sprintf("%.3g", r.Temperature)},
-	}
-	if r.After != nil {
-		rows = append(rows, []string{"calibration error", fmt.Sprintf("%.3f before, %.3f after (ECE on these images)", *r.Before, *r.After)})
-	}
-	if r.Prototypes > 0 {
-		rows = append(rows,
-			[]string{"familiar", fmt.Sprintf("at most %.3g from the nearest of %d training images", r.MaxDistance, r.Prototypes)},
-			[]string{"accepted", fmt.Sprintf("%.6g %% of images like these", 100*r.Accept)})
-	}
-	out := cli.Printer{To: w}
-	out.Pairs(append(rows, []string{"model", fmt.Sprintf("%s, %s", r.File, host.Bytes(int64(r.Bytes)))}))
-	out.Printf("%s", runs.Remarks("", r.Cautions))
-	return out.Err
 }

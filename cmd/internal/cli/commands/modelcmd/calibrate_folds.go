@@ -2,11 +2,13 @@ package modelcmd
 
 import (
 	"errors"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
 	"convoy/inspect"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -17,6 +19,9 @@ import (
 // calibrated file for it, and a run's may have been deleted.
 func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
 	t.SetCalibration(card.Calibration{})
+	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
+		s.run = runs.Open(dir)
+	}
 	if s.run != nil {
 		err = runs.CalibrateByFolds(c.Context(), s.run, t)
 	}
@@ -31,7 +36,14 @@ func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject
 		return r, failure.Usagef("--accept %v: the folds of %s have chosen the threshold for %v: leave out --accept, or name new images with --data", f.accept, platform.Quote(name), fit.Accept)
 	}
 	r.Data, r.Split, r.Examples = t.Recipe.Data.Name, fit.FittedOn.Split, fit.FittedOn.Count
-	r.Temperature, r.Accept, r.MaxDistance, r.Prototypes = float32(fit.Temperature), fit.Accept, fit.MaxDistance, fit.Summary.Len()
+	if t.Positive() != nil {
+		h, err := runs.HeldOutOf(c.Context(), s.run, t)
+		if err != nil {
+			return r, err
+		}
+		r.scored = h.Scored(fit.FittedOn)
+		r.scored.Examples = h.Amended(s.set).Scored(fit.FittedOn).Examples
+	}
 	r.Cautions = s.cautions(c, runs.Caution.IsLeak)
 	return r, nil
 }

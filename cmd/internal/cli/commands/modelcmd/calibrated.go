@@ -28,7 +28,7 @@ type CalibratedJSON struct {
 // the network itself, because a run's name always means the same scores.
 func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run, name string) (j CalibratedJSON) {
 	lack := "this model is not calibrated"
-	suffices := func(t *inspect.Trained) bool { return t.Calibration().Temperature != 0 }
+	suffices := (*inspect.Trained).Adjusted
 	if f.wantsUnfamiliar {
 		lack = "this model cannot tell unfamiliar images, so all go to its classes"
 		suffices = func(t *inspect.Trained) bool { return t.Calibration().MaxDistance > 0 }
@@ -41,6 +41,10 @@ func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run 
 		return j
 	}
 	switch calibrated, err := run.Calibrated(t.Digest); {
+	case calibrated != nil && calibrated.Rule() != "" && t.Rule() == "":
+		j.CalibratedFile = calibrated.File
+		note(c, fmt.Sprintf("%s, and it answers the more probable class: %s answers %s; name that file instead%s",
+			lack, platform.Quote(platform.Operand(calibrated.File)), calibrated.Rule(), text.If(f.best, ", without --best")))
 	case calibrated != nil && suffices(calibrated):
 		j.CalibratedFile = calibrated.File
 		note(c, lack+": to use its calibration, name "+platform.Quote(platform.Operand(calibrated.File))+" instead"+text.If(f.best, ", without --best"))

@@ -196,7 +196,7 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 	meter := progress.Start(c, "evaluating the "+m.role+" model", "examples")
 	m.answers, err = m.network.Answer(c.Context(), pool, m.set, images, meter.Count)
 	meter.Close()
-	for _, n := range append(m.answers.Notes, thresholds) {
+	for _, n := range append(m.answers.Notes, thresholds, text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
 		if n != "" {
 			note(c, m.role+" model: "+n)
 		}

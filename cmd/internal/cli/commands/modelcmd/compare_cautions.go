@@ -46,5 +46,5 @@ func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
 	if slices.ContainsFunc(r.images.positions, func(p inspect.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
 		cautions = append(cautions, m.cautions(c, func(c runs.Caution) bool { return c.Chose(m.best) })...)
 	}
-	return cautions
+	return append(cautions, runs.ThresholdCautions(t, m.set.Manifest, r.images.split)...)
 }

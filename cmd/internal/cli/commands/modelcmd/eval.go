@@ -66,7 +66,7 @@ files are read with the run's flags for labels, where those fit. The command
 also reads the run's own data set, to count the images that trained the network.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
-  coordinator model eval runs/skin --roc roc.png
+  coordinator model eval runs/skin --positive melanoma --roc roc.png
   coordinator model eval runs/pets --data new-photos
   coordinator model eval runs/pets --mistakes 30 --mistakes-picture mistakes.png
   coordinator model eval lenet-relu-k3v9qa --best --addr 10.0.0.5:7070
@@ -81,11 +81,12 @@ also reads the run's own data set, to count the images that trained the network.
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
+	f.positiveFlag(c)
 	precisionFlag(c, &f.precision)
 	outfile.Flag(c)
 	f.output.Flag(c)
 	help.Performance.Add(c.Flags(), "threads")
-	help.Common(c, "data", "split", "best", "confusion", "roc", "mistakes", "mistakes-picture", "output")
+	help.Common(c, "data", "split", "best", "confusion", "roc", "positive", "mistakes", "mistakes-picture", "output")
 	return c
 }
 

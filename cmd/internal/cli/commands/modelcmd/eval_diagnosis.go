@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
@@ -32,31 +33,70 @@ type diagnosis struct {
 }
 
 func (f *evalFlags) diagnose(c *cobra.Command, r evaluated, s subject) (d diagnosis) {
-	groups, lost := f.groups(c, r, s)
+	groups, lost := f.groups(c, r.network, s)
 	members := r.Outcomes.Members(groups)
-	switch {
-	case r.split == card.Folds:
-		d.dependent = "the folds share training images"
-	case members != nil && groups.Suspected:
-		d.dependent = "the images seem to be grouped as by `" + groups.Flags + "`"
-	case members != nil || lost:
-		d.dependent = "the images are in groups"
-	}
+	d.dependent = dependence(r.split, groups, members != nil, lost)
 	d.byImage = r.Diagnose(d.dependent == "")
 	if !r.Outcomes.HasProbabilities() {
 		note(c, "the AUC and the figures of whole groups are left out: "+r.tooLarge())
 	} else if members != nil && !groups.Suspected {
 		d.byGroup, d.groupedBy = new(r.WholeGroups(members, r.split != card.Folds)), groups.Flags
 	}
+	if class := r.network.Positive(); class != nil {
+		d.byImage.SetPositive(*class)
+		if d.byGroup != nil {
+			d.byGroup.SetPositive(*class)
+		}
+	}
 	return d
+}
+
+// dependence says why the images of a split are not independent, or returns "". With shared, some are in the
+// same group.
+func dependence(split string, groups core.Groups, shared, lost bool) string {
+	switch {
+	case split == card.Folds:
+		return "the folds share training images"
+	case shared && groups.Suspected:
+		return "the images seem to be grouped as by `" + groups.Flags + "`"
+	case shared || lost:
+		return "the images are in groups"
+	}
+	return ""
+}
+
+// positives returns the network's positive class, or else all these classes.
+func (r evaluated) positives(classes []int) []int {
+	if class := r.network.Positive(); class != nil {
+		return []int{*class}
+	}
+	return classes
+}
+
+// decisionCautions returns the cautions about the positive class and the thresholds. Only JSON has
+// figures that assume a positive class.
+func (r evaluated) decisionCautions(o cli.Output) []runs.Caution {
+	cautions := runs.ThresholdCautions(r.network, r.data, r.split)
+	if o == cli.JSON && r.byImage.Binary && r.network.Positive() == nil {
+		cautions = append(cautions, runs.PositiveAssumed(r.names[0], r.names[1]))
+	}
+	return cautions
+}
+
+// ruleRow returns the line of a network's decision threshold, or nothing.
+func ruleRow(rule string) [][]string {
+	if rule == "" {
+		return nil
+	}
+	return [][]string{{"answers", printable.Text(rule)}}
 }
 
 // groups returns those of the evaluated set. With lost, it has groups that are not known. The other figures do
 // not depend on them, so an error is only a note.
-func (f *evalFlags) groups(c *cobra.Command, r evaluated, s subject) (groups core.Groups, lost bool) {
+func (f *networkFlags) groups(c *cobra.Command, t *inspect.Trained, s subject) (groups core.Groups, lost bool) {
 	var err error
 	if f.data.Name == "" && f.data.Dir == "" && s.run != nil {
-		groups, lost, err = inputs.Opener(c, nil).GroupsOfRun(c.Context(), s.run, r.network.Recipe.Data, s.set)
+		groups, lost, err = inputs.Opener(c, nil).GroupsOfRun(c.Context(), s.run, t.Recipe.Data, s.set)
 	} else {
 		groups, err = core.GroupsOf(s.set)
 	}
@@ -89,7 +129,7 @@ func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) 
 	if r.dependent != "" {
 		intervals = "; no intervals, because " + printable.Text(r.dependent)
 	}
-	out.Printf("\neach class as the positive one%s\n", intervals)
+	out.Printf("\n%s%s\n", cmp.Or(text.If(r.network.Positive() != nil, "the positive class"), "each class as the positive one"), intervals)
 	out.Table(layout.Table{}, r.rateRows(r.byImage, lists.Map(shown, func(s inspect.ClassScore) int { return s.Class })))
 	g := r.byGroup
 	if g == nil {
@@ -111,7 +151,7 @@ func (r evaluated) rateRows(d inspect.Diagnosis, classes []int) [][]string {
 	add := func(name string, rates inspect.Rates) {
 		rows = append(rows, []string{name, rateCell(rates.Sensitivity), rateCell(rates.Specificity), aucCell(rates.AUC)})
 	}
-	for _, class := range classes {
+	for _, class := range r.positives(classes) {
 		if d.ByClass[class].Sensitivity != nil || d.Binary {
 			add(r.names[class], d.ByClass[class])
 		}
@@ -156,13 +196,16 @@ func (r evaluated) drawROC(file *outfile.PictureFile) error {
 	case n == 0:
 		return failure.Usagef("--roc: no class has both positive and negative examples: evaluate images of at least two classes")
 	case r.byImage.Binary:
-		classes = classes[1:]
+		classes = r.positives(classes)
 	case n > picture.MaxROCCurves:
 		slices.SortStableFunc(classes, func(a, b int) int { return cmp.Compare(auc(a), auc(b)) })
 		classes = classes[:picture.MaxROCCurves]
 		p.Lines[0] += fmt.Sprintf("; the %d of %d classes with the lowest AUC", len(classes), n)
 	}
 	p.Lines[0] += text.If(!r.byImage.Binary, fmt.Sprintf("; mean AUC %.3f", r.byImage.Overall.AUC.Value))
+	if rule := r.network.Rule(); rule != "" {
+		p.Lines = append(p.Lines, "the model answers "+rule)
+	}
 	column := func(heading string, d inspect.Diagnosis, cell func(inspect.Rates) string) {
 		p.Columns = append(p.Columns, slices.Concat([]string{heading}, lists.Map(classes, func(class int) string { return cell(d.ByClass[class]) })))
 	}
@@ -188,7 +231,7 @@ func (r evaluated) curvesOf(d inspect.Diagnosis, classes []int) []picture.ROCCur
 			return curve
 		}
 		curve.Corners = lists.Map(rates.ROC.Corners(), func(c measure.Corner) picture.Point { return picture.Point{X: c.FalsePositives, Y: c.TruePositives} })
-		if d.Binary || r.Result.Several() { // other answers follow from no threshold, so they are not on the curve
+		if d.Binary || r.Result.Thresholds != nil { // other answers follow from no threshold, so they are not on the curve
 			curve.Working = &picture.Point{X: 1 - rates.Specificity.Value, Y: rates.Sensitivity.Value}
 		}
 		return curve

@@ -12,6 +12,8 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
+	"convoy/job/card"
 )
 
 // heldOutScores returns the predictions of the folds and their result, for a network whose set has no
@@ -31,6 +33,9 @@ func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subjec
 			return nil, nil, nil
 		}
 		return nil, nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", m.Name)
+	}
+	if t.Kind().Has(target.Thresholds) && t.ChosenOn().Split == card.Folds { // the pooled figures must not profit from them
+		t.SetChosenThresholds(nil, card.Examples{})
 	}
 	note(c, "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")
 	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Amended(s.set).Pooled(), nil

@@ -50,6 +50,7 @@ type EvaluationJSON struct {
 	runs.CorrectionsJSON
 	RatesJSON
 	Positive    string           `json:"positive_class,omitempty"`
+	Threshold   *float64         `json:"threshold,omitempty"`
 	WholeGroups *wholeGroupsJSON `json:"whole_groups,omitempty"`
 
 	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
@@ -194,7 +195,7 @@ func (r evaluated) json(withCurves bool) EvaluationJSON {
 		RatesJSON: ratesJSON(r.byImage.Overall, false), WholeGroups: r.wholeGroupsJSON(withCurves),
 	}
 	if r.byImage.Binary {
-		j.Positive = r.names[1]
+		j.Positive, j.Threshold = r.names[r.byImage.Positive], r.network.Threshold()
 	}
 	if r.Changed != nil {
 		j.OwnPrecision = r.network.Precision()

@@ -47,6 +47,7 @@ func (r evaluated) figureRows() [][]string {
 		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
 		{"data", r.data.Name + ", " + r.examples() + r.corrected.Clause()},
 	}
+	rows = append(rows, ruleRow(r.network.Rule())...)
 	if r.Changed != nil {
 		rows = append(rows, []string{"arithmetic", r.changes()})
 	}

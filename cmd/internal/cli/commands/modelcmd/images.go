@@ -19,6 +19,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
+	"convoy/internal/text"
 	"convoy/job"
 )
 
@@ -61,6 +62,11 @@ type classifier struct {
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
 	macs       int                    // multiply-adds for one image
 	identify   func() (string, error) // names all that decides an image's result
+}
+
+// noteRule explains why the answer may be the less probable class.
+func (m classifier) noteRule(c *cobra.Command) {
+	note(c, text.If(m.rule != "", "the model answers "+m.rule))
 }
 
 // withClassifier calls do with the network that a name means.

@@ -65,6 +65,7 @@ name. A bare file of pretrained weights needs --model to name its architecture.`
 type networkFlags struct {
 	best       bool
 	classNames string
+	positive   string // only some commands have the flag
 	published  publishedFlags
 	data       inputs.DataFlags
 	cluster    remote.Flags
@@ -82,6 +83,18 @@ func (f *networkFlags) flags(c *cobra.Command) {
 	f.data.Flags(c, "the run's own")
 	f.cluster.Flags(c, client.DefaultTimeout)
 	progress.Flag(c)
+}
+
+func (f *networkFlags) positiveFlag(c *cobra.Command) {
+	c.Flags().StringVar(&f.positive, "positive", "", "positive class of two, such as the disease (default the model's own)")
+}
+
+// setPositive applies --positive, if it is given.
+func (f *networkFlags) setPositive(t *inspect.Trained) error {
+	if f.positive == "" {
+		return nil
+	}
+	return failure.Usage(t.SetPositive(f.positive))
 }
 
 // precisionFlag adds --precision to a command that computes with a trained network.
@@ -156,6 +169,9 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *inspect.Trained, ru
 		err = failure.Usage(t.SetData(set))
 	}
 	if err != nil {
+		return err
+	}
+	if err := f.setPositive(t); err != nil {
 		return err
 	}
 	return do(t, subject{run, set, f.nameCalibrated(c, t, run, name)})

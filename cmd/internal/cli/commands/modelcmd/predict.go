@@ -130,7 +130,7 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 		if err := m.kind.Refuse(target.Classes, asked); err != nil && asked != "" {
 			return failure.Usage(err)
 		}
-		note(c, text.If(m.rule != "", "the model answers "+m.rule))
+		m.noteRule(c)
 		f.choice = f.choice.forModel(m)
 		if fromParent(args[1:]) {
 			return f.answerRequests(c, m, format)

@@ -20,7 +20,11 @@ import (
 
 // load reads a model into memory. It outlives its file, the connection to a cluster, and the data set.
 func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, err error) {
-	err = f.withClassifier(c, name, func(m classifier) error { model = m.Model; return nil })
+	err = f.withClassifier(c, name, func(m classifier) error {
+		model = m.Model
+		m.noteRule(c)
+		return nil
+	})
 	return model, err
 }
 

@@ -1,0 +1,47 @@
+package runs
+
+import (
+	"fmt"
+
+	"convoy/data/core"
+	"convoy/inspect"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+)
+
+// These are the kinds of cautions about a model's positive class and its thresholds.
+const (
+	AssumedPositive = "assumed_positive" // the overall sensitivity is that of a class which the user has not chosen
+	ChoseThreshold  = "chose_threshold"  // the evaluated images have chosen the model's thresholds
+	FewPositives    = "few_positives"    // the sensitivity on new images may be much lower than the wanted one
+)
+
+// PositiveAssumed cautions that the second of two classes counts as the positive one.
+func PositiveAssumed(first, second string) Caution {
+	return Caution{Kind: AssumedPositive, Text: printable.Sprintf(
+		"The overall sensitivity and specificity take %q as the positive class, only because it is the second one. For %q the two are exchanged. Name the class with --positive.", second, first)}
+}
+
+// ThresholdCautions returns a caution if a split of a set, or inspect.All, has chosen a network's thresholds.
+func ThresholdCautions(t *inspect.Trained, m core.Manifest, split string) []Caution {
+	on := t.ChosenOn()
+	if overlaps := on.Split == split || split == inspect.All; !overlaps || on.Manifest != m.Digest().String() {
+		return nil
+	}
+	return []Caution{{Kind: ChoseThreshold, Examples: on.Count, Text: fmt.Sprintf(
+		"The model's decision threshold was chosen on %d of these images, so the figures that depend on it are optimistic. Evaluate other images with --data.", on.Count)}}
+}
+
+// SensitivityCautions returns a caution unless the n positive images that have chosen a threshold show its
+// wanted sensitivity within five points. found is the sensitivity on them.
+func SensitivityCautions(wanted, found float64, n int, grouped bool) []Caution {
+	const tolerance = 0.05
+	low, _ := measure.Wilson(found, float64(n))
+	if low >= wanted-tolerance && !grouped {
+		return nil
+	}
+	return []Caution{{Kind: FewPositives, Examples: n, Text: fmt.Sprintf(
+		"A threshold from %s reaches the wanted sensitivity only on average. On new images this one may give %.0f %%%s. Check it on more images with `coordinator model eval --data`.",
+		text.NumberOf(n, "positive image"), 100*low, text.If(grouped, ", or less, because the images of a group are alike"))}}
+}
