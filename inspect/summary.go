@@ -16,8 +16,9 @@ type Summary struct {
 	Bands       string         `json:"bands,omitempty"`     // that a trained network reads
 	Intensity   string         `json:"intensity,omitempty"` // its window
 	Classes     int            `json:"classes"`
-	Algorithm   string         `json:"algorithm"` // auto or direct
-	Params      int            `json:"params"`    // that are trained
+	Targets     []string       `json:"target_names,omitempty"` // of a trained regression network
+	Algorithm   string         `json:"algorithm"`              // auto or direct
+	Params      int            `json:"params"`                 // that are trained
 	FixedParams int            `json:"fixed_params"`
 	MACs        int            `json:"macs"`
 	Layers      []LayerSummary `json:"layers,omitempty"`

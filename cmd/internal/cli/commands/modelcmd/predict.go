@@ -126,7 +126,8 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 		return err
 	}
 	return f.withClassifier(c, args[0], func(m classifier) error {
-		asked := cmp.Or(text.If(f.sortInto != "", "--sort-into"), text.If(f.choice.top > 0, "--top"), text.If(f.choice.all, "--all-scores"))
+		allScores := f.choice.all && !fromParent(args[1:]) // the Python package asks every model for them
+		asked := cmp.Or(text.If(f.sortInto != "", "--sort-into"), text.If(f.choice.top > 0, "--top"), text.If(allScores, "--all-scores"))
 		if err := m.kind.Refuse(target.Classes, asked); err != nil && asked != "" {
 			return failure.Usage(err)
 		}

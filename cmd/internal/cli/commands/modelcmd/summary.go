@@ -2,6 +2,7 @@ package modelcmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -73,6 +74,7 @@ type summaryFlags struct {
 	auxiliary bool
 	kind      target.Kind // of a job
 	values    job.Values  // of a trained network
+	targets   []string    // its numeric ones
 	published publishedFlags
 	cluster   remote.Flags
 }
@@ -126,6 +128,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 				return failure.Usage(err)
 			}
 			sum.Bands, sum.Intensity = s.values.Bands.String(), s.values.Intensity.String()
+			sum.Targets = s.targets
 			return o.Show(c, sum, func(w io.Writer) error { return printSummary(w, sum, s.kind) })
 		},
 	}
@@ -189,13 +192,33 @@ func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err 
 			if err == nil {
 				r, err = job.ParseRecipe(canonical)
 			}
+			if err == nil && !r.Data.Kind().Has(target.Classes) {
+				s.targets, err = targetsOfRun(c.Context(), run)
+			}
 			return failure.Usage(err)
 		})
 	}
 	if t != nil {
 		r = t.Recipe
+		s.targets = t.ClassNames()[:len(t.Decoder().Scales)]
 	}
 	return r, err
+}
+
+// targetsOfRun returns the names of a regression's targets. A checkpoint outside its folder has no manifest.
+func targetsOfRun(ctx context.Context, run runs.Run) ([]string, error) {
+	if m, err := run.Manifest(ctx); err == nil && m != nil {
+		return m.NamesOfClasses(), nil
+	}
+	path, err := run.Model(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	t, err := openFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return t.ClassNames(), nil
 }
 
 // ofJobFile opens the job's data only if the flags do not describe it.
