@@ -17,8 +17,21 @@ def cell(value: Any) -> str:
     return "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
 
 
+def headline(fields: Mapping[str, Any], split: str) -> str:
+    """Returns a split's accuracy, or for a regression its error. It is empty before an evaluation."""
+    accuracy, metrics = fields.get(f"{split}_accuracy"), fields.get(f"{split}_metrics") or {}
+    if None not in (metrics.get("mae"), metrics.get("r2")):
+        return f"{split} MAE {cell(metrics['mae'])}, R² {metrics['r2']:.3f}"
+    return "" if accuracy is None else f"{split} accuracy {accuracy:.2%}"
+
+
+def _cell_in(column: str, value: Any) -> str:
+    """A target's value keeps more digits than a metric, because 2001.5 and 2002.4 may be far apart."""
+    return f"{value:.7g}" if "value_" in column and isinstance(value, float) else cell(value)
+
+
 def _cells(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> list[list[str]]:
-    return [[cell(c) for c in columns]] + [[cell(row.get(c)) for c in columns] for row in rows[:ROWS]]
+    return [[cell(c) for c in columns]] + [[_cell_in(c, row.get(c)) for c in columns] for row in rows[:ROWS]]
 
 
 def _more(rows: Sequence[Any]) -> str:
@@ -39,7 +52,7 @@ def html_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> str
 
 
 def html_pairs(pairs: Mapping[str, Any]) -> str:
-    lines = "".join(f"<tr>{_tags('th', [cell(k)])}{_tags('td', [cell(v)])}</tr>" for k, v in pairs.items())
+    lines = "".join(f"<tr>{_tags('th', [cell(k)])}{_tags('td', [_cell_in(k, v)])}</tr>" for k, v in pairs.items())
     return f"<table>{lines}</table>"
 
 

@@ -26,6 +26,8 @@ class Job(Record):
     digest = Field[str | None]()
     test_accuracy = Field[float | None]()
     test_loss = Field[float | None]()
+    test_metrics = Field[Record | None]()  # for a regression: mae, rmse and r2
+    test_baselines = Field[Record | None]()  # the same for the best constant guess
     cautions = Field[Table[Record]]()
 
     def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any], template: bytes | None = None) -> None:

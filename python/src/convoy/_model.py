@@ -6,8 +6,8 @@ from collections.abc import Hashable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _child, _flags, _format, _images, _module
-from ._errors import Error
+from . import _child, _data, _flags, _format, _images, _module
+from ._errors import BadInput, Error
 from ._flags import StrPath
 from ._images import Image, Images
 from ._measured import ModelReading, Reading
@@ -67,6 +67,13 @@ class Model:
             self._known = (version, self.summary())
         return self._known[1]
 
+    def _targets(self) -> list[str]:
+        """Returns the names of a regression model's outputs, and none for a classifier."""
+        try:
+            return list(self._known_summary().get("target_names", ()))
+        except BadInput:  # the caller's own command explains better what is wrong with the model
+            return []
+
     def _reading(self, flags: Mapping[str, Any]) -> ModelReading:
         def text(name: str) -> str:
             given = _flags.arguments({name: flags.get(name)})
@@ -79,7 +86,7 @@ class Model:
         return _images.paths(_images.listed(images, lambda: self._known_summary().input, reading), folder, reading)
 
     def predict(self, images: Images, **flags: Any) -> Predictions:
-        """Classifies an image or several, as `model predict` does. The model stays loaded for the next call.
+        """Answers for an image or several, as `model predict` does. The model stays loaded for the next call.
 
         If an image cannot be read, the exception's `result` has the predictions for the others.
         """
@@ -121,18 +128,21 @@ class Model:
     def evaluate(self, **flags: Any) -> Evaluation:
         """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does.
 
-        `roc=True` or a path also gives the ROC curves, as `roc_picture` and in `class_scores`.
+        `roc=True` or a path also gives the ROC curves, as `roc_picture` and in `class_scores`. For a regression
+        model, `plot=True` or a path gives the predicted against the true values, as `plot_picture`.
         """
         network, flags = self._target(flags)
         with _images.scratch() as folder:
             if flags.get("mistakes") != 0 and flags.get("mistakes_picture") is None:
                 flags["mistakes_picture"] = os.path.join(folder, "mistakes.png")
-            if isinstance(flags.get("roc"), bool):
-                flags["roc"] = os.path.join(folder, "roc.png") if flags["roc"] else None
-            fields = _child.call("model eval", network, flags=flags)
-            drawn = flags.get("mistakes_picture") if fields["mistakes"] else None
-            pictures = (Picture({}, Path(file).read_bytes()) if file else None for file in (drawn, flags.get("roc")))
-            return Evaluation(fields, *pictures)
+            for name in "roc", "plot":
+                if isinstance(flags.get(name), bool):
+                    flags[name] = os.path.join(folder, f"{name}.png") if flags[name] else None
+            with _data.on_disk(flags, model=self._targets) as plain:
+                fields = _child.call("model eval", network, flags=plain)
+            drawn = flags.get("mistakes_picture") if fields["mistakes"] or fields.get("largest_errors") else None
+            files = drawn, flags.get("roc"), flags.get("plot")
+            return Evaluation(fields, *(Picture({}, Path(file).read_bytes()) if file else None for file in files))
 
     def export(self, out: StrPath, **flags: Any) -> Record:
         """Writes an .onnx file, a .safetensors file or a folder, as `model export` does."""
@@ -156,9 +166,13 @@ class Model:
             return _module.state_dict(file, template)
 
     def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
-        """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it."""
+        """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it.
+
+        For two classes, `sensitivity=0.95` chooses a threshold for the `positive` class, and `threshold=` sets one.
+        """
         flags = self._flags | flags | {"out": out and os.path.abspath(out)}
-        return Record(_child.call("model calibrate", self._source, flags=flags))
+        with _data.on_disk(flags, model=self._targets) as plain:
+            return Record(_child.call("model calibrate", self._source, flags=plain))
 
     def explain(self, image: Image, **flags: Any) -> Picture:
         """Draws a class activation map, as `model explain` does. `class_` is its flag --class."""

@@ -5,9 +5,15 @@ import sys
 from html import escape
 from typing import Any
 
+from ._format import headline
+
 
 def note(text: str) -> None:
     print(f"note: {text}", file=sys.stderr)
+
+
+def warn(text: str) -> None:
+    print(f"warning: {text}", file=sys.stderr)
 
 
 def in_notebook() -> bool:
@@ -35,16 +41,13 @@ class Progress:
         if status.get("features_total"):
             done, total = status.get("features_done", 0), status["features_total"]
             parts.append(f"features of {done}/{total} images")
-        for field, pattern in [
-            ("train_loss", "loss {:.4f}"),
-            ("validation_accuracy", "validation accuracy {:.2%}"),
-            ("test_accuracy", "test accuracy {:.2%}"),
-            ("seconds_left", "{:.0f} s left"),
-            ("reason", "{}"),
-        ]:
-            if status.get(field) is not None:
-                parts.append(pattern.format(status[field]))
-        self._bar(" · ".join(parts), done, total)
+
+        def shown(field: str, pattern: str) -> str:
+            return "" if status.get(field) is None else pattern.format(status[field])
+
+        parts += [shown("train_loss", "loss {:.4f}"), headline(status, "validation"), headline(status, "test")]
+        parts += [shown("seconds_left", "{:.0f} s left"), shown("reason", "{}")]
+        self._bar(" · ".join(filter(None, parts)), done, total)
 
     def count(self, count: dict[str, Any]) -> None:
         self._bar(count["text"], count["done"], count["total"])

@@ -67,7 +67,8 @@ class Record:
     def _summary(self) -> dict[str, Any]:
         names = [name for name in self._shown if name in self._fields]
         names = names or [name for name, value in self._fields.items() if _fits_cell(value)]
-        return {name: self._fields[name] for name in names if self._fields.get(name) is not None}
+        shown = {name: self._fields[name] for name in names if self._fields.get(name) is not None}
+        return shown | errors_in(self._fields) | values_in(self._fields)
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({', '.join(f'{k}={v!r}' for k, v in self._summary().items())})"
@@ -133,6 +134,23 @@ def wrap(value: Any) -> Any:
     if isinstance(value, list) and all(isinstance(item, dict) for item in value):
         return Table(map(Record, value))
     return value
+
+
+def errors_in(fields: Mapping[str, Any]) -> dict[str, float]:
+    """Returns a regression's metrics and the MAE of its constant guess, by names such as test_metrics.mae."""
+    return {
+        f"{name}.{metric}": figures[metric]
+        for name, figures in fields.items()
+        for metric in {"metrics": ("mae", "rmse", "r2"), "baselines": ("mae",)}.get(name.rpartition("_")[2], ())
+        if isinstance(figures, dict) and figures.get(metric) is not None
+    }
+
+
+def values_in(fields: Mapping[str, Any]) -> dict[str, float]:
+    """Returns an image's numbers for each target, by names such as value_count and true_value_count."""
+    entries = fields["values"] if isinstance(fields.get("values"), list) else []
+    named = [entry for entry in entries if isinstance(entry, dict) and "name" in entry]
+    return {f"{role}_{entry['name']}": entry[role] for entry in named for role in entry if role.endswith("value")}
 
 
 def _fits_cell(value: Any) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _child, _format, _images
 from ._flags import StrPath
-from ._records import Field, Record, Table
+from ._records import Field, Record, Table, errors_in, values_in
 
 if TYPE_CHECKING:
     import numpy.typing
@@ -53,7 +53,7 @@ def draw(command: str, *operands: StrPath, flags: Mapping[str, Any]) -> Picture:
 
 
 class Prediction(Record):
-    """The answer for one image. `predictions` has the classes, the most probable first."""
+    """The answer for one image. `predictions` has the classes, the answer first. A regression has `values`."""
 
     image = Field[str]()
     predictions = Field[Table[Record]]()
@@ -62,30 +62,51 @@ class Prediction(Record):
     distance = Field[float | None]()
 
     @property
+    def values(self) -> dict[str, float]:
+        """A regression model's answers, by the names of the targets."""
+        return {v["name"]: _number(v["value"]) for v in self._fields.get("values", ())}
+
+    @property
+    def value(self) -> float:
+        """The answer of a regression model with one target."""
+        if len(self.values) != 1:
+            raise ValueError(f"the model has {len(self.values)} numeric targets: read .values, or for classes .label")
+        return next(iter(self.values.values()))
+
+    def _classes(self) -> list[dict[str, Any]]:
+        if self.values:
+            raise ValueError("a regression model has no classes: read a prediction's .values, or use numpy.asarray")
+        return list(self._fields["predictions"])
+
+    @property
     def label(self) -> str:
-        """The name of the most probable class."""
-        return str(self._fields["predictions"][0]["name"])
+        """The name of the most probable class, or of the class that a binary model's threshold chooses."""
+        return str(self._classes()[0]["name"])
 
     @property
     def probability(self) -> float:
         """The probability of that class."""
-        return _number(self._fields["predictions"][0]["probability"])
+        return _number(self._classes()[0]["probability"])
 
     @property
     def probabilities(self) -> dict[str, float]:
-        """The probabilities by the names of the classes, the highest first."""
-        return {c["name"]: _number(c["probability"]) for c in self._fields["predictions"]}
+        """The probabilities by the names of the classes, in the order of `predictions`."""
+        return {c["name"]: _number(c["probability"]) for c in self._classes()}
 
     def _by_class(self) -> list[dict[str, Any]]:
-        return sorted(self._fields["predictions"], key=lambda c: c["class"])
+        return sorted(self._fields.get("predictions", ()), key=lambda c: c["class"])
 
     def _summary(self) -> dict[str, Any]:
         marks = {name: value for name, value in self._fields.items() if name in ("labels", "unfamiliar", "distance")}
-        return {"image": self.image, "label": self.label, "probability": self.probability, **marks}
+        answer = values_in(self._fields) or {"label": self.label, "probability": self.probability}
+        return {"image": self.image, **answer, **marks}
 
 
 class Predictions(Table[Prediction]):
-    """A prediction for each image. `numpy.asarray` gives the probabilities, with the columns of `classes`."""
+    """A prediction for each image. `numpy.asarray` gives the probabilities, with the columns of `classes`.
+
+    For a regression model it gives the values, as scikit-learn does: [N] for one target, else a column for each.
+    """
 
     def __init__(self, records: Iterable[Prediction], complete: bool) -> None:
         super().__init__(records)
@@ -93,13 +114,18 @@ class Predictions(Table[Prediction]):
 
     @property
     def labels(self) -> list[str]:
-        """The most probable class of each image."""
+        """The `label` of each image."""
         return [p.label for p in self]
 
     @property
     def classes(self) -> list[str]:
         """The names of all classes, in the network's order."""
         return [c["name"] for c in self._all_scores()[0]] if self else []
+
+    @property
+    def targets(self) -> list[str]:
+        """The names of a regression model's targets, in the network's order."""
+        return list(self[0].values) if self else []
 
     def _all_scores(self) -> list[list[dict[str, Any]]]:
         if not self._complete:
@@ -109,10 +135,16 @@ class Predictions(Table[Prediction]):
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> "numpy.typing.NDArray[Any]":
         import numpy
 
+        if self.targets:
+            values = numpy.array([list(p.values.values()) for p in self], dtype=dtype)
+            return values if len(self.targets) > 1 else values[:, 0]
         return numpy.array([[_number(c["probability"]) for c in row] for row in self._all_scores()], dtype=dtype)
 
     def to_pandas(self) -> "pandas.DataFrame":
-        """Returns image, label and probability, and a column score_NAME for each class, as `predict -o csv` has."""
+        """Returns image, label and probability, and a column score_NAME for each class, as `predict -o csv` has.
+
+        A regression model has image, and value_NAME for each target.
+        """
         import pandas
 
         return pandas.DataFrame(
@@ -168,6 +200,10 @@ class Evaluation(Record):
 
     test_accuracy = Field[float | None]()
     test_loss = Field[float | None]()
+    test_metrics = Field[Record | None]()  # for a regression: mae, rmse and r2
+    test_baselines = Field[Record | None]()  # the same for the best constant guess
+    target_scores = Field[Table[Record] | None]()  # of a regression, in place of `class_scores`
+    largest_errors = Field[Table[Record] | None]()  # and of `mistakes`
     # These are of `positive_class` if there are two classes, and else the means of all classes.
     auc = Field[float | None]()
     sensitivity = Field[float | None]()
@@ -180,25 +216,29 @@ class Evaluation(Record):
     confusion = Field[Sequence[list[int]] | None]()  # a row for each true class
 
     def __init__(
-        self, fields: Mapping[str, Any], mistakes_picture: Picture | None, roc_picture: Picture | None = None
+        self, fields: Mapping[str, Any], mistakes_picture: Picture | None, roc_picture: Picture | None = None, plot_picture: Picture | None = None
     ) -> None:
         super().__init__(fields)
         self.mistakes_picture = mistakes_picture
         self.roc_picture = roc_picture
+        self.plot_picture = plot_picture
 
     def to_pandas(self) -> Any:
-        """Returns a DataFrame with the precision, recall, specificity and AUC of each class."""
-        return self.class_scores.to_pandas()
+        """Returns a DataFrame with the precision, recall, specificity and AUC of each class, or each target's errors."""
+        return (self.target_scores or self.class_scores).to_pandas()
+
+    def _pictures(self) -> str:
+        pictures = self.roc_picture, self.plot_picture, self.mistakes_picture
+        return "".join(picture._repr_html_() for picture in pictures if picture)
 
     def _repr_html_(self) -> str:
-        pictures = "".join(picture._repr_html_() for picture in (self.roc_picture, self.mistakes_picture) if picture)
-        return super()._repr_html_() + self.class_scores._repr_html_() + pictures
+        return super()._repr_html_() + (self.target_scores or self.class_scores)._repr_html_() + self._pictures()
 
 
 class Comparison(Record):
     """The result of `model compare`. `old` and `new` each have `test_accuracy` and `correct`."""
 
-    _shown = ("data", "examples", "gained", "lost", "accuracy_difference", "difference_interval", "p_value", "verdict")
+    _shown = (*("data", "examples", "gained", "lost"), *("accuracy_difference", "mae_difference", "difference_interval", "p_value", "verdict"),)
 
     old = Field[Record]()
     new = Field[Record]()
@@ -206,6 +246,8 @@ class Comparison(Record):
     gained = Field[int]()
     lost = Field[int]()
     accuracy_difference = Field[float]()
+    mae_difference = Field[float | None]()  # of regression models, whose accuracies are None
+    target_changes = Field[Table[Record] | None]()
     difference_interval = Field[list[float]]()
     p_value = Field[float]()
     verdict = Field[str]()  # about the new model: "better", "worse" or "unclear"
@@ -218,15 +260,20 @@ class Comparison(Record):
         self.picture = picture  # of the lost and gained images; None if there are none
 
     def to_pandas(self) -> Any:
-        """Returns a DataFrame with the gains and losses of each class."""
-        return self.class_scores.to_pandas()
+        """Returns a DataFrame with the gains and losses of each class, or the change of each target."""
+        return (self.target_changes or self.class_scores).to_pandas()
 
     def _summary(self) -> dict[str, Any]:
-        return {f"{role}.test_accuracy": self[role].test_accuracy for role in ("old", "new")} | super()._summary()
+        figures = {
+            f"{role}.{name}": value
+            for role in ("old", "new")
+            for name, value in (errors_in(self._fields[role]) or {"test_accuracy": self[role].test_accuracy}).items()
+        }
+        return figures | super()._summary()
 
     def _repr_html_(self) -> str:
         picture = self.picture._repr_html_() if self.picture else ""
-        return super()._repr_html_() + self.class_scores._repr_html_() + picture
+        return super()._repr_html_() + (self.target_changes or self.class_scores)._repr_html_() + picture
 
 
 class Summary(Record):

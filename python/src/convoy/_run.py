@@ -29,6 +29,8 @@ class Run(Record, Model):
     digest = Field[str]()
     test_accuracy = Field[float | None]()
     test_loss = Field[float | None]()
+    test_metrics = Field[Record | None]()  # for a regression: mae, rmse and r2
+    test_baselines = Field[Record | None]()  # the same for the best constant guess
     validation_accuracy = Field[float | None]()
     validation_loss = Field[float | None]()
     train_loss = Field[float | None]()
@@ -61,7 +63,7 @@ class Run(Record, Model):
 
     @property
     def class_names(self) -> list[str]:
-        """The name of each output of the network. Classes without names have their numbers, as texts."""
+        """The name of each output, a class or a target. Classes without names have their numbers, as texts."""
         digest = _child.call("job status", self._source, flags={})["recipe"]["data"]["manifest"]
         for path in self.path.glob(f"**/data/manifests/{digest}*"):  # a sweep has it in its trials
             manifest = json.loads(path.read_bytes())
@@ -113,7 +115,8 @@ class Run(Record, Model):
         return (calibrated, flags | {"best": None}) if calibrated else (folder, flags)
 
     def _summary(self) -> dict[str, Any]:
-        pooled = {"pooled_accuracy": self.cross_validation.pooled_accuracy} if self.cross_validation else {}
+        folds = self.cross_validation._summary() if self.cross_validation else {}
+        pooled = {name: value for name, value in folds.items() if name.startswith("pooled_")}
         return {"path": _near(self._source)} | super()._summary() | pooled
 
     def to_pandas(self) -> Any:
@@ -128,7 +131,10 @@ def train(**flags: Any) -> Run:
                 with file, label and optionally split and group; a map-style Dataset; or a dict of those for train,
                 val and test. The default is built-in digits.
     labels      a label for each image of `data`, or the path of a folder's table. Integer k is output k of the
-                network, and texts are sorted.
+                network, and texts are sorted. Floats that are not whole numbers mean regression.
+    targets     for data in memory, asks for regression and names the labels' columns, as in "count" or ["x", "y"]
+    target_column  asks for regression on these columns of a DataFrame, or of a folder's table
+    positive    of two classes, the one to find
     classes     for data in memory, the names of the outputs in their order, or their number
     model       a torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
     effort      1 to 4 chooses the recipe, and without a model the network; each level takes three times as long
@@ -149,8 +155,9 @@ def train(**flags: Any) -> Run:
     asked for, the call continues it or returns its result. It never replaces another run.
     """
     progress = Progress()
+    earlier = Model(flags["resume"])._targets if flags.get("resume") else None
     with (
-        _data.on_disk(_flags.with_published_model(flags), keep=True) as with_paths,
+        _data.on_disk(_flags.with_published_model(flags), keep=True, model=earlier) as with_paths,
         _module.as_weights(with_paths) as (plain, template),
     ):
         run = _train_or_continue(plain, template, progress)
@@ -195,17 +202,19 @@ def _resumes_in_place(flags: Mapping[str, Any], folder: str) -> bool:
 
 def _show_report(run: Run, progress: Progress, threads: int | None) -> None:
     """Replaces the progress by the curves and the worst mistakes."""
-    title = _near(run) + ("" if run.test_accuracy is None else f": test accuracy {run.test_accuracy:.2%}")
-    if run.cross_validation:
-        title += f", pooled accuracy {run.cross_validation.pooled_accuracy:.2%}"
+    fields = run._fields | (run._fields.get("cross_validation") or {})
+    title = _near(run)
+    for separator, split in (": ", "test"), (", ", "pooled"):
+        if figure := _format.headline(fields, split):
+            title += separator + figure
     html = _format.paragraph(title) + (_format.paragraph(run.advice) if run.advice else "")
     try:
         html += run.plot()._repr_html_()
         progress.show(html, title)
         # If there are validation examples, the test examples should not guide the next attempt.
         split = "val" if run.get("validation_examples") else "test"
-        if picture := run.evaluate(split=split, threads=threads, no_progress=True).mistakes_picture:
-            html += picture._repr_html_()
+        plot = run.get("target_kind") == "numbers"
+        html += run.evaluate(split=split, plot=plot, threads=threads, no_progress=True)._pictures()
     except Error as error:  # the run is worth more than its pictures
         html += _format.paragraph(str(error))
     progress.show(html, title)

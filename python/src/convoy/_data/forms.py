@@ -11,12 +11,12 @@ from .. import _arrays
 from .._errors import bad_input
 from .._flags import StrPath
 from . import datasets
-from .labels import is_missing
+from .labels import is_missing, plain
 
 Data = StrPath | Sized
 
 # The keywords that describe data in memory. The program never gets them with such data.
-KEYWORDS = ("labels", "classes", "file_column", "label_column", "split_column", "group_column")
+KEYWORDS = ("labels", "classes", "targets", "file_column", "label_column", "target_column", "split_column", "group_column")
 
 _SPLITS = {
     **dict.fromkeys(("train", "training"), "train"),
@@ -40,6 +40,7 @@ class Part:
     classes: Sequence[str] = ()  # the names of its integer labels
     rgb: bool = False  # whether grey files get three channels
     split: str | None = None
+    columns: Sequence[str] = ()  # the headings of its labels
 
     def name(self, index: int) -> str:
         """Names an example in messages and results. `position_of` reads it."""
@@ -138,7 +139,9 @@ def _pair(images: Any, labels: Any) -> Part:
     if len(images) != len(labels):
         raise bad_input(f"data= has {len(images)} images and {len(labels)} labels: give a label for each image")
     marked = [str(name) for name in getattr(labels, "columns", ())]  # a 0/1 column for each class
-    return Part(map(Example, _rows(images), _rows(labels)), marked if len(marked) > 1 else ())
+    heading = labels.name if hasattr(labels, "iloc") and not marked else None
+    columns = [heading] if isinstance(heading, str) and heading else marked
+    return Part(map(Example, _rows(images), _rows(labels)), marked if len(marked) > 1 else (), columns=columns)
 
 
 def _rows(values: Any) -> Iterator[Any]:
@@ -152,13 +155,26 @@ def _frame(frame: Any, keywords: Mapping[str, Any]) -> Part:
         name = keywords.get(f"{role}_column", role if role in frame.columns else "none")
         return None if name == "none" else _column(frame, role, keywords)
 
-    part = _pair(_column(frame, "file", keywords), _column(frame, "label", keywords))
+    part = _pair(_column(frame, "file", keywords), _labels_in(frame, keywords))
     if (splits := optional("split")) is not None:
         part.examples = (e._replace(split=_split(s)) for e, s in zip(part.examples, splits, strict=True))
     if (groups := optional("group")) is not None:
         names = ("" if is_missing(group) else str(group) for group in groups)
         part.examples = (e._replace(group=name) for e, name in zip(part.examples, names, strict=True))
     return part
+
+
+def _labels_in(frame: Any, keywords: Mapping[str, Any]) -> Any:
+    """Returns the columns that a keyword chooses, else those with the targets' names, else the column label."""
+    if (wanted := keywords.get("target_column")) is not None:
+        if "label_column" in keywords:
+            raise bad_input("label_column= names classes, and target_column= numbers: leave out one of them")
+        wanted = wanted.split(",") if isinstance(wanted, str) and wanted not in frame.columns else plain(wanted)
+        return _column(frame, "target", {"target_column": list(wanted) if isinstance(wanted, tuple) else wanted})
+    names = keywords.get("targets")
+    if names and "label_column" not in keywords and ("label" not in frame.columns or names[0] in frame.columns):
+        return _column(frame, "target", {"target_column": list(names)})
+    return _column(frame, "label", keywords)
 
 
 def _column(frame: Any, role: str, keywords: Mapping[str, Any]) -> Any:

@@ -4,23 +4,26 @@ import contextlib
 import os
 import tempfile
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from .. import _images
 from .._errors import BadInput, bad_input
 from .._progress import note
-from . import forms
-from .file import ENDING, Writer
+from . import forms, targets
+from .file import ENDING, Meaning, Writer
 
 _PARTIAL = ".partial"
 # A partial file that has not grown for so long was left by a killed process.
 _ABANDONED_SECONDS = 24 * 3600
 
+# Returns the numeric targets of the model that the data is for, and none for a classifier. It may start a process.
+ModelTargets = Callable[[], Sequence[str]]
+
 
 @contextlib.contextmanager
-def on_disk(flags: Mapping[str, Any], keep: bool = False) -> Iterator[dict[str, Any]]:
+def on_disk(flags: Mapping[str, Any], keep: bool = False, model: ModelTargets | None = None) -> Iterator[dict[str, Any]]:
     """Yields the flags with paths in place of data in memory. Flags without such data stay as they are.
 
     The files are removed after the block, unless `keep` is set: a run's job.yaml names them, and training the run
@@ -29,9 +32,9 @@ def on_disk(flags: Mapping[str, Any], keep: bool = False) -> Iterator[dict[str, 
     flags = dict(flags)
     with contextlib.ExitStack() as stack:
 
-        def hand_over(keyword: str, parts: Sequence[forms.Part], classes: Any = None) -> Writer:
+        def hand_over(keyword: str, parts: Sequence[forms.Part], meaning: Meaning) -> Writer:
             folder = _beside_run(flags) if keep else Path(stack.enter_context(_images.scratch()))
-            writer, is_new = _write(folder, parts, keyword == "data", classes)
+            writer, is_new = _write(folder, parts, keyword == "data", meaning)
             flags[keyword] = os.fspath(folder / writer.name)
             if keep and is_new:
                 stack.enter_context(_kept_unless_refused(folder / writer.name))
@@ -39,11 +42,25 @@ def on_disk(flags: Mapping[str, Any], keep: bool = False) -> Iterator[dict[str, 
 
         if _has_examples(flags):
             keywords = {name: value for name in forms.KEYWORDS if (value := flags.pop(name, None)) is not None}
-            if hand_over("data", forms.labelled(flags["data"], keywords), keywords.get("classes")).has_groups:
+            meaning = _meaning(keywords, model)
+            parts = forms.labelled(flags["data"], keywords | {"targets": meaning.targets})
+            if hand_over("data", parts, meaning).has_groups:
                 flags["group_column"] = "group"
+        elif flags.get("targets") is not None:
+            raise bad_input("targets= is for data in memory: name the columns of a folder's table with target_column=")
         if forms.in_memory(flags.get("unlabelled_data")):
-            hand_over("unlabelled_data", [forms.unlabelled(flags["unlabelled_data"])])
+            hand_over("unlabelled_data", [forms.unlabelled(flags["unlabelled_data"])], Meaning())
         yield flags
+
+
+def _meaning(keywords: Mapping[str, Any], model: ModelTargets | None) -> Meaning:
+    names = targets.asked_names(keywords.get("targets"))
+    numeric = "targets" in keywords or "target_column" in keywords
+    if numeric and "classes" in keywords:
+        raise bad_input("classes= does not work with regression, whose targets are numbers: leave it out")
+    if names or model is None:
+        return Meaning(keywords.get("classes"), names if numeric else None)
+    return Meaning(keywords.get("classes"), model() or ([] if numeric else None), of_model=True)
 
 
 def _has_examples(flags: Mapping[str, Any]) -> bool:
@@ -69,7 +86,7 @@ def _beside_run(flags: Mapping[str, Any]) -> Path:
     return parent / "python-data"
 
 
-def _write(folder: Path, parts: Sequence[forms.Part], labelled: bool, classes: Any) -> tuple[Writer, bool]:
+def _write(folder: Path, parts: Sequence[forms.Part], labelled: bool, meaning: Meaning) -> tuple[Writer, bool]:
     """The file appears whole or not at all. Also reports whether it is new."""
     folder.mkdir(parents=True, exist_ok=True)
     _remove_abandoned(folder)
@@ -77,7 +94,7 @@ def _write(folder: Path, parts: Sequence[forms.Part], labelled: bool, classes: A
     try:
         with open(descriptor, "wb") as file:
             writer = Writer(file, labelled)
-            writer.write(parts, classes)
+            writer.write(parts, meaning)
             path = folder / writer.name
             if path.exists() and path.stat().st_size == file.tell():
                 path.touch()  # tells the call that has made the file that it is in use

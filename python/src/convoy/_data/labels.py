@@ -7,13 +7,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from .._errors import bad_input
-from .._progress import note
+from .._progress import note, warn
 
 _MAX_CLASSES = 65535
 
-Class = int | str
-# A tuple lists classes, or has a 0 or 1 for each class. Only all labels together tell which.
-Label = tuple[Class, ...] | frozenset[Class]
+# More different whole numbers than this may be counts.
+_FEW_CLASSES = 10
+
+OFFER_TARGETS = "if the labels are measurements, name them for a regression, as in targets='count'"
+
+Value = float | str
+# A tuple lists classes or numeric targets, or has a 0 or 1 for each class. Only all labels together tell which.
+Label = tuple[Value, ...] | frozenset[Value]
 
 
 def is_missing(value: Any) -> bool:
@@ -22,42 +27,47 @@ def is_missing(value: Any) -> bool:
     return value is None or type(value).__name__ in ("NAType", "NaTType")
 
 
-def _plain(value: Any) -> Any:
+def plain(value: Any) -> Any:
     return value.tolist() if hasattr(value, "tolist") else value
 
 
 def read(label: Any) -> Label:
     """Checks the label of one example."""
-    label = _plain(label)
+    label = plain(label)
     if isinstance(label, set | frozenset):
-        return frozenset(map(_class, label))
-    return tuple(map(_class, label if isinstance(label, list | tuple) else [label]))
+        return frozenset(map(_value, label))
+    return tuple(map(_value, label if isinstance(label, list | tuple) else [label]))
 
 
-def _class(value: Any) -> Class:
-    value = _plain(value)
+def _value(value: Any) -> Value:
+    value = plain(value)
+    if isinstance(value, float) and not math.isfinite(value):
+        raise ValueError(f"it has no label, but {value}: correct it, or leave it out, as numpy.isfinite can")
     if is_missing(value) or value == "":
         raise ValueError("it has no label: give each image one, as in data=(images, labels), or leave it out")
-    if isinstance(value, str):
-        return value
-    if not isinstance(value, int | float):
-        raise TypeError(f"want an integer or a text as its label, or a list of those, not {value!r:.40}")
-    if not 0 <= value < _MAX_CLASSES or value != int(value):
-        raise ValueError(
-            f"its label {value} is not the number of an output, from 0 to {_MAX_CLASSES - 1}: "
-            "renumber the classes, or give their names as texts"
-        )
-    return int(value)
+    if not isinstance(value, str | int | float):
+        raise TypeError(f"want a number or a text as its label, or a list of those, not {value!r:.40}")
+    return value
 
 
-def renumber(label: Label, new_numbers: Mapping[int, int]) -> Label:
+def check_classes(label: Label) -> None:
+    """Refuses a number that cannot stand for a class."""
+    for value in label:
+        if not isinstance(value, str) and not (0 <= value < _MAX_CLASSES and value == int(value)):
+            raise ValueError(
+                f"its label {value} is not the number of an output, from 0 to {_MAX_CLASSES - 1}: "
+                f"renumber the classes, or give their names as texts; {OFFER_TARGETS}"
+            )
+
+
+def renumber(label: Label, new_numbers: Mapping[Value, int]) -> Label:
     if not new_numbers:
         return label
     if len(label) > 1:
         raise ValueError(
             "its split has other classes than the training examples: give all splits the same, in one order"
         )
-    return tuple(new_numbers.get(c, c) if isinstance(c, int) else c for c in label)
+    return tuple(new_numbers.get(c, c) for c in label)
 
 
 class Classes:
@@ -83,19 +93,29 @@ class Classes:
         if self.names:
             self.names = _distinct([*self.names[: self.count], *map(str, range(len(self.names), self.count))])
 
+    def doubt(self, labels: Sequence[Label]) -> None:
+        """Warns if the labels of all examples look like counts: floats, or many numbers of which some are rare."""
+        uses = collections.Counter(c for label in labels for c in label)
+        if self.names or len(uses) <= 2:
+            return
+        rare = sum(uses[number] <= 1 for number in range(self.count))
+        if any(isinstance(c, float) for c in uses) or (len(uses) > _FEW_CLASSES and rare > 1):
+            warn(f"the labels are whole numbers, so they are read as {self.count} unordered classes; {OFFER_TARGETS}")
+
     def of(self, label: Label) -> list[int]:
         """Returns the ascending numbers of a label's classes."""
         return sorted(map(self._number, self._classes_in(label)))
 
-    def _number(self, c: Class) -> int:
-        return self._numbers[c] if isinstance(c, str) else c
+    def _number(self, c: Value) -> int:
+        return self._numbers[c] if isinstance(c, str) else int(c)
 
-    def _classes_in(self, label: Label) -> Iterable[Class]:
+    def _classes_in(self, label: Label) -> Iterable[Value]:
         if self._marks:
             return [number for number, mark in enumerate(label) if mark]
         if len(set(label)) < len(label):
             raise bad_input(
-                f"the label {list(label)!r:.60} is neither a list of different classes nor a row of 0 and 1"
+                f"the label {list(label)!r:.60} is neither a list of different classes nor a row of 0 and 1; "
++ OFFER_TARGETS
             )
         return label
 
@@ -106,7 +126,7 @@ def _are_marks(labels: Sequence[Label]) -> bool:
 
 
 def _asked_names(asked: Any) -> list[str]:
-    asked = _plain(asked)
+    asked = plain(asked)
     if asked is None or isinstance(asked, int):
         return []
     if not isinstance(asked, list | tuple | range):

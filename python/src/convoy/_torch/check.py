@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import torch
+from torch.nn import functional
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from .. import _child, _images
@@ -61,7 +62,7 @@ class _Trial:
         self._module, self._translation = module, translation
         self._state = module.state_dict(keep_vars=True)
         self._images = torch.randn(_EXAMPLES, *translation.shape) + torch.randn(_EXAMPLES, translation.shape[0], 1, 1)
-        self._labels = torch.arange(_EXAMPLES) % translation.classes
+        self._labels = torch.arange(_EXAMPLES) % max(translation.classes, 2)
         self._values = {
             f"{layer}.{name}": _drawn(name, weight.tensor.shape)
             for layer, node in translation.weighted.items()
@@ -87,7 +88,7 @@ class _Trial:
         for layer, node in t.weighted.items():
             if is_trained(node) != all(f"{layer}.{name}" in results for name in node.weights):
                 raise node.site.refusal("model.freeze cannot tell its name from another layer's: rename it")
-        scores = results[_SCORES].log_softmax(1) if t.log_softmax else results[_SCORES]
+        scores = _as_output(t, results[_SCORES])
 
         def result(name: str) -> torch.Tensor:
             mean = results[name] / _EXAMPLES
@@ -113,7 +114,7 @@ class _Trial:
                 module.get_submodule(node.weights["running_mean"].name.rpartition(".")[0]).training = False
             with _NoDropout():  # type: ignore[no-untyped-call, unused-ignore]
                 y = logits(module, self._images)
-            torch.nn.functional.cross_entropy(y, self._labels).backward()
+            _loss(t, y, self._labels).backward()
         except Exception as error:  # noqa: BLE001 (it runs the user's code)
             raise failure(module, error, f"it fails on a batch of {_EXAMPLES}") from None
         results = {name: tensor if tensor.grad is None else tensor.grad for name, tensor in tensors.items()}
@@ -127,6 +128,20 @@ class _Trial:
                 kind = "gradient" if weight.trained else "statistics"
                 parts.setdefault(f"{layer}.{kind}", []).append(result(f"{layer}.{name}").flatten())
         return {name: torch.cat(tensors) for name, tensors in parts.items()} | {_SCORES: scores}
+
+
+def _as_output(t: Translation, scores: torch.Tensor) -> torch.Tensor:
+    """Returns the module's output for Convoy's scores. A single output has become the scores of two classes."""
+    if t.classes == 1:
+        scores = scores.diff().sigmoid() if t.sigmoid else scores.diff()
+    return scores.log_softmax(1) if t.log_softmax else scores
+
+
+def _loss(t: Translation, output: torch.Tensor, labels: torch.Tensor) -> torch.Tensor:
+    if t.classes > 1:
+        return functional.cross_entropy(output, labels)
+    binary = functional.binary_cross_entropy if t.sigmoid else functional.binary_cross_entropy_with_logits
+    return binary(output[:, 0], labels.float())
 
 
 def _drawn(name: str, shape: torch.Size) -> torch.Tensor:

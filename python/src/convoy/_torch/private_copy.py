@@ -117,9 +117,9 @@ def _rehearse(module: torch.nn.Module, images: torch.Tensor) -> None:
     if len(outputs) != 1:
         raise site.refusal(f"it is {len(outputs)} tensors: return only the logits, as aux_logits=False does")
     shape = list(outputs[0].shape)
-    if shape[:1] != [BATCH] or sum(side > 1 for side in shape[1:]) != 1:
+    if shape[:1] != [BATCH] or sum(side > 1 for side in shape[1:]) > 1:
         raise site.refusal(
-            f"it is {shape} for images of {list(images.shape)}: it needs one logit for each class, also for two classes"
+            f"it is {shape} for images of {list(images.shape)}: it needs one value for each class or target"
         )
 
 
@@ -142,8 +142,8 @@ def _check_stateless(module: torch.nn.Module, images: torch.Tensor) -> None:
 
 
 def logits(module: torch.nn.Module, images: torch.Tensor) -> torch.Tensor:
-    """Returns the only tensor in the module's output, as [N][classes]."""
-    return next(y for y in pytree.tree_leaves(module(images.clone())) if torch.is_tensor(y)).flatten(1)
+    """Returns the only tensor in the module's output, as [N][outputs]."""
+    return next(y for y in pytree.tree_leaves(module(images.clone())) if torch.is_tensor(y)).reshape(len(images), -1)
 
 
 class _Watch:

@@ -29,6 +29,7 @@ class Translation:
         self.shape, self.classes = shape, end.shape.channels
         _compare_modes(end, module, shape)
         self.log_softmax = end.type == "log_softmax"
+        self.sigmoid = end.type == "sigmoid"
         end = end.inputs[0] if self.log_softmax else end
         self._tree = nest(ancestors(end)[0], end)
         self.nodes = [layer.node for layer in _walk(self._tree) if layer.type != "block"]
