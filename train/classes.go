@@ -12,6 +12,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/models/outputs"
 	"convoy/optim"
 	"convoy/train/source"
 	"convoy/weights/classifier"
@@ -63,6 +64,38 @@ func (p *previousRun) matchClasses(j source.Job) (note string, err error) {
 		return "", cmp.Or(err, source.OtherClasses(p.run, j.File, change))
 	}
 	return fmt.Sprintf("%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
+}
+
+// matchScales converts a regression head to the scales of j's data set, so that its answers stay the same.
+// Call it after matchClasses.
+func (p *previousRun) matchScales(j source.Job) error {
+	m, was := j.Set.Manifest, p.about.Card
+	if was == nil || was.Scales == nil || m.Scales == nil {
+		return nil
+	}
+	model, err := models.Of(j.Recipe)
+	if err != nil {
+		return err
+	}
+	net, err := models.ForRecipe(j.Recipe)
+	if err != nil || net.NumParams() != len(p.state.Params) { // start refuses another network
+		return err
+	}
+	head, err := outputs.HeadOf(model.Layers(m.Classes), net)
+	if err != nil {
+		return nil // no weights can do that, so the training adapts the network
+	}
+	from := slices.Clone(m.Scales)
+	for i, row := range (classnames.List{Names: was.Classes}).Match(m.NamesOfClasses()) {
+		if row != classnames.Unknown {
+			from[i] = was.Scales[row]
+		}
+	}
+	if average := p.state.Model(); &average[0] != &p.state.Params[0] {
+		head.Convert(average, from, m.Scales)
+	}
+	head.Convert(p.state.Params, from, m.Scales)
+	return nil
 }
 
 // rearrange makes the run's state one for the network of r, in which each class has the given row of

@@ -58,6 +58,9 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
 	}
 	matched, err := p.matchClasses(j)
+	if err == nil {
+		err = p.matchScales(j)
+	}
 	if err != nil {
 		return nil, failure.Usage(err)
 	}

@@ -7,6 +7,9 @@ from typing import Any
 # The most rows that a repr shows.
 ROWS = 60
 
+# The fields that have a target's value, and how the headings of their columns begin.
+VALUES = {"true_value": "true_", "value": "predicted_", "old_value": "old_", "new_value": "new_"}
+
 
 def cell(value: Any) -> str:
     if isinstance(value, float):
@@ -27,7 +30,8 @@ def headline(fields: Mapping[str, Any], split: str) -> str:
 
 def _cell_in(column: str, value: Any) -> str:
     """A target's value keeps more digits than a metric, because 2001.5 and 2002.4 may be far apart."""
-    return f"{value:.7g}" if "value_" in column and isinstance(value, float) else cell(value)
+    large = isinstance(value, float) and abs(value) > 1
+    return f"{value:.7g}" if large and column.startswith(tuple(VALUES.values())) else cell(value)
 
 
 def _cells(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> list[list[str]]:

@@ -147,10 +147,10 @@ def errors_in(fields: Mapping[str, Any]) -> dict[str, float]:
 
 
 def values_in(fields: Mapping[str, Any]) -> dict[str, float]:
-    """Returns an image's numbers for each target, by names such as value_count and true_value_count."""
+    """Returns an image's numbers for each target, by names such as predicted_count and true_count."""
     entries = fields["values"] if isinstance(fields.get("values"), list) else []
     named = [entry for entry in entries if isinstance(entry, dict) and "name" in entry]
-    return {f"{role}_{entry['name']}": entry[role] for entry in named for role in entry if role.endswith("value")}
+    return {start + e["name"]: e[field] for e in named for field, start in _format.VALUES.items() if field in e}
 
 
 def _fits_cell(value: Any) -> bool:

@@ -98,7 +98,7 @@ class Prediction(Record):
 
     def _summary(self) -> dict[str, Any]:
         marks = {name: value for name, value in self._fields.items() if name in ("labels", "unfamiliar", "distance")}
-        answer = values_in(self._fields) or {"label": self.label, "probability": self.probability}
+        answer: dict[str, Any] = values_in(self._fields) or {"label": self.label, "probability": self.probability}
         return {"image": self.image, **answer, **marks}
 
 
@@ -143,7 +143,7 @@ class Predictions(Table[Prediction]):
     def to_pandas(self) -> "pandas.DataFrame":
         """Returns image, label and probability, and a column score_NAME for each class, as `predict -o csv` has.
 
-        A regression model has image, and value_NAME for each target.
+        A regression model has image, and predicted_NAME for each target.
         """
         import pandas
 
@@ -216,7 +216,11 @@ class Evaluation(Record):
     confusion = Field[Sequence[list[int]] | None]()  # a row for each true class
 
     def __init__(
-        self, fields: Mapping[str, Any], mistakes_picture: Picture | None, roc_picture: Picture | None = None, plot_picture: Picture | None = None
+        self,
+        fields: Mapping[str, Any],
+        mistakes_picture: Picture | None,
+        roc_picture: Picture | None = None,
+        plot_picture: Picture | None = None,
     ) -> None:
         super().__init__(fields)
         self.mistakes_picture = mistakes_picture
@@ -238,7 +242,10 @@ class Evaluation(Record):
 class Comparison(Record):
     """The result of `model compare`. `old` and `new` each have `test_accuracy` and `correct`."""
 
-    _shown = (*("data", "examples", "gained", "lost"), *("accuracy_difference", "mae_difference", "difference_interval", "p_value", "verdict"),)
+    _shown = (
+        *("data", "examples", "gained", "lost"),
+        *("accuracy_difference", "mae_difference", "difference_interval", "p_value", "verdict"),
+    )
 
     old = Field[Record]()
     new = Field[Record]()

@@ -3,6 +3,7 @@
 import csv
 import json
 from pathlib import Path
+from typing import Any
 
 from . import _data
 from ._errors import bad_input
@@ -24,7 +25,9 @@ def read(run: Path) -> Table[Record]:
 
     def suspect(row: dict[str, str]) -> Record:
         file = row["file"] if row["file"] in files else row["file"].removeprefix("./")
-        labels = {name: label(row[name]) for name in ("label", "suggested")}
+        labels: dict[str, Any] = {name: label(row[name]) for name in ("target", "label", "suggested") if name in row}
+        if "target" in row:  # of a regression
+            labels |= {name: float(row[name]) for name in ("label", "suggested")}
         return Record({"file": file, "position": _data.position_of(file), **labels, "score": float(row["score"])})
 
     with open(run / "suspects.csv", encoding="utf-8-sig", newline="") as table:

@@ -104,7 +104,9 @@ class Writer:
 
     def _add_part(self, part: Part, names: Sequence[str]) -> None:
         before = len(self._entries)
-        renumbered: dict[labels.Value, int] = {k: names.index(name) for k, name in enumerate(part.classes) if name not in names[k : k + 1]}
+        renumbered: dict[labels.Value, int] = {
+            k: names.index(name) for k, name in enumerate(part.classes) if name not in names[k : k + 1]
+        }
         for index, example in enumerate(part.examples):
             try:
                 label = labels.renumber(labels.read(example.label), renumbered) if self._labelled else ()

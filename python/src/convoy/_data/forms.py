@@ -16,7 +16,16 @@ from .labels import is_missing, plain
 Data = StrPath | Sized
 
 # The keywords that describe data in memory. The program never gets them with such data.
-KEYWORDS = ("labels", "classes", "targets", "file_column", "label_column", "target_column", "split_column", "group_column")
+KEYWORDS = (
+    "labels",
+    "classes",
+    "targets",
+    "file_column",
+    "label_column",
+    "target_column",
+    "split_column",
+    "group_column",
+)
 
 _SPLITS = {
     **dict.fromkeys(("train", "training"), "train"),

@@ -23,7 +23,9 @@ ModelTargets = Callable[[], Sequence[str]]
 
 
 @contextlib.contextmanager
-def on_disk(flags: Mapping[str, Any], keep: bool = False, model: ModelTargets | None = None) -> Iterator[dict[str, Any]]:
+def on_disk(
+    flags: Mapping[str, Any], keep: bool = False, model: ModelTargets | None = None
+) -> Iterator[dict[str, Any]]:
     """Yields the flags with paths in place of data in memory. Flags without such data stay as they are.
 
     The files are removed after the block, unless `keep` is set: a run's job.yaml names them, and training the run

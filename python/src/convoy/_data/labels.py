@@ -115,7 +115,7 @@ class Classes:
         if len(set(label)) < len(label):
             raise bad_input(
                 f"the label {list(label)!r:.60} is neither a list of different classes nor a row of 0 and 1; "
-+ OFFER_TARGETS
+                + OFFER_TARGETS
             )
         return label
 

@@ -36,8 +36,7 @@ def asked_names(asked: Any) -> list[str]:
     names = [asked] if isinstance(asked, str) else asked
     if not isinstance(names, list | tuple) or not names or not all(isinstance(name, str) and name for name in names):
         raise bad_input(
-            f"targets= takes a name or a list of names, not {asked!r:.40}: "
-            "write data=(images, values), targets='count'"
+            f"targets= takes a name or a list of names, not {asked!r:.40}: write data=(images, values), targets='count'"
         )
     return list(names)
 

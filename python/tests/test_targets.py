@@ -1,0 +1,99 @@
+"""Regression, and the threshold of two classes."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from convoy._data import on_disk
+
+import convoy
+
+RANDOM = np.random.default_rng(1)
+LEVELS = RANDOM.integers(0, 150, (300, 3))  # of each colour
+X = (RANDOM.integers(0, 100, (300, 8, 8, 3)) + LEVELS[:, None, None]).astype("uint8")
+RED = LEVELS[:, 0]
+FRAME = pd.DataFrame({"file": list(X), "year": 2000 + RED / 15, "mass": LEVELS[:, 1] * 1e-8})
+FIGURES = FRAME[["year", "mass"]]
+
+
+def tiny(outputs, *end):
+    layers = [{"type": "gap"}, {"type": "linear", "out": outputs}, *({"type": name} for name in end)]
+    return {"model": {"layers": layers}, "optimizer": "adam", "lr": 0.2, "epochs": 8, "batch": 16, "threads": 1}
+
+
+@pytest.mark.parametrize(
+    ("flags", "targets", "said"),
+    [
+        ({"data": (X, RED / 2)}, ["target"], "targets of a regression"),
+        ({"data": (X, RED / 200)}, ["target"], "probabilities of classes"),
+        ({"data": list(zip(X, LEVELS / 2, strict=True))}, ["target_0", "target_1", "target_2"], "regression"),
+        ({"data": (X, FRAME.year)}, ["year"], "regression"),
+        ({"data": (X, RED[:, None]), "targets": "count"}, ["count"], ""),
+        ({"data": (X, FIGURES), "targets": ["mass", "year"]}, ["year", "mass"], ""),
+        ({"data": FRAME, "target_column": "mass,year"}, ["mass", "year"], ""),
+        ({"data": FRAME, "targets": "mass"}, ["mass"], ""),
+        ({"data": (X, RED)}, None, "unordered classes"),
+        ({"data": (X, RED % 5.0)}, None, "unordered classes"),
+        ({"data": (X, RED % 2.0)}, None, ""),
+        ({"data": (X, RED % 20)}, None, ""),
+        ({"data": (X, np.eye(3)[RED % 3])}, None, ""),
+    ],
+)
+def test_which_labels_are_targets(flags, targets, said, capsys):
+    with on_disk(flags) as plain:
+        content = Path(plain["data"]).read_bytes()
+    header = json.loads(content[int.from_bytes(content[-8:], "little") :].splitlines()[0])
+    notes = capsys.readouterr().err
+    assert header.get("targets") == targets and said in notes and bool(said) == bool(notes)
+
+
+def test_one_target():
+    data = {"train": (X[:200], RED[:200]), "test": (X[200:], RED[200:])}
+    with convoy.train(data=data, targets="count", **tiny(1)) as run:
+        answers = run.predict(X[200:])
+    assert abs(np.asarray(answers) - RED[200:]).mean() == pytest.approx(run.test_metrics.mae, rel=1e-4)
+    assert run.test_metrics.mae < run.test_baselines.mae / 4 and run.test_accuracy is None
+    assert answers[0].values == {"count": answers[0].value} and "predicted_count" in answers.to_pandas()
+    with pytest.raises(ValueError, match="no classes"):
+        assert answers.labels
+
+    evaluation = convoy.open(run.path / "model.safetensors").evaluate(data=data, plot=True)
+    assert evaluation.test_metrics.mae == pytest.approx(run.test_metrics.mae)
+    assert evaluation.plot_picture and evaluation.mistakes_picture and "true_count" in repr(evaluation.largest_errors)
+    worse = convoy.train(data=data, targets="count", **tiny(1) | {"lr": 1e-4})
+    comparison = convoy.compare(worse, run, data=data["test"])
+    assert comparison.verdict == "better" and list(comparison.to_pandas().name) == ["count"]
+    for result in run, run.history, evaluation, comparison:
+        assert "test_metrics.mae" in repr(result) and "accuracy<" not in result._repr_html_()
+
+
+def test_a_head_keeps_its_answers_on_other_data():
+    run = convoy.train(data=FRAME, target_column=["year", "mass"], **tiny(2))
+    assert run.test_metrics.r2 > 0.9
+    resting = {"data": FRAME[RED > 90], "target_column": ["mass", "year"], "lr": 1e-9, "threads": 1}
+    for start in {"weights": run}, {"weights": run.export("m.safetensors").file}, {"resume": run, "epochs": 9}:
+        with run, convoy.train(**start, **resting) as later:
+            difference = np.asarray(later.predict(X[:9]))[:, ::-1] - np.asarray(run.predict(X[:9]))
+        assert (abs(difference) < 1e-3 * FIGURES.std().to_numpy()).all(), start
+
+
+def test_folds_find_a_wrong_value():
+    values = np.where(np.arange(300) == 17, 400, RED)
+    run = convoy.train(data=(X, values), targets="=count", folds=3, **tiny(1))
+    first = run.suspects[0]
+    assert (first.position, first.target, first.label) == (17, "=count", 400) and "pooled_metrics.mae" in repr(run)
+
+
+def test_predictions_obey_a_threshold(capsys):
+    labels = np.where(RED + LEVELS[::-1, 1] > 150, "cancer", "normal")
+    job = tiny(1, "sigmoid") | {"positive": "cancer", "loss": "binary-cross-entropy", "validation": 0.4}
+    with convoy.train(data=(X, labels), **job) as run:
+        assert 'high for the class "cancer"' in capsys.readouterr().err
+        found = run.predict(X).labels.count("cancer")
+        run.calibrate(sensitivity=0.98)
+        assert run.predict(X).labels.count("cancer") > found
+        run.calibrate(threshold=0.2)
+        answers = run.predict(X)
+    assert answers.labels == list(np.where(np.asarray(answers)[:, 0] > 0.2, "cancer", "normal"))
