@@ -1,5 +1,16 @@
-// Package residual draws conclusions from the errors of a regression.
+// Package residual draws conclusions from the errors of a regression: 95 % confidence intervals of MAE, RMSE
+// and R², and a paired test of two models. The examples may come in groups, such as the images of one
+// patient, within which errors are correlated.
+//
+// Standard errors come from the jackknife that leaves out one group at a time. It needs no random numbers,
+// and takes linear time. Results are bit-identical on every machine.
 package residual
+
+import (
+	"math"
+
+	"convoy/internal/numeric/measure"
+)
 
 // A Column has the true and the predicted values of one target, for each example.
 type Column struct{ Truth, Predicted []float64 }
@@ -8,4 +19,88 @@ type Column struct{ Truth, Predicted []float64 }
 func (c *Column) Add(truth, predicted float64) {
 	c.Truth = append(c.Truth, truth)
 	c.Predicted = append(c.Predicted, predicted)
+}
+
+// Absolute returns the absolute error of example i.
+func (c Column) Absolute(i int) float64 { return math.Abs(c.Predicted[i] - c.Truth[i]) }
+
+// Errors returns the column's metrics.
+func (c Column) Errors() measure.Errors { return measure.ErrorsOf(c.Truth, c.Predicted) }
+
+// FewestGroups is the number of independent examples or groups that an interval or a test needs.
+const FewestGroups = 10
+
+// A Design says how the examples depend on each other.
+type Design struct {
+	// Inflation multiplies all variances. It is 1 if the groups are independent.
+	Inflation float64
+
+	groupOf []int
+	sizes   []float64
+}
+
+// Grouped returns the design of n examples, of which those with the same key form a group.
+func Grouped[K comparable](n int, key func(example int) K) Design {
+	d, index := Design{Inflation: 1, groupOf: make([]int, n)}, map[K]int{}
+	for i := range n {
+		group, found := index[key(i)]
+		if !found {
+			group = len(d.sizes)
+			index[key(i)], d.sizes = group, append(d.sizes, 0)
+		}
+		d.groupOf[i] = group
+		d.sizes[group]++
+	}
+	return d
+}
+
+// Independent returns the design in which each of n examples is a group.
+func Independent(n int) Design { return Grouped(n, func(i int) int { return i }) }
+
+// Groups returns their number.
+func (d Design) Groups() int { return len(d.sizes) }
+
+// Means returns a column with the mean true and the mean predicted value of each group.
+func (d Design) Means(c Column) (means Column) {
+	truth, _ := d.sums(func(i int) float64 { return c.Truth[i] })
+	predicted, _ := d.sums(func(i int) float64 { return c.Predicted[i] })
+	for group, size := range d.sizes {
+		means.Add(truth[group]/size, predicted[group]/size)
+	}
+	return means
+}
+
+func (d Design) examples() float64 { return float64(len(d.groupOf)) }
+
+// sums adds a figure of the examples within each group, and over all groups.
+func (d Design) sums(figure func(example int) float64) (groups []float64, total float64) {
+	groups = make([]float64, len(d.sizes))
+	for i, group := range d.groupOf {
+		v := figure(i)
+		groups[group] += v
+		total += v
+	}
+	return groups, total
+}
+
+// meansWithout returns for each group the mean over the examples of all other groups. It takes the results of sums.
+func (d Design) meansWithout(groups []float64, total float64) []float64 {
+	means := make([]float64, len(groups))
+	for group, sum := range groups {
+		means[group] = (total - sum) / (d.examples() - d.sizes[group])
+	}
+	return means
+}
+
+// standardError takes the values that a statistic has without each group.
+func (d Design) standardError(without []float64) float64 {
+	n, sum, squares := float64(len(without)), 0.0, 0.0
+	for _, v := range without {
+		sum += v
+	}
+	for _, v := range without {
+		deviation := v - sum/n
+		squares += float64(deviation * deviation)
+	}
+	return math.Sqrt(d.Inflation * squares * (n - 1) / n)
 }
