@@ -39,9 +39,10 @@ type ClassChanges struct {
 // Changes say how the answers of a new network differ from those of an old one.
 type Changes struct {
 	Counts
-	Test    paired.Result
-	Groups  int            // independent ones, which the test has used
-	ByClass []ClassChanges // for each class of the data set
+	Test     paired.Result
+	Improved bool           // the difference favours the new network
+	Groups   int            // independent ones, which the test has used
+	ByClass  []ClassChanges // for each class of the data set
 }
 
 // Compare counts and tests the changes between two networks' answers for the same examples of the set m.
@@ -67,6 +68,7 @@ func Compare(m core.Manifest, older, newer Answers, groups []int) Changes {
 		own.Class, own.OldFalse, own.NewFalse = class, older.predictedAs(class)-own.Old, newer.predictedAs(class)-own.New
 	}
 	c.Test, c.Groups = paired.Test(sums), len(sums)
+	c.Improved = c.New > c.Old
 	return c
 }
 

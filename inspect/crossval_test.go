@@ -16,6 +16,7 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 )
 
 func example(file string, label int32, logits ...float32) crossval.Example {
@@ -56,8 +57,8 @@ func TestPooled(t *testing.T) {
 	if r.Examples != 10 || r.Correct != 9 || r.Accuracy != 0.9 || r.Low >= 0.9 || r.High <= 0.9 {
 		t.Errorf("%+v", r)
 	}
-	if want := (measure.Value{Name: measure.BalancedAccuracy, Value: 2.75 / 3}); r.Metrics[0] != want {
-		t.Errorf("%v, want %v", r.Metrics[0], want)
+	if want := (measure.Value{Name: measure.BalancedAccuracy, Value: 2.75 / 3}); r.Values()[0] != want {
+		t.Errorf("%v, want %v", r.Values()[0], want)
 	}
 }
 
@@ -129,7 +130,7 @@ func TestSuspects(t *testing.T) {
 }
 
 func TestMultiLabel(t *testing.T) {
-	p := crossval.Predictions{Classes: []string{"sea", "ship"}, MultiLabel: true}
+	p := crossval.Predictions{Classes: []string{"sea", "ship"}, Decoder: target.Decoder{Kind: target.Several}}
 	for range 30 {
 		p.Examples = append(p.Examples, crossval.Example{Labels: []int32{0}, Logits: []float32{6, -6}})
 	}
@@ -139,7 +140,7 @@ func TestMultiLabel(t *testing.T) {
 	if got, want := listed(p.Suspects()), []string{"extra[ship] []", "missing[sea] [sea ship]"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if r := p.Pooled(); r.Correct != 30 || r.Metrics[0].Name != measure.MeanAP {
+	if r := p.Pooled(); r.Correct != 30 || r.Values()[0].Name != measure.MeanAP {
 		t.Errorf("%+v", r)
 	}
 }

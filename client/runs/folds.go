@@ -174,7 +174,7 @@ func PooledOf(s *api.JobStatus) *CrossValidationJSON {
 	}
 	if metric := apitext.Bounded(pooled); metric == job.MetricAccuracy {
 		j.Interval = []float64{v.Low, v.High}
-	} else {
+	} else if v.Low < v.High { // too few examples give none
 		j.Intervals = map[string][]float64{metric: {v.Low, v.High}}
 	}
 	return j
@@ -199,7 +199,7 @@ func (j *CrossValidationJSON) message() *api.CrossValidation {
 	}
 	pooled := j.Scores()
 	low, high, ok := j.IntervalOf(apitext.Bounded(pooled))
-	if !ok {
+	if !ok && j.Targets == nil {
 		return nil
 	}
 	return &api.CrossValidation{

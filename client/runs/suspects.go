@@ -10,11 +10,12 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/inspect/folds"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
 // WriteSuspects writes the table and the picture of a job's suspect labels into dir. If the examples
-// have files, it also writes the table of all labels.
+// have files and classes, it also writes the table of all labels.
 func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.HeldOut, dir string) error {
 	r, _ := CrossValidated(s)
 	set, err := SetOf(ctx, from, r.Data)
@@ -45,6 +46,9 @@ func TrainingImages(set *core.Set) crossval.Images {
 // labelledFiles returns the labelled examples of all splits, or nil if their files are not known.
 func labelledFiles(ctx context.Context, set *core.Set) (all []crossval.Labelled, _ error) {
 	m := set.Manifest
+	if !m.Kind().Has(target.Classes) { // the user has a table of the numbers
+		return nil, nil
+	}
 	names := m.NamesOfClasses()
 	for _, split := range []string{core.Train, core.Val, core.Test} {
 		n := m.Len(split)

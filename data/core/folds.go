@@ -180,6 +180,16 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	return sets, nil
 }
 
+// FoldManifest describes a set that has only some training examples of s, which have these labels. It has the
+// scales that FoldSets gives such a set.
+func FoldManifest(ctx context.Context, s *Set, labels []int32) (Manifest, error) {
+	m := s.Manifest
+	table, err := TargetsOf(ctx, s)
+	m.Train, m.Val, m.Test = len(labels), 0, 0
+	m.Numbers, m.Scales = table.Numbers, scalesOf(table, labels)
+	return m, err
+}
+
 // SampleSplit names the split that shows what a set's images look like: the test split, if it has one.
 func SampleSplit(m Manifest) string {
 	if m.Test == 0 {

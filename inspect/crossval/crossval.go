@@ -1,22 +1,24 @@
 // Package crossval draws conclusions from the held-out predictions of a k-fold cross-validation: the
-// pooled accuracy with its confidence interval, and the examples whose labels are probably wrong.
+// pooled metrics with a confidence interval, and the examples whose labels are probably wrong.
 // It trains nothing, and its results are bit-identical on every machine.
 package crossval
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/target"
 )
 
 // Predictions has, for each example, the logits of the fold's model that did not train on it.
 type Predictions struct {
-	Classes    []string
-	MultiLabel bool
-	Examples   []Example
+	Classes  []string       // or the names of numeric targets
+	Decoder  target.Decoder // for the logits of all folds
+	Examples []Example
 }
 
 // An Example is one image with its held-out prediction.
@@ -25,23 +27,21 @@ type Example struct {
 	Group  string // shared by examples that are not independent, such as a patient's; "" for none
 	Fold   int
 	Labels []int32   // the given classes: exactly one, unless the set is multi-label
+	Values []float64 // the given value of each numeric target
 	Logits []float32 // one for each class
 }
 
 // Kind returns the kind of the targets.
-func (p Predictions) Kind() target.Kind {
-	if p.MultiLabel {
-		return target.Several
-	}
-	return target.One
-}
+func (p Predictions) Kind() target.Kind { return p.Decoder.Kind }
 
 // Check returns an error unless the other methods can use p.
 func (p Predictions) Check() error {
-	if len(p.Classes) < 2 || len(p.Examples) == 0 {
-		return fmt.Errorf("held-out predictions of %d classes and %d examples: want at least 2 and 1", len(p.Classes), len(p.Examples))
+	if err := errors.Join(append(lists.Map(p.Decoder.Scales, target.Scale.Check), p.Kind().Check())...); err != nil {
+		return fmt.Errorf("held-out predictions with %w", err)
 	}
-	unknown := func(class int32) bool { return class < 0 || int(class) >= len(p.Classes) }
+	if fewest := p.Kind().MinOutputs(); len(p.Classes) < fewest || len(p.Examples) == 0 {
+		return fmt.Errorf("held-out predictions of %d %s and %d examples: want at least %d and 1", len(p.Classes), p.Kind().Noun(0), len(p.Examples), fewest)
+	}
 	infinite := func(logit float32) bool { return math.IsNaN(float64(logit)) || math.IsInf(float64(logit), 0) }
 	for i, e := range p.Examples {
 		switch {
@@ -49,10 +49,9 @@ func (p Predictions) Check() error {
 			return fmt.Errorf("held-out example %d has %d logits for %d classes", i, len(e.Logits), len(p.Classes))
 		case slices.ContainsFunc(e.Logits, infinite):
 			return fmt.Errorf("held-out example %d has a logit that is not finite", i)
-		case !p.MultiLabel && len(e.Labels) != 1:
-			return fmt.Errorf("held-out example %d has %d labels, but the set is not multi-label", i, len(e.Labels))
-		case slices.ContainsFunc(e.Labels, unknown):
-			return fmt.Errorf("held-out example %d has a label that is none of the %d classes", i, len(p.Classes))
+		}
+		if err := p.judge().check(p, e); err != nil {
+			return fmt.Errorf("held-out example %d %w", i, err)
 		}
 	}
 	return nil
@@ -64,5 +63,5 @@ func (p Predictions) Temperature() calibration.Temperature {
 	for i, e := range p.Examples {
 		examples[i] = calibration.Example{Scores: e.Logits, Classes: e.Labels}
 	}
-	return calibration.Fit(examples, p.MultiLabel)
+	return calibration.Fit(examples, !p.Kind().Has(target.Ranking))
 }

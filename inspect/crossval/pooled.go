@@ -1,8 +1,6 @@
 package crossval
 
 import (
-	"slices"
-
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 )
@@ -10,38 +8,22 @@ import (
 // Pooled has the metrics of all held-out predictions together.
 type Pooled struct {
 	Examples, Correct int
-	Accuracy          float64 // if multi-label, the exact match ratio at probabilities of one half
+	Accuracy          float64 // if multi-label, the exact match ratio; 0 for regression
 	// Low and High are the 95 % confidence interval for the accuracy, on new images, of a model
-	// that is trained on all examples.
+	// that is trained on all examples. For regression they bound the leading metric, and are 0 if the
+	// examples give no interval.
 	Low, High float64
-	// Metrics has balanced accuracy and macro F1, or for a multi-label set mAP, micro and macro F1.
-	Metrics []measure.Value
+	measure.Result
 }
 
 // Pooled evaluates the predictions of all folds as one set.
 func (p Predictions) Pooled() Pooled {
 	form := p.Kind().Form(len(p.Classes))
 	answers := make([]float32, len(p.Examples)*form.Row())
-	r := Pooled{Examples: len(p.Examples)}
 	for i, e := range p.Examples {
-		target.Decoder{Kind: p.Kind()}.Put(answers[i*form.Row():], target.Value{Classes: e.Labels}, e.Logits)
-		if p.correct(e) {
-			r.Correct++
-		}
+		p.Decoder.Put(answers[i*form.Row():], target.Value{Classes: e.Labels, Numbers: e.Values}, e.Logits)
 	}
-	r.Accuracy, r.Metrics = float64(r.Correct)/float64(r.Examples), form.Of(answers, nil).Values()
-	r.Low, r.High = p.interval(r.Accuracy)
+	r := Pooled{Examples: len(p.Examples), Result: form.Of(answers, p.Decoder.Thresholds)}
+	p.judge().summarise(p, &r)
 	return r
-}
-
-func (p Predictions) correct(e Example) bool {
-	if !p.MultiLabel {
-		return measure.Greatest(e.Logits) == int(e.Labels[0])
-	}
-	for class, logit := range e.Logits {
-		if (logit > 0) != slices.Contains(e.Labels, int32(class)) {
-			return false
-		}
-	}
-	return true
 }

@@ -6,6 +6,7 @@ import (
 	"image"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -38,9 +39,11 @@ func (p Predictions) WriteSuspects(dir string, suspects []Suspect, images Images
 	if err := platform.WriteFile(filepath.Join(dir, SuspectsPicture), png, 0o666); err != nil {
 		return err
 	}
-	rows := [][]string{{"file", "label", "suggested", "score"}}
+	headings, _ := p.judge().columns(Suspect{})
+	rows := [][]string{slices.Concat([]string{"file"}, headings, []string{"score"})}
 	for _, s := range suspects {
-		rows = append(rows, []string{csvout.Path(s.Name()), cell(s.Label), cell(s.Suggested), strconv.FormatFloat(s.Score, 'f', 4, 64)})
+		_, cells := p.judge().columns(s)
+		rows = append(rows, slices.Concat([]string{csvout.Path(s.Name())}, cells, []string{strconv.FormatFloat(s.Score, 'f', 4, 64)}))
 	}
 	return writeTable(filepath.Join(dir, SuspectsTable), rows)
 }
@@ -56,8 +59,6 @@ func writeTable(path string, rows [][]string) error {
 		return w.MarkFile(f)
 	})
 }
-
-func cell(classes []string) string { return csvout.Text(strings.Join(classes, "|")) }
 
 // Name returns the suspect's file, or else its number.
 func (s Suspect) Name() string { return cmp.Or(s.File, fmt.Sprintf("example %d", s.Example)) }
@@ -79,7 +80,7 @@ func (p Predictions) draw(suspects []Suspect, images Images) ([]byte, error) {
 	album := picture.Album{Title: "labels that may be wrong, likeliest first", Lines: []string{line}}
 	for i, s := range shown {
 		album.Photos = append(album.Photos, picture.Captioned{Image: photos[i], File: s.Name(), Caption: []string{
-			"labelled " + Words(s.Label), "suggested " + Words(s.Suggested), fmt.Sprintf("score %.3f", s.Score),
+			"labelled " + Words(s.Label), "suggested " + Words(s.Suggested), fmt.Sprintf("score %.3f", s.Score) + text.If(s.Target != "", " in "+s.Target),
 		}})
 	}
 	img, err := album.Draw()

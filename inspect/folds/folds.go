@@ -31,6 +31,8 @@ type HeldOut struct {
 	Folds      int      `json:"folds"`
 	Classes    []string `json:"classes"`
 	MultiLabel bool     `json:"multi_label"`
+	// Only regression has Scales. They are the final model's, and restore the logits of all folds.
+	Scales []target.Scale `json:"scales,omitempty"`
 	// Examples are the labelled training examples, in their order.
 	Examples []Example `json:"examples"`
 	// Calibration is the final model's, as in its metadata. Too few examples give none.
@@ -46,6 +48,7 @@ type Example struct {
 	Group  string    `json:"group,omitempty"`
 	Fold   int       `json:"fold"` // from 1
 	Labels []int32   `json:"labels"`
+	Values []float64 `json:"true_values,omitempty"`
 	Logits []float32 `json:"logits"`
 }
 
@@ -64,7 +67,18 @@ func Parse(content []byte) (*HeldOut, error) {
 // Predictions returns the examples for the statistics.
 func (h *HeldOut) Predictions() crossval.Predictions {
 	examples := lists.Map(h.Examples, func(e Example) crossval.Example { return crossval.Example(e) })
-	return crossval.Predictions{Classes: h.Classes, MultiLabel: h.MultiLabel, Examples: examples}
+	return crossval.Predictions{Classes: h.Classes, Decoder: target.Decoder{Kind: h.kind(), Scales: h.Scales}, Examples: examples}
+}
+
+// kind follows from the fields, because released files do not name it.
+func (h *HeldOut) kind() target.Kind {
+	switch {
+	case h.Scales != nil:
+		return target.Numbers
+	case h.MultiLabel:
+		return target.Several
+	}
+	return target.One
 }
 
 // Amended returns the predictions with the labels of the job's set, if corrections have changed it since.
@@ -76,7 +90,7 @@ func (h *HeldOut) Amended(set *core.Set) *HeldOut {
 	for i, e := range h.Examples {
 		switch label := core.LabelOf(set, core.Train, i, unchanged); {
 		case label == unchanged:
-		case label == core.Excluded, !h.MultiLabel && label >= len(h.Classes):
+		case label == core.Excluded, h.kind().Has(target.Ranking) && label >= len(h.Classes):
 			continue
 		default:
 			e.Labels = lists.Where(m.ClassesOf(label), func(class int32) bool { return int(class) < len(h.Classes) })
@@ -89,6 +103,19 @@ func (h *HeldOut) Amended(set *core.Set) *HeldOut {
 // A model passes the logits and the features of some training examples to see, with their places
 // in examples. The values are valid during the call.
 type model func(ctx context.Context, examples []int, see func(k int, logits, features []float32)) error
+
+// rescaled converts the outputs of a regression model from the scales of its fold to the final model's.
+func (net model) rescaled(own, final []target.Scale) model {
+	return func(ctx context.Context, examples []int, see func(int, []float32, []float32)) error {
+		return net(ctx, examples, func(k int, logits, features []float32) {
+			logits = slices.Clone(logits)
+			for i, scale := range own {
+				logits[i] = final[i].Standardise(scale.Restore(logits[i]))
+			}
+			see(k, logits, features)
+		})
+	}
+}
 
 // Models has the networks of a cross-validation. A model is valid until the next one is opened.
 type Models interface {
@@ -117,13 +144,19 @@ func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*Hel
 	if err != nil {
 		return nil, err
 	}
-	p := predictor{labels: labels[:m.Labelled()], HeldOut: &HeldOut{Folds: m.Folds, Classes: m.NamesOfClasses(), MultiLabel: m.ForRecipe().Several()}}
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return nil, err
+	}
+	p := predictor{labels: labels[:m.Labelled()], HeldOut: &HeldOut{Folds: m.Folds, Classes: m.NamesOfClasses(), MultiLabel: m.Kind() == target.Several, Scales: m.Scales}}
 	for i, label := range p.labels {
-		p.Examples = append(p.Examples, Example{Fold: int(m.FoldOf[i]) + 1, Labels: m.ClassesOf(int(label))})
+		truth := table.Value(int(label))
+		p.Examples = append(p.Examples, Example{Fold: int(m.FoldOf[i]) + 1, Labels: append([]int32{}, truth.Classes...), Values: truth.Numbers})
 		if m.GroupOf != nil {
 			p.Examples[i].Group = strconv.Itoa(int(m.GroupOf[i]))
 		}
 	}
+	p.calibrates = m.Kind().Has(target.Probabilities) && len(p.labels) >= inspect.FewestToCalibrate
 	for fold := range m.Folds {
 		net, err := from.fold(ctx, fold)
 		if err == nil {
@@ -135,7 +168,7 @@ func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*Hel
 		}
 		done()
 	}
-	if len(p.labels) < inspect.FewestToCalibrate {
+	if !p.calibrates {
 		return p.HeldOut, nil
 	}
 	return p.HeldOut, p.calibrate(ctx, m, from)
@@ -156,19 +189,22 @@ func divide(m core.Manifest, fold int) (kept, held []int) {
 // A predictor collects the results of the folds.
 type predictor struct {
 	*HeldOut
-	labels    []int32
-	distances []float32
+	labels     []int32
+	calibrates bool
+	distances  []float32
 }
 
-func (p *predictor) predict(ctx context.Context, net model, kept, held []int) error {
-	summary, err := p.summarise(ctx, net, kept)
-	if err != nil {
-		return err
+func (p *predictor) predict(ctx context.Context, net model, kept, held []int) (err error) {
+	var summary *novelty.Summary
+	if p.calibrates {
+		if summary, err = p.summarise(ctx, net, kept); err != nil {
+			return err
+		}
 	}
 	every, finite := 1+len(p.labels)/mostDistances, true
 	err = net(ctx, held, func(k int, logits, features []float32) {
 		p.Examples[held[k]].Logits, finite = slices.Clone(logits), finite && floats.Finite(logits)
-		if k%every == 0 {
+		if p.calibrates && k%every == 0 {
 			p.distances = append(p.distances, summary.Distance(features))
 		}
 	})
@@ -220,31 +256,21 @@ func (h *HeldOut) Scored(source card.Examples) inspect.Scored {
 }
 
 // Pooled sums up the predictions.
-func (h *HeldOut) Pooled() *api.CrossValidation {
+func (h *HeldOut) Pooled() *api.CrossValidation { return h.PooledAt(nil) }
+
+// PooledAt is Pooled with the thresholds of a target.Decoder.
+func (h *HeldOut) PooledAt(thresholds []float32) *api.CrossValidation {
 	p := h.Predictions()
+	p.Decoder.Thresholds = thresholds
 	pooled := p.Pooled()
+	measured := api.NewMeasured(pooled.Result)
+	measured.Thresholds = nil // their number grows with the classes
 	v := &api.CrossValidation{
 		Folds: uint32(h.Folds), Examples: uint32(pooled.Examples), Accuracy: pooled.Accuracy, Low: pooled.Low, High: pooled.High,
-		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())), Measured: h.measured(),
-	}
-	for _, m := range pooled.Metrics {
-		v.Metrics = append(v.Metrics, &api.Metric{Name: m.Name, Value: m.Value})
+		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())), Metrics: measured.Metrics, Measured: measured,
 	}
 	if h.Calibration != nil {
 		v.Temperature = float32(p.Temperature())
 	}
 	return v
-}
-
-// measured returns what the cautions need to know about the predictions.
-func (h *HeldOut) measured() *api.Measured {
-	kind := h.Predictions().Kind()
-	form := kind.Form(len(h.Classes))
-	answers := make([]float32, len(h.Examples)*form.Row())
-	for i, e := range h.Examples {
-		target.Decoder{Kind: kind}.Put(answers[i*form.Row():], target.Value{Classes: e.Labels}, e.Logits)
-	}
-	m := api.NewMeasured(form.Of(answers, nil))
-	m.Thresholds = nil // their number grows with the classes
-	return m
 }

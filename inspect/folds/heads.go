@@ -54,7 +54,7 @@ func headFeatures(r job.Recipe) (f models.Features, ok bool) {
 // its examples would get.
 type Heads struct {
 	recipe   job.Recipe
-	manifest core.Manifest
+	set      *core.Set
 	labels   []int32
 	net      *nn.Net
 	cut      nn.Cut
@@ -71,7 +71,7 @@ type Fetch func(ctx context.Context, shelf *compute.Shared, put func(example int
 // is the blob that the job starts from. Close the result.
 func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Blob, fetch Fetch, pool *kernels.Pool) (h *Heads, err error) {
 	f, _ := headFeatures(r)
-	h = &Heads{recipe: r, manifest: set.Manifest, cut: f.Cut, features: make([][]float32, f.Examples)}
+	h = &Heads{recipe: r, set: set, cut: f.Cut, features: make([][]float32, f.Examples)}
 	if h.net, err = models.ForRecipe(r); err != nil {
 		return nil, err
 	}
@@ -140,9 +140,12 @@ func (l labelled) Len() int                    { return len(l) }
 func (l labelled) Example(i int, _ []byte) int { return int(l[i]) }
 
 func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
-	kept, _ := divide(h.manifest, fold)
-	labels, r, m := lists.Map(kept, func(i int) int32 { return h.labels[i] }), h.recipe, h.manifest
-	m.Train, m.Val, m.Test = len(kept), 0, 0
+	kept, _ := divide(h.set.Manifest, fold)
+	labels, r := lists.Map(kept, func(i int) int32 { return h.labels[i] }), h.recipe
+	m, err := core.FoldManifest(ctx, h.set, labels)
+	if err != nil {
+		return nil, err
+	}
 	r.Data.Train, r.Data.Val, r.Data.Test, r.Data.ValShare = len(kept), 0, 0, 0
 	j := state.NewJob("", r)
 	c, err := h.computer(ctx, j, &core.Set{Manifest: m, Train: labelled(labels)}, h.pool)
@@ -156,7 +159,7 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	if err := train(ctx, c, keeper); err != nil {
 		return nil, err
 	}
-	return h.head(keeper.State().Model()), nil
+	return h.head(keeper.State().Model()).rescaled(m.Scales, h.set.Manifest.Scales), nil
 }
 
 // train computes all steps of a job.

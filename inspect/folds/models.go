@@ -22,9 +22,13 @@ func (f Files) final(context.Context) (model, error)            { return f.open(
 
 func (f Files) open(path string) (model, error) {
 	t, err := inspect.Open(path)
-	return func(ctx context.Context, examples []int, see func(int, []float32, []float32)) error {
+	if err != nil {
+		return nil, err
+	}
+	net := model(func(ctx context.Context, examples []int, see func(int, []float32, []float32)) error {
 		return t.EachOutput(ctx, f.Pool, f.Set, lists.Map(examples, inTraining), see)
-	}, err
+	})
+	return net.rescaled(t.Decoder().Scales, f.Set.Manifest.Scales), nil
 }
 
 func inTraining(example int) inspect.Position {

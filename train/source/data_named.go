@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"convoy/data"
 	"convoy/inspect"
@@ -27,6 +28,21 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 	f.Data, f.Input.Height, f.Input.Width, f.Input.Fit = from, side, side, job.FitCrop
 	f.Input.Photos = job.PhotosReduced
 	return o.dataWith(ctx, &f, optionsOf(f))
+}
+
+// WithTargets returns an opener for which the targets of a regression model are the default of --target-column.
+func (o Opener) WithTargets(names []string) Opener {
+	o.targets = names
+	return o
+}
+
+// targetColumn returns that default. The earlier run's own folder needs none, because it is read as in that run.
+func (o Opener) targetColumn(f job.File) string {
+	dir := folderOf(f)
+	if dir == "" || dir == o.earlier.data.Dir || data.IsImported(dir) || f.Data.Table.LabelColumn != "" {
+		return ""
+	}
+	return strings.Join(o.targets, ",")
 }
 
 // ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as
@@ -97,6 +113,7 @@ func fileFor(from job.Source, r job.Recipe) job.File {
 }
 
 func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.Set, error) {
+	f.Data.Table.TargetColumn = cmp.Or(f.Data.Table.TargetColumn, o.targetColumn(f))
 	options := optionsOf(f)
 	options.HugeBytes, options.Whole = 0, whole
 	options.Recorded = o.earlier.data.Dir != "" && o.earlier.data.Dir == folderOf(f)

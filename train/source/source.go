@@ -45,6 +45,7 @@ type Opener struct {
 	origin  origin
 	values  job.Values // of the network that the images are for
 	held    *data.Set  // see ForVisitor
+	targets []string   // see WithTargets
 }
 
 func (o Opener) note(text string) {

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/target"
 )
 
 // correct writes one decision into the table of corrections. It answers 204 once that is on the disk,
@@ -81,7 +82,7 @@ func (c correctable) undo(t *corrections.Table, file string) {
 
 // classesNamed returns the names of the classes with some numbers, in the set's order.
 func classesNamed(numbers []string, m data.Manifest) ([]string, error) {
-	if !m.ForRecipe().Several() && len(numbers) != 1 {
+	if m.Kind().Has(target.Ranking) && len(numbers) != 1 {
 		return nil, refusal(codes.InvalidArgument, "an image of this data set has one class, not %d: choose one", len(numbers))
 	}
 	var classes []int32

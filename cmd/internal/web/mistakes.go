@@ -14,6 +14,7 @@ import (
 	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/kernels"
 )
 
@@ -62,14 +63,16 @@ type examination struct {
 	Split        string // for people
 	Examples, Of int    // they differ in a sample
 	HeldOut      bool   // the folds have made the predictions
-	Several      bool
+	Thresholds   bool   // each class has one, and an average precision
 	Figures      []figure
 	Cautions     []runs.Caution
-	Matrix       *matrix    // nil for multi-label models
+	Matrix       *matrix    // nil unless each image has one class
 	Classes      []classRow // the weakest first
 	AllClasses   int
 	Mistakes     []mistake
+	Errors       *numericErrors // replaces Classes and Mistakes for regression
 	Notes        []string
+	cards        []card   // of the mistakes
 	names        []string // of all classes
 }
 
@@ -108,7 +111,7 @@ func (v *visit) mistakes() view {
 		v.note(err)
 		d.Mistakes.Examination = found
 		if found != nil {
-			d.Review = v.review(j, lists.Map(found.Mistakes, func(m mistake) card { return m.card }), found.names)
+			d.Review = v.review(j, found.cards, found.names)
 		}
 		if errors.Is(err, errResting) {
 			d.Mistakes.Note = "The mistakes will follow: finding them may take only a small share of this machine's time."
@@ -134,7 +137,7 @@ func heldOutScores(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.
 // all examples are in folds, it evaluates their held-out predictions.
 func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort) (_ *examination, err error) {
 	t, m := d.model.Trained, d.manifest
-	x := &examination{Step: t.Step, Split: "test", HeldOut: m.Test == 0, Several: t.Several(), AllClasses: m.Classes}
+	x := &examination{Step: t.Step, Split: "test", HeldOut: m.Test == 0, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: m.Classes}
 	o := inspect.EvalOptions{Split: data.Test, AtOnce: inspect.SamplesAtOnce, Mistakes: maxMistakes}
 	if m.Val > 0 {
 		x.Split, o.Split = "validation", data.Val
@@ -168,20 +171,31 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	}
 	var png encoder
 	for i, wrong := range e.Mistakes {
-		shown := card{
+		x.cards = append(x.cards, card{
 			Example: exampleID(t.Recipe.Data, wrong.Position), File: wrong.File, Image: png.url(images[i]),
 			Title: cmp.Or(wrong.File, fmt.Sprintf("%s example %d", x.Split, wrong.Index)),
-			Given: labelsOf(wrong.Labels, x.names), Suggested: labelsOf(x.suggestion(wrong, e.Mistakes), x.names),
-		}
-		x.Mistakes = append(x.Mistakes, mistake{shown, wrong.Class, x.names[wrong.Class], wrong.Missed, wrong.Probability, wrong.Margin})
+			Given: labelsOf(wrong.Labels, x.names),
+		})
 	}
+	if !t.Kind().Has(target.Classes) {
+		return x, cmp.Or(png.err, x.addErrors(e, t))
+	}
+	x.addMistakes(e, t)
 	return x, png.err
+}
+
+// addMistakes gives each card the network's answer.
+func (x *examination) addMistakes(e inspect.Evaluation, t *inspect.Trained) {
+	for i, wrong := range e.Mistakes {
+		x.cards[i].Suggested = labelsOf(suggestion(t.Kind(), wrong, e.Mistakes), x.names)
+		x.Mistakes = append(x.Mistakes, mistake{x.cards[i], wrong.Class, x.names[wrong.Class], wrong.Missed, wrong.Probability, wrong.Margin})
+	}
 }
 
 // suggestion returns the labels with which the network would be right. A multi-label example may have
 // several of the listed mistakes, and each of its cards suggests mending all of them.
-func (x *examination) suggestion(wrong inspect.Mistake, listed []inspect.Mistake) []int32 {
-	if !x.Several {
+func suggestion(k target.Kind, wrong inspect.Mistake, listed []inspect.Mistake) []int32 {
+	if k.Has(target.Ranking) {
 		return []int32{int32(wrong.Class)}
 	}
 	classes := slices.Clone(wrong.Labels)
@@ -196,16 +210,22 @@ func (x *examination) suggestion(wrong inspect.Mistake, listed []inspect.Mistake
 	return classes
 }
 
+// measuredIn returns the metrics of an evaluation, the leading one first. It leaves out the mean errors of
+// several targets, whose units may differ.
+func measuredIn(s *api.Scores) []string {
+	metrics := []string{s.Leading()}
+	for _, m := range s.Measured.Metrics {
+		if m.Name != metrics[0] && len(s.Measured.Targets) <= 1 {
+			metrics = append(metrics, m.Name)
+		}
+	}
+	return metrics
+}
+
 // sumUp fills in the figures of all classes and of each.
 func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
 	names, scores := t.ClassNames(), e.Figures()
-	measured := []string{scores.Leading()}
-	for _, m := range scores.Measured.Metrics {
-		if m.Name != measured[0] {
-			measured = append(measured, m.Name)
-		}
-	}
-	x.Figures, x.Notes, x.names = figuresOf("", scores, measured), e.Notes, names
+	x.Figures, x.Notes, x.names = figuresOf("", scores, measuredIn(scores)), e.Notes, names
 	// A sample lacks examples that the set has, and the folds have an interval of their own.
 	if x.Examples == x.Of && !x.HeldOut {
 		x.Cautions = runs.CautionsFor(runs.Evaluated{
@@ -215,7 +235,5 @@ func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
 	for _, s := range e.Worst(maxClassRows) {
 		x.Classes = append(x.Classes, classRow{s, names[s.Class]})
 	}
-	if !x.Several {
-		x.Matrix = matrixOf(e.Confusion, names)
-	}
+	x.Matrix = matrixOf(e.Confusion, names)
 }

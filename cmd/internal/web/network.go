@@ -34,7 +34,7 @@ type networkView struct {
 type drawing struct {
 	Step          int
 	Samples       []sample
-	Right         int  // samples
+	Right, Wrong  int  // samples
 	Untested      bool // the samples are training examples
 	Layers        []nn.Info
 	Layer         string // of Maps
@@ -43,10 +43,10 @@ type drawing struct {
 }
 
 type sample struct {
-	Image  template.URL
-	Truth  string
-	Answer inspect.Prediction
-	Right  bool
+	Image        template.URL
+	Truth        string
+	Answer       inspect.Prediction
+	Right, Wrong bool
 }
 
 // sheet has the first tiles of a picture.Grid.
@@ -128,9 +128,11 @@ func (m model) draw(layer string, chosen int) (*drawing, error) {
 	var e encoder
 	d.Maps, d.Kernels = e.sheet(maps), e.sheet(filters)
 	for _, s := range m.samples {
-		d.Samples = append(d.Samples, sample{e.url(s.Image), s.Truth, s.Answer, s.Right})
+		d.Samples = append(d.Samples, sample{e.url(s.Image), s.Truth, s.Answer, s.Right, s.Wrong})
 		if s.Right {
 			d.Right++
+		} else if s.Wrong {
+			d.Wrong++
 		}
 	}
 	return d, e.err
@@ -149,7 +151,11 @@ func (e *encoder) Put(b *png.EncoderBuffer) { e.buffer = b }
 func (e *encoder) url(img image.Image) template.URL {
 	var b bytes.Buffer
 	e.err = cmp.Or(e.err, (&png.Encoder{CompressionLevel: png.BestSpeed, BufferPool: e}).Encode(&b, img))
-	return template.URL("data:image/png;base64," + base64.StdEncoding.EncodeToString(b.Bytes()))
+	return pngURL(b.Bytes())
+}
+
+func pngURL(content []byte) template.URL {
+	return template.URL("data:image/png;base64," + base64.StdEncoding.EncodeToString(content))
 }
 
 func (e *encoder) sheet(g picture.Grid) sheet {

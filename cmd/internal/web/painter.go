@@ -15,6 +15,7 @@ import (
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/system/host"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
@@ -200,7 +201,7 @@ func (d *download) renew(ctx context.Context, c runs.Reader, j *api.JobStatus, b
 // setThresholds gives a multi-label network the thresholds of its own evaluation, or those of the
 // job's last one if its checkpoint is from the middle of an epoch.
 func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *inspect.Trained) error {
-	if !t.Several() || t.Step == 0 {
+	if !t.Kind().Has(target.Thresholds) || t.Step == 0 {
 		return nil
 	}
 	t.SetThresholds(j.Validation.GetMeasured().GetThresholds())

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
 	"convoy/internal/system/objects"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -95,6 +96,7 @@ var (
 		"in that folder (its columns are file,label,exclude), and submit the job again", corrections.FileName)
 	errReport  = errors.New("a report is only a file: to correct labels, open the run with `coordinator job web RUN`")
 	errOver    = refusal(codes.FailedPrecondition, "the page has ended with the training: open the run with `coordinator job web RUN`")
+	errNumbers = refusal(codes.FailedPrecondition, "the targets are numbers: change a value in the data set's own table, and train again")
 	errUnnamed = refusal(codes.FailedPrecondition, "the examples of this data set have no file names: change the labels in its own files")
 )
 
@@ -111,6 +113,14 @@ func (v *visit) mayCorrect() error {
 		return errOver
 	}
 	return nil
+}
+
+// needClasses returns errNumbers for a regression job, because a table of corrections has only classes.
+func needClasses(j *api.JobStatus) error {
+	if dataOf(j).Kind().Has(target.Classes) {
+		return nil
+	}
+	return errNumbers
 }
 
 // sourceOf returns what a job's file says about its data.
@@ -130,6 +140,8 @@ type correctable struct {
 func correctableOf(j *api.JobStatus) (c correctable, err error) {
 	switch c.Source, err = sourceOf(j); {
 	case err != nil:
+	case needClasses(j) != nil:
+		return c, errNumbers
 	case c.Dir == "":
 		err = errors.New("this data set is built in and has no folder: train on a folder of your own images")
 	case objects.IsAddress(c.Dir):
@@ -154,7 +166,7 @@ type review struct {
 	Rows      int
 	Decisions []decision
 	Classes   []string // to choose from
-	Several   bool
+	Several   bool     // the chooser takes any number of them
 }
 
 // A decision is the state of a card.
@@ -173,7 +185,7 @@ type tableReading struct {
 
 // review returns nil while the table is read for the first time.
 func (v *visit) review(j *api.JobStatus, cards []card, classes []string) *review {
-	r, err := &review{Several: dataOf(j).Several()}, v.mayCorrect()
+	r, err := &review{Several: !dataOf(j).Kind().Has(target.Ranking)}, cmp.Or(needClasses(j), v.mayCorrect())
 	if v.Served() && v.page.Local {
 		read, unread := v.page.tables.get(v.ctx, identity(j), v.page.changes.Load(), func(context.Context, *tableReading) (*tableReading, time.Duration, error) {
 			read, err := readTable(j)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"convoy/api"
@@ -15,7 +16,6 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/text"
 )
 
 // Numbers of suspects on a page and in a report.
@@ -38,8 +38,9 @@ type crossValidation struct {
 
 type suspect struct {
 	card
-	Score float64
-	index int // among the training examples
+	Score  float64
+	Target string // see crossval.Suspect
+	index  int    // among the training examples
 }
 
 // CrossValidates reports whether the job has folds.
@@ -146,7 +147,7 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) 
 	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), classes: p.Classes}
 	for _, s := range p.Suspects() {
 		suggested := lists.Map(s.Suggested, func(name string) int32 { return int32(slices.Index(p.Classes, name)) })
-		c.Suspects = append(c.Suspects, suspect{Score: s.Score, index: s.Example, card: card{
+		c.Suspects = append(c.Suspects, suspect{Score: s.Score, Target: s.Target, index: s.Example, card: card{
 			Example: exampleID(set, inspect.Position{Split: data.Train, Index: s.Example}), File: s.File, Title: s.Name(),
 			Given: labels{p.Examples[s.Example].Labels, s.Label}, Suggested: labels{suggested, s.Suggested},
 		}})
@@ -184,20 +185,22 @@ func (c curves) PooledMetrics() []string {
 	return apitext.Shown([]string{measure.Accuracy}, pooled...)
 }
 
+// pooledFigures has the interval after the metric that it bounds.
 func pooledFigures(p crossval.Predictions) []figure {
 	pooled := p.Pooled()
-	accuracy := []figure{
-		{Heading: heading("pooled", measure.Accuracy), Value: text.Percent(pooled.Accuracy)},
-		{Heading: "95 % confidence interval", Value: fmt.Sprintf("%.1f–%.1f %%", 100*pooled.Low, 100*pooled.High)},
+	s := &api.Scores{Accuracy: pooled.Accuracy, Measured: api.NewMeasured(pooled.Result)}
+	metrics, bounded := measuredIn(s), apitext.Bounded(s)
+	figures, after := figuresOf("pooled", s, metrics), 1
+	if bounded != metrics[0] {
+		figures = append(figures, figure{Heading: "Pooled " + apitext.AccuracyWords(p.Kind()), Value: apitext.Metric(s, bounded)})
+		after = len(figures)
 	}
-	others := lists.Map(pooled.Metrics, func(m measure.Value) figure {
-		return figure{Heading: heading("pooled", m.Name), Value: text.Percent(m.Value)}
-	})
-	figures := append(accuracy, others...)
-	if p.MultiLabel {
-		accuracy[0].Heading = "Pooled exact match"
-		figures = append(others, accuracy...)
+	if pooled.Low == pooled.High {
+		return figures
 	}
-	figures[0].Leads = true
-	return figures
+	ends := apitext.Interval(bounded, pooled.Low, pooled.High)
+	if pooled.Low >= 0 { // otherwise a dash would look like a minus sign
+		ends = strings.Replace(ends, " to ", "–", 1)
+	}
+	return slices.Insert(figures, after, figure{Heading: "95 % confidence interval", Value: ends})
 }

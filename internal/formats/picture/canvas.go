@@ -35,12 +35,12 @@ type style struct {
 
 const bandOpacity = 0.2
 
-func newCanvas(format string, height int) (canvas, error) {
+func newCanvas(format string, width, height int) (canvas, error) {
 	switch format {
 	case "png":
-		return newPen(sheetWidth, height)
+		return newPen(width, height)
 	case "svg":
-		return &svg{fmt.Appendf(nil, svgHead+svgRoot, sheetWidth, height)}, nil
+		return &svg{fmt.Appendf(nil, svgHead+svgRoot, width, height)}, nil
 	}
 	return nil, fmt.Errorf("a picture cannot be written as %q: want %s", format, strings.Join(Formats, " or "))
 }

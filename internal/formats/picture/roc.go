@@ -59,7 +59,7 @@ func rocPanel(title string, curves []ROCCurve, percent float64) panel {
 	for i := range chart.Strokes {
 		chart.Strokes[i].Dots = nil
 	}
-	return panel{chart, title, "false positive rate (1 − specificity), %", p.places(Path{{0, 0}, {percent, percent}})}
+	return panel{Chart: chart, title: title, xLabel: "false positive rate (1 − specificity), %", guide: p.places(Path{{0, 0}, {percent, percent}})}
 }
 
 // upTo cuts a line off at x. The X of its points ascends from 0.

@@ -65,7 +65,7 @@ func (s Scaling) Encode(format string) ([]byte, error) {
 			curves, all = append(curves, c), finitePoints(all, c.Line, c.bars)
 		}
 		plane, ideal := p.plane(all)
-		drawn = append(drawn, panel{plane.chart(curves), p.Title, unit, plane.places(ideal)})
+		drawn = append(drawn, panel{Chart: plane.chart(curves), title: p.Title, xLabel: unit, guide: plane.places(ideal)})
 	}
 	guided := slices.ContainsFunc(s.Panels, func(p Panel) bool { return p.Ideal != NoIdeal })
 	if guided {

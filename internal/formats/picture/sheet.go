@@ -38,6 +38,7 @@ type panel struct {
 	Chart
 	title, xLabel string
 	guide         Path // a dashed line behind the curves
+	cloud         []spot
 }
 
 var guideStyle = style{pale, 1.2, []float64{5, 5}}
@@ -61,21 +62,13 @@ func drawSheet(format string, f frame, panels ...panel) ([]byte, error) {
 	fonts := tools()
 	parts := f.legend.parts(fonts.text)
 	partHeight := (len(f.legend[0]) + 1) * legendLine
-	top := 0
-	if f.title != "" {
-		top = sheetMargin + (len(f.lines)+1)*lineHeight
-	}
-	c, err := newCanvas(format, top+legendTop+len(parts)*partHeight-legendLine)
+	top := f.height()
+	c, err := newCanvas(format, sheetWidth, top+legendTop+len(parts)*partHeight-legendLine)
 	if err != nil {
 		return nil, err
 	}
 	s := sheet{c, fonts, top}
-	if f.title != "" {
-		s.write(fonts.title, ink, start, sheetMargin, sheetMargin, f.title)
-	}
-	for i, line := range f.lines {
-		s.write(fonts.text, ink, start, sheetMargin, sheetMargin+4+(i+1)*lineHeight, line)
-	}
+	s.heading(f)
 	step := (sheetWidth - sheetMargin) / len(panels)
 	for i, p := range panels {
 		s.panel(p, sheetMargin+i*step, (i+1)*step)
@@ -86,12 +79,34 @@ func drawSheet(format string, f frame, panels ...panel) ([]byte, error) {
 	return s.encode()
 }
 
+// height is that of the title and its lines.
+func (f frame) height() int {
+	if f.title == "" {
+		return 0
+	}
+	return sheetMargin + (len(f.lines)+1)*lineHeight
+}
+
+func (s sheet) heading(f frame) {
+	if f.title != "" {
+		s.write(s.fonts.title, ink, start, sheetMargin, sheetMargin, f.title)
+	}
+	for i, line := range f.lines {
+		s.write(s.fonts.text, ink, start, sheetMargin, sheetMargin+4+(i+1)*lineHeight, line)
+	}
+}
+
+// labelsWidth returns the room that the labels need to the left of the chart.
+func (p panel) labelsWidth(f face) (room int) {
+	for _, t := range p.YTicks {
+		room = max(room, width(f, t.Label)+8)
+	}
+	return room
+}
+
 // panel draws a chart and its labels between two columns of pixels.
 func (s sheet) panel(p panel, from, right int) {
-	left, top := from, s.top+plotTop
-	for _, t := range p.YTicks {
-		left = max(left, from+width(s.fonts.text, t.Label)+8)
-	}
+	left, top := from+p.labelsWidth(s.fonts.text), s.top+plotTop
 	pixels := func(places ...Point) Path {
 		path := make(Path, len(places))
 		for i, at := range places {
@@ -115,6 +130,7 @@ func (s sheet) panel(p panel, from, right int) {
 	s.rule(pale, left, top, left, bottom)
 	s.rule(pale, left, bottom, right, bottom)
 	s.line(pixels(p.guide...), guideStyle)
+	s.cloud(p.cloud, pixels)
 	for _, c := range p.Strokes { // behind all lines
 		s.band(pixels(c.Band...), styleOf(c.Run).colour)
 	}

@@ -49,7 +49,7 @@ func TestDrewTellsReleasedDrawingsFromOthers(t *testing.T) {
 }
 
 func TestRasterPixels(t *testing.T) {
-	c, err := newCanvas("png", 60)
+	c, err := newCanvas("png", sheetWidth, 60)
 	if err != nil {
 		t.Fatal(err)
 	}

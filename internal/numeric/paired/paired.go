@@ -21,7 +21,7 @@ type Group struct {
 
 // A Result compares the new classifier with the old one.
 type Result struct {
-	Difference float64 // of the accuracies
+	Difference float64 // of the accuracies; package residual compares errors
 	// Low and High are the confidence interval of the difference. It excludes 0 exactly if the result is
 	// Significant.
 	Low, High float64

@@ -8,6 +8,7 @@ package residual
 
 import (
 	"math"
+	"slices"
 
 	"convoy/internal/numeric/measure"
 )
@@ -23,6 +24,16 @@ func (c *Column) Add(truth, predicted float64) {
 
 // Absolute returns the absolute error of example i.
 func (c Column) Absolute(i int) float64 { return math.Abs(c.Predicted[i] - c.Truth[i]) }
+
+// MedianError returns the median of the absolute errors, or 0 without examples.
+func (c Column) MedianError() float64 {
+	all := make([]float64, max(1, len(c.Truth)))
+	for i := range c.Truth {
+		all[i] = c.Absolute(i)
+	}
+	slices.Sort(all)
+	return all[len(all)/2]
+}
 
 // Errors returns the column's metrics.
 func (c Column) Errors() measure.Errors { return measure.ErrorsOf(c.Truth, c.Predicted) }

@@ -8,6 +8,7 @@ import (
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -48,8 +49,9 @@ func FoldFileRows(j *runs.CrossValidationJSON) [][]string {
 	} else if j.CalibratedFile == "" {
 		calibrated = fmt.Sprintf("no: that needs %d images", inspect.FewestToCalibrate)
 	}
-	return [][]string{
-		{"calibrated", calibrated},
-		{"suspect labels", fmt.Sprintf("%d, likeliest first in %s; %s shows them", j.Suspects, printable.Text(j.SuspectsFile), filepath.Base(j.SuspectsPicture))},
+	suspects := []string{"suspect labels", fmt.Sprintf("%d, likeliest first in %s; %s shows them", j.Suspects, printable.Text(j.SuspectsFile), filepath.Base(j.SuspectsPicture))}
+	if !j.Scores().Kind().Has(target.Probabilities) {
+		return [][]string{suspects}
 	}
+	return [][]string{{"calibrated", calibrated}, suspects}
 }

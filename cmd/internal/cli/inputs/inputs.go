@@ -101,7 +101,8 @@ func (d *DataFlags) Source() (job.Source, error) {
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
 // nil if they name none. run is nil if the network has none.
-func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Set, error) {
+// targets are the names of a regression model's.
+func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, targets []string, run runs.Run) (*data.Set, error) {
 	from, err := d.Source()
 	if err != nil {
 		return nil, err
@@ -114,7 +115,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run) (*data.Se
 		}
 		return nil, nil
 	}
-	set, err := Opener(c, nil).Like(c.Context(), run).ForRecipe(c.Context(), from, r)
+	set, err := Opener(c, nil).Like(c.Context(), run).WithTargets(targets).ForRecipe(c.Context(), from, r)
 	if err == nil {
 		cli.Warn(c, Lines(set.Warnings)...)
 	}

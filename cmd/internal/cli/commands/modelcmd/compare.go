@@ -50,7 +50,10 @@ the flags for labels of NEW's run, where those fit.
 
 An exact paired test says whether chance explains the difference: McNemar's, or
 for groups such as patients a permutation test of whole groups. The verdict is
-better, worse or unclear, at the 5 % level. It does not change the exit code.` + networkHelp + `
+better, worse or unclear, at the 5 % level. It does not change the exit code.
+
+Two regression models need the same targets. A paired t-test compares their
+absolute errors, and the images whose error changed most are shown.` + networkHelp + `
 --model, --weights-key, --set and --class-names apply to the pretrained weights,
 and --best to runs and jobs.`,
 		Example: `  coordinator model compare runs/pets-1 runs/pets-2 --data pets
@@ -80,7 +83,7 @@ type contender struct {
 	answers inspect.Answers
 }
 
-// compared is the result of `model compare`.
+// compared is the result of `model compare`, and the comparisonReport of models that predict classes.
 type compared struct {
 	inspect.Changes
 	older, newer *contender
@@ -102,7 +105,10 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 	}
 	return f.withContender(c, names, 0, func(older *contender) error {
 		return f.withContender(c, names, 1, func(newer *contender) (err error) {
-			sets, err := inputs.Opener(c, nil).LikeBoth(c.Context(), older.run, newer.run).ForBoth(c.Context(), from, [2]job.Recipe{older.network.Recipe, newer.network.Recipe})
+			if err := comparableKinds(older, newer); err != nil {
+				return err
+			}
+			sets, err := inputs.Opener(c, nil).LikeBoth(c.Context(), older.run, newer.run).WithTargets(newer.network.TargetNames()).ForBoth(c.Context(), from, [2]job.Recipe{older.network.Recipe, newer.network.Recipe})
 			if err != nil {
 				return err
 			}
@@ -146,8 +152,8 @@ func isForeign(c *cobra.Command, name string) bool {
 	return pinned || bare || source.IsPublished(c.Context(), name)
 }
 
-func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (r compared, err error) {
-	r = compared{older: older, newer: newer}
+func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (report comparisonReport, err error) {
+	r := &compared{older: older, newer: newer}
 	cli.Warn(c, inputs.Lines(newer.set.Warnings)...)
 	ofOld, ofNew := setNotes(older.set), setNotes(newer.set)
 	for _, n := range ofOld {
@@ -159,28 +165,33 @@ func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (r com
 		note(c, text.If(!slices.Contains(ofOld, n), "new model: ")+n)
 	}
 	if r.images, err = chooseImages(c, older, newer); err != nil {
-		return r, err
+		return nil, err
 	}
-	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
-		for _, m := range r.both() {
-			if err := m.answer(c, pool, r.images.positions); err != nil {
-				return fmt.Errorf("%s: %w", platform.Quote(m.name), err)
-			}
-		}
-		return nil
+	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
+		report, err = presentationOf(newer.network.Kind()).compare(c, pool, r)
+		return err
 	})
-	if err != nil {
-		return r, err
+	if err == nil {
+		r.cautions = r.qualify(c)
 	}
+	return report, err
+}
+
+func compareClasses(c *cobra.Command, pool *kernels.Pool, r *compared) (comparisonReport, error) {
+	for _, m := range r.both() {
+		if err := m.answer(c, pool, r.images.positions); err != nil {
+			return nil, fmt.Errorf("%s: %w", platform.Quote(m.name), err)
+		}
+	}
+	older, newer := r.older, r.newer
 	r.Changes = inspect.Compare(r.data(), older.answers, newer.answers, r.images.units)
 	known := func(s inspect.ClassChanges) bool {
 		return s.Examples > 0 && (older.answers.Knows(s.Class) || newer.answers.Knows(s.Class))
 	}
 	if !slices.ContainsFunc(r.ByClass, known) && r.Old+r.New == 0 {
-		return r, failure.Usagef("neither model knows a class of these images. They have %s, and the new model has %s: give the classes the models' names",
+		return nil, failure.Usagef("neither model knows a class of these images. They have %s, and the new model has %s: give the classes the models' names",
 			quotedList(lists.Map(r.classes(), r.className)), quotedList(newer.network.ClassNames()))
 	}
-	r.cautions = r.qualify(c)
 	return r, nil
 }
 
@@ -193,7 +204,7 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 	if err != nil {
 		return err
 	}
-	meter := progress.Start(c, "evaluating the "+m.role+" model", "examples")
+	meter := m.meter(c)
 	m.answers, err = m.network.Answer(c.Context(), pool, m.set, images, meter.Count)
 	meter.Close()
 	for _, n := range append(m.answers.Notes, thresholds, text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
@@ -202,6 +213,10 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 		}
 	}
 	return err
+}
+
+func (m *contender) meter(c *cobra.Command) *progress.Meter {
+	return progress.Start(c, "evaluating the "+m.role+" model", "examples")
 }
 
 func (r compared) both() []*contender { return []*contender{r.older, r.newer} }
@@ -226,7 +241,7 @@ func (r compared) verdict() string {
 	switch {
 	case !r.Test.Significant():
 		return unclear
-	case r.New > r.Old:
+	case r.Improved:
 		return better
 	}
 	return worse

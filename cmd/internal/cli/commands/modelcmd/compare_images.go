@@ -102,3 +102,12 @@ func (images comparedImages) leftOut() string {
 	}
 	return strings.Join(parts, ", and ")
 }
+
+// example returns the position and the file of compared image i.
+func (images comparedImages) example(i int) inspect.Mistake {
+	m := inspect.Mistake{Position: images.positions[i]}
+	if m.Index < len(images.files) {
+		m.File = images.files[m.Index]
+	}
+	return m
+}

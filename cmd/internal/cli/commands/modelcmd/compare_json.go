@@ -1,8 +1,11 @@
 package modelcmd
 
 import (
+	"math"
+
 	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/numeric/paired"
 )
 
 // ModelComparisonJSON is what `model compare -o json` prints.
@@ -19,14 +22,16 @@ type ModelComparisonJSON struct {
 	GroupedBy string `json:"grouped_by,omitempty"`
 	Suspected bool   `json:"groups_suspected,omitempty"`
 
-	Gained     int       `json:"gained"`
-	Lost       int       `json:"lost"`
-	Difference float64   `json:"accuracy_difference"`
-	Interval   []float64 `json:"difference_interval"`
-	P          float64   `json:"p_value"`
-	Verdict    string    `json:"verdict"`
+	Gained          int       `json:"gained"`
+	Lost            int       `json:"lost"`
+	Difference      float64   `json:"accuracy_difference"`
+	ErrorDifference *float64  `json:"mae_difference,omitempty"`
+	Interval        []float64 `json:"difference_interval"`
+	P               float64   `json:"p_value"`
+	Verdict         string    `json:"verdict"`
 
 	Classes      []classChangeJSON  `json:"class_scores"`
+	Targets      []targetChangeJSON `json:"target_changes,omitempty"`
 	GainedImages []changedImageJSON `json:"gained_images"`
 	LostImages   []changedImageJSON `json:"lost_images"`
 	Cautions     []runs.Caution     `json:"cautions,omitempty"`
@@ -40,6 +45,9 @@ type contenderJSON struct {
 	Correct  int      `json:"correct"`
 	Accuracy float64  `json:"test_accuracy"`
 	Unknown  []string `json:"unknown_classes,omitempty"`
+	// These are for regression.
+	Metrics runs.Metrics `json:"test_metrics,omitempty"`
+	runs.TestErrorsJSON
 }
 
 type classChangeJSON struct {
@@ -54,22 +62,38 @@ type classChangeJSON struct {
 }
 
 type changedImageJSON struct {
-	File   string   `json:"example_file,omitempty"`
-	Split  string   `json:"split"`
-	Index  int      `json:"example_index"`
-	Labels []string `json:"given_labels"`
-	Old    []string `json:"old_labels"`
-	New    []string `json:"new_labels"`
+	File   string             `json:"example_file,omitempty"`
+	Split  string             `json:"split"`
+	Index  int                `json:"example_index"`
+	Labels []string           `json:"given_labels"`
+	Old    []string           `json:"old_labels"`
+	New    []string           `json:"new_labels"`
+	Values []changedValueJSON `json:"values,omitempty"`
 }
 
-func (r compared) json() ModelComparisonJSON {
-	j := ModelComparisonJSON{
+// commonJSON has what all kinds of targets share. Its accuracies are null.
+func (r compared) commonJSON() ModelComparisonJSON {
+	return ModelComparisonJSON{
 		Old: r.contenderJSON(r.older, r.Old), New: r.contenderJSON(r.newer, r.New),
 		Data: r.data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.newer.set.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
-		Gained: r.Gained, Lost: r.Lost, Difference: r.Test.Difference, Interval: []float64{r.Test.Low, r.Test.High}, P: r.Test.P, Verdict: r.verdict(),
-		GainedImages: r.changedImages(r.changed(true)), LostImages: r.changedImages(r.changed(false)), Cautions: r.cautions,
+		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.verdict(),
+		Cautions: r.cautions,
 	}
+}
+
+// endsOf returns the interval of a test, or nil if it has none.
+func endsOf(r paired.Result) []float64 {
+	if math.IsNaN(r.Low) {
+		return nil
+	}
+	return []float64{r.Low, r.High}
+}
+
+func (r compared) json() ModelComparisonJSON {
+	j := r.commonJSON()
+	j.Old.Accuracy, j.New.Accuracy, j.Difference = r.share(r.Old), r.share(r.New), r.Test.Difference
+	j.GainedImages, j.LostImages = r.changedImages(r.changed(true)), r.changedImages(r.changed(false))
 	for _, s := range r.classes() {
 		j.Classes = append(j.Classes, classChangeJSON{r.className(s), s.Examples, s.Old, s.New, s.Gained, s.Lost, s.OldFalse, s.NewFalse})
 	}
@@ -78,7 +102,7 @@ func (r compared) json() ModelComparisonJSON {
 
 func (r compared) contenderJSON(m *contender, correct int) contenderJSON {
 	t := m.network
-	return contenderJSON{t.Recipe.Model, t.File, t.Step, t.Digest.String(), correct, r.share(correct), r.unknownTo(m)}
+	return contenderJSON{Model: t.Recipe.Model, File: t.File, Step: t.Step, Digest: t.Digest.String(), Correct: correct, Accuracy: math.NaN(), Unknown: r.unknownTo(m)}
 }
 
 func (r compared) share(examples int) float64 { return float64(examples) / float64(r.Examples) }
@@ -100,14 +124,10 @@ func (r compared) changedImages(indices []int) []changedImageJSON {
 		return lists.Map(classes, func(class int32) string { return names[class] })
 	}
 	return lists.Map(indices, func(i int) changedImageJSON {
-		at := r.images.positions[i]
-		j := changedImageJSON{
-			Split: at.Split, Index: at.Index, Labels: r.labels(i),
+		at := r.images.example(i)
+		return changedImageJSON{
+			File: at.File, Split: at.Split, Index: at.Index, Labels: r.labels(i),
 			Old: named(r.older.answers.List[i].Classes, oldNames), New: named(r.newer.answers.List[i].Classes, newNames),
 		}
-		if at.Index < len(r.images.files) {
-			j.File = r.images.files[at.Index]
-		}
-		return j
 	})
 }

@@ -22,7 +22,7 @@ import (
 
 func (r compared) print(w io.Writer) error {
 	out := cli.Printer{To: w}
-	out.Pairs(r.figureRows())
+	out.Pairs(r.figureRows(r.score, r.difference(), r.gainedAndLost()))
 	classes := r.classes()
 	if all := len(classes); all > printedClasses {
 		change := func(s inspect.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
@@ -33,11 +33,11 @@ func (r compared) print(w io.Writer) error {
 		out.Printf("\nright answers by class\n")
 	}
 	out.Table(layout.Table{}, r.classRows(classes, cli.CellRoom(w)))
-	out.Printf("\n%s\n%s", r.conclusion(), runs.Remarks("", r.cautions))
+	out.Printf("\n%s\n%s", r.conclusion("McNemar's exact test", "permutation test of whole groups", "both get the same images right"), runs.Remarks("", r.cautions))
 	return out.Err
 }
 
-func (r compared) figureRows() [][]string {
+func (r compared) figureRows(score func(*contender) string, difference, changes string) [][]string {
 	rows := [][]string{{"data", text.If(r.images.leftOut() != "", fmt.Sprintf("%d of ", r.Examples)) + r.images.source(r.data()) + runs.CorrectionsIn(r.newer.set.Corrected).Clause()}}
 	add := func(label, value string) {
 		if value != "" {
@@ -46,10 +46,10 @@ func (r compared) figureRows() [][]string {
 	}
 	add("left out", r.images.leftOut())
 	add("groups", r.groups())
-	add("old", r.score(r.older, r.Old))
-	add("new", r.score(r.newer, r.New))
-	add("difference", r.difference())
-	add("changes", r.gainedAndLost())
+	add("old", score(r.older)+": "+r.older.name)
+	add("new", score(r.newer)+": "+r.newer.name)
+	add("difference", difference)
+	add("changes", changes)
 	for _, m := range r.both() {
 		if names := r.unknownTo(m); names != nil {
 			add(m.role+" lacks", quotedList(names)+", whose images count as its mistakes")
@@ -58,8 +58,9 @@ func (r compared) figureRows() [][]string {
 	return rows
 }
 
-func (r compared) score(m *contender, correct int) string {
-	return fmt.Sprintf("%s, %d of %d right: %s", text.Percent(r.share(correct)), correct, r.Examples, m.name)
+func (r compared) score(m *contender) string {
+	correct := map[*contender]int{r.older: r.Old, r.newer: r.New}[m]
+	return fmt.Sprintf("%s, %d of %d right", text.Percent(r.share(correct)), correct, r.Examples)
 }
 
 func (r compared) difference() string {
@@ -97,11 +98,11 @@ func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string
 	return rows
 }
 
-// conclusion is the verdict in words.
-func (r compared) conclusion() string {
-	test, unit := "McNemar's exact test", "images"
+// conclusion is the verdict in words. It takes the names of the tests, and what it means if no image has changed.
+func (r compared) conclusion(ofImages, ofGroups, unchanged string) string {
+	test, unit := ofImages, "images"
 	if r.Groups < r.Examples {
-		test, unit = "permutation test of whole groups", "groups"
+		test, unit = ofGroups, "groups"
 	}
 	p := fmt.Sprintf("p = %.3g", r.Test.P)
 	if r.Test.P < 0.0001 {
@@ -111,7 +112,7 @@ func (r compared) conclusion() string {
 	case r.verdict() != unclear:
 		return fmt.Sprintf("The new model is %s: chance is unlikely to explain the difference (%s, %s).", r.verdict(), p, test)
 	case r.Gained+r.Lost == 0:
-		return "It is unclear which model is better: both get the same images right."
+		return "It is unclear which model is better: " + unchanged + "."
 	}
 	return fmt.Sprintf("It is unclear which model is better: chance can explain the difference (%s, %s). More %s can decide it.", p, test, unit)
 }
@@ -119,10 +120,14 @@ func (r compared) conclusion() string {
 // mostChanges is the number of lost images in a picture, and of gained ones.
 const mostChanges = 30
 
+func (r compared) title() string {
+	return fmt.Sprintf("from %s to %s, on %s", r.older.name, r.newer.name, r.data().Name)
+}
+
 // draw writes a picture of the lost images, and then of the gained ones.
 func (r compared) draw(file *outfile.PictureFile) error {
 	album := picture.Album{
-		Title: fmt.Sprintf("from %s to %s, on %s", r.older.name, r.newer.name, r.data().Name),
+		Title: r.title(),
 		Lines: []string{r.gainedAndLost() + text.If(max(r.Gained, r.Lost) > mostChanges, fmt.Sprintf("; at most %d of each are shown", mostChanges)), r.difference()},
 	}
 	var shown []inspect.Mistake

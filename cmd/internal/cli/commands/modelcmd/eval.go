@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
@@ -16,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/inspect/folds"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -27,7 +27,7 @@ import (
 type evalFlags struct {
 	networkFlags
 	split, confusion, album, roc string
-	precision                    string
+	plot, precision              string
 	mistakes, threads            int
 	output                       cli.Output
 }
@@ -57,6 +57,10 @@ probability of an answer and the accuracy of such answers. A table shows how
 many answers reach a probability, and how many of those are right. The answers
 of a multi-label model are the labels that it predicts.
 
+A regression model gets MAE, RMSE and R² for each target, with 95 % confidence
+intervals, beside the errors of a constant guess. Its mistakes are the images
+with the largest errors.
+
 Corrections of the data set count, also those made after the run.
 --corrections none gives the run's own labels.
 
@@ -69,6 +73,7 @@ also reads the run's own data set, to count the images that trained the network.
   coordinator model eval runs/skin --positive melanoma --roc roc.png
   coordinator model eval runs/pets --data new-photos
   coordinator model eval runs/pets --mistakes 30 --mistakes-picture mistakes.png
+  coordinator model eval runs/nuclei --plot counts.png
   coordinator model eval lenet-relu-k3v9qa --best --addr 10.0.0.5:7070
   coordinator model eval model.safetensors --data mnist --data-dir ~/mnist -o json`,
 		Args: cli.One(aNetwork),
@@ -77,7 +82,8 @@ also reads the run's own data set, to count the images that trained the network.
 	c.Flags().StringVar(&f.split, "split", data.Test, "examples to evaluate: test, val, train or all")
 	c.Flags().StringVar(&f.confusion, "confusion", "", "PNG file for the confusion matrix")
 	c.Flags().StringVar(&f.roc, "roc", "", "PNG or SVG file for the ROC curves; -o json then has their points")
-	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes to show")
+	c.Flags().StringVar(&f.plot, "plot", "", "PNG or SVG file for a regression model's predicted against true values")
+	c.Flags().IntVar(&f.mistakes, "mistakes", 10, "number of the most confident mistakes or largest errors to show")
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
@@ -86,7 +92,7 @@ also reads the run's own data set, to count the images that trained the network.
 	outfile.Flag(c)
 	f.output.Flag(c)
 	help.Performance.Add(c.Flags(), "threads")
-	help.Common(c, "data", "split", "best", "confusion", "roc", "positive", "mistakes", "mistakes-picture", "output")
+	help.Common(c, "data", "split", "best", "confusion", "roc", "positive", "mistakes", "mistakes-picture", "plot", "output")
 	return c
 }
 
@@ -102,6 +108,8 @@ func (f *evalFlags) check() error {
 		return failure.Usagef("--confusion and --mistakes-picture name the same file: name two")
 	case f.roc != "" && (f.album != "" && samePlace(f.roc, f.album) || f.confusion != "" && samePlace(f.roc, f.confusion)):
 		return failure.Usagef("--roc names the file of another picture: name a file for each")
+	case f.plot != "" && f.album != "" && samePlace(f.plot, f.album):
+		return failure.Usagef("--plot and --mistakes-picture name the same file: name two")
 	}
 	return nil
 }
@@ -128,6 +136,11 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
+	plot, err := outfile.ClaimPicture(c, f.plot, picture.Formats, name, f.data.Name, f.data.Dir)
+	if err != nil {
+		return err
+	}
+	f.needs = f.suitsKind
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
 		if s.set == nil {
 			if s.set, err = f.ownSet(c, t, s.run); err != nil {
@@ -138,23 +151,39 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		if err == nil && roc != nil {
 			err = r.drawROC(roc)
 		}
+		if err == nil && plot != nil {
+			err = r.drawPlot(plot)
+		}
 		if err == nil && confusion != nil {
 			err = confusion.Draw(r.Picture(r.title(), r.names).Draw)
 		}
 		if err == nil && album != nil {
-			err = drawAlbum(album, r.album(), s.set, r.Mistakes)
+			err = drawAlbum(album, r.report.album(), s.set, r.Mistakes)
 		}
 		switch {
 		case err != nil:
 			return err
 		case f.output == cli.JSON:
-			return cli.WriteJSON(c.OutOrStdout(), r.json(roc != nil))
+			return cli.WriteJSON(c.OutOrStdout(), r.report.json(roc != nil))
 		}
-		return r.print(c.OutOrStdout())
+		return r.report.print(c.OutOrStdout())
 	})
 }
 
-// suits returns an error if the flags request something that the network or the data set lacks.
+// suitsKind returns an error if the flags request a picture that the network's kind of target lacks.
+func (f *evalFlags) suitsKind(t *inspect.Trained) error {
+	switch {
+	case f.confusion != "" && !t.Kind().Has(target.Ranking):
+		return failure.Usagef("--confusion: a %s model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture", t.Kind().Adjective())
+	case f.plot != "" && t.Kind().Has(target.Classes):
+		return failure.Usagef("--plot shows the values of a regression model, but this one predicts classes: leave it out, or draw ROC curves with --roc")
+	case f.roc != "":
+		return failure.Usage(t.Kind().Refuse(target.Probabilities, "--roc"))
+	}
+	return nil
+}
+
+// suits returns an error if the flags request something that the data set or the memory lacks.
 func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 	const perCell = 40 // bytes: the number, and its text with and without indentation
 	switch n := int64(t.Net.Classes()); {
@@ -162,16 +191,14 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, m.Name)
 	case f.split == data.Val && m.Val == 0:
 		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
-	case f.confusion != "" && !t.Kind().Has(target.Ranking):
-		return failure.Usagef("--confusion: a %s model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture", t.Kind().Adjective())
 	case f.output == cli.JSON && t.Kind().Has(target.Ranking):
 		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
 	}
 	return nil
 }
 
-func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r evaluated, err error) {
-	r = evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
+func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r *evaluated, err error) {
+	r = &evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
@@ -180,7 +207,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	}
 	var given [][]float32
 	if r.split == data.Test && r.data.Test == 0 {
-		if given, r.pooled, err = f.heldOutScores(c, t, s); err != nil {
+		if given, r.heldOut, err = f.heldOutScores(c, t, s); err != nil {
 			return r, err
 		}
 		r.split = card.Folds
@@ -203,12 +230,17 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	if err != nil {
 		return r, err
 	}
-	r.diagnosis = f.diagnose(c, r, s)
-	r.cautions, err = f.qualify(c, r, s, thresholds)
+	r.report = r.presentation().report(f, c, r, s)
+	r.cautions, err = f.qualify(c, *r, s, thresholds)
 	return r, err
 }
 
-// evaluated is the result of `model eval`.
+func (f *evalFlags) reportClasses(c *cobra.Command, r *evaluated, s subject) evalReport {
+	r.diagnosis = f.diagnose(c, *r, s)
+	return r
+}
+
+// evaluated is the result of `model eval`, and the evalReport of a model that predicts classes.
 type evaluated struct {
 	inspect.Evaluation
 	diagnosis
@@ -219,7 +251,8 @@ type evaluated struct {
 	precision string
 	names     []string // of the network's classes
 	cautions  []runs.Caution
-	pooled    *api.CrossValidation // if the split is card.Folds
+	heldOut   *folds.HeldOut // if the split is card.Folds
+	report    evalReport
 
 	calibrated CalibratedJSON
 }

@@ -64,8 +64,10 @@ func setNotes(set *data.Set) (notes []string) {
 func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.Evaluated, err error) {
 	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.split], strings.TrimSpace(r.kind()))
 	e = runs.EvaluatedBy(r.network, r.Evaluation, s.set, split)
-	e.Grouped = r.dependent != "" && r.pooled == nil // the interval of folds respects their groups
-	e.Pooled = r.pooled
+	e.Grouped = r.dependent != "" && r.heldOut == nil // the interval of folds respects their groups
+	if r.heldOut != nil {
+		e.Pooled = r.heldOut.PooledAt(r.network.Decoder().Thresholds)
+	}
 	if !e.Foreign {
 		e.Set = runs.FactsOfOwnSet(s.status(c), s.set)
 	}

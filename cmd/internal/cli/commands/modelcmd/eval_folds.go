@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/inspect/folds"
@@ -16,9 +15,9 @@ import (
 	"convoy/job/card"
 )
 
-// heldOutScores returns the predictions of the folds and their result, for a network whose set has no
+// heldOutScores returns the logits of the folds and their corrected predictions, for a network whose set has no
 // test split. If there are none, that is an error unless the user has named the set.
-func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *api.CrossValidation, err error) {
+func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *folds.HeldOut, err error) {
 	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
 		s.run = runs.Open(dir)
 	}
@@ -38,5 +37,5 @@ func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subjec
 		t.SetChosenThresholds(nil, card.Examples{})
 	}
 	note(c, "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")
-	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Amended(s.set).Pooled(), nil
+	return lists.Map(h.Examples, func(e folds.Example) []float32 { return e.Logits }), h.Amended(s.set), nil
 }

@@ -1,6 +1,8 @@
 package modelcmd
 
 import (
+	"math"
+
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
@@ -29,6 +31,7 @@ type EvaluationJSON struct {
 	TestAccuracy *float64     `json:"test_accuracy,omitempty"`
 	TestTop5     *float64     `json:"test_top5,omitempty"`
 	TestMetrics  runs.Metrics `json:"test_metrics,omitempty"`
+	runs.TestErrorsJSON
 	runs.ValidationJSON
 	TrainLoss      *float64       `json:"train_loss,omitempty"`
 	TrainAccuracy  *float64       `json:"train_accuracy,omitempty"`
@@ -47,6 +50,7 @@ type EvaluationJSON struct {
 	Classes        []scoreJSON    `json:"classes" common:"class_scores"`
 	Confusion      [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
 
+	RegressionJSON
 	runs.CorrectionsJSON
 	RatesJSON
 	Positive    string           `json:"positive_class,omitempty"`
@@ -183,16 +187,17 @@ type mistakeJSON struct {
 	LabelProbability *float64 `json:"label_probability,omitempty"` // none for multi-label models
 }
 
-func (r evaluated) json(withCurves bool) EvaluationJSON {
+// commonJSON has all but the tables of classes and targets, and the mistakes.
+func (r evaluated) commonJSON() EvaluationJSON {
 	figures := r.Figures()
 	j := EvaluationJSON{
 		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
 		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
-		Accuracy: r.Accuracy(), Top5: figures.Top5, Confusion: r.Confusion.Matrix(1), Cautions: r.cautions, Mistakes: lists.Map(r.Mistakes, r.mistakeJSON),
-		CalibrationError: errorOf(r.Reliability), Confident: confidentOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
+		Accuracy: math.NaN(), Top5: math.NaN(), Confusion: r.Confusion.Matrix(1), Cautions: r.cautions,
+		CalibrationError: errorOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
 		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated, CorrectionsJSON: r.corrected,
-		RatesJSON: ratesJSON(r.byImage.Overall, false), WholeGroups: r.wholeGroupsJSON(withCurves),
+		RatesJSON: ratesJSON(r.byImage.Overall, false),
 	}
 	if r.byImage.Binary {
 		j.Positive, j.Threshold = r.names[r.byImage.Positive], r.network.Threshold()
@@ -200,22 +205,34 @@ func (r evaluated) json(withCurves bool) EvaluationJSON {
 	if r.Changed != nil {
 		j.OwnPrecision = r.network.Precision()
 	}
-	var top5 *float64
+	targets := lists.Map(r.Targets(r.names), func(t inspect.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
+	var accuracy, top5 *float64
+	if value, measured := figures.Metric(measure.Accuracy); measured {
+		j.Accuracy, j.Top5, accuracy = value, figures.Top5, &value
+	}
 	if r.hasTop5() {
 		top5 = &j.Top5
 	}
 	switch metrics := runs.MetricsOf(figures); r.split {
 	case data.Test:
-		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, &j.Accuracy, top5, metrics
+		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, accuracy, top5, metrics
+		j.TestBaselines, j.TestTargets = runs.BaselinesOf(figures), targets
 	case data.Val:
-		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = &j.Loss, &j.Accuracy, top5, metrics
+		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = &j.Loss, accuracy, top5, metrics
+		j.ValidationBaselines, j.ValidationTargets = runs.BaselinesOf(figures), targets
 	case data.Train:
-		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = &j.Loss, &j.Accuracy, top5, metrics
+		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = &j.Loss, accuracy, top5, metrics
 	case card.Folds:
-		j.PooledLoss, j.PooledAccuracy, j.PooledMetrics = &j.Loss, &j.Accuracy, metrics
+		j.PooledLoss, j.PooledAccuracy, j.PooledMetrics = &j.Loss, accuracy, metrics
 	default:
-		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = &j.Loss, &j.Accuracy, top5, metrics
+		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = &j.Loss, accuracy, top5, metrics
 	}
+	return j
+}
+
+func (r evaluated) json(withCurves bool) EvaluationJSON {
+	j := r.commonJSON()
+	j.Mistakes, j.Confident, j.WholeGroups = lists.Map(r.Mistakes, r.mistakeJSON), confidentOf(r.Reliability), r.wholeGroupsJSON(withCurves)
 	for i, s := range r.Scores() {
 		j.Classes = append(j.Classes, scoreJSON{
 			i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold, ratesJSON(r.byImage.ByClass[i], withCurves),

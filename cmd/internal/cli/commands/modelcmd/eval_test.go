@@ -59,8 +59,8 @@ func TestChangesAreOneLine(t *testing.T) {
 		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
 	} {
 		r.network.Recipe.Data.Target = string(map[bool]target.Kind{true: target.Several}[several])
-		if r.changes() != want {
-			t.Errorf("%q, want %q", r.changes(), want)
+		if got := r.figureRows()[2][1]; got != want {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }

@@ -41,17 +41,21 @@ func (r evaluated) print(w io.Writer) error {
 	return out.Err
 }
 
-func (r evaluated) figureRows() [][]string {
-	figures := r.Figures()
+// firstRows are the same for all kinds of targets. changes says what another precision has changed.
+func (r evaluated) firstRows(changes func() string) [][]string {
 	rows := [][]string{
 		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
 		{"data", r.data.Name + ", " + r.examples() + r.corrected.Clause()},
 	}
 	rows = append(rows, ruleRow(r.network.Rule())...)
 	if r.Changed != nil {
-		rows = append(rows, []string{"arithmetic", r.changes()})
+		rows = append(rows, []string{"arithmetic", fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), changes())})
 	}
-	rows = append(rows, []string{"loss", text.Loss(r.Loss())})
+	return append(rows, []string{"loss", text.Loss(r.Loss())})
+}
+
+func (r evaluated) figureRows() [][]string {
+	figures, rows := r.Figures(), r.firstRows(r.changes)
 	if r.ranks() {
 		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
 	}
@@ -75,8 +79,7 @@ func (r evaluated) figureRows() [][]string {
 // changes compares the answers with those in the network's own precision.
 func (r evaluated) changes() string {
 	p := r.presentation()
-	what := fmt.Sprintf(p.changes, *r.Changed, text.NumberOf(r.Examples, p.changed))
-	return fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), what)
+	return fmt.Sprintf(p.changes, *r.Changed, text.NumberOf(r.Examples, p.changed))
 }
 
 // printConfident prints the accuracy against the share of answers that reach a probability.

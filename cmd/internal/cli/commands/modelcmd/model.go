@@ -73,6 +73,8 @@ type networkFlags struct {
 	plainUnreachable bool
 	calibrates       bool // the command makes a calibration or needs none, so it names no earlier one
 	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
+	// needs, if not nil, can refuse the network before the data set is read.
+	needs func(*inspect.Trained) error
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {
@@ -164,7 +166,12 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *inspect.Trained, ru
 	if t.IsPublished() && !t.KnowsNames() && !f.published.backbone {
 		note(c, "the weights do not name their classes, so these have numbers: --class-names FILE names them")
 	}
-	set, err := f.data.Open(c, t.Recipe, run)
+	if f.needs != nil {
+		if err := f.needs(t); err != nil {
+			return err
+		}
+	}
+	set, err := f.data.Open(c, t.Recipe, t.TargetNames(), run)
 	if err == nil && set != nil {
 		err = failure.Usage(t.SetData(set))
 	}

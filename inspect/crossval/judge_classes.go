@@ -1,0 +1,93 @@
+package crossval
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/internal/formats/csvout"
+	"convoy/internal/lists"
+	"convoy/internal/numeric/calibration"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
+)
+
+// classJudge is the judge for one class and for several labels.
+type classJudge struct {
+	doubt func(Example, calibration.Temperature) (suggested []int32, score float64)
+}
+
+func (classJudge) check(p Predictions, e Example) error {
+	switch {
+	case p.Kind().Has(target.Ranking) && len(e.Labels) != 1:
+		return fmt.Errorf("has %d labels, but the set is not multi-label", len(e.Labels))
+	case slices.ContainsFunc(e.Labels, func(class int32) bool { return class < 0 || int(class) >= len(p.Classes) }):
+		return fmt.Errorf("has a label that is none of the %d classes", len(p.Classes))
+	}
+	return nil
+}
+
+func (classJudge) summarise(p Predictions, r *Pooled) {
+	r.Correct = len(lists.Where(p.Examples, p.correct))
+	r.Accuracy = float64(r.Correct) / float64(r.Examples)
+	r.Low, r.High = p.interval(r.Accuracy)
+}
+
+func (p Predictions) correct(e Example) bool {
+	return slices.Equal(p.Decoder.Decode(e.Logits).Classes, e.Labels)
+}
+
+func (classJudge) columns(s Suspect) (headings, cells []string) {
+	cell := func(classes []string) string { return csvout.Text(strings.Join(classes, "|")) }
+	return []string{"label", "suggested"}, []string{cell(s.Label), cell(s.Suggested)}
+}
+
+// A label is suspect if another answer is this many times as probable. All mistakes would add many
+// images that are merely hard, and few wrong labels.
+const leastOdds = 2
+
+// suspicion ranks by self-confidence (Northcutt, Jiang and Chuang, "Confident learning", 2021). The
+// difference of two probabilities ranks worse: it is small if the label is ruled out and several
+// other classes are in doubt.
+func (j classJudge) suspicion(p Predictions) func(Example) Suspect {
+	t := p.Temperature()
+	return func(e Example) Suspect {
+		suggested, score := j.doubt(e, t)
+		return Suspect{Label: p.names(e.Labels), Suggested: p.names(suggested), Score: score}
+	}
+}
+
+// judgeClass returns the score 0 for an example that is not suspect.
+func judgeClass(e Example, t calibration.Temperature) (suggested []int32, score float64) {
+	probabilities, class := t.Softmax(e.Logits), measure.Greatest(e.Logits)
+	own := probabilities[e.Labels[0]]
+	if probabilities[class] < leastOdds*own {
+		return nil, 0
+	}
+	return []int32{int32(class)}, 1 - own
+}
+
+// judgeLabels is judgeClass for a multi-label example. It suggests changing only the suspect classes.
+func judgeLabels(e Example, t calibration.Temperature) (suggested []int32, score float64) {
+	for class, logit := range e.Logits {
+		has := slices.Contains(e.Labels, int32(class))
+		if has {
+			logit = -logit
+		}
+		if against := t.Sigmoid(logit); against >= leastOdds*(1-against) {
+			has, score = !has, max(score, against)
+		}
+		if has {
+			suggested = append(suggested, int32(class))
+		}
+	}
+	return suggested, score
+}
+
+func (p Predictions) names(classes []int32) []string {
+	names := make([]string, len(classes))
+	for i, class := range classes {
+		names[i] = p.Classes[class]
+	}
+	return names
+}
