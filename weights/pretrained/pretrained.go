@@ -48,6 +48,9 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
 	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
+	if rule := t.Rule(); rule != "" {
+		f.Notes = append(f.Notes, fmt.Sprintf("the model answers %s, but the folder has no threshold: compare that probability yourself, or %s", rule, useONNX))
+	}
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
 	}

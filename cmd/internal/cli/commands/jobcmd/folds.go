@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/inspect"
 	"convoy/inspect/crossval"
 	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
@@ -159,6 +160,9 @@ func writeCalibrated(c *cobra.Command, h *folds.HeldOut, checkpoint string) (str
 	model, err := outfile.Claim(c, strings.TrimSuffix(checkpoint, ".safetensors")+"-"+rundir.Calibrated, outfile.Export)
 	if err != nil {
 		return "", err
+	}
+	if earlier, err := inspect.Open(model.Path); err == nil && earlier.Rule() != "" {
+		cli.Warn(c, platform.Quote(model.Path)+" loses its decision threshold: set it again with `coordinator model calibrate`")
 	}
 	return model.Path, model.Write(content)
 }
