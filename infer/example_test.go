@@ -47,3 +47,18 @@ func ExampleModel_PredictAll() {
 	// testdata: it is not a regular file: name an image file
 	// testdata/checks.png: checks
 }
+
+// Predict numbers with a model from `coordinator train --target-column count --out runs/nuclei`.
+func ExampleAnswer_Values() {
+	model, err := infer.Open("runs/nuclei/model.safetensors", infer.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	answer, err := model.PredictFile(context.Background(), "cells.png")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, v := range answer.Values() {
+		fmt.Printf("%s: %.1f\n", v.Name, v.Value)
+	}
+}

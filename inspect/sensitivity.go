@@ -46,7 +46,7 @@ func (t *Trained) ReachSensitivity(wanted float64, on Scored) error {
 	switch {
 	case misses < 0:
 		lower := fmt.Sprintf("lower it to %v, ", float64(1000*n/(n+1))/1000)
-		return fmt.Errorf("it needs at least %.0f held-out images of %q, and the fit has %d: %sname more images with --data, or train with --folds 5, which holds out all",
+		return fmt.Errorf("it needs at least %.0f held-out images of %q, and the fit has %d: %sname more images with --data, or hold out all images with `coordinator train --folds 5`",
 			max(1, math.Ceil((1-rounding)/(1-wanted))-1), t.names[positive], n, text.If(n > 0, lower))
 	case len(leads[negative]) == 0:
 		return fmt.Errorf("the fit has no image of %q, so the specificity would be unknown: name images of both classes with --data", t.names[negative])

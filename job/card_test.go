@@ -170,6 +170,11 @@ func TestHostileMetadata(t *testing.T) {
 		{0, card.ClassesKey, `[`, `[` + strings.Repeat(`"",`, 65536), "more than 65536 names"},
 		{0, card.OutputKey, `softmax`, `tanh`, "activation"},
 		{0, card.OutputKey, `"classes":2`, `"classes":2,"logit_thresholds":[0,0]`, "without several labels"},
+		{0, card.OutputKey, `"classes":2`, `"classes":2,"positive":2`, "want 0 or 1"},
+		{1, card.OutputKey, `"classes":2`, `"classes":2,"positive":0`, "a positive class for a multi-label model"},
+		{0, card.OutputKey, `softmax`, `rescale`, "but 0 scales"},
+		{0, card.OutputKey, `"softmax"`, `"rescale","scales":[{"std":1}]`, "1 scales for 2 targets"},
+		{0, card.OutputKey, `"softmax"`, `"rescale","scales":[{"std":1},{"std":0}]`, "the deviation 0"},
 		{1, card.OutputKey, `"logit_thresholds":[`, `"logit_thresholds":[1,`, "3 thresholds for 2 classes"},
 		{3, card.OutputKey, `"classes":2`, `"classes":4000000000`, "want 1 to 65536"},
 	} {

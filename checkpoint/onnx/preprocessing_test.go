@@ -8,6 +8,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/numeric/novelty"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn"
@@ -113,6 +114,8 @@ func TestGraphFollowsTheCard(t *testing.T) {
 			c.Input.WidthFirst, c.Input.Figure.Box = true, 4
 		}, "probabilities", map[string]int{"If": 0, "Slice": 2}, `,"figure"`},
 		{"views", func(c *card.Card) { c.Input.Views = card.Views{Flip: true, Shift: 1} }, "probabilities", map[string]int{"Gather": 2 + 2*6, "Concat": 1}, ""},
+		{"threshold", func(c *card.Card) { c.Positive, c.Thresholds = new(0), []float32{-1, 0} }, "probabilities labels", map[string]int{"Softmax": 1}, ""},
+		{"regression", func(c *card.Card) { c.Scales = []target.Scale{{Mean: 5, Std: 2}, {Std: 1}} }, "values", map[string]int{"Softmax": 0}, ""},
 		{"multi-label", func(c *card.Card) { c.Several, c.Thresholds = true, []float32{1, -1} }, "probabilities labels", map[string]int{"Sigmoid": 1, "Softmax": 0}, ""},
 		{"hashed features", func(c *card.Card) { c.Calibration = summaryOf(60 * 6 * 6) }, "probabilities unfamiliar", map[string]int{"TopK": 1, "Pad": 1}, ""},
 		{"few features", func(c *card.Card) { c.Input.Height, c.Input.Width, c.Calibration = 1, 1, summaryOf(60) }, "probabilities unfamiliar", map[string]int{"TopK": 1, "Pad": 0}, ""},

@@ -94,8 +94,8 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
-		if err := t.Kind().Refuse(target.Probabilities, "`model calibrate`"); err != nil {
-			return failure.Usage(err)
+		if kind := t.Kind(); !kind.Has(target.Probabilities) {
+			return failure.Usagef("`model calibrate` does not work with a %s model, which has no probabilities: use %s as it is; `coordinator model eval` shows its errors", kind.Adjective(), platform.Quote(name))
 		}
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)

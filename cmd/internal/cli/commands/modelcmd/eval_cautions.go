@@ -41,7 +41,7 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 	if err != nil {
 		return nil, err
 	}
-	cautions := append(runs.CautionsFor(e), r.decisionCautions(f.output)...)
+	cautions := r.withDecision(runs.CautionsFor(e), f.output)
 	for _, caution := range cautions {
 		if f.output == cli.JSON && caution.IsAboutCoverage() { // the JSON goes to a file or a program
 			note(c, caution.Text)

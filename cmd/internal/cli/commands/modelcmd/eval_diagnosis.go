@@ -73,10 +73,13 @@ func (r evaluated) positives(classes []int) []int {
 	return classes
 }
 
-// decisionCautions returns the cautions about the positive class and the thresholds. Only JSON has
+// withDecision adds the cautions about the positive class and the thresholds. Only JSON has
 // figures that assume a positive class.
-func (r evaluated) decisionCautions(o cli.Output) []runs.Caution {
-	cautions := runs.ThresholdCautions(r.network, r.data, r.split)
+func (r evaluated) withDecision(cautions []runs.Caution, o cli.Output) []runs.Caution {
+	if r.network.Threshold() != nil { // it gives up accuracy on purpose
+		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool { return c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0 })
+	}
+	cautions = append(cautions, runs.ThresholdCautions(r.network, r.data, r.split)...)
 	if o == cli.JSON && r.byImage.Binary && r.network.Positive() == nil {
 		cautions = append(cautions, runs.PositiveAssumed(r.names[0], r.names[1]))
 	}
