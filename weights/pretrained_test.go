@@ -180,7 +180,7 @@ func TestLastLayerHasTheTemperature(t *testing.T) {
 			t.Errorf("%s begins with %v, want %v", name, cooled[name][0], want)
 		}
 	}
-	if want := []float32{0.5, -1.5, thresholds[2]}; !c.MultiLabel || !slices.Equal(c.Thresholds, want) {
+	if want := []float32{0.5, -1.5, thresholds[2]}; c.Kind != job.TargetSeveral || !slices.Equal(c.Thresholds, want) {
 		t.Errorf("the thresholds are %v, want %v: %s", c.Thresholds, want, f.Files["config.json"])
 	}
 }
