@@ -163,12 +163,12 @@ func TestAnswer(t *testing.T) {
 		return names
 	}
 	names, scores := []string{"a", "b", "c", "d"}, []float32{0, 2, 2, -1000}
-	one := Answer{Scores: scores, classes: classesOf(&card.Card{Outputs: 4, Classes: names})}
+	one := Answer{Scores: scores, outputs: outputsOf(&card.Card{Outputs: 4, Classes: names})}
 	if order(one.Top(9)) != "bcad" || order(one.Top(2)) != "bc" || len(one.Top(-1)) != 0 || order(one.Labels()) != "b" ||
 		math.Abs(one.Best().Probability-0.468311) > 1e-6 || one.Best().Label {
 		t.Errorf("%+v", one.Top(4))
 	}
-	multi := Answer{Scores: scores, classes: classesOf(&card.Card{Outputs: 4, Classes: names, Several: true, Thresholds: []float32{-1, 2, 0, 0}})}
+	multi := Answer{Scores: scores, outputs: outputsOf(&card.Card{Outputs: 4, Classes: names, Several: true, Thresholds: []float32{-1, 2, 0, 0}})}
 	if c := multi.Top(2)[1]; order(multi.Labels()) != "ca" || !c.Label || c.Threshold != 0.5 || math.Abs(c.Probability-0.880797) > 1e-6 {
 		t.Errorf("%+v", multi.Top(4))
 	}

@@ -93,7 +93,7 @@ func withPreprocessing(t *testing.T, change func(*card.Card)) (file []byte, para
 // TestGraphFollowsTheCard also pins the files. If they change on purpose, run
 // bench/torch/interop_graph.py, which checks their results.
 func TestGraphFollowsTheCard(t *testing.T) {
-	const want = "4c5f7a22ef12435523ce4f1bcaec1ecddb8dc9e815b6bd28c7115894dc240ec5"
+	const want = "f10aab4b01a5e05086ed21fe1367873bfbf6b4fb9aff166e14e32bdabff0f39c"
 	var all []byte
 	for _, c := range []struct {
 		name    string
