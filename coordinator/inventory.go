@@ -93,7 +93,8 @@ func (v *inventory) addSet(manifest string, set control.Set, m core.Manifest) {
 	if m.IsBlob() {
 		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
 	} else if m.Name != "" {
-		stored.Kind, stored.SeveralLabels = api.SetKind_SET_KIND_DATA, m.Target == job.TargetSeveral
+		stored.Kind, stored.Target = api.SetKind_SET_KIND_DATA, m.Target
+		stored.SeveralLabels = m.Target == job.TargetSeveral
 		stored.Examples, stored.Unlabelled = uint32(m.Train+m.Val+m.Test), uint32(m.Unlabelled)
 	}
 	stored.Place = set.Place

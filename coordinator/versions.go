@@ -8,6 +8,7 @@ import (
 	"convoy/cluster/versions"
 	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/lists"
 )
 
 // linkVersions gives each data set the one of its name that was uploaded before it.
@@ -58,6 +59,7 @@ func (s *shardService) change(ctx context.Context, before, after string) *api.Se
 		if err != nil || missing != nil {
 			return false
 		}
+		m.Shards = lists.Where(m.Shards, func(s core.Shard) bool { return s.Split != core.NumbersSplit })
 		unseen := len(m.Shards)
 		err = s.listImages(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
 			for _, hash := range list.Hashes {

@@ -80,6 +80,7 @@ const (
 	FoundOddSize         = core.FoundOddSize
 	FoundLong            = core.FoundLong
 	FoundBlank           = core.FoundBlank
+	FoundOutlier         = core.FoundOutlier
 	FoundAmbiguous       = core.FoundAmbiguous
 )
 
@@ -167,6 +168,12 @@ func NewOrder(m Manifest, window int, seed uint64, epoch int) Order {
 
 // Overview says how a set's files were understood, so that a person can notice a wrong reading.
 type Overview = core.Overview
+
+// A Spread describes the values of a numeric target in the training examples.
+type Spread = core.Spread
+
+// A NamedValue is the value of a numeric target for one example.
+type NamedValue = core.NamedValue
 
 // Sample is a file and its classes.
 type Sample = core.Sample

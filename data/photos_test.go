@@ -221,7 +221,7 @@ func TestMultiLabelPhotos(t *testing.T) {
 	folders := readerOf(t.Context(), "album", datafiles.Write(t, album(t)))
 	set, err := core.FromFiles(t.Context(), "album", func(o dataset.Options) (dataset.Set, error) {
 		files, err := folders(o)
-		files.LabelSets, files.Val = [][]int32{{}, {0, 1}}, dataset.Examples{}
+		files.Targets.Kind, files.Targets.Sets, files.Val = job.TargetSeveral, [][]int32{{}, {0, 1}}, dataset.Examples{}
 		return files, err
 	}, albumOptions, 1<<20)
 	if err == nil {

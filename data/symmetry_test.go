@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/data/symmetry"
+	"convoy/job"
 )
 
 // arrows are 32×32 images of two classes, with an arrowhead at a random place in noise. It is brighter or
@@ -46,6 +47,45 @@ func TestSymmetry(t *testing.T) {
 		}
 		if got, err := symmetry.Test(t.Context(), set); err != nil || got != c.want {
 			t.Errorf("%s: %+v, %v; want %+v", name, got, err, c.want)
+		}
+	}
+}
+
+// dots has a small dot on noise in each image. Label i stands for dotAt(i).
+type dots struct{}
+
+func dotAt(i int) (x, y int) {
+	r := rand.New(rand.NewPCG(uint64(i), 2))
+	return 1 + r.IntN(28), 1 + r.IntN(28)
+}
+
+func (dots) Len() int { return 120 }
+
+func (dots) Example(i int, pixels []byte) int {
+	r := rand.New(rand.NewPCG(uint64(i), 1))
+	for p := range pixels {
+		pixels[p] = byte(r.IntN(100))
+	}
+	x, y := dotAt(i)
+	for p := range 9 {
+		pixels[32*(y+p/3)+x+p%3] = 255
+	}
+	return i
+}
+
+func TestMirroringChangesOnlyHorizontalPositions(t *testing.T) {
+	for targets, want := range map[int]symmetry.Verdict{1: {Symmetric: true, Class: -1}, 2: {Class: 1}} {
+		about := Manifest{Name: "dots", Classes: targets, Channels: 1, Height: 32, Width: 32, Target: job.TargetNumbers}
+		for i := range (dots{}).Len() {
+			x, y := dotAt(i)
+			about.Numbers = append(about.Numbers, []float64{float64(y), float64(x)}[:targets]...)
+		}
+		set, err := Import(about, dots{}, dots{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := symmetry.Test(t.Context(), set); err != nil || got != want {
+			t.Errorf("%d targets: %+v, %v; want %+v", targets, got, err, want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 )
 
 // Labels that are corrected after a run must count in its evaluation. But its set must stay the run's own,
@@ -70,13 +71,12 @@ func (a *amendments) labelFor(c corrections.Correction) int {
 		}
 		return int32(slices.Index(m.ClassNames, name))
 	})
-	if !m.multiLabel() {
-		return int(classes[0])
-	}
 	slices.Sort(classes)
 	label := slices.IndexFunc(m.LabelSets, func(set []int32) bool { return slices.Equal(set, classes) })
 	if label < 0 {
-		label, m.LabelSets = len(m.LabelSets), append(m.LabelSets, classes)
+		table := m.table()
+		label = table.Add(target.Value{Classes: classes})
+		m.LabelSets = table.Sets
 	}
 	return label
 }

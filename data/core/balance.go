@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/rng"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -61,6 +62,7 @@ func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []
 	if w.IsZero() {
 		return nil
 	}
+	compete := m.Kind().Has(target.Ranking)
 	counts, all := countClasses(m, labels, b)
 	names, exact, weighed := m.NamesOfClasses(), make([]float64, m.Classes), 0.0
 	for class, count := range counts {
@@ -69,7 +71,7 @@ func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []
 			exact[class] = float64(given)
 		case !w.Balanced || count == 0 || count == all:
 			exact[class] = 1
-		case m.multiLabel():
+		case !compete:
 			exact[class] = (all - count) / count
 		default:
 			exact[class] = all / count
@@ -78,7 +80,7 @@ func ClassWeights(m Manifest, labels []int32, w job.ClassWeights, b *Balance) []
 	}
 	weights := make([]float32, m.Classes)
 	for class, weight := range exact {
-		if !m.multiLabel() {
+		if compete {
 			weight = weight * all / weighed
 		}
 		weights[class] = float32(weight)

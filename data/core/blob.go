@@ -40,7 +40,7 @@ type Blob struct {
 // IsBlob reports whether the manifest is a blob's. No job can use a data set that looks like
 // one, since a blob has one class and a job needs two. Names never decide the kind.
 func (m Manifest) IsBlob() bool {
-	return m.Classes == 1 && m.ClassNames == nil && m.Channels == 1 && m.Height == pageSide && m.Width == pageSide
+	return m.Classes == 1 && m.NumberRows == 0 && m.ClassNames == nil && m.Channels == 1 && m.Height == pageSide && m.Width == pageSide
 }
 
 // Title names the manifest's content in a message.

@@ -21,6 +21,7 @@ func (s sharder) outline() (Manifest, error) {
 	if len(m.LabelSets) > 0 && m.LabelSets[0] == nil { // no class is [] in JSON, never null
 		m.LabelSets = append([][]int32{{}}, m.LabelSets[1:]...)
 	}
+	m.NumberRows = len(m.Numbers) / max(1, m.Classes)
 	if err := m.checkShape(); err != nil {
 		return Manifest{}, err
 	}
@@ -36,7 +37,7 @@ func (s sharder) build(ctx context.Context, sink func(at int, b []byte, sum dige
 		return Manifest{}, err
 	}
 	sums := make([][]PixelSums, len(m.Shards))
-	advance := begin(s.progress, StageShard, m.counts().All())
+	advance := begin(s.progress, StageShard, m.counts().All()+m.Len(NumbersSplit))
 	err = eachShard(ctx, m, func(at int) error {
 		defer advance(m.Shards[at].Count)
 		made, err := s.encode(m, m.Shards[at].entry())
@@ -63,6 +64,7 @@ func (s sharder) build(ctx context.Context, sink func(at int, b []byte, sum dige
 			m.PixelSums[c].add(s)
 		}
 	}
+	m.measure(s.measured)
 	return m, m.Check()
 }
 
@@ -87,7 +89,7 @@ func (m *Manifest) divide(target int, files dataset.Set) error {
 	for ; ; target *= 2 {
 		if n := m.counts().All() / m.format().PerShard(target); n <= MaxManifestBytes/entry || m.HasPhotos() {
 			m.Shards = nil
-			for _, split := range dataset.Splits {
+			for _, split := range shardSplits {
 				m.Shards = append(m.Shards, lists.Map(m.format().Cut(split, m.Len(split), files.Split(split).Sizes, target), shardOf)...)
 			}
 			// Digests and sums of pixels are still missing.
@@ -111,7 +113,14 @@ const largestTarget = 4 * shardTarget
 
 // encode makes one of the manifest's shards.
 func (s sharder) encode(m Manifest, e shard.Entry) (*shard.Shard, error) {
-	return m.format().Encode(e, s.files.Split(e.Split).Sizes, s.read[e.Split])
+	return m.format().Encode(e, s.files.Split(e.Split).Sizes, s.reader(e.Split))
+}
+
+func (s sharder) reader(split string) shard.Reader {
+	if split == NumbersSplit {
+		return shard.PagesOf(s.about.Numbers)
+	}
+	return s.read[split]
 }
 
 func readerOf(s Split) shard.Reader {
@@ -119,8 +128,8 @@ func readerOf(s Split) shard.Reader {
 }
 
 // Import makes a set from two splits. about holds the name, generator, classes and the images'
-// shape, and for a multi-label set the Target and LabelSets. Import reads every example once and
-// fills in the counts, shards and sums of pixels.
+// shape, and for a multi-label set the Target and LabelSets. For regression it holds the Target and
+// Numbers. Import reads every example once and fills in the counts, scales, shards and sums of pixels.
 func Import(about Manifest, train, test Split) (*Set, error) {
 	return ImportInShards(about, train, test, shardTarget)
 }
@@ -136,10 +145,12 @@ func ImportInShards(about Manifest, train, test Split, bytes int) (*Set, error) 
 		labels[i] = int32(label)
 		return label, nil
 	}
-	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readTrain, Test: readerOf(test)}, shard: bytes}.build(context.Background(), nil)
+	m, err := sharder{about: about, read: map[string]shard.Reader{Train: readTrain, Test: readerOf(test)}, measured: labels, shard: bytes}.build(context.Background(), nil)
 	if err != nil {
 		return nil, err
 	}
-	m.Scales = scalesOf(m.table(), labels)
+	if err := (dataset.Targets{Table: m.table(), Names: m.NamesOfClasses()}).CheckSpread(labels); err != nil {
+		return nil, fmt.Errorf("%s: %w", m.Title(), err)
+	}
 	return &Set{Manifest: m, Train: train, Test: test}, nil
 }

@@ -20,6 +20,7 @@ type Examination struct {
 	Findings         []Finding // the serious ones first
 	Notes            []string  // see Set
 	Overview         Overview
+	Target           string // as in Manifest
 }
 
 // Finding is one kind of fault, with all its cases.
@@ -45,6 +46,7 @@ const (
 	FoundOddSize         = check.OddSize
 	FoundLong            = check.Long
 	FoundBlank           = check.Blank
+	FoundOutlier         = check.Outlier
 	FoundAmbiguous       = "ambiguous_data" // one for each of Set.Warnings, without cases
 )
 
@@ -60,7 +62,8 @@ type Located struct {
 	Index         int    // in the split
 	File          string // see Set.Files; "" if it is unknown
 	Classes       []string
-	Height, Width int // pixels
+	Height, Width int          // pixels
+	Values        []NamedValue // for regression
 }
 
 // ToExamine returns the options by which a set is read for an examination.
@@ -97,6 +100,7 @@ func ExamineStored(ctx context.Context, name string, stored *Set, o Options) (Ex
 func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o Options) (found Examination, err error) {
 	defer func() { err = errors.Join(err, files.Close()) }()
 	m, n := describe(files), files.Counts()
+	m.measure(toMeasure(files))
 	names := m.NamesOfClasses()
 	if stored != nil {
 		files.Notes = append(files.Notes, o.reading().Unused()...)
@@ -119,12 +123,12 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 		if examples.Files != nil {
 			l.File = examples.Files[l.Index]
 		}
-		l.Classes = lists.Map(m.ClassesOf(int(examples.Labels[l.Index])), func(class int32) string { return names[class] })
+		l.Classes, l.Values = Named(files.Targets.Value(int(examples.Labels[l.Index])), names)
 		return l
 	}
-	return Examination{n.Train, n.Val, n.Test, files.Classes, lists.Map(findings, func(f check.Finding) Finding {
+	return Examination{n.Train, n.Val, n.Test, m.Classes, lists.Map(findings, func(f check.Finding) Finding {
 		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, lists.Map(f.Cases, func(c check.Case) Case { return Case{c.Detail, lists.Map(c.Images, locate)} })}
-	}), files.Notes, overviewOf(m, files)}, nil
+	}), files.Notes, overviewOf(m, files), m.Target}, nil
 }
 
 // examineGroups returns a set's groupings, and looks for groups in several splits. It takes the

@@ -61,7 +61,7 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 		return nil
 	}
 	named := func(e dataset.Examples) dataset.Examples { return dataset.Examples{Labels: e.Labels, Files: e.Files} }
-	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes}
+	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes, Targets: files.Targets}
 	return func() ([]split.Grouping, []string) {
 		noted := names
 		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern)

@@ -10,7 +10,6 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/internal/target"
-	"convoy/job"
 )
 
 // Labels returns the label of each example of a split. It decodes no photo, and a lazy set loads
@@ -37,20 +36,15 @@ func (s *Set) Labels(ctx context.Context, split string) ([]int32, error) {
 // Kind returns the kind of the set's targets.
 func (m Manifest) Kind() target.Kind { return target.Kind(m.Target) }
 
-// TargetsOf returns what the labels of a set stand for. Do not change the result.
-func TargetsOf(_ context.Context, s *Set) (target.Table, error) {
-	return s.Manifest.table(), nil
-}
+// LabelsIn returns the number of values that a label of the set can have.
+func LabelsIn(m Manifest) int { return cmp.Or(m.NumberRows, m.table().Len()) }
 
 func (m Manifest) table() target.Table {
 	return target.Table{Kind: m.Kind(), Outputs: m.Classes, Sets: m.LabelSets, Numbers: m.Numbers}
 }
 
-// multiLabel reports whether labels are indices into LabelSets.
-func (m Manifest) multiLabel() bool { return m.Target == job.TargetSeveral }
-
 func (m Manifest) checkLabelSets() error {
-	if m.multiLabel() != (len(m.LabelSets) > 0) {
+	if (m.Kind() == target.Several) != (len(m.LabelSets) > 0) {
 		return errors.New("want combinations of classes in a multi-label set, and only there")
 	}
 	for i, classes := range m.LabelSets {
@@ -89,22 +83,10 @@ func (m *Manifest) setTargets(files dataset.Set) {
 func (s *Set) labelling(ctx context.Context) (dataset.Set, error) {
 	m := s.Manifest
 	table, err := TargetsOf(ctx, s)
-	table.Outputs = len(m.Scales)
+	table.Outputs = m.numericTargets()
 	classes := m.Classes - table.Outputs
 	return dataset.Set{
 		Classes: classes, ClassNames: m.ClassNames[:min(classes, len(m.ClassNames))],
 		Targets: dataset.Targets{Table: table, Names: m.NamesOfClasses()[classes:]},
 	}, err
-}
-
-// scalesOf returns Manifest.Scales for training examples with these labels. A target may be constant
-// in a fold, or in a set that is only evaluated. It then keeps its unit.
-func scalesOf(t target.Table, labels []int32) []target.Scale {
-	scales := t.Scales(labels)
-	for i, s := range scales {
-		if s.Std < target.MinStd {
-			scales[i].Std = 1
-		}
-	}
-	return scales
 }

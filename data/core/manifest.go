@@ -77,9 +77,13 @@ type Manifest struct {
 	Target    string    `json:"target,omitempty"`
 	LabelSets [][]int32 `json:"label_sets,omitempty"`
 	// In a set for regression (job.TargetNumbers), Classes counts the targets and ClassNames names them. A
-	// label is the index of a row of Numbers. Scales standardise the targets of the training examples.
-	Numbers []float64      `json:"numbers,omitempty"`
-	Scales  []target.Scale `json:"scales,omitempty"`
+	// label is the index of one of NumberRows rows in a table, which the last Shards hold. Scales and Ranges
+	// describe each target in the training examples.
+	NumberRows int            `json:"number_rows,omitempty"`
+	Scales     []target.Scale `json:"scales,omitempty"`
+	Ranges     [][2]float64   `json:"ranges,omitempty"`
+	// Numbers hands that table to Import, row by row. A manifest that was stored or sent lacks it.
+	Numbers []float64 `json:"-"`
 	// Unlabelled counts the last of the Train examples, which have no label. They are stored with
 	// the label 0, and begin at the start of a shard.
 	Unlabelled int `json:"unlabelled,omitempty"`
@@ -101,7 +105,7 @@ type Manifest struct {
 type Shard struct {
 	SHA256 string `json:"sha256"` // digest of the shard's bytes, 64 hex digits
 	Bytes  int    `json:"bytes"`
-	Split  string `json:"split"` // Train, Val or Test
+	Split  string `json:"split"` // Train, Val or Test, or "numbers" for the table of a set for regression
 	First  int    `json:"first"`
 	Count  int    `json:"count"`
 
@@ -137,7 +141,7 @@ func shardOf(e shard.Entry) Shard { return Shard{e.SHA256, e.Bytes, e.Split, e.F
 
 // format returns that of the set's shards.
 func (m Manifest) format() shard.Format {
-	return shard.Format{Set: m.Name, Shape: m.shape(), Side: m.Photos.Side, MultiLabel: m.Target != "", Labels: m.table().Len()}
+	return shard.Format{Set: m.Name, Shape: m.shape(), Side: m.Photos.Side, Indexed: m.Target != "", Labels: LabelsIn(m)}
 }
 
 func (m Manifest) shape() dataset.Shape {
@@ -149,12 +153,17 @@ func (m Manifest) shape() dataset.Shape {
 func (m Manifest) ImageBytes() int { return m.Channels * m.Height * m.Width }
 
 // Len returns the number of examples in the split called Train, Val or Test.
-func (m Manifest) Len(split string) int { return m.counts().Len(split) }
+func (m Manifest) Len(split string) int {
+	if split == NumbersSplit {
+		return shard.Pages(m.NumberRows * m.Classes)
+	}
+	return m.counts().Len(split)
+}
 
 // Labelled returns the number of training examples that have a label. They come first.
 func (m Manifest) Labelled() int { return m.Train - m.Unlabelled }
 
-// ClassesOf returns the classes of an example with this label. Do not change the result.
+// ClassesOf returns the classes of an example with this label, or nil for regression. Do not change the result.
 func (m Manifest) ClassesOf(label int) []int32 {
 	if !m.Kind().Has(target.Classes) {
 		return nil
@@ -226,7 +235,7 @@ func (m Manifest) Check() error {
 	if err := m.checkShape(); err != nil {
 		return err
 	}
-	if err := m.checkSums(); err != nil {
+	if err := cmp.Or(m.checkSums(), m.checkScales()); err != nil {
 		return err
 	}
 	at := map[string]int{} // examples of a split listed so far
@@ -240,7 +249,13 @@ func (m Manifest) Check() error {
 		if s.Split == Train && at[Val] > 0 || s.Split == Val && at[Test] > 0 {
 			return fmt.Errorf("manifest of %q, shard %d: want the validation examples between the training and test examples", m.Name, i)
 		}
+		if s.Split != NumbersSplit && at[NumbersSplit] > 0 {
+			return fmt.Errorf("manifest of %q, shard %d: examples after the table of numbers", m.Name, i)
+		}
 		at[s.Split] += s.Count
+	}
+	if want := m.Len(NumbersSplit); at[NumbersSplit] != want {
+		return fmt.Errorf("manifest of %q: shards hold %d pages of numbers, want %d", m.Name, at[NumbersSplit], want)
 	}
 	if at[Val] != m.Val {
 		return fmt.Errorf("manifest of %q: shards hold %d validation examples, want %d", m.Name, at[Val], m.Val)
@@ -270,7 +285,8 @@ func (m Manifest) checkShape() error {
 		{"unlabelled", m.Unlabelled, 0, max(0, m.Train-1)},
 		{"val", m.Val, 0, maxExamples},
 		{"test", m.Test, m.leastTest(), maxExamples},
-		{"classes", m.Classes, 1, maxClasses},
+		{"classes", m.Classes, 1, min(maxClasses, m.Kind().MaxOutputs())},
+		{"number_rows", m.NumberRows, 0, maxExamples},
 		{"channels", m.Channels, 1, maxChannels},
 		{"height", m.Height, 1, maxSide},
 		{"width", m.Width, 1, maxSide},
@@ -311,13 +327,13 @@ func (m Manifest) checkKind() error {
 	case m.HasPhotos() && m.Channels != 1 && m.Channels != 3:
 		return fmt.Errorf("photos of %d channels: want 1 or 3", m.Channels)
 	}
-	return cmp.Or(m.Kind().Check(), m.checkLabelSets(), m.checkFolds(), m.Photos.Check(), m.Values.Check())
+	return cmp.Or(m.Kind().Check(), m.checkLabelSets(), m.checkNumbers(), m.checkFolds(), m.Photos.Check(), m.Values.Check())
 }
 
 // checkShard checks s. The shards before it list the examples of its split up
 // to next.
 func (m Manifest) checkShard(s Shard, next int) error {
-	if !slices.Contains(dataset.Splits, s.Split) {
+	if !slices.Contains(shardSplits, s.Split) {
 		return fmt.Errorf("split %.80q: want %q or %q, or %q", s.Split, Train, Test, Val)
 	}
 	total := m.Len(s.Split)

@@ -19,42 +19,51 @@ type Overview struct {
 	Names      []string // of the classes
 	Counts     []int    // the examples of each class, in all splits
 	Samples    []Sample // a few files with different labels; none if the examples have no names
+	Spreads    []Spread // for regression, in place of Counts
 }
 
 // Sample is a file and its classes.
 type Sample struct {
 	File    string
 	Classes []string
+	Values  []NamedValue // for regression
 }
 
 // These limit what an overview shows.
 const (
 	shownSamples = 3
 	shownClasses = 12
+	shownTargets = 4
 	shownName    = 40 // columns
 )
 
 // Overview reads the labels of all splits, as Labels does. It leaves out unlabelled examples.
-func (s *Set) Overview(ctx context.Context) (_ Overview, err error) {
+func (s *Set) Overview(ctx context.Context) (Overview, error) {
 	s = Labelled(s)
-	files := dataset.Set{LabelsFrom: s.LabelsFrom}
+	table, err := TargetsOf(ctx, s)
+	if err != nil {
+		return Overview{}, err
+	}
+	m, files := s.Manifest, dataset.Set{LabelsFrom: s.LabelsFrom}
+	m.Numbers = table.Numbers
 	for i, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
 		if e.Labels, err = s.Labels(ctx, dataset.Splits[i]); err != nil {
 			return Overview{}, err
 		}
 		e.Files, _ = s.Files(dataset.Splits[i]) // a set can be used without its list of names
 	}
-	return overviewOf(s.Manifest, files), nil
+	return overviewOf(m, files), nil
 }
 
 func overviewOf(m Manifest, files dataset.Set) Overview {
-	o := Overview{LabelsFrom: files.LabelsFrom, Names: m.NamesOfClasses(), Counts: make([]int, m.Classes)}
+	o := Overview{LabelsFrom: files.LabelsFrom, Names: m.NamesOfClasses(), Counts: make([]int, m.Classes-m.numericTargets()), Spreads: m.Spreads()}
+	table := m.table()
 	var labels []int32 // in the order in which they first occur
 	last := map[int32]string{}
 	for _, split := range dataset.Splits {
 		e := files.Split(split)
 		for i, label := range e.Labels {
-			for _, class := range m.ClassesOf(int(label)) {
+			for _, class := range table.Value(int(label)).Classes {
 				o.Counts[class]++
 			}
 			if e.Files == nil {
@@ -70,7 +79,8 @@ func overviewOf(m Manifest, files dataset.Set) Overview {
 	n := min(len(labels), shownSamples)
 	for i := range n {
 		label := labels[i*(len(labels)-1)/max(n-1, 1)]
-		o.Samples = append(o.Samples, Sample{last[label], lists.Map(m.ClassesOf(int(label)), func(class int32) string { return o.Names[class] })})
+		classes, values := Named(table.Value(int(label)), o.Names)
+		o.Samples = append(o.Samples, Sample{last[label], classes, values})
 	}
 	return o
 }
@@ -80,7 +90,7 @@ func (o Overview) Lines() (lines []string) {
 	if o.LabelsFrom != "" {
 		lines = append(lines, "labels from "+o.LabelsFrom)
 	}
-	lines = append(lines, "images per class: "+o.classes())
+	lines = append(lines, o.summary(""))
 	if len(o.Samples) > 0 {
 		lines = append(lines, "for example: "+o.samples())
 	}
@@ -89,7 +99,14 @@ func (o Overview) Lines() (lines []string) {
 
 // Classes has the first two of Lines in one.
 func (o Overview) Classes() string {
-	return printable.Text("images per class" + text.If(o.LabelsFrom != "", ", from "+o.LabelsFrom) + ": " + o.classes())
+	return printable.Text(o.summary(text.If(o.LabelsFrom != "", ", from "+o.LabelsFrom)))
+}
+
+func (o Overview) summary(from string) string {
+	if len(o.Spreads) > 0 {
+		return "numbers to predict" + from + ": " + lists.First(lists.Map(o.Spreads, Spread.String), shownTargets)
+	}
+	return "images per class" + from + ": " + o.classes()
 }
 
 // Examples lists the samples with their classes. It is empty if there are none.
@@ -100,7 +117,7 @@ func (o Overview) ByFolder() bool { return o.LabelsFrom == dataset.FolderNames }
 
 func (o Overview) samples() string {
 	return strings.Join(lists.Map(o.Samples, func(s Sample) string {
-		return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), "no class")
+		return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), lists.First(lists.Map(s.Values, NamedValue.String), shownTargets), "no class")
 	}), "; ")
 }
 

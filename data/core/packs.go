@@ -42,7 +42,8 @@ type toPack struct {
 
 // writePacks is build with a sink that writes packs and indexes. m is the plan of s.
 func (s sharder) writePacks(ctx context.Context, m Manifest, to Destination) (Manifest, error) {
-	indexes, images := make([]packs.Index, len(m.Shards)), make([]toPack, m.counts().All())
+	indexes, images := make([]packs.Index, len(m.Shards)), make([]toPack, m.counts().All()+m.Len(NumbersSplit))
+	pages := make([]string, m.Len(NumbersSplit)) // they have no names
 	built, err := s.build(ctx, func(at int, b []byte, _ digest.Sum) error {
 		all, err := shard.Examples(b)
 		if err != nil {
@@ -50,7 +51,10 @@ func (s sharder) writePacks(ctx context.Context, m Manifest, to Destination) (Ma
 		}
 		sh, last := m.Shards[at], all[len(all)-1]
 		x := packs.Index{Head: slices.Clone(b[:all[0].Offset]), Tail: slices.Clone(b[last.Offset+last.Size:]), Examples: make([]packs.Example, len(all))}
-		files, first := s.files.Split(sh.Split).Files, m.counts().Start(sh.Split)
+		files, first := pages, m.counts().All()
+		if sh.Split != NumbersSplit {
+			files, first = s.files.Split(sh.Split).Files, m.counts().Start(sh.Split)
+		}
 		for k, e := range all {
 			i := sh.First + k
 			x.Examples[k] = packs.Example{Size: uint32(e.Size), Label: uint32(e.Label), Sum: e.Sum}
@@ -98,7 +102,7 @@ func (s sharder) writePack(images []toPack, to Destination) error {
 	pack := make([]byte, size)
 	for _, e := range images {
 		image := pack[e.Offset:][:e.Size]
-		if _, err := s.read[e.split](e.i, image); err != nil {
+		if _, err := s.reader(e.split)(e.i, image); err != nil {
 			return err
 		}
 		if xxh3.Hash(image) != e.hash {

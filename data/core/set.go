@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"convoy/data/builtin"
 	"convoy/data/internal/check"
@@ -71,6 +72,7 @@ type Set struct {
 	testFolder     string                    // folder with the test examples, if they came from one
 	names          func() (fileNames, error) // may be nil
 	labels         map[string][]int32        // of each split, if they are known without reading shards
+	numbers        func() ([]float64, error) // reads Manifest.Numbers from the shards, once; may be nil
 	remote         bool                      // its files are in S3
 	// fitted has each split's dataset.Examples.Fitted while the files of the original photos are open.
 	fitted map[string]func(i int) ([]byte, error)
@@ -112,6 +114,7 @@ func setOf(m Manifest, stored func(split string) *shard.Split) *Set {
 		return stored(split)
 	}
 	set := &Set{Manifest: m, Train: of(Train), Test: of(Test)}
+	set.numbers = sync.OnceValues(func() ([]float64, error) { return stored(NumbersSplit).ReadTable(m.NumberRows * m.Classes) })
 	if m.Val > 0 {
 		set.Val = of(Val)
 	}
@@ -154,11 +157,23 @@ func (s *Set) Shard(shard Shard) ([]byte, error) {
 	if stored := storedOf(s.Split(shard.Split)); stored != nil && s.Manifest.HasPhotos() {
 		return stored.Content(shard.First)
 	}
-	made, err := s.Manifest.format().Encode(shard.entry(), nil, readerOf(s.Split(shard.Split)))
+	read, err := s.reader(shard.Split)
+	if err != nil {
+		return nil, err
+	}
+	made, err := s.Manifest.format().Encode(shard.entry(), nil, read)
 	if err != nil {
 		return nil, err
 	}
 	return made.Content, nil
+}
+
+func (s *Set) reader(split string) (shard.Reader, error) {
+	if split != NumbersSplit {
+		return readerOf(s.Split(split)), nil
+	}
+	table, err := TargetsOf(context.Background(), s)
+	return shard.PagesOf(table.Numbers), err
 }
 
 // TestFrom describes where the test examples come from.

@@ -20,6 +20,7 @@ import (
 type sharder struct {
 	about     Manifest
 	read      map[string]shard.Reader // of each split
+	measured  []int32                 // the labels for Manifest.measure, once build has read the examples
 	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
 	progress  Progress                // of build; may be nil
 	files     dataset.Set             // empty unless the set comes from files
@@ -124,10 +125,10 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress) (sharder, error) {
 	files, err := withFitted(ctx, d.Files, p)
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
-	about.Scales = scalesOf(files.Targets.Table, files.Train.Labels)
+	about.Numbers = files.Targets.Numbers
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
-		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles,
+		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles, measured: toMeasure(files),
 	}, err
 }
 
@@ -217,7 +218,7 @@ func (s sharder) large(ctx context.Context, memory int64) (*Set, error) {
 			return made.Content, nil
 		},
 		ReadAt: func(_ context.Context, e shard.Entry, i, _ int, image []byte) error {
-			_, err := s.read[e.Split](e.First+i, image)
+			_, err := s.reader(e.Split)(e.First+i, image)
 			return err
 		},
 	})

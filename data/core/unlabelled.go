@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 )
 
 // DigitsWithUnlabelled is the name of the built-in set once unlabelled images are added. It is then
@@ -69,6 +70,9 @@ func (s *Set) namesWith(change func(train []string) []string) func() (fileNames,
 func WithUnlabelled(ctx context.Context, s *Set, o Options, read func(dataset.Shape, dataset.Options) (dataset.Set, error)) (_ *Set, unreadable []string, err error) {
 	s = Labelled(s)
 	m := s.Manifest
+	if err := m.Kind().Refuse(target.Probabilities, "--unlabelled-data"); err != nil {
+		return nil, nil, err
+	}
 	if m.Channels != 1 && m.Channels != 3 {
 		return nil, nil, fmt.Errorf("the examples of %s have %d channels, and image files have 1 or 3: train without unlabelled images", m.Name, m.Channels)
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"convoy/data/builtin"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
+	"convoy/internal/target"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -28,14 +31,16 @@ type Aside struct {
 func (m Manifest) TestFrom() string { return testFrom(m, "") }
 
 // ValFrom describes where the validation examples come from, if there are any.
-func (m Manifest) ValFrom() string { return testFrom(Manifest{Validation: m.ValAside}, "") }
+func (m Manifest) ValFrom() string {
+	return testFrom(Manifest{Validation: m.ValAside, Target: m.Target}, "")
+}
 
 func testFrom(m Manifest, folder string) string {
 	switch v := m.Validation; {
 	case m.Folds > 0 && m.Test == 0:
 		return ""
 	case v != nil:
-		return fmt.Sprintf("set aside: %v of each class, seed %d", float64(v.Of10000)/ValidationUnit, v.Seed)
+		return fmt.Sprintf("set aside: %v of each %s, seed %d", float64(v.Of10000)/ValidationUnit, cmp.Or(text.If(m.Kind().Has(target.Classes), "class"), "quantile"), v.Seed)
 	case folder != "":
 		return "the folder " + printable.Text(folder)
 	}

@@ -5,15 +5,20 @@
 // image from its own. In a symmetric class these differences have no common direction. In a class with a
 // direction, the other images' mean difference tells an image from its mirror image.
 //
+// For regression, each quarter of a target's values takes the place of a class. A position or an angle gives
+// the outer quarters a direction, and a count does not.
+//
 // The result enters a recipe, so the arithmetic is the same on every machine.
 package symmetry
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
 
 	"convoy/data/core"
+	"convoy/internal/target"
 	"convoy/job"
 )
 
@@ -32,7 +37,7 @@ const (
 // A Verdict is the result of Test.
 type Verdict struct {
 	Symmetric bool
-	// Class is the one with the clearest direction, or -1. If the set is not Symmetric and there is no
+	// Class is the class or target with the clearest direction, or -1. If the set is not Symmetric and there is no
 	// such class, most classes have too few images to tell.
 	Class int
 }
@@ -44,12 +49,17 @@ func Test(ctx context.Context, set *core.Set) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	classesOf, tested := sample(m, labels[:m.Train-m.Unlabelled])
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return Verdict{}, err
+	}
+	members, leastAgreement := target.Choose(table.Kind, byClass, byClass, byQuarter)(table, labels[:m.Labelled()])
+	classesOf, tested := sample(members)
 	prepare, err := core.NewPreparation(m, job.Input{Height: side, Width: side, Fit: job.FitSquash, Normalize: job.NormalizeUnit}, job.Augment{}, 0)
 	if err != nil {
 		return Verdict{}, err
 	}
-	differences, image := make([][][]float32, m.Classes), make([]float32, prepare.Len())
+	differences, image := make([][][]float32, len(members)), make([]float32, prepare.Len())
 	for i := 0; i < m.Train && ctx.Err() == nil; i++ { // in order, so that each shard is read once
 		if classesOf[i] == nil {
 			continue
@@ -66,31 +76,50 @@ func Test(ctx context.Context, set *core.Set) (Verdict, error) {
 	v, clearest := Verdict{Symmetric: tested, Class: -1}, float64(minDeviations)
 	for class, all := range differences {
 		for _, part := range featureParts {
-			if agreement, deviations := direction(all, part[0], part[1]); agreement >= minAgreement && deviations >= clearest {
-				v, clearest = Verdict{Class: class}, deviations
+			if agreement, deviations := direction(all, part[0], part[1]); agreement >= leastAgreement && deviations >= clearest {
+				v, clearest = Verdict{Class: class * m.Classes / len(members)}, deviations
 			}
 		}
 	}
 	return v, set.Err()
 }
 
-// sample chooses examples, and returns the classes for which each counts. enough says whether most
-// classes have enough images.
-func sample(m core.Manifest, labels []int32) (classesOf map[int][]int, enough bool) {
-	members := make([][]int32, m.Classes)
+// byClass returns the examples of each class, and the agreement that a direction needs.
+func byClass(t target.Table, labels []int32) (members [][]int32, agreement float64) {
+	members = make([][]int32, t.Outputs)
 	for i, label := range labels {
-		classes := []int32{label}
-		if m.Target == job.TargetSeveral {
-			classes = m.LabelSets[label]
-		}
-		for _, class := range classes {
+		for _, class := range t.Value(int(label)).Classes {
 			members[class] = append(members[class], int32(i))
 		}
 	}
+	return members, minAgreement
+}
+
+// byQuarter is byClass for numbers. Any significant direction counts, because mirroring would make a
+// position impossible to learn.
+func byQuarter(t target.Table, labels []int32) (members [][]int32, agreement float64) {
+	const quarters, maxRanked = 4, 20_000
+	for k := range t.Outputs {
+		order := make([]int32, min(len(labels), maxRanked))
+		for i := range order {
+			order[i] = int32(i * len(labels) / len(order))
+		}
+		value := func(i int32) float64 { return t.Value(int(labels[i])).Numbers[k] }
+		slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(value(a), value(b)) })
+		for q := range quarters {
+			members = append(members, order[q*len(order)/quarters:(q+1)*len(order)/quarters])
+		}
+	}
+	return members, 0
+}
+
+// sample chooses examples, and returns the classes for which each counts. enough says whether most
+// classes have enough images.
+func sample(members [][]int32) (classesOf map[int][]int, enough bool) {
 	classesOf = map[int][]int{}
-	tested, large := min(m.Classes, maxClasses), 0
+	tested, large := min(len(members), maxClasses), 0
 	for k := range tested {
-		class := k * m.Classes / tested
+		class := k * len(members) / tested
 		all := members[class]
 		if len(all) < fewImages {
 			continue

@@ -59,7 +59,7 @@ func (r Reading) Without(given Reading) Reading {
 	if given.GroupColumn != "" || given.GroupPattern != "" {
 		r.GroupColumn, r.GroupPattern = "", ""
 	}
-	return r
+	return r.withoutContradictions(given)
 }
 
 // OfSets returns r without the flags that also apply to single images.
@@ -91,7 +91,7 @@ func (r Reading) Arguments() (args []string) {
 func (r Reading) String() string { return platform.Command(r.Arguments()...) }
 
 // Check returns an error if a field that takes one of some words has another. Job files check that
-// when they are read.
+// when they are read. It also rejects flags that contradict --target-column.
 func (r Reading) Check() error {
 	marks := []string{job.MarkAbsent, job.MarkPresent, job.MarkSkip}
 	words := map[*string][]string{&r.Blank: marks, &r.Uncertain: marks, &r.Spelling: {job.SpellingExact, job.SpellingLoose}}
@@ -103,7 +103,7 @@ func (r Reading) Check() error {
 	if _, err := r.Values(); err != nil {
 		return fmt.Errorf("--%w", err)
 	}
-	return nil
+	return r.checkTargets()
 }
 
 // Unused returns a note if r has flags that cannot change a built-in or imported set.

@@ -1,6 +1,7 @@
 package amend
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,6 +64,8 @@ func (e *edit) correct(i int, c corrections.Correction) error {
 func (e *edit) find(parts []string) (classes []int32, _ error) {
 	names := e.namesIn(parts)
 	switch {
+	case !e.Targets.Kind.Has(target.Classes):
+		return nil, errors.New("corrects a class, but corrections can only exclude images from regression data: change the number in its own table, or add `--corrections none`")
 	case e.Targets.Exclusive() && len(names) == 0:
 		return nil, fmt.Errorf("has no label: write one of %s, or yes in the column exclude", e.some())
 	case e.Targets.Exclusive() && len(names) > 1:

@@ -38,7 +38,7 @@ const Numpy = "numpy"
 
 // NumpyFormat reads them.
 var NumpyFormat = reader.Format{
-	Name: Numpy, Files: "an .npz file", Labels: "the label arrays", Detect: isNumpy, Read: readNumpy, Loose: true,
+	Name: Numpy, Files: "an .npz file", Labels: "the label arrays", Detect: isNumpy, Read: readNumpy, Loose: true, Targets: true,
 	Container: reader.Container{HasName: isArrayFile, Walk: walkArrays, Want: "want an array of images × height × width"},
 }
 
@@ -219,12 +219,13 @@ func nameArray(name string, a array) namedArray {
 	return namedArray{array: a, name: strings.TrimSuffix(name, ".npy"), split: split, labels: labels && len(long) < 3 || len(long) < 2}
 }
 
+type arrayPair struct{ images, labels *namedArray }
+
 // arraySet combines arrays to a set. Arrays without a split in their names are
 // training examples first and then test examples, in the order in which savez
 // numbers them.
 func arraySet(list []namedArray, o tree.Request) (dataset.Set, error) {
-	type pair struct{ images, labels *namedArray }
-	splits := map[string]*pair{dataset.Train: {}, dataset.Test: {}, dataset.Val: {}}
+	splits := map[string]*arrayPair{dataset.Train: {}, dataset.Test: {}, dataset.Val: {}}
 	for i := range list {
 		a := &list[i]
 		for _, split := range []string{dataset.Train, dataset.Test, dataset.Val} {
@@ -256,22 +257,33 @@ func arraySet(list []namedArray, o tree.Request) (dataset.Set, error) {
 	var t tables
 	if val.images != nil && o.NoVal {
 		t.leftOut(val.images.name+" and "+val.labels.name, dataset.WithoutVal)
-		val = &pair{}
+		val = &arrayPair{}
 	}
-	for i, into := range []*tabled{&t.train, &t.test, &t.val} {
-		if p := []*pair{splits[dataset.Train], test, val}[i]; p.images != nil {
-			var err error
-			if *into, err = arraySplit(p.images, p.labels, o.Spool); err != nil {
-				return dataset.Set{}, err
-			}
-		}
+	pairs := []*arrayPair{splits[dataset.Train], test, val}
+	if o.Table.TargetColumn != "" {
+		return t.regressionSet(pairs, o)
+	} else if err := t.read(pairs, o.Spool, array.numbers); err != nil {
+		return dataset.Set{}, err
 	}
 	return t.set()
 }
 
+// A labelReader returns tabled.numbers.
+type labelReader func(array, *tree.Spool) ([]int, error)
+
+// read takes the arrays for training, test and validation.
+func (t *tables) read(pairs []*arrayPair, b *tree.Spool, labels labelReader) (err error) {
+	for i, into := range []*tabled{&t.train, &t.test, &t.val} {
+		if p := pairs[i]; p.images != nil && err == nil {
+			*into, err = arraySplit(p.images, p.labels, b, labels)
+		}
+	}
+	return err
+}
+
 // arraySplit combines images and labels to a split.
-func arraySplit(images, labels *namedArray, b *tree.Spool) (t tabled, err error) {
-	numbers, err := labels.numbers(b)
+func arraySplit(images, labels *namedArray, b *tree.Spool, read labelReader) (t tabled, err error) {
+	numbers, err := read(labels.array, b)
 	if err != nil {
 		return t, fmt.Errorf("%s: %w", labels.name, err)
 	}

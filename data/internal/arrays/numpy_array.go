@@ -225,7 +225,7 @@ func (a array) numbers(b *tree.Spool) (labels []int, err error) {
 			k := (first + i) % row
 			switch {
 			case row == 1 && (v != math.Trunc(v) || math.Abs(v) > 1<<31):
-				return fmt.Errorf("label %d is %g: want a whole number", first+i, v)
+				return fmt.Errorf("label %d is %g: want a whole number; to predict the numbers, use `--target-column y`", first+i, v)
 			case row == 1:
 				label, ones = int(v), 1
 			case v == 1:
@@ -238,7 +238,7 @@ func (a array) numbers(b *tree.Spool) (labels []int, err error) {
 				continue
 			}
 			if ones != 1 {
-				return errors.New("its labels have several values for an image: want one, y.argmax(1)")
+				return errors.New("its labels have several values for an image: want one, y.argmax(1); to predict the numbers, give each a name with --target-column")
 			}
 			labels, ones = append(labels, label), 0
 		}

@@ -72,25 +72,35 @@ func (t *tables) leftOut(name, why string) { t.notes = append(t.notes, name+" le
 
 // set combines the splits to a set.
 func (t tables) set() (dataset.Set, error) {
-	if err := t.checkShape(); err != nil {
+	if err := t.checkShapes(); err != nil {
 		return dataset.Set{}, err
-	}
-	shape := t.train.shape
-	if len(t.test.numbers) > 0 && t.test.shape != shape {
-		return dataset.Set{}, fmt.Errorf("training images are %v, test images %v: take both from one set", shape, t.test.shape)
 	}
 	numbers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.train.numbers, t.test.numbers))))
 	t.checkVal(numbers)
-	classes, names, class, err := numbered(numbers, shape.Bytes())
+	classes, names, class, err := numbered(numbers, t.train.shape.Bytes())
 	if err != nil {
 		return dataset.Set{}, err
 	}
-	s := dataset.Set{Shape: shape, Classes: classes, ClassNames: names, Notes: t.notes}
-	s.Train, s.Val, s.Test = t.train.examples(class), t.val.examples(class), t.test.examples(class)
+	s := t.labelled(class)
+	s.Classes, s.ClassNames = classes, names
 	if names == nil {
 		s.ClassNames = knownClasses(s)
 	}
 	return s, nil
+}
+
+// labelled returns the examples, with the label that each of their numbers stands for.
+func (t tables) labelled(label func(int) int32) dataset.Set {
+	return dataset.Set{Shape: t.train.shape, Notes: t.notes, Train: t.train.examples(label), Val: t.val.examples(label), Test: t.test.examples(label)}
+}
+
+// checkShapes is checkShape, and compares the training and test images.
+func (t *tables) checkShapes() error {
+	err := t.checkShape()
+	if err == nil && len(t.test.numbers) > 0 && t.test.shape != t.train.shape {
+		return fmt.Errorf("training images are %v, test images %v: take both from one set", t.train.shape, t.test.shape)
+	}
+	return err
 }
 
 // checkShape finds the images' shape if it is unknown.

@@ -25,7 +25,7 @@ func NewCensus(c dataset.Counts) *Census {
 
 // Add counts a shard. Several goroutines may add different shards. A nil Census counts nothing.
 func (c *Census) Add(s *shard.Shard) {
-	if c == nil {
+	if c == nil || s.Split == shard.Numbers {
 		return
 	}
 	first := c.counts.Start(s.Split) + s.First

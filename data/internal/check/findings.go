@@ -22,7 +22,7 @@ const (
 )
 
 func (e *examined) findings(groups Finding) []Finding {
-	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), []Finding{groups}, e.classes(), []Finding{e.oddSizes(), e.long(), e.blank()})
+	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), []Finding{groups}, e.classes(), []Finding{e.outliers(), e.oddSizes(), e.long(), e.blank()})
 	var serious, others []Finding
 	for _, f := range all {
 		switch {
@@ -142,7 +142,7 @@ func (e *examined) classes() []Finding {
 	tiny := Finding{Kind: TinyClass, Remedy: "add images, or merge these classes with others"}
 	uneven := Finding{Kind: Imbalance, Remedy: "train with --sampling balanced or --class-weights balanced, and judge by balanced accuracy or macro F1"}
 	train, held := split.ClassSizes(e.files, dataset.Train), map[string][]int{dataset.Val: split.ClassSizes(e.files, dataset.Val), dataset.Test: split.ClassSizes(e.files, dataset.Test)}
-	largest := slices.Index(train, slices.Max(train))
+	largest := slices.Max(append(train, 0))
 	for class, n := range train {
 		name, lacking := e.names[class], []string(nil)
 		for _, split := range []string{dataset.Val, dataset.Test} {
@@ -162,7 +162,7 @@ func (e *examined) classes() []Finding {
 		if n < tinyClass {
 			tiny.Cases = append(tiny.Cases, size)
 		}
-		if n*mostImbalance <= train[largest] {
+		if n*mostImbalance <= largest {
 			uneven.Cases = append(uneven.Cases, size)
 		}
 	}
@@ -170,7 +170,7 @@ func (e *examined) classes() []Finding {
 	untrained.Summary = have(untrained) + " no training images"
 	untested.Summary = counting(len(untested.Cases), "class is", "classes are") + " missing from a split"
 	tiny.Summary = fmt.Sprintf("%s fewer than %d training images", have(tiny), tinyClass)
-	uneven.Summary = fmt.Sprintf("%s at most 1/%d of the %d training images of the largest class", have(uneven), mostImbalance, train[largest])
+	uneven.Summary = fmt.Sprintf("%s at most 1/%d of the %d training images of the largest class", have(uneven), mostImbalance, largest)
 	return []Finding{untrained, untested, tiny, uneven}
 }
 
@@ -204,7 +204,7 @@ func (e *examined) oddSizes() Finding {
 }
 
 func (e *examined) blank() Finding {
-	f := Finding{Kind: Blank, Remedy: "remove them, unless they show their class"}
+	f := Finding{Kind: Blank, Remedy: "remove them, unless their label is right"}
 	for at := range e.prints {
 		if e.prints[at].Blank() {
 			f.Cases = append(f.Cases, Case{"blank", []int{at}})

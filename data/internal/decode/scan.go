@@ -260,7 +260,7 @@ func (s *List) Counts() []int {
 // checkAside returns an error if the classes are too small to set test examples
 // aside, or if a numeric target is constant.
 func (s *List) checkAside(o dataset.Options) error {
-	if o.Whole {
+	if o.Evaluates() {
 		return nil
 	}
 	var trained []int32
@@ -271,7 +271,7 @@ func (s *List) checkAside(o dataset.Options) error {
 	}
 	if err := s.Targets.CheckSpread(trained); err != nil {
 		return fmt.Errorf("%s: %w", s.Root, err)
-	} else if s.InSplit(dataset.Test) > 0 {
+	} else if o.Whole || s.InSplit(dataset.Test) > 0 {
 		return nil
 	}
 	var single []string

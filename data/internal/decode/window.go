@@ -105,7 +105,7 @@ func (s *List) sample() *List {
 	for i, f := range files {
 		if i%step == 0 {
 			some.Files = append(some.Files, f)
-		} else if f.Label != files[i-1].Label && firsts < mostImages {
+		} else if !slices.Equal(s.Targets.ClassesOf(f.Label), s.Targets.ClassesOf(files[i-1].Label)) && firsts < mostImages {
 			some.Files, firsts = append(some.Files, f), firsts+1
 		}
 	}

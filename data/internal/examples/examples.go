@@ -123,8 +123,10 @@ func (h Header) check() error {
 		return fmt.Errorf("%d names for %d classes", len(h.ClassNames), h.Classes)
 	case len(h.Targets) > 0 && h.Classes > 0:
 		return errors.New("both classes and targets")
-	case len(h.Targets) > target.Numbers.MaxOutputs():
-		return fmt.Errorf("%d targets, want at most %d", len(h.Targets), target.Numbers.MaxOutputs())
+	case len(h.Targets) > 0:
+		if err := dataset.CheckTargetNames(h.Targets); err != nil {
+			return err
+		}
 	}
 	return dataset.AffordExamples(h.Count, 2*dataset.FileBytes)
 }

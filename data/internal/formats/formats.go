@@ -122,7 +122,7 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Ambiguity))):
 		return s, err
 	case err == nil:
-		notes, err := files.Decoder.Check(s.ClassNames)
+		notes, err := files.Decoder.Check(slices.Concat(s.ClassNames, s.Targets.Names))
 		if err != nil {
 			return dataset.Set{}, errors.Join(err, s.Close())
 		}
@@ -144,8 +144,13 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 	if forImages.Corrections == job.TableNone {
 		forImages.Corrections = ""
 	}
+	if f.Targets {
+		o.Table.TargetColumn = ""
+	}
 	var why string
 	switch {
+	case o.Table.TargetColumn != "" && (!f.Images || o.Format == dataset.Folder):
+		why = "--target-column needs image files with a table, Parquet or NumPy arrays: leave it out"
 	case (o.Height != 0 || o.SkipsIntact() || o.RGB) && !f.Images:
 		why = "resizing, RGB and leaving out broken files are for folders of images"
 	case o.TestSplit != "" && !f.Images:

@@ -35,7 +35,7 @@ func (r *reader) divide() ([][]string, error) {
 	}
 	if s == "" {
 		var note string
-		if s, note, err = findSeparator(plain); err != nil {
+		if s, note, err = findSeparator(plain, r.offer); err != nil {
 			return nil, err
 		} else if note != "" {
 			r.note("%s", note)

@@ -75,6 +75,8 @@ type Set struct {
 	Separator string
 	// Failed asks about classes such as #VALUE!, or is nil. A run's job file keeps them.
 	Failed error
+
+	offer string // from offerTarget
 }
 
 // reader holds the steps of Read.
@@ -92,7 +94,7 @@ type reader struct {
 // Read turns the labels in rows into classes, as far as o leaves that open.
 func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
 	r := &reader{tables: tables, rows: slices.Clone(rows), listed: map[int]bool{}, o: o, given: o.Separator != "" && o.Separator != job.SeparatorNone}
-	r.Separator = o.Separator
+	r.Separator, r.offer = o.Separator, offerTarget(tables[0].Labels[0], o)
 	for _, step := range []func() error{r.gather, r.readVectors, r.readFinding, r.readPresence, r.leaveOutUnlabelled} {
 		if err := step(); err != nil {
 			return Set{}, err

@@ -50,12 +50,12 @@ func readWith(t *testing.T, text string, o job.Table) (Set, error) {
 func shown(s Set) string {
 	var examples []string
 	for _, e := range s.Examples {
-		if s.Sets == nil {
+		if s.Targets.Sets == nil {
 			examples = append(examples, s.Classes[e.Label])
 			continue
 		}
 		var names []string
-		for _, class := range s.Sets[e.Label] {
+		for _, class := range s.Targets.Sets[e.Label] {
 			names = append(names, s.Classes[class])
 		}
 		examples = append(examples, "["+strings.Join(names, "+")+"]")
@@ -156,9 +156,9 @@ func FuzzRead(f *testing.F) {
 		if !slices.IsSorted(set.Classes) || len(slices.Compact(slices.Clone(set.Classes))) < len(set.Classes) || slices.Contains(set.Classes, "") {
 			t.Errorf("classes %q", set.Classes)
 		}
-		for i, s := range set.Sets {
-			if s == nil || !slices.Equal(s, sortedSet(slices.Clone(s))) || i > 0 && slices.Compare(set.Sets[i-1], s) >= 0 {
-				t.Errorf("sets %d", set.Sets)
+		for i, s := range set.Targets.Sets {
+			if s == nil || !slices.Equal(s, sortedSet(slices.Clone(s))) || i > 0 && slices.Compare(set.Targets.Sets[i-1], s) >= 0 {
+				t.Errorf("sets %d", set.Targets.Sets)
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -21,15 +22,36 @@ var (
 	quantity = regexp.MustCompile(`^[-+−]?\d[\d.,]*\s*\D{0,4}$`) // with a unit, as in 12 kg
 )
 
-func errMeasured(values []string) error {
-	return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column", lists.First(values, few))
+// offerTarget ends a message about a column that may hold measurements.
+func offerTarget(c *sheet.Column, given job.Table) string {
+	return fmt.Sprintf("to predict the numbers, use `%s`%s", flags(job.Table{TargetColumn: c.Flag()}), text.If(given.LabelColumn != "", " in place of --label-column"))
+}
+
+// mayMeasure reports whether a column has many different numbers, which its heading does not call identifiers.
+func mayMeasure(c *sheet.Column) bool {
+	cells, distinct := c.Size()
+	return distinct > mostGrades && !identifies(c) && 10*c.Count(isAmount) >= 9*cells
+}
+
+func isAmount(cell string) bool { return quantity.MatchString(cell) || sheet.IsNumber(cell) }
+
+// identifies reports whether a heading is like class_id.
+func identifies(c *sheet.Column) bool { return stem(c.Heading) != sheet.Key(c.Heading) }
+
+// OfferTarget returns a further clause for an error about the classes, or "" unless they are numbers.
+func (s Set) OfferTarget() string {
+	return text.If(2*len(lists.Where(s.Classes, isAmount)) > len(s.Classes), "; "+s.offer)
+}
+
+func (s Set) errMeasured(values []string) error {
+	return fmt.Errorf("the labels are numbers such as %s, and a network learns classes here: choose a column of classes with --label-column; %s", lists.First(values, few), s.offer)
 }
 
 // checkFractions returns an error if the classes are many numbers with decimals.
-func checkFractions(classes []string) error {
-	fractions := lists.Where(classes, decimal.MatchString)
-	if len(fractions) > mostGrades && 2*len(fractions) > len(classes) {
-		return errMeasured(fractions)
+func (s Set) checkFractions() error {
+	fractions := lists.Where(s.Classes, decimal.MatchString)
+	if len(fractions) > mostGrades && 2*len(fractions) > len(s.Classes) {
+		return s.errMeasured(fractions)
 	}
 	return nil
 }
@@ -40,7 +62,7 @@ func (s Set) CheckRepeats() error {
 	const fewest = 10
 	numbers := lists.Where(s.Classes, quantity.MatchString)
 	if s.Targets.Exclusive() && len(numbers) > fewest && 3*len(numbers) > 2*len(s.Examples) {
-		return errMeasured(numbers)
+		return s.errMeasured(numbers)
 	}
 	return nil
 }
@@ -50,8 +72,7 @@ func (s Set) CheckRepeats() error {
 // speak of labels, they need both.
 func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	numbers := lists.Where(s.Classes, quantity.MatchString)
-	identifies := stem(c.Heading) != sheet.Key(c.Heading) // as class_id does
-	if !s.Targets.Exclusive() || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies {
+	if !s.Targets.Exclusive() || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies(c) {
 		return nil
 	}
 	gaps := slices.ContainsFunc(numbers, func(class string) bool {
@@ -66,7 +87,7 @@ func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	if !gaps && !uneven || headed && gaps != uneven {
 		return nil
 	}
-	return Ambiguity(fmt.Sprintf("the column %s has %d different numbers, which may be measurements. A network learns classes here, and does not know that these are ordered: a column with a few ranges is learned better", c, len(numbers)),
+	return Ambiguity(fmt.Sprintf("the column %s has %d different numbers, which may be measurements. A network learns classes here, and does not know that these are ordered: %s", c, len(numbers), s.offer),
 		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, true))
 }
 
@@ -74,7 +95,7 @@ var withComma = regexp.MustCompile(`^[-+]?\d[\d.]*(,\d+)?$`)
 
 // suspectDecimals returns an ambiguity if all cells may be numbers with a decimal comma, and else nil. recur
 // says that their parts recur as labels do.
-func suspectDecimals(cells []string, example string, recur bool) error {
+func suspectDecimals(cells []string, example, offer string, recur bool) error {
 	if slices.ContainsFunc(cells, func(cell string) bool { return !withComma.MatchString(cell) }) {
 		return nil
 	}
@@ -85,7 +106,7 @@ func suspectDecimals(cells []string, example string, recur bool) error {
 			halves = halves && fraction == "5"
 		}
 	}
-	ambiguity := Ambiguity(fmt.Sprintf("cells such as %.60q may be numbers with a decimal comma, and a network learns classes, not measurements", example),
+	ambiguity := Ambiguity(fmt.Sprintf("cells such as %.60q may be numbers with a decimal comma, and a network learns classes here, not measurements: %s", example, offer),
 		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, false), Choice("the cells list several labels", job.Table{Separator: ","}, recur))
 	ambiguity.Stops = noList || halves
 	return ambiguity

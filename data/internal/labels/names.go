@@ -48,7 +48,7 @@ func (r *reader) name(parts [][]string) error {
 		r.sets[i] = sortedSet(r.sets[i])
 	}
 	r.chooseSpellings(spellings, exact)
-	if err := checkFractions(r.Classes); err != nil || r.o.Spelling != "" {
+	if err := r.checkFractions(); err != nil || r.o.Spelling != "" {
 		return err
 	}
 	return checkMerged(spellings)

@@ -1,9 +1,12 @@
 package labels
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
 	"convoy/internal/target"
@@ -12,11 +15,17 @@ import (
 
 // ReadNumbers is Read for regression: each column of labels has a target. o must suit that.
 func ReadNumbers(tables []Table, rows []Row, o job.Table) (Set, error) {
-	r, names := &reader{tables: tables, rows: slices.Clone(rows), o: o}, tables[0].Labels.headings()
-	if most := target.Numbers.MaxOutputs(); len(names) > most {
-		return Set{}, fmt.Errorf("--target-column names %d columns of %s: choose at most %d", len(names), tables[0].Name, most)
+	r, names := &reader{tables: tables, o: o}, tables[0].Labels.headings()
+	if err := dataset.CheckTargetNames(names); err != nil {
+		return Set{}, fmt.Errorf("%s: --target-column: %w", tables[0].Name, err)
 	}
-	if err := r.leaveOutBlanks(); err != nil {
+	// Rows without an image, such as totals, have no say in the notation.
+	r.Missing = lists.Where(rows, func(row Row) bool { return row.Image == Missing && r.blankIn(row) < 0 })
+	r.rows = lists.Where(rows, func(row Row) bool { return row.Image != Missing })
+	if len(r.rows) == 0 && len(r.Missing) > 0 {
+		return r.Set, nil
+	}
+	if err := cmp.Or(r.leaveOutBlanks(), r.checkDivided()); err != nil {
 		return Set{}, err
 	}
 	values, err := r.parseNumbers(len(names))
@@ -32,7 +41,7 @@ func ReadNumbers(tables []Table, rows []Row, o job.Table) (Set, error) {
 
 // blankIn returns the index of the first target that a row lacks, or -1.
 func (r *reader) blankIn(row Row) int {
-	return slices.IndexFunc(r.tables[row.Table].Labels, func(c *sheet.Column) bool { return c.Cell(row.Index) == "" || sheet.IsNull(c.Cell(row.Index)) })
+	return slices.IndexFunc(r.tables[row.Table].Labels, func(c *sheet.Column) bool { return c.Numeral(row.Index) == "" || sheet.IsNull(c.Numeral(row.Index)) })
 }
 
 // leaveOutBlanks removes the rows that lack a target, if the user allows it.
@@ -53,10 +62,26 @@ func (r *reader) leaveOutBlanks() error {
 	return nil
 }
 
+// checkDivided returns an error if the comma of a number seems to have been read as the end of its cell.
+func (r *reader) checkDivided() error {
+	narrowest := slices.Repeat([]int{math.MaxInt}, len(r.tables))
+	for _, row := range r.rows {
+		narrowest[row.Table] = min(narrowest[row.Table], r.tables[row.Table].Width(row.Index))
+	}
+	for _, row := range r.rows {
+		for _, c := range r.tables[row.Table].Labels {
+			if number := c.Divided(row.Index, narrowest[row.Table]); number != "" {
+				return fmt.Errorf("%s has %.40s without quotes, which may be one number or two cells, so the column %s is ambiguous: put quotes around numbers with a comma, and give every row one cell for each heading", r.rowName(row), number, c)
+			}
+		}
+	}
+	return nil
+}
+
 // cellAt says what a row has for target k.
 func (r *reader) cellAt(row Row, k int) string {
 	c := r.tables[row.Table].Labels[k]
-	if cell := c.Cell(row.Index); cell != "" && cell != sheet.Null {
+	if cell := c.Numeral(row.Index); cell != "" && cell != sheet.Null {
 		return fmt.Sprintf("%s has %.40q in the column %s", r.rowName(row), cell, c)
 	}
 	return fmt.Sprintf("%s is blank in the column %s", r.rowName(row), c)
@@ -67,7 +92,7 @@ func (r *reader) parseNumbers(targets int) ([]target.Value, error) {
 	all := make([]float64, len(r.rows)*targets)
 	commasLikely := slices.ContainsFunc(r.tables, func(t Table) bool { return t.Separator == ';' })
 	for k := range targets {
-		cells := lists.Map(r.rows, func(row Row) string { return r.tables[row.Table].Labels[k].Cell(row.Index) })
+		cells := lists.Map(r.rows, func(row Row) string { return r.tables[row.Table].Labels[k].Numeral(row.Index) })
 		numbers, at, err := target.ParseCells(cells, commasLikely)
 		if err != nil {
 			return nil, fmt.Errorf("%s, %w", r.cellAt(r.rows[at], k), err)

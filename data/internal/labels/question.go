@@ -36,6 +36,9 @@ func whichColumns(t *sheet.Table, found, free, assumed Columns) *reading.Ambigui
 	if len(options) > mostListed {
 		question, options = fmt.Sprintf("%s, of which these are the likeliest %d", question, mostListed), options[:mostListed]
 	}
+	if c := lists.Find(found, mayMeasure); c != nil && assumed == nil {
+		question += " (" + offerTarget(c, job.Table{}) + ")"
+	}
 	if assumed != nil && !slices.ContainsFunc(options, func(o Columns) bool { return slices.Equal(o, assumed) }) {
 		options = append(options, assumed)
 	}

@@ -83,7 +83,7 @@ func TestMeasurementsAreSuspected(t *testing.T) {
 
 func TestContradictedImagesCanBeLeftOut(t *testing.T) {
 	set, err := readWith(t, "f=label/1=a/2=b/2=a/3=b/3=b", job.Table{Uncertain: job.MarkSkip})
-	if err != nil || len(set.Examples) != 2 || set.Sets != nil || set.Examples[1].Index != 3 {
+	if err != nil || len(set.Examples) != 2 || set.Targets.Sets != nil || set.Examples[1].Index != 3 {
 		t.Error(set, err)
 	}
 }

@@ -32,15 +32,15 @@ func (s separator) split(cell string) (parts []string) {
 func (s separator) flag() string { return flags(job.Table{Separator: string(s)}) }
 
 // findSeparator decides whether distinct cells hold several labels, as "clear primary" does, or one,
-// as "golden retriever" does. The note says what it has decided.
-func findSeparator(cells []string) (s separator, note string, err error) {
+// as "golden retriever" does. The note says what it has decided. offer is from offerTarget.
+func findSeparator(cells []string, offer string) (s separator, note string, err error) {
 	for _, s := range []separator{"|", ";", ",", job.SeparatorSpace} {
 		e := s.weigh(cells)
 		if e.joined == 0 {
 			continue
 		}
 		if s == "," {
-			if err := suspectDecimals(cells, e.example, e.areLabels(s)); err != nil {
+			if err := suspectDecimals(cells, e.example, offer, e.areLabels(s)); err != nil {
 				return "", "", err
 			}
 		}
@@ -64,7 +64,7 @@ func (s separator) suspectOther(cells []string) *reading.Ambiguity {
 	if s == job.SeparatorNone || s.weigh(cells).joined > 0 {
 		return nil
 	}
-	other, _, err := findSeparator(cells)
+	other, _, err := findSeparator(cells, "")
 	if err != nil || other == job.SeparatorNone {
 		return nil
 	}

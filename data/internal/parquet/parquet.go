@@ -160,7 +160,7 @@ func bytesOf(field *parquet.Column) *parquet.Column {
 }
 
 func isBinary(leaf *parquet.Column) bool {
-	return leaf.Type().Kind() == parquet.ByteArray || leaf.Type().Kind() == parquet.FixedLenByteArray
+	return leaf.Type().Kind() == parquet.ByteArray || leaf.Type().Kind() == parquet.FixedLenByteArray && !hasLongDecimals(leaf)
 }
 
 // readField fills the column of a field, and reports whether the field holds images.
@@ -192,6 +192,7 @@ func (f file) readField(field *parquet.Column, c *sheet.Column, names []string) 
 		return isImage, nil
 	}
 	c.Named, c.Lists = names != nil, names != nil || leaf.MaxRepetitionLevel() > 0
+	c.Exact = exactOf(leaf)
 	return isImage, f.readCells(field, leaf, c, names)
 }
 
@@ -226,7 +227,7 @@ func (f file) isShort(leaf *parquet.Column) bool {
 // readCells reads values or lists of them. If the values are the numbers of classes, names has
 // their names.
 func (f file) readCells(field, leaf *parquet.Column, c *sheet.Column, names []string) error {
-	isList := leaf.MaxRepetitionLevel() > 0
+	isList, decimals := leaf.MaxRepetitionLevel() > 0, hasLongDecimals(leaf)
 	var items []string
 	at, null := -1, false
 	finish := func() error {
@@ -251,6 +252,9 @@ func (f file) readCells(field, leaf *parquet.Column, c *sheet.Column, names []st
 			return nil
 		}
 		item := textOf(v)
+		if decimals {
+			item = digitsOf(v.ByteArray())
+		}
 		if class, err := strconv.Atoi(item); c.Named && err == nil {
 			if class >= len(names) {
 				return fmt.Errorf("row %d has the label %d in the column %s, and the file names only %d classes: it is damaged, download it again", row+1, class, c, len(names))

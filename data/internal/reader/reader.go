@@ -26,6 +26,8 @@ type Format struct {
 	Images bool
 	// Coarse means that it obeys dataset.Options.Coarse.
 	Coarse bool
+	// Targets means that it obeys --target-column, although it has no table.
+	Targets bool
 }
 
 // Container describes a file that holds many images.

@@ -26,6 +26,8 @@ func (v *inventory) try(ctx context.Context, add reading.Reading) (*listing, err
 	next, t := v.with(add), v.at.Tree
 	if next.o.Given() == v.o.Given() {
 		return nil, fmt.Errorf("%s is given already", add)
+	} else if err := next.o.Given().Check(); err != nil {
+		return nil, err
 	}
 	excluded := t.Excluded
 	defer func() { t.Excluded = excluded }()
@@ -202,7 +204,7 @@ func (s *listing) fingerprint(seed maphash.Seed) (sum uint64) {
 }
 
 func (s *listing) namedClasses() string {
-	return few(lists.Map(s.Classes, func(name string) string { return fmt.Sprintf("%.30s", name) }))
+	return few(lists.Map(slices.Concat(s.Classes, s.Targets.Names), func(name string) string { return fmt.Sprintf("%.30s", name) }))
 }
 
 // sizes counts the images of each split.

@@ -46,7 +46,7 @@ func (t *trial) whichGroups(s *listing) *reading.Ambiguity {
 	if err != nil || t.o.Evaluates() || t.o.Table.GroupColumn != "" || t.o.Layout.GroupPattern != "" || s.InSplit(dataset.Train) < len(s.Files) {
 		return nil
 	}
-	set := dataset.Set{Attributes: attributes}
+	set := dataset.Set{Attributes: attributes, Targets: s.Targets}
 	for _, f := range s.Files {
 		set.Train.Files, set.Train.Labels = append(set.Train.Files, filepath.ToSlash(f.Path)), append(set.Train.Labels, int32(f.Label))
 	}

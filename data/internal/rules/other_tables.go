@@ -79,6 +79,9 @@ func (e *evidence) suspectOtherLabels(_ context.Context, s *listing) *reading.Am
 		if own != nil {
 			how = own.relate(v.view)
 		}
+		if len(s.Classes) == 0 { // numbers cannot be renamed
+			return how != same
+		}
 		switch how {
 		case different:
 			return 2*len(v.counts()) <= len(v.view)

@@ -261,7 +261,7 @@ func (d *division) readRest(ctx context.Context) (*listing, error) {
 		return d.taken[image] && (!trainTable || d.selected[image] == "")
 	}, func(path string) bool { return d.taken[path] && !(trainTable && d.tables[0].path == path) })
 	rest.o.Whole, rest.o.TestSplit = d.o.Whole || trainTable, ""
-	if len(d.tables) > 0 && d.o.Table.Path == "" {
+	if len(d.tables) > 0 && d.o.Table.Path == "" && d.o.Table.TargetColumn == "" {
 		if s, err := rest.listFolders(); err == nil && len(s.Classes) > 1 && slices.Contains(namedLikeStorage(s.Classes), false) { // the flags for columns are for the sources
 			rest.o.Table = job.Table{GroupColumn: d.o.Table.GroupColumn}
 		}

@@ -119,6 +119,7 @@ func (l *labelled) examine(ctx context.Context, path string) *surveyed {
 	case t.size == 1 && len(t.Lines) > 2 && len(l.omitted) == 0 && !l.index.joinOf(t.Files).paths: // such as a heading loss, and loss.png
 		t.why = "only one of its rows names an image"
 	default:
+		t.Labels = l.labeller().compared(t.Labels)
 		t.weighColumns(l.o.NamedLabels() != "")
 	}
 	return t

@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/job/reading"
 )
 
@@ -123,7 +124,7 @@ func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, e
 	}
 	if len(l.tables) == 0 {
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a workbook or a file of CSV, JSON Lines or Parquet, or name one with --labels")
-		return nil, noTables{fmt.Errorf("%s has no table with labels of its images: %s", l.at.Path, why)}
+		return nil, noTables{fmt.Errorf("%s has no table with labels of its images%s: %s", l.at.Path, text.If(l.o.Table.TargetColumn != "", ", which --target-column needs"), why)}
 	}
 	first := l.tables[0]
 	s, err := l.listing(ctx)

@@ -94,7 +94,7 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 	t.Presence, t.groups = t.flagged(l.o.Table.PresenceColumn), t.flagged(l.o.Table.GroupColumn)
 	t.Labels, err = l.labelColumns(t)
 	if err = cmp.Or(l.joinRows(t, cases), err); err == nil && len(t.Labels) == 0 {
-		return fmt.Sprintf("it has no labels, unless --label-column names them: %s", sheet.Describe(t.Columns)), nil
+		return fmt.Sprintf("it has no labels, unless %s names them: %s", l.labeller().flag(), sheet.Describe(t.Columns)), nil
 	}
 	return "", err
 }

@@ -131,7 +131,7 @@ func (l *labelled) fileColumn(t *labelTable) (*sheet.Column, error) {
 		}
 		return c, nil
 	}
-	columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
+	columns := lists.Where(l.besideTargets(t), func(c *sheet.Column) bool {
 		mayName := !c.Named && (!labels.IsHeading(c.Heading) || most(c.Count(imagefile.HasEnding), len(c.Cells)))
 		return mayName && (l.o.Recorded || !l.index.numbersFolders(c))
 	})

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/imagefile"
 	"convoy/data/internal/labels"
+	"convoy/data/internal/sheet"
+	"convoy/internal/lists"
 )
 
 // A labeller is the part of reading tables in which classes and numbers differ.
@@ -14,6 +17,9 @@ type labeller interface {
 	// columns chooses among the columns that have no other role.
 	columns(t *labelTable, free labels.Columns) (labels.Columns, error)
 	read([]labels.Table, []labels.Row) (labels.Set, error)
+	flag() string // that names the columns
+	// compared returns the columns by which tables are compared with each other.
+	compared(labels.Columns) labels.Columns
 }
 
 func (l *labelled) labeller() labeller {
@@ -24,6 +30,10 @@ func (l *labelled) labeller() labeller {
 }
 
 type byClasses struct{ *labelled }
+
+func (byClasses) flag() string { return "--label-column" }
+
+func (byClasses) compared(all labels.Columns) labels.Columns { return all }
 
 func (l byClasses) columns(t *labelTable, free labels.Columns) (labels.Columns, error) {
 	if len(l.tables) > 0 {
@@ -49,11 +59,15 @@ func (l byClasses) read(tables []labels.Table, rows []labels.Row) (labels.Set, e
 
 type byNumbers struct{ *labelled }
 
+func (byNumbers) flag() string { return "--target-column" }
+
+func (byNumbers) compared(all labels.Columns) labels.Columns { return all[:min(len(all), 1)] }
+
 func (l byNumbers) columns(t *labelTable, free labels.Columns) (labels.Columns, error) {
 	if len(l.tables) > 0 {
 		return l.tables[0].Labels.TargetsIn(t.Table.Table, free)
 	}
-	return labels.Wanted(t.Table.Table, free, "--target-column", l.o.Table.TargetColumn)
+	return labels.Wanted(t.Table.Table, free, l.flag(), l.o.Table.TargetColumn)
 }
 
 // read sorts the examples by their images, so that a table can be sorted without changing the set.
@@ -73,4 +87,10 @@ func (l byNumbers) read(tables []labels.Table, rows []labels.Row) (labels.Set, e
 		return cmp.Or(strings.Compare(name(a), name(b)), a.Image-b.Image)
 	})
 	return found, err
+}
+
+// besideTargets returns the columns that may have another role. A count may be the name of a file by accident.
+func (l *labelled) besideTargets(t *labelTable) []*sheet.Column {
+	targets, _ := labels.Find(t.Table.Table, l.o.Table.TargetColumn) // columns reports the error
+	return lists.Where(t.Columns, func(c *sheet.Column) bool { return !slices.Contains(targets, c) || c.Count(imagefile.HasEnding) > 0 })
 }

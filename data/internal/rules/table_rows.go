@@ -58,7 +58,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	first, paths := l.tables[0], few(pathsOfTables(l.tables))
 	s.labelsFrom = fmt.Sprintf("the %s %s of %s", dataset.Plural(len(first.Labels), "column", "columns"), first.Labels, paths)
 	s.Notes = slices.Concat([]string{"read " + paths + ": " + first.roles()}, l.noteSheets(), l.unused, found.Notes, l.withoutRow(rows))
-	return s, l.checkSplits(s)
+	return s, l.checkSplits(s, found)
 }
 
 // checkClasses looks for errors and measurements among the classes. A set to evaluate may be a small sample.
@@ -241,7 +241,7 @@ func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
 
 // checkSplits returns an error if the network would be tested on a class that it cannot learn. A set
 // with a single split is read whatever that is called, unless a table may have had the others.
-func (l *labelled) checkSplits(s *listing) error {
+func (l *labelled) checkSplits(s *listing, found labels.Set) error {
 	if l.o.Whole || len(s.Files) == 0 {
 		return nil
 	}
@@ -263,8 +263,8 @@ func (l *labelled) checkSplits(s *listing) error {
 	switch {
 	case len(unseen) == 0:
 	case s.Targets.Exclusive():
-		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows",
-			s.Root, dataset.Plural(len(unseen), "class", "classes"), few(unseen))
+		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows%s",
+			s.Root, dataset.Plural(len(unseen), "class", "classes"), few(unseen), found.OfferTarget())
 	default: // rare labels are usual here, and their images have others
 		s.Notes = append(s.Notes, fmt.Sprintf("no training image has %s: the network cannot learn that", few(unseen)))
 	}

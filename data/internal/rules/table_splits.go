@@ -100,7 +100,7 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 		return c, nil
 	}
 	named, _ := t.Find(l.o.NamedLabels()) // labels.Choose reports the error
-	found := slices.DeleteFunc(slices.Clone(t.Columns), func(c *sheet.Column) bool {
+	found := slices.DeleteFunc(l.besideTargets(t), func(c *sheet.Column) bool {
 		if c == t.Files || labels.IsHeading(c.Heading) || c == named {
 			return true
 		}

@@ -103,6 +103,9 @@ func (l *labelled) worksheet(ctx context.Context, b *book, i int) (*worksheet, e
 	if err != nil {
 		return nil, err
 	}
+	for index, c := range table.Columns {
+		c.Exact = s.Exact(index)
+	}
 	b.tables[key] = &worksheet{s, table, b, i + 1}
 	return b.tables[key], nil
 }

@@ -81,7 +81,7 @@ func NewCache(f Format, entries []Entry, limit int64, from Source) *Cache {
 
 // record copies example i of shard at to buffer. It is empty if ctx has ended.
 func (c *Cache) record(ctx context.Context, at, i int, buffer []byte) (stored []byte, label int) {
-	e, size := c.entries[at], c.format.Bytes()
+	e, size := c.entries[at], c.format.of(c.entries[at].Split).Bytes()
 	// Evaluations read in order, so they will need the rest of the shard too.
 	if marks, offsets := c.marksIfAbsent(at); marks != nil && (e.Split == dataset.Train || i > 0) {
 		start := offset(offsets, size, i)

@@ -44,9 +44,9 @@ func describedBy(content []byte) (f Format, e Entry, ok bool) {
 	f.Shape, e = dataset.Shape{Channels: number(3), Height: number(4), Width: number(5)}, Entry{Bytes: len(content), Count: number(2)}
 	switch {
 	case bytes.HasPrefix(content, []byte(photosMagic)):
-		f.Side, f.MultiLabel = 1, number(6) == targetMultiLabel
-	case bytes.HasPrefix(content, []byte(multiLabelMagic)):
-		f.MultiLabel = true
+		f.Side, f.Indexed = 1, number(6) == targetIndexed
+	case bytes.HasPrefix(content, []byte(indexedMagic)):
+		f.Indexed = true
 	case !bytes.HasPrefix(content, []byte(pixelsMagic)):
 		return f, e, false
 	}

@@ -16,16 +16,16 @@ import (
 //	uint32    index of the first example in its split
 //	uint32    count
 //	uint32    channels, height, width of the manifest
-//	uint32    type of the targets: 0 is single-label, 1 is multi-label
+//	uint32    type of the targets: 0 is a class, 1 the index of a row
 //	          (count + 1) × uint32: where each photo begins in the shard, and where the last ends
-//	          the targets, up to the first photo: count × uint16 of labels, uint32 if multi-label
+//	          the targets, up to the first photo: count × uint16 of labels, uint32 of indices
 //	          the photos, as package photo stores them
 const (
-	photosMagic      = "convoyS2"
-	photosHeader     = HeaderBytes + 4
-	offsetBytes      = 4
-	targetClass      = 0
-	targetMultiLabel = 1
+	photosMagic   = "convoyS2"
+	photosHeader  = HeaderBytes + 4
+	offsetBytes   = 4
+	targetClass   = 0
+	targetIndexed = 1
 )
 
 // checkPhotos checks all that a shard says about its photos before they are decoded.

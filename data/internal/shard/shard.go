@@ -21,18 +21,18 @@ import (
 // A shard of images of one size has this form. All numbers are little-endian.
 //
 //	8 bytes   "convoyS1"
-//	uint32    split: 0 training, 1 test, 2 validation
+//	uint32    split: 0 training, 1 test, 2 validation, 3 Numbers
 //	uint32    index of the first example in its split
 //	uint32    count
 //	uint32    channels, height, width
 //	          count × channels × height × width bytes of pixels
 //	          count × uint16 of labels
 //
-// A shard of a multi-label set begins with "convoyS3", and each label is a uint32.
+// A shard of a multi-label or regression set begins with "convoyS3", and each label is a uint32.
 const (
-	pixelsMagic     = "convoyS1"
-	multiLabelMagic = "convoyS3"
-	HeaderBytes     = len(pixelsMagic) + 6*4
+	pixelsMagic  = "convoyS1"
+	indexedMagic = "convoyS3"
+	HeaderBytes  = len(pixelsMagic) + 6*4
 )
 
 // MaxBytes is the size of the largest shard.
@@ -42,9 +42,9 @@ const MaxBytes = 64 << 20
 type Format struct {
 	Set string // its name, for messages
 	dataset.Shape
-	Side       int // to which photos are reduced; 0 for images of one size
-	MultiLabel bool
-	Labels     int // the number of values that a label can have
+	Side    int  // to which photos are reduced; 0 for images of one size
+	Indexed bool // a label is the index of a row in a table, and has four bytes
+	Labels  int  // the number of values that a label can have
 }
 
 // Entry is data.Shard: what a manifest says about a shard.
@@ -60,14 +60,14 @@ type Shard struct {
 	Entry
 	Content []byte
 
-	size       int // of an image that is not a photo
-	multiLabel bool
-	labels     []byte
-	offsets    []byte // nil unless it has photos
+	size    int // of an image that is not a photo
+	indexed bool
+	labels  []byte
+	offsets []byte // nil unless it has photos
 }
 
 func (f Format) labelBytes() int {
-	if f.MultiLabel {
+	if f.Indexed {
 		return 4
 	}
 	return 2
@@ -89,6 +89,7 @@ func (f Format) PerShard(target int) int {
 // Cut divides a split of n examples into shards of target bytes, which have no digests yet. sizes
 // has the bytes of each photo, or is nil.
 func (f Format) Cut(split string, n int, sizes []int32, target int) (shards []Entry) {
+	f = f.of(split)
 	for i := 0; i < n; {
 		count := min(f.PerShard(target), n-i)
 		images := count * f.Bytes()
@@ -102,6 +103,7 @@ func (f Format) Cut(split string, n int, sizes []int32, target int) (shards []En
 
 // CheckSize returns an error if a shard's examples cannot have its size.
 func (f Format) CheckSize(e Entry) error {
+	f = f.of(e.Split)
 	if least := f.overhead(e.Count) + e.Count; f.Side > 0 && (e.Bytes < least || e.Bytes > MaxBytes) {
 		return fmt.Errorf("%d bytes for %d photos: want %d to %d", e.Bytes, e.Count, least, MaxBytes)
 	}
@@ -116,6 +118,7 @@ type Reader func(i int, pixels []byte) (label int, err error)
 
 // Encode makes a shard that Cut has planned with the same sizes. It does not compute its digest.
 func (f Format) Encode(e Entry, sizes []int32, read Reader) (*Shard, error) {
+	f = f.of(e.Split)
 	s := f.divide(e, make([]byte, e.Bytes))
 	copy(s.Content, f.header(e))
 	if f.Side > 0 {
@@ -133,6 +136,7 @@ func (f Format) Encode(e Entry, sizes []int32, read Reader) (*Shard, error) {
 
 // Decode checks a shard's content against its entry. The result keeps b.
 func (f Format) Decode(e Entry, b []byte) (*Shard, error) {
+	f = f.of(e.Split)
 	if len(b) != e.Bytes || f.CheckSize(e) != nil {
 		return nil, fmt.Errorf("shard %.8s of %q has %d bytes, want %d: fetch it again", e.SHA256, f.Set, len(b), e.Bytes)
 	}
@@ -152,15 +156,15 @@ func (f Format) Decode(e Entry, b []byte) (*Shard, error) {
 }
 
 func (f Format) header(e Entry) []byte {
-	split := slices.Index([]string{dataset.Train, dataset.Test, dataset.Val}, e.Split)
+	split := slices.Index([]string{dataset.Train, dataset.Test, dataset.Val, Numbers}, e.Split)
 	b, numbers := []byte(pixelsMagic), []int{split, e.First, e.Count, f.Channels, f.Height, f.Width}
 	switch {
-	case f.Side > 0 && f.MultiLabel:
-		b, numbers = []byte(photosMagic), append(numbers, targetMultiLabel)
+	case f.Side > 0 && f.Indexed:
+		b, numbers = []byte(photosMagic), append(numbers, targetIndexed)
 	case f.Side > 0:
 		b, numbers = []byte(photosMagic), append(numbers, targetClass)
-	case f.MultiLabel:
-		b = []byte(multiLabelMagic)
+	case f.Indexed:
+		b = []byte(indexedMagic)
 	}
 	for _, v := range numbers {
 		b = binary.LittleEndian.AppendUint32(b, uint32(v))
@@ -170,7 +174,7 @@ func (f Format) header(e Entry) []byte {
 
 // divide finds the parts of a shard whose size was checked.
 func (f Format) divide(e Entry, b []byte) *Shard {
-	s := &Shard{Entry: e, Content: b, size: f.Bytes(), multiLabel: f.MultiLabel}
+	s := &Shard{Entry: e, Content: b, size: f.Bytes(), indexed: f.Indexed}
 	labels := HeaderBytes + e.Count*s.size
 	if f.Side > 0 {
 		labels = photosHeader + offsetBytes*(e.Count+1)
@@ -213,7 +217,7 @@ func (s *Shard) Reduced(i int) []byte {
 
 // Label returns the label of the shard's example i.
 func (s *Shard) Label(i int) int {
-	if s.multiLabel {
+	if s.indexed {
 		return int(int32(binary.LittleEndian.Uint32(s.labels[4*i:])))
 	}
 	return int(binary.LittleEndian.Uint16(s.labels[2*i:]))
@@ -221,7 +225,7 @@ func (s *Shard) Label(i int) int {
 
 // setLabel stores a label that does not fit as one that checkLabels rejects.
 func (s *Shard) setLabel(i, label int) {
-	if s.multiLabel {
+	if s.indexed {
 		binary.LittleEndian.PutUint32(s.labels[4*i:], uint32(min(uint(label), math.MaxInt32)))
 	} else {
 		binary.LittleEndian.PutUint16(s.labels[2*i:], uint16(min(uint(label), dataset.MaxClasses)))

@@ -108,15 +108,16 @@ func readCSV(ctx context.Context, r *rowReader, h Hints) (*Table, error) {
 		return nil, err
 	}
 	header, rows := h.divide(rows)
+	d := Dialect{Separator: r.Comma, header: len(header.cells)}
 	if len(rows) > 0 && header.cells != nil && lacksFirst(header, rows, h) {
 		header.cells = slices.Insert(header.cells, 0, "")
 	}
-	return fill(ctx, header, rows, r.sample, r.Comma)
+	return fill(ctx, header, rows, r.sample, d)
 }
 
 // fill makes a table of the first rows, and of those that more returns until it returns none.
-func fill(ctx context.Context, header row, rows []row, more func() ([]row, error), comma byte) (t *Table, err error) {
-	t = &Table{Separator: comma}
+func fill(ctx context.Context, header row, rows []row, more func() ([]row, error), d Dialect) (t *Table, err error) {
+	t = &Table{Dialect: d}
 	for _, heading := range header.cells {
 		if _, err := t.AddColumn(heading); err != nil {
 			return nil, err
@@ -124,7 +125,7 @@ func fill(ctx context.Context, header row, rows []row, more func() ([]row, error
 	}
 	for {
 		for _, next := range rows {
-			if err := t.addCells(next, header, comma); err != nil {
+			if err := t.addCells(next, header); err != nil {
 				return nil, err
 			}
 		}
@@ -140,19 +141,20 @@ func fill(ctx context.Context, header row, rows []row, more func() ([]row, error
 }
 
 // addCells appends a row, unless it repeats the header as in joined files, or is a comment.
-func (t *Table) addCells(r, header row, comma byte) error {
+func (t *Table) addCells(r, header row) error {
 	cells := r.cells[:r.width()]
 	if slices.Equal(cells, header.cells[:header.width()]) || strings.HasPrefix(cells[0], "# ") {
 		return nil
 	}
 	if header.cells != nil && len(cells) > len(header.cells) {
-		return fmt.Errorf("row %d has %d cells and the header has %d: put quotes around a cell that contains %q", r.line, len(cells), len(header.cells), comma)
+		return fmt.Errorf("row %d has %d cells and the header has %d: put quotes around a cell that contains %q", r.line, len(cells), len(header.cells), t.Separator)
 	}
 	for len(t.Columns) < len(cells) {
 		if _, err := t.AddColumn(""); err != nil {
 			return err
 		}
 	}
+	t.add(r)
 	at, err := t.AddRow(r.line)
 	for i := 0; i < len(cells) && err == nil; i++ {
 		err = t.Columns[i].Set(at, cells[i])

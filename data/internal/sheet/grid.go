@@ -32,7 +32,7 @@ func FromRows(ctx context.Context, all []Row, h Hints) (*Table, error) {
 	header, rows := h.divide(h.joinHeadings(rows, func(line int) bool {
 		return slices.ContainsFunc(all[:len(all)-len(rest)], func(r Row) bool { return r.Line == line && r.Merged })
 	}))
-	return fill(ctx, header, rows, next, 0)
+	return fill(ctx, header, rows, next, Dialect{})
 }
 
 // joinHeadings makes one row of headings that merged cells spread over several. The lowest heading

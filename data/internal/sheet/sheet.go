@@ -28,10 +28,10 @@ const (
 
 // Table is a list of columns of one length.
 type Table struct {
-	Columns   []*Column
-	Lines     []int32 // the number by which a message names each row
-	Separator byte    // between the cells of CSV, else 0
-	bytes     int64   // about the memory that the columns need
+	Columns []*Column
+	Lines   []int32 // the number by which a message names each row
+	Dialect
+	bytes int64 // about the memory that the columns need
 
 	headings map[string][]*Column // by their heading in lower case
 }
@@ -45,7 +45,9 @@ type Column struct {
 	// Lists means that the file's format has lists, and this column uses them.
 	Lists bool
 	// Holds says what the file has here if that is not text, such as "images".
-	Holds  string
+	Holds string
+	// Exact returns the Numeral of the cell in one of Table.Lines. It is nil if that is the cell itself.
+	Exact  func(line int32, cell string) string
 	Values []string // the distinct cells; the first is ""
 	Counts []int    // how many cells have each value
 	Cells  []int32  // for each row, an index into Values
@@ -117,6 +119,9 @@ func (t *Table) Append(other *Table) (err error) {
 			}
 		}
 		to.Named, to.Lists, to.Holds = to.Named || from.Named, to.Lists || from.Lists, cmp.Or(to.Holds, from.Holds)
+		if from.Exact != nil {
+			to.Exact = from.Exact
+		}
 		for row := range from.Cells {
 			if err := to.Set(first+row, from.Cell(row)); err != nil {
 				return err

@@ -43,7 +43,7 @@ func TestFoldsAreStratifiedAndKeepUnits(t *testing.T) {
 }
 
 func TestFoldsSpreadRareLabels(t *testing.T) {
-	set := dataset.Set{Classes: 3, LabelSets: [][]int32{{}, {0}, {0, 1}, {0, 2}, {1}}}
+	set := dataset.Set{Classes: 3, Targets: targetsOf([][]int32{{}, {0}, {0, 1}, {0, 2}, {1}})}
 	var first []int32
 	for label, n := range []int{10, 60, 20, 4, 12} {
 		for range n {

@@ -17,7 +17,7 @@ func TestGroupsAreStratified(t *testing.T) {
 	for _, sets := range [][][]int32{nil, {{}, {0}, {0, 1}, {0, 2}, {1, 3}, {4}, {2, 5}, {6, 7}}} {
 		random := rand.New(rand.NewPCG(1, 2))
 		label := func() int32 { return random.Int32N(1 + random.Int32N(8)) }
-		d := Divider{Files: dataset.Set{Classes: 8, LabelSets: sets}, Groupings: []Grouping{{Given: true, Of: path.Dir}}}
+		d := Divider{Files: dataset.Set{Classes: 8, Targets: targetsOf(sets)}, Groupings: []Grouping{{Given: true, Of: path.Dir}}}
 		for group, e := 0, &d.Files.Train; group < 1_000; group++ {
 			usual := label()
 			for range 1 + random.IntN(8) {

@@ -6,6 +6,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 )
 
 // maxQuantiles is the greatest number of strata of a numeric target.
@@ -26,4 +27,16 @@ func byQuantiles(set dataset.Set, held int) strata {
 		labels[i] = int32(rank * held / len(order) * quantiles / held)
 	}
 	return exclusive(labels, quantiles)
+}
+
+// asClasses returns the labels of all splits, to tell whether the images of a group tend to agree. Numbers
+// rarely are equal, so they agree if they lie on one side of the median.
+func asClasses(set dataset.Set) []int32 {
+	labels := slices.Concat(set.Train.Labels, set.Val.Labels, set.Test.Labels)
+	if set.Targets.Kind.Has(target.Classes) {
+		return labels
+	}
+	sorted := slices.Sorted(slices.Values(labels)) // readers number the values in ascending order
+	upper := max(sorted[len(sorted)/2], sorted[0]+1)
+	return lists.Map(labels, func(label int32) int32 { return min(label/upper, 1) })
 }

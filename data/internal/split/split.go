@@ -139,6 +139,7 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 		s = d.strata(a, distinct(first))
 	}
 	var dealt []bool
+	why := text.If(d.Files.Classes > 0, ", and each has all images of a class")
 	if d.Roles != nil {
 		dealt = a.deal(s, a.units(s, first, d.Roles[dataset.Train], split), later)
 	}
@@ -151,11 +152,11 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 		d.noteMissing(s, aside, dealt, split)
 		return dealt, nil
 	case grouped && d.Groupings[0].Column == dataset.Patients:
-		return nil, fmt.Errorf("the DICOM files are of %s, and each has all images of a class, so none can be set aside for the %s split: add images of other patients, or divide patients with --group-column none",
-			text.NumberOf(distinct(first), "patient"), split)
+		return nil, fmt.Errorf("the DICOM files are of %s%s, so none can be set aside for the %s split: add images of other patients, or divide patients with --group-column none",
+			text.NumberOf(distinct(first), "patient"), why, split)
 	case grouped:
-		return nil, fmt.Errorf("%s leaves %s, and each has all images of a class, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
-			strings.Join(flags, " "), text.NumberOf(distinct(first), "group"), split)
+		return nil, fmt.Errorf("%s leaves %s%s, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
+			strings.Join(flags, " "), text.NumberOf(distinct(first), "group"), why, split)
 	}
 	// If each class has only duplicates of one image, the choice stays, and the notes count the
 	// duplicates.

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/data/internal/dataset"
+	"convoy/internal/target"
 	"convoy/internal/test/property"
 )
 
@@ -18,7 +19,7 @@ func TestRegroup(t *testing.T) {
 		for i, image := range images {
 			labels[i], first[i] = int32(image%3), int32(slices.Index(images, image))
 		}
-		a, s := Aside{rapid.IntRange(1, 9_999).Draw(t, "share"), rapid.Uint64().Draw(t, "seed")}, newStrata(labels, 3, nil)
+		a, s := Aside{rapid.IntRange(1, 9_999).Draw(t, "share"), rapid.Uint64().Draw(t, "seed")}, exclusive(labels, 3)
 		aside := a.choose(s, dataset.Test)
 		a.regroup(aside, s, first, 0)
 		var distinct, taken [3]int
@@ -68,4 +69,12 @@ func TestStratify(t *testing.T) {
 	if all < 270 || all > 330 {
 		t.Errorf("%d of %d examples are aside, want about a tenth", all, n)
 	}
+}
+
+// targetsOf returns single-label targets for nil.
+func targetsOf(sets [][]int32) (t dataset.Targets) {
+	if sets != nil {
+		t.Kind, t.Sets = target.Several, sets
+	}
+	return t
 }

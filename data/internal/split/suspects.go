@@ -32,7 +32,7 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 	if len(files) == 0 {
 		return nil
 	}
-	labels := slices.Concat(set.Train.Labels, set.Val.Labels, set.Test.Labels)
+	labels := asClasses(set)
 	var found []suspect
 	for _, a := range set.Attributes {
 		t := tallyOf(labels, func(row int) string { return a.Of(files[row]) })

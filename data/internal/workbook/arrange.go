@@ -11,6 +11,7 @@ import (
 // cells. A merge makes neither a row nor a column, so one over the whole sheet costs little.
 func (b *book) arrange(s *Sheet, merges []merge) error {
 	columns := filledColumns(s.Rows)
+	s.columns = columns
 	cells := len(s.Rows) * len(columns)
 	if cells > maxCells {
 		return errCells

@@ -20,6 +20,7 @@ type outline struct {
 	cells         int   // up to the last value of each row
 	textBytes     int64 // that excelize copies from the shared strings
 	merges        []merge
+	numbers       []number
 	integers      map[Cell]string // so long that a format may give them an exponent
 	blank, zero   []Cell          // the formulas without a value, and those whose value is 0
 	computed      bool            // some formula has another value
@@ -35,7 +36,7 @@ type outline struct {
 type stored struct {
 	kind                     string // its attribute t
 	value                    []byte
-	runs                     int
+	runs, style              int
 	inValue, formula, inline bool
 }
 
@@ -104,13 +105,14 @@ func (o *outline) startCell(e xml.StartElement) (err error) {
 	if name := attribute(e, "r"); name != "" {
 		column, _, err = excelize.CellNameToCoordinates(name)
 	}
-	if style := attribute(e, "s"); style != "" && err == nil {
-		_, err = strconv.Atoi(style)
+	style := 0
+	if err == nil {
+		style, err = strconv.Atoi(cmp.Or(attribute(e, "s"), "0"))
 	}
 	if err != nil || o.at.Row == 0 || column <= o.at.Column || column > excelize.MaxColumns {
 		return fmt.Errorf("a cell of row %d has a wrong place or style", o.at.Row)
 	}
-	o.at.Column, o.current = column, stored{kind: attribute(e, "t"), value: o.current.value[:0]}
+	o.at.Column, o.current = column, stored{kind: attribute(e, "t"), style: style, value: o.current.value[:0]}
 	return nil
 }
 
@@ -140,7 +142,7 @@ func (o *outline) endCell() error {
 		o.computed = true
 	}
 	if isNumber {
-		o.keepInteger(value)
+		o.keepNumber(value)
 	} else if c.kind == "s" && value != "" {
 		return o.countString(value)
 	}
@@ -158,9 +160,12 @@ func (o *outline) countString(index string) error {
 	return nil
 }
 
-func (o *outline) keepInteger(value string) {
+func (o *outline) keepNumber(value string) {
 	const least, most = 1e11, 1e21 // the format General shows 11 digits
-	n, _ := strconv.ParseFloat(value, 64)
+	n, err := strconv.ParseFloat(value, 64)
+	if err == nil {
+		o.numbers = append(o.numbers, number{at: o.at, value: n, style: o.current.style})
+	}
 	if size := math.Abs(n); size < least || size >= most || n != math.Trunc(n) {
 		return
 	} else if strings.ContainsAny(value, ".eE") { // else it has all digits, even those that a float64 loses

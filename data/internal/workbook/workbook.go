@@ -36,6 +36,10 @@ type Sheet struct {
 	HiddenRows int
 	// Uncomputed lists the formulas whose values the file lacks.
 	Uncomputed []Cell
+
+	columns []int    // the numbers of those that the Rows have
+	numbers []number // in the order of their cells
+	merges  []merge
 }
 
 // Cell is a place in a sheet. Rows and columns count from 1.
@@ -67,7 +71,7 @@ func Read(ctx context.Context, r io.Reader) ([]Sheet, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &book{parts: p, contents: c}
+	b := &book{parts: p, contents: c, meanings: map[int]meaning{}}
 	if err := guarded(func() error { return b.open(ctx) }); err != nil {
 		return nil, err
 	}
@@ -118,9 +122,10 @@ func explained(ctx context.Context, part string, err error) error {
 type book struct {
 	*parts
 	contents
-	file    *excelize.File
-	strings []int32 // the size of each shared string, in bytes of XML
-	cells   int     // of the sheets that have been read
+	file     *excelize.File
+	strings  []int32         // the size of each shared string, in bytes of XML
+	cells    int             // of the sheets that have been read
+	meanings map[int]meaning // by style
 }
 
 // These are names in a new file of excelize.
@@ -168,8 +173,8 @@ func (b *book) read(ctx context.Context, part string, s *Sheet) error {
 		return errCells
 	}
 	b.cells += o.lastRow + o.cells
-	const cellBytes, rowBytes = 48, 128
-	if err := b.afford(o.textBytes + cellBytes*int64(o.cells) + rowBytes*int64(o.rows)); err != nil {
+	const cellBytes, rowBytes, numberBytes = 48, 128, 40
+	if err := b.afford(o.textBytes + cellBytes*int64(o.cells) + rowBytes*int64(o.rows) + numberBytes*int64(len(o.numbers))); err != nil {
 		return err
 	}
 	b.file.Pkg.Store(ownSheetPart, content)
@@ -177,6 +182,10 @@ func (b *book) read(ctx context.Context, part string, s *Sheet) error {
 		return err
 	}
 	s.HiddenRows, s.Uncomputed = o.hiddenRows, o.uncomputed(b.recalculates)
+	s.numbers, s.merges = o.numbers, o.merges
+	for i, n := range s.numbers {
+		s.numbers[i].meaning = b.meaningOf(n.style)
+	}
 	return b.arrange(s, o.merges)
 }
 

@@ -18,7 +18,6 @@ import (
 	"convoy/cluster/place"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/job"
 )
 
 const (
@@ -95,7 +94,7 @@ func (f *fetcher) fetch(ctx context.Context, split string, indices []int, d deta
 		cancel()
 		var got []example
 		if err == nil {
-			got, err = f.check(request, reply, len(indices), d)
+			got, err = f.check(split, request, reply, len(indices), d)
 		}
 		if f.note(conn, err); err == nil {
 			return got, nil
@@ -149,16 +148,12 @@ func (f *fetcher) note(conn grpc.ClientConnInterface, err error) {
 }
 
 // check returns the examples of a reply if they fit the manifest and their digests.
-func (f *fetcher) check(request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, n int, d detail) ([]example, error) {
+func (f *fetcher) check(split string, request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, n int, d detail) ([]example, error) {
 	if len(reply.Labels) != n || d >= digests && len(reply.Digests) != n || d == images && len(reply.Images) != n ||
 		d == spans && (len(reply.Offsets) != n || len(reply.Sizes) != n) {
 		return nil, fmt.Errorf("a coordinator sent an incomplete answer for %d examples", n)
 	}
-	m, all := f.manifest, make([]example, n)
-	known := m.Classes
-	if m.Target == job.TargetSeveral {
-		known = len(m.LabelSets)
-	}
+	known, all := core.LabelsIn(*f.manifest), make([]example, n)
 	for k := range all {
 		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < known
 		if d >= digests && intact {
@@ -166,11 +161,11 @@ func (f *fetcher) check(request *api.FetchExamplesRequest, reply *api.FetchExamp
 		}
 		if d == spans && intact {
 			e.stored.Offset, e.stored.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
-			intact = f.fits(e.stored.Size)
+			intact = f.fits(split, e.stored.Size)
 		}
 		if d == images && intact {
 			e.image = reply.Images[k]
-			intact = digest.Of(e.image) == e.stored.Sum && f.fits(len(e.image))
+			intact = digest.Of(e.image) == e.stored.Sum && f.fits(split, len(e.image))
 		}
 		if !intact {
 			return nil, errors.New("a coordinator sent a damaged example")
@@ -187,7 +182,10 @@ func (f *fetcher) check(request *api.FetchExamplesRequest, reply *api.FetchExamp
 	return all, nil
 }
 
-// fits reports whether the set allows an image of this many bytes.
-func (f *fetcher) fits(bytes int) bool {
+// fits reports whether a split allows an image of this many bytes.
+func (f *fetcher) fits(split string, bytes int) bool {
+	if split == core.NumbersSplit {
+		return bytes == core.PageBytes
+	}
 	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && 0 < bytes && bytes <= core.MaxShardBytes
 }

@@ -228,7 +228,7 @@ func (s *Stream) load(b batch) {
 // finishSome calls finish for the entries whose examples have images, and returns the others.
 func (s *Stream) finishSome(b batch, got []example, finish func(*entry, example)) (rest batch, lacking []example) {
 	for k, e := range got {
-		if s.from.fits(len(e.image)) {
+		if s.from.fits(b[k].split, len(e.image)) {
 			finish(b[k], e)
 		} else {
 			e.image = nil

@@ -3,6 +3,7 @@ package stream
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/system/disk"
+	"convoy/job"
 )
 
 const side, examples = 64, 200
@@ -54,9 +56,13 @@ func (c *coordinator) Invoke(ctx context.Context, _ string, in, out any, _ ...gr
 	c.calls.Add(1)
 	for _, wanted := range req.Shards {
 		shard := shards[slices.IndexFunc(shards, func(s core.Shard) bool { return s.Digest() == digest.Sum(wanted.Sha256) })]
+		content, err := c.set.Shard(shard)
+		stored, unlisted := core.ExamplesIn(content)
+		if err != nil || unlisted != nil {
+			return errors.Join(err, unlisted)
+		}
 		for _, i := range wanted.Examples {
-			image := make([]byte, side*side)
-			label := c.set.Split(shard.Split).Example(shard.First+int(i), image)
+			image, label := slices.Clone(content[stored[i].Offset:][:stored[i].Size]), stored[i].Label
 			sum := digest.Of(image)
 			if reply.Labels, reply.Digests = append(reply.Labels, uint32(label)), append(reply.Digests, sum[:]); req.Images {
 				reply.Images = append(reply.Images, image)
@@ -217,4 +223,20 @@ func TestEarlierReleaseGetsNoStream(t *testing.T) {
 	if !Offered(t.Context(), []grpc.ClientConnInterface{now, down}) || Offered(t.Context(), []grpc.ClientConnInterface{now, old}) {
 		t.Error("only a coordinator that does not know the call should prevent streaming")
 	}
+}
+
+func TestTableOfNumbersIsStreamed(t *testing.T) {
+	about := core.Manifest{Name: "flat", Classes: 1, Channels: 1, Height: side, Width: side, Target: job.TargetNumbers, Numbers: []float64{0.5, 7, 5000: 9}}
+	set, err := core.Import(about, flat{0, examples}, flat{255, 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, end := open(t, Options{Memory: 1 << 20, Cache: storeIn(t, t.TempDir())}, &coordinator{set: set})
+	defer end()
+	sent := set.Manifest
+	sent.Numbers = nil
+	if table, err := core.TargetsOf(t.Context(), core.FromRecords(t.Context(), sent, s)); err != nil || !slices.Equal(table.Numbers, about.Numbers) {
+		t.Errorf("%d numbers, %v", len(table.Numbers), err)
+	}
+	epoch(t, s, 0)
 }

@@ -3,6 +3,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -128,7 +129,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 	setRows := [][]string{{"DATA", "MANIFEST", "KIND", "SIZE", "OWN", "JOBS", "USED", "NEEDED BY"}}
 	for _, s := range sets {
 		name := text.If(!s.IsBlob(), s.Name)
-		kind := kinds[s.Kind] + text.If(s.SeveralLabels, ", several labels") + text.If(s.Unlabelled > 0, fmt.Sprintf(", %d unlabelled", s.Unlabelled))
+		kind := kinds[s.Kind] + cmp.Or(text.If(s.SeveralLabels, ", several labels"), text.If(s.Target != "", ", "+printable.Text(s.Target))) + text.If(s.Unlabelled > 0, fmt.Sprintf(", %d unlabelled", s.Unlabelled))
 		setRows = append(setRows, []string{
 			name, text.Short(s.Manifest), kind, host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
@@ -188,6 +189,7 @@ type setUsageJSON struct {
 	Place    string  `json:"data_place,omitempty"`
 
 	Unlabelled uint32 `json:"unlabelled_examples,omitempty"`
+	TargetKind string `json:"target_kind,omitempty"`
 }
 
 func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSON {
@@ -198,7 +200,7 @@ func storedOf(jobs []*api.JobUsage, sets []*api.SetUsage, bytes int64) storedJSO
 	for i, s := range sets {
 		all.Sets[i] = setUsageJSON{
 			s.Name, kinds[s.Kind], s.Manifest, s.Bytes, s.OwnBytes, s.Jobs, text.Instant(s.UsedUnixNanos), s.NeededBy, s.SeveralLabels,
-			s.Examples, text.Instant(s.UploadedUnixNanos), s.Previous, nil, nil, s.Place, s.Unlabelled,
+			s.Examples, text.Instant(s.UploadedUnixNanos), s.Previous, nil, nil, s.Place, s.Unlabelled, s.Target,
 		}
 		if s.Change != nil {
 			all.Sets[i].Added, all.Sets[i].Removed = &s.Change.Added, &s.Change.Removed

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/reading"
@@ -41,12 +42,16 @@ type CheckedJSON struct {
 	ClassNames  []string           `json:"class_names"`
 	ClassCounts []int              `json:"class_counts"`
 	Samples     []LabelledFileJSON `json:"labelled_files,omitempty"`
+
+	TargetKind string        `json:"target_kind,omitempty"`
+	Spreads    []data.Spread `json:"target_spreads,omitempty"`
 }
 
 // LabelledFileJSON is a data.Sample.
 type LabelledFileJSON struct {
-	File    string   `json:"file"`
-	Classes []string `json:"class_names"`
+	File    string            `json:"file"`
+	Classes []string          `json:"class_names"`
+	Values  []data.NamedValue `json:"values,omitempty"`
 }
 
 // FaultJSON is a data.Finding.
@@ -66,12 +71,13 @@ type CaseJSON struct {
 
 // LocatedJSON is a data.Located.
 type LocatedJSON struct {
-	Split   string   `json:"split"`
-	Index   int      `json:"example"`
-	File    string   `json:"file,omitempty"`
-	Classes []string `json:"class_names"`
-	Height  int      `json:"height"`
-	Width   int      `json:"width"`
+	Split   string            `json:"split"`
+	Index   int               `json:"example"`
+	File    string            `json:"file,omitempty"`
+	Classes []string          `json:"class_names"`
+	Height  int               `json:"height"`
+	Width   int               `json:"width"`
+	Values  []data.NamedValue `json:"values,omitempty"`
 }
 
 func checkCommand() *cobra.Command {
@@ -86,7 +92,8 @@ where the labels come from, the classes, and a few files with their labels.
 It finds exact duplicates and near-duplicates (re-encoded, resized, mirrored or
 rotated by right angles), both within a split and leaked across splits. It also
 finds conflicting labels, tiny, imbalanced and missing classes, unusual sizes,
-blank images and unreadable files.
+blank images and unreadable files. With --target-column, it shows the range of
+each target and finds outliers.
 
 The exit code is 1 if a finding is serious. The text output shows the first
 cases of each finding, and -o json lists all of them.`,
@@ -136,7 +143,7 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 		return CheckedJSON{}, nil, failure.Usage(err)
 	}
 	samples := lists.Map(e.Overview.Samples, func(s data.Sample) LabelledFileJSON { return LabelledFileJSON(s) })
-	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples}
+	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples, e.Target, e.Overview.Spreads}
 	for _, f := range e.Findings {
 		cases := make([]CaseJSON, len(f.Cases))
 		for i, one := range f.Cases {
@@ -172,7 +179,7 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 	out := cli.Printer{To: w}
 	out.Printf("data set %s: %d training%s%s images, %s\n", j.Name, j.Train,
 		text.If(j.Val > 0, fmt.Sprintf(", %d validation", j.Val)), text.If(j.Test > 0, fmt.Sprintf(" and %d test", j.Test)),
-		fmt.Sprintf("%d class%s", j.Classes, text.If(j.Classes != 1, "es")))
+		fmt.Sprintf("%d %s", j.Classes, target.Kind(j.TargetKind).Noun(j.Classes)))
 	for _, line := range overview {
 		out.Printf("  %s\n", line)
 	}
@@ -198,7 +205,9 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 func (c CaseJSON) line(labelled bool) string {
 	images := c.Images
 	if len(images) > shownImages {
-		images = slices.CompactFunc(slices.Clone(images), func(a, b LocatedJSON) bool { return a.Split == b.Split && slices.Equal(a.Classes, b.Classes) })
+		images = slices.CompactFunc(slices.Clone(images), func(a, b LocatedJSON) bool {
+			return a.Split == b.Split && slices.Equal(a.Classes, b.Classes) && slices.Equal(a.Values, b.Values)
+		})
 		if len(images) == 1 {
 			images = c.Images
 		}
@@ -207,7 +216,7 @@ func (c CaseJSON) line(labelled bool) string {
 	var names []string
 	for _, m := range images {
 		name := cmp.Or(m.File, fmt.Sprintf("%s image %d", m.Split, m.Index))
-		names = append(names, name+text.If(labelled, " ("+labelText(m.Classes)+")"))
+		names = append(names, name+text.If(labelled, " ("+labelText(m.Classes, lists.Map(m.Values, data.NamedValue.String))+")"))
 	}
 	more := len(c.Images) - len(images)
 	return c.Text + text.If(names != nil, ": "+strings.Join(names, ", ")) + text.If(more > 0, fmt.Sprintf(" and %d more", more))

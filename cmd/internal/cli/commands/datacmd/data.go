@@ -35,20 +35,21 @@ determine the model.`,
 // ImportedJSON describes an imported set.
 type ImportedJSON struct {
 	runs.DataJSON
-	Manifest    string    `json:"manifest"`
-	ClassNames  []string  `json:"class_names"`
-	Input       [3]int    `json:"input"`
-	Mean        []float64 `json:"mean"`
-	Deviation   []float64 `json:"deviation"`
-	Shards      int       `json:"shard_count"`
-	Bytes       int64     `json:"bytes"`
-	ShorterSide int       `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
-	Several     bool      `json:"several_labels,omitempty"`
-	Bands       string    `json:"bands,omitempty"`
-	Intensity   string    `json:"intensity,omitempty"`
-	Folder      string    `json:"folder"`
-	Problems    []string  `json:"problems"` // files that were left out, or damaged shards
-	Warnings    []string  `json:"warnings,omitempty"`
+	Manifest    string        `json:"manifest"`
+	ClassNames  []string      `json:"class_names"`
+	Input       [3]int        `json:"input"`
+	Mean        []float64     `json:"mean"`
+	Deviation   []float64     `json:"deviation"`
+	Shards      int           `json:"shard_count"`
+	Bytes       int64         `json:"bytes"`
+	ShorterSide int           `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
+	Several     bool          `json:"several_labels,omitempty"`
+	Spreads     []data.Spread `json:"target_spreads,omitempty"`
+	Bands       string        `json:"bands,omitempty"`
+	Intensity   string        `json:"intensity,omitempty"`
+	Folder      string        `json:"folder"`
+	Problems    []string      `json:"problems"` // files that were left out, or damaged shards
+	Warnings    []string      `json:"warnings,omitempty"`
 }
 
 func importedOf(m data.Manifest, testFrom, folder string, problems []string) ImportedJSON {
@@ -57,7 +58,7 @@ func importedOf(m data.Manifest, testFrom, folder string, problems []string) Imp
 		Input: [3]int{m.Channels, m.Height, m.Width}, Shards: len(m.Shards), Bytes: m.Bytes(), Folder: folder, Problems: problems,
 		ShorterSide: m.Photos.Side, Several: m.Target == job.TargetSeveral, Bands: m.Values.Bands.String(), Intensity: m.Values.Intensity.String(),
 	}
-	j.TestSource = testFrom
+	j.TestSource, j.Spreads = testFrom, m.Spreads()
 	j.Mean, j.Deviation = m.Moments()
 	return j
 }
@@ -74,9 +75,12 @@ func printManifest(w io.Writer, m data.Manifest, testFrom string, more [][]strin
 	rows := [][]string{
 		{"data set", m.Name},
 		{"manifest", m.Digest().String()},
-		{"classes", classesOf(w, m)},
-		{"images", imagesOf(m)},
+		{m.Kind().Noun(2), classesOf(w, m)},
 	}
+	for _, s := range m.Spreads() {
+		rows = append(rows, []string{"target", printable.Text(s.String())})
+	}
+	rows = append(rows, []string{"images", imagesOf(m)})
 	if bands := m.Values.Bands.String(); bands != "" {
 		rows = append(rows, []string{"bands", bands})
 	}
@@ -107,15 +111,18 @@ func imagesOf(m data.Manifest) string {
 
 // classesOf returns the number of classes and the names of the first ones.
 func classesOf(w io.Writer, m data.Manifest) string {
-	count := strconv.Itoa(m.Classes) + text.If(m.Target == job.TargetSeveral, ", several for an image")
+	count := strconv.Itoa(m.Classes) + text.If(len(m.LabelSets) > 0, ", several for an image")
 	if len(m.ClassNames) == 0 {
 		return count
 	}
 	return fmt.Sprintf("%s: %s", count, printable.Text(lists.First(text.Abridged(m.ClassNames, cli.CellRoom(w)), 10)))
 }
 
-// labelText names the classes of an example.
-func labelText(classes []string) string { return cmp.Or(strings.Join(classes, ", "), "no class") }
+// labelText joins the classes or the values of an example.
+func labelText(classes, values []string) string {
+	const shownValues = 4
+	return cmp.Or(strings.Join(classes, ", "), lists.First(values, shownValues), "no class")
+}
 
 func perChannel(values []float64) string {
 	text := lists.Map(values, func(v float64) string { return strconv.FormatFloat(v, 'f', 4, 64) })

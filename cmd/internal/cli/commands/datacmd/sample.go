@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"image"
 	"image/color"
@@ -18,8 +19,8 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
@@ -45,11 +46,12 @@ type sampleFlags struct {
 type SampleJSON struct {
 	File string `json:"file"`
 	runs.DataJSON
-	Split    string   `json:"split"`
-	Examples int      `json:"examples"`
-	Seed     uint64   `json:"seed"`
-	Files    []string `json:"files,omitempty"` // that the examples came from, row by row
-	Warnings []string `json:"warnings,omitempty"`
+	Split    string        `json:"split"`
+	Examples int           `json:"examples"`
+	Seed     uint64        `json:"seed"`
+	Files    []string      `json:"files,omitempty"` // that the examples came from, row by row
+	Warnings []string      `json:"warnings,omitempty"`
+	Spreads  []data.Spread `json:"target_spreads,omitempty"`
 }
 
 // maxSample bounds the examples of a picture.
@@ -63,7 +65,7 @@ func sampleCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sample SET",
 		Short: "Draw a grid of examples with their labels",
-		Long: `Draws a grid of random examples, each with its class below. SET is the folder of
+		Long: `Draws a grid of random examples, each with its label below. SET is the folder of
 an imported set, a folder that ` + "`data import`" + ` can read, or digits. If the
 examples came from image files, it lists those.`,
 		Example: `  coordinator data sample digits -o digits.png
@@ -86,7 +88,7 @@ examples came from image files, it lists those.`,
 				return err
 			}
 			defer func() { _ = set.Close() }() // nothing was written
-			g, files, err := f.grid(set)
+			g, files, err := f.grid(c.Context(), set)
 			if err != nil {
 				return failure.Usage(err)
 			}
@@ -98,9 +100,9 @@ examples came from image files, it lists those.`,
 			}
 			warnings := inputs.Lines(set.Warnings)
 			cli.Warn(c, warnings...)
-			return f.out.Show(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files, warnings}, func(w io.Writer) error {
-				return cmp.Or(layout.Printf(w, "%s: %s; %s\nclasses %s\ntest examples %d, %s\n",
-					f.out.Path, g.Title, g.Lines[0], classesOf(w, set.Manifest), set.Manifest.Test, set.TestFrom()), printFiles(w, files))
+			return f.out.Show(c, SampleJSON{f.out.Path, runs.AboutSet(set), f.split, len(g.Tiles), f.seed, files, warnings, set.Manifest.Spreads()}, func(w io.Writer) error {
+				return cmp.Or(layout.Printf(w, "%s: %s; %s\n%s %s\ntest examples %d, %s\n",
+					f.out.Path, g.Title, g.Lines[0], set.Manifest.Kind().Noun(2), classesOf(w, set.Manifest), set.Manifest.Test, set.TestFrom()), printFiles(w, files))
 			})
 		},
 	}
@@ -130,7 +132,7 @@ func printFiles(w io.Writer, files []string) error {
 }
 
 // grid draws the examples that the seed chooses, and returns their files if those are known.
-func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err error) {
+func (f sampleFlags) grid(ctx context.Context, set *data.Set) (g picture.Grid, files []string, err error) {
 	m, from := set.Manifest, set.Split(f.split)
 	if from == nil {
 		return g, nil, fmt.Errorf("data set %q has no validation split: choose --split %s or %s", m.Name, data.Train, data.Test)
@@ -153,6 +155,10 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 	if err != nil {
 		return g, nil, err
 	}
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return g, nil, err
+	}
 	g = picture.Grid{
 		Title: "data set " + m.Name,
 		Lines: []string{fmt.Sprintf("%d of %d %s examples, %d×%d×%d, chosen by seed %d", n, from.Len(), f.split, m.Channels, m.Height, m.Width, f.seed)},
@@ -162,8 +168,12 @@ func (f sampleFlags) grid(set *data.Set) (g picture.Grid, files []string, err er
 	for k := range n {
 		var names []string
 		for _, label := range readExample(p, from, &order, k, pixels) {
-			classes := lists.Map(m.ClassesOf(int(label)), func(class int32) string { return classNames[class] })
-			names = append(names, labelText(classes))
+			classes, values := core.Named(table.Value(int(label)), classNames)
+			numbers := make([]string, len(values))
+			for i, v := range values {
+				numbers[i] = m.Scales[i].Format(v.Value)
+			}
+			names = append(names, labelText(classes, numbers))
 		}
 		g.Tiles = append(g.Tiles, picture.Tile{Image: tile(pixels, m), Label: strings.Join(names, " + ")})
 		if all != nil {

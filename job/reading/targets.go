@@ -1,0 +1,42 @@
+package reading
+
+import (
+	"fmt"
+
+	"convoy/job"
+)
+
+// forClasses returns the parts of r that only make sense if the labels are classes.
+func (r Reading) forClasses() (c Reading) {
+	c.LabelColumn, c.LabelPattern, c.Separator, c.Spelling = r.LabelColumn, r.LabelPattern, r.Separator, r.Spelling
+	c.PresenceColumn, c.Uncertain, c.Table.Unlabelled = r.PresenceColumn, r.Uncertain, r.Table.Unlabelled
+	if r.Blank != job.MarkSkip {
+		c.Blank = r.Blank
+	}
+	if r.Path == job.TableNone {
+		c.Path = r.Path
+	}
+	return c
+}
+
+// checkTargets returns an error if other flags contradict --target-column.
+func (r Reading) checkTargets() error {
+	if others := r.forClasses(); r.TargetColumn != "" && others != (Reading{}) {
+		return fmt.Errorf("--target-column reads numbers from a table, but `%s` is for classes: leave out one of them", others)
+	}
+	return nil
+}
+
+// withoutContradictions removes the flags of r that given rules out, by asking for numbers or for classes.
+func (r Reading) withoutContradictions(given Reading) Reading {
+	if given.forClasses() != (Reading{}) {
+		r.TargetColumn = ""
+	}
+	own, fields := r.forClasses(), r.Fields()
+	for i, f := range own.Fields() {
+		if *f.Value != "" && given.TargetColumn != "" {
+			*fields[i].Value = ""
+		}
+	}
+	return r
+}
