@@ -169,6 +169,13 @@ func NewOrder(m Manifest, window int, seed uint64, epoch int) Order {
 // Overview says how a set's files were understood, so that a person can notice a wrong reading.
 type Overview = core.Overview
 
+// NumbersOf returns the Manifest.Numbers of a set for regression, even if only its shards have them. Do not
+// change the result.
+func NumbersOf(ctx context.Context, s *Set) ([]float64, error) {
+	table, err := core.TargetsOf(ctx, s)
+	return table.Numbers, err
+}
+
 // A Spread describes the values of a numeric target in the training examples.
 type Spread = core.Spread
 

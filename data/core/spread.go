@@ -27,7 +27,7 @@ func (m Manifest) Spreads() (all []Spread) {
 
 func (s Spread) String() string {
 	format := target.Scale{Std: s.Deviation}.Format
-	return fmt.Sprintf("%.*s (%s to %s, mean %s, deviation %s)", shownName, s.Name, format(s.Range[0]), format(s.Range[1]), format(s.Mean), format(s.Deviation))
+	return fmt.Sprintf("%.*s (%.7g to %.7g, mean %s, deviation %s)", shownName, s.Name, s.Range[0], s.Range[1], format(s.Mean), format(s.Deviation))
 }
 
 // A NamedValue is the value of a numeric target for one example.

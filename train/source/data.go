@@ -19,6 +19,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/suggest"
 	"convoy/job"
@@ -126,6 +127,9 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 		}
 	}
 	if found.LabelsFrom == "" {
+		if f.Data.Table.TargetColumn != "" && found.Manifest.Kind().Has(target.Classes) {
+			return nil, failure.Usage(errors.Join(fmt.Errorf("--target-column needs a table, but %s is built in or was imported with classes: name the original files", found.Manifest.Title()), found.Close()))
+		}
 		for _, note := range reading.Of(f.Data).Unused() {
 			o.note(note)
 		}

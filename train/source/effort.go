@@ -60,7 +60,7 @@ func (p *preparation) explainEffort(context.Context) error {
 	case v.Class < 0:
 		parts = append(parts, "images are not mirrored, because they are too few to tell whether left and right matter")
 	default:
-		parts = append(parts, fmt.Sprintf("images are not mirrored, because left and right differ in class %q", p.Set.Manifest.NamesOfClasses()[v.Class]))
+		parts = append(parts, fmt.Sprintf("images are not mirrored, because left and right differ in %s %q", p.Set.Manifest.Kind().Noun(1), p.Set.Manifest.NamesOfClasses()[v.Class]))
 	}
 	p.notes(strings.Join(parts, "; "))
 	return nil
