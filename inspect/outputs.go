@@ -50,9 +50,6 @@ func (t *Trained) SetClassNames(names, aliases []string) {
 // ClassNamesOf returns a name for each class of a data set.
 func ClassNamesOf(m core.Manifest) []string { return slices.Clone(m.NamesOfClasses()) }
 
-// Several reports whether the network gives an image any number of labels, instead of one class.
-func (t *Trained) Several() bool { return t.Recipe.Data.Several() }
-
 // SetThresholds sets a multi-label model's decision threshold for each class. It ignores a list of
 // another length, such as none.
 func (t *Trained) SetThresholds(scores []float32) {

@@ -19,6 +19,7 @@ import (
 	"convoy/data"
 	"convoy/infer"
 	"convoy/inspect"
+	"convoy/internal/target"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
 	"convoy/job"
@@ -198,7 +199,7 @@ func evaluated(t *testing.T, result *train.Result) []float32 {
 	}
 	p.Evaluate(set.Test, indices, images, labels)
 	pass := network.Net.NewPass(kernels.NewPoolOnDemand(1))
-	if network.Several() {
+	if network.Kind() == target.Several {
 		pass.SetTargets(nn.Targets{Sets: set.Manifest.LabelSets})
 	}
 	losses, scores := make([]float64, n), make([]float32, n*network.Net.Classes())

@@ -78,6 +78,31 @@ func TestAPhotoGetsTheAnswerOfTheModelsFile(t *testing.T) {
 	post("", photo, 429, "other photos are waiting")
 }
 
+func TestAPhotoGetsValuesOrADecision(t *testing.T) {
+	post := func(dir string, texts ...string) {
+		t.Helper()
+		v, photo := visit{Query: map[string][]string{}}, "P5 40 30 255\n"+strings.Repeat("\xd0\xf0", 600)
+		postPhoto(t, ReadOnly(runs.NewFolders(dir)), Visitor{}, "/photo"+v.With("job", dir), strings.NewReader(photo), 200, texts...)
+	}
+	labels := func(bright bool, _ int) string { return map[bool]string{false: "2040", true: "2050"}[bright] }
+	post(trained(t, ", target_column: label", labels), "map of label", "<span>20", "!%", "!calibrate", "!threshold")
+
+	dir := trained(t, "", labels)
+	network, err := inspect.Open(dir)
+	if err == nil {
+		err = network.SetPositive("2040")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	network.SetThreshold(1e-30)
+	file, _, err := network.Export(inspect.Safetensors)
+	if err = cmp.Or(err, os.WriteFile(filepath.Join(dir, rundir.Calibrated), file, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	post(dir, "map of 2040", "answers 2040 if its probability", "not calibrated")
+}
+
 // unread fails a test if it is read.
 type unread struct{ *testing.T }
 
