@@ -111,6 +111,7 @@ func TestFoldsChooseTheThresholdOfTwoClasses(t *testing.T) {
 		t.Errorf("the fit is %+v, and its evaluation %+v", fit, e)
 	}
 	wantAll(t, 0, "model eval "+fit.File, "chosen on 200 of these images")
+	wantAll(t, 0, "model calibrate "+fit.File+" -o again.safetensors", "kept the threshold", "200 held-out")
 }
 
 func TestHeldOutImagesChooseTheThresholdsOfLabels(t *testing.T) {

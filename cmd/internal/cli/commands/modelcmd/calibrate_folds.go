@@ -19,7 +19,7 @@ import (
 // calibrated file for it, and a run's may have been deleted.
 func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
 	t.SetCalibration(card.Calibration{})
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
+	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && s.status(c) == nil { // a calibrated file has no status of its own
 		s.run = runs.Open(dir)
 	}
 	if s.run != nil {
