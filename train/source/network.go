@@ -121,6 +121,12 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	} else if !errors.Is(err, classnames.ErrNone) {
 		c.notes(err.Error())
 	}
+	if d := g.config.Decision; d != nil && t.Binary() {
+		if err := t.SetPositive(t.ClassNames()[d.Positive]); err != nil {
+			return nil, err
+		}
+		t.SetThreshold(d.Threshold)
+	}
 	return t, nil
 }
 

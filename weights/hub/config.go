@@ -41,6 +41,7 @@ type Config struct {
 	Kind         target.Kind        // by problem_type
 	Scales       []target.Scale     // of a regression model that Convoy exported
 	Thresholds   []float32          // of a multi-label model that Convoy exported, as logits
+	Decision     *Decision          // nil unless Convoy exported a model with a positive class
 
 	// OtherInput and OtherOutput are the settings for images and for scores that Convoy cannot obey.
 	// Those for the network are part of Architecture.
@@ -90,6 +91,9 @@ func (m *Model) Config(ctx context.Context) (c Config, err error) {
 		}
 	}
 	c.Architecture = clip(c.Architecture)
+	if err == nil && all[decisionKey] != nil {
+		c.Decision, err = m.decision(ctx)
+	}
 	if err == nil && all[thresholdsKey] != nil {
 		c.Thresholds, err = m.thresholds(all[thresholdsKey])
 	}

@@ -32,9 +32,34 @@ func (d Description) addOutput(config object) {
 	if d.Thresholds != nil {
 		config[thresholdsKey] = d.Thresholds
 	}
+	if d.Decision != nil {
+		config[decisionKey] = d.Decision
+	}
 	if d.Scales != nil {
 		config[scalesKey] = d.Scales
 	}
+}
+
+// decisionKey has a Decision.
+const decisionKey = "convoy_decision"
+
+// A Decision is the rule by which a model of two classes answers.
+type Decision struct {
+	Positive  int     `json:"positive"`  // 0 or 1
+	Threshold float64 `json:"threshold"` // the probability above which it answers that class
+}
+
+func (m *Model) decision(ctx context.Context) (*Decision, error) {
+	var file struct {
+		Decision `json:"convoy_decision"`
+	}
+	if err := m.decode(ctx, configFile, &file); err != nil {
+		return nil, err
+	}
+	if file.Positive < 0 || file.Positive > 1 || file.Threshold < 0 || file.Threshold > 1 {
+		return nil, fmt.Errorf("%s of %s cannot be read (%s needs the class 0 or 1, and a probability): correct it, or export it again", configFile, m.Name, decisionKey)
+	}
+	return &file.Decision, nil
 }
 
 // scalesKey has the mean and deviation of each numeric target in training. The weights include them

@@ -56,7 +56,7 @@ var settings = []struct {
 		apply_layernorm reshape_hidden_states`, ""},
 
 	{inConfig, obeyed, "architecture model_type id2label label2id label_names label_descriptions labels classes", ""},
-	{inConfig, obeyed, thresholdsKey + " " + scalesKey, ""},
+	{inConfig, obeyed, thresholdsKey + " " + decisionKey + " " + scalesKey, ""},
 	{inConfig, onOutput, problemKey, singleLabel + " " + multiLabel},
 	{inConfig, onOutput, "label_offset", "0"},
 	{inConfig, onNetwork, "auto_map quantization_config per_layer_config", ""},

@@ -33,6 +33,7 @@ type Description struct {
 	Classes     []string
 	Kind        target.Kind
 	Scales      []target.Scale
+	Decision    *Decision
 	Thresholds  []float64 // probabilities; nil unless the model is multi-label
 
 	Input     job.Input // its Height, Width, Fit, CropPct and Filter

@@ -7,6 +7,7 @@
 package pretrained
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -44,12 +45,15 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	}
 	model, _ := zoo.Find(m.Recipe.Model) // LibraryFor has found it
 	d := hub.Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
-	d.Kind, d.Scales = t.Kind(), m.Card.Scales
+	d.Kind, d.Scales = m.Card.Kind(), m.Card.Scales
+	if class := t.Positive(); class != nil {
+		d.Decision = &hub.Decision{Positive: *class, Threshold: *cmp.Or(t.Threshold(), new(0.5))}
+	}
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
 	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
 	if rule := t.Rule(); rule != "" {
-		f.Notes = append(f.Notes, fmt.Sprintf("the model answers %s, but the folder has no threshold: compare that probability yourself, or %s", rule, useONNX))
+		f.Notes = append(f.Notes, fmt.Sprintf("the model answers %s, but %s ignores that threshold in config.json: compare the probability yourself, or %s", rule, titles[library], useONNX))
 	}
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err

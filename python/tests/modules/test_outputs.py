@@ -1,6 +1,11 @@
 """Modules with one logit for two classes, and modules that answer in the units of their targets."""
 
+import json
+from pathlib import Path
+
+import numpy as np
 import pytest
+import timm
 import torch
 from torch import nn
 
@@ -9,6 +14,7 @@ import convoy
 RANDOM = torch.Generator().manual_seed(1)
 LEVELS = torch.randint(150, (200, 3), generator=RANDOM)
 X = (torch.randint(100, (200, 3, 8, 8), generator=RANDOM) + LEVELS[..., None, None]).byte()
+RESNET = {"model": "resnet18", "lr": 0.01, "epochs": 1, "threads": 1}
 
 
 class Net(nn.Module):
@@ -80,3 +86,21 @@ def test_a_head_in_other_units_is_replaced(capsys):
 def test_ends_that_cannot_answer_in_units(net, message):
     with pytest.raises(convoy.BadInput, match=message):
         train(net, LEVELS[:, : net.fc.out_features] / 7)
+
+
+def test_timm_answers_in_the_units():
+    data = X[:40], 2000 + LEVELS[:40, :2] / 15
+    with convoy.train(data=data, **RESNET) as run, convoy.open(run.export("folder/").file) as folder:
+        ours = torch.tensor(np.asarray(run.predict(X[:4])))
+        np.testing.assert_allclose(folder.predict(X[:4]), ours, atol=1e-3)
+    net = timm.create_model("local-dir:folder", pretrained=True).eval()
+    torch.testing.assert_close(net(X[:4] / 255).double(), ours, atol=1e-3, rtol=0)
+    assert json.loads(Path("folder/config.json").read_text())["problem_type"] == "regression"
+
+
+def test_a_folder_keeps_the_threshold():
+    run = convoy.train(data=(X[:40], LEVELS[:40, 0] % 2), positive=0, **RESNET)
+    for threshold, label in (0.001, "0"), (0.999, "1"):
+        run.calibrate(threshold=threshold)
+        with convoy.open(run.export(f"{label}/").file) as folder:
+            assert folder.predict(X[:4]).labels == [label] * 4
