@@ -37,7 +37,7 @@ func TestSeveralLabelsStartWithFew(t *testing.T) {
 func TestSeveralLabelsNeedNegativeOutputs(t *testing.T) {
 	r := taggedRecipe("nin")
 	r.Data.Height, r.Data.Width = 224, 224
-	if _, err := ForRecipe(r); err == nil || !strings.Contains(err.Error(), "(relu) gives none") {
+	if _, err := ForRecipe(r); err == nil || !strings.Contains(err.Error(), "(relu) does not work") {
 		t.Error(err)
 	}
 }

@@ -71,12 +71,21 @@ def test_one_target():
 
 def test_a_head_keeps_its_answers_on_other_data():
     run = convoy.train(data=FRAME, target_column=["year", "mass"], **tiny(2))
-    assert run.test_metrics.r2 > 0.9
+    assert run.evaluate(data=FRAME).test_metrics.r2 > 0.9
+    assert run.evaluate(data=(X, FRAME[["mass", "year"]])).test_metrics.r2 > 0.9
+    with pytest.raises(convoy.BadInput, match='targets "a,b", not "year,mass"'):
+        run.evaluate(data=(X, FIGURES), targets=["a", "b"])
     resting = {"data": FRAME[RED > 90], "target_column": ["mass", "year"], "lr": 1e-9, "threads": 1}
     for start in {"weights": run}, {"weights": run.export("m.safetensors").file}, {"resume": run, "epochs": 9}:
         with run, convoy.train(**start, **resting) as later:
             difference = np.asarray(later.predict(X[:9]))[:, ::-1] - np.asarray(run.predict(X[:9]))
         assert (abs(difference) < 1e-3 * FIGURES.std().to_numpy()).all(), start
+
+
+def test_a_cluster_trains_a_regression(addr):
+    job = convoy.submit(addr=addr, data=(X, RED), targets="count", **tiny(1) | {"threads": None}).wait()
+    assert job.test_metrics.r2 > 0.9 and "test_metrics.mae" in repr(job)
+    assert job.model().evaluate(data=(X[:50], RED[:50])).target_scores[0].name == "count"
 
 
 def test_folds_find_a_wrong_value():

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
+	"strings"
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
@@ -25,12 +26,17 @@ var examplesFormat = reader.Format{
 }
 
 func readExamples(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
-	if err := checkNoLabelFlags(o.Given()); err != nil {
+	given := o.Given()
+	given.TargetColumn = ""
+	if err := checkNoLabelFlags(given); err != nil {
 		return dataset.Set{}, err
 	}
 	path := at.Join(at.Named)
 	file, err := examples.Open(at.Tree, path)
 	if err != nil {
+		return dataset.Set{}, err
+	}
+	if err := checkTargets(o.Table.TargetColumn, file.Targets); err != nil {
 		return dataset.Set{}, err
 	}
 	list, err := listOf(file, path)
@@ -47,6 +53,19 @@ func readExamples(ctx context.Context, at tree.Location, o tree.Request) (datase
 		set.Attributes = []dataset.Attribute{{Name: "group", Of: file.GroupOf}}
 	}
 	return set, err
+}
+
+// checkTargets accepts a list's own targets in any order. An evaluation asks for its model's.
+func checkTargets(wanted string, targets []string) error {
+	own := strings.Join(targets, ",")
+	sorted := func(names string) []string { return slices.Sorted(strings.SplitSeq(names, ",")) }
+	switch {
+	case wanted == "" || slices.Equal(sorted(wanted), sorted(own)):
+		return nil
+	case own == "":
+		return fmt.Errorf("the list of examples has classes, not the targets %.80q: name its labels with targets= in Python", wanted)
+	}
+	return fmt.Errorf("the list of examples has the targets %.80q, not %.80q: give it those columns, or rename its own with targets= in Python", own, wanted)
 }
 
 // checkNoLabelFlags rejects the flags that choose files, labels or splits, which would have no effect.
