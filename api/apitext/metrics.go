@@ -89,16 +89,29 @@ func Heading(metric string) string {
 	return strings.ToUpper(strings.TrimSuffix(Words(metric), " accuracy"))
 }
 
+// unlike stands for leading metrics that have different units.
+const unlike = "score"
+
 // Leading returns the words for the leading metrics of some evaluations, such as "accuracy or mAP".
 func Leading(all ...*api.Scores) string {
 	var words []string
+	allShares := true
 	for _, s := range all {
-		if s != nil {
-			words = append(words, Words(s.Leading()))
+		if m := target.MetricNamed(s.Leading()); s != nil {
+			words, allShares = append(words, m.Words), allShares && m.Share
 		}
 	}
 	slices.Sort(words)
-	return cmp.Or(strings.Join(slices.Compact(words), " or "), measure.Accuracy)
+	words = slices.Compact(words)
+	if len(words) > 1 && !allShares {
+		return unlike
+	}
+	return cmp.Or(strings.Join(words, " or "), measure.Accuracy)
+}
+
+// LeadingValue returns an evaluation's cell under the words of Leading. It names its metric if they do not.
+func LeadingValue(s *api.Scores, words string) string {
+	return text.If(words == unlike && s != nil, Words(s.Leading())+" ") + Metric(s, s.Leading())
 }
 
 // Results returns the words and values of an evaluation's loss, of some metrics and, beside

@@ -101,7 +101,7 @@ type words struct {
 func wordsFor(k target.Kind) words {
 	classes := words{lacking: "classes", folds: "calibrate, and find wrong labels", evaluate: "evaluate each class", predict: "classify"}
 	return target.Choose(k, classes, classes, words{
-		lacking: "values", folds: "for a surer result", evaluate: "plot predicted against true values", predict: "predict the values of",
+		lacking: "values", folds: "and find wrong values", evaluate: "plot predicted against true values", predict: "predict the values of",
 		evalFlags: []string{"--plot", "predicted.png"},
 	})
 }

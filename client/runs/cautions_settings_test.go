@@ -9,6 +9,7 @@ import (
 )
 
 func TestHarmfulSettings(t *testing.T) {
+	const stopMirroring = "If left and right matter, as for arrows or letters, train with `--set augment.flip=false`."
 	for name, c := range map[string]struct {
 		flip, long, unstaged, short bool
 		before, after, train        float64 // the first stage ends with all training examples right

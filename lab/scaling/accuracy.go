@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/data"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/lab/local/hosts"
 	"convoy/models"
@@ -24,9 +25,17 @@ import (
 type Curve struct {
 	Run        string // its folder
 	Recipe     job.Recipe
-	Accuracies []float64 // 0 to 1
+	Accuracies []float64 // in the GoalMetric of the recipe
 	// Data opens the run's data set, as runs.Run does.
 	Data func(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error)
+}
+
+// GoalMetric returns the metric in which a recipe's accuracy is stated. Regression has none, so R² takes its place.
+func GoalMetric(r job.Recipe) string {
+	if kind := r.Data.Kind(); !kind.Measures(job.MetricAccuracy) {
+		return kind.Score()
+	}
+	return job.MetricAccuracy
 }
 
 // Goal has the settings of ToAccuracy.
@@ -43,7 +52,7 @@ type Goal struct {
 func (g Goal) Check() error {
 	switch {
 	case !(g.Accuracy > 0 && g.Accuracy <= 1): // NaN is neither
-		return fmt.Errorf("an accuracy of %g: want a share above 0 and up to 1, such as 0.9", g.Accuracy)
+		return fmt.Errorf("an accuracy of %g: want a share above 0 and up to 1, such as 0.9; for regression it is R²", g.Accuracy)
 	case len(g.Replicas) != 1:
 		return errors.New("the time to an accuracy is for one number of coordinators, such as --replicas 3")
 	case g.Calculate && len(g.Links) == 0:
@@ -138,7 +147,8 @@ type Estimate struct {
 // Times is the result of ToAccuracy.
 type Times struct {
 	Accuracy  float64    `json:"goal_accuracy"`
-	Model     string     `json:"model,omitempty"` // that took the place of the runs' networks
+	Metric    string     `json:"metric,omitempty"` // the GoalMetric of all runs
+	Model     string     `json:"model,omitempty"`  // that took the place of the runs' networks
 	Replicas  int        `json:"replica_count"`
 	Threads   int        `json:"threads"`
 	Delay     float64    `json:"link_delay_seconds,omitempty"`
@@ -147,6 +157,16 @@ type Times struct {
 	Estimates []Estimate `json:"estimates"` // by run; one worker first, then by link and workers
 	Verdict   string     `json:"verdict"`
 	Problem   string     `json:"problem,omitempty"` // why estimates are missing
+}
+
+// Measure returns the metric of the goal, and of the runs' best values.
+func (t Times) Measure() target.Metric {
+	return target.MetricNamed(cmp.Or(t.Metric, job.MetricAccuracy))
+}
+
+// Goal returns words such as "an accuracy of 90.00 %".
+func (t Times) Goal() string {
+	return "an " + t.Measure().Words + " of " + t.Measure().Format(t.Accuracy)
 }
 
 // Of returns the run of an estimate.
@@ -164,7 +184,7 @@ func ToAccuracy(ctx context.Context, g Goal, curves []Curve, see func(Estimate))
 	t = Times{Accuracy: g.Accuracy, Model: g.Model, Replicas: g.Replicas[0], Threads: g.Threads, Delay: g.Delay.Seconds(), Loss: g.Loss / 100}
 	for _, c := range curves {
 		run := trainingOf(c, g.Accuracy)
-		t.Runs = append(t.Runs, run)
+		t.Runs, t.Metric = append(t.Runs, run), GoalMetric(c.Recipe)
 		if err = g.estimate(ctx, c, func(e Estimate) {
 			e.Seconds = float64(run.Needed) * e.EpochSeconds
 			if run.Needed == 0 {
@@ -184,10 +204,13 @@ func ToAccuracy(ctx context.Context, g Goal, curves []Curve, see func(Estimate))
 }
 
 func trainingOf(c Curve, goal float64) Training {
-	r := c.Recipe
+	r, best := c.Recipe, 0.0
+	if len(c.Accuracies) > 0 {
+		best = slices.Max(c.Accuracies) // R² may be negative
+	}
 	return Training{
 		Folder: c.Run, Model: r.Model, Batch: r.Batch, LocalSteps: max(1, r.LocalSteps), Wire: r.Wire,
-		Epochs: len(c.Accuracies), Best: slices.Max(append([]float64{0}, c.Accuracies...)),
+		Epochs: len(c.Accuracies), Best: best,
 		Needed: 1 + slices.IndexFunc(c.Accuracies, func(a float64) bool { return a >= goal }),
 	}
 }

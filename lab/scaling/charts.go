@@ -84,7 +84,7 @@ func seriesName(t Times, r Training) string {
 	if r.Needed == 0 {
 		outcome = "not reached in " + text.NumberOf(r.Epochs, "epoch")
 	}
-	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), text.Percent(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
+	return fmt.Sprintf("%s: %s %s%s", strings.Join(about, ", "), t.Measure().Format(t.Accuracy), outcome, text.If(t.Model != "", ", assumed from "+r.Model))
 }
 
 // LinkName names the link in tables and charts.

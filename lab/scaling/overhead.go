@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"convoy/api"
@@ -13,6 +14,7 @@ import (
 	"convoy/cluster/steptime"
 	"convoy/data"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/lab/local"
 	"convoy/train/source"
@@ -123,7 +125,12 @@ func overheadOf(ends []time.Duration, training, evaluation time.Duration) cost {
 func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (client.Submission, error) {
 	r, in := w.recipe, w.net.Input()
 	about := data.Manifest{Name: "scaling", Classes: r.Data.Classes, Channels: in.C, Height: 1, Width: 1}
-	set, err := data.Import(about, dots{steps * batches * r.Batch, about.Classes}, dots{r.MicroBatches, about.Classes})
+	labels := about.Classes
+	if !r.Data.Kind().Has(target.Classes) { // the targets are all 0 or all 1
+		about.Target, labels = r.Data.Target, 2
+		about.Numbers = append(make([]float64, about.Classes), slices.Repeat([]float64{1}, about.Classes)...)
+	}
+	set, err := data.Import(about, dots{steps * batches * r.Batch, labels}, dots{r.MicroBatches, labels})
 	if err != nil {
 		return client.Submission{}, err
 	}
@@ -147,7 +154,7 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 }
 
 // dots are images of one pixel.
-type dots struct{ n, classes int }
+type dots struct{ n, labels int }
 
 func (d dots) Len() int { return d.n }
 
@@ -155,7 +162,7 @@ func (d dots) Example(i int, pixels []byte) int {
 	for c := range pixels {
 		pixels[c] = byte(i * (2*c + 1))
 	}
-	return i % d.classes
+	return i % d.labels
 }
 
 // stepEnds returns when the first n steps of a job were published. Each may take up to limit.

@@ -60,15 +60,15 @@ func gain(model string, points []Point) string {
 
 // verdict says in one sentence which run and cluster reach the accuracy first.
 func (t Times) verdict() string {
-	goal := text.Percent(t.Accuracy)
+	goal := t.Measure().Format(t.Accuracy) + " " + t.Measure().Words
 	reached := slices.DeleteFunc(slices.Clone(t.Estimates), func(e Estimate) bool { return math.IsNaN(e.Seconds) })
 	if len(reached) == 0 {
-		return fmt.Sprintf("No run reaches an accuracy of %s: lower it, or train for more epochs.", goal)
+		return fmt.Sprintf("No run reaches %s: lower it, or train for more epochs.", t.Goal())
 	}
 	bySeconds := func(a, b Estimate) int { return cmp.Compare(a.Seconds, b.Seconds) }
 	several := slices.DeleteFunc(slices.Clone(reached), func(e Estimate) bool { return e.Basis == Alone })
 	if len(several) == 0 {
-		return fmt.Sprintf("One machine reaches %s accuracy in %s s.", goal, text.Significant(slices.MinFunc(reached, bySeconds).Seconds))
+		return fmt.Sprintf("One machine reaches %s in %s s.", goal, text.Significant(slices.MinFunc(reached, bySeconds).Seconds))
 	}
 	best := slices.MinFunc(several, bySeconds)
 	cluster := fmt.Sprintf("%d workers on %s", best.Workers, cmp.Or(best.Link, "loopback"))
@@ -76,7 +76,7 @@ func (t Times) verdict() string {
 		cluster += fmt.Sprintf(" with %d local steps", n)
 	}
 	if best.SpeedUp < worthwhile {
-		return fmt.Sprintf("One machine is the best choice: %s reach %s accuracy only %.2f times as fast.", cluster, goal, best.SpeedUp)
+		return fmt.Sprintf("One machine is the best choice: %s reach %s only %.2f times as fast.", cluster, goal, best.SpeedUp)
 	}
-	return fmt.Sprintf("%s are the best choice: they reach %s accuracy %.2f times as fast as one machine.", cluster, goal, best.SpeedUp)
+	return fmt.Sprintf("%s are the best choice: they reach %s %.2f times as fast as one machine.", cluster, goal, best.SpeedUp)
 }

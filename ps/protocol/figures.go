@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/digest"
-	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/logs"
 )
@@ -23,6 +23,16 @@ type Figures struct {
 	DigestStep       int
 }
 
+// loggedMetrics is an object in the log, with a field for each metric.
+type loggedMetrics []*api.Metric
+
+func (all loggedMetrics) MarshalLogObject(to zapcore.ObjectEncoder) error {
+	for _, m := range all {
+		to.AddFloat64(m.Name, m.Value)
+	}
+	return nil
+}
+
 func (m *Machine) noteFigures(r *api.StepRow) {
 	f := &m.figures
 	if d := m.keeper.Digest(); !d.IsZero() {
@@ -33,8 +43,8 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	}
 	step, scores := m.sequence().At(int(r.Step)), api.SummaryOf(r)
 	f.Epoch = step.Epoch + 1
-	measured := lists.Map(scores.Measured.GetMetrics(), func(m *api.Metric) zap.Field { return zap.Float64(m.Name, m.Value) })
-	split, metrics := "test", zap.Dict("test_metrics", measured...)
+	measured := loggedMetrics(scores.Measured.GetMetrics())
+	split, metrics := "test", zap.Object("test_metrics", measured)
 	accuracy, loss := zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
 	switch {
 	case !step.Evaluation:
@@ -44,7 +54,7 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 		return
 	case step.Validation:
 		f.Validation = scores
-		split, metrics = "validation", zap.Dict("validation_metrics", measured...)
+		split, metrics = "validation", zap.Object("validation_metrics", measured)
 		accuracy, loss = zap.Float64("validation_accuracy", scores.Accuracy), zap.Float64("validation_loss", scores.Loss)
 	default:
 		f.Test = scores

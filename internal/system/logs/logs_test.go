@@ -20,7 +20,7 @@ var relays = []string{"internal/system/logs/logs.go", "ps/raftnode/logger.go", "
 
 // jsonTypes has the type that each of zap's constructors writes.
 var jsonTypes = map[string]string{
-	"String": "string", "Stringer": "string", "ByteString": "string", "Bool": "boolean", "Strings": "list", "Dict": "object", "Any": "any",
+	"String": "string", "Stringer": "string", "ByteString": "string", "Bool": "boolean", "Strings": "list", "Dict": "object", "Object": "object", "Any": "any",
 	"Int": "number", "Int64": "number", "Uint32": "number", "Uint64": "number", "Float64": "number", "Duration": "any",
 }
 

@@ -88,12 +88,12 @@ const notReached = "not reached"
 // PrintTimes prints the tables of `bench scaling --to-accuracy`.
 func PrintTimes(w io.Writer, t scaling.Times) error {
 	out := cli.Printer{To: w}
-	out.Printf("time to an accuracy of %s; %s, %s a worker%s\n\n", text.Percent(t.Accuracy),
+	out.Printf("time to %s; %s, %s a worker%s\n\n", t.Goal(),
 		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
 	rows := [][]string{{"RUN", "MODEL", "BATCH", "LOCAL STEPS", "WIRE", "EPOCHS", "BEST", "EPOCHS NEEDED"}}
 	for _, r := range t.Runs {
 		needed := cmp.Or(text.If(r.Needed > 0, fmt.Sprint(r.Needed)), notReached)
-		rows = append(rows, []string{runName(t, r.Folder), r.Model, fmt.Sprint(r.Batch), fmt.Sprint(r.LocalSteps), r.Wire, fmt.Sprint(r.Epochs), text.Percent(r.Best), needed})
+		rows = append(rows, []string{runName(t, r.Folder), r.Model, fmt.Sprint(r.Batch), fmt.Sprint(r.LocalSteps), r.Wire, fmt.Sprint(r.Epochs), t.Measure().Format(r.Best), needed})
 	}
 	out.Table(layout.Table{Second: "EPOCHS"}, rows)
 	out.Printf("\n")

@@ -33,8 +33,9 @@ type curveFlags struct {
 
 // A subject is a run's folder, or a job that may not have one yet.
 type subject struct {
-	dir  string
-	file *job.File // nil: the folder was named, and is only read
+	dir    string
+	file   *job.File // nil: the folder was named, and is only read
+	metric string    // of the goal
 }
 
 // curves returns the curve of each run and of each job with each number of local steps. It checks
@@ -53,6 +54,9 @@ func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Cu
 	}
 	if !slices.ContainsFunc(all, func(s subject) bool { return s.file != nil }) && len(f.localSteps)+len(f.sets) > 0 {
 		return nil, failure.Usagef("--local-steps and --set change job files, and a run keeps its settings: leave them out, or name the run's %s", rundir.JobFile)
+	}
+	if slices.ContainsFunc(all, func(s subject) bool { return s.metric != all[0].metric }) {
+		return nil, failure.Usagef("--to-accuracy is an R² for regression, and an accuracy for classification: name jobs of only one of the two")
 	}
 	for _, s := range all {
 		if slices.ContainsFunc(curves, func(known scaling.Curve) bool { return known.Run == s.dir }) {
@@ -104,8 +108,8 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 		if !rundir.IsRun(arg) || rundir.IsSweep(arg) {
 			return nil, failure.Usagef("%s is not a run: name a folder that `train` made for one job, or a job file", platform.Quote(arg))
 		}
-		_, err := curveOf(c.Context(), arg)
-		return []subject{{dir: filepath.Clean(arg)}}, err
+		curve, err := curveOf(c.Context(), arg)
+		return []subject{{dir: filepath.Clean(arg), metric: scaling.GoalMetric(curve.Recipe)}}, err
 	}
 	files, err := f.jobs(arg)
 	if err != nil {
@@ -123,7 +127,7 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 			return nil, failure.Usagef("%s: %w", platform.Quote(cmp.Or(arg, j.File.Name)), err)
 		}
 		own := filepath.Join(f.folder, j.File.Name+"-"+j.Recipe.Hash().String()[:8])
-		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file})
+		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file, scaling.GoalMetric(j.Recipe)})
 	}
 	return all, nil
 }
@@ -191,7 +195,8 @@ func curveOf(ctx context.Context, dir string) (c scaling.Curve, err error) {
 	}
 	epochs, err := run.History(ctx)
 	for _, e := range epochs {
-		c.Accuracies = append(c.Accuracies, cmp.Or(e.Validation(), e.Test()).GetAccuracy())
+		reached, _ := e.Deciding().Metric(scaling.GoalMetric(c.Recipe))
+		c.Accuracies = append(c.Accuracies, reached)
 	}
 	return c, err
 }

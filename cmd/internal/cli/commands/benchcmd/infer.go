@@ -11,6 +11,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -57,7 +58,7 @@ one in the network's paper.
 				}
 				all = append(all, o)
 			}
-			return measureInference(c, all, run.output)
+			return measureInference(c, all, file.kind, run.output)
 		},
 	}
 	c.Flags().StringSliceVar(&names, "model", []string{"resnet18", "resnet50", "mobilenet-v2"}, "networks to measure")
@@ -72,7 +73,7 @@ one in the network's paper.
 }
 
 // measureInference prints each network's result when it is ready.
-func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Output) error {
+func measureInference(c *cobra.Command, all []speed.InferOptions, kind target.Kind, output cli.Output) error {
 	for i, o := range all {
 		r, err := speed.Infer(c.Context(), o)
 		switch {
@@ -80,7 +81,7 @@ func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Out
 		case output == cli.JSON:
 			err = jsonout.Line(c.OutOrStdout(), r)
 		default:
-			err = errors.Join(printInference(c.OutOrStdout(), r, i == 0), printLayerTimes(c.OutOrStdout(), r.LayerTimes, r.Batch))
+			err = errors.Join(printInference(c.OutOrStdout(), r, kind, i == 0), printLayerTimes(c.OutOrStdout(), r.LayerTimes, r.Batch))
 		}
 		if err != nil {
 			return err
@@ -89,14 +90,14 @@ func measureInference(c *cobra.Command, all []speed.InferOptions, output cli.Out
 	return nil
 }
 
-func printInference(w io.Writer, r speed.InferResult, first bool) error {
+func printInference(w io.Writer, r speed.InferResult, kind target.Kind, first bool) error {
 	if !first {
 		if _, err := fmt.Fprintln(w); err != nil {
 			return err
 		}
 	}
 	return layout.Pairs(w, [][]string{
-		{"model", fmt.Sprintf("%s, %d×%d×%d, %d classes", r.Model, r.Input[0], r.Input[1], r.Input[2], r.Classes)},
+		{"model", fmt.Sprintf("%s, %d×%d×%d, %d %s", r.Model, r.Input[0], r.Input[1], r.Input[2], r.Classes, kind.Noun(r.Classes))},
 		{"threads", fmt.Sprint(r.Threads)},
 		{"kernels", fmt.Sprintf("%s, algorithm %s, precision %s", r.Implementation, r.Algorithm, r.Precision)},
 		{"images/s", fmt.Sprintf("%s (%s to %s) in batches of %d", text.Significant(r.ImagesPerSec), text.Significant(r.Min), text.Significant(r.Max), r.Batch)},

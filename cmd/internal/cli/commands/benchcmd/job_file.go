@@ -10,6 +10,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/lab/speed"
@@ -27,6 +28,7 @@ type jobFile struct {
 	path    string
 	input   nn.Shape
 	classes int
+	kind    target.Kind // of the job that was read
 }
 
 func (j *jobFile) flags(c *cobra.Command) {
@@ -111,6 +113,7 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 		return job.Recipe{}, nil, failure.Usage(err)
 	}
 	f.ApplyDefaults(d)
+	j.kind = d.Kind()
 	r := j.measurable(f.Recipe(d))
 	net, err := models.ForRecipe(r)
 	if err != nil {
@@ -119,11 +122,9 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 	return r, net, nil
 }
 
-// measurable returns a recipe with the input and the classes of the flags. It freezes no layer, and
-// has one label for each example, as the random batch does.
+// measurable returns a recipe with the input and the classes of the flags. It freezes no layer.
 func (j *jobFile) measurable(r job.Recipe) job.Recipe {
 	r.Weights.Freeze, r.Stages = nil, nil
-	r.Data.Target = ""
 	r.Data.Name = cmp.Or(r.Data.Name, "of --input and --classes")
 	r.Data.Classes = cmp.Or(j.classes, r.Data.Classes)
 	if j.input != (nn.Shape{}) {

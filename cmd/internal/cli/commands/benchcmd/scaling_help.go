@@ -40,7 +40,8 @@ changed. A worker's compute time, with the optimizer's update, is measured on
 this machine. Then a cluster of workers that sleep for that time measures the
 rest of a step, or --calculate derives it from the size of the traffic. A single
 worker is assumed to have no network traffic. Beside a file or a run, --model
-times another network, and assumes that it needs the same epochs.`
+times another network, and assumes that it needs the same epochs. For
+regression the goal is an R².`
 
 const scalingExamples = `  coordinator bench scaling --addr 192.168.1.20:7070 --data photos --pretrained --plot scaling.svg
   coordinator bench scaling --local examples/lenet.yaml

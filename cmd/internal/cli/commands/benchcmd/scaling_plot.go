@@ -5,7 +5,6 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/picture"
-	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/lab/scaling"
 )
@@ -45,7 +44,7 @@ func scalingPicture(r scaling.Result) picture.Scaling {
 
 func timesPicture(t scaling.Times) picture.Scaling {
 	return picture.Scaling{
-		Title:  fmt.Sprintf("Estimated training time to an accuracy of %s (logarithmic scale; lower is better)", text.Percent(t.Accuracy)),
+		Title:  fmt.Sprintf("Estimated training time to %s (logarithmic scale; lower is better)", t.Goal()),
 		Lines:  captions(t.Verdict),
 		Panels: t.Panels(),
 	}

@@ -40,13 +40,6 @@ func (c column) abridged(width int) column {
 
 func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }
 
-// leadingValue returns an evaluation's cell in a column with the words of apitext.Leading. If the column has
-// several metrics, a value that is not in per cent gets its name.
-func leadingValue(s *api.Scores, words string) string {
-	m := target.MetricNamed(s.Leading())
-	return text.If(!m.Share && m.Words != words, m.Words+" ") + apitext.Metric(s, m.Name)
-}
-
 // printJobs prints a table of at least one job. The usual columns are followed by the named keys
 // and, if automatic is true, by the settings that differ between the jobs.
 func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, automatic bool) error {
@@ -61,7 +54,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 	for i, s := range jobs {
 		rows = append(rows, []string{
 			printable.Text(s.GetJob()), s.GetPhase().Name(), text.Of(s.GetEpoch(), s.GetEpochs()), text.Of(s.GetStep(), s.GetSteps()),
-			apitext.TrainLoss(s), leadingValue(tests[i], leading), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
+			apitext.TrainLoss(s), apitext.LeadingValue(tests[i], leading), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}
 	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag"}
@@ -76,7 +69,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 		prefix, heading string
 		scores          []*api.Scores
 	}{{"validation_", "VAL ", validations}, {"pooled_", "POOLED ", pooled}} {
-		if more := columnOf(other.prefix+key, other.scores, func(s *api.Scores) string { return leadingValue(s, leading) }); more.hasOther("") {
+		if more := columnOf(other.prefix+key, other.scores, func(s *api.Scores) string { return apitext.LeadingValue(s, leading) }); more.hasOther("") {
 			add(more)
 			rows[0][testColumn], rows[0][len(rows[0])-1] = "TEST "+heading, other.heading+heading
 		}

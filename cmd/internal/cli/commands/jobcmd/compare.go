@@ -180,7 +180,7 @@ func (jobs comparison) pooled() (columns []column) {
 		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return apitext.Metric(s.Pooled(), metric) }))
 		interval := columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
 			v := s.GetCrossValidation()
-			return text.If(v != nil && apitext.Bounded(s.Pooled()) == metric, apitext.Interval(metric, v.GetLow(), v.GetHigh()))
+			return text.If(v.GetLow() < v.GetHigh() && apitext.Bounded(s.Pooled()) == metric, apitext.Interval(metric, v.GetLow(), v.GetHigh()))
 		})
 		if interval.hasOther("") {
 			columns = append(columns, interval)

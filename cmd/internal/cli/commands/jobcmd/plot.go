@@ -150,7 +150,7 @@ func printCurves(c *cobra.Command, out cli.Destination, drawn []picture.Run, los
 	}
 	for i, r := range drawn {
 		last := r.Loss[len(r.Loss)-1]
-		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), cmp.Or(losses[i], text.Loss(last.Y)), fmt.Sprint(len(r.Scores)), leadingValue(evaluated[i], metric)})
+		rows = append(rows, []string{r.Name, fmt.Sprint(int(last.X)), cmp.Or(losses[i], text.Loss(last.Y)), fmt.Sprint(len(r.Scores)), apitext.LeadingValue(evaluated[i], metric)})
 	}
 	if err := cli.Table(c.OutOrStdout(), rows); err != nil {
 		return err

@@ -306,7 +306,7 @@ func printSweeps(w io.Writer, sweeps []*api.SweepSummary) error {
 		r, test := s.GetRecord(), tests[i]
 		rows = append(rows, []string{
 			printable.Text(r.GetSweep()), printable.Text(r.GetOwner()), apitext.SweepPhase(r), text.Of(s.GetEndedTrials(), s.GetTrials()),
-			printable.Text(s.GetWinner().GetJob()), leadingValue(test, leading), apitext.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
+			printable.Text(s.GetWinner().GetJob()), apitext.LeadingValue(test, leading), apitext.Metric(test, job.MetricLoss), cli.TimeCell(w, r.GetSubmittedUnixNanos()),
 		})
 	}
 	return (&layout.Table{Optional: []string{"SUBMITTED", "LOSS", "WINNER", "OWNER"}}).Print(w, rows)
