@@ -35,7 +35,10 @@ func fitAxis(low, high float64, log bool) axis {
 		room := max(math.Pow(high/low, 0.04), 1.01)
 		return axis{low: low / room, high: high * room, log: true}
 	}
-	room := max(0.04*(high-low), math.Abs(high)/1000, 1e-9)
+	room := max(0.04*(high-low), math.Abs(high)/1000)
+	if room < math.SmallestNonzeroFloat32 { // all values are about 0
+		room = 1e-9
+	}
 	return axis{low: low - room, high: high + room}
 }
 

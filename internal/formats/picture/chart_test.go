@@ -72,3 +72,10 @@ func TestADivergedRunLeavesRoomForTheOthers(t *testing.T) {
 		t.Errorf("the only curve is cut off: %v", c)
 	}
 }
+
+func TestTinyErrorsFillTheirAxis(t *testing.T) {
+	line := NewChart([]Curve{{Line: Path{{1, 4e-12}, {2, 1e-12}}}}, Automatic).Strokes[0].Line
+	if height := line[1].Y - line[0].Y; height < 90 {
+		t.Errorf("the curve takes %v %% of the height", height)
+	}
+}
