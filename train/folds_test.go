@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -158,7 +159,7 @@ func frozen(t *testing.T) func(overrides ...string) job.File {
 		t.Fatal(err)
 	}
 	return func(overrides ...string) job.File {
-		return jobOf(append(overrides, "data=set", "data.folds=3", "model.weights=backbone", "model.freeze=[backbone]", "augment.flip=true")...)
+		return jobOf(append([]string{"data=set", "data.folds=3", "model.weights=backbone", "model.freeze=[backbone]", "augment.flip=true"}, overrides...)...)
 	}
 }
 
@@ -180,6 +181,30 @@ func TestFoldsOfAHeadNeedNoJobs(t *testing.T) {
 		if !slices.Equal(e.Logits, jobs.Examples[i].Logits) {
 			t.Errorf("%s has the logits %v, and from a job %v", e.File, e.Logits, jobs.Examples[i].Logits)
 		}
+	}
+}
+
+// TestFoldsOfNumbers checks that heads and jobs use each fold's own scales, and answer in the user's units.
+func TestFoldsOfNumbers(t *testing.T) {
+	jobOf, table := frozen(t), "file,rank,square\n"
+	files, _ := filepath.Glob("set/*/*/*.pgm")
+	for i, file := range files {
+		table += fmt.Sprintf("%s,%d,%d\n", filepath.ToSlash(file[len("set/"):]), 2000+i, i*i)
+	}
+	writeFile(t, "set/labels.csv", []byte(table))
+	const targets = "data.target_column=rank,square"
+	short, heads := crossValidate(t, jobOf(targets), train.Options{})
+	res, jobs := crossValidate(t, jobOf(targets, "early_stop.patience=9"), train.Options{})
+	if rundir.Exists(rundir.Job(short.Dir, job.FoldID(short.Job, 0))) || !reflect.DeepEqual(heads, jobs) || jobs.Calibration != nil {
+		t.Errorf("heads give %+v, and jobs %+v", heads, jobs)
+	}
+	s, err := runs.Open(rundir.Job(res.Dir, job.FoldID(res.Job, 0))).Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	jobs.Examples = slices.DeleteFunc(jobs.Examples, func(e folds.Example) bool { return e.Fold != 1 })
+	if got, want := jobs.Pooled().Measured.Targets[1].Rmse, s.Test().Measured.Targets[1].Rmse; math.Abs(got/want-1) > 1e-6 {
+		t.Errorf("the first fold has the RMSE %v, and its job %v", got, want)
 	}
 }
 

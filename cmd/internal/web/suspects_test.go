@@ -2,6 +2,8 @@ package web
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -52,6 +54,20 @@ func TestSuspectsOfSeveralLabels(t *testing.T) {
 	skip.Long(t)
 	_, p, link := foldsPage(t, `, label_separator: "|"`, "dark", "bright|light")
 	expect(t, p, get(link("suspects")), 200, "Pooled mAP", "Pooled exact match", "labelled dark", "suggested: bright, light", "a&amp;b5.png")
+}
+
+func TestErrorsAndSuspectsOfNumbers(t *testing.T) {
+	p, j, link := pageOf(t, trained(t, ", folds: 2, target_column: label", func(bright bool, i int) string {
+		return cmp.Or(text.If(i == 5, "-500.5"), text.If(bright, "40"), "30")
+	}))
+	p.Local = true
+	const obstacle = "the targets are numbers"
+	expect(t, p, get(link("suspects")), 200, "Pooled MAE", "95 % confidence interval", "labelled -500.5", "a&amp;b5.png", obstacle, "!ccuracy")
+	expect(t, p, get(link("mistakes")), 200, "Predicted against true values of label", "The largest errors", obstacle, `!id="class-names"`, "!ccuracy")
+	expect(t, p, get(link("network")), 200, "true: label 40.0", "!✗", "!examples right")
+	if _, err := correctableOf(j); !errors.Is(err, errNumbers) {
+		t.Errorf("a correction gets %v", err)
+	}
 }
 
 func TestMistakesOfTheFolds(t *testing.T) {

@@ -23,6 +23,7 @@ type canvas interface {
 	line(Path, style)
 	band(outline Path, c color.RGBA) // translucent
 	write(f face, c color.RGBA, a anchor, x, y int, s string)
+	upward(f face, c color.RGBA, x, y int, s string)
 	encode() ([]byte, error)
 }
 
@@ -85,6 +86,12 @@ func (v *svg) write(f face, c color.RGBA, a anchor, x, y int, s string) {
 	_ = xml.EscapeText(&escaped, []byte(printable.Text(s))) // a buffer cannot fail
 	v.b = fmt.Appendf(v.b, `<text x="%d" y="%d" fill="%s" font-size="%d" font-weight="%s" text-anchor="%s">%s</text>`+"\n",
 		x, y, hex(c), f.size, f.weight, []string{"start", "middle", "end"}[a], &escaped)
+}
+
+func (v *svg) upward(f face, c color.RGBA, x, y int, s string) {
+	v.b = fmt.Appendf(v.b, `<g transform="translate(%d %d) rotate(-90)">`, x, y)
+	v.write(f, c, start, 0, 0, s)
+	v.b = append(v.b, "</g>\n"...)
 }
 
 func (v *svg) encode() ([]byte, error) { return append(v.b, "</svg>\n"...), nil }

@@ -29,9 +29,10 @@ type ParityPanel struct {
 // Encode draws the picture in one of Formats.
 func (p Parity) Encode(format string) ([]byte, error) {
 	const cellHeight = plotTop + plotHeight + 4*lineHeight
+	const yLabel = "predicted"
 	fonts, panels, labels := tools(), lists.Map(p.Panels, ParityPanel.panel), 0
 	for _, one := range panels {
-		labels = max(labels, one.labelsWidth(fonts.text))
+		labels = max(labels, lineHeight+one.labelsWidth(fonts.text))
 	}
 	cellWidth := labels + plotHeight + sheetMargin
 	columns := min(len(panels), max(3, int(math.Ceil(math.Sqrt(float64(len(panels)))))))
@@ -47,6 +48,7 @@ func (p Parity) Encode(format string) ([]byte, error) {
 		left := sheetMargin + labels + i%columns*cellWidth
 		s.top, one.title = f.height()+i/columns*cellHeight, fit(fonts.title, one.title, plotHeight)
 		s.panel(one, left-one.labelsWidth(fonts.text), left+plotHeight)
+		s.upward(fonts.text, pale, left-one.labelsWidth(fonts.text)-lineHeight/2, s.top+plotTop+(plotHeight+width(fonts.text, yLabel))/2, yLabel)
 		s.write(fonts.text, ink, middle, left+plotHeight/2, s.top+plotTop+plotHeight+40+lineHeight, fit(fonts.text, p.Panels[i].Caption, cellWidth))
 	}
 	return s.encode()
@@ -61,7 +63,7 @@ func (p ParityPanel) panel() panel {
 	values = finitePoints(values)
 	a := axisAround(values)
 	square := plane{x: a, y: a}
-	drawn := panel{title: p.Title, xLabel: "true → and predicted ↑", cloud: cloudOf(square.places(values))}
+	drawn := panel{title: p.Title, xLabel: "true", cloud: cloudOf(square.places(values))}
 	ticks := preciseTicks(a)
 	for i, t := range ticks {
 		at := square.place(Point{t.At, t.At})

@@ -67,3 +67,21 @@ func TestRasterPixels(t *testing.T) {
 		}
 	}
 }
+
+func TestParityOfManyPoints(t *testing.T) {
+	var p ParityPanel
+	for i := range 100_000 {
+		truth := 2000 + float64(i)*1e-7
+		p.Truth, p.Predicted = append(p.Truth, truth), append(p.Predicted, truth+0.01)
+	}
+	drawn, points := p.panel(), 0.0
+	for _, s := range drawn.cloud {
+		points += s.points
+		if s.X > 50 || s.Y > 50 {
+			t.Fatalf("a prediction that is too high is at %v, not at the top left", s.Point)
+		}
+	}
+	if points != 100_000 || len(drawn.cloud) > 200 || drawn.YTicks[1].Label != "2000.005" {
+		t.Errorf("%d spots have %v points, with the ticks %v", len(drawn.cloud), points, drawn.YTicks)
+	}
+}

@@ -213,7 +213,7 @@ let choice;
 const chooserPart = name => /** @type {HTMLElement} */ (byID("chooser-" + name));
 const chooserFilter = () => /** @type {HTMLInputElement} */ (chooserPart("filter"));
 const isChoosing = () => choice !== undefined;
-const choosesSeveral = () => byID("corrections")?.dataset.several === "true";
+const chooserMode = () => byID("corrections")?.dataset.several === "true" ? chooseMany : chooseOne;
 const allClassNames = () => [...document.querySelectorAll("#class-names option")].map(option => option.textContent ?? "");
 /** @returns {HTMLElement | null} */
 const markedClass = () => chooserPart("list").querySelector(".marked");
@@ -224,8 +224,8 @@ const searchable = text => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerC
 function openChooser(classes, done) {
   choice = { chosen: new Set(classes), done };
   chooserFilter().value = "";
-  chooserPart("list").ariaMultiSelectable = String(choosesSeveral());
-  chooserPart("save").hidden = !choosesSeveral();
+  chooserPart("list").ariaMultiSelectable = String(chooserMode().multiple);
+  chooserPart("save").hidden = !chooserMode().multiple;
   byID("chooser")?.removeAttribute("hidden");
   listClasses();
   chooserFilter().focus();
@@ -251,7 +251,7 @@ function listClasses() {
     if (at < 0) return;
     const option = Object.assign(document.createElement("div"), { id: `class-${number}`, role: "option", textContent: name });
     option.dataset.number = String(number);
-    if (choosesSeveral()) option.ariaChecked = String(choice?.chosen.has(String(number)));
+    option.ariaChecked = chooserMode().checked(String(number));
     ranks[searchable(name) === wanted ? 0 : 1 + Math.sign(at)].push(option);
   });
   const list = document.createDocumentFragment();
@@ -266,25 +266,50 @@ function markClass(option) {
   option?.classList.add("marked");
   option?.scrollIntoView({ block: "nearest" });
   chooserFilter().setAttribute("aria-activedescendant", option?.id ?? "");
-  let hint = "Click a class, or type its name or use ↑ ↓, and press Enter.";
-  if (!chooserPart("list").firstChild) hint = "No class has this name. For a new class, first add a photo of it to the data set, and train again.";
-  else if (choosesSeveral()) {
-    const names = allClassNames();
-    const chosen = [...choice?.chosen ?? []].map(number => names[Number(number)]).join(", ");
-    hint = `Chosen: ${chosen || "no label"}. ${option ? "Enter ticks or unticks the marked class." : "Type or use ↑ ↓ to tick classes. Enter saves."}`;
-  }
-  setText(chooserPart("hint"), hint);
+  const unknown = "No class has this name. For a new class, first add a photo of it to the data set, and train again.";
+  setText(chooserPart("hint"), chooserPart("list").firstChild ? chooserMode().hint(option) : unknown);
 }
 
 /** @param {string | undefined} number */
 function pickClass(number) {
-  if (!choice || number === undefined) return;
-  if (!choosesSeveral()) return finishChoice([number]);
-  if (!choice.chosen.delete(number)) choice.chosen.add(number);
-  chooserFilter().value = "";
-  listClasses();
-  byID(`class-${number}`)?.scrollIntoView({ block: "nearest" });
+  if (choice && number !== undefined) chooserMode().pick(number, choice.chosen);
 }
+
+/**
+ * @typedef {object} ChooserMode
+ * @property {boolean} multiple
+ * @property {(number: string) => string | null} checked
+ * @property {(marked: Element | null) => string} hint
+ * @property {(number: string, chosen: Set<string>) => void} pick
+ * @property {() => void} enter with an empty search and no mark
+ */
+
+/** @type {ChooserMode} */
+const chooseOne = {
+  multiple: false,
+  checked: () => null,
+  hint: () => "Click a class, or type its name or use ↑ ↓, and press Enter.",
+  pick: number => finishChoice([number]),
+  enter() {},
+};
+
+/** @type {ChooserMode} */
+const chooseMany = {
+  multiple: true,
+  checked: number => String(choice?.chosen.has(number)),
+  hint(marked) {
+    const names = allClassNames();
+    const chosen = [...choice?.chosen ?? []].map(number => names[Number(number)]).join(", ");
+    return `Chosen: ${chosen || "no label"}. ${marked ? "Enter ticks or unticks the marked class." : "Type or use ↑ ↓ to tick classes. Enter saves."}`;
+  },
+  pick(number, chosen) {
+    if (!chosen.delete(number)) chosen.add(number);
+    chooserFilter().value = "";
+    listClasses();
+    byID(`class-${number}`)?.scrollIntoView({ block: "nearest" });
+  },
+  enter: () => finishChoice(),
+};
 
 function finishChoice(classes = [...choice?.chosen ?? []]) {
   choice?.done(classes);
@@ -302,7 +327,7 @@ function steerChooser(event) {
   else if (event.key === "ArrowUp") markClass(marked?.previousElementSibling ?? list.lastElementChild);
   else if (event.key !== "Enter") return;
   else if (marked) pickClass(marked.dataset.number);
-  else if (choosesSeveral() && !chooserFilter().value && !event.repeat) finishChoice();
+  else if (!chooserFilter().value && !event.repeat) chooserMode().enter();
   event.preventDefault();
 }
 

@@ -92,8 +92,17 @@ func (r numberComparison) print(w io.Writer) error {
 	return out.Err
 }
 
+// score begins with the figure that the test compares.
 func (r numberComparison) score(m *contender) string {
-	return text.If(len(r.Targets) > 1, "mean ") + apitext.Listed(apitext.Figures(r.scores[m]), ", ")
+	figures := apitext.Listed(apitext.Figures(r.scores[m]), ", ")
+	if len(r.Targets) == 1 {
+		return figures
+	}
+	sum := 0.0
+	for _, t := range r.Targets {
+		sum += map[*contender]float64{r.older: t.Old.MAE, r.newer: t.New.MAE}[m] / t.Unit
+	}
+	return fmt.Sprintf("MAE %.4f standard deviations, mean %s", sum/float64(len(r.Targets)), figures)
 }
 
 func (r numberComparison) difference() string {

@@ -71,7 +71,7 @@ func (r numberEvaluation) print(w io.Writer) error {
 		printTargets(&out, r.ofGroups)
 	}
 	if len(r.Mistakes) > 0 {
-		out.Printf("\nthe largest errors%s; check whether the true values are right\n", text.If(len(r.targets) > 1, ", in standard deviations"))
+		out.Printf("\nthe largest errors%s; check whether the true values are right\n", text.If(len(r.targets) > 1, " for their target's spread"))
 		rows := [][]string{{"EXAMPLE", "TARGET", "TRUE", "PREDICTED", "ERROR"}}
 		for _, m := range r.Mistakes {
 			miss := r.network.Miss(m)
@@ -150,7 +150,7 @@ type targetScoreJSON struct {
 	MAEInterval  []float64 `json:"mae_interval,omitempty"`
 	RMSEInterval []float64 `json:"rmse_interval,omitempty"`
 	R2Interval   []float64 `json:"r2_interval,omitempty"`
-	Shift        float64   `json:"largest_change,omitempty"`
+	Shift        *float64  `json:"largest_change,omitempty"`
 }
 
 func targetScoreOf(t inspect.TargetScore) targetScoreJSON {
@@ -176,15 +176,17 @@ type worstJSON struct {
 
 type answeredValueJSON struct {
 	Name      string  `json:"name"`
-	Predicted float64 `json:"value"`
+	Predicted float64 `json:"predicted_value"`
 	Truth     float64 `json:"true_value"`
 }
 
 func (r numberEvaluation) json(bool) EvaluationJSON {
 	j := r.commonJSON()
 	j.Targets = lists.Map(r.targets, targetScoreOf)
-	for i, shift := range r.Shifts {
-		j.Targets[i].Shift = shift
+	if r.Changed != nil {
+		for i, shift := range r.Shifts {
+			j.Targets[i].Shift = &shift
+		}
 	}
 	if r.ofGroups != nil {
 		j.Groups = &groupMeansJSON{r.groupedBy, len(r.ofGroups[0].Truth), lists.Map(r.ofGroups, targetScoreOf)}
