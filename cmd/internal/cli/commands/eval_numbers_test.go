@@ -15,6 +15,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/internal/test/skip"
 )
 
 // writeMeasured writes n images, two for each patient, with a table of their brightness in two units. With swapped, the
@@ -62,8 +63,8 @@ func TestEvaluateNumbers(t *testing.T) {
 	if year.R2 < 0.8 || year.MAEInterval[0] >= year.MAE || worst.File != "p32_1.pgm" || worst.Values[0].Truth != -4e-6 || other.Groups.Groups != 15 {
 		t.Errorf("other images: %+v", other.RegressionJSON)
 	}
-	if turned := printedAs[modelcmd.EvaluationJSON](t, "model eval good --data new --target-column =<year>,size"); !slices.Equal(turned.TestTargets, other.TestTargets) {
-		t.Errorf("columns in another order give %+v, want %+v", turned.TestTargets, other.TestTargets)
+	if turned := printedAs[modelcmd.EvaluationJSON](t, "model eval good --data new --target-column =<year>,size"); !slices.Equal(turned.Worst[0].Values, worst.Values) {
+		t.Errorf("columns in another order give %+v, want %+v", turned.Worst[0].Values, worst.Values)
 	}
 	if plot, err := os.ReadFile("plot.svg"); err != nil || !bytes.Contains(plot, []byte("=&lt;year&gt;")) || !bytes.Contains(plot, []byte(">-2e-06<")) {
 		t.Errorf("the plot lacks a name or a tick: %v", err)
@@ -89,5 +90,21 @@ func TestEvaluateNumbers(t *testing.T) {
 	}
 	if suspects, err := os.ReadFile(pooled.SuspectsFile); err != nil || !bytes.HasPrefix(suspects, []byte("file,target,label,suggested,score\np82_1.pgm,size,-4e-06,")) {
 		t.Errorf("the suspects are %s: %v", suspects, err)
+	}
+}
+
+func TestFoldsOfNumbersOnACluster(t *testing.T) {
+	skip.Long(t)
+	address, natsURL := served(t)
+	startWorker(t, address, natsURL)
+	t.Chdir(t.TempDir())
+	writeMeasured(t, "own", 30, false)
+	must(t, os.WriteFile("job.yaml", []byte("name: cv\nmodel: {layers: [{type: gap}, {type: linear, out: 1}]}\nbatch: 8\nepochs: 2\n"), 0o644))
+	const settings = "job.yaml --data own --target-column size --folds 2"
+	local := printedAs[runs.Result](t, "train --out local --job "+settings).CrossValidation
+	says(t, 0, "job submit "+settings+" --watch --addr "+address, "pooled MAE")
+	remote := printedAs[modelcmd.EvaluationJSON](t, "model eval cv --addr "+address)
+	if !maps.Equal(remote.PooledMetrics, local.Metrics) || !slices.Equal(remote.Targets[0].MAEInterval, local.Intervals["mae"]) {
+		t.Errorf("the cluster has %+v, and the run %+v", remote.Targets, local)
 	}
 }
