@@ -115,7 +115,7 @@ func (v *visit) mayCorrect() error {
 	return nil
 }
 
-// needClasses returns errNumbers for a regression job, because a table of corrections has only classes.
+// needClasses returns errNumbers for a regression job, because a table of corrections cannot change a number.
 func needClasses(j *api.JobStatus) error {
 	if dataOf(j).Kind().Has(target.Classes) {
 		return nil

@@ -2,13 +2,11 @@ package modelcmd
 
 import (
 	"errors"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
 	"convoy/inspect"
-	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -19,9 +17,7 @@ import (
 // calibrated file for it, and a run's may have been deleted.
 func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
 	t.SetCalibration(card.Calibration{})
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && s.status(c) == nil { // a calibrated file has no status of its own
-		s.run = runs.Open(dir)
-	}
+	s.run = runAround(t, s.run)
 	if s.run != nil {
 		err = runs.CalibrateByFolds(c.Context(), s.run, t)
 	}

@@ -1,14 +1,11 @@
 package modelcmd
 
 import (
-	"path/filepath"
-
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
 	"convoy/inspect"
 	"convoy/inspect/folds"
-	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -18,9 +15,7 @@ import (
 // heldOutScores returns the logits of the folds and their corrected predictions, for a network whose set has no
 // test split. If there are none, that is an error unless the user has named the set.
 func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *folds.HeldOut, err error) {
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
-		s.run = runs.Open(dir)
-	}
+	s.run = runAround(t, s.run)
 	var h *folds.HeldOut
 	if s.status(c) != nil && t.TrainedOn(s.set.Manifest) && f.precision == "" {
 		if h, err = runs.HeldOutOf(c.Context(), s.run, t); err != nil {

@@ -211,15 +211,22 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, e
 	})
 }
 
+// runAround returns the run whose folder has the network's file, such as its calibrated one, and otherwise named.
+// The File of a cluster's network is only its job's ID.
+func runAround(t *inspect.Trained, named runs.Run) runs.Run {
+	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && rundir.Exists(t.File) {
+		return runs.Open(dir)
+	}
+	return named
+}
+
 // ownSet returns the data set that a network was trained on, with the corrections that were made since.
 func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run) (*data.Set, error) {
 	set, err := t.Set()
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) { // also for its calibrated file
-		run = runs.Open(dir)
-	}
+	run = runAround(t, run)
 	return inputs.Opener(c, nil).Like(c.Context(), run).Amended(c.Context(), set, f.data.Reading.Source(job.Source{}))
 }
 
