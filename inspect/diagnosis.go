@@ -89,7 +89,7 @@ func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independe
 		r.ROC = measure.NewROC(probabilities(class), func(i int) bool { return slices.Contains(labels[i], int32(class)) })
 		if r.ROC != nil {
 			r.AUC = &Estimate{Value: r.ROC.AUC()}
-			if low, high, ok := r.ROC.DeLong(); ok && independent {
+			if low, high, ok := r.ROC.Interval(); ok && independent {
 				r.AUC.Interval = []float64{low, high}
 			}
 		}

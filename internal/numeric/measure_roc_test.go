@@ -27,9 +27,48 @@ func TestROCEqualsScikitLearn(t *testing.T) {
 	if !slices.Equal(r.Corners(), want) {
 		t.Errorf("corners %v, want %v", r.Corners(), want)
 	}
-	if low, high, ok := r.DeLong(); math.Abs(r.AUC()-0.7976190476190477) > 1e-15 || math.Abs(low-0.5404579077634081) > 1e-15 || high != 1 || !ok {
-		t.Errorf("AUC %v, from %v to %v", r.AUC(), low, high)
+	if low := r.AUC() - 1.96*math.Sqrt(r.Variance()); math.Abs(r.AUC()-0.7976190476190477) > 1e-15 || math.Abs(low-0.5404579077634081) > 1e-15 {
+		t.Errorf("AUC %v, from %v", r.AUC(), low)
 	}
+}
+
+func TestIntervalCoversTheAUC(t *testing.T) {
+	const trials = 1000
+	random := rand.New(rand.NewPCG(1, 2))
+	normal := func(spread float64) func(auc float64) float64 {
+		return func(auc float64) float64 {
+			return spread*random.NormFloat64() + math.Erfinv(2*auc-1)*math.Sqrt(2+2*spread*spread)
+		}
+	}
+	plainOrHidden := func(auc float64) float64 {
+		return random.NormFloat64() + 20*math.Floor(random.Float64()+2*auc-1)
+	}
+	least := trials
+	for shape, positive := range []func(float64) float64{normal(1), normal(2), normal(0.5), plainOrHidden} {
+		for _, sizes := range [][2]int{{5, 5}, {5, 50}, {10, 90}, {20, 20}, {30, 100}} {
+			for _, auc := range []float64{0.6, 0.8, 0.95, 0.99} {
+				covered, width, scores := 0, 0.0, make([]float64, sizes[0]+sizes[1])
+				for range trials {
+					for i := range scores {
+						scores[i] = random.NormFloat64()
+						if i < sizes[0] {
+							scores[i] = positive(auc)
+						}
+					}
+					low, high, _ := measure.NewROC(scores, func(i int) bool { return i < sizes[0] }).Interval()
+					width += (high - low) / trials
+					if low <= auc && auc <= high {
+						covered++
+					}
+				}
+				least = min(least, covered)
+				if covered < trials*9/10 || width > 1.6/math.Sqrt(float64(sizes[0])) {
+					t.Errorf("shape %d, %v examples, AUC %v: %d of %d intervals cover it, with a width of %.2f", shape, sizes, auc, covered, trials, width)
+				}
+			}
+		}
+	}
+	t.Logf("at least %d of %d", least, trials)
 }
 
 func TestAUCCountsPairs(t *testing.T) {
@@ -58,9 +97,7 @@ func TestUndefinedROC(t *testing.T) {
 	if measure.NewROC(scores, func(int) bool { return true }) != nil || measure.NewROC(scores, func(int) bool { return false }) != nil {
 		t.Error("examples of one side have a curve")
 	}
-	for name, positive := range map[string]func(int) bool{"a perfect ranking": func(i int) bool { return i > 1 }, "one positive": func(i int) bool { return i == 1 }} {
-		if _, _, ok := measure.NewROC(scores, positive).DeLong(); ok {
-			t.Errorf("%s has an interval", name)
-		}
+	if _, _, ok := measure.NewROC(scores, func(i int) bool { return i == 1 }).Interval(); ok {
+		t.Error("one positive example has an interval")
 	}
 }

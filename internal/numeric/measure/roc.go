@@ -3,6 +3,8 @@ package measure
 import (
 	"math"
 	"slices"
+
+	"convoy/internal/numeric/fmath"
 )
 
 // A ROC is the receiver operating characteristic of one class against all others.
@@ -82,10 +84,45 @@ func (r *ROC) AUC() float64 {
 	return float64(halves) / (2 * r.positives * r.negatives)
 }
 
-// DeLong returns the 95 % confidence interval of the AUC of independent examples (DeLong, DeLong and
-// Clarke-Pearson, 1988). There is none if a side has one example, or if the estimated variance is 0, as it is
-// for an AUC of 1.
-func (r *ROC) DeLong() (low, high float64, ok bool) {
+// Interval returns the 95 % confidence interval of the AUC of independent examples. There is none if a side
+// has one example.
+//
+// It spans two intervals. DeLong's, on the logit scale, suits any distribution of the scores, but is too
+// narrow if few pairs are in the wrong order. Newcombe's score interval assumes a distribution, so it holds
+// even for an AUC of 1.
+func (r *ROC) Interval() (low, high float64, ok bool) {
+	if min(r.positives, r.negatives) < 2 {
+		return 0, 0, false
+	}
+	auc := r.AUC()
+	low, high = r.scoreBound(auc, 0), r.scoreBound(auc, 1)
+	if variance := r.Variance(); variance > 0 {
+		odds, factor := (1-auc)/auc, fmath.Exp(twoSided*math.Sqrt(variance)/(auc*(1-auc)))
+		low, high = min(low, 1/(1+float64(odds*factor))), max(high, 1/(1+odds/factor))
+	}
+	return low, high, true
+}
+
+// scoreBound returns the true AUC, on the way to end, from which the observed one is twoSided deviations
+// away. The variance is Hanley and McNeil's, with the mean size of both sides (Newcombe, 2006).
+func (r *ROC) scoreBound(auc, end float64) float64 {
+	inside, others := auc, float64((r.positives+r.negatives)/2)-1
+	continuity := 0.25 / min(r.positives, r.negatives) // half the effect of one example that is ranked by chance
+	for range 50 {
+		a := float64((inside + end) / 2)
+		variance := a * (1 - a) * (1 + float64(others*((1-a)/(2-a)+a/(1+a)))) / (r.positives * r.negatives)
+		if math.Abs(a-auc)-continuity <= twoSided*math.Sqrt(variance) {
+			inside = a
+		} else {
+			end = a
+		}
+	}
+	return inside
+}
+
+// Variance estimates the variance of the AUC (DeLong, DeLong and Clarke-Pearson, 1988). Each side needs two
+// examples.
+func (r *ROC) Variance() float64 {
 	auc := r.AUC()
 	var positivesAbove, negativesAbove, ofPositives, ofNegatives float64
 	for _, s := range r.steps {
@@ -97,9 +134,5 @@ func (r *ROC) DeLong() (low, high float64, ok bool) {
 		positivesAbove += positives
 		negativesAbove += negatives
 	}
-	if min(r.positives, r.negatives) < 2 || ofPositives+ofNegatives == 0 {
-		return 0, 0, false
-	}
-	margin := float64(twoSided * math.Sqrt(ofPositives/(r.positives*(r.positives-1))+ofNegatives/(r.negatives*(r.negatives-1))))
-	return max(0, auc-margin), min(1, auc+margin), true
+	return ofPositives/(r.positives*(r.positives-1)) + ofNegatives/(r.negatives*(r.negatives-1))
 }
