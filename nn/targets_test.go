@@ -34,6 +34,11 @@ func TestLossesWithTargetsArePyTorchs(t *testing.T) {
 		if c.Sets != nil {
 			loss = BinaryCrossEntropy{c.Smoothing}
 		}
+		for _, l := range []Regression{SquaredError, AbsoluteError, Huber} {
+			if c.Name == l.String() {
+				loss = l
+			}
+		}
 		p, params := passingOn(t, loss, 4)
 		p.SetTargets(c.Targets)
 		grad := make([]float32, len(params))

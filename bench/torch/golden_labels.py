@@ -1,7 +1,7 @@
-"""Writes the golden cases for several labels and rare classes: PyTorch's losses and gradients in float64, and
+"""Writes the golden cases for several labels, rare classes and regression: PyTorch's losses and gradients in float64, and
 scikit-learn's metrics.
 
-  ./python golden_labels.py ../../nn/testdata/losses.json ../../internal/numeric/testdata/metrics.json"""
+  ./python golden_labels.py ../../nn/testdata/losses.json ../../internal/numeric/testdata/{metrics,regression}.json"""
 import json
 import sys
 from typing import Any
@@ -82,6 +82,37 @@ def several_labels(name: str, examples: int, shares: list[float], choosing: bool
     }
 
 
+def regression_loss(name: str, loss: torch.nn.Module) -> Case:
+    """The residuals include 0 and ±1, where the losses change their form."""
+    numbers = np.array([[0, 1, -1, 0.5], [2.25, -3, 0.125, 40], [-0.75, 0, 0, 1]])
+    x = torch.tensor(np.array([[0, 2, -2, 0.25], [0, 1, 1, -1], [1e4, 0.5, -0.875, 1]]), requires_grad=True)
+    labels = [0, 2, 1]
+    losses = torch.stack([loss(x[i], torch.tensor(numbers[label])) for i, label in enumerate(labels)])
+    losses.sum().backward()
+    assert x.grad is not None
+    return {
+        "name": name, "numbers": numbers.ravel().tolist(), "logits": x.ravel().tolist(), "labels": labels,
+        "losses": losses.tolist(), "gradient": x.grad.ravel().tolist(),
+    }
+
+
+def regression(name: str, means: list[float], stds: list[float]) -> Case:
+    """The scores are standardised. A deviation of 0 gives a constant target."""
+    true = random.exponential(size=(10, len(means))).round(3)
+    scores = ((true + random.normal(size=true.shape) / 2) * 64).round() / 64
+    scales = [std or 1 for std in stds]
+    true, predicted = true * stds + means, scores * scales + means
+    median, mean = (np.broadcast_to(guess, true.shape) for guess in (np.median(true, 0), true.mean(0)))
+    return {
+        "name": name, "numbers": true.tolist(), "scores": scores.tolist(), "scales": [{"mean": m, "std": s} for m, s in zip(means, scales)],
+        "values": {
+            "mae": metrics.mean_absolute_error(true, predicted), "rmse": metrics.root_mean_squared_error(true, predicted),
+            "r2": metrics.r2_score(true, predicted),
+        },
+        "baselines": {"mae": metrics.mean_absolute_error(true, median), "rmse": metrics.root_mean_squared_error(true, mean)},
+    }
+
+
 def write(path: str, cases: list[Case]) -> None:
     with open(path, "w") as f:
         f.write("[\n" + ",\n".join(json.dumps(c, separators=(",", ":")) for c in cases) + "\n]\n")
@@ -93,9 +124,17 @@ write(sys.argv[1], [
     loss_case("binary, smoothed and mixed", True, WEIGHTS, 0.125, mixed=True),
     loss_case("weighted", False, WEIGHTS),
     loss_case("weighted and mixed", False, WEIGHTS, mixed=True),
+    regression_loss("squared-error", torch.nn.MSELoss()),
+    regression_loss("absolute-error", torch.nn.L1Loss()),
+    regression_loss("huber", torch.nn.HuberLoss()),
 ])
 write(sys.argv[2], [
     one_label(),
     several_labels("more classes than a float has bits", 10, [0.4] * 25 + [0, 0], choosing=False),
     several_labels("chosen thresholds", 60, [0.5, 0.2, 0.04, 1, 0.9, 0, 0.3], choosing=True),
+])
+write(sys.argv[3], [
+    regression("tiny", [1e-6], [1e-7]),
+    regression("far from 0", [2e9], [5]),
+    regression("three targets", [0, -50, 4], [1, 20, 0]),
 ])

@@ -38,7 +38,11 @@ func (s Scale) Restore(score float32) float64 { return float64(float64(score)*s.
 func (s Scale) Format(value float64) string {
 	last := exponent(s.Std) - 2
 	if last >= -6 && math.Abs(value) < 1e15 {
-		return strconv.FormatFloat(value, 'f', max(0, -last), 64)
+		digits := strconv.FormatFloat(value, 'f', max(0, -last), 64)
+		if strings.Trim(digits, "-0.") == "" {
+			return strings.TrimPrefix(digits, "-")
+		}
+		return digits
 	}
 	return strconv.FormatFloat(value, 'e', min(max(exponent(value)-last, 2), 15), 64)
 }
