@@ -3,6 +3,8 @@ package job
 import (
 	"fmt"
 
+	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/nn"
 )
 
@@ -35,4 +37,25 @@ func (e Evaluation) fits(height, width int) (key string, err error) {
 		return "evaluation.shift", fmt.Errorf(hidden, "evaluation.shift", e.Shift, height, width, side)
 	}
 	return "", nil
+}
+
+// These are the values of File.Thresholds.
+const (
+	ThresholdsSignificant = "significant"
+	ThresholdsBest        = "best"
+)
+
+// chooseThresholds leaves the record of a run alone, because its thresholds may have decided an early stop.
+func (f *File) chooseThresholds(d Data) {
+	if d.Val > 0 && d.Kind().Has(target.Thresholds) && f.Thresholds == "" && !f.isRecord() {
+		choose(f, OriginData, "thresholds", &f.Thresholds, ThresholdsSignificant)
+	}
+}
+
+// Validated returns the result of a validation's answers, with the thresholds that they choose.
+func (r Recipe) Validated(answers []float32) measure.Result {
+	if r.Thresholds == ThresholdsSignificant {
+		return r.Data.Answers().Choosing(answers)
+	}
+	return r.Data.Answers().Maximising(answers)
 }

@@ -135,5 +135,6 @@ func (f *File) ApplyDefaults(d Data) {
 	}
 	f.chooseMetric(d)
 	f.chooseNoBest(d)
+	f.chooseThresholds(d)
 	f.chooseTemperature()
 }

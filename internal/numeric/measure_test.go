@@ -3,6 +3,7 @@ package numeric_test
 import (
 	"encoding/json"
 	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
@@ -49,7 +50,7 @@ func TestMetricsAreScikitLearns(t *testing.T) {
 		answers := answersOf(f, c.Classes, c.Scores)
 		r := f.Of(answers, nil)
 		if c.Choosing {
-			r = f.Choosing(answers)
+			r = f.Maximising(answers)
 		}
 		if !f.Valid(answers) || !slices.Equal(r.Thresholds, c.Thresholds) || len(r.Values()) != len(c.Values) {
 			t.Errorf("%s: %v at the thresholds %v, want %v", c.Name, r.Values(), r.Thresholds, c.Thresholds)
@@ -76,7 +77,7 @@ func TestThresholdSeparatesNeighbouringScores(t *testing.T) {
 	for _, low := range []float32{1, math.Nextafter32(1, 2), 0, -math.SmallestNonzeroFloat32} {
 		classes := slices.Repeat([][]int32{{0}, {}}, leastToChoose)
 		scores := slices.Repeat([][]float32{{math.Nextafter32(low, 2)}, {low}}, leastToChoose)
-		if r := f.Choosing(answersOf(f, classes, scores)); r.ByClass[0].F1() != 1 {
+		if r := f.Maximising(answersOf(f, classes, scores)); r.ByClass[0].F1() != 1 {
 			t.Errorf("above %v: %+v", low, r)
 		}
 	}
@@ -99,6 +100,31 @@ func TestAnswersThatPutCannotWrite(t *testing.T) {
 			if f.Valid(answers) {
 				t.Errorf("%v are valid for %+v", answers, f)
 			}
+		}
+	}
+}
+
+// The scores are calibrated logits plus a bias, as class weights or a short training give them one.
+func TestThresholdsLeaveOneHalfOnlyOnEvidence(t *testing.T) {
+	random, f := rand.New(rand.NewPCG(1, 2)), target.Several.Form(1)
+	for _, c := range []struct {
+		examples    int
+		bias        float64
+		least, most int
+	}{{16, 0, 0, 5}, {160, 0, 0, 10}, {160, -4, 95, 100}, {160, 5, 90, 100}} {
+		moved, answers := 0, make([]float32, 2*c.examples)
+		for range 100 {
+			for row := range slices.Chunk(answers, 2) {
+				has := random.IntN(2)
+				score := 2.5*(random.NormFloat64()+2.5*(float64(has)-0.5)) + c.bias
+				measure.PutScores(row, make([]int32, has), []float32{float32(score)})
+			}
+			if f.Choosing(answers).Thresholds[0] != 0 {
+				moved++
+			}
+		}
+		if moved < c.least || moved > c.most {
+			t.Errorf("%+v: %d of 100 thresholds have moved", c, moved)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"convoy/api"
 	"convoy/cluster/state"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/measure"
 	"convoy/job"
 )
 
@@ -18,7 +17,7 @@ import (
 // Measure is an action: call Run in the background, and give its result to the machine.
 type Measure struct {
 	row        *api.StepRow // only names the request
-	form       measure.Form
+	recipe     *job.Recipe
 	step       job.Step
 	answers    [][]float32 // in the order of the examples
 	buffers    []*floats.Buffer
@@ -37,7 +36,7 @@ func (m Measure) Run() Measured {
 	for _, b := range m.buffers {
 		b.Release()
 	}
-	return Measured{m.row, state.Measure(m.form, m.step, answers, m.thresholds)}
+	return Measured{m.row, state.Measure(m.recipe, m.step, answers, m.thresholds)}
 }
 
 // measuring is an evaluation's row that waits for its metrics. The zero value
@@ -77,7 +76,7 @@ func (l *leader) measure() {
 	if l.measuring.results == nil || step.Final && r.Committed < uint64(t) && !l.m.cfg.rules.noThresholds {
 		return
 	}
-	m := Measure{row: l.measuring.row, form: l.m.job.Recipe.Data.Answers(), step: step, thresholds: r.Thresholds}
+	m := Measure{row: l.measuring.row, recipe: &l.m.job.Recipe, step: step, thresholds: r.Thresholds}
 	for _, n := range l.measuring.results {
 		n.buffer.Retain()
 		m.answers, m.buffers = append(m.answers, n.data), append(m.buffers, n.buffer)

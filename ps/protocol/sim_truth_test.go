@@ -77,7 +77,7 @@ func computeTruth(r job.Recipe, stop int) []truth {
 			answers := toyjob.Answers(k.Job(), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 			result := form.Of(answers, thresholds)
 			if step.Validation {
-				result = form.Choosing(answers)
+				result = r.Validated(answers)
 				thresholds = result.Thresholds
 			}
 			measured = api.NewMeasured(result)

@@ -101,7 +101,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	}
 	row := m.keeper.NewRow(nil, sums)
 	if measured { // answers that are not valid give an empty Measured, which differs from any record
-		row.Measured = cmp.Or(state.Measure(j.Recipe.Data.Answers(), j.Sequence.At(t), out, thresholds), &api.Measured{})
+		row.Measured = cmp.Or(state.Measure(&j.Recipe, j.Sequence.At(t), out, thresholds), &api.Measured{})
 	}
 	return row
 }

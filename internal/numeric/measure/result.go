@@ -33,11 +33,6 @@ func (f Form) Of(answers, thresholds []float32) Result {
 	})
 }
 
-// Choosing is Of for validation examples: it chooses the thresholds that give them the best F1.
-func (f Form) Choosing(answers []float32) Result {
-	return layouts[f.Layout].measure(f, answers, func(_ int, list []ranked) float32 { return bestThreshold(list) })
-}
-
 // A Value is a metric's value.
 type Value struct {
 	Name  string

@@ -3,7 +3,6 @@ package measure
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 
 	"convoy/internal/numeric/fmath"
@@ -104,30 +103,6 @@ func classOf(list []ranked, threshold float32) Class {
 	}
 	at.AveragePrecision = sum / float64(max(1, at.Examples))
 	return at
-}
-
-// leastToChoose is the number of examples that a class needs for a threshold of its own. With fewer,
-// the choice would follow chance.
-const leastToChoose = 5
-
-// bestThreshold returns the threshold with the best F1, the highest one in a tie. It lies halfway
-// between two scores.
-func bestThreshold(list []ranked) float32 {
-	var best Class
-	for c := range cuts(list) {
-		if c.F1() > best.F1() {
-			best = c
-		}
-	}
-	if best.Examples < leastToChoose {
-		return 0
-	}
-	last := list[best.Predicted-1].score
-	below := math.Nextafter32(last, -math.MaxFloat32)
-	if best.Predicted == len(list) {
-		return below
-	}
-	return min(below, float32((float64(last)+float64(list[best.Predicted].score))/2))
 }
 
 // Probability returns the sigmoid of a score: the probability of a class in a multi-label model.
