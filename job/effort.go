@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	"convoy/internal/target"
 	"convoy/nn"
 	"convoy/nn/zoo"
 )
@@ -143,7 +144,7 @@ func (f *File) withEffort(d Data) {
 		choose(f, OriginEffort, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
 	f.chooseAugment(d, epochs)
-	f.chooseViews(d, f.Effort > 1)
+	f.chooseViews(d, f.Effort > 1 && d.Kind().Has(target.Cropping))
 }
 
 // chooseAugment chooses the augmentation for a number of epochs from scratch.
@@ -154,6 +155,7 @@ func (f *File) chooseAugment(d Data, epochs int) {
 	a, side := &f.Augment, min(d.Height, d.Width)
 	var shift, cutout int
 	switch {
+	case !d.Kind().Has(target.Cropping):
 	case epochs >= cutoutEpochs:
 		shift, cutout = side/8, side*5/16
 	case epochs >= shiftEpochs || f.Sampling == SamplingBalanced:
@@ -191,7 +193,7 @@ func (f *File) strengthenTuning(d Data, headOnly bool) {
 		return
 	}
 	f.chooseFlip()
-	if !headOnly && f.Input.Fit == FitCrop {
+	if !headOnly && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
 		choose(f, OriginEffort, "augment.resized_crop", &f.Augment.ResizedCrop, f.level().resizedCrop)
 	}
 	f.chooseViews(d, false)

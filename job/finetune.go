@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/target"
 	"convoy/nn"
 )
 
@@ -75,7 +76,7 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 	f.chooseNormalize(plain)
 	if f.hasEffort() {
 		f.strengthenTuning(d, headOnly)
-	} else if f.published() && !headOnly && f.Input.Fit == FitCrop {
+	} else if f.published() && !headOnly && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
 		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn"
@@ -97,14 +98,16 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teache
 // Match returns the teacher's output for each class of a set, or says why it cannot teach that set. It
 // may know more classes.
 func Match(c *card.Card, set core.Manifest) ([]int32, error) {
-	several, names := set.Target == job.TargetSeveral, set.NamesOfClasses()
+	if err := set.Kind().Refuse(target.Probabilities, "a teacher"); err != nil {
+		return nil, err
+	}
+	names := set.NamesOfClasses()
 	known := core.Manifest{Classes: c.Outputs, ClassNames: c.Classes}.NamesOfClasses()
 	switch {
 	case set.Channels != 1 && set.Channels != 3:
 		return nil, fmt.Errorf("data set %s has images of %d channels, and a teacher takes 1 or 3", set.Name, set.Channels)
-	case c.Several != several:
-		kinds := map[bool]string{false: "one label for each image", true: "several labels for each image"}
-		return nil, fmt.Errorf("the teacher gives %s, but data set %s has %s: train the teacher on this data set", kinds[c.Several], set.Name, kinds[several])
+	case c.Kind() != set.Kind():
+		return nil, fmt.Errorf("the teacher is a %s model, but data set %s is %s data: train the teacher on this data set", c.Kind().Adjective(), set.Name, set.Kind().Adjective())
 	}
 	classes := classnames.List{Names: known}.Match(names)
 	if i := slices.Index(classes, classnames.Unknown); i >= 0 {

@@ -39,7 +39,7 @@ func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
 
 // usualData is Data for a job whose weights have seen none of the images.
 func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
-	set, err := o.dataWith(ctx, f, optionsOf(*f))
+	set, err := o.uncropped(ctx, f)
 	if err == nil {
 		set, err = choosePhotos(f, set)
 	}
@@ -84,7 +84,7 @@ const (
 // needsValidation reports whether a job gets a validation split that it did not ask for. A set that
 // only the cluster has stays as it is.
 func needsValidation(f job.File, m data.Manifest) bool {
-	return m.Target == job.TargetSeveral && m.Val == 0 && m.Train >= leastForThresholds && f.Data.Validation == 0 && f.Data.Dir != "" && !f.Recorded() && f.Data.Folds == 0
+	return m.Kind().Has(target.Thresholds) && m.Val == 0 && m.Train >= leastForThresholds && f.Data.Validation == 0 && f.Data.Dir != "" && !f.Recorded() && f.Data.Folds == 0
 }
 
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
@@ -182,6 +182,8 @@ func (o Opener) ForImport(ctx context.Context, f job.File, given data.Options) (
 	if f.Input.Fit == "" {
 		return given, failure.Usage(f.Errorf("input.fit", "the job does not fit photos to its input: give it pretrained weights, or input.resize and input.fit"))
 	}
+	f.ShowWhole(f.Data.Expected())
+	f.ShowWhole(job.Source{Table: given.Table}.Expected())
 	own := optionsOf(f)
 	given.Height, given.Width, given.KeepAspect, given.CropPct = own.FitHeight, own.FitWidth, true, own.CropPct
 	given.FitFor, given.SmallPhotos = own.FitFor, own.SmallPhotos

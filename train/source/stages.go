@@ -138,6 +138,7 @@ func (p *preparation) openData(ctx context.Context) error {
 		p.data[key] = first
 	}
 	adoptData(f, first.File)
+	f.ShowWhole(first.Set.Manifest.ForRecipe())
 	p.Set, p.lineage = first.Set, first.lineage
 	return nil
 }
