@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
 	"convoy/internal/text"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
 
@@ -117,14 +118,14 @@ func (o Overview) ByFolder() bool { return o.LabelsFrom == dataset.FolderNames }
 
 func (o Overview) samples() string {
 	return strings.Join(lists.Map(o.Samples, func(s Sample) string {
-		return s.File + " → " + cmp.Or(lists.First(text.Abridged(s.Classes, shownName), shownClasses), lists.First(lists.Map(s.Values, NamedValue.String), shownTargets), "no class")
+		return s.File + " → " + cmp.Or(lists.First(layout.Abridged(s.Classes, shownName), shownClasses), lists.First(lists.Map(s.Values, NamedValue.String), shownTargets), "no class")
 	}), "; ")
 }
 
 // classes lists the first classes with their counts, and gives the range of the others.
 func (o Overview) classes() string {
 	var listed []string
-	for i, name := range text.Abridged(o.Names[:min(len(o.Names), shownClasses)], shownName) {
+	for i, name := range layout.Abridged(o.Names[:min(len(o.Names), shownClasses)], shownName) {
 		listed = append(listed, fmt.Sprintf("%s (%d)", name, o.Counts[i]))
 	}
 	all := strings.Join(listed, ", ")

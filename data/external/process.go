@@ -18,7 +18,7 @@ import (
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
-	"convoy/internal/text"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
 
@@ -198,7 +198,7 @@ func reason(said string) string {
 	for line := range strings.Lines(said) {
 		if line = strings.TrimSpace(line); !chatter.MatchString(line) {
 			line, _, _ = strings.Cut(line, " @ ")
-			return text.Abridged([]string{printable.Text(line)}, 120)[0]
+			return layout.Abridged([]string{printable.Text(line)}, 120)[0]
 		}
 	}
 	return ""

@@ -3,6 +3,8 @@ package text
 import (
 	"strings"
 	"testing"
+
+	"convoy/internal/text/layout"
 )
 
 func TestAbridged(t *testing.T) {
@@ -11,7 +13,7 @@ func TestAbridged(t *testing.T) {
 		"/home/me/cats /home/me/dogs x": "…cats …dogs x",
 		"abcdefgh1 abcdefgh2 abcdefgh1": "abcdefg… abcdefg…#2 abcdefg…",
 	} {
-		if got := strings.Join(Abridged(strings.Fields(texts), 8), " "); got != want {
+		if got := strings.Join(layout.Abridged(strings.Fields(texts), 8), " "); got != want {
 			t.Errorf("%s: %s, want %s", texts, got, want)
 		}
 	}

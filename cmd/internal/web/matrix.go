@@ -7,7 +7,7 @@ import (
 
 	"convoy/inspect"
 	"convoy/internal/lists"
-	"convoy/internal/text"
+	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 )
 
@@ -52,7 +52,7 @@ func matrixOf(counts inspect.Confusion, names []string) *matrix {
 	}
 	m := &matrix{Part: len(classes) < len(counts)}
 	short := lists.Map(classes, func(class int) string { return printable.Text(names[class]) })
-	short = text.Abridged(short, nameWidth)
+	short = layout.Abridged(short, nameWidth)
 	for i, class := range classes {
 		row, all := matrixRow{Name: names[class], Short: short[i]}, 0
 		for _, n := range counts[class] {

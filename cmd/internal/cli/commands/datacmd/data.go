@@ -115,7 +115,7 @@ func classesOf(w io.Writer, m data.Manifest) string {
 	if len(m.ClassNames) == 0 {
 		return count
 	}
-	return fmt.Sprintf("%s: %s", count, printable.Text(lists.First(text.Abridged(m.ClassNames, cli.CellRoom(w)), 10)))
+	return fmt.Sprintf("%s: %s", count, printable.Text(lists.First(layout.Abridged(m.ClassNames, cli.CellRoom(w)), 10)))
 }
 
 // labelText joins the classes or the values of an example.

@@ -35,7 +35,7 @@ func (c column) hasOther(than string) bool {
 }
 
 func (c column) abridged(width int) column {
-	return append(column{c[0]}, text.Abridged(c[1:], width)...)
+	return append(column{c[0]}, layout.Abridged(c[1:], width)...)
 }
 
 func tagsOf(s *api.JobStatus) string { return strings.Join(s.GetTags(), ",") }

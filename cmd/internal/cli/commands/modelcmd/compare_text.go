@@ -90,7 +90,7 @@ func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string
 	if !r.older.network.Kind().Has(target.Ranking) || !r.newer.network.Kind().Has(target.Ranking) { // a model could predict all classes
 		rows[0] = append(rows[0], "FALSE POSITIVES")
 	}
-	names := text.Abridged(lists.Map(lists.Map(classes, r.className), printable.Text), room)
+	names := layout.Abridged(lists.Map(lists.Map(classes, r.className), printable.Text), room)
 	for i, s := range classes {
 		row := slices.Concat(names[i:i+1], lists.Map([]int{s.Examples, s.Old, s.New, s.Gained, s.Lost}, strconv.Itoa))
 		rows = append(rows, append(row, fmt.Sprintf("%d old, %d new", s.OldFalse, s.NewFalse))[:len(rows[0])])

@@ -96,7 +96,7 @@ func (r numberEvaluation) largestShift() string {
 
 func printTargets(out *cli.Printer, all []inspect.TargetScore) {
 	rows, shown := [][]string{{"TARGET", "METRIC", "VALUE", "95 % CONFIDENCE", "CONSTANT GUESS"}}, inspect.Weakest(all, printedWorst)
-	names := text.Abridged(lists.Map(shown, func(t inspect.TargetScore) string { return printable.Text(t.Name) }), cli.CellRoom(out.To))
+	names := layout.Abridged(lists.Map(shown, func(t inspect.TargetScore) string { return printable.Text(t.Name) }), cli.CellRoom(out.To))
 	for i, t := range shown {
 		scores := runs.TargetOf(t.Name, t.Errors).Scores()
 		for _, v := range t.Values() {

@@ -28,7 +28,7 @@ const (
 
 func (r evaluated) print(w io.Writer) error {
 	names := lists.Map(r.names, printable.Text)
-	r.names = text.Abridged(names, cli.CellRoom(w))
+	r.names = layout.Abridged(names, cli.CellRoom(w))
 	out := cli.Printer{To: w}
 	out.Pairs(r.figureRows())
 	r.printConfident(&out)

@@ -15,7 +15,7 @@ import (
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
-	"convoy/internal/text"
+	"convoy/internal/text/layout"
 )
 
 // explainFlags are the flags of `model explain`.
@@ -102,7 +102,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 }
 
 // inTitle shortens a name for a picture.
-func inTitle(name string) string { return text.Abridged([]string{name}, 60)[0] }
+func inTitle(name string) string { return layout.Abridged([]string{name}, 60)[0] }
 
 // classCalled returns the class of --class.
 func classCalled(given string, names []string) (int, error) {

@@ -1,10 +1,8 @@
-package text
+package layout
 
 import (
 	"fmt"
 	"strings"
-
-	"convoy/internal/text/layout"
 )
 
 // Abridged shortens long texts to about width columns. It drops the words that all long
@@ -12,7 +10,7 @@ import (
 func Abridged(texts []string, width int) []string {
 	var first, common string
 	for _, t := range texts {
-		if layout.Width(t) <= width {
+		if Width(t) <= width {
 			continue
 		}
 		if first == "" {
@@ -29,7 +27,7 @@ func Abridged(texts []string, width int) []string {
 	list, done, alike := make([]string, len(texts)), map[string]string{}, map[string]int{}
 	for i, t := range texts {
 		list[i] = t
-		if layout.Width(t) <= width {
+		if Width(t) <= width {
 			continue
 		}
 		if done[t] == "" {
@@ -49,8 +47,8 @@ func excerpt(text string, start, width int) string {
 	if start > 0 {
 		text = "…" + text[start:]
 	}
-	if layout.Width(text) > width {
-		return layout.Cut(text, width-1) + "…"
+	if Width(text) > width {
+		return Cut(text, width-1) + "…"
 	}
 	return text
 }
