@@ -29,6 +29,9 @@ func (f File) Check() error {
 			return f.Errorf(k.path, "%w", err)
 		}
 	}
+	if key, err := f.suits(f.Data.Expected().Kind()); err != nil {
+		return f.Errorf(key, "%w", err)
+	}
 	if err := f.checkEffort(); err != nil {
 		return f.Errorf("effort", "%w", err)
 	}

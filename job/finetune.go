@@ -57,7 +57,7 @@ func (f *File) fineTune(d Data) {
 	if !headOnly {
 		head = min((firstSteps+perEpoch-1)/perEpoch, headEpochs)
 	}
-	f.chooseStages(d, f.chooseEpochs(head, headOnly), float64(perEpoch), headOnly)
+	f.chooseStages(d, f.chooseEpochs(d, head, headOnly), float64(perEpoch), headOnly)
 }
 
 // chooseTransfer chooses the batch, and what all jobs with pretrained weights have in common.
@@ -83,8 +83,9 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 
 // chooseEpochs chooses the length of a job whose head should train for some epochs. It returns how
 // many the head gets.
-func (f *File) chooseEpochs(wanted int, headOnly bool) (head float64) {
-	epochs, head := wanted+f.tuningEpochs(), float64(wanted)
+func (f *File) chooseEpochs(d Data, wanted int, headOnly bool) (head float64) {
+	_, longer := tuningFactors(d)
+	epochs, head := wanted+longer*f.tuningEpochs(), float64(wanted)
 	switch {
 	case headOnly:
 		epochs = wanted
@@ -128,6 +129,8 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 		rate *= math.Sqrt(float64(d.Train) / fewPhotos)
 	}
 	ofHead, ofBackbone := f.rateShares(d)
+	calmer, _ := tuningFactors(d)
+	ofHead *= calmer
 	rate *= ofHead
 	if f.Gives("stages") { // they may give the backbone the whole rate
 		rate = adamLR

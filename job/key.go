@@ -74,6 +74,9 @@ func (k key) of(words ...string) key {
 
 // alternatives formats several words as "a, b or c".
 func alternatives(words []string) string {
+	if len(words) == 1 {
+		return words[0]
+	}
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 

@@ -89,6 +89,7 @@ func (f File) suits(kind target.Kind) (key string, err error) {
 		{"sampling", f.Sampling == SamplingBalanced, target.Classes},
 		{"label_smoothing", f.LabelSmoothing != 0, target.Probabilities},
 		{"teacher", f.Teacher.From != "", target.Probabilities},
+		{"data.unlabelled_dir", f.Data.UnlabelledDir != "", target.Probabilities},
 		{"augment.mixup", f.Augment.Mixup != 0, target.Mixing},
 		{"augment.cutmix", f.Augment.Cutmix != 0, target.Mixing},
 	} {

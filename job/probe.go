@@ -56,7 +56,7 @@ func (f *File) probe(d Data) {
 	if headOnly && f.Augment != f.Augment.flips() { // each epoch is a pass through the backbone
 		epochs = fewestProbeEpochs
 	}
-	head := f.chooseEpochs(epochs, headOnly)
+	head := f.chooseEpochs(d, epochs, headOnly)
 	first := probeRate * min(math.Sqrt(probeSteps/(head*float64(perEpoch))), 1)
 	rate := afterProbeRate * math.Sqrt(float64(f.Batch)/tuningBatch)
 	rate *= f.Optimizer.rateFactor()

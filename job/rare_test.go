@@ -137,9 +137,9 @@ func TestWhatDoesNotSuitTheLabelsIsRejected(t *testing.T) {
 		want  string
 	}{
 		{"checkpoint: {best: balanced_accuracy}", tagged, "job.yaml:2:20: checkpoint.best balanced_accuracy needs single-label data"},
-		{"early_stop: {patience: 1, metric: mean_average_precision}", pets, "early_stop.metric mean_average_precision is for multi-label data"},
+		{"early_stop: {patience: 1, metric: mean_average_precision}", pets, "early_stop.metric mean_average_precision needs multi-label data"},
 		{"loss: cross-entropy", tagged, "leave it out, or take binary-cross-entropy"},
-		{"loss: binary-cross-entropy", pets, "is for multi-label data"},
+		{"loss: binary-cross-entropy", pets, "needs multi-label data"},
 		{"", large, "the limit is 16100: take a smaller validation or test split"},
 		{"sampling: balanced\ndata: {name: pets, window: 2}", pets, "take class_weights balanced instead"},
 		{"sampling: weighted", pets, "want uniform or balanced"},
@@ -176,7 +176,7 @@ func TestDataChoosesTheMetricOfASweep(t *testing.T) {
 		{"parameters: {seed: [1, 2]}", tagged, MetricMeanAP},
 		{"parameters: {class_weights: [none, {cat: 3}]}", pets, MetricBalancedAccuracy},
 		{"metric: accuracy, parameters: {seed: [1, 2]}", tagged, MetricAccuracy},
-		{"metric: micro_f1, parameters: {seed: [1, 2]}", pets, "sweep.metric micro_f1 is for multi-label data"},
+		{"metric: micro_f1, parameters: {seed: [1, 2]}", pets, "sweep.metric micro_f1 needs multi-label data"},
 	} {
 		s, err := ParseSweep([]byte("model: lenet-relu\ndata: pets\nsweep: {"+c.section+"}"), "sweep.yaml")
 		if err != nil {

@@ -36,3 +36,12 @@ func (f *File) ShowWhole(d Data) bool {
 	}
 	return *in != before
 }
+
+// tuningFactors returns the factors for the head's rate and for the epochs while all layers train. A probability
+// saturates, but a number shows all noise of the head's steps, and its error keeps falling for longer.
+func tuningFactors(d Data) (headRate float64, epochs int) {
+	if d.Kind().Has(target.Probabilities) {
+		return 1, 1
+	}
+	return 0.2, 2
+}

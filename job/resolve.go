@@ -14,6 +14,7 @@ import (
 //	AdoptConverted    the config.json   layers, and which are frozen
 //	Inherit           an earlier run    the same
 //	Choose            the images        validation split, fit and photos; normalisation, from the weights
+//	ShowWhole         the targets       no crop for regression
 //	ApplyDefaults     the set's size    withEffort, withMuon, fromModule, fineTune or fromScratch, then chooseMetric
 //	Learn             images, network   facts for withEffort and withMuon
 //	MeasureWith       the weights       the learning rates of a converted network

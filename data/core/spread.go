@@ -33,7 +33,7 @@ func (s Spread) String() string {
 // A NamedValue is the value of a numeric target for one example.
 type NamedValue struct {
 	Name  string  `json:"name"`
-	Value float64 `json:"value"`
+	Value float64 `json:"true_value"`
 }
 
 func (v NamedValue) String() string { return fmt.Sprintf("%.*s %.7g", shownName, v.Name, v.Value) }

@@ -38,7 +38,7 @@ type valuesJSON struct {
 
 type valueJSON struct {
 	Name    string  `json:"name"`
-	Value   float64 `json:"value"`
+	Value   float64 `json:"predicted_value"`
 	Rounded string  `json:"rounded,omitempty"` // only from /explain
 }
 

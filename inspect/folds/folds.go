@@ -72,13 +72,7 @@ func (h *HeldOut) Predictions() crossval.Predictions {
 
 // kind follows from the fields, because released files do not name it.
 func (h *HeldOut) kind() target.Kind {
-	switch {
-	case h.Scales != nil:
-		return target.Numbers
-	case h.MultiLabel:
-		return target.Several
-	}
-	return target.One
+	return target.Stored(h.MultiLabel, h.Scales)
 }
 
 // Amended returns the predictions with the labels of the job's set, if corrections have changed it since.

@@ -3,7 +3,7 @@
 // divides its targets in the same way.
 //
 // Other packages ask a Kind instead of comparing it. Where each kind needs code of its own, such as
-// the text of an evaluation, Choose selects that code once. test/archtest counts those places.
+// the text of an evaluation, Choose selects that code once. test/archtest limits those places.
 //
 //	target.go   Kind
 //	feature.go  what a kind can be combined with
@@ -120,6 +120,17 @@ func (k Kind) Losses() []string { return k.traits().losses }
 // Form returns the layout of an evaluation's answers.
 func (k Kind) Form(outputs int) measure.Form {
 	return measure.Form{Classes: outputs, Layout: k.traits().layout}
+}
+
+// Stored returns the kind of a model or of its predictions, whose files have a flag and scales in place of a name.
+func Stored(multiLabel bool, scales []Scale) Kind {
+	switch {
+	case multiLabel:
+		return Several
+	case scales != nil:
+		return Numbers
+	}
+	return One
 }
 
 // OfForm returns the kind whose answers have a form.

@@ -51,7 +51,7 @@ type Card struct {
 // it, and mean and std are its data.InputMoments. classes may be nil. The caller adds what a recipe
 // does not say: Thresholds, Scales, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
 func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
-	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Kind().Activation() == sigmoid}
+	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
 	c.Input.Views = Views(r.Views(t))
 	if class := slices.Index(classes, r.Positive); class >= 0 && r.Positive != "" {
 		c.Positive = &class
@@ -60,15 +60,7 @@ func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float6
 }
 
 // Kind returns the kind of the model's targets.
-func (c *Card) Kind() target.Kind {
-	switch {
-	case c.Several:
-		return target.Several
-	case c.Scales != nil:
-		return target.Numbers
-	}
-	return target.One
-}
+func (c *Card) Kind() target.Kind { return target.Stored(c.Several, c.Scales) }
 
 // Decoder returns what turns the network's scores into answers.
 func (c *Card) Decoder() target.Decoder {

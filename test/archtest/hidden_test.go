@@ -56,6 +56,15 @@ func printed(e ast.Expr) string {
 
 // TestNoHiddenAssignments wants an assignment on its own line, unless the `if` tests it.
 func TestNoHiddenAssignments(t *testing.T) {
+	eachSource(t, func(files *token.FileSet, file *ast.File) {
+		for _, s := range hiddenAssignments(file) {
+			t.Errorf("%s: the condition does not test this assignment: give it its own line", files.Position(s.Pos()))
+		}
+	})
+}
+
+// eachSource parses all Go files but the tests.
+func eachSource(t *testing.T, see func(*token.FileSet, *ast.File)) {
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -70,9 +79,7 @@ func TestNoHiddenAssignments(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		for _, s := range hiddenAssignments(file) {
-			t.Errorf("%s: the condition does not test this assignment: give it its own line", files.Position(s.Pos()))
-		}
+		see(files, file)
 		return nil
 	})
 	if err != nil {

@@ -58,6 +58,7 @@ func (p *preparation) divideHeldData(ctx context.Context) (err error) {
 	f.Data.Name, f.Data.Validation = own.Data.Name, own.Data.Validation
 	if f.Weights.Loaded == (job.Loaded{}) { // loaded weights belong to the input as it is
 		f.Input.Photos = own.Input.Photos
+		f.ShowWhole(m.ForRecipe())
 	}
 	return nil
 }

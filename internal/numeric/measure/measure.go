@@ -29,9 +29,6 @@ type Form struct {
 	Layout  Layout
 }
 
-// Several reports whether the layout is Scores.
-func (f Form) Several() bool { return f.Layout == Scores }
-
 // A Layout says what a row of answers has. Package target chooses it, and writes the rows.
 type Layout uint8
 

@@ -8,7 +8,7 @@ from typing import Any
 ROWS = 60
 
 # The fields that have a target's value, and how the headings of their columns begin.
-VALUES = {"true_value": "true_", "value": "predicted_", "old_value": "old_", "new_value": "new_"}
+VALUES = {"true_value": "true_", "predicted_value": "predicted_", "old_value": "old_", "new_value": "new_"}
 
 
 def cell(value: Any) -> str:

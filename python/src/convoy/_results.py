@@ -64,7 +64,7 @@ class Prediction(Record):
     @property
     def values(self) -> dict[str, float]:
         """A regression model's answers, by the names of the targets."""
-        return {v["name"]: _number(v["value"]) for v in self._fields.get("values", ())}
+        return {v["name"]: _number(v["predicted_value"]) for v in self._fields.get("values", ())}
 
     @property
     def value(self) -> float:

@@ -69,7 +69,7 @@ var changes = map[string]change{
 
 // unchangeable matches the keys that have no other valid value for the test's job: they need a
 // table of labels, other images, another network or several state dicts, or a program writes them.
-var unchangeable = regexp.MustCompile(`^(data\.(labels|\w+_(column|pattern|from)|label_(separator|spelling)|blank|uncertain|unlabelled(_dir)?|encoding|test_split|intensity|bands|sheet)|augment\.saturation|model\.(auxiliary|weights_key|loaded\..*)|schedule\.start\..*|teacher\.loaded\..*)$`)
+var unchangeable = regexp.MustCompile(`^(data\.(labels|\w+_(column|pattern|from)|label_(separator|spelling)|blank|uncertain|unlabelled(_dir)?|encoding|test_split|intensity|bands|sheet)|positive|augment\.saturation|model\.(auxiliary|weights_key|loaded\..*)|schedule\.start\..*|teacher\.loaded\..*)$`)
 
 // adamOnly matches the keys that have no value with SGD.
 var adamOnly = regexp.MustCompile(`^optimizer\.(beta.|epsilon)$`)

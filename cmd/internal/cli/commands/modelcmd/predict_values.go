@@ -28,7 +28,7 @@ func (valuePresenter) lines(a infer.Answer) string {
 
 type valueJSON struct {
 	Name  string  `json:"name"`
-	Value float64 `json:"value"` // in the units of the training data
+	Value float64 `json:"predicted_value"` // in the units of the training data
 }
 
 func (valuePresenter) fill(j *PredictionJSON, a infer.Answer) {
