@@ -28,6 +28,7 @@ var samples = map[string]func(t *testing.T, path string){
 	"cells":     drawCells,
 	"arrived":   drawArrived,
 	"clinic":    drawClinic,
+	"dishes":    drawDishes,
 }
 
 // drawSamples writes the samples that the steps name into a folder.
@@ -170,6 +171,26 @@ func drawCells(t *testing.T, dir string) {
 			}
 			save(t, filepath.Join(dir, name, fmt.Sprintf("%d.png", i)), img)
 		}
+	}
+}
+
+// drawDishes makes 400 images of up to 24 colonies, and a table of their counts.
+func drawDishes(t *testing.T, dir string) {
+	const side = 28
+	random, table := rand.NewPCG(6, 0), "file,colonies\n"
+	for i := range 400 {
+		img, count := image.NewGray(image.Rect(0, 0, side, side)), 1+below(random, 24)
+		for range count {
+			at := side*below(random, side-1) + below(random, side-1)
+			for _, p := range []int{at, at + 1, at + side, at + side + 1} {
+				img.Pix[p] = uint8(200 + below(random, 56))
+			}
+		}
+		save(t, filepath.Join(dir, fmt.Sprintf("%d.png", i)), img)
+		table += fmt.Sprintf("%d.png,%d\n", i, count)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "counts.csv"), []byte(table), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
 

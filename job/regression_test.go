@@ -1,0 +1,61 @@
+package job
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+var colonies = func() Data { d := pets; d.Target, d.Classes = TargetNumbers, 1; return d }()
+
+func TestOnlyTheUserCropsARegression(t *testing.T) {
+	for overrides, want := range map[string]string{
+		"": "squash 0", "effort=4": "squash 0", "input.fit=pad": "pad 0", "input.fit=crop": "crop 0", "input.crop_pct=0.5": "crop 0.5",
+	} {
+		f, err := ParseOverrides(strings.Fields("model.pretrained=true " + overrides)...)
+		if err == nil {
+			_, err = f.Adopt("resnet18", []string{"input.resize=224", "input.fit=crop", "input.crop_pct=0.95"})
+		}
+		if err != nil || f.ShowWhole(pets) {
+			t.Fatalf("%q: classes lose their crop, or %v", overrides, err)
+		}
+		f.ApplyDefaults(Data{}) // the kind is not known yet
+		f.ShowWhole(colonies)
+		f.ApplyDefaults(colonies)
+		if got := fmt.Sprint(f.Input.Fit, " ", f.Input.CropPct); got != want || f.Augment != (Augment{}) {
+			t.Errorf("%q: %s with %+v, want %s", overrides, got, f.Augment, want)
+		}
+	}
+	f, err := resolved("effort: 4", colonies)
+	if err != nil || f.Augment != (Augment{}) || f.Evaluation != (Evaluation{}) {
+		t.Errorf("from scratch: %+v, %+v, %v", f.Augment, f.Evaluation, err)
+	}
+}
+
+func TestRegressionRefusesSettingsForClasses(t *testing.T) {
+	for setting := range strings.FieldsSeq("positive=a class_weights=balanced sampling=balanced label_smoothing=0.1 teacher=run augment.mixup=1 augment.cutmix=1") {
+		key, _, _ := strings.Cut(setting, "=")
+		_, unread := ParseOverrides("data.target_column=count", setting)
+		_, imported := resolved("", colonies, setting)
+		for _, err := range []error{unread, imported} {
+			if !strings.Contains(fmt.Sprint(err), key+" does not work with regression data") {
+				t.Errorf("%s: %v", setting, err)
+			}
+		}
+	}
+}
+
+func TestRecordedJobKeepsItsRuleForThresholds(t *testing.T) {
+	for lines, want := range map[string]string{"": ThresholdsSignificant, "record: true": "", "thresholds: best": ""} {
+		if f, err := resolved(lines, tagged); err != nil || f.Recipe(tagged).Thresholds != want {
+			t.Errorf("%q: %q, %v", lines, f.Thresholds, err)
+		}
+	}
+}
+
+func TestRegressionWaitsForTheLogThatKnowsIt(t *testing.T) {
+	f, err := resolved("", colonies)
+	if got := logVersion(f.Recipe(colonies).Canonical(), nil); err != nil || got != 9 {
+		t.Errorf("version %d, %v", got, err)
+	}
+}
