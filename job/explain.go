@@ -97,6 +97,7 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
 		case slices.Contains(adamKeys, v.Key) && (v.Value == "" || usual[i].Value == ""): // it comes and goes with the type
+		case usual[i].Value == MetricAccuracy && !d.Kind().Measures(MetricAccuracy): // it stands for no metric
 		case v.Value != usual[i].Value:
 			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
 		}

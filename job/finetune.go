@@ -74,9 +74,12 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
 	f.chooseNormalize(plain)
-	if f.hasEffort() {
+	switch {
+	case f.hasEffort():
 		f.strengthenTuning(d, headOnly)
-	} else if f.published() && !headOnly && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
+	case !d.Kind().Has(target.Cropping): // and a mirror would change a position or an angle
+		choose(f, OriginWeights, "augment", &f.Augment, Augment{})
+	case f.published() && !headOnly && f.Input.Fit == FitCrop:
 		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
 	}
 }

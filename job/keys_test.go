@@ -1,11 +1,14 @@
 package job
 
 import (
+	"cmp"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"convoy/internal/target"
 )
 
 var enumeration = regexp.MustCompile(`^([\w-]+, )*[\w-]+ or [\w-]+$`)
@@ -47,9 +50,10 @@ var plainJob = []byte("model: lenet\ndata: digits\noptimizer: {lr: 0.1}")
 func dataFor(f File) Data {
 	d := sound().Data
 	d.Name, d.Channels = f.Data.Name, 3
-	multiLabel := []string{LossBinary, MetricMicroF1, MetricMeanAP}
-	if slices.Contains(multiLabel, f.Loss) || slices.Contains(multiLabel, f.BestBy()) {
-		d.Target = TargetSeveral
+	kind, _ := target.Find(func(k target.Kind) bool { return slices.Contains(k.Losses(), f.Loss) })
+	d.Target = string(cmp.Or(kind, target.Measuring(f.BestBy())))
+	if f.Positive != "" {
+		d.Classes = 2
 	}
 	return d
 }

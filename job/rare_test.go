@@ -157,7 +157,7 @@ func TestWhatDoesNotSuitTheLabelsIsRejected(t *testing.T) {
 	}
 	f, _ := resolved("", pets)
 	large.Target = "boxes"
-	if err := f.Recipe(large).Check(); err == nil || !strings.Contains(err.Error(), `target "boxes"`) {
+	if err := f.Recipe(large).Check(); err == nil || !strings.Contains(err.Error(), `targets of the type "boxes"`) {
 		t.Errorf("an unknown target: %v", err)
 	}
 	err := ClassWeights{ByName: map[string]float32{"cats": 2}}.CheckNames([]string{"dog", "cat"})

@@ -87,7 +87,8 @@ func (f *File) setShort(k *key, value string) {
 		if f.Overridden("data.dir") { // overrides do not undo each other
 			dir = f.Data.Dir
 		}
-		f.Data, f.origin = Source{Dir: dir}, f.origin.without("data.validation") // the new set may need a split
+		f.Data = Source{Dir: dir, Table: Table{TargetColumn: f.Data.Table.TargetColumn}} // files cannot tell what a job predicts
+		f.origin = f.origin.without("data.validation")                                   // the new set may need a split
 	case "schedule.type":
 		f.Schedule = Default().Schedule
 	}

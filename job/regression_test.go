@@ -59,3 +59,10 @@ func TestRegressionWaitsForTheLogThatKnowsIt(t *testing.T) {
 		t.Errorf("version %d, %v", got, err)
 	}
 }
+
+func TestOtherDataKeepsTheTargets(t *testing.T) {
+	f, err := resolved("data: {dir: old, labels: old.csv, target_column: [x, size]}", colonies, "data=new")
+	if want := (Source{Name: "new", Table: Table{TargetColumn: "x,size"}}); err != nil || f.Data != want {
+		t.Errorf("%+v, %v", f.Data, err)
+	}
+}

@@ -42,7 +42,8 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 
 var (
 	// jsonStart also matches below a comment, so that the error is about that.
-	jsonStart = regexp.MustCompile(`(?m)^\s*(\[\s*)?\{\s*["'}]`)
+	jsonStart    = regexp.MustCompile(`(?m)^\s*(\[\s*)?\{\s*["'}]`)
+	decimalComma = regexp.MustCompile(`^[^\pL,]*\d,\d[^,]*$`)
 	// sepLine is Excel's way to name the separator.
 	sepLine = regexp.MustCompile(`^"?(?i:sep)=([\t ,;|])"?[\r\n]`)
 )
@@ -73,6 +74,9 @@ func (h Hints) separator(start []byte) (comma byte) {
 	best := -1
 	for _, c := range []byte(",\t;| ") {
 		rows, _ := newRowReader(bufio.NewReader(bytes.NewReader(start)), c).sample() // the start may end in a quote
+		if comma == ',' && hasDecimalCommas(rows) {                                  // the digits after them may look like the names of files
+			best = -1
+		}
 		entries, widths, usual := 0, map[int]int{}, 0
 		for _, r := range rows {
 			if len(r.cells) < 2 {
@@ -90,6 +94,26 @@ func (h Hints) separator(start []byte) (comma byte) {
 		}
 	}
 	return comma
+}
+
+// hasDecimalCommas reports whether rows are as wide as a header without commas, and have commas only in numbers.
+// It ignores the last row, which may be cut.
+func hasDecimalCommas(rows []row) (found bool) {
+	for i, r := range rows[:max(0, len(rows)-1)] {
+		if len(r.cells) < 2 || len(r.cells) != len(rows[0].cells) {
+			return false
+		}
+		for _, cell := range r.cells {
+			if !strings.Contains(cell, ",") {
+				continue
+			}
+			if i == 0 || !decimalComma.MatchString(cell) {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
 }
 
 // headings returns the number of usual headings in a row. A colon ends a part of a title.

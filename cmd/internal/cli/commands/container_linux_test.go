@@ -64,6 +64,7 @@ var writers = map[string]string{
 	"model embed --out":             "--out @/a.npy run bars",
 	"model eval --confusion":        "--confusion @/a.png run",
 	"model eval --mistakes-picture": "--mistakes-picture @/a.png --mistakes 1 run",
+	"model eval --plot":             "--plot @/a.png run",
 	"model eval --roc":              "--roc @/a.png run",
 	"model explain --out":           "--out @/a.png run a.png",
 	"model export --out":            "--out @/a.onnx run",

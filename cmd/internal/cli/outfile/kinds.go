@@ -47,7 +47,7 @@ var (
 	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
 	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(npy.Wrote)}
 	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
-	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n")}
+	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n", "file,target,label,suggested,score\n")}
 	Model       = Kind{name: "a checkpoint or an export of Convoy", mode: public, holds: func(path string) bool {
 		return Checkpoint.holds(path) || checkpoint.IsExport(path)
 	}}

@@ -150,7 +150,7 @@ func (jobs comparison) headline() []column {
 	}
 	each := func(prefix string, of func(compared) *api.Scores) (columns []column) {
 		for _, metric := range apitext.Shown(deciding, jobs.lastScores()...) {
-			columns = append(columns, jobs.evaluated(prefix+apitext.Words(metric), func(o compared) string { return apitext.Metric(of(o), metric) }))
+			columns = append(columns, jobs.evaluated(prefix+apitext.Words(metric), func(o compared) string { return metricCell(of(o), metric) }))
 		}
 		return columns
 	}
@@ -169,6 +169,12 @@ func (jobs comparison) headline() []column {
 	return append(jobs.pooled(), columns...)
 }
 
+// metricCell marks an error that is averaged over targets, whose units may differ.
+func metricCell(s *api.Scores, metric string) string {
+	cell, averaged := apitext.Metric(s, metric), len(s.GetMeasured().GetTargets()) > 1 && metric != s.Leading()
+	return cell + text.If(cell != "" && averaged, " (mean of the targets)")
+}
+
 // pooled returns the results of the jobs' folds, or nil if no job has one.
 func (jobs comparison) pooled() (columns []column) {
 	all := jobs.statuses()
@@ -177,7 +183,7 @@ func (jobs comparison) pooled() (columns []column) {
 		return nil
 	}
 	for _, metric := range apitext.Shown([]string{job.MetricAccuracy}, scores...) {
-		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return apitext.Metric(s.Pooled(), metric) }))
+		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return metricCell(s.Pooled(), metric) }))
 		interval := columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
 			v := s.GetCrossValidation()
 			return text.If(v.GetLow() < v.GetHigh() && apitext.Bounded(s.Pooled()) == metric, apitext.Interval(metric, v.GetLow(), v.GetHigh()))
