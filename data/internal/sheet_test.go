@@ -62,6 +62,7 @@ func saved(t testing.TB) map[string][2]string {
 		"pandas":          {"0,1\na.png,cat\nb.png,dog\n", "0=1/a.png=cat/b.png=dog"},
 		"CelebA":          {"2\nBald Young\na.png -1  1\nb.png  1 -1\n", "=Bald=Young/a.png=-1=1/b.png=1=-1"},
 		"inner separator": {"a.png;cat,dog\nb.png;cat,ox\n", "=/a.png=cat,dog/b.png=cat,ox"},
+		"decimal commas":  {"case;age\nP7;30,1\nP8;52,2\n", "case=age/P7=30,1/P8=52,2"},
 		"inner quotes":    {"file,label\na.png,5\" nail\nb.png,\"a \"\"b\"\"\nc\"\n", "file=label/a.png=5\" nail/b.png=a \"b\"\nc"},
 	}
 }
