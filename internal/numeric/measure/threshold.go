@@ -12,7 +12,7 @@ import (
 func (f Form) Choosing(answers []float32) Result {
 	return layouts[f.Layout].measure(f, answers, func(_ int, list []ranked) float32 {
 		best := bestThreshold(list)
-		if evidence(classOf(list, 0), classOf(list, best)) < twoSided*twoSided {
+		if positives(list) < leastToTest || evidence(classOf(list, 0), classOf(list, best)) < twoSided*twoSided {
 			return 0
 		}
 		return best
@@ -24,10 +24,15 @@ func (f Form) Maximising(answers []float32) Result {
 	return layouts[f.Layout].measure(f, answers, func(_ int, list []ranked) float32 { return bestThreshold(list) })
 }
 
+// leastToTest is the number of examples that a class needs for the test, which is only approximate.
+const leastToTest = 10
+
 // evidence returns the likelihood-ratio statistic, G, against equal F1 at two thresholds. Only the examples
-// between them count. They leave F1 unchanged if the share F1/2 of them has the class.
+// between them count. They leave F1 unchanged if the share F1/2 of them has the class. That F1 is
+// estimated from both thresholds, since a few examples can make either one look bad.
 func evidence(usual, other Class) (g float64) {
-	neutral := float64(2*usual.Correct+1) / float64(2*(usual.Examples+usual.Predicted+2)) // smoothed, so never 0
+	pooled := Class{Examples: 2 * usual.Examples, Predicted: usual.Predicted + other.Predicted, Correct: usual.Correct + other.Correct}
+	neutral := float64(pooled.F1() / 2)
 	between := math.Abs(float64(other.Predicted - usual.Predicted))
 	having := math.Abs(float64(other.Correct - usual.Correct))
 	for _, side := range [][2]float64{{having, neutral}, {between - having, 1 - neutral}} {
