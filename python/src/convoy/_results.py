@@ -94,7 +94,7 @@ class Prediction(Record):
         return {c["name"]: _number(c["probability"]) for c in self._classes()}
 
     def _by_class(self) -> list[dict[str, Any]]:
-        return sorted(self._fields.get("predictions", ()), key=lambda c: c["class"])
+        return sorted(self._fields["predictions"], key=lambda c: c["class"])
 
     def _summary(self) -> dict[str, Any]:
         marks = {name: value for name, value in self._fields.items() if name in ("labels", "unfamiliar", "distance")}

@@ -134,7 +134,7 @@ func TestValuesHaveTheUsersUnits(t *testing.T) {
 	wantAll(t, 0, trainLevels+"--target-column =year,size", "")
 	all := predictLevels(t, "run")
 	first := all[0]
-	if v := first.Values; len(v) != 2 || v[0].Name != "=year" || math.Abs(v[0].Value-2000) > 20 || math.Abs(v[1].Value) > 1e-5 || first.Predictions != nil {
+	if v := first.Values; len(v) != 2 || v[0].Name != "=year" || math.Abs(v[0].Value-2000) > 20 || math.Abs(v[1].Value) > 1e-5 || first.Predictions == nil || len(first.Predictions) > 0 {
 		t.Fatalf("%+v", first)
 	}
 	for _, file := range []string{"model.onnx", "model.safetensors"} {

@@ -21,10 +21,10 @@ import (
 type CalibrationJSON struct {
 	File        string         `json:"file"`
 	Bytes       int            `json:"bytes"`
-	Data        string         `json:"data,omitempty"`
-	Split       string         `json:"split,omitempty"`
+	Data        string         `json:"data"`
+	Split       string         `json:"split"`
 	Examples    int            `json:"examples"`
-	Temperature float32        `json:"temperature,omitempty"`
+	Temperature float32        `json:"temperature"`
 	Before      *float64       `json:"calibration_error_before,omitempty"`
 	After       *float64       `json:"calibration_error,omitempty"`
 	Accept      float64        `json:"accept"`
@@ -48,7 +48,7 @@ func (r CalibrationJSON) print(w io.Writer) error {
 	if r.Examples > 0 {
 		rows = append(rows, []string{"fitted on", fmt.Sprintf("%d %simages of %s", r.Examples, kind, r.Data)})
 	}
-	if r.Temperature != 0 {
+	if r.Examples > 0 || r.Temperature != 1 {
 		rows = append(rows, []string{"temperature", fmt.Sprintf("%.3g", r.Temperature)})
 	}
 	if r.After != nil {
@@ -69,7 +69,7 @@ func (r CalibrationJSON) print(w io.Writer) error {
 // describe adds what the network has got.
 func (r *CalibrationJSON) describe(t *inspect.Trained) {
 	fit := t.Calibration()
-	r.Temperature, r.Accept = float32(fit.Temperature), cmp.Or(fit.Accept, 1)
+	r.Temperature, r.Accept = float32(cmp.Or(fit.Temperature, 1)), cmp.Or(fit.Accept, 1)
 	if fit.Summary != nil {
 		r.MaxDistance, r.Prototypes = fit.MaxDistance, fit.Summary.Len()
 	}

@@ -63,8 +63,7 @@ first target, or of the target that --class names.` + networkHelp,
 type ExplanationJSON struct {
 	File string `json:"file"`
 	PredictionJSON
-	Explained      *classJSON `json:"explained,omitempty"`
-	ExplainedValue *valueJSON `json:"explained_value,omitempty"` // replaces it for a regression model
+	Explained classJSON `json:"explained"`
 	CalibratedJSON
 }
 

@@ -99,7 +99,7 @@ func (p classPresenter) rowsOf(a infer.Answer, classes []infer.Class) [][]string
 }
 
 func (p classPresenter) explained(j *ExplanationJSON, e infer.Explanation) (name, figure string, remarks []string) {
-	j.Explained = new(p.classJSON(e.Class))
+	j.Explained = p.classJSON(e.Class)
 	switch best := e.Best(); {
 	case best.Label && p.Positive != "":
 		remarks = append(remarks, fmt.Sprintf("the answer is %s, because it is above %s", inTitle(best.Name), text.Percent(best.Threshold)))

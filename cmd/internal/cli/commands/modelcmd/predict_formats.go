@@ -104,8 +104,8 @@ type PredictionJSON struct {
 	Image       string      `json:"image"`
 	Height      int         `json:"height"` // of the file, in pixels
 	Width       int         `json:"width"`
-	Predictions []classJSON `json:"predictions,omitempty"` // in the order of infer.Answer.Top
-	Values      []valueJSON `json:"values,omitempty"`      // of a regression model, which has no Predictions
+	Predictions []classJSON `json:"predictions"`      // in the order of infer.Answer.Top
+	Values      []valueJSON `json:"values,omitempty"` // of a regression model, which has no Predictions
 	// Labels is set only for multi-label models. It lists the classes above their thresholds, and may
 	// be empty.
 	Labels *[]string `json:"labels,omitempty"`

@@ -2,6 +2,7 @@ package modelcmd
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"convoy/infer"
@@ -46,6 +47,6 @@ func (valuePresenter) rows(a infer.Answer) [][]string {
 }
 
 func (valuePresenter) explained(j *ExplanationJSON, e infer.Explanation) (name, figure string, remarks []string) {
-	j.ExplainedValue = &valueJSON{e.Value.Name, e.Value.Value}
+	j.Explained = classJSON{Class: e.Value.Index, Name: e.Value.Name, Probability: math.NaN()}
 	return e.Value.Name, e.Value.Rounded(), nil
 }
