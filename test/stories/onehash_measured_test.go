@@ -22,7 +22,6 @@ import (
 const measuredJob = `model:
   layers: [{type: maxpool, kernel: 4}, {type: conv, out: 1, kernel: 1}, {type: flatten}, {type: linear, out: 10}]
 data: {name: small, dir: ., validation: 0.25}
-batch: 8
 micro_batches: 4
 optimizer: {lr: 0.1}
 wire: bf16
@@ -58,10 +57,11 @@ func TestMeasuredHasOneHash(t *testing.T) {
 		set  *data.Set
 		keys string
 	}{
-		"several labels": {withSeveralLabels(t, digits), "epochs: 50\nearly_stop: {patience: 3, min_delta: 0.5}\n"},
+		// The default rule needs more examples before it moves a threshold.
+		"several labels": {withSeveralLabels(t, clustertest.Digits(480, 31, 4<<20)), "batch: 16\nepochs: 50\nearly_stop: {patience: 3, min_delta: 0.5}\n"},
 		// The best state is written with the last one, when the log has later thresholds.
-		postponed:      {withSeveralLabels(t, digits), "epochs: 4\nstages: [{freeze: backbone, lr_factor: 100}]\ncheckpoint: {best: loss}\n"},
-		"rare classes": {digits, "epochs: 4\nsampling: balanced\nclass_weights: balanced\n"},
+		postponed:      {withSeveralLabels(t, digits), "batch: 8\nepochs: 4\nthresholds: best\nstages: [{freeze: backbone, lr_factor: 100}]\ncheckpoint: {best: loss}\n"},
+		"rare classes": {digits, "batch: 8\nepochs: 4\nsampling: balanced\nclass_weights: balanced\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

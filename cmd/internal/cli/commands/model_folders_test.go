@@ -149,7 +149,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
 	importMixtures(t, "set")
-	trained(t, strings.Fields("train --data set --set data.validation=0.25 --out run"+quickly+" --epochs 10")...)
+	trained(t, strings.Fields("train --data set --set data.validation=0.25 --set thresholds=best --out run"+quickly+" --epochs 10")...)
 	var final *api.LedgerRow
 	for row, err := range runs.Open("run").Rows(t.Context(), 0) {
 		if final = row; err != nil {
