@@ -185,7 +185,7 @@ var keys = []key{
 		since(3).example("{cat: 10}").flag("class-weights", "weights", "loss weights for imbalanced classes: none, balanced, or a mapping such as {cat: 5, dog: 1} (default none)"),
 	classKey("positive", func(f *File) *string { return &f.Positive }, "Positive class of two, such as the disease. The model records it, and sensitivity and thresholds refer to it.").or("none").
 		since(9).example("cat").flag("positive", "class", "positive class of two, such as the disease; sensitivity and thresholds refer to it"),
-	wordKey("thresholds", func(f *File) *string { return &f.Thresholds }, []string{ThresholdsSignificant, ThresholdsBest}, "How validation examples choose multi-label thresholds. best maximises the F1 of each class with 5 examples. significant keeps 0.5 unless that gain is significant.").or(ThresholdsSignificant + ", or " + ThresholdsBest + " in a run's job.yaml").
+	wordKey("thresholds", func(f *File) *string { return &f.Thresholds }, []string{ThresholdsSignificant, ThresholdsBest}, "How validation examples choose multi-label thresholds. best maximises the F1 of each class with at least 5 examples. significant keeps 0.5 unless that gain is significant.").or(ThresholdsSignificant + ", or " + ThresholdsBest + " in a run's job.yaml").
 		since(9).omits(ThresholdsBest),
 	wordKey("sampling", func(f *File) *string { return &f.Sampling }, []string{SamplingUniform, SamplingBalanced}, "How training examples are sampled. balanced draws all classes equally often, for imbalanced data.").
 		since(3).omits(SamplingUniform).flag("sampling", "name", "how to sample training examples: uniform, or balanced to draw each class equally often (default uniform)"),
