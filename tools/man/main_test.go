@@ -11,7 +11,8 @@ const help = `Reads
   a  C:\data
 
 Usage:
-  p data [flags]
+  p data FILE [flags]
+  p data [command]
 
 Leader commands:
   transfer-leader Move it
@@ -58,9 +59,9 @@ func TestRoff(t *testing.T) {
 
 func TestCommandsMarkdown(t *testing.T) {
 	contains(t, markdownFiles([]page{parsed()})["commands.md"],
-		"## p data¶¶Usage: `p data [flags]`¶¶Reads¶.npy files:¶¶```¶a  C:\\data¶```¶",
-		"|---|---|¶| [p data transfer-leader](#p-data-transfer-leader) | Move it |¶| [p help data file](job-keys.md) | Its keys |¶¶",
-		"| `-o, --output format` | \\* or a\\|b, as `--tls` |¶¶| Security flags | meaning |¶|---|---|¶| `--tls string` | a folder |¶")
+		"## p data¶¶Usage: `p data FILE [flags]`¶¶Reads¶.npy files:¶¶```¶a  C:\\data¶```¶",
+		"|---|---|¶| [transfer-leader](#p-data-transfer-leader) | Move it |¶| [p help data file](job-keys.md) | Its keys |¶¶",
+		"| `-o, --output format` | \\* or a\\|b, as `--tls` |¶| `--tls string` | a folder |¶")
 }
 
 func TestSharedFlagsAreListedOnce(t *testing.T) {
@@ -68,7 +69,7 @@ func TestSharedFlagsAreListedOnce(t *testing.T) {
 	var pages []page
 	for _, command := range [][2]string{
 		{"other", "Data flags:\n" + a + "  --b n   second (default 2)\n" + c},
-		{"all", "Data flags:\n" + a + b + c},
+		{"all", "Data flags:\n" + a + b + "  -c, --c   third\n"},
 		{"common", "Common flags:\n" + b + "  --own   mine\n"},
 	} {
 		p := page{words: []string{"p", command[0]}}
@@ -79,10 +80,28 @@ func TestSharedFlagsAreListedOnce(t *testing.T) {
 	contains(t, text,
 		"| `--b n` | second (default 2). Differs from the [shared flag](#data-flags). |¶¶Shared flags: [Data](#data-flags) except `--b`.¶¶## p all",
 		"Does it.¶¶Shared flags: [Data](#data-flags).¶¶## p common",
-		"Common flags: `--b`, `--own`.¶¶| Common flags | meaning |¶|---|---|¶| `--own` | mine |¶¶Shared flags: [Data](#data-flags) only `--b`.¶",
+		"## p common¶¶Does it.¶¶| flag | meaning |¶|---|---|¶| `--own` | mine |¶¶Shared flags: [Data](#data-flags) only `--b`.¶",
 		"### Data flags¶¶| flag | meaning |¶|---|---|¶| `--a` | first |¶| `--c` | third |¶| `--b n` | second (default 1) |¶")
 	if n := strings.Count(text, "first"); n != 1 {
 		t.Errorf("--a is described %d times", n)
+	}
+}
+
+func TestARepeatedParagraphIsALink(t *testing.T) {
+	long := "one two three four five six" + strings.Repeat(" more", 20)
+	text := markdownFiles([]page{
+		{words: []string{"p", "a"}, description: "Short.\n\n" + long + "\n\n"},
+		{words: []string{"p", "b"}, description: "Short.\n\n" + long + "\n\nIts own.\n\n"},
+	})["commands.md"]
+	contains(t, text, "## p a¶¶Short.¶¶"+long+"¶", "## p b¶¶Short.¶¶As in [p a](#p-a): one two three four five six …¶¶Its own.¶")
+}
+
+func TestExamplesThatRepeatTheUsageAreLeftOut(t *testing.T) {
+	for examples, shown := range map[string]bool{"  p a run\n": false, "  p a run --all\n": true, "  p a run\n  p a job\n": true} {
+		text := markdownFiles([]page{{words: []string{"p", "a"}, examples: examples}})["commands.md"]
+		if strings.Contains(text, "p a run") != shown {
+			t.Errorf("%q: want shown = %v in\n%s", examples, shown, text)
+		}
 	}
 }
 
@@ -105,6 +124,19 @@ Layers:
           Type: integer. Default: required.
   gap
       mean
+  linear
+      dense
+      out
+          channels
+          Type: integer. Default: required.
+  widen
+      zeros
+      out
+          channels
+          Type: integer. Default: 1.
+      by
+          step
+          Type: integer. Default: 2.
 `)
 	const head = "| key | meaning | type | default |¶|---|---|---|---|¶"
 	contains(t, p.roff("1.2.3"), ".TH P-FILE 5 ", `.RS 2¶\&conv¶.RE¶.RS 6¶\&a <b>¶.RE¶`)
@@ -112,7 +144,8 @@ Layers:
 		"Generated from `p help file`.",
 		"It is `a*b` YAML.¶¶- [All keys](#all-keys)¶",
 		"## All keys¶¶"+head+"| `seed` | random | integer | 1 |¶¶### sgd¶¶"+head+"| `sgd.lr` | rate | number | 0.1 |¶",
-		"### conv¶¶a \\<b\\>¶¶"+head+"| `out` | channels | integer | required |¶¶### gap¶¶mean¶")
+		"| `conv` | a \\<b\\> | `out` |¶| `gap` | mean |  |¶| `linear` | dense | `out` |¶| `widen` | zeros | `out`, `by` |¶",
+		"|¶| `by` | widen | step | integer | 2 |¶| `out` | conv, linear | channels | integer | required |¶| `out` | widen | channels | integer | 1 |¶")
 }
 
 func TestDefaultsArePortable(t *testing.T) {

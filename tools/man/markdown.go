@@ -10,7 +10,7 @@ import (
 func markdownFiles(pages []page) map[string]string {
 	files := map[string]string{}
 	var programs, sections []string
-	shared := findShared(pages)
+	shared, said := findShared(pages), firstUses{}
 	for _, p := range pages {
 		if p.topic {
 			files[keysFile] = keysMarkdown(p)
@@ -19,10 +19,11 @@ func markdownFiles(pages []page) map[string]string {
 		if len(p.words) == 1 {
 			programs = append(programs, p.markdownLink())
 		}
-		sections = append(sections, p.markdown(shared))
+		sections = append(sections, p.markdown(shared, said))
 	}
 	intro := "This page lists all commands and flags of " + strings.Join(programs, " and ") + ". " +
-		"A command's section describes its own flags, and links to the " + link("shared flags", sharedTitle) + " that it also takes."
+		"A command's section describes its own flags, and links to the " + link("shared flags", sharedTitle) + " that it also takes. " +
+		"On the command line, `-h` shows only the common ones."
 	files["commands.md"] = document(slices.Concat([]string{"# Commands", notice("--help"), intro}, sections, shared.markdown()))
 	return files
 }
@@ -44,36 +45,70 @@ func link(text, heading string) string {
 }
 
 // markdown returns a command's section.
-func (p page) markdown(shared sharedFlags) string {
-	var usage, common []string
-	for line := range strings.Lines(strings.TrimSpace(p.usage)) {
-		usage = append(usage, "`"+strings.TrimSpace(line)+"`")
-	}
-	var below string
+func (p page) markdown(shared sharedFlags, said firstUses) string {
+	var below, flags string
 	for _, sub := range p.below {
-		below += tableRow(sub.markdownLink(), plain(sub.summary))
-	}
-	parts := []string{
-		strings.Repeat("#", max(2, len(p.words))) + " " + p.title(), "Usage: " + strings.Join(usage, " or "),
-		paragraphs(p.description), code(p.examples), table(below, "command", "purpose"),
+		to := link(sub.words[len(sub.words)-1], sub.title())
+		if sub.topic {
+			to = sub.markdownLink()
+		}
+		below += tableRow(to, plain(sub.summary))
 	}
 	own, taken := shared.split(p.flags)
-	for _, f := range p.flags {
-		if f.group == commonFlags {
-			common = append(common, "`"+f.long()+"`")
+	for _, f := range own {
+		flags += tableRow("`"+f.name+"`", plain(f.meaning)+shared.difference(f, taken))
+	}
+	return document([]string{
+		strings.Repeat("#", max(2, len(p.words))) + " " + p.title(), p.usageLine(), said.description(p), p.exampleBlock(),
+		table(below, "command", "purpose"), table(flags, "flag", "meaning"), shared.links(taken),
+	})
+}
+
+// usageLine returns the command's usage, or "" if it has no arguments and so would repeat the heading.
+func (p page) usageLine() string {
+	var forms []string
+	for line := range strings.Lines(strings.TrimSpace(p.usage)) {
+		if form := strings.TrimSpace(line); form != p.title()+" [flags]" && form != p.title()+" [command]" {
+			forms = append(forms, "`"+form+"`")
 		}
 	}
-	if len(common) > 0 {
-		parts = append(parts, "Common flags: "+strings.Join(common, ", ")+".")
+	if len(forms) == 0 {
+		return ""
 	}
-	for _, group := range grouped(own) {
-		var rows string
-		for _, f := range group {
-			rows += tableRow("`"+f.name+"`", plain(f.meaning)+shared.difference(f, taken))
+	return "Usage: " + strings.Join(forms, " or ")
+}
+
+// exampleBlock returns the command's examples, or "" for a single one without flags, which only repeats the usage.
+func (p page) exampleBlock() string {
+	if text := strings.TrimSpace(p.examples); !strings.Contains(text, "\n") && !strings.Contains(text, " -") {
+		return ""
+	}
+	return code(p.examples)
+}
+
+// firstUses maps each paragraph to the first command whose description has it.
+type firstUses map[string]page
+
+// openingWords is the number of words that are quoted of a repeated paragraph.
+const openingWords = 6
+
+// description renders a command's description, and records its paragraphs. A paragraph that an earlier
+// command has too becomes a link to that command, unless it is hardly longer than the link.
+func (said firstUses) description(p page) string {
+	var parts []string
+	for text := range strings.SplitSeq(p.description, "\n\n") {
+		words := strings.Fields(text)
+		first, repeated := said[text]
+		switch {
+		case !repeated:
+			said[text] = p
+		case len(words) > 3*openingWords:
+			parts = append(parts, "As in "+first.markdownLink()+": "+plain(strings.Join(words[:openingWords], " "))+" …")
+			continue
 		}
-		parts = append(parts, table(rows, group[0].group, "meaning"))
+		parts = append(parts, paragraphs(text+"\n"))
 	}
-	return document(append(parts, shared.links(taken)))
+	return document(parts)
 }
 
 func document(parts []string) (text string) {

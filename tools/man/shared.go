@@ -40,7 +40,11 @@ func findShared(pages []page) (shared sharedFlags) {
 	return shared
 }
 
-func (o option) wording() option { return option{name: o.name, meaning: o.meaning} }
+// wording returns the flag without its group and its short name. A command with --out has -o for that
+// flag, which then takes the formats of --output too.
+func (o option) wording() option {
+	return option{name: o.name[strings.Index(o.name, "--"):], meaning: o.meaning}
+}
 
 // index returns the position of a group's flag, or -1.
 func (s sharedFlags) index(group, long string) int {
@@ -55,17 +59,18 @@ func (s sharedFlags) same(o option) int {
 // split divides a command's flags into its own and the shared ones.
 func (s sharedFlags) split(flags []option) (own []option, taken sharedFlags) {
 	for _, f := range flags {
-		i := slices.Index(s, f)
-		if f.group == commonFlags {
-			i = s.same(f)
-		}
-		if i < 0 {
+		if i := s.same(f); i < 0 || !f.mayShare(s[i]) {
 			own = append(own, f)
 		} else {
 			taken = append(taken, s[i])
 		}
 	}
 	return own, taken
+}
+
+// mayShare reports whether a command lists its flag in the group of a shared one, or as a common flag.
+func (o option) mayShare(shared option) bool {
+	return o.group == shared.group || o.group == commonFlags
 }
 
 // difference returns a remark if a command's own flag could be mistaken for a shared one: one of
