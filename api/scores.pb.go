@@ -679,9 +679,12 @@ type Copies struct {
 	ValidationSplit *Holdout         `protobuf:"bytes,15,opt,name=validation_split,json=validationSplit,proto3" json:"validation_split,omitempty"`
 	TestSplit       *Holdout         `protobuf:"bytes,16,opt,name=test_split,json=testSplit,proto3" json:"test_split,omitempty"`
 	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
-	Files           string           `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"` // how the image files store their values, as JSON (job/coding); empty for 8-bit images
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// What the client has found in the job's data, weights and settings. data_warnings has the same cautions as
+	// lines, for the clients of earlier releases.
+	Cautions      []*Notice `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
+	Files         string    `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"` // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Copies) Reset() {
@@ -833,9 +836,85 @@ func (x *Copies) GetLeftOut() []*LeftOut {
 	return nil
 }
 
+func (x *Copies) GetCautions() []*Notice {
+	if x != nil {
+		return x.Cautions
+	}
+	return nil
+}
+
 func (x *Copies) GetFiles() string {
 	if x != nil {
 		return x.Files
+	}
+	return ""
+}
+
+// Notice is a caution without figures.
+type Notice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // the kind of the caution in JSON
+	Weight        string                 `protobuf:"bytes,2,opt,name=weight,proto3" json:"weight,omitempty"` // caution or grave
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Remedy        string                 `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_scores_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Notice) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Notice) GetWeight() string {
+	if x != nil {
+		return x.Weight
+	}
+	return ""
+}
+
+func (x *Notice) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Notice) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
 	}
 	return ""
 }
@@ -854,7 +933,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +945,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +958,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{8}
+	return file_scores_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -930,7 +1009,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1021,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1034,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{9}
+	return file_scores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -997,7 +1076,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1088,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1101,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{10}
+	return file_scores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -1051,7 +1130,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1142,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1155,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{11}
+	return file_scores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1164,7 +1243,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xda\x05\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\x89\x06\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1189,8 +1268,14 @@ const file_scores_proto_rawDesc = "" +
 	"\x10validation_split\x18\x0f \x01(\v2\x12.convoy.v1.HoldoutR\x0fvalidationSplit\x121\n" +
 	"\n" +
 	"test_split\x18\x10 \x01(\v2\x12.convoy.v1.HoldoutR\ttestSplit\x12-\n" +
-	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12\x14\n" +
-	"\x05files\x18\x1e \x01(\tR\x05files\"\x88\x01\n" +
+	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12-\n" +
+	"\bcautions\x18\x12 \x03(\v2\x11.convoy.v1.NoticeR\bcautions\x12\x14\n" +
+	"\x05files\x18\x1e \x01(\tR\x05files\"`\n" +
+	"\x06Notice\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06weight\x18\x02 \x01(\tR\x06weight\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x16\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x88\x01\n" +
 	"\tFoldLeaks\x12\x16\n" +
 	"\x06copies\x18\x01 \x01(\rR\x06copies\x12\x12\n" +
 	"\x04near\x18\x02 \x01(\rR\x04near\x12\x18\n" +
@@ -1225,7 +1310,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -1235,10 +1320,11 @@ var file_scores_proto_goTypes = []any{
 	(*EpochSummary)(nil),    // 5: convoy.v1.EpochSummary
 	(*Metric)(nil),          // 6: convoy.v1.Metric
 	(*Copies)(nil),          // 7: convoy.v1.Copies
-	(*FoldLeaks)(nil),       // 8: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 9: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 10: convoy.v1.Holdout
-	(*LeftOut)(nil),         // 11: convoy.v1.LeftOut
+	(*Notice)(nil),          // 8: convoy.v1.Notice
+	(*FoldLeaks)(nil),       // 9: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 10: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 11: convoy.v1.Holdout
+	(*LeftOut)(nil),         // 12: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
@@ -1250,16 +1336,17 @@ var file_scores_proto_depIdxs = []int32{
 	5,  // 6: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
 	5,  // 7: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
 	5,  // 8: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	8,  // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	9,  // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	10, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	10, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	11, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	10, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	11, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	11, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	12, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	8,  // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1273,7 +1360,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -13,6 +13,6 @@
 //
 // A submission first offers the location of an imported set, which the cluster reads in place if
 // its --data-place allows that. Otherwise the client uploads the shards that the cluster lacks,
-// without the images that other sets there already have. Warnings about the set's files travel with
-// the job, and become cautions of its result.
+// without the images that other sets there already have. Cautions about the set's files, the weights and
+// the settings travel with the job, and its result repeats them.
 package client

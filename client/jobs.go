@@ -6,13 +6,12 @@ import (
 	"errors"
 	"iter"
 	"maps"
-	"strings"
 
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/client/internal/setfacts"
 	"convoy/data/core"
+	"convoy/internal/notice"
 )
 
 // Submission is a job to submit.
@@ -37,6 +36,8 @@ type Submission struct {
 	// Folds has the File and the Data of each fold, if the job has data.folds and trains more than
 	// its last layer.
 	Folds []Submission
+	// Cautions are about the job's weights and settings. Its result repeats them, with the warnings of Data.
+	Cautions notice.List
 }
 
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
@@ -47,7 +48,8 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 
 // request uploads what a job needs, and returns the request that submits it.
 func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest, error) {
-	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner, Copies: setfacts.Of(s.Data), DataWarnings: warningsOf(s.Data)}
+	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
+	request.Copies, request.DataWarnings = factsOf(s.Data, s.Cautions)
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
@@ -80,26 +82,6 @@ func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 		c.putNames(ctx, s.Data)
 	}
 	return response.GetJob(), err
-}
-
-// warningsOf returns the warnings of a set, which may be nil. It shortens them to what a job may have.
-func warningsOf(set *core.Set) (lines []string) {
-	if set == nil {
-		return nil
-	}
-	const cut = "…"
-	for _, w := range set.Warnings {
-		line, room := w.ForJob(), max(0, api.MaxDataWarningBytes/len(set.Warnings)-len(cut+"\n"))
-		for len(line) > room && len(w.Choices) > 0 { // half a flag would be wrong advice
-			w.Choices = w.Choices[:len(w.Choices)-1]
-			line = w.ForJob()
-		}
-		if len(line) > room {
-			line = strings.ToValidUTF8(line[:room], "") + cut
-		}
-		lines = append(lines, line)
-	}
-	return lines
 }
 
 // Status returns a job's status.

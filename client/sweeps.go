@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -22,6 +22,8 @@ type SweepSubmission struct {
 	// be nil. Trials with the same set should share the pointer.
 	Data    []*core.Set
 	Initial []*core.Blob
+	// Cautions has an element for each trial too, or none.
+	Cautions []notice.List
 	// Teachers has the teachers of the trials, in any order. An element may be nil.
 	Teachers []*core.Blob
 	// Deprecated: use Initial.
@@ -61,10 +63,16 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	}
 	for i, t := range s.Sweep.Trials {
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
+		var set *core.Set
+		var cautions notice.List
 		if i < len(s.Data) {
-			trial.AspectRatios, trial.DataWarnings = ratios[s.Data[i]], warningsOf(s.Data[i])
-			trial.Manifest, trial.Copies = sent[s.Data[i]], setfacts.Of(s.Data[i])
+			set = s.Data[i]
+			trial.Manifest, trial.AspectRatios = sent[set], ratios[set]
 		}
+		if i < len(s.Cautions) {
+			cautions = s.Cautions[i]
+		}
+		trial.Copies, trial.DataWarnings = factsOf(set, cautions)
 		request.Trials = append(request.Trials, trial)
 	}
 	if r, err = call(ctx, c, c.timeout, replica.SubmitSweep, request); err == nil {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -17,11 +18,14 @@ func TestLongWarningsAreShortened(t *testing.T) {
 		return reading.Choice{Meaning: "so", Add: reading.Reading{Layout: job.Layout{Exclude: patterns}}}
 	}
 	long := strings.Repeat("猫", api.MaxDataWarningBytes)
-	lines := warningsOf(&data.Set{Warnings: []data.Warning{
+	facts, lines := factsOf(&data.Set{Warnings: []data.Warning{
 		{Finding: "pairs", Choices: []reading.Choice{{Meaning: "all is well", Assumed: true}, excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
-	}})
+	}}, notice.List{notice.Notef("light", "stays here"), notice.Gravef("lost", "lost").Advise("find it")})
 	all := strings.Join(lines, "\n")
-	if len(lines) != 3 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`; data check shows 1 more choice") {
+	if len(lines) != 4 || len(all) > api.MaxDataWarningBytes || !utf8.ValidString(all) || !slices.Contains(lines, "pairs. If so, train again with `--exclude a`; data check shows 1 more choice") {
 		t.Errorf("%d bytes: %.80q", len(all), lines)
+	}
+	if sent := facts.Cautions[3]; sent.Name != "lost" || sent.Weight != "grave" || sent.Remedy != "find it" || lines[3] != "lost: find it" {
+		t.Errorf("sent %v, and the line %q", sent, lines[3])
 	}
 }

@@ -66,7 +66,7 @@ func TestPlans(t *testing.T) {
 			if n := f.Schedule.WarmupSteps; n > 0 {
 				got += fmt.Sprint(", warm-up ", n)
 			}
-			if notes := strings.Join(resolve.PlanNotes(unplanned, m), "\n"); got != c.want || !strings.Contains(notes, c.note) {
+			if notes := strings.Join(resolve.PlanNotes(unplanned, m).Lines(), "\n"); got != c.want || !strings.Contains(notes, c.note) {
 				t.Errorf("%d examples, %s: %q, want %q and the note %q in\n%s", c.train, c.overrides, got, c.want, c.note, notes)
 			}
 		})
@@ -90,7 +90,7 @@ func TestAPlannedFileKeepsItsRecipe(t *testing.T) {
 				t.Errorf("%s: recipe\n%s\nwas\n%s", overrides, same.Canonical(), r.Canonical())
 			}
 		}
-		if notes := f.SideEffects(r.Data, nil); notes != nil {
+		if notes := f.SideEffectNotes(r.Data, nil); notes != nil {
 			t.Errorf("%s: typed keys are blamed for the plan: %q", overrides, notes)
 		}
 	}
@@ -105,8 +105,8 @@ func TestEveryPlanIsSane(t *testing.T) {
 			for _, machines := range []int{3, 1024, 1 << 16} {
 				f, r := resolved(t, parsed(t, fmt.Sprint(kind, " plan_for=", machines)), m)
 				each, steps := f.Batch/f.MicroBatches, f.Epochs*r.Sequence().BatchesPerEpoch()
-				if f.Batch < usual.Batch || f.Batch > usual.Batch && steps < 80 || each < 4 || each > 32 || f.Warnings(0) != nil {
-					t.Errorf("%q, %d examples, %d machines: %d steps, %q in\n%s", kind, train, machines, steps, f.Warnings(0), f.YAML())
+				if f.Batch < usual.Batch || f.Batch > usual.Batch && steps < 80 || each < 4 || each > 32 || f.Cautions() != nil {
+					t.Errorf("%q, %d examples, %d machines: %d steps, %q in\n%s", kind, train, machines, steps, f.Cautions(), f.YAML())
 				}
 			}
 		}

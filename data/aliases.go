@@ -268,7 +268,7 @@ type Split = core.Split
 // Set is a data set: its manifest and its examples.
 type Set = core.Set
 
-// Warning is an ambiguity in a set's files that has not stopped their reading.
+// Warning is a caution about a set, such as an ambiguity that has not stopped the reading of its files.
 type Warning = core.Warning
 
 // Duplicates counts duplicates that leak across splits: validation and test examples whose stored image

@@ -86,8 +86,8 @@ func TestDuplicatesAreNoted(t *testing.T) {
 		"test/a/5.png": grey(1), "test/b/6.png": grey(3), "test/b/7.png": grey(7),
 	})
 	want := []string{
-		"2 of 3 test images are duplicates of training images (test/a/5.png = train/a/1.png)" + check.SeeCheck,
-		"1 image occurs with different labels (train/a/2.png = train/b/4.png)" + check.SeeCheck,
+		"2 of 3 test images are duplicates of training images (test/a/5.png = train/a/1.png): " + check.SeeCheck,
+		"1 image occurs with different labels (train/a/2.png = train/b/4.png): " + check.SeeCheck,
 	}
 	for _, dir := range []string{dir, mustImport(t, dir, Options{})} {
 		for _, memory := range []int64{1, 1 << 20} {

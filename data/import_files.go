@@ -55,9 +55,8 @@ func nearNotesOfImport(ctx context.Context, m Manifest, dir string) []string {
 	if err != nil {
 		return nil
 	}
-	set.Notes = nil
 	if errors.Join(set.CountNearDuplicates(ctx, nil), set.Close()) != nil {
 		return nil
 	}
-	return set.Notes
+	return core.NotesOf(set).Named(core.NoteNearCopies).Lines()
 }

@@ -11,6 +11,7 @@ import (
 
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -93,8 +94,8 @@ func TestLeftOutImagesAreCounted(t *testing.T) {
 				t.Errorf("left out %q, want %q; notes %q", got, c.want, set.Notes)
 			}
 			for _, l := range set.LeftOut {
-				if l.Reason != "excluded" && len(lists.Where(set.Notes, l.Repeats)) != 1 {
-					t.Errorf("%s does not repeat one of the notes %q", l.Reason, set.Notes)
+				if l.Reason != "excluded" && len(core.NotesOf(set).Named(l.Reason).OfWeight(notice.Detail)) != 1 {
+					t.Errorf("%s is not the name of one detail among %q", l.Reason, set.Notes)
 				}
 			}
 		})

@@ -9,6 +9,7 @@ import (
 	"convoy/data/core"
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 	"convoy/job/reading"
@@ -27,6 +28,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	warned := func(o dataset.Options) (dataset.Set, error) {
 		files, err := photos(o)
 		files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks, {Meaning: "all is well", Assumed: true}}}}
+		files.Notes.Add(notice.Gravef("lost", "labels are lost").Advise("find them"))
 		return files, err
 	}
 	out, err := core.NewStagedFolder(to)
@@ -35,13 +37,13 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	check(err)
 
 	const remedy = "they are masks, import the set again with `--exclude "
-	want := []string{"images come in pairs. If " + remedy + masks.Add.String()[len("--exclude "):] + "`"}
+	want := []string{"images come in pairs. If " + remedy + masks.Add.String()[len("--exclude "):] + "`", "labels are lost: find them"}
 	set, err := Open("noise", to)
 	check(err)
 	divided, err := set.WithValidation(ctx, job.ValidationUnit/4, nil)
 	check(err)
 	for _, got := range []*Set{set, divided} {
-		if lines := lists.Map(got.Warnings, Warning.String); !slices.Equal(lines, want) {
+		if lines := lists.Map(got.Warnings, Warning.String); !slices.Equal(lines, want) || got.Warnings[1].Notice() != notice.Gravef("lost", "labels are lost").Advise("find them") {
 			t.Errorf("with %d validation examples: warnings %q, want %q", got.Manifest.Val, lines, want)
 		}
 	}

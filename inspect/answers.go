@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/failure"
@@ -24,7 +25,7 @@ type Answers struct {
 	List []Answer
 	// Result counts them by the network's classes. It has no average precision.
 	Result measure.Result
-	Notes  []string // for the user, such as how the classes were matched
+	Notes  notice.List // for the user, such as how the classes were matched
 
 	classes []int32 // the network's for each class of the set; may be unknown
 }

@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/novelty"
@@ -41,7 +42,7 @@ type CalibrateOptions struct {
 type Calibrated struct {
 	card.Calibration
 	Before, After calibration.Reliability // on the held-out images, without and with the temperature
-	Notes         []string                // for the user
+	Notes         notice.List             // for the user
 	Scored        Scored
 }
 

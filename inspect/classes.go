@@ -9,6 +9,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text/suggest"
 )
@@ -131,8 +132,7 @@ type UnknownClasses struct {
 	Listed  string // the first of them for people, with similar names of the network
 	// Examples have one of them. Unscored of those are left out, and the others are scored without that label.
 	Examples, Unscored int
-	Correct            int    // is Evaluation.Correct if all those examples count as mistakes
-	Note               string // the one of Evaluation.Notes that tells of them
+	Correct            int // is Evaluation.Correct if all those examples count as mistakes
 }
 
 // unknownClasses describes those of the examples that have been read. It leaves Correct to the caller.
@@ -155,34 +155,37 @@ func (t *Trained) unknownClasses(m core.Manifest, l labelling) (u UnknownClasses
 			u.Classes = append(u.Classes, name)
 		}
 	}
-	switch u.Listed = listed(withHints(u.Classes, t.names)); {
-	case u.Unscored > 0:
-		u.Note = fmt.Sprintf("left out %d of the images, because the network does not know their classes: %s", u.Unscored, u.Listed)
-	case u.Examples > 0:
-		u.Note = "left out the labels that the network does not know: " + u.Listed
-	}
+	u.Listed = listed(withHints(u.Classes, t.names))
 	return u
 }
 
+// NoteUnknownClasses names the note that tells of UnknownClasses.
+const NoteUnknownClasses = "unknown_classes"
+
 // matchNotes tells the user how m was matched with the network, after its examples have been read.
-func (t *Trained) matchNotes(m core.Manifest, found labelling) (notes []string) {
-	if note := t.unknownClasses(m, found).Note; note != "" {
-		notes = append(notes, note)
+func (t *Trained) matchNotes(m core.Manifest, found labelling) (notes notice.List) {
+	switch u := t.unknownClasses(m, found); {
+	case u.Unscored > 0:
+		notes.Add(notice.Notef(NoteUnknownClasses, "left out %d of the images, because the network does not know their classes: %s", u.Unscored, u.Listed))
+	case u.Examples > 0:
+		notes.Add(notice.Notef(NoteUnknownClasses, "left out the labels that the network does not know: %s", u.Listed))
 	}
 	switch {
 	case found.byValue:
 		last := slices.Index(found.classes, slices.Max(found.classes))
-		notes = append(notes, fmt.Sprintf("the network's classes have no names, so the labels of %s are matched by value, such as %s with output %d: --class-names gives another order", m.Name, m.ClassNames[last], found.classes[last]))
+		notes = append(notes, notice.Notef("matched_by_value", "the network's classes have no names, so the labels of %s are matched by value, such as %s with output %d", m.Name, m.ClassNames[last], found.classes[last]).
+			Advise("--class-names gives another order"))
 	case found.byPosition && !named(m):
-		notes = append(notes, fmt.Sprintf("the classes of %s have no names, so they are matched by their numbers", m.Name))
+		notes = append(notes, notice.Notef("matched_by_position", "the classes of %s have no names, so they are matched by their numbers", m.Name))
 	case found.byPosition:
-		notes = append(notes, fmt.Sprintf("the names of the network's classes are not known, so the classes of %s are matched by position: check that their order is that of training", m.Name))
+		notes = append(notes, notice.Notef("matched_by_position", "the names of the network's classes are not known, so the classes of %s are matched by position", m.Name).
+			Advise("check that their order is that of training"))
 	}
 	if m.Train == 0 && m.Name == t.Recipe.Data.Name {
-		notes = append(notes, fmt.Sprintf("%s has the name of the network's data set, but other images or labels, so all of its images are evaluated", m.Name))
+		notes = append(notes, notice.Notef("namesake_set", "%s has the name of the network's data set, but other images or labels, so all of its images are evaluated", m.Name))
 	}
 	if m.Kind().Has(target.Ranking) && !t.Kind().Has(target.Ranking) {
-		notes = append(notes, fmt.Sprintf("%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))
+		notes = append(notes, notice.Notef("single_labels", "%s has one label for each image, so any other label that the network finds counts as wrong", m.Name))
 	}
 	return notes
 }

@@ -57,7 +57,7 @@ func TestMatch(t *testing.T) {
 		got := fmt.Sprint(err)
 		if err == nil {
 			oneOfEach := labelling{match: found, labels: found.classes, read: slices.Repeat([]int{1}, theirs.Classes)}
-			got = fmt.Sprint(found.classes, " ", strings.Join(tr.matchNotes(theirs, oneOfEach), "; "))
+			got = fmt.Sprint(found.classes, " ", strings.Join(tr.matchNotes(theirs, oneOfEach).Lines(), "; "))
 		}
 		if !strings.Contains(got, c.want) || strings.HasSuffix(c.want, "] ") && got != c.want {
 			t.Errorf("%s on %s: %s, want %s", c.own, c.theirs, got, c.want)

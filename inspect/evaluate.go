@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/measure"
@@ -34,8 +35,8 @@ type Evaluation struct {
 	// Changed counts the examples whose answer differs from that in the network's own precision. It
 	// is nil unless EvalOptions.Compare asks for it and the precisions differ.
 	Changed *int
-	Shifts  []float64 // with Changed, the largest change of each numeric target
-	Notes   []string  // for the user, such as how the classes were matched
+	Shifts  []float64   // with Changed, the largest change of each numeric target
+	Notes   notice.List // for the user, such as how the classes were matched
 
 	// Reliability is about the most probable classes, or all labels that a multi-label model predicts.
 	// Like all probabilities here it has the network's temperature, but the loss does not.
@@ -129,7 +130,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 		return Evaluation{}, failure.Usagef("no image of %s is left to evaluate: %s; it knows %s", m.Name, e.Notes[0], listed(quoted(t.names)))
 	}
 	if err := nameFiles(set, e.Mistakes); err != nil { // the figures do not depend on them
-		e.Notes = append(e.Notes, "the mistakes are shown without their files: "+err.Error())
+		e.Notes.Add(notice.Notef("mistakes_without_files", "the mistakes are shown without their files: %v", err))
 	}
 	return e, nil
 }

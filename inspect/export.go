@@ -16,6 +16,7 @@ import (
 	"convoy/checkpoint/onnx"
 	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/notice"
 	"convoy/nn"
 )
 
@@ -51,7 +52,7 @@ func (t *Trained) Bare(copies int) (*export.Model, error) {
 const exportCopies = 3
 
 // Exportable returns the network with its Card, and notes for the user that hold for every format.
-func (t *Trained) Exportable() (m *export.Model, notes []string, err error) {
+func (t *Trained) Exportable() (m *export.Model, notes notice.List, err error) {
 	if m, err = t.Bare(exportCopies); err != nil {
 		return nil, nil, err
 	}
@@ -59,16 +60,18 @@ func (t *Trained) Exportable() (m *export.Model, notes []string, err error) {
 		return nil, nil, err
 	}
 	if m.Card.Classes == nil && t.card == nil {
-		notes = append(notes, "the file has no names of classes, because the checkpoint is outside its run's folder: name the data set with --data")
+		notes = append(notes, notice.Notef("unnamed_classes", "the file has no names of classes, because the checkpoint is outside its run's folder").
+			Advise("name the data set with --data"))
 	}
 	if names, i := m.Card.Classes, classnames.Displaced(m.Card.Classes); i != unknown && classnames.Numbers(names...) {
-		notes = append(notes, fmt.Sprintf("an output's index is not its label: output %d is class %s; the list classes in the file's metadata has their order", i, names[i]))
+		notes = append(notes, notice.Notef("displaced_labels", "an output's index is not its label: output %d is class %s", i, names[i]).
+			Advise("the list classes in the file's metadata has their order"))
 	}
 	return m, notes, nil
 }
 
 // Export returns the network with its Card as a file for other programs, and notes for the user.
-func (t *Trained) Export(format string) (file []byte, notes []string, err error) {
+func (t *Trained) Export(format string) (file []byte, notes notice.List, err error) {
 	m, notes, err := t.Exportable()
 	if err != nil {
 		return nil, nil, err
@@ -78,10 +81,11 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 		return nil, nil, err
 	}
 	if nn.Views(m.Card.Input.Views) != (nn.Views{}) {
-		notes = append(notes, "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves")
+		notes = append(notes, notice.Notef("unmatched_views", "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves"))
 	}
 	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
-		notes = append(notes, "the graph divides its logits by the temperature, but marks no unfamiliar images: `coordinator model export --with-preprocessing` writes one that does")
+		notes = append(notes, notice.Notef("unmatched_unfamiliar", "the graph divides its logits by the temperature, but marks no unfamiliar images").
+			Advise("`coordinator model export --with-preprocessing` writes one that does"))
 	}
 	notes = append(notes, m.UnmatchedValues("the exported network")...)
 	switch format {
@@ -90,7 +94,8 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 		return file, append(notes, t.graphNotes()...), err
 	case Safetensors:
 		if t.Rule() != "" {
-			notes = append(notes, "Convoy obeys the file's threshold, but the weights are unchanged: other programs must apply the metadata output.thresholds themselves")
+			notes = append(notes, notice.Notef("unmatched_threshold", "Convoy obeys the file's threshold, but the weights are unchanged").
+				Advise("other programs must apply the metadata output.thresholds themselves"))
 		}
 		m, more, err := m.InUnits()
 		if err != nil {
@@ -104,7 +109,7 @@ func (t *Trained) Export(format string) (file []byte, notes []string, err error)
 }
 
 // ExportWithPreprocessing is Export for an ONNX graph from an image's pixels to its answer.
-func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err error) {
+func (t *Trained) ExportWithPreprocessing() (file []byte, notes notice.List, err error) {
 	m, notes, err := t.Exportable()
 	if err != nil {
 		return nil, nil, err
@@ -120,16 +125,16 @@ func (t *Trained) ExportWithPreprocessing() (file []byte, notes []string, err er
 	} else {
 		notes = append(notes, m.UnmatchedValues("the graph")...)
 	}
-	notes = slices.Concat(notes, []string{takes}, t.graphNotes())
+	notes = slices.Concat(notes, notice.List{notice.Notef("graph_input", "%s", takes)}, t.graphNotes())
 	return file, append(notes, m.Unmatched("the graph")...), err
 }
 
 // graphNotes says where an ONNX graph has a decision that its first output does not show.
-func (t *Trained) graphNotes() []string {
+func (t *Trained) graphNotes() notice.List {
 	if t.Rule() == "" {
 		return nil
 	}
-	return []string{"the model answers " + t.Rule() + ": read the graph's output labels, because the most probable class may be the other one"}
+	return notice.List{notice.Notef("unmatched_threshold", "the model answers %s", t.Rule()).Advise("read the graph's output labels, because the most probable class may be the other one")}
 }
 
 // valuesTaken describes the input of a graph that takes this many bands, or any number for 0.

@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/target"
 	"convoy/job/card"
@@ -88,27 +89,29 @@ func (t *Trained) ReadThresholds(ctx context.Context, rows Rows) error {
 
 // ChooseThresholds evaluates the validation examples to choose the thresholds, unless they are known.
 // If it has no such examples, it returns a note for the user. progress may be nil.
-func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, progress func(done, total int)) (note string, _ error) {
-	const half = "all thresholds are 50 %, because "
+func (t *Trained) ChooseThresholds(ctx context.Context, pool *kernels.Pool, progress func(done, total int)) (note notice.Notice, _ error) {
+	half := func(why string) notice.Notice {
+		return notice.Notef("default_thresholds", "all thresholds are 50 %%, because %s", why)
+	}
 	switch {
 	case !t.LacksThresholds():
-		return "", nil
+		return note, nil
 	case t.Recipe.Data.Untested():
-		return half + "all images were in the job's folds, whose own thresholds apply only to the calibrated model on new images", nil
+		return half("all images were in the job's folds, whose own thresholds apply only to the calibrated model on new images"), nil
 	case t.IsPublished():
-		return half + "the weights were published without any", nil
+		return half("the weights were published without any"), nil
 	case t.Recipe.Data.Val == 0:
-		return half + "the job had no validation examples to choose them: run `coordinator model calibrate`, or train with --set data.validation=0.1", nil
+		return half("the job had no validation examples to choose them").Advise("run `coordinator model calibrate`, or train with --set data.validation=0.1"), nil
 	}
 	if err := t.search(); err != nil {
-		return "", err
+		return note, err
 	}
 	if t.examples == nil {
-		return half + "the checkpoint is outside its run's folder: name the run or the job, or its data set with --data", nil
+		return half("the checkpoint is outside its run's folder").Advise("name the run or the job, or its data set with --data"), nil
 	}
 	e, err := t.Evaluate(ctx, pool, t.examples, EvalOptions{Split: core.Val, Progress: progress, choose: true})
 	t.SetThresholds(e.Result.Thresholds)
-	return "", err
+	return note, err
 }
 
 // judge adds the network's answers for an example to r: its most probable class, or each label that a

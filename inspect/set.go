@@ -12,6 +12,7 @@ import (
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/models"
@@ -198,18 +199,20 @@ func (t *Trained) SetManifest(m core.Manifest) error {
 }
 
 // NamingNote tells the user what SetManifest did with a set that is not the network's own.
-func (t *Trained) NamingNote(m core.Manifest) string {
+func (t *Trained) NamingNote(m core.Manifest) notice.Notice {
 	if t.TrainedOn(m) {
-		return ""
+		return notice.Notice{}
 	}
-	other := fmt.Sprintf("%s is not the data set that the network was trained on", m.Name)
+	other := func(outcome string) notice.Notice {
+		return notice.Notef("named_by_other_set", "%s is not the data set that the network was trained on, %s", m.Name, outcome)
+	}
 	if !t.KnowsNames() && named(m) {
 		if found, err := t.match(m); err == nil && found.byValue {
-			return other + ", whose classes have no names, so its labels name them by value"
+			return other("whose classes have no names, so its labels name them by value")
 		}
-		return other + ", whose names of classes are not known, so its names are taken by position: check that their order is that of training"
+		return other("whose names of classes are not known, so its names are taken by position").Advise("check that their order is that of training")
 	}
-	return other + ", so it does not name the classes"
+	return other("so it does not name the classes")
 }
 
 // SetData is SetManifest for an open data set. Its examples then show which form images should have.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/gradient"
+	"convoy/internal/notice"
 	"convoy/nn"
 )
 
@@ -12,8 +13,8 @@ import (
 // and He, "Group normalization", 2018, table 2).
 const fewExamples = 8
 
-// noisyStatistics returns a warning if batch normalisation would measure too few examples.
-func (f File) noisyStatistics() []string {
+// noisyStatistics returns a caution if batch normalisation would measure too few examples.
+func (f File) noisyStatistics() notice.List {
 	network, _ := networkOf(f.Layers) // Check reports the error
 	normalises := DefaultsFor(f.Model, Data{}).MicroBatch > 0 || hasBatchNorm(network)
 	asWritten := f.fromScript() && f.MicroBatches == 1
@@ -24,8 +25,9 @@ func (f File) noisyStatistics() []string {
 	if f.Batch >= fewExamples {
 		remedy = fmt.Sprintf("micro_batches: %d or %s", MicroBatchesOf(f.Batch, fewExamples), remedy)
 	}
-	return []string{fmt.Sprintf("batch normalisation measures each micro-batch by itself, and a batch of %d in %d has fewer than %d examples in each, which costs accuracy: set %s",
-		f.Batch, f.MicroBatches, fewExamples, remedy)}
+	return notice.List{notice.Cautionf("small_micro_batches", "batch normalisation measures each micro-batch by itself, and a batch of %d in %d has fewer than %d examples in each, which costs accuracy",
+		f.Batch, f.MicroBatches, fewExamples).
+		Advise("set %s", remedy)}
 }
 
 // tooFewExamples is the size of a micro-batch below which a single step in each epoch does harm.
@@ -44,16 +46,16 @@ func (f *File) ProtectLastBatch(d Data, layout []gradient.Tensor) {
 	}
 }
 
-// LastBatchWarning returns a warning if the last batch harms batch normalisation, else "". layout
-// is that of the recipe's network.
-func (r Recipe) LastBatchWarning(layout []gradient.Tensor) string {
+// Cautions says if the last batch harms batch normalisation. layout is that of the recipe's network.
+func (r Recipe) Cautions(layout []gradient.Tensor) notice.List {
 	s := r.Sequence()
 	if !s.lastIsTiny() || !r.measures(layout) {
-		return ""
+		return nil
 	}
 	last := s.Trained() - s.firstOfBatch(s.BatchesPerEpoch()-1)
-	return fmt.Sprintf("the last batch of each epoch has %d of %d examples, so batch normalisation measures as few as %d at a time, which costs accuracy: set share_last: true, which gives another model",
-		last, r.Batch, s.leastInLast())
+	return notice.List{notice.Cautionf("small_last_batch", "the last batch of each epoch has %d of %d examples, so batch normalisation measures as few as %d at a time, which costs accuracy",
+		last, r.Batch, s.leastInLast()).
+		Advise("set share_last: true, which gives another model")}
 }
 
 // lastIsTiny reports whether an epoch's last step has micro-batches of too few examples, at most

@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // A Curve is a sequence of numbers from 0 to 1, which are called its points. It is stored in pieces
@@ -166,12 +167,13 @@ func (f *File) leaveCurves(former Schedule) {
 }
 
 // shortCurve warns if the job outlasts its curve, as when it is resumed with more epochs.
-func (f File) shortCurve() []string {
+func (f File) shortCurve() notice.List {
 	s := f.Schedule
 	epochs := ceilDiv(s.Curve.points(), max(1, s.PointsPerEpoch))
 	if s.Curve.points() <= 1 || epochs >= f.Epochs { // one point is meant as a constant
 		return nil
 	}
 	last := s.peak(f.Optimizer.LR, f.Batch) * s.Curve.at(s.Curve.points())
-	return []string{fmt.Sprintf("schedule.curve ends with epoch %d of %d, so the later epochs keep its last rate, %.3g: --schedule and --lr choose others", epochs, f.Epochs, last)}
+	return notice.List{notice.Cautionf("short_curve", "schedule.curve ends with epoch %d of %d, so the later epochs keep its last rate, %.3g", epochs, f.Epochs, last).
+		Advise("--schedule and --lr choose others")}
 }

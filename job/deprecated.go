@@ -1,5 +1,11 @@
 package job
 
+import (
+	"strings"
+
+	"convoy/gradient"
+)
+
 // Suited holds the default settings of a model.
 //
 // Deprecated: use Defaults.
@@ -29,3 +35,24 @@ func (r Recipe) Rounds() bool { return r.BFloat16() }
 //
 // Deprecated: use Metadata.
 type Labels = Metadata
+
+// SideEffects returns the texts of SideEffectNotes.
+//
+// Deprecated: use SideEffectNotes.
+func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
+	return f.SideEffectNotes(d, layout).Lines()
+}
+
+// Warnings describes settings that are valid but learn badly, or are wasteful with this number of workers.
+//
+// Deprecated: use Cautions and WorkerWarnings.
+func (f File) Warnings(workers int) []string {
+	return append(f.Cautions().Lines(), f.WorkerWarnings(workers)...)
+}
+
+// LastBatchWarning returns a warning if the last batch harms batch normalisation, else "".
+//
+// Deprecated: use Cautions.
+func (r Recipe) LastBatchWarning(layout []gradient.Tensor) string {
+	return strings.Join(r.Cautions(layout).Lines(), "; ")
+}

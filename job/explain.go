@@ -8,6 +8,7 @@ import (
 
 	"convoy/gradient"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // Value is the value of a key in a resolved job.
@@ -45,19 +46,19 @@ func subject(key string) bool {
 	return parent(key) == "data" || parent(key) == "teacher.loaded" || slices.Contains([]string{"teacher.from", "name", "model.name", "model.layers", "model.weights", "model.pretrained"}, key)
 }
 
-// SideEffects returns notes on the values that typed keys have changed besides their own. f is
+// SideEffectNotes returns notes on the values that typed keys have changed besides their own. f is
 // resolved for d, and layout is that of its network.
-func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
+func (f File) SideEffectNotes(d Data, layout []gradient.Tensor) (notes notice.List) {
 	if f.origin == nil || f.origin.read == nil {
 		return nil
 	}
 	if dropped := f.dropped(); dropped != nil {
-		notes = append(notes, "overrides also change the job file's "+strings.Join(dropped, ", "))
+		notes = append(notes, notice.Notef("overridden_keys", "overrides also change the job file's %s", strings.Join(dropped, ", ")))
 	}
 	stages := len(f.Stages)
 	f.ApplyDefaults(d)
 	if len(f.Stages) > stages {
-		notes = append(notes, "stages: the head is not trained first, because it is frozen or the network has no backbone")
+		notes = append(notes, notice.Notef("no_head_stage", "stages: the head is not trained first, because it is frozen or the network has no backbone"))
 	}
 	if f.module() != nil && f.hasOwnOptimizer() { // its script expects no defaults
 		return notes
@@ -73,10 +74,11 @@ func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
 	}
 	cause := strings.Join(causes, " and ")
 	if len(expected) > 0 {
-		notes = append(notes, DefaultsAdapted+cause+": "+strings.Join(expected, ", "))
+		notes = append(notes, notice.Detailf("adapted_defaults", DefaultsAdapted+"%s: %s", cause, strings.Join(expected, ", ")))
 	}
 	if len(surprising) > 0 {
-		notes = append(notes, fmt.Sprintf("because the job sets %s, other defaults change: %s; to keep an old value, add --set KEY=VALUE", cause, strings.Join(surprising, ", ")))
+		notes = append(notes, notice.Notef("changed_defaults", "because the job sets %s, other defaults change: %s", cause, strings.Join(surprising, ", ")).
+			Advise("to keep an old value, add --set KEY=VALUE"))
 	}
 	return notes
 }
@@ -84,7 +86,7 @@ func (f File) SideEffects(d Data, layout []gradient.Tensor) (notes []string) {
 // everydayKeys are those whose users expect the other defaults to follow.
 var everydayKeys = []string{"epochs", "input.resize", "model.freeze"}
 
-// DefaultsAdapted begins the note of SideEffects that asks for no action. It names the stages, which
+// DefaultsAdapted begins the note of SideEffectNotes that asks for no action. It names the stages, which
 // follow many keys, and the defaults that follow the epochs, the input size or the frozen layers.
 const DefaultsAdapted = "defaults are adapted to "
 

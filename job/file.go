@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"convoy/internal/notice"
 )
 
 // File is a job file with its defaults filled in. The zero value is not usable:
@@ -239,13 +241,18 @@ func (f *File) override(path, value string) error {
 	return k.check(f)
 }
 
-// Warnings describes settings that are valid but learn badly, or are wasteful
-// with this number of workers.
-func (f File) Warnings(workers int) []string {
+// Cautions describes settings that are valid but learn badly.
+func (f File) Cautions() notice.List {
 	all := append(f.noisyStatistics(), f.shortCurve()...)
 	if f.LocalSteps > 1 && f.Weights.From != "" && !f.Weights.Partial {
-		all = append(all, "local steps cost much accuracy in fine-tuning, and more CPU time: leave out local_steps, and give --plan-for the number of machines, which saves exchanges by a larger batch")
+		all = append(all, notice.Cautionf("local_steps_in_fine_tuning", "local steps cost much accuracy in fine-tuning, and more CPU time").
+			Advise("leave out local_steps, and give --plan-for the number of machines, which saves exchanges by a larger batch"))
 	}
+	return all
+}
+
+// WorkerWarnings describes settings that are wasteful with this number of workers. They do not affect the result.
+func (f File) WorkerWarnings(workers int) (all []string) {
 	if text := Uneven(f.MicroBatches, workers); text != "" {
 		if f.PlanFor < workers { // a plan for more machines has already said how many pay
 			text += fmt.Sprintf("; `--plan-for %d` chooses one if that pays", workers)

@@ -2,13 +2,13 @@ package train
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
 
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
@@ -42,28 +42,29 @@ func (p *previousRun) checkCount(f job.File, m data.Manifest) error {
 
 // matchClasses gives each class of j the output that the run has trained for its name. It returns a
 // note unless the classes are the same.
-func (p *previousRun) matchClasses(j source.Job) (note string, err error) {
+func (p *previousRun) matchClasses(j source.Job) (note notice.Notice, err error) {
 	if j.Recipe.Data.Manifest == p.about.Recipe.Data.Manifest {
-		return "", nil
+		return note, nil
 	}
 	run, classes := platform.Quote(p.run), source.ClassesOf(j.Set.Manifest)
 	outputs, known := p.classes()
 	if !known && outputs.Count == classes.Count {
-		return run + " has no names of classes, so its outputs are matched by position: name the folder of its run to match them by name", nil
+		return notice.Notef("matched_by_position", "%s has no names of classes, so its outputs are matched by position", run).
+			Advise("name the folder of its run to match them by name"), nil
 	}
 	change := classnames.Compare(outputs, classes)
 	switch {
 	case change.InPlace() && change.Renamed() == "":
-		return "", nil
+		return note, nil
 	case change.InPlace():
-		return fmt.Sprintf("some outputs of %s continue under other names: %s", run, change.Renamed()), nil
+		return notice.Notef("renamed_outputs", "some outputs of %s continue under other names: %s", run, change.Renamed()), nil
 	case change.Kept() == 0:
-		return "", source.OtherClasses(p.run, j.File, change)
+		return note, source.OtherClasses(p.run, j.File, change)
 	}
 	if fits, err := p.rearrange(j.Recipe, change.Rows); err != nil || !fits {
-		return "", cmp.Or(err, source.OtherClasses(p.run, j.File, change))
+		return note, cmp.Or(err, source.OtherClasses(p.run, j.File, change))
 	}
-	return fmt.Sprintf("%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
+	return notice.Notef("matched_by_name", "%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
 }
 
 // matchScales converts a regression head to the scales of j's data set, so that its answers stay the same.

@@ -17,6 +17,7 @@ import (
 	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -70,9 +71,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	if err := j.File.Recipe(j.Recipe.Data).Check(); err != nil { // stages count from the start
 		return nil, failure.Usage(err)
 	}
-	if matched != "" {
-		s.emit(Note(matched))
-	}
+	s.tell(matched)
 	return s.trainContinued(ctx, j)
 }
 
@@ -108,7 +107,7 @@ func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, er
 	}
 	s.source.Home = s.Dir
 	from := j.File.Schedule.Start
-	s.emit(Note(fmt.Sprintf("a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State)))
+	s.tell(notice.Notef("continued", "a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State))
 	return (&run{session: s, file: j.File}).train(ctx)
 }
 

@@ -9,8 +9,8 @@ type Event interface{ event() }
 // Note is a decision that the user should know of, such as files that were left out.
 type Note string
 
-// Warning says that a setting wastes workers, or that the files of the data set may mean something
-// else. The cautions of the result repeat the second kind.
+// Warning says that a setting wastes workers, or is a caution about the data, the weights or the settings.
+// The cautions of the result repeat the second kind.
 type Warning string
 
 // Progress says how far the work on a data set has come.

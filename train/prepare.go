@@ -19,7 +19,7 @@ type Prepared struct {
 
 // Prepare opens what a job file names and completes the file, as `coordinator job submit` does. A cluster
 // then trains the same model as [Run]. With Options.Cluster, the file may also name that cluster's data
-// sets. Of the other options, Events, Fetch and PhotoCache apply, and large sets are unpacked near Dir.
+// sets. Of the other options, Events, Notices, Fetch and PhotoCache apply, and large sets are unpacked near Dir.
 func Prepare(ctx context.Context, file job.File, o Options) (*Prepared, error) {
 	return in(ctx, o, "", func(s *session) (*Prepared, error) {
 		if err := file.Check(); err != nil {

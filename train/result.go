@@ -52,7 +52,8 @@ type (
 	// Comparison has the figures of a Summary's Student and Teacher, each with Model, TestAccuracy and the
 	// Latency for an image in seconds. Only a job with a teacher has one.
 	Comparison = runs.ComparisonJSON
-	// Caution says why a Summary may mislead. It has a Kind for programs and a Text for people.
+	// Caution says why a Summary may mislead. It has a Kind for programs, a Weight as in [Notice], and a
+	// Text for people, which ends with its Remedy.
 	Caution = runs.Caution
 )
 

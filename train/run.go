@@ -14,6 +14,7 @@ import (
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -52,7 +53,7 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 			}
 		}
 		if hint := advice.ForPrecision(r.file, r.opened.Recipe, s.Workers*s.Threads); hint != "" && kernels.IntegersPay() {
-			s.emit(Note(hint))
+			s.tell(notice.Notef("faster_precision", "%s", hint))
 		}
 		r.opened.Set.DrawAhead() // while the coordinator starts
 		if err := s.makeFolder(r.file.Name); err != nil {
@@ -72,7 +73,7 @@ type run struct {
 
 // train runs the job on a cluster in the run's folder.
 func (r *run) train(ctx context.Context) (result *Result, err error) {
-	for _, text := range r.file.Warnings(r.Workers) {
+	for _, text := range r.file.WorkerWarnings(r.Workers) {
 		r.emit(Warning(text))
 	}
 	err = r.withCluster(ctx, []job.File{r.file}, models.Need{}, func(ctx context.Context, c localCluster) (err error) {
@@ -157,7 +158,7 @@ func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error)
 	r.about = runs.AboutSet(j.Set)
 	err := errors.Join(
 		keepOrigins(r.Dir, j), r.placeSets(ctx, c, j), r.placeSets(ctx, c, j.Folds...),
-		runs.WriteRecord(r.Dir, j.File.YAML()),
+		runs.WriteRecord(r.Dir, j.File.YAML()), r.keepNotices(),
 		runs.WriteJSONFile(filepath.Join(r.Dir, rundir.About), r.about))
 	if err != nil {
 		return nil, err

@@ -23,6 +23,7 @@ import (
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -51,6 +52,9 @@ type Options struct {
 	Share net.Listener
 	// Events receives the run's events, one at a time. The steps do not wait for it.
 	Events func(Event)
+	// Notices, if not nil, receives the notices of all weights, before the training starts. They then cause
+	// no [Note] or [Warning]. The file notes.json in the run's folder has them too.
+	Notices func(Notice)
 
 	// Fetch is called if the job names a published data set, such as cifar10, that is not on this
 	// machine. It downloads the set into dir, or declines by returning false. Nil declines.
@@ -96,6 +100,8 @@ type session struct {
 	source   source.Opener
 	movedTo  string // the new place of a resumed run's set, or ""
 	emitting sync.Mutex
+	seen     notice.Seen
+	told     notice.List
 }
 
 // in runs do in a session, and gives its error a kind. resumed is "" for a new run.
@@ -103,11 +109,10 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	if o.Workers < 0 || o.Threads < 0 {
 		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
 	}
-	s := &session{Options: o}
+	s := &session{Options: o, seen: notice.Seen{}}
 	s.source = source.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
-		Note: func(text string) { s.emit(Note(text)) },
-		Warn: func(text string) { s.emit(Warning(text)) },
+		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {
 			if stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})

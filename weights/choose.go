@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text/printable"
 	"convoy/models"
 )
@@ -148,7 +149,7 @@ func (c *choices) refuse(p *mapping) error {
 	if len(p.taken) > 0 && !p.whole {
 		remedy += "; model.weights_partial=true starts with what fits"
 	}
-	return withLines(fmt.Errorf("%s: %s", cause, remedy), p.lines(p.file))
+	return withLines(fmt.Errorf("%s: %s", cause, remedy), p.lines(p.file).Lines())
 }
 
 // withLines puts indented lines below an error. A line break within one error would be escaped.
@@ -177,12 +178,14 @@ func modelsFor(mappings []*mapping) string {
 	return strings.Join(names, " or ")
 }
 
-// takenNote begins the note that says which of a file's networks a mapping takes.
-const takenNote = "taken from the file: "
+// takenNote names the note that says which of a file's networks a mapping takes.
+const takenNote = "chosen_network"
 
 // notes says what a mapping takes, and what it leaves.
-func (c *choices) notes(p *mapping) []string {
-	notes := []string{fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)}
+func (c *choices) notes(p *mapping) notice.List {
+	onlyHeadIsNew := !slices.ContainsFunc(p.layers, func(l *layer) bool { return p.taken[l] == nil && !l.head })
+	count := notice.Notef("given_layers", "%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)
+	var notes notice.List
 	left, file := c.besides(p), slices.Clone(p.all)
 	for _, q := range left { // their layers need no list
 		theirs := map[*layer]bool{}
@@ -202,18 +205,22 @@ func (c *choices) notes(p *mapping) []string {
 		if slices.ContainsFunc(averageKeys, p.under) {
 			taken += " (averaged weights)"
 		}
-		notes = append(notes, fmt.Sprintf(takenNote+"%s; left: %s; model.weights_key chooses", taken, keysOf(left)))
+		notes = append(notes, notice.Notef(takenNote, "taken from the file: %s; left: %s; model.weights_key chooses", taken, keysOf(left)))
 	}
-	notes = append(notes, p.lines(file)...)
-	if p.classes.note != "" && p.takesHead() {
-		notes = append(notes, p.classes.note)
+	lines := p.lines(file)
+	for _, line := range lines.Named(newLayers) {
+		count.Text += "; " + line.Text
+	}
+	notes = slices.Concat(notes, notice.List{count.DetailIf(onlyHeadIsNew && len(p.misfit) == 0)}, lines.Without(newLayers))
+	if p.takesHead() {
+		notes.Add(p.classes.note)
 	}
 	if flaw := p.flaw(); flaw != "" {
-		notes = append(notes, "the weights are partial: "+flaw)
+		notes = append(notes, notice.Notef("partial_weights", "the weights are partial: %s", flaw))
 	}
 	if p.leavesConvolutions() {
 		if names := modelsFor([]*mapping{p}); names != "" {
-			notes = append(notes, "the weights are those of "+names+", and compute something else without its other layers: name that model")
+			notes = append(notes, notice.Cautionf("weights_of_other_model", "the weights are those of %s, and compute something else without its other layers", names).Advise("name that model"))
 		}
 	}
 	return notes

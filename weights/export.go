@@ -2,10 +2,10 @@ package weights
 
 import (
 	"context"
-	"slices"
 
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels"
 )
@@ -35,11 +35,12 @@ type ExportOptions struct {
 
 // ExportWith is Export with options.
 func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file []byte, notes []string, err error) {
+	var told notice.List
 	m := o.Manifest
 	t, err := inspect.Open(path)
 	if err == nil && m != nil {
 		err = t.SetManifest(*m)
-		notes = append(notes, t.NamingNote(*m))
+		told.Add(t.NamingNote(*m))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -52,5 +53,6 @@ func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file
 		return nil, nil, err
 	}
 	file, more, err := t.Export(format)
-	return file, slices.DeleteFunc(append(append(notes, note), more...), func(note string) bool { return note == "" }), err
+	told.Add(note)
+	return file, append(told, more...).Lines(), err
 }

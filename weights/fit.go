@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text/printable"
 	"convoy/models"
@@ -244,19 +245,23 @@ func (p *mapping) leaves(rank int) bool {
 func (p *mapping) leavesConvolutions() bool { return p.leaves(4) }
 
 // lines lists the layers that are not simply taken. file has those that could have been.
-func (p *mapping) lines(file []*layer) (lines []string) {
-	add := func(title string, names []string) {
+func (p *mapping) lines(file []*layer) (lines notice.List) {
+	add := func(title notice.Notice, names []string) {
 		if len(names) > 0 {
-			lines = append(lines, title+": "+listed(names))
+			title.Text += ": " + listed(names)
+			lines.Add(title)
 		}
 	}
-	add("adapted to the images' channels", p.adapted)
-	add("new, because the "+p.kind.Noun(2)+" differ", p.head)
-	add("new, because the shapes differ", p.misfit)
-	add("new, because no weights are given", p.missing)
-	add("given, but not used", p.unused(file))
+	add(notice.Detailf("adapted_channels", "adapted to the images' channels"), p.adapted)
+	add(notice.Detailf("new_head", "new, because the %s differ", p.kind.Noun(2)), p.head)
+	add(notice.Notef(newLayers, "new, because the shapes differ"), p.misfit)
+	add(notice.Notef(newLayers, "new, because no weights are given"), p.missing)
+	add(notice.Notef("unused_layers", "given, but not used"), p.unused(file))
 	return lines
 }
 
 // listed formats the first of some names that come from a file.
 func listed(names []string) string { return printable.Text(lists.First(names, 6)) }
+
+// newLayers names the lines on layers that get no weights, although the classes are not the cause.
+const newLayers = "new_layers"

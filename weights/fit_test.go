@@ -59,7 +59,10 @@ func fitted(t *testing.T, model nn.Chain, s *Source, w job.Weights) string {
 	for _, l := range p.layers {
 		first = append(first, l.tensors[0].values[0])
 	}
-	return fmt.Sprint(first, " ", strings.Join(c.notes(p)[1:], "; "), ".")
+	notes := c.notes(p).Reworded(func(text string) string { // without the count of layers
+		return strings.TrimPrefix(strings.TrimPrefix(text, fmt.Sprintf("%d of %d layers start from the given weights, matched by %s", len(p.taken), len(p.layers), p.how)), "; ")
+	})
+	return fmt.Sprint(first, " ", strings.Join(notes.Lines(), "; "), ".")
 }
 
 var (

@@ -1,11 +1,11 @@
 package weights
 
 import (
-	"fmt"
 	"slices"
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/models/outputs"
@@ -21,7 +21,7 @@ type head struct {
 	rows    []int32
 	outputs int
 	scales  []target.Scale // for regression: with which the given head answers for each target
-	note    string         // says how the classes were matched, if the classifier is taken
+	note    notice.Notice  // says how the classes were matched, if the classifier is taken
 }
 
 // headFor matches the classes of a data set with those of the source.
@@ -37,18 +37,18 @@ func (s *Source) headFor(m data.Manifest) head {
 		return head{}
 	case s.Classes == nil && s.Converted != nil: // its outputs return to the module in this order
 		if rows := classnames.ByValue(len(names), names); !slices.IsSorted(rows) {
-			return head{note: "the module's outputs are in the order of the labels as text, as with ImageFolder: " + listed(names)}
+			return head{note: notice.Notef("outputs_by_order", "the module's outputs are in the order of the labels as text, as with ImageFolder: %s", listed(names))}
 		}
 		return head{}
 	case s.Classes == nil:
 		// Convoy sorts labels as text, whereas other programs train output k for label k.
 		if h.rows = classnames.ByValue(len(names), names); h.rows == nil || s.ownOrder {
-			return head{note: "the given classifier has no names of classes, so its outputs are matched by position"}
+			return head{note: notice.Notef("matched_by_position", "the given classifier has no names of classes, so its outputs are matched by position")}
 		}
 		if slices.IsSorted(h.rows) {
 			return head{}
 		}
-		h.outputs, h.note = len(names), "the given classifier has no names of classes, so its outputs are matched with the labels by value"
+		h.outputs, h.note = len(names), notice.Notef("matched_by_value", "the given classifier has no names of classes, so its outputs are matched with the labels by value")
 		return h
 	case m.ClassNames == nil && len(names) != len(s.Classes): // their numbers agree by chance
 		return head{renewed: true}
@@ -64,9 +64,9 @@ func (s *Source) headFor(m data.Manifest) head {
 	if kept == 0 || 2*kept < min(len(names), h.outputs) { // it is another task, as with one flower that ImageNet has too
 		return head{renewed: true}
 	}
-	h.note = fmt.Sprintf("%d of %d classes start from the given classifier, matched by name", kept, len(names))
+	h.note = notice.Notef("matched_by_name", "%d of %d classes start from the given classifier, matched by name", kept, len(names))
 	if len(fresh) > 0 {
-		h.note += "; new: " + listed(fresh)
+		h.note.Text += "; new: " + listed(fresh)
 	}
 	return h
 }
@@ -98,9 +98,9 @@ func (s *Source) opposes(r job.Recipe) bool {
 }
 
 // logitNotes says which class a network's one logit stands for, unless that is label 1.
-func logitNotes(r job.Recipe, classes []string) []string {
+func logitNotes(r job.Recipe, classes []string) notice.List {
 	if class, ok := outputs.LogitOf(r.Layers); ok && classes[class] != "1" {
-		return []string{fmt.Sprintf("the network has one output, which is high for the class %.80q and low for %.80q", classes[class], classes[1-class])}
+		return notice.List{notice.Notef("one_logit", "the network has one output, which is high for the class %.80q and low for %.80q", classes[class], classes[1-class])}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/nn/zoo"
@@ -16,15 +17,15 @@ import (
 
 // suit gives a job the normalisation that the weights were trained with, unless the job names
 // one. It says so if the weights contradict the job's.
-func (s *Source) suit(f *job.File, p *mapping, channels int) (notes []string, err error) {
+func (s *Source) suit(f *job.File, p *mapping, channels int) (notes notice.List, err error) {
 	if s.changed {
-		notes = append(notes, "the checkpoint is not as this release writes it: it was edited, is damaged or is of another release; its weights are taken as they are")
+		notes = append(notes, notice.Notef("changed_checkpoint", "the checkpoint is not as this release writes it: it was edited, is damaged or is of another release; its weights are taken as they are"))
 	}
 	was, seen := s.input, inputs{}
 	if ready := s.Converted != nil && s.Converted.Ready; was.Normalize == "" && !ready {
 		seen = p.inputs()
 	}
-	note := ""
+	var note notice.Notice
 	if own := f.Input.Normalize; own == job.NormalizeAuto {
 		in, why := s.normalisation(p, seen, f.Model, f.Input.Order)
 		if channels != 1 && channels != 3 {
@@ -34,22 +35,21 @@ func (s *Source) suit(f *job.File, p *mapping, channels int) (notes []string, er
 			}
 		}
 		f.Input.Low, f.Input.High, f.Input.Mean, f.Input.Std = in.Low, in.High, in.Mean, in.Std
-		note = fmt.Sprintf("input.normalize is %s, %s", in.Normalize, why)
+		note = notice.Detailf("normalisation", "input.normalize is %s, %s", in.Normalize, why)
 		err = errors.Join(
 			f.Choose(job.OriginWeights, "input.normalize="+in.Normalize),
 			f.Choose(job.OriginWeights, "input.order="+cmp.Or(f.Input.Order, in.Order)))
 	} else if was.Normalize != "" && (was.Normalize != own || was.Mean != f.Input.Mean || was.Std != f.Input.Std) {
-		note = fmt.Sprintf("input.normalize is %s, but the weights were trained with %s", described(f.Input), described(was))
+		note = notice.Notef("other_normalisation", "input.normalize is %s, but the weights were trained with %s", described(f.Input), described(was))
 	}
 	if ratio := seen.ratio(f.Input); ratio < 0.55 || ratio > 4 {
-		note = fmt.Sprintf("the statistics of %s show inputs about %.2g times as large as input.normalize %s gives: say how the weights were trained with input.normalize custom, input.mean, input.std and input.order (rgb or bgr)",
-			seen.layer, ratio, f.Input.Normalize)
+		note = notice.Cautionf("unfit_normalisation", "the statistics of %s show inputs about %.2g times as large as input.normalize %s gives",
+			seen.layer, ratio, f.Input.Normalize).
+			Advise("say how the weights were trained with input.normalize custom, input.mean, input.std and input.order (rgb or bgr)")
 	}
-	if note != "" {
-		notes = append(notes, note)
-	}
+	notes.Add(note)
 	if own, theirs := cmp.Or(f.Input.Order, job.OrderRGB), cmp.Or(was.Order, job.OrderRGB); was.Normalize != "" && own != theirs {
-		notes = append(notes, fmt.Sprintf("input.order is %s, but the weights were trained with %s", own, theirs))
+		notes = append(notes, notice.Notef("other_channel_order", "input.order is %s, but the weights were trained with %s", own, theirs))
 	}
 	return notes, err
 }

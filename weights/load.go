@@ -4,17 +4,15 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 
 	"convoy/cluster/resolve"
 	"convoy/cluster/state"
 	"convoy/data"
-	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/nn/zoo"
 	"convoy/optim"
 )
 
@@ -25,7 +23,10 @@ type Job struct {
 	Initial *data.Blob // the weights; nil if the job has none
 	// Deprecated: use Initial.
 	Start *data.Set
-	Notes []string // for the user: which weights were loaded and which were not
+	// Notices tell the user which weights were loaded and which were not, and what became of the defaults.
+	// Pass their Cautions to the client.Submission.
+	Notices notice.List
+	Notes   []string // the texts of Notices
 	// Routine has those of Notes that report the usual case, and ask for no action.
 	Routine []string
 }
@@ -34,6 +35,7 @@ type Job struct {
 // Load opens the path model.weights, if the file has one. A whitening layer that gets no weights
 // gets the kernels of the training images.
 func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
+	defer func() { j.Notes, j.Routine = j.Notices.Lines(), j.Notices.OfWeight(notice.Detail).Lines() }()
 	if s == nil && f.Weights.From != "" {
 		if s, err = Open(f.Weights.From); err != nil {
 			return j, f.Errorf("model.weights", "%w", err)
@@ -53,10 +55,10 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
-	j.Notes, j.Routine = j.defaultsNotes(net)
-	j.Notes = append(j.Notes, logitNotes(j.Recipe, set.Manifest.NamesOfClasses())...)
+	j.Notices = j.defaultsNotes(net)
+	j.Notices.Add(logitNotes(j.Recipe, set.Manifest.NamesOfClasses())...)
 	if s == nil && len(f.Weights.Freeze) > 0 {
-		j.Notes = append(j.Notes, "model.freeze without model.weights: the frozen layers keep their random weights")
+		j.Notices.Add(notice.Cautionf("frozen_random_layers", "model.freeze without model.weights: the frozen layers keep their random weights"))
 	}
 	if s == nil && !resolve.Whitens(net) {
 		return j, nil
@@ -67,19 +69,14 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	}
 	j = l.Job
 	if before.For == j.Recipe.LoadedFor() && before.Digest != j.Recipe.Weights.Loaded.Digest {
-		j.Notes = append(j.Notes, "the weights have changed since the job file was written: this job starts from the new ones")
+		j.Notices.Add(notice.Notef("changed_weights", "the weights have changed since the job file was written: this job starts from the new ones"))
 	}
 	return j, nil
 }
 
-// defaultsNotes returns the notes on the defaults that j has got, and those of them that are routine.
-func (j Job) defaultsNotes(net *nn.Net) (notes, routine []string) {
-	notes = j.File.SideEffects(j.Recipe.Data, net.Layout())
-	routine = lists.Where(notes, func(note string) bool { return strings.HasPrefix(note, job.DefaultsAdapted) })
-	if warning := j.Recipe.LastBatchWarning(net.Layout()); warning != "" {
-		notes = append(notes, warning)
-	}
-	return notes, routine
+// defaultsNotes returns the notices on the defaults that j has got.
+func (j Job) defaultsNotes(net *nn.Net) notice.List {
+	return append(j.File.SideEffectNotes(j.Recipe.Data, net.Layout()), j.Recipe.Cautions(net.Layout())...)
 }
 
 // Check returns those errors of Load that can be found without the data set, which can take
@@ -183,20 +180,8 @@ func (l *loader) take(recorded job.Loaded) error {
 	return l.fill(chosen)
 }
 
-// report puts the notes about a mapping first. They are routine if the weights are the model's pinned
-// ones or came with their layers, and at most the classifier is new: the user has chosen no file
-// that could be the wrong one.
-func (l *loader) report(c *choices, p *mapping) {
-	notes := c.notes(p)
-	l.Notes = append(notes, l.Notes...)
-	m, _ := zoo.Find(l.File.Model)
-	pinned := m.Pretrained.Repository != "" && strings.Contains(l.File.Weights.From, m.Pretrained.Repository+"@")
-	fresh := lists.Where(p.layers, func(l *layer) bool { return p.taken[l] == nil })
-	onlyHeadIsNew := len(fresh) == 1 && fresh[0].head && len(notes) == 2 // the count, and why the head is new
-	if (pinned || l.source.Converted != nil) && (len(notes) == 1 || onlyHeadIsNew) {
-		l.Routine = slices.Concat(notes, l.Routine)
-	}
-}
+// report puts the notes about a mapping first.
+func (l *loader) report(c *choices, p *mapping) { l.Notices = append(c.notes(p), l.Notices...) }
 
 func (l *loader) choices(classes head) (*choices, error) {
 	w := l.File.Weights
@@ -238,7 +223,7 @@ func (l *loader) fill(p *mapping) error {
 		if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
 			return err
 		}
-		l.Notes = append(l.Notes, notes...)
+		l.Notices.Add(notes...)
 		if err := p.apply(); err != nil {
 			return misfit(l.File, err)
 		}
@@ -254,7 +239,7 @@ func (l *loader) fill(p *mapping) error {
 		}
 	}
 	if i := slices.IndexFunc(tensors, func(t nn.Tensor) bool { return t.Frozen && len(t.Dims) > 1 && absent(t) }); p != nil && i >= 0 {
-		l.Notes = append(l.Notes, tensors[i].Name+" is new and frozen, so it stays random: name only layers with given weights in model.freeze")
+		l.Notices.Add(notice.Cautionf("frozen_random_layers", "%s is new and frozen, so it stays random", tensors[i].Name).Advise("name only layers with given weights in model.freeze"))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/converted"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/rng"
 	"convoy/job"
 	"convoy/kernels"
@@ -39,10 +40,9 @@ func (l *loader) adaptDefaults() error {
 	if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
 		return err
 	}
-	outdated, _ := before.defaultsNotes(l.net)
-	notes, routine := l.defaultsNotes(l.net)
-	l.Notes = append(slices.DeleteFunc(l.Notes, func(note string) bool { return slices.Contains(outdated, note) }), notes...)
-	l.Routine = append(l.Routine, routine...)
+	outdated := before.defaultsNotes(l.net)
+	l.Notices = lists.Where(l.Notices, func(n notice.Notice) bool { return !slices.Contains(outdated, n) })
+	l.Notices.Add(l.defaultsNotes(l.net)...)
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (l *loader) renewHead(cause string) {
 	for _, t := range head {
 		state.MarkAbsent(l.given.Params[t.Offset:][:t.Len])
 	}
-	l.Notes = append(l.Notes, listed(names)+" starts from new weights, because "+cause)
+	l.Notices.Add(notice.Notef("renewed_head", "%s starts from new weights, because %s", listed(names), cause))
 }
 
 // widestPlainLayer returns converted.Measures.FanIn.

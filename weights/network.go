@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/models"
@@ -16,9 +16,10 @@ import (
 
 // Network is a model with pretrained weights.
 type Network struct {
-	Recipe job.Recipe // says only what the network and its input are
-	Params []float32
-	Notes  []string // for the user
+	Recipe  job.Recipe // says only what the network and its input are
+	Params  []float32
+	Notices notice.List // for the user
+	Notes   []string    // the texts of Notices
 }
 
 // Network gives the named model of f all of its weights, with the source's own classifier. f needs
@@ -58,7 +59,8 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	case first == nil || head == nil && !backbone:
 		return n, errors.New("the weights have no classifier: fine-tune them with `coordinator train --weights`, or take their features with `coordinator model embed`")
 	case head == nil:
-		optional, n.Notes = []string{last.name}, []string{"the weights have no classifier, so the last layer is an untrained one for two classes"}
+		optional = []string{last.name}
+		n.Notices.Add(notice.Notef("no_classifier", "the weights have no classifier, so the last layer is an untrained one for two classes"))
 	case head.dims()[0] == 1 && s.Scales == nil:
 		return n, errors.New("the classifier has one output, and Convoy needs at least two classes: fine-tune the weights with `coordinator train --weights`")
 	default:
@@ -75,7 +77,8 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 	if n.Params, err = wholly(n.Recipe, p.part, optional); err != nil {
 		return n, err
 	}
-	n.Notes = slices.Concat(notes, n.Notes, slices.DeleteFunc(c.notes(p), func(note string) bool { return !strings.HasPrefix(note, takenNote) }))
+	n.Notices = slices.Concat(notes, n.Notices, c.notes(p).Named(takenNote))
+	n.Notes = n.Notices.Lines()
 	return n, s.standardise(n)
 }
 
@@ -136,7 +139,7 @@ func wholly(r job.Recipe, from part, optional []string) ([]float32, error) {
 		if names := modelsFor([]*mapping{p}); names != "" && names != r.Model {
 			remedy = "they are those of " + names + ", so name that model"
 		}
-		return nil, withLines(fmt.Errorf("the weights are not exactly those of %s: %s", r.Model, remedy), lines)
+		return nil, withLines(fmt.Errorf("the weights are not exactly those of %s: %s", r.Model, remedy), lines.Lines())
 	}
 	if err := p.usable(); err != nil {
 		return nil, err

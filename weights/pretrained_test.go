@@ -246,7 +246,7 @@ func TestChoiceOfLibrary(t *testing.T) {
 			}
 			continue
 		}
-		notes := strings.Join(differences, "\n")
+		notes := strings.Join(differences.Lines(), "\n")
 		if got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
 			t.Errorf("%s with %+v is for %s and has the notes %q, want %s and %q", c.model, in, got, notes, c.want, c.note)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/kernels"
@@ -67,7 +68,7 @@ func (s *Source) regressionHead(m data.Manifest) head {
 	case len(fresh) == len(names):
 		return head{renewed: true}
 	case len(fresh) > 0:
-		h.note = fmt.Sprintf("%d of %d targets start from the given head, matched by name; new: %s", len(names)-len(fresh), len(names), listed(fresh))
+		h.note = notice.Notef("matched_by_name", "%d of %d targets start from the given head, matched by name; new: %s", len(names)-len(fresh), len(names), listed(fresh))
 	}
 	return h
 }
@@ -81,7 +82,7 @@ func (l *loader) standardiseHead(p *mapping) error {
 	}
 	h, err := headOf(l.Recipe, l.net)
 	if err != nil {
-		l.Notes = append(l.Notes, fmt.Sprintf("the network's first answers follow the mean and deviation of the new targets, because %v", err))
+		l.Notices.Add(notice.Notef("rescaled_targets", "the network's first answers follow the mean and deviation of the new targets, because %v", err))
 		return nil
 	}
 	if l.source.Converted != nil {

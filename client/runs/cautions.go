@@ -8,14 +8,16 @@ import (
 
 	"convoy/api"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
-// A Caution says why a result may mislead. CautionsFor decides on them for runs, jobs, sweeps,
-// evaluations and the web UI.
+// A Caution says why a result may mislead. It is a notice.Notice with figures: its Kind is the notice's
+// name, and its Text ends with the remedy. CautionsFor decides on them for runs, jobs, sweeps, evaluations
+// and the web UI.
 type Caution struct {
 	Kind   string   `json:"kind"`
 	Jobs   []string `json:"cautioned_jobs,omitempty"` // if several jobs are compared; the other fields are the first one's
@@ -52,7 +54,35 @@ type Caution struct {
 	LeftOut   int            `json:"left_out_count,omitempty"`
 	LeftOutBy map[string]int `json:"left_out_by_reason,omitempty"`
 
-	Text string `json:"text"` // cause and remedy, for people
+	Text   string        `json:"text"` // cause and remedy, for people
+	Remedy string        `json:"remedy,omitempty"`
+	Weight notice.Weight `json:"weight"`
+	// FromInputs means that it was found when data, weights and settings were read. It has no figures then.
+	FromInputs bool `json:"from_inputs,omitempty"`
+}
+
+// saying returns the figures of c with the words of n.
+func (c Caution) saying(n notice.Notice) Caution {
+	c.Kind, c.Weight, c.Text, c.Remedy = n.Name, n.Weight, n.String(), n.Remedy
+	return c
+}
+
+// Notice returns c without its figures.
+func (c Caution) Notice() notice.Notice {
+	n := notice.Notice{Name: c.Kind, Weight: c.Weight, Text: c.Text, Remedy: c.Remedy}
+	if c.Remedy != "" {
+		n.Text = strings.TrimRight(strings.TrimSuffix(c.Text, c.Remedy), ":; ")
+	}
+	return n
+}
+
+// IsGrave reports whether the result is probably wrong.
+func (c Caution) IsGrave() bool { return c.Weight == notice.Grave }
+
+// GravestFirst sorts cautions in place. Those of one weight keep their order.
+func GravestFirst(cautions []Caution) []Caution {
+	slices.SortStableFunc(cautions, func(a, b Caution) int { return notice.GravestFirst(a.Weight, b.Weight) })
+	return cautions
 }
 
 // These are the kinds of cautions.
@@ -65,8 +95,8 @@ const (
 	ChosenByTest          = "chosen_by_test"           // the examples have chosen what they measure
 )
 
-// CautionsOf returns the cautions of jobs, without repeats. A job that has not ended has only the
-// warnings about its data.
+// CautionsOf returns the cautions of jobs, without repeats and the gravest first. A job that has not
+// ended has only those about its inputs.
 func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
 	var chosen []string
 	for _, s := range jobs {
@@ -89,12 +119,12 @@ func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
 		}
 	}
 	slices.Sort(chosen)
-	return append(all, chosenByTest(slices.Compact(chosen)...)...)
+	return GravestFirst(append(all, chosenByTest(slices.Compact(chosen)...)...))
 }
 
 // SweepCautions returns the cautions of a sweep, with those of its winner, which may be nil.
 func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
-	all := ofJob(winner)
+	all := GravestFirst(ofJob(winner))
 	byTest := func(t *api.Trial) bool { return t.Tested() && t.Validation == nil }
 	if (r.GetWinner() > 0 || r.GetDecided() > 0) && slices.ContainsFunc(r.GetTrials(), byTest) {
 		return append(all, chosenByTest(chosenTrials)...)
@@ -102,21 +132,33 @@ func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 	return all
 }
 
-// Remarks returns the paragraphs that end a result: the advice, which may be empty, and the
-// cautions. Each begins with an empty line. The advice for a network that did not learn takes the
+// Remarks returns the paragraphs that end a result: the grave cautions, the advice, which may be empty, and the
+// other cautions. Each begins with an empty line. The advice for a network that did not learn takes the
 // place of the caution that says so, because its remedy follows from the whole training. The
 // exception is class imbalance, which the advice does not cover.
 func Remarks(advice string, cautions []Caution) string {
 	var all strings.Builder
+	for _, c := range lists.Where(cautions, Caution.IsGrave) {
+		all.WriteString("\n" + c.Label() + c.Text + "\n")
+	}
 	if advice != "" {
 		all.WriteString("\n" + advice + "\n")
 	}
 	for _, c := range cautions {
-		if advice == "" || c.Kind != NoBetterThanCommonest || strings.HasSuffix(c.Text, balanceClasses) {
-			all.WriteString("\n" + text.If(c.IsWarning(), "warning: ") + c.Text + "\n")
+		advised := advice != "" && c.Kind == NoBetterThanCommonest && c.Remedy != balanceClasses
+		if !c.IsGrave() && !advised {
+			all.WriteString("\n" + c.Label() + c.Text + "\n")
 		}
 	}
 	return all.String()
+}
+
+// Label returns what precedes c on a terminal. An ordinary caution with figures is a paragraph without one.
+func (c Caution) Label() string {
+	if c.IsGrave() {
+		return "grave warning: "
+	}
+	return text.If(c.IsWarning(), "warning: ")
 }
 
 // A normal variable exceeds its mean by oneSided standard deviations in 5 % of all cases.
@@ -194,9 +236,8 @@ func chosenByTest(chosen ...string) []Caution {
 	if !slices.Equal(chosen, []string{chosenBest}) {
 		figures = "the test figures are"
 	}
-	return []Caution{{Kind: ChosenByTest, Chosen: chosen, Text: fmt.Sprintf(
-		"The test examples chose %s, so %s optimistic. Let other examples choose: --set data.validation=0.1",
-		strings.Join(words, " and "), figures)}}
+	return []Caution{Caution{Chosen: chosen}.saying(notice.Cautionf(ChosenByTest, "The test examples chose %s, so %s optimistic.", strings.Join(words, " and "), figures).
+		Advise("Let other examples choose: --set data.validation=0.1"))}
 }
 
 // Chose reports whether c says that a job's test examples have chosen the network that is evaluated: its best

@@ -3,28 +3,30 @@ package runs
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 )
 
-// withUnpredicted completes c, which has a text if a network is no better than the majority-class baseline. It
-// adds the classes that are never predicted. The two have one remedy, so they are one caution.
-func (e Evaluated) withUnpredicted(c Caution) []Caution {
-	m := e.Scores.Measured
-	c.Kind, c.Unpredicted, c.UnpredictedCount = NoBetterThanCommonest, lists.Map(m.SomeUnpredicted, e.name), int(m.Unpredicted)
-	switch {
-	case c.Text == "" && m.Unpredicted == 0:
-		return nil
-	case c.Text == "":
-		c.Kind, c.Text = NeverPredicted, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+". "
-	case m.Unpredicted > 0:
-		c.Text += "The network never predicts " + classList(c.Unpredicted, c.UnpredictedCount) + ". "
+// withUnpredicted completes c. baseline is a sentence if a network is no better than the majority-class baseline,
+// and else "". It adds the classes that are never predicted. The two have one remedy, so they are one caution.
+func (e Evaluated) withUnpredicted(c Caution, baseline string) []Caution {
+	m, kind, findings := e.Scores.Measured, NeverPredicted, []string(nil)
+	c.Unpredicted, c.UnpredictedCount = lists.Map(m.SomeUnpredicted, e.name), int(m.Unpredicted)
+	if baseline != "" {
+		kind, findings = NoBetterThanCommonest, []string{baseline}
 	}
-	c.Text += e.remedy()
-	return []Caution{c}
+	if m.Unpredicted > 0 {
+		findings = append(findings, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+".")
+	}
+	if findings == nil {
+		return nil
+	}
+	return []Caution{c.saying(notice.Cautionf(kind, "%s", strings.Join(findings, " ")).Advise("%s", e.remedy()))}
 }
 
 // likeCommonest cautions unless the accuracy is significantly above the commonest class's share.
@@ -35,11 +37,11 @@ func (e Evaluated) likeCommonest() []Caution {
 	}
 	share := e.share(m.CommonestExamples)
 	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
-		return e.withUnpredicted(Caution{})
+		return e.withUnpredicted(Caution{}, "")
 	}
-	return e.withUnpredicted(Caution{Commonest: e.name(m.Commonest), CommonestShare: share, Text: fmt.Sprintf(
-		"The %s is %s than always answering %.40q, which gives %s. ",
-		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share))})
+	return e.withUnpredicted(Caution{Commonest: e.name(m.Commonest), CommonestShare: share}, fmt.Sprintf(
+		"The %s is %s than always answering %.40q, which gives %s.",
+		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share)))
 }
 
 // likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a
@@ -52,10 +54,10 @@ func (e Evaluated) likeEqualScores() []Caution {
 	share := e.share(m.Labels) / float64(m.Occurring)
 	precision, _ := e.Scores.Metric(measure.MeanAP)
 	if precision == 1 || precision > share+(1-share)*fmath.Log(n)/n+float64(e.luck(share)) {
-		return e.withUnpredicted(Caution{})
+		return e.withUnpredicted(Caution{}, "")
 	}
-	return e.withUnpredicted(Caution{Text: fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s. ",
-		e.of("mAP"), notBetter(precision, share), text.Percent(share))})
+	return e.withUnpredicted(Caution{}, fmt.Sprintf("The %s is %s than giving all examples the same answer, which gives %s.",
+		e.of("mAP"), notBetter(precision, share), text.Percent(share)))
 }
 
 // luck returns by how much chance may raise a share of the examples.
@@ -100,11 +102,9 @@ func (e Evaluated) uncertainAccuracy() []Caution {
 	if high-low <= 2*widestMargin {
 		return nil
 	}
-	c := Caution{Kind: FewExamples, Examples: e.Examples, Interval: []float64{low, high}}
-	c.Text = fmt.Sprintf("With only %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence). More of them narrow this.",
-		text.NumberOf(e.Examples, e.of("example")), 100*low, 100*high)
-	c.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
-	return []Caution{c}
+	n := notice.Cautionf(FewExamples, "With only %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence).", text.NumberOf(e.Examples, e.of("example")), 100*low, 100*high)
+	n.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
+	return []Caution{Caution{Examples: e.Examples, Interval: []float64{low, high}}.saying(n.Advise("More of them narrow this."))}
 }
 
 func (e Evaluated) rareClass() []Caution {
@@ -112,8 +112,8 @@ func (e Evaluated) rareClass() []Caution {
 	if rarest == 0 || rarest >= fewestOfClass {
 		return nil
 	}
-	return []Caution{{Kind: FewExamples, Examples: e.Examples, Text: fmt.Sprintf(
-		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain. Evaluate more examples of it.", rarest, e.Examples, e.of("examples"))}}
+	return []Caution{Caution{Examples: e.Examples}.saying(notice.Cautionf(FewExamples,
+		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain.", rarest, e.Examples, e.of("examples")).Advise("Evaluate more examples of it."))}
 }
 
 func (e Evaluated) share(examples uint32) float64 { return float64(examples) / float64(e.Examples) }

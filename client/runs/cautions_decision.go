@@ -1,10 +1,9 @@
 package runs
 
 import (
-	"fmt"
-
 	"convoy/data/core"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -19,8 +18,9 @@ const (
 
 // PositiveAssumed cautions that the second of two classes counts as the positive one.
 func PositiveAssumed(first, second string) Caution {
-	return Caution{Kind: AssumedPositive, Text: printable.Sprintf(
-		"The overall sensitivity and specificity take %q as the positive class, only because it is the second one. For %q the two are exchanged. Name the class with --positive.", second, first)}
+	return Caution{}.saying(notice.Cautionf(AssumedPositive,
+		"The overall sensitivity and specificity take %q as the positive class, only because it is the second one. For %q the two are exchanged.", printable.Text(second), printable.Text(first)).
+		Advise("Name the class with --positive."))
 }
 
 // ThresholdCautions returns a caution if a split of a set, or inspect.All, has chosen a network's thresholds.
@@ -29,8 +29,8 @@ func ThresholdCautions(t *inspect.Trained, m core.Manifest, split string) []Caut
 	if overlaps := on.Split == split || split == inspect.All; !overlaps || on.Manifest != m.Digest().String() {
 		return nil
 	}
-	return []Caution{{Kind: ChoseThreshold, Examples: on.Count, Text: fmt.Sprintf(
-		"The model's decision threshold was chosen on %d of these images, so the figures that depend on it are optimistic. Evaluate other images with --data.", on.Count)}}
+	return []Caution{Caution{Examples: on.Count}.saying(notice.Cautionf(ChoseThreshold,
+		"The model's decision threshold was chosen on %d of these images, so the figures that depend on it are optimistic.", on.Count).Advise("Evaluate other images with --data."))}
 }
 
 // SensitivityCautions returns a caution unless the n positive images that have chosen a threshold show its
@@ -41,7 +41,8 @@ func SensitivityCautions(wanted, found float64, n int, grouped bool) []Caution {
 	if low >= wanted-tolerance && !grouped {
 		return nil
 	}
-	return []Caution{{Kind: FewPositives, Examples: n, Text: fmt.Sprintf(
-		"A threshold from %s reaches the wanted sensitivity only on average. On new images this one may give %.0f %%%s. Check it on more images with `coordinator model eval --data`.",
-		text.NumberOf(n, "positive image"), 100*low, text.If(grouped, ", or less, because the images of a group are alike"))}}
+	return []Caution{Caution{Examples: n}.saying(notice.Cautionf(FewPositives,
+		"A threshold from %s reaches the wanted sensitivity only on average. On new images this one may give %.0f %%%s.",
+		text.NumberOf(n, "positive image"), 100*low, text.If(grouped, ", or less, because the images of a group are alike")).
+		Advise("Check it on more images with `coordinator model eval --data`."))}
 }

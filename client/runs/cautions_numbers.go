@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -17,7 +18,7 @@ const learnedMAE = 0.9
 func (e Evaluated) likeConstant() []Caution {
 	// R² is at most the squared correlation, whose variance is 1/n for answers that ignore the image.
 	luck, targets := oneSided*oneSided/float64(e.Examples), e.Scores.Measured.Targets
-	c, best := Caution{Kind: NoBetterThanConstant}, math.Inf(-1)
+	c, best := Caution{}, math.Inf(-1)
 	for i, t := range targets {
 		if r2 := t.Errors().R2(); t.ConstantRmse > 0 && r2 <= luck && t.Mae >= learnedMAE*t.ConstantMae {
 			c.Unlearned, best = append(c.Unlearned, e.name(uint32(i))), max(best, r2)
@@ -26,9 +27,8 @@ func (e Evaluated) likeConstant() []Caution {
 	if c.Unlearned == nil {
 		return nil
 	}
-	c.Text = fmt.Sprintf("The network is %s than a constant guess of %s: the %s is %s. %s", notBetter(best, 0), classList(c.Unlearned, len(c.Unlearned)),
-		e.of("R²"), text.If(len(c.Unlearned) > 1, "at most ")+target.MetricNamed(measure.R2).Format(best), e.remedyForNumbers(best))
-	return []Caution{c}
+	return []Caution{c.saying(notice.Cautionf(NoBetterThanConstant, "The network is %s than a constant guess of %s: the %s is %s.", notBetter(best, 0), classList(c.Unlearned, len(c.Unlearned)),
+		e.of("R²"), text.If(len(c.Unlearned) > 1, "at most ")+target.MetricNamed(measure.R2).Format(best)).Advise("%s", e.remedyForNumbers(best)))}
 }
 
 // A network that has only failed to learn answers about the mean. Below this R², its error is twice as large.
@@ -60,17 +60,19 @@ func (e Evaluated) uncertainErrors() []Caution {
 			relative = max(relative, math.Sqrt((float64(ratio*ratio)-1)/float64(e.Examples-1)))
 		}
 	}
-	c := Caution{Kind: FewExamples, Examples: e.Examples, Text: "With only " + text.NumberOf(e.Examples, e.of("example"))}
+	n := notice.Cautionf(FewExamples, "With only %s", text.NumberOf(e.Examples, e.of("example")))
 	switch {
 	case e.Examples < fewResiduals:
-		c.Text += ", MAE, RMSE and R² depend much on chance. Evaluate more of them."
+		n.Text += ", MAE, RMSE and R² depend much on chance."
+		n.Remedy = "Evaluate more of them."
 	case e.Split == PooledSplit: // the result has an interval
 		return nil
 	case e.Examples < manyResiduals && relative > largestStandardError:
-		c.Text += fmt.Sprintf(", the MAE is uncertain: its standard error is %s%.0f %% of its value. More of them narrow this.", text.If(len(targets) > 1, "up to "), 100*relative)
-		c.Text += text.If(e.Grouped, " That figure assumes independent images. These are in groups, so it is too small.")
+		n.Text += fmt.Sprintf(", the MAE is uncertain: its standard error is %s%.0f %% of its value.", text.If(len(targets) > 1, "up to "), 100*relative)
+		n.Text += text.If(e.Grouped, " That figure assumes independent images. These are in groups, so it is too small.")
+		n.Remedy = "More of them narrow this."
 	default:
 		return nil
 	}
-	return []Caution{c}
+	return []Caution{Caution{Examples: e.Examples}.saying(n)}
 }

@@ -1,9 +1,8 @@
 package runs
 
 import (
-	"fmt"
-
 	"convoy/api"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/crop"
 )
@@ -39,8 +38,8 @@ func (e Evaluated) cropped(s *api.JobStatus) []Caution {
 	if lost == (crop.Loss{}) || score >= goodScore {
 		return nil
 	}
-	return []Caution{{Kind: Cropped, CroppedImages: lost.Photos, CroppedLength: lost.Length, Text: fmt.Sprintf(
-		"The centre crop %s. If their ends matter, train with `%s`.", lost, crop.Flags(e.Recipe.Input))}}
+	return []Caution{Caution{CroppedImages: lost.Photos, CroppedLength: lost.Length}.saying(
+		notice.Cautionf(Cropped, "The centre crop %s.", lost).Advise("If their ends matter, train with `%s`.", crop.Flags(e.Recipe.Input)))}
 }
 
 func (e Evaluated) stopMirroring() string {
@@ -72,5 +71,5 @@ func (e Evaluated) mirrored(c *api.Course) []Caution {
 	if r.Augment.Flip {
 		share = "half"
 	}
-	return []Caution{{Kind: Mirrored, Text: "The training mirrored " + share + " of the images. " + e.stopMirroring()}}
+	return []Caution{Caution{}.saying(notice.Cautionf(Mirrored, "The training mirrored %s of the images.", share).Advise("%s", e.stopMirroring()))}
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
 )
@@ -30,25 +31,25 @@ func (e Evaluated) worseStage(course *api.Course) []Caution {
 	mirrors, evaluated := augment.Mirrors() && !earlier.Augmentation(r.Augment).Mirrors(), cmp.Or(r.Data.Val, r.Data.Test)
 	metric := target.MetricNamed(e.Scores.Kind().Score())
 	fall := func(figure string, from, to float64) string {
-		return fmt.Sprintf("the %s fell from %s after epoch %d to %s. ", figure, metric.Format(from), before.Epoch, metric.Format(to))
+		return fmt.Sprintf("the %s fell from %s after epoch %d to %s.", figure, metric.Format(from), before.Epoch, metric.Format(to))
 	}
-	c := Caution{Kind: WorseStage, BetterEpoch: int(before.Epoch), Text: fmt.Sprintf("Stage %d", last.Stage+1) + text.If(mirrors, ", which mirrors images,")}
+	n := notice.Cautionf(WorseStage, "Stage %d%s", last.Stage+1, text.If(mirrors, ", which mirrors images,"))
 	score := cmp.Or(text.If(r.Data.Val > 0, "validation "), "test ") + metric.Words
 	collapsed := lowest.GetEpoch() > before.Epoch && falls(metric, before.Score, lowest.Score, evaluated, leastCollapse)
 	switch {
 	case falls(metric, before.Score, last.Score, evaluated, leastFall):
-		c.Text += " made the model worse: " + fall(score, before.Score, last.Score)
+		n.Text += " made the model worse: " + fall(score, before.Score, last.Score)
 	case collapsed && last.Score < before.Score:
-		c.Text += " made the model worse: " + fall(score, before.Score, lowest.Score) + "It recovered only to " + metric.Format(last.Score) + ". "
+		n.Text += " made the model worse: " + fall(score, before.Score, lowest.Score) + " It recovered only to " + metric.Format(last.Score) + "."
 	case mirrors && e.Scores.Kind().Has(target.Classes) && !augment.Mixes() && !falls(metric, last.Score, before.Score, evaluated, 0) &&
 		falls(metric, min(before.TrainAccuracy, before.Score), last.TrainAccuracy, r.Data.Train, leastConfusion):
-		c.Text += " seems to confuse the classes: " + fall("training accuracy", before.TrainAccuracy, last.TrainAccuracy)
+		n.Text += " seems to confuse the classes: " + fall("training accuracy", before.TrainAccuracy, last.TrainAccuracy)
 	default:
 		return nil
 	}
-	c.Text += cmp.Or(text.If(mirrors, e.stopMirroring()+" Otherwise try"), "Try") + " a lower --lr"
-	c.Text += text.If(slices.Contains(earlier.Freeze, gradient.Backbone), ", or `--freeze backbone`") + "."
-	return []Caution{c}
+	n.Remedy = cmp.Or(text.If(mirrors, e.stopMirroring()+" Otherwise try"), "Try") + " a lower --lr"
+	n.Remedy += text.If(slices.Contains(earlier.Freeze, gradient.Backbone), ", or `--freeze backbone`") + "."
+	return []Caution{Caution{BetterEpoch: int(before.Epoch)}.saying(n)}
 }
 
 // falls reports whether a score of n examples has fallen by more than least, and than chance explains.

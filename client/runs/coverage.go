@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -39,14 +40,14 @@ func (e Evaluated) unknownClasses() []Caution {
 	}
 	all, n := e.Examples+u.Unscored, len(u.Classes)
 	accuracy := float64(u.Correct) / float64(all)
-	c := Caution{Kind: UnknownClasses, Unknown: u.Classes[:min(n, mostNamed)], UnknownCount: n, UnknownExamples: u.Examples, Examples: all, Overall: &accuracy}
+	c := Caution{Unknown: u.Classes[:min(n, mostNamed)], UnknownCount: n, UnknownExamples: u.Examples, Examples: all, Overall: &accuracy}
 	omitted := fmt.Sprintf("%d of the %d images", u.Examples, all)
 	if u.Unscored == 0 {
 		omitted = "a label of " + omitted
 	}
-	c.Text = fmt.Sprintf("The network does not know the class%s %s, so the figures leave out %s. With those images counted as mistakes, the %s is %s. Train on images of %s, or use the network's own names.",
-		text.If(n > 1, "es"), u.Listed, omitted, cmp.Or(text.If(e.Scores.Kind().Has(target.Ranking), "accuracy"), "exact match ratio"), text.Percent(accuracy), these(n))
-	return []Caution{c}
+	return []Caution{c.saying(notice.Cautionf(UnknownClasses, "The network does not know the class%s %s, so the figures leave out %s. With those images counted as mistakes, the %s is %s.",
+		text.If(n > 1, "es"), u.Listed, omitted, cmp.Or(text.If(e.Scores.Kind().Has(target.Ranking), "accuracy"), "exact match ratio"), text.Percent(accuracy)).
+		Advise("Train on images of %s, or use the network's own names.", these(n)))}
 }
 
 func these(classes int) string {
@@ -63,36 +64,36 @@ func (e Evaluated) untestedClasses() []Caution {
 	if n <= 0 || m.GetOccurring() == 0 { // earlier releases have not counted them
 		return nil
 	}
-	c := Caution{Kind: UntestedClasses, Untested: lists.Map(m.SomeAbsent, e.name), UntestedCount: n}
-	c.Text = fmt.Sprintf("The %s cover only %d of the %d classes", e.of("figures"), m.Occurring, all)
-	switch {
-	case e.Published: // few users want most of its classes
-		c.Text += " of the published network, and an answer among the others counts as a mistake. A network that is fine-tuned on your classes gives only those."
-	case len(c.Untested) > 0:
-		c.Text += ": no evaluated image has " + classList(c.Untested, n) + ". " + e.whyUntested(n)
-	default:
-		c.Text += ". " + e.whyUntested(n)
+	c := Caution{Untested: lists.Map(m.SomeAbsent, e.name), UntestedCount: n}
+	cover := fmt.Sprintf("The %s cover only %d of the %d classes", e.of("figures"), m.Occurring, all)
+	if e.Published { // few users want most of its classes
+		return []Caution{c.saying(notice.Cautionf(UntestedClasses, "%s of the published network, and an answer among the others counts as a mistake.", cover).
+			Advise("A network that is fine-tuned on your classes gives only those."))}
 	}
-	return []Caution{c}
+	if len(c.Untested) > 0 {
+		cover += ": no evaluated image has " + classList(c.Untested, n)
+	}
+	cause, remedy := e.whyUntested(n)
+	return []Caution{c.saying(notice.Cautionf(UntestedClasses, "%s.%s", cover, text.If(cause != "", " "+cause)).Advise("%s", remedy))}
 }
 
-// whyUntested gives the cause and the remedy for n classes.
-func (e Evaluated) whyUntested(n int) string {
+// whyUntested gives the cause, which may be "", and the remedy for n classes.
+func (e Evaluated) whyUntested(n int) (cause, remedy string) {
 	held := map[string]*api.Holdout{TestSplit: e.Set.Counts.GetTestSplit(), ValidationSplit: e.Set.Counts.GetValidationSplit()}[e.Split]
 	switch spent := int(held.GetSpentClasses()); {
 	case e.Split == PooledSplit:
-		return "Add training images of " + these(n) + "."
+		return "", "Add training images of " + these(n) + "."
 	case e.Foreign || held == nil:
-		return "Evaluate a folder that has new images of " + these(n) + " too."
+		return "", "Evaluate a folder that has new images of " + these(n) + " too."
 	case !held.SetAside:
-		return fmt.Sprintf("The %s split is the data set's own: add images of %s to it.", e.Split, these(n))
+		return "", fmt.Sprintf("The %s split is the data set's own: add images of %s to it.", e.Split, these(n))
 	case spent == 0:
-		return "An image is held out only if its class has another one for training that is neither a duplicate nor in the same group. Add images of " + these(n) + "."
+		return "An image is held out only if its class has another one for training that is neither a duplicate nor in the same group.", "Add images of " + these(n) + "."
 	case spent < n:
-		return fmt.Sprintf("The images of %d of these classes have trained %s, and the others have too few independent images to hold one out. Add new images of them.", spent, e.earlierModel())
+		return fmt.Sprintf("The images of %d of these classes have trained %s, and the others have too few independent images to hold one out.", spent, e.earlierModel()), "Add new images of them."
 	}
-	return fmt.Sprintf("The images of %s have trained %s, so none is held out. Add new images of %[1]s%[3]s.",
-		these(n), e.earlierModel(), text.If(!e.Recipe.Taught(), ", or train without the earlier run's weights"))
+	return fmt.Sprintf("The images of %s have trained %s, so none is held out.", these(n), e.earlierModel()),
+		fmt.Sprintf("Add new images of %s%s.", these(n), text.If(!e.Recipe.Taught(), ", or train without the earlier run's weights"))
 }
 
 // earlierModel names what a job has learned from, besides its images.
@@ -108,7 +109,7 @@ func (e Evaluated) earlierModel() string {
 
 // leftOutImages cautions if images of the set's folder are not among its examples.
 func (e Evaluated) leftOutImages() []Caution {
-	c, reasons := Caution{Kind: LeftOutImages, LeftOutBy: map[string]int{}}, []string(nil)
+	c, reasons := Caution{LeftOutBy: map[string]int{}}, []string(nil)
 	for _, l := range e.Set.Counts.GetLeftOut() { // a client has sent the texts
 		if core.IsPart(l.Reason) {
 			continue
@@ -119,13 +120,12 @@ func (e Evaluated) leftOutImages() []Caution {
 	if reasons == nil {
 		return nil
 	}
-	c.Text = "The data set leaves out " + strings.Join(reasons, ". It also leaves out ") + "."
-	return []Caution{c}
+	return []Caution{c.saying(notice.Cautionf(LeftOutImages, "The data set leaves out %s.", strings.Join(reasons, ". It also leaves out ")))}
 }
 
 // partlyRead cautions if examples lack parts of their files.
 func (e Evaluated) partlyRead() []Caution {
-	c, parts := Caution{Kind: PartlyRead, LeftOutBy: map[string]int{}}, []string(nil)
+	c, parts := Caution{LeftOutBy: map[string]int{}}, []string(nil)
 	for _, l := range e.Set.Counts.GetLeftOut() {
 		if core.IsPart(l.Reason) {
 			c.LeftOutBy[l.Reason], parts = int(l.Images), append(parts, printable.Text(l.Text)+".")
@@ -134,8 +134,7 @@ func (e Evaluated) partlyRead() []Caution {
 	if parts == nil {
 		return nil
 	}
-	c.Text = strings.Join(parts, " ")
-	return []Caution{c}
+	return []Caution{c.saying(notice.Cautionf(PartlyRead, "%s", strings.Join(parts, " ")))}
 }
 
 // lacksParts reports whether so many examples lack parts of their files that this may be why a network has

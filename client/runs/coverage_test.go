@@ -50,8 +50,8 @@ func TestFoldsAndTestOfOneJob(t *testing.T) {
 	s.JobFile = "model: lenet\ndata: {dir: /sets/my pets, label_column: kind}"
 	got := CautionsOf(s)
 	if len(got) != 4 || got[0].FoldCopies != 900 || !strings.Contains(got[0].Text, "`--group-column patient`") ||
-		got[1].LeftOut != 4 || got[1].LeftOutBy["no_row"] != 3 || strings.Contains(got[1].Text, "\x1b") ||
-		got[2].TestCopies != 500 || !strings.Contains(got[2].Text, "data check ") || !strings.Contains(got[2].Text, " --label-column kind`") || !got[3].IsWarning() {
+		got[2].LeftOut != 4 || got[2].LeftOutBy["no_row"] != 3 || strings.Contains(got[2].Text, "\x1b") ||
+		got[1].TestCopies != 500 || !strings.Contains(got[1].Text, "data check ") || !strings.Contains(got[1].Text, " --label-column kind`") || !got[3].IsWarning() {
 		t.Error(kindsAndTexts(got))
 	}
 }

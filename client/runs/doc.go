@@ -14,7 +14,7 @@
 // # Results
 //
 // CautionsFor (evaluated.go) gives the cautions of an accuracy for every command, from the facts
-// about the set that the client has sent with the job. ambiguous.go turns a warning about a set's
-// files into a caution. calibrated.go finds a run's calibrated model, and calibrated_advice.go says
+// about the set that the client has sent with the job. inputs.go adds the cautions that the
+// client has found in the data, the weights and the settings. calibrated.go finds a run's calibrated model, and calibrated_advice.go says
 // how to get one. folds.go reads the result of a cross-validation.
 package runs

@@ -13,6 +13,7 @@ import (
 	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -46,19 +47,21 @@ const (
 // Facts are what was found when a data set's files were read.
 type Facts struct {
 	Counts   *api.Copies // may be nil
-	Warnings []string
+	Warnings notice.List // the cautions about the inputs
 
 	jobFile string // says how to read the files; "" unless the facts are a job's
+	// groupRemedy has the flags that keep groups together, for a command that takes them. It may be "".
+	groupRemedy string
 }
 
 // FactsOfJob returns those that the job has stored. s may be nil.
 func FactsOfJob(s *api.JobStatus) Facts {
-	return Facts{Counts: s.GetCopies(), Warnings: s.GetDataWarnings(), jobFile: s.GetJobFile()}
+	return Facts{Counts: s.GetCopies(), Warnings: setfacts.CautionsOf(s), jobFile: s.GetJobFile()}
 }
 
 // FactsOfSet returns those of an open set.
 func FactsOfSet(set *core.Set) Facts {
-	return Facts{Counts: setfacts.Of(set), Warnings: lists.Map(set.Warnings, core.Warning.String)}
+	return Facts{Counts: setfacts.Of(set), Warnings: core.CautionsOf(set.Warnings)}
 }
 
 // FactsOfOwnSet returns the facts of a job's set, which has been opened again. Only the job has counted all
@@ -70,9 +73,8 @@ func FactsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
 	if s == nil {
 		return now
 	}
-	if len(now.Warnings) > 0 {
-		stored.Warnings = now.Warnings
-	}
+	found := lists.Map(now.Warnings, func(n notice.Notice) string { return n.Name })
+	stored.Warnings = append(now.Warnings, stored.Warnings.Without(found...)...)
 	counts := cmp.Or(proto.CloneOf(stored.Counts), &api.Copies{})
 	if fromFiles := set.LabelsFrom != ""; fromFiles {
 		counts.LeftOut = nil
@@ -106,12 +108,12 @@ func EvaluatedBy(t *inspect.Trained, e inspect.Evaluation, set *core.Set, split 
 }
 
 // CautionsFor returns all cautions of an evaluation: about the answers, about what the figures cover, about
-// leakage, and the warnings of the set.
+// leakage, and about the inputs. The gravest come first.
 func CautionsFor(e Evaluated) []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return slices.Concat(e.critic().answers(e), e.critic().fewExamples(e), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings))
+	return GravestFirst(slices.Concat(e.critic().answers(e), e.critic().fewExamples(e), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings)))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its
@@ -154,7 +156,7 @@ func ofJob(s *api.JobStatus) (all []Caution) {
 		all = append(all, found...)
 	}
 	if all == nil {
-		return Warned(s.GetDataWarnings())
+		return Warned(setfacts.CautionsOf(s))
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/api/apitext"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -51,8 +52,8 @@ func (e Evaluated) overlap() (all []Caution) {
 		all = append(all, UnknownTraining())
 	}
 	if shared := affected(uint32(e.Overlap.Grouped), e.Examples-e.Overlap.Trained, text.If(e.Overlap.Trained > 0, "other ")+"images"); shared != nil {
-		all = append(all, Caution{Kind: SharedGroups, TestCopies: e.Overlap.Grouped, Text: fmt.Sprintf(
-			"Training examples share a group, such as a patient, with %s, so the figures are optimistic. Evaluate images of other groups.", shared[0])})
+		all = append(all, Caution{TestCopies: e.Overlap.Grouped}.saying(
+			notice.Gravef(SharedGroups, "Training examples share a group, such as a patient, with %s, so the figures are optimistic.", shared[0]).Advise("Evaluate images of other groups.")))
 	}
 	return all
 }
@@ -60,12 +61,13 @@ func (e Evaluated) overlap() (all []Caution) {
 // OnTrained returns the caution for examples of which some have trained the network. rest has the scores of the
 // others, and is nil if there are none.
 func OnTrained(trained, examples int, rest *api.Scores) Caution {
-	others := "Evaluate other images."
+	n := notice.Gravef(TrainedBefore, "The network was trained on %d of these %d images, so the figures are optimistic.", trained, examples)
 	if metric := rest.Leading(); rest != nil {
-		others = fmt.Sprintf("On the other %d, the %s is %s.", examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
+		n.Text += fmt.Sprintf(" On the other %d, the %s is %s.", examples-trained, apitext.Words(metric), apitext.Metric(rest, metric))
+	} else {
+		n.Remedy = "Evaluate other images."
 	}
-	return Caution{Kind: TrainedBefore, TestCopies: trained, Text: fmt.Sprintf(
-		"The network was trained on %d of these %d images, so the figures are optimistic. %s", trained, examples, others)}
+	return Caution{TestCopies: trained}.saying(n)
 }
 
 // A leak counts the held-out examples that depend on the training in one way.
@@ -89,11 +91,15 @@ func (e Evaluated) splitLeaks() heldOutLeaks {
 	checking := func(format string) func() string {
 		return func() string { return fmt.Sprintf(format, e.Set.checkCommand()) }
 	}
+	together := checking("Keep each group in one split: %s lists the groups and says how.")
+	if e.Set.groupRemedy != "" {
+		together = saying(e.Set.groupRemedy)
+	}
 	return heldOutLeaks{
 		copies: leak{val: n.GetValidation(), test: n.GetTest(), remedy: checking("Find them with %s.")},
 		near: leak{val: n.GetNearValidation(), test: n.GetNearTest(), remedy: checking(
 			"Find these copies with %s, and keep one of each. If their names show them, --group-pattern keeps them in one split.")},
-		grouped:    leak{val: n.GetGroupedValidation(), test: n.GetGroupedTest(), remedy: checking("Keep each group in one split: %s lists the groups and says how.")},
+		grouped:    leak{val: n.GetGroupedValidation(), test: n.GetGroupedTest(), remedy: together},
 		unlabelled: leak{val: n.GetUnlabelled().GetValidation(), test: n.GetUnlabelled().GetTest(), remedy: saying(keepUnlabelledOut)},
 		trained:    leak{val: n.GetTrainedValidation(), test: n.GetTrainedTest(), remedy: saying("Hold out images that no earlier run has trained on.")},
 		taught:     leak{val: n.GetTaughtValidation(), test: n.GetTaughtTest(), remedy: saying(evaluateNewImages)},
@@ -118,11 +124,10 @@ func (e Evaluated) foldLeaks() heldOutLeaks {
 func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 	d, n := e.Recipe.Data, e.Set.Counts
 	add := func(kind string, l leak, fact string) bool {
-		c := Caution{Kind: kind, ValidationCopies: int(l.val), TestCopies: int(l.test), FoldCopies: int(l.folds)}
+		c := Caution{ValidationCopies: int(l.val), TestCopies: int(l.test), FoldCopies: int(l.folds)}
 		parts := slices.Concat(affected(l.val, d.Val, "validation examples"), affected(l.test, d.Test, "test examples"), affected(l.folds, e.Examples, "examples that the folds hold out"))
 		if len(parts) > 0 {
-			c.Text = fmt.Sprintf("%s %s, so the figures are optimistic. %s", fact, strings.Join(parts, " and "), l.remedy())
-			all = append(all, c)
+			all = append(all, c.saying(notice.Gravef(kind, "%s %s, so the figures are optimistic.", fact, strings.Join(parts, " and ")).Advise("%s", l.remedy())))
 		}
 		return len(parts) > 0
 	}
@@ -138,10 +143,11 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 	switch {
 	case add(TaughtBefore, l.taught, cmp.Or(text.If(e.Recipe.Taught(), "The teacher"), "A teacher of the initial weights")+" was trained on"):
 	case n.GetTeacherUntraced():
-		all = append(all, Caution{Kind: TaughtBefore, Text: "It is not known whether the evaluated images have trained the teacher, so the figures may be optimistic. " +
-			"Name the teacher by the folder of its run, or test only on new images."})
+		all = append(all, Caution{}.saying(notice.Cautionf(TaughtBefore, "It is not known whether the evaluated images have trained the teacher, so the figures may be optimistic.").
+			Advise("Name the teacher by the folder of its run, or test only on new images.")))
 	case e.Split == PooledSplit && e.Recipe.Taught() && n.GetFolds() == nil:
-		all = append(all, Caution{Kind: MaybeTrained, Text: "If the teacher was trained on these images, it has taught each fold about its held-out ones, and the pooled figures are optimistic. Test on new images."})
+		all = append(all, Caution{}.saying(notice.Cautionf(MaybeTrained, "If the teacher was trained on these images, it has taught each fold about its held-out ones, and the pooled figures are optimistic.").
+			Advise("Test on new images.")))
 	}
 	return all
 }
@@ -166,10 +172,10 @@ func (e Evaluated) unknownGroups() []Caution {
 	if n == 0 {
 		return nil
 	}
-	return []Caution{{Kind: SharedGroups, Text: fmt.Sprintf(
-		"The data set has groups, such as patients, but the group of %d of the %s is not known. If they share one with evaluated images, the figures are optimistic. "+
-			"Train on the set's own files, and give each unlabelled image its group in the same way: by a row in the table, its path or its DICOM header.",
-		n, text.NumberOf(all, "unlabelled image"))}}
+	return []Caution{Caution{}.saying(notice.Cautionf(SharedGroups,
+		"The data set has groups, such as patients, but the group of %d of the %s is not known. If they share one with evaluated images, the figures are optimistic.",
+		n, text.NumberOf(all, "unlabelled image")).
+		Advise("Train on the set's own files, and give each unlabelled image its group in the same way: by a row in the table, its path or its DICOM header."))}
 }
 
 // source returns the zero value unless the facts are a job's.
@@ -189,6 +195,6 @@ func (f Facts) checkCommand() string {
 
 // UnknownTraining returns the caution for weights whose training images cannot be recognised.
 func UnknownTraining() Caution {
-	return Caution{Kind: MaybeTrained, Text: "It is not known whether the evaluated images have trained these weights before, so the figures may be optimistic. " +
-		"Name the weights by the folder of their run, or test only on new images."}
+	return Caution{}.saying(notice.Cautionf(MaybeTrained, "It is not known whether the evaluated images have trained these weights before, so the figures may be optimistic.").
+		Advise("Name the weights by the folder of their run, or test only on new images."))
 }

@@ -1,5 +1,7 @@
 package runs
 
+import "convoy/internal/notice"
+
 // OtherValues is the kind of caution for scored files whose values differ from those of the training files,
 // as with another depth.
 const OtherValues = "other_values"
@@ -8,5 +10,5 @@ func (e Evaluated) otherValues() []Caution {
 	if e.Unlike == "" {
 		return nil
 	}
-	return []Caution{{Kind: OtherValues, Text: "The figures may be too low. In some or all images, " + e.Unlike + "."}}
+	return []Caution{Caution{}.saying(notice.Cautionf(OtherValues, "The figures may be too low. In some or all images, %s.", e.Unlike))}
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
@@ -116,6 +117,7 @@ func (res *Result) Complete(sweep string) {
 	if pooled := res.CrossValidation; pooled != nil {
 		pooled.Accuracy = accuracyFor(res.Kind(), pooled.Accuracy)
 	}
+	res.Cautions = lists.Map(res.Cautions, Caution.completed)
 	if len(res.Cautions) == 0 {
 		res.Cautions = CautionsOf(s)
 	}

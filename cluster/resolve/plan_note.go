@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
 // PlanNotes says what plan_for changes in f, and how many machines pay. f is not resolved yet.
 // It returns nothing for a job without a plan, or one that Job rejects.
-func PlanNotes(f job.File, m core.Manifest) []string {
+func PlanNotes(f job.File, m core.Manifest) notice.List {
 	if !wantsPlan(f) {
 		return nil
 	}
@@ -20,9 +21,9 @@ func PlanNotes(f job.File, m core.Manifest) []string {
 		return nil
 	}
 	keys := changed(usual.file, best.file)
-	changes := fmt.Sprintf("plan_for %d changes %s", f.PlanFor, cmp.Or(strings.Join(keys, ", "), "nothing"))
+	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(strings.Join(keys, ", "), "nothing"))
 	if f.PlanFor == 1 {
-		return []string{changes}
+		return notice.List{changes}
 	}
 	machines := best.paying(f.PlanFor)
 	gain := fmt.Sprintf("%d machines are about %.1f times as fast as one without a plan", machines, usual.seconds(1)/best.seconds(machines))
@@ -32,11 +33,12 @@ func PlanNotes(f job.File, m core.Manifest) []string {
 	case 4*machines <= 3*f.PlanFor:
 		gain += ", and more do not pay: " + limit
 	}
-	estimate := fmt.Sprintf("estimated for machines with %d cores and links of 1 Gbit/s, %s", planCores, gain)
+	estimate := notice.Notef("plan_estimate", "estimated for machines with %d cores and links of 1 Gbit/s, %s", planCores, gain)
 	if keys == nil {
-		return []string{changes + "; " + estimate}
+		changes.Text += "; " + estimate.Text
+		return notice.List{changes}
 	}
-	return []string{changes, estimate}
+	return notice.List{changes, estimate}
 }
 
 // changed describes the values in which two jobs differ.

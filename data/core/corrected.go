@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/notice"
 )
 
 // Corrected applies corrections to a set that has shards already, such as an imported one. Its splits stay
@@ -35,13 +36,15 @@ func Corrected(ctx context.Context, s *Set, dir string, o Options) (_ *Set, err 
 	if err != nil {
 		return nil, err
 	}
-	s.Notes, s.Warnings = slices.Concat(s.Notes, r.Notes), slices.Concat(s.Warnings, r.Warnings)
+	s.Warnings = slices.Concat(s.Warnings, r.Warnings)
+	Tell(s, r.Notes...)
 	if r.Corrected == "" {
 		return s, nil
 	}
-	labelled.Notes, labelled.Warnings = s.Notes, s.Warnings
+	labelled.notes, labelled.Warnings = s.notes, s.Warnings
 	if n := s.Manifest.Unlabelled; n > 0 {
-		labelled.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("the %d unlabelled images of %s are left out of the corrected set: name their folder with --unlabelled-data", n, s.Manifest.Name))
+		Tell(labelled, notice.Notef("unlabelled_left_out", "the %d unlabelled images of %s are left out of the corrected set", n, s.Manifest.Name).
+			Advise("name their folder with --unlabelled-data"))
 	}
 	grouped, err := labelled.withGroups(o) // the new set counts as read from files
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
+	"convoy/job/reading"
 )
 
 // Examination is what an examination has found.
@@ -47,7 +48,7 @@ const (
 	FoundLong            = check.Long
 	FoundBlank           = check.Blank
 	FoundOutlier         = check.Outlier
-	FoundAmbiguous       = "ambiguous_data" // one for each of Set.Warnings, without cases
+	FoundAmbiguous       = reading.Ambiguous // one for each ambiguity in Set.Warnings, without cases
 )
 
 // Case is one instance of a Finding: a group of duplicates, an image, a class or a file.
@@ -103,7 +104,7 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	m.measure(toMeasure(files))
 	names := m.NamesOfClasses()
 	if stored != nil {
-		files.Notes = append(files.Notes, o.reading().Unused()...)
+		files.Notes.Add(o.reading().Unused()...)
 	}
 	groupings, groups, err := examineGroups(ctx, &files, stored, o)
 	if err != nil {
@@ -113,8 +114,9 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
-	for _, w := range files.Warnings {
-		findings = append(findings, check.Finding{Kind: FoundAmbiguous, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
+	told := toldBy(files)
+	for _, w := range told.Warnings {
+		findings = append(findings, check.Finding{Kind: w.Plain().Name, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
 	}
 	locate := func(at int) (l Located) {
 		l.Split, l.Index = n.Locate(at)
@@ -128,7 +130,7 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	}
 	return Examination{n.Train, n.Val, n.Test, m.Classes, lists.Map(findings, func(f check.Finding) Finding {
 		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, lists.Map(f.Cases, func(c check.Case) Case { return Case{c.Detail, lists.Map(c.Images, locate)} })}
-	}), files.Notes, overviewOf(m, files), m.Target}, nil
+	}), told.Notes, overviewOf(m, files), m.Target}, nil
 }
 
 // examineGroups returns a set's groupings, and looks for groups in several splits. It takes the

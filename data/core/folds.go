@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/similar"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -93,7 +94,8 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 	}
 	with := *s
 	with.Leaks.Folds = foldLeaks(m.FoldOf, alike, s.groupings, files)
-	with.Manifest, with.Notes = m, slices.Concat(s.Notes, with.foldNotes(m, split.InOneFold(labelled, m.FoldOf)))
+	with.Manifest = m
+	Tell(&with, with.foldNotes(m, split.InOneFold(labelled, m.FoldOf))...)
 	return &with, m.Check()
 }
 
@@ -124,18 +126,19 @@ func (s *Set) alike(ctx context.Context, labels []int32, p Progress) (similar.Gr
 }
 
 // foldNotes says what a user should know about the folds of m. lonely are the classes in one fold.
-func (s *Set) foldNotes(m Manifest, lonely []int) (notes []string) {
+func (s *Set) foldNotes(m Manifest, lonely []int) (notes notice.List) {
 	if m.GroupOf != nil {
 		groups := len(slices.Compact(slices.Sorted(slices.Values(m.GroupOf))))
-		notes = append(notes, fmt.Sprintf("the folds keep groups and near-duplicates together: the %d images form %s", len(m.GroupOf), text.NumberOf(groups, "group")))
+		notes = append(notes, notice.Detailf("folds_keep_groups", "the folds keep groups and near-duplicates together: the %d images form %s", len(m.GroupOf), text.NumberOf(groups, "group")))
 	}
 	if lonely != nil {
 		names := m.NamesOfClasses()
-		notes = append(notes, fmt.Sprintf("all images of %s are in one fold, whose model cannot learn them: add independent ones",
-			lists.First(lists.Map(lonely, func(class int) string { return printable.Text(names[class]) }), 5)))
+		notes = append(notes, notice.Cautionf("class_in_one_fold", "all images of %s are in one fold, whose model cannot learn them",
+			lists.First(lists.Map(lonely, func(class int) string { return printable.Text(names[class]) }), 5)).Advise("add independent ones"))
 	}
 	if flag := s.Leaks.Folds.GroupFlag; flag != "" {
-		notes = append(notes, fmt.Sprintf("the images seem to form groups, which the folds divide, so results may look better than they are: add `%s`", flag))
+		notes = append(notes, notice.Detailf("groups_across_folds", "the images seem to form groups, which the folds divide, so results may look better than they are").
+			Advise("add `%s`", flag))
 	}
 	return notes
 }

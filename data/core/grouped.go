@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/similar"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/reading"
@@ -26,7 +27,7 @@ type Groups struct {
 	Flags string
 	// Suspected means that nobody has named the groups: a column or the paths only look like them.
 	Suspected bool
-	Notes     []string // for the user
+	Notes     notice.List // for the user
 
 	first  []int32 // for the examples of all splits, the first one of the group; may be nil
 	counts dataset.Counts
@@ -52,7 +53,7 @@ func (g Groups) Names(files []string) []string {
 }
 
 // groupFinder finds the groupings of a set that was read with Options.Whole, and the notes about them.
-type groupFinder func() ([]split.Grouping, []string)
+type groupFinder func() ([]split.Grouping, notice.List)
 
 // groupFinder returns nil unless o.Whole. An evaluation does not need the groups, so flags that do not
 // fit the files cause only a note.
@@ -62,11 +63,11 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 	}
 	named := func(e dataset.Examples) dataset.Examples { return dataset.Examples{Labels: e.Labels, Files: e.Files} }
 	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes, Targets: files.Targets}
-	return func() ([]split.Grouping, []string) {
+	return func() ([]split.Grouping, notice.List) {
 		noted := names
 		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern)
 		if err != nil {
-			return nil, []string{err.Error()}
+			return nil, notice.List{notice.Notef("unknown_groups", "%v", err)}
 		}
 		return groupings, noted.Notes
 	}

@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // allFiles returns the paths of all splits, or nil if some are unknown.
@@ -30,16 +31,16 @@ func (s *Set) allFiles() (all []string, err error) {
 // noteGroups counts the held-out examples that share a group with training examples, and replaces
 // the note about them.
 func (s *Set) noteGroups() {
-	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote })
-	s.Leaks.Grouped, s.groupNote = Duplicates{}, ""
+	s.forget(noteSharedGroups)
+	s.Leaks.Grouped = Duplicates{}
 	if len(s.groupings) == 0 {
 		return
 	}
 	files, _ := s.allFiles() // they were read for the groupings
 	if shared := check.MostShared(s.groupings, files, s.Manifest.counts()); shared.Of != nil {
 		s.Leaks.Grouped = Duplicates{shared.Val, shared.Test}
-		s.groupNote = shared.Summary() + ", so results will look better than they are: " + shared.Remedy(s.Manifest.setAside(s.Leaks.Grouped))
-		s.Notes = append(s.Notes, s.groupNote)
+		Tell(s, notice.Detailf(noteSharedGroups, "%s, so results will look better than they are", shared.Summary()).
+			Advise("%s", shared.Remedy(s.Manifest.setAside(s.Leaks.Grouped))))
 	}
 }
 
@@ -62,7 +63,8 @@ func (s *Set) withGroups(o Options) (*Set, error) {
 		return nil, err
 	}
 	with := *s
-	with.groupings, with.grouped, with.Notes = given, true, slices.Concat(s.Notes, notes)
+	with.groupings, with.grouped = given, true
+	Tell(&with, notes...)
 	with.noteGroups()
 	return &with, nil
 }

@@ -3,12 +3,12 @@ package core
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"convoy/data/internal/check"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text"
 )
@@ -74,8 +74,8 @@ func (s *Set) CountNearDuplicates(ctx context.Context, p Progress) error {
 	n := Duplicates{count(Val), count(Test)}
 	s.Leaks.Near = n
 	if n.Val > 0 && 100*n.Val >= m.Val || 100*n.Test >= m.Test {
-		s.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("the training images include near-duplicates of %s%s%s",
-			text.If(max(m.Val, m.Test) > soughtImages, "about "), check.HeldOut(n.Val, n.Test, m.counts()), check.SeeCheck))
+		Tell(s, notice.Detailf(NoteNearCopies, "the training images include near-duplicates of %s%s",
+			text.If(max(m.Val, m.Test) > soughtImages, "about "), check.HeldOut(n.Val, n.Test, m.counts())).Advise(check.SeeCheck))
 	}
 	return err
 }

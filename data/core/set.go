@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/check"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/split"
+	"convoy/internal/notice"
 	"convoy/internal/text/suggest"
 	"convoy/job/coding"
 	"convoy/job/reading"
@@ -35,8 +36,8 @@ type Set struct {
 	// Notes tells the user what was decided while reading the files, such as
 	// which files were left out. File names in it are quoted for a terminal.
 	Notes []string
-	// Warnings say where the files may mean something other than what was read, and which options
-	// would read that. They are not among the Notes.
+	// Warnings qualify a result on this set. Most say where the files may mean something other than what
+	// was read, and which options would read that. They are not among the Notes.
 	Warnings []Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	// Separator is the job.Table.Separator that was given or inferred. Both are empty for built-in
@@ -62,20 +63,19 @@ type Set struct {
 	// examples that lack channels, pages or frames of their files.
 	LeftOut []LeftOut
 
-	spent          Duplicates                // see SpentClasses
-	coding         coding.Files              // see CodingOf
-	groupings      []split.Grouping          // all given, or all suspected
-	grouped        bool                      // the options' groups are among them
-	findGroups     groupFinder               // replaces groupings after Options.Whole; see GroupsOf
-	groupNote      string                    // among Notes
-	roles          map[string][]split.Role   // of each split; nil except after After
-	duplicateNotes []string                  // those of Notes that another split outdates
-	amendments     *amendments               // may be nil
-	testFolder     string                    // folder with the test examples, if they came from one
-	names          func() (fileNames, error) // may be nil
-	labels         map[string][]int32        // of each split, if they are known without reading shards
-	numbers        func() ([]float64, error) // reads Manifest.Numbers from the shards, once; may be nil
-	remote         bool                      // its files are in S3
+	spent      Duplicates                // see SpentClasses
+	coding     coding.Files              // see CodingOf
+	groupings  []split.Grouping          // all given, or all suspected
+	grouped    bool                      // the options' groups are among them
+	findGroups groupFinder               // replaces groupings after Options.Whole; see GroupsOf
+	notes      notice.List               // the records of Notes; see Tell
+	roles      map[string][]split.Role   // of each split; nil except after After
+	amendments *amendments               // may be nil
+	testFolder string                    // folder with the test examples, if they came from one
+	names      func() (fileNames, error) // may be nil
+	labels     map[string][]int32        // of each split, if they are known without reading shards
+	numbers    func() ([]float64, error) // reads Manifest.Numbers from the shards, once; may be nil
+	remote     bool                      // its files are in S3
 	// fitted has each split's dataset.Examples.Fitted while the files of the original photos are open.
 	fitted map[string]func(i int) ([]byte, error)
 	// stored reads a shard without the splits. It may be nil.
@@ -85,7 +85,7 @@ type Set struct {
 	close  func() error    // closes the files that are open; may be nil
 }
 
-// Warning is an ambiguity in a set's files that has not stopped their reading. Its String is for people.
+// Warning is a caution about a set, such as an ambiguity that has not stopped the reading of its files. Its String is for people.
 type Warning = reading.Warning
 
 // Duplicates counts duplicates that leak across splits: validation and test
@@ -94,12 +94,13 @@ type Duplicates struct{ Val, Test int }
 
 // noteDuplicates tells the set what the census has found.
 func (s *Set) noteDuplicates(c *check.Census) {
-	s.Duplicates.Val, s.Duplicates.Test, s.duplicateNotes = c.Report(s.Files)
+	var notes notice.List
+	s.Duplicates.Val, s.Duplicates.Test, notes = c.Report(s.Files)
 	s.Copies = s.Duplicates
 	if s.Regrouped {
-		s.duplicateNotes = append(s.duplicateNotes, "some images are duplicates of each other, and each stays in one split with its duplicates"+check.SeeCheck)
+		notes.Add(notice.Notef(noteTogether, "some images are duplicates of each other, and each stays in one split with its duplicates").Advise(check.SeeCheck))
 	}
-	s.Notes = append(s.Notes, s.duplicateNotes...)
+	Tell(s, notes...)
 }
 
 // Split returns the split called Train, Val or Test, or nil if the set does not have it.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"convoy/data/internal/check"
 	"convoy/data/internal/dataset"
@@ -159,13 +158,14 @@ func (s sharder) open(ctx context.Context, memory int64) (set *Set, err error) {
 
 // explain gives a set that was built from s all that its manifest does not say.
 func (s sharder) explain(set *Set) {
-	set.Notes, set.testFolder, set.names, set.Regrouped = slices.Clip(s.files.Notes), s.files.TestFolder, s.names(), s.regrouped
+	set.testFolder, set.names, set.Regrouped = s.files.TestFolder, s.names(), s.regrouped
 	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.Warnings
 	set.LabelTable, set.LabelColumn, set.Outputs = s.files.LabelTable, s.files.LabelColumn, s.files.Outputs
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups
 	set.LeftOut, set.spent = s.files.LeftOut, Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
+	Tell(set, s.files.Notes...)
 	set.noteDuplicates(s.census)
 	set.noteGroups()
 	set.countTrained()

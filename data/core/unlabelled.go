@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/shard"
 	"convoy/digest"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 )
 
@@ -91,7 +92,8 @@ func WithUnlabelled(ctx context.Context, s *Set, o Options, read func(dataset.Sh
 	if err != nil {
 		return nil, nil, errors.Join(err, files.Close())
 	}
-	set.Notes, set.Leaks.Unlabelled = slices.Concat(s.Notes, files.Notes, []string{note}), leaks
+	set.Leaks.Unlabelled = leaks
+	Tell(set, slices.Concat(s.notes, files.Notes, notice.List{note})...)
 	set.close = func() error { return errors.Join(s.Close(), files.Close()) }
 	return set, files.Skipped, nil
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/photo"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/similar"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text"
 )
@@ -19,11 +20,11 @@ import (
 // admit returns those of the unlabelled examples that may join the training examples, and a note that
 // counts the others. Near-duplicates of training images stay: they do no harm. With o.Recorded, so do the
 // images of held-out groups.
-func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added dataset.Examples, l UnlabelledLeaks, note string, err error) {
+func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added dataset.Examples, l UnlabelledLeaks, note notice.Notice, err error) {
 	m, found := s.Manifest, files.Train
 	groups, err := s.membershipsOf(files)
 	if err != nil {
-		return added, l, "", err
+		return added, l, note, err
 	}
 	advance := begin(o.Progress, StageCopies, m.counts().All()+found.Len())
 	hashes, leaks := make([]xxh3.Uint128, m.Train+found.Len()), make([]bool, found.Len())
@@ -32,7 +33,7 @@ func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added da
 		err = s.hashTraining(ctx, hashes, advance)
 	}
 	if err != nil {
-		return added, l, "", err
+		return added, l, note, err
 	}
 	err = found.Each(ctx, m.ImageBytes(), advance, func(i int, stored []byte) (err error) {
 		hashes[m.Train+i] = xxh3.Hash128(stored)
@@ -121,7 +122,7 @@ func subset(all dataset.Examples, indices []int) dataset.Examples {
 // keptOut counts the unlabelled images that are not added, by the reason.
 type keptOut struct{ heldOut, grouped, labelled, repeated int }
 
-func (k keptOut) note(added int, hasVal bool) string {
+func (k keptOut) note(added int, hasVal bool) notice.Notice {
 	var reasons []string
 	count := func(n int, one, several string) {
 		if n > 0 {
@@ -133,5 +134,5 @@ func (k keptOut) note(added int, hasVal bool) string {
 	count(k.grouped, "image of the same group, such as a patient, as a "+held, "images of the same groups, such as patients, as "+held+"s")
 	count(k.labelled, "labelled training image", "labelled training images")
 	count(k.repeated, "duplicate", "duplicates")
-	return fmt.Sprintf("%s %s added; kept out: %s", text.NumberOf(added, "unlabelled image"), dataset.Plural(added, "is", "are"), cmp.Or(strings.Join(reasons, ", "), "none"))
+	return notice.Notef("unlabelled_added", "%s %s added; kept out: %s", text.NumberOf(added, "unlabelled image"), dataset.Plural(added, "is", "are"), cmp.Or(strings.Join(reasons, ", "), "none"))
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/data/builtin"
+	"convoy/data/internal/check"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -68,7 +70,8 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 		if err != nil || divided.Manifest.Digest() == labelled.Manifest.Digest() {
 			return s, err
 		}
-		divided.Notes = append(slices.Clip(divided.Notes), fmt.Sprintf("the %d unlabelled images of %s were chosen for other splits, and are left out: name their folder with --unlabelled-data", s.Manifest.Unlabelled, s.Manifest.Name))
+		Tell(divided, notice.Notef("unlabelled_left_out", "the %d unlabelled images of %s were chosen for other splits, and are left out", s.Manifest.Unlabelled, s.Manifest.Name).
+			Advise("name their folder with --unlabelled-data"))
 		return divided, nil
 	}
 	m := s.Manifest
@@ -158,7 +161,7 @@ func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Exact: m.Exact, Coding: s.coding, Corrected: s.Corrected,
 		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, LeftOut: s.LeftOut, Close: s.Close,
-		Notes: slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == s.groupNote || slices.Contains(s.duplicateNotes, note) }),
+		Notes: s.notes.Without(noteSharedGroups, noteTogether, check.NoteCopies, check.NoteConflicts),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
 		if err == nil && m.Len(dataset.Splits[k]) > 0 {

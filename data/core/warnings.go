@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/text/printable"
 	"convoy/job/reading"
 )
 
@@ -18,6 +20,10 @@ const warningsFile = "warnings.json"
 type storedWarning struct {
 	Finding string         `json:"finding"`
 	Choices []storedChoice `json:"choices"`
+	// Imports of earlier releases lack these.
+	Name   string        `json:"name"`
+	Weight notice.Weight `json:"weight"`
+	Remedy string        `json:"remedy,omitempty"`
 }
 
 type storedChoice struct {
@@ -26,11 +32,13 @@ type storedChoice struct {
 }
 
 func (s sharder) writeWarnings(to Destination) error {
-	if len(s.files.Warnings) == 0 {
+	told := toldBy(s.files)
+	if len(told.Warnings) == 0 {
 		return nil
 	}
-	b, err := json.Marshal(lists.Map(s.files.Warnings, func(w Warning) storedWarning {
-		return storedWarning{w.Finding, lists.Map(w.Afterwards().Choices, storedChoiceOf)}
+	b, err := json.Marshal(lists.Map(told.Warnings, func(w Warning) storedWarning {
+		n := w.Plain()
+		return storedWarning{w.Finding, lists.Map(w.Afterwards().Choices, storedChoiceOf), n.Name, n.Weight, n.Remedy}
 	}))
 	if err != nil {
 		return err
@@ -70,7 +78,9 @@ func (s *Set) readWarnings(from fs.FS, dir string) error {
 		return fmt.Errorf("the list of warnings %s is damaged: remove it, or import the data set again", path)
 	}
 	s.Warnings = lists.Map(stored, func(w storedWarning) Warning {
-		return Warning{Finding: w.Finding, Choices: lists.Map(w.Choices, storedChoice.choice), Imported: true}
+		read := reading.WarningOf(notice.Notice{Name: printable.Text(w.Name), Weight: w.Weight, Text: w.Finding, Remedy: w.Remedy}, lists.Map(w.Choices, storedChoice.choice)...)
+		read.Imported = true
+		return read
 	})
 	return nil
 }

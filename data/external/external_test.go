@@ -140,7 +140,7 @@ func TestNoTemporaryFolder(t *testing.T) {
 
 func TestTally(t *testing.T) {
 	var tally Tally
-	if tally.Add("a.png", 0, nil) || tally.Add("b.heic", 0, errors.New("broken")) || tally.Note() != "" || tally.Missing() != nil {
+	if tally.Add("a.png", 0, nil) || tally.Add("b.heic", 0, errors.New("broken")) || tally.Note().String() != "" || tally.Missing() != nil {
 		t.Errorf("%+v", tally)
 	}
 	for _, by := range []Program{djxl, magick6, magick6} {
@@ -149,7 +149,7 @@ func TestTally(t *testing.T) {
 	for _, name := range []string{"d.avif", "e.avif"} {
 		tally.Add(name, 0, Missing{Format: imagefile.AVIF})
 	}
-	if got := tally.Note(); !strings.HasPrefix(got, "ImageMagick's convert read 2 files, djxl read 1 file: ") {
+	if got := tally.Note().String(); !strings.HasPrefix(got, "ImageMagick's convert read 2 files, djxl read 1 file: ") {
 		t.Error(got)
 	}
 	if got := tally.Missing().Error(); !strings.HasPrefix(got, "no installed converter reads AVIF (2 files, such as d.avif): install ImageMagick") {

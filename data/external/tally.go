@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 )
 
@@ -38,15 +39,18 @@ func (t *Tally) Add(name string, by Program, err error) (missing bool) {
 	return missing
 }
 
-// Note says which converter has read how many files. It is "" if none has.
-func (t *Tally) Note() string {
+// Note says which converter has read how many files. It has no text if none has.
+func (t *Tally) Note() notice.Notice {
 	var parts []string
 	for p := magick; p < endOfPrograms; p++ {
 		if t.read[p] > 0 {
 			parts = append(parts, fmt.Sprintf("%v read %s", p, text.NumberOf(t.read[p], "file")))
 		}
 	}
-	return text.If(parts != nil, strings.Join(parts, ", ")+": another converter may give slightly different pixels")
+	if parts == nil {
+		return notice.Notice{}
+	}
+	return notice.Notef("converters", "%s: another converter may give slightly different pixels", strings.Join(parts, ", "))
 }
 
 // Missing returns an error that says for each format what to install, or nil.

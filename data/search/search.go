@@ -122,7 +122,7 @@ func (in *Inputs) Images(ctx context.Context, note func(string)) iter.Seq[Image]
 		}
 		in.compareWithList(ctx, walked)
 		if walk.System != nil {
-			for _, text := range walk.System.Notes() {
+			for _, text := range walk.System.Notes().Lines() {
 				note(text)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -107,12 +108,12 @@ func (r Reading) Check() error {
 }
 
 // Unused returns a note if r has flags that cannot change a built-in or imported set.
-func (r Reading) Unused() []string {
+func (r Reading) Unused() notice.List {
 	r.GroupColumn, r.GroupPattern, r.Corrections = "", "", ""
 	if r == (Reading{}) {
 		return nil
 	}
-	return []string{fmt.Sprintf("`%s` has no effect on a built-in or imported data set: name the original files instead", r)}
+	return notice.List{notice.Notef("flags_without_effect", "`%s` has no effect on a built-in or imported data set", r).Advise("name the original files instead")}
 }
 
 // Between returns the text between the labels of a cell for a value of --label-separator, "" if there is none.

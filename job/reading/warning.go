@@ -1,29 +1,56 @@
 package reading
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
 
-// Warning says that files were read in the usual way, but may mean something else.
+// Ambiguous names the cautions that releases have reported as warnings about a set's files. A new
+// caution has a name of its own.
+const Ambiguous = "ambiguous_data"
+
+// Warning is a caution about a set's files. With Choices, it says that they were read in the usual way, but
+// may mean something else.
 type Warning struct {
 	Finding string   // what is suspicious, and how it was read
 	Choices []Choice // the other meanings, the likeliest first
 	// Imported means that an import has read the files, so only another import can take the flags.
 	Imported bool
+
+	// These are as in notice.Notice. The zero values are those of an ambiguity.
+	name, advice string
+	weight       notice.Weight
 }
+
+// WarningOf returns a caution as a warning. Its choices, if it has some, take the place of its remedy.
+func WarningOf(n notice.Notice, choices ...Choice) Warning {
+	return Warning{Finding: n.Text, Choices: choices, name: n.Name, advice: n.Remedy, weight: n.Weight}
+}
+
+// Plain returns the caution without the choices.
+func (w Warning) Plain() notice.Notice {
+	return notice.Notice{Name: cmp.Or(w.name, Ambiguous), Weight: w.weight.AsCaution(), Text: printable.Text(w.Finding), Remedy: printable.Text(w.advice)}
+}
+
+// Notice returns the caution for a command that takes the flags of the choices.
+func (w Warning) Notice() notice.Notice { return w.offering("add") }
+
+// NoticeForJob is Notice for the record of a job, which is shown by commands that do not take the flags.
+func (w Warning) NoticeForJob() notice.Notice { return w.Afterwards().offering("train again with") }
 
 // String returns one line that is safe for a terminal, and wraps into a few. It has the likeliest choices,
 // with their flags between backticks.
-func (w Warning) String() string { return w.line("add") }
+func (w Warning) String() string { return w.Notice().String() }
 
-// ForJob is String for the record of a job, which is shown by commands that do not take the flags.
-func (w Warning) ForJob() string { return w.Afterwards().line("train again with") }
+// ForJob is String for NoticeForJob.
+func (w Warning) ForJob() string { return w.NoticeForJob().String() }
 
 // Afterwards returns w without the assumed choice. That only silences the warning, which is not worth
 // another training or import.
@@ -32,23 +59,24 @@ func (w Warning) Afterwards() Warning {
 	return w
 }
 
-// Remedy returns all choices in the words of String, or "" if there is none.
-func (w Warning) Remedy() string { return w.remedy("add") }
+// Remedy returns all choices in the words of String, or else the plain remedy, which may be "".
+func (w Warning) Remedy() string { return cmp.Or(w.remedy("add"), w.Plain().Remedy) }
 
-func (w Warning) line(action string) string {
+// offering returns the caution with the likeliest choices as its remedy.
+func (w Warning) offering(action string) notice.Notice {
 	// room is in bytes. The likeliest choice, or all of a few, may take twice that.
 	const room, mostColumns = 320, 16
-	line := printable.Text(w.Finding)
+	caution := w.Plain()
 	assumed, others := lists.Where(w.Choices, func(c Choice) bool { return c.Assumed }), w.Afterwards().Choices
 	for n := min(len(others), 3); ; n-- {
 		w.Choices = slices.Concat(others[:n], assumed)
-		length, complete := len(line)+len(w.remedy(action)), n == 1 || n == len(others)
+		length, complete := len(caution.Text)+len(w.remedy(action)), n == 1 || n == len(others)
 		if n == 0 || length <= room || complete && length <= 2*room {
 			break
 		}
 	}
 	if remedy, found := strings.CutPrefix(w.remedy(action), "if "); found {
-		line += ". If " + remedy
+		caution.Text, caution.Remedy = caution.Text+".", "If "+remedy
 	}
 	// Other columns of the same table need only their names.
 	rest := others[len(w.Choices)-len(assumed):]
@@ -57,12 +85,12 @@ func (w Warning) line(action string) string {
 		return c.Add.LabelColumn != "" && c.Add == others[0].Add && len(rest) < len(others)
 	})
 	if columns = columns[:min(len(columns), mostColumns)]; len(columns) > 0 {
-		line += printable.Text("; --label-column also takes " + strings.Join(lists.Map(columns, func(c Choice) string { return platform.Quote(c.Add.LabelColumn) }), ", "))
+		caution.Remedy += printable.Text("; --label-column also takes " + strings.Join(lists.Map(columns, func(c Choice) string { return platform.Quote(c.Add.LabelColumn) }), ", "))
 	}
 	if more := len(rest) - len(columns); more > 0 {
-		line += "; data check shows " + text.NumberOf(more, "more choice")
+		caution.Remedy += text.If(caution.Remedy != "", "; ") + "data check shows " + text.NumberOf(more, "more choice")
 	}
-	return line
+	return caution
 }
 
 func (w Warning) remedy(action string) string {

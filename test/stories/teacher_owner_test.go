@@ -26,7 +26,6 @@ func TestTeacherOfAnotherUser(t *testing.T) {
 
 	bob := c.Authority.Key(keys.User, "bob")
 	opener := source.Opener{
-		Note:    func(string) {},
 		Cluster: func(do func(*client.Client) error) error { return do(c.Dial(bob)) },
 	}
 	for teacher, want := range map[string]string{

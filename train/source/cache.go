@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"convoy/data"
-	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -20,7 +20,6 @@ type cache struct {
 	sets     map[string]*data.Set       // by the digest of their manifest, and their leaks
 	blobs    map[string]*data.Blob      // loaded weights, by that digest
 	teachers map[job.Teacher]*teacherModel
-	noted    map[string]bool
 	trials   bool // the jobs are those of a sweep
 }
 
@@ -31,7 +30,14 @@ type splitKey struct {
 }
 
 func newCache(o Opener) *cache {
-	return &cache{o, map[splitKey]Job{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, map[string]bool{}, false}
+	if notify, seen := o.Notify, (notice.Seen{}); notify != nil {
+		o.Notify = func(n notice.Notice) {
+			if seen.First(n) {
+				notify(n)
+			}
+		}
+	}
+	return &cache{o, map[splitKey]Job{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, false}
 }
 
 // abandon closes what was opened before err.
@@ -54,22 +60,4 @@ func interruption(ctx context.Context, err error) error {
 func shared[T any](known map[string]*T, manifest string, given *T) *T {
 	known[manifest] = cmp.Or(known[manifest], given)
 	return known[manifest]
-}
-
-func (c *cache) notes(texts ...string) { c.once(c.Note, texts) }
-
-func (c *cache) details(texts ...string) { c.once(c.Detail, texts) }
-
-func (c *cache) warn(warnings []data.Warning) {
-	c.once(c.Warn, lists.Map(warnings, data.Warning.String))
-}
-
-// once passes the texts that are new to say, which may be nil.
-func (c *cache) once(say func(string), texts []string) {
-	for _, text := range texts {
-		if say != nil && !c.noted[text] {
-			c.noted[text] = true
-			say(text)
-		}
-	}
 }

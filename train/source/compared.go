@@ -39,7 +39,7 @@ func (o Opener) ForBoth(ctx context.Context, from job.Source, recipes [2]job.Rec
 	if sets[0], err = o.toEvaluate(ctx, fileFor(from, recipes[0]), true); err != nil {
 		return sets, err
 	}
-	o.values, o.Note = recipes[1].Data.Values, nil // the notes would be the same
+	o.values, o.Notify = recipes[1].Data.Values, nil // the notes would be the same
 	if sets[1], err = o.toEvaluate(ctx, fileFor(from, recipes[1]), true); err != nil {
 		return sets, errors.Join(err, sets[0].Close())
 	}

@@ -10,6 +10,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/converted"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -75,7 +76,7 @@ func (p *preparation) fitConverted(context.Context) error {
 	if n.Exact && own.C == 3 && in.C == 1 { // otherwise weights.Load would change the first kernels' shape
 		repeat := nn.Named{Name: "grey_to_rgb", Layer: nn.Concat{Layers: nn.Chain{nn.Slice{}, nn.Slice{}, nn.Slice{}}}}
 		p.File.Layers, in.C = append(job.List(nn.Chain{repeat}), p.File.Layers...), own.C
-		p.notes("the images are grey, so the module gets each of them in all three channels")
+		p.tell(notice.Detailf("grey_to_rgb", "the images are grey, so the module gets each of them in all three channels"))
 	}
 	fits := n.Classes == d.Classes || n.Classes == 1 && card.Binary(d.Kind(), d.Classes)
 	switch {
@@ -87,29 +88,24 @@ func (p *preparation) fitConverted(context.Context) error {
 	case n.Exact && own != in:
 		return failure.Usagef("the module takes images of %v, but the job's have %v: give both the same channels and size, as in_chans=%d does in timm", own, in, in.C)
 	case own.H != in.H || own.W != in.W:
-		p.notes(fmt.Sprintf("the module was converted for images of %d×%d; if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", own.H, own.W, in.H, in.W))
+		p.tell(notice.Notef("converted_for_other_size", "the module was converted for images of %d×%d", own.H, own.W).
+			Advise("if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", in.H, in.W))
 	}
 	if !fits {
 		resizeHead(&p.File, n.Classes, d)
 	}
 	if p.File.QuickenStatistics() {
-		p.notes("batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind; a job with its own optimizer and lr keeps the module's")
+		p.tell(notice.Detailf("statistics_momentum", "batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind").
+			Advise("a job with its own optimizer and lr keeps the module's"))
 	}
 	if n.UnknownNormalisation && !p.File.Gives("input.normalize") {
-		p.warnOfNormalisation()
+		p.tell(notice.Cautionf(reading.Ambiguous, "the module's weights are trained, but their normalisation is unknown, so they get values from 0 to 1").
+			Advise("give the mean= and std= of their training (input.mean and input.std); mean=0, std=1 confirms this guess"))
 	}
 	if n.Exact && p.Set.Manifest.Scales != nil && p.File.Criterion.IsZero() {
 		return checkUnits(p.File.Recipe(d), nn.Shape{C: d.Channels, H: height, W: width})
 	}
 	return nil
-}
-
-// warnOfNormalisation adds a warning to those of the data set, which the job's result repeats.
-func (p *preparation) warnOfNormalisation() {
-	warned := *p.Set // other jobs may share it
-	warned.Warnings = append(slices.Clip(warned.Warnings), reading.Warning{Finding: "the module's weights are trained, but their normalisation is unknown, " +
-		"so they get values from 0 to 1: give the mean= and std= of their training (input.mean and input.std); mean=0, std=1 confirms this guess"})
-	p.Set = &warned
 }
 
 // offerRegression returns a second remedy for a module with one output, whose labels were read as classes.
@@ -147,14 +143,14 @@ func (p *preparation) explainConverted(context.Context) error {
 		return err
 	}
 	if !p.converted().Ready {
-		p.notes(fmt.Sprintf("the module gets images of %v, %s", net.Input(), preprocessing(r.Input, r.Data.Channels)))
+		p.tell(notice.Notef("module_input", "the module gets images of %v, %s", net.Input(), preprocessing(r.Input, r.Data.Channels)))
 	}
 	if len(r.Weights.Freeze) > 0 {
-		p.notes("frozen layers: " + lists.First(r.Weights.Freeze, 6))
+		p.tell(notice.Detailf("frozen_layers", "frozen layers: %s", lists.First(r.Weights.Freeze, 6)))
 	}
 	asWritten := p.converted().Script && r.MicroBatches == 1
 	if note := statisticsNote(r, net.Layout()); note != "" && !asWritten {
-		p.notes(note)
+		p.tell(notice.Notef("batch_statistics", "%s", note))
 	}
 	return nil
 }

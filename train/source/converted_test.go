@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -68,7 +69,7 @@ func TestConvertedModules(t *testing.T) {
 				t.Fatal(err)
 			}
 			said := ""
-			j, err := Opener{Note: func(note string) { said += note + "\n" }}.Job(t.Context(), f)
+			j, err := Opener{Notify: func(n notice.Notice) { said += n.String() + "\n" }}.Job(t.Context(), f)
 			if err != nil {
 				said = err.Error()
 			} else {

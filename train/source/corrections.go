@@ -3,7 +3,6 @@ package source
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"convoy/data"
@@ -11,6 +10,7 @@ import (
 	"convoy/data/correct"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -70,7 +70,8 @@ func (o Opener) Amended(ctx context.Context, own *data.Set, from job.Source) (*d
 		return nil, cmp.Or(ctx.Err(), failure.Usage(err))
 	}
 	if core.IsAmended(own) {
-		o.note(fmt.Sprintf("the corrections in %s have changed since the run, and count here: --corrections none gives the run's own labels", printable.Text(tables[0].Path)))
+		o.tell(notice.Notef("later_corrections", "the corrections in %s have changed since the run, and count here", printable.Text(tables[0].Path)).
+			Advise("--corrections none gives the run's own labels"))
 	}
 	return own, nil
 }

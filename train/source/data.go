@@ -16,6 +16,7 @@ import (
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
 	"convoy/data/prepare"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -53,7 +54,8 @@ func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
 		return nil, errors.Join(err, set.Close())
 	}
 	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreDuplicates); err == nil {
-		set.Notes = append(set.Notes, fmt.Sprintf("%d training images are set aside for validation, where each class's threshold is chosen: --validation none trains on all", set.Manifest.Val))
+		core.Tell(set, notice.Notef("validation_for_thresholds", "%d training images are set aside for validation, where each class's threshold is chosen", set.Manifest.Val).
+			Advise("--validation none trains on all"))
 	}
 	return set, err
 }
@@ -68,8 +70,8 @@ func choosePhotos(f *job.File, set *data.Set) (*data.Set, error) {
 		return nil, errors.Join(err, set.Close())
 	}
 	if !core.EvaluatesOriginals(m, f.Input) {
-		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), ": a set from `coordinator data import FOLDER --job JOB.yaml` avoids that")
-		set.Notes = append(slices.Clip(set.Notes), fmt.Sprintf("the test photos of %s are stored reduced, so predictions from their files can differ slightly from the test%s", m.Name, remedy))
+		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), "a set from `coordinator data import FOLDER --job JOB.yaml` avoids that")
+		core.Tell(set, notice.Notef("reduced_test_photos", "the test photos of %s are stored reduced, so predictions from their files can differ slightly from the test", m.Name).Advise("%s", remedy))
 	}
 	return set, nil
 }
@@ -98,7 +100,8 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 	}
 	m := set.Manifest
 	if set.Place == "" && o.readsInPlace(found) {
-		set.Notes = append(set.Notes, fmt.Sprintf("this job's splits differ from those of the import, so %s is copied and cannot be read in place: import it with the job's splits, as with --validation, to avoid that", m.Name))
+		core.Tell(set, notice.Notef("copied_set", "this job's splits differ from those of the import, so %s is copied and cannot be read in place", m.Name).
+			Advise("import it with the job's splits, as with --validation, to avoid that"))
 	}
 	f.Data.Name = m.Name
 	if m.Val > 0 {
@@ -130,9 +133,7 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 		if f.Data.Table.TargetColumn != "" && found.Manifest.Kind().Has(target.Classes) {
 			return nil, failure.Usage(errors.Join(fmt.Errorf("--target-column needs a table, but %s is built in or was imported with classes: name the original files", found.Manifest.Title()), found.Close()))
 		}
-		for _, note := range reading.Of(f.Data).Unused() {
-			o.note(note)
-		}
+		o.tell(reading.Of(f.Data).Unused()...)
 	}
 	if f.Gives("data.outputs") && f.Data.Outputs != 0 && f.Data.Outputs != found.Manifest.Classes {
 		err := f.Errorf("data.outputs", "the labels of %s cannot be read for %d outputs: leave out data.outputs", found.Manifest.Title(), f.Data.Outputs)
@@ -145,9 +146,9 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 		return nil, err
 	}
 	sizeIsFinal := f.Origin("input.resize") != job.OriginEffort // an effort adapts it to the set
-	if note := sizeNote(f.Input, set.Manifest); note != "" && sizeIsFinal {
+	if note := sizeNote(f.Input, set.Manifest); note.Text != "" && sizeIsFinal {
 		noted := *set // the built-in set is shared
-		noted.Notes = append(slices.Clip(set.Notes), note)
+		core.Tell(&noted, note)
 		set = &noted
 	}
 	return set, nil
@@ -195,17 +196,18 @@ func (o Opener) ForImport(ctx context.Context, f job.File, given data.Options) (
 	return given, nil
 }
 
-// sizeNote says what a set's images lose on their way to the input, "" if nothing.
-func sizeNote(in job.Input, m data.Manifest) string {
+// sizeNote says what a set's images lose on their way to the input, if anything.
+func sizeNote(in job.Input, m data.Manifest) notice.Notice {
 	height, width := in.Resized(m.ForRecipe())
 	switch {
 	case m.Exact: // the script has chosen the sizes
 	case m.HasPhotos() && 4*max(height, width) > 5*max(m.Photos.Side, m.Height, m.Width):
-		return fmt.Sprintf("the photos of %s were reduced for %d×%d and are enlarged to %d×%d: import them again with a larger --resize", m.Name, m.Height, m.Width, height, width)
+		return notice.Notef("enlarged_photos", "the photos of %s were reduced for %d×%d and are enlarged to %d×%d", m.Name, m.Height, m.Width, height, width).
+			Advise("import them again with a larger --resize")
 	case !m.HasPhotos() && in.Fit == "" && data.Distorts(m.Height, m.Width, height, width):
-		return fmt.Sprintf("images of %d×%d are squashed to %d×%d: %s", m.Height, m.Width, height, width, data.KeepShape)
+		return notice.Notef("squashed", "images of %d×%d are squashed to %d×%d", m.Height, m.Width, height, width).Advise("%s", data.KeepShape)
 	}
-	return ""
+	return notice.Notice{}
 }
 
 // DataKey is equal for job files that open the same data set.
@@ -284,11 +286,11 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		if m.Exact {
 			return set, err
 		}
-		note := "the images are far larger than %d×%d, so they are stored reduced, and then squashed: %s"
+		note := notice.Notef("squashed", "the images are far larger than %d×%d, so they are stored reduced, and then squashed", m.Height, m.Width)
 		if f.Data.Side > 0 {
-			note = "the images are stored as photos for the teacher, and squashed to %d×%d for the student: %s"
+			note.Text = fmt.Sprintf("the images are stored as photos for the teacher, and squashed to %d×%d for the student", m.Height, m.Width)
 		}
-		set.Notes = append(set.Notes, fmt.Sprintf(note, m.Height, m.Width, data.KeepShape))
+		core.Tell(set, note.Advise(data.KeepShape))
 	}
 	return set, err
 }
@@ -304,7 +306,7 @@ func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, erro
 	name, cluster := f.Data.Name, ""
 	if data.Builtin(name) {
 		if runs.IsFolder(name) {
-			o.note(fmt.Sprintf("%s is the built-in data set; the folder of that name here is ./%[1]s", name))
+			o.tell(notice.Notef("built_in_set", "%s is the built-in data set; the folder of that name here is ./%[1]s", name))
 		}
 		return data.Digits(), nil
 	}

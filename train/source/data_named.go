@@ -55,7 +55,7 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 		return set, err
 	}
 	then, silent := from, o
-	then.Corrected, then.Layout.Corrections, silent.Note = cmp.Or(o.earlier.data.Corrected, job.TableNone), job.TableNone, nil
+	then.Corrected, then.Layout.Corrections, silent.Notify = cmp.Or(o.earlier.data.Corrected, job.TableNone), job.TableNone, nil
 	own, err := silent.forRecipe(ctx, then, r)
 	switch {
 	case err != nil: // today's corrections may exclude a broken file
@@ -72,7 +72,7 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	f.Sampling = r.Sampling // which decides the order of the examples
 	o.values = was.Values
 	set, err := o.toEvaluate(ctx, f, true)
-	o.Note = nil // further attempts read the same files
+	o.Notify = nil // further attempts read the same files
 	if err != nil || inspect.SameSet(set.Manifest, was) {
 		return set, err
 	}

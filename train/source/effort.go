@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/symmetry"
 	"convoy/internal/jobfacts"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/transform"
 	"convoy/job"
@@ -63,6 +64,6 @@ func (p *preparation) explainEffort(context.Context) error {
 	default:
 		parts = append(parts, fmt.Sprintf("images are not mirrored, because left and right differ in %s %q", p.Set.Manifest.Kind().Noun(1), p.Set.Manifest.NamesOfClasses()[v.Class]))
 	}
-	p.notes(strings.Join(parts, "; "))
+	p.tell(notice.Notef("effort", "%s", strings.Join(parts, "; ")))
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/inspect/folds"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -55,7 +56,7 @@ func (l *lineage) trainedInFolds(set *data.Set) int {
 func (p *preparation) addFolds(ctx context.Context) error {
 	if !p.Recipe.CrossValidates() {
 		if p.Recipe.Data.Folds > 0 {
-			p.note("a run that continues another one is not cross-validated again, because its weights have seen all folds")
+			p.tell(notice.Notef("no_more_folds", "a run that continues another one is not cross-validated again, because its weights have seen all folds"))
 		}
 		return nil
 	}

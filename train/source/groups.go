@@ -2,7 +2,6 @@ package source
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"convoy/client"
@@ -10,6 +9,7 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -34,8 +34,9 @@ func (o Opener) GroupsOfRun(ctx context.Context, run runs.Run, d job.Data, set *
 	}
 	was := reading.Of(o.Like(ctx, run).earlier.data)
 	if was.GroupColumn != "" && was.GroupColumn != job.TableNone {
-		note := fmt.Sprintf("the groups of --group-column are not stored with this job: for their figures, name the folder of %s with --data", d.Name)
-		return core.Groups{Notes: []string{note}}, true, nil
+		note := notice.Notef("unknown_groups", "the groups of --group-column are not stored with this job").
+			Advise("for their figures, name the folder of %s with --data", d.Name)
+		return core.Groups{Notes: notice.List{note}}, true, nil
 	}
 	groups, err := core.GroupsByPattern(set, was.GroupPattern)
 	return groups, false, err

@@ -12,6 +12,7 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
@@ -59,10 +60,10 @@ func (o Opener) openHeld(ctx context.Context, f *job.File, held []*api.SetUsage)
 		return nil, err
 	}
 	m := set.Manifest
-	o.note(fmt.Sprintf("%s is not on this machine: the job takes the cluster's %s", f.Data.Name, held[0].Title()))
+	o.tell(notice.Notef("set_of_cluster", "%s is not on this machine: the job takes the cluster's %s", f.Data.Name, held[0].Title()))
 	f.Data.Name = m.Name
 	if m.Unlabelled > 0 && f.Teacher.Loaded == (job.LoadedTeacher{}) {
-		o.note(fmt.Sprintf("its %d unlabelled images are left out, since the job has no teacher", m.Unlabelled))
+		o.tell(notice.Notef("unlabelled_left_out", "its %d unlabelled images are left out, since the job has no teacher", m.Unlabelled))
 		return core.Labelled(set), nil
 	}
 	return set, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/models/outputs"
@@ -35,7 +36,7 @@ func (p *preparation) inheritInput() bool {
 func (c *cache) takeRun(f *job.File, r job.Recipe) error {
 	taken, err := f.Inherit(r)
 	if err == nil {
-		c.notes("as the weights were trained: " + strings.Join(taken, ", "))
+		c.tell(notice.Detailf("inherited_settings", "as the weights were trained: %s", strings.Join(taken, ", ")))
 	}
 	return err
 }
@@ -53,7 +54,8 @@ func (c *cache) followRun(f *job.File, g *initialWeights, d job.Data) {
 		taken, err := other.Inherit(r)
 		taken = slices.DeleteFunc(taken, func(setting string) bool { return !strings.HasPrefix(setting, "input.") })
 		if err == nil && other.Input != f.Input {
-			c.notes("to prepare images as in the training of the weights, add --set " + strings.Join(taken, " --set "))
+			c.tell(notice.Notef("other_input", "the job prepares images in another way than the training of the weights").
+				Advise("to prepare them as in that training, add --set %s", strings.Join(taken, " --set ")))
 		}
 	}
 }

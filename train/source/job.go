@@ -7,7 +7,9 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/reading"
@@ -21,6 +23,8 @@ type Job struct {
 	Initial *data.Blob // the weights to upload, nil if there are none
 	Teacher *data.Blob // likewise
 	Folds   []Job      // the jobs of its folds, if they need some; they read Set, and share its blobs
+	// Cautions are those about its inputs, besides the warnings of Set.
+	Cautions notice.List
 
 	lineage lineages
 }
@@ -36,7 +40,12 @@ func (j Job) Upload() *data.Set {
 // Submission returns the job as a client submits it.
 func (j Job) Submission(requestID, owner string) client.Submission {
 	folds := lists.Map(j.Folds, func(f Job) client.Submission { return client.Submission{File: f.File.YAML(), Data: f.Upload()} })
-	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Initial: j.Initial, Teacher: j.Teacher, Folds: folds}
+	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Initial: j.Initial, Teacher: j.Teacher, Folds: folds, Cautions: j.Cautions}
+}
+
+// AllCautions returns the cautions about all inputs of the job, the gravest first.
+func (j Job) AllCautions() notice.List {
+	return slices.Concat(core.CautionsOf(j.Set.Warnings), j.Cautions).Sorted()
 }
 
 // Close releases the files of the data set. It does nothing for the zero Job, or a second time.
@@ -57,7 +66,7 @@ func (s Sweep) Submission(requestID, owner string) client.SweepSubmission {
 	all := client.SweepSubmission{RequestID: requestID, Owner: owner, Sweep: s.Sweep}
 	for _, j := range s.Jobs {
 		all.Data, all.Initial = append(all.Data, j.Upload()), append(all.Initial, j.Initial)
-		all.Teachers = append(all.Teachers, j.Teacher)
+		all.Teachers, all.Cautions = append(all.Teachers, j.Teacher), append(all.Cautions, j.Cautions)
 	}
 	return all
 }
@@ -89,7 +98,7 @@ func (o Opener) ForVisitor(ctx context.Context, f job.File, set *data.Set) (Job,
 }
 
 func (o Opener) prepare(ctx context.Context, f job.File, u use) (Job, error) {
-	p := &preparation{cache: newCache(o), use: u, Job: Job{File: f}}
+	p := newCache(o).preparation(f, u)
 	if err := p.chooseModel(ctx); err != nil {
 		return Job{}, err
 	}
@@ -105,7 +114,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	opened.Trials, c.trials = slices.Clone(s.Trials), true
 	var trials []*preparation
 	for i, t := range s.Trials { // before the data sets, which can take minutes
-		p := &preparation{cache: c, use: toTrain, Job: Job{File: t.File}}
+		p := c.preparation(t.File, toTrain)
 		if err := p.chooseModel(ctx); err != nil {
 			return Sweep{}, s.InTrial(i, err)
 		}
@@ -121,7 +130,6 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 		} else if err != nil {
 			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
-		c.notes(p.File.Warnings(0)...)
 		opened.Trials[i].File, opened.Jobs = p.File, append(opened.Jobs, p.Job)
 		sets = append(sets, p.Recipe.Data)
 	}

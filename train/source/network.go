@@ -15,6 +15,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -109,7 +110,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if err != nil {
 		return nil, fmt.Errorf("weights %s: %w", platform.Quote(name), err)
 	}
-	c.notes(n.Notes...)
+	c.tell(n.Notices...)
 	n.Recipe.Data.Target = cmp.Or(n.Recipe.Data.Target, string(g.config.Kind))
 	t, err := inspect.Published(name, n.Recipe, n.Params, s.Scales, g.config.Border && !f.Gives("input.fit"))
 	if err != nil || g.model == nil {
@@ -119,7 +120,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if names, err := g.model.Classes(ctx, t.Net.Classes()); err == nil {
 		t.SetClassNames(names.Names, names.IDs)
 	} else if !errors.Is(err, classnames.ErrNone) {
-		c.notes(err.Error())
+		c.tell(notice.Notef("unread_classes", "%v", err))
 	}
 	if d := g.config.Decision; d != nil && t.Binary() {
 		if err := t.SetPositive(t.ClassNames()[d.Positive]); err != nil {
@@ -174,7 +175,7 @@ func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
 	case g.config.Architecture != "" && f.Input.Normalize == job.NormalizeAuto && !f.Gives("input.normalize"):
 		return fmt.Errorf("%s does not say how pixels were normalised: give it as in --set input.normalize=imagenet", platform.Quote(name))
 	case len(taken) > 0:
-		c.notes(origin + strings.Join(taken, ", "))
+		c.tell(notice.Detailf("published_settings", "%s%s", origin, strings.Join(taken, ", ")))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/suggest"
@@ -102,7 +103,7 @@ func (c *cache) find(ctx context.Context, f *job.File) (g *initialWeights, err e
 			g.config, err = g.model.Config(ctx)
 		}
 		if err != nil && !runs.IsFolder(g.path) {
-			c.notes(fmt.Sprintf("%v; the weights are taken without it", err))
+			c.tell(notice.Notef("unread_config", "%v; the weights are taken without it", err))
 			g.model, err = nil, nil
 		}
 		return g, err
@@ -137,7 +138,7 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 		return nil, hub.Config{}, err
 	}
 	h.Offline, h.Optional = h.Offline || c.Offline, optional
-	h.Note = func(text string) { c.notes(text) }
+	h.Note = c.trouble
 	if c.Progress != nil {
 		h.Progress = func(done, total int64) { c.Progress(data.StageDownload, done, total) }
 	}
@@ -157,7 +158,8 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 	f.Weights.From = g.model.Address
 	if g.config.Architecture == "" {
 		if g.path == "" || rundir.Exists(filepath.Join(g.path, "config.json")) {
-			c.notes(fmt.Sprintf("found no config.json of timm or Transformers for %s: check that the job prepares images as the weights need", g.model.Name))
+			c.tell(notice.Notef("no_config", "found no config.json of timm or Transformers for %s", g.model.Name).
+				Advise("check that the job prepares images as the weights need"))
 		}
 		return nil
 	}
@@ -171,10 +173,11 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 	case complete:
 		return nil
 	case err != nil:
-		c.notes(fmt.Sprintf("the config.json beside the weights describes %s, not %s: it is not used", g.config.Architecture, f.Model))
+		c.tell(notice.Notef("unused_config", "the config.json beside the weights describes %s, not %s: it is not used", g.config.Architecture, f.Model))
 		return nil
 	case loose && f.Gives("optimizer.lr"):
-		c.notes(fmt.Sprintf("the config.json beside the weights is not used in a job with its own model and learning rate: name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
+		c.tell(notice.Notef("unused_config", "the config.json beside the weights is not used in a job with its own model and learning rate").
+			Advise("name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
 		return nil
 	}
 	if err := cmp.Or(c.checkSettings(f, g), g.adoptConverted(f)); err != nil {
@@ -188,11 +191,11 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 		return nil
 	}
 	if len(taken) > 0 {
-		c.details("as the weights were published: " + strings.Join(taken, ", "))
+		c.tell(notice.Detailf("published_settings", "as the weights were published: %s", strings.Join(taken, ", ")))
 	}
-	c.notes(inputNotes(f, g.config.Input)...)
+	c.tell(inputNotes(f, g.config.Input)...)
 	if g.config.Border && f.Input.Fit == job.FitPad {
-		c.notes("the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones")
+		c.tell(notice.Notef("other_padding", "the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones"))
 	}
 	return nil
 }
@@ -201,7 +204,7 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 // unknown settings.
 func (c *cache) checkSettings(f *job.File, g *initialWeights) error {
 	if keys := g.config.Unknown; len(keys) > 0 {
-		c.notes(fmt.Sprintf("%s has settings that Convoy does not know and ignores: %s; if the publisher's code reads them, its scores may differ", g.model.Name, lists.First(keys, 10)))
+		c.tell(notice.Notef("unknown_settings", "%s has settings that Convoy does not know and ignores: %s; if the publisher's code reads them, its scores may differ", g.model.Name, lists.First(keys, 10)))
 	}
 	if len(g.config.OtherInput) == 0 {
 		return nil
@@ -210,7 +213,7 @@ func (c *cache) checkSettings(f *job.File, g *initialWeights) error {
 	if !f.Gives("input.resize") || !f.Gives("input.fit") {
 		return fmt.Errorf("%s: choose the preprocessing yourself, as in --set input.resize=224 --set input.fit=crop", lacks)
 	}
-	c.notes(lacks + ": your settings apply instead")
+	c.tell(notice.Notef("unsupported_input", "%s: your settings apply instead", lacks))
 	return nil
 }
 
@@ -229,15 +232,15 @@ func (g *initialWeights) contradiction(f *job.File) error {
 }
 
 // inputNotes reports the settings that the weights leave unspecified, or that the job contradicts.
-func inputNotes(f *job.File, stated []string) (notes []string) {
+func inputNotes(f *job.File, stated []string) (notes notice.List) {
 	starts := func(prefix string) func(string) bool {
 		return func(setting string) bool { return strings.HasPrefix(setting, prefix) }
 	}
 	if !slices.ContainsFunc(stated, starts("input.resize=")) && !f.Gives("input.resize") {
-		notes = append(notes, "the weights do not say to which size images were brought: set input.resize and input.fit")
+		notes = append(notes, notice.Notef("unknown_input_size", "the weights do not say to which size images were brought").Advise("set input.resize and input.fit"))
 	}
 	if i := slices.IndexFunc(stated, starts("input.normalize=")); i >= 0 && stated[i] != "input.normalize="+f.Input.Normalize {
-		notes = append(notes, fmt.Sprintf("input.normalize is %s, but the weights were published with %s", f.Input.Normalize, strings.Join(stated[i:], ", ")))
+		notes = append(notes, notice.Notef("other_normalisation", "input.normalize is %s, but the weights were published with %s", f.Input.Normalize, strings.Join(stated[i:], ", ")))
 	}
 	return notes
 }
@@ -254,7 +257,7 @@ func (c *cache) published(ctx context.Context, g *initialWeights) (string, error
 		default:
 			licence = "licence " + licence
 		}
-		c.notes(fmt.Sprintf("weights %s: %s", platform.Quote(g.model.Name), licence))
+		c.tell(notice.Notef("licence", "weights %s: %s", platform.Quote(g.model.Name), licence))
 	}
 	if c.Progress != nil {
 		defer c.Progress("", 0, 0)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/objects"
 	"convoy/job"
 	"convoy/job/reading"
@@ -101,7 +101,7 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 		set, err := o.find(ctx, &tried, options)
 		switch {
 		case err == nil && o.earlier.fits(set.Manifest):
-			o.note(fmt.Sprintf("the files are read as in the earlier run, with `%s`", part))
+			o.tell(notice.Detailf("remembered_reading", "the files are read as in the earlier run, with `%s`", part))
 			*f = tried
 			return set, nil
 		case err == nil:
@@ -112,7 +112,7 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 		first = cmp.Or(first, err)
 	}
 	if first != nil {
-		o.note(fmt.Sprintf("the earlier run's `%s` does not fit these files, and is not used: %v", parts[0], first))
+		o.tell(notice.Notef("unfit_earlier_reading", "the earlier run's `%s` does not fit these files, and is not used: %v", parts[0], first))
 	}
 	return o.find(ctx, f, options)
 }

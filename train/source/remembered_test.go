@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -54,7 +55,7 @@ func TestFilesAreReadAsInTheEarlierRun(t *testing.T) {
 		{"the table of other images", table("label", "cat", "fox"), job.Table{Path: filepath.Join(table("label", "cat", "dog"), "labels.csv")}, job.Table{}, "cat fox", ""},
 	} {
 		var notes string
-		o := Opener{Note: func(text string) { notes += text }, earlier: earlierReading{data: job.Source{Dir: "/earlier", Table: c.earlier}, classes: []string{"cat", "dog"}}}
+		o := Opener{Notify: func(n notice.Notice) { notes += n.String() }, earlier: earlierReading{data: job.Source{Dir: "/earlier", Table: c.earlier}, classes: []string{"cat", "dog"}}}
 		f := job.Default()
 		f.Data = job.Source{Dir: c.dir, Table: c.given}
 		set, err := o.Data(t.Context(), &f)

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
@@ -27,7 +29,7 @@ func noteSkipped(f job.File, set *data.Set) {
 	for i := range set.LeftOut {
 		if l := &set.LeftOut[i]; l.Skipped != nil {
 			l.Listing = platform.Coordinator(args...)
-			set.Notes = append(set.Notes, "left out "+l.String())
+			core.Tell(set, notice.Notef(l.Reason, "left out %s", l))
 		}
 	}
 }

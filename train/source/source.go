@@ -6,6 +6,7 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -19,12 +20,10 @@ type Opener struct {
 	PhotoCache string
 	// DirSetting tells users how to name a data set's folder. The default is the job file's key.
 	DirSetting string
-	// Note receives the decisions that a user should know of.
-	Note func(text string)
-	// Detail receives the notes that only report the usual case, each once. A dry run shows them.
-	Detail func(text string)
-	// Warn receives the warnings about the data sets of jobs, each once.
-	Warn func(text string)
+	// Notify receives the notices of all weights about data, weights and settings. A preparation tells each once.
+	Notify func(notice.Notice)
+	// Trouble receives what users should see at once, such as why a download waits.
+	Trouble func(text string)
 	// Progress follows the reading of a set's files. The last call for a set has an empty stage.
 	Progress data.ProgressFunc
 	// Fetch is called for a published set that is not on this machine. It downloads the set into
@@ -48,9 +47,17 @@ type Opener struct {
 	targets []string   // see WithTargets
 }
 
-func (o Opener) note(text string) {
-	if o.Note != nil {
-		o.Note(text)
+func (o Opener) tell(notices ...notice.Notice) {
+	for _, n := range notices {
+		if o.Notify != nil && n.Text != "" {
+			o.Notify(n)
+		}
+	}
+}
+
+func (o Opener) trouble(text string) {
+	if o.Trouble != nil {
+		o.Trouble(text)
 	}
 }
 

@@ -8,9 +8,12 @@ import (
 	"slices"
 
 	"convoy/client/advice"
+	"convoy/client/runs"
 	"convoy/cluster/resolve"
+	"convoy/data/core"
 	"convoy/data/symmetry"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/crop"
@@ -55,6 +58,7 @@ func (p *preparation) stages() []stage {
 		{p.findStart, toTrain},
 		{p.explainEffort, toTrain},
 		{p.explain, toTrain},
+		{p.caution, toTrain | forVisitor | toRepeat},
 		{p.explainConverted, toTrain},
 		// A fold's job is made from the complete job.
 		{p.addFolds, toTrain | forVisitor | toRepeat},
@@ -71,8 +75,19 @@ type preparation struct {
 	teacher  *teacherModel    // nil likewise
 	newData  bool             // no other job of the cache has opened its set
 	symmetry symmetry.Verdict // only with an effort
-	// remarks say which weights, splits and defaults the job has got. routine has those that ask for no action.
-	remarks, routine []string
+	// show tells the user what is not among the job's own Cautions, because it reaches the result with its set.
+	show func(...notice.Notice)
+}
+
+// preparation begins to prepare a job. Each caution that a stage tells becomes one of the job's Cautions.
+func (c *cache) preparation(f job.File, u use) *preparation {
+	own := *c // it shares the maps
+	p := &preparation{cache: &own, use: u, Job: Job{File: f}, show: c.tell}
+	own.Notify = func(n notice.Notice) {
+		p.Cautions = append(p.Cautions, notice.List{n}.Cautions()...).Unique()
+		c.tell(n)
+	}
+	return p
 }
 
 // chooseModel is the stage before all others. A sweep runs it for all trials first.
@@ -125,7 +140,7 @@ func (p *preparation) openData(ctx context.Context) error {
 	}
 	first, known := p.data[key]
 	if p.newData = !known; p.newData {
-		o := p.likeEarlier(ctx, *f, g)
+		o, earlier := p.likeEarlier(ctx, *f, g), len(p.Cautions)
 		o.origin, o.values = key.origin, o.values.Or(g.values().Or(p.teacher.values()))
 		inherits := f.Data.Layout.Intensity == ""
 		set, l, err := o.untrainedData(ctx, f)
@@ -133,11 +148,12 @@ func (p *preparation) openData(ctx context.Context) error {
 			return err
 		}
 		if inherits {
-			g.warnUnlike(set)
+			p.tell(g.unlike(set))
 		}
-		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), lineage: l}
+		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), Cautions: p.Cautions[earlier:], lineage: l}
 		p.data[key] = first
 	}
+	p.tell(first.Cautions...)
 	adoptData(f, first.File)
 	f.ShowWhole(first.Set.Manifest.ForRecipe())
 	p.Set, p.lineage = first.Set, first.lineage
@@ -146,7 +162,7 @@ func (p *preparation) openData(ctx context.Context) error {
 
 // matchClasses checks the teacher's classes, and gives inherited layers an output for each class.
 func (p *preparation) matchClasses(context.Context) error {
-	if err := p.teacher.check(p.File, p.Set, p.notes); err != nil {
+	if err := p.teacher.check(p.File, p.Set, p.tell); err != nil {
 		return err
 	}
 	if p.weights != nil {
@@ -175,8 +191,12 @@ func (p *preparation) applyDefaults(context.Context) error {
 	if err != nil {
 		return failure.Usage(err)
 	}
-	p.remarks = slices.Concat(j.Notes, p.Set.Notes, resolve.PlanNotes(p.File, p.Set.Manifest))
-	p.File, p.Recipe, p.routine = j.File, j.Recipe, j.Routine
+	told := slices.Concat(j.Notices, resolve.PlanNotes(p.File, p.Set.Manifest))
+	if p.trials { // each has other values
+		told = told.Reworded(func(text string) string { return changedValues.ReplaceAllString(text, "") })
+	}
+	p.tell(told...)
+	p.File, p.Recipe = j.File, j.Recipe
 	p.Initial = shared(p.blobs, j.Recipe.Stored().Manifest, j.Initial)
 	return nil
 }
@@ -202,27 +222,26 @@ func (p *preparation) findStart(ctx context.Context) error {
 	return nil
 }
 
-// changedValues matches the values in the notes of job.File.SideEffects.
+// changedValues matches the values in the notes of job.File.SideEffectNotes.
 var changedValues = regexp.MustCompile(` \([^()]* → [^()]*\)`)
 
-// explain tells the user what the stages have decided.
+// explain tells the user of defaults that may cost accuracy.
 func (p *preparation) explain(context.Context) error {
-	for _, note := range p.remarks {
-		say := p.notes
-		if slices.Contains(p.routine, note) {
-			say = p.details
-		}
-		if p.trials { // each has other values
-			note = changedValues.ReplaceAllString(note, "")
-		}
-		say(note)
-	}
-	p.warn(p.Set.Warnings)
 	if lost := crop.InJob(p.Recipe, p.Set.AspectRatios); lost != (crop.Loss{}) {
-		p.notes("the centre crop " + lost.String() + "; if their ends matter, add `" + crop.Flags(p.Recipe.Input) + "`")
+		p.tell(notice.Notef(runs.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", crop.Flags(p.Recipe.Input)))
 	}
 	if advice.PhotosFromScratch(p.File, p.Set.Manifest.ForRecipe()) {
-		p.notes("the network starts from random weights; on photos, --pretrained is usually far more accurate")
+		p.tell(notice.Notef("from_scratch", "the network starts from random weights").
+			Advise("on photos, --pretrained is usually far more accurate"))
 	}
+	return nil
+}
+
+// caution tells of the cautions about the settings and the set. Those with figures wait for the result, unless
+// they are so grave that the training may be wasted.
+func (p *preparation) caution(context.Context) error {
+	p.tell(p.File.Cautions()...)
+	p.show(core.CautionsOf(p.Set.Warnings)...)
+	p.show(runs.Foreseen(p.File, p.Recipe, p.Set).OfWeight(notice.Grave)...)
 	return nil
 }

@@ -3,9 +3,10 @@ package source
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"convoy/data"
+	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -14,11 +15,13 @@ import (
 
 // surveyData looks for duplicates in a set that was just opened, and shows how its files were understood.
 func (p *preparation) surveyData(ctx context.Context) error {
-	switch {
-	case !p.newData:
+	if !p.newData {
 		return nil
-	case isLargeInS3(p.File, p.Set):
-		p.notes(fmt.Sprintf("%s is not searched for duplicates, which would download it: `coordinator data check %s` does that", p.Set.Manifest.Name, platform.Quote(p.File.Data.Dir)))
+	}
+	defer func() { p.tell(core.NotesOf(p.Set)...) }()
+	if isLargeInS3(p.File, p.Set) {
+		p.tell(notice.Notef("duplicates_unsearched", "%s is not searched for duplicates, which would download it", p.Set.Manifest.Name).
+			Advise("`coordinator data check %s` does that", platform.Quote(p.File.Data.Dir)))
 		return nil
 	}
 	return failure.Usage(cmp.Or(p.countNear(ctx, p.Job), p.overview(ctx, p.File, p.Set)))
@@ -52,13 +55,14 @@ func (c *cache) overview(ctx context.Context, f job.File, set *data.Set) error {
 	if err != nil {
 		return err
 	}
-	c.notes(o.Classes())
+	classes := notice.Notef("labels", "%s", o.Classes())
 	switch examples := o.Examples(); {
 	case examples == "":
+		c.tell(classes)
 	case o.ByFolder(): // the names of the classes show a wrong reading
-		c.details("for example: " + examples)
+		c.tell(classes, notice.Detailf("label_examples", "for example: %s", examples))
 	default:
-		c.notes("check that these labels are right: " + examples)
+		c.tell(classes.Advise("check that these labels are right: %s", examples))
 	}
 	return nil
 }

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
+	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -44,11 +45,11 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, set.Close())))
 	}
 	if n := counted.Leaks.Taught; n != (data.Duplicates{}) {
-		counted.Notes = append(slices.Clip(counted.Notes), fmt.Sprintf("the teacher was trained on %d of the %d held-out images, so results may look better than they are",
+		core.Tell(counted, notice.Detailf(runs.TaughtBefore, "the teacher was trained on %d of the %d held-out images, so results may look better than they are",
 			n.Val+n.Test, counted.Manifest.Val+counted.Manifest.Test))
 	}
 	if n := counted.Leaks.Folds.Taught; n > 0 {
-		counted.Notes = append(slices.Clip(counted.Notes), fmt.Sprintf("all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
+		core.Tell(counted, notice.Detailf(runs.TaughtBefore, "all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
 	}
 	return counted, nil
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/cluster/teacher"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/card"
@@ -26,7 +27,7 @@ type teacherModel struct {
 	blob   *data.Blob
 	loaded job.LoadedTeacher
 	card   *card.Card
-	// calibrate ends the note about a teacher that cannot tell unfamiliar images.
+	// calibrate is the remedy in the note about a teacher that cannot tell unfamiliar images.
 	calibrate string
 }
 
@@ -51,7 +52,7 @@ func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *teacherModel, er
 		c.teachers[given] = t
 	}
 	if given.Loaded != (job.LoadedTeacher{}) && given.Loaded != t.loaded {
-		c.notes("the teacher has changed since the job file was written: this job learns from the new one")
+		c.tell(notice.Notef("changed_teacher", "the teacher has changed since the job file was written: this job learns from the new one"))
 	}
 	f.Teacher.From, f.Teacher.Loaded = t.from, t.loaded
 	input, _ := t.card.Input.Job()
@@ -83,12 +84,12 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *teacherModel, 
 	case from == "":
 		return nil, fmt.Errorf("the job file does not say where it is: with --teacher, %s", wantTeacher)
 	case missing == nil:
-		return c.packTeacher(ctx, &runs.Finder{Note: c.Note}, path)
+		return c.packTeacher(ctx, &runs.Finder{Note: c.trouble}, path)
 	case !MayBeJob(from) || c.Cluster == nil:
 		return nil, fmt.Errorf("%w%s: %s", missing, nearRun(from), wantTeacher)
 	}
 	err = c.Cluster(func(cl *client.Client) (err error) {
-		t, err = c.packTeacher(ctx, &runs.Finder{Note: c.Note, Dial: func() (*client.Client, error) { return cl, nil }}, from)
+		t, err = c.packTeacher(ctx, &runs.Finder{Note: c.trouble, Dial: func() (*client.Client, error) { return cl, nil }}, from)
 		return err
 	})
 	if absent, is := asNoCluster(err); is {
@@ -111,7 +112,7 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 		return nil, err
 	}
 	if t.card.Calibration.Summary == nil && !trained.IsPublished() {
-		t.calibrate = ": to keep them out, teach with a calibrated file, which you get from " + runs.AdviseCalibration(ctx, run, trained, name, false).String()
+		t.calibrate = "to keep them out, teach with a calibrated file, which you get from " + runs.AdviseCalibration(ctx, run, trained, name, false).String()
 	}
 	file, _, err := trained.Export(inspect.Safetensors)
 	if err != nil {
@@ -143,13 +144,13 @@ func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name st
 	if calibrated != nil {
 		return calibrated, run, nil
 	} else if unusable != nil {
-		c.notes(fmt.Sprintf("%v, so the teacher is not calibrated", unusable))
+		c.tell(notice.Notef("uncalibrated_teacher", "%v, so the teacher is not calibrated", unusable))
 	}
 	return trained, run, runs.CalibrateByFolds(ctx, run, trained)
 }
 
 // check returns an error if the teacher cannot teach a set. t may be nil.
-func (t *teacherModel) check(f job.File, set *data.Set, note func(...string)) error {
+func (t *teacherModel) check(f job.File, set *data.Set, tell func(...notice.Notice)) error {
 	if t == nil {
 		return nil
 	}
@@ -157,7 +158,7 @@ func (t *teacherModel) check(f job.File, set *data.Set, note func(...string)) er
 		return failure.Usage(f.Errorf("teacher.from", "%w", err))
 	}
 	if set.Manifest.Unlabelled > 0 && t.card.Calibration.Summary == nil {
-		note("the teacher is not calibrated, so it also labels images of none of the classes" + t.calibrate)
+		tell(notice.Notef("uncalibrated_teacher", "the teacher is not calibrated, so it also labels images of none of the classes").Advise("%s", t.calibrate))
 	}
 	return nil
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/text"
@@ -47,11 +47,12 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf(unlabelledKey, "%w", err), labelled.Close())))
 	}
-	if n := len(unreadable); n > 0 && o.Warn != nil {
-		o.Warn(fmt.Sprintf("left out %s that cannot be read: %s", text.NumberOf(n, "unlabelled file"), lists.First(unreadable, 3)))
+	if n := len(unreadable); n > 0 {
+		unread := notice.Cautionf("unreadable_unlabelled", "left out %s that cannot be read: %s", text.NumberOf(n, "unlabelled file"), lists.First(unreadable, 3))
+		o.tell(unread.DetailIf(f.Data.SkipBroken)) // LeftOut counts them then
 	}
 	if set.Place == "" && o.readsInPlace(labelled) {
-		set.Notes = append(set.Notes, fmt.Sprintf("with unlabelled images, %s is copied and cannot be read in place", labelled.Manifest.Name))
+		core.Tell(set, notice.Notef("copied_set", "with unlabelled images, %s is copied and cannot be read in place", labelled.Manifest.Name))
 	}
 	if set.Leaks.Unlabelled.KeptOut > 0 { // otherwise older coordinators can read the job file
 		f.Data.Copies = job.CopiesGroups

@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
@@ -108,7 +109,7 @@ func (o Opener) labelledData(ctx context.Context, f *job.File, teacher *lineage)
 	set.Leaks.Trained.Val = max(set.Leaks.Trained.Val, l.generatedVal(set.Manifest))
 	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost && !generated(set.Manifest.Name)
 	if n := set.Leaks.Trained.Val + set.Leaks.Trained.Test; n > 0 {
-		set.Notes = append(slices.Clip(set.Notes), fmt.Sprintf("the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
+		core.Tell(set, notice.Detailf(runs.TrainedBefore, "the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
 	}
 	return set, l, nil
 }
@@ -160,7 +161,7 @@ func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, le
 	if divided.Regrouped {
 		f.Data.Copies = cmp.Or(f.Data.Copies, job.CopiesTogether)
 	}
-	divided.Notes = append(divided.Notes, fmt.Sprintf("the usual split would hold out %s that trained %s, so it is chosen again: %s",
+	core.Tell(divided, notice.Notef("split_again", "the usual split would hold out %s that trained %s, so it is chosen again: %s",
 		text.NumberOf(leaked.Val+leaked.Test, "image"), who, splitSizes(divided.Manifest)))
 	return divided, nil
 }

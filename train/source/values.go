@@ -1,11 +1,9 @@
 package source
 
 import (
-	"fmt"
-	"slices"
-
 	"convoy/data"
 	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/coding"
 	"convoy/job/reading"
@@ -20,15 +18,16 @@ func (g *initialWeights) values() job.Values {
 	return r.Data.Values
 }
 
-// warnUnlike adds a warning to a set that has inherited the weights' window, if that was made for other files. g may be nil.
-func (g *initialWeights) warnUnlike(set *data.Set) {
+// unlike returns a caution if a set has inherited the weights' window, and that was made for other files. g may be nil.
+func (g *initialWeights) unlike(set *data.Set) (caution notice.Notice) {
 	files := core.CodingOf(set)
 	if g == nil || g.source == nil || files.Plain || files == (coding.Files{}) {
-		return
+		return caution
 	}
-	if notice := g.source.TrainedFiles().Notice(files, set.Manifest.Values.Intensity); notice != "" {
-		set.Warnings = append(slices.Clip(set.Warnings), reading.Warning{Finding: "the job takes the intensity window of its initial weights, but in some or all images " + notice})
+	if how := g.source.TrainedFiles().Notice(files, set.Manifest.Values.Intensity); how != "" {
+		caution = notice.Cautionf(reading.Ambiguous, "the job takes the intensity window of its initial weights, but in some or all images %s", how)
 	}
+	return caution
 }
 
 // values returns those of the teacher. t may be nil.
@@ -48,7 +47,8 @@ func (o Opener) recordValues(f *job.File, set data.Manifest) {
 	case f.Data.Dir != "" && !data.IsImported(f.Data.Dir):
 		f.Data = reading.Of(f.Data).WithValues(set.Values).Source(f.Data)
 	case o.values.Or(set.Values) != set.Values:
-		o.note(fmt.Sprintf("%s was imported with `%s`, but the network was trained with `%s`: import it again with these flags, unless its values mean something else",
-			set.Name, flags(set.Values), flags(o.values)))
+		o.tell(notice.Cautionf("imported_with_other_values", "%s was imported with `%s`, but the network was trained with `%s`",
+			set.Name, flags(set.Values), flags(o.values)).
+			Advise("import it again with these flags, unless its values mean something else"))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -33,8 +34,8 @@ func (p *preparation) readWeights(ctx context.Context) error {
 	case err != nil:
 		return weightsError(ctx, &p.File, err)
 	case stored != nil:
+		stored.Cautions = p.Cautions // its stages have told p too
 		p.Job, p.use = *stored, toRepeat
-		p.warn(p.Set.Warnings)
 		return p.countNear(ctx, p.Job)
 	}
 	return failure.Usage(p.weights.source.Check(p.File))
@@ -55,7 +56,7 @@ func (c *cache) read(ctx context.Context, f *job.File, g *initialWeights) (store
 		return nil, c.open(ctx, g, path)
 	}
 	if j, ok := c.withStoredWeights(ctx, *f); ok {
-		c.notes(fmt.Sprintf("%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
+		c.tell(notice.Notef("stored_weights", "%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
 		return &j, nil
 	}
 	if g.model != nil || !MayBeJob(from) {
@@ -74,10 +75,10 @@ func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err e
 	switch l, err := g.model.Classes(ctx, classnames.Any); {
 	case len(g.config.OtherOutput) > 0:
 		g.source.Classes = []string{} // no output belongs to a class
-		c.notes(fmt.Sprintf("%s has %s, so its classifier is not used", g.model.Name, strings.Join(g.config.OtherOutput, " and ")))
+		c.tell(notice.Notef("unused_classifier", "%s has %s, so its classifier is not used", g.model.Name, strings.Join(g.config.OtherOutput, " and ")))
 	case errors.Is(err, classnames.ErrNone):
 	case err != nil:
-		c.notes(err.Error())
+		c.tell(notice.Notef("unread_classes", "%v", err))
 	case classnames.Displaced(l.Names) != classnames.Unknown, g.config.Scales != nil: // LABEL_0, LABEL_1 and so on are no names
 		g.source.Classes, g.source.Aliases = l.Names, l.IDs
 	}
@@ -122,7 +123,7 @@ func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s
 		return nil, fmt.Errorf("%w: %s", missing, wantWeights)
 	}
 	err = o.Cluster(func(cl *client.Client) (err error) {
-		finder := runs.Finder{Note: o.note, Dial: func() (*client.Client, error) { return cl, nil }}
+		finder := runs.Finder{Note: o.trouble, Dial: func() (*client.Client, error) { return cl, nil }}
 		s, err = weightsOf(ctx, &finder, name)
 		return errors.Join(err, finder.Close())
 	})

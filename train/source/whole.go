@@ -2,9 +2,10 @@ package source
 
 import (
 	"context"
-	"slices"
 
 	"convoy/data"
+	"convoy/data/core"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -24,14 +25,15 @@ func (o Opener) uncropped(ctx context.Context, f *job.File) (*data.Set, error) {
 				return nil, err
 			}
 			unopened.ShowWhole(d)
-			*f, o.Note = unopened, nil
+			*f, o.Notify = unopened, nil
 			if set, err = o.dataWith(ctx, f, optionsOf(*f)); err != nil {
 				return nil, err
 			}
 		}
 	}
 	if changed && f.Origin("input.fit") != job.OriginTyped && f.Input.Fit == job.FitSquash {
-		set.Notes = append(slices.Clip(set.Notes), "images are resized without a crop, which would change counts and sizes; `--fit pad` also keeps their aspect ratio")
+		core.Tell(set, notice.Notef("uncropped", "images are resized without a crop, which would change counts and sizes").
+			Advise("`--fit pad` also keeps their aspect ratio"))
 	}
 	return set, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/checkpoint/export"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/weights/hub"
@@ -61,20 +62,21 @@ func cropsAlike(library string, in card.Input) bool {
 
 // differences returns notes on all that a library does otherwise than `model predict`, apart from
 // export.Model.Unmatched.
-func differences(m *export.Model, library string) (notes []string) {
+func differences(m *export.Model, library string) (notes notice.List) {
 	in, c, title := m.Card.Input, m.Card.Calibration, titles[library]
-	note := func(applies bool, format string, values ...any) {
+	note := func(applies bool, n notice.Notice) {
 		if applies {
-			notes = append(notes, fmt.Sprintf(format, values...))
+			notes.Add(n)
 		}
 	}
-	note(in.Centre != [2]int{}, "%s resizes a photo before it takes the centre, and Convoy afterwards: their probabilities will differ a little", title)
-	note(in.Centre == [2]int{} && !cropsAlike(library, in), "%s does not have input.crop_rounding=%s: some crops lie one pixel further, which changes their probabilities", title, in.Rounding)
-	note(in.Stored != [2]int{}, "Convoy first resizes an image to the %d×%d pixels of the training images, and %s does not: for other sizes the probabilities will differ", in.Stored[0], in.Stored[1], title)
-	note(in.Channels == 1, "the model is for grey images, and its exported first layer converts RGB to grey: give it RGB images")
-	note(in.Views != card.Views{}, "%s sees each image once, without evaluation.flip and evaluation.shift: its probabilities will differ", title)
-	note(m.Card.DecisionThresholds() != nil, "%s does not apply the decision thresholds: they are in config.json", title)
-	note(c.Temperature != 0, "the exported last layer divides by the temperature")
-	note(c.Summary != nil, "%s does not mark unfamiliar images: for that, %s", title, useONNX)
+	note(in.Centre != [2]int{}, notice.Notef("unmatched_centre", "%s resizes a photo before it takes the centre, and Convoy afterwards: their probabilities will differ a little", title))
+	note(in.Centre == [2]int{} && !cropsAlike(library, in), notice.Notef("unmatched_crop_rounding", "%s does not have input.crop_rounding=%s: some crops lie one pixel further, which changes their probabilities", title, in.Rounding))
+	note(in.Stored != [2]int{}, notice.Notef("unmatched_resizing", "Convoy first resizes an image to the %d×%d pixels of the training images, and %s does not: for other sizes the probabilities will differ", in.Stored[0], in.Stored[1], title))
+	note(in.Channels == 1, notice.Notef("unmatched_channels", "the model is for grey images, and its exported first layer converts RGB to grey").
+		Advise("give it RGB images"))
+	note(in.Views != card.Views{}, notice.Notef("unmatched_views", "%s sees each image once, without evaluation.flip and evaluation.shift: its probabilities will differ", title))
+	note(m.Card.DecisionThresholds() != nil, notice.Notef("unmatched_threshold", "%s does not apply the decision thresholds: they are in config.json", title))
+	note(c.Temperature != 0, notice.Notef("tempered_logits", "the exported last layer divides by the temperature"))
+	note(c.Summary != nil, notice.Notef("unmatched_unfamiliar", "%s does not mark unfamiliar images", title).Advise("for that, %s", useONNX))
 	return notes
 }

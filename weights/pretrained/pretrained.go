@@ -17,6 +17,7 @@ import (
 	"convoy/checkpoint/statefile"
 	"convoy/inspect"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/notice"
 	"convoy/nn/zoo"
 	"convoy/weights/hub"
 )
@@ -25,7 +26,7 @@ import (
 type Folder struct {
 	Library string
 	Files   map[string][]byte // by their names
-	Notes   []string          // for the user
+	Notes   notice.List       // for the user
 }
 
 const useONNX = "export it with `--with-preprocessing -o model.onnx`"
@@ -53,7 +54,8 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	d.First, d.Last = ends(m, model.Names, library)
 	f := &Folder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
 	if rule := t.Rule(); rule != "" {
-		f.Notes = append(f.Notes, fmt.Sprintf("the model answers %s, but %s ignores that threshold in config.json: compare the probability yourself, or %s", rule, titles[library], useONNX))
+		f.Notes.Add(notice.Notef("unmatched_threshold", "the model answers %s, but %s ignores that threshold in config.json", rule, titles[library]).
+			Advise("compare the probability yourself, or %s", useONNX))
 	}
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
@@ -80,7 +82,7 @@ func has(library string, names zoo.Names) bool {
 
 // LibraryFor checks that the wanted library can load a model, or chooses one for "". The notes say
 // how the library's preprocessing differs from the model's.
-func LibraryFor(m *export.Model, wanted string) (library string, notes []string, err error) {
+func LibraryFor(m *export.Model, wanted string) (library string, notes notice.List, err error) {
 	model, _ := zoo.Find(m.Recipe.Model) // no library has the others
 	if library, err = choose(m, model.Names, wanted); err != nil {
 		return "", nil, err

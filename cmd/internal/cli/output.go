@@ -13,7 +13,6 @@ import (
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/internal/text/printable"
 )
 
 // The formats of a command's result.
@@ -249,24 +248,3 @@ func TimeCell(w io.Writer, unixNanos int64) string {
 
 // CellRoom returns the width to which long names and settings are shortened.
 func CellRoom(w io.Writer) int { return layout.Room(w) / 5 * 2 }
-
-// Note prints a note on stderr and ignores errors: a note is never worth a failure.
-func Note(c *cobra.Command, text string) {
-	_ = layout.Printf(c.ErrOrStderr(), "note: %s%s\n", text, placed(c, text, nil))
-}
-
-// Warn prints warnings on stderr, and ignores errors like Note.
-func Warn(c *cobra.Command, warnings ...string) {
-	for _, text := range warnings {
-		_ = layout.Printf(c.ErrOrStderr(), "warning: %s\n", text)
-	}
-}
-
-// PrintNotes prints the decisions that were made while the set's files were read.
-func PrintNotes(w io.Writer, notes []string) error {
-	out := Printer{To: w}
-	for _, note := range notes {
-		out.Printf("note: %s\n", printable.Text(note))
-	}
-	return out.Err
-}

@@ -14,6 +14,7 @@ import (
 	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/kernels"
 )
@@ -71,7 +72,7 @@ type examination struct {
 	AllClasses   int
 	Mistakes     []mistake
 	Errors       *numericErrors // replaces Classes and Mistakes for regression
-	Notes        []string
+	Notes        notice.List
 	cards        []card   // of the mistakes
 	names        []string // of all classes
 }

@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -34,7 +35,7 @@ type Options struct {
 type Result struct {
 	Labels
 	Corrected string // the text of a corrections.Record; "" if nothing has changed
-	Notes     []string
+	Notes     notice.List
 	Warnings  []reading.Warning
 }
 
@@ -84,7 +85,7 @@ func byTables(l Labels, tables []*corrections.Table, o Options) (Result, error) 
 		files[key] = append(files[key], i)
 	}
 	e, decided := newEdit(l, o), map[string]bool{}
-	var warnings []reading.Warning
+	var cautions notice.List
 	for _, t := range tables {
 		var strays []corrections.Row
 		var unfit []error
@@ -108,26 +109,26 @@ func byTables(l Labels, tables []*corrections.Table, o Options) (Result, error) 
 			}
 		}
 		if unfit != nil {
-			warnings = append(warnings, reading.Warning{Finding: printable.Text(fmt.Sprintf(
-				"%s cannot be applied to the given labels (classes=[…] names those, and corrections='none' reads no table); %v", text.NumberOf(len(unfit), "correction"), unfit[0]))})
+			cautions.Add(notice.Gravef(reading.Ambiguous,
+				"%s cannot be applied to the given labels (classes=[…] names those, and corrections='none' reads no table); %v", text.NumberOf(len(unfit), "correction"), unfit[0]))
 		}
-		warnings = append(warnings, e.warnOfStrays(l, t.Path, strays)...)
+		cautions.Add(e.warnOfStrays(l, t.Path, strays)...)
 	}
 	from := strings.Join(lists.Map(tables, func(t *corrections.Table) string { return t.Path }), " and ")
 	if len(e.record) > corrections.MaxApplied {
 		return Result{}, fmt.Errorf("%s changes %d images, and a job can record %d corrections: change the labels themselves, or name a table of all labels with --labels", from, len(e.record), corrections.MaxApplied)
 	}
 	if e.added != nil {
-		warnings = append(warnings, reading.Warning{Finding: fmt.Sprintf("only the corrections in %s have the class %s: check its spelling", from, lists.First(e.added, 5))})
+		cautions.Add(notice.Cautionf(reading.Ambiguous, "only the corrections in %s have the class %s", from, lists.First(e.added, 5)).Advise("check its spelling"))
 	}
 	r := e.finish(l, from)
-	r.Warnings = warnings
+	r.Notes = slices.Concat(r.Notes, cautions).Reworded(printable.Text)
 	return r, nil
 }
 
 // warnOfStrays tells of rows whose corrections are lost, because their files are not there. A row is
 // fulfilled if its image was moved to the class that it names, or deleted as it says.
-func (e *edit) warnOfStrays(l Labels, table string, rows []corrections.Row) []reading.Warning {
+func (e *edit) warnOfStrays(l Labels, table string, rows []corrections.Row) notice.List {
 	rows = slices.DeleteFunc(rows, func(r corrections.Row) bool { return e.Exists != nil && e.Exists(r.File) })
 	if len(rows) == 0 {
 		return nil
@@ -151,21 +152,23 @@ func (e *edit) warnOfStrays(l Labels, table string, rows []corrections.Row) []re
 	if others := namesakes[path.Base(rows[0].File)]; len(others) == 1 {
 		hint = fmt.Sprintf(" (did you mean %s?)", l.Files[others[0]])
 	}
-	return []reading.Warning{{Finding: fmt.Sprintf("%s has %s for files that the set does not have, such as row %d for %s%s: correct the paths, or delete those rows",
-		table, text.NumberOf(len(rows), "row"), rows[0].Line, rows[0].File, hint)}}
+	return notice.List{notice.Gravef(reading.Ambiguous, "%s has %s for files that the set does not have, such as row %d for %s%s",
+		table, text.NumberOf(len(rows), "row"), rows[0].Line, rows[0].File, hint).
+		Advise("correct the paths, or delete those rows")}
 }
 
 // finish returns the result, and says what the corrections in a place have done.
 func (e *edit) finish(before Labels, place string) Result {
 	if len(e.record) == 0 {
-		return Result{Labels: before, Notes: []string{printable.Text("the corrections in " + place + " change nothing")}}
+		return Result{Labels: before, Notes: notice.List{notice.Notef("corrections_change_nothing", "the corrections in %s change nothing", place)}}
 	}
 	after, emptied := e.result(before)
 	r := Result{Labels: after, Corrected: e.record.String()}
-	note := fmt.Sprintf("the corrections in %s apply: %s", place, corrections.Summary(corrections.Count(r.Corrected)))
+	// The description of the set counts them too.
+	note := notice.Notef("corrections_applied", "the corrections in %s apply: %s", place, corrections.Summary(corrections.Count(r.Corrected)))
 	if emptied != nil {
-		note += "; no image is left of " + lists.First(emptied, 5)
+		note.Text += "; no image is left of " + lists.First(emptied, 5)
 	}
-	r.Notes = []string{printable.Text(note)}
+	r.Notes = notice.List{note.DetailIf(emptied == nil)}
 	return r
 }

@@ -74,7 +74,7 @@ func unpacked(t testing.TB, b []byte) (files map[string]string, notes string, er
 		files[name] = string(start)
 		return nil
 	})
-	return files, strings.Join(a.Notes, "\n"), err
+	return files, strings.Join(a.Notes.Lines(), "\n"), err
 }
 
 func must(t testing.TB, err error) {

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+
+	"convoy/internal/notice"
 )
 
 // builder makes the folders of an archive from its entries.
@@ -93,13 +95,9 @@ func (b *builder) addLink(name, target string) error {
 	return b.add(name, &node{mode: fs.ModeSymlink, target: slashed(target)})
 }
 
-func (b *builder) note(format string, args ...any) {
-	b.archive.Notes = append(b.archive.Notes, fmt.Sprintf(format, args...))
-}
-
 func (b *builder) finish() *Archive {
 	if b.repeated > 0 {
-		b.note("later files replace %d of the same name, such as %s", b.repeated, b.firstRepeated)
+		b.archive.Notes.Add(notice.Notef("repeated_names", "later files replace %d of the same name, such as %s", b.repeated, b.firstRepeated))
 	}
 	return b.archive
 }

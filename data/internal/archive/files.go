@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"convoy/internal/notice"
 )
 
 // Archive is an fs.FS whose names need not be UTF-8. Its files implement io.ReaderAt. It is
 // safe for concurrent use.
 type Archive struct {
-	Notes []string // for the user
+	Notes notice.List // for the user
 	root  *node
 }
 

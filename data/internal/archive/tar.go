@@ -15,6 +15,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/ulikunitz/xz"
+
+	"convoy/internal/notice"
 )
 
 // A decompressor unpacks a stream.
@@ -168,7 +170,8 @@ func (s *tarStream) readRest() error {
 			return err
 		}
 		if more {
-			s.note("what follows the end of the archive is not used: `tar -xif` unpacks archives that were joined")
+			s.archive.Notes.Add(notice.Notef("joined_archives", "what follows the end of the archive is not used").
+				Advise("`tar -xif` unpacks archives that were joined"))
 		}
 		return nil
 	}

@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"convoy/internal/notice"
 )
 
 // The numbers in this file are those of PKWARE's APPNOTE.TXT.
@@ -53,7 +55,7 @@ func (b *builder) readZIP(file *io.SectionReader, start []byte) error {
 		}
 	}
 	if guessed != "" {
-		b.note("names that are not UTF-8 are read in code page 437, such as %s", guessed)
+		b.archive.Notes.Add(notice.Notef("guessed_encoding", "names that are not UTF-8 are read in code page 437, such as %s", guessed))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
+	"convoy/internal/notice"
 )
 
 // rows are images in a file, one after the other.
@@ -64,11 +65,13 @@ type tabled struct {
 // tables holds the splits of a set. One without examples has no numbers.
 type tables struct {
 	train, val, test tabled
-	notes            []string
+	notes            notice.List
 }
 
 // leftOut adds a note about something that is not used.
-func (t *tables) leftOut(name, why string) { t.notes = append(t.notes, name+" left out: "+why) }
+func (t *tables) leftOut(name, why string) {
+	t.notes.Add(notice.Notef("unused_arrays", "%s left out: %s", name, why))
+}
 
 // set combines the splits to a set.
 func (t tables) set() (dataset.Set, error) {

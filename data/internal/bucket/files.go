@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"convoy/internal/notice"
 	"convoy/internal/system/objects"
 	"convoy/internal/text"
 )
@@ -74,13 +75,13 @@ func (f *Files) Close() error {
 }
 
 // Notes says which objects are not shown.
-func (f *Files) Notes() []string {
+func (f *Files) Notes() notice.List {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	if len(f.unused) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("left out %s, such as %s: a key has .. in it, or names the same file as another key, or a folder", text.NumberOf(len(f.unused), "object"), f.unused[0])}
+	return notice.List{notice.Notef("unused_objects", "left out %s, such as %s: a key has .. in it, or names the same file as another key, or a folder", text.NumberOf(len(f.unused), "object"), f.unused[0])}
 }
 
 // fetch reads a part of an object.

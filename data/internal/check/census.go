@@ -8,6 +8,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/shard"
 	"convoy/data/internal/similar"
+	"convoy/internal/notice"
 	"convoy/internal/text/printable"
 )
 
@@ -37,12 +38,18 @@ func (c *Census) Add(s *shard.Shard) {
 // splitNouns name the splits in a sentence.
 var splitNouns = map[string]string{dataset.Train: "training", dataset.Val: "validation", dataset.Test: "test"}
 
-// SeeCheck ends a note about duplicates.
-const SeeCheck = ": see `coordinator data check`"
+// SeeCheck is the remedy in a note about duplicates.
+const SeeCheck = "see `coordinator data check`"
+
+// These are the names of the notes of Report.
+const (
+	NoteCopies    = "copies"
+	NoteConflicts = "conflicting_labels"
+)
 
 // Report returns how many validation and test images equal a training image, and notes about all
 // duplicates. It calls files, which returns the paths of a split or nil, only for a note.
-func (c *Census) Report(files func(split string) ([]string, error)) (val, test int, notes []string) {
+func (c *Census) Report(files func(split string) ([]string, error)) (val, test int, notes notice.List) {
 	m := c.counts
 	leaks, conflicts := map[string][][2]int{}, map[int32]bool{}
 	var conflict [2]int
@@ -65,18 +72,19 @@ func (c *Census) Report(files func(split string) ([]string, error)) (val, test i
 		}
 		return fmt.Sprintf("%s image %d", splitNouns[split], i)
 	}
-	note := func(fact string, pair [2]int) {
-		notes = append(notes, fmt.Sprintf("%s (%s = %s)%s", fact, name(pair[0]), name(pair[1]), SeeCheck))
+	note := func(n notice.Notice, pair [2]int) {
+		n.Text += fmt.Sprintf(" (%s = %s)", name(pair[0]), name(pair[1]))
+		notes.Add(n.Advise(SeeCheck))
 	}
 	for _, split := range []string{dataset.Test, dataset.Val} {
 		if n := len(leaks[split]); n == 1 {
-			note(fmt.Sprintf("1 of %d %s images is a duplicate of a training image", m.Len(split), splitNouns[split]), leaks[split][0])
+			note(notice.Detailf(NoteCopies, "1 of %d %s images is a duplicate of a training image", m.Len(split), splitNouns[split]), leaks[split][0])
 		} else if n > 1 {
-			note(fmt.Sprintf("%d of %d %s images are duplicates of training images", n, m.Len(split), splitNouns[split]), leaks[split][0])
+			note(notice.Detailf(NoteCopies, "%d of %d %s images are duplicates of training images", n, m.Len(split), splitNouns[split]), leaks[split][0])
 		}
 	}
 	if n := len(conflicts); n > 0 {
-		note(counting(n, "image occurs", "images occur")+" with different labels", conflict)
+		note(notice.Notef(NoteConflicts, "%s with different labels", counting(n, "image occurs", "images occur")), conflict)
 	}
 	return len(leaks[dataset.Val]), len(leaks[dataset.Test]), notes
 }

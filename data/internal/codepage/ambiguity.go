@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -19,7 +20,7 @@ const judged = 200
 
 // Check returns an ambiguity if the names of classes come from guesses and are not Western, and a note if they
 // are. Call it after reading.
-func (d *Decoder) Check(classes []string) (notes []string, err error) {
+func (d *Decoder) Check(classes []string) (notes notice.List, err error) {
 	var found []guess
 	texts := lists.Map(d.guesses, guess.text)
 	phrases := phrasesIn(strings.Join(classes, "\n"))
@@ -41,7 +42,8 @@ func (d *Decoder) Check(classes []string) (notes []string, err error) {
 	case len(guessed) == 0:
 		return nil, nil
 	case areWestern(guessed):
-		return []string{fmt.Sprintf("classes such as %.40q are not in UTF-8, and are read as %s: --encoding names another encoding", guessed[0].text(), guessed[0].as.name)}, nil
+		return notice.List{notice.Notef("guessed_encoding", "classes such as %.40q are not in UTF-8, and are read as %s", guessed[0].text(), guessed[0].as.name).
+			Advise("--encoding names another encoding")}, nil
 	}
 	return nil, d.ambiguity("the names of the classes", guessed, found)
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
@@ -33,7 +32,7 @@ type LeftOut struct {
 	Listing string   `json:"-"`
 }
 
-// These are the reasons to leave images out.
+// These are the reasons to leave images out. A note that tells of the same images has the reason as its name.
 const (
 	NoRow        = "no_row"
 	NoLabel      = "no_label"
@@ -47,18 +46,18 @@ const (
 	UnreadableUnlabelled = "unreadable_unlabelled"
 )
 
-// reasons has the words for each reason. note is a part of the reader's note that tells of the same images.
-var reasons = map[string]struct{ fact, remedy, note string }{
-	NoRow:        {"without a row in the table of labels", "add rows for them, or name them with --exclude", " without a row "},
-	NoLabel:      {"with a blank or uncertain label", "label them, since such images are often the hard ones", "rows without a label are left out"},
-	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude", "--label-pattern does not match"},
-	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude", " beside the folders of classes "},
-	UnreadFormat: {"in a format that is not read", "convert them to PNG or TIFF, or name them with --exclude", " not read ("},
-	MissingFile:  {"with a row but without a file", "add the files", " but without a file ("},
-	Unreadable:   {"that cannot be read", "replace the files", " that cannot be read ("},
-	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy", ""},
+// reasons has the words for each reason.
+var reasons = map[string]struct{ fact, remedy string }{
+	NoRow:        {"without a row in the table of labels", "add rows for them, or name them with --exclude"},
+	NoLabel:      {"with a blank or uncertain label", "label them, since such images are often the hard ones"},
+	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude"},
+	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude"},
+	UnreadFormat: {"in a format that is not read", "convert them to PNG or TIFF, or name them with --exclude"},
+	MissingFile:  {"with a row but without a file", "add the files"},
+	Unreadable:   {"that cannot be read", "replace the files"},
+	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy"},
 
-	UnreadableUnlabelled: {"without a label that cannot be read", "replace the files", ""},
+	UnreadableUnlabelled: {"without a label that cannot be read", "replace the files"},
 }
 
 // LeftOutFiles returns the count of some files, or nothing if there are none.
@@ -119,15 +118,6 @@ func (l LeftOut) Without(used func(file string) bool) []LeftOut {
 		rest[i].Amendment = l.Amendment
 	}
 	return rest
-}
-
-// Repeats reports whether one of a set's notes tells of the same images.
-func (l LeftOut) Repeats(note string) bool {
-	part := reasons[l.Reason].note
-	if IsPart(l.Reason) {
-		part = l.loss().String()
-	}
-	return part != "" && strings.Contains(note, part)
 }
 
 // String says which images are left out, and what to do.

@@ -39,6 +39,16 @@ func (l Loss) String() string {
 // parts has the reasons of LeftOut for the losses that qualify a result.
 var parts = map[string]imagefile.Loss{"channels": imagefile.LostBands, "pages": imagefile.LostPages, "frames": imagefile.LostFrames}
 
+// Reason returns the reason of LeftOut for l, or "" if it has none.
+func (l Loss) Reason() string {
+	for reason, kind := range parts {
+		if kind == l.Kind {
+			return reason
+		}
+	}
+	return ""
+}
+
 // IsPart reports whether a reason of LeftOut is for a part of images.
 func IsPart(reason string) bool { return parts[reason] != 0 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"convoy/data/internal/resize"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/job"
 	"convoy/job/coding"
@@ -84,17 +85,17 @@ type Set struct {
 	Val         Examples // empty unless the files have validation examples beside the test examples
 	// Side is not 0 if the images are photos. Shape has the size that they were reduced for.
 	Side        int
-	Fit         string     // the prepare.FitName for which Examples.Fitted works, or ""
-	Values      job.Values // that the images were read with
-	Exact       bool       // as in a manifest
-	Summarised  bool       // the images are the results of Options.Summary
-	Transparent bool       // some images were put on the background
-	TestFolder  string     // the folder with the test examples, if they came from one
-	Skipped     []string   // files that could not be read, with the reasons
-	Remedies    []string   // for those of Skipped that are intact: a flag to add, or a converter to install
-	Damaged     bool       // whether Skipped has files that none of Remedies helps
-	Notes       []string   // what the reader decided, for the user
-	// Warnings say where the files may mean something else.
+	Fit         string      // the prepare.FitName for which Examples.Fitted works, or ""
+	Values      job.Values  // that the images were read with
+	Exact       bool        // as in a manifest
+	Summarised  bool        // the images are the results of Options.Summary
+	Transparent bool        // some images were put on the background
+	TestFolder  string      // the folder with the test examples, if they came from one
+	Skipped     []string    // files that could not be read, with the reasons
+	Remedies    []string    // for those of Skipped that are intact: a flag to add, or a converter to install
+	Damaged     bool        // whether Skipped has files that none of Remedies helps
+	Notes       notice.List // what the reader has found and decided, of any weight
+	// Warnings are the cautions that offer other readings of the files.
 	Warnings []reading.Warning
 	// LabelsFrom says where the labels came from, such as "the column dx of metadata.csv".
 	LabelsFrom string
@@ -125,8 +126,8 @@ type Attribute struct {
 	// OfOther is Of for an image that is not an example, such as an unlabelled one. It is nil, or known is
 	// false, if the set does not tell.
 	OfOther func(Other) (cell string, known bool)
-	// Note is not "" for the attribute Patients, and says what was found.
-	Note string
+	// Note says what was found, for the attribute Patients.
+	Note notice.Notice
 	// OnlyWarns means that these Patients stay in one split only if the user names them.
 	OnlyWarns bool
 	// Cases means that the images with one cell have got their labels from one row. Unless other groups are

@@ -11,7 +11,7 @@ import (
 // excluded file may be broken, and has no say in the images' size. The result lacks its Labels.
 func (s *List) Correct(names []string, o amend.Options) (amend.Result, error) {
 	r, err := amend.Apply(amend.Labels{Classes: s.Classes, Targets: s.Targets, Files: names, Of: lists.Map(s.Files, func(f File) int { return f.Label })}, o)
-	s.Notes = append(s.Notes, r.Notes...)
+	s.Notes.Add(r.Notes...)
 	if err == nil && r.Corrected != "" {
 		for i, label := range r.Of {
 			s.Files[i].Label = label

@@ -19,6 +19,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job/reading"
 )
@@ -32,7 +33,7 @@ type List struct {
 	Files   []File // with path, split and label
 	// TestFolder and ValFolder hold these splits. They are "" if no folder does.
 	TestFolder, ValFolder string
-	Notes                 []string
+	Notes                 notice.List
 	// Prepared is nil unless the set is exact. It reports whether a file's pixels must stay as they are.
 	Prepared func(path string) bool
 
@@ -106,7 +107,7 @@ func (s *List) chooseSplits(o dataset.Options) error {
 	case s.InSplit(dataset.Train) == 0 && !o.Whole:
 		return fmt.Errorf("%s holds no training examples: call their split train", s.Root)
 	case want == dataset.Val || s.InSplit(dataset.Test) == 0:
-		s.leaveOut(dataset.Test, "the test examples are not used, since --test-split chose the validation examples")
+		s.leaveOut(dataset.Test, notice.Detailf("unused_split", "the test examples are not used, since --test-split chose the validation examples"))
 		for i, f := range s.Files {
 			if f.Split == dataset.Val {
 				s.Files[i].Split = dataset.Test
@@ -114,17 +115,17 @@ func (s *List) chooseSplits(o dataset.Options) error {
 		}
 		s.TestFolder, s.ValFolder = s.ValFolder, ""
 	case o.NoVal:
-		s.leaveOut(dataset.Val, "the validation examples are not used: "+dataset.WithoutVal)
+		s.leaveOut(dataset.Val, notice.Notef("unused_split", "the validation examples are not used: %s", dataset.WithoutVal))
 		s.ValFolder = ""
 	}
 	return nil
 }
 
 // leaveOut removes a split, with a note if it has files.
-func (s *List) leaveOut(split, note string) {
+func (s *List) leaveOut(split string, note notice.Notice) {
 	if s.InSplit(split) > 0 {
 		s.Files = slices.DeleteFunc(s.Files, func(f File) bool { return f.Split == split })
-		s.Notes = append(s.Notes, note)
+		s.Notes.Add(note)
 	}
 }
 

@@ -1,12 +1,14 @@
 package decode
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
+	"convoy/internal/notice"
 )
 
 // spoiling returns the losses that leave wrong pixels, and not only fewer. PNG and WebP define their
@@ -45,7 +47,7 @@ func (s *List) noteLosses(o dataset.Options) (losses []dataset.Loss, _ error) {
 		}
 		losses = append(losses, l)
 		if o.Summary == nil {
-			s.Notes = append(s.Notes, note)
+			s.Notes.Add(notice.Notef(cmp.Or(l.Reason(), "lost_content"), "%s", note))
 		}
 	}
 	return losses, nil

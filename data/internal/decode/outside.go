@@ -15,6 +15,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
 	"convoy/digest"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -195,9 +196,7 @@ func (s *List) noteConverters(o dataset.Options) (install string, _ error) {
 	for i := range s.Files {
 		tally.Add(s.Files[i].Path, s.Files[i].by, s.Files[i].err)
 	}
-	if note := tally.Note(); note != "" {
-		s.Notes = append(s.Notes, note)
-	}
+	s.Notes.Add(tally.Note())
 	missing := tally.Missing()
 	readable, _ := s.Count(func(f *File) bool { return f.err == nil })
 	switch {
@@ -208,7 +207,7 @@ func (s *List) noteConverters(o dataset.Options) (install string, _ error) {
 	case !o.SkipsIntact(): // each machine would get another set
 		return "", fmt.Errorf("%s: %w; or leave them out with %s", s.Root, missing, s.excludingUnconverted())
 	case o.Summary == nil: // otherwise a finding says it
-		s.Notes = append(s.Notes, missing.Error())
+		s.Notes.Add(notice.Notef("missing_converter", "%v", missing))
 	}
 	return dataset.Escape(missing).Error(), nil
 }

@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/resize"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
 	"convoy/internal/text"
@@ -150,7 +151,7 @@ func (s *List) Count(is func(f *File) bool) (n int, first string) {
 func (s *List) noteTransparent(o dataset.Options) bool {
 	n, first := s.Count(func(f *File) bool { return f.transparent })
 	if n > 0 && o.Filled {
-		s.Notes = append(s.Notes, fmt.Sprintf("transparent pixels in %s, such as %s, become white: --background black makes them black", text.NumberOf(n, "image"), first))
+		s.Notes.Add(notice.Notef("transparent", "transparent pixels in %s, such as %s, become white", text.NumberOf(n, "image"), first).Advise("--background black makes them black"))
 	}
 	return n > 0
 }
@@ -241,7 +242,7 @@ func (s *List) mixesGrey() bool {
 	for i := range s.Files {
 		s.Files[i].shape.Channels = 3
 	}
-	s.Notes = append(s.Notes, fmt.Sprintf("%d of %d images are grey and become RGB like the others", grey, len(s.Files)))
+	s.Notes.Add(notice.Detailf("grey_to_rgb", "%d of %d images are grey and become RGB like the others", grey, len(s.Files)))
 	return true
 }
 
@@ -285,7 +286,7 @@ func (s *List) checkAside(o dataset.Options) error {
 		return fmt.Errorf("%s has one image of each class, so that none can be set aside for the test: add images, or a folder of test images beside a folder train", s.Root)
 	}
 	if len(single) > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("one image each of %s: the accuracy says nothing about them", dataset.FirstOf(single)))
+		s.Notes.Add(notice.Detailf("untested_classes", "one image each of %s: the accuracy says nothing about them", dataset.FirstOf(single)))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -133,7 +134,7 @@ func (s *List) noteSquashed(to conversion, o dataset.Options) {
 	if o.Height != 0 {
 		remedy = "--keep-aspect keeps their proportions"
 	}
-	s.Notes = append(s.Notes, fmt.Sprintf("%d of %d images are squashed to %d×%d: %s", n, len(s.Files), to.Height, to.Width, remedy))
+	s.Notes.Add(notice.Notef("squashed", "%d of %d images are squashed to %d×%d", n, len(s.Files), to.Height, to.Width).Advise("%s", remedy))
 }
 
 func listSizes(found []sized) string {

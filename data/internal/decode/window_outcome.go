@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/window"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/coding"
@@ -27,9 +28,9 @@ func (s *List) explainWindow(c window.Choice, depth imagefile.Depth) {
 	if len(ranges) > 1 {
 		other = fmt.Sprintf("the bands differ too much to share a window, and --intensity %v names theirs", c.Intensity)
 	}
-	s.Notes = append(s.Notes, fmt.Sprintf("the images have %v values, of which %s become black to white: %s", depth, strings.Join(ranges, ", "), other))
+	s.Notes.Add(notice.Notef("intensity_window", "the images have %v values, of which %s become black to white", depth, strings.Join(ranges, ", ")).Advise("%s", other))
 	if n := len(c.Fills); n > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("the window leaves out the fill %s %s, far from all other values",
+		s.Notes.Add(notice.Notef("fill_values", "the window leaves out the fill %s %s, far from all other values",
 			dataset.Plural(n, "value", "values"), strings.Join(lists.Map(c.Fills, func(v float32) string { return fmt.Sprint(v) }), ", ")))
 	}
 	if len(c.Odd) > 0 {
@@ -59,7 +60,7 @@ func (s *List) explainPolarity(c window.Choice) {
 	if c.Other != (job.Intensity{}) {
 		s.windowWarnings = append(s.windowWarnings, reading.Warning{Finding: files, Choices: []reading.Choice{choosing(meaning, c.Other)}})
 	} else if c.Mirror != 0 || c.AsStored {
-		s.Notes = append(s.Notes, files)
+		s.Notes.Add(notice.Notef("inverted_values", "%s", files))
 	}
 }
 
@@ -125,10 +126,8 @@ func flattened(w job.Intensity, all []*coding.File) (_ reading.Warning, found bo
 	}
 	windows := w.Windows()
 	windows[0] = own
-	return reading.Warning{
-		Finding: fmt.Sprintf("the intensity window %v leaves hardly any shades of nearly all images, whose usual values reach from %v to %v", w, own.Low, own.High),
-		Choices: []reading.Choice{choosing("these values are the pictures", w.With(windows...))},
-	}, true
+	caution := notice.Gravef(reading.Ambiguous, "the intensity window %v leaves hardly any shades of nearly all images, whose usual values reach from %v to %v", w, own.Low, own.High)
+	return reading.WarningOf(caution, choosing("these values are the pictures", w.With(windows...))), true
 }
 
 // lostByInversion finds inverted files that the sample has missed, or that a given window was not made for.

@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/rules"
 	"convoy/data/internal/tree"
 	"convoy/internal/formats/archivename"
+	"convoy/internal/notice"
 )
 
 // openArchives shows the archives at path as folders, as far as that is needed to find a set.
@@ -77,7 +78,7 @@ func namesLabels(ctx context.Context, at tree.Location) bool {
 
 // unopened returns a note if archives lie beside the images that were read, and no folder has
 // their name.
-func unopened(at tree.Location) []string {
+func unopened(at tree.Location) notice.List {
 	names := slices.DeleteFunc(slices.Clone(at.Files), func(name string) bool {
 		stem, is := archivename.Stem(name)
 		return !is || at.Tree.IsFolder(at.Join(stem))
@@ -85,5 +86,5 @@ func unopened(at tree.Location) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{tree.Unopened(names)}
+	return notice.List{tree.Unopened(names)}
 }

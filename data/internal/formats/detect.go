@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/data/internal/unread"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // Detect returns the name of the format that Read would find, or "", and whether dir is a file. It
@@ -76,12 +77,14 @@ func weighArrays(root tree.Location, found []located, want string) []located {
 	found = slices.DeleteFunc(found, func(l located) bool {
 		unused := images && l.format.Loose && l.format.Name != want
 		if unused {
-			t.Notes = append(t.Notes, fmt.Sprintf("the %s files of pixels or features in %s are not used, since there are images: to read one, name it as the data set", l.format.Name, l.at.Path))
+			t.Notes.Add(notice.Notef("unused_arrays", "the %s files of pixels or features in %s are not used, since there are images", l.format.Name, l.at.Path).
+				Advise("to read one, name it as the data set"))
 		}
 		return unused
 	})
 	if len(found) == 1 && root.Named == "" && (images || tree.BesideImages(root) || hasParquet(root) || tree.HasPassed(root, imagefile.Further, tree.MaxWrappers)) {
-		t.Notes = append(t.Notes, fmt.Sprintf("image files and Parquet files are not used, since %s has a set of format %s: to read them, leave that out with --exclude", found[0].at.Path, found[0].format.Name))
+		t.Notes.Add(notice.Notef("unused_images", "image files and Parquet files are not used, since %s has a set of format %s", found[0].at.Path, found[0].format.Name).
+			Advise("to read them, leave that out with --exclude"))
 	}
 	return found
 }

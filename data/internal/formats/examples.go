@@ -13,6 +13,7 @@ import (
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job/reading"
 )
@@ -47,7 +48,7 @@ func readExamples(ctx context.Context, at tree.Location, o tree.Request) (datase
 		return dataset.Set{}, err
 	}
 	if !o.Whole {
-		list.Notes = append(list.Notes, noteEmptyClasses(list)...)
+		list.Notes.Add(noteEmptyClasses(list)...)
 	}
 	o.RGB = o.RGB || file.RGB
 	if file.Exact {
@@ -102,7 +103,7 @@ func listOf(file *examples.File, path string) (*decode.List, error) {
 	return list, nil
 }
 
-func noteEmptyClasses(list *decode.List) []string {
+func noteEmptyClasses(list *decode.List) notice.List {
 	var empty []string
 	for class, n := range list.Counts() {
 		if n == 0 {
@@ -112,7 +113,7 @@ func noteEmptyClasses(list *decode.List) []string {
 	if empty == nil {
 		return nil
 	}
-	return []string{"these classes have an output but no training image, so the network cannot learn them: " + dataset.FirstOf(empty)}
+	return notice.List{notice.Notef("untrained_classes", "these classes have an output but no training image, so the network cannot learn them: %s", dataset.FirstOf(empty))}
 }
 
 func walkExamples(ctx context.Context, path string, v reader.Visit) error {

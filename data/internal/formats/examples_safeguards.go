@@ -2,7 +2,6 @@ package formats
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -17,6 +16,7 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text"
 	"convoy/job/reading"
@@ -31,13 +31,13 @@ func correctExamples(list *decode.List, file *examples.File, at tree.Location, o
 		Recorded: o.Corrected, Whole: o.Whole, KeepClasses: true,
 	})
 	if n := heldOutIn(r.Corrected, file, o.Whole); n > 0 {
-		list.Notes = append(list.Notes, fmt.Sprintf("the corrections change %s, so the script's own evaluation will differ: corrections='none' keeps its labels",
-			text.NumberOf(n, "held-out image")))
+		list.Notes.Add(notice.Notef("corrected_held_out", "the corrections change %s, so the script's own evaluation will differ",
+			text.NumberOf(n, "held-out image")).
+			Advise("corrections='none' keeps its labels"))
 	}
 	if shared := at.Join(corrections.FileName); o.Layout.Corrections == "" && !o.Recorded && at.Tree.IsFile(shared) && r.Notes == nil {
-		r.Warnings = append(r.Warnings, reading.Warning{
-			Finding: fmt.Sprintf("the corrections in %s are not applied, because they may be about other examples: name the table with corrections=, or delete it", shared),
-		})
+		list.Notes.Add(notice.Gravef(reading.Ambiguous, "the corrections in %s are not applied, because they may be about other examples", shared).
+			Advise("name the table with corrections=, or delete it"))
 	}
 	return r, err
 }

@@ -19,6 +19,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/system/objects"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -85,27 +86,25 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 	}
 	s.Notes = slices.Concat(files.System.Notes(), files.Notes, s.Notes, files.Excluded.Notes())
 	if f.Images {
-		s.Notes = append(s.Notes, unopened(at)...)
+		s.Notes.Add(unopened(at)...)
 	} else {
-		s.LabelsFrom, s.Warnings = f.Labels, append(s.Warnings, uncorrected(files, f, o)...)
+		s.LabelsFrom = f.Labels
+		s.Notes.Add(uncorrected(files, f, o)...)
 	}
 	fitOutputs(&s, f.Name, o.Outputs)
-	for _, texts := range [][]string{s.Notes, s.Skipped} {
-		for i := range texts {
-			texts[i] = printable.Text(texts[i])
-		}
-	}
+	reword(&s, printable.Text)
 	s.Close = closeAll
 	return s, nil
 }
 
 // uncorrected warns of a table of corrections in a set whose images have no names.
-func uncorrected(files *tree.Tree, f reader.Format, o dataset.Options) []reading.Warning {
+func uncorrected(files *tree.Tree, f reader.Format, o dataset.Options) notice.List {
 	tables := files.CorrectionTables()
 	if len(tables) == 0 || o.Layout.Corrections == job.TableNone {
 		return nil
 	}
-	return []reading.Warning{{Finding: fmt.Sprintf("the corrections in %s are not applied, because the images of the format %s are not files: change the labels themselves", tables[0], f.Name)}}
+	return notice.List{notice.Gravef(reading.Ambiguous, "the corrections in %s are not applied, because the images of the format %s are not files", tables[0], f.Name).
+		Advise("change the labels themselves")}
 }
 
 // A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
@@ -127,13 +126,13 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 		if err != nil {
 			return dataset.Set{}, errors.Join(err, s.Close())
 		}
-		s.Notes = append(s.Notes, notes...)
+		s.Notes.Add(notes...)
 		return s, nil
 	}
 	if err = files.Decoder.Explain(err); err == codepage.ErrWestern {
 		o.Layout.Encoding = codepage.Western
 		s, err = readDecoded(ctx, name, dir, o)
-		s.Notes = append(s.Notes, "names that are not in UTF-8 are read as windows-1252: --encoding names another encoding")
+		s.Notes.Add(notice.Notef("guessed_encoding", "names that are not in UTF-8 are read as windows-1252").Advise("--encoding names another encoding"))
 	}
 	return s, err
 }
@@ -180,13 +179,17 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 
 // showAddresses gives back the addresses that Read has turned into paths.
 func showAddresses(s *dataset.Set) {
-	for _, texts := range [][]string{s.Notes, s.Skipped} {
-		for i := range texts {
-			texts[i] = bucket.Shown(texts[i])
-		}
-	}
+	reword(s, bucket.Shown)
 	s.LabelsFrom, s.TestFolder = bucket.Shown(s.LabelsFrom), bucket.Shown(s.TestFolder)
 	for i, w := range s.Warnings {
 		s.Warnings[i].Finding = bucket.Shown(w.Finding)
+	}
+}
+
+// reword changes the texts of a set's notes and skipped files.
+func reword(s *dataset.Set, change func(string) string) {
+	s.Notes = s.Notes.Reworded(change)
+	for i, text := range s.Skipped {
+		s.Skipped[i] = change(text)
 	}
 }

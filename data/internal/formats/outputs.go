@@ -8,6 +8,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 )
 
@@ -27,7 +28,7 @@ func fitOutputs(s *dataset.Set, format string, n int) {
 			renumber(s, rows, n)
 		}
 		if last, _ := strconv.Atoi(s.ClassNames[n-1]); last >= n {
-			s.Notes = append(s.Notes, fmt.Sprintf("the network has no output %d, so its outputs stand for the labels in ascending order: %s", last, lists.First(s.ClassNames, 4)))
+			s.Notes.Add(notice.Notef("outputs_by_order", "the network has no output %d, so its outputs stand for the labels in ascending order: %s", last, lists.First(s.ClassNames, 4)))
 		}
 	case had < n && s.Targets.Exclusive():
 		s.Classes, s.Outputs = n, n
@@ -36,7 +37,7 @@ func fitOutputs(s *dataset.Set, format string, n int) {
 		}
 	}
 	if had < s.Classes {
-		s.Notes = append(s.Notes, fmt.Sprintf("the labels use %d of the network's %d outputs; the others are trained too, as classes without examples", had, n))
+		s.Notes.Add(notice.Notef("spare_outputs", "the labels use %d of the network's %d outputs; the others are trained too, as classes without examples", had, n))
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -36,7 +37,7 @@ func (w Walk) ReadUnlabelled(ctx context.Context, path string, shape dataset.Sha
 	u.files.Connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
 	w.System, w.scratch, w.onePath = u.files.System, o.Scratch, true
 	w.Further = o.Values.Intensity != job.Intensity{}
-	w.Note = func(note string) { u.notes = append(u.notes, shown(note)) }
+	w.Note = func(note string) { u.notes.Add(notice.Notef("unused_unlabelled_files", "%s", shown(note))) }
 	err = u.read(ctx, w)
 	err = cmp.Or(ctx.Err(), u.files.System.Err(), err)
 	var set dataset.Set
@@ -64,7 +65,7 @@ type unlabelled struct {
 	converter decode.Converter
 	advance   func(files int) // nil until the first images are converted
 	squashed  atomic.Int64
-	notes     []string
+	notes     notice.List
 }
 
 // converted is an image in the spool, or the reason why it is not there.
@@ -181,8 +182,9 @@ func (u *unlabelled) set() (dataset.Set, error) {
 	if err := converters.Missing(); err != nil { // leaving them out would give each machine another set
 		return s, fmt.Errorf("%s: %w", u.root, err)
 	}
-	if note := converters.Note(); note != "" {
-		s.Notes = append(s.Notes, "of the unlabelled images, "+note)
+	if note := converters.Note(); note.Text != "" {
+		note.Text = "of the unlabelled images, " + note.Text
+		s.Notes.Add(note)
 	}
 	const remedy = "name a folder or an archive with image files"
 	switch {
@@ -195,7 +197,7 @@ func (u *unlabelled) set() (dataset.Set, error) {
 		return s, fmt.Errorf("no image in %s can be read: %s: %s", u.root, dataset.FirstOf(s.Skipped), remedy)
 	}
 	if n := u.squashed.Load(); n > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("%d of %d unlabelled images are squashed to %d×%d, the size of the labelled ones", n, len(stored), s.Height, s.Width))
+		s.Notes.Add(notice.Notef("squashed_unlabelled", "%d of %d unlabelled images are squashed to %d×%d, the size of the labelled ones", n, len(stored), s.Height, s.Width))
 	}
 	s.Train.Labels = make([]int32, len(stored))
 	s.Train.Image = func(i int, pixels []byte) error {

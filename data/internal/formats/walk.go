@@ -185,7 +185,7 @@ func (w *walker) root(path string) {
 	}
 	for _, note := range w.left.Notes("to read them, put them into a folder of their own" + text.If(!w.onePath, ", or name them")) {
 		if w.ctx.Err() == nil {
-			w.Note(note)
+			w.Note(note.String())
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (w *walker) archive(ctx context.Context, path string, _ reader.Visit) error
 		return err
 	}
 	for _, note := range w.files.Notes {
-		w.Note(note)
+		w.Note(note.String())
 	}
 	w.files.Notes = nil
 	w.search(path)

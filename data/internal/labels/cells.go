@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/sheet"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -34,12 +35,11 @@ func (r *reader) divide() ([][]string, error) {
 		}
 	}
 	if s == "" {
-		var note string
+		var note notice.Notice
 		if s, note, err = findSeparator(plain, r.offer); err != nil {
 			return nil, err
-		} else if note != "" {
-			r.note("%s", note)
 		}
+		r.Notes.Add(note)
 	} else if other := s.suspectOther(plain); other != nil {
 		r.Ambiguities = append(r.Ambiguities, other)
 	}

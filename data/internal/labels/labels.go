@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
@@ -68,7 +69,7 @@ type Set struct {
 	Examples []Row    // the first row of each image that has labels
 	Missing  []Row    // rows with labels and without an image
 	Lost     []string // the classes that only those rows have
-	Notes    []string
+	Notes    notice.List
 	// Ambiguities say what else the cells may mean, although a flag has decided.
 	Ambiguities []*reading.Ambiguity
 	// Separator is the value of --label-separator that was given or inferred, or "".
@@ -136,17 +137,13 @@ func (r *reader) isMultiLabel() bool {
 	if !multi || r.o.Blank == job.MarkSkip {
 		r.leaveOut(blank)
 	} else if at := slices.IndexFunc(r.rows, blank); at >= 0 {
-		r.note("empty cells, as in %s, mean that the image has none of the classes", r.rowName(r.rows[at]))
+		r.Notes.Add(notice.Notef("empty_cells", "empty cells, as in %s, mean that the image has none of the classes", r.rowName(r.rows[at])))
 	}
 	if multi && !r.given && !slices.ContainsFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) > 1 }) {
 		none := slices.IndexFunc(r.rows, func(row Row) bool { return len(r.sets[row.Label]) == 0 })
-		r.note("no image has two labels, but %s has none of the classes: so each class is learned on its own, as in a multi-label set", r.rowName(r.rows[none]))
+		r.Notes.Add(notice.Notef("multi_label", "no image has two labels, but %s has none of the classes: so each class is learned on its own, as in a multi-label set", r.rowName(r.rows[none])))
 	}
 	return multi
-}
-
-func (r *reader) note(format string, args ...any) {
-	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
 func (r *reader) rowName(row Row) string { return r.tables[row.Table].RowName(row.Index) }
@@ -251,7 +248,7 @@ func (r *reader) firstRows(agree func(a, b Row) bool) (differing []laterRow, _ e
 		}
 	}
 	if len(repeated) > 0 {
-		r.note("rows that repeat an earlier one are left out: %d, such as %s", len(repeated), r.rowName(repeated[0]))
+		r.Notes.Add(notice.Detailf("repeated_rows", "rows that repeat an earlier one are left out: %d, such as %s", len(repeated), r.rowName(repeated[0])))
 	}
 	return differing, nil
 }
@@ -289,7 +286,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 		return false, Ambiguity(fmt.Sprintf("the rows of %d of %d images contradict each other: %s: correct them if these are mistakes", len(more), len(r.Examples), labels),
 			choices...)
 	}
-	r.note("%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels)
+	r.Notes.Add(notice.Notef("labels_from_several_rows", "%d of %d images get several labels from several rows: %s", len(more), len(r.Examples), labels))
 	for at := range r.Examples {
 		e := &r.Examples[at]
 		if more[at] != nil {
@@ -302,7 +299,7 @@ func (r *reader) join(multi bool) (joined bool, err error) {
 
 // leaveOutContested removes the examples whose rows disagree. example describes the first.
 func (r *reader) leaveOutContested(contested map[int][]int32, example string) {
-	r.note("rows without a label are left out, since those of %d of %d images contradict each other: %s", len(contested), len(r.Examples), example)
+	r.Notes.Add(notice.Notef(dataset.NoLabel, "rows without a label are left out, since those of %d of %d images contradict each other: %s", len(contested), len(r.Examples), example))
 	kept := r.Examples[:0]
 	for at, e := range r.Examples {
 		if _, is := contested[at]; !is {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
@@ -251,7 +252,7 @@ func (r *reader) readVectors() error {
 	for i := range classes {
 		classes[i] = strconv.Itoa(i)
 	}
-	r.note("each cell of %s has a mark for each of %d classes, which are numbered from 0", r.tables[0].Labels, length)
+	r.Notes.Add(notice.Notef("numbered_classes", "each cell of %s has a mark for each of %d classes, which are numbered from 0", r.tables[0].Labels, length))
 	for i, row := range r.rows {
 		if cell := r.cell(row); cell == "" || cell == "[]" || sheet.IsNull(cell) {
 			continue

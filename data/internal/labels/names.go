@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 )
 
@@ -98,10 +99,10 @@ func (r *reader) chooseSpellings(spellings [][]spelling, exact bool) {
 		alike[key], r.Classes = name, append(r.Classes, name)
 	}
 	if len(merged) > 0 {
-		r.note("labels that are only written differently are read as one class: %s; %s keeps them apart", lists.First(merged, few), flags(job.Table{Spelling: job.SpellingExact}))
+		r.Notes.Add(notice.Notef("merged_spellings", "labels that are only written differently are read as one class: %s", lists.First(merged, few)).Advise("%s keeps them apart", flags(job.Table{Spelling: job.SpellingExact})))
 	}
 	if len(apart) > 0 {
-		r.note("these are different classes: %s", lists.First(apart, few))
+		r.Notes.Add(notice.Notef("similar_classes", "these are different classes: %s", lists.First(apart, few)))
 	}
 }
 

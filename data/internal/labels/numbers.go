@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
 )
@@ -57,7 +58,7 @@ func (r *reader) leaveOutBlanks() error {
 		return fmt.Errorf("%s, and a number is missing in %d of %d rows: fill them in, or leave their images out with `--blank skip`",
 			r.cellAt(blanks[0], r.blankIn(blanks[0])), len(blanks), len(r.rows))
 	}
-	r.note("rows without a number are left out: %d of %d, such as %s", len(blanks), len(r.rows), r.rowName(blanks[0]))
+	r.Notes.Add(notice.Notef(dataset.NoLabel, "rows without a number are left out: %d of %d, such as %s", len(blanks), len(r.rows), r.rowName(blanks[0])))
 	r.rows = slices.DeleteFunc(r.rows, isBlank)
 	return nil
 }

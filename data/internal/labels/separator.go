@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -33,7 +34,7 @@ func (s separator) flag() string { return flags(job.Table{Separator: string(s)})
 
 // findSeparator decides whether distinct cells hold several labels, as "clear primary" does, or one,
 // as "golden retriever" does. The note says what it has decided. offer is from offerTarget.
-func findSeparator(cells []string, offer string) (s separator, note string, err error) {
+func findSeparator(cells []string, offer string) (s separator, note notice.Notice, err error) {
 	for _, s := range []separator{"|", ";", ",", job.SeparatorSpace} {
 		e := s.weigh(cells)
 		if e.joined == 0 {
@@ -41,18 +42,19 @@ func findSeparator(cells []string, offer string) (s separator, note string, err 
 		}
 		if s == "," {
 			if err := suspectDecimals(cells, e.example, offer, e.areLabels(s)); err != nil {
-				return "", "", err
+				return "", notice.Notice{}, err
 			}
 		}
 		switch {
 		case e.areLabels(s) && s == "," && areQualified(cells):
-			return "", "", oneOrSeveral(e.example, s, true)
+			return "", notice.Notice{}, oneOrSeveral(e.example, s, true)
 		case e.areLabels(s):
-			return s, fmt.Sprintf("cells such as %.60q are read as several labels, since their parts recur: %s reads each as one class", e.example, separator(job.SeparatorNone).flag()), nil
+			return s, notice.Notef("label_separator", "cells such as %.60q are read as several labels, since their parts recur", e.example).
+				Advise("%s reads each as one class", separator(job.SeparatorNone).flag()), nil
 		case !e.one(s):
-			return "", "", oneOrSeveral(e.example, s, false)
-		case note == "":
-			note = fmt.Sprintf("cells such as %.60q are read as one class: %s reads them as several labels", e.example, s.flag())
+			return "", notice.Notice{}, oneOrSeveral(e.example, s, false)
+		case note.Text == "":
+			note = notice.Notef("label_separator", "cells such as %.60q are read as one class", e.example).Advise("%s reads them as several labels", s.flag())
 		}
 	}
 	return job.SeparatorNone, note, nil

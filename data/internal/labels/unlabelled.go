@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -82,7 +84,7 @@ func (r *reader) checkNull(null []bool, trains []int) error {
 		case null[i] && mayBeClass(cell):
 			ambiguous = append(ambiguous, cell)
 		case classes > 2 && (isMinus(cell) || cell == "None" || slices.Contains([]string{"unknown", "unlabeled", "unlabelled"}, Fold(cell))):
-			r.note("%q is read as a class: %s leaves its rows out", cell, flags(r.asClasses(isMinus, plainNumber(cell))))
+			r.Notes.Add(notice.Notef("doubtful_class", "%q is read as a class", cell).Advise("%s leaves its rows out", flags(r.asClasses(isMinus, plainNumber(cell)))))
 		}
 	}
 	if len(ambiguous) == 0 {
@@ -123,5 +125,5 @@ func (r *reader) leaveOut(unknown func(Row) bool) {
 	}
 	first := r.rowName(r.rows[at])
 	r.rows = slices.DeleteFunc(r.rows, unknown)
-	r.note("rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first)
+	r.Notes.Add(notice.Notef(dataset.NoLabel, "rows without a label are left out: %d of %d, such as %s", before-len(r.rows), before, first))
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/dicomfile"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 )
 
@@ -81,19 +82,20 @@ func patientOf(s dicomfile.Subject, numbered []map[string]string) (patient strin
 }
 
 // patientsNote describes the groups of some files. unknown files have none.
-func patientsNote(files, unknown, groups int, fields []string) string {
+func patientsNote(files, unknown, groups int, fields []string) notice.Notice {
 	const nameThem = "--group-column or --group-pattern names the patients"
 	if groups == 0 {
-		return "the DICOM headers do not tell patients apart, so one patient's images may get into several splits: " + nameThem
+		return notice.Notef("unknown_patients", "the DICOM headers do not tell patients apart, so one patient's images may get into several splits").Advise(nameThem)
 	}
 	note := fmt.Sprintf("by %s, the %d DICOM images are of %s", strings.Join(fields, " or else "), files-unknown, text.NumberOf(groups, "patient"))
-	remedy := ", and none is divided when a split is set aside: --group-column none allows that"
+	outcome, remedy := ", and none is divided when a split is set aside", "--group-column none allows that"
 	if fields[len(fields)-1] == patientFields[len(patientFields)-1].name {
 		note += " or visits (PatientID is empty, or the same in all files)"
-		remedy = ", and none is divided when a split is set aside: " + nameThem + " if some came more than once"
+		remedy = nameThem + " if some came more than once"
 	}
 	if groups == files-unknown {
-		remedy = ", one image each: " + nameThem + " if that is not so"
+		outcome, remedy = ", one image each", nameThem+" if that is not so"
 	}
-	return note + remedy + text.If(unknown > 0, fmt.Sprintf("; %d more name no patient, and each counts as one", unknown))
+	remedy += text.If(unknown > 0, fmt.Sprintf("; %d more name no patient, and each counts as one", unknown))
+	return notice.Notef("patients", "%s%s", note, outcome).Advise("%s", remedy)
 }

@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/tree"
 	"convoy/data/internal/unread"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // listFolders lists the images in folders of classes. Each source of a split has its own.
@@ -33,7 +34,7 @@ func (v *inventory) listFolders() (*listing, error) {
 		}
 		l, err := findLayout(v.at, f, o)
 		if from.detected && len(parts) > 0 && (err != nil || !slices.Contains(merge(parts).Classes, l.Classes[0])) {
-			parts[0].Notes = append(parts[0].Notes, fmt.Sprintf("the folder %s is not used: its images are not in folders of the classes", f.Path))
+			parts[0].Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: its images are not in folders of the classes", f.Path))
 			continue
 		} else if err != nil {
 			return nil, err

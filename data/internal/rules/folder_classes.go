@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 )
 
@@ -31,7 +32,7 @@ func (l *layout) classesIn(f *tree.Folder, oneSuffices bool) (map[string][]*tree
 			return nil, fmt.Errorf("folder %.80q in %s: a class's name has at most %d bytes of UTF-8: rename the folder", c.Name, l.full(f), dataset.MaxClassName)
 		}
 		if classes[c.Name] = append(classes[c.Name], c); len(classes[c.Name]) > 1 {
-			l.note("two folders in %s are called %s, in different bytes for the same letters, and are read as one class", l.full(f), c.Name)
+			l.Notes.Add(notice.Notef("merged_spellings", "two folders in %s are called %s, in different bytes for the same letters, and are read as one class", l.full(f), c.Name))
 		}
 	}
 	if len(classes) == 1 && !oneSuffices {
@@ -115,10 +116,10 @@ func (l *layout) addHeldOut(f *tree.Folder, split string) error {
 			l.full(f), text.If(len(missing) > 0, "only the training examples have "+few(missing)+"; "), f.Name, few(slices.Sorted(maps.Keys(left))))
 	}
 	if len(renamed) > 0 {
-		l.note("the classes in %s differ in letter case: read %s", f.Path, few(renamed))
+		l.Notes.Add(notice.Notef("merged_spellings", "the classes in %s differ in letter case: read %s", f.Path, few(renamed)))
 	}
 	if len(missing) > 0 {
-		l.note("%s has no images of %s: the accuracy says nothing about them", f.Path, few(missing))
+		l.Notes.Add(notice.Detailf("untested_classes", "%s has no images of %s: the accuracy says nothing about them", f.Path, few(missing)))
 	}
 	for label, folders := range classes {
 		l.add(folders, decode.File{Split: split, Label: label})

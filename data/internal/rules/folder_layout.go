@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/decode"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job/reading"
@@ -22,7 +23,6 @@ import (
 type layout struct {
 	*listing
 	o          dataset.Options
-	noted      map[string]bool
 	known      map[string]bool // the classes, in lower case
 	others     []string        // the files in classes that are not images
 	pastImages bool            // a wrapper has images of its own
@@ -32,7 +32,7 @@ type layout struct {
 
 func newLayout(at tree.Location, o dataset.Options) *layout {
 	s := &listing{List: decode.List{From: at, Root: at.Path}, labelsFrom: dataset.FolderNames, testChosen: true}
-	return &layout{listing: s, o: o, noted: map[string]bool{}}
+	return &layout{listing: s, o: o}
 }
 
 // findLayout lists the classes and files of top, which is a folder at a location.
@@ -51,8 +51,9 @@ func findLayout(at tree.Location, top *tree.Folder, o dataset.Options) (*layout,
 		})
 	}
 	if n := len(l.others); n > 0 {
-		l.note("left out %s that %s, such as %s", text.NumberOf(n, "file"), dataset.Plural(n, "is not an image", "are not images"), l.others[0])
+		l.Notes.Add(notice.Detailf("other_files", "left out %s that %s, such as %s", text.NumberOf(n, "file"), dataset.Plural(n, "is not an image", "are not images"), l.others[0]))
 	}
+	l.Notes = l.Notes.Unique()
 	return l, err
 }
 
@@ -81,13 +82,6 @@ func (l *layout) find(at *tree.Folder) error {
 // full returns a folder's path including the root, for messages.
 func (l *layout) full(f *tree.Folder) string { return filepath.Join(l.Root, f.Path) }
 
-// note adds a sentence to the notes, unless they already contain it.
-func (l *layout) note(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !l.noted[text] {
-		l.Notes, l.noted[text] = append(l.Notes, text), true
-	}
-}
-
 // holding returns the folders in f that hold images. It leaves out masks and other markings that lie
 // next to a folder of the images themselves.
 func (l *layout) holding(f *tree.Folder) []*tree.Folder {
@@ -97,7 +91,7 @@ func (l *layout) holding(f *tree.Folder) []*tree.Folder {
 		return inner
 	}
 	for _, f := range called(inner, markingWords) {
-		l.note("folders called %s are not used: they are next to the folder of the images", f.Name)
+		l.Notes.Add(notice.Notef("unused_masks", "folders called %s are not used: they are next to the folder of the images", f.Name))
 		l.unpaired = l.unpaired || f.Total != totalOf(images)
 	}
 	return images
@@ -200,7 +194,7 @@ func (l *layout) toEvaluate(folders []*tree.Folder) *tree.Folder {
 		return nil
 	}
 	for _, f := range besides(folders, best[0]) {
-		l.note("the folder %s is not used, since %s holds the test examples", f.Path, best[0].Path)
+		l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used, since %s holds the test examples", f.Path, best[0].Path))
 	}
 	return best[0]
 }
@@ -235,13 +229,13 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 	for _, f := range others {
 		switch split := splitOf(f); {
 		case split == dataset.Train:
-			l.note("the folder %s is not used, since %s holds the training examples", f.Path, train.Path)
+			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used, since %s holds the training examples", f.Path, train.Path))
 		case split == "":
-			l.note("the folder %s is not used: it is called neither train nor test", f.Path)
+			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: it is called neither train nor test", f.Path))
 		case !l.hasLabels(f):
-			l.note("the folder %s is not used: its images are not in folders of the classes that train has", f.Path)
+			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: its images are not in folders of the classes that train has", f.Path))
 		default:
-			l.note("the folder %s is not used, since %s holds the test examples: --test-split %s chooses it", f.Path, l.TestFolder, platform.Quote(f.Name))
+			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used, since %s holds the test examples", f.Path, l.TestFolder).Advise("--test-split %s chooses it", platform.Quote(f.Name)))
 		}
 	}
 	l.noteLeft(at)
@@ -252,9 +246,9 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 // addVal lists the validation examples, or notes why not.
 func (l *layout) addVal(f *tree.Folder) {
 	if l.o.NoVal {
-		l.note("the folder %s is not used: %s", f.Path, dataset.WithoutVal)
+		l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: %s", f.Path, dataset.WithoutVal))
 	} else if err := l.addHeldOut(f, dataset.Val); err != nil {
-		l.note("the folder %s is not used: %v", f.Path, err)
+		l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: %v", f.Path, err))
 	} else {
 		l.ValFolder = f.Path
 	}
@@ -264,12 +258,12 @@ func (l *layout) addVal(f *tree.Folder) {
 func (l *layout) noteLeft(f *tree.Folder) {
 	switch empty := withoutImages(f); {
 	case len(empty) == 1:
-		l.note("the folder %s is not used: it holds no images", empty[0])
+		l.Notes.Add(notice.Notef("empty_folder", "the folder %s is not used: it holds no images", empty[0]))
 	case len(empty) > 1:
-		l.note("%d folders are not used, since they hold no images: %s", len(empty), few(empty))
+		l.Notes.Add(notice.Notef("empty_folder", "%d folders are not used, since they hold no images: %s", len(empty), few(empty)))
 	}
 	if n := len(f.Images); n > 0 {
-		l.note("%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), filepath.Join(f.Path, f.Images[0]))
+		l.Notes.Add(notice.Notef(dataset.NoClass, "%s beside the folders of classes %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), filepath.Join(f.Path, f.Images[0])))
 	}
 }
 

@@ -117,7 +117,7 @@ func TestLayouts(t *testing.T) {
 				t.Fatalf("notes %q, want %q", s.Notes, c.notes)
 			}
 			for i, want := range c.notes {
-				if !strings.Contains(s.Notes[i], want) {
+				if !strings.Contains(s.Notes[i].String(), want) {
 					t.Errorf("note %q, want %q", s.Notes[i], want)
 				}
 			}

@@ -216,7 +216,7 @@ func (v *inventory) tellPassed(ctx context.Context, s *listing) (warnings []read
 	if _, dicom := read.countFurther(); dicom > 0 && warnings == nil {
 		remedy = "exclude the others"
 	}
-	s.Notes = append(s.Notes, passed.Notes("to read them, "+remedy)...)
+	s.Notes.Add(passed.Notes("to read them, " + remedy)...)
 	return warnings
 }
 

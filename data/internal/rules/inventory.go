@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
@@ -31,7 +32,7 @@ type inventory struct {
 	values       job.Layout      // the flags for splits that name values of a column, not paths
 	splitFolders []splitFolder   // the folders that flags have named as splits
 	rule         string          // the name of the one that has decided
-	remarks      []string        // notes that hold for every reading
+	remarks      notice.List     // notes that hold for every reading
 
 	skipsWorkbooks bool // see workbooks_last.go
 }
@@ -39,7 +40,7 @@ type inventory struct {
 // cache has what need not be read again when other flags are tried.
 type cache struct {
 	all     *tree.Folder               // has every file, so that a row finds the same image whatever is left out
-	listed  []string                   // the notes of listing it
+	listed  notice.List                // the notes of listing it
 	indexed *imageIndex                // of all
 	sheets  map[[4]string]*sheet.Table // by path, and the flags that help to find the header
 	joined  map[string]int             // the number of sidecars in each table that was made of them
@@ -83,7 +84,7 @@ func (v *inventory) list(ctx context.Context) (err error) {
 		v.top = v.prune(v.all, x.Has, x.Has)
 	}
 	if len(v.omitted) > 0 {
-		v.remarks = append(v.remarks, "--exclude leaves out "+text.NumberOf(len(v.omitted), "image"))
+		v.remarks = append(v.remarks, notice.Detailf("excluded_by_flag", "--exclude leaves out %s", text.NumberOf(len(v.omitted), "image")))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/dicomfile"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/job/reading"
 )
 
@@ -64,7 +65,7 @@ func (s *listing) around() string {
 }
 
 // noteAlike names class folders that differ only in letter case or spaces.
-func (s *listing) noteAlike() []string {
+func (s *listing) noteAlike() notice.List {
 	var pairs []string
 	folded := map[string]string{}
 	for _, class := range s.Classes {
@@ -76,7 +77,7 @@ func (s *listing) noteAlike() []string {
 	if len(pairs) == 0 || len(s.tables) > 0 {
 		return nil
 	}
-	return []string{"these are different classes: " + few(pairs)}
+	return notice.List{notice.Notef("similar_classes", "these are different classes: %s", few(pairs))}
 }
 
 // checkLearnable returns an error if the network would be tested on a class that it cannot learn.

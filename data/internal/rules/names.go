@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
@@ -145,7 +146,7 @@ func (v *inventory) readPattern(pattern string) (*listing, error) {
 	case len(names) == 0:
 		return nil, fmt.Errorf("--label-pattern %s finds no label in %s: write it for paths such as %s", platform.Quote(pattern), v.at.Path, tree.Slashed(others[0]))
 	case n > 0:
-		s.Notes = append(s.Notes, fmt.Sprintf("--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
+		s.Notes.Add(notice.Notef(dataset.NoMatch, "--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
 	}
 	s.Classes = slices.Sorted(maps.Keys(setOf(names)))
 	for i, name := range names {

@@ -9,6 +9,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job/reading"
 )
 
@@ -24,7 +25,7 @@ func (s *listing) unused() []*surveyed {
 }
 
 // noteUnused returns a note for each reason why tables are not used.
-func (s *listing) noteUnused() (notes []string) {
+func (s *listing) noteUnused() (notes notice.List) {
 	const mostNotes = 8
 	var reasons []string
 	paths := map[string][]string{}
@@ -44,7 +45,7 @@ func (s *listing) noteUnused() (notes []string) {
 	}
 	for _, why := range reasons[:min(len(reasons), mostNotes)] {
 		n := len(paths[why])
-		notes = append(notes, fmt.Sprintf("the %s %s %s not used: %s", dataset.Plural(n, "table", "tables"), few(paths[why]), dataset.Plural(n, "is", "are"), why))
+		notes = append(notes, notice.Notef("unused_table", "the %s %s %s not used: %s", dataset.Plural(n, "table", "tables"), few(paths[why]), dataset.Plural(n, "is", "are"), why))
 	}
 	return notes
 }

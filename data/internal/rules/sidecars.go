@@ -17,6 +17,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/text/charset"
 )
@@ -210,7 +211,7 @@ func (v *inventory) readSidecars(ctx context.Context, ending string) (*listing, 
 	if t := s.tables[0]; len(t.Columns) > 2 {
 		s.labelsFrom = fmt.Sprintf("the field %s of %s", t.Labels, s.labelsFrom)
 	}
-	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return strings.Contains(note, sidecarColumn) })
+	s.Notes = slices.DeleteFunc(s.Notes, func(n notice.Notice) bool { return strings.Contains(n.String(), sidecarColumn) })
 	return s, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
@@ -282,7 +283,7 @@ func (d *division) readRest(ctx context.Context) (*listing, error) {
 	}
 	s.Files = kept
 	if len(unused) > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("the sources of the splits leave out %s, such as %s", text.NumberOf(len(unused), "image"), unused[0]))
+		s.Notes.Add(notice.Notef("outside_splits", "the sources of the splits leave out %s, such as %s", text.NumberOf(len(unused), "image"), unused[0]))
 	}
 	return s, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -57,7 +58,7 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 	oneOfTwo := alone && len(outer) == 2
 	l.unclear = l.unclear || len(n.shared) > 1 || oneOfTwo
 	if len(n.nested) > 0 {
-		l.note("the images of %s are in several folders, which are read as one class", few(namesOf(n.nested)))
+		l.Notes.Add(notice.Notef("nested_folders", "the images of %s are in several folders, which are read as one class", few(namesOf(n.nested))))
 	}
 	for _, c := range besides(outer, n.nested...) { // a small split may have only one class
 		if only := l.holding(c); len(only) == 1 && len(c.Images) == 0 && n.count[only[0].Name] > 0 && len(n.shared) == 0 {

@@ -16,6 +16,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
@@ -132,7 +133,7 @@ func (l *labelled) checkParquet() error {
 }
 
 // missingShards returns notes about the splits of which only some files are read.
-func (l *labelled) missingShards() (notes []string) {
+func (l *labelled) missingShards() (notes notice.List) {
 	counts := map[string]int{}
 	for _, t := range l.tables {
 		counts[t.name]++
@@ -141,7 +142,7 @@ func (l *labelled) missingShards() (notes []string) {
 		stem, _ := endingOf(t.path)
 		if m := shardName.FindStringSubmatch(stem); m != nil {
 			if all, err := strconv.Atoi(m[1]); err == nil && counts[t.name] > 0 && counts[t.name] < all {
-				notes = append(notes, fmt.Sprintf("only %d of the %d files such as %s are read", counts[t.name], all, t.path))
+				notes = append(notes, notice.Notef("missing_shards", "only %d of the %d files such as %s are read", counts[t.name], all, t.path))
 			}
 		}
 		delete(counts, t.name)

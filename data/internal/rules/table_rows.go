@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -57,7 +58,8 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	}
 	first, paths := l.tables[0], few(pathsOfTables(l.tables))
 	s.labelsFrom = fmt.Sprintf("the %s %s of %s", dataset.Plural(len(first.Labels), "column", "columns"), first.Labels, paths)
-	s.Notes = slices.Concat([]string{"read " + paths + ": " + first.roles()}, l.noteSheets(), l.unused, found.Notes, l.withoutRow(rows))
+	unused := lists.Map(l.unused, func(why string) notice.Notice { return notice.Notef("unused_table", "%s", why) })
+	s.Notes = slices.Concat(notice.List{notice.Detailf("table_columns", "read %s: %s", paths, first.roles())}, l.noteSheets(), unused, found.Notes, l.withoutRow(rows))
 	return s, l.checkSplits(s, found)
 }
 
@@ -223,7 +225,7 @@ type missingImages struct {
 }
 
 // withoutRow returns a note about the images that no table names.
-func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
+func (l *labelled) withoutRow(rows []labels.Row) (notes notice.List) {
 	if l.tables[0].content != nil {
 		return l.missingShards()
 	}
@@ -236,7 +238,7 @@ func (l *labelled) withoutRow(rows []labels.Row) (notes []string) {
 	if n == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s without a row %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
+	return notice.List{notice.Notef(dataset.NoRow, "%s without a row %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
 }
 
 // checkSplits returns an error if the network would be tested on a class that it cannot learn. A set
@@ -249,7 +251,7 @@ func (l *labelled) checkSplits(s *listing, found labels.Set) error {
 		for i := range s.Files {
 			s.Files[i].Split = dataset.Train
 		}
-		s.Notes = append(s.Notes, fmt.Sprintf("the only split, %s, is read as the training examples", only))
+		s.Notes.Add(notice.Notef("only_split", "the only split, %s, is read as the training examples", only))
 	}
 	if s.InSplit(dataset.Train) == 0 {
 		return fmt.Errorf("%s has no training examples with labels: %s", s.Root, cmp.Or(few(l.unused), "call their split train"))
@@ -266,7 +268,7 @@ func (l *labelled) checkSplits(s *listing, found labels.Set) error {
 		return fmt.Errorf("in %s, only validation or test rows have the %s %s: write a class's name alike in all rows, or remove these rows%s",
 			s.Root, dataset.Plural(len(unseen), "class", "classes"), few(unseen), found.OfferTarget())
 	default: // rare labels are usual here, and their images have others
-		s.Notes = append(s.Notes, fmt.Sprintf("no training image has %s: the network cannot learn that", few(unseen)))
+		s.Notes.Add(notice.Notef("untrained_classes", "no training image has %s: the network cannot learn that", few(unseen)))
 	}
 	return nil
 }

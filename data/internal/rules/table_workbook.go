@@ -14,6 +14,7 @@ import (
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/workbook"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
@@ -179,7 +180,7 @@ func (l *labelled) checkSheet() error {
 func (t *labelTable) inWorkbook() bool { return t.sheet != nil }
 
 // noteSheets says which sheets are read where there is a choice, and that hidden rows count.
-func (l *labelled) noteSheets() (notes []string) {
+func (l *labelled) noteSheets() (notes notice.List) {
 	var chosen, hidden []string
 	for _, t := range lists.Where(l.tables, (*labelTable).inWorkbook) {
 		if len(t.sheet.book.sheets) > 1 {
@@ -190,10 +191,10 @@ func (l *labelled) noteSheets() (notes []string) {
 		}
 	}
 	if len(chosen) > 0 {
-		notes = append(notes, "read the sheet "+few(chosen)+": --sheet chooses another")
+		notes = append(notes, notice.Notef("chosen_sheet", "read the sheet %s", few(chosen)).Advise("--sheet chooses another"))
 	}
 	if len(hidden) > 0 {
-		notes = append(notes, "hidden rows are read too ("+few(hidden)+"): delete rows to leave them out")
+		notes = append(notes, notice.Notef("hidden_rows", "hidden rows are read too (%s)", few(hidden)).Advise("delete rows to leave them out"))
 	}
 	return notes
 }

@@ -7,6 +7,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/reading"
@@ -63,7 +64,7 @@ func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
 	}
 	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
-	set.Notes = append(set.Notes, notes...)
+	set.Notes.Add(notes...)
 	return given, err
 }
 
@@ -76,7 +77,7 @@ func unnamed(set *dataset.Set) []Grouping {
 	if patients.OnlyWarns {
 		return suspectedPatients(*set, patients)
 	}
-	set.Notes = append(set.Notes, patients.Note)
+	set.Notes.Add(patients.Note)
 	g, files := Grouping{Column: patients.Name, Of: patients.Of, OfOther: patients.OfOther}, AllFiles(*set)
 	switch g.Given = distinct(g.First(files)) < len(files); {
 	case g.Given:
@@ -107,7 +108,8 @@ func withCases(set *dataset.Set, others []Grouping) []Grouping {
 	if distinct(first) == len(files) {
 		return others
 	}
-	set.Notes = append(set.Notes, fmt.Sprintf("by the table of labels, the %d images are of %d cases, and none is divided when a split is set aside: --group-column none allows that", len(files), distinct(first)))
+	set.Notes.Add(notice.Notef("cases", "by the table of labels, the %d images are of %d cases, and none is divided when a split is set aside", len(files), distinct(first)).
+		Advise("--group-column none allows that"))
 	return append([]Grouping{g}, lists.Where(others, func(other Grouping) bool {
 		joined := slices.Clone(first)
 		Connect(joined, other.First(files))
@@ -119,7 +121,7 @@ func withCases(set *dataset.Set, others []Grouping) []Grouping {
 var ErrNoColumn = errors.New("the labels do not come from a table with this column")
 
 // Given returns the groups that a column and a pattern name, of which each may be empty.
-func Given(files []string, known []Grouping, column, pattern string) (given []Grouping, notes []string, err error) {
+func Given(files []string, known []Grouping, column, pattern string) (given []Grouping, notes notice.List, err error) {
 	if column != "" && column != job.TableNone {
 		found := lists.Find(known, func(g Grouping) bool { return g.Column == column })
 		given = append(given, Grouping{Column: column, Given: true, Of: found.Of, OfOther: found.OfOther})
@@ -142,9 +144,9 @@ func Given(files []string, known []Grouping, column, pattern string) (given []Gr
 		case len(without) == len(files):
 			return nil, nil, fmt.Errorf("%s finds no group for any image, such as %s: correct it, or leave it out", g.Flag(), printable.Text(files[0]))
 		case len(without) > 0:
-			notes = append(notes, fmt.Sprintf("%s finds no group for %d of %d images, such as %s: each is a group of its own", g.Flag(), len(without), len(files), printable.Text(without[0])))
+			notes = append(notes, notice.Notef("images_without_group", "%s finds no group for %d of %d images, such as %s: each is a group of its own", g.Flag(), len(without), len(files), printable.Text(without[0])))
 		case distinct(first) == len(files):
-			notes = append(notes, fmt.Sprintf("%s puts each image in a group of its own, such as %.40q, so it changes nothing", g.Flag(), g.Of(files[0])))
+			notes = append(notes, notice.Notef("groups_of_one", "%s puts each image in a group of its own, such as %.40q, so it changes nothing", g.Flag(), g.Of(files[0])))
 		}
 	}
 	return given, notes, nil

@@ -17,6 +17,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/similar"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -56,7 +57,7 @@ func (d *Divider) SetTestAside(ctx context.Context, a Aside) (err error) {
 	if !slices.Contains(aside, true) {
 		s = exclusive(make([]int32, files.Train.Len()), 1)
 		aside = a.choose(s, dataset.Test)
-		files.Notes = append(files.Notes, "one image of each class: the accuracy says nothing")
+		files.Notes.Add(notice.Notef("one_image_per_class", "one image of each class: the accuracy says nothing"))
 	}
 	files.Test, err = d.take(ctx, a, s, aside, dataset.Test)
 	return err
@@ -183,7 +184,7 @@ func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
 		}
 	}
 	if missing != nil {
-		d.Files.Notes = append(d.Files.Notes, fmt.Sprintf("the %s split has no image of %s, because none is independent of the training: add some", split, lists.First(missing, 5)))
+		d.Files.Notes.Add(notice.Detailf("untested_classes", "the %s split has no image of %s, because none is independent of the training", split, lists.First(missing, 5)).Advise("add some"))
 	}
 }
 

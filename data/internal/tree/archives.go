@@ -118,7 +118,8 @@ func (t *Tree) Mount(ctx context.Context, file, path string) error {
 		m.top = names[0]
 	}
 	for _, note := range m.Notes {
-		t.Notes = append(t.Notes, fmt.Sprintf("in %s, %s", filepath.Base(file), note))
+		note.Text = fmt.Sprintf("in %s, %s", filepath.Base(file), note.Text)
+		t.Notes.Add(note)
 	}
 	t.Mounts[filepath.Clean(path)] = m
 	return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/formats/archivename"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/reading"
@@ -56,10 +57,10 @@ func (x *exclusion) Below(path string) string {
 }
 
 // Notes names the patterns that have had no effect.
-func (x *exclusion) Notes() (notes []string) {
+func (x *exclusion) Notes() (notes notice.List) {
 	for i, g := range x.Globs {
 		if !x.used[i] {
-			notes = append(notes, fmt.Sprintf("--exclude %s matches nothing below %s", platform.Quote(g.text), x.root))
+			notes = append(notes, notice.Notef("exclude_matches_nothing", "--exclude %s matches nothing below %s", platform.Quote(g.text), x.root))
 		}
 	}
 	return notes

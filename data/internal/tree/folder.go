@@ -12,6 +12,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
+	"convoy/internal/notice"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/text"
 )
@@ -43,13 +44,13 @@ type lister struct {
 	root    Location
 	folders int
 	files   int
-	notes   []string
+	notes   notice.List
 	advance func(files int)
 }
 
 // ListFolder lists the folder root with everything inside it, and notes what it
 // skipped.
-func ListFolder(ctx context.Context, root Location, advance func(files int)) (*Folder, []string, error) {
+func ListFolder(ctx context.Context, root Location, advance func(files int)) (*Folder, notice.List, error) {
 	l := &lister{ctx: ctx, root: root, advance: advance}
 	f, err := l.list("", nil)
 	if err == nil {
@@ -74,7 +75,7 @@ func (l *lister) list(path string, above []fs.FileInfo) (*Folder, error) {
 		return f, nil
 	}
 	if slices.ContainsFunc(above, func(a fs.FileInfo) bool { return SameFile(a, info) }) {
-		l.note("%s leads back to a folder around it and is not followed", path)
+		l.notes = append(l.notes, notice.Notef("link_cycle", "%s leads back to a folder around it and is not followed", path))
 		return f, nil
 	}
 	entries, err := l.root.ReadDir(path)
@@ -118,14 +119,14 @@ func (l *lister) entry(f *Folder, e fs.DirEntry, above []fs.FileInfo) error {
 		case imagefile.HasEnding(e.Name()):
 			mode = 0 // an image that cannot be read
 		default:
-			l.note("the link %s leads nowhere and is not used: what it names may be on a disk that is not there", path)
+			l.notes = append(l.notes, notice.Notef("broken_link", "the link %s leads nowhere and is not used: what it names may be on a disk that is not there", path))
 			return nil
 		}
 	}
 	switch {
 	case mode.IsDir() && slices.Contains(junkfiles.SetApart, e.Name()):
 		if left, _ := l.root.ReadDir(path); slices.ContainsFunc(left, func(e fs.DirEntry) bool { return !junkfiles.Is(e.Name(), e.IsDir()) }) {
-			l.note("%s is not a class and is not used: move its images to the folders of their classes", path)
+			l.notes = append(l.notes, notice.Notef("unsorted_images", "%s is not a class and is not used", path).Advise("move its images to the folders of their classes"))
 		}
 	case mode.IsDir():
 		inner, err := l.list(path, above)
@@ -135,7 +136,7 @@ func (l *lister) entry(f *Folder, e fs.DirEntry, above []fs.FileInfo) error {
 		f.Folders = append(f.Folders, inner)
 		f.Total += inner.Total
 	case !mode.IsRegular():
-		l.note("%s is a pipe, a socket or a device, not a file, and is not used", path)
+		l.notes = append(l.notes, notice.Notef("special_file", "%s is a pipe, a socket or a device, not a file, and is not used", path))
 	default:
 		f.add(e.Name(), imagefile.Recognise(l.root.Open, path))
 	}
@@ -154,10 +155,6 @@ func (f *Folder) add(name string, kind imagefile.Kind) {
 		f.Kinds = map[string]imagefile.Kind{}
 	}
 	f.Kinds[name] = kind
-}
-
-func (l *lister) note(format string, args ...any) {
-	l.notes = append(l.notes, fmt.Sprintf(format, args...))
 }
 
 // Walk yields f and the folders below it, each before those that it holds.

@@ -9,6 +9,7 @@ import (
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 )
 
@@ -64,15 +65,15 @@ func (p *Passed) Unread() string {
 }
 
 // Notes returns a note for each reason to leave files out. remedy is for the further images.
-func (p *Passed) Notes(remedy string) (notes []string) {
+func (p *Passed) Notes(remedy string) (notes notice.List) {
 	if p.unread.all > 0 {
-		notes = append(notes, "left out "+p.Unread())
+		notes = append(notes, notice.Notef(dataset.UnreadFormat, "left out %s", p.Unread()))
 	}
 	if n := p.further.all; n > 0 {
-		notes = append(notes, fmt.Sprintf("left out %s beside the others %v: %s", text.NumberOf(n, "image"), p.further, remedy))
+		notes = append(notes, notice.Notef("further_formats", "left out %s beside the others %v", text.NumberOf(n, "image"), p.further).Advise("%s", remedy))
 	}
 	if n := p.empty.all; n > 0 {
-		notes = append(notes, fmt.Sprintf("left out %s without pixels, as reports and DICOMDIR are, such as %s", text.NumberOf(n, "DICOM file"), p.empty.first))
+		notes = append(notes, notice.Detailf("dicom_without_pixels", "left out %s without pixels, as reports and DICOMDIR are, such as %s", text.NumberOf(n, "DICOM file"), p.empty.first))
 	}
 	return notes
 }
@@ -81,6 +82,6 @@ func (p *Passed) Notes(remedy string) (notes []string) {
 func (p *Passed) Error(path string) error { return fmt.Errorf("%s holds %s", path, p.Unread()) }
 
 // Unopened is the note about archives beside a set.
-func Unopened(names []string) string {
-	return fmt.Sprintf("%s %s not used: archives are read only where no set lies unpacked", dataset.FirstOf(names), dataset.Plural(len(names), "is", "are"))
+func Unopened(names []string) notice.Notice {
+	return notice.Notef("unopened_archives", "%s %s not used: archives are read only where no set lies unpacked", dataset.FirstOf(names), dataset.Plural(len(names), "is", "are"))
 }

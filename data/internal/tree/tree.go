@@ -18,6 +18,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
 	"convoy/internal/formats/archivename"
+	"convoy/internal/notice"
 )
 
 // Tree gives the readers their files: those on the disk or in S3, and those in the archives that it has
@@ -26,7 +27,7 @@ import (
 type Tree struct {
 	opener archive.Opener
 	Mounts map[string]*Mounted // by the clean path at which they are shown
-	Notes  []string
+	Notes  notice.List
 	Opened []io.Closer
 	System *bucket.Files // the disk, and S3 after connect
 

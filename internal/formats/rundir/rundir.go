@@ -1,8 +1,9 @@
 // Package rundir defines the layout of a run's folder. `coordinator train` makes such a folder, and
-// the data folder of `coordinator serve` has the same layout without the first nine entries:
+// the data folder of `coordinator serve` has the same layout without the first ten entries:
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on
+//	notes.json                   all that was found and decided before the training
 //	labels.json                  tags and notes, once they were changed after the start
 //	result.json                  what `train -o json` prints
 //	model.safetensors            the last checkpoint of a finished job
@@ -52,6 +53,7 @@ const Runs = "runs"
 const (
 	JobFile   = "job.yaml"
 	About     = "data.json"
+	Notes     = "notes.json"
 	Labels    = "labels.json"
 	Result    = "result.json"
 	Model     = "model.safetensors"
@@ -230,7 +232,7 @@ func OnlyJob(run string) (string, error) {
 var (
 	// served are the entries of every folder, trained those that only runs and sweeps have.
 	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Key, Authority, Data, Jobs}
-	trained = []string{JobFile, About, Labels, Result, Model, Best, Log, Cache, Tasks, HeldOut, Plan, Table}
+	trained = []string{JobFile, About, Notes, Labels, Result, Model, Best, Log, Cache, Tasks, HeldOut, Plan, Table}
 )
 
 // Keeper returns "run", "sweep" or "coordinator's data" if dir is such a folder and has, or will

@@ -56,8 +56,9 @@ def test_there_and_back(net, photos, files, capsys):
     assert same(net.state_dict(), before) and not net.training and torch.equal(torch.get_rng_state(), randomness)
     assert run.test_accuracy > 0.7
     said = capsys.readouterr().err
-    for fact in "look untrained", "3×12×16, normalised by mean [0.5 0.4 0.3]", "2 micro-batches of 16", "momentum 0.1":
+    for fact in "look untrained", "3×12×16, normalised by mean [0.5 0.4 0.3]", "2 micro-batches of 16":
         assert fact in said
+    assert "momentum 0.1" in Path("run/notes.json").read_text(encoding="utf-8")
     assert convoy.train(model=net, **job).digest == run.digest and "epoch 0/" not in capsys.readouterr().err
     assert program("train", "--job=run/job.yaml", "--workers=2")["digest"] == run.digest
 

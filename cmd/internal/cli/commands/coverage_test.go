@@ -60,9 +60,9 @@ func TestCoverageOfAGrowingSet(t *testing.T) {
 	patientPhotos(t, "p/cow", 4, 10, 14)
 	glowing(t, "p/ant/patient0_3.png", 1, 8, 1)
 	glowing(t, "p/ant/patient20_0.png", 1, 8, 2)
-	grown := covered(t, "model eval old --data p", "unknown_classes trained_before shared_groups")
-	if grown[0].UnknownExamples != 12 || grown[0].Examples != 44 || !strings.Contains(grown[1].Text, "30 of these 32 images") ||
-		!strings.Contains(grown[1].Text, "On the other 2,") || grown[2].TestCopies != 1 {
+	grown := covered(t, "model eval old --data p", "trained_before shared_groups unknown_classes")
+	if grown[2].UnknownExamples != 12 || grown[2].Examples != 44 || !strings.Contains(grown[0].Text, "30 of these 32 images") ||
+		!strings.Contains(grown[0].Text, "On the other 2,") || grown[1].TestCopies != 1 {
 		t.Errorf("the grown folder: %+v", grown)
 	}
 	says(t, 0, "model eval old --data p -o json", `note: The network does not know the class "cow"`)
@@ -142,8 +142,8 @@ func TestUnknownLabelsOfAMultiLabelSet(t *testing.T) {
 		}
 	}
 	trained(t, strings.Fields(briefly+"p --labels old.csv --out old -o json")...)
-	got := covered(t, "model eval old --data p --labels new.csv", "unknown_classes trained_before")
-	if *got[0].Overall != 0 || got[0].UnknownExamples != 12 || !strings.Contains(got[1].Text, "the mAP is ") || strings.HasSuffix(got[1].Text, "is .") {
+	got := covered(t, "model eval old --data p --labels new.csv", "trained_before unknown_classes")
+	if *got[1].Overall != 0 || got[1].UnknownExamples != 12 || !strings.Contains(got[0].Text, "the mAP is ") || strings.HasSuffix(got[0].Text, "is .") {
 		t.Errorf("%+v", got)
 	}
 }

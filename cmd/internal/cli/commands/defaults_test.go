@@ -274,5 +274,7 @@ func TestOnlyADryRunReportsTheUsualCase(t *testing.T) {
 			t.Errorf("a run says %q:\n%s", note, printed)
 		}
 	}
-	wantAll(t, 0, "train --threads 1 --job job.yaml --weights net --epochs 1", "layers start from the given weights")
+	if printed := wantAll(t, 0, "train --threads 1 --job job.yaml --weights net --epochs 1"); strings.Contains(printed, usual[1]) {
+		t.Errorf("a run that takes all layers counts them:\n%s", printed)
+	}
 }

@@ -104,7 +104,7 @@ func TestPublishedSettings(t *testing.T) {
 	says(t, 0, "model eval m.safetensors --data new", "mAP")
 	with(`"problem_type": "regression"`)
 	says(t, 2, predict, "problem_type=regression")
-	says(t, 0, "train --data new --epochs 1 --weights net", "4 of 5 layers")
+	says(t, 0, "job submit --dry-run --data new --epochs 1 --weights net", "4 of 5 layers")
 	with(`"crop_border_pixels": 2`)
 	says(t, 2, predict, "crop_border_pixels=2")
 	says(t, 0, predict+" --set input.resize=28 --set input.fit=crop", "your settings apply")

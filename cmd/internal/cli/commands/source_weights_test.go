@@ -30,7 +30,7 @@ func TestTrainFromWeights(t *testing.T) {
 	}
 	first, _ := train("first")
 	tuned, shown := train("tuned", "--weights", at("first"))
-	if !strings.Contains(shown, "5 of 5 layers") || *tuned.History[0].TestLoss >= *first.History[0].TestLoss {
+	if !strings.Contains(notesIn(t, at("tuned")), "5 of 5 layers") || *tuned.History[0].TestLoss >= *first.History[0].TestLoss {
 		t.Errorf("%+v after %+v\n%s", tuned.History, first.History, shown)
 	}
 	model, err := os.ReadFile(at("first", rundir.Model))
@@ -73,11 +73,21 @@ func TestWeightsBringTheirNetwork(t *testing.T) {
 	}
 	const train = "train --epochs 1 --threads 1 "
 	says(t, 0, train+"--job job.yaml --data two --resize 6 --fit pad --out run")
+	const dryRun = "job submit --dry-run "
 	for _, from := range []string{"run", "run/" + rundir.Model} {
-		says(t, 0, train+"--data three --weights "+from, "input.resize=6, input.fit=pad", "2 of 2 layers", "2 of 3 classes", "new: a")
+		says(t, 0, dryRun+"--data three --weights "+from, "input.resize=6, input.fit=pad", "2 of 2 layers")
+		says(t, 0, train+"--data three --weights "+from, "2 of 3 classes", "new: a")
 	}
 	says(t, 0, train+"--data three --weights run --resize 7", "1 of 2 layers")
 	says(t, 0, train+"--job job.yaml --data two --weights run", "add --set input.resize=6 --set input.fit=pad")
 	says(t, 0, train+"--data two --resize 28 --out default")
-	says(t, 0, train+"--data two --weights default", "5 of 5 layers")
+	says(t, 0, dryRun+"--data two --weights default", "5 of 5 layers")
+}
+
+// notesIn returns the file with all notes of a run.
+func notesIn(t *testing.T, run string) string {
+	t.Helper()
+	notes, err := os.ReadFile(filepath.Join(run, rundir.Notes))
+	must(t, err)
+	return string(notes)
 }

@@ -54,5 +54,7 @@ func TestWarningsAreRepeatedBesideResults(t *testing.T) {
 			}
 		}
 	}
+	// A caution about the settings travels too, also without a data set.
+	says(t, 0, "job submit --freeze backbone --epochs 1 -o json --addr "+cluster.Addresses(), `"kind": "frozen_random_layers"`, `"weight": "caution", "from_inputs": true`)
 	says(t, 0, "job status run", "doubt. If so, import the set again with `--exclude x`")
 }

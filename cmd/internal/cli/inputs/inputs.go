@@ -25,6 +25,7 @@ import (
 	"convoy/data/fetch"
 	"convoy/data/imagefile"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -39,8 +40,8 @@ import (
 func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	o := source.Opener{
 		PhotoCache: PhotoCache(),
-		Note:       func(text string) { cli.Note(c, text) },
-		Warn:       func(text string) { cli.Warn(c, text) },
+		Notify:     func(n notice.Notice) { cli.Tell(c, n) },
+		Trouble:    func(text string) { cli.Note(c, text) },
 		Progress:   OnMeter(progress.NewStages(c)),
 		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {

@@ -122,7 +122,7 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 			return nil, err
 		}
 		j.Close()
-		opener.Note, opener.Warn = nil, nil // the others would repeat them
+		opener.Notify = nil // the others would repeat them
 		if err := scaling.CheckRecipe(j.Recipe); err != nil {
 			return nil, failure.Usagef("%s: %w", platform.Quote(cmp.Or(arg, j.File.Name)), err)
 		}

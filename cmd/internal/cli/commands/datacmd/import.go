@@ -19,6 +19,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -136,7 +137,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}
 	out := cli.Printer{To: c.OutOrStdout(), Err: printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)}
-	out.Printf("%s", runs.Remarks("", runs.Warned(result.Warnings)))
+	out.Printf("%s", runs.Remarks("", runs.Warned(core.CautionsOf(done.Warnings))))
 	return out.Err
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -27,7 +26,7 @@ type DryRunJSON struct {
 }
 
 func dryRunOf(j source.Job) DryRunJSON {
-	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), inputs.Lines(j.Set.Warnings)}
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
 }
 
 // printDryRun prints what would be submitted. The text is itself a job file: origins, data and

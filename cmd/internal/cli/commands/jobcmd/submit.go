@@ -30,6 +30,7 @@ type submitFlags struct {
 	output           cli.Output
 	reporters        follow.Reporters
 	dryRun, watching bool
+	notes            *cli.Briefing // set by opener
 }
 
 // attach adds the flags to a command that has its RunE.
@@ -114,9 +115,11 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		f.watching = true
 	}
 	in, err := f.opener(c, r).Job(c.Context(), file)
+	defer f.notes.Close()
 	if err != nil {
 		return err
 	}
+	f.notes.Print(allNotes)
 	if f.dryRun {
 		return printDryRun(c.OutOrStdout(), f.output, in)
 	}
@@ -150,12 +153,15 @@ func fetchModel(c *cobra.Command, cl *client.Client, r job.Recipe, id string, mo
 	return err
 }
 
-// opener returns the opener of jobs for a cluster, which can name its data sets.
+// allNotes says how to see all notes of a job for a cluster.
+const allNotes = "--dry-run shows all"
+
+// opener returns the opener of jobs for a cluster, which can name its data sets. Close f.notes afterwards.
 func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) source.Opener {
 	o := inputs.Opener(c, r)
-	o.ClusterData = true
-	if f.dryRun {
-		o.Detail = o.Note
+	o.ClusterData, f.notes = true, cli.NewBriefing(c)
+	if !f.dryRun {
+		o.Notify = f.notes.Tell
 	}
 	return o
 }
@@ -165,6 +171,9 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
 		cli.Warn(c, WorkerWarnings(in.File, in.Recipe, fleet)...)
+	}
+	if !f.watching {
+		f.foresee(in)
 	}
 	about := runs.AboutSet(in.Set)
 	notes.Printf("data %s\n", about)
@@ -194,11 +203,18 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 	return err
 }
 
-// repeatWarnings prints the warnings about a job's data again if its status lacks them, because
+// foresee prints the cautions that are known before the training, for a command that ends without a result.
+func (f *submitFlags) foresee(in source.Job) {
+	for _, n := range runs.Foreseen(in.File, in.Recipe, in.Set) {
+		f.notes.Tell(n)
+	}
+}
+
+// repeatWarnings prints the cautions about a job's inputs again if its status lacks them, because
 // coordinators of earlier releases do not keep them.
 func repeatWarnings(c *cobra.Command, in source.Job, s *api.JobStatus) {
-	if len(s.GetDataWarnings()) == 0 {
-		cli.Warn(c, inputs.Lines(in.Set.Warnings)...)
+	if len(runs.FactsOfJob(s).Warnings) == 0 {
+		cli.Tell(c, in.AllCautions()...)
 	}
 }
 
@@ -212,7 +228,7 @@ func WorkerWarnings(file job.File, r job.Recipe, s *api.ClusterStatus) []string 
 	for _, w := range s.GetWorkers() {
 		cores = max(cores, int(w.GetThreads()))
 	}
-	all := file.Warnings(n)
+	all := file.WorkerWarnings(n)
 	if warning := advice.ForMachines(file, r, n, cores); warning != "" {
 		all = append(all, warning)
 	}

@@ -57,9 +57,11 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 				return err
 			}
 			sweep, err := f.opener(c, r).Sweep(c.Context(), file)
+			defer f.notes.Close()
 			if err != nil {
 				return err
 			}
+			f.notes.Print(allNotes)
 			if f.dryRun {
 				return printTrials(c.OutOrStdout(), f.output, sweep)
 			}
@@ -75,11 +77,14 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 
 func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep source.Sweep) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
+	if err == nil && !f.watching {
+		f.foresee(sweep.Jobs[0])
+	}
 	switch {
 	case err != nil:
 		return err
 	case f.watching:
-		if i := slices.IndexFunc(sweep.Jobs, func(j source.Job) bool { return len(j.Set.Warnings) > 0 }); i >= 0 {
+		if i := slices.IndexFunc(sweep.Jobs, func(j source.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
 			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
 			defer repeatWarnings(c, sweep.Jobs[i], trial)
 		}

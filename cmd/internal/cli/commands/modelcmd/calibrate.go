@@ -21,7 +21,6 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
-	"convoy/internal/text"
 	"convoy/kernels"
 )
 
@@ -111,7 +110,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		if err := file.Write(content); err != nil {
 			return err
 		}
-		note(c, notes...)
+		cli.Tell(c, notes...)
 		r.File, r.Bytes = file.Path, len(content)
 		if err := f.out.Show(c, r, r.print); err != nil || outfile.IsStream(c, file.Path) {
 			return err
@@ -170,7 +169,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subj
 	} else if err != nil {
 		return r, err
 	}
-	r.Cautions = append(r.Cautions, s.warnings(c, t)...)
+	r.Cautions = runs.GravestFirst(append(r.Cautions, s.warnings(c, t)...))
 	var fit inspect.Calibrated
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
 		why, err := s.findThresholds(c, t, pool)
@@ -181,13 +180,15 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subj
 		defer meter.Close()
 		o.Progress = meter.Count
 		fit, err = t.Calibrate(c.Context(), pool, s.set, o)
-		fit.Notes = append(fit.Notes, text.If(t.LacksThresholds(), why))
+		if t.LacksThresholds() {
+			fit.Notes.Add(why)
+		}
 		return err
 	})
 	if err != nil {
 		return r, err
 	}
-	note(c, fit.Notes...)
+	cli.Tell(c, fit.Notes...)
 	warnAbout(c, fit)
 	r.Data, r.Split, r.Examples, r.whole = m.Name, o.Split, fit.FittedOn.Count, m.Train+m.Val == 0
 	r.Before, r.After, r.scored = errorOf(fit.Before), errorOf(fit.After), fit.Scored

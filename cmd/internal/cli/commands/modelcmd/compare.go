@@ -158,11 +158,11 @@ func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (repor
 	ofOld, ofNew := setNotes(older.set), setNotes(newer.set)
 	for _, n := range ofOld {
 		if !slices.Contains(ofNew, n) {
-			note(c, "old model: "+n)
+			note(c, "old model: "+n.String())
 		}
 	}
 	for _, n := range ofNew {
-		note(c, text.If(!slices.Contains(ofOld, n), "new model: ")+n)
+		note(c, text.If(!slices.Contains(ofOld, n), "new model: ")+n.String())
 	}
 	if r.images, err = chooseImages(c, older, newer); err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 	meter := m.meter(c)
 	m.answers, err = m.network.Answer(c.Context(), pool, m.set, images, meter.Count)
 	meter.Close()
-	for _, n := range append(m.answers.Notes, thresholds, text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
+	for _, n := range append(m.answers.Notes.Lines(), thresholds.String(), text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
 		if n != "" {
 			note(c, m.role+" model: "+n)
 		}

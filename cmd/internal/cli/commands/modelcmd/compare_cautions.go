@@ -30,7 +30,7 @@ func (r compared) qualify(c *cobra.Command) (cautions []runs.Caution) {
 		}
 		cautions = append(cautions, caution)
 	}
-	return cautions
+	return runs.GravestFirst(cautions)
 }
 
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
@@ -46,7 +47,7 @@ func chooseImages(c *cobra.Command, older, newer *contender) (images comparedIma
 	if images.groups, err = core.GroupsOf(set); err != nil {
 		return images, err
 	}
-	note(c, images.groups.Notes...)
+	cli.Tell(c, images.groups.Notes...)
 	if err := images.choose(older, newer); err != nil {
 		return images, err
 	}

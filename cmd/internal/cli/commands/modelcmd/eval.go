@@ -17,6 +17,7 @@ import (
 	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/formats/picture"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/job/card"
@@ -215,7 +216,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 			r.split = inspect.All
 		}
 	}
-	var thresholds string
+	var thresholds notice.Notice
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
 		if thresholds, err = s.findThresholds(c, t, pool); err != nil {
 			return err

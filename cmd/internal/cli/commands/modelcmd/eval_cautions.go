@@ -10,30 +10,29 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/inspect/crossval"
-	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 )
 
-// qualify prints the notes of an evaluation, and returns its cautions. thresholds is a note, or "".
-func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds string) ([]runs.Caution, error) {
+// qualify prints the notes of an evaluation, and returns its cautions. thresholds may be a note.
+func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds notice.Notice) ([]runs.Caution, error) {
 	t := r.network
 	own := t.TrainedOn(r.data)
 	switch {
 	case !own:
-		note(c, setNotes(s.set)...)
+		cli.Tell(c, setNotes(s.set)...)
 	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
 		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
 	}
 	if own && f.mistakes > 0 && (r.split == inspect.All || r.split == data.Train) {
 		note(c, "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: "+findWrongLabels(t.Recipe))
 	}
-	note(c, append(lists.Where(r.Notes, func(n string) bool { return n != r.Unknown.Note }), thresholds)...)
+	cli.Tell(c, append(r.Notes.Without(inspect.NoteUnknownClasses), thresholds)...)
 	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
 		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
@@ -51,11 +50,12 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 }
 
 // setNotes returns the notes of another set than the network's own, except those that a caution repeats.
-func setNotes(set *data.Set) (notes []string) {
-	for _, n := range set.Notes {
-		if !slices.ContainsFunc(set.LeftOut, func(l core.LeftOut) bool { return l.Repeats(n) }) {
-			notes = append(notes, strings.Replace(n, ": "+data.KeepShape, ", as in training", 1)) // the network, not a flag, decides
+func setNotes(set *data.Set) (notes notice.List) {
+	for _, n := range core.NotesOf(set).Without(core.LeftOutReasons(set)...) {
+		if n.Remedy == data.KeepShape { // the network, not a flag, decides
+			n.Text, n.Remedy = n.Text+", as in training", ""
 		}
+		notes.Add(n)
 	}
 	return notes
 }
@@ -87,7 +87,7 @@ func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
 	if len(s.set.Warnings) == 0 && s.run != nil && t.TrainedOn(s.set.Manifest) {
 		return s.cautions(c, runs.Caution.IsWarning)
 	}
-	return runs.Warned(inputs.Lines(s.set.Warnings))
+	return runs.Warned(core.CautionsOf(s.set.Warnings))
 }
 
 // cautions returns those of the run's cautions that are wanted.

@@ -107,7 +107,7 @@ func (f *networkFlags) groups(c *cobra.Command, t *inspect.Trained, s subject) (
 		note(c, "the figures of whole groups are left out: "+err.Error())
 		return core.Groups{}, true
 	}
-	note(c, groups.Notes...)
+	cli.Tell(c, groups.Notes...)
 	return groups, lost
 }
 

@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/inspect"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -65,7 +66,7 @@ data. A graph of two classes with a decision threshold has the output "labels".`
 }
 
 // An exporter writes a network. It returns the number of bytes, and notes for the user.
-type exporter func(*inspect.Trained) (bytes int, notes []string, err error)
+type exporter func(*inspect.Trained) (bytes int, notes notice.List, err error)
 
 func (f *exportFlags) run(c *cobra.Command, name string) error {
 	claim := f.claimFile
@@ -85,7 +86,7 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 		if err != nil {
 			return err
 		}
-		if err := cli.PrintNotes(c.ErrOrStderr(), notes); err != nil {
+		if err := cli.PrintNotes(c.ErrOrStderr(), notes.Lines()); err != nil {
 			return err
 		}
 		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, s.calibrated}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
@@ -119,7 +120,7 @@ func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, e
 		return nil, err
 	}
 	file, err := outfile.Claim(c, f.out.Path, outfile.Export, inputs...)
-	return func(t *inspect.Trained) (_ int, notes []string, err error) {
+	return func(t *inspect.Trained) (_ int, notes notice.List, err error) {
 		var content []byte
 		if f.preprocessing {
 			content, notes, err = t.ExportWithPreprocessing()
@@ -142,7 +143,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 		return nil, err
 	}
 	folder, err := outfile.ClaimFolder(c, f.out.Path, outfile.ExportFolder, inputs...)
-	return func(t *inspect.Trained) (bytes int, _ []string, _ error) {
+	return func(t *inspect.Trained) (bytes int, _ notice.List, _ error) {
 		made, err := pretrained.Export(t, f.format)
 		if err != nil {
 			return 0, nil, failure.Usage(err)

@@ -25,6 +25,7 @@ import (
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
@@ -234,20 +235,20 @@ func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run
 // set was used, and finds the thresholds.
 func (s subject) prepare(c *cobra.Command, t *inspect.Trained, threads int) error {
 	if s.set != nil {
-		note(c, t.NamingNote(s.set.Manifest))
+		cli.Tell(c, t.NamingNote(s.set.Manifest))
 	}
 	return cli.WithPool(threads, func(pool *kernels.Pool) error {
 		why, err := s.findThresholds(c, t, pool)
-		note(c, why)
+		cli.Tell(c, why)
 		return err
 	})
 }
 
 // findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
 // none, it returns a note.
-func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (string, error) {
+func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (notice.Notice, error) {
 	if !t.LacksThresholds() {
-		return "", nil
+		return notice.Notice{}, nil
 	}
 	if s.run != nil {
 		_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones

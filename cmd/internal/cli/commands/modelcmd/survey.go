@@ -181,7 +181,7 @@ func (t *tally) conclude() {
 	if t.light > fewImages && t.model.lightHint != "" {
 		warn(t.c, "%d of %d images are light at their borders, %s", t.light, t.read, t.model.lightHint)
 	}
-	note(t.c, t.converters.Note())
+	note(t.c, t.converters.Note().String())
 	for _, kind := range slices.Sorted(maps.Keys(t.lost)) {
 		files := t.lost[kind]
 		warn(t.c, "in %s%s, %v", text.If(t.read > 1, fmt.Sprintf("%d of %d images, such as ", files.count, t.read)), files.first, kind)

@@ -65,7 +65,7 @@ func jobCommand(use string, run func(*cobra.Command, []string, *inputs.Job, sour
 		RunE: func(c *cobra.Command, args []string) error {
 			o := inputs.Opener(c, &cluster)
 			o.ClusterData = submits
-			o.Note, o.Warn = func(string) {}, nil // the job itself has them again
+			o.Notify, o.Trouble = nil, nil // the job itself has them again
 			return run(c, args, &j, o)
 		},
 	}

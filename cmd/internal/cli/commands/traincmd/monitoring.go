@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/coordinator"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -32,12 +34,14 @@ type monitoring struct {
 	reporters follow.Reporters
 	share     sharing
 
-	c       *cobra.Command
-	meter   *progress.Stages
-	showing sync.Mutex // guards meter and steps, which notes about other machines interrupt
-	steps   progress.Progress
-	trials  *follow.Trials // of a sweep; it is also steps
-	dir     string         // of the run or the sweep, once it has started
+	c        *cobra.Command
+	meter    *progress.Stages
+	notes    *cli.Briefing
+	showing  sync.Mutex // guards meter and steps, which notes about other machines interrupt
+	steps    progress.Progress
+	trials   *follow.Trials // of a sweep; it is also steps
+	saidData bool           // the line about the data was printed
+	dir      string         // of the run or the sweep, once it has started
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -70,10 +74,12 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Events, o.Around = m.show, m.around
+	m.notes = cli.NewBriefing(c)
+	o.Events, o.Notices, o.Around = m.show, m.tell, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
 	withoutPage := func() {
 		m.meter.Close()
+		m.notes.Close()
 		stopProbes()
 	}
 	if !m.web && !m.http.Fixed() {
@@ -138,6 +144,7 @@ func (m *monitoring) show(event train.Event) {
 		job := e.Status.GetJob()
 		if !parent.Draws() {
 			m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+			m.saidData = true
 		}
 		if !quiet {
 			m.steps = progress.Patient(progress.New(stderr))
@@ -161,8 +168,16 @@ func (m *monitoring) show(event train.Event) {
 	}
 }
 
-// begin notes the run's folder. A distributed run may start several times.
+func (m *monitoring) tell(n train.Notice) {
+	m.showing.Lock()
+	defer m.showing.Unlock()
+	m.meter.Close()
+	m.notes.Tell(n)
+}
+
+// begin prints the notes, and records the run's folder. A distributed run may start several times.
 func (m *monitoring) begin(dir string) {
+	m.notes.Print("see " + filepath.Join(dir, rundir.Notes))
 	if m.dir == "" {
 		m.dir = dir
 		m.reporters.Within(dir)

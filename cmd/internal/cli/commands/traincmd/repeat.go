@@ -97,7 +97,7 @@ func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (boo
 // differences completes the request as for a new run, and compares that with the folder's record.
 func (r request) differences(ctx context.Context, c *cobra.Command, dir string) ([]string, error) {
 	opener := inputs.Opener(c, nil)
-	opener.Scratch, opener.Note, opener.Warn = dir, func(string) {}, nil
+	opener.Scratch, opener.Notify, opener.Trouble = dir, nil, nil
 	switch isSweep := rundir.IsSweep(dir); {
 	case r.file != nil && !isSweep:
 		recorded, err := source.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)

@@ -27,7 +27,8 @@ import (
 	"convoy/train/source"
 )
 
-func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advice.Step) error {
+// printResult leaves out the line about the data if that stands above it already.
+func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advice.Step, saidData bool) error {
 	w := c.OutOrStdout()
 	if o == cli.JSON {
 		noteCautions(c, res.Cautions)
@@ -46,7 +47,11 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 	if n := len(res.History); n > 0 {
 		trainLoss = res.History[n-1].TrainLoss // as in the table above
 	}
-	rows := slices.Concat([][]string{{"data", res.DataJSON.String()}}, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
+	var rows [][]string
+	if !saidData {
+		rows = [][]string{{"data", res.DataJSON.String()}}
+	}
+	rows = slices.Concat(rows, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 		{"digest", res.Digest},
@@ -71,11 +76,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 // noteCautions tells the person whose JSON goes to a file or a program.
 func noteCautions(c *cobra.Command, cautions []runs.Caution) {
 	for _, caution := range cautions {
-		if caution.IsWarning() {
-			cli.Warn(c, caution.Text)
-		} else {
-			cli.Note(c, caution.Text)
-		}
+		_ = layout.Printf(c.ErrOrStderr(), "%s%s\n", cmp.Or(caution.Label(), "caution: "), caution.Text) // the JSON has it too
 	}
 }
 

@@ -205,7 +205,7 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
-	return printResult(c, f.output, result, f.moreEffort(result))
+	return printResult(c, f.output, result, f.moreEffort(result), f.monitor.saidData && cli.OneStream(c))
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {

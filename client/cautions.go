@@ -1,0 +1,47 @@
+package client
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"convoy/api"
+	"convoy/client/internal/setfacts"
+	"convoy/data/core"
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/job/reading"
+)
+
+// factsOf returns what travels with a job about its data set, which may be nil, and its other cautions.
+// lines has all cautions again, as earlier releases read them.
+func factsOf(set *core.Set, others notice.List) (facts *api.Copies, lines []string) {
+	facts, cautions := setfacts.Of(set), cautionsOf(set, others)
+	if len(cautions) > 0 {
+		facts = cmp.Or(facts, &api.Copies{})
+		facts.Cautions = setfacts.Messages(cautions)
+	}
+	return facts, cautions.Lines()
+}
+
+// cautionsOf returns the warnings of a set and the cautions among others. It shortens them to what a job may have.
+func cautionsOf(set *core.Set, others notice.List) (cautions notice.List) {
+	all := lists.Map(others.Cautions().Unique(), func(n notice.Notice) core.Warning { return reading.WarningOf(n) })
+	if set != nil {
+		all = slices.Concat(set.Warnings, all)
+	}
+	const cut = "…"
+	for _, w := range all {
+		n := w.NoticeForJob()
+		room := max(0, api.MaxDataWarningBytes/len(all)-len(n.Name+cut+"\n"))
+		for len(n.String()) > room && len(w.Choices) > 0 { // half a flag would be wrong advice
+			w.Choices = w.Choices[:len(w.Choices)-1]
+			n = w.NoticeForJob()
+		}
+		if len(n.String()) > room {
+			n.Text, n.Remedy = strings.ToValidUTF8(n.Text[:min(room, len(n.Text))], "")+cut, ""
+		}
+		cautions.Add(n)
+	}
+	return cautions
+}

@@ -1,0 +1,37 @@
+package train
+
+import (
+	"path/filepath"
+
+	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
+)
+
+// A Notice is what was found or decided about a job's data, weights or settings. It has a stable Name, a
+// Weight, a Text and perhaps a Remedy, and its String is one line. The weights are "detail", "note", "caution"
+// and "grave". The cautions of the result repeat those of the last two.
+type Notice = notice.Notice
+
+// tell passes a notice on, unless the session has done that before.
+func (s *session) tell(n Notice) {
+	if n.Text == "" || !s.seen.First(n) {
+		return
+	}
+	s.told.Add(n)
+	switch {
+	case s.Notices != nil:
+		s.emitting.Lock()
+		defer s.emitting.Unlock()
+		s.Notices(n)
+	case n.Weight.IsCaution():
+		s.emit(Warning(n.String()))
+	case n.Weight == notice.Note:
+		s.emit(Note(n.String()))
+	}
+}
+
+// keepNotices writes all that was told into the folder, the gravest first.
+func (s *session) keepNotices() error {
+	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Notes), s.told.Sorted())
+}
