@@ -161,7 +161,7 @@ func TestLaterCorrectionsLeaveTheManifestAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	amended, err := core.Amended(t.Context(), set, "", []*corrections.Table{table})
+	amended, err := core.Amended(t.Context(), set, "", []*corrections.Table{table}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/train/source"
 )
 
 // CrossValidation is the pooled result of a Summary with data.folds. It has Folds, Examples, Accuracy
@@ -96,9 +97,10 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 		return s, err
 	}
 	r.emit(Progress{predicting, "folds", int64(h.Folds), int64(h.Folds)})
+	open, _ := source.Unconfirmed(c.life, s.GetJobFile(), h.Predictions().Suspects())
 	content, err := json.Marshal(h)
 	if err == nil {
-		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), runs.WriteSuspects(c.life, c.Client, s, h, r.Dir))
+		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), runs.WriteSuspects(c.life, c.Client, s, h, open, r.Dir))
 	}
 	if err != nil {
 		return nil, err
@@ -107,5 +109,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	if model != nil && err == nil {
 		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o666)
 	}
-	return runs.WithFolds(s, h), err
+	s = runs.WithFolds(s, h)
+	s.CrossValidation.Suspects = uint32(len(open))
+	return s, err
 }

@@ -14,9 +14,9 @@ import (
 	"convoy/job"
 )
 
-// WriteSuspects writes the table and the picture of a job's suspect labels into dir. If the examples
+// WriteSuspects writes the table and the picture of some of a job's suspects into dir. If the examples
 // have files and classes, it also writes the table of all labels.
-func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.HeldOut, dir string) error {
+func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.HeldOut, suspects []crossval.Suspect, dir string) error {
 	r, _ := CrossValidated(s)
 	set, err := SetOf(ctx, from, r.Data)
 	if err != nil {
@@ -26,8 +26,7 @@ func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.
 	if err != nil {
 		return err
 	}
-	p := h.Predictions()
-	if err := p.WriteSuspects(dir, p.Suspects(), TrainingImages(set)); err != nil || all == nil {
+	if err := h.Predictions().WriteSuspects(dir, suspects, TrainingImages(set)); err != nil || all == nil {
 		return err
 	}
 	f, _ := job.Parse([]byte(s.JobFile), s.Job) // without it, the usual separator serves

@@ -27,7 +27,8 @@ const Excluded = amend.Excluded
 
 // Amended returns a view of a run's own set that obeys today's tables. recorded has the corrections that
 // the run has applied. They stay unless a row changes them, because the set has lost the labels before.
-func Amended(ctx context.Context, s *Set, recorded string, tables []*corrections.Table) (*Set, error) {
+// photos has the files in the set's folder, and may be nil.
+func Amended(ctx context.Context, s *Set, recorded string, tables []*corrections.Table, photos *corrections.Photos) (*Set, error) {
 	view := *s
 	view.Corrected = recorded
 	if files, err := s.Files(Train); err != nil || files == nil || tables == nil {
@@ -37,15 +38,15 @@ func Amended(ctx context.Context, s *Set, recorded string, tables []*corrections
 	if err != nil {
 		return nil, err
 	}
-	r, err := amend.Apply(before, amend.Options{Tables: func() ([]*corrections.Table, error) { return tables, nil }, Whole: true})
-	if err != nil || r.Corrected == "" {
-		return &view, err
-	}
-	later, _ := corrections.ParseRecord(r.Corrected) // Apply has written it
 	all, err := corrections.ParseRecord(recorded)
 	if err != nil {
 		return nil, err
 	}
+	r, err := amend.Apply(ctx, before, amend.Options{Tables: func() ([]*corrections.Table, error) { return tables, nil }, Whole: true, Photos: photos, Earlier: all})
+	if err != nil || r.Corrected == "" {
+		return &view, err
+	}
+	later, _ := corrections.ParseRecord(r.Corrected) // Apply has written it
 	maps.Copy(all, later)
 	a := &amendments{s.Manifest, map[int]int{}}
 	a.manifest.ClassNames, a.manifest.LabelSets = slices.Clip(a.manifest.ClassNames), slices.Clip(a.manifest.LabelSets)

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"convoy/data/internal/amend"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/text/printable"
 )
 
 // Corrected applies corrections to a set that has shards already, such as an imported one. Its splits stay
@@ -30,7 +33,7 @@ func Corrected(ctx context.Context, s *Set, dir string, o Options) (_ *Set, err 
 	if err != nil {
 		return nil, err
 	}
-	r, err := amend.Apply(before, amend.Options{
+	r, err := amend.Apply(ctx, before, amend.Options{
 		Tables: func() ([]*corrections.Table, error) { return tables, unreadable }, Recorded: o.Corrected, Whole: o.Whole,
 	})
 	if err != nil {
@@ -50,7 +53,15 @@ func Corrected(ctx context.Context, s *Set, dir string, o Options) (_ *Set, err 
 	if err != nil {
 		return nil, err
 	}
-	return grouped.relabelled(ctx, r, o.Progress)
+	grouped.LeftOut = slices.Concat(grouped.LeftOut, dataset.LeftOutExcluded(r.Corrected))
+	corrected, err := grouped.relabelled(ctx, correction{r.Corrected, r.Classes, r.Classes}, o.Progress)
+	if err != nil {
+		return nil, err
+	}
+	if o.Whole || !corrections.IsAfterSplit(r.Corrected) {
+		corrected.uncorrected = nil
+	}
+	return corrected.open(ctx, dataset.SmallBytes())
 }
 
 // labelsOf returns the labels of all splits, in the order of dataset.Splits.
@@ -79,33 +90,98 @@ func labelsOf(ctx context.Context, s *Set) (amend.Labels, error) {
 	return l, nil
 }
 
-// relabelled makes new shards with the labels of r.
-func (s *Set) relabelled(ctx context.Context, r amend.Result, p Progress) (*Set, error) {
+// A correction is what corrections have done to a set.
+type correction struct {
+	record  string
+	classes []string // afterwards
+	names   []string // as in dataset.Set.ClassNames
+}
+
+// correctionOf takes the result of the corrections.
+func correctionOf(after dataset.Set, record string) correction {
+	return correction{record, classesOf(after), after.ClassNames}
+}
+
+// classesOf returns the names of a set's classes, or else their numbers.
+func classesOf(files dataset.Set) []string {
+	return Manifest{Classes: files.Classes, ClassNames: files.ClassNames}.NamesOfClasses()
+}
+
+// emptiedSplit is the error for corrections that exclude all images of a split.
+type emptiedSplit string
+
+func (e emptiedSplit) Error() string {
+	return fmt.Sprintf("the corrections leave out the whole %s split: keep some of its images", string(e))
+}
+
+// apply returns d with the corrected labels, and without the excluded examples. The others keep their split and order.
+func (c correction) apply(d split.Divider) (split.Divider, error) {
+	record, err := corrections.ParseRecord(c.record)
+	if err != nil {
+		return d, err
+	}
+	files, counts := &d.Files, d.Files.Counts()
+	after := amend.Repeat(amend.Labels{
+		Classes: classesOf(*files), Targets: files.Targets, Files: split.AllFiles(*files),
+		Of: lists.Map(slices.Concat(files.Train.Labels, files.Val.Labels, files.Test.Labels), func(label int32) int { return int(label) }),
+	}, record, c.classes)
+	d.Hashes, d.Roles = nil, maps.Clone(d.Roles)
+	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
+		name := dataset.Splits[k]
+		labels := after.Of[counts.Start(name):][:e.Len()]
+		kept := indexes(len(labels), func(i int) bool { return labels[i] != amend.Excluded })
+		if len(kept) == 0 && e.Len() > 0 {
+			return d, emptiedSplit(name)
+		}
+		*e = split.Selected(*e, kept)
+		e.Labels = lists.Map(kept, func(i int) int32 { return int32(labels[i]) })
+		if roles := d.Roles[name]; roles != nil {
+			d.Roles[name] = lists.Map(kept, func(i int) split.Role { return roles[i] })
+		}
+	}
+	files.Classes, files.ClassNames, files.Targets, files.Corrected = len(c.classes), c.names, after.Targets, c.record
+	files.Notes = append(slices.Clip(files.Notes), warnOfUntrained(*files)...)
+	return d, nil
+}
+
+// indexes returns those below n of which something is true.
+func indexes(n int, is func(i int) bool) (found []int) {
+	for i := range n {
+		if is(i) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// warnOfUntrained names the classes that have only held-out images.
+func warnOfUntrained(files dataset.Set) notice.List {
+	train, val, test := split.ClassSizes(files, Train), split.ClassSizes(files, Val), split.ClassSizes(files, Test)
+	untrained := indexes(files.Classes, func(class int) bool { return train[class] == 0 && val[class]+test[class] > 0 })
+	if untrained == nil || files.Train.Len() == 0 {
+		return nil
+	}
+	names := classesOf(files)
+	return notice.List{notice.Cautionf("untrained_classes", "the corrections leave only held-out images of %s, which the network cannot learn",
+		lists.First(lists.Map(untrained, func(class int) string { return printable.Text(names[class]) }), 5)).Advise("add images, or correct those too")}
+}
+
+// relabelled returns what makes the shards of s with a correction. The set that it opens replaces s.
+func (s *Set) relabelled(ctx context.Context, c correction, p Progress) (sharder, error) {
 	m := s.Manifest
 	advance := begin(p, StageLabels, m.counts().All())
 	files, err := s.asFiles(ctx, func(string, []byte) { advance(1) })
 	if err != nil {
-		return nil, err
+		return sharder{}, err
 	}
-	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
-		var kept []int
-		for i, label := range r.Of[m.counts().Start(dataset.Splits[k]):][:e.Len()] {
-			e.Labels[i] = int32(label)
-			if label != amend.Excluded {
-				kept = append(kept, i)
-			}
-		}
-		if len(kept) == 0 && e.Len() > 0 {
-			return nil, fmt.Errorf("the corrections leave out the whole %s split: keep some of its images", dataset.Splits[k])
-		}
-		*e = split.Selected(*e, kept)
-	}
-	files.Classes, files.ClassNames, files.Targets, files.Corrected = len(r.Classes), r.Classes, r.Targets, r.Corrected
-	files.LeftOut = slices.Concat(files.LeftOut, dataset.LeftOutExcluded(r.Corrected))
-	m.setTargets(files)
-	corrected, err := newSharder(ctx, m, split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped}, p)
+	d, err := c.apply(split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped, Roles: s.roles})
 	if err != nil {
-		return nil, err
+		return sharder{}, err
 	}
-	return corrected.open(ctx, dataset.SmallBytes())
+	m.setTargets(d.Files)
+	corrected, err := newSharder(ctx, m, d, p)
+	lent := *s
+	lent.close = nil
+	corrected.uncorrected = func(context.Context) (*Set, error) { return &lent, nil }
+	return corrected, err
 }

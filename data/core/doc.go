@@ -13,7 +13,8 @@
 //   - import.go writes the manifest and the shards, and warnings.go keeps the warnings about the
 //     set's files with them. Large image files go into packs instead (packs.go).
 //   - notices.go keeps what the user is told about a set.
-//   - amended.go applies later corrections to a run's own set.
+//   - uncorrected.go divides a set as it is without its corrections, and corrected.go applies those.
+//     amended.go applies later ones to a run's own set.
 //   - order.go says which examples a step has. If the set does not fit into memory, lazy.go loads
 //     shards as they are needed.
 //   - prepare.go decodes, augments, resizes and normalises an example. With input.fit, it first

@@ -51,7 +51,8 @@ func (m Manifest) checkFolds() error {
 
 // InFolds returns the set with its labelled training examples dealt into o.Folds folds. They are
 // stratified, and keep the given groups together. So they do near-duplicates, unless
-// o.IgnoreDuplicates. The shards do not change. The result replaces s.
+// o.IgnoreDuplicates. The shards do not change. A set from files must have been opened with o.Folds. The result
+// replaces s.
 func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 	m, n := s.Manifest, s.Manifest.Labelled()
 	if m.Folds == o.Folds && m.FoldOf != nil {
@@ -82,7 +83,10 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 		return nil, err
 	}
 	labelled.Train.Labels = labels[:n]
-	if m.FoldOf, err = split.Folds(labelled, first, o.Folds); err != nil {
+	if m.FoldOf, err = s.uncorrectedFolds(ctx, first, o); m.FoldOf == nil && err == nil {
+		m.FoldOf, err = split.Folds(labelled, first, o.Folds)
+	}
+	if err != nil {
 		return nil, err
 	}
 	m.Folds, m.GroupOf = o.Folds, first

@@ -103,6 +103,7 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 	if len(seen) == 0 {
 		return &after, nil
 	}
+	after.uncorrected = s.uncorrected.then(func(ctx context.Context, u *Set) (*Set, error) { return u.After(ctx, seen, p) })
 	s = Labelled(s)
 	present, err := s.named(ctx, p)
 	if err != nil {

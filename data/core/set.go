@@ -63,19 +63,20 @@ type Set struct {
 	// examples that lack channels, pages or frames of their files.
 	LeftOut []LeftOut
 
-	spent      Duplicates                // see SpentClasses
-	coding     coding.Files              // see CodingOf
-	groupings  []split.Grouping          // all given, or all suspected
-	grouped    bool                      // the options' groups are among them
-	findGroups groupFinder               // replaces groupings after Options.Whole; see GroupsOf
-	notes      notice.List               // the records of Notes; see Tell
-	roles      map[string][]split.Role   // of each split; nil except after After
-	amendments *amendments               // may be nil
-	testFolder string                    // folder with the test examples, if they came from one
-	names      func() (fileNames, error) // may be nil
-	labels     map[string][]int32        // of each split, if they are known without reading shards
-	numbers    func() ([]float64, error) // reads Manifest.Numbers from the shards, once; may be nil
-	remote     bool                      // its files are in S3
+	spent       Duplicates                // see SpentClasses
+	coding      coding.Files              // see CodingOf
+	groupings   []split.Grouping          // all given, or all suspected
+	grouped     bool                      // the options' groups are among them
+	findGroups  groupFinder               // replaces groupings after Options.Whole; see GroupsOf
+	notes       notice.List               // the records of Notes; see Tell
+	roles       map[string][]split.Role   // of each split; nil except after After
+	uncorrected uncorrectedSet            // nil unless corrections must not change how the set is divided
+	amendments  *amendments               // may be nil
+	testFolder  string                    // folder with the test examples, if they came from one
+	names       func() (fileNames, error) // may be nil
+	labels      map[string][]int32        // of each split, if they are known without reading shards
+	numbers     func() ([]float64, error) // reads Manifest.Numbers from the shards, once; may be nil
+	remote      bool                      // its files are in S3
 	// fitted has each split's dataset.Examples.Fitted while the files of the original photos are open.
 	fitted map[string]func(i int) ([]byte, error)
 	// stored reads a shard without the splits. It may be nil.

@@ -28,7 +28,8 @@ type sharder struct {
 	groupings []split.Grouping
 	roles     map[string][]split.Role
 
-	findGroups groupFinder
+	findGroups  groupFinder
+	uncorrected uncorrectedSet
 }
 
 // A Reader reads the files of one set.
@@ -66,13 +67,14 @@ func openSharder(ctx context.Context, name string, read Reader, o Options) (shar
 	d := o.divider()
 	d.Files = files
 	var s sharder
-	if err = o.divide(ctx, &d, &about); err == nil {
+	uncorrected, err := o.divideUncorrected(ctx, &d, &about)
+	if err == nil {
 		s, err = newSharder(ctx, about, d, o.Progress)
 	}
 	if err != nil {
 		return sharder{}, errors.Join(fmt.Errorf("data set %q: %w", name, err), files.Close())
 	}
-	s.findGroups = o.groupFinder(files)
+	s.findGroups, s.uncorrected = o.groupFinder(files), uncorrected
 	return s, nil
 }
 
@@ -145,6 +147,9 @@ func (s sharder) open(ctx context.Context, memory int64) (set *Set, err error) {
 	if err == nil && s.files.Fit != "" { // another division holds other photos out
 		set.close = s.files.Close
 		set.fitted = map[string]func(int) ([]byte, error){Train: s.files.Train.Fitted, Val: s.files.Val.Fitted, Test: s.files.Test.Fitted}
+	}
+	if err == nil && s.uncorrected != nil { // which reads the files again
+		set.close, set.uncorrected = s.files.Close, s.uncorrected
 	}
 	if err != nil || set.close == nil {
 		err = errors.Join(err, s.files.Close())

@@ -96,6 +96,9 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	case !s.hasAvoidableLeaks():
 		return s, nil
 	}
+	if s.uncorrected != nil {
+		return s.dividedUncorrected(ctx, o)
+	}
 	divided, err := s.dividedAs(ctx, m, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Manifest.Title(), err)

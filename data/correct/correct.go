@@ -11,6 +11,7 @@ import (
 
 	"convoy/data/internal/examples"
 	"convoy/data/internal/tree"
+	"convoy/internal/formats/archivename"
 	"convoy/internal/formats/corrections"
 )
 
@@ -48,6 +49,33 @@ func Place(dir, named string) (corrections.Place, error) {
 		return place, errors.New("the examples are in a temporary file, and have no folder: train with convoy.train, which keeps them")
 	}
 	return place, err
+}
+
+// photos has the Photos of each value of data.dir, so that the web UI reads a file only once.
+var photos sync.Map
+
+// Photos returns the files of the set in dir. It has none of the images in archives, tables and S3.
+func Photos(dir string) *corrections.Photos {
+	known, _ := photos.LoadOrStore(dir, corrections.OnDisk(func(file string) string { return pathOf(dir, file) }))
+	return known.(*corrections.Photos)
+}
+
+// pathOf returns the path of an image's own file, or "".
+func pathOf(dir, file string) string {
+	if FromPython(dir) {
+		list, err := listIn(dir)
+		if err != nil {
+			return ""
+		}
+		return list.Source(file)
+	}
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		if _, packed := archivename.Stem(info.Name()); packed {
+			return ""
+		}
+		dir = filepath.Dir(dir)
+	}
+	return filepath.Join(dir, file)
 }
 
 var errDeleted = errors.New("the file in which Python has listed the examples is not on this machine: give convoy.train the data again")

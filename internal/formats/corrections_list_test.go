@@ -74,7 +74,7 @@ func TestAListSavesTheClassesOfItsFolders(t *testing.T) {
 func saveLabel(t *testing.T, p corrections.Place, file, label string) {
 	t.Helper()
 	err := p.Update(func(table *corrections.Table) error {
-		table.Put(file, corrections.Correction{Labels: []string{label}})
+		table.Put(file, corrections.Correction{Labels: []string{label}}, corrections.Basis{})
 		return nil
 	})
 	if err != nil {

@@ -17,7 +17,7 @@ func TestUpdateRespectsTheUsersFile(t *testing.T) {
 	}
 	calls := 0
 	err = p.Update(func(table *corrections.Table) error {
-		table.Put("clicked.png", corrections.Correction{Exclude: true})
+		table.Put("clicked.png", corrections.Correction{Exclude: true}, corrections.Basis{})
 		if calls++; calls > 1 {
 			return nil
 		}

@@ -24,7 +24,7 @@ func write(t *testing.T, path, content string) {
 func describe(tables ...*corrections.Table) string {
 	var rows []string
 	for _, t := range tables {
-		rows = append(rows, lists.Map(t.Rows(), func(r corrections.Row) string { return fmt.Sprint(r.File, r.Labels, r.Exclude) })...)
+		rows = append(rows, lists.Map(t.Rows(), func(r *corrections.Row) string { return fmt.Sprint(r.File, r.Labels, r.Exclude) })...)
 	}
 	return strings.Join(rows, "; ")
 }
@@ -47,16 +47,38 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 
 func TestMistakesInTables(t *testing.T) {
 	for content, want := range map[string]string{
-		"a.png,cat\n":                          "begin it with `file,label,exclude`",
-		"file,label\na.png,cat,dog\n":          "row 2 has more cells",
-		"file,label\n,cat\n":                   "row 2 names no file",
-		"file,label\na.png,\"cat\n":            "row 2 has a misplaced quotation mark",
-		"file,label,exclude\na.png,cat,hm\n":   `row 2 has "hm" in the column exclude`,
-		"file,label\na.png,cat\n./a.png,dog\n": "rows 2 and 3 correct a.png in different ways",
+		"a.png,cat\n":                                   "begin it with `file,label,exclude`",
+		"file,label\na.png,cat,dog\n":                   "row 2 has more cells",
+		"file,label,size_and_sha256\na.png,cat,12:ab\n": "empty that cell",
+		"file,label\n,cat\n":                            "row 2 names no file",
+		"file,label\na.png,\"cat\n":                     "row 2 has a misplaced quotation mark",
+		"file,label,exclude\na.png,cat,hm\n":            `row 2 has "hm" in the column exclude`,
+		"file,label\na.png,cat\n./a.png,dog\n":          "rows 2 and 3 correct a.png in different ways",
 	} {
 		if _, err := corrections.Parse(strings.NewReader(content), "fix.csv", corrections.Scope{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", content, err, want)
 		}
+	}
+}
+
+func TestShortRowsUnderManyHeadingsStayShort(t *testing.T) {
+	content := "file,label" + strings.Repeat(",", 16_000) + "\n"
+	for i := range 1000 {
+		content += fmt.Sprintf("%d.png,cat\n", i)
+	}
+	place, err := corrections.Of(t.TempDir(), "")
+	write(t, place.Path, content)
+	err = errors.Join(err, place.Update(func(table *corrections.Table) error {
+		table.Put("7.png", corrections.Correction{Exclude: true}, corrections.Basis{})
+		return nil
+	}))
+	table, unreadable := place.Read()
+	if err != nil || unreadable != nil {
+		t.Fatal(err, unreadable)
+	}
+	written, _ := os.ReadFile(place.Path)
+	if row, _ := table.Of("7.png"); !row.Exclude || len(table.Rows()) != 1000 || len(written) > 5*len(content) {
+		t.Errorf("%d rows in %d bytes, with %v", len(table.Rows()), len(written), row.Correction)
 	}
 }
 
@@ -109,9 +131,9 @@ func TestUpdateKeepsWhatTheUserHasWritten(t *testing.T) {
 	place, err := corrections.Of("photos/test", "")
 	if err == nil {
 		err = place.Update(func(table *corrections.Table) error {
-			table.Put("cat/1.png", corrections.Correction{Exclude: true})
+			table.Put("cat/1.png", corrections.Correction{Exclude: true}, corrections.Basis{})
 			table.Remove("cat/2.png")
-			table.Put("cat/3.png", corrections.Correction{Labels: []string{"=1+1", "b"}})
+			table.Put("cat/3.png", corrections.Correction{Labels: []string{"=1+1", "b"}}, corrections.Basis{})
 			return nil
 		})
 	}
@@ -132,7 +154,7 @@ func TestWritersTakeTurns(t *testing.T) {
 	for i := range writers {
 		all.Go(func() {
 			if err := place.Update(func(table *corrections.Table) error {
-				table.Put(fmt.Sprint(i, ".png"), corrections.Correction{Exclude: true})
+				table.Put(fmt.Sprint(i, ".png"), corrections.Correction{Exclude: true}, corrections.Basis{})
 				return nil
 			}); err != nil {
 				t.Error(err)
@@ -155,7 +177,7 @@ func FuzzCorrectionsNames(f *testing.F) {
 			return
 		}
 		c, place := corrections.Correction{Labels: []string{class}}, corrections.Place{Path: filepath.Join(t.TempDir(), corrections.FileName)}
-		err := place.Update(func(table *corrections.Table) error { table.Put(file, c); return nil })
+		err := place.Update(func(table *corrections.Table) error { table.Put(file, c, corrections.Basis{}); return nil })
 		table, unreadable := place.Read()
 		if err != nil || unreadable != nil {
 			t.Fatal(err, unreadable)

@@ -143,10 +143,10 @@ func (p *project) correct(f *folder) {
 				table.Remove(file)
 			case excludes && luck == 29:
 				f.fixes[file] = corrections.Correction{Exclude: true}
-				table.Put(file, f.fixes[file])
+				table.Put(file, f.fixes[file], corrections.Basis{})
 			case luck == 28, photo.given != photo.shows && luck < 20:
 				f.fixes[file] = corrections.Correction{Labels: []string{photo.shows}}
-				table.Put(file, f.fixes[file])
+				table.Put(file, f.fixes[file], corrections.Basis{})
 			}
 		}
 		return nil

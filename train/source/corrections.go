@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/data/correct"
+	"convoy/inspect/crossval"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
@@ -64,7 +67,7 @@ func (o Opener) Amended(ctx context.Context, own *data.Set, from job.Source) (*d
 	}
 	tables, err := correct.Tables(f.Data.Dir, named)
 	if err == nil {
-		own, err = core.Amended(ctx, own, o.earlier.data.Corrected, tables)
+		own, err = core.Amended(ctx, own, o.earlier.data.Corrected, tables, correct.Photos(f.Data.Dir))
 	}
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(err))
@@ -74,6 +77,34 @@ func (o Opener) Amended(ctx context.Context, own *data.Set, from job.Source) (*d
 			Advise("--corrections none gives the run's own labels"))
 	}
 	return own, nil
+}
+
+// Unconfirmed divides the suspects of a job into the open ones, and those whose label a correction on this machine
+// confirms. Without a readable table, all are open.
+func Unconfirmed(ctx context.Context, jobFile string, suspects []crossval.Suspect) (open, kept []crossval.Suspect) {
+	f, err := job.Parse([]byte(jobFile), "the job file")
+	if err != nil || f.Data.Dir == "" {
+		return suspects, nil
+	}
+	tables, _ := correct.Tables(f.Data.Dir, f.Data.Layout.Corrections)
+	files := lists.Map(suspects, func(s crossval.Suspect) string { return s.File })
+	rows := map[string]corrections.Row{}
+	for _, t := range slices.Backward(tables) { // the first one counts
+		_, _, _ = t.Follow(ctx, files, correct.Photos(f.Data.Dir)) // only an interruption fails it
+		for _, file := range files {
+			if row, found := t.Of(file); found {
+				rows[file] = row
+			}
+		}
+	}
+	for _, s := range suspects {
+		if row, found := rows[s.File]; found && row.Confirms(s.Label) {
+			kept = append(kept, s)
+		} else {
+			open = append(open, s)
+		}
+	}
+	return open, kept
 }
 
 // correctedSince reports whether a set may be the one of r, apart from later corrections.

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/data"
+	"convoy/data/core"
+	"convoy/data/correct"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/target"
 )
@@ -51,17 +53,22 @@ func (v *visit) decide() error {
 		if err != nil {
 			return err
 		}
-		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Labels: names}) }
+		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Labels: names}, set.basis(t, e)) }
 	case "exclude":
-		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Exclude: true}) }
+		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Exclude: true}, set.basis(t, e)) }
 	case "undo":
 		change = func(t *corrections.Table) { set.undo(t, e.file) }
 	default:
 		return refusal(codes.InvalidArgument, "the decision is %.40q: want label, exclude or undo", decision)
 	}
+	files, err := filesOf(e.set)
+	if err != nil {
+		return err
+	}
 	err = set.place.Update(func(t *corrections.Table) error {
+		_, _, err := t.Follow(v.ctx, files, correct.Photos(set.Dir))
 		change(t)
-		return nil
+		return cmp.Or(err, e.set.Err())
 	})
 	if err != nil {
 		return refusal(codes.FailedPrecondition, "%v", err)
@@ -69,12 +76,24 @@ func (v *visit) decide() error {
 	return nil
 }
 
+// basis returns what a decision about an example rests on. If the run has corrected its label, only its row
+// knows the earlier one.
+func (c correctable) basis(t *corrections.Table, e example) corrections.Basis {
+	row, _ := t.Of(e.file)
+	b := corrections.Basis{From: row.From, Content: cmp.Or(correct.Photos(c.Dir).Content(e.file), row.Content)}
+	if _, corrected := c.applied.Of(e.file); !corrected {
+		m, label := e.set.Manifest, core.ReadImage(e.set, e.set.Split(e.Split), e.Index, new(core.Photo))
+		b.From = append([]string{}, labelsOf(m.ClassesOf(label), m.NamesOfClasses()).names...) // not nil
+	}
+	return b
+}
+
 // undo takes one step back. If the run was trained with a correction of the image, a later decision
 // gives way to that correction, and only a further undo removes the row.
 func (c correctable) undo(t *corrections.Table, file string) {
 	now, decided := t.Of(file)
 	if earlier, had := c.applied.Of(file); had && decided && !now.Equal(earlier) {
-		t.Put(file, earlier)
+		t.Put(file, earlier, now.Basis)
 	} else {
 		t.Remove(file)
 	}

@@ -3,8 +3,10 @@ package web
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"image"
 	"image/png"
 	"io/fs"
@@ -22,9 +24,11 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
+	"convoy/inspect/crossval"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/train/source"
 )
 
 // wrongExample is the number of a&b5.png, whose set is sorted by name.
@@ -140,14 +144,22 @@ type unnamed struct{ runs.Reader }
 
 func (unnamed) FileNames(context.Context, job.Data) ([]byte, error) { return nil, nil }
 
-const header = "file,label,exclude"
+const header = "file,label,exclude,corrected_from,size_and_sha256"
+
+// content returns the cell that identifies a file.
+func (r localRun) content(file string) string {
+	b, err := os.ReadFile(filepath.Join(r.photos, file))
+	must(r.t, err)
+	sum := sha256.Sum256(b)
+	return fmt.Sprintf("%d:%x", len(b), sum[:16])
+}
 
 func TestCorrections(t *testing.T) {
 	run := newLocalRun(t, "", "=dark", "<s>bright") // the classes 1 and 0
 	for name, test := range map[string]func(localRun){
 		"decisions": testDecisions, "an earlier correction": testUndoOfAnEarlierCorrection, "permissions": testPermissions,
 		"bad requests": testBadRequests, "other sets": testOtherSets, "failures": testFailedWrites,
-		"writers": testConcurrentWriters, "enlarging": testEnlarging,
+		"writers": testConcurrentWriters, "enlarging": testEnlarging, "a renamed photo": testRenamedPhoto,
 	} {
 		t.Run(name, func(t *testing.T) {
 			run.t = t
@@ -170,7 +182,7 @@ func testDecisions(r localRun) {
 		{"exclude", "a&b5.png,,yes", "left out"},
 	} {
 		answers(r.t, p, r.post(r.id(wrongExample), c.decision), 204, "")
-		r.wantTable(header, c.row)
+		r.wantTable(header, c.row+",'=dark,"+r.content("a&b5.png"))
 		expect(r.t, p, r.get("/suspects?"), 200, "1 correction ", c.state)
 		expect(r.t, r.page(), watching(r.get("/suspects?")), 200, c.state)
 	}
@@ -186,11 +198,25 @@ func testUndoOfAnEarlierCorrection(r localRun) {
 	p := r.pageWith(func(s *job.Source) { s.Corrected = applied.String() })
 	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
 	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
-	r.wantTable(header, "a&b5.png,'=dark,")
+	const header = "file,label,exclude,size_and_sha256" // the run does not know the first label
+	r.wantTable(header, "a&b5.png,'=dark,,"+r.content("a&b5.png"))
 	expect(r.t, p, r.get("/suspects?"), 200, "corrected before this run")
 	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
 	r.wantTable(header)
 	expect(r.t, p, r.get("/suspects?"), 200, "back to its first label")
+}
+
+// The row was written before the photo got the name that it has in the run.
+func testRenamedPhoto(r localRun) {
+	must(r.t, os.WriteFile(r.table(), []byte(header+"\nold.png,'=dark,,'=dark,"+r.content("a&b5.png")+"\n"), 0o600))
+	p := r.page()
+	expect(r.t, p, r.get("/suspects?"), 200, "label kept")
+	suspects := []crossval.Suspect{{File: "a&b5.png", Label: []string{"=dark"}}, {File: "a&b6.png", Label: []string{"=dark"}}}
+	if open, kept := source.Unconfirmed(r.t.Context(), r.status.JobFile, suspects); len(kept) != 1 || len(open) != 1 || open[0].File != "a&b6.png" {
+		r.t.Errorf("open: %v, kept: %v", open, kept)
+	}
+	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
+	r.wantTable(header, "a&b5.png,,yes,'=dark,"+r.content("a&b5.png"))
 }
 
 func testPermissions(r localRun) {
@@ -261,7 +287,7 @@ func testFailedWrites(r localRun) {
 // Two pages stand for two processes. The user's own row and column stay.
 func testConcurrentWriters(r localRun) {
 	const own, examples = "other.png,mine,,looked twice", 24
-	must(r.t, os.WriteFile(r.table(), []byte(header+",note\n"+own+"\n"), 0o600))
+	must(r.t, os.WriteFile(r.table(), []byte("file,label,exclude,note\n"+own+"\n"), 0o600))
 	pages := []*Page{r.page(), r.page()}
 	var writers sync.WaitGroup
 	for i := range examples {
@@ -269,7 +295,7 @@ func testConcurrentWriters(r localRun) {
 	}
 	writers.Wait()
 	content, err := os.ReadFile(r.table())
-	if n := strings.Count(string(content), ".png,,yes,\n"); err != nil || n != examples || !strings.Contains(string(content), own) {
+	if n := strings.Count(string(content), ".png,,yes,,"); err != nil || n != examples || !strings.Contains(string(content), own) {
 		r.t.Errorf("the table has %d of %d decisions, or lacks the user's row (%v):\n%s", n, examples, err, content)
 	}
 }
@@ -307,7 +333,7 @@ func TestCorrectingSeveralLabels(t *testing.T) {
 	p := r.page()
 	expect(t, p, r.get("/suspects?"), 200, `data-several="true"`, `data-suggested="0 2"`)
 	answers(t, p, r.post(r.id(wrongExample), "label&class=2&class=0&class=2"), 204, "")
-	r.wantTable(header, "a&b5.png,bright|light,")
+	r.wantTable(header, "a&b5.png,bright|light,,dark,"+r.content("a&b5.png"))
 	expect(t, p, r.get("/suspects?"), 200, `data-state="changed" data-classes="0 2"`)
 	answers(t, p, r.post(r.id(wrongExample), "label"), 204, "")
 	expect(t, p, r.get("/suspects?"), 200, "changed to no label")

@@ -183,14 +183,15 @@ type decision struct {
 type tableReading struct {
 	correctable
 	table *corrections.Table
+	files []string // of the run
 }
 
 // review returns nil while the table is read for the first time.
 func (v *visit) review(j *api.JobStatus, cards []card, classes []string) *review {
 	r, err := &review{Several: !dataOf(j).Kind().Has(target.Ranking)}, cmp.Or(needClasses(j), v.mayCorrect())
 	if v.Served() && v.page.Local {
-		read, unread := v.page.tables.get(v.ctx, identity(j), v.page.changes.Load(), func(context.Context, *tableReading) (*tableReading, time.Duration, error) {
-			read, err := readTable(j)
+		read, unread := v.page.tables.get(v.ctx, identity(j), v.page.changes.Load(), func(ctx context.Context, old *tableReading) (*tableReading, time.Duration, error) {
+			read, err := readTable(ctx, v.page.reader, j, old)
 			return read, often, err
 		})
 		if pending, is := errors.AsType[pendingError](unread); is {
@@ -217,12 +218,37 @@ func (v *visit) review(j *api.JobStatus, cards []card, classes []string) *review
 	return r
 }
 
-func readTable(j *api.JobStatus) (_ *tableReading, err error) {
+// readTable takes the run's files from old, unless that is nil.
+func readTable(ctx context.Context, from runs.Reader, j *api.JobStatus, old *tableReading) (_ *tableReading, err error) {
 	var read tableReading
 	if read.correctable, err = correctableOf(j); err == nil {
 		read.table, err = read.place.Read()
 	}
+	if old != nil {
+		read.files = old.files
+	}
+	if err == nil && read.files == nil {
+		var set *data.Set
+		if set, err = runs.SetOf(ctx, runs.Only(ctx, from, j.Job), dataOf(j)); err == nil {
+			read.files, err = filesOf(set)
+		}
+	}
+	if err == nil {
+		_, _, err = read.table.Follow(ctx, read.files, correct.Photos(read.Dir))
+	}
 	return &read, err
+}
+
+// filesOf returns the known files of all splits.
+func filesOf(set *data.Set) (all []string, _ error) {
+	for _, split := range []string{data.Train, data.Val, data.Test} {
+		files, err := set.Files(split)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, files...)
+	}
+	return all, nil
 }
 
 func (t *tableReading) decisions(cards []card, classes []string) []decision {
@@ -234,7 +260,7 @@ func (t *tableReading) decisions(cards []card, classes []string) []decision {
 		d := decision{Example: c.Example, Classes: c.Given.Numbers()}
 		row, decided := t.table.Of(c.File)
 		_, earlier := t.applied.Of(c.File)
-		chosen, known := labelsIn(row, numbers)
+		chosen, known := labelsIn(row.Correction, numbers)
 		switch {
 		case !decided && earlier:
 			d.State, d.Text = "restored", "back to its first label"

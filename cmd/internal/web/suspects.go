@@ -16,6 +16,7 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/train/source"
 )
 
 // Numbers of suspects on a page and in a report.
@@ -108,6 +109,9 @@ func (v *visit) folds(r run) foldsView {
 	}
 	result, err := v.page.crossValidations.get(v.ctx, identity(j), nil, func(ctx context.Context, _ *crossValidation) (*crossValidation, time.Duration, error) {
 		result, err := crossValidationOf(ctx, v.page.reader, j)
+		if result != nil && v.page.Local {
+			result.putKeptLast(ctx, j)
+		}
 		return result, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending {
@@ -153,6 +157,16 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) 
 		}})
 	}
 	return c, nil
+}
+
+// putKeptLast moves the suspects whose labels the user has kept to the end, where that can still be undone.
+func (c *crossValidation) putKeptLast(ctx context.Context, j *api.JobStatus) {
+	numbered := make([]crossval.Suspect, len(c.Suspects))
+	for i, s := range c.Suspects {
+		numbered[i] = crossval.Suspect{Example: i, File: s.File, Label: s.Given.names}
+	}
+	open, kept := source.Unconfirmed(ctx, j.JobFile, numbered)
+	c.Suspects = lists.Map(append(open, kept...), func(s crossval.Suspect) suspect { return c.Suspects[s.Example] })
 }
 
 // withImages returns a copy of some suspects that has their thumbnails.

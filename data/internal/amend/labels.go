@@ -33,6 +33,10 @@ type edit struct {
 	changed map[int][]int32  // the new classes of files
 	record  corrections.Record
 	added   []string // classes that only corrections have
+	joined  int      // the greatest number of separators in a class's name
+
+	byKey   map[string][]int // the examples of each file; a table of labels may name one twice
+	decided map[string]bool  // the files that have had a row
 }
 
 func newEdit(l Labels, o Options) *edit {
@@ -40,6 +44,7 @@ func newEdit(l Labels, o Options) *edit {
 	e := &edit{Labels: l, Options: o, index: map[string]int32{}, changed: map[int][]int32{}, record: corrections.Record{}}
 	for class, name := range l.Classes {
 		e.index[corrections.Class(name)] = int32(class)
+		e.joined = max(e.joined, strings.Count(name, corrections.Separator))
 	}
 	return e
 }
@@ -88,11 +93,24 @@ func (e *edit) find(parts []string) (classes []int32, _ error) {
 	return slices.Compact(classes), nil
 }
 
+// known is find without errors and new classes. It reports whether the set has all the classes.
+func (e *edit) known(parts []string) (classes []int32, all bool) {
+	for _, name := range e.namesIn(parts) {
+		class, found := e.index[corrections.Class(name)]
+		if !found {
+			return nil, false
+		}
+		classes = append(classes, class)
+	}
+	slices.Sort(classes)
+	return slices.Compact(classes), true
+}
+
 // namesIn joins the parts of classes whose names have the separator, and divides those that use the
 // separator of the set's own table.
 func (e *edit) namesIn(parts []string) (names []string) {
 	for len(parts) > 0 {
-		n := len(parts)
+		n := min(len(parts), e.joined+1)
 		for n > 1 && !e.has(strings.Join(parts[:n], corrections.Separator)) {
 			n--
 		}
@@ -131,34 +149,59 @@ func (e *edit) result(before Labels) (after Labels, emptied []string) {
 			mark(has, classes[i])
 		}
 	}
-	after = Labels{Files: e.Files, Of: e.Of}
+	var names []string
 	number := make([]int32, len(e.Classes))
 	for class, name := range e.Classes {
-		number[class] = int32(len(after.Classes))
+		number[class] = int32(len(names))
 		empty := had[class] && !has[class]
 		if empty {
 			emptied = append(emptied, name)
 		}
 		if !empty || e.KeepClasses {
-			after.Classes = append(after.Classes, name)
+			names = append(names, name)
 		}
 	}
-	var kept []int
-	for i, label := range after.Of {
-		if label != Excluded {
-			kept = append(kept, i)
+	return before.with(names, func(i int) ([]int32, bool) {
+		return lists.Map(classes[i], func(class int32) int32 { return number[class] }), e.Of[i] != Excluded
+	}), emptied
+}
+
+// with returns l with other classes. of gives those of file i, or false to exclude it.
+func (l Labels) with(names []string, of func(i int) (classes []int32, stays bool)) Labels {
+	after := Labels{Classes: names, Files: l.Files, Of: slices.Repeat([]int{Excluded}, len(l.Of))}
+	var kept, labels []int
+	var values []target.Value
+	for i, label := range l.Of {
+		if classes, stays := of(i); stays {
+			v := l.Targets.Value(label)
+			v.Classes = classes
+			kept, values = append(kept, i), append(values, v)
 		}
 	}
-	var labels []int
-	after.Targets, labels = dataset.Tabulate(e.Targets.Kind, e.Targets.Names, lists.Map(kept, func(i int) target.Value {
-		v := e.Targets.Value(before.Of[i])
-		v.Classes = lists.Map(classes[i], func(class int32) int32 { return number[class] })
-		return v
-	}))
+	after.Targets, labels = dataset.Tabulate(l.Targets.Kind, l.Targets.Names, values)
 	for k, i := range kept {
 		after.Of[i] = labels[k]
 	}
-	return after, emptied
+	return after
+}
+
+// Repeat gives the labels of Apply again, for the same images in any order. record and classes are from its Result.
+func Repeat(l Labels, record corrections.Record, classes []string) Labels {
+	number := make(map[string]int32, len(classes))
+	for class, name := range classes {
+		number[name] = int32(class)
+	}
+	same := slices.Equal(l.Classes, classes) // then names may repeat
+	return l.with(classes, func(i int) ([]int32, bool) {
+		own := l.Targets.ClassesOf(l.Of[i])
+		c, corrected := record.Of(l.Files[i])
+		if !corrected && same {
+			return own, true
+		} else if !corrected {
+			c.Labels = lists.Map(own, func(class int32) string { return l.Classes[class] })
+		}
+		return slices.Sorted(slices.Values(lists.Map(c.Labels, func(name string) int32 { return number[name] }))), !c.Exclude
+	})
 }
 
 func mark(seen []bool, classes []int32) {

@@ -102,6 +102,9 @@ type Set struct {
 	// Separator, LabelTable, LabelColumn and Corrected are as in data.Set.
 	Separator, LabelTable, LabelColumn, Corrected string
 	Outputs                                       int // likewise
+	// Uncorrected has the classes, targets and examples as they are without the corrections, if those must not
+	// change how the set is divided. It has the excluded training images too. Otherwise it is nil.
+	Uncorrected *Set
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
 	// LeftOut counts the images that a user may miss among the examples, or their parts.

@@ -39,6 +39,7 @@ type List struct {
 
 	outside        *outside // set by scan
 	windowWarnings []reading.Warning
+	uncorrected    *List // has the former classes, and as its Files the excluded ones; see Correct
 }
 
 // File is an image file of a set. scan fills in what decoding it shows.
@@ -46,6 +47,7 @@ type File struct {
 	Path       string // its name in the listing's files
 	Split      string // Train, Val or Test
 	Label      int    // as the Targets explain it
+	before     uncorrected
 	kept       decoded
 	jpeg, deep bool // by its header
 	read
@@ -59,6 +61,11 @@ func Read(ctx context.Context, s *List, o tree.Request) (dataset.Set, error) {
 	if err := cmp.Or(s.checkLimits(o.Options), s.chooseSplits(o.Options)); err != nil {
 		return dataset.Set{}, err
 	}
+	s.sort(o.Options)
+	return s.scan(ctx, o)
+}
+
+func (s *List) sort(o dataset.Options) {
 	slices.SortStableFunc(s.Files, func(a, b File) int {
 		bySplit := slices.Index(dataset.Splits, a.Split) - slices.Index(dataset.Splits, b.Split)
 		if o.InOrder {
@@ -66,7 +73,6 @@ func Read(ctx context.Context, s *List, o tree.Request) (dataset.Set, error) {
 		}
 		return cmp.Or(bySplit, a.Label-b.Label)
 	})
-	return s.scan(ctx, o)
 }
 
 // Check returns the error that Read would give before it opens a file.

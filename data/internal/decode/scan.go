@@ -96,11 +96,20 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.LeftOut = append(leftOut, dataset.LeftOutParts(losses)...)
 	s.judgeWindow(&set)
 	to.useCache(o.PhotoCache, len(s.Files))
-	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
-	if to.side == 0 || o.FitFor.Fit == "" || first.shape.Bytes() > largestFitted {
-		return set, nil
+	if err := s.addExamples(&set, to, o, keep); err != nil {
+		return set, err
 	}
-	return set, s.addFitted(&set, to, o, keep)
+	set.Uncorrected, err = s.withoutCorrections(ctx, set.Shape, to, o, keep)
+	return set, err
+}
+
+// addExamples gives a set the decoded files.
+func (s *List) addExamples(set *dataset.Set, to conversion, o tree.Request, keep func([]byte) decoded) error {
+	set.Train, set.Val, set.Test = s.examples(dataset.Train, to, o.Spool), s.examples(dataset.Val, to, o.Spool), s.examples(dataset.Test, to, o.Spool)
+	if to.side == 0 || o.FitFor.Fit == "" || set.Bytes() > largestFitted {
+		return nil
+	}
+	return s.addFitted(set, to, o, keep)
 }
 
 // convertAll chooses how the files are converted, and converts them.

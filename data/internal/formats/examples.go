@@ -43,7 +43,7 @@ func readExamples(ctx context.Context, at tree.Location, o tree.Request) (datase
 	if err != nil {
 		return dataset.Set{}, err
 	}
-	corrected, err := correctExamples(list, file, at, o.Options)
+	corrected, err := correctExamples(ctx, list, file, at, o.Options)
 	if err != nil {
 		return dataset.Set{}, err
 	}

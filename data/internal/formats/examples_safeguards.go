@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/amend"
@@ -25,10 +26,12 @@ import (
 // This file gives a list of examples the corrections and the attributes that package rules gives a folder.
 
 // correctExamples corrects a list that still has the order of its file.
-func correctExamples(list *decode.List, file *examples.File, at tree.Location, o dataset.Options) (amend.Result, error) {
-	r, err := list.Correct(lists.Map(file.Examples, examples.Example.Title), amend.Options{
-		Tables:   func() ([]*corrections.Table, error) { return file.Corrections().Tables(o.Layout.Corrections) },
+func correctExamples(ctx context.Context, list *decode.List, file *examples.File, at tree.Location, o dataset.Options) (amend.Result, error) {
+	images := sync.OnceValue(file.Corrections)
+	r, err := list.Correct(ctx, lists.Map(file.Examples, examples.Example.Title), amend.Options{
+		Tables:   func() ([]*corrections.Table, error) { return images().Tables(o.Layout.Corrections) },
 		Recorded: o.Corrected, Whole: o.Whole, KeepClasses: true,
+		Photos: corrections.OnDisk(func(name string) string { return images().Source(name) }),
 	})
 	if n := heldOutIn(r.Corrected, file, o.Whole); n > 0 {
 		list.Notes.Add(notice.Notef("corrected_held_out", "the corrections change %s, so the script's own evaluation will differ",
@@ -118,5 +121,8 @@ func entitle(set dataset.Set, file *examples.File) {
 		for i, name := range names {
 			names[i] = titles[name]
 		}
+	}
+	if set.Uncorrected != nil {
+		entitle(*set.Uncorrected, file)
 	}
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"context"
 	"path/filepath"
 
 	"convoy/data/internal/amend"
@@ -12,11 +13,11 @@ import (
 )
 
 // correct applies the set's corrections to its list.
-func (s *listing) correct(at tree.Location, o dataset.Options) (amend.Result, error) {
-	r, err := s.Correct(lists.Map(s.Files, func(f decode.File) string { return filepath.ToSlash(f.Path) }), amend.Options{
+func (s *listing) correct(ctx context.Context, at tree.Location, o dataset.Options) (amend.Result, error) {
+	r, err := s.Correct(ctx, lists.Map(s.Files, func(f decode.File) string { return filepath.ToSlash(f.Path) }), amend.Options{
 		Tables:   func() ([]*corrections.Table, error) { return at.Corrections(o.Layout.Corrections) },
 		Recorded: o.Corrected, Separator: s.separator, Whole: o.Whole,
-		Exists: func(file string) bool { return at.Tree.IsFile(at.Join(file)) },
+		Photos: &corrections.Photos{Files: at},
 	})
 	if err != nil || r.Corrected == "" {
 		return r, err

@@ -42,7 +42,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
 	absent := v.leftOut(s)
-	corrected, err := s.correct(at, o.Options)
+	corrected, err := s.correct(ctx, at, o.Options)
 	if err != nil {
 		return dataset.Set{}, err
 	}

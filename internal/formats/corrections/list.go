@@ -56,6 +56,9 @@ func NewList(own string, images []Image) *List {
 	return l
 }
 
+// Source returns the path of an image's file, or "".
+func (l *List) Source(name string) string { return l.byName[Key(name)].Source }
+
 // foldersAbove returns the innermost first.
 func foldersAbove(path string) (folders []string) {
 	for path != filepath.Dir(path) {

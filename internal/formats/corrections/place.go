@@ -110,7 +110,7 @@ func placesOf(dir, named string) (places []Place, _ error) {
 }
 
 func placeAt(table, root string, named bool) Place {
-	s := Scope{Root: root, Named: named}
+	s := Scope{Root: Key(root), Named: named}
 	if set, err := filepath.Rel(filepath.Dir(table), root); err == nil && set != "." && filepath.IsLocal(set) {
 		s.Set = filepath.ToSlash(set)
 	}

@@ -21,7 +21,7 @@ const MaxApplied = 10_000
 // because everybody who watches a cluster may read job files.
 //
 // The text has a word for each distinct correction: the escaped labels with Separator between them,
-// or "-" for exclusion, then "=" and the hashes in base 64.
+// or "-" for exclusion, then "=" and the hashes in base 64. The word afterSplit may come first.
 type Record map[imageHash]Correction
 
 type imageHash [9]byte
@@ -32,6 +32,21 @@ func hashOf(file string) imageHash {
 }
 
 const excluded = "-"
+
+// afterSplit begins the text of corrections that were applied after the set was divided into splits and folds.
+// Those without it were applied before. Programs that know only the latter order refuse the word.
+const afterSplit = "after-split "
+
+// AfterSplit returns the text for corrections that move no image between splits.
+func (r Record) AfterSplit() string { return afterSplit + r.String() }
+
+// IsAfterSplit reports whether a text is from Record.AfterSplit.
+func IsAfterSplit(recorded string) bool { return strings.HasPrefix(recorded, afterSplit) }
+
+// SameChanges reports whether two texts of records give each image the same labels.
+func SameChanges(a, b string) bool {
+	return strings.TrimPrefix(a, afterSplit) == strings.TrimPrefix(b, afterSplit)
+}
 
 // Of returns the correction of an image, whose path is below the set's folder.
 func (r Record) Of(file string) (Correction, bool) {
@@ -62,13 +77,13 @@ func (r Record) String() string {
 
 var errDamaged = errors.New("data.corrected of the job file is not what a run has written: restore it, or remove it and name the table with --corrections")
 
-// ParseRecord reads the result of Record.String. None is an empty record too.
+// ParseRecord reads the result of Record.String or Record.AfterSplit. None is an empty record too.
 func ParseRecord(recorded string) (Record, error) {
 	r := Record{}
 	if recorded == None {
 		return r, nil
 	}
-	for word := range strings.FieldsSeq(recorded) {
+	for word := range strings.FieldsSeq(strings.TrimPrefix(recorded, afterSplit)) {
 		what, encoded, _ := strings.Cut(word, "=")
 		hashes, err := base64.RawURLEncoding.DecodeString(encoded)
 		if err != nil || len(hashes) == 0 || len(hashes)%len(imageHash{}) != 0 {

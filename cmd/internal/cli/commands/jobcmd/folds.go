@@ -21,7 +21,9 @@ import (
 	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/train/source"
 )
 
 // statusPatience is how long `job status` waits for a cluster to evaluate the folds.
@@ -51,9 +53,11 @@ func heldOutSoon(c *cobra.Command, from runs.Reader, s *api.JobStatus) *folds.He
 }
 
 // pooledOf sums up held-out predictions, which may be nil. Only a run's folder has their files.
-func pooledOf(from runs.Reader, s *api.JobStatus, h *folds.HeldOut) *runs.CrossValidationJSON {
+func pooledOf(ctx context.Context, from runs.Reader, s *api.JobStatus, h *folds.HeldOut) *runs.CrossValidationJSON {
 	pooled := runs.CrossValidationOf(h)
-	if _, local := from.(*runs.Folders); local {
+	if _, local := from.(*runs.Folders); local && h != nil {
+		open, _ := source.Unconfirmed(ctx, s.GetJobFile(), h.Predictions().Suspects())
+		pooled.Suspects = len(open)
 		pooled.Locate(s.GetJob(), filepath.Join(s.GetJob(), rundir.Calibrated))
 	}
 	return pooled
@@ -109,7 +113,8 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	if err := runs.WriteSuspects(c.Context(), from, s, h, scratch); err != nil {
+	open, kept := source.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
+	if err := runs.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
 		return err
 	}
 	for _, f := range suspects {
@@ -121,7 +126,8 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 			return err
 		}
 	}
-	cli.Note(c, fmt.Sprintf("the labels that may be wrong are in %s and %s", printable.Text(suspects[0].Path), printable.Text(suspects[1].Path)))
+	cli.Note(c, fmt.Sprintf("the labels that may be wrong are in %s and %s", printable.Text(suspects[0].Path), printable.Text(suspects[1].Path))+
+		text.If(kept != nil, fmt.Sprintf(", without the %d that you have kept", len(kept))))
 	return outfile.CopyLabels(c, filepath.Join(scratch, crossval.LabelTable), filepath.Join(filepath.Dir(suspects[0].Path), crossval.LabelTable))
 }
 

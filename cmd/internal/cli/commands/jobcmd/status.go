@@ -62,7 +62,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 // showStatus also names the run's calibrated file, unless that is "". h and comparison may be nil.
 func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *folds.HeldOut, comparison *runs.ComparisonJSON) error {
 	w, j := c.OutOrStdout(), runs.Reviewed(runs.WithFolds(s, h), from.Rows(c.Context(), s.GetJob(), 0))
-	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(from, s, h), j.CrossValidation), comparison
+	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(c.Context(), from, s, h), j.CrossValidation), comparison
 	if o == cli.JSON {
 		return cli.WriteJSON(w, j)
 	}

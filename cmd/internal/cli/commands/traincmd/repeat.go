@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data/correct"
 	"convoy/digest"
+	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -171,6 +172,9 @@ func fileDifferences(prefix string, asked, recorded job.File) (list []string) {
 		if a.Table.GroupColumn == job.TableNone && r.Table.GroupColumn == "" { // which only silences a caution
 			a.Table.GroupColumn = ""
 		}
+	}
+	if corrections.SameChanges(asked.Data.Corrected, recorded.Data.Corrected) { // the sets' digests show whether the splits differ
+		asked.Data.Corrected = recorded.Data.Corrected
 	}
 	for _, d := range job.FileDifferences(asked, recorded) {
 		list = append(list, fmt.Sprintf("%s%s is %s, not %s", prefix, d.Key, cmp.Or(d.B, "left out"), cmp.Or(d.A, "left out")))
