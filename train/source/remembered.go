@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,6 +48,16 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 		o.earlier.classes = m.NamesOfClasses()
 	}
 	return o
+}
+
+// ReadingOf returns how a run, which may be nil, has read a folder. It is empty if the run was trained on another one.
+func ReadingOf(ctx context.Context, run runs.Run, dir string) job.Source {
+	earlier := Opener{}.Like(ctx, run).earlier.data
+	trained, errTrained := os.Stat(earlier.Dir)
+	if given, err := os.Stat(dir); err != nil || errTrained != nil || !os.SameFile(trained, given) {
+		return job.Source{}
+	}
+	return earlier
 }
 
 // likeEarlier is Like for the run whose weights f starts from, which have been read. If the job's teacher

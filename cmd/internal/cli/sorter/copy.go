@@ -66,13 +66,13 @@ func (s *Sorter) write(temp string, m Image) error {
 	return err
 }
 
-// name gives a temporary file the image's name. If that is taken, it adds a part of the digest, and
+// name gives a temporary file the image's name. If that is taken or reserved, it adds a part of the digest, and
 // then a number. Unlike numbers alone, these names need no search, and all processes choose the same.
 func (s *Sorter) name(temp string, m Image, sum digest.Sum) (isNew bool, err error) {
 	folder, mark := filepath.Dir(temp), "-"+sum.String()[:8]
 	path, marked := filepath.Join(folder, s.rules.file(m.Name, "")), filepath.Join(folder, s.rules.file(m.Name, mark))
 	for n := s.numbered[marked]; ; n++ {
-		if !s.index.taken[path] {
+		if !s.index.taken[path] && (s.Reserved == nil || !s.Reserved(path)) {
 			err := s.publish(temp, path)
 			if err != nil && !errors.Is(err, fs.ErrExist) {
 				return false, err

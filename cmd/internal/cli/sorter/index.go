@@ -21,7 +21,7 @@ import (
 type index struct {
 	taken     map[string]bool               // the paths of the listed files, and of the new copies
 	unread    map[int64][]string            // paths by size
-	unclaimed map[digest.Sum]map[string]int // the number of files by content and top folder
+	unclaimed map[digest.Sum]map[string]int // the number of files by content and by folderOf
 }
 
 // scan lists the files below the folder, and removes the temporary files of killed processes. An input
@@ -31,7 +31,7 @@ func (s *Sorter) scan(inputs []string) error {
 	originals := map[string]bool{}
 	for _, input := range inputs {
 		place, err := protected.Resolve(input)
-		if inner, inside := s.within(place); err == nil && inside && inner != "." && !s.isClass[topOf(inner)] {
+		if inner, inside := s.within(place); err == nil && inside && inner != "." && !s.isClass[s.folderOf(inner)] {
 			originals[inner] = true
 		}
 	}
@@ -75,13 +75,14 @@ func readDir(root *os.Root, name string) ([]fs.DirEntry, error) {
 
 // claim returns the folders that have an image's copies: at most as many as it wants, and the wanted
 // ones first. A file counts for only one image, so identical originals each get their copy.
-func (x index) claim(root *os.Root, size int64, sum digest.Sum, wanted []string) (found []string) {
+func (s *Sorter) claim(size int64, sum digest.Sum, wanted []string) (found []string) {
+	x := s.index
 	for _, path := range x.unread[size] {
-		if content, ok := sumOf(root, path, size); ok {
+		if content, ok := sumOf(s.root, path, size); ok {
 			if x.unclaimed[content] == nil {
 				x.unclaimed[content] = map[string]int{}
 			}
-			x.unclaimed[content][topOf(path)]++
+			x.unclaimed[content][s.folderOf(path)]++
 		}
 	}
 	delete(x.unread, size)

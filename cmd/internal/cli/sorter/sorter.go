@@ -24,6 +24,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 )
 
 // An Image is a file to copy.
@@ -53,9 +54,19 @@ type SortedFolder struct {
 	Copied int    `json:"copied"`
 }
 
+// A Target is the folder to fill.
+type Target struct {
+	Path string // as the user named it
+	// Inner is the folder below Path that gets the folders of the classes, such as a data set's training folder.
+	// Images that are anywhere below Path are not copied again.
+	Inner string
+	// Reserved reports whether a new copy must avoid a path below Path, although no file has it. It may be nil.
+	Reserved func(path string) bool
+}
+
 // A Sorter fills one folder. It is not safe for concurrent use.
 type Sorter struct {
-	path  string // as the user named it
+	Target
 	place string // without links
 	root  *os.Root
 	link  func(from, to string) error // root.Link; tests replace it
@@ -74,8 +85,8 @@ type Sorter struct {
 
 // Check creates the folder if it is missing, and returns the name of each class's folder in it. Call it
 // before the long work: it fails if the copies cannot be written there.
-func Check(path string, classes []string) ([]string, error) {
-	s, err := create(path, classes)
+func Check(to Target, classes []string) ([]string, error) {
+	s, err := create(to, classes)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +95,8 @@ func Check(path string, classes []string) ([]string, error) {
 
 // Open repeats Check, and lists the folder's files. inputs are the paths that the images come from.
 // Close the result after use.
-func Open(path string, classes, inputs []string) (*Sorter, error) {
-	s, err := create(path, classes)
+func Open(to Target, classes, inputs []string) (*Sorter, error) {
+	s, err := create(to, classes)
 	if err != nil {
 		return nil, err
 	}
@@ -95,9 +106,10 @@ func Open(path string, classes, inputs []string) (*Sorter, error) {
 	return s, nil
 }
 
-func create(path string, classes []string) (_ *Sorter, err error) {
-	s := &Sorter{path: path, isClass: map[string]bool{}, originals: map[string]bool{}, numbered: map[string]int{}, copies: map[string]int{}}
-	if s.place, err = protected.Resolve(path); err == nil {
+func create(to Target, classes []string) (_ *Sorter, err error) {
+	s := &Sorter{Target: to, isClass: map[string]bool{}, originals: map[string]bool{}, numbered: map[string]int{}, copies: map[string]int{}}
+	s.Inner = filepath.Clean(s.Inner)
+	if s.place, err = protected.Resolve(to.Path); err == nil {
 		err = os.MkdirAll(s.place, 0o777)
 	}
 	if err == nil {
@@ -118,7 +130,10 @@ func (s *Sorter) Close() error { return s.root.Close() }
 
 // nameFolders gives each class its folder, and checks those that exist.
 func (s *Sorter) nameFolders(classes []string) error {
-	entries, err := readDir(s.root, ".")
+	if err := s.checkFolder(s.Inner); err != nil {
+		return err
+	}
+	entries, err := readDir(s.root, s.Inner)
 	if err == nil {
 		s.rules, err = probeRules(s.root)
 	}
@@ -136,7 +151,7 @@ func (s *Sorter) nameFolders(classes []string) error {
 		s.isClass[name] = true
 	}
 	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
-		if err := s.checkFolder(name); err != nil {
+		if err := s.checkFolder(filepath.Join(s.Inner, name)); err != nil {
 			return err
 		}
 	}
@@ -162,7 +177,7 @@ func (s *Sorter) Add(m Image) error {
 		return nil
 	}
 	folders, sum := s.foldersOf(m), digest.Of(m.Content)
-	found := s.index.claim(s.root, int64(len(m.Content)), sum, folders)
+	found := s.claim(int64(len(m.Content)), sum, folders)
 	missing := slices.DeleteFunc(slices.Clone(folders), func(name string) bool { return slices.Contains(found, name) })
 
 	// An image with several labels may lack a copy because the user has deleted it, or because a
@@ -180,9 +195,9 @@ func (s *Sorter) Add(m Image) error {
 	}
 	made := false
 	for _, folder := range missing {
-		isNew, err := s.copy(m, sum, folder)
+		isNew, err := s.copy(m, sum, filepath.Join(s.Inner, folder))
 		if err != nil {
-			return s.unwritable(filepath.Join(folder, s.rules.file(m.Name, "")), err)
+			return s.unwritable(filepath.Join(s.Inner, folder, s.rules.file(m.Name, "")), err)
 		}
 		if isNew {
 			s.copies[folder]++
@@ -212,7 +227,7 @@ func (s *Sorter) needsNoCopy(path string) bool {
 	seen := s.originals[place]
 	s.originals[place] = true
 	inner, inside := s.within(place)
-	isCopy := inside && (s.isClass[topOf(inner)] || s.index.taken[inner])
+	isCopy := inside && (s.isClass[s.folderOf(inner)] || s.index.taken[inner])
 	return seen || isCopy
 }
 
@@ -222,9 +237,10 @@ func (s *Sorter) within(place string) (inner string, inside bool) {
 	return inner, err == nil && filepath.IsLocal(inner)
 }
 
-// topOf returns the first element of a relative path.
-func topOf(path string) string {
-	top, _, _ := strings.Cut(path, string(filepath.Separator))
+// folderOf returns the name of the folder in Inner that has a path. All paths outside Inner are in "..".
+func (s *Sorter) folderOf(path string) string {
+	below, _ := filepath.Rel(s.Inner, path) // both are below the root
+	top, _, _ := strings.Cut(below, string(filepath.Separator))
 	return top
 }
 
@@ -243,7 +259,7 @@ func (s *Sorter) foldersOf(m Image) (folders []string) {
 
 // Sorted lists the folders that have new copies, in the order of the classes.
 func (s *Sorter) Sorted() Sorted {
-	summary := Sorted{Folder: s.path, Copied: s.copied, Present: s.present, Folders: []SortedFolder{}}
+	summary := Sorted{Folder: cmp.Or(text.If(s.Inner != ".", filepath.Join(s.Path, s.Inner)), s.Path), Copied: s.copied, Present: s.present, Folders: []SortedFolder{}}
 	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
 		if n := s.copies[name]; n > 0 {
 			summary.Folders = append(summary.Folders, SortedFolder{name, n})
@@ -252,7 +268,7 @@ func (s *Sorter) Sorted() Sorted {
 	return summary
 }
 
-func (s *Sorter) shown(inner string) string { return platform.Quote(filepath.Join(s.path, inner)) }
+func (s *Sorter) shown(inner string) string { return platform.Quote(filepath.Join(s.Path, inner)) }
 
 func (s *Sorter) unwritable(inner string, err error) error {
 	remedy := "sort into a folder that can be written"

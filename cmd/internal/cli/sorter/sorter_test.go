@@ -32,7 +32,7 @@ func photo(name, content string, classes ...int) Image {
 
 func open(t *testing.T, dir string, inputs ...string) *Sorter {
 	t.Helper()
-	s, err := Open(dir, pets, inputs)
+	s, err := Open(Target{Path: dir}, pets, inputs)
 	check(t, err)
 	t.Cleanup(func() { check(t, s.Close()) })
 	return s
@@ -215,7 +215,7 @@ func TestLinksDoNotLeadOutside(t *testing.T) {
 	if err := s.Add(photo("1.jpg", "one", 0)); err == nil {
 		t.Error("a link that appeared during the run was followed")
 	}
-	if _, err := Check(dir, pets); err == nil || !strings.Contains(err.Error(), "leads out of") {
+	if _, err := Check(Target{Path: dir}, pets); err == nil || !strings.Contains(err.Error(), "leads out of") {
 		t.Errorf("Check: %v", err)
 	}
 	check(t, os.Mkdir(filepath.Join(dir, "dog"), 0o755))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/data"
@@ -57,6 +58,7 @@ type classifier struct {
 	rule      string // see inspect.Trained.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
+	run        runs.Run // nil for published weights
 	calibrated CalibratedJSON
 	search     data.Search
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
@@ -79,7 +81,7 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 		if err != nil {
 			return err
 		}
-		m.calibrated = s.calibrated
+		m.run, m.calibrated = s.run, s.calibrated
 		return do(m)
 	})
 }

@@ -78,7 +78,8 @@ the exit code is 2.
 only a summary. Unfamiliar images go to convoy-unfamiliar, and those without a
 label to convoy-no-label. Training skips these two folders. No file is replaced.
 An image that is already somewhere in the folder is not copied again, so you can
-move copies to their right classes and repeat the command.
+move copies to their right classes and repeat the command. In a data set with
+splits, the copies go to its training folder.
 
 The flags for data sets and labels are rarely needed: they describe the data
 that the network was trained on. Of these, --background, --bands and --intensity

@@ -22,6 +22,7 @@ import (
 	"convoy/cmd/internal/cli/sorter"
 	"convoy/data"
 	"convoy/data/imagefile"
+	"convoy/data/intake"
 	"convoy/data/search"
 	"convoy/infer"
 	"convoy/internal/system/failure"
@@ -29,6 +30,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/train/source"
 )
 
 // checkSortInto refuses a folder for --sort-into before the model is loaded.
@@ -60,7 +62,7 @@ func sameFolder(a, b string) bool {
 
 // A sorting copies the images of one survey into the folder of --sort-into. A nil sorting does nothing.
 type sorting struct {
-	folder         string
+	target         sorter.Target
 	classes, paths []string
 	summary        *sorter.Sorted // nil until this process has begun to copy
 }
@@ -75,7 +77,13 @@ func (f *predictFlags) startSorting(c *cobra.Command, m *classifier, paths []str
 		return nil, err
 	}
 	classes := f.choice.Classes
-	folders, err := sorter.Check(f.sortInto, classes)
+	read := source.ReadingOf(c.Context(), m.run, f.sortInto)
+	place, err := intake.Find(c.Context(), f.sortInto, read, classes, append(slices.Clip(paths), f.out.Path))
+	if err != nil {
+		return nil, cmp.Or(c.Context().Err(), failure.Usage(err))
+	}
+	target := sorter.Target{Path: f.sortInto, Inner: place.Folder, Reserved: place.Reserved}
+	folders, err := sorter.Check(target, classes)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +98,7 @@ func (f *predictFlags) startSorting(c *cobra.Command, m *classifier, paths []str
 			text.If(n > fewImages, fmt.Sprintf(", and %d more are changed likewise", n-fewImages)))
 	}
 	m.copies, err = os.Stat(f.sortInto)
-	return &sorting{folder: f.sortInto, classes: classes, paths: paths}, err
+	return &sorting{target: target, classes: classes, paths: paths}, err
 }
 
 // sortedFormat begins each image's row with the folders that it goes to, so that kept parts have them.
@@ -142,7 +150,7 @@ func (g *sorting) copied(s *survey, results iter.Seq2[result, error]) iter.Seq2[
 		return results
 	}
 	return func(yield func(result, error) bool) {
-		to, err := sorter.Open(g.folder, g.classes, g.paths)
+		to, err := sorter.Open(g.target, g.classes, g.paths)
 		if err != nil {
 			yield(result{}, err)
 			return
