@@ -78,6 +78,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	if err != nil {
 		return errors.Join(err, closeLog())
 	}
+	s.scores = newScores()
 	err = s.serve(context.WithoutCancel(ctx), server, cfg.Keys, sets, s.kept(files), log, func(life context.Context, cl *client.Client) error {
 		train := func(life context.Context) error {
 			ctx, cancel := context.WithCancel(life)
@@ -97,6 +98,9 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			}
 			if err == nil {
 				err = do(ctx, localCluster{own, life, cfg.Replicated})
+			}
+			if err == nil {
+				s.keepScores()
 			}
 			return errors.Join(err, own.Close())
 		}
@@ -137,7 +141,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Places: sets.places, Features: kept(),
+			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Places: sets.places, Features: kept(), Scores: s.scores,
 			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return localworker.Work(ctx, server, cfg) })

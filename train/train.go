@@ -20,6 +20,7 @@ import (
 
 	"convoy/client"
 	"convoy/client/runs"
+	"convoy/cluster/compute"
 	"convoy/coordinator"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
@@ -98,7 +99,8 @@ var (
 type session struct {
 	Options  // Dir is empty until the folder is made, unless the caller has named it
 	source   source.Opener
-	movedTo  string // the new place of a resumed run's set, or ""
+	movedTo  string          // the new place of a resumed run's set, or ""
+	scores   *compute.Scores // of the cluster's workers
 	emitting sync.Mutex
 	seen     notice.Seen
 	told     notice.List

@@ -54,6 +54,7 @@ func (w *Worker) assign(ctx context.Context, j *state.Job, net *nn.Net, d jobDat
 	if err != nil {
 		return nil, err
 	}
+	c.Record(w.cfg.Scores)
 	if d.stream != nil {
 		c.LoadWith(d.stream)
 	}

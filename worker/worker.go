@@ -56,6 +56,8 @@ type Config struct {
 	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
 	// they audit each other. If it is nil, the worker has its own, with the default limit.
 	Features *compute.Kept
+	// Scores, if not nil, gets the network's outputs in evaluations.
+	Scores *compute.Scores
 	// Memory is how many bytes this process may have; 0: what the system says. Beside is
 	// the number of workers in it where it coordinates too, and 0 where this worker has it
 	// to itself.

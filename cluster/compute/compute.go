@@ -30,6 +30,7 @@ type Computer struct {
 	targets nn.Targets
 	answers answers
 	scored  func(example int, scores []float32) // answers.put
+	scores  *Scores                             // may be nil
 
 	weighedLabels []int32 // see prepareReduction
 
@@ -221,13 +222,14 @@ func (c *Computer) next(b *nn.Batch) {
 func (c *Computer) evaluate(params []float32, t int, n tree.Node, rows []float32) nn.Sums {
 	defer func() { c.answers.rows = nil }()
 	cuts := c.cutsOf(t, n)
+	_, end := c.feed.positions(t, n)
 	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
 		for left := cuts[len(cuts)-1]; left > 0; {
 			var b nn.Batch
 			c.next(&b)
 			c.toFeatures(params, &b)
 			if len(rows) > 0 {
-				c.answers.rows, c.answers.labels, b.Scored = rows[len(rows)-left*c.job.Recipe.Data.Answers().Row():], b.Labels, c.scored
+				c.answers.rows, c.answers.labels, b.Scored = rows[len(rows)-left*c.job.Recipe.Data.Answers().Row():], b.Labels, c.recording(t, end-left)
 			}
 			left -= len(b.Labels)
 			if !yield(b) {

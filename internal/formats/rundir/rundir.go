@@ -24,6 +24,7 @@
 //	jobs/ID/events.log           what `job logs` prints
 //	jobs/ID/measured.json        what the cautions of a finished run follow from
 //	jobs/ID/held-out.json        the leader's cache of those predictions, without the names of files
+//	jobs/ID/scores-test.f32      the outputs of a run's last evaluation, as float32; likewise scores-val.f32
 //	jobs/ID/checkpoints/         step-000000120.safetensors and so on
 //	jobs/ID-fold1/               the job of each fold, unless only the last layer trains
 //
@@ -79,9 +80,12 @@ const (
 	Table     = "sweep.json"
 )
 
-// Calibrated is the file that `model calibrate` adds to a run's or a sweep's folder. Unlike the
-// entries above it is the user's, so commands may replace it.
-const Calibrated = "calibrated.safetensors"
+// These files in a run's or a sweep's folder are the user's, unlike the entries above, so commands may
+// replace them.
+const (
+	Calibrated = "calibrated.safetensors" // from `model calibrate`
+	Report     = "report.html"            // which `train` leaves
+)
 
 const (
 	ledger      = "ledger"
@@ -151,6 +155,9 @@ func Events(job string) string { return filepath.Join(job, events) }
 
 // Measured returns the path of what a finished run's last evaluations have measured.
 func Measured(job string) string { return filepath.Join(job, measured) }
+
+// Scores returns the path of the network's outputs in a job's last evaluation of a split.
+func Scores(job, split string) string { return filepath.Join(job, "scores-"+split+".f32") }
 
 // HeldOutIn returns the path of the leader's copy of a job's held-out predictions.
 func HeldOutIn(job string) string { return filepath.Join(job, HeldOut) }
