@@ -43,6 +43,8 @@ type Changes struct {
 	Improved bool           // the difference favours the new network
 	Groups   int            // independent ones, which the test has used
 	ByClass  []ClassChanges // for each class of the data set
+
+	targets int // of regression models
 }
 
 // Compare counts and tests the changes between two networks' answers for the same examples of the set m.

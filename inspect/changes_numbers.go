@@ -50,7 +50,7 @@ func CompareErrors(older, newer []TargetScore, groups []int) ErrorChanges {
 
 // Overall tests ByExample. An example is gained if its error has shrunk.
 func (c ErrorChanges) Overall() Changes {
-	all := Changes{Test: c.design.Difference(func(i int) float64 { return c.ByExample[i] }), Groups: c.design.Groups()}
+	all := Changes{Test: c.design.Difference(func(i int) float64 { return c.ByExample[i] }), Groups: c.design.Groups(), targets: len(c.Targets)}
 	all.Examples, all.Improved = len(c.ByExample), all.Test.Difference < 0
 	for _, change := range c.ByExample {
 		all.Gained += oneIf(change < 0)

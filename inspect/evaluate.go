@@ -74,8 +74,8 @@ type EvalOptions struct {
 	Compare   bool   // also compute the answers in its own precision, for Evaluation.Changed
 	Outcomes  bool   // keep what Diagnose and WholeGroups need
 
-	// Given, if not nil, has the scores of the first training examples. They are evaluated in place of
-	// the split, and the network computes nothing.
+	// Given, if not nil, has the scores of the first examples of the validation or the test split, or for
+	// any other Split of the training examples. Only those are evaluated, and the network computes nothing.
 	Given [][]float32
 
 	choose bool // take the thresholds that are best for these examples, instead of the network's
@@ -90,7 +90,7 @@ func (t *Trained) Evaluate(ctx context.Context, pool *kernels.Pool, set *core.Se
 	if err = cmp.Or(t.converts(m), err); err != nil {
 		return Evaluation{}, failure.Usage(err)
 	}
-	if o.Given != nil {
+	if o.Given != nil && o.Split != core.Val && o.Split != core.Test {
 		o.Split = core.Train
 	}
 	examples, err := selectionOf(set, cmp.Or(o.Split, core.Test), o.Most)
@@ -156,9 +156,9 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 		}
 	}
 	if o.Given != nil {
-		labels, err := count.examples.set.Labels(ctx, core.Train)
+		labels, err := count.examples.set.Labels(ctx, o.Split)
 		for i := range min(len(o.Given), len(labels)) {
-			label := core.LabelOf(count.examples.set, core.Train, i, int(labels[i]))
+			label := core.LabelOf(count.examples.set, o.Split, i, int(labels[i]))
 			if label == core.Excluded {
 				continue
 			}

@@ -172,7 +172,11 @@ func (s sheet) rule(c color.RGBA, x0, y0, x1, y1 int) {
 // each a heading and a cell for each run. The first one has the runs' names.
 type legend [][]string
 
-func columnWidth(f face, cells []string) int { return width(f, cells...) + legendGap }
+// columnWidth leaves room for the wider font with which a viewer may show an SVG file.
+func columnWidth(f face, cells []string) int {
+	w := width(f, cells...)
+	return w + max(legendGap, w/5)
+}
 
 // parts divides the columns among tables that fit the picture's width. Each begins with the names.
 func (l legend) parts(f face) []legend {

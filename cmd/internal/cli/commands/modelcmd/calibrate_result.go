@@ -89,7 +89,7 @@ func (r *CalibrationJSON) addRates(rates inspect.Rates, positives int, dependent
 	r.RatesJSON = ratesJSON(rates, false)
 	add := func(name string, e *inspect.Estimate, images string) {
 		if e != nil {
-			r.decision = append(r.decision, []string{name, fmt.Sprintf("%.1f %%%s of %s", 100*e.Value, interval(e, 100, 1), images)})
+			r.decision = append(r.decision, []string{name, fmt.Sprintf("%.1f %%%s of %s", 100*e.Value, e.Ends(100, 1), images)})
 		}
 	}
 	add("sensitivity", rates.Sensitivity, text.NumberOf(positives, "positive image"))

@@ -230,23 +230,6 @@ func (r compared) classes() []inspect.ClassChanges {
 
 func (r compared) className(s inspect.ClassChanges) string { return r.images.classNames[s.Class] }
 
-// These are the verdicts about the new model.
-const (
-	better  = "better"
-	worse   = "worse"
-	unclear = "unclear"
-)
-
-func (r compared) verdict() string {
-	switch {
-	case !r.Test.Significant():
-		return unclear
-	case r.Improved:
-		return better
-	}
-	return worse
-}
-
 // changed returns the indices of the images that were gained, or of those that were lost.
 func (r compared) changed(gained bool) (list []int) {
 	for i, answer := range r.newer.answers.List {

@@ -77,7 +77,7 @@ func (r compared) commonJSON() ModelComparisonJSON {
 		Old: r.contenderJSON(r.older, r.Old), New: r.contenderJSON(r.newer, r.New),
 		Data: r.data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.newer.set.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
-		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.verdict(),
+		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.Verdict(),
 		Cautions: r.cautions,
 	}
 }

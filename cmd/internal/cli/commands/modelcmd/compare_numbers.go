@@ -19,8 +19,6 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/numeric/paired"
-	"convoy/internal/numeric/residual"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
@@ -71,7 +69,7 @@ func comparableKinds(older, newer *contender) error {
 
 func (r numberComparison) print(w io.Writer) error {
 	out := cli.Printer{To: w}
-	out.Pairs(r.figureRows(r.score, r.difference(), r.gainedAndLost()))
+	out.Pairs(r.figureRows(r.score, r.Difference(), r.GainedAndLost()))
 	if len(r.Targets) > 1 {
 		r.printTargets(&out)
 	}
@@ -84,11 +82,7 @@ func (r numberComparison) print(w io.Writer) error {
 		out.Printf("\nthe images whose error changed most\n")
 		out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
 	}
-	conclusion := r.conclusion("paired t-test", "t-test of whole groups", "both have the same errors")
-	if r.Groups < residual.FewestGroups {
-		conclusion = fmt.Sprintf("It is unclear which model is better: a test needs %d independent images or groups, not %d.", residual.FewestGroups, r.Groups)
-	}
-	out.Printf("\n%s\n%s", conclusion, runs.Remarks("", r.cautions))
+	out.Printf("\n%s\n%s", r.Conclusion(), runs.Remarks("", r.cautions))
 	return out.Err
 }
 
@@ -105,23 +99,6 @@ func (r numberComparison) score(m *contender) string {
 	return fmt.Sprintf("MAE %.4f standard deviations, mean %s", sum/float64(len(r.Targets)), figures)
 }
 
-func (r numberComparison) difference() string {
-	return "MAE " + signedError(r.Test.Difference) + text.If(len(r.Targets) > 1, " standard deviations") +
-		text.If(endsOf(r.Test) != nil, " (95 % confidence: "+errorRange(r.Test)+")")
-}
-
-func signedError(v float64) string {
-	return text.If(v > 0, "+") + target.MetricNamed(measure.MAE).Format(v)
-}
-
-func errorRange(r paired.Result) string {
-	return strings.Join(lists.Map(endsOf(r), signedError), " to ")
-}
-
-func (r numberComparison) gainedAndLost() string {
-	return fmt.Sprintf("%s with a smaller error, %d with a larger one", text.NumberOf(r.Gained, "image"), r.Lost)
-}
-
 func (r numberComparison) printTargets(out *cli.Printer) {
 	shown := slices.Clone(r.Targets)
 	if len(shown) > printedClasses {
@@ -131,7 +108,7 @@ func (r numberComparison) printTargets(out *cli.Printer) {
 	}
 	rows, format := [][]string{{"TARGET", "OLD", "NEW", "DIFFERENCE", "95 % CONFIDENCE"}}, target.MetricNamed(measure.MAE).Format
 	for _, t := range shown {
-		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), signedError(t.Test.Difference), errorRange(t.Test)})
+		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), inspect.SignedError(t.Test.Difference), inspect.ErrorRange(t.Test)})
 	}
 	out.Printf("\nMAE of %s\n", cmp.Or(text.If(len(shown) == len(r.Targets), "each target"), fmt.Sprintf("the %d of %d targets that changed most", len(shown), len(r.Targets))))
 	out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
@@ -141,11 +118,11 @@ func (r numberComparison) printTargets(out *cli.Printer) {
 func (r numberComparison) cells(i int) []string {
 	t := r.Deciding(i)
 	values := lists.Map([]float64{t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}, t.New.Scale.Format)
-	return append([]string{cmp.Or(text.If(r.ByExample[i] < 0, better), worse), t.New.Name}, values...)
+	return append([]string{cmp.Or(text.If(r.ByExample[i] < 0, inspect.Better), inspect.Worse), t.New.Name}, values...)
 }
 
 func (r numberComparison) draw(file *outfile.PictureFile) error {
-	album := picture.Album{Title: r.title(), Lines: []string{r.gainedAndLost() + "; these changed most", r.difference()}}
+	album := picture.Album{Title: r.title(), Lines: []string{r.GainedAndLost() + "; these changed most", r.Difference()}}
 	changed := slices.Concat(r.Largest(false, mostChanges), r.Largest(true, mostChanges))
 	for _, i := range changed {
 		cells := r.cells(i)

@@ -22,7 +22,7 @@ import (
 
 func (r compared) print(w io.Writer) error {
 	out := cli.Printer{To: w}
-	out.Pairs(r.figureRows(r.score, r.difference(), r.gainedAndLost()))
+	out.Pairs(r.figureRows(r.score, r.Difference(), r.GainedAndLost()))
 	classes := r.classes()
 	if all := len(classes); all > printedClasses {
 		change := func(s inspect.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
@@ -33,7 +33,7 @@ func (r compared) print(w io.Writer) error {
 		out.Printf("\nright answers by class\n")
 	}
 	out.Table(layout.Table{}, r.classRows(classes, cli.CellRoom(w)))
-	out.Printf("\n%s\n%s", r.conclusion("McNemar's exact test", "permutation test of whole groups", "both get the same images right"), runs.Remarks("", r.cautions))
+	out.Printf("\n%s\n%s", r.Conclusion(), runs.Remarks("", r.cautions))
 	return out.Err
 }
 
@@ -63,14 +63,6 @@ func (r compared) score(m *contender) string {
 	return fmt.Sprintf("%s, %d of %d right", text.Percent(r.share(correct)), correct, r.Examples)
 }
 
-func (r compared) difference() string {
-	return fmt.Sprintf("%+.2f points (95 %% confidence: %+.2f to %+.2f)", 100*r.Test.Difference, 100*r.Test.Low, 100*r.Test.High)
-}
-
-func (r compared) gainedAndLost() string {
-	return fmt.Sprintf("%s gained, %d lost", text.NumberOf(r.Gained, "image"), r.Lost)
-}
-
 // groups says which images the test has kept together, "" if none.
 func (r compared) groups() string {
 	switch g := r.images.groups; {
@@ -98,25 +90,6 @@ func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string
 	return rows
 }
 
-// conclusion is the verdict in words. It takes the names of the tests, and what it means if no image has changed.
-func (r compared) conclusion(ofImages, ofGroups, unchanged string) string {
-	test, unit := ofImages, "images"
-	if r.Groups < r.Examples {
-		test, unit = ofGroups, "groups"
-	}
-	p := fmt.Sprintf("p = %.3g", r.Test.P)
-	if r.Test.P < 0.0001 {
-		p = "p < 0.0001"
-	}
-	switch {
-	case r.verdict() != unclear:
-		return fmt.Sprintf("The new model is %s: chance is unlikely to explain the difference (%s, %s).", r.verdict(), p, test)
-	case r.Gained+r.Lost == 0:
-		return "It is unclear which model is better: " + unchanged + "."
-	}
-	return fmt.Sprintf("It is unclear which model is better: chance can explain the difference (%s, %s). More %s can decide it.", p, test, unit)
-}
-
 // mostChanges is the number of lost images in a picture, and of gained ones.
 const mostChanges = 30
 
@@ -128,7 +101,7 @@ func (r compared) title() string {
 func (r compared) draw(file *outfile.PictureFile) error {
 	album := picture.Album{
 		Title: r.title(),
-		Lines: []string{r.gainedAndLost() + text.If(max(r.Gained, r.Lost) > mostChanges, fmt.Sprintf("; at most %d of each are shown", mostChanges)), r.difference()},
+		Lines: []string{r.GainedAndLost() + text.If(max(r.Gained, r.Lost) > mostChanges, fmt.Sprintf("; at most %d of each are shown", mostChanges)), r.Difference()},
 	}
 	var shown []inspect.Mistake
 	for _, change := range []string{"lost", "gained"} {

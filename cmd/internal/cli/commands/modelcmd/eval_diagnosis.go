@@ -14,9 +14,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data/core"
 	"convoy/inspect"
-	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -121,7 +119,7 @@ func (d diagnosis) aucRow() [][]string {
 	if d.byImage.Overall.AUC == nil {
 		return nil
 	}
-	return [][]string{{"AUC", aucCell(d.byImage.Overall.AUC) + text.If(!d.byImage.Binary, ", the mean of the classes")}}
+	return [][]string{{"AUC", d.byImage.Overall.AUC.AsAUC() + text.If(!d.byImage.Binary, ", the mean of the classes")}}
 }
 
 func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) {
@@ -141,7 +139,7 @@ func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) 
 	out.Printf("\nwhole groups of `%s`, by their mean probabilities\n", printable.Text(r.groupedBy))
 	rows := [][]string{{"groups", strconv.Itoa(g.Groups) + text.If(g.Mixed > 0, fmt.Sprintf(", without %d whose images have different labels", g.Mixed))}}
 	if g.Accuracy != nil {
-		rows = append(rows, []string{"group accuracy", fmt.Sprintf("%s%s, %d right", text.Percent(g.Accuracy.Value), interval(g.Accuracy, 100, 1), g.Correct)})
+		rows = append(rows, []string{"group accuracy", fmt.Sprintf("%s%s, %d right", text.Percent(g.Accuracy.Value), g.Accuracy.Ends(100, 1), g.Correct)})
 	}
 	out.Pairs(rows)
 	if g.Binary && g.Groups > 0 {
@@ -152,7 +150,7 @@ func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) 
 func (r evaluated) rateRows(d inspect.Diagnosis, classes []int) [][]string {
 	rows := [][]string{{"CLASS", "SENSITIVITY, %", "SPECIFICITY, %", "AUC"}}
 	add := func(name string, rates inspect.Rates) {
-		rows = append(rows, []string{name, rateCell(rates.Sensitivity), rateCell(rates.Specificity), aucCell(rates.AUC)})
+		rows = append(rows, []string{name, rates.Sensitivity.AsRate(), rates.Specificity.AsRate(), rates.AUC.AsAUC()})
 	}
 	for _, class := range r.positives(classes) {
 		if d.ByClass[class].Sensitivity != nil || d.Binary {
@@ -165,78 +163,19 @@ func (r evaluated) rateRows(d inspect.Diagnosis, classes []int) [][]string {
 	return rows
 }
 
-func rateCell(e *inspect.Estimate) string { return estimateCell(e, 100, 1) }
-func aucCell(e *inspect.Estimate) string  { return estimateCell(e, 1, 3) }
-
-func estimateCell(e *inspect.Estimate, scale float64, decimals int) string {
-	if e == nil {
-		return ""
-	}
-	return fmt.Sprintf("%.*f%s", decimals, scale*e.Value, interval(e, scale, decimals))
-}
-
-func interval(e *inspect.Estimate, scale float64, decimals int) string {
-	if e.Interval == nil {
-		return ""
-	}
-	return fmt.Sprintf(" (%.*f–%.*f)", decimals, scale*e.Interval[0], decimals, scale*e.Interval[1])
-}
-
 // drawROC writes the curves of the classes with the lowest AUC.
 func (r evaluated) drawROC(file *outfile.PictureFile) error {
 	if !r.Outcomes.HasProbabilities() {
 		return failure.Usagef("--roc: %s", r.tooLarge())
 	}
-	var classes []int
-	for class, rates := range r.byImage.ByClass {
-		if rates.ROC != nil {
-			classes = append(classes, class)
-		}
-	}
-	p := picture.ROC{Title: "ROC curves of " + r.title(), Lines: []string{r.examples()}}
-	auc := func(class int) float64 { return r.byImage.ByClass[class].AUC.Value }
-	switch n := len(classes); {
-	case n == 0:
+	p := r.ROCPicture(r.network, r.examples(), r.byImage, r.byGroup)
+	if p == nil {
 		return failure.Usagef("--roc: no class has both positive and negative examples: evaluate images of at least two classes")
-	case r.byImage.Binary:
-		classes = r.positives(classes)
-	case n > picture.MaxROCCurves:
-		slices.SortStableFunc(classes, func(a, b int) int { return cmp.Compare(auc(a), auc(b)) })
-		classes = classes[:picture.MaxROCCurves]
-		p.Lines[0] += fmt.Sprintf("; the %d of %d classes with the lowest AUC", len(classes), n)
 	}
-	p.Lines[0] += text.If(!r.byImage.Binary, fmt.Sprintf("; mean AUC %.3f", r.byImage.Overall.AUC.Value))
-	if rule := r.network.Rule(); rule != "" {
-		p.Lines = append(p.Lines, "the model answers "+rule)
-	}
-	column := func(heading string, d inspect.Diagnosis, cell func(inspect.Rates) string) {
-		p.Columns = append(p.Columns, slices.Concat([]string{heading}, lists.Map(classes, func(class int) string { return cell(d.ByClass[class]) })))
-	}
-	column("AUC", r.byImage, func(r inspect.Rates) string { return aucCell(r.AUC) })
-	column("sensitivity, %", r.byImage, func(r inspect.Rates) string { return rateCell(r.Sensitivity) })
-	column("specificity, %", r.byImage, func(r inspect.Rates) string { return rateCell(r.Specificity) })
-	p.Classes, p.Examples = lists.Map(classes, func(class int) string { return r.names[class] }), r.curvesOf(r.byImage, classes)
-	if g := r.byGroup; g != nil && g.Overall.AUC != nil {
-		column("AUC of "+text.NumberOf(g.Groups, "group"), g.Diagnosis, func(r inspect.Rates) string { return aucCell(r.AUC) })
-		p.Groups = r.curvesOf(g.Diagnosis, classes)
-	}
+	p.Title = "ROC curves of " + r.title()
 	content, err := p.Encode(file.Format)
 	if err != nil {
 		return err
 	}
 	return file.Write(content)
-}
-
-func (r evaluated) curvesOf(d inspect.Diagnosis, classes []int) []picture.ROCCurve {
-	return lists.Map(classes, func(class int) (curve picture.ROCCurve) {
-		rates := d.ByClass[class]
-		if rates.ROC == nil {
-			return curve
-		}
-		curve.Corners = lists.Map(rates.ROC.Corners(), func(c measure.Corner) picture.Point { return picture.Point{X: c.FalsePositives, Y: c.TruePositives} })
-		if d.Binary || r.Result.Thresholds != nil { // other answers follow from no threshold, so they are not on the curve
-			curve.Working = &picture.Point{X: 1 - rates.Specificity.Value, Y: rates.Sensitivity.Value}
-		}
-		return curve
-	})
 }
