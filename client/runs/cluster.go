@@ -22,6 +22,17 @@ type clusterJob struct {
 	status *api.JobStatus
 }
 
+// RunOf returns the Run of a status that a reader has given, or nil if that is neither a client nor Folders.
+func RunOf(ctx context.Context, from Reader, s *api.JobStatus) Run {
+	if cl, remote := from.(*client.Client); remote {
+		return &clusterJob{&Finder{client: cl}, s}
+	}
+	if local := LocalRun(ctx, from, s.Job); local != nil {
+		return local.Run
+	}
+	return nil
+}
+
 func (j *clusterJob) ID() string                                     { return j.status.Job }
 func (j *clusterJob) Reader() Reader                                 { return j.finder.client }
 func (j *clusterJob) Status(context.Context) (*api.JobStatus, error) { return j.status, nil }

@@ -84,6 +84,7 @@ type Result struct {
 	CrossValidation *CrossValidationJSON `json:"cross_validation,omitempty"`
 	Digest          string               `json:"digest"` // of the last state
 	ModelFile       string               `json:"model_file"`
+	ReportFile      string               `json:"report_file,omitempty"` // if the command has written one
 	Best            *BestJSON            `json:"best,omitempty"`
 	StoppedEarly    bool                 `json:"stopped_early,omitempty"`
 	Reason          string               `json:"reason,omitempty"` // as in a job's status
@@ -131,9 +132,15 @@ func (res *Result) Test() *api.Scores {
 	return scoresOf(&res.TestLoss, &res.TestAccuracy, res.TestTop5, res.measured(res.TestMetrics))
 }
 
-// Locate sets the paths of the models in a run's folder.
+// ReportIn returns the path of the report in the folder of a run or a sweep, or "" if there is none.
+func ReportIn(dir string) string {
+	path := filepath.Join(dir, rundir.Report)
+	return text.If(isFile(path), path)
+}
+
+// Locate sets the paths of the files in a run's folder.
 func (res *Result) Locate(dir string) {
-	res.ModelFile = filepath.Join(dir, rundir.Model)
+	res.ModelFile, res.ReportFile = filepath.Join(dir, rundir.Model), ReportIn(dir)
 	res.CrossValidation.Locate(dir, filepath.Join(dir, rundir.Calibrated))
 	if res.Best != nil {
 		res.Best.File = filepath.Join(dir, rundir.Best)

@@ -72,9 +72,12 @@ func (e Estimate) Arithmetic(machines, cores int) float64 {
 	return (e.features/float64(machines) + float64(e.shared*busiest) + e.repeated) / (coreMACs * float64(cores))
 }
 
+// MACs returns the multiply-adds of the job's passes, which its workers divide among themselves.
+func (e Estimate) MACs() float64 { return e.features + e.shared }
+
 // TrainedShare returns the share of the job's multiply-adds in the passes and layers that gradients
 // reach. The rest is in frozen first layers and in evaluations.
-func (e Estimate) TrainedShare() float64 { return e.trained / (e.features + e.shared) }
+func (e Estimate) TrainedShare() float64 { return e.trained / e.MACs() }
 
 // Exchange returns the seconds in which two or more machines send gradients, on links of 1 Gbit/s.
 // It counts no overlap with the backward pass.

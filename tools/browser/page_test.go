@@ -144,6 +144,7 @@ func (s story) readViews(other string) {
 	see("?job=", "#notes", markup)
 	see("log?job=", "#log", "finished")
 	see("?job="+other+"&job=", "#differences", "epochs\t2\t40")
+	s.shows("#paired", "On all 16 test examples")
 	s.press("[name=x]", kb.ArrowDown)
 	s.shows(".axis", "seconds")
 
@@ -266,8 +267,10 @@ func (b *tab) showsReport(file string) {
 	b.visit("file://" + file)
 	b.shows("#samples", markup)
 	b.shows("#log", "test accuracy")
-	b.want(`document.querySelectorAll(".chart").length + " " + document.querySelectorAll("main a[href]").length`, "7 0")
+	b.want(`document.querySelectorAll(".chart").length + " " + document.querySelectorAll("main a[href]").length`, "5 0")
 	b.shows("#confusion", markup)
+	b.shows("#roc", "ROC curves")
+	b.want(`document.querySelector(".chart").querySelectorAll("polyline").length`, "2")
 	b.isSound()
 }
 

@@ -19,10 +19,12 @@ const (
 
 // curves has the charts of some runs, and the settings of their controls.
 type curves struct {
-	Heading   string
-	Runs      []run
-	Charts    []chart // none before the first step
-	Full      bool    // it has all charts
+	Heading string
+	Runs    []run
+	Charts  []chart // none before the first step
+	Full    bool    // it has all charts
+	// Shared says that one run's training and evaluations share charts. Colours then tell those apart, not runs.
+	Shared    bool
 	ByTime    bool
 	Scale     string
 	Smoothing int
@@ -39,10 +41,22 @@ var scales = map[string]picture.Scale{"auto": picture.Automatic, "linear": pictu
 
 // curves draws the first runs as the query asks, in the three charts that matter most. It gives the
 // runs their histories.
-func (v *visit) curves(heading string, runs []run) curves {
+func (v *visit) curves(heading string, runs []run) curves { return v.drawCurves(heading, runs, false) }
+
+// curvesOf draws all charts of one run.
+func (v *visit) curvesOf(r run) curves {
+	return v.drawCurves("Curves", []run{r}, !r.Untested()).inFull()
+}
+
+func (v *visit) drawCurves(heading string, runs []run, shared bool) curves {
+	smoothing := picture.DefaultSmoothing
+	if shared {
+		smoothing = maxSmoothing / 2 // the noise of single steps would hide the evaluations
+	}
 	c := curves{
+		Shared:  shared,
 		Heading: heading, Runs: runs[:min(len(runs), maxRuns)], ByTime: v.Query.Get("x") == "time",
-		Scale: v.Query.Get("scale"), Smoothing: v.number("smoothing", picture.DefaultSmoothing, maxSmoothing),
+		Scale: v.Query.Get("scale"), Smoothing: v.number("smoothing", smoothing, maxSmoothing),
 	}
 	if _, known := scales[c.Scale]; !known {
 		c.Scale = "auto"
@@ -57,7 +71,9 @@ func (v *visit) curves(heading string, runs []run) curves {
 	if !slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.next > 0 }) {
 		return c
 	}
-	c.add(chart{Title: "Training loss"}, scales[c.Scale], func(h *history) picture.Curve { return h.loss.Curve(c.ByTime, c.Smoothing) })
+	if !shared {
+		c.add(chart{Title: "Training loss"}, scales[c.Scale], c.ofTraining(measure.Loss))
+	}
 	for _, r := range c.Runs {
 		if !r.Untested() {
 			c.addMetric(measure.Loss, false)
@@ -73,8 +89,10 @@ func (c curves) inFull() curves {
 		return c
 	}
 	c.Full = true
-	if slices.ContainsFunc(c.Runs, run.HasAccuracy) {
-		c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) })
+	if training := c.ofTraining(measure.Accuracy); training != nil && c.Shared {
+		c.addMetric(measure.Accuracy, true)
+	} else if training != nil {
+		c.add(chart{Title: "Training accuracy, %", Detail: true}, picture.Linear, training)
 	}
 	for _, m := range target.Metrics {
 		c = c.with(m.Name)
@@ -83,6 +101,20 @@ func (c curves) inFull() curves {
 		c.add(chart{Title: "Learning rate", Detail: true}, picture.FromZero, func(h *history) picture.Curve { return h.rate.Curve(c.ByTime, 0) })
 	}
 	return c
+}
+
+// A curveOf picks one curve from a history.
+type curveOf func(*history) picture.Curve
+
+// ofTraining returns the curve of a metric in the training steps, or nil if they do not measure it.
+func (c curves) ofTraining(metric string) curveOf {
+	switch {
+	case metric == measure.Loss:
+		return func(h *history) picture.Curve { return h.loss.Curve(c.ByTime, c.Smoothing) }
+	case metric == measure.Accuracy && slices.ContainsFunc(c.Runs, run.HasAccuracy):
+		return func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) }
+	}
+	return nil
 }
 
 // with adds the chart of a metric, if a run has measured it.
@@ -100,14 +132,18 @@ func (c curves) with(metric string) curves {
 // addMetric adds the chart of a metric of the epochs' evaluations, unless it is there.
 func (c *curves) addMetric(metric string, detail bool) {
 	m := target.MetricNamed(metric)
-	title, scale := heading(c.Split(), metric)+text.If(m.Share, ", %"), picture.Linear
+	splits, training := c.Split(), c.ofTraining(metric)
+	if c.Shared && training != nil {
+		splits = "training and " + splits
+	}
+	title, scale := heading(splits, metric)+text.If(m.Share, ", %"), picture.Linear
 	if m.Lower {
 		scale = scales[c.Scale]
 	}
 	if slices.ContainsFunc(c.Charts, func(old chart) bool { return old.Title == title }) {
 		return
 	}
-	c.add(chart{Title: title, Detail: detail}, scale, func(h *history) picture.Curve {
+	evaluated := func(h *history) picture.Curve {
 		trace := h.evaluated[metric]
 		curve := trace.Curve(c.ByTime, 0)
 		if y, measured := plotted(h.best.Deciding(), metric); measured && h.best.Evaluated != nil {
@@ -117,21 +153,32 @@ func (c *curves) addMetric(metric string, detail bool) {
 			}
 		}
 		return curve
-	})
+	}
+	if c.Shared {
+		c.add(chart{Title: title, Detail: detail}, scale, training, evaluated)
+	} else {
+		c.add(chart{Title: title, Detail: detail}, scale, evaluated)
+	}
 }
 
-// add lays out a chart with a curve for each run.
-func (c *curves) add(shown chart, scale picture.Scale, curveOf func(*history) picture.Curve) {
-	all := lists.Map(c.Runs, func(r run) picture.Curve {
-		curve := curveOf(r.History)
-		curve.Stages = lists.Map(r.History.stages, func(s stageStart) float64 {
-			if c.ByTime {
-				return s.seconds
+// add lays out a chart with some curves of each run. One that is nil only takes up its colour.
+func (c *curves) add(shown chart, scale picture.Scale, series ...curveOf) {
+	var all []picture.Curve
+	for _, r := range c.Runs {
+		for _, of := range series {
+			var curve picture.Curve
+			if of != nil {
+				curve = of(r.History)
 			}
-			return s.steps
-		})
-		return curve
-	})
+			curve.Stages = lists.Map(r.History.stages, func(s stageStart) float64 {
+				if c.ByTime {
+					return s.seconds
+				}
+				return s.steps
+			})
+			all = append(all, curve)
+		}
+	}
 	shown.Chart = picture.NewChart(all, scale)
 	c.Charts = append(c.Charts, shown)
 }
@@ -154,5 +201,5 @@ func (c curves) MatchesExactly() bool {
 
 // Cautions says why the runs' results may mislead.
 func (c curves) Cautions() []runs.Caution {
-	return runs.CautionsOf(lists.Map(c.Runs, run.shown)...)
+	return runs.CautionsOf(lists.Map(c.Runs, func(r run) *api.JobStatus { return r.JobStatus })...)
 }

@@ -2,20 +2,18 @@ package web
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/client/advice"
 	"convoy/client/runs"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/query"
 )
@@ -32,9 +30,11 @@ type jobView struct {
 	Photo    photoView
 	Log      eventLog
 	Ledger   ledgerPage
+	Notes    notice.List
 }
 
-// ofJob returns a view with a job's heading above some parts, whose data fill collects.
+// ofJob returns a view with a job's heading above some parts, whose data fill collects. The summary comes
+// first, unless the parts give it another place.
 func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 	j := v.status(id)
 	if j == nil {
@@ -42,15 +42,27 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 	}
 	data := &jobView{visit: v, Run: run{JobStatus: j}}
 	fill(data)
+	if !slices.Contains(parts, "summary") {
+		parts = append([]string{"summary"}, parts...)
+	}
 	return view{j.Job, data, append([]string{"job"}, parts...)}
 }
 
 func (v *visit) job(id string) view {
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
-		d.Curves = v.curves("Curves", []run{d.Run}).inFull()
+		d.Curves = v.curvesOf(d.Run)
 		d.Folds = v.folds(d.Run)
-	}, "folds", "targets", "curves", "timing", "results")
+		d.addStored(v.ctx, v.page.reader, id)
+	}, "folds", "targets", "curves", "timing", "results", "notes")
+}
+
+// addStored adds what only the folder of a run has.
+func (d *jobView) addStored(ctx context.Context, from runs.Reader, id string) {
+	if local := runs.LocalRun(ctx, from, id); local != nil {
+		all := local.Notices()
+		d.Run.Result, d.Notes = local.Result(), append(all.OfWeight(notice.Note), all.OfWeight(notice.Detail)...)
+	}
 }
 
 // Unsaid returns the cautions that the job's heading does not have.
@@ -64,6 +76,7 @@ type comparison struct {
 	Curves   curves
 	Settings []query.Key // that differ
 	Note     string      // why the results may not be comparable
+	Paired   *pairedView
 }
 
 func (v *visit) compare(ids []string) view {
@@ -79,57 +92,16 @@ func (v *visit) compare(ids []string) view {
 	if len(jobs) == 0 {
 		return v.blank()
 	}
-	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs), runs.DataDiffers(jobs)}
-	return view{"Comparison", c, []string{"compare", "curves", "differences"}}
-}
-
-// Report returns all views of a job as one file. It examines the newest checkpoint or the best one.
-// If that fails, the file says why.
-func Report(ctx context.Context, reader runs.Reader, job string, best bool) ([]byte, error) {
-	j, err := reader.Status(ctx, job)
-	if err != nil {
-		return nil, err
-	}
-	shown := proto.CloneOf(j)
-	shown.Job = printable.Text(j.Job) // that of a run is its folder
-	v := &visit{Static: true}
-	d := &jobView{visit: v, Run: run{JobStatus: shown, History: newHistory(j)}}
-	if err := reader.Logs(ctx, j.Job, false, runs.Readable(reader, d.Log.add)); err != nil && !errors.Is(err, runs.ErrNoLog) {
-		return nil, err
-	}
-	for row, err := range reader.Rows(ctx, j.Job, 0) {
-		if err != nil {
-			return nil, err
-		}
-		d.Run.History.add(row)
-		d.Ledger.Rows = keepLast(d.Ledger.Rows, row, pageRows)
-		d.Ledger.Pager.Total++
-	}
-	d.Curves = v.curves("Curves", []run{d.Run}).inFull()
-	var loaded download
-	if err = loaded.renew(ctx, reader, j, best); err == nil {
-		d.Network.Drawing, err = loaded.model.draw("", 0)
-	}
-	if err != nil {
-		d.Network.Note = "The network is not drawn: " + err.Error()
-	} else if d.Mistakes.Examination, err = loaded.examine(ctx, reader, j, atRest); err != nil {
-		d.Mistakes.Note = "The mistakes are not shown: " + err.Error()
-	}
-	d.Folds = reportedFolds(ctx, reader, j)
-	if d.Folds.Result != nil || d.Mistakes.Examination != nil {
-		d.Review = v.review(j, nil, nil)
-	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	return v.document(view{shown.Job, d, []string{"job", "folds", "targets", "curves", "timing", "suspects", "examined", "mistakes", "corrections", "network", "results", "log", "ledger"}})
+	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs), runs.DataDiffers(jobs), v.paired(jobs)}
+	return view{"Comparison", c, []string{"compare", "paired", "curves", "differences"}}
 }
 
 // run is a job as templates see it.
 type run struct {
 	*api.JobStatus
-	Index   int      // chooses its colour and dashes
-	History *history // nil unless its curves are shown
+	Index   int          // chooses its colour and dashes
+	History *history     // nil unless its curves are shown
+	Result  *runs.Result // nil unless it is a finished run that is shown by itself
 }
 
 func runsOf(jobs ...*api.JobStatus) (runs []run) {
@@ -154,17 +126,11 @@ func (r run) HasAccuracy() bool { return dataOf(r.JobStatus).Kind().Measures(job
 func (r run) HasTop1() bool { return dataOf(r.JobStatus).Kind().Has(target.Ranking) }
 
 // Cautions says why the job's result may mislead.
-func (r run) Cautions() []runs.Caution { return runs.CautionsOf(r.shown()) }
-
-// shown returns the status with the best epoch that the web UI names, also for a job that keeps
-// none.
-func (r run) shown() *api.JobStatus {
-	if r.Best != nil || r.History == nil || r.BestEpoch() == nil {
-		return r.JobStatus
+func (r run) Cautions() []runs.Caution {
+	if r.Result != nil {
+		return r.Result.Cautions
 	}
-	s := proto.CloneOf(r.JobStatus)
-	s.Best = r.BestEpoch().Evaluated
-	return s
+	return runs.CautionsOf(r.JobStatus)
 }
 
 // Left estimates the time to the end, "" if the job takes no steps.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"html/template"
 	"slices"
 	"time"
 
@@ -12,46 +13,17 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/target"
-	"convoy/kernels"
 )
 
 // Limits of the view of mistakes.
 const (
-	maxExamined  = 10_000  // examples
-	maxAnswers   = 1 << 22 // floats of the examples' answers
 	maxMistakes  = 24
 	maxClassRows = 100
 	mistakeSide  = 160 // pixels; larger images are shown smaller
 )
-
-// An effort bounds an evaluation. One that would need more takes a sample of the examples.
-type effort struct {
-	macs  float64 // multiply-adds
-	bytes int64   // of the shards, which it reads one after the other
-}
-
-// A running job soon has another checkpoint, and may need the same cores.
-var whileRunning, atRest = effort{1e11, 256 << 20}, effort{1e12, 1 << 30}
-
-// examples returns how many examples of a split the effort allows, for a network that needs macs for
-// each.
-func (e effort) examples(m data.Manifest, split string, macs float64) int {
-	n := min(m.Len(split), maxExamined, maxAnswers/m.ForRecipe().Answers().Row(), int(min(e.macs/macs, maxExamined)))
-	var all, largest int64
-	for _, s := range m.Shards {
-		if s.Split == split {
-			all, largest = all+int64(s.Bytes), max(largest, int64(s.Bytes))
-		}
-	}
-	if all > e.bytes { // each example of a sample may lie in another shard
-		n = min(n, int(e.bytes/largest))
-	}
-	return max(1, n)
-}
 
 type mistakesView struct {
 	Examination *examination
@@ -67,8 +39,10 @@ type examination struct {
 	Thresholds   bool   // each class has one, and an average precision
 	Figures      []figure
 	Cautions     []runs.Caution
-	Matrix       *matrix    // nil unless each image has one class
-	Classes      []classRow // the weakest first
+	Matrix       *matrix      // nil unless each image has one class
+	WholeMatrix  template.URL // a picture, if Matrix has only a part
+	ROC          *rocPlot     // nil if no class has a curve
+	Classes      []classRow   // the weakest first
 	AllClasses   int
 	Mistakes     []mistake
 	Errors       *numericErrors // replaces Classes and Mistakes for regression
@@ -117,55 +91,34 @@ func (v *visit) mistakes() view {
 		if errors.Is(err, errResting) {
 			d.Mistakes.Note = "The mistakes will follow: finding them may take only a small share of this machine's time."
 		}
-	}, "examined", "corrections", "mistakes", "class names")
+	}, "examined", "corrections", "mistakes", "plots", "class names")
 }
 
-// heldOutScores returns the logits that the folds have given the labelled examples of a job.
-func heldOutScores(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manifest) ([][]float32, error) {
-	held, err := runs.HeldOut(ctx, c, j, nil)
-	switch {
-	case err != nil:
-		return nil, err
-	case held == nil:
-		return nil, errors.New("all images are in the job's folds, which have no result before it has finished")
-	case len(held.Examples) != m.Labelled() || len(held.Classes) != m.Classes:
-		return nil, errors.New("the held-out predictions belong to another data set: train again")
-	}
-	return lists.Map(held.Examples, func(e folds.Example) []float32 { return e.Logits }), nil
-}
-
-// examine evaluates the model on one thread: on the validation examples, or else the test examples. If
-// all examples are in folds, it evaluates their held-out predictions.
-func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort) (_ *examination, err error) {
+// examine evaluates the model on the validation examples, or else the test examples. With pooled it evaluates
+// the held-out predictions of the job's folds.
+func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, pooled bool) (*examination, error) {
 	t, m := d.model.Trained, d.manifest
-	x := &examination{Step: t.Step, Split: "test", HeldOut: m.Test == 0, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: m.Classes}
-	o := inspect.EvalOptions{Split: data.Test, AtOnce: inspect.SamplesAtOnce, Mistakes: maxMistakes}
-	if m.Val > 0 {
-		x.Split, o.Split = "validation", data.Val
+	x := &examination{Step: t.Step, Split: "test", Of: m.Test, HeldOut: pooled, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: m.Classes}
+	o := inspect.EvalOptions{Split: data.Test, Mistakes: maxMistakes}
+	switch {
+	case pooled:
+		x.Split, x.Of, o.Split = "held-out", m.Labelled(), data.Train
+	case m.Val > 0:
+		x.Split, x.Of, o.Split = "validation", m.Val, data.Val
 	}
-	if x.HeldOut {
-		if o.Given, err = heldOutScores(ctx, c, j, m); err != nil {
-			return nil, err
-		}
-		x.Split, x.Of, x.Examples = "held-out", len(o.Given), len(o.Given)
-	} else {
-		o.Most = within.examples(m, o.Split, float64(t.Net.MACs())*float64(t.Recipe.Views(t.Step).Len()))
-		x.Of, x.Examples = m.Len(o.Split), o.Most
-	}
-	set, err := inspect.ShardByShard(ctx, m, c.Shard)
+	set, err := d.set(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !m.Builtin() {
-		set.UseNames(func() ([]byte, error) { return c.FileNames(ctx, t.Recipe.Data) })
-	}
-	pool := kernels.NewPool(1)
-	defer pool.Close()
-	e, err := t.Evaluate(ctx, pool, set, o)
+	e, err := d.evaluate(ctx, c, j, set, o, within)
 	if err != nil {
 		return nil, err
 	}
+	x.Examples = e.Examples
 	x.sumUp(e, t)
+	if x.Examples == x.Of && !pooled && !d.isFinal(j) { // a sample lacks examples, and a result has its own cautions
+		x.caution(e, t)
+	}
 	images, err := inspect.Pictures(set, e.Mistakes, mistakeSide)
 	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
@@ -182,7 +135,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 		return x, cmp.Or(png.err, x.addErrors(e, t))
 	}
 	x.addMistakes(e, t)
-	return x, png.err
+	return x, cmp.Or(x.addPlots(e, t), png.err)
 }
 
 // addMistakes gives each card the network's answer.
@@ -227,14 +180,15 @@ func measuredIn(s *api.Scores) []string {
 func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
 	names, scores := t.ClassNames(), e.Figures()
 	x.Figures, x.Notes, x.names = figuresOf("", scores, measuredIn(scores)), e.Notes, names
-	// A sample lacks examples that the set has, and the folds have an interval of their own.
-	if x.Examples == x.Of && !x.HeldOut {
-		x.Cautions = runs.CautionsFor(runs.Evaluated{
-			Scores: scores, Examples: e.Examples, Split: x.Split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
-		})
-	}
 	for _, s := range e.Worst(maxClassRows) {
 		x.Classes = append(x.Classes, classRow{s, names[s.Class]})
 	}
 	x.Matrix = matrixOf(e.Confusion, names)
+}
+
+// caution says why the figures of a checkpoint may mislead.
+func (x *examination) caution(e inspect.Evaluation, t *inspect.Trained) {
+	x.Cautions = runs.CautionsFor(runs.Evaluated{
+		Scores: e.Figures(), Examples: e.Examples, Split: x.Split, Recipe: t.Recipe, Name: func(class int) string { return x.names[class] },
+	})
 }

@@ -95,7 +95,7 @@ func TestMistakesOfOneClass(t *testing.T) {
 	expect(t, p, get(link("")), 200, "Validation balanced accuracy, %", "Validation macro F1, %", "!mAP", "With only 10 test examples")
 	expect(t, p, get(link("suspects")), 200, "The job has no folds", "!Suspect labels", "!Pooled")
 	expect(t, p, get(link("mistakes")), 200, "all 10 validation examples", "<dd>"+apitext.Metric(j.Validation, job.MetricAccuracy))
-	body := expect(t, p, get(link("mistakes")), 200, "Confusion matrix", "<small>labelled &lt;s&gt;dark", "!Threshold", "!a&amp;b")
+	body := expect(t, p, get(link("mistakes")), 200, "Confusion matrix", "<dt>AUC</dt>", "<small>labelled &lt;s&gt;dark", "!Threshold", "!a&amp;b")
 	if n := strings.Count(body, "<code>wrong&amp;4"); n != 3 {
 		t.Errorf("%d of the 3 wrong labels are listed in\n%s", n, body)
 	}
@@ -105,7 +105,7 @@ func TestMistakesOfOneClass(t *testing.T) {
 		t.Errorf("the matrix has %q, want 4 2 above 1 3", cells)
 	}
 	report, err := Report(t.Context(), runs.Open(dir).Reader(), dir, false)
-	for _, want := range []string{"Confusion matrix", "wrong&amp;41.png", "Learning rate", "Training accuracy"} {
+	for _, want := range []string{"Confusion matrix", "wrong&amp;41.png", "Learning rate", "Training and validation accuracy", "ROC curves"} {
 		if err != nil || !bytes.Contains(report, []byte(want)) || bytes.Contains(report, []byte("<s>")) {
 			t.Errorf("the report lacks %q, or has markup: %v", want, err)
 		}

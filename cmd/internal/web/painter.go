@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"sync"
 	"time"
 
@@ -12,10 +11,8 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
-	"convoy/data"
 	"convoy/inspect"
 	"convoy/internal/system/host"
-	"convoy/internal/target"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
@@ -55,7 +52,7 @@ type painter struct {
 
 func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {
 	err = p.work(ctx, c, j, &p.drawingsPaid, following, func() (err error) {
-		d, err = p.loaded.model.draw(layer, chosen)
+		d, err = p.loaded.draw(ctx, c, layer, chosen)
 		return err
 	})
 	return d, err
@@ -63,7 +60,7 @@ func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, la
 
 func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, following bool) (x *examination, err error) {
 	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
-		x, err = p.loaded.examine(ctx, c, j, within)
+		x, err = p.loaded.examine(ctx, c, j, within, dataOf(j).Untested())
 		return err
 	})
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil { // the visitor has left
@@ -153,74 +150,4 @@ func (p *painter) checkSize(j *api.JobStatus) error {
 			"the network is too large to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", j.Job)
 	}
 	return nil
-}
-
-// download is a copy of a job's model.
-type download struct {
-	model    model
-	sha256   string // of its checkpoint
-	data     job.Data
-	manifest data.Manifest
-	examples []inspect.Example
-}
-
-// renew fetches the missing parts of a job's newest or best checkpoint, and of its examples.
-func (d *download) renew(ctx context.Context, c runs.Reader, j *api.JobStatus, best bool) error {
-	_, sha256 := j.Checkpoint(best)
-	if d.sha256 == sha256 && sha256 != "" {
-		return nil
-	}
-	d.model, d.sha256 = model{}, "" // never two in memory
-	t, err := fetchCheckpoint(ctx, c, j.Job, best)
-	if err != nil {
-		return err
-	}
-	if d.data != t.Recipe.Data {
-		m, err := c.Manifest(ctx, t.Recipe.Data)
-		if err != nil {
-			return err
-		}
-		examples, err := inspect.ChooseExamples(ctx, m, c.Shard)
-		if err != nil {
-			return err
-		}
-		d.data, d.manifest, d.examples = t.Recipe.Data, m, examples
-	}
-	if err := t.SetManifest(d.manifest); err != nil {
-		return err
-	}
-	if err := setThresholds(ctx, c, j, t); err != nil {
-		return err
-	}
-	if d.model, err = classify(t, d.examples); err == nil {
-		d.sha256 = sha256
-	}
-	return err
-}
-
-// setThresholds gives a multi-label network the thresholds of its own evaluation, or those of the
-// job's last one if its checkpoint is from the middle of an epoch.
-func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *inspect.Trained) error {
-	if !t.Kind().Has(target.Thresholds) || t.Step == 0 {
-		return nil
-	}
-	t.SetThresholds(j.Validation.GetMeasured().GetThresholds())
-	for row, err := range c.Rows(ctx, j.Job, uint64(t.Step-1)) {
-		t.SetThresholds(row.GetMeasured().GetThresholds())
-		return err
-	}
-	return nil
-}
-
-func fetchCheckpoint(ctx context.Context, c runs.Reader, job string, best bool) (*inspect.Trained, error) {
-	f, err := os.CreateTemp("", "convoy-page-*.safetensors")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = c.WriteModel(ctx, job, best, f) // a fast job may have a newer one than its status said
-	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	return inspect.Open(f.Name())
 }

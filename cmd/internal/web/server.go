@@ -51,6 +51,7 @@ type Page struct {
 	changes atomic.Int64 // that visitors have made; each outdates the statuses and lists
 	crowded atomic.Bool  // a list has had manyJobs
 	painter painter
+	next    atomic.Pointer[successor] // nil until HandOver
 
 	enlarging chan struct{}                 // has an element while a photo is enlarged
 	corrected atomic.Pointer[chan struct{}] // is closed and replaced after each correction
@@ -66,6 +67,7 @@ type Page struct {
 	ledgers      memo[[]*api.LedgerRow]
 	drawings     memo[*drawing]
 	examinations memo[*examination]
+	pairs        memo[*pairedTest]
 	updates      memo[update]
 
 	crossValidations memo[*crossValidation]
@@ -121,6 +123,10 @@ func New(c Cluster) *Page {
 func (p *Page) Dedicate() { p.painter.dedicated = true }
 
 func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if next := p.next.Load(); next != nil {
+		next.ServeHTTP(w, next.renamed(r))
+		return
+	}
 	w.Header().Set("Content-Security-Policy", policy(VisitorOf(r.Context()).Elsewhere))
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	p.mux.ServeHTTP(w, r)
@@ -129,6 +135,9 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Finish makes every stream send a last update and return. It does not wait: call it while the
 // cluster still answers, then wait for the streams with http.Server.Shutdown.
 func (p *Page) Finish() {
+	if next := p.next.Load(); next != nil {
+		next.Finish()
+	}
 	p.finish.Do(func() {
 		p.changes.Add(1)
 		close(p.over)

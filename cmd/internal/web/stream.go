@@ -50,6 +50,10 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	for r.Context().Err() == nil {
 		last, corrected := p.finished(), *p.corrected.Load()
 		u, err := p.update(r)
+		if next := p.next.Load(); next != nil { // the cluster may have ended during the update
+			next.events(w, next.renamed(r))
+			return
+		}
 		if err != nil || send(w, u.since(sent)) != nil || last && !u.pending {
 			return
 		}

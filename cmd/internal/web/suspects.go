@@ -59,7 +59,7 @@ func (v *visit) suspects() view {
 				v.turnToSuspects(d)
 			}
 		}
-	}, "folds", "corrections", "suspects", "class names")
+	}, "corrections", "suspects", "folds", "summary", "class names")
 }
 
 // turnToSuspects adds the page of suspects that the query names.

@@ -3,17 +3,14 @@
 package page
 
 import (
-	"context"
 	"net"
 	"net/url"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/web"
 	"convoy/cmd/internal/web/auth"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -160,12 +157,4 @@ func (p *Personal) Announce(c *cobra.Command) {
 	if links.Fingerprint != "" {
 		cli.Note(c, "its certificate is self-signed, with the SHA-256 "+links.Fingerprint)
 	}
-}
-
-// During serves the web UI of a run while train executes. Open browser tabs receive the run's final
-// state.
-func (p *Personal) During(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
-	page := web.New(cl)
-	page.OpenOnRun, page.Local = true, true
-	return p.Beside(ctx, auth.ForSecrets(p.Secrets, p.Person, page), train, page.Finish)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
+	"convoy/client/runs"
 	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
@@ -39,9 +40,11 @@ type monitoring struct {
 	notes    *cli.Briefing
 	showing  sync.Mutex // guards meter and steps, which notes about other machines interrupt
 	steps    progress.Progress
-	trials   *follow.Trials // of a sweep; it is also steps
-	saidData bool           // the line about the data was printed
-	dir      string         // of the run or the sweep, once it has started
+	trials   *follow.Trials    // of a sweep; it is also steps
+	saidData bool              // the line about the data was printed
+	dir      string            // of the run or the sweep, once it has started
+	folders  map[string]string // of the jobs and the sweep, by their IDs
+	staying  *page.OfRun       // the web UI, if it outlasts the cluster
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -93,13 +96,33 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
 		m.meter.Close()
 		web.Announce(c)
-		err := web.During(ctx, cl, func(ctx context.Context) error { return m.around(ctx, cl, train) })
+		served := web.ServeRun(ctx, cl)
+		err := m.around(ctx, cl, train)
+		if err == nil && served.Wanted(c) {
+			served.Stay(m.dir, m.folders)
+			m.staying = served
+			return nil
+		}
 		if m.dir != "" {
 			cli.Note(c, fmt.Sprintf("the page has ended with the training: open it again with `%s`", platform.Coordinator("job", "web", platform.Operand(m.dir))))
 		}
-		return err
+		return cmp.Or(err, served.Stop())
 	}
-	return func() { web.Close(); withoutPage() }, nil
+	return func() {
+		if m.staying != nil {
+			_ = m.staying.Stop() // the command has its result
+		}
+		web.Close()
+		withoutPage()
+	}, nil
+}
+
+// linger keeps the web UI open after the result is printed, if a person is looking at it.
+func (m *monitoring) linger(ctx context.Context) {
+	if m.staying != nil {
+		cli.Note(m.c, "the page stays open until you close it in the browser, or press Ctrl-C")
+		m.staying.Wait(ctx)
+	}
 }
 
 // around ends the reporters after train, so a webhook's receiver finds the model written.
@@ -142,6 +165,7 @@ func (m *monitoring) show(event train.Event) {
 	case train.Started:
 		m.begin(e.Dir)
 		job := e.Status.GetJob()
+		m.folders = map[string]string{job: filepath.Clean(e.Dir)}
 		if !parent.Draws() {
 			m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
 			m.saidData = true
@@ -158,6 +182,10 @@ func (m *monitoring) show(event train.Event) {
 		_ = m.steps.Show(e.Status)
 	case train.SweepStarted:
 		m.begin(e.Dir)
+		m.folders = map[string]string{e.Record.GetSweep(): filepath.Clean(e.Dir)}
+		for i, t := range e.Record.GetTrials() {
+			m.folders[t.GetJob()] = runs.TrialFolder(e.Dir, i+1, len(e.Record.GetTrials()))
+		}
 		m.print("folder %s, --workers %d --threads %d\n%s\n", printable.Text(e.Dir), e.Workers, e.Threads, follow.SweepLine(e.Record))
 		m.trials, m.finish = follow.NewTrials(m.c, e.Record), m.reporters.FollowTrials(m.ctx, m.client, e.Record)
 		m.steps = m.trials

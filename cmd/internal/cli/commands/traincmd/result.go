@@ -57,7 +57,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 		{"digest", res.Digest},
 		{"model", layout.Whole(res.ModelFile)},
 	})
-	rows = append(rows, follow.FoldFileRows(res.CrossValidation)...)
+	rows = slices.Concat(rows, follow.FoldFileRows(res.CrossValidation), reportRow(res.ReportFile))
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
 		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.Describe(deciding)})
 	}
@@ -169,13 +169,22 @@ func nearby(dir string) string {
 	return "." + string(filepath.Separator) + short
 }
 
+// reportRow names the report, if there is one.
+func reportRow(path string) [][]string {
+	if path == "" {
+		return nil
+	}
+	return [][]string{{"report", layout.Whole(path)}}
+}
+
 func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
-	w := c.OutOrStdout()
+	w, report := c.OutOrStdout(), runs.ReportIn(res.Dir)
 	if o == cli.JSON {
 		noteCautions(c, res.Cautions)
 	}
 	if res.ModelFile == "" {
 		return follow.PrintSweep(w, o, res.Record, res.Cautions)
 	}
-	return follow.PrintSweep(w, o, res.Record, res.Cautions, []string{"model", layout.Whole(res.ModelFile)}, []string{"job file", layout.Whole(res.JobFile)})
+	files := [][]string{{"model", layout.Whole(res.ModelFile)}, {"job file", layout.Whole(res.JobFile)}}
+	return follow.PrintSweep(w, o, res.Record, res.Cautions, append(files, reportRow(report)...)...)
 }

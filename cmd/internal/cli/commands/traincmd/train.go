@@ -190,11 +190,19 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 	}
 	defer stop()
 	share(&o)
+	if err = f.trainAndPrint(ctx, c, o); err == nil {
+		f.monitor.linger(ctx)
+	}
+	return err
+}
+
+func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o train.Options) error {
 	if f.sweep != "" || f.resume != "" && rundir.IsSweep(f.resume) {
 		result, err := f.trainSweep(ctx, o)
 		if result == nil {
 			return err
 		}
+		reportSweep(ctx, c, result, o)
 		return errors.Join(printSweep(c, f.output, result), err)
 	}
 	result, err := f.trainJob(ctx, o)
@@ -205,6 +213,7 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 		f.monitor.print("the run in %s has already finished\n", platform.Quote(result.Dir))
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
+	reportRun(ctx, c, result, o)
 	return printResult(c, f.output, result, f.moreEffort(result), f.monitor.saidData && cli.OneStream(c))
 }
 

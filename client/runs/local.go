@@ -1,0 +1,64 @@
+package runs
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"convoy/internal/formats/rundir"
+	"convoy/internal/notice"
+	"convoy/internal/numeric/floats"
+)
+
+// Local is a run in a folder, which has more than a Reader gives. Its own methods return nothing for a file
+// that is missing or damaged.
+type Local struct {
+	Run
+	folder *folder
+}
+
+// LocalRun returns the run with an ID, or nil for a cluster's job.
+func LocalRun(ctx context.Context, from Reader, id string) *Local {
+	if f, ok := from.(*Folders); ok {
+		if r, err := f.run(ctx, id); err == nil {
+			r = r.started()
+			return &Local{r, r}
+		}
+	}
+	return nil
+}
+
+// Result returns the stored result of a run that has finished.
+func (l *Local) Result() *Result {
+	var res Result
+	if ReadJSONFile(filepath.Join(l.folder.dir, rundir.Result), &res) != nil {
+		return nil
+	}
+	res.Complete("")
+	res.Locate(l.folder.dir)
+	return &res
+}
+
+// Notices returns what was found and decided before the training.
+func (l *Local) Notices() (all notice.List) {
+	if ReadJSONFile(filepath.Join(l.folder.home, rundir.Notes), &all) != nil {
+		return nil
+	}
+	return all
+}
+
+// Scores returns the network's outputs for each example in the last evaluation of a split. Only the loss
+// that follows from them tells whether they belong to a state.
+func (l *Local) Scores(split string, examples, outputs int) [][]float32 {
+	path := rundir.Scores(l.folder.job, split)
+	if info, err := os.Stat(path); err != nil || info.Size() != 4*int64(examples)*int64(outputs) {
+		return nil
+	}
+	content, err := os.ReadFile(path)
+	values, damage := floats.View(content)
+	if err != nil || damage != nil || !floats.Finite(values) {
+		return nil
+	}
+	return slices.Collect(slices.Chunk(values, outputs))
+}

@@ -1,0 +1,53 @@
+package web
+
+import (
+	"encoding/base64"
+	"fmt"
+	"html/template"
+
+	"convoy/inspect"
+	"convoy/internal/formats/picture"
+	"convoy/internal/text"
+)
+
+// A rocPlot has the ROC curves of an examination, or says why they are missing.
+type rocPlot struct {
+	Image template.URL
+	Lines []string
+}
+
+func svgURL(content []byte) template.URL {
+	return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString(content))
+}
+
+// addPlots draws what `model eval` draws with --roc and --confusion.
+func (x *examination) addPlots(e inspect.Evaluation, t *inspect.Trained) error {
+	if err := x.addROC(e, t); err != nil || x.Matrix == nil || !x.Matrix.Part {
+		return err
+	}
+	img, err := e.Picture(fmt.Sprint("all ", x.AllClasses, " classes"), x.names).Draw()
+	if err != nil {
+		return err
+	}
+	png, err := picture.PNG(img)
+	x.WholeMatrix = pngURL(png)
+	return err
+}
+
+// addROC adds the AUC to the figures too. It has no interval, which would need the groups of the examples.
+func (x *examination) addROC(e inspect.Evaluation, t *inspect.Trained) error {
+	if e.Outcomes == nil || !e.Outcomes.HasProbabilities() {
+		x.ROC = &rocPlot{Lines: []string{"left out, because there are too many examples and classes"}}
+		return nil
+	}
+	d := e.Diagnose(false)
+	p := e.ROCPicture(t, "each class against all others", d, nil)
+	if p == nil {
+		return nil
+	}
+	x.Figures = append(x.Figures, figure{Heading: text.If(!d.Binary, "Mean ") + "AUC", Value: d.Overall.AUC.AsAUC()})
+	x.ROC, p.Lines = &rocPlot{Lines: p.Lines}, nil
+	svg, err := p.Encode("svg")
+	x.ROC.Image = svgURL(svg)
+	return err
+}
