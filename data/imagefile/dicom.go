@@ -47,9 +47,6 @@ func Unsupported(message string) error { return unsupported{message} }
 // Explained adds the remedy to an error about a file in a format, unless that is from Unsupported.
 func Explained(format string, err error) error { return wrong(format, err) }
 
-// UnpackBits returns the first size bytes of a PackBits stream.
-func UnpackBits(stored []byte, size int) ([]byte, error) { return unpackBits(stored, size) }
-
 // InnerJPEG decodes a JPEG stream inside another file, which says how large it is, and whether its
 // channels are red, green and blue.
 func InnerJPEG(stream []byte, height, width int, rgb bool) (image.Image, error) {

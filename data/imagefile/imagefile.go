@@ -35,8 +35,10 @@ type Header struct {
 	Height, Width int    // of the upright image, in pixels
 	Orientation   Orientation
 	Depth         Depth
-	// PixelBytes is the size of all bands of a pixel, unpacked. It is 0 if the format limits that to 8.
+	// PixelBytes is the size of all bands of a pixel, unpacked. It may be 0 if the format limits that to 8.
 	PixelBytes int
+	// ExtraBytes is the memory that decoding this file needs beyond the usual; see Memory.
+	ExtraBytes int64
 	ManyBands  bool // it can be decoded only with chosen bands
 }
 
@@ -59,6 +61,21 @@ func (h Header) check() error {
 		return fmt.Errorf("the image has %d×%d pixels of %d bytes, and at most 1 GiB is read: make it smaller", h.Width, h.Height, h.PixelBytes)
 	}
 	return nil
+}
+
+// These are the bytes for a pixel that decoding usually allocates, with or without chosen bands.
+const (
+	plainPixel = 10 // the format's planes, the result, its opacity, and a plane to turn it
+	deepPixel  = 16 // more for an image that is not Plain: three bands and the opacity in float32
+)
+
+// Memory returns the bytes that Decode or ReadSamples needs besides the file.
+func (h Header) Memory() int64 {
+	pixel := int64(plainPixel)
+	if h.Depth != Plain {
+		pixel += deepPixel
+	}
+	return int64(h.Height)*int64(h.Width)*pixel + h.ExtraBytes
 }
 
 // format is a supported file format.
@@ -201,10 +218,13 @@ func ReadSamples(content []byte, chosen job.Bands) (*Samples, error) {
 		return nil, err
 	}
 	s, err := found.read(content, chosen)
-	if err == nil && found.name == "TIFF" {
+	if err != nil {
+		return nil, err
+	}
+	if s.widen(); found.name == "TIFF" {
 		s.Masked = tiffMask(content, s.Height, s.Width)
 	}
-	return s, err
+	return s, nil
 }
 
 func (f format) read(content []byte, chosen job.Bands) (s *Samples, err error) {
@@ -224,7 +244,7 @@ func decodedSamples(decode func([]byte) (image.Image, error), content []byte, ch
 	if err != nil {
 		return nil, err
 	}
-	return SamplesOf(m, chosen)
+	return samplesOf(m, chosen)
 }
 
 // unsupported is the error for a valid file of an unsupported kind. It contains

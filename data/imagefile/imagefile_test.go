@@ -167,7 +167,7 @@ func TestOrientation(t *testing.T) {
 	photo := made(t, func(w io.Writer, m image.Image) error { return jpeg.Encode(w, m, nil) }, sample())
 	segment := append([]byte("Exif\x00\x00"), append(exif(8), 0, 0, 0, 0, 0, 0)...)
 	photo = slices.Concat(photo[:2], []byte{0xff, 0xe1, 0, byte(len(segment) + 2)}, segment, photo[2:])
-	if h, err := ReadHeader(bytes.NewReader(photo), int64(len(photo))); err != nil || h != (Header{Format: "JPEG", Height: wide, Width: high, Orientation: 8}) {
+	if h, err := ReadHeader(bytes.NewReader(photo), int64(len(photo))); err != nil || h != (Header{Format: "JPEG", Height: wide, Width: high, Orientation: 8, PixelBytes: 3}) {
 		t.Errorf("JPEG: %+v, %v", h, err)
 	}
 }

@@ -103,7 +103,27 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 	case j.components != 1 && j.components != 3 && j.components != 4:
 		return convert(fmt.Sprintf("JPEG with %d channels", j.components))
 	}
-	return nil
+	components, err := f.upTo(at+6, 3*j.components)
+	j.PixelBytes, j.ExtraBytes = j.components, j.extraBytes(components, marker == 0xc2)
+	return err
+}
+
+// extraBytes is for Header. A component has three bytes, of which the second has its sampling factors.
+// image/jpeg holds an int32 for each sample of a progressive file, and copies the planes of CMYK.
+func (j *jpegFrame) extraBytes(components []byte, progressive bool) int64 {
+	var blocks, most int64 = 0, 1 // in a unit of the stream: of all components, and of the largest
+	for i := 1; i < len(components); i += 3 {
+		n := int64(components[i]>>4) * int64(components[i]&15)
+		blocks, most = blocks+n, max(most, n)
+	}
+	area, sample, results := int64(j.Height)*int64(j.Width), int64(1), int64(3)
+	if progressive {
+		sample += 4
+	}
+	if j.components == 4 {
+		results += 4
+	}
+	return max(0, area*blocks*sample/most+area*(results-plainPixel))
 }
 
 func decodeJPEG(content []byte) (image.Image, error) {

@@ -32,7 +32,7 @@ func Of(m image.Image, o Options) (*Image, error) {
 	if o.Values.Bands == (job.Bands{}) && (p.Depth == Plain || o.Values.Intensity == job.Intensity{}) {
 		return p, p.fill(m, o.Background)
 	}
-	s, err := SamplesOf(m, o.Values.Bands)
+	s, err := samplesOf(m, o.Values.Bands)
 	if err != nil {
 		return nil, err
 	}

@@ -75,12 +75,16 @@ func planeSamples(m *pngfile.Image, chosen job.Bands) (*Samples, error) {
 		alpha = m.Channels
 	}
 	high := 1<<(8*m.SampleBytes) - 1
-	s, planes, from, err := withOpacity(chosen, len(bands), alpha, image.Pt(m.Width, m.Height), 0, float32(high))
+	s, planes, from, err := withOpacity(chosen, len(bands), alpha, image.Pt(m.Width, m.Height), Integers(8*m.SampleBytes, false), 0, float32(high))
 	if err != nil {
 		return nil, err
 	}
-	for i, plane := range planes {
-		toFloats(plane, bands[from[i]])
+	for k, band := range from {
+		if s.bytes != nil {
+			copy(s.bytes[k*m.Height*m.Width:], bands[band])
+		} else {
+			toFloats(planes[k], bands[band])
+		}
 	}
 	return s, nil
 }

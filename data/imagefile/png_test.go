@@ -113,7 +113,7 @@ func checkPNG(t rapid.TB, content []byte) {
 	same("pixels", got, want, gotErr, wantErr)
 	for _, bands := range []job.Bands{{}, {4, 1}} {
 		got, gotErr := pngSamples(content, bands)
-		want, wantErr := SamplesOf(m, bands)
+		want, wantErr := samplesOf(m, bands)
 		same("samples", got, want, gotErr, wantErr)
 	}
 }

@@ -40,8 +40,10 @@ func pnmHeader(f file) (Header, error) {
 		return Header{}, err
 	}
 	p, err := parsePNM(head)
-	return Header{Height: p.height, Width: p.width, Depth: Integers(bits.Len(uint(p.greatest)), false), PixelBytes: p.depth * p.valueBytes(), ManyBands: p.depth > 4}, err
+	return Header{Height: p.height, Width: p.width, Depth: p.numbers(), PixelBytes: p.depth * p.valueBytes(), ManyBands: p.depth > 4}, err
 }
+
+func (p *pnm) numbers() Depth { return Integers(bits.Len(uint(p.greatest)), false) }
 
 func (p *pnm) valueBytes() int {
 	if p.greatest > math.MaxUint8 {
@@ -172,13 +174,17 @@ func pnmSamples(content []byte, chosen job.Bands) (*Samples, error) {
 		return nil, errRows
 	}
 	alpha := map[int]int{2: 1, 4: 3}[p.depth]
-	s, planes, from, err := withOpacity(chosen, p.depth, alpha, image.Pt(p.width, p.height), 0, float32(p.greatest))
+	s, planes, from, err := withOpacity(chosen, p.depth, alpha, image.Pt(p.width, p.height), p.numbers(), 0, float32(p.greatest))
 	if err != nil {
 		return nil, err
 	}
 	return s, p.each(func(i, v int) {
 		for k, band := range from {
-			if i%p.depth == band {
+			switch {
+			case i%p.depth != band:
+			case s.bytes != nil:
+				s.bytes[k*p.height*p.width+i/p.depth] = byte(v)
+			default:
 				planes[k][i/p.depth] = float32(v)
 			}
 		}

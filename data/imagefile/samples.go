@@ -5,6 +5,7 @@ import (
 	"image"
 	"image/color"
 	"math"
+	"slices"
 
 	"convoy/job"
 	"convoy/job/coding"
@@ -51,6 +52,10 @@ type Samples struct {
 	// Coding says what the reader has done to the stored numbers. The window completes it.
 	Coding    coding.File
 	MissingAs float32 // the value that Coding.Missing would have, if it were a measurement
+
+	// bytes replaces Bands for the chosen bands of a Plain file, whose floats would take four times the
+	// memory. It has band after band. ReadSamples never returns it.
+	bytes []byte
 }
 
 // NewSamples returns n bands of zeros.
@@ -82,9 +87,16 @@ func ChooseBands(chosen job.Bands, n int) (indices []int, _ error) {
 
 // withOpacity is NewSamples for the chosen ones of n bands. alpha is the index of the band that is the
 // opacity unless bands are chosen, or 0. planes are the bands and the opacity, and from their indices.
-func withOpacity(chosen job.Bands, n, alpha int, size image.Point, low, high float32) (s *Samples, planes [][]float32, from []int, err error) {
+// If s has bytes, there are no planes.
+func withOpacity(chosen job.Bands, n, alpha int, size image.Point, depth Depth, low, high float32) (s *Samples, planes [][]float32, from []int, err error) {
 	if from, err = ChooseBands(chosen, n); err != nil {
 		return nil, nil, nil, err
+	}
+	if depth == Plain && chosen != (job.Bands{}) {
+		area := size.X * size.Y
+		s = NewSamples(0, size.Y, size.X, low, high)
+		s.bytes, s.Coding.Bands = make([]byte, len(from)*area, channelsFor(len(from))*area), uint32(n)
+		return s, nil, from, nil
 	}
 	opaque := alpha == 0 || chosen != job.Bands{}
 	if !opaque {
@@ -98,6 +110,24 @@ func withOpacity(chosen job.Bands, n, alpha int, size image.Point, low, high flo
 	return s, planes, from, nil
 }
 
+// channelsFor returns the channels of an image with n bands. With two, the third is black.
+func channelsFor(n int) int {
+	if n == 1 {
+		return 1
+	}
+	return 3
+}
+
+// widen replaces bytes by Bands.
+func (s *Samples) widen() {
+	for band := range slices.Chunk(s.bytes, s.Height*s.Width) {
+		values := make([]float32, len(band))
+		toFloats(values, band)
+		s.Bands = append(s.Bands, values)
+	}
+	s.bytes = nil
+}
+
 // depthOf returns the depth of an image in memory.
 func depthOf(m image.Image) Depth {
 	if model := m.ColorModel(); model == color.Gray16Model || model == color.RGBA64Model || model == color.NRGBA64Model {
@@ -106,8 +136,8 @@ func depthOf(m image.Image) Depth {
 	return Plain
 }
 
-// SamplesOf returns the chosen bands of an image in memory: grey, or red, green, blue and opacity.
-func SamplesOf(m image.Image, chosen job.Bands) (*Samples, error) {
+// samplesOf returns the chosen bands of an image in memory: grey, or red, green, blue and opacity.
+func samplesOf(m image.Image, chosen job.Bands) (*Samples, error) {
 	n, alpha, at := 4, 3, m.Bounds()
 	if model := m.ColorModel(); model == color.GrayModel || model == color.Gray16Model {
 		n, alpha = 1, 0
@@ -118,16 +148,20 @@ func SamplesOf(m image.Image, chosen job.Bands) (*Samples, error) {
 	if depthOf(m) != Plain {
 		high = math.MaxUint16
 	}
-	s, planes, from, err := withOpacity(chosen, n, alpha, at.Size(), 0, high)
+	s, planes, from, err := withOpacity(chosen, n, alpha, at.Size(), depthOf(m), 0, high)
 	if err != nil {
 		return nil, err
 	}
 	values := make([]uint16, 4*s.Width)
 	for y := range s.Height {
 		row(at.Min.Y+y, values)
-		for i, plane := range planes {
+		for k, band := range from {
 			for x := range s.Width {
-				plane[y*s.Width+x] = float32(values[4*x+from[i]])
+				if v := values[4*x+band]; s.bytes != nil {
+					s.bytes[(k*s.Height+y)*s.Width+x] = byte(v)
+				} else {
+					planes[k][y*s.Width+x] = float32(v)
+				}
 			}
 		}
 	}

@@ -82,6 +82,7 @@ func tiffHeader(f file) (Header, error) {
 		return Header{}, err
 	}
 	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes(), ManyBands: t.manyBands()}
+	h.ExtraBytes = t.extraBytes()
 	if h.Orientation == 0 {
 		if xmp, _, err := t.raw(tagXMP); err == nil {
 			h.Orientation = xmpOrientation(xmp)
@@ -172,14 +173,14 @@ func decodeTIFF(content []byte) (image.Image, error) {
 	if t.manyBands() {
 		return nil, moreBands(t.samples)
 	}
-	l, err := t.layout()
+	read, err := t.reader()
 	if err != nil {
 		return nil, err
 	}
 	// Four bytes a pixel suffice for every kind: grey or an index with opacity,
 	// RGB with opacity, or CMYK.
 	m := image.NewNRGBA(image.Rect(0, 0, t.width, t.height))
-	if err := t.blocks(l, func(band int) bool { return band < 4 }, t.placer(m.Pix)); err != nil {
+	if err := read(func(band int) bool { return band < 4 }, t.placer(m.Pix)); err != nil {
 		return nil, err
 	}
 	return t.image(m)

@@ -14,12 +14,12 @@ func tiffMask(content []byte, height, width int) []bool {
 	}
 	t := tiffFile{directory: d, width: width, height: height, bits: 1, samples: 1, numbers: unsignedSamples, colours: blackIsZero, predictor: noPredictor}
 	t.compression = value(tagCompression, plain)
-	l, err := t.layout()
+	read, err := t.reader()
 	if err != nil || t.compression == packedJPEG {
 		return nil
 	}
 	masked := make([]bool, height*width)
-	err = t.blocks(l, func(int) bool { return true }, func(line []byte, pixel, width, _, _ int) {
+	err = read(func(int) bool { return true }, func(line []byte, pixel, width, _, _ int) {
 		for x := range width {
 			masked[pixel+x] = line[x/8]>>(7-x%8)&1 == 0
 		}

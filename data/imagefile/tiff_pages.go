@@ -138,9 +138,11 @@ func (t *tiffFile) readPages(pages []page, chosen job.Bands) (all *Samples, _ er
 		if err != nil {
 			return nil, err
 		} else if all == nil {
-			all = s
+			if all = s; s.bytes != nil {
+				all.bytes = slices.Grow(s.bytes, (channelsFor(len(from))-1)*len(s.bytes))
+			}
 		} else {
-			all.Bands = append(all.Bands, s.Bands...)
+			all.Bands, all.bytes = append(all.Bands, s.Bands...), append(all.bytes, s.bytes...)
 		}
 	}
 	all.Coding.Bands = uint32(t.samples * len(pages))

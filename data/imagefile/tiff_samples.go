@@ -43,20 +43,24 @@ func (t *tiffFile) checkNumbers() error {
 
 // readSamples reads the chosen bands of one page.
 func (t *tiffFile) readSamples(chosen job.Bands) (*Samples, error) {
-	l, err := t.layout()
+	read, err := t.reader()
 	if err != nil {
 		return nil, err
 	}
 	low, high := t.fullRange()
-	s, planes, from, err := withOpacity(chosen, t.samples, t.alpha, image.Pt(t.width, t.height), low, high)
+	s, planes, from, err := withOpacity(chosen, t.samples, t.alpha, image.Pt(t.width, t.height), t.depth(), low, high)
 	if err != nil {
 		return nil, err
 	}
 	number, missing := t.number(), t.missing()
-	err = t.blocks(l, func(band int) bool { return slices.Contains(from, band) }, func(line []byte, pixel, width, first, n int) {
+	err = read(func(band int) bool { return slices.Contains(from, band) }, func(line []byte, pixel, width, first, n int) {
 		for k, band := range from {
 			for x := 0; x < width && band >= first && band < first+n; x++ {
 				v := number(line, x*n+band-first)
+				if s.bytes != nil {
+					s.bytes[k*t.height*t.width+pixel+x] = byte(v)
+					continue
+				}
 				if v == missing && k < len(s.Bands) {
 					v = float32(math.NaN())
 				}
@@ -74,6 +78,11 @@ func (t *tiffFile) readSamples(chosen job.Bands) (*Samples, error) {
 // interpret undoes the multiplication by the opacity, and makes high values light.
 func (t *tiffFile) interpret(s *Samples) {
 	t.noteCoding(s)
+	if t.colours == whiteIsZero {
+		for i, v := range s.bytes {
+			s.bytes[i] = byte(s.High) - v
+		}
+	}
 	for _, band := range s.Bands {
 		for i := range band {
 			if t.multiplied && s.Opacity != nil && s.Opacity[i] > 0 {

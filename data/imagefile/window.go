@@ -12,6 +12,10 @@ import (
 
 // window fills p with the samples, seen through the window.
 func (p *Image) window(s *Samples, o Options) error {
+	if s.bytes != nil {
+		p.fillBytes(s)
+		return nil
+	}
 	w, full := o.Values.Intensity, job.Window{Low: s.Low, High: s.High}
 	deep := p.Depth != Plain
 	if deep && w == (job.Intensity{}) {
@@ -30,10 +34,7 @@ func (p *Image) window(s *Samples, o Options) error {
 			"choose as many with --bands, or set other windows with --intensity", w, n, has)}}
 	}
 	area := s.Height * s.Width
-	p.Channels = 3
-	if len(s.Bands) == 1 {
-		p.Channels = 1
-	}
+	p.Channels = channelsFor(len(s.Bands))
 	p.Pixels = make([]byte, p.Channels*area)
 	for c, band := range s.Bands {
 		through(w.Of(c), p.Pixels[c*area:], band)
@@ -50,6 +51,24 @@ func (p *Image) window(s *Samples, o Options) error {
 	opacity := make([]byte, area)
 	through(full, opacity, s.Opacity)
 	return p.blend(opacity, o.Background)
+}
+
+// fillBytes is window for samples that have bytes. It takes their memory.
+func (p *Image) fillBytes(s *Samples) {
+	if s.High != math.MaxUint8 {
+		var table [256]byte
+		var values [256]float32
+		for v := range values {
+			values[v] = float32(v)
+		}
+		through(job.Window{Low: s.Low, High: s.High}, table[:], values[:])
+		for i, v := range s.bytes {
+			s.bytes[i] = table[v]
+		}
+	}
+	area := s.Height * s.Width
+	p.Channels, p.Coding = channelsFor(len(s.bytes)/area), s.Coding
+	p.Pixels = s.bytes[:p.Channels*area]
 }
 
 // reinvert replaces the reader's inversion by the one that w asks for.

@@ -144,6 +144,9 @@ func (f *Files) checkSize(h imagefile.Header) error {
 type decoder func(on imagefile.Background) (*imagefile.Image, error)
 
 func (f *Files) prepare(ctx context.Context, w *Work, dst *Fitted, h imagefile.Header, file []byte, decode decoder) error {
+	if f.isOwnJPEG(h) {
+		h = photo.OwnJPEG(h)
+	}
 	reserved, err := photo.Reserve(ctx, h, int64(len(file)))
 	if err != nil {
 		return cmp.Or(ctx.Err(), failure.Mark(err, ErrTooLarge))
@@ -174,10 +177,15 @@ func (f *Files) fit(w *Work, dst *Fitted, h imagefile.Header, file []byte, decod
 // keptBytes is the largest photo whose memory a Work keeps for the next one.
 const keptBytes = 16 << 20
 
+// isOwnJPEG reports whether package photo decodes a file, which is faster. It then has no transparent pixels.
+func (f *Files) isOwnJPEG(h imagefile.Header) bool {
+	return h.Format == "JPEG" && !f.oneSize && f.options.Values.Bands == job.Bands{}
+}
+
 // example returns what the import makes of an image.
 func (f *Files) example(w *Work, dst *Fitted, h imagefile.Header, file []byte, decode decoder) (example resize.Planes, err error) {
 	side := photo.SideOf(h.Height, h.Width, f.side)
-	own := h.Format == "JPEG" && !f.oneSize && f.options.Values.Bands == job.Bands{} // which has no transparent pixels, and a faster way
+	own := f.isOwnJPEG(h)
 	if own {
 		f.notice(dst, imagefile.Unread(file), coding.File{})
 	}

@@ -106,7 +106,11 @@ func (c conversion) convert(file io.ReaderAt, size int64) (b []byte, r read, err
 	if h.Depth != imagefile.Plain && c.Values.Intensity == (job.Intensity{}) {
 		return nil, r, imagefile.NoWindow{Depth: h.Depth}
 	}
-	reserved, err := photo.Reserve(context.Background(), h, size)
+	decoded := h
+	if c.isPlainJPEG(h) && (c.side > 0 || c.isExact()) {
+		decoded = photo.OwnJPEG(h)
+	}
+	reserved, err := photo.Reserve(context.Background(), decoded, size)
 	if err != nil {
 		return nil, r, err
 	}

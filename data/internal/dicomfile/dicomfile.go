@@ -38,7 +38,11 @@ func header(r io.ReaderAt, size int64) (imagefile.Header, error) {
 
 func (m *image) header() imagefile.Header {
 	const sample = 4 // bytes of a float32
-	return imagefile.Header{Height: m.height, Width: m.width, Depth: m.depth(), PixelBytes: m.channels() * max(sample, m.allocated/8)}
+	h := imagefile.Header{Height: m.height, Width: m.width, Depth: m.depth(), PixelBytes: m.channels() * max(sample, m.allocated/8)}
+	if m.channels() > 1 { // all colours become floats, also those of 8 bits
+		h.ExtraBytes = int64(m.height) * int64(m.width) * int64(h.PixelBytes)
+	}
+	return h
 }
 
 func samples(content []byte, chosen job.Bands) (*imagefile.Samples, error) {

@@ -11,14 +11,6 @@ import (
 	"convoy/internal/system/host"
 )
 
-// decodedPixel is the number of bytes that a pixel needs while a file is
-// decoded: the format's planes, the coefficients of a progressive JPEG, and the
-// result.
-const decodedPixel = 10
-
-// deepPixel is added for more than 8 bits a channel: three bands and the opacity in float32.
-const deepPixel = 16
-
 // decoding limits the memory, in bytes, of all images that are decoded at the
 // same time. A larger image is decoded while no other is.
 var decoding = sync.OnceValues(func() (*semaphore.Weighted, int64) {
@@ -32,16 +24,21 @@ type Reservation int64
 // Reserve waits while other goroutines use too much memory for decoding. size is the file's, in bytes.
 // It returns an error if the image alone does not fit.
 func Reserve(ctx context.Context, h imagefile.Header, size int64) (Reservation, error) {
-	pixel := decodedPixel
-	if h.Depth != imagefile.Plain || h.PixelBytes > decodedPixel {
-		pixel = deepPixel + max(decodedPixel, 2*h.PixelBytes)
-	}
-	need := size + int64(h.Height)*int64(h.Width)*int64(pixel)
+	need := size + h.Memory()
 	if err := host.Afford(fmt.Sprintf("an image of %d×%d pixels", h.Width, h.Height), need, "make it smaller"); err != nil {
 		return 0, err
 	}
 	memory, all := decoding()
 	return Reservation(min(need, all)), memory.Acquire(ctx, min(need, all))
+}
+
+// OwnJPEG returns the header to reserve for a JPEG file that Encode, Reduce, Read or Draft will decode. They
+// need less memory than imagefile.Decode for a progressive file, but leave CMYK to it.
+func OwnJPEG(h imagefile.Header) imagefile.Header {
+	if h.PixelBytes < 4 {
+		h.ExtraBytes = 0
+	}
+	return h
 }
 
 // Release ends a reservation that Reserve returned without an error.
