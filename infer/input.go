@@ -72,8 +72,9 @@ type ImageInfo struct {
 	Light bool
 	// Lost has the parts of the file that the network did not get, such as further pages.
 	Lost imagefile.Loss
-	// Unlike is not "" if the file's values differ from those of the training files, as with another depth.
-	// The answer may then be wrong. The text says how they differ, and what to do.
+	// Unlike is not "" if the file's values differ from those of the training files, as with another depth,
+	// or if its bands are pages that may not be channels. The answer may then be wrong. The text says why, and
+	// what to do.
 	Unlike string
 }
 

@@ -18,6 +18,9 @@ type directory struct {
 	bytes       int64          // its size
 }
 
+// secondDescription is the key of a repeated tagDescription, which Micro-Manager and tifffile write.
+const secondDescription = -tagDescription
+
 // newDirectory reads the first directory.
 func newDirectory(f file) (directory, error) {
 	d := directory{file: f, order: binary.LittleEndian, word: 4}
@@ -70,6 +73,8 @@ func (d *directory) read(start int64) error {
 		tag := int(d.order.Uint16(list))
 		if d.entries[tag] == nil {
 			d.entries[tag] = list[:entrySize]
+		} else if tag == tagDescription && d.entries[secondDescription] == nil {
+			d.entries[secondDescription] = list[:entrySize]
 		}
 	}
 	if len(list) == d.word {

@@ -12,8 +12,8 @@
 // of smaller colour planes, while Pillow interpolates them.
 //
 // recognise.go decides which files count as images. tiff_pages.go reads channels that are pages of
-// a TIFF file, in the order that tiff_description.go finds. data/internal/dataset/losses.go words
-// the caution about unread pages.
+// a TIFF file, in the order that tiff_description.go finds, and tiff_rows.go joins pages that are rows.
+// data/internal/dataset/losses.go words the caution about unread pages.
 package imagefile
 
 import (
@@ -157,7 +157,7 @@ type Image struct {
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 	Lost        Loss
-	Bands       int         // how many there are to choose from, if Lost has LostBands
+	Bands       int         // how many bands or pages there are to choose from, if a choice would read more of them
 	Coding      coding.File // zero unless the image needs a window, has chosen bands, or is DICOM
 }
 
@@ -181,9 +181,11 @@ func Decode(content []byte, o Options) (*Image, error) {
 	if err := found.fill(p, content, o); err != nil {
 		return nil, err
 	}
-	p.Lost |= found.unread(content) &^ lossIf(o.Values.Bands != job.Bands{}, LostBands)
-	if p.Lost&LostBands != 0 { // as only a TIFF file can
-		p.Bands = tiffBands(content)
+	if found.name == "TIFF" {
+		lost, bands := tiffLosses(content, o.Values.Bands)
+		p.Lost, p.Bands = p.Lost|lost, bands
+	} else {
+		p.Lost |= found.unread(content)
 	}
 	if h.Orientation.swaps() {
 		h.Height, h.Width = h.Width, h.Height

@@ -7,9 +7,9 @@ type Loss uint8
 
 // These are the kinds of losses.
 const (
-	LostPages      Loss = 1 << iota // further images of a TIFF, PNM or MPO file, other than thumbnails and bands
+	LostPages      Loss = 1 << iota // further images of a TIFF, PNM or MPO file, other than thumbnails and channels
 	LostFrames                      // further frames of an animation
-	LostBands                       // channels besides grey, RGB or CMYK and their opacity; or pages that are bands
+	LostBands                       // channels besides grey, RGB or CMYK and their opacity; or pages that the file calls channels
 	LostInBlend                     // most pixels are translucent, so the alpha channel may be a band of data
 	LostUnderAlpha                  // all pixels are transparent, but have different colours
 	LostOnWhite                     // the image is visible only on a black background
@@ -22,7 +22,7 @@ const removeAlpha = "read only the colours with --bands 1,2,3, or with --bands 1
 var lossTexts = map[Loss]string{
 	LostPages:      "only the first of several pages, slices or time points is read: " + splitPages,
 	LostFrames:     "only the first frame of an animation is read: " + splitPages,
-	LostBands:      "further channels, or pages that may be channels, are not read: " + chooseBands,
+	LostBands:      "further channels are not read: " + chooseBands,
 	LostInBlend:    "the alpha channel looks like data, such as infrared or depth, and fades the colours into the background: " + removeAlpha,
 	LostUnderAlpha: "all pixels are transparent, so their colours are lost: " + removeAlpha,
 	LostOnWhite:    "the content is in the alpha channel, and vanishes on white: train, import or predict with --background black",

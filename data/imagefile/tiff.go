@@ -70,15 +70,19 @@ type tiffFile struct {
 	colours       int
 	compression   int
 	predictor     int
-	planes        bool  // each channel is stored separately
-	alpha         int   // index of the opacity channel, or 0
-	multiplied    bool  // colours are multiplied by opacity
-	shift         int64 // see page
+	planes        bool      // each channel is stored separately
+	alpha         int       // index of the opacity channel, or 0
+	multiplied    bool      // colours are multiplied by opacity
+	shift         int64     // see page
+	rows          *rowPages // if each page is one row; width, height and samples are then those of the joined image
 }
 
 func tiffHeader(f file) (Header, error) {
 	t, err := parseTIFF(f)
 	if err != nil {
+		return Header{}, err
+	}
+	if err := t.checkAxes(); err != nil {
 		return Header{}, err
 	}
 	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes(), ManyBands: t.manyBands()}
@@ -99,7 +103,9 @@ func parseTIFF(f file) (t tiffFile, err error) {
 	if t.directory, err = newDirectory(f); err != nil {
 		return t, err
 	}
-	err = t.parse()
+	if err = t.parse(); err == nil {
+		err = t.joinRows()
+	}
 	return t, err
 }
 

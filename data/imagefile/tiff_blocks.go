@@ -1,17 +1,17 @@
 package imagefile
 
 import (
-"bufio"
-"bytes"
-"encoding/binary"
-"errors"
-"fmt"
-"image"
-"io"
-"math"
-"math/bits"
-"strconv"
-"sync"
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"image"
+	"io"
+	"math"
+	"math/bits"
+	"strconv"
+	"sync"
 )
 
 // tiffLayout says where the strips or tiles of an image are.
@@ -38,6 +38,9 @@ func (t *tiffFile) blockSize() (width, height int, err error) {
 
 // extraBytes is for Header. Blocks are unpacked row by row, except for JPEG. A tile may exceed the image.
 func (t *tiffFile) extraBytes() int64 {
+	if t.rows != nil {
+		return t.rows.first.extraBytes()
+	}
 	width, height, _ := t.blockSize() // decoding reports the error
 	pixels := 2 * width               // a row, and the predictor's copy
 	if t.compression == packedJPEG {
@@ -89,6 +92,9 @@ type pixelReader func(wanted func(band int) bool, use rowUser) error
 
 // reader returns an error if the file lacks pixels.
 func (t *tiffFile) reader() (pixelReader, error) {
+	if t.rows != nil {
+		return t.rows.reader(t.height, t.width)
+	}
 	l, err := t.layout()
 	return func(wanted func(int) bool, use rowUser) error { return t.blocks(l, wanted, use) }, err
 }

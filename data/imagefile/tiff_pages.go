@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/job/coding"
 )
 
 // Microscopes store each channel as a page of a TIFF file. Without chosen bands only the first page is
@@ -24,28 +25,38 @@ type page struct {
 // A stack says which pages are the bands of a file.
 type stack struct {
 	bands []page // at least one
-	more  bool   // the file has further images, such as other slices or time points
+	kind  coding.Pages
+	more  bool // the file has further images, such as other slices or time points
 }
 
 // stack takes the channels that a file's description names, at the slice and time point of the first page.
-// If it names none, the bands are all pages like the first, provided that they are grey.
+// If it names none, all pages like the first can be chosen as bands, provided that they are grey.
 func (t *tiffFile) stack() stack {
-	pages := t.pages()
-	s := stack{bands: pages[:1]}
-	about := t.describe(len(pages))
-	if len(pages) == 1 && t.compression == plain {
-		pages = t.contiguous(about.pages)
+	if t.rows != nil {
+		return stack{bands: []page{{directory: t.start}}, more: t.rows.more || len(t.rows.first.pages()) > t.height}
 	}
-	channels, unlike := about.channels(pages), func(p page) bool { return !p.alike }
-	switch {
-	case len(channels) > 1 && t.colours != asCMYK && !slices.ContainsFunc(channels, unlike):
+	about, pages := t.describe(t.pages())
+	s := stack{bands: pages[:1]}
+	switch channels := about.channels(pages); {
+	case len(channels) > 1 && t.colours != asCMYK && !slices.ContainsFunc(channels, page.unlike):
 		s.bands = channels
 	case t.samples == 1 && t.colours != asPalette:
-		s.bands = slices.DeleteFunc(slices.Clone(pages), unlike)
+		s.bands = slices.DeleteFunc(slices.Clone(pages), page.unlike)
+		if about.kind == coding.Channels {
+			about.kind = coding.Unclear
+		}
+	}
+	if len(s.bands) > 1 {
+		s.kind = about.kind
+	}
+	if !about.namesImage && t.mayBeRows(len(s.bands), about.kind) {
+		s.kind = coding.MaybeRows
 	}
 	s.more = t.isVolume() || len(lists.Where(pages, func(p page) bool { return !p.preview })) > len(s.bands)
 	return s
 }
+
+func (p page) unlike() bool { return !p.alike }
 
 func (t *tiffFile) isVolume() bool {
 	depth, err := t.value(tagDepth, 1)
@@ -80,9 +91,12 @@ func (t *tiffFile) compare(d directory) page {
 }
 
 // contiguous returns the n pages of a file with one directory, whose uncompressed images follow each other.
-// It returns only the first if the others are not there: programs that extract a page keep its description.
-func (t *tiffFile) contiguous(n int) []page {
-	pages := []page{{directory: t.start, alike: true}}
+// It returns the listed pages for other files, and if the images are not there: programs that extract a page
+// keep its description.
+func (t *tiffFile) contiguous(pages []page, n int) []page {
+	if len(pages) > 1 || t.compression != plain {
+		return pages
+	}
 	first, err := t.value(tagStripOffsets, 0)
 	size := int64(t.height) * int64(t.width) * int64(t.pixelBytes())
 	end := int64(first) + int64(min(n, maxPages))*size
@@ -95,23 +109,14 @@ func (t *tiffFile) contiguous(n int) []page {
 	return pages
 }
 
-// tiffBands returns the number of bands that can be chosen in a TIFF file.
-func tiffBands(content []byte) int {
-	t, err := parseTIFF(fileOf(content))
-	if err != nil {
-		return 0
-	}
-	return t.samples * len(t.stack().bands)
-}
-
 func tiffSamples(content []byte, chosen job.Bands) (*Samples, error) {
 	t, err := parseTIFF(fileOf(content))
 	if err != nil {
 		return nil, err
 	}
 	if chosen != (job.Bands{}) {
-		if pages := t.stack().bands; len(pages) > 1 {
-			return t.readPages(pages, chosen)
+		if s := t.stack(); len(s.bands) > 1 {
+			return t.readPages(s, chosen)
 		}
 	}
 	if t.colours == asPalette || t.colours == asCMYK {
@@ -121,7 +126,8 @@ func tiffSamples(content []byte, chosen job.Bands) (*Samples, error) {
 }
 
 // readPages reads the chosen bands of several pages. A palette only tints a channel, so it is not applied.
-func (t *tiffFile) readPages(pages []page, chosen job.Bands) (all *Samples, _ error) {
+func (t *tiffFile) readPages(among stack, chosen job.Bands) (all *Samples, _ error) {
+	pages := among.bands
 	from, err := ChooseBands(chosen, t.samples*len(pages))
 	if err != nil {
 		return nil, err
@@ -145,6 +151,6 @@ func (t *tiffFile) readPages(pages []page, chosen job.Bands) (all *Samples, _ er
 			all.Bands, all.bytes = append(all.Bands, s.Bands...), append(all.bytes, s.bytes...)
 		}
 	}
-	all.Coding.Bands = uint32(t.samples * len(pages))
+	all.Coding.Bands, all.Coding.Pages = uint32(t.samples*len(pages)), among.kind
 	return all, nil
 }

@@ -84,7 +84,7 @@ func (t *tiffFile) unpack(stored *bufio.Reader, at image.Rectangle, samples int)
 	case packedJPEG:
 		return t.jpegBlock(stored, at, samples)
 	default:
-		return nil, unsupported{fmt.Sprintf("this is TIFF with compression %d, which is not read: change that with libtiff, which keeps the values: tiffcp -c lzw OLD NEW.tif", t.compression)}
+		return nil, t.otherCompression()
 	}
 	return func(row []byte) error {
 		if _, err := io.ReadFull(in, row); err != nil {
@@ -92,6 +92,25 @@ func (t *tiffFile) unpack(stored *bufio.Reader, at image.Rectangle, samples int)
 		}
 		return t.addUp(row, samples)
 	}, nil
+}
+
+// beyondLibtiff names the compression methods for which libtiff has no decoder.
+var beyondLibtiff = map[int]string{
+	33003: JPEG2000, 33004: JPEG2000, 33005: JPEG2000, 34712: JPEG2000, 22610: "JPEG XR", 34934: "JPEG XR", 34933: "PNG", 50002: JPEGXL, 52546: JPEGXL,
+}
+
+// otherCompression returns the error for a method that is not read.
+func (t *tiffFile) otherCompression() error {
+	name, found := beyondLibtiff[t.compression]
+	if !found {
+		return unsupported{fmt.Sprintf("this is TIFF with compression %d, which is not read: change that with libtiff, which keeps the values: tiffcp -c lzw OLD NEW.tif", t.compression)}
+	}
+	colours := t.colours
+	if colours == asYCbCr { // which the decoders convert
+		colours = asRGB
+	}
+	return unsupported{fmt.Sprintf("this is TIFF with %s compression, which is not read: Python's tifffile and imagecodecs keep its values and channels: "+
+		"`s = tifffile.TiffFile('OLD').series[0]; tifffile.imwrite('NEW.tif', s.asarray(), photometric=%d, compression='zlib', metadata={'axes': s.axes})`", name, colours)}
 }
 
 // addUp reverses the predictor, which stores differences between neighbours. As in libtiff, PackBits has none.

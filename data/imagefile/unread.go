@@ -3,6 +3,9 @@ package imagefile
 import (
 	"bytes"
 	"encoding/binary"
+
+	"convoy/job"
+	"convoy/job/coding"
 )
 
 // These functions find the parts of a file that its decoder leaves out. Damage behind the first
@@ -82,9 +85,19 @@ func jpegUnread(content []byte) Loss {
 }
 
 func tiffUnread(content []byte) Loss {
+	lost, _ := tiffLosses(content, job.Bands{})
+	return lost
+}
+
+// tiffLosses returns what is left out with a choice of bands, and Image.Bands.
+func tiffLosses(content []byte, chosen job.Bands) (lost Loss, bands int) {
 	t, err := parseTIFF(fileOf(content))
 	if err != nil {
-		return 0
+		return 0, 0
+	}
+	s := t.stack()
+	if chosen != (job.Bands{}) {
+		return lossIf(s.more, LostPages), 0
 	}
 	read := max(tiffChannels[t.colours], t.alpha+1)
 	if t.colours == asPalette { // without its opacity
@@ -92,6 +105,12 @@ func tiffUnread(content []byte) Loss {
 	} else if t.depth() != Plain && t.alpha == 0 {
 		read = 3
 	}
-	s := t.stack()
-	return lossIf(t.samples > read || len(s.bands) > 1, LostBands) | lossIf(s.more, LostPages)
+	lost = lossIf(t.samples > read, LostBands)
+	if len(s.bands) > 1 {
+		lost |= lossIf(s.kind == coding.Channels, LostBands) | lossIf(s.kind != coding.Channels, LostPages)
+	}
+	if lost != 0 {
+		bands = t.samples * len(s.bands)
+	}
+	return lost | lossIf(s.more, LostPages), bands
 }

@@ -86,7 +86,7 @@ type Fitted struct {
 	Inverted      bool                 // a dark figure became light
 	Light         bool                 // the example is grey, and its border is lighter than the rest
 	Lost          imagefile.Loss
-	Unlike        string // see coding.Trained.Notice
+	Unlike        string // see coding.Trained.Notice and coding.Pages.Warning
 }
 
 // File prepares an image file. It reuses the memory of dst. It waits while other goroutines use too
@@ -258,7 +258,7 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 // notice records what an image has lost, and how it differs from the training images.
 func (f *Files) notice(dst *Fitted, lost imagefile.Loss, c coding.File) {
 	used := f.options.Values.Intensity
-	dst.Lost, dst.Unlike = lost, f.trained.Notice(coding.Of(1, &c), used)
+	dst.Lost, dst.Unlike = lost, cmp.Or(f.trained.Notice(coding.Of(1, &c), used), c.Pages.Warning())
 	if f.trained.IsUsual(c.Look, used) {
 		dst.Lost &^= imagefile.LostInWindow
 	}

@@ -24,6 +24,7 @@ type File struct {
 	Hounsfield bool   // its values have the unit of CT
 	Bits       uint8  // that it declares to use; 0 if the format only rounds them up, as to 16
 	Bands      uint32 // in the file, not only the chosen ones
+	Pages      Pages  // what the chosen ones are
 
 	// A value is Slope × stored + Intercept, or else the entry of a table. Slope is 0 without that step.
 	Slope, Intercept float64

@@ -16,7 +16,7 @@ import (
 type Loss struct {
 	Kind  imagefile.Loss
 	Files []string
-	Bands int // for imagefile.LostBands: how many all images of the set have, or 0 if some have none to spare
+	Bands int // how many channels, or pages, all images of the set have to choose from, or 0 if some have none to spare
 }
 
 // String says what is lost and, after a colon, what to do. It offers flags that together reach the first bands.
@@ -33,7 +33,11 @@ func (l Loss) String() string {
 		}
 		offers = append(offers, "`--bands "+b.String()+"`")
 	}
-	return fmt.Sprintf("not all of the %d channels or pages are read: choose up to three, as with %s", l.Bands, strings.Join(offers, " or "))
+	if l.Kind == imagefile.LostPages {
+		return fmt.Sprintf("only the first of %d pages is read: "+
+			"choose up to three pages, as with %s, or save those that matter as files of their own", l.Bands, strings.Join(offers, " or "))
+	}
+	return fmt.Sprintf("not all of the %d channels are read: choose up to three, as with %s", l.Bands, strings.Join(offers, " or "))
 }
 
 // parts has the reasons of LeftOut for the losses that qualify a result.

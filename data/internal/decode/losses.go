@@ -38,7 +38,8 @@ func (s *List) noteLosses(o dataset.Options) (losses []dataset.Loss, _ error) {
 				}
 			}
 		}
-		if kind == imagefile.LostBands {
+		// The further pages of a file with channels cannot be chosen.
+		if kind == imagefile.LostBands || kind == imagefile.LostPages && all&imagefile.LostBands == 0 {
 			l.Bands = int(slices.MinFunc(s.Files, func(a, b File) int { return int(a.bands - b.bands) }).bands)
 		}
 		note := fmt.Sprintf("in %d of %d images, such as %s, %v", len(l.Files), len(s.Files), l.Files[0], l)

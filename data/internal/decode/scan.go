@@ -95,6 +95,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.LeftOut = append(leftOut, dataset.LeftOutParts(losses)...)
 	s.judgeWindow(&set)
+	s.judgePages(&set)
 	to.useCache(o.PhotoCache, len(s.Files))
 	if err := s.addExamples(&set, to, o, keep); err != nil {
 		return set, err

@@ -8,8 +8,11 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/data/imagefile"
+	"convoy/internal/notice"
 	"convoy/internal/test/datafiles"
+	"convoy/job"
 )
 
 func TestLostPartsAreTold(t *testing.T) {
@@ -22,6 +25,37 @@ func TestLostPartsAreTold(t *testing.T) {
 		return f.Kind == data.FoundPartlyRead && f.Cases[0].Detail == "cat/stack.pgm"
 	}) {
 		t.Errorf("%+v, %v", e.Findings, err)
+	}
+}
+
+func TestPagesAsBandsAreTold(t *testing.T) {
+	const channels, volume, plain = "ImageJ=1\nchannels=2\n", "ImageJ=1\nslices=2\n", "a remark"
+	for _, c := range []struct {
+		descriptions [2]string
+		want         notice.Weight
+		says         string
+	}{
+		{[2]string{channels, channels}, "", ""},
+		{[2]string{plain, plain}, notice.Note, "2 pages of 3×3 pixels"},
+		{[2]string{volume, volume}, notice.Caution, "calls slices"},
+		{[2]string{channels, plain}, notice.Caution, "does not describe in 6 images"},
+		{[2]string{channels, volume}, notice.Grave, "channels in 6 images"},
+	} {
+		files := petFiles{}
+		for i := range 12 {
+			page := datafiles.TIFFPage{Width: 3, Pixels: append(make([]byte, 8), byte(20*i)), Tags: map[uint16]any{270: c.descriptions[i%2]}}
+			files[fmt.Sprintf("%c/%d.tif", 'a'+i/6, i)] = datafiles.TIFF(page, page)
+		}
+		dir := datafiles.Write(t, files)
+		set := mustOpen(t, dir, data.Options{Layout: job.Layout{Bands: "2"}})
+		told := slices.Concat(core.NotesOf(set), core.CautionsOf(set.Warnings)).Named("pages_as_bands")
+		if c.want == "" && len(told) > 0 || c.want != "" && (len(told) != 1 || told[0].Weight != c.want || !strings.Contains(told[0].Text, c.says)) {
+			t.Errorf("%q: %v", c.descriptions, told)
+		}
+		notes := fmt.Sprint(mustOpen(t, dir, data.Options{}).Notes)
+		if strings.Contains(notes, "channels") != (c.descriptions[0] == channels) {
+			t.Errorf("%q without bands: %s", c.descriptions, notes)
+		}
 	}
 }
 
