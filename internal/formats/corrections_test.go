@@ -12,6 +12,7 @@ import (
 
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
+	"convoy/internal/system/host"
 )
 
 func write(t *testing.T, path, content string) {
@@ -49,7 +50,7 @@ func TestMistakesInTables(t *testing.T) {
 	for content, want := range map[string]string{
 		"a.png,cat\n":                                   "begin it with `file,label,exclude`",
 		"file,label\na.png,cat,dog\n":                   "row 2 has more cells",
-		"file,label,size_and_sha256\na.png,cat,12:ab\n": "empty that cell",
+		"file,label,Size And SHA256\na.png,cat,12:ab\n": "empty that cell",
 		"file,label\n,cat\n":                            "row 2 names no file",
 		"file,label\na.png,\"cat\n":                     "row 2 has a misplaced quotation mark",
 		"file,label,exclude\na.png,cat,hm\n":            `row 2 has "hm" in the column exclude`,
@@ -79,6 +80,24 @@ func TestShortRowsUnderManyHeadingsStayShort(t *testing.T) {
 	written, _ := os.ReadFile(place.Path)
 	if row, _ := table.Of("7.png"); !row.Exclude || len(table.Rows()) != 1000 || len(written) > 5*len(content) {
 		t.Errorf("%d rows in %d bytes, with %v", len(table.Rows()), len(written), row.Correction)
+	}
+}
+
+func TestATableThatExceedsTheMemoryIsRefused(t *testing.T) {
+	defer func(was func() int64) { host.Memory = was }(host.Memory)
+	host.Memory = func() int64 { return 40 << 20 }
+	for rows, fits := range map[string]bool{
+		strings.Repeat("a.png,cat\n", 10_000):      true,
+		strings.Repeat(",,\n", 100_000):            true,
+		strings.Repeat("a.png,cat\n", 20_000):      false,
+		"a.png,cat" + strings.Repeat(",", 60_000):  false,
+		"a.png,cat" + strings.Repeat("|", 100_000): false,
+		strings.Repeat("\r\n", 5<<20):              false,
+	} {
+		_, err := corrections.Parse(strings.NewReader("file,label\n"+rows), "fix.csv", corrections.Scope{})
+		if refused := errors.As(err, new(host.Shortage)); refused == fits || fits && err != nil {
+			t.Errorf("%d bytes of %.20q: %v", len(rows), rows, err)
+		}
 	}
 }
 

@@ -215,6 +215,9 @@ func testRenamedPhoto(r localRun) {
 	if open, kept := source.Unconfirmed(r.t.Context(), r.status.JobFile, suspects); len(kept) != 1 || len(open) != 1 || open[0].File != "a&b6.png" {
 		r.t.Errorf("open: %v, kept: %v", open, kept)
 	}
+	if reported := reportedFolds(r.t.Context(), p.reader, r.status); reported.Pager.Total != len(reported.Result.Suspects)-1 {
+		r.t.Errorf("a report offers %d of %d suspects", reported.Pager.Total, len(reported.Result.Suspects))
+	}
 	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
 	r.wantTable(header, "a&b5.png,,yes,'=dark,"+r.content("a&b5.png"))
 }

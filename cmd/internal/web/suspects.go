@@ -82,13 +82,14 @@ func (v *visit) turnToSuspects(d *jobView) {
 
 const noSuspects = "The suspects are not shown: "
 
-// reportedFolds returns a job's cross-validation with its first suspects.
+// reportedFolds returns a job's cross-validation with its first open suspects.
 func reportedFolds(ctx context.Context, from runs.Reader, j *api.JobStatus) foldsView {
 	f := foldsOf(crossValidationOf(ctx, from, j))
 	if f.Result == nil {
 		return f
 	}
-	all := f.Result.Suspects
+	open := f.Result.putKeptLast(ctx, j)
+	all := f.Result.Suspects[:open]
 	f.Pager = pager{End: min(len(all), reportedSuspects), Total: len(all)}
 	var err error
 	if f.Suspects, err = withImages(ctx, from, j, all[:f.Pager.End]); err != nil {
@@ -160,13 +161,15 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) 
 }
 
 // putKeptLast moves the suspects whose labels the user has kept to the end, where that can still be undone.
-func (c *crossValidation) putKeptLast(ctx context.Context, j *api.JobStatus) {
+// It returns the number of the others.
+func (c *crossValidation) putKeptLast(ctx context.Context, j *api.JobStatus) int {
 	numbered := make([]crossval.Suspect, len(c.Suspects))
 	for i, s := range c.Suspects {
 		numbered[i] = crossval.Suspect{Example: i, File: s.File, Label: s.Given.names}
 	}
 	open, kept := source.Unconfirmed(ctx, j.JobFile, numbered)
 	c.Suspects = lists.Map(append(open, kept...), func(s crossval.Suspect) suspect { return c.Suspects[s.Example] })
+	return len(open)
 }
 
 // withImages returns a copy of some suspects that has their thumbnails.

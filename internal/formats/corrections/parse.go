@@ -98,7 +98,7 @@ func withUnixBreaks(content []byte) []byte {
 // These are about the bytes of memory that the parts of a table need, with room for the garbage collector.
 const (
 	bytesPerByte  = 5
-	bytesPerRow   = 400
+	bytesPerRow   = 480
 	bytesPerLabel = 96
 	bytesPerCell  = 160 // in the widest row
 )
@@ -163,7 +163,9 @@ func (t *Table) readHeader(content []byte) (*csv.Reader, error) {
 func (t *Table) setHeader(cells []string) {
 	t.header = cells
 	for c, name := range headings {
-		t.columns[c] = slices.IndexFunc(cells, func(h string) bool { return strings.EqualFold(strings.TrimSpace(h), name) })
+		t.columns[c] = slices.IndexFunc(cells, func(h string) bool {
+			return strings.EqualFold(strings.ReplaceAll(strings.TrimSpace(h), " ", "_"), name)
+		})
 	}
 }
 
