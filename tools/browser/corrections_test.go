@@ -266,7 +266,7 @@ func TestCorrectingSeveralLabelsDuringTraining(t *testing.T) {
 	slices.Sort(want)
 	content, err := os.ReadFile(filepath.Join(set, "convoy-corrections.csv"))
 	check(t, err)
-	if row := b.text("#review-file") + "," + strings.Join(want, "|") + ",\n"; !strings.HasSuffix(string(content), row) {
+	if row := b.text("#review-file") + "," + strings.Join(want, "|") + ",,"; !strings.Contains(string(content), row) {
 		t.Errorf("the table is\n%swant the row\n%s", content, row)
 	}
 }

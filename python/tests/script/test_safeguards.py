@@ -130,13 +130,16 @@ def test_listed_files_get_the_corrections_of_their_folder(capsys):
 
 
 def test_the_corrections_of_arrays_reach_only_the_same_arrays(capsys):
-    convoy.train(data=(X, Y), **QUICK)
+    def train(y, **flags):  # with its own splits, since a changed label would hold other images out
+        return convoy.train(data={"train": (X[::2], y[::2]), "test": (X[1::2], y[1::2])}, **flags, **QUICK)
+
+    train(Y)
     (file,) = Path("runs/python-data").iterdir()
-    file.with_name(file.name.split(".")[0] + "-corrections.csv").write_text("file,label\ndata[0],2\n")
-    right = convoy.train(data=(X, [2, *Y[1:]]), **QUICK)
+    file.with_name(file.name.split(".")[0] + "-corrections.csv").write_text("file,label\ntrain[0],2\n")
+    right = train(np.array([2, *Y[1:]]))
     assert "are not applied" in capsys.readouterr().err
     for out in None, "elsewhere/run":
-        assert convoy.train(data=(X, Y), out=out, **QUICK).digest == right.digest
+        assert train(Y, out=out).digest == right.digest
     assert convoy.sample((X, Y)).content
 
 
