@@ -67,7 +67,7 @@ const statusGone = 499
 //	GET  /health   200
 //	GET  /         a page that takes a dropped photo
 //
-// A regression model answers {"values": [{"name", "value"}]}.
+// A regression model answers {"values": [{"name", "predicted_value"}]}.
 //
 // Errors are JSON, {"error": cause}. Queued requests are batched dynamically, but none waits for a
 // batch to fill. A Handler has no goroutines while it is idle. docs/guides/serve-a-model.md

@@ -70,11 +70,13 @@ func (l *lines) Close() error { return nil }
 // several.
 func position(s *api.JobStatus) string {
 	r, _ := job.ParseRecipe([]byte(s.GetRecipe())) // another release's has neither rounds nor stages here
-	unit := "step"
+	unit, done, all := "step", s.GetStep(), s.GetSteps()
 	if r.Local() {
 		unit = "round"
+	} else if s.GetTrainingStepsTotal() > 0 { // settings and advice do not count evaluations either
+		done, all = s.TrainingSteps, s.TrainingStepsTotal
 	}
-	out := fmt.Sprintf("epoch %s  %s %s", text.Of(s.GetEpoch(), s.GetEpochs()), unit, text.Of(s.GetStep(), s.GetSteps()))
+	out := fmt.Sprintf("epoch %s  %s %s", text.Of(s.GetEpoch(), s.GetEpochs()), unit, text.Of(done, all))
 	if len(r.Stages) > 1 {
 		out += "  stage " + text.Of(uint32(r.StageAt(max(0, int(s.GetStep())-1)).Index+1), uint32(len(r.Stages)))
 	}

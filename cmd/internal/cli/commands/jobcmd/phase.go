@@ -42,8 +42,8 @@ func resumeCommand(r *remote.Flags) *cobra.Command {
 	return changingPhase(r, &cobra.Command{
 		Use:   "resume JOB",
 		Short: "Resume a paused job",
-		Long: `Resumes a paused job from the step at which it was paused. It first waits for
-the running job, and for those in the queue that were submitted before it. A job
+		Long: `Resumes a paused job from the step at which it was paused. It rejoins the
+queue, and runs beside other jobs as soon as it gets workers and memory. A job
 that is not paused does not change.`,
 		Example: "  coordinator job resume lenet-relu-k3v9qa",
 	}, func(ctx context.Context, cl *client.Client, job string) (*api.JobStatus, error) {

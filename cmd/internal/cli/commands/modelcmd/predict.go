@@ -65,9 +65,8 @@ two classes with a decision threshold shows its decision first.
 A regression model shows the value of each target, in the units of its training
 data. CSV then has the columns file, predicted_NAME for each target, and error.
 
-A model from ` + "`coordinator model calibrate`" + ` also marks unfamiliar images, which
-probably belong to none of its classes. JSON and CSV then have the fields
-"unfamiliar" and "distance".
+A model from ` + "`coordinator model calibrate`" + ` also marks out-of-distribution
+images. JSON and CSV then have the fields "unfamiliar" and "distance".
 
 -o csv prints the columns file, label, score and error. An image has a row for
 its most probable class, or for each of its labels. -o jsonl prints a line of

@@ -46,12 +46,12 @@ func serveCommand() *cobra.Command {
 or as a file in a multipart form. It returns [{"label", "score"}], highest score
 first, so Hugging Face's InferenceClient works with it. A model of two classes
 with a decision threshold puts its decision first. A regression model returns
-{"values": [{"name", "value"}]}.
+{"values": [{"name", "predicted_value"}]}.
 
-The web UI at / shows
-class activation maps. GET /health, /model and /metrics describe the server. On
-SIGTERM it finishes the requests in progress and exits. On SIGHUP it reads the
-model again without losing a request, and keeps the old one if that fails.
+The web UI at / shows class activation maps. GET /health, /model and /metrics
+describe the server. On SIGTERM it finishes the requests in progress and exits.
+On SIGHUP it reads the model again without losing a request, and keeps the old
+one if that fails.
 
 To listen on an address other than loopback, it needs HTTPS with a token or with
 keys, or --insecure. With --require-key, it asks the coordinators at --addr
