@@ -72,6 +72,9 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 		return nil, failure.Usage(err)
 	}
 	s.tell(matched)
+	if !names(overrides, "data") {
+		ctx = source.Telling(ctx, source.PythonCautions(ctx, runs.Open(name)))
+	}
 	return s.trainContinued(ctx, j)
 }
 

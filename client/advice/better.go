@@ -88,8 +88,8 @@ func Mistakes(k target.Kind, dir string) Step {
 }
 
 // Predict returns the step that tries a run's model on an image.
-func Predict(k target.Kind, dir string) Step {
-	return Step{wordsFor(k).predict + " your own image", []string{"model", "predict", dir, "IMAGE"}}
+func Predict(k target.Kind, model string) Step {
+	return Step{wordsFor(k).predict + " your own image", []string{"model", "predict", model, "IMAGE"}}
 }
 
 // words are the parts of the steps that depend on the kind of target.

@@ -40,6 +40,7 @@ type stage struct {
 // its jobs here, so a feature that has its stage works in all of them.
 func (p *preparation) stages() []stage {
 	return []stage{
+		{p.tellHandedOver, toTrain},
 		// The weights and the teacher come first. They are quick to fail, and they say how images are read,
 		// and which of them may be held out.
 		{p.readWeights, toTrain},

@@ -3,9 +3,12 @@ package cli
 import (
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -53,6 +56,8 @@ type Briefing struct {
 	c    *cobra.Command
 	seen notice.Seen
 	held notice.List
+
+	namedFlag, explained bool // a printed line has named a flag; explainFlags has printed its line
 }
 
 // NewBriefing returns one that has been told nothing.
@@ -63,7 +68,7 @@ func (b *Briefing) Tell(n notice.Notice) {
 	switch {
 	case !b.seen.First(n):
 	case n.Weight.IsCaution():
-		Tell(b.c, n)
+		b.print(n)
 	default:
 		b.held.Add(n)
 	}
@@ -73,11 +78,48 @@ func (b *Briefing) Tell(n notice.Notice) {
 // how to see all.
 func (b *Briefing) Print(where string) {
 	shown := b.held.Foremost(maxNotes)
-	Tell(b.c, shown...)
+	b.print(shown...)
 	if more := len(b.held) - len(shown); more > 0 && len(shown) > 0 {
 		_ = layout.Printf(b.c.ErrOrStderr(), "(%s: %s)\n", text.NumberOf(more, "more note"), where)
 	}
 	b.held = nil
+	b.explainFlags()
+}
+
+func (b *Briefing) print(notices ...notice.Notice) {
+	Tell(b.c, notices...)
+	b.watch(notice.List(notices).Lines())
+}
+
+func (b *Briefing) watch(printed []string) {
+	b.namedFlag = b.namedFlag || slices.ContainsFunc(printed, func(line string) bool { return strings.Contains(line, "--") })
+}
+
+// explainFlags tells a user of the Python package how to follow a remedy, once one has named a flag.
+func (b *Briefing) explainFlags() {
+	if parent.Attached() && b.namedFlag && !b.explained {
+		b.explained = true
+		_ = layout.Printf(b.c.ErrOrStderr(), "(in Python, --some-flag X is some_flag=X, and --set KEY=X is set={\"KEY\": X})\n")
+	}
+}
+
+// Told reports whether it has printed a caution with this name.
+func (b *Briefing) Told(name string) bool {
+	for n := range b.seen {
+		if n.Name == name && n.Weight.IsCaution() {
+			return true
+		}
+	}
+	return false
+}
+
+// Conclude prints the cautions of a result that does not go to the user, each as one whole line.
+func (b *Briefing) Conclude(lines []string) {
+	for _, line := range lines {
+		_ = layout.Printf(b.c.ErrOrStderr(), "%s\n", line) // the result has it too
+	}
+	b.watch(lines)
+	b.explainFlags()
 }
 
 // Close prints all notes that are still held back. The command has then failed before it began, and they may say why.

@@ -151,7 +151,7 @@ class Child:
                 case ("count", count):
                     progress.count(count)
                 case ("message", text):
-                    print(_images.shorten(text), end="", file=sys.stderr, flush=True)
+                    progress.message(_images.shorten(text))
         return False
 
 

@@ -12,7 +12,7 @@ from typing import Any, Protocol
 from . import _arrays, _measured
 from ._flags import StrPath
 from ._measured import ModelReading
-from ._progress import note
+from ._notices import note
 
 
 class _Pixels(Protocol):
@@ -44,7 +44,7 @@ def listed(images: Any, model_input: Callable[[], Sequence[int]], reading: Model
         doubt = f"if its {len(array)} rows are flattened images, reshape it to N×H×W or N×H×W×C; if not, give [array]"
         if array.dtype.kind != "u":
             raise ValueError(f"the array of shape {array.shape} may be one image or many: {doubt}")
-        note(f"the array of shape {array.shape} is read as one grey image: {doubt}")
+        note("one_grey_image", f"the array of shape {array.shape} is read as one grey image", doubt)
     return list(array) if _arrays.is_batch(array.shape, model_input) else [array]
 
 
@@ -111,7 +111,7 @@ class Encoder:
         pixels, rounded = _arrays.pixels(image)
         if rounded and not self._has_rounded:
             self._has_rounded = True
-            note("the images' floats are rounded to the 256 levels of a byte")
+            note("rounded_floats", "the images' floats are rounded to the 256 levels of a byte")
         return _arrays.png(pixels)
 
 

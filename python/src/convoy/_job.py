@@ -8,8 +8,7 @@ from . import _child, _request
 from ._errors import Error
 from ._flags import StrPath
 from ._model import Model
-from ._progress import note
-from ._records import Field, Record, Table, wrap
+from ._records import Caution, Field, Record, Table, wrap
 from ._results import Picture, draw
 
 if TYPE_CHECKING:
@@ -28,7 +27,7 @@ class Job(Record):
     test_loss = Field[float | None]()
     test_metrics = Field[Record | None]()  # for a regression: mae, rmse and r2
     test_baselines = Field[Record | None]()  # the same for the best constant guess
-    cautions = Field[Table[Record]]()
+    cautions = Field[Table[Caution]]()
 
     def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any], template: bytes | None = None) -> None:
         super().__init__(status)
@@ -53,8 +52,6 @@ class Job(Record):
         except Error as error:
             self._fields = error.result or self._fields
             raise
-        for caution in self.cautions:
-            note(caution.text)
         return self
 
     def pause(self) -> "Job":

@@ -1,19 +1,26 @@
 """Draws progress in a notebook. Elsewhere the program prints its own."""
 
+import contextlib
+import contextvars
 import importlib
 import sys
+from collections.abc import Iterator
 from html import escape
 from typing import Any
 
 from ._format import headline
 
-
-def note(text: str) -> None:
-    print(f"note: {text}", file=sys.stderr)
+_muted = contextvars.ContextVar("muted", default=False)
 
 
-def warn(text: str) -> None:
-    print(f"warning: {text}", file=sys.stderr)
+@contextlib.contextmanager
+def muted() -> Iterator[None]:
+    """Drops the messages of a notebook's commands during the block."""
+    token = _muted.set(True)
+    try:
+        yield
+    finally:
+        _muted.reset(token)
 
 
 def in_notebook() -> bool:
@@ -27,6 +34,11 @@ class Progress:
     def __init__(self) -> None:
         self._handle: Any = None
 
+    def message(self, text: str) -> None:
+        """Passes on what the program has written to stderr."""
+        if not _muted.get():
+            print(text, end="", file=sys.stderr, flush=True)
+
     def show(self, html: str, text: str) -> None:
         bundle = {"text/html": html, "text/plain": text}
         if self._handle is None:
@@ -36,7 +48,7 @@ class Progress:
 
     def status(self, status: dict[str, Any]) -> None:
         parts = [status["name"], f"epoch {status['epoch']}/{status['epochs']}"]
-        done, total = status["step"], status["steps"]
+        done, total = status["training_steps"], status["training_steps_total"]
         parts.append(f"step {done}/{total}")
         if status.get("features_total"):
             done, total = status.get("features_done", 0), status["features_total"]

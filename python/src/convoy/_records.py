@@ -38,6 +38,8 @@ class Record:
         return self[name]
 
     def __getitem__(self, name: str) -> Any:
+        if name == "cautions" and self._fields[name]:
+            return Table(map(Caution, self._fields[name]))
         return wrap(self._fields[name])
 
     def __iter__(self) -> Iterator[str]:
@@ -76,6 +78,17 @@ class Record:
     def _repr_html_(self) -> str:
         remarks = [caution["text"] for caution in self._fields.get("cautions", [])] + [self._fields.get("advice")]
         return _format.html_pairs(self._summary()) + "".join(_format.paragraph(text) for text in remarks if text)
+
+
+class Caution(Record):
+    """Says why a result may mislead. A flag in its remedy is a keyword here: --epochs 5 is epochs=5."""
+
+    _shown = ("kind", "weight", "text")
+
+    kind = Field[str]()
+    weight = Field[str]()  # "caution" or "grave"
+    text = Field[str]()  # ends with the remedy
+    remedy = Field[str | None]()
 
 
 _R = TypeVar("_R", bound=Record)

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from . import _data, _flags, _images, _module
+from . import _data, _flags, _images, _module, _notices
 from ._errors import Error
 from ._model import Model
 from ._script import losses, update
@@ -15,24 +15,28 @@ from ._script import losses, update
 @contextlib.contextmanager
 def as_flags(keywords: Mapping[str, Any], submit: bool = False) -> Iterator[tuple[dict[str, Any], bytes | None]]:
     """Yields the flags, and the template of a module. The files that they name exist during the block."""
+    with contextlib.ExitStack() as stack:
+        with _notices.collecting() as notices:
+            flags, template = _translated(keywords, submit, stack)
+        yield flags | {"notices": _notices.write(notices, stack.enter_context(_images.scratch()))}, template
+
+
+def _translated(
+    keywords: Mapping[str, Any], submit: bool, stack: contextlib.ExitStack
+) -> tuple[dict[str, Any], bytes | None]:
     flags = _flags.with_published_model(keywords)
     flags, own_update = update.take(flags)
     frozen = own_update.frozen() if own_update else None
     flags = losses.before_data(flags, _module.widths(flags.get("model")))
     earlier = Model(flags["resume"])._targets if flags.get("resume") else None
     start = functools.partial(_targets_of_weights, flags)
-    with contextlib.ExitStack() as stack:
-        reader = _data.JobReader(flags, own_update.set_steps if own_update else None)
-        flags = stack.enter_context(_data.on_disk(flags, keep=not submit, model=earlier, weights=start, reader=reader))
-        flags = reader.complete(flags, stack.enter_context(_images.scratch()))
-
-        flags, template = stack.enter_context(
-            _module.as_weights(flags, submit, reader.ready, frozen, keywords.get("loss"))
-        )
-        if own_update and template:
-            flags = own_update.with_keys(flags, template, submit)
-
-        yield flags, template
+    reader = _data.JobReader(flags, own_update.set_steps if own_update else None)
+    flags = stack.enter_context(_data.on_disk(flags, keep=not submit, model=earlier, weights=start, reader=reader))
+    flags = reader.complete(flags, stack.enter_context(_images.scratch()))
+    flags, template = stack.enter_context(_module.as_weights(flags, submit, reader.ready, frozen, keywords.get("loss")))
+    if own_update and template:
+        flags = own_update.with_keys(flags, template, submit)
+    return flags, template
 
 
 def _targets_of_weights(flags: Mapping[str, Any]) -> list[str]:

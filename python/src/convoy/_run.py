@@ -10,8 +10,8 @@ from . import _child, _format, _module, _request, _suspects
 from ._errors import BadInput, Error
 from ._flags import StrPath
 from ._model import Model, version_of
-from ._progress import Progress, in_notebook, note
-from ._records import Field, Record, Table, wrap
+from ._progress import Progress, in_notebook, muted
+from ._records import Caution, Field, Record, Table, wrap
 from ._results import Evaluation, Picture, draw
 
 # The folders of this process's interrupted runs, by their working directory and command line.
@@ -36,7 +36,7 @@ class Run(Record, Model):
     train_loss = Field[float | None]()
     epochs = Field[int]()
     cross_validation = Field[Record | None]()  # with folds: pooled_accuracy, accuracy_interval and more
-    cautions = Field[Table[Record]]()
+    cautions = Field[Table[Caution]]()
     advice = Field[str | None]()
 
     def __init__(self, folder: StrPath, flags: Mapping[str, Any] | None = None) -> None:
@@ -163,12 +163,13 @@ def train(**flags: Any) -> Run:
     if in_notebook() and not flags.get("no_progress"):
         _show_report(run, progress, flags.get("threads"))
     elif run.advice:
-        note(run.advice)
+        progress.message(run.advice + "\n")
     return run
 
 
 def _train_or_continue(flags: dict[str, Any], template: bytes | None, progress: Progress) -> Run:
-    lasting = flags | {"weights": "a module", "expect": None} if template else flags  # their files are temporary
+    temporary: dict[str, Any] = {"weights": "a module", "expect": None} if template else {}
+    lasting = flags | temporary | {"notices": None}
     key = (os.getcwd(), *_child.command_line([], [], lasting))
     if folder := _interrupted.pop(key, None):
         try:
@@ -213,7 +214,8 @@ def _show_report(run: Run, progress: Progress, threads: int | None) -> None:
         # If there are validation examples, the test examples should not guide the next attempt.
         split = "val" if run.get("validation_examples") else "test"
         plot = run.get("target_kind") == "numbers"
-        html += run.evaluate(split=split, plot=plot, threads=threads, no_progress=True)._pictures()
+        with muted():  # the training has shown its cautions
+            html += run.evaluate(split=split, plot=plot, threads=threads, no_progress=True)._pictures()
     except Error as error:  # the run is worth more than its pictures
         html += _format.paragraph(str(error))
     progress.show(html, title)

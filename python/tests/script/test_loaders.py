@@ -1,6 +1,7 @@
 """A script's loaders and transforms go in as they are, and its own evaluation agrees with the run's."""
 
 import io
+import json
 import os
 import pickle
 import random
@@ -372,3 +373,18 @@ def test_ten_times_the_items_take_no_more_memory():
 
     peak(10)
     assert peak(15_000) < 1.1 * peak(1_500)
+
+
+def test_what_the_package_finds_stays_with_the_run(capsys):
+    net, data = network(), DataLoader(small(T.functional.hflip, *NORMALISE), 4)
+    optimizer = torch.optim.SGD(net.parameters(), 0.01)
+    schedule = torch.optim.lr_scheduler.StepLR(optimizer, 1)
+    loss = nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 3.0]), reduction="none")
+    run = convoy.train(model=net, data=data, optimizer=optimizer, schedule=schedule, loss=loss, epochs=1, threads=1)
+    said = capsys.readouterr().err
+    assert said.count("note: ") == 3 and said.count("cannot repeat") == said.count("some_flag=X") == 1
+    stored = {notice["name"] for notice in json.loads((run.path / "notes.json").read_text())}
+    assert stored >= {"python_unrepeatable_transform", "python_schedule", "python_kept_examples"}
+    for same in run, convoy.open(run.path), convoy.train(resume=run.path, epochs=2, threads=1):
+        (caution,) = (c for c in same.cautions if c.kind == "python_unrepeatable_transform")
+        assert (caution.weight, caution.remedy) == ("caution", "give predict the Dataset or its tensors")

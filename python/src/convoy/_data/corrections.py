@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from .._progress import note
+from .._notices import note
 
 _ENDING = "-corrections.csv"  # as in Go's package data/internal/examples
 
@@ -19,5 +19,9 @@ def from_elsewhere(set_name: str, folder: Path, flags: Mapping[str, Any]) -> Pat
         if os.path.isfile(table := place / (set_name + _ENDING)):
             return None if place == folder else table
     if other := max(folder.glob(f"python-*{_ENDING}"), default=None):
-        note(f"the corrections in {other} are not applied: they are about other images, labels or splits")
+        note(
+            "other_corrections",
+            f"the corrections in {other} are not applied, because they are about other images, labels or splits",
+            "to use them, give the same data as before",
+        )
     return None

@@ -5,7 +5,7 @@ import os
 from typing import Any
 
 from .._errors import bad_input
-from .._progress import note
+from .._notices import note
 from .labels import Indexed
 from .source import Item, Source, unpack
 
@@ -45,7 +45,11 @@ def classes(dataset: Any) -> list[str]:
     if not isinstance(found, list | tuple):
         return []
     if getattr(dataset, "target_transform", None) is not None:
-        note("the Dataset's .classes are not used, because target_transform may renumber them: classes=[…] names them")
+        note(
+            "unused_classes",
+            "the Dataset's .classes are not used, because target_transform may renumber them",
+            "classes=[…] names them",
+        )
         return []
     names = [", ".join(name) if isinstance(name, tuple) else str(name) for name in found]  # ImageNet has synonyms
     places = {name: k for k, name in enumerate(names)}

@@ -10,7 +10,7 @@ from typing import Any
 
 from .. import _images, _module
 from .._errors import BadInput, bad_input
-from .._progress import note
+from .._notices import note
 from . import corrections, forms, targets
 from .file import ENDING, Meaning, Writer
 from .readers import Reader, watching
@@ -136,8 +136,13 @@ def _remove_abandoned(folder: Path) -> None:
 
 @contextlib.contextmanager
 def _kept_unless_refused(path: Path) -> Iterator[None]:
-    """Tells the user of a new file, or removes it if the program has refused the job."""
-    written = path.stat()
+    """Tells the user of a new file, and removes it if the program has refused the job."""
+    written, total = path.stat(), sum(file.stat().st_size for file in path.parent.glob(f"*{ENDING}"))
+    note(
+        "kept_examples",
+        f"a run's examples are kept in {path} ({written.st_size / 1e6:.1f} of {total / 1e6:.1f} MB in that "
+        "folder); without that file, resume= needs the data again",
+    )
     try:
         yield
     except BadInput as error:
@@ -146,10 +151,3 @@ def _kept_unless_refused(path: Path) -> Iterator[None]:
             if path.stat().st_mtime_ns == written.st_mtime_ns and not in_remedy:
                 path.unlink()
         raise
-    finally:
-        if path.exists():
-            total = sum(file.stat().st_size for file in path.parent.glob(f"*{ENDING}"))
-            note(
-                f"the examples are kept in {path} ({written.st_size / 1e6:.1f} of {total / 1e6:.1f} MB in that "
-                "folder); if you delete it, give resume= the data again"
-            )

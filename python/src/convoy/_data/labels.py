@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from .._errors import bad_input
-from .._progress import note, warn
+from .._notices import caution, note
 
 _MAX_CLASSES = 65535
 
@@ -111,7 +111,11 @@ class Classes:
             return
         rare = sum(uses[number] <= 1 for number in range(self.count))
         if any(isinstance(c, float) for c in uses) or (len(uses) > _FEW_CLASSES and rare > 1):
-            warn(f"the labels are whole numbers, so they are read as {self.count} unordered classes; {OFFER_TARGETS}")
+            caution(
+                "numbers_as_classes",
+                f"the labels are whole numbers, so they are read as {self.count} unordered classes",
+                OFFER_TARGETS,
+            )
 
     def of(self, label: Label) -> list[int]:
         """Returns the ascending numbers of a label's classes."""
@@ -149,5 +153,8 @@ def _distinct(names: Sequence[str]) -> list[str]:
     """Results are keyed by the names of classes, so no two may be equal."""
     counts = collections.Counter(names)
     if len(counts) < len(names):
-        note(f"classes with the same name, such as {counts.most_common(1)[0][0]!r:.40}, get their numbers added to it")
+        repeated = counts.most_common(1)[0][0]
+        note(
+            "equal_class_names", f"classes with the same name, such as {repeated!r:.40}, get their numbers added to it"
+        )
     return [name if counts[name] == 1 else f"{name} ({number})" for number, name in enumerate(names)]

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from .._progress import note, warn
+from .._notices import caution, note
 from .forms import Part
 from .labels import Indexed, Label, Value
 
@@ -80,7 +80,11 @@ def settle(found: Sequence[Evidence], asked: Any) -> tuple[list[str], list[dict[
     if not covered and asked is None and not any(new_numbers):
         names = []
     if listed and not names and asked is None:
-        note("the Dataset's .classes do not fit the labels, so they are not used: classes=[…] names the outputs")
+        note(
+            "unused_classes",
+            "the Dataset's .classes do not fit the labels, so they are not used",
+            "classes=[…] names the outputs",
+        )
     return names, new_numbers
 
 
@@ -104,9 +108,10 @@ def _new_numbers(e: Evidence, names: Sequence[str]) -> dict[Value, int]:
     moved = [(k, names.index(name)) for k, name in enumerate(e.classes) if name not in names[k : k + 1]]
     if moved and not e.part.columns:
         old, new = moved[0]
-        warn(
+        caution(
+            "renumbered_classes",
             f"the split {e.part.split} gives {names[new]!r:.40} the label {old}, but that class is output {new}. "
-            "Convoy matches the classes by name, so the script's own evaluation will differ: "
-            "give all splits the same classes"
+            "Convoy matches the classes by name, so the script's own evaluation will differ",
+            "give all splits the same classes",
         )
     return dict(moved)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import _flags, _generators
 from .._module import Ready
-from .._progress import note
+from .._notices import note
 from .._script import samplers, watch
 from . import forms
 from .forms import Example, Part
@@ -73,7 +73,10 @@ class JobReader(Reader):
                 continue
             if part.split not in (None, "train"):
                 if not samplers.yields_each_once(loader):
-                    note(f"each {part.split} example counts once, unlike in its loader, so your own figure will vary")
+                    note(
+                        "counted_once",
+                        f"each {part.split} example counts once, unlike in its loader, so your own figure will vary",
+                    )
                 continue
             self._loader = loader
             if self._on_steps:

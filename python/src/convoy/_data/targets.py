@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from .._errors import bad_input
-from .._progress import note
+from .._notices import note
 from .labels import OFFER_TARGETS, Label, plain
 
 # These limits are those of Go's package internal/target.
@@ -27,7 +27,11 @@ def are_implied(labels: Iterable[Label]) -> bool:
             f"give labels.argmax(1), perhaps with label_smoothing=; {OFFER_TARGETS}"
         )
     doubt = "; if they are probabilities of classes, round them to 0 and 1" if fractions else ""
-    note(f"the labels are not whole numbers, so they are the targets of a regression, which targets= can name{doubt}")
+    note(
+        "regression",
+        "the labels are not whole numbers, so they are the targets of a regression",
+        f"targets= can name them{doubt}",
+    )
     return True
 
 
@@ -40,7 +44,11 @@ def inherited(
     names = of_weights()
     if not names or any(len(label) != len(names) for label in labels):
         return None
-    note("the labels are read as numbers, because weights= is a regression model: classes= makes them classes")
+    note(
+        "regression",
+        "the labels are read as numbers, because weights= is a regression model",
+        "classes= makes them classes",
+    )
     return names if list(headings) in ([], ["label"]) else headings
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from .. import _flags
 from .._data import forms
 from .._errors import bad_input
-from .._progress import note
+from .._notices import note
 
 if TYPE_CHECKING:
     from .._torch.criterion import Match
@@ -40,14 +40,24 @@ def with_match(flags: Mapping[str, Any], match: "Match") -> dict[str, Any]:
     """Adds the job keys of a loss."""
     found = match.criterion
     if flags.get("class_weights") is not None and (found.pos_weight or found.weight[1:]):
-        note("class_weights= replaces the weights of the loss")
+        note("replaced_loss_weights", "class_weights= replaces the weights of the loss")
         found = replace(found, weight=(), pos_weight=(), reduction=found.reduction.removeprefix("weighted-"))
     if match.unreduced:
-        note("the loss has no reduction, so Convoy takes its mean; if your loop sums it, give it reduction='sum'")
+        note(
+            "unreduced_loss",
+            "the loss has no reduction, so Convoy takes its mean",
+            "if your loop sums it, give it reduction='sum'",
+        )
     if match.shifted:
-        note(f"the loss has the gradient of Convoy's {found.loss}, so it trains alike, but its values differ")
+        note(
+            "shifted_loss",
+            f"the loss has the gradient of Convoy's {found.loss}, so it trains alike, but its values differ",
+        )
     if found.reduction == "weighted-mean":
-        note("the loss's weights apply in training; the validation and test losses count all examples alike")
+        note(
+            "weighted_loss",
+            "the loss's weights apply in training; the validation and test losses count all examples alike",
+        )
     return _flags.with_settings(flags, found.settings())
 
 

@@ -12,7 +12,7 @@ import torch
 
 from .. import _child, _flags
 from .._errors import bad_input
-from .._progress import note
+from .._notices import note
 from .._torch import folder
 from . import optimizer_types, schedules
 from .groups import Group, Groups
@@ -63,9 +63,14 @@ class Update:
             keys |= groups.schedule_keys(momenta)
         keys["parameter_groups"] = groups.entries(self._tensors(groups, template, flags), momenta) or None
         if self._schedule and not _typed(flags, "schedule", "schedule.type", "schedule.curve"):
-            note(self._schedule.describe(groups.shares * _peak(flags, groups)))
+            note(
+                "schedule", self._schedule.describe(groups.shares * _peak(flags, groups)), self._schedule.alternative()
+            )
         if any(state and float(state.get("step", 1)) for state in self._optimizer.state.values()):
-            note("the optimizer has taken steps before, but the job starts with its momenta and step count at 0")
+            note(
+                "used_optimizer",
+                "the optimizer has taken steps before, but the job starts with its momenta and step count at 0",
+            )
         return _flags.with_settings(flags, keys)
 
     def _record(self, steps: Sequence[int]) -> Groups:

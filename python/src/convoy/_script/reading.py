@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .._data.forms import Part
-from .._progress import note, warn
+from .._notices import caution, note
 from . import geometry, inputs, pipeline, values
 from .geometry import Geometry
 from .inputs import Input
@@ -43,9 +43,11 @@ def replaced(parts: Sequence[Part], new: Sequence[Part]) -> list[Part]:
 
 def warn_if_random(split: Split) -> None:
     if split.pipeline.random:
-        warn(
+        caution(
+            "random_evaluation",
             f"the {split.part.split or 'given'} images are evaluated without {pipeline.names(split.pipeline.random)}, "
-            "so your own evaluation will vary around another figure: give them only fixed transforms"
+            "so your own evaluation will vary around another figure",
+            "give them only fixed transforms",
         )
 
 
@@ -63,7 +65,7 @@ def for_input(parts: Sequence[Part], input: Input | None) -> list[Part]:
     """Returns the pixels of unlabelled images for a job's input, or those of a set that no model reads."""
     splits = [split for split in splits_of(parts) if split.pipeline.channels in (1, 3)]
     if random := [call for split in splits for call in split.pipeline.random]:
-        note(f"the images are read without {pipeline.names(random)}")
+        note("without_random_transforms", f"the images are read without {pipeline.names(random)}")
     return _as_pixels(parts, splits, input, measuring=input is None) if splits else list(parts)
 
 
@@ -75,7 +77,10 @@ def _as_pixels(parts: Sequence[Part], splits: Sequence[Split], wanted: Input | N
     agrees = wanted is not None and found.values.is_like(wanted.values)
     batched = any(split.pipeline.source.loader is not None for split in splits)  # and so meant for a network
     if wanted and not agrees and (batched or not found.values.is_plain):
-        warn(f"the images are normalised with {found.values}, but the model gets its own input, with {wanted.values}")
+        caution(
+            "other_normalisation",
+            f"the images are normalised with {found.values}, but the model gets its own input, with {wanted.values}",
+        )
     new = []
     for split in splits:
         p = split.pipeline

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from .. import _generators
 from .._errors import bad_input, unsupported
-from .._progress import note
+from .._notices import note
 
 _EPOCHS = 4  # for which an unknown sampler is watched
 _MAX_REPEATS = 100  # of the Dataset in one epoch; a sampler that yields more counts as endless
@@ -68,7 +68,7 @@ def settings(loader: Any, labels: Sequence[int]) -> dict[str, Any]:
     if draws.length != len(draws.indices):
         keys["epoch_examples"] = draws.length
     if draws.note:
-        note(draws.note)
+        note("approximated_sampler", draws.note)
     return keys
 
 

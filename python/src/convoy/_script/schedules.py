@@ -80,9 +80,12 @@ class Schedule:
     def describe(self, rates: Values) -> str:
         pairs = zip(self._schedulers, self._intervals, strict=True)
         text = " and ".join(f"{type(scheduler).__name__} advances after each {unit}" for scheduler, unit in pairs)
-        text += f": the rate starts at {rates[0]:.3g}, peaks at {rates.max():.3g} and ends at {rates[-1]:.3g}"
+        return text + f": the rate starts at {rates[0]:.3g}, peaks at {rates.max():.3g} and ends at {rates[-1]:.3g}"
+
+    def alternative(self) -> str:
+        """Says how to overrule a guessed interval."""
         other = "epoch" if self._intervals[0] == "step" else "step"
-        return text + self._guessed * f'; schedule={{"scheduler": s, "interval": "{other}"}} says otherwise'
+        return self._guessed * f'schedule={{"scheduler": s, "interval": "{other}"}} says otherwise'
 
     @contextlib.contextmanager
     def _rehearsal(self, schedulers: Sequence[Any]) -> Iterator[Rehearsal]:

@@ -8,7 +8,7 @@ from typing import Any
 from .. import _flags, _module
 from .._data.forms import Part
 from .._errors import BadInput, bad_input, unsupported
-from .._progress import note, warn
+from .._notices import caution, note
 from . import augment, geometry, inputs, pipeline, planes, reading, values
 from .expected import Expected
 from .geometry import Geometry
@@ -65,7 +65,11 @@ class Training:
         if not found.exact:
             inputs.check_contrast(pipelines, found.values)
         if self.ready and self._normalised and found.values.is_plain:
-            warn("mean= and std= normalise the Dataset's tensors, so do the same in your own evaluation")
+            caution(
+                "normalised_tensors",
+                "mean= and std= normalise the Dataset's tensors",
+                "do the same in your own evaluation",
+            )
         storages = [(split, Storage(split.pipeline, input, trains=True)) for split in splits]
         # Other data keeps the order and the model that earlier releases gave it.
         self._exact = scripted or not found.values.is_like(values.UNIT) or not steps.only_resizes
@@ -74,7 +78,7 @@ class Training:
             return
         self.input, self._storages, self._stated = input, storages, found.stated
         if len(shapes) > 1 and not self._resized:
-            note("the images differ in size, but a model has one: all get {}×{} pixels".format(*steps.size))
+            note("one_size", "the images differ in size, but a model has one: all get {}×{} pixels".format(*steps.size))
         self.parts = reading.replaced(self.parts, [self._part(split, storage, input) for split, storage in storages])
 
     def _rehearse(self, reference: pipeline.Pipeline) -> None:
@@ -133,17 +137,26 @@ class Training:
         if side := max(storage.side for _, storage in self._storages):
             keys["data.side"] = side
             note(
-                "the photos are too large to keep as pixels, so they train downscaled and compressed, as a folder's do"
+                "compressed_photos",
+                "the photos are too large to keep as pixels, so they train downscaled and compressed, as a folder's do",
             )
         if any(storage.rounded for _, storage in self._storages):
-            note(f"the images' floats are rounded to 256 levels, which changes them by up to {final.rounding:.2g}")
+            note(
+                "rounded_floats",
+                f"the images' floats are rounded to 256 levels, which changes them by up to {final.rounding:.2g}",
+            )
         if not self._stated and final not in values.USUAL:
-            warn(
+            caution(
+                "unknown_normalisation",
                 f"no transform shows how the tensors were normalised, so predict and exports assume {final} for photos; "
-                "that is wrong unless the images reach from black to white: give mean= and std="
+                "that is wrong unless the images reach from black to white",
+                "give mean= and std=",
             )
         elif not self._stated and not final.is_plain:
-            note(f"the tensors look normalised with {final}, so predict and exports do that to photos")
+            note(
+                "found_normalisation",
+                f"the tensors look normalised with {final}, so predict and exports do that to photos",
+            )
         own = not self._normalised and (self.ready is not None or not final.is_plain)
         return _flags.settings(keys) + (final.settings(steps.order) if own else [])
 
@@ -164,7 +177,9 @@ def _warn_of_own_steps(reference: pipeline.Pipeline, input: Input, distance: flo
     cause = f"the Dataset's transforms ({pipeline.names(changing) or 'its own code'})"
     if inputs.reads_files_otherwise(reference, input):
         cause = "how the Dataset reads a file (its own code, or ignoring the Exif orientation or transparency)"
-    warn(
+    caution(
+        "unrepeatable_transform",
         f"predict and exports cannot repeat {cause} exactly: a photo's pixels differ by {distance:.2g} of 255 "
-        "on average, so give predict the Dataset or its tensors"
+        "on average",
+        "give predict the Dataset or its tensors",
     )

@@ -8,7 +8,7 @@ from pathlib import Path
 import torch
 
 from .._errors import Unsupported
-from .._progress import note, warn
+from .._notices import caution, note
 from . import folder, origin
 from .calling import Usage
 from .check import check
@@ -65,11 +65,15 @@ def write(
         check(own, translation)
     if pretrained is None and not usage.is_script:
         verdict = "trained, so the defaults fine-tune" if trained else "untrained, so the defaults train from scratch"
-        note(f"the module's weights look {verdict}; pretrained={not trained} says otherwise")
+        note("module_weights", f"the module's weights look {verdict}", f"pretrained={not trained} says otherwise")
     for text in notes:
-        note(text)
+        note("module_behaviour", text)
     if is_guess and not exact:  # a job warns itself
-        warn("the weights' normalisation is unknown, so they get values from 0 to 1: give their mean= and std=")
+        caution(
+            "unknown_normalisation",
+            "the weights' normalisation is unknown, so they get values from 0 to 1",
+            "give their mean= and std=",
+        )
     return template, translation.match
 
 

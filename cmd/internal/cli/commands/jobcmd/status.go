@@ -18,6 +18,7 @@ import (
 	"convoy/cluster/steptime"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/inspect/folds"
@@ -248,6 +249,9 @@ func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cl
 	h, unpooled := heldOut(c.Context(), c, from, last)
 	if unpooled != nil {
 		unpooled = job.unfinished(c, unpooled)
+	}
+	if parent.Attached() { // it gets the result as JSON
+		follow.TellCautions(cli.NewBriefing(c), runs.CautionsOf(runs.WithFolds(last, h)))
 	}
 	return errors.Join(showStatus(c, from, o, last, about, "", h, withTeacher(c, from, job.id, last)), runs.Ending(last), err, unpooled)
 }

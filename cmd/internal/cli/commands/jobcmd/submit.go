@@ -70,7 +70,7 @@ them. --weights also takes one of the cluster's jobs.`,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c, r) },
 	}
 	f.job.Flags(c.Flags())
-	inputs.ExpectFlag(c)
+	inputs.ParentFlags(c)
 	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file")
 	outfile.Flag(c)
 	f.attach(c, "print the job's settings, and submit nothing", "follow the job until it ends")

@@ -31,7 +31,6 @@ import (
 func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advice.Step, saidData bool) error {
 	w := c.OutOrStdout()
 	if o == cli.JSON {
-		noteCautions(c, res.Cautions)
 		return cli.WriteJSON(w, res.Summary)
 	}
 	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
@@ -71,13 +70,6 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
 	printNextSteps(&out, res, longer)
 	return out.Err
-}
-
-// noteCautions tells the person whose JSON goes to a file or a program.
-func noteCautions(c *cobra.Command, cautions []runs.Caution) {
-	for _, caution := range cautions {
-		_ = layout.Printf(c.ErrOrStderr(), "%s%s\n", cmp.Or(caution.Label(), "caution: "), caution.Text) // the JSON has it too
-	}
 }
 
 func metricRows(res *train.Result, deciding []string) (rows [][]string) {
@@ -120,12 +112,16 @@ func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
 	if pooled := res.CrossValidation; pooled != nil && pooled.Suspects > 0 {
 		next.Add("review the labels that may be wrong", "job", "web", platform.Operand(dir))
 	}
-	predict := advice.Predict(res.Kind(), platform.Operand(dir))
+	model := dir
+	if pooled := res.CrossValidation; pooled != nil {
+		model = cmp.Or(pooled.CalibratedFile, dir)
+	}
+	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
-	switch pooled := res.CrossValidation; {
+	switch {
 	case longer.Args != nil || better.Args != nil || folds.Args != nil:
-	case pooled != nil && pooled.CalibratedFile != "":
-		next.Export(pooled.CalibratedFile, dir, r.Data.Channels)
+	case model != dir:
+		next.Export(model, dir, r.Data.Channels)
 	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
 		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:
@@ -179,9 +175,6 @@ func reportRow(path string) [][]string {
 
 func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
 	w, report := c.OutOrStdout(), runs.ReportIn(res.Dir)
-	if o == cli.JSON {
-		noteCautions(c, res.Cautions)
-	}
 	if res.ModelFile == "" {
 		return follow.PrintSweep(w, o, res.Record, res.Cautions)
 	}

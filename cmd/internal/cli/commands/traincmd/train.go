@@ -17,6 +17,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/launcher"
@@ -88,7 +89,7 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	}
 	c.SetFlagErrorFunc(launcher.ExplainUsage)
 	f.job.Flags(c.Flags())
-	inputs.ExpectFlag(c)
+	inputs.ParentFlags(c)
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads per worker (default: the cores divided by the workers)")
@@ -203,6 +204,7 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 			return err
 		}
 		reportSweep(ctx, c, result, o)
+		f.tellCautions(result.Cautions)
 		return errors.Join(printSweep(c, f.output, result), err)
 	}
 	result, err := f.trainJob(ctx, o)
@@ -214,7 +216,14 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
 	reportRun(ctx, c, result, o)
+	f.tellCautions(result.Cautions)
 	return printResult(c, f.output, result, f.moreEffort(result), f.monitor.saidData && cli.OneStream(c))
+}
+
+func (f *trainFlags) tellCautions(cautions []runs.Caution) {
+	if f.output == cli.JSON {
+		follow.TellCautions(f.monitor.notes, cautions)
+	}
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from ..._progress import note
+from ..._notices import caution
 from .read import origin, refusal, walk
 from .step import NOTES, Step, listed, step
 
@@ -11,13 +11,13 @@ _MOVES = {"constant": "augment.crop", "edge": "augment.shift"}
 
 
 def settings(steps: list[Step], size: tuple[int, int] | None) -> dict[str, Any]:
-    """Returns the job keys for some steps, and prints one note about their approximations.
+    """Returns the job keys for some steps, and tells one caution about their approximations.
 
     `size` is the input's height and width if every stored image has them. Even an empty list of transforms turns
     the default augmentation off.
     """
     if notes := dict.fromkeys(text for one in walk(steps) for text in one.get(NOTES, [])):
-        note("the augmentation is approximated: " + "; ".join(notes))
+        caution("approximated_augmentation", "the augmentation is approximated: " + "; ".join(notes))
     simple = _simple_keys(steps, size) if size else None
     return {"augment.transforms": _without_notes(steps) if simple is None else [], **(simple or {})}
 
