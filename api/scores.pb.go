@@ -681,8 +681,9 @@ type Copies struct {
 	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// What the client has found in the job's data, weights and settings. data_warnings has the same cautions as
 	// lines, for the clients of earlier releases.
-	Cautions      []*Notice `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
-	Files         string    `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"` // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	Cautions      []*Notice   `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
+	Classes       *ClassSizes `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"` // unset for regression, and if counting them would have read a large set
+	Files         string      `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`     // how the image files store their values, as JSON (job/coding); empty for 8-bit images
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -843,6 +844,13 @@ func (x *Copies) GetCautions() []*Notice {
 	return nil
 }
 
+func (x *Copies) GetClasses() *ClassSizes {
+	if x != nil {
+		return x.Classes
+	}
+	return nil
+}
+
 func (x *Copies) GetFiles() string {
 	if x != nil {
 		return x.Files
@@ -927,6 +935,7 @@ type FoldLeaks struct {
 	Grouped       uint32                 `protobuf:"varint,3,opt,name=grouped,proto3" json:"grouped,omitempty"`                     // whose suspected group has examples there
 	GroupFlag     string                 `protobuf:"bytes,4,opt,name=group_flag,json=groupFlag,proto3" json:"group_flag,omitempty"` // names those groups on a command line
 	Taught        uint32                 `protobuf:"varint,5,opt,name=taught,proto3" json:"taught,omitempty"`                       // that have trained the teacher
+	Relabelled    uint32                 `protobuf:"varint,6,opt,name=relabelled,proto3" json:"relabelled,omitempty"`               // whose labels corrections have changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -992,6 +1001,13 @@ func (x *FoldLeaks) GetGroupFlag() string {
 func (x *FoldLeaks) GetTaught() uint32 {
 	if x != nil {
 		return x.Taught
+	}
+	return 0
+}
+
+func (x *FoldLeaks) GetRelabelled() uint32 {
+	if x != nil {
+		return x.Relabelled
 	}
 	return 0
 }
@@ -1065,11 +1081,13 @@ func (x *UnlabelledLeaks) GetUnknown() uint32 {
 	return 0
 }
 
-// Holdout says why a validation or test split may lack classes.
+// Holdout describes a validation or test split.
 type Holdout struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SetAside      bool                   `protobuf:"varint,1,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`             // it was taken from the training examples, and is not the set's own
 	SpentClasses  uint32                 `protobuf:"varint,2,opt,name=spent_classes,json=spentClasses,proto3" json:"spent_classes,omitempty"` // that it lacks because their images have trained an earlier model
+	Groups        *Groups                `protobuf:"bytes,3,opt,name=groups,proto3" json:"groups,omitempty"`                                  // unset if no two of its examples share a group
+	Relabelled    uint32                 `protobuf:"varint,4,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                         // examples whose labels corrections have changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1118,6 +1136,150 @@ func (x *Holdout) GetSpentClasses() uint32 {
 	return 0
 }
 
+func (x *Holdout) GetGroups() *Groups {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Holdout) GetRelabelled() uint32 {
+	if x != nil {
+		return x.Relabelled
+	}
+	return 0
+}
+
+// Groups describes the groups, such as patients, of some examples.
+type Groups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Effective     float64                `protobuf:"fixed64,2,opt,name=effective,proto3" json:"effective,omitempty"` // Kish's effective number: the square of the sizes' sum, divided by the sum of their squares
+	Suspected     bool                   `protobuf:"varint,3,opt,name=suspected,proto3" json:"suspected,omitempty"`  // nobody has named them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Groups) Reset() {
+	*x = Groups{}
+	mi := &file_scores_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Groups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Groups) ProtoMessage() {}
+
+func (x *Groups) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Groups.ProtoReflect.Descriptor instead.
+func (*Groups) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Groups) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Groups) GetEffective() float64 {
+	if x != nil {
+		return x.Effective
+	}
+	return 0
+}
+
+func (x *Groups) GetSuspected() bool {
+	if x != nil {
+		return x.Suspected
+	}
+	return false
+}
+
+// ClassSizes sums up how many examples the classes have.
+type ClassSizes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commonest     uint32                 `protobuf:"varint,1,opt,name=commonest,proto3" json:"commonest,omitempty"`                         // training examples of the largest class
+	Rarest        uint32                 `protobuf:"varint,2,opt,name=rarest,proto3" json:"rarest,omitempty"`                               // training examples of the smallest class that has some
+	Empty         uint32                 `protobuf:"varint,3,opt,name=empty,proto3" json:"empty,omitempty"`                                 // number of classes that no split has
+	SomeEmpty     []uint32               `protobuf:"varint,4,rep,packed,name=some_empty,json=someEmpty,proto3" json:"some_empty,omitempty"` // the first five of them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassSizes) Reset() {
+	*x = ClassSizes{}
+	mi := &file_scores_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassSizes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassSizes) ProtoMessage() {}
+
+func (x *ClassSizes) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassSizes.ProtoReflect.Descriptor instead.
+func (*ClassSizes) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ClassSizes) GetCommonest() uint32 {
+	if x != nil {
+		return x.Commonest
+	}
+	return 0
+}
+
+func (x *ClassSizes) GetRarest() uint32 {
+	if x != nil {
+		return x.Rarest
+	}
+	return 0
+}
+
+func (x *ClassSizes) GetEmpty() uint32 {
+	if x != nil {
+		return x.Empty
+	}
+	return 0
+}
+
+func (x *ClassSizes) GetSomeEmpty() []uint32 {
+	if x != nil {
+		return x.SomeEmpty
+	}
+	return nil
+}
+
 // LeftOut counts the images of a set's folder that are not among its examples for one reason.
 type LeftOut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1130,7 +1292,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1304,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1317,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{12}
+	return file_scores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1243,7 +1405,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\x89\x06\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xba\x06\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1269,30 +1431,49 @@ const file_scores_proto_rawDesc = "" +
 	"\n" +
 	"test_split\x18\x10 \x01(\v2\x12.convoy.v1.HoldoutR\ttestSplit\x12-\n" +
 	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12-\n" +
-	"\bcautions\x18\x12 \x03(\v2\x11.convoy.v1.NoticeR\bcautions\x12\x14\n" +
+	"\bcautions\x18\x12 \x03(\v2\x11.convoy.v1.NoticeR\bcautions\x12/\n" +
+	"\aclasses\x18\x13 \x01(\v2\x15.convoy.v1.ClassSizesR\aclasses\x12\x14\n" +
 	"\x05files\x18\x1e \x01(\tR\x05files\"`\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\tR\x06weight\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x16\n" +
-	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x88\x01\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\xa8\x01\n" +
 	"\tFoldLeaks\x12\x16\n" +
 	"\x06copies\x18\x01 \x01(\rR\x06copies\x12\x12\n" +
 	"\x04near\x18\x02 \x01(\rR\x04near\x12\x18\n" +
 	"\agrouped\x18\x03 \x01(\rR\agrouped\x12\x1d\n" +
 	"\n" +
 	"group_flag\x18\x04 \x01(\tR\tgroupFlag\x12\x16\n" +
-	"\x06taught\x18\x05 \x01(\rR\x06taught\"u\n" +
+	"\x06taught\x18\x05 \x01(\rR\x06taught\x12\x1e\n" +
+	"\n" +
+	"relabelled\x18\x06 \x01(\rR\n" +
+	"relabelled\"u\n" +
 	"\x0fUnlabelledLeaks\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
 	"validation\x12\x12\n" +
 	"\x04test\x18\x02 \x01(\rR\x04test\x12\x14\n" +
 	"\x05folds\x18\x03 \x01(\rR\x05folds\x12\x18\n" +
-	"\aunknown\x18\x04 \x01(\rR\aunknown\"K\n" +
+	"\aunknown\x18\x04 \x01(\rR\aunknown\"\x96\x01\n" +
 	"\aHoldout\x12\x1b\n" +
 	"\tset_aside\x18\x01 \x01(\bR\bsetAside\x12#\n" +
-	"\rspent_classes\x18\x02 \x01(\rR\fspentClasses\"M\n" +
+	"\rspent_classes\x18\x02 \x01(\rR\fspentClasses\x12)\n" +
+	"\x06groups\x18\x03 \x01(\v2\x11.convoy.v1.GroupsR\x06groups\x12\x1e\n" +
+	"\n" +
+	"relabelled\x18\x04 \x01(\rR\n" +
+	"relabelled\"Z\n" +
+	"\x06Groups\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1c\n" +
+	"\teffective\x18\x02 \x01(\x01R\teffective\x12\x1c\n" +
+	"\tsuspected\x18\x03 \x01(\bR\tsuspected\"w\n" +
+	"\n" +
+	"ClassSizes\x12\x1c\n" +
+	"\tcommonest\x18\x01 \x01(\rR\tcommonest\x12\x16\n" +
+	"\x06rarest\x18\x02 \x01(\rR\x06rarest\x12\x14\n" +
+	"\x05empty\x18\x03 \x01(\rR\x05empty\x12\x1d\n" +
+	"\n" +
+	"some_empty\x18\x04 \x03(\rR\tsomeEmpty\"M\n" +
 	"\aLeftOut\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06images\x18\x02 \x01(\rR\x06images\x12\x12\n" +
@@ -1310,7 +1491,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -1324,7 +1505,9 @@ var file_scores_proto_goTypes = []any{
 	(*FoldLeaks)(nil),       // 9: convoy.v1.FoldLeaks
 	(*UnlabelledLeaks)(nil), // 10: convoy.v1.UnlabelledLeaks
 	(*Holdout)(nil),         // 11: convoy.v1.Holdout
-	(*LeftOut)(nil),         // 12: convoy.v1.LeftOut
+	(*Groups)(nil),          // 12: convoy.v1.Groups
+	(*ClassSizes)(nil),      // 13: convoy.v1.ClassSizes
+	(*LeftOut)(nil),         // 14: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
@@ -1340,13 +1523,15 @@ var file_scores_proto_depIdxs = []int32{
 	10, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
 	11, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
 	11, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	12, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	14, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
 	8,  // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	13, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
+	12, // 16: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1360,7 +1545,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"convoy/api"
 	"convoy/client/internal/setfacts"
 	"convoy/data/core"
@@ -13,10 +15,10 @@ import (
 	"convoy/job/reading"
 )
 
-// factsOf returns what travels with a job about its data set, which may be nil, and its other cautions.
-// lines has all cautions again, as earlier releases read them.
-func factsOf(set *core.Set, others notice.List) (facts *api.Copies, lines []string) {
-	facts, cautions := setfacts.Of(set), cautionsOf(set, others)
+// withCautions returns what travels with a job: the facts about its data set, which may be nil, and its
+// cautions. lines has all cautions again, as earlier releases read them.
+func withCautions(ofSet *api.Copies, set *core.Set, others notice.List) (facts *api.Copies, lines []string) {
+	facts, cautions := proto.CloneOf(ofSet), cautionsOf(set, others)
 	if len(cautions) > 0 {
 		facts = cmp.Or(facts, &api.Copies{})
 		facts.Cautions = setfacts.Messages(cautions)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 	"convoy/internal/notice"
 )
@@ -49,7 +50,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 // request uploads what a job needs, and returns the request that submits it.
 func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
-	request.Copies, request.DataWarnings = factsOf(s.Data, s.Cautions)
+	request.Copies, request.DataWarnings = withCautions(setfacts.ForJob(ctx, s.Data), s.Data, s.Cautions)
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()

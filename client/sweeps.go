@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
+	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/notice"
@@ -57,9 +58,9 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 	if err != nil {
 		return nil, err
 	}
-	ratios := map[*core.Set][]float32{}
+	ratios, facts := map[*core.Set][]float32{}, map[*core.Set]*api.Copies{}
 	for set := range sent {
-		ratios[set] = set.AspectRatios()
+		ratios[set], facts[set] = set.AspectRatios(), setfacts.ForJob(ctx, set)
 	}
 	for i, t := range s.Sweep.Trials {
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
@@ -72,7 +73,7 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		if i < len(s.Cautions) {
 			cautions = s.Cautions[i]
 		}
-		trial.Copies, trial.DataWarnings = factsOf(set, cautions)
+		trial.Copies, trial.DataWarnings = withCautions(facts[set], set, cautions)
 		request.Trials = append(request.Trials, trial)
 	}
 	if r, err = call(ctx, c, c.timeout, replica.SubmitSweep, request); err == nil {

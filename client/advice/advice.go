@@ -20,8 +20,8 @@ import (
 // Of returns at most two sentences for a finished job. It returns "" if the network learned, or if
 // there are too few examples to tell. Multi-label and regression jobs have no accuracy to judge by,
 // so only the cautions of package runs apply to them. again is the shell command that trains the recipe's
-// resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`.
-func Of(history []ledger.Epoch, r job.Recipe, again string) string {
+// resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`. classes may be nil.
+func Of(history []ledger.Epoch, r job.Recipe, classes *api.ClassSizes, again string) string {
 	if fault := OfOptimizer(history, r, again); fault != "" || !judged(history, r) {
 		return fault
 	}
@@ -30,7 +30,7 @@ func Of(history []ledger.Epoch, r job.Recipe, again string) string {
 	switch {
 	case guesses(last, r.Data):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
-	case stuck(history, r.Data) && !last.Deciding().Measured.Unequal(): // else a caution has the remedy
+	case stuck(history, r.Data) && !classes.Imbalanced(last.Deciding().Measured): // else a caution has the remedy
 		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
 	case memorised(last, r.Data):
 		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
@@ -50,8 +50,11 @@ func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
 	if r.ClassWeights.IsZero() { // else even the best constant answer may have a greater loss than guessing
 		sane = cmp.Or(guessingLoss(r), sane)
 	}
+	// After few steps, initial weights and lagging batch statistics explain a high loss. Only a training loss
+	// that has exploded then counts, and that of the first step precedes any update.
+	exploded := steps(r) > 1 && last.TrainLoss > 3*sane
 	switch {
-	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*sane:
+	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*sane && (steps(r) >= fewSteps || exploded):
 		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.Deciding().Loss, by, Diverged(r, again))
 	case lags(last, r):
 		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
@@ -155,11 +158,13 @@ func lags(e ledger.Epoch, r job.Recipe) bool {
 // fewSteps is how many training steps most networks need to learn something.
 const fewSteps = 100
 
+// steps counts a recipe's training steps.
+func steps(r job.Recipe) int { return r.Epochs * r.Sequence().BatchesPerEpoch() }
+
 // remedy advises on a network that learned nothing.
 func remedy(r job.Recipe, again string) string {
-	steps := r.Epochs * r.Sequence().BatchesPerEpoch()
-	if steps < fewSteps {
-		return fmt.Sprintf("It took only %d steps. Take more: %s", steps, with(again, moreSteps(r)...))
+	if steps(r) < fewSteps {
+		return fmt.Sprintf("It took only %s. Take more: %s", text.NumberOf(steps(r), "step"), with(again, moreSteps(r)...))
 	}
 	if sets := r.DefaultOverrides(); len(sets) > 0 {
 		return suited(again, sets)

@@ -72,6 +72,17 @@ func TestAdvice(t *testing.T) {
 			[]string{"diverged", "--set optimizer.lr=0.2`"},
 		},
 		{
+			"a high loss after a single step", fewPhotos,
+			[]string{"batch=1024", "epochs=1"},
+			epochsOfRun([4]float64{1.9, 0.25, 2.5, 0.25}),
+			[]string{"learned next to nothing", "only 1 step. "},
+		},
+		{
+			"an explosion within 12 steps", fewPhotos, nil,
+			epochsOfRun([4]float64{9, 0.25, 40, 0.25}, [4]float64{50, 0.25, 60, 0.25}),
+			[]string{"diverged"},
+		},
+		{
 			"guessing with the model's own values", manyDigits, nil,
 			epochsOfRun([4]float64{2.31, 0.1, 2.303, 0.1}),
 			[]string{"learned next to nothing", "a tenth of the learning rate", "--set optimizer.lr=0.02 --set input.normalize=dataset`"},
@@ -118,7 +129,7 @@ func TestAdvice(t *testing.T) {
 		{"no epoch", manyDigits, nil, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := advice.Of(c.history, recipeOf(t, c.data, c.sets...), "coordinator train --job runs/a/job.yaml")
+			got := advice.Of(c.history, recipeOf(t, c.data, c.sets...), nil, "coordinator train --job runs/a/job.yaml")
 			for _, want := range c.want {
 				if !strings.Contains(got, want) {
 					t.Errorf("%q\nlacks %q", got, want)
@@ -152,7 +163,7 @@ func TestAdviceLeavesToCautions(t *testing.T) {
 		if history[1].Test.Measured = c.measured; c.measured == favouring {
 			history[1].TrainLoss = 0.3
 		}
-		if got := advice.Of(history, recipeOf(t, c.data), "again"); got != "" {
+		if got := advice.Of(history, recipeOf(t, c.data), nil, "again"); got != "" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -169,7 +180,7 @@ func TestAdviceWorks(t *testing.T) {
 		{"model=googlenet", "batch=31"},
 	} {
 		r := recipeOf(t, manyDigits, sets...)
-		text := advice.Of(dead, r, "again")
+		text := advice.Of(dead, r, nil, "again")
 		_, command, found := strings.Cut(strings.TrimSuffix(text, "`"), "`again --set ")
 		if !found {
 			t.Errorf("%v: %q has no command", sets, text)
@@ -211,7 +222,7 @@ func TestNoFalseAlarm(t *testing.T) {
 			})
 			skill += (1 - skill) / 3
 		}
-		if text := advice.Of(history, recipeOf(t, d), "again"); text != "" {
+		if text := advice.Of(history, recipeOf(t, d), nil, "again"); text != "" {
 			alarms++
 			t.Logf("%+v of %+v: %s", history, d, text)
 		}

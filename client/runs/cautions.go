@@ -38,6 +38,9 @@ type Caution struct {
 	// These are for FewExamples, and Examples also for UnknownClasses. Only single-label data has an interval.
 	Examples int       `json:"examples,omitempty"`
 	Interval []float64 `json:"accuracy_interval,omitempty"`
+	Groups   int       `json:"group_count,omitempty"` // in which the examples are
+	// Relabelled is for CorrectedLabels.
+	Relabelled int `json:"relabelled_examples,omitempty"`
 	// These are for the kinds of leakage.
 	ValidationCopies int `json:"validation_copies,omitempty"`
 	TestCopies       int `json:"test_copies,omitempty"`
@@ -225,6 +228,18 @@ func chosenIn(s *api.JobStatus) (chosen []string) {
 		chosen = append(chosen, chosenStop)
 	}
 	return chosen
+}
+
+// isLast reports whether the network has the last state of its job. A final test is a step that changes no state.
+func (e Evaluated) isLast() bool { return e.Step+1 >= e.Job.GetStep() }
+
+// chosen returns the choices of its job that have led to the network, if those were based on the scored examples.
+func (e Evaluated) chosen() []string {
+	if e.Foreign || e.Split != TestSplit {
+		return nil
+	}
+	isBest := e.Job.GetBest() != nil && e.Job.Best.Step == e.Step
+	return lists.Where(chosenIn(e.Job), func(what string) bool { return what != chosenBest || isBest })
 }
 
 func chosenByTest(chosen ...string) []Caution {

@@ -74,6 +74,15 @@ func notBetter(figure, than float64) string {
 
 const balanceClasses = "The classes are unequal: train with --sampling balanced or --class-weights balanced."
 
+// imbalanced reports whether the network's training examples were.
+func (e Evaluated) imbalanced() bool {
+	heldOut := e.Scores.Measured
+	if e.Foreign {
+		heldOut = nil
+	}
+	return e.Job.GetCopies().GetClasses().Imbalanced(heldOut)
+}
+
 // remedy says how a network comes to tell all its classes apart.
 func (e Evaluated) remedy() string {
 	m, r := e.Scores.Measured, e.Recipe
@@ -82,38 +91,12 @@ func (e Evaluated) remedy() string {
 	switch {
 	case lacksParts(e.Set.Counts, r.Data):
 		return "What tells the classes apart may be in the channels, pages or frames that are not read."
-	case m.Unequal() && r.ClassWeights.IsZero() && len(r.Criterion.Weight)+len(r.Criterion.PosWeight) == 0 && !r.SamplesClasses():
+	case e.imbalanced() && r.ClassWeights.IsZero() && len(r.Criterion.Weight)+len(r.Criterion.PosWeight) == 0 && !r.SamplesClasses():
 		return balanceClasses
 	case m.Unequal() && m.Unpredicted == 0 && balanced > chance:
 		return fmt.Sprintf("Judge by the balanced accuracy, where that answer gives %s.", text.Percent(chance))
 	}
 	return e.moreTraining()
-}
-
-// An accuracy is uncertain if its confidence interval reaches further than this on each side.
-// Multi-label metrics are uncertain if a class has fewer examples.
-const widestMargin, fewestOfClass = 0.03, 30
-
-func (e Evaluated) uncertainAccuracy() []Caution {
-	low, high := measure.Wilson(e.Scores.Accuracy, float64(e.Examples))
-	if e.Split == PooledSplit { // the mistakes of folds are correlated
-		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
-	}
-	if high-low <= 2*widestMargin {
-		return nil
-	}
-	n := notice.Cautionf(FewExamples, "With only %s, the true accuracy may be %.1f to %.1f %% (95 %% confidence).", text.NumberOf(e.Examples, e.of("example")), 100*low, 100*high)
-	n.Text += text.If(e.Grouped, " The range assumes independent images. These are in groups, so it is too narrow.")
-	return []Caution{Caution{Examples: e.Examples, Interval: []float64{low, high}}.saying(n.Advise("More of them narrow this."))}
-}
-
-func (e Evaluated) rareClass() []Caution {
-	rarest := e.Scores.Measured.GetRarestExamples()
-	if rarest == 0 || rarest >= fewestOfClass {
-		return nil
-	}
-	return []Caution{Caution{Examples: e.Examples}.saying(notice.Cautionf(FewExamples,
-		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain.", rarest, e.Examples, e.of("examples")).Advise("Evaluate more examples of it."))}
 }
 
 func (e Evaluated) share(examples uint32) float64 { return float64(examples) / float64(e.Examples) }

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"fmt"
 	"math"
 
 	"convoy/internal/notice"
@@ -54,25 +53,21 @@ const largestStandardError = 0.05
 const fewResiduals, manyResiduals = 30, 1000
 
 func (e Evaluated) uncertainErrors() []Caution {
-	relative, targets := 0.0, e.Scores.Measured.Targets
+	relative, targets, independent := 0.0, e.Scores.Measured.Targets, e.independent()
 	for _, t := range targets {
 		if ratio := t.Rmse / t.Mae; ratio > 1 { // the absolute errors have the variance RMSE² − MAE²
-			relative = max(relative, math.Sqrt((float64(ratio*ratio)-1)/float64(e.Examples-1)))
+			relative = max(relative, math.Sqrt((float64(ratio*ratio)-1)/(independent-1)))
 		}
 	}
-	n := notice.Cautionf(FewExamples, "With only %s", text.NumberOf(e.Examples, e.of("example")))
+	c, n := e.few("MAE, RMSE and R² depend much on chance")
 	switch {
-	case e.Examples < fewResiduals:
-		n.Text += ", MAE, RMSE and R² depend much on chance."
-		n.Remedy = "Evaluate more of them."
+	case independent < fewResiduals:
 	case e.Split == PooledSplit: // the result has an interval
 		return nil
-	case e.Examples < manyResiduals && relative > largestStandardError:
-		n.Text += fmt.Sprintf(", the MAE is uncertain: its standard error is %s%.0f %% of its value.", text.If(len(targets) > 1, "up to "), 100*relative)
-		n.Text += text.If(e.Grouped, " That figure assumes independent images. These are in groups, so it is too small.")
-		n.Remedy = "More of them narrow this."
+	case independent < manyResiduals && relative > largestStandardError:
+		c, n = e.few("the MAE is uncertain: its standard error is %s%.0f %% of its value", text.If(len(targets) > 1, "up to "), 100*relative)
 	default:
 		return nil
 	}
-	return []Caution{Caution{Examples: e.Examples}.saying(n)}
+	return []Caution{c.saying(n)}
 }

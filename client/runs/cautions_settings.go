@@ -14,9 +14,12 @@ const (
 	Mirrored   = "mirrored"    // the network, which saw mirror images, does not tell its classes apart
 )
 
-// harms returns the cautions about the settings of a job whose last evaluation is e.
-func (e Evaluated) harms(s *api.JobStatus) []Caution {
-	if s.Phase != api.Phase_PHASE_FINISHED { // an unfinished stage says little
+// harms returns the cautions about a job's settings, if e has scored its last state on examples that it held out.
+func (e Evaluated) harms() []Caution {
+	s := e.Job
+	finished := s.GetPhase() == api.Phase_PHASE_FINISHED // an unfinished stage says little
+	heldOut := !e.Foreign && (e.Split == TestSplit || e.Split == ValidationSplit)
+	if !finished || !heldOut || !e.isLast() {
 		return nil
 	}
 	later := e.worseStage(s.Course)
@@ -63,7 +66,7 @@ func (e Evaluated) mirrored(c *api.Course) []Caution {
 	if !flips || c.GetLast() == nil || c.Staged != nil {
 		return nil
 	}
-	guesses := e.critic().answers(e) != nil && !e.Scores.Measured.Unequal()
+	guesses := e.critic().answers(e) != nil && !e.imbalanced()
 	if tunedBadly := len(r.Stages) > 1 && c.Last.Score < poorTuning; !guesses && !tunedBadly {
 		return nil
 	}

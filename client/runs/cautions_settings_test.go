@@ -53,7 +53,7 @@ func TestHarmfulSettings(t *testing.T) {
 			s.Course.Staged = nil
 		}
 		measured := &api.Measured{Labels: 300, Occurring: 2, CommonestExamples: 150, RarestExamples: 150}
-		got := Evaluated{Scores: &api.Scores{Accuracy: c.after, Measured: measured}, Examples: 300, Recipe: r, Name: func(int) string { return "" }}.harms(s)
+		got := Evaluated{Scores: &api.Scores{Accuracy: c.after, Measured: measured}, Examples: 300, Recipe: r, Name: func(int) string { return "" }, Job: s, Split: TestSplit}.harms()
 		if len(got) != min(1, len(c.kind)) || len(got) > 0 && (got[0].Kind != c.kind || !strings.Contains(got[0].Text, c.advice)) {
 			t.Errorf("%s: %+v, want %s with %q", name, got, c.kind, c.advice)
 		}

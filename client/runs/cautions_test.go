@@ -37,6 +37,22 @@ func balanced(e Evaluated) Evaluated {
 	return e
 }
 
+// trainedOn gives e the number of training examples of each class.
+func trainedOn(e Evaluated, sizes ...int) Evaluated {
+	e.Job = &api.JobStatus{Copies: &api.Copies{Classes: api.NewClassSizes(sizes)}}
+	return e
+}
+
+func inGroups(e Evaluated, sizes ...int) Evaluated {
+	e.Groups = api.NewGroups(sizes, false)
+	return e
+}
+
+func relabelled(e Evaluated, n int) Evaluated {
+	e.Relabelled = n
+	return e
+}
+
 // labelled returns an evaluation of three labels that a fifth of the examples have. skill is what a
 // label adds to its random score.
 func labelled(seed uint64, n int, skill float32) Evaluated {
@@ -91,7 +107,23 @@ func TestCautionsFor(t *testing.T) {
 			confused([]int{500, 0, 0}, []int{0, 500, 0}, []int{500, 0, 0}),
 			`never_predicted: The network never predicts "\x1b[31mfox". ` + longer,
 		},
-		"a folder of dogs": {confused([]int{990, 10}, []int{0, 0}), ""},
+		"only the test is imbalanced": {
+			trainedOn(confused([]int{950, 0}, []int{50, 0}), 500, 500),
+			`no_better_than_commonest: The test accuracy is no better than always answering "dog", which gives 95.00 %. The network never predicts "cat". ` + longer,
+		},
+		"only the training is": {
+			trainedOn(confused([]int{1000, 0}, []int{1000, 0}), 950, 50),
+			`no_better_than_commonest: The test accuracy is no better than always answering "dog", which gives 50.00 %. The network never predicts "cat". ` + balanceClasses,
+		},
+		"two patients": {
+			inGroups(confused([]int{100, 0}, []int{0, 100}), 100, 100),
+			"few_examples: With only 2 groups, such as patients, among the 200 test examples, the true accuracy may be 34.2 to 100.0 %",
+		},
+		"many pairs":           {inGroups(confused([]int{980, 20}, []int{30, 970}), slices.Repeat([]int{2}, 1000)...), ""},
+		"several, in 4 groups": {inGroups(labelled(1, 1000, 0.5), 250, 250, 250, 250), "few_examples: With only 4 groups"},
+		"a few corrections":    {relabelled(confused([]int{980, 20}, []int{30, 970}), 60), ""},
+		"many corrections":     {relabelled(confused([]int{980, 20}, []int{30, 970}), 61), "corrected_labels: Corrections have changed the labels of 61 of the 2000 test examples."},
+		"a folder of dogs":     {confused([]int{990, 10}, []int{0, 0}), ""},
 		"four right answers": {
 			confused([]int{3, 0}, []int{0, 1}),
 			"few_examples: With only 4 test examples, the true accuracy may be 51.0 to 100.0 % (95 % confidence). More of them narrow this.",
@@ -131,6 +163,17 @@ func TestCautionsOfJobs(t *testing.T) {
 	}
 	if got := SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{{Epochs: 1}}}, finishedWith("a", bad, nil)); len(got) != 2 || got[1].Kind != ChosenByTest {
 		t.Errorf("a sweep: %s", kindsAndTexts(got))
+	}
+}
+
+func TestOnlyTheBestCheckpointWasChosen(t *testing.T) {
+	e := confused([]int{490, 10}, []int{10, 490})
+	e.Job = finishedWith("a", e, nil)
+	e.Job.Epoch, e.Job.Step, e.Job.Best = 3, 30, &api.Evaluated{Epoch: 2, Step: 20}
+	for step, want := range map[uint64]int{20: 1, 30: 0} {
+		if e.Step = step; len(CautionsFor(e)) != want {
+			t.Errorf("state %d: %q", step, kindsAndTexts(CautionsFor(e)))
+		}
 	}
 }
 

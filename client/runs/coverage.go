@@ -57,14 +57,25 @@ func these(classes int) string {
 	return "these classes"
 }
 
+// spareOutputs returns the number of the network's outputs that stand for no class, and the first of them.
+func (e Evaluated) spareOutputs() (n int, some []uint32) {
+	sizes := e.Job.GetCopies().GetClasses()
+	if sizes.GetEmpty() == 0 || FactsOfJob(e.Job).source().Outputs == 0 {
+		return 0, nil
+	}
+	return int(sizes.Empty), sizes.SomeEmpty
+}
+
 // untestedClasses cautions if some of the network's classes have no scored example.
 func (e Evaluated) untestedClasses() []Caution {
-	m, all := e.Scores.Measured, e.Recipe.Data.Classes
+	spare, someSpare := e.spareOutputs()
+	m, all := e.Scores.Measured, e.Recipe.Data.Classes-spare
 	n := all - int(m.GetOccurring())
 	if n <= 0 || m.GetOccurring() == 0 { // earlier releases have not counted them
 		return nil
 	}
-	c := Caution{Untested: lists.Map(m.SomeAbsent, e.name), UntestedCount: n}
+	absent := lists.Where(m.SomeAbsent, func(class uint32) bool { return !slices.Contains(someSpare, class) })
+	c := Caution{Untested: lists.Map(absent[:min(n, len(absent))], e.name), UntestedCount: n}
 	cover := fmt.Sprintf("The %s cover only %d of the %d classes", e.of("figures"), m.Occurring, all)
 	if e.Published { // few users want most of its classes
 		return []Caution{c.saying(notice.Cautionf(UntestedClasses, "%s of the published network, and an answer among the others counts as a mistake.", cover).
@@ -79,11 +90,11 @@ func (e Evaluated) untestedClasses() []Caution {
 
 // whyUntested gives the cause, which may be "", and the remedy for n classes.
 func (e Evaluated) whyUntested(n int) (cause, remedy string) {
-	held := map[string]*api.Holdout{TestSplit: e.Set.Counts.GetTestSplit(), ValidationSplit: e.Set.Counts.GetValidationSplit()}[e.Split]
+	held := e.holdout()
 	switch spent := int(held.GetSpentClasses()); {
 	case e.Split == PooledSplit:
 		return "", "Add training images of " + these(n) + "."
-	case e.Foreign || held == nil:
+	case held == nil:
 		return "", "Evaluate a folder that has new images of " + these(n) + " too."
 	case !held.SetAside:
 		return "", fmt.Sprintf("The %s split is the data set's own: add images of %s to it.", e.Split, these(n))

@@ -66,3 +66,19 @@ func TestReleasedStudentsWithGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestSpareOutputsAreNotUntested(t *testing.T) {
+	e := confused([]int{1000, 0, 0}, []int{0, 0, 0}, []int{0, 0, 0})
+	e.Recipe.Data.Classes = 3
+	e.Job = &api.JobStatus{JobFile: "model: lenet\ndata: {dir: a, outputs: 3}", Copies: &api.Copies{Classes: api.NewClassSizes([]int{9, 0, 0}, []int{1, 0, 0})}}
+	if got := CautionsFor(e); got != nil {
+		t.Error(kindsAndTexts(got))
+	}
+	e.Job.Copies.Classes = api.NewClassSizes([]int{9, 0, 2}, []int{1, 0, 0})
+	if got := CautionsFor(e); len(got) != 1 || !strings.Contains(got[0].Text, `1 of the 2 classes: no evaluated image has "\x1b[31mfox".`) {
+		t.Error(kindsAndTexts(got))
+	}
+	if e.Job.JobFile = "model: lenet\ndata: {dir: a}"; CautionsFor(e)[0].UntestedCount != 2 {
+		t.Error("a class that the data names is taken for a spare output")
+	}
+}

@@ -26,15 +26,22 @@ type Evaluated struct {
 	Recipe   job.Recipe             // of the network's training; it decides the remedies
 	Name     func(class int) string // "" if a class has only its number
 
+	// Job has trained the network, whose state is that after Step. It is nil if that job is not known.
+	Job  *api.JobStatus
+	Step uint64
+
 	Set Facts // of the scored set
 	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
 	Foreign   bool
 	Published bool   // the network has published weights
-	Grouped   bool   // the scored examples are in groups, so they are not independent
 	Unlike    string // how the scored files differ from the training files; see inspect.Trained.Unlike
 	Unknown   inspect.UnknownClasses
 	Overlap   Overlap
 	Pooled    *api.CrossValidation // for PooledSplit
+
+	Groups     *api.Groups // of the scored examples; nil if those are independent, and for PooledSplit
+	LostGroups bool        // they are in groups, but those are not known
+	Relabelled int         // scored examples whose labels corrections have changed
 }
 
 // These are the splits that a job holds out from its training.
@@ -64,9 +71,9 @@ func FactsOfSet(set *core.Set) Facts {
 	return Facts{Counts: setfacts.Of(set), Warnings: core.CautionsOf(set.Warnings)}
 }
 
-// FactsOfOwnSet returns the facts of a job's set, which has been opened again. Only the job has counted all
+// factsOfOwnSet returns the facts of a job's set, which has been opened again. Only the job has counted all
 // leaks, but the folder may have gained images that are not examples. s may be nil.
-func FactsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
+func factsOfOwnSet(s *api.JobStatus, set *core.Set) Facts {
 	stored, opened := FactsOfJob(s), *set
 	opened.LeftOut = core.StillLeftOut(set.LeftOut, stored.source())
 	now := FactsOfSet(&opened)
@@ -97,45 +104,79 @@ type Overlap struct {
 	Grouped  int         // other scored examples whose named group has trained it
 }
 
-// EvaluatedBy describes an evaluation of t on a set. The caller adds the Overlap.
-func EvaluatedBy(t *inspect.Trained, e inspect.Evaluation, set *core.Set, split string) Evaluated {
-	names := t.ClassNames()
-	return Evaluated{
-		Unlike: t.Unlike(set),
-		Scores: e.Figures(), Examples: e.Examples, Split: split, Recipe: t.Recipe, Name: func(class int) string { return names[class] },
-		Set: FactsOfSet(set), Foreign: !t.TrainedOn(set.Manifest), Published: t.IsPublished(), Unknown: e.Unknown,
+// inJob returns all that a job, which may be nil, has stored about one of its splits.
+func inJob(s *api.JobStatus, split string) Evaluated {
+	e := Evaluated{Job: s, Step: s.GetStep(), Split: split, Set: FactsOfJob(s)}
+	e.Groups, e.Relabelled = e.holdout().GetGroups(), int(e.holdout().GetRelabelled())
+	if split == PooledSplit {
+		e.Pooled, e.Relabelled = s.GetCrossValidation(), int(s.GetCopies().GetFolds().GetRelabelled())
 	}
+	return e
 }
 
-// CautionsFor returns all cautions of an evaluation: about the answers, about what the figures cover, about
-// leakage, and about the inputs. The gravest come first.
+// holdout returns nil unless the scored examples are the validation or test split of the network's own set.
+func (e Evaluated) holdout() *api.Holdout {
+	if e.Foreign {
+		return nil
+	}
+	return map[string]*api.Holdout{TestSplit: e.Set.Counts.GetTestSplit(), ValidationSplit: e.Set.Counts.GetValidationSplit()}[e.Split]
+}
+
+// EvaluatedIn describes an evaluation of a job's checkpoint t on a split of that job. s may be nil.
+func EvaluatedIn(s *api.JobStatus, t *inspect.Trained, scored inspect.Evaluation, split string) Evaluated {
+	e, names := inJob(s, split), t.ClassNames()
+	e.Scores, e.Examples, e.Unknown = scored.Figures(), scored.Examples, scored.Unknown
+	e.Step, e.Recipe, e.Published, e.Name = uint64(t.Step), t.Recipe, t.IsPublished(), func(class int) string { return names[class] }
+	return e
+}
+
+// On returns e with what an open set says: the job's own set as it is today, or another one. The caller adds the
+// Overlap, and the groups that it finds.
+func (e Evaluated) On(t *inspect.Trained, set *core.Set, splits ...string) Evaluated {
+	e.Unlike, e.Foreign, e.Relabelled = t.Unlike(set), !t.TrainedOn(set.Manifest), core.Relabelled(set, splits...)
+	if e.Foreign {
+		e.Set, e.Groups = FactsOfSet(set), nil
+	} else {
+		e.Set = factsOfOwnSet(e.Job, set)
+	}
+	return e
+}
+
+// CautionsFor returns all cautions of an evaluation: about the training, the answers, what the figures cover,
+// leakage, the inputs, and model selection. The gravest come first.
 func CautionsFor(e Evaluated) []Caution {
+	return append(e.cautions(), chosenByTest(e.chosen()...)...)
+}
+
+// cautions lacks the caution about model selection, which jobs that are shown together share.
+func (e Evaluated) cautions() []Caution {
 	if e.Scores == nil || e.Examples == 0 {
 		return nil
 	}
-	return GravestFirst(slices.Concat(e.critic().answers(e), e.critic().fewExamples(e), e.unknownClasses(), e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings)))
+	return GravestFirst(slices.Concat(e.harms(), e.critic().answers(e), e.critic().fewExamples(e), e.correctedLabels(), e.unknownClasses(),
+		e.untestedClasses(), e.leftOutImages(), e.partlyRead(), e.otherValues(), e.leaks(), Warned(e.Set.Warnings)))
 }
 
 // evaluationsOf returns the evaluations with which a job has ended: that of its folds, and that of its
 // test split or else its validation split.
 func evaluationsOf(s *api.JobStatus) (all []Evaluated) {
-	e := Evaluated{Name: func(class int) string { return s.ClassNames[uint32(class)] }}
-	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &e.Recipe) != nil || e.Recipe.Simulated() > 0 {
+	var r job.Recipe
+	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &r) != nil || r.Simulated() > 0 {
 		return nil
 	}
-	e.Set = FactsOfJob(s)
 	add := func(scores *api.Scores, split string, examples int) {
-		e.Scores, e.Split, e.Examples = scores, split, examples
+		e := inJob(s, split)
+		e.Scores, e.Examples, e.Recipe, e.Name = scores, examples, r, func(class int) string { return s.ClassNames[uint32(class)] }
 		all = append(all, e)
 	}
-	if e.Pooled = s.CrossValidation; e.Pooled != nil {
-		add(s.Pooled(), PooledSplit, int(e.Pooled.Examples))
+	if s.CrossValidation != nil {
+		add(s.Pooled(), PooledSplit, int(s.CrossValidation.Examples))
 	}
 	switch {
 	case s.HasTest:
-		add(s.Test(), TestSplit, e.Recipe.Data.Test)
+		add(s.Test(), TestSplit, r.Data.Test)
 	case s.Validation != nil:
-		add(s.Validation, ValidationSplit, e.Recipe.Data.Val)
+		add(s.Validation, ValidationSplit, r.Data.Val)
 	}
 	return all
 }
@@ -143,11 +184,9 @@ func evaluationsOf(s *api.JobStatus) (all []Evaluated) {
 // ofJob returns the cautions of one job, which may be nil.
 func ofJob(s *api.JobStatus) (all []Caution) {
 	for _, e := range evaluationsOf(s) {
-		found := CautionsFor(e)
+		found := e.cautions()
 		if e.Split == PooledSplit { // the interval is part of the result
 			found = slices.DeleteFunc(found, func(c Caution) bool { return c.Interval != nil })
-		} else {
-			found = append(e.harms(s), found...)
 		}
 		// What holds for the whole set is said once, at the end.
 		all = slices.DeleteFunc(all, func(c Caution) bool {

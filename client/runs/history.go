@@ -36,6 +36,7 @@ type History struct {
 	recipe     job.Recipe
 	epochs     []ledger.Epoch
 	names      map[uint32]string // as a status's ClassNames
+	classes    *api.ClassSizes   // may be nil
 	lacksParts bool
 }
 
@@ -44,7 +45,7 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
-	h.names = s.GetClassNames()
+	h.names, h.classes = s.GetClassNames(), s.GetCopies().GetClasses()
 	h.lacksParts = lacksParts(s.GetCopies(), h.recipe.Data)
 	h.epochs, err = ledger.History(h.recipe, rows)
 	return h, err
@@ -55,7 +56,7 @@ func (h History) Advice(again string) string {
 	if h.lacksParts { // the cautions have the likelier remedy
 		return advice.OfOptimizer(h.epochs, h.recipe, again)
 	}
-	return advice.Of(h.epochs, h.recipe, again)
+	return advice.Of(h.epochs, h.recipe, h.classes, again)
 }
 
 // Thresholds returns a multi-label job's decision thresholds after an epoch, as probabilities. A

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +42,18 @@ func (g Groups) Of(name string, i int) int {
 		return at
 	}
 	return int(g.first[at])
+}
+
+// Sizes returns the number of a split's examples in each of its groups, or nil if the set has no groups.
+func (g Groups) Sizes(name string, examples int) []int {
+	if g.first == nil {
+		return nil
+	}
+	sizes := map[int]int{}
+	for i := range examples {
+		sizes[g.Of(name, i)]++
+	}
+	return slices.Collect(maps.Values(sizes))
 }
 
 // Names returns the group that --group-pattern finds in each path, which may be of another set. It returns

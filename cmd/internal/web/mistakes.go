@@ -117,7 +117,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	x.Examples = e.Examples
 	x.sumUp(e, t)
 	if x.Examples == x.Of && !pooled && !d.isFinal(j) { // a sample lacks examples, and a result has its own cautions
-		x.caution(e, t)
+		x.Cautions = runs.CautionsFor(runs.EvaluatedIn(j, t, e, x.Split))
 	}
 	images, err := inspect.Pictures(set, e.Mistakes, mistakeSide)
 	if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -184,11 +184,4 @@ func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
 		x.Classes = append(x.Classes, classRow{s, names[s.Class]})
 	}
 	x.Matrix = matrixOf(e.Confusion, names)
-}
-
-// caution says why the figures of a checkpoint may mislead.
-func (x *examination) caution(e inspect.Evaluation, t *inspect.Trained) {
-	x.Cautions = runs.CautionsFor(runs.Evaluated{
-		Scores: e.Figures(), Examples: e.Examples, Split: x.Split, Recipe: t.Recipe, Name: func(class int) string { return x.names[class] },
-	})
 }

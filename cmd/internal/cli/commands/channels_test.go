@@ -40,6 +40,6 @@ func TestLeftOutChannels(t *testing.T) {
 	covered(t, briefly+"imported", "partly_read")
 
 	covered(t, briefly+"cells --out both"+advisedFlags(first), "")
-	says(t, 0, "model eval both", "100.00 %")
+	says(t, 0, "model eval both", "AUC 1.000")
 	says(t, 0, "model predict both cells/b/1.tif", "bands 1,2")
 }

@@ -34,7 +34,7 @@ func TestEvalOfWholeGroups(t *testing.T) {
 	must(t, os.RemoveAll("set"))
 	says(t, 0, "model eval run --split all", "no intervals, because the images are in groups", "groups 20", "group accuracy 100.00 % (83.9–100.0), 20 right")
 	must(t, os.RemoveAll("run/data/groups"))
-	says(t, 0, "model eval run", "name the folder of set with --data", "no intervals", "it is too narrow")
+	says(t, 0, "model eval run", "name the folder of set with --data", "no intervals", "With only 2 groups, such as patients, among the 8 test examples")
 
 	addPhotos(t, "fresh", 100, 108, 4, "red", "green")
 	glowing(t, "fresh/green/red25_9.png", 2, 16, 999)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/api"
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
@@ -14,9 +15,11 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/inspect/folds"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -42,9 +45,10 @@ func evalCommand() *cobra.Command {
 		Use:   "eval RUN|JOB|FILE",
 		Short: "Evaluate a trained network on a data set",
 		Long: `Computes the loss and the metrics of a trained network on a data set's test
-examples, the confusion matrix, and the most confident mistakes. Each class gets
-its precision, sensitivity (recall), specificity and AUC. If the images are in
-groups, such as patients, each whole group also gets one answer.
+examples, the confusion matrix, and the most confident mistakes. If the images
+are in groups, such as patients, each whole group also gets one answer.
+-o wide and -o json have each class's precision, sensitivity (recall),
+specificity and AUC; the plain text has some of them, and five mistakes.
 
 Such mistakes are often mislabelled examples. But a network repeats
 the labels that it trained on: to check these, train with --folds 5. The results
@@ -54,9 +58,9 @@ cluster's job the command downloads the examples that it evaluates. With another
 --precision than the network's own, it also counts the answers that change.
 
 The calibration error (ECE, ten bins) is the mean distance between the
-probability of an answer and the accuracy of such answers. A table shows how
-many answers reach a probability, and how many of those are right. The answers
-of a multi-label model are the labels that it predicts.
+probability of an answer and the accuracy of such answers. With -o wide or a
+calibrated model, a table shows how many answers reach a probability, and how
+many of those are right. A multi-label model's answers are its predicted labels.
 
 A regression model gets MAE, RMSE and R² for each target, with 95 % confidence
 intervals, beside the errors of a constant guess. Its mistakes are the images
@@ -167,6 +171,9 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		case f.output == cli.JSON:
 			return cli.WriteJSON(c.OutOrStdout(), r.report.json(roc != nil))
 		}
+		if !r.wide && !c.Flags().Changed("mistakes") {
+			r.Mistakes = r.Mistakes[:min(len(r.Mistakes), printedMistakes)]
+		}
 		return r.report.print(c.OutOrStdout())
 	})
 }
@@ -199,7 +206,7 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 }
 
 func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r *evaluated, err error) {
-	r = &evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated}
+	r = &evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated, wide: f.output == cli.Wide}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
@@ -231,13 +238,16 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 	if err != nil {
 		return r, err
 	}
-	r.report = r.presentation().report(f, c, r, s)
+	var groups core.Groups
+	groups, r.lostGroups = f.groups(c, t, s)
+	r.groups = api.NewGroups(lists.Map(r.Outcomes.Members(groups), func(members []int) int { return len(members) }), groups.Suspected)
+	r.report = r.presentation().report(c, r, groups)
 	r.cautions, err = f.qualify(c, *r, s, thresholds)
 	return r, err
 }
 
-func (f *evalFlags) reportClasses(c *cobra.Command, r *evaluated, s subject) evalReport {
-	r.diagnosis = f.diagnose(c, *r, s)
+func reportClasses(c *cobra.Command, r *evaluated, groups core.Groups) evalReport {
+	r.diagnosis = diagnose(c, *r, groups)
 	return r
 }
 
@@ -255,7 +265,10 @@ type evaluated struct {
 	heldOut   *folds.HeldOut // if the split is card.Folds
 	report    evalReport
 
+	groups     *api.Groups // nil unless some of the examples are known to share one
+	lostGroups bool        // the set has groups that are not known
 	calibrated CalibratedJSON
+	wide       bool // the text has all tables
 }
 
 // whole reports whether the split has all examples of the set.

@@ -63,16 +63,27 @@ func setNotes(set *data.Set) (notes notice.List) {
 // describe says what an evaluation has scored, and how that depends on the network's training.
 func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.Evaluated, err error) {
 	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.split], strings.TrimSpace(r.kind()))
-	e = runs.EvaluatedBy(r.network, r.Evaluation, s.set, split)
-	e.Grouped = r.dependent != "" && r.heldOut == nil // the interval of folds respects their groups
-	if r.heldOut != nil {
+	e = runs.EvaluatedIn(s.status(c), r.network, r.Evaluation, split).On(r.network, s.set, r.splits()...)
+	switch named := f.data.Name != "" || f.data.Dir != ""; {
+	case r.heldOut != nil: // the interval of folds respects their groups
 		e.Pooled = r.heldOut.PooledAt(r.network.Decoder().Thresholds)
+	case r.groups != nil || named: // otherwise only the job may know them
+		e.Groups = r.groups
 	}
-	if !e.Foreign {
-		e.Set = runs.FactsOfOwnSet(s.status(c), s.set)
-	}
+	e.LostGroups = r.lostGroups && e.Groups == nil && r.heldOut == nil
 	e.Overlap, err = f.overlap(c, r, s)
 	return e, err
+}
+
+// splits returns those of the set that were scored.
+func (r evaluated) splits() []string {
+	switch r.split {
+	case inspect.All:
+		return []string{data.Train, data.Val, data.Test}
+	case card.Folds:
+		return []string{data.Train}
+	}
+	return []string{r.split}
 }
 
 func findWrongLabels(r job.Recipe) string {

@@ -30,10 +30,9 @@ type diagnosis struct {
 	dependent string // why the images are not independent; "" if they are
 }
 
-func (f *evalFlags) diagnose(c *cobra.Command, r evaluated, s subject) (d diagnosis) {
-	groups, lost := f.groups(c, r.network, s)
+func diagnose(c *cobra.Command, r evaluated, groups core.Groups) (d diagnosis) {
 	members := r.Outcomes.Members(groups)
-	d.dependent = dependence(r.split, groups, members != nil, lost)
+	d.dependent = dependence(r.split, groups, members != nil, r.lostGroups)
 	d.byImage = r.Diagnose(d.dependent == "")
 	if !r.Outcomes.HasProbabilities() {
 		note(c, "the AUC and the figures of whole groups are left out: "+r.tooLarge())
@@ -122,16 +121,16 @@ func (d diagnosis) aucRow() [][]string {
 	return [][]string{{"AUC", d.byImage.Overall.AUC.AsAUC() + text.If(!d.byImage.Binary, ", the mean of the classes")}}
 }
 
-func (r evaluated) printDiagnosis(out *cli.Printer, shown []inspect.ClassScore) {
-	if r.byImage.ByClass == nil {
-		return
-	}
+func (r evaluated) printRates(out *cli.Printer, shown []inspect.ClassScore) {
 	intervals := ", with 95 % confidence intervals"
 	if r.dependent != "" {
 		intervals = "; no intervals, because " + printable.Text(r.dependent)
 	}
 	out.Printf("\n%s%s\n", cmp.Or(text.If(r.network.Positive() != nil, "the positive class"), "each class as the positive one"), intervals)
 	out.Table(layout.Table{}, r.rateRows(r.byImage, lists.Map(shown, func(s inspect.ClassScore) int { return s.Class })))
+}
+
+func (r evaluated) printGroups(out *cli.Printer) {
 	g := r.byGroup
 	if g == nil {
 		return

@@ -11,6 +11,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
@@ -29,10 +30,9 @@ type numberEvaluation struct {
 	intervals string                // a clause about them
 }
 
-func (f *evalFlags) reportNumbers(c *cobra.Command, e *evaluated, s subject) evalReport {
-	groups, lost := f.groups(c, e.network, s)
+func reportNumbers(_ *cobra.Command, e *evaluated, groups core.Groups) evalReport {
 	r, byGroup := numberEvaluation{evaluated: e, targets: e.Targets(e.names)}, e.Outcomes.Design(groups)
-	design := byGroup
+	design, lost := byGroup, e.lostGroups
 	if r.heldOut != nil {
 		design, lost = r.heldOut.Predictions().Design(), false
 	}

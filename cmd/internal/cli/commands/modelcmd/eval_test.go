@@ -31,7 +31,7 @@ func resultOf(c inspect.Confusion) measure.Result {
 
 func TestEvaluationsFit(t *testing.T) {
 	for _, classes := range []int{printedClasses, 1000} {
-		r := evaluated{network: &inspect.Trained{}}
+		r := evaluated{network: &inspect.Trained{}, wide: true}
 		r.Mistakes = []inspect.Mistake{{File: strings.Repeat("柴犬/dog", 5), Labels: []int32{0}, Class: 1}}
 		for i := range classes {
 			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
@@ -43,6 +43,9 @@ func TestEvaluationsFit(t *testing.T) {
 		var out strings.Builder
 		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
 			t.Fatal(err)
+		}
+		if text := out.String(); !strings.Contains(text, "SENSITIVITY") || strings.Contains(text, "RECALL") {
+			t.Errorf("%d classes: want the sensitivity in place of the recall:\n%s", classes, text)
 		}
 		for line := range strings.SplitSeq(out.String(), "\n") {
 			if layout.Width(line) > layout.Standard {
@@ -103,6 +106,8 @@ the most confident mistakes, by logit margin; check whether their labels are rig
 EXAMPLE         CLASS  PREDICTED  PROBABILITY  MARGIN
 dog/\x1b.png    dog    cat        99.00 %      4.60
 test example 7  cat    2          50.00 %      0.25
+
+-o wide shows more figures
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)

@@ -26,6 +26,9 @@ const (
 	printedWorst   = 10
 )
 
+// printedMistakes is the number of mistakes in the text, unless it is wide or the user asks for a number.
+const printedMistakes = 5
+
 func (r evaluated) print(w io.Writer) error {
 	names := lists.Map(r.names, printable.Text)
 	r.names = layout.Abridged(names, cli.CellRoom(w))
@@ -37,7 +40,7 @@ func (r evaluated) print(w io.Writer) error {
 		out.Printf("\nthe most confident mistakes, by logit margin; check whether their labels are right\n")
 		out.Table(layout.Table{Wrapped: []string{"LABELS"}}, r.mistakeRows())
 	}
-	out.Printf("%s", runs.Remarks("", r.cautions))
+	out.Printf("%s", text.If(!r.wide, "\n-o wide shows more figures\n")+runs.Remarks("", r.cautions))
 	return out.Err
 }
 
@@ -84,7 +87,8 @@ func (r evaluated) changes() string {
 
 // printConfident prints the accuracy against the share of answers that reach a probability.
 func (r evaluated) printConfident(out *cli.Printer) {
-	if r.Reliability.Answers == 0 {
+	calibrated := r.network.Calibration().Temperature != 0
+	if r.Reliability.Answers == 0 || !r.wide && !calibrated {
 		return
 	}
 	rows := [][]string{r.presentation().confidentColumns}
@@ -114,14 +118,21 @@ func (r evaluated) kind() string {
 func (r evaluated) printClasses(out *cli.Printer) {
 	few := len(r.names) <= printedClasses
 	scores := r.Scores()
-	if few {
-		out.Printf("\n")
-	} else {
+	heading := ""
+	if !few {
 		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
-		out.Printf("\nthe %d of %d classes with the lowest %s\n", len(scores), len(r.names), r.presentation().weakestBy)
+		heading = fmt.Sprintf("the %d of %d classes with the lowest %s\n", len(scores), len(r.names), r.presentation().weakestBy)
 	}
-	out.Table(layout.Table{}, r.classRows(scores))
-	r.printDiagnosis(out, scores)
+	// Two classes are usually judged by sensitivity and specificity, and more by precision and recall.
+	withRates := r.byImage.ByClass != nil && (r.wide || r.byImage.Binary)
+	if r.wide || !withRates {
+		out.Printf("\n%s", heading)
+		out.Table(layout.Table{}, r.classRows(scores, !withRates))
+	}
+	if withRates {
+		r.printRates(out, scores)
+	}
+	r.printGroups(out)
 	switch {
 	case r.Confusion == nil:
 	case few:
@@ -133,7 +144,8 @@ func (r evaluated) printClasses(out *cli.Printer) {
 	}
 }
 
-func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
+// classRows can leave out the recall, which is the sensitivity of another table.
+func (r evaluated) classRows(scores []inspect.ClassScore, withRecall bool) [][]string {
 	rows := [][]string{r.presentation().classColumns}
 	for _, s := range scores {
 		row := []string{
@@ -142,7 +154,11 @@ func (r evaluated) classRows(scores []inspect.ClassScore) [][]string {
 		}
 		rows = append(rows, row[:len(rows[0])])
 	}
-	return rows
+	if withRecall {
+		return rows
+	}
+	recall := slices.Index(rows[0], "RECALL")
+	return lists.Map(rows, func(row []string) []string { return slices.Concat(row[:recall], row[recall+1:]) })
 }
 
 func percentCell(share *float64) string {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/target"
@@ -28,7 +29,7 @@ type comparisonReport interface {
 
 // A presentation says how `model eval` and `model compare` show one kind of target.
 type presentation struct {
-	report  func(*evalFlags, *cobra.Command, *evaluated, subject) evalReport
+	report  func(*cobra.Command, *evaluated, core.Groups) evalReport
 	compare func(*cobra.Command, *kernels.Pool, *compared) (comparisonReport, error)
 
 	// These are for the kinds that have classes.
@@ -41,20 +42,20 @@ type presentation struct {
 
 func presentationOf(k target.Kind) presentation {
 	one := presentation{
-		report: (*evalFlags).reportClasses, compare: compareClasses,
+		report: reportClasses, compare: compareClasses,
 		changes: "%d of %s", changed: "answer", weakestBy: "recall", mistakeCells: evaluated.wrongClassCells,
 		confidentColumns: []string{"PROBABILITY", "ANSWERS", "SHARE", "ACCURACY"},
 		classColumns:     []string{"CLASS", "EXAMPLES", "PRECISION", "RECALL"},
 		mistakeColumns:   []string{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY", "MARGIN"},
 	}
 	several := presentation{
-		report: (*evalFlags).reportClasses, compare: compareClasses,
+		report: reportClasses, compare: compareClasses,
 		changes: "the labels of %d of %s", changed: "example", weakestBy: "average precision", mistakeCells: evaluated.wrongLabelCells,
 		confidentColumns: []string{"PROBABILITY", "PREDICTED LABELS", "SHARE", "PRECISION"},
 		classColumns:     []string{"CLASS", "EXAMPLES", "PRECISION", "RECALL", "AVERAGE PRECISION", "THRESHOLD"},
 		mistakeColumns:   []string{"EXAMPLE", "LABELS", "MISTAKE", "PROBABILITY", "MARGIN"},
 	}
-	return target.Choose(k, one, several, presentation{report: (*evalFlags).reportNumbers, compare: compareNumbers})
+	return target.Choose(k, one, several, presentation{report: reportNumbers, compare: compareNumbers})
 }
 
 func (r evaluated) presentation() presentation { return presentationOf(r.network.Kind()) }

@@ -1,0 +1,73 @@
+package runs
+
+import (
+	"convoy/internal/notice"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/text"
+)
+
+// CorrectedLabels is the kind of caution for scored examples of which many have corrected labels.
+const CorrectedLabels = "corrected_labels"
+
+// An accuracy is uncertain if its confidence interval reaches further than this on each side.
+// Multi-label metrics are uncertain if a class has fewer examples, or if all examples are in fewer groups.
+const widestMargin, fewestOfClass = 0.03, 30
+
+// independent returns how many independent examples the scored ones are worth. A job does not record the
+// answers of each group, so this takes the worst case, in which a group is right or wrong as a whole.
+func (e Evaluated) independent() float64 {
+	if e.Groups == nil {
+		return float64(e.Examples)
+	}
+	return min(max(1, e.Groups.Effective), float64(e.Examples))
+}
+
+// few begins a caution about the size of the sample, and returns it with its figures. finding ends the sentence.
+func (e Evaluated) few(finding string, args ...any) (Caution, notice.Notice) {
+	c, sample := Caution{Examples: e.Examples, Groups: int(e.Groups.GetCount())}, text.NumberOf(e.Examples, e.of("example"))
+	remedy := "More of them narrow this."
+	if e.Groups != nil {
+		groups := text.NumberOf(c.Groups, text.If(e.Groups.Suspected, "suspected ")+"group") + text.If(c.Groups > 1, ", such as patients,")
+		sample, remedy = groups+" among the "+sample, "More groups narrow this."
+	}
+	n := notice.Cautionf(FewExamples, "With only %s, "+finding+".", append([]any{sample}, args...)...)
+	n.Text += text.If(e.LostGroups, " These are in groups, so any range that takes them as independent is too narrow.")
+	return c, n.Advise("%s", remedy)
+}
+
+func (e Evaluated) uncertainAccuracy() []Caution {
+	low, high := measure.Wilson(e.Scores.Accuracy, e.independent())
+	if e.Split == PooledSplit { // the mistakes of folds are correlated
+		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
+	}
+	if high-low <= 2*widestMargin {
+		return nil
+	}
+	c, n := e.few("the true accuracy may be %.1f to %.1f %% (95 %% confidence%s)", 100*low, 100*high, text.If(e.Groups != nil, ", if each group counts as one example"))
+	c.Interval = []float64{low, high}
+	return []Caution{c.saying(n)}
+}
+
+func (e Evaluated) rareClass() []Caution {
+	if e.Groups != nil && e.independent() < fewestOfClass {
+		c, n := e.few("mAP and F1 are uncertain")
+		return []Caution{c.saying(n)}
+	}
+	rarest := e.Scores.Measured.GetRarestExamples()
+	if rarest == 0 || rarest >= fewestOfClass {
+		return nil
+	}
+	return []Caution{Caution{Examples: e.Examples}.saying(notice.Cautionf(FewExamples,
+		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain.", rarest, e.Examples, e.of("examples")).Advise("Evaluate more examples of it."))}
+}
+
+// correctedLabels cautions if corrections can have moved an accuracy by more than widestMargin. A table of
+// corrections does not say where they came from. But people mostly review the labels with which a model disagrees.
+func (e Evaluated) correctedLabels() []Caution {
+	if float64(e.Relabelled) <= widestMargin*float64(e.Examples) {
+		return nil
+	}
+	return []Caution{Caution{Examples: e.Examples, Relabelled: e.Relabelled}.saying(notice.Cautionf(CorrectedLabels,
+		"Corrections have changed the labels of %d of the %s. If they follow a model's suggestions, the figures favour that model and its successors.",
+		min(e.Relabelled, e.Examples), text.NumberOf(e.Examples, e.of("example"))).Advise("Confirm them on images that were labelled without a model."))}
+}
