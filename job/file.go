@@ -105,6 +105,24 @@ type Source struct {
 	// Copies says whether duplicate images stay in one split when examples are set aside:
 	// CopiesTogether, CopiesGroups or CopiesIgnore. "" is CopiesTogether, except in a Recorded file.
 	Copies string
+	// HeldOut says how the splits of a job that starts from a run, or has a teacher, avoid their training
+	// images: HeldOutExtended or HeldOutFilled. For "", see File.ExtendsHeldOut.
+	HeldOut string
+}
+
+// These are the values of Source.HeldOut.
+const (
+	HeldOutExtended = "extended" // the splits keep their images, and take their share of the new ones
+	HeldOutFilled   = "filled"   // new images fill them to their share of the whole set
+)
+
+// ExtendsHeldOut reports whether the job has HeldOutExtended. That is the default, except in the record of a
+// run on the same data.
+func (f File) ExtendsHeldOut() bool {
+	if f.Data.HeldOut != "" {
+		return f.Data.HeldOut == HeldOutExtended
+	}
+	return !f.isRecord() || f.Overridden("data")
 }
 
 // These are the values of Source.Copies.

@@ -149,6 +149,9 @@ func (s *Set) Trained(name string, i int) bool {
 // hasAvoidableLeaks reports whether the splits that were set aside can be chosen better.
 func (s *Set) hasAvoidableLeaks() bool {
 	m := s.Manifest
+	if s.extends && s.breaksUpdate() {
+		return true
+	}
 	untrained := func(name string) bool {
 		return slices.ContainsFunc(s.roles[name], func(r split.Role) bool { return r != split.Trained })
 	}

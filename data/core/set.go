@@ -70,6 +70,7 @@ type Set struct {
 	findGroups  groupFinder               // replaces groupings after Options.Whole; see GroupsOf
 	notes       notice.List               // the records of Notes; see Tell
 	roles       map[string][]split.Role   // of each split; nil except after After
+	extends     bool                      // see Extended
 	uncorrected uncorrectedSet            // nil unless corrections must not change how the set is divided
 	amendments  *amendments               // may be nil
 	testFolder  string                    // folder with the test examples, if they came from one

@@ -123,6 +123,7 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, 
 	}
 	d := o.divider()
 	d.Regrouped, d.Groupings, d.Roles, d.LaterVal = s.Regrouped, s.groupings, maps.Clone(s.roles), int(m.valShare())
+	d.Extends = s.extends
 	advance := begin(o.Progress, StageLabels, m.counts().All())
 	d.Files, err = s.asFiles(ctx, func(name string, stored []byte) {
 		advance(1)

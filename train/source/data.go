@@ -213,14 +213,14 @@ func sizeNote(in job.Input, m data.Manifest) notice.Notice {
 // DataKey is equal for job files that open the same data set.
 type DataKey struct {
 	name, dir, unlabelled, teacher string
-	skipped                        string
+	skipped, heldOut               string
 	options                        data.Options
 	keepsGroupsOut                 bool
 }
 
 // DataKeyOf returns the settings on which Opener.Data depends.
 func DataKeyOf(f job.File) DataKey {
-	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), optionsOf(f), keepsGroupsOut(f)}
+	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), f.Data.HeldOut, optionsOf(f), keepsGroupsOut(f)}
 }
 
 // adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
@@ -228,7 +228,7 @@ func adoptData(f *job.File, opened job.File) {
 	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
 	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
 	f.Data.UnlabelledDir, f.Data.Corrected = opened.Data.UnlabelledDir, opened.Data.Corrected
-	f.Data.Outputs = opened.Data.Outputs
+	f.Data.Outputs, f.Data.HeldOut = opened.Data.Outputs, opened.Data.HeldOut
 	f.Data.SkipBroken, f.Data.Skipped = opened.Data.SkipBroken, opened.Data.Skipped
 	if opened.Data.Copies == job.CopiesGroups {
 		f.Data.Copies = job.CopiesGroups

@@ -135,6 +135,7 @@ func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data
 		f.Input.Height, f.Input.Width = 0, 0
 	}
 	f.Data.Validation, f.Data.Folds = was.ValShare, was.Folds
+	f.Data.HeldOut = cmp.Or(o.earlier.data.HeldOut, job.HeldOutFilled)
 	if was.Val == 0 {
 		f.Data.Validation = job.ValidationNone
 	}

@@ -37,6 +37,13 @@ type lineage struct {
 	Continued string `json:"continued,omitempty"`
 	// Teachers are those of the runs. Their images decide no split, but a test on them is optimistic.
 	Teachers []*lineage `json:"teachers,omitempty"`
+
+	unrecorded bool // the job's file may be a run's record, but not of these weights on these images
+}
+
+// mayExtend reports whether f may have job.HeldOutExtended for the images of l.
+func (l *lineage) mayExtend(f job.File) bool {
+	return f.ExtendsHeldOut() || f.Data.HeldOut == "" && l.unrecorded
 }
 
 // earlierSet is the data set of an earlier run.

@@ -27,7 +27,15 @@ func (o Opener) teacherLineage(ctx context.Context, f job.File) (*lineage, error
 	if l != nil || err != nil || f.Teacher.From == "" {
 		return l, err
 	}
-	return o.trace(ctx, f.Teacher.From, mostAncestors)
+	if l, err = o.trace(ctx, f.Teacher.From, mostAncestors); err == nil {
+		l.unrecorded = replacesTeacher(f)
+	}
+	return l, err
+}
+
+// replacesTeacher reports whether an override names the teacher.
+func replacesTeacher(f job.File) bool {
+	return f.Overridden("teacher.from") || f.Overridden("teacher")
 }
 
 // untaught returns a set that counts its held-out images that have trained the teacher. It sets others
@@ -91,10 +99,18 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 		return nil, err
 	}
 	both, err := set.After(ctx, slices.Concat(weights.Images, l.teacher.Images), o.progress())
-	if err != nil || !enoughUntrained(both) {
-		return set, err
+	if err != nil {
+		return nil, err
 	}
-	divided, err := o.dividedAgain(ctx, f, both, set.Leaks.Taught, "the teacher")
+	n := core.SupplyOf(both)
+	if 2*n.Untrained < n.Wanted { // a test on fewer would say less than one that is a little optimistic
+		return set, nil
+	}
+	// A student's splits have their usual size, unless that takes half of the new images.
+	lacking := n.Wanted - (n.Untrained - n.New)
+	takesHalf := n.New > 0 && 2*lacking >= n.New
+	extends := f.Data.HeldOut == job.HeldOutExtended || takesHalf && l.teacher.mayExtend(*f)
+	divided, err := o.dividedAgain(ctx, f, both, extends, set.Leaks.Taught, "the teacher")
 	if err != nil || divided == both {
 		return set, err
 	}
@@ -104,26 +120,4 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 	}
 	divided.Leaks.Untraced = divided.Leaks.Untraced || weights.Lost
 	return o.countTaught(ctx, divided, l.teacher)
-}
-
-// enoughUntrained reports whether the untrained images can fill at least half of the splits that were set
-// aside. A test on fewer would say less than one that is a little optimistic.
-func enoughUntrained(set *data.Set) bool {
-	m, wanted, untrained := set.Manifest, 0, 0
-	count := func(split string, n int) int {
-		for i := range n {
-			if !set.Trained(split, i) {
-				untrained++
-			}
-		}
-		return n
-	}
-	count(data.Train, m.Labelled())
-	if m.ValAside != nil {
-		wanted += count(data.Val, m.Val)
-	}
-	if m.Validation != nil {
-		wanted += count(data.Test, m.Test)
-	}
-	return 2*untrained >= wanted
 }

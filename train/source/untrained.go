@@ -56,7 +56,7 @@ func (o Opener) lineageOf(ctx context.Context, f job.File) (*lineage, error) {
 	if err != nil || stored != nil && stored.Origin == l.Origin {
 		return stored, err
 	}
-	l.Continued = o.origin.continued
+	l.Continued, l.unrecorded = o.origin.continued, f.Overridden("model.weights")
 	return l, nil
 }
 
@@ -134,6 +134,7 @@ func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teac
 	if err := o.readSets(ctx, l); err != nil {
 		return nil, err
 	}
+	l.unrecorded = l.unrecorded || o.origin.continued != ""
 	return o.avoiding(ctx, f, usual, l)
 }
 
@@ -148,21 +149,32 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 	if err != nil || l.Continued == m.Digest().String() || ranOn(*f, m) {
 		return set, err
 	}
-	return o.dividedAgain(ctx, f, set, set.Leaks.Trained, "the given weights")
+	return o.dividedAgain(ctx, f, set, l.mayExtend(*f), set.Leaks.Trained, "the given weights")
 }
 
 // dividedAgain sets other images aside than those that After has found to be trained, and notes why.
-// leaked counts the held-out images that trained the network called who. It returns set if nothing changes.
-func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, leaked data.Duplicates, who string) (*data.Set, error) {
-	divided, err := set.Divided(ctx, data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Progress: o.progress()})
+// extends chooses job.HeldOutExtended. leaked counts the held-out images that trained the network called
+// who. It returns set if nothing changes.
+func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, extends bool, leaked data.Duplicates, who string) (divided *data.Set, err error) {
+	options := data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Progress: o.progress()}
+	if extends {
+		divided, err = core.Extended(ctx, set, options)
+	} else {
+		divided, err = set.Divided(ctx, options)
+	}
 	if err != nil || divided == set {
 		return set, err
 	}
 	if divided.Regrouped {
 		f.Data.Copies = cmp.Or(f.Data.Copies, job.CopiesTogether)
 	}
-	core.Tell(divided, notice.Notef("split_again", "the usual split would hold out %s that trained %s, so it is chosen again: %s",
-		text.NumberOf(leaked.Val+leaked.Test, "image"), who, splitSizes(divided.Manifest)))
+	note := notice.Notef("split_again", "the usual split would hold out %s that trained %s, so it is chosen again: %s",
+		text.NumberOf(leaked.Val+leaked.Test, "image"), who, splitSizes(divided.Manifest))
+	if extends {
+		f.Data.HeldOut = job.HeldOutExtended
+		note = notice.Detailf("split_again", "the splits follow those of the run that trained %s, so that most new images train: %s", who, splitSizes(divided.Manifest))
+	}
+	core.Tell(divided, note)
 	return divided, nil
 }
 

@@ -67,7 +67,7 @@ func (a Aside) units(s strata, first []int32, roles []Role, split string) (units
 // that still bring the classes nearer to their shares, and last the smallest unit of each class
 // that has none. If the units are few, it leaves their part to a later split of later in 10,000.
 func (a Aside) deal(s strata, units []unit, later int) []bool {
-	r := regrouping{s, make([]bool, len(s.labels)), make([]int, len(s.sizes)), make([]int, len(s.sizes))}
+	r := newRegrouping(s)
 	free := make([]int64, len(s.sizes))
 	for _, u := range units {
 		for _, i := range u.members {
@@ -76,7 +76,7 @@ func (a Aside) deal(s strata, units []unit, later int) []bool {
 			}
 		}
 	}
-	both := int64(a.Of10000 + later*(job.ValidationUnit-a.Of10000)/job.ValidationUnit)
+	both := int64(a.withLater(later))
 	for c, n := range s.sizes {
 		r.chosen[c] = min(a.take(n), int((free[c]*int64(a.Of10000)+both-1)/both))
 	}
@@ -92,6 +92,11 @@ func (a Aside) deal(s strata, units []unit, later int) []bool {
 	pass(r.nearer)
 	pass(r.fills)
 	return r.aside
+}
+
+// withLater returns how many of 10,000 examples this split and a later one take together.
+func (a Aside) withLater(later int) int {
+	return a.Of10000 + later*(job.ValidationUnit-a.Of10000)/job.ValidationUnit
 }
 
 // fits outweighs all other strata if n more examples exceed a stratum's chosen number.

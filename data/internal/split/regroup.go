@@ -64,6 +64,11 @@ type regrouping struct {
 	chosen, taken []int
 }
 
+// newRegrouping returns one in which no example is aside.
+func newRegrouping(s strata) regrouping {
+	return regrouping{s, make([]bool, len(s.labels)), make([]int, len(s.sizes)), make([]int, len(s.sizes))}
+}
+
 // move sets a group aside if the gains of its strata add up to more than 0, and none loses all its
 // training examples.
 func (r regrouping) move(group []int, gain func(c int32, n int) int) {

@@ -45,6 +45,10 @@ type Divider struct {
 	// in 10,000.
 	Roles    map[string][]Role
 	LaterVal int
+	// Extends keeps the images that Roles has in each split, and lets most new ones train: see extend.go.
+	// Otherwise each split is filled to its usual size.
+	Extends bool
+	heldNew int
 
 	Regrouped bool // keeping duplicates together may have changed a split
 }
@@ -141,7 +145,9 @@ func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split
 	}
 	var dealt []bool
 	why := text.If(d.Files.Classes > 0, ", and each has all images of a class")
-	if d.Roles != nil {
+	if d.Extends && d.Roles != nil {
+		dealt = d.extend(a, s, aside, first, split, later)
+	} else if d.Roles != nil {
 		dealt = a.deal(s, a.units(s, first, d.Roles[dataset.Train], split), later)
 	}
 	if grouped && !slices.Contains(dealt, true) {
