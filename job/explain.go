@@ -9,6 +9,7 @@ import (
 	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/system/platform"
 )
 
 // Value is the value of a key in a resolved job.
@@ -55,6 +56,7 @@ func (f File) SideEffectNotes(d Data, layout []gradient.Tensor) (notes notice.Li
 	if dropped := f.dropped(); dropped != nil {
 		notes = append(notes, notice.Notef("overridden_keys", "overrides also change the job file's %s", strings.Join(dropped, ", ")))
 	}
+	notes.Add(f.droppedWithData())
 	stages := len(f.Stages)
 	f.ApplyDefaults(d)
 	if len(f.Stages) > stages {
@@ -149,6 +151,11 @@ func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) 
 	if f.origin.inherited != nil {
 		_, _ = u.Inherit(*f.origin.inherited) // f has taken the same values
 	}
+	for i := range keys {
+		if f.Origin(keys[i].path) == OriginRun {
+			u.take(OriginRun, &keys[i], &f)
+		}
+	}
 	if m := f.module(); m != nil {
 		u.origin.module = m
 		u.chooseAsModule()
@@ -172,6 +179,28 @@ func (f File) dropped() (changes []string) {
 		}
 	}
 	return changes
+}
+
+// droppedWithData names the flags that the job file has for its data set, and that are lost because an override
+// has replaced that set.
+func (f File) droppedWithData() notice.Notice {
+	var args []string
+	for _, k := range keys {
+		isSetting := k.isIn("data") && k.option.Name != "" && k.path != "data.name" && k.path != "data.dir"
+		if !isSetting || !f.Overridden("data") || f.Overridden(k.path) || !k.used(f.origin.read) || k.used(&f) {
+			continue
+		}
+		if value := textOf(k.get(f.origin.read)); k.option.Kind == "bool" {
+			args = append(args, "--"+k.option.Name)
+		} else {
+			args = append(args, "--"+k.option.Name, value)
+		}
+	}
+	if args == nil {
+		return notice.Notice{}
+	}
+	return notice.Notef("dropped_data_settings", "--data replaces the job file's data set with all its settings").
+		Advise("to keep them, add `%s`", platform.Command(args...))
 }
 
 // change describes the change of a key. The values of stages are too long for a note.

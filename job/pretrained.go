@@ -141,7 +141,7 @@ func (f *File) takeInput(own File, input []string) (taken []string, err error) {
 			if own.Input.Normalize != NormalizeAuto && (own.origin == nil || own.Origin("input.normalize").rank() >= OriginWeights.rank()) {
 				continue
 			}
-		case own.Gives(key), own.origin == nil && key == "input.resize" && own.Input.Height != 0:
+		case own.Gives(key), key == "input.resize" && own.Input.Height != 0 && own.chosen(key) == "": // a program has set it
 			continue
 		case key != "input.resize" && key != "input.pad" && f.Input.Height == 0: // there is no size to fit photos to
 			continue

@@ -14,6 +14,7 @@ import (
 //	AdoptConverted    the config.json   layers, and which are frozen
 //	Inherit           an earlier run    the same
 //	Choose            the images        validation split, fit and photos; normalisation, from the weights
+//	InheritTraining   the classes       an earlier run's augmentation, balancing and frozen layers
 //	ShowWhole         the targets       no crop for regression
 //	ApplyDefaults     the set's size    withEffort, withMuon, fromModule, fineTune or fromScratch, then chooseMetric
 //	Learn             images, network   facts for withEffort and withMuon
@@ -31,6 +32,7 @@ const (
 	OriginTyped   Origin = "typed"   // the job file, an override or a flag
 	OriginPlan    Origin = "plan"    // the machines of plan_for
 	OriginEffort  Origin = "effort"  // the level of effort
+	OriginRun     Origin = "run"     // the training of the run that the weights come from
 	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
 	OriginData    Origin = "data"    // the data set's size, labels or files
 	OriginModel   Origin = "model"   // the model's tuned defaults
@@ -40,7 +42,7 @@ const (
 // rank is higher for an origin that takes precedence. The last two are equal: one step chooses
 // between them, and may choose again.
 func (o Origin) rank() int {
-	return slices.Index([]Origin{OriginData, OriginWeights, OriginEffort, OriginPlan, OriginTyped}, o)
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginTyped}, o)
 }
 
 // Origin returns where the value of a key comes from.

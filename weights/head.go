@@ -71,6 +71,11 @@ func (s *Source) headFor(m data.Manifest) head {
 	return h
 }
 
+// KnowsTask reports whether the weights were trained for most of the classes or targets of a data set.
+func (s *Source) KnowsTask(m data.Manifest) bool {
+	return !s.headFor(m).renewed && (s.Classes != nil || s.recipe.Data.Classes == m.Classes)
+}
+
 // keepsHead reports whether a layer of the classifier starts from a file's layer.
 func (t recipient) keepsHead(from *layer) bool {
 	if t.classes.rows == nil {

@@ -7,6 +7,7 @@
 //
 // # Files
 //
+//	inherit.go         keeps the settings of the run that trained the weights
 //	remembered.go      applies an earlier run's reading of the data
 //	groups.go          keeps a run's groups
 //	skipped.go         records the files that --skip-broken leaves out

@@ -5,48 +5,56 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/cluster/resolve"
+	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/models/outputs"
 )
 
-// inherit gives a job without a model the network and the input of the run that trained its weights.
-func (c *cache) inherit(ctx context.Context, f *job.File, g *initialWeights) error {
-	if _, err := c.read(ctx, f, g); err != nil {
-		return err
-	}
-	if r, ok := g.source.Recipe(); ok && r.Model != f.Model { // otherwise see preparation.complete
-		return c.takeRun(f, r)
-	}
-	return nil
+// run returns the recipe of weights that have been read. Weights with a config.json follow that instead.
+func (g *initialWeights) run() (job.Recipe, bool) {
+	r, ok := g.source.Recipe()
+	return r, ok && g.config.Architecture == ""
 }
 
-// inheritInput gives a job without a model the input of the run that trained its weights. It reports
-// whether that has changed the input.
-func (p *preparation) inheritInput() bool {
-	if p.weights == nil || p.weights.source == nil || p.File.NamesModel() {
-		return false
-	}
-	r, ok := p.weights.source.Recipe()
-	own := p.File.Input
-	return ok && p.takeRun(&p.File, r) == nil && p.File.Input != own
-}
-
-func (c *cache) takeRun(f *job.File, r job.Recipe) error {
-	taken, err := f.Inherit(r)
-	if err == nil {
-		c.tell(notice.Detailf("inherited_settings", "as the weights were trained: %s", strings.Join(taken, ", ")))
+// inherit gives a job the network and the input of the run that trained its weights, which have been read.
+func (g *initialWeights) inherit(f *job.File) (err error) {
+	if r, ok := g.run(); ok && f.FollowsRun(r) {
+		_, err = f.Inherit(r)
 	}
 	return err
+}
+
+// inheritTraining gives a job on the task of that run its augmentation, balancing and frozen layers.
+func (p *preparation) inheritTraining(context.Context) error {
+	if p.weights == nil {
+		return nil
+	}
+	r, ok := p.weights.run()
+	if !ok {
+		return nil
+	}
+	m, given := p.Set.Manifest, p.weights.source
+	p.tell(p.File.InheritTraining(job.Update{
+		SameTask:    !inspect.IsPublished(r) && given.KnowsTask(m),
+		SameClasses: slices.Equal(given.Classes, m.NamesOfClasses()),
+		Scripted:    m.Exact,
+		Fits: func(f job.File) bool {
+			_, _, err := resolve.Job(f, m)
+			return err == nil
+		},
+	}))
+	return nil
 }
 
 // followRun completes inherit once the number of classes is known: an inherited list of layers gets an
 // output for each. A job that has not inherited is told which settings of the run it lacks.
 func (c *cache) followRun(f *job.File, g *initialWeights, d job.Data) {
-	r, ok := g.source.Recipe()
+	r, ok := g.run()
 	switch {
-	case !ok, g.config.Architecture != "", f.Weights.Loaded != job.Loaded{}:
+	case !ok, f.Weights.Loaded != job.Loaded{}:
 	case f.Origin("model.layers") == job.OriginWeights:
 		resizeHead(f, r.Data.Classes, d)
 	default:

@@ -71,7 +71,9 @@ func (c *cache) configure(ctx context.Context, f *job.File) (g *initialWeights, 
 		err = g.missing
 	}
 	if err == nil && !f.NamesModel() {
-		err = c.inherit(ctx, f, g)
+		if _, err = c.read(ctx, f, g); err == nil {
+			err = g.inherit(f)
+		}
 	}
 	if err == nil && f.Model == "" {
 		err = errors.New("no model is given, and no config.json of the weights names one: give model.name too")

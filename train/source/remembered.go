@@ -27,10 +27,14 @@ type earlierReading struct {
 }
 
 // Like returns an opener that reads files as a run did, where that fits them and the user says
-// nothing else. run may be nil. A model file outside its run's folder remembers nothing.
+// nothing else. run may be nil. Any model file in a run's folder, such as the calibrated one, stands for
+// that run. One outside remembers nothing.
 func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 	if run == nil {
 		return o
+	}
+	if file := run.ID(); rundir.Exists(file) && !runs.IsFolder(file) && rundir.IsRun(filepath.Dir(file)) {
+		run = runs.Open(filepath.Dir(file))
 	}
 	status, err := run.Status(ctx)
 	if err != nil {

@@ -52,6 +52,7 @@ func (p *preparation) stages() []stage {
 		{p.surveyData, toTrain},
 		{p.matchClasses, toTrain | toCheck},
 		{p.fitConverted, toTrain},
+		{p.inheritTraining, toTrain},
 		{p.testSymmetry, toTrain | toCheck | forVisitor},
 		// The defaults depend on all of that. The recipe is then complete.
 		{p.applyDefaults, toTrain | toCheck | forVisitor},
@@ -102,19 +103,8 @@ func (p *preparation) chooseModel(ctx context.Context) (err error) {
 	return err
 }
 
-// complete runs the stages. A job with the default model and a run of that model is complete as it is,
-// and its digest must not change. So it inherits the run's input only if it fails with its own.
+// complete runs the stages.
 func (p *preparation) complete(ctx context.Context) error {
-	chosen := *p
-	err := p.runStages(ctx)
-	if resolved := p.Recipe.Model != ""; err == nil || resolved || ctx.Err() != nil || !chosen.inheritInput() {
-		return err
-	}
-	*p = chosen
-	return p.runStages(ctx)
-}
-
-func (p *preparation) runStages(ctx context.Context) error {
 	for _, s := range p.stages() {
 		if s.uses&p.use == 0 {
 			continue

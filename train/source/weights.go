@@ -38,6 +38,9 @@ func (p *preparation) readWeights(ctx context.Context) error {
 		p.Job, p.use = *stored, toRepeat
 		return p.countNear(ctx, p.Job)
 	}
+	if err := p.weights.inherit(&p.File); err != nil { // configure has not read them if the job names its model
+		return weightsError(ctx, &p.File, err)
+	}
 	return failure.Usage(p.weights.source.Check(p.File))
 }
 

@@ -68,7 +68,7 @@ func printOrigins(w io.Writer, jobs ...source.Job) error {
 		}
 	}
 	row("ORIGIN", "KEY", "VALUE")
-	for _, from := range []job.Origin{job.OriginTyped, job.OriginPlan, job.OriginEffort, job.OriginWeights, job.OriginData, job.OriginModel} {
+	for _, from := range []job.Origin{job.OriginTyped, job.OriginPlan, job.OriginEffort, job.OriginRun, job.OriginWeights, job.OriginData, job.OriginModel} {
 		for _, v := range first {
 			if has[job.Value{Key: v.Key, Origin: from}] {
 				row(from, v.Key, printable.Text(cmp.Or(v.Value, "none")))

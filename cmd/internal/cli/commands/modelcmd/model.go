@@ -227,7 +227,6 @@ func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	run = runAround(t, run)
 	return inputs.Opener(c, nil).Like(c.Context(), run).Amended(c.Context(), set, f.data.Reading.Source(job.Source{}))
 }
 

@@ -1,0 +1,107 @@
+package commands
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
+	"convoy/internal/test/skip"
+	"convoy/job"
+)
+
+func TestACalibratedFileReadsLikeItsRun(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	addPhotos(t, "set", 0, 12, 1, "red", "green")
+	table := "file,label\n"
+	for i := range 12 {
+		table += fmt.Sprintf("red/%d.png,warm\ngreen/%[1]d.png,cold\n", i)
+	}
+	must(t, os.WriteFile("names.csv", []byte(table), 0o666))
+	trainQuickly(t, "--data set --labels names.csv --folds 2 --out run")
+	if e := evaluation(t, "run/calibrated.safetensors", "--data", "set"); e.Examples != 24 || e.Classes[0].Name != "cold" {
+		t.Errorf("%+v", e)
+	}
+	trainQuickly(t, "--data set --weights run/calibrated.safetensors --out update")
+	if !bytes.Contains(contentOf(t, "update/"+rundir.JobFile), []byte("names.csv")) {
+		t.Error("the update has lost the table")
+	}
+}
+
+func TestAnUpdateContinuesTheProject(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	type run struct {
+		job.Recipe
+		digest string
+		test   []string
+		leaks  bool
+	}
+	train := func(out, flags string) (r run) {
+		t.Helper()
+		result, _ := trained(t, strings.Fields("train --threads 1 -o json --out "+out+" "+flags)...)
+		r = run{Recipe: decode[job.Recipe](t, string(result.Recipe)), digest: result.Digest, leaks: slices.ContainsFunc(result.Cautions, runs.Caution.IsLeak)}
+		set, err := runs.SetOf(t.Context(), runs.Open(out).Reader(), r.Data)
+		must(t, err)
+		if r.Data.Test > 0 {
+			r.test, err = set.Files(data.Test)
+			must(t, err)
+		}
+		return r
+	}
+	const update = "--data set --epochs 1 --weights "
+	addPhotos(t, "set", 0, 60, 1, "red", "green")
+	train("first", "--data set --epochs 1 --folds 2 --resize 28 --set augment.rotate=10 --class-weights balanced")
+
+	addPhotos(t, "set", 60, 61, 1, "red")
+	if r := train("one", update+"first"); !r.leaks || slices.Contains(r.test, "red/60.png") {
+		t.Errorf("one new photo: %+v", r)
+	}
+
+	addPhotos(t, "set", 60, 66, 1, "red", "green")
+	second := train("second", update+"first")
+	if second.leaks || len(second.test) != 4 || second.Input.Height != 28 || second.Augment.Rotate != 10 || !second.ClassWeights.Balanced {
+		t.Errorf("twelve new photos: %+v", second)
+	}
+	if student := train("student", "--data set --epochs 1 --resize 28 --teacher first"); student.leaks || len(student.test) != 4 || train("again", "--job student/job.yaml").digest != student.digest {
+		t.Errorf("a student: %+v", student)
+	}
+
+	// An earlier release has recorded no rule.
+	filled := train("filled", update+"first --set data.held_out=filled")
+	path := "filled/" + rundir.JobFile
+	must(t, os.WriteFile(path, bytes.Replace(contentOf(t, path), []byte("  held_out: filled\n"), nil, 1), 0o666))
+	for name, want := range map[string]run{"second": second, "filled": filled} {
+		if got := train(name+"-again", fmt.Sprintf("--job %s/job.yaml", name)); got.digest != want.digest {
+			t.Errorf("the job file of %s gives %+v", name, got)
+		}
+		if got := train(name+"-longer", "--epochs 2 --resume "+name); !slices.Equal(got.test, want.test) {
+			t.Errorf("%s continues with the test %q", name, got.test)
+		}
+		says(t, 0, "model eval --data set "+name, "set is the data set that the network was trained on")
+	}
+	if len(filled.test) != 12 || len(train("from-file", "--job first/job.yaml --folds 0 --weights first").test) != 4 {
+		t.Errorf("the earlier rule holds out %q, or applies to other weights", filled.test)
+	}
+
+	addPhotos(t, "set", 0, 9, 1, "blue")
+	third := train("third", update+"second --class-weights none")
+	added := lists.Where(third.test, func(file string) bool { return !slices.Contains(second.test, file) })
+	if third.leaks || len(third.test) != 7 || len(added) != 3 || third.Augment.Rotate != 10 || !third.ClassWeights.IsZero() {
+		t.Errorf("a new class: %+v", third)
+	}
+
+	for i := range 10 {
+		glowing(t, fmt.Sprintf("other/%c/%d.png", 'a'+i%2, i), 3+3*(i%2), 16, uint64(500+i))
+	}
+	if r := train("transfer", "--data other --epochs 1 --weights first"); r.Input.Height != 28 || r.Augment != (job.Augment{}) || !r.ClassWeights.IsZero() {
+		t.Errorf("another task: %+v", r)
+	}
+}

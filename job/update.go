@@ -1,0 +1,146 @@
+package job
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/text"
+	"convoy/internal/transform"
+)
+
+// This file has what a job keeps of the run that trained its weights. Inherit takes the input first, because
+// that decides how images are read, and the network needs it for any task. The rest suits only the run's
+// task, so it waits for the data set.
+
+// FollowsRun reports whether Inherit applies to the job, for weights with the recipe r. A job with another
+// model keeps its own settings, and so does a record, which names all of them.
+func (f File) FollowsRun(r Recipe) bool {
+	return !f.NamesModel() || f.Model == r.Model && f.origin != nil && !f.isRecord() && f.Weights.Loaded == Loaded{}
+}
+
+// Update describes the data set of a job that has inherited from a run.
+type Update struct {
+	SameTask    bool // most of its classes or targets are the run's
+	SameClasses bool // all are, in the same order
+	Scripted    bool // a PyTorch script has prepared the images, and so has decided on their augmentation
+	// Fits reports whether a job can be trained on the set.
+	Fits func(File) bool
+}
+
+// A bundle has keys that are inherited together or not at all.
+type bundle struct {
+	keys    []*key
+	decided bool // the job has its own settings in their place
+	byIndex bool // they have a value for each class
+	evenOff bool // the defaults would switch them on, so they are also inherited if the run had none
+}
+
+// bundles returns the keys that an update inherits besides the input. was has the run's values.
+func (f File) bundles(was *File, u Update) (all []bundle) {
+	of := func(paths ...string) []*key { return lists.Map(paths, lookup) }
+	// The job gives a key, or a program has set its field.
+	own := func(k *key) bool { return f.Gives(k.path) || k.used(&f) && f.chosen(k.path) == "" }
+
+	augment := keysUnder("augment.")
+	isEmpty := f.Gives("augment") && !slices.ContainsFunc(augment, own)
+	for _, k := range augment {
+		all = append(all, bundle{keys: []*key{k}, decided: own(k) || isEmpty || f.Gives(transform.Key) || f.hasEffort() || u.Scripted})
+	}
+
+	// One way of balancing replaces another, since two would overcorrect.
+	ownBalance := slices.ContainsFunc(append(of("class_weights", "sampling", "class_shares"), keysUnder("criterion.")...), own)
+	all = append(all, bundle{keys: of("class_weights"), decided: ownBalance})
+	if samplesClasses(was.Sampling) {
+		all = append(all, bundle{keys: of("sampling", "class_shares"), decided: ownBalance, byIndex: len(was.ClassShares) > 0})
+	}
+	if c := was.Criterion; len(c.Weight)+len(c.PosWeight) > 0 {
+		all = append(all, bundle{keys: keysUnder("criterion."), decided: ownBalance, byIndex: true})
+	}
+
+	frozen := of("model.freeze", "model.update_statistics")
+	m, _ := family(f.Model)
+	return append(all, bundle{keys: frozen, decided: slices.ContainsFunc(frozen, own) || m.Probe && f.hasEffort(), evenOff: m.Probe},
+		bundle{keys: of("positive"), decided: own(lookup("positive"))})
+}
+
+// InheritTraining completes Inherit with the run's augmentation, balancing, frozen layers and positive class,
+// where the job leaves them open. It returns the note on all that the job has kept and not kept.
+func (f *File) InheritTraining(u Update) notice.Notice {
+	if f.origin == nil || f.origin.inherited == nil || !u.Fits(*f) { // the error is not about the run's settings
+		return notice.Notice{}
+	}
+	r := *f.origin.inherited
+	was := FileOf(r)
+	if n := len(r.Stages); n > 0 {
+		was.Weights.Freeze = slices.Concat(was.Weights.Freeze, r.Stages[n-1].Freeze)
+	}
+	var kept, unfit []*key
+	for _, b := range f.bundles(&was, u) {
+		with, used := *f, lists.Where(b.keys, func(k *key) bool { return k.used(&was) })
+		if b.decided || len(used) == 0 && !b.evenOff {
+			continue
+		}
+		for _, k := range b.keys {
+			with.take(OriginRun, k, &was)
+		}
+		if u.SameTask && (u.SameClasses || !b.byIndex) && u.Fits(with) {
+			*f, kept = with, append(kept, used...)
+		} else {
+			unfit = append(unfit, used...)
+		}
+	}
+	return f.updateNote(r, kept, lists.Map(unfit, func(k *key) string { return k.setting(&was) }), u)
+}
+
+// take gives a key the value that it has in another file, unless its own takes precedence.
+func (f *File) take(from Origin, k *key, other *File) {
+	if !f.claim(from, k.path) {
+		return
+	}
+	if k.isIn("augment") { // the defaults replace the whole group
+		f.claim(from, "augment")
+	}
+	values := k.fields(other)
+	for i, field := range k.fields(f) {
+		reflect.ValueOf(field).Elem().Set(reflect.ValueOf(values[i]).Elem())
+	}
+}
+
+// setting describes the value of a key in a few words.
+func (k *key) setting(f *File) string {
+	const longest = 40
+	if value := k.written(f); len(value) <= longest && !strings.Contains(value, "\n") {
+		return k.path + "=" + value
+	}
+	return k.path
+}
+
+func (f File) updateNote(r Recipe, kept []*key, unfit []string, u Update) notice.Notice {
+	taken := lists.Where(r.geometry(), func(setting string) bool {
+		path, _, _ := strings.Cut(setting, "=")
+		return f.Origin(path) == OriginWeights && lookup(path).setting(&f) == setting
+	})
+	taken = append(taken, lists.Map(kept, func(k *key) string { return k.setting(&f) })...)
+	var parts []string
+	if len(taken) > 0 {
+		parts = append(parts, "as the weights were trained: "+strings.Join(taken, ", "))
+	}
+	if len(unfit) > 0 {
+		why := cmp.Or(text.If(u.SameTask, "do not suit this job"), "were for another task")
+		parts = append(parts, "the earlier run's settings that "+why+" are not kept: "+strings.Join(unfit, ", "))
+	}
+	note := notice.Notef("inherited_settings", "%s", strings.Join(parts, "; "))
+	if len(kept) == 0 {
+		return note
+	}
+	k, off := kept[0], "none"
+	if plain := spelledOut(); k.get != nil && k.path != transform.Key {
+		off = textOf(k.get(&plain))
+	}
+	note.Text += "."
+	return note.Advise("Your flags replace these, as in `--set %s=%s`.", k.path, off)
+}
