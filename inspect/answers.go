@@ -34,8 +34,8 @@ type Answers struct {
 func (a Answers) Knows(class int) bool { return a.classes[class] != unknown }
 
 // Answer classifies examples of a set, as Evaluate does. But it leaves none out: an example of a class
-// that the network lacks gets a wrong answer. progress may be nil.
-func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, examples []Position, progress func(done, total int)) (Answers, error) {
+// that the network lacks gets a wrong answer. Of o it reads Only, HeldOut and Progress.
+func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Answers, error) {
 	m := set.Manifest
 	if err := cmp.Or(t.converts(m), t.Suits(m)); err != nil {
 		return Answers{}, failure.Usage(err)
@@ -57,9 +57,10 @@ func (t *Trained) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set,
 	unchanged := labelling{labels: sameLabels(table), read: make([]int, table.Len())}
 	var scores []float32
 	pass, classes := t.inference(t.Net, pool), t.Net.Classes()
-	err = t.blocks(ctx, pool, selection{set: set}.of(examples), unchanged, EvalOptions{Progress: progress}, func(b block) error {
+	examples := selection{set: set}.of(o.Only)
+	err = t.blocks(ctx, pool, examples, unchanged, o, func(b block) error {
 		scores = floats.Grown(scores, len(b.labels)*classes)
-		pass.Scores(b.images, scores)
+		b.score(pass, examples, o.HeldOut, scores)
 		for k, label := range b.labels {
 			predicted, truth := t.Decoder().Decode(scores[k*classes:][:classes]).Classes, a.translated(m.ClassesOf(int(label)))
 			a.List = append(a.List, Answer{label, predicted, slices.Equal(predicted, truth)})

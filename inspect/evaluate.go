@@ -77,6 +77,8 @@ type EvalOptions struct {
 	// Given, if not nil, has the scores of the first examples of the validation or the test split, or for
 	// any other Split of the training examples. Only those are evaluated, and the network computes nothing.
 	Given [][]float32
+	// HeldOut has scores that replace the network's own for some examples, because it has trained on them.
+	HeldOut map[Position][]float32
 
 	choose bool // take the thresholds that are best for these examples, instead of the network's
 }
@@ -171,7 +173,7 @@ func (t *Trained) examine(ctx context.Context, pool *kernels.Pool, net *nn.Net, 
 	}
 	return t.blocks(ctx, pool, count.examples, count.labelling, o, func(b block) error {
 		scores = floats.Grown(scores, len(b.labels)*classes)
-		pass.Scores(b.images, scores)
+		b.score(pass, count.examples, o.HeldOut, scores)
 		if ownPass != nil {
 			ownScores = floats.Grown(ownScores, len(scores))
 			ownPass.Scores(b.images, ownScores)

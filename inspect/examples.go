@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"convoy/data/core"
 	"convoy/data/prepare"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/nn"
 )
 
 // All selects the training, validation and test examples of a set together.
@@ -132,6 +134,17 @@ type block struct {
 	indices []int   // in their selection
 	labels  []int32 // the network's
 	images  []float32
+}
+
+// score writes the scores of a block of s. It takes those that heldOut has.
+func (b block) score(pass *nn.Run, s selection, heldOut map[Position][]float32, scores []float32) {
+	if slices.ContainsFunc(b.indices, func(i int) bool { return heldOut[s.position(i)] == nil }) {
+		pass.Scores(b.images, scores)
+	}
+	classes := len(scores) / len(b.indices)
+	for k, i := range b.indices {
+		copy(scores[k*classes:][:classes], heldOut[s.position(i)])
+	}
 }
 
 // blocks calls use for each block of a selection. Of o it reads AtOnce and Progress.

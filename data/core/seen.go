@@ -133,6 +133,35 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 	return &after, nil
 }
 
+// AmongTrained returns, for each example of a split of s, its index among the training examples of an earlier
+// set, or -1. It recognises images as After does. p may be nil.
+func AmongTrained(ctx context.Context, s *Set, name string, earlier *Set, p Progress) ([]int, error) {
+	s, earlier = Labelled(s), Labelled(earlier)
+	present, err := s.named(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	before, err := earlier.named(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	equal, matches := present.Equal(), map[int32][]int{}
+	err = similar.Recognise(ctx, before, present, func(was, is int, sure bool) {
+		if sure && was < earlier.Manifest.Train {
+			matches[equal[is]] = append(matches[equal[is]], was)
+		}
+	})
+	indices, start := slices.Repeat([]int{-1}, s.Manifest.Len(name)), s.Manifest.counts().Start(name)
+	for i := range indices {
+		for _, was := range matches[equal[start+i]] { // among equal images, the name decides
+			if indices[i] < 0 || before.Names[was] == present.Names[start+i] {
+				indices[i] = was
+			}
+		}
+	}
+	return indices, err
+}
+
 func (s *Set) countTrained() {
 	count := func(name string, role split.Role) int {
 		return len(slices.DeleteFunc(slices.Clone(s.roles[name]), func(r split.Role) bool { return r != role }))

@@ -31,6 +31,9 @@ func (o Opener) LikeBoth(ctx context.Context, older, newer runs.Run) Opener {
 	return o
 }
 
+// Folder returns the folder of the data set of the run that o is Like, or "".
+func (o Opener) Folder() string { return o.earlier.data.Dir }
+
 // ForBoth opens a data set once for each of two networks, which were trained by these recipes. Each result has
 // the images in the form of its network, but both have the same examples in the same order. Unlike
 // ForRecipe it never repeats a job's splits: if the set has no test examples, all are test examples.

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/test/skip"
 )
 
@@ -72,6 +75,46 @@ func TestCompareAfterANewClass(t *testing.T) {
 	says(t, 2, "model compare old new", "name the images with --data")
 }
 
+// Four red photos lie among the green ones. After the first run they move, one photo goes and two arrive.
+func TestCompareByHeldOutAnswers(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	addPhotos(t, "set", 0, 30, 1, "red", "green")
+	for i := range 4 {
+		must(t, os.Rename(fmt.Sprintf("set/red/%d.png", i), fmt.Sprintf("set/green/wrong%d.png", i)))
+	}
+	trainQuickly(t, "--data set --folds 2 --out old")
+	trainQuickly(t, "--data set --out split")
+	pooled := evaluation(t, "old")
+	if j := comparison(t, "old old"); j.Examples != 60 || j.Old.Correct != pooled.Correct || pooled.Correct != 56 || j.Old.ByFolds != 60 || len(j.Cautions) > 0 {
+		t.Errorf("with itself: %+v", j)
+	}
+	if j := comparison(t, "split old"); j.Examples != 6 || j.Old.Correct != evaluation(t, "split").Correct || j.Old.Folds != 0 || j.New.ByFolds != 6 {
+		t.Errorf("with a test split: %+v", j)
+	}
+
+	for i := range 4 {
+		must(t, os.Rename(fmt.Sprintf("set/green/wrong%d.png", i), fmt.Sprintf("set/red/moved%d.png", i)))
+	}
+	must(t, os.Remove("set/green/7.png"))
+	addPhotos(t, "set", 30, 31, 1, "red", "green")
+	trainQuickly(t, "--data set --folds 3 --out new")
+	for _, line := range []string{"old new", "old/calibrated.safetensors new --data set --picture changes.png"} {
+		j := comparison(t, line)
+		kinds := lists.Map(j.Cautions, func(c runs.Caution) string { return c.Kind })
+		if j.Examples != 61 || j.Old.Correct != 61 || j.New.Correct != evaluation(t, "new").Correct || j.Old.ByFolds != 59 || j.New.ByFolds != 61 ||
+			!slices.Equal(kinds, []string{"changed_labels", "removed_images", "unequal_folds"}) || !strings.Contains(j.Cautions[0].Text, "old model: Since its run, 4 labels changed, and 4 of") {
+			t.Errorf("%s: %+v", line, j)
+		}
+	}
+	addPhotos(t, "set", 31, 32, 1, "red", "green")
+	if j := comparison(t, "old new --data set"); j.Examples != 2 || j.New.Folds != 0 {
+		t.Errorf("with images that neither has seen: %+v", j)
+	}
+	must(t, os.Remove("new/"+rundir.HeldOut))
+	says(t, 2, "model compare old new", rundir.HeldOut)
+}
+
 func TestCompareRespectsGroups(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
@@ -80,7 +123,7 @@ func TestCompareRespectsGroups(t *testing.T) {
 	trainQuickly(t, "--data set --folds 2 --out old"+pattern)
 	addPhotos(t, "set", 0, 24, 4, "blue")
 	trainQuickly(t, "--data set --folds 2 --out new")
-	says(t, 2, "model compare old new --data set", "no image is left", "72 trained or validated a model", "Add labelled images")
+	says(t, 0, "model compare old new --data set", "old: held out by 2 folds, and 24 by its final model", "18, by `--group-pattern", "new model: Training examples share a group")
 
 	addPhotos(t, "fresh", 100, 116, 4, "red", "green", "blue")
 	glowing(t, "fresh/red/red0_9.png", 1, 16, 999) // of a patient in the training set

@@ -19,8 +19,10 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/job/card"
 	"convoy/kernels"
 	"convoy/train/source"
 	"convoy/weights/hub"
@@ -37,7 +39,7 @@ type compareFlags struct {
 func compareCommand() *cobra.Command {
 	var f compareFlags
 	c := &cobra.Command{
-		Use:   "compare OLD NEW --data FOLDER",
+		Use:   "compare OLD NEW",
 		Short: "Test whether a new model is better than an old one",
 		Long: `Scores two networks on the same images, and shows which ones the new network has
 gained and lost. An image of a class that a network lacks counts as its mistake.
@@ -48,6 +50,9 @@ trained or validated either network are left out, with the rest of their groups.
 So --data may be the training folder after it has grown. Its files are read with
 the flags for labels of NEW's run, where those fit.
 
+A run with --folds answers for its own images by the fold that held each out. That
+applies without --data, which then means NEW's folder, and if no other image is left.
+
 An exact paired test says whether chance explains the difference: McNemar's, or
 for groups such as patients a permutation test of whole groups. The verdict is
 better, worse or unclear, at the 5 % level. It does not change the exit code.
@@ -57,6 +62,7 @@ absolute errors, and the images whose error changed most are shown.` + networkHe
 --model, --weights-key, --set and --class-names apply to the pretrained weights,
 and --best to runs and jobs.`,
 		Example: `  coordinator model compare runs/pets-1 runs/pets-2 --data pets
+  coordinator model compare runs/folds runs/folds-corrected
   coordinator model compare served.onnx runs/pets-2 --data new-photos --picture changes.png
   coordinator model compare runs/skin-1 runs/skin-2 --data scans --group-column patient -o json`,
 		Args: cli.Arguments(2, 2, "two, the old and the new model, each "+aNetwork),
@@ -81,6 +87,7 @@ type contender struct {
 	network *inspect.Trained
 	subject // its set has the images in the network's form
 	answers inspect.Answers
+	folds   *foldAnswers // nil unless they answer for the images that have trained the network
 }
 
 // compared is the result of `model compare`, and the comparisonReport of models that predict classes.
@@ -96,9 +103,6 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 	if err != nil {
 		return err
 	}
-	if from.Name == "" && from.Dir == "" {
-		return failure.Usagef("name the images with --data: a folder of new photos, or the training folder after it has grown")
-	}
 	album, err := outfile.ClaimPicture(c, f.picture, outfile.OnlyPNG, names[0], names[1], from.Name, from.Dir)
 	if err != nil {
 		return err
@@ -108,7 +112,13 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 			if err := comparableKinds(older, newer); err != nil {
 				return err
 			}
-			sets, err := inputs.Opener(c, nil).LikeBoth(c.Context(), older.run, newer.run).WithTargets(newer.network.TargetNames()).ForBoth(c.Context(), from, [2]job.Recipe{older.network.Recipe, newer.network.Recipe})
+			opener := inputs.Opener(c, nil).LikeBoth(c.Context(), older.run, newer.run)
+			if !f.namesData() {
+				if from.Dir = opener.Folder(); from.Dir == "" || !older.network.Recipe.CrossValidates() && !newer.network.Recipe.CrossValidates() {
+					return failure.Usagef("name the images with --data: a folder of new photos, or the training folder after it has grown")
+				}
+			}
+			sets, err := opener.WithTargets(newer.network.TargetNames()).ForBoth(c.Context(), from, [2]job.Recipe{older.network.Recipe, newer.network.Recipe})
 			if err != nil {
 				return err
 			}
@@ -128,6 +138,8 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 		})
 	})
 }
+
+func (f *compareFlags) namesData() bool { return f.data.Name != "" || f.data.Dir != "" }
 
 // withContender opens one of the two networks. A flag that suits only the other one is not applied to it.
 func (f *compareFlags) withContender(c *cobra.Command, names []string, which int, do func(*contender) error) error {
@@ -164,7 +176,7 @@ func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (repor
 	for _, n := range ofNew {
 		note(c, text.If(!slices.Contains(ofOld, n), "new model: ")+n.String())
 	}
-	if r.images, err = chooseImages(c, older, newer); err != nil {
+	if r.images, err = chooseImages(c, older, newer, !f.namesData()); err != nil {
 		return nil, err
 	}
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
@@ -204,8 +216,11 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 	if err != nil {
 		return err
 	}
+	if m.folds != nil && m.network.Kind().Has(target.Thresholds) && m.network.ChosenOn().Split == card.Folds { // as in the pooled figures
+		m.network.SetChosenThresholds(nil, card.Examples{})
+	}
 	meter := m.meter(c)
-	m.answers, err = m.network.Answer(c.Context(), pool, m.set, images, meter.Count)
+	m.answers, err = m.network.Answer(c.Context(), pool, m.set, inspect.EvalOptions{Only: images, HeldOut: m.folds.scores(), Progress: meter.Count})
 	meter.Close()
 	for _, n := range append(m.answers.Notes.Lines(), thresholds.String(), text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
 		if n != "" {

@@ -30,7 +30,7 @@ func (r compared) qualify(c *cobra.Command) (cautions []runs.Caution) {
 		}
 		cautions = append(cautions, caution)
 	}
-	return runs.GravestFirst(cautions)
+	return runs.GravestFirst(append(cautions, runs.Warned(r.unequalFolds())...))
 }
 
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
@@ -41,10 +41,13 @@ func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
 		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
 		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.set), Foreign: true, Published: t.IsPublished(),
 		Unlike:  t.Unlike(m.set),
-		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected},
+		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
 	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
 	if slices.ContainsFunc(r.images.positions, func(p inspect.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
 		cautions = append(cautions, m.cautions(c, func(c runs.Caution) bool { return c.Chose(m.best) })...)
+	}
+	if m.folds != nil {
+		cautions = append(cautions, r.foldCautions(c, m)...)
 	}
 	return append(cautions, runs.ThresholdCautions(t, m.set.Manifest, r.images.split)...)
 }

@@ -30,7 +30,8 @@ type comparedImages struct {
 }
 
 // chooseImages leaves out the images that either network has seen. It tells the networks' sets which those are.
-func chooseImages(c *cobra.Command, older, newer *contender) (images comparedImages, err error) {
+// With byFolds, or if no image is left, the folds of a cross-validation answer for the images that it has seen.
+func chooseImages(c *cobra.Command, older, newer *contender, byFolds bool) (images comparedImages, err error) {
 	for _, m := range []*contender{older, newer} {
 		m.set = core.Labelled(m.set)
 		if m.run != nil {
@@ -40,16 +41,18 @@ func chooseImages(c *cobra.Command, older, newer *contender) (images comparedIma
 		}
 	}
 	set := newer.set
-	images = comparedImages{split: core.SampleSplit(set.Manifest), classNames: set.Manifest.NamesOfClasses()}
-	if images.files, err = set.Files(images.split); err != nil {
+	groups, err := core.GroupsOf(set)
+	if err != nil {
 		return images, err
 	}
-	if images.groups, err = core.GroupsOf(set); err != nil {
+	cli.Tell(c, groups.Notes...)
+	if images, err = usableImages(core.SampleSplit(set.Manifest), groups, older, newer); err != nil {
 		return images, err
 	}
-	cli.Tell(c, images.groups.Notes...)
-	if err := images.choose(older, newer); err != nil {
-		return images, err
+	if byFolds || len(images.positions) == 0 {
+		if images, err = withFoldAnswers(c, images, older, newer); err != nil {
+			return images, err
+		}
 	}
 	if len(images.positions) == 0 {
 		return images, failure.Usagef("no image is left to compare the models on: of %s, %s. Add labelled images that neither model has seen%s, or name a folder of them with --data",
@@ -60,25 +63,39 @@ func chooseImages(c *cobra.Command, older, newer *contender) (images comparedIma
 	return images, err
 }
 
-// choose sets the positions, and counts the other images.
-func (images *comparedImages) choose(older, newer *contender) error {
-	m, groups := newer.set.Manifest, images.groups
-	seen := func(split string, i int) bool { return older.hasSeen(split, i) || newer.hasSeen(split, i) }
-	seenGroups, err := trainedGroups(newer.set, groups, seen, []string{data.Train, data.Val}, older.network, newer.network)
-	for i := range m.Len(images.split) {
-		switch related := seenGroups[groups.Of(images.split, i)]; {
-		case seen(images.split, i):
+// usableImages returns the images of a split for which both contenders have a fair answer, and counts the others.
+func usableImages(split string, groups core.Groups, older, newer *contender) (images comparedImages, err error) {
+	set, both := newer.set, []*contender{older, newer}
+	images = comparedImages{split: split, groups: groups, classNames: set.Manifest.NamesOfClasses()}
+	if images.files, err = set.Files(split); err != nil {
+		return images, err
+	}
+	seenGroups := map[*contender]map[int]bool{}
+	for _, m := range both {
+		if seenGroups[m], err = trainedGroups(set, groups, m.hasSeen, []string{data.Train, data.Val}, m.network); err != nil {
+			return images, err
+		}
+	}
+	for i := range set.Manifest.Len(split) {
+		at, seen, related := inspect.Position{Split: split, Index: i}, false, false
+		for _, m := range both {
+			if m.folds.scores()[at] == nil {
+				seen, related = seen || m.hasSeen(split, i), related || seenGroups[m][groups.Of(split, i)]
+			}
+		}
+		switch {
+		case seen:
 			images.trained++
 		case related && !groups.Suspected:
 			images.related++
 		default:
-			images.positions = append(images.positions, inspect.Position{Split: images.split, Index: i})
+			images.positions = append(images.positions, at)
 			if related {
 				images.suspected++
 			}
 		}
 	}
-	return err
+	return images, nil
 }
 
 // hasSeen reports whether an image has trained the network. Validation images count too, because they
@@ -89,7 +106,7 @@ func (m *contender) hasSeen(split string, i int) bool {
 
 // source names all images of the split.
 func (images comparedImages) source(m data.Manifest) string {
-	return text.NumberOf(m.Len(images.split), text.If(m.Train > 0 && m.Test > 0, "test ")+"image") + " in " + m.Name
+	return text.NumberOf(m.Len(images.split), text.If(m.Train > 0 && m.Test > 0, map[string]string{data.Train: "training ", data.Test: "test "}[images.split])+"image") + " in " + m.Name
 }
 
 // leftOut says why images were left out, "" if none was.

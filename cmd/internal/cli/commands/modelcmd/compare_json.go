@@ -45,6 +45,9 @@ type contenderJSON struct {
 	Correct  int      `json:"correct"`
 	Accuracy float64  `json:"test_accuracy"`
 	Unknown  []string `json:"unknown_classes,omitempty"`
+	// These are for a comparison by held-out answers.
+	Folds   int `json:"folds,omitempty"`
+	ByFolds int `json:"fold_answers,omitempty"`
 	// These are for regression.
 	Metrics runs.Metrics `json:"test_metrics,omitempty"`
 	runs.TestErrorsJSON
@@ -102,7 +105,11 @@ func (r compared) json() ModelComparisonJSON {
 
 func (r compared) contenderJSON(m *contender, correct int) contenderJSON {
 	t := m.network
-	return contenderJSON{Model: t.Recipe.Model, File: t.File, Step: t.Step, Digest: t.Digest.String(), Correct: correct, Accuracy: math.NaN(), Unknown: r.unknownTo(m)}
+	j := contenderJSON{Model: t.Recipe.Model, File: t.File, Step: t.Step, Digest: t.Digest.String(), Correct: correct, Accuracy: math.NaN(), Unknown: r.unknownTo(m)}
+	if m.folds != nil {
+		j.Folds, j.ByFolds = m.folds.Folds, r.answeredByFolds(m)
+	}
+	return j
 }
 
 func (r compared) share(examples int) float64 { return float64(examples) / float64(r.Examples) }

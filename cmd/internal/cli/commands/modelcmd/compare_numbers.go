@@ -41,7 +41,7 @@ func compareNumbers(c *cobra.Command, pool *kernels.Pool, common *compared) (com
 	var evaluations []inspect.Evaluation
 	for _, m := range r.both() {
 		meter := m.meter(c)
-		e, err := m.network.Evaluate(c.Context(), pool, m.set, inspect.EvalOptions{Split: r.images.split, Only: r.images.positions, Progress: meter.Count})
+		e, err := m.network.Evaluate(c.Context(), pool, m.set, inspect.EvalOptions{Split: r.images.split, Only: r.images.positions, HeldOut: m.folds.scores(), Progress: meter.Count})
 		meter.Close()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", platform.Quote(m.name), err)

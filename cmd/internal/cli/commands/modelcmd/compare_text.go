@@ -46,6 +46,7 @@ func (r compared) figureRows(score func(*contender) string, difference, changes 
 	}
 	add("left out", r.images.leftOut())
 	add("groups", r.groups())
+	add("answers", r.answeredBy())
 	add("old", score(r.older)+": "+r.older.name)
 	add("new", score(r.newer)+": "+r.newer.name)
 	add("difference", difference)

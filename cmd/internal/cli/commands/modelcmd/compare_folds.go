@@ -1,0 +1,192 @@
+package modelcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"convoy/client/runs"
+	"convoy/data"
+	"convoy/data/core"
+	"convoy/inspect"
+	"convoy/inspect/folds"
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/system/failure"
+	"convoy/internal/target"
+	"convoy/internal/text"
+	"convoy/job/card"
+)
+
+// The final model of a cross-validation has trained on all its images. But each was held out of one fold, whose
+// answer is fair. Such answers are paired by the image, and scored by the labels that the folder has today.
+
+// foldAnswers are the held-out predictions of a run, by their images' places in the compared set.
+type foldAnswers struct {
+	*folds.HeldOut
+	own      data.Manifest // of the run
+	examples map[inspect.Position]folds.Example
+	logits   map[inspect.Position][]float32
+}
+
+// scores returns nil for nil.
+func (a *foldAnswers) scores() map[inspect.Position][]float32 {
+	if a == nil {
+		return nil
+	}
+	return a.logits
+}
+
+// withFoldAnswers returns the images that can be compared with the answers of folds. If that adds none, it
+// returns unseen.
+func withFoldAnswers(c *cobra.Command, unseen comparedImages, older, newer *contender) (images comparedImages, err error) {
+	split := data.Train
+	if newer.set.Manifest.Train == 0 { // a set without splits is read as one test split
+		split = data.Test
+	}
+	for _, m := range []*contender{older, newer} {
+		if m.folds, err = m.readFolds(c, split); err != nil {
+			return images, err
+		}
+	}
+	if older.folds != nil || newer.folds != nil {
+		if images, err = usableImages(split, unseen.groups, older, newer); err != nil || len(images.positions) > len(unseen.positions) {
+			return images, err
+		}
+	}
+	older.folds, newer.folds = nil, nil
+	return unseen, nil
+}
+
+// readFolds returns nil unless the contender is the final model of a cross-validation on images of the split.
+func (m *contender) readFolds(c *cobra.Command, split string) (*foldAnswers, error) {
+	run := runAround(m.network, m.run)
+	if (subject{run: run}).status(c) == nil {
+		return nil, nil
+	}
+	h, err := runs.HeldOutOf(c.Context(), run, m.network)
+	if h == nil || err != nil {
+		return nil, err
+	}
+	own, err := runs.SetOf(c.Context(), run.Reader(), m.network.Recipe.Data)
+	if err != nil {
+		return nil, fmt.Errorf("the images of %s, by which its held-out answers are paired: %w", m.name, err)
+	}
+	if len(h.Examples) != own.Manifest.Labelled() || len(h.Classes) != own.Manifest.Classes {
+		return nil, failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.name, own.Manifest.Labelled())
+	}
+	indices, err := core.AmongTrained(c.Context(), m.set, split, own, nil)
+	if err != nil {
+		return nil, err
+	}
+	a := &foldAnswers{h, own.Manifest, map[inspect.Position]folds.Example{}, map[inspect.Position][]float32{}}
+	for i, was := range indices {
+		if at := (inspect.Position{Split: split, Index: i}); was >= 0 {
+			a.examples[at], a.logits[at] = h.Examples[was], h.Examples[was].Logits
+		}
+	}
+	if len(a.examples) == 0 {
+		return nil, nil
+	}
+	m.run = run
+	return a, nil
+}
+
+// answeredByFolds counts the compared images for which a contender's folds have answered.
+func (r compared) answeredByFolds(m *contender) int {
+	return len(lists.Where(r.images.positions, func(p inspect.Position) bool { return m.folds.scores()[p] != nil }))
+}
+
+// answeredBy says which answers are those of folds, "" if none are.
+func (r compared) answeredBy() string {
+	var parts []string
+	for _, m := range r.both() {
+		if n := r.answeredByFolds(m); n > 0 {
+			parts = append(parts, fmt.Sprintf("%s: held out by %d folds", m.role, m.folds.Folds)+text.If(n < r.Examples, fmt.Sprintf(", and %d by its final model", r.Examples-n)))
+		}
+	}
+	if parts == nil {
+		return ""
+	}
+	return strings.Join(parts, "; ") + "; scored by today's labels"
+}
+
+// acrossFolds counts the compared images whose named group the contender's folds have divided.
+func (r compared) acrossFolds(m *contender) (n int) {
+	groups := r.images.groups
+	if m.folds == nil || groups.Suspected { // the run has its own caution about those
+		return 0
+	}
+	in := map[int]uint32{} // a bit for each fold of a group
+	for p, e := range m.folds.examples {
+		in[groups.Of(p.Split, p.Index)] |= 1 << uint(e.Fold)
+	}
+	for _, p := range r.images.positions {
+		if bits := in[groups.Of(p.Split, p.Index)]; bits&(bits-1) != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// foldCautions returns the cautions about a contender's held-out answers.
+func (r compared) foldCautions(c *cobra.Command, m *contender) []runs.Caution {
+	leaks := m.cautions(c, func(caution runs.Caution) bool { return caution.IsLeak() && caution.FoldCopies > 0 })
+	return slices.Concat(leaks, runs.ThresholdCautions(m.network, m.folds.own, card.Folds), runs.Warned(r.changedSince(c, m)))
+}
+
+// changedSince cautions if the folder's labels or images differ from those of a contender's run. A user who has
+// followed its suspects has turned its mistakes into right answers, or has removed them.
+func (r compared) changedSince(c *cobra.Command, m *contender) (cautions notice.List) {
+	const name, remedy = "changed_labels", "Only new images, labelled without its answers, give a fair comparison."
+	labels, err := m.set.Labels(c.Context(), r.images.split)
+	table, errTable := core.TargetsOf(c.Context(), m.set)
+	if err != nil || errTable != nil { // the comparison has read both
+		return nil
+	}
+	var changed, agreeing int
+	for i, p := range r.images.positions {
+		if e, held := m.folds.examples[p]; held && !r.sameTarget(m.folds.Classes, e, table.Value(int(labels[p.Index]))) {
+			changed++
+			if i < len(m.answers.List) && m.answers.List[i].Right {
+				agreeing++
+			}
+		}
+	}
+	favours := "If you chose them by its answers, the comparison favours it."
+	switch {
+	case agreeing > 0:
+		cautions.Add(notice.Cautionf(name, "Since its run, %s changed, and %d of them to its own held-out answer. %s", text.NumberOf(changed, "label"), agreeing, favours).Advise(remedy))
+	case changed > 0 && !m.network.Kind().Has(target.Classes):
+		cautions.Add(notice.Cautionf(name, "Since its run, the targets of %s changed. %s", text.NumberOf(changed, "image"), favours).Advise(remedy))
+	}
+	if gone := len(m.folds.Examples) - len(m.folds.examples); gone > 0 {
+		cautions.Add(notice.Cautionf("removed_images", "The comparison lacks %s of its run. %s", text.NumberOf(gone, "image"), favours).Advise(remedy))
+	}
+	return cautions
+}
+
+// sameTarget reports whether an example of a run with these classes or targets has the value that it has today.
+func (r compared) sameTarget(names []string, then folds.Example, now target.Value) bool {
+	for k, value := range then.Values {
+		if i := slices.Index(r.images.classNames, names[k]); i >= 0 && now.Numbers[i] != value {
+			return false
+		}
+	}
+	sorted := func(classes []int32, names []string) []string {
+		return slices.Sorted(slices.Values(lists.Map(classes, func(class int32) string { return names[class] })))
+	}
+	return slices.Equal(sorted(then.Labels, names), sorted(now.Classes, r.images.classNames))
+}
+
+// unequalFolds cautions if the folds of one run have trained on more images than those of the other.
+func (r compared) unequalFolds() notice.List {
+	a, b := r.older.folds, r.newer.folds
+	if a == nil || b == nil || a.Folds == b.Folds {
+		return nil
+	}
+	return notice.List{notice.Cautionf("unequal_folds", "The old run has %d folds and the new one %d. More folds train on more images, which favours their run.", a.Folds, b.Folds).
+		Advise("Give both the same --folds.")}
+}
