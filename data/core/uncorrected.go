@@ -82,7 +82,7 @@ func (s *Set) dividedUncorrected(ctx context.Context, o Options) (*Set, error) {
 		return nil, err
 	}
 	plain := *s
-	plain.uncorrected = nil
+	plain.uncorrected, before.extends = nil, s.extends
 	divided, err := before.Divided(ctx, o)
 	if err != nil { // then there is no run to compare with
 		return plain.Divided(ctx, o)

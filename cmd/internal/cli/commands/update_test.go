@@ -98,6 +98,12 @@ func TestAnUpdateContinuesTheProject(t *testing.T) {
 		t.Errorf("a new class: %+v", third)
 	}
 
+	must(t, os.WriteFile("set/convoy-corrections.csv", []byte("file,label\nred/1.png,green\n"+second.test[0]+",blue\n"), 0o666))
+	if r := train("corrected", update+"second"); !slices.Equal(slices.Sorted(slices.Values(r.test)), slices.Sorted(slices.Values(third.test))) ||
+		train("corrected-again", "--job corrected/job.yaml").digest != r.digest {
+		t.Errorf("with corrections: %+v", r)
+	}
+
 	for i := range 10 {
 		glowing(t, fmt.Sprintf("other/%c/%d.png", 'a'+i%2, i), 3+3*(i%2), 16, uint64(500+i))
 	}
