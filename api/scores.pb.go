@@ -684,6 +684,7 @@ type Copies struct {
 	Cautions      []*Notice   `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
 	Classes       *ClassSizes `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"` // unset for regression, and if counting them would have read a large set
 	Files         string      `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`     // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	Account       *Account    `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"` // unset for the built-in set, and from clients of earlier releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -858,6 +859,119 @@ func (x *Copies) GetFiles() string {
 	return ""
 }
 
+func (x *Copies) GetAccount() *Account {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+// Account says what became of the images that are not a job's examples, and which examples are new.
+type Account struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LeftOut       []*LeftOut             `protobuf:"bytes,1,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // for all reasons, without texts
+	Update        *NewImages             `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"`                  // unset unless the job starts from the weights of an earlier run
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Account) Reset() {
+	*x = Account{}
+	mi := &file_scores_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Account) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Account) ProtoMessage() {}
+
+func (x *Account) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Account.ProtoReflect.Descriptor instead.
+func (*Account) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Account) GetLeftOut() []*LeftOut {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *Account) GetUpdate() *NewImages {
+	if x != nil {
+		return x.Update
+	}
+	return nil
+}
+
+// NewImages counts the labelled examples that a job's initial weights have not seen.
+type NewImages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Images        uint32                 `protobuf:"varint,1,opt,name=images,proto3" json:"images,omitempty"`
+	Trained       uint32                 `protobuf:"varint,2,opt,name=trained,proto3" json:"trained,omitempty"` // those of them in the training split
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewImages) Reset() {
+	*x = NewImages{}
+	mi := &file_scores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewImages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewImages) ProtoMessage() {}
+
+func (x *NewImages) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewImages.ProtoReflect.Descriptor instead.
+func (*NewImages) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *NewImages) GetImages() uint32 {
+	if x != nil {
+		return x.Images
+	}
+	return 0
+}
+
+func (x *NewImages) GetTrained() uint32 {
+	if x != nil {
+		return x.Trained
+	}
+	return 0
+}
+
 // Notice is a caution without figures.
 type Notice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -871,7 +985,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +997,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +1010,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{8}
+	return file_scores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Notice) GetName() string {
@@ -942,7 +1056,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1068,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1081,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{9}
+	return file_scores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -1025,7 +1139,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1151,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1164,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{10}
+	return file_scores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -1094,7 +1208,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1220,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1233,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{11}
+	return file_scores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -1162,7 +1276,7 @@ type Groups struct {
 
 func (x *Groups) Reset() {
 	*x = Groups{}
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1288,7 @@ func (x *Groups) String() string {
 func (*Groups) ProtoMessage() {}
 
 func (x *Groups) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1301,7 @@ func (x *Groups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Groups.ProtoReflect.Descriptor instead.
 func (*Groups) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{12}
+	return file_scores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Groups) GetCount() uint32 {
@@ -1224,7 +1338,7 @@ type ClassSizes struct {
 
 func (x *ClassSizes) Reset() {
 	*x = ClassSizes{}
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1350,7 @@ func (x *ClassSizes) String() string {
 func (*ClassSizes) ProtoMessage() {}
 
 func (x *ClassSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1363,7 @@ func (x *ClassSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassSizes.ProtoReflect.Descriptor instead.
 func (*ClassSizes) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{13}
+	return file_scores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClassSizes) GetCommonest() uint32 {
@@ -1292,7 +1406,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1418,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1431,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{14}
+	return file_scores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1405,7 +1519,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xba\x06\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xe8\x06\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1433,7 +1547,14 @@ const file_scores_proto_rawDesc = "" +
 	"\bleft_out\x18\x11 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12-\n" +
 	"\bcautions\x18\x12 \x03(\v2\x11.convoy.v1.NoticeR\bcautions\x12/\n" +
 	"\aclasses\x18\x13 \x01(\v2\x15.convoy.v1.ClassSizesR\aclasses\x12\x14\n" +
-	"\x05files\x18\x1e \x01(\tR\x05files\"`\n" +
+	"\x05files\x18\x1e \x01(\tR\x05files\x12,\n" +
+	"\aaccount\x18\x1f \x01(\v2\x12.convoy.v1.AccountR\aaccount\"f\n" +
+	"\aAccount\x12-\n" +
+	"\bleft_out\x18\x01 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12,\n" +
+	"\x06update\x18\x02 \x01(\v2\x14.convoy.v1.NewImagesR\x06update\"=\n" +
+	"\tNewImages\x12\x16\n" +
+	"\x06images\x18\x01 \x01(\rR\x06images\x12\x18\n" +
+	"\atrained\x18\x02 \x01(\rR\atrained\"`\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\tR\x06weight\x12\x12\n" +
@@ -1491,7 +1612,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -1501,13 +1622,15 @@ var file_scores_proto_goTypes = []any{
 	(*EpochSummary)(nil),    // 5: convoy.v1.EpochSummary
 	(*Metric)(nil),          // 6: convoy.v1.Metric
 	(*Copies)(nil),          // 7: convoy.v1.Copies
-	(*Notice)(nil),          // 8: convoy.v1.Notice
-	(*FoldLeaks)(nil),       // 9: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 10: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 11: convoy.v1.Holdout
-	(*Groups)(nil),          // 12: convoy.v1.Groups
-	(*ClassSizes)(nil),      // 13: convoy.v1.ClassSizes
-	(*LeftOut)(nil),         // 14: convoy.v1.LeftOut
+	(*Account)(nil),         // 8: convoy.v1.Account
+	(*NewImages)(nil),       // 9: convoy.v1.NewImages
+	(*Notice)(nil),          // 10: convoy.v1.Notice
+	(*FoldLeaks)(nil),       // 11: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 12: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 13: convoy.v1.Holdout
+	(*Groups)(nil),          // 14: convoy.v1.Groups
+	(*ClassSizes)(nil),      // 15: convoy.v1.ClassSizes
+	(*LeftOut)(nil),         // 16: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
@@ -1519,19 +1642,22 @@ var file_scores_proto_depIdxs = []int32{
 	5,  // 6: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
 	5,  // 7: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
 	5,  // 8: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	9,  // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	10, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	11, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	11, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	14, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	8,  // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
-	13, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
-	12, // 16: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	11, // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	12, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	13, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	13, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	16, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	10, // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
+	15, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
+	8,  // 16: convoy.v1.Copies.account:type_name -> convoy.v1.Account
+	16, // 17: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
+	9,  // 18: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
+	14, // 19: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1545,7 +1671,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,7 +74,7 @@ func TestLeftOutImagesAreCounted(t *testing.T) {
 		},
 		"photos beside the classes": {joined(folders, numbered(t, "%d.png", 30, 39)), Options{Table: job.Table{Path: job.TableNone}}, "no_class 9 such as 30.png"},
 		"another format":            {joined(folders, map[string][]byte{"cat/x.dng": datafiles.Noise(99)}), Options{}, "unread_format 1 such as cat/x.dng"},
-		"corrections":               {joined(folders, map[string][]byte{"convoy-corrections.csv": []byte("file,label,exclude\ncat/1.png,,yes\ncat/2.png,dog,\n")}), Options{}, "excluded 1"},
+		"corrections":               {joined(folders, map[string][]byte{"convoy-corrections.csv": []byte("file,label,exclude\ncat/1.png,,yes\ncat/2.png,dog,\n")}), Options{}, "excluded 1 such as cat/1.png"},
 
 		"class folders":            {files: folders},
 		"previews and figures":     {files: joined(flat, numbered(t, "%d.png", 30, 32), numbered(t, "docs/figure%d.png", 0, 3))},

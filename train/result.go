@@ -46,6 +46,9 @@ type (
 	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, UnlabelledExamples,
 	// ValidationExamples, TestExamples and TestSource. If TargetKind is job.TargetNumbers, Classes counts the targets.
 	Data = runs.DataJSON
+	// Account is a Summary's Images. It counts those that were Found, Trained, HeldOut and LeftOut, the last
+	// also by their reason, and for an update the New ones.
+	Account = runs.Account
 	// Target has the Name of a numeric target, its MAE, RMSE and R2, and the ConstantMAE and ConstantRMSE of
 	// the best constant guess.
 	Target = runs.TargetJSON
@@ -64,7 +67,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		return nil, err
 	}
 	res := Summary{
-		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about,
+		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about, Images: runs.AccountOf(s),
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
 		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(),
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),

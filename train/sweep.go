@@ -180,7 +180,7 @@ func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep)
 		}
 	}
 	defer opened.Close()
-	if err := errors.Join(keepOrigins(s.Dir, opened.Jobs...), s.placeSets(ctx, c, opened.Jobs...), s.keepNotices()); err != nil {
+	if err := errors.Join(keepOrigins(s.Dir, opened.Jobs...), s.placeSets(ctx, c, opened.Jobs...), s.keepNotices(), keepTrialImages(ctx, s.Dir, opened.Jobs)); err != nil {
 		return nil, err
 	}
 	return c.SubmitSweep(ctx, opened.Submission(s.plan.RequestID, ""))

@@ -48,8 +48,12 @@ func (s *sweepRun) writeResults(result *SweepResult, trials []endedTrial) error 
 	r := result.Record
 	for i, t := range trials {
 		err := t.write(rundir.Job(s.Dir, t.status.GetJob()))
+		if err == nil && t.result != nil {
+			err = linkImages(waitingImages(s.Dir, i+1), filepath.Join(t.dir, rundir.Images))
+		}
 		if err == nil && i+1 == int(r.GetWinner()) {
 			err = errors.Join(
+				linkImages(waitingImages(s.Dir, i+1), filepath.Join(s.Dir, rundir.Images)),
 				linkFile(filepath.Join(t.dir, rundir.Model), filepath.Join(s.Dir, rundir.Model)),
 				runs.WriteRecord(s.Dir, []byte(t.status.GetJobFile())))
 		}

@@ -118,7 +118,7 @@ func (e Evaluated) earlierModel() string {
 	return "the teacher or the initial weights"
 }
 
-// leftOutImages cautions if images of the set's folder are not among its examples.
+// leftOutImages cautions if the set's account has left-out images whose reason is not intended.
 func (e Evaluated) leftOutImages() []Caution {
 	c, reasons := Caution{LeftOutBy: map[string]int{}}, []string(nil)
 	for _, l := range e.Set.Counts.GetLeftOut() { // a client has sent the texts
@@ -131,7 +131,11 @@ func (e Evaluated) leftOutImages() []Caution {
 	if reasons == nil {
 		return nil
 	}
-	return []Caution{c.saying(notice.Cautionf(LeftOutImages, "The data set leaves out %s.", strings.Join(reasons, ". It also leaves out ")))}
+	n := notice.Cautionf(LeftOutImages, "The data set leaves out %s.", strings.Join(reasons, ". It also leaves out "))
+	if slices.ContainsFunc(e.Set.Counts.GetLeftOut(), func(l *api.LeftOut) bool { return core.IsMisplaced(l.Reason) }) {
+		n.Weight = notice.Grave
+	}
+	return []Caution{c.saying(n)}
 }
 
 // partlyRead cautions if examples lack parts of their files.

@@ -66,6 +66,7 @@ type Result struct {
 	Job   string `json:"job"`
 	Model string `json:"model"`
 	DataJSON
+	Images          *Account          `json:"images,omitempty"` // nil for the runs of earlier releases
 	Recipe          json.RawMessage   `json:"recipe"`
 	RecipeHash      string            `json:"recipe_hash"`
 	Workers         int               `json:"workers" common:"worker_count"`

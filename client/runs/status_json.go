@@ -15,6 +15,7 @@ type StatusJSON struct {
 	Name  string `json:"name"`
 	Model string `json:"model,omitempty"`
 	DataJSON
+	Images             *Account        `json:"images,omitempty"`
 	Phase              string          `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
 	Reason             string          `json:"reason,omitempty"`
 	Recipe             json.RawMessage `json:"recipe,omitempty"`
@@ -71,7 +72,7 @@ type StatusJSON struct {
 // StatusOf converts a job's status.
 func StatusOf(s *api.JobStatus) StatusJSON {
 	j := StatusJSON{
-		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf(s), Phase: s.GetPhase().Name(), Reason: s.GetReason(),
+		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf(s), Images: AccountOf(s), Phase: s.GetPhase().Name(), Reason: s.GetReason(),
 		RecipeHash: s.GetRecipeHash(),
 		Step:       s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),

@@ -53,7 +53,6 @@ func Corrected(ctx context.Context, s *Set, dir string, o Options) (_ *Set, err 
 	if err != nil {
 		return nil, err
 	}
-	grouped.LeftOut = slices.Concat(grouped.LeftOut, dataset.LeftOutExcluded(r.Corrected))
 	corrected, err := grouped.relabelled(ctx, correction{r.Corrected, r.Classes, r.Classes}, o.Progress)
 	if err != nil {
 		return nil, err

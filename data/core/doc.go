@@ -13,6 +13,7 @@
 //   - import.go writes the manifest and the shards, and warnings.go keeps the warnings about the
 //     set's files with them. Large image files go into packs instead (packs.go).
 //   - notices.go keeps what the user is told about a set.
+//   - account.go says what became of each image that was found, and image_list.go lists them.
 //   - uncorrected.go divides a set as it is without its corrections, and corrected.go applies those.
 //     amended.go applies later ones to a run's own set.
 //   - order.go says which examples a step has. If the set does not fit into memory, lazy.go loads

@@ -21,7 +21,8 @@ type Examination struct {
 	Findings         []Finding // the serious ones first
 	Notes            []string  // see Set
 	Overview         Overview
-	Target           string // as in Manifest
+	Target           string         // as in Manifest
+	LeftOut          map[string]int // counts the images that are not examples, by the reason
 }
 
 // Finding is one kind of fault, with all its cases.
@@ -100,6 +101,7 @@ func ExamineStored(ctx context.Context, name string, stored *Set, o Options) (Ex
 // imported. Otherwise the examples from image files are prints.
 func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o Options) (found Examination, err error) {
 	defer func() { err = errors.Join(err, files.Close()) }()
+	files.Reconcile()
 	m, n := describe(files), files.Counts()
 	m.measure(toMeasure(files))
 	names := m.NamesOfClasses()
@@ -130,7 +132,7 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	}
 	return Examination{n.Train, n.Val, n.Test, m.Classes, lists.Map(findings, func(f check.Finding) Finding {
 		return Finding{f.Kind, f.Serious, f.Summary, f.Remedy, lists.Map(f.Cases, func(c check.Case) Case { return Case{c.Detail, lists.Map(c.Images, locate)} })}
-	}), told.Notes, overviewOf(m, files), m.Target}, nil
+	}), told.Notes, overviewOf(m, files), m.Target, countLeftOut(files.LeftOut)}, nil
 }
 
 // examineGroups returns a set's groupings, and looks for groups in several splits. It takes the

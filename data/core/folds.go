@@ -167,6 +167,7 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	}
 	files.Fit, files.Notes, files.Warnings, files.Close = "", nil, nil, func() error { return nil }
 	unlabelled := split.Beyond(files.Train, s.Manifest.Labelled())
+	files.Found = nil // a fold's job accounts only for the images that it gets
 	sets := make([]*Set, s.Manifest.Folds)
 	for fold := range sets {
 		m, d := s.Manifest, split.Divider{Files: files, Groupings: s.groupings}

@@ -54,12 +54,15 @@ type Destination interface {
 
 func storedName(kind string, sum digest.Sum) string { return path.Join(kind, sum.String()) }
 
+// besideContent lists the files of an imported set that are not part of its content.
+var besideContent = []string{groupsFile, warningsFile, leftOutFile, leftOutNamesFile, codingFile}
+
 // IsBeforeManifest reports whether an import writes a file of this name before its manifest.
 func IsBeforeManifest(name string) bool {
 	kind, sum, _ := strings.Cut(name, "/")
 	_, err := digest.Parse(sum)
 	byDigest := err == nil && slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Names}, kind)
-	return byDigest || name == groupsFile || name == warningsFile
+	return byDigest || slices.Contains(besideContent, name)
 }
 
 // write writes all of the set but its manifest.

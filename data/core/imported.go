@@ -43,7 +43,7 @@ type Folder struct {
 
 // IsEntry reports whether the folder of an imported set or a Store may have an entry of this name.
 func IsEntry(entry string) bool {
-	return slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Manifests, store.Names, groupsFile, warningsFile}, entry)
+	return slices.Contains([]string{store.Shards, store.Packs, store.Indexes, store.Manifests, store.Names}, entry) || slices.Contains(besideContent, entry)
 }
 
 // ReadManifest reads the manifest of the imported set in dir. It changes nothing

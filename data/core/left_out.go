@@ -1,15 +1,19 @@
 package core
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
+	"convoy/internal/lists"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -25,49 +29,84 @@ func StillLeftOut(all []LeftOut, d job.Source) (rest []LeftOut) {
 	for _, l := range all {
 		rest = append(rest, l.Without(func(file string) bool {
 			below, err := filepath.Rel(d.UnlabelledDir, filepath.Join(d.Dir, file))
-			return d.UnlabelledDir != "" && err == nil && filepath.IsLocal(below)
+			return d.UnlabelledDir != "" && l.Reason != dataset.UnreadFormat && err == nil && filepath.IsLocal(below)
 		})...)
 	}
 	return rest
 }
 
-// UnreadableUnlabelled counts the files that WithUnlabelled could not read for a set.
+// Unfamiliar is the reason for the unlabelled examples that a teacher keeps out during the training.
+const Unfamiliar = dataset.Unfamiliar
+
+// FactOf returns the words that follow a number of images that are left out for a reason, or "" if it is unknown.
+func FactOf(reason string) string { return dataset.FactOf(reason) }
+
+// IsMisplaced reports whether a reason is for images that were clearly meant to train.
+func IsMisplaced(reason string) bool { return reason == dataset.BesideSplits }
+
+// UnreadableUnlabelled counts the files that WithUnlabelled could not read for a set, for Set.LeftOut.
 func UnreadableUnlabelled(s *Set, unreadable []string) []LeftOut {
-	return dataset.LeftOutSkipped(dataset.UnreadableUnlabelled, unreadable, s.Manifest.Train, nil)
+	counts := dataset.LeftOutSkipped(dataset.UnreadableUnlabelled, unreadable, s.Manifest.Train, nil)
+	for i := range counts { // the account has them by these names
+		counts[i].Files = lists.Find(s.provenance.passed, func(l LeftOut) bool { return l.Reason == dataset.UnreadableUnlabelled }).Files
+	}
+	return counts
 }
 
-// leftOutFile is the file of an imported set that counts the images that its import has left out. Like
-// the names, it is not part of the content.
-const leftOutFile = "left-out.json"
+// These files of an imported set count the images that its import has left out with a caution, and name all that
+// it has left out. Like the names of the examples, they are not part of the content.
+const (
+	leftOutFile      = "left-out.json"
+	leftOutNamesFile = "left-out-names.json"
+)
 
 func (s sharder) writeLeftOut(to Destination) error {
-	if len(s.files.LeftOut) == 0 {
-		return nil
+	var told Set
+	told.setLeftOut(s.files.LeftOut)
+	names := map[string][]string{}
+	eachLeftOut(s.files.LeftOut, func(file, reason string) {
+		names[reason] = append(names[reason], printable.Lines(file)) // JSON would lose bytes that are not UTF-8
+	})
+	put := func(name string, n int, content any) error {
+		b, err := json.Marshal(content)
+		if err != nil || n == 0 {
+			return err
+		}
+		return to.Put(name, b)
 	}
-	b, err := json.Marshal(s.files.LeftOut)
-	if err != nil {
-		return err
-	}
-	return to.Put(leftOutFile, b)
+	return cmp.Or(put(leftOutFile, len(told.LeftOut), told.LeftOut), put(leftOutNamesFile, len(names), names))
 }
 
 func (s *Set) readLeftOut(from fs.FS, dir string) error {
-	path := filepath.Join(dir, leftOutFile)
-	b, err := fs.ReadFile(from, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	read := func(name string, into any, absurd func() bool) error {
+		path := filepath.Join(dir, name)
+		b, err := fs.ReadFile(from, path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err == nil && (json.Unmarshal(b, into) != nil || absurd()) {
+			return fmt.Errorf("the list of left-out images %s is damaged: remove it, or import the data set again", path)
+		}
 		return err
 	}
-	absurd := func(l LeftOut) bool { return l.Images < 1 || l.Images > dataset.MaxExamples }
-	if json.Unmarshal(b, &s.LeftOut) != nil || slices.ContainsFunc(s.LeftOut, absurd) {
-		return fmt.Errorf("the count of left-out images %s is damaged: remove it, or import the data set again", path)
+	var names map[string][]string
+	err := cmp.Or(read(leftOutNamesFile, &names, func() bool { return len(names) > maxReasons }), read(leftOutFile, &s.LeftOut, func() bool {
+		return slices.ContainsFunc(s.LeftOut, func(l LeftOut) bool { return l.Images < 1 || l.Images > dataset.MaxExamples })
+	}))
+	for i, l := range s.LeftOut {
+		n := min(max(l.Images, 0), len(names[l.Reason]))
+		s.LeftOut[i].Imported, s.LeftOut[i].Files = true, names[l.Reason][:n]
+		if n > 0 {
+			names[l.Reason] = names[l.Reason][n:]
+		}
 	}
-	for i := range s.LeftOut {
-		s.LeftOut[i].Imported = true
+	for _, reason := range slices.Sorted(maps.Keys(names)) {
+		s.provenance.passed = append(s.provenance.passed, dataset.LeftOutFiles(reason, names[reason])...)
 	}
-	return nil
+	return err
 }
+
+// maxReasons keeps a set's account within what a job may have.
+const maxReasons = 100
 
 // SpentClasses counts the classes that the validation and the test split lack because their images have
 // trained an earlier model.

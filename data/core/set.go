@@ -63,6 +63,7 @@ type Set struct {
 	// examples that lack channels, pages or frames of their files.
 	LeftOut []LeftOut
 
+	provenance  provenance
 	spent       Duplicates                // see SpentClasses
 	coding      coding.Files              // see CodingOf
 	groupings   []split.Grouping          // all given, or all suspected

@@ -127,6 +127,7 @@ func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress
 	files, err := withFitted(ctx, d.Files, p)
 	about.Train, about.Val, about.Test = files.Train.Len(), files.Val.Len(), files.Test.Len()
 	about.Numbers = files.Targets.Numbers
+	files.Reconcile()
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read}, progress: p, files: files,
 		census: check.NewCensus(files.Counts()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles, measured: toMeasure(files),
@@ -169,7 +170,12 @@ func (s sharder) explain(set *Set) {
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups
-	set.LeftOut, set.spent = s.files.LeftOut, Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
+	set.spent = Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
+	set.provenance = provenance{
+		root: s.files.Root, labelOrigins: s.files.LabelOrigins,
+		rows: map[string][]dataset.Row{Train: s.files.Train.Rows, Val: s.files.Val.Rows, Test: s.files.Test.Rows},
+	}
+	set.setLeftOut(s.files.LeftOut)
 	Tell(set, s.files.Notes...)
 	set.noteDuplicates(s.census)
 	set.noteGroups()

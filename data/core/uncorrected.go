@@ -49,8 +49,12 @@ func (o Options) divideUncorrected(ctx context.Context, d *split.Divider, m *Man
 	if err := o.divide(ctx, &before, &about); err != nil { // then there is no run to compare with
 		return nil, o.divide(ctx, d, m)
 	}
+	record := d.Files.Corrected
 	open := func(ctx context.Context) (*Set, error) {
 		lent, about := before, about
+		lent.Files.Corrected = record // it explains the excluded images that were held out, or are broken
+		lent.Files.Reconcile()
+		lent.Files.Corrected = ""
 		lent.Files.Close = func() error { return nil }
 		about.setTargets(lent.Files)
 		s, err := newSharder(ctx, about, lent, o.Progress)

@@ -85,9 +85,12 @@ func WithUnlabelled(ctx context.Context, s *Set, o Options, read func(dataset.Sh
 		return nil, nil, err
 	}
 	var set *Set
-	added, leaks, note, err := s.admit(ctx, files, o)
+	added, leaks, note, err := s.admit(ctx, &files, o)
 	if err == nil {
 		set, err = s.followedBy(ctx, added, o.Progress)
+	}
+	if err == nil {
+		err = set.accountForUnlabelled(files, added.Files)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, files.Close())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
@@ -18,11 +19,11 @@ import (
 )
 
 // admit returns those of the unlabelled examples that may join the training examples, and a note that
-// counts the others. Near-duplicates of training images stay: they do no harm. With o.Recorded, so do the
+// counts the others, which it adds to files.LeftOut. Near-duplicates of training images stay: they do no harm. With o.Recorded, so do the
 // images of held-out groups.
-func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added dataset.Examples, l UnlabelledLeaks, note notice.Notice, err error) {
+func (s *Set) admit(ctx context.Context, files *dataset.Set, o Options) (added dataset.Examples, l UnlabelledLeaks, note notice.Notice, err error) {
 	m, found := s.Manifest, files.Train
-	groups, err := s.membershipsOf(files)
+	groups, err := s.membershipsOf(*files)
 	if err != nil {
 		return added, l, note, err
 	}
@@ -54,19 +55,21 @@ func (s *Set) admit(ctx context.Context, files dataset.Set, o Options) (added da
 	for i, first := range similar.FirstEqual(hashes)[m.Train:] {
 		switch {
 		case int(first) < m.Train:
-			out.labelled++
+			out.labelled = append(out.labelled, found.Files[i])
 		case leaks[i]:
-			out.heldOut++
+			out.heldOut = append(out.heldOut, found.Files[i])
 		case int(first) < m.Train+i:
-			out.repeated++
+			out.repeated = append(out.repeated, found.Files[i])
 		case !o.Recorded && groups.heldOut(i):
-			out.grouped++
+			out.grouped = append(out.grouped, found.Files[i])
 		default:
 			kept = append(kept, i)
 		}
 	}
 	l = groups.leaks(m, kept)
-	l.KeptOut = out.grouped
+	l.KeptOut = len(out.grouped)
+	files.LeftOut = slices.Concat(files.LeftOut,
+		dataset.LeftOutFiles(dataset.LikeHeldOut, slices.Concat(out.heldOut, out.grouped)), dataset.LeftOutFiles(dataset.Duplicate, slices.Concat(out.labelled, out.repeated)))
 	return subset(found, kept), l, out.note(len(kept), m.Val > 0), err
 }
 
@@ -119,13 +122,13 @@ func subset(all dataset.Examples, indices []int) dataset.Examples {
 	return e
 }
 
-// keptOut counts the unlabelled images that are not added, by the reason.
-type keptOut struct{ heldOut, grouped, labelled, repeated int }
+// keptOut names the unlabelled images that are not added, by the reason.
+type keptOut struct{ heldOut, grouped, labelled, repeated []string }
 
 func (k keptOut) note(added int, hasVal bool) notice.Notice {
 	var reasons []string
-	count := func(n int, one, several string) {
-		if n > 0 {
+	count := func(files []string, one, several string) {
+		if n := len(files); n > 0 {
 			reasons = append(reasons, fmt.Sprint(n, " ", dataset.Plural(n, one, several)))
 		}
 	}

@@ -84,6 +84,7 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 		return nil, fmt.Errorf("%s has a validation split that was set aside at its import: leave out the validation, or import it again", m.Title())
 	case v == job.ValidationNone && m.Val > 0:
 		without := *s
+		without.passOver(Val)
 		without.Val, without.Manifest.Val, without.Duplicates.Val, without.Copies.Val = nil, 0, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		without.Leaks.Near.Val, without.Leaks.Trained.Val = 0, 0
@@ -164,7 +165,8 @@ func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)
 	labelled, err := s.labelling(ctx)
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Exact: m.Exact, Coding: s.coding, Corrected: s.Corrected,
-		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, LeftOut: s.LeftOut, Close: s.Close,
+		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, Close: s.Close,
+		Root: s.provenance.root, LabelOrigins: s.provenance.labelOrigins, LeftOut: s.allLeftOut(),
 		Notes: s.notes.Without(noteSharedGroups, noteTogether, check.NoteCopies, check.NoteConflicts),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
@@ -172,6 +174,7 @@ func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)
 			*e, err = s.examplesOf(ctx, dataset.Splits[k], see)
 		}
 	}
+	files.Found = split.AllFiles(files)
 	return files, err
 }
 
@@ -196,5 +199,8 @@ func (s *Set) examplesOf(ctx context.Context, name string, see func(split string
 		return s.Err()
 	}
 	e.Files, err = s.Files(name)
+	for i := 0; i < e.Len() && e.Files == nil; i++ {
+		e.Rows = append(e.Rows, s.rowOf(name, i))
+	}
 	return e, errors.Join(err, s.Err(), ctx.Err())
 }

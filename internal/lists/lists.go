@@ -41,3 +41,12 @@ func Where[S ~[]T, T any](list S, matches func(T) bool) (found S) {
 	}
 	return found
 }
+
+// Set returns the elements of a list as the keys of a map.
+func Set[T comparable](list []T) map[T]bool {
+	set := make(map[T]bool, len(list))
+	for _, e := range list {
+		set[e] = true
+	}
+	return set
+}

@@ -17,7 +17,7 @@ type cache struct {
 	Opener
 	data     map[splitKey]Job           // the first job with these settings
 	named    map[string]*initialWeights // by model.weights
-	sets     map[string]*data.Set       // by the digest of their manifest, and their leaks
+	sets     map[string]*data.Set       // by the digest of their manifest, their leaks and their account
 	blobs    map[string]*data.Blob      // loaded weights, by that digest
 	teachers map[job.Teacher]*teacherModel
 	trials   bool // the jobs are those of a sweep

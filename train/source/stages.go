@@ -141,7 +141,7 @@ func (p *preparation) openData(ctx context.Context) error {
 		if inherits {
 			p.tell(g.unlike(set))
 		}
-		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks), set), Cautions: p.Cautions[earlier:], lineage: l}
+		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks, core.AccountOf(set)), set), Cautions: p.Cautions[earlier:], lineage: l}
 		p.data[key] = first
 	}
 	p.tell(first.Cautions...)

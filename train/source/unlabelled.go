@@ -57,7 +57,7 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 	if set.Leaks.Unlabelled.KeptOut > 0 { // otherwise older coordinators can read the job file
 		f.Data.Copies = job.CopiesGroups
 	}
-	f.Data.Name, set.LeftOut = set.Manifest.Name, core.StillLeftOut(set.LeftOut, f.Data)
+	f.Data.Name = set.Manifest.Name
 	if f.Data.SkipBroken {
 		set.LeftOut = append(set.LeftOut, core.UnreadableUnlabelled(set, unreadable)...)
 	}

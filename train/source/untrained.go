@@ -84,6 +84,9 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 	if err := recordSkipped(f, set); err != nil {
 		return nil, l, errors.Join(err, set.Close())
 	}
+	if l.weights.isUpdate() && !generated(set.Manifest.Name) {
+		set = core.AsUpdate(set)
+	}
 	if l != (lineages{}) {
 		l.weights.rename(labelled, set.Manifest.ForRecipe())
 		l.teacher.rename(labelled, set.Manifest.ForRecipe())

@@ -3,6 +3,9 @@
 package setfacts
 
 import (
+	"maps"
+	"slices"
+
 	"convoy/api"
 	"convoy/data/core"
 	"convoy/internal/text/printable"
@@ -23,6 +26,7 @@ func Of(set *core.Set) *api.Copies {
 		ValidationSplit: &api.Holdout{SetAside: m.ValAside != nil, SpentClasses: uint32(spent.Val)},
 		TestSplit:       &api.Holdout{SetAside: m.Validation != nil, SpentClasses: uint32(spent.Test)},
 		Files:           core.CodingOf(set).Text(),
+		Account:         accountOf(set),
 	}
 	for _, out := range set.LeftOut {
 		facts.LeftOut = append(facts.LeftOut, &api.LeftOut{Reason: out.Reason, Images: uint32(out.Images), Text: out.String()})
@@ -36,4 +40,15 @@ func Of(set *core.Set) *api.Copies {
 		facts.Unlabelled = &api.UnlabelledLeaks{Validation: uint32(u.Grouped.Val), Test: uint32(u.Grouped.Test), Folds: uint32(u.InFolds), Unknown: uint32(u.Unknown)}
 	}
 	return facts
+}
+
+func accountOf(set *core.Set) *api.Account {
+	a, message := core.AccountOf(set), &api.Account{}
+	for _, reason := range slices.Sorted(maps.Keys(a.LeftOut)) {
+		message.LeftOut = append(message.LeftOut, &api.LeftOut{Reason: reason, Images: uint32(a.LeftOut[reason])})
+	}
+	if a.Update {
+		message.Update = &api.NewImages{Images: uint32(a.New), Trained: uint32(a.NewTrained)}
+	}
+	return message
 }

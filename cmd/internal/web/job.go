@@ -133,6 +133,9 @@ func (r run) Cautions() []runs.Caution {
 	return runs.CautionsOf(r.JobStatus)
 }
 
+// Images says what became of the images that were found for the job. It may be nil.
+func (r run) Images() *runs.Account { return runs.AccountOf(r.JobStatus) }
+
 // Left estimates the time to the end, "" if the job takes no steps.
 func (r run) Left() string { return runs.Left(r.JobStatus) }
 

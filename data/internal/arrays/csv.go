@@ -112,13 +112,13 @@ func readCSV(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set
 		case len(read.numbers) == 0 && split == dataset.Train:
 			return dataset.Set{}, fmt.Errorf("%s has no column of labels: name the table that has one", at.Join(name))
 		case len(read.numbers) == 0:
-			t.leftOut(name, "it has no labels")
+			t.leaveOut(name, read.count, dataset.Withheld, "it has no labels")
 		case split == dataset.Train:
 			t.train = read
 		case len(t.test.numbers) == 0:
 			t.test = read
 		case o.NoVal:
-			t.leftOut(name, dataset.WithoutVal)
+			t.leaveOut(name, read.count, dataset.UnusedSplit, dataset.WithoutVal)
 		default:
 			t.val = read
 		}

@@ -256,7 +256,7 @@ func arraySet(list []namedArray, o tree.Request) (dataset.Set, error) {
 	}
 	var t tables
 	if val.images != nil && o.NoVal {
-		t.leftOut(val.images.name+" and "+val.labels.name, dataset.WithoutVal)
+		t.leaveOut(val.images.name+" and "+val.labels.name, val.images.rows(), dataset.UnusedSplit, dataset.WithoutVal)
 		val = &arrayPair{}
 	}
 	pairs := []*arrayPair{splits[dataset.Train], test, val}

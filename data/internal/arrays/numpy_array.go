@@ -61,6 +61,14 @@ func (a array) check() error {
 // len returns the number of elements of an array that passed check.
 func (a array) len() int { return int(a.data.Size()) / a.width() }
 
+// rows returns the number of images in an array, or 0 if it cannot be read.
+func (a array) rows() int {
+	if len(a.shape) == 0 || a.check() != nil || a.len() == 0 {
+		return 0
+	}
+	return a.shape[0]
+}
+
 // long returns the sides that are not 1.
 func (a array) long() []int {
 	return slices.DeleteFunc(slices.Clone(a.shape), func(side int) bool { return side == 1 })

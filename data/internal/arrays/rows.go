@@ -66,11 +66,13 @@ type tabled struct {
 type tables struct {
 	train, val, test tabled
 	notes            notice.List
+	leftOut          []dataset.LeftOut
 }
 
-// leftOut adds a note about something that is not used.
-func (t *tables) leftOut(name, why string) {
+// leaveOut records that the n images of an array or a table are not used.
+func (t *tables) leaveOut(name string, n int, reason, why string) {
 	t.notes.Add(notice.Notef("unused_arrays", "%s left out: %s", name, why))
+	t.leftOut = append(t.leftOut, dataset.LeftOutRows(reason, name, n)...)
 }
 
 // set combines the splits to a set.
@@ -94,7 +96,7 @@ func (t tables) set() (dataset.Set, error) {
 
 // labelled returns the examples, with the label that each of their numbers stands for.
 func (t tables) labelled(label func(int) int32) dataset.Set {
-	return dataset.Set{Shape: t.train.shape, Notes: t.notes, Train: t.train.examples(label), Val: t.val.examples(label), Test: t.test.examples(label)}
+	return dataset.Set{Shape: t.train.shape, Notes: t.notes, LeftOut: t.leftOut, Train: t.train.examples(label), Val: t.val.examples(label), Test: t.test.examples(label)}
 }
 
 // checkShapes is checkShape, and compares the training and test images.
@@ -128,9 +130,9 @@ func (t *tables) checkVal(numbers []int) {
 	case len(t.val.numbers) == 0:
 		return
 	case t.val.shape != t.train.shape:
-		t.leftOut("validation examples", fmt.Sprintf("their images are not %v like the others", t.train.shape))
+		t.leaveOut("validation examples", len(t.val.numbers), dataset.UnknownClass, fmt.Sprintf("their images are not %v like the others", t.train.shape))
 	case unknown >= 0:
-		t.leftOut("validation examples", fmt.Sprintf("only they have the label %d", t.val.numbers[unknown]))
+		t.leaveOut("validation examples", len(t.val.numbers), dataset.UnknownClass, fmt.Sprintf("only they have the label %d", t.val.numbers[unknown]))
 	default:
 		return
 	}

@@ -15,8 +15,8 @@ import (
 	"convoy/job/reading"
 )
 
-// LeftOut counts the images that are not among a set's examples for one reason, although a user may
-// believe that they are. For the reasons of IsPart they are examples, and lack a part. Its String is for people.
+// LeftOut counts the images that are not among a set's examples for one reason. For the reasons of IsPart
+// they are examples, and lack a part. Its String is for people, and suits the reasons that are not intended.
 type LeftOut struct {
 	Reason string `json:"reason"`
 	Images int    `json:"images"`
@@ -24,40 +24,13 @@ type LeftOut struct {
 	// Amendment is the path of a table of labels that only repeats or amends the class folders, or "".
 	Amendment string `json:"amendment,omitempty"`
 	Bands     int    `json:"bands,omitempty"` // see Loss
+	Into      string `json:"into,omitempty"`  // for BesideSplits, the folder of the training classes
 
 	Files    []string `json:"-"` // with slashes, below the set's folder; nil if they are not known
 	Imported bool     `json:"-"` // a remedy needs a new import
 	// Skipped names the images that --skip-broken has left out, and Listing is a command that lists them, or "".
 	Skipped []string `json:"-"`
 	Listing string   `json:"-"`
-}
-
-// These are the reasons to leave images out. A note that tells of the same images has the reason as its name.
-const (
-	NoRow        = "no_row"
-	NoLabel      = "no_label"
-	NoMatch      = "no_match"
-	NoClass      = "no_class"
-	UnreadFormat = "unread_format"
-	MissingFile  = "missing_file"
-	Unreadable   = "unreadable"
-	Excluded     = "excluded"
-
-	UnreadableUnlabelled = "unreadable_unlabelled"
-)
-
-// reasons has the words for each reason.
-var reasons = map[string]struct{ fact, remedy string }{
-	NoRow:        {"without a row in the table of labels", "add rows for them, or name them with --exclude"},
-	NoLabel:      {"with a blank or uncertain label", "label them, since such images are often the hard ones"},
-	NoMatch:      {"whose path gives no label", "correct --label-pattern, or name them with --exclude"},
-	NoClass:      {"beside the class folders", "move them into those, or name them with --exclude"},
-	UnreadFormat: {"in a format that is not read", "convert them to PNG or TIFF, or name them with --exclude"},
-	MissingFile:  {"with a row but without a file", "add the files"},
-	Unreadable:   {"that cannot be read", "replace the files"},
-	Excluded:     {"that corrections exclude", "exclude only images that the model will never get, since leaving out hard ones flatters the accuracy"},
-
-	UnreadableUnlabelled: {"without a label that cannot be read", "replace the files"},
 }
 
 // LeftOutFiles returns the count of some files, or nothing if there are none.
@@ -84,10 +57,10 @@ func LeftOutSkipped(reason string, names []string, kept int, classes []string) [
 	if len(classes) > 0 {
 		where += "; they include " + lists.First(classes, mostSkippedNamed)
 	}
-	return []LeftOut{{Reason: reason, Images: len(names), Where: where, Skipped: names}}
+	return []LeftOut{{Reason: reason, Images: len(names), Where: where, Files: slices.Clone(names), Skipped: names}}
 }
 
-// LeftOutExcluded returns the count of the images that recorded corrections exclude, or nothing.
+// LeftOutExcluded returns the count of the images that recorded corrections exclude, without their names, or nothing.
 func LeftOutExcluded(corrected string) []LeftOut {
 	if _, n := corrections.Count(corrected); n > 0 {
 		return []LeftOut{{Reason: Excluded, Images: n}}
@@ -110,12 +83,12 @@ func placeOf(files []string) string {
 
 // Without returns the count without the files that are used in another way, or nothing if none is left.
 func (l LeftOut) Without(used func(file string) bool) []LeftOut {
-	if l.Files == nil || l.Reason == UnreadFormat {
+	if l.Skipped != nil || !slices.ContainsFunc(l.Files, used) {
 		return []LeftOut{l}
 	}
 	rest := LeftOutFiles(l.Reason, slices.DeleteFunc(slices.Clone(l.Files), used))
 	for i := range rest {
-		rest[i].Amendment = l.Amendment
+		rest[i].Amendment, rest[i].Into, rest[i].Imported = l.Amendment, l.Into, l.Imported
 	}
 	return rest
 }
@@ -129,6 +102,9 @@ func (l LeftOut) String() string {
 	if l.Amendment != "" {
 		flags := reading.Reading{Table: job.Table{Path: job.TableNone}, Layout: job.Layout{Corrections: l.Amendment}}
 		words.remedy = "the table only repeats or amends the class folders, so read it as corrections, with `" + flags.String() + "`"
+	}
+	if l.Into != "" {
+		words.remedy = "move them into the class folders in " + l.Into + ", or name them with --exclude if they are copies"
 	}
 	if l.Listing != "" && l.Images > mostSkippedNamed {
 		words.remedy += ", which `" + l.Listing + "` lists"

@@ -41,6 +41,8 @@ type Examples struct {
 	Fitted func(i int) ([]byte, error)
 	// Files has the path of each image below the set's folder, or is nil.
 	Files []string
+	// Rows takes the place of Files for images without names, or is nil.
+	Rows []Row
 	// Original decodes the file of image i again, if the set is Summarised. It may be as from similar.Reduced.
 	Original func(i int) (resize.Planes, error)
 }
@@ -107,7 +109,13 @@ type Set struct {
 	Uncorrected *Set
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
-	// LeftOut counts the images that a user may miss among the examples, or their parts.
+	// LabelOrigins says, by their files, where the labels of some images came from if LabelsFrom names several sources.
+	LabelOrigins map[string]string
+	// Root is the folder to which the names of the files are relative, or "".
+	Root string
+	// Found names all images that the reader has seen, whatever became of them, or is nil. See Reconcile.
+	Found []string
+	// LeftOut counts the images that are not examples, and the examples that lack parts.
 	LeftOut []LeftOut
 	// Subjects has that of each unlabelled image, if Options.Subjects asks for them.
 	Subjects []Subject

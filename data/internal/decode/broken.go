@@ -167,7 +167,7 @@ func (s *List) leaveOutBroken(o dataset.Options) (skipped []string, _ []dataset.
 		return nil, nil, fmt.Errorf("%d of %d files in %s cannot be read: %s: repair or remove them, or leave them out with `--skip-broken`",
 			len(broken), len(before.Files), s.Root, dataset.FirstOf(skipped))
 	}
-	names := lists.Map(broken, func(f File) string { return filepath.ToSlash(f.Path) })
+	names := lists.Map(broken, File.Name)
 	leftOut := dataset.LeftOutSkipped(dataset.Unreadable, names, len(s.Files), s.depleted(&before))
 	// Values that no file has would be part of the digest. An import of classes keeps its released digest.
 	if o.OnlyDamaged || len(s.Classes) == 0 {

@@ -14,11 +14,13 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"unicode/utf8"
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job/reading"
@@ -39,7 +41,8 @@ type List struct {
 
 	outside        *outside // set by scan
 	windowWarnings []reading.Warning
-	uncorrected    *List // has the former classes, and as its Files the excluded ones; see Correct
+	unusedSplit    []string // the files that chooseSplits has removed, with slashes
+	uncorrected    *List    // has the former classes, and as its Files the excluded ones; see Correct
 }
 
 // File is an image file of a set. scan fills in what decoding it shows.
@@ -47,12 +50,16 @@ type File struct {
 	Path       string // its name in the listing's files
 	Split      string // Train, Val or Test
 	Label      int    // as the Targets explain it
+	LabelFrom  string // its source, if the list has several
 	before     uncorrected
 	kept       decoded
 	jpeg, deep bool // by its header
 	read
 	err error
 }
+
+// Name returns the path as dataset.Examples.Files has it.
+func (f File) Name() string { return filepath.ToSlash(f.Path) }
 
 // Read makes a set of the listed images. Unless o.InOrder, it sorts each split by label and otherwise
 // keeps the order, so the same images give the same set as in folders of classes.
@@ -130,7 +137,9 @@ func (s *List) chooseSplits(o dataset.Options) error {
 // leaveOut removes a split, with a note if it has files.
 func (s *List) leaveOut(split string, note notice.Notice) {
 	if s.InSplit(split) > 0 {
-		s.Files = slices.DeleteFunc(s.Files, func(f File) bool { return f.Split == split })
+		unused := func(f File) bool { return f.Split == split }
+		s.unusedSplit = lists.Map(lists.Where(s.Files, unused), File.Name)
+		s.Files = slices.DeleteFunc(s.Files, unused)
 		s.Notes.Add(note)
 	}
 }

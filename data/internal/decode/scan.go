@@ -93,7 +93,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.Exact = to.isExact()
 	set.Losses, set.Values, set.Remedies, set.Damaged = losses, to.Values, remedies, damaged
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
-	set.LeftOut = append(leftOut, dataset.LeftOutParts(losses)...)
+	set.LeftOut = slices.Concat(leftOut, dataset.LeftOutParts(losses), dataset.LeftOutFiles(dataset.UnusedSplit, s.unusedSplit))
 	s.judgeWindow(&set)
 	s.judgePages(&set)
 	to.useCache(o.PhotoCache, len(s.Files))

@@ -3,11 +3,13 @@ package formats
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/bucket"
+	"convoy/data/internal/dataset"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/data/internal/unread"
@@ -83,10 +85,28 @@ func weighArrays(root tree.Location, found []located, want string) []located {
 		return unused
 	})
 	if len(found) == 1 && root.Named == "" && (images || tree.BesideImages(root) || hasParquet(root) || tree.HasPassed(root, imagefile.Further, tree.MaxWrappers)) {
-		t.Notes.Add(notice.Notef("unused_images", "image files and Parquet files are not used, since %s has a set of format %s", found[0].at.Path, found[0].format.Name).
+		t.Notes.Add(notice.Notef(noteUnusedImages, "image files and Parquet files are not used, since %s has a set of format %s", found[0].at.Path, found[0].format.Name).
 			Advise("to read them, leave that out with --exclude"))
 	}
 	return found
+}
+
+const noteUnusedImages = "unused_images"
+
+// imagesBeside counts the image files in dir, if weighArrays has seen some and preferred a set of arrays.
+func imagesBeside(ctx context.Context, t *tree.Tree, dir string) []dataset.LeftOut {
+	if t.Notes.Named(noteUnusedImages) == nil {
+		return nil
+	}
+	root, err := t.LocationOf(dir)
+	var top *tree.Folder
+	if err == nil {
+		top, _, err = tree.ListFolder(ctx, root, func(int) {})
+	}
+	if err != nil { // the set does not need these files
+		return nil
+	}
+	return dataset.LeftOutFiles(dataset.OtherSource, lists.Map(slices.Collect(top.Found()), filepath.ToSlash))
 }
 
 // located is a location and the format of its files.

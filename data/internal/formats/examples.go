@@ -64,7 +64,7 @@ func readExamples(ctx context.Context, at tree.Location, o tree.Request) (datase
 	}
 	set.LabelsFrom, set.Corrected = "the list of examples", corrected.Corrected
 	set.Warnings = append(corrected.Warnings, set.Warnings...)
-	set.LeftOut = append(set.LeftOut, dataset.LeftOutExcluded(set.Corrected)...)
+	set.Found = lists.Map(file.Examples, examples.Example.Title)
 	set.Attributes, err = attributesOf(ctx, file, at.Tree, o.Options)
 	return set, err
 }

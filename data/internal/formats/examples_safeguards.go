@@ -116,8 +116,8 @@ func entitle(set dataset.Set, file *examples.File) {
 	for _, e := range file.Examples {
 		titles[filepath.ToSlash(e.Name)] = e.Title()
 	}
-	for _, split := range dataset.Splits {
-		names := set.Split(split).Files
+	leftOut := lists.Map(set.LeftOut, func(l dataset.LeftOut) []string { return l.Files })
+	for _, names := range append(leftOut, set.Train.Files, set.Val.Files, set.Test.Files) {
 		for i, name := range names {
 			names[i] = titles[name]
 		}

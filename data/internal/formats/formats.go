@@ -89,6 +89,8 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 		s.Notes.Add(unopened(at)...)
 	} else {
 		s.LabelsFrom = f.Labels
+		s.NumberRows()
+		s.LeftOut = append(s.LeftOut, imagesBeside(ctx, files, dir)...)
 		s.Notes.Add(uncorrected(files, f, o)...)
 	}
 	fitOutputs(&s, f.Name, o.Outputs)
@@ -181,6 +183,13 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 func showAddresses(s *dataset.Set) {
 	reword(s, bucket.Shown)
 	s.LabelsFrom, s.TestFolder = bucket.Shown(s.LabelsFrom), bucket.Shown(s.TestFolder)
+	for file, origin := range s.LabelOrigins {
+		s.LabelOrigins[file] = bucket.Shown(origin)
+	}
+	for i, l := range s.LeftOut {
+		s.LeftOut[i].Into = bucket.Shown(l.Into)
+	}
+	s.Root = bucket.Shown(s.Root)
 	for i, w := range s.Warnings {
 		s.Warnings[i].Finding = bucket.Shown(w.Finding)
 	}

@@ -161,7 +161,8 @@ func (u *unlabelled) convert(m WalkedImage, about *dicomfile.Subject) (stored []
 
 // set returns the images that were read.
 func (u *unlabelled) set() (dataset.Set, error) {
-	s := dataset.Set{Shape: u.shape, Side: u.options.Side, Notes: u.notes, Close: u.spool.Close}
+	s := dataset.Set{Shape: u.shape, Side: u.options.Side, Notes: u.notes, Root: bucket.Shown(u.root), Close: u.spool.Close}
+	var unreadable []string
 	var stored []*io.SectionReader
 	var converters external.Tally
 	for _, m := range u.images {
@@ -169,6 +170,7 @@ func (u *unlabelled) set() (dataset.Set, error) {
 		converters.Add(name, m.by, m.err)
 		if m.err != nil {
 			s.Skipped = append(s.Skipped, shown(fmt.Sprintf("%s (%v)", name, m.err)))
+			unreadable = append(unreadable, filepath.ToSlash(name))
 			continue
 		}
 		stored, s.Train.Files = append(stored, m.stored), append(s.Train.Files, filepath.ToSlash(name))
@@ -179,6 +181,7 @@ func (u *unlabelled) set() (dataset.Set, error) {
 			s.Train.Sizes = append(s.Train.Sizes, int32(m.stored.Size()))
 		}
 	}
+	s.LeftOut = dataset.LeftOutFiles(dataset.UnreadableUnlabelled, unreadable)
 	if err := converters.Missing(); err != nil { // leaving them out would give each machine another set
 		return s, fmt.Errorf("%s: %w", u.root, err)
 	}

@@ -17,5 +17,6 @@
 //	table_cases.go     expands such a table to a row for each image
 //	cases.go           offers that reading
 //	further.go         says when DICOM and other further formats are examples
-//	left_out.go        finds the images that the set leaves out
+//	left_out.go        says why images are not examples
+//	label_origins.go   says which source has labelled an image
 package rules

@@ -226,11 +226,15 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 			others = besides(others, val[0])
 		}
 	}
+	var unnamed []*tree.Folder
 	for _, f := range others {
 		switch split := splitOf(f); {
 		case split == dataset.Train:
 			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used, since %s holds the training examples", f.Path, train.Path))
+		case split == "" && l.known[strings.ToLower(f.Name)]:
+			l.Notes.Add(notice.Notef(dataset.BesideSplits, "the folder %s is not used: it is a class beside the splits", f.Path).Advise("move its images into %s", l.within(train, nil).Path))
 		case split == "":
+			unnamed = append(unnamed, f)
 			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: it is called neither train nor test", f.Path))
 		case !l.hasLabels(f):
 			l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: its images are not in folders of the classes that train has", f.Path))
@@ -239,7 +243,7 @@ func (l *layout) addSplits(at, train *tree.Folder) error {
 		}
 	}
 	l.noteLeft(at)
-	l.suspectUnused(lists.Where(others, func(f *tree.Folder) bool { return splitOf(f) == "" }), named(at.Folders, dataset.Test, dataset.Val) == nil)
+	l.suspectUnused(unnamed, named(at.Folders, dataset.Test, dataset.Val) == nil)
 	return nil
 }
 
@@ -248,7 +252,8 @@ func (l *layout) addVal(f *tree.Folder) {
 	if l.o.NoVal {
 		l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: %s", f.Path, dataset.WithoutVal))
 	} else if err := l.addHeldOut(f, dataset.Val); err != nil {
-		l.Notes.Add(notice.Notef("unused_folder", "the folder %s is not used: %v", f.Path, err))
+		l.Notes.Add(notice.Notef(dataset.UnknownClass, "the folder %s is not used: %v", f.Path, err))
+		l.unfitVal = f.Path
 	} else {
 		l.ValFolder = f.Path
 	}

@@ -98,7 +98,7 @@ func (v *inventory) without(image, other func(path string) bool) *inventory {
 }
 
 func (v *inventory) prune(f *tree.Folder, image, other func(path string) bool) *tree.Folder {
-	kept := &tree.Folder{Path: f.Path, Name: f.Name, Kinds: f.Kinds, Err: f.Err}
+	kept := &tree.Folder{Path: f.Path, Name: f.Name, Kinds: f.Kinds, Unsorted: f.Unsorted, Err: f.Err}
 	for _, name := range f.Images {
 		if path := filepath.Join(f.Path, name); image(path) {
 			v.omitted[path] = true

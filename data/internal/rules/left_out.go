@@ -8,23 +8,26 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
 	"convoy/data/internal/labels"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
+	"convoy/internal/system/junkfiles"
 	"convoy/job"
 )
 
-// This file counts the images that a listing lacks although the user may believe that it has them. Ordinary
-// sets have many other images, such as masks and the unlabelled test images of a competition. Those, and
-// what flags leave out, do not count.
+// This file says why the images that were found are not in a listing. Ordinary sets have many other images, such
+// as masks and the unlabelled test images of a competition. Those, and what flags leave out, get reasons that
+// cause no caution. An image without a reason is left to dataset.Set.Reconcile.
 
 // keepUnlabelled tells each table which of its images have got no label. A split without any label is withheld.
 func (l *labelled) keepUnlabelled(rows []labels.Row, found labels.Set) {
 	for _, t := range l.tables {
-		t.omitted, t.unlabelled = l.omitted, nil
+		t.omitted, t.unlabelled, t.withheld = l.omitted, nil, nil
 	}
 	if len(found.Examples) == len(rows) {
 		return
@@ -35,35 +38,117 @@ func (l *labelled) keepUnlabelled(rows []labels.Row, found labels.Set) {
 		filled[e.Split], seen[e.Image] = true, true
 	}
 	for _, r := range rows {
-		if t := l.tables[r.Table]; filled[r.Split] && !seen[r.Image] {
+		switch t := l.tables[r.Table]; {
+		case seen[r.Image]:
+		case filled[r.Split]:
 			t.unlabelled, seen[r.Image] = append(t.unlabelled, filepath.ToSlash(t.images[r.Index])), true
+		default:
+			t.withheld = append(t.withheld, filepath.ToSlash(t.images[r.Index]))
 		}
 	}
 }
 
-// leftOut counts the images that s lacks, by the reason.
-func (v *inventory) leftOut(s *listing) []dataset.LeftOut {
+// account returns the names of all images, and counts those that s lacks by the reason.
+func (v *inventory) account(s *listing) (found []string, _ []dataset.LeftOut) {
 	if s.subjects != nil {
 		v = &inventory{at: v.at, o: v.o, cache: v.wider}
 	}
-	var unlabelled, unread []string
-	for _, t := range s.tables {
-		unlabelled = append(unlabelled, t.unlabelled...)
+	found = v.found(s)
+	listed := setOf(lists.Map(s.Files, decode.File.Name))
+	left := sieve{rest: lists.Where(found, func(file string) bool { return !listed[file] })}
+	if left.rest != nil {
+		v.explainAbsent(s, listed, &left)
 	}
-	for file, kind := range v.passed() {
-		if kind.Standing >= imagefile.Foreign && kind != dicomImage { // unused DICOM files have a warning
-			unread = append(unread, filepath.ToSlash(file))
+	return found, append(left.counts, s.leftOutMissing()...)
+}
+
+// found returns the image files, and the rows of the tables that hold images.
+func (v *inventory) found(s *listing) (names []string) {
+	if v.all != nil {
+		names = slices.Collect(v.all.Found())
+	}
+	for _, t := range slices.Concat(s.tables, lists.Map(s.unused(), func(t *surveyed) *labelTable { return t.labelTable })) {
+		names = append(names, t.heldImages()...)
+	}
+	return lists.Map(names, filepath.ToSlash)
+}
+
+// heldImages names the images that are in the table itself.
+func (t *labelTable) heldImages() (names []string) {
+	for row := 0; t.content != nil && row < len(t.Lines); row++ {
+		names = append(names, t.imageName(row))
+	}
+	return names
+}
+
+// A sieve gives each image the first reason that applies to it.
+type sieve struct {
+	rest   []string
+	counts []dataset.LeftOut
+}
+
+// take returns the count that it has added, if any.
+func (s *sieve) take(reason string, applies func(file string) bool) []dataset.LeftOut {
+	var taken []string
+	s.rest = slices.DeleteFunc(s.rest, func(file string) bool {
+		is := applies(file)
+		if is {
+			taken = append(taken, file)
 		}
+		return is
+	})
+	before := len(s.counts)
+	s.counts = append(s.counts, dataset.LeftOutFiles(reason, taken)...)
+	return s.counts[before:]
+}
+
+// explainAbsent finds the reasons. What the user or a table has said comes before what the paths suggest.
+func (v *inventory) explainAbsent(s *listing, listed map[string]bool, left *sieve) {
+	used, rows, kinds := newUsedImages(s), s.otherImages(listed), map[string]imagefile.Kind{}
+	for file, kind := range v.passed() {
+		kinds[filepath.ToSlash(file)] = kind
 	}
-	missing, unlisted := s.leftOutMissing(), v.unlisted(s)
-	if len(unlabelled)+len(unread)+len(unlisted) == 0 {
-		return missing
+	readable := func(file string) bool { return kinds[file].Standing == imagefile.NoImage }
+	left.take(dataset.ExcludedByFlag, func(file string) bool { return v.at.Tree.Excluded.Has(filepath.FromSlash(file)) })
+	left.take(dataset.Unsorted, isUnsorted)
+	isFigure := used.figuresAmong(left.rest)
+	left.take(dataset.NoLabel, func(file string) bool { return rows.unlabelled[file] && used.setApart(file) == "" })
+	left.take(dataset.Withheld, func(file string) bool { return rows.unlabelled[file] || rows.withheld[file] })
+	if counted := left.take(dataset.BesideSplits, used.besideSplits); len(counted) > 0 {
+		counted[0].Into = v.full(filepath.FromSlash(used.training))
 	}
-	used := newUsedImages(s)
-	return slices.Concat(
-		v.leftOutUnlisted(s, used, unlisted),
-		dataset.LeftOutFiles(dataset.NoLabel, slices.DeleteFunc(unlabelled, used.setApart)),
-		dataset.LeftOutFiles(dataset.UnreadFormat, used.expected(unread)), missing)
+	left.take(dataset.UnknownClass, func(file string) bool {
+		return s.unfitVal != "" && strings.HasPrefix(file, filepath.ToSlash(s.unfitVal)+"/")
+	})
+	left.take(dataset.OutsideSplits, func(file string) bool {
+		return v.o.NamesSources() && readable(file) && (v.o.Layout.TrainFrom != "" || rows.named[file] || rows.otherSplits[stemOf(file)])
+	})
+	for _, reason := range []string{dataset.Derived, dataset.UnusedSplit, dataset.Withheld} {
+		left.take(reason, func(file string) bool { return used.setApart(file) == reason })
+	}
+	left.take(dataset.OtherSource, func(file string) bool {
+		return (rows.holdImages || rows.elsewhere[file]) && readable(file) && !rows.named[file]
+	})
+	left.take(dataset.Derived, func(file string) bool { return !rows.named[file] && used.isVersion(file) })
+	left.take(dataset.Figure, func(file string) bool { return !rows.named[file] && isFigure(file) })
+	left.take(dataset.OtherSource, func(file string) bool { return kinds[file] == dicomImage }) // they have a warning
+	left.take(dataset.UnreadFormat, func(file string) bool { return !readable(file) })
+	left.take(dataset.Withheld, func(file string) bool { return rows.competes && !rows.named[file] })
+	switch pattern := v.o.Layout.LabelPattern; {
+	case len(s.tables) > 0:
+		counted := left.take(dataset.NoRow, func(file string) bool { return !rows.named[file] })
+		if len(counted) > 0 && used.inClassFolders && len(s.tables) == 1 && s.byRows() && !v.o.NamesSources() {
+			counted[0].Amendment = v.full(s.tables[0].path)
+		}
+	case pattern != "" && pattern != job.TableNone:
+		left.take(dataset.NoMatch, func(string) bool { return true })
+	default:
+		left.take(dataset.NoClass, func(file string) bool { return used.above[path.Dir(file)] })
+	}
+}
+
+func isUnsorted(file string) bool {
+	return slices.ContainsFunc(strings.Split(path.Dir(file), "/"), func(name string) bool { return slices.Contains(junkfiles.SetApart, name) })
 }
 
 // leftOutMissing counts the images that rows name, and that do not exist.
@@ -79,54 +164,51 @@ func (s *listing) leftOutMissing() []dataset.LeftOut {
 	return dataset.LeftOutSkipped(dataset.MissingFile, names, len(s.Files), lists.Map(lost, func(class string) string { return fmt.Sprintf("all of class %.60s", class) }))
 }
 
-// unlisted returns the images that neither are examples nor have a row.
-func (v *inventory) unlisted(s *listing) (files []string) {
-	inParquet := len(s.tables) > 0 && s.tables[0].content != nil
-	competes := slices.ContainsFunc(s.unused(), func(t *surveyed) bool { return t.why == submission }) // that table is not opened
-	if v.all == nil || v.all.Total == len(s.Files) || inParquet || competes || v.o.Layout.TrainFrom != "" {
-		return nil
-	}
-	known := setOf(lists.Map(s.Files, func(f decode.File) string { return f.Path }))
-	// A table that names no example lists other images, such as those to predict.
-	others := lists.Where(s.unused(), func(t *surveyed) bool {
-		return !slices.ContainsFunc(t.images, func(image string) bool { return known[image] })
-	})
-	for _, t := range others {
-		maps.Copy(known, setOf(t.images))
-	}
-	otherSplits := map[string]bool{} // their rows were not joined with the images
-	for _, t := range s.tables {
-		maps.Copy(known, t.omitted)
-		for row, image := range t.images {
-			known[image] = true
-			if t.splitAt(row) == leftOut {
-				otherSplits[stemOf(tidy(t.Files.Cell(row)))] = true
+// otherImages is what the tables say about images that are not examples. Its paths have slashes.
+type otherImages struct {
+	named, unlabelled, withheld map[string]bool // by the tables that are read; withheld also by the others
+	elsewhere                   map[string]bool // only tables that are not read label or hold them
+	otherSplits                 map[string]bool // the stems in rows that were not joined with the images
+	holdImages                  bool            // the examples are in the tables
+	competes                    bool            // a table is an answer for a competition, and is not opened
+}
+
+func (s *listing) otherImages(listed map[string]bool) otherImages {
+	o := otherImages{named: map[string]bool{}, unlabelled: map[string]bool{}, withheld: map[string]bool{}, elsewhere: map[string]bool{}, otherSplits: map[string]bool{}}
+	add := func(to map[string]bool, images ...string) {
+		for _, image := range images {
+			if image = filepath.ToSlash(image); !listed[image] {
+				to[image] = true
 			}
 		}
 	}
-	for _, file := range v.usual() {
-		if slashed := filepath.ToSlash(file); !known[file] && !otherSplits[stemOf(slashed)] {
-			files = append(files, slashed)
+	for _, t := range s.unused() {
+		o.competes = o.competes || t.why == submission
+		add(o.elsewhere, t.heldImages()...)
+		switch {
+		case slices.ContainsFunc(t.images, func(image string) bool { return listed[filepath.ToSlash(image)] }):
+		case t.labelled():
+			add(o.elsewhere, t.images...)
+		default: // it lists the images to predict
+			add(o.withheld, t.images...)
 		}
 	}
-	return files
-}
-
-// leftOutUnlisted counts those of the unlisted images that belong to the set.
-func (v *inventory) leftOutUnlisted(s *listing, used usedImages, files []string) []dataset.LeftOut {
-	files = used.expected(files)
-	switch pattern := v.o.Layout.LabelPattern; {
-	case len(s.tables) > 0:
-		counted := dataset.LeftOutFiles(dataset.NoRow, files)
-		if counted != nil && used.inClassFolders && len(s.tables) == 1 && s.byRows() && !v.o.NamesSources() {
-			counted[0].Amendment = v.full(s.tables[0].path)
+	for _, t := range s.tables {
+		o.holdImages = o.holdImages || t.content != nil
+		add(o.named, slices.AppendSeq(slices.Clip(t.images), maps.Keys(t.omitted))...)
+		add(o.unlabelled, t.unlabelled...)
+		add(o.withheld, t.withheld...)
+		for row := range t.images {
+			if t.splitAt(row) != leftOut {
+				continue
+			} else if t.content != nil {
+				add(o.named, t.imageName(row))
+			} else {
+				o.otherSplits[stemOf(tidy(t.Files.Cell(row)))] = true
+			}
 		}
-		return counted
-	case pattern != "" && pattern != job.TableNone:
-		return dataset.LeftOutFiles(dataset.NoMatch, files)
 	}
-	// Whole folders are unused for a reason that has its own note or warning.
-	return dataset.LeftOutFiles(dataset.NoClass, lists.Where(files, func(file string) bool { return used.above[path.Dir(file)] }))
+	return o
 }
 
 // usedImages says where a listing's examples are, and how they are named. Its paths have slashes.
@@ -137,18 +219,29 @@ type usedImages struct {
 	stems          map[string]bool // of the examples, with and without their folder
 	derived        bool            // examples are named like masks or thumbnails
 	inClassFolders bool            // most examples lie in a folder with the name of their class
+	classes        map[string]bool // as from className
+	training       string          // the folder around the class folder of a training example, or ""
 }
 
 func newUsedImages(s *listing) usedImages {
 	u := usedImages{folders: map[string]bool{}, parents: map[string]bool{}, above: map[string]bool{}, names: map[string]bool{}, stems: map[string]bool{}}
+	u.classes = setOf(lists.Map(s.Classes, className))
 	inClass := 0
 	for _, f := range s.Files {
 		file := filepath.ToSlash(f.Path)
 		dir, stem := path.Dir(file), stemOf(file)
 		u.folders[dir], u.stems[stem], u.stems[dir+"/"+stem] = true, true, true
 		u.derived = u.derived || isDerived(stem)
-		if s.Targets.Exclusive() && slices.Contains(strings.Split(dir, "/"), s.Classes[f.Label]) {
+		if !s.Targets.Exclusive() {
+			continue
+		}
+		parts := strings.Split(dir, "/")
+		at := slices.IndexFunc(parts, func(name string) bool { return className(name) == className(s.Classes[f.Label]) })
+		if at >= 0 {
 			inClass++
+		}
+		if at > 0 && f.Split == dataset.Train && u.training == "" {
+			u.training = path.Join(parts[:at]...)
 		}
 	}
 	for dir := range u.folders {
@@ -161,18 +254,45 @@ func newUsedImages(s *listing) usedImages {
 	return u
 }
 
+// className makes the names of the folders of one class equal.
+func className(name string) string { return strings.ToLower(norm.NFC.String(name)) }
+
 func stemOf(file string) string {
 	return strings.ToLower(strings.TrimSuffix(path.Base(file), path.Ext(file)))
 }
 
 func isDerived(stem string) bool { return markingWords.occurIn(stem) || companionWords.occurIn(stem) }
 
-// setApart reports whether a file lies in a folder without examples whose name says why, such as test or masks.
-func (u usedImages) setApart(file string) bool {
-	return slices.ContainsFunc(strings.Split(path.Dir(file), "/"), func(name string) bool {
+// setApart returns a reason if a file lies in a folder without examples whose name says why, such as test or masks.
+func (u usedImages) setApart(file string) (reason string) {
+	for name := range strings.SplitSeq(path.Dir(file), "/") {
 		split, _ := dataset.SplitOf(name)
-		return !u.names[name] && (split == dataset.Test || split == dataset.Val || unlabelledWords.occurIn(name) || isCompanion(name))
-	})
+		switch {
+		case reason != "" && u.classes[className(name)]:
+			reason = dataset.UnusedSplit
+		case u.names[name]:
+		case isCompanion(name):
+			return dataset.Derived
+		case isHeldOut(split) || unlabelledWords.occurIn(name):
+			reason = dataset.Withheld
+		}
+	}
+	return reason
+}
+
+// besideSplits reports whether a file lies in the folder of a class, but beside the folder of the training
+// classes instead of in it.
+func (u usedImages) besideSplits(file string) bool {
+	if !u.inClassFolders || u.training == "" {
+		return false
+	}
+	dir := path.Dir(file)
+	for !u.above[path.Dir(dir)] && dir != path.Dir(dir) {
+		dir = path.Dir(dir)
+	}
+	around := path.Dir(dir)
+	isOutside := around == "." || strings.HasPrefix(u.training, around+"/")
+	return isOutside && u.classes[className(path.Base(dir))] && !u.folders[dir] && !u.above[dir]
 }
 
 // mayBeClass reports whether a folder lies beside the class folders.
@@ -200,16 +320,16 @@ func withoutAffixes(stem string) []string {
 	return stems
 }
 
-// expected returns those of some unused files that a user would expect among the examples. A few files in a
-// folder without examples are previews or figures, unless they may be a new class.
-func (u usedImages) expected(files []string) []string {
+// figuresAmong returns a test for some unused files. A few files in a folder without examples are previews or
+// figures, unless they may be a new class.
+func (u usedImages) figuresAmong(files []string) func(file string) bool {
 	counts := map[string]int{}
 	for _, file := range files {
 		counts[path.Dir(file)]++
 	}
-	return slices.DeleteFunc(files, func(file string) bool {
+	return func(file string) bool {
 		dir := path.Dir(file)
 		belongs := u.folders[dir] || !u.above[dir] && u.mayBeClass(dir)
-		return !belongs && counts[dir] <= tree.MaxPreviews || u.setApart(file) || u.isVersion(file)
-	})
+		return !belongs && counts[dir] <= tree.MaxPreviews
+	}
 }

@@ -30,8 +30,9 @@ type listing struct {
 	paired func() (derived, versions []*kind) // see partners
 
 	// These are for class folders.
-	testChosen bool // Options.TestSplit has been obeyed
-	unclear    bool // as in layout
+	testChosen bool   // Options.TestSplit has been obeyed
+	unclear    bool   // as in layout
+	unfitVal   string // the validation folder, if its classes keep it from being read
 
 	labelsFrom, separator string // as in dataset.Set
 	recorded              string // dataset.Set.LabelTable

@@ -28,14 +28,15 @@ func merge(parts []*listing) *listing {
 		from, origins = append(from, s.From), append(origins, s.labelsFrom)
 		all.Targets.Kind = cmp.Or(all.Targets.Kind, s.Targets.Kind)
 		all.Notes, all.missing, all.tables = append(all.Notes, s.Notes...), append(all.missing, s.missing...), append(all.tables, s.tables...)
-		all.lost = append(all.lost, s.lost...)
+		all.lost, all.unfitVal = append(all.lost, s.lost...), cmp.Or(all.unfitVal, s.unfitVal)
 		all.ambiguities, all.spools, all.unclear = append(all.ambiguities, s.ambiguities...), append(all.spools, s.spools...), all.unclear || s.unclear
 	}
 	all.From, all.Classes, all.labelsFrom = from, slices.Sorted(maps.Keys(classes)), strings.Join(slices.Compact(origins), " and ")
 	var values []target.Value // of each file
 	for _, s := range parts {
-		all.Files = append(all.Files, s.Files...)
 		for _, f := range s.Files {
+			f.LabelFrom = cmp.Or(f.LabelFrom, s.labelsFrom)
+			all.Files = append(all.Files, f)
 			v := s.Targets.Value(f.Label)
 			v.Classes = lists.Map(v.Classes, func(class int32) int32 {
 				at, _ := slices.BinarySearch(all.Classes, s.Classes[class])

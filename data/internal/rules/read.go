@@ -41,7 +41,8 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		return dataset.Set{}, err
 	}
 	s.Notes = slices.Concat(s.Notes, s.noteUnused(), s.noteAlike())
-	absent := v.leftOut(s)
+	found, absent := v.account(s)
+	origins := s.labelOrigins()
 	corrected, err := s.correct(ctx, at, o.Options)
 	if err != nil {
 		return dataset.Set{}, err
@@ -58,7 +59,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 		set.Values.Intensity = cmp.Or(set.Values.Intensity, job.Intensity{Full: true})
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, append(warnings, set.Warnings...), append(s.missing, set.Skipped...)
-	set.LeftOut = slices.Concat(absent, set.LeftOut, dataset.LeftOutExcluded(corrected.Corrected))
+	set.Root, set.Found, set.LeftOut, set.LabelOrigins = at.Path, found, slices.Concat(absent, set.LeftOut), origins
 	set.LabelColumn = oneHot
 	set.Damaged = set.Damaged || len(s.missing) > 0
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Corrected = s.labelsFrom, s.separator, s.recorded, corrected.Corrected

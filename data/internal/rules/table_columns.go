@@ -49,6 +49,7 @@ type labelTable struct {
 	cases       *sheet.Column // is equal in the rows of a case
 
 	unlabelled []string        // the images whose rows give no label, with slashes
+	withheld   []string        // likewise, in splits without any label
 	omitted    map[string]bool // as in the inventory that has read it
 }
 

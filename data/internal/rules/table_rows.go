@@ -49,15 +49,16 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	}
 	l.keepUnlabelled(rows, found)
 	s.lost = found.Lost
+	origins := l.labelOrigins()
 	s.Files = lists.Map(found.Examples, func(e labels.Row) decode.File {
-		return decode.File{Path: l.tables[e.Table].images[e.Index], Split: dataset.Splits[e.Split], Label: e.Label}
+		return decode.File{Path: l.tables[e.Table].images[e.Index], Split: dataset.Splits[e.Split], Label: e.Label, LabelFrom: origins[e.Table]}
 	})
 	if l.tables[0].content != nil {
 		files := tree.Made{}
 		s.From, s.spools = files, []func() error{func() error { return l.spoolImages(ctx, files, found.Examples) }}
 	}
 	first, paths := l.tables[0], few(pathsOfTables(l.tables))
-	s.labelsFrom = fmt.Sprintf("the %s %s of %s", dataset.Plural(len(first.Labels), "column", "columns"), first.Labels, paths)
+	s.labelsFrom = first.labelsIn(paths)
 	unused := lists.Map(l.unused, func(why string) notice.Notice { return notice.Notef("unused_table", "%s", why) })
 	s.Notes = slices.Concat(notice.List{notice.Detailf("table_columns", "read %s: %s", paths, first.roles())}, l.noteSheets(), unused, found.Notes, l.withoutRow(rows))
 	return s, l.checkSplits(s, found)

@@ -146,10 +146,4 @@ func areNumbered(names []string) bool {
 	return dated.MatchString(names[0]) || len(dataset.WordsOf(names[0])) > 0 && !labels.IsHeading(names[0])
 }
 
-func setOf(list []string) map[string]bool {
-	set := make(map[string]bool, len(list))
-	for _, s := range list {
-		set[s] = true
-	}
-	return set
-}
+var setOf = lists.Set[string]

@@ -198,7 +198,7 @@ func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
 func (d *Divider) Recall(split string) {
 	a, b := d.Files.Train, d.Files.Split(split)
 	d.Hashes, d.Files.Train = nil, dataset.Examples{
-		Labels: slices.Concat(a.Labels, b.Labels), Sizes: slices.Concat(a.Sizes, b.Sizes), Files: slices.Concat(a.Files, b.Files),
+		Labels: slices.Concat(a.Labels, b.Labels), Sizes: slices.Concat(a.Sizes, b.Sizes), Files: slices.Concat(a.Files, b.Files), Rows: slices.Concat(a.Rows, b.Rows),
 		Image: func(i int, pixels []byte) error {
 			if i < a.Len() {
 				return a.Image(i, pixels)
@@ -295,7 +295,7 @@ func (a Aside) byClass(s strata, draw uint64) []bool {
 // Selected returns the examples at indices, in that order.
 func Selected(e dataset.Examples, indices []int) dataset.Examples {
 	return dataset.Examples{
-		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices),
+		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices), Rows: pick(e.Rows, indices),
 		Image:  func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
 		Fitted: func(i int) ([]byte, error) { return e.Fitted(indices[i]) },
 	}

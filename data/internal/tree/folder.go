@@ -12,6 +12,7 @@ import (
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/dataset"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/junkfiles"
 	"convoy/internal/text"
@@ -26,10 +27,12 @@ type Folder struct {
 	Images  []string  // files that are images according to their ending or content, in the same order
 	Others  []string  // other files
 	// Kinds has those of Others that may be images too, by name. See Passed.
-	Kinds   map[string]imagefile.Kind
-	Total   int   // number of images in this folder and all folders inside it
-	Emptied bool  // all its images are left out
-	Err     error // why the folder cannot be listed
+	Kinds map[string]imagefile.Kind
+	// Unsorted has the paths of the images in its folders of junkfiles.SetApart, which are not among Folders.
+	Unsorted []string
+	Total    int   // number of images in this folder and all folders inside it
+	Emptied  bool  // all its images are left out
+	Err      error // why the folder cannot be listed
 }
 
 // These limits stop the search if the user named the wrong folder.
@@ -125,7 +128,12 @@ func (l *lister) entry(f *Folder, e fs.DirEntry, above []fs.FileInfo) error {
 	}
 	switch {
 	case mode.IsDir() && slices.Contains(junkfiles.SetApart, e.Name()):
-		if left, _ := l.root.ReadDir(path); slices.ContainsFunc(left, func(e fs.DirEntry) bool { return !junkfiles.Is(e.Name(), e.IsDir()) }) {
+		inner, err := l.list(path, above)
+		if err != nil {
+			return err
+		}
+		if found := slices.Collect(inner.Found()); found != nil {
+			f.Unsorted = append(f.Unsorted, found...)
 			l.notes = append(l.notes, notice.Notef("unsorted_images", "%s is not a class and is not used", path).Advise("move its images to the folders of their classes"))
 		}
 	case mode.IsDir():
@@ -169,6 +177,17 @@ func (f *Folder) ImagePaths() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		f.visit(func(f *Folder) bool {
 			return !slices.ContainsFunc(f.Images, func(name string) bool { return !yield(filepath.Join(f.Path, name)) })
+		})
+	}
+}
+
+// Found yields every file in and below f that is surely an image, whether or not it can be an example.
+func (f *Folder) Found() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		f.visit(func(f *Folder) bool {
+			passed := lists.Where(f.Others, func(name string) bool { return f.Kinds[name].Standing >= imagefile.Foreign })
+			paths := lists.Map(slices.Concat(f.Images, passed), func(name string) string { return filepath.Join(f.Path, name) })
+			return !slices.ContainsFunc(append(paths, f.Unsorted...), func(path string) bool { return !yield(path) })
 		})
 	}
 }

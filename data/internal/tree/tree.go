@@ -18,6 +18,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
 	"convoy/internal/formats/archivename"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 )
 
@@ -91,7 +92,7 @@ func (t *Tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
 	} else {
 		entries, err = t.readDisk(path)
 	}
-	entries = t.corrections.without(path, entries)
+	entries = withoutRunRecords(t.corrections.without(path, entries))
 	if len(t.Mounts) == 0 {
 		return entries, err
 	}
@@ -109,6 +110,21 @@ func (t *Tree) ReadDir(path string) (entries []fs.DirEntry, err error) {
 	}
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return entries, err
+}
+
+// runRecords are the files of a run that name images. Readers would take them for tables of labels if the
+// run's folder lies in that of its data.
+var runRecords = []string{rundir.Images, rundir.Notes, rundir.About, rundir.Result, rundir.HeldOut}
+
+// withoutRunRecords hides the runRecords if the entries are those of a run's folder.
+func withoutRunRecords(entries []fs.DirEntry) []fs.DirEntry {
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name })
+	}
+	if !has(rundir.JobFile) || !has(rundir.Jobs) {
+		return entries
+	}
+	return slices.DeleteFunc(slices.Clone(entries), func(e fs.DirEntry) bool { return slices.Contains(runRecords, e.Name()) })
 }
 
 // mountedEntry is the entry of an opened archive. It is listed as a link, so Stat tells what it is.

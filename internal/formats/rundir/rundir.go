@@ -1,9 +1,10 @@
 // Package rundir defines the layout of a run's folder. `coordinator train` makes such a folder, and
-// the data folder of `coordinator serve` has the same layout without the first ten entries:
+// the data folder of `coordinator serve` has the same layout without the first eleven entries:
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on
 //	notes.json                   all that was found and decided before the training
+//	images.csv                   each image that was found, with its label and its split
 //	labels.json                  tags and notes, once they were changed after the start
 //	result.json                  what `train -o json` prints
 //	model.safetensors            the last checkpoint of a finished job
@@ -28,7 +29,7 @@
 //	jobs/ID/checkpoints/         step-000000120.safetensors and so on
 //	jobs/ID-fold1/               the job of each fold, unless only the last layer trains
 //
-// The folder of a sweep has job.yaml and model.safetensors of its winner, and also:
+// The folder of a sweep has job.yaml, images.csv and model.safetensors of its winner, and also:
 //
 //	sweep-plan.json              the resolved trials; it makes a folder a sweep
 //	sweep.json                   what `train --sweep -o json` prints
@@ -55,6 +56,7 @@ const (
 	JobFile   = "job.yaml"
 	About     = "data.json"
 	Notes     = "notes.json"
+	Images    = "images.csv"
 	Labels    = "labels.json"
 	Result    = "result.json"
 	Model     = "model.safetensors"
@@ -239,7 +241,7 @@ func OnlyJob(run string) (string, error) {
 var (
 	// served are the entries of every folder, trained those that only runs and sweeps have.
 	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Key, Authority, Data, Jobs}
-	trained = []string{JobFile, About, Notes, Labels, Result, Model, Best, Log, Cache, Tasks, HeldOut, Plan, Table}
+	trained = []string{JobFile, About, Notes, Images, Labels, Result, Model, Best, Log, Cache, Tasks, HeldOut, Plan, Table}
 )
 
 // Keeper returns "run", "sweep" or "coordinator's data" if dir is such a folder and has, or will

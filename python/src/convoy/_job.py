@@ -27,6 +27,7 @@ class Job(Record):
     test_loss = Field[float | None]()
     test_metrics = Field[Record | None]()  # for a regression: mae, rmse and r2
     test_baselines = Field[Record | None]()  # the same for the best constant guess
+    images = Field[Record | None]()  # found, trained, held_out, left_out and more
     cautions = Field[Table[Caution]]()
 
     def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any], template: bytes | None = None) -> None:

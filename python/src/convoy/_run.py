@@ -36,6 +36,7 @@ class Run(Record, Model):
     train_loss = Field[float | None]()
     epochs = Field[int]()
     cross_validation = Field[Record | None]()  # with folds: pooled_accuracy, accuracy_interval and more
+    images = Field[Record | None]()  # found, trained, held_out, left_out and more; images.csv lists them
     cautions = Field[Table[Caution]]()
     advice = Field[str | None]()
 

@@ -18,6 +18,7 @@ import (
 	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/formats/npy"
+	"convoy/data/core"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
@@ -47,6 +48,7 @@ var (
 	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
 	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(npy.Wrote)}
 	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
+	ImageList   = Kind{name: "a list of images that Convoy wrote", mode: public, holds: beginning(core.ImageListHeader + "\n")}
 	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n", "file,target,label,suggested,score\n")}
 	Model       = Kind{name: "a checkpoint or an export of Convoy", mode: public, holds: func(path string) bool {
 		return Checkpoint.holds(path) || checkpoint.IsExport(path)

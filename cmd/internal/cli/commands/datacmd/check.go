@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
@@ -45,6 +46,8 @@ type CheckedJSON struct {
 
 	TargetKind string        `json:"target_kind,omitempty"`
 	Spreads    []data.Spread `json:"target_spreads,omitempty"`
+
+	Images *runs.Account `json:"images"` // before a run sets any aside
 }
 
 // LabelledFileJSON is a data.Sample.
@@ -143,7 +146,8 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 		return CheckedJSON{}, nil, failure.Usage(err)
 	}
 	samples := lists.Map(e.Overview.Samples, func(s data.Sample) LabelledFileJSON { return LabelledFileJSON(s) })
-	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples, e.Target, e.Overview.Spreads}
+	account := runs.AccountFor(runs.DataJSON{TrainExamples: e.Train, ValidationExamples: e.Val, TestExamples: e.Test}, e.LeftOut)
+	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples, e.Target, e.Overview.Spreads, account}
 	for _, f := range e.Findings {
 		cases := make([]CaseJSON, len(f.Cases))
 		for i, one := range f.Cases {
@@ -180,6 +184,9 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 	out.Printf("data set %s: %d training%s%s images, %s\n", j.Name, j.Train,
 		text.If(j.Val > 0, fmt.Sprintf(", %d validation", j.Val)), text.If(j.Test > 0, fmt.Sprintf(" and %d test", j.Test)),
 		fmt.Sprintf("%d %s", j.Classes, target.Kind(j.TargetKind).Noun(j.Classes)))
+	if a := j.Images; a.LeftOut > 0 {
+		out.Printf("  %d found, %d left out (%s)\n", a.Found, a.LeftOut, a.WhyLeftOut())
+	}
 	for _, line := range overview {
 		out.Printf("  %s\n", line)
 	}

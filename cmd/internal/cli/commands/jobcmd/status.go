@@ -94,11 +94,16 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"job", printable.Text(s.GetJob())},
 		{"phase", printable.Text(phase)},
 		{"data", about.String()},
+	}
+	if account := runs.AccountOf(s); account != nil {
+		rows = append(rows, []string{"images", account.String()})
+	}
+	rows = append(rows, [][]string{
 		{"epoch", text.Of(s.GetEpoch(), s.GetEpochs())},
 		{"step", text.Of(s.GetStep(), s.GetSteps()) + rounds(s)},
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", apitext.TrainLoss(s)},
-	}
+	}...)
 	deciding := runs.DecidingMetrics(s.GetJobFile())
 	rows = append(rows, follow.PooledRows(pooled, about.Classes)...)
 	if about.Data == "" || about.TestExamples > 0 {

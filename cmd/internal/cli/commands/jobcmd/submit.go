@@ -45,8 +45,8 @@ func (f *submitFlags) attach(c *cobra.Command, dryRunUsage, watchUsage string) {
 // jobFlags are the flags of `job submit`.
 type jobFlags struct {
 	submitFlags
-	job inputs.Job
-	out string
+	job            inputs.Job
+	out, imageList string
 }
 
 func jobSubmitCommand(r *remote.Flags) *cobra.Command {
@@ -72,6 +72,8 @@ them. --weights also takes one of the cluster's jobs.`,
 	f.job.Flags(c.Flags())
 	inputs.ParentFlags(c)
 	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file")
+	c.Flags().StringVar(&f.imageList, "image-list", "", "write each image's label and split to this CSV file")
+	help.Output.Add(c.Flags(), "image-list")
 	outfile.Flag(c)
 	f.attach(c, "print the job's settings, and submit nothing", "follow the job until it ends")
 	help.Common(c, "data", "pretrained", "effort", "model", "out", "watch", "dry-run", "set", "addr")
@@ -114,7 +116,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		}
 		f.watching = true
 	}
-	in, err := f.opener(c, r).Job(c.Context(), file)
+	in, err := f.open(c, r, file)
 	defer f.notes.Close()
 	if err != nil {
 		return err
@@ -133,6 +135,23 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		}
 		return fetchModel(c, cl, in.Recipe, s.GetJob(), model, suspects)
 	})
+}
+
+// open prepares the job, and writes the list of its images if that is wanted. Close f.notes afterwards.
+func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (source.Job, error) {
+	o := f.opener(c, r)
+	if !c.Flags().Changed("image-list") {
+		return o.Job(c.Context(), file)
+	}
+	list, err := outfile.Claim(c, f.imageList, outfile.ImageList, f.job.File, file.Data.Dir, file.Data.Table.Path)
+	if err != nil {
+		return source.Job{}, err
+	}
+	in, err := o.Job(c.Context(), file)
+	if err != nil {
+		return in, err
+	}
+	return in, list.Fill(func(to *os.File) error { return in.WriteImages(c.Context(), to) })
 }
 
 // fetchModel downloads the model of a finished job. It reports on stderr, since stdout has the

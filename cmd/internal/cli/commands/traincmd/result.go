@@ -50,6 +50,9 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 	if !saidData {
 		rows = [][]string{{"data", res.DataJSON.String()}}
 	}
+	if res.Images != nil {
+		rows = append(rows, []string{"images", res.Images.String()})
+	}
 	rows = slices.Concat(rows, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
