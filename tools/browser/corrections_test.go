@@ -121,7 +121,7 @@ func TestCorrectingSuspects(t *testing.T) {
 	r.shows("#corrections", "0 corrections")
 	r.isSound()
 	r.do(chromedp.EmulateViewport(1366, 650)) // what a browser leaves of a screen of 1366 × 768
-	r.until(`document.querySelector("#suspects figure")?.getBoundingClientRect().bottom < innerHeight`)
+	r.until(`document.querySelector("#suspects figure small")?.getBoundingClientRect().bottom < innerHeight`)
 	r.do(chromedp.EmulateReset())
 
 	r.byMouse()

@@ -10,6 +10,9 @@ import (
 	"convoy/internal/text"
 )
 
+// maxPictured is the most classes whose whole confusion matrix fits a screen. More would also take long to encode.
+const maxPictured = 450
+
 // A rocPlot has the ROC curves of an examination, or says why they are missing.
 type rocPlot struct {
 	Image template.URL
@@ -22,7 +25,7 @@ func svgURL(content []byte) template.URL {
 
 // addPlots draws what `model eval` draws with --roc and --confusion.
 func (x *examination) addPlots(e inspect.Evaluation, t *inspect.Trained) error {
-	if err := x.addROC(e, t); err != nil || x.Matrix == nil || !x.Matrix.Part {
+	if err := x.addROC(e, t); err != nil || x.Matrix == nil || !x.Matrix.Part || x.AllClasses > maxPictured {
 		return err
 	}
 	img, err := e.Picture(fmt.Sprint("all ", x.AllClasses, " classes"), x.names).Draw()
