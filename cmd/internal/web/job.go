@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/client/advice"
 	"convoy/client/runs"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
@@ -30,6 +32,7 @@ type jobView struct {
 	Photo    photoView
 	Log      eventLog
 	Ledger   ledgerPage
+	HasList  bool // of all images
 	Notes    notice.List
 }
 
@@ -54,13 +57,14 @@ func (v *visit) job(id string) view {
 		d.Curves = v.curvesOf(d.Run)
 		d.Folds = v.folds(d.Run)
 		d.addStored(v.ctx, v.page.reader, id)
-	}, "folds", "targets", "curves", "timing", "results", "notes")
+	}, "folds", "targets", "curves", "timing", "images", "results", "notes")
 }
 
 // addStored adds what only the folder of a run has.
 func (d *jobView) addStored(ctx context.Context, from runs.Reader, id string) {
 	if local := runs.LocalRun(ctx, from, id); local != nil {
 		all := local.Notices()
+		d.HasList = rundir.Exists(filepath.Join(local.ID(), rundir.Images))
 		d.Run.Result, d.Notes = local.Result(), append(all.OfWeight(notice.Note), all.OfWeight(notice.Detail)...)
 	}
 }

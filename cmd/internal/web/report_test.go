@@ -52,7 +52,7 @@ func TestTheReportOfAResult(t *testing.T) {
 	_, body, _ := strings.Cut(string(content), "</script>")
 	for _, want := range []string{
 		"Grave warning:</b> a &lt;s&gt;leak", "Training and validation loss", "all 10 validation examples", "Confusion matrix",
-		"wrong&amp;41.png", "<li>a &lt;s&gt;note",
+		"wrong&amp;41.png", "<li>a &lt;s&gt;note", "Found</dt><dd>60<", "10 validation, 10 test", "images.csv",
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("the report lacks %q", want)
