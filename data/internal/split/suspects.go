@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
 	"convoy/data/internal/dataset"
+	"convoy/internal/target"
 )
 
 // These are the bounds of "many values, each on a few rows".
@@ -36,7 +36,9 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 	var found []suspect
 	for _, a := range set.Attributes {
 		t := tallyOf(labels, func(row int) string { return a.Of(files[row]) })
-		if named := t.named(a.Name); named || t.columnOfGroups() {
+		t.halves = !set.Targets.Kind.Has(target.Classes)
+		cases := a.Cases && t.shared > 0 // other columns may only describe them
+		if named := t.named(a.Name); named || cases || t.columnOfGroups() {
 			found = append(found, suspect{Grouping{Column: a.Name, Of: a.Of}, t, named})
 		}
 	}
@@ -44,7 +46,7 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 	if found == nil {
 		return nil
 	}
-	finest := slices.MaxFunc(found, func(a, b suspect) int { return cmp.Compare(b.repeats(), a.repeats()) })
+	finest := slices.MaxFunc(found, func(a, b suspect) int { return cmp.Compare(len(a.sizes), len(b.sizes)) })
 	for _, s := range found {
 		if s.named || s.Column == "" || s.Column == finest.Column || !s.describes(finest.tally) {
 			groupings = append(groupings, s.Grouping)
@@ -56,9 +58,15 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 // describes reports whether a column only looks like groups because it is a fact about finer ones,
 // such as a patient's age. It counts each of those once.
 func (t *tally) describes(finer tally) bool {
-	seen := make([]bool, len(finer.sizes))
+	once := t.oncePer(finer.group)
+	return !once.columnOfGroups()
+}
+
+// oncePer returns the tally of the first row of each unit. units has a number for each row, or −1.
+func (t *tally) oncePer(units []int32) tally {
+	seen := make([]bool, len(units))
 	once := tallyOf(t.labels, func(row int) string {
-		g := finer.group[row]
+		g := units[row]
 		if t.group[row] < 0 || g >= 0 && seen[g] {
 			return ""
 		}
@@ -67,7 +75,8 @@ func (t *tally) describes(finer tally) bool {
 		}
 		return t.values[t.group[row]]
 	})
-	return !once.columnOfGroups()
+	once.halves = t.halves
+	return once
 }
 
 // columnOfGroups reports whether the structure of a column says that it names groups.
@@ -117,35 +126,6 @@ func (t *tally) finerClasses() bool {
 func hasDigit(s string) bool  { return strings.ContainsFunc(s, unicode.IsDigit) }
 func hasLetter(s string) bool { return strings.ContainsFunc(s, unicode.IsLetter) }
 func isCode(s string) bool    { return hasDigit(s) && hasLetter(s) }
-
-// quantity matches a number, its fraction unless that is 0, and a unit.
-var quantity = regexp.MustCompile(`^(-?[0-9]+)(?:[.,]0*([0-9]*))?[^0-9]*$`)
-
-// measurement reports whether the values are amounts, such as ages. Those have fractions, or the next
-// value tells as much about a row's label as its own. So do numbers that were given out class by
-// class, but their rows lie together, or are equally many.
-func (t *tally) measurement() bool {
-	if !t.most(quantity.MatchString) {
-		return false
-	}
-	numbers, fractions := make([]float64, len(t.values)), 0
-	var order []int32
-	for g, value := range t.values {
-		if parts := quantity.FindStringSubmatch(value); parts != nil && t.sizes[g] > 1 {
-			numbers[g], _ = strconv.ParseFloat(parts[1], 64) // it has only digits
-			order, fractions = append(order, int32(g)), fractions+min(len(parts[2]), 1)
-		}
-	}
-	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(numbers[a], numbers[b]) })
-	next := make([]int32, len(t.values))
-	for k, g := range order {
-		next[g] = order[min(k+1, len(order)-1)]
-	}
-	nearby := t.mean(func(g, label int32) float64 { return share(t.cells[[2]int32{next[g], label}], t.sizes[next[g]]) })
-	ordered := t.agreement-nearby < max(leastKappa*(1-t.chance), (t.agreement-t.chance)/2)
-	givenOut := 2*t.adjacent >= t.repeats() || t.even()
-	return 4*fractions > len(order) || ordered && !(t.pure() && givenOut)
-}
 
 // sources matches the headings that raise a warning even if the labels in a group are mixed.
 var sources = regexp.MustCompile(`(?i)(?:^|[^a-z])(patient|subject|participant|person|lesion|case|study|series|slide|video|session|writer)s?` +

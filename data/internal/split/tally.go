@@ -9,6 +9,7 @@ type tally struct {
 	group  []int32 // of each row, or −1 if it has no value
 	labels []int32
 	cells  map[[2]int32]int // the rows of a group that have a label
+	halves bool             // the labels are the halves of a numeric target
 
 	rows     int // with a value
 	shared   int // groups of several rows
