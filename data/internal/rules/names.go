@@ -59,7 +59,9 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 	for _, pattern := range usualPatterns {
 		labels := classesInNames(regexp.MustCompile(pattern), sample)
 		found := len(labels.counts()) > 1 && most(len(labels), len(sample))
-		if found && other != nil {
+		if found && other != nil && labels.countsWithinStems(other) {
+			continue
+		} else if found && other != nil {
 			besideStorage := e.areStorage(other) && labels.relate(other) < renamed
 			differ := besideStorage || labels.cutsAcross(other)
 			found = differ && nearlyAll(len(labels), len(sample))
@@ -75,6 +77,20 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 		return numbers
 	}
 	return choices
+}
+
+var lastNumber = regexp.MustCompile(`\d+(\.\w+)$`)
+
+// countsWithinStems reports whether the labels in v end the names and count the images of something that has
+// one of other's classes, as the tiles of a slide do in p7_0.png and p7_1.png.
+func (v view) countsWithinStems(other view) bool {
+	stems := view{}
+	for image, label := range v {
+		if name := filepath.Base(image); lastNumber.FindString(name) == label+filepath.Ext(name) {
+			stems[image] = lastNumber.ReplaceAllString(name, "$1")
+		}
+	}
+	return most(len(stems), len(v)) && 3*len(stems.counts()) <= 2*len(stems) && !stems.cutsAcross(other)
 }
 
 // serial matches dates and serial numbers, and the letter and number of a position.

@@ -131,6 +131,7 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 		},
 		"parts of names": {
 			{files: "{half}/{pet}_{n}.png", want: "--label-pattern"},
+			{files: "{pet}/p{n}_{third}.png", want: "--label-pattern"},
 			{files: inClasses + "{pet}/{n}.jpg", want: "--exclude '*.png'"},
 			{"{pet}/abc/{n}_r0_c0.png; {pet}/qzx/{n}_r0_c0.png", dataset.Options{Layout: levels(0, 0).Layout}, "--exclude qzx"},
 		},
@@ -169,6 +170,7 @@ func TestPlainFoldersGetNoWarning(t *testing.T) {
 	for _, files := range []string{
 		"{pet}/{n}.png", "cat/{n}.png; dog/{n}.png; fig/{n}.png", "with_mask/{n}-with-mask.png; without_mask/{n}.png", "{pet}/{pet}_{n}.png",
 		"0-6 {pet}/IMG_{n}.png; 6-12 {pet}/DSC_{n}.png", "{pet}/s{n}_r0_c0.png; {pet}/s{n}_r0_c1.png", "{pet}/{pet}_day{third}/{n}.png", "c{third}/{n}.png",
+		"{pet}/p{n}_0.png; {pet}/p{n}_1.png; {pet}/p{n}_2.png", "{pet}/{n}_0_0.png; {pet}/{n}_0_1.png; {pet}/{n}_1_0.png; {pet}/{n}_1_1.png",
 		inClasses + "LICENSE.txt:|{pet}/{n}.png CC-BY {half}", inClasses + "a.csv:file,url|{n}.png,https://example.org/x{n}",
 	} {
 		v := example{files: files}.inventory(t)
