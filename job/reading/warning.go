@@ -71,7 +71,9 @@ func (w Warning) offering(action string) notice.Notice {
 	for n := min(len(others), 3); ; n-- {
 		w.Choices = slices.Concat(others[:n], assumed)
 		length, complete := len(caution.Text)+len(w.remedy(action)), n == 1 || n == len(others)
-		if n == 0 || length <= room || complete && length <= 2*room {
+		// Two places for a table's keys share an example, which tells them apart only if both are shown.
+		twoPlaces := n == 2 && others[0].Add.GroupPattern != "" && others[1].Add.GroupPattern != ""
+		if n == 0 || twoPlaces || length <= room || complete && length <= 2*room {
 			break
 		}
 	}

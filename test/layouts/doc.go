@@ -14,6 +14,8 @@
 //
 // A warning is also enough where a stop would refuse a layout that a release has read correctly.
 //
+// Negative seeds give tables with a row for each patient, whose numbers also fit a counter.
+//
 // `make layouts` tries 5,000 seeds, and testdata/known_faults.txt lists the faults that remain.
 // To look at the files of seed 17, run:
 //

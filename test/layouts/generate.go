@@ -109,17 +109,21 @@ func (l *Layout) shows(n int, trait string) bool { return l.chance(n, &l.suspici
 // suffers gives one of n layouts a property that may cause a stop.
 func (l *Layout) suffers(n int, trait string) bool { return !l.tame && l.chance(n, &l.hard, trait) }
 
-// Generate returns the layout of a seed. The words change nothing but letters.
+// Generate returns the layout of a seed. The words change nothing but letters. A negative seed gives a table with
+// a row for each patient.
 func Generate(seed int, words Words) *Layout {
 	l := &Layout{Seed: seed, Words: words, random: rand.New(rand.NewPCG(uint64(seed), 45)), files: map[string][]byte{}}
 	l.tame, l.language, l.classes = l.random.IntN(4) == 0, pick(l, languages...), pick(l, ordinary...)
 	if words == Nonsense {
-		l.cipher = cipherOf(seed, l.language)
+		l.cipher = cipherOf(max(seed, -seed), l.language)
 	}
 	// One name that differs from all others cannot be told from an accident.
 	inNames := l.suffers(8, "labels in names")
 	l.tiny = !inNames && l.shows(10, "a tiny class")
 	switch {
+	case seed < 0:
+		l.hard, l.suspicious = nil, nil
+		l.inCases()
 	case inNames:
 		l.inNames()
 	case l.suffers(10, "a label file for each image"):

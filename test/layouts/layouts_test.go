@@ -14,7 +14,16 @@ import (
 // sample has the seeds of `make test-long`. `make layouts` takes more.
 var sample = SampleFlags(80)
 
-func TestLayouts(t *testing.T) {
+func TestLayouts(t *testing.T) { judgeAll(t, sample) }
+
+func TestRowsForPatients(t *testing.T) {
+	negative := *sample
+	negative.Count = 1 + sample.Count/20
+	negative.First = -sample.First/20 - negative.Count
+	judgeAll(t, &negative)
+}
+
+func judgeAll(t *testing.T, sample *Sample) {
 	known, err := parseKnownFaults(knownFaultsText)
 	if err != nil {
 		t.Fatal(err)

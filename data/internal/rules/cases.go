@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
 )
@@ -25,6 +26,8 @@ type caseTable struct {
 	by   keyed          // the first of the columns
 	keys labels.Columns // one, or the two of a compound key
 	flag string         // of --file-column
+	// outplaced means that only a rival of the place of by has keys for a good part of the images.
+	outplaced bool
 }
 
 // caseTables returns the ways in which tables that name no files may label a good part of the images.
@@ -72,12 +75,22 @@ func (v *inventory) keyedTables(t *surveyed) (all []caseTable) {
 		columns = []*sheet.Column{c}
 	}
 	found := lists.Map(columns[:min(len(columns), mostColumns)], func(c *sheet.Column) keyed { return x.locateKeys(c, sample, false) })
-	found = lists.Where(found, func(k keyed) bool {
-		_, distinct := k.column.Size()
-		fewNumbers := k.found < mostChoices && minor(k.found, distinct) && k.column.Count(sheet.IsNumber) > 0 // as in part1 and part2
-		exceedsFiles := k.images*len(x.images) > 2*t.size*len(sample)
-		return k.found > 1 && !fewNumbers && !minor(k.images, len(sample)) && exceedsFiles
-	})
+	covers := func(c *sheet.Column, keys, images, among int) bool {
+		_, distinct := c.Size()
+		fewNumbers := keys < mostChoices && minor(keys, distinct) && c.Count(sheet.IsNumber) > 0 // as in part1 and part2
+		exceedsFiles := images*len(x.images) > 2*t.size*among
+		return keys > 1 && !fewNumbers && !minor(images, among) && exceedsFiles
+	}
+	covering := lists.Where(found, func(k keyed) bool { return covers(k.column, k.found, k.images, len(sample)) })
+	outplaced := covering == nil && t.declaresLabels()
+	if outplaced { // as by the numbers in p02/IMG_0017.png
+		found = lists.Where(found, func(k keyed) bool { return k.found > 1 && caseTable{by: k}.isUnique() })
+		covering = lists.Where(found[:min(len(found), mostKept)], func(k keyed) bool {
+			c := x.contest(k)
+			return slices.ContainsFunc(c.rivals, func(f *fit) bool { return covers(k.column, f.keys, f.images, len(c.images)) })
+		})
+	}
+	found = covering
 	found = preferring(found, func(k keyed) bool { return headingRank(k.column.Heading) != headedRowNumbers })
 	slices.SortStableFunc(found, func(a, b keyed) int { return b.found - a.found })
 	for _, k := range found[:min(len(found), mostKept)] {
@@ -86,10 +99,42 @@ func (v *inventory) keyedTables(t *surveyed) (all []caseTable) {
 			flag = "0" + strconv.Itoa(k.column.Number) // 1 may be the label in the first row
 		}
 		if 10*k.found >= 9*found[0].found {
-			all = append(all, caseTable{t, k, labels.Columns{k.column}, flag})
+			all = append(all, caseTable{t, k, labels.Columns{k.column}, flag, outplaced})
 		}
 	}
 	return all
+}
+
+// offers returns the flags that read each of some tables, at each place that fits its keys. Tables with the same
+// column of keys may also be read together.
+func (x *imageIndex) offers(tables []caseTable) (all []reading.Choice) {
+	for _, t := range tables {
+		if c := x.contest(t.by); len(t.keys) == 1 && c.rivals != nil {
+			all = append(all, c.choices(x.keyRows(t.labelTable, t.by.column), t.choice(x).Add.Table)...)
+		} else {
+			all = append(all, t.choice(x))
+		}
+	}
+	if len(tables) < 2 {
+		return all
+	}
+	alike := lists.Where(tables, func(t caseTable) bool { return t.flag == tables[0].flag })
+	var together []reading.Choice
+	for _, shared := range x.sharedChoice(lists.Map(alike, func(t caseTable) *labelTable { return t.labelTable }), all[0].Add.Table) {
+		for _, c := range lists.Where(all, func(c reading.Choice) bool { return c.Add.Table == all[0].Add.Table }) {
+			both := shared
+			if both.Add.Layout = c.Add.Layout; c.Add.GroupPattern != "" {
+				both.Meaning += ", and " + c.Meaning
+			}
+			together = append(together, both)
+		}
+	}
+	return append(together, all...)
+}
+
+// severalPlaces continues a question about rows for cases.
+func severalPlaces(offers []reading.Choice) string {
+	return text.If(slices.ContainsFunc(offers, func(c reading.Choice) bool { return c.Add.GroupPattern != "" }), ", which fits several places in the paths")
 }
 
 // choice shows which image one of the rows would label.
@@ -153,21 +198,22 @@ func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguit
 	if e.casesConfirm {
 		return nil
 	}
-	var paths []string
+	var offered []caseTable
 	for _, t := range tables {
 		byAccident := t.by.column.Count(sheet.IsNumber) > 0 && !t.by.folders // as the epochs of a training's log do
 		if byAccident && !t.declaresLabels() && !e.areStorage(e.byFolder) {
 			continue
 		}
-		numbered := len(s.tables) == 0 && t.by.folders && len(s.Classes) > manyFolders && len(seriesOf(s.Classes)) == 1
+		numbered := !t.outplaced && len(s.tables) == 0 && t.by.folders && len(s.Classes) > manyFolders && len(seriesOf(s.Classes)) == 1
 		d.Stops = d.Stops || numbered && t.declaresLabels() && !t.mayNameClasses()
-		t.offered = true
-		paths, d.Choices = append(paths, t.path), append(d.Choices, t.choice(e.index))
+		t.offered, offered = true, append(offered, t)
 	}
-	if paths == nil {
+	if offered == nil {
 		return nil
 	}
-	d.Question, d.Choices = few(slices.Compact(paths))+" may have a row for each case, such as a patient", append(d.Choices, assume(e.confirm(s)))
+	offers := e.index.offers(offered)
+	d.Question = few(slices.Compact(pathsOfTables(offered))) + " may have a row for each case, such as a patient" + severalPlaces(offers)
+	d.Choices = append(offers, assume(e.confirm(s)))
 	return d
 }
 
@@ -187,10 +233,9 @@ func (v *inventory) surveyAgain(ctx context.Context) *evidence {
 	return e
 }
 
-// caseChoices offers the tables that may have a row for each case.
-func (e *evidence) caseChoices() []reading.Choice {
-	tables := lists.Where(e.caseTables(e.surveyed), func(t caseTable) bool { return t.divides() || e.o.AsksForTable() || e.at.Named != "" })
-	return lists.Map(tables, func(t caseTable) reading.Choice { return t.choice(e.index) })
+// likelyCases returns the tables that may have labels in a row for each case.
+func (e *evidence) likelyCases() []caseTable {
+	return lists.Where(e.caseTables(e.surveyed), func(t caseTable) bool { return t.divides() || e.o.AsksForTable() || e.at.Named != "" })
 }
 
 // onlyCaseTable returns the flags of the table that --file-column must mean, because no table names files by
@@ -200,18 +245,18 @@ func (v *inventory) onlyCaseTable(ctx context.Context) (_ reading.Reading, found
 		return reading.Reading{}, false
 	}
 	e := v.surveyAgain(ctx)
-	choices := e.caseChoices()
-	if len(choices) != 1 || slices.ContainsFunc(e.surveyed, func(t *surveyed) bool { return t.size > 0 && most(t.size, len(t.Lines)) }) {
+	tables := lists.Where(e.likelyCases(), func(t caseTable) bool { return !t.outplaced })
+	if len(tables) != 1 || slices.ContainsFunc(e.surveyed, func(t *surveyed) bool { return t.size > 0 && most(t.size, len(t.Lines)) }) {
 		return reading.Reading{}, false
 	}
-	return choices[0].Add, true
+	return tables[0].choice(e.index).Add, true
 }
 
 // explain returns the error of a set that cannot be read, with the offers that work.
 func (v *inventory) explain(ctx context.Context, err error) error {
-	const ofCases = "a table may have a row for each case, such as a patient"
 	e := v.surveyAgain(ctx) // no rule can read these tables
-	cases, others := e.caseChoices(), e.recordChoices()
+	cases, others := e.index.offers(e.likelyCases()), e.recordChoices()
+	ofCases := "a table may have a row for each case, such as a patient" + severalPlaces(cases)
 	if namesakes := e.namesakes(); namesakes != nil {
 		others = append(namesakes.Choices, others...)
 	}

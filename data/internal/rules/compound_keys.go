@@ -77,7 +77,7 @@ func (x *imageIndex) compoundTable(t *surveyed) []caseTable {
 			}
 			key := slices.Min(slices.Collect(maps.Keys(cases)))
 			parts[0].example, parts[0].key = sample[cases[key][0]].path, key
-			return []caseTable{{t, parts[0], parts.columns(), parts[0].column.Flag() + "," + parts[1].column.Flag()}}
+			return []caseTable{{surveyed: t, by: parts[0], keys: parts.columns(), flag: parts[0].column.Flag() + "," + parts[1].column.Flag()}}
 		}
 	}
 	return nil

@@ -16,6 +16,10 @@
 //	keys.go            finds a table's cells in the paths, if it has a row for each patient
 //	table_cases.go     expands such a table to a row for each image
 //	cases.go           offers that reading
+//	places.go          finds other places in the paths that fit those cells
+//	table_shares.go    divides a patient's images among several such tables
+//	second_tables.go   compares the unused tables with the used ones
+//	contrary.go        makes cautions of what speaks against a table
 //	further.go         says when DICOM and other further formats are examples
 //	left_out.go        says why images are not examples
 //	label_origins.go   says which source has labelled an image

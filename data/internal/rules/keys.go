@@ -117,18 +117,26 @@ func (x *imageIndex) keysOf(cells []string) keys {
 
 // at returns the longest key at a place of a path, or "".
 func (k keys) at(p spelled, at place) string {
+	if first, end := k.find(p, at); end > first {
+		return p.words(first, end)
+	}
+	return ""
+}
+
+// find returns the words of that key, or an empty range.
+func (k keys) find(p spelled, at place) (first, end int) {
 	name, all := len(p.parts)-2, len(p.starts)-1
 	switch part := at.part; {
 	case part == endOfName:
 		for first := max(p.parts[name], all-k.longest); first < all; first++ {
 			if k.known[p.words(first, all)] {
-				return p.words(first, all)
+				return first, all
 			}
 		}
 	case part == anyFolder:
 		for part := range name {
-			if key := k.at(p, place{part: part}); key != "" {
-				return key
+			if first, end := k.find(p, place{part: part}); end > first {
+				return first, end
 			}
 		}
 	case -name-1 <= part && part <= name:
@@ -136,11 +144,11 @@ func (k keys) at(p spelled, at place) string {
 		first := p.parts[part] + at.word
 		for end := min(first+k.longest, all); first < p.parts[part+1] && end > first; end-- {
 			if k.known[p.words(first, end)] {
-				return p.words(first, end)
+				return first, end
 			}
 		}
 	}
-	return ""
+	return 0, 0
 }
 
 // keyed describes how a column's keys occur in a sample of the images.

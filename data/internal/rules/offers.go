@@ -130,14 +130,14 @@ func (t *trial) add(ctx context.Context, c reading.Choice, answered int) {
 	case err != nil:
 		t.failure = cmp.Or(t.failure, err)
 	case !t.seen[s.fingerprint(t.seed)]:
-		t.keep(c, s)
+		t.keep(ctx, c, s)
 	}
 }
 
 // attempt is try, but adds --skip-broken to the flags if a table only lacks some images.
 func (t *trial) attempt(ctx context.Context, flags *reading.Reading) (*listing, error) {
 	s, err := t.try(ctx, *flags)
-	if missing, is := errors.AsType[missingImages](err); is && missing.few && (t.stops || flags.FileColumn != "") {
+	if missing, is := errors.AsType[missingImages](err); is && missing.few && (t.stops || t.o.Given().With(*flags).FileColumn != "") {
 		flags.SkipBroken = true
 		return t.try(ctx, *flags)
 	}
@@ -175,10 +175,18 @@ func (t *trial) remember(s *listing, flags reading.Reading) {
 	}
 }
 
-func (t *trial) keep(c reading.Choice, s *listing) {
+func (t *trial) keep(ctx context.Context, c reading.Choice, s *listing) {
 	t.remember(s, c.Add)
 	named := s.namedClasses()
-	c.Meaning += " (" + s.sizes() + text.If(named != t.classes, " of "+named) + ")"
+	gives := s.sizes() + text.If(named != t.classes, " of "+named)
+	if len(s.tables) > 0 && s.tables[0].keyed != nil { // other joins give the same classes
+		counts, objections := s.classCounts(), s.objections(ctx)
+		gives = s.sizes() + "; " + counts + objections
+		if c.Topic != "" && (objections != "" || !s.tables[0].placed) {
+			c.Values = counts + objections
+		}
+	}
+	c.Meaning += " (" + gives + ")"
 	t.seen[s.fingerprint(t.seed)], t.kept, t.classes = true, append(t.kept, c), named
 }
 
@@ -205,6 +213,21 @@ func (s *listing) fingerprint(seed maphash.Seed) (sum uint64) {
 
 func (s *listing) namedClasses() string {
 	return few(lists.Map(slices.Concat(s.Classes, s.Targets.Names), func(name string) string { return fmt.Sprintf("%.30s", name) }))
+}
+
+// classCounts names the classes with the numbers of their images, or else the numeric targets.
+func (s *listing) classCounts() string {
+	counts := make([]int, len(s.Classes))
+	for _, f := range s.Files {
+		for _, class := range s.Targets.ClassesOf(f.Label) {
+			counts[class]++
+		}
+	}
+	var all []string
+	for class, n := range counts {
+		all = append(all, fmt.Sprintf("%.30s: %d", s.Classes[class], n))
+	}
+	return cmp.Or(few(all), s.namedClasses())
 }
 
 // sizes counts the images of each split.

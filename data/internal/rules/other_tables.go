@@ -29,9 +29,10 @@ func (s *listing) noteUnused() (notes notice.List) {
 	const mostNotes = 8
 	var reasons []string
 	paths := map[string][]string{}
+	ofCases := s.unusedCases()
 	for _, t := range s.unused() {
 		why := t.why
-		if why == "" {
+		if why == "" || ofCases[t.path] {
 			why = "the labels come from " + s.labelsFrom
 			if alone := func(r *tableReading) bool { return r.flag == t.flag() && !r.heldOut() }; !t.aside && slices.ContainsFunc(s.evidence.readings, alone) {
 				why += fmt.Sprintf("; %s reads them from there", labelsIn(t.flag()))
@@ -48,6 +49,14 @@ func (s *listing) noteUnused() (notes notice.List) {
 		notes = append(notes, notice.Notef("unused_table", "the %s %s %s not used: %s", dataset.Plural(n, "table", "tables"), few(paths[why]), dataset.Plural(n, "is", "are"), why))
 	}
 	return notes
+}
+
+// unusedCases returns the paths of the unused tables that name no files, but may have a row for each case.
+func (s *listing) unusedCases() map[string]bool {
+	if len(s.tables) > 0 && s.tables[0].keyed != nil && s.evidence != nil {
+		return setOf(pathsOfTables(s.evidence.caseTables(s.unused())))
+	}
+	return setOf(pathsOfTables(lists.Where(s.unused(), func(t *surveyed) bool { return t.offered })))
 }
 
 // readingOf returns the tables that have given s, or nil.
@@ -70,7 +79,7 @@ func (e *evidence) confirm(s *listing) reading.Choice {
 }
 
 // suspectOtherLabels looks for tables, or folders, that label the examples in another way.
-func (e *evidence) suspectOtherLabels(_ context.Context, s *listing) *reading.Ambiguity {
+func (e *evidence) suspectOtherLabels(ctx context.Context, s *listing) *reading.Ambiguity {
 	if e.sourceChosen() || len(e.readings) == 0 || e.top.Total == 0 {
 		return nil
 	}
@@ -93,8 +102,9 @@ func (e *evidence) suspectOtherLabels(_ context.Context, s *listing) *reading.Am
 	}
 	var sources []string
 	var choices []reading.Choice
+	dissents := setOf(pathsOfTables(s.dissents(ctx))) // they have a caution of their own
 	for _, r := range e.readings {
-		if r != own && !r.heldOut() && slices.ContainsFunc(r.views, differs) {
+		if r != own && !r.heldOut() && !dissents[r.tables[0].path] && slices.ContainsFunc(r.views, differs) {
 			sources, choices = append(sources, r.fileNames()), append(choices, e.choices(r)...)
 		}
 	}

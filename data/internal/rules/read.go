@@ -32,7 +32,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	if err != nil {
 		return dataset.Set{}, v.explainPassed(v.explain(ctx, err))
 	}
-	warnings = append(warnings, v.tellPassed(ctx, s)...)
+	warnings = slices.Concat(v.contraryEvidence(ctx, s), warnings, v.tellPassed(ctx, s))
 	attributes, err := s.attributes(o.Options)
 	for _, spool := range s.spools {
 		err = errors.Join(err, spool())

@@ -230,7 +230,13 @@ func (e *evidence) byTables(ctx context.Context) (*listing, error) {
 	if len(rivals) == 1 || usual != nil {
 		return e.readTable(ctx, cmp.Or(usual, lead))
 	}
-	return nil, &reading.Ambiguity{Question: fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path), Choices: e.tableChoices()}
+	question := fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path)
+	if first := lead.tables[0].labelTable; len(first.Labels) > 0 {
+		if d := e.compare(ctx, []*labelTable{first}, besides(rivals, lead)[0].tables[0]); d.differ > 0 {
+			question += fmt.Sprintf(". Compared with %s, %s", first.path, d)
+		}
+	}
+	return nil, &reading.Ambiguity{Question: question, Choices: e.tableChoices()}
 }
 
 func (e *evidence) byNames(ctx context.Context) (*listing, error) {

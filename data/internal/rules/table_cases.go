@@ -92,6 +92,7 @@ func (l *labelled) findCases(t *labelTable) (byKey, error) {
 		if cases = x.cases[key]; len(cases) <= 2*files {
 			return nil, nil
 		}
+		t.placed = true
 	}
 	if cases.hasHeading(x, t.Files) {
 		if t.Table.Table, err = t.WithoutHeader(); err == nil {
@@ -155,7 +156,7 @@ func (l *labelled) byPattern(t *labelTable, files int) (byKey, error) {
 func (l *labelled) spreadCases(t *labelTable, cases byKey) error {
 	const mostRows = 64 // for each image
 	var rows []int
-	t.keyed = []int{}
+	t.keyed, t.byKey, t.index = []int{}, cases, l.index
 	for row := range t.Lines {
 		images := l.ofCase(t, row, cases[l.index.rowKey(t.naming(), row)])
 		if t.keyed = append(t.keyed, images...); len(t.keyed) > len(t.Lines)+mostRows*len(l.index.images) {

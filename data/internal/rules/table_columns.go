@@ -47,6 +47,9 @@ type labelTable struct {
 	fileColumns labels.Columns
 	keyed       []int         // the image of each row, or labels.Missing
 	cases       *sheet.Column // is equal in the rows of a case
+	byKey       byKey         // that has given keyed
+	index       *imageIndex   // of those images
+	placed      bool          // locateKeys has chosen the place of the keys
 
 	unlabelled []string        // the images whose rows give no label, with slashes
 	withheld   []string        // likewise, in splits without any label

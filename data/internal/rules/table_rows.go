@@ -21,7 +21,7 @@ import (
 
 // listing joins the tables' rows with the images.
 func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
-	if err := cmp.Or(l.checkParquet(), l.checkPresence(), l.checkSheet()); err != nil {
+	if err := cmp.Or(l.checkParquet(), l.checkPresence(), l.checkSheet(), l.shareCases()); err != nil {
 		return nil, err
 	}
 	var rows []labels.Row
