@@ -188,6 +188,13 @@ func TestATableForEachEye(t *testing.T) {
 	}
 }
 
+func TestASecondTableMayRenameAClass(t *testing.T) {
+	dir := laidOut(t, "img/{nn}.png", "a.csv"+byName, "0-1 b.csv=file,label\n00.png,kitten\n02.png,kitten\n01.png,dog")
+	if set, err := openAs(t, dir, flagsIn("--labels a.csv"), false); err != nil || !strings.Contains(graveOf(set, "tables_disagree"), `is "kitten" there`) {
+		t.Error(offered(set, err), err)
+	}
+}
+
 func TestASecondTableThatDisagrees(t *testing.T) {
 	changed := func(p int) string { return diagnosisOf(p + max(0, 2-p)*2) } // only the first differs
 	for name, c := range map[string]struct {

@@ -139,8 +139,8 @@ func labelWordsOf(cells ...string) (words []string) {
 	return slices.Compact(words)
 }
 
-// labelsLike returns the columns of another table that have labels of the same kind as t, or nil. They have the
-// same headings, or mostly the same words. Numbers may mean anything, so they need a heading of labels.
+// labelsLike returns the columns of another table that have labels of the same kind as t, or nil. Such a column
+// shares the words of the classes. Numbers may mean anything, so they need the same heading, or one of labels.
 func (t *labelTable) labelsLike(other *labelTable) labels.Columns {
 	like := labels.Columns(lists.Map(t.Labels, other.Like))
 	if len(like) > 1 {
@@ -154,12 +154,15 @@ func (t *labelTable) labelsLike(other *labelTable) labels.Columns {
 	isKnown := func(cell string) bool {
 		return !slices.ContainsFunc(labelWordsOf(cell), func(word string) bool { return !known[word] })
 	}
+	_, classes := own.Size()
 	for _, c := range besides(append(like, other.Columns...), nil, other.Files) {
 		cells, distinct := c.Size()
-		numbers, headed := c.Count(sheet.IsNumber) > 0, c == like[0] || labels.Declares(c)
-		_, classes := own.Size()
-		sameWords := most(c.Count(isKnown), cells) && (headed || !numbers && most(distinct, classes) && len(other.Columns) == len(t.Columns))
-		if sameWords || c == like[0] && measures(own) {
+		shared, words := c.Count(isKnown), c.Count(sheet.IsNumber) == 0
+		alike := words && most(shared, cells) && most(distinct, classes) && len(other.Columns) == len(t.Columns)
+		if c == like[0] || labels.Declares(c) { // another version may rename its largest class
+			alike = most(shared, cells) || words && !minor(shared, cells)
+		}
+		if alike || c == like[0] && measures(own) {
 			return labels.Columns{c}
 		}
 	}
