@@ -76,10 +76,12 @@ func (e *extension) keep(had []unit) {
 	}
 }
 
-// addNew marks new units: first for the classes that the split lacks, and then in proportion.
+// addNew marks new units: first for the classes that the split lacks, then for those below their share, so
+// that the split resembles the whole set, and last any.
 func (e *extension) addNew() {
+	units, offered := e.inProportion(e.units[Unused])
 	for c, n := range e.sizes {
-		e.chosen[c] = e.take(n)
+		e.chosen[c] = min(e.take(n), e.taken[c]+max(int(offered[c]/2), 1))
 	}
 	taken := e.takenNew()
 	old := countOf(e.aside, true) - taken
@@ -89,7 +91,6 @@ func (e *extension) addNew() {
 	wanted := min(max(share, enoughImages-old), e.usual-old, generous)
 	most := max(e.belowHalf(), e.newImages*e.Of10000/job.ValidationUnit)
 
-	units := e.inProportion(e.units[Unused])
 	add := func(u unit, gain func(c int32, n int) int) {
 		if !e.has(u) && taken+len(u.members) <= most {
 			if e.move(u.members, gain); e.has(u) {
@@ -102,16 +103,18 @@ func (e *extension) addNew() {
 			add(u, e.fills)
 		}
 	}
-	for _, u := range units {
-		if comesNearer := 2*(wanted-taken) > len(u.members); comesNearer {
-			add(u, always)
+	for _, gain := range []func(int32, int) int{e.fits, always} {
+		for _, u := range units {
+			if comesNearer := 2*(wanted-taken) > len(u.members); comesNearer {
+				add(u, gain)
+			}
 		}
 	}
 }
 
 // inProportion orders units so that any first ones have the strata in the proportions of all. That is
-// Sainte-Laguë's method, in which a unit counts for its rarest stratum.
-func (e *extension) inProportion(units []unit) []unit {
+// Sainte-Laguë's method, in which a unit counts for its rarest stratum. It also counts the images of each.
+func (e *extension) inProportion(units []unit) ([]unit, []int64) {
 	type ranked struct {
 		unit
 		stratum int32
@@ -131,7 +134,7 @@ func (e *extension) inProportion(units []unit) []unit {
 		all[k] = ranked{u, rarest, before + images[rarest]}
 	}
 	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(a.middle*images[b.stratum], b.middle*images[a.stratum]) })
-	return lists.Map(all, func(r ranked) unit { return r.unit })
+	return lists.Map(all, func(r ranked) unit { return r.unit }), images
 }
 
 // leavesNothing reports whether a later split could take only trained images.

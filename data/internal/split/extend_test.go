@@ -78,7 +78,11 @@ func TestExtend(t *testing.T) {
 			t.Errorf("%s: test %s and validation %s, want %s and %s", name, test, val, c.test, c.inVal)
 		}
 	}
-	_, set := extended(t, 0, of(Trained, 300), of(Unused, 30))
+	_, set := extended(t, 0, images{Trained, 120, 0, 3, 1}, images{Unused, 90, 0, 3, 1}, images{Unused, 70, 3, 1, 1})
+	if sizes := ClassSizes(set, dataset.Test); !slices.Equal(sizes, []int{7, 7, 7, 7}) {
+		t.Errorf("four classes of one size have %v test images", sizes)
+	}
+	_, set = extended(t, 0, of(Trained, 300), of(Unused, 30))
 	if got := strings.Join(set.Test.Files, " "); got != "1-3/3 1-5/5 1-9/9 1-10/10 1-11/11 1-16/16 1-17/17 1-18/18 1-22/22 1-24/24" {
 		t.Errorf("held out %s: runs' job files depend on this choice", got)
 	}
