@@ -1,6 +1,7 @@
 import json
 import subprocess
 import time
+from pathlib import Path
 
 import numpy as np
 import psutil
@@ -81,3 +82,8 @@ def until(condition):
         assert time.monotonic() < deadline
         time.sleep(0.05)
     return value
+
+
+def stored_notes():
+    """Returns the texts of all notes of the runs below the working directory. A run prints only three."""
+    return "\n".join(note["text"] for path in Path().rglob("notes.json") for note in json.loads(path.read_bytes()))

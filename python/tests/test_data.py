@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from convoy._data import on_disk
-from helpers import CLASSES, LAYERS, TINY, Tensor
+from helpers import CLASSES, LAYERS, TINY, Tensor, stored_notes
 from PIL import Image
 
 import convoy
@@ -94,7 +94,7 @@ def test_all_forms_give_one_set():
         assert imported(data).manifest == want
 
 
-def test_arrays_train_like_their_folder_and_are_kept_once(run, arrays, capsys):
+def test_arrays_train_like_their_folder_and_are_kept_once(run, arrays):
     images, labels = arrays
     data = Dataset(images, labels, CLASSES)
     first = convoy.train(data=data, out="a", **TINY)
@@ -105,20 +105,20 @@ def test_arrays_train_like_their_folder_and_are_kept_once(run, arrays, capsys):
         convoy.train(data=(images, labels[::-1]), out="a", **TINY)
     assert first.evaluate(data=(images[100:200], labels[100:200])).test_accuracy == 0.8
     (file,) = kept()
-    assert capsys.readouterr().err.count(f"kept in {file.absolute()}") == 1
+    assert stored_notes().count(f"kept in {file.absolute()}") == 1
     longer = convoy.train(resume="a", epochs=4, threads=1)
     file.unlink()
     assert convoy.open("a").evaluate().test_accuracy == run.test_accuracy
     assert convoy.train(resume="a", data=data, epochs=4, threads=1).digest == longer.digest
 
 
-def test_label_k_is_output_k(arrays, files, capsys):
+def test_label_k_is_output_k(arrays, files):
     images, labels = arrays
     model = {"layers": [*LAYERS[:-1], {"type": "linear", "out": 13}]}
     with convoy.train(data=(images, np.array([11, 2, 10])[labels]), classes=13, **TINY | {"model": model}) as run:
         assert np.argmax(run.predict(files), axis=1).tolist() == [11, 2, 10]
         assert run.class_names == [str(k) for k in range(13)]
-    assert "no training image" in capsys.readouterr().err
+    assert "no training image" in stored_notes()
 
 
 def test_the_order_of_names():

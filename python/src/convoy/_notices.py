@@ -19,11 +19,16 @@ class Notice(NamedTuple):
     remedy: str
 
     def show(self) -> None:
-        label = "note" if self.weight == "note" else "warning"
-        print(f"{label}: {self.text}{': ' if self.remedy else ''}{self.remedy}", file=sys.stderr)
+        if label := {"note": "note", "caution": "warning"}.get(self.weight):
+            print(f"{label}: {self.text}{': ' if self.remedy else ''}{self.remedy}", file=sys.stderr)
 
 
 _collected = contextvars.ContextVar[list[Notice] | None]("notices", default=None)
+
+
+def detail(name: str, text: str) -> None:
+    """Reports the usual case. A run only stores it."""
+    _tell(name, "detail", text, "")
 
 
 def note(name: str, text: str, remedy: str = "") -> None:

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 import timm
 import torch
-from helpers import CLASSES, PATIENCE, program
+from helpers import CLASSES, PATIENCE, program, stored_notes
 from PIL import Image
 from torch import nn
 
@@ -55,10 +55,9 @@ def test_there_and_back(net, photos, files, capsys):
     run = convoy.train(model=net, **job)
     assert same(net.state_dict(), before) and not net.training and torch.equal(torch.get_rng_state(), randomness)
     assert run.test_accuracy > 0.7
-    said = capsys.readouterr().err
-    for fact in "look untrained", "3×12×16, normalised by mean [0.5 0.4 0.3]", "2 micro-batches of 16":
-        assert fact in said
-    assert "momentum 0.1" in Path("run/notes.json").read_text(encoding="utf-8")
+    assert "look untrained" in capsys.readouterr().err
+    for fact in "3×12×16, normalised by mean [0.5 0.4 0.3]", "2 micro-batches of 16", "momentum 0.1":
+        assert fact in stored_notes()
     assert convoy.train(model=net, **job).digest == run.digest and "epoch 0/" not in capsys.readouterr().err
     assert program("train", "--job=run/job.yaml", "--workers=2")["digest"] == run.digest
 
@@ -73,14 +72,14 @@ def test_there_and_back(net, photos, files, capsys):
         net.load_state_dict(convoy.train(**later, threads=1).state_dict(), strict=True)
 
 
-def test_frozen_layers_and_grey_images(net, capsys):
+def test_frozen_layers_and_grey_images(net):
     net.backbone.requires_grad_(False)
     net.gain.requires_grad_(False)
     data = torch.randint(256, (60, 8, 9), dtype=torch.uint8), torch.arange(60) % 3
     trained = convoy.train(model=net, data=data, **QUICK).state_dict()
     changed = [key for key, tensor in net.state_dict().items() if not torch.equal(tensor, trained[key])]
     assert changed == ["mix.weight", "mix.bias", "head.weight", "head.bias"]
-    assert "keeps its running statistics" in capsys.readouterr().err
+    assert "keeps its running statistics" in stored_notes()
 
 
 def test_an_effort_trains_the_module_on_the_images_own_size(net):

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 import timm
 import torch
+from helpers import stored_notes
 from torch import nn
 
 import convoy
@@ -66,11 +67,11 @@ def test_a_regression_returns_in_its_units_and_continues_from_them(net, y):
     assert train(net, y, optimizer="sgd", lr=1e-9, epochs=1).test_metrics.mae == same
 
 
-def test_a_head_in_other_units_is_replaced(capsys):
+def test_a_head_in_other_units_is_replaced():
     net = Net(1)
     nn.init.constant_(net.fc.bias, 2000)
     assert train(net, LEVELS[:, 0] / 7, lr=0.05).test_metrics.r2 > 0.9
-    assert "far from these targets" in capsys.readouterr().err
+    assert "far from these targets" in stored_notes()
 
 
 @pytest.mark.parametrize(

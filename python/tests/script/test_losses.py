@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 import torch
 import torch.nn.functional as F
-from helpers import program
+from helpers import program, stored_notes
 from PIL import Image
 from timm.loss import LabelSmoothingCrossEntropy
 from torch import nn
@@ -99,19 +99,19 @@ def test_twenty_steps_equal_pytorchs(name, capsys):
     run = assert_same_steps(net, y, loss, micro_batches=8)
     said = capsys.readouterr()
     print(name, said.out)
-    if "count all examples alike" not in said.err:
+    if "count all examples alike" not in stored_notes():
         examples = len(X) - TRAIN if getattr(loss, "reduction", "") == "sum" else 1
         assert run.test_loss == pytest.approx(loss(net(X[TRAIN:] / 255), y[TRAIN:]).mean().item() / examples, rel=1e-4)
     assert run.evaluate().loss == pytest.approx(run.test_loss)
     assert program("train", f"--job={run.path}/job.yaml", "--workers=3")["digest"] == run.digest
 
 
-def test_a_loss_may_differ_by_a_constant(capsys):
+def test_a_loss_may_differ_by_a_constant():
     def divergence(z, y):
         return F.kl_div(z.log_softmax(1), 0.05 + 0.8 * F.one_hot(y, 4), reduction="batchmean")
 
     assert_same_steps(network(4), CLASS, divergence)
-    assert "its values differ" in capsys.readouterr().err
+    assert "its values differ" in stored_notes()
 
 
 def test_a_regression_answers_in_its_units():
@@ -159,13 +159,13 @@ def normalised():
 
 
 @pytest.mark.parametrize(("frozen", "resting", "batch"), [((0, 1, 2), (), 23), ((0, 2), (0,), 4)])
-def test_frozen_normalisations_measure_their_batches(frozen, resting, batch, capsys):
+def test_frozen_normalisations_measure_their_batches(frozen, resting, batch):
     net = normalised()
     for block in frozen:
         net[block].requires_grad_(False).train(block not in resting)
     assert_same_steps(net, CLASS, F.cross_entropy, batch)
-    said = capsys.readouterr().err
-    assert "batch normalisation" not in said and "eval mode" not in said and "defaults" not in said
+    said = stored_notes()
+    assert "batch normalisation" not in said and "eval mode" not in said and "so the defaults" not in said
 
 
 def without_weights():
@@ -206,7 +206,7 @@ class Idioms(nn.Module):
 def test_idioms_of_scripts(capsys):
     train(Idioms(nn.Identity()), CLASS)
     said = capsys.readouterr().err
-    assert "the loss gets output[1]" in said and "F.dropout drops values in your evaluation" in said
+    assert "the loss gets output[1]" in stored_notes() and "F.dropout drops values in your evaluation" in said
     with pytest.raises(convoy.Unsupported, match="different heads"):
         train(Idioms(nn.Linear(4, 4)), CLASS)
 

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 import torch
 from convoy._script import curves, schedules
+from helpers import stored_notes
 from timm import scheduler as timm
 from torch import nn, optim
 from torch.optim import lr_scheduler as lr
@@ -73,7 +74,7 @@ def notes(capfd):
     """Keeps the differences in the output, for pytest -rP."""
     out, err = capfd.readouterr()
     print(out, end="")
-    return err
+    return err + stored_notes()
 
 
 def cases(table, *quick):
@@ -174,13 +175,13 @@ def test_submit_and_resume(net, addr, capfd):
     assert convoy.submit(**job, addr=addr).wait().digest == resumed.digest
 
 
-def test_keywords_outrank_objects_in_a_second_phase(net, capfd):
+def test_keywords_outrank_objects_in_a_second_phase(net):
     optimizer = sgd(net)
     net(torch.rand(2, 3, 8, 8)).sum().backward()
     optimizer.step()
     job = JOB | {"data": (IMAGES, LABELS), "batch": 2, "lr": 0.002, "momentum": 0.5, "pretrained": True}
     run = convoy.train(model=net, optimizer=optimizer, schedule=lr.OneCycleLR(optimizer, 1, EPOCHS * 19), **job)
-    notes, text = capfd.readouterr().err, (run.path / "job.yaml").read_text()
+    notes, text = stored_notes(), (run.path / "job.yaml").read_text()
     assert "peaks at 0.002" in notes and "taken steps" in notes
     assert "points_per_epoch: 19" in text  # although the job holds some images out
     assert "momentum_curve" not in text and "stages" not in text and "clip_norm: 0\n" in text

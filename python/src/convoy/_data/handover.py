@@ -10,7 +10,7 @@ from typing import Any
 
 from .. import _images, _module
 from .._errors import BadInput, bad_input
-from .._notices import note
+from .._notices import detail, note
 from . import corrections, forms, targets
 from .file import ENDING, Meaning, Writer
 from .readers import Reader, watching
@@ -18,6 +18,8 @@ from .readers import Reader, watching
 _PARTIAL = ".partial"
 # A partial file that has not grown for so long was left by a killed process.
 _ABANDONED_SECONDS = 24 * 3600
+# Users want to know of kept files that are so large together.
+_NOTABLE_BYTES = 100_000_000
 
 # Returns the numeric targets of the model that the data is for, and none for a classifier. It may start a process.
 ModelTargets = Callable[[], Sequence[str]]
@@ -138,7 +140,7 @@ def _remove_abandoned(folder: Path) -> None:
 def _kept_unless_refused(path: Path) -> Iterator[None]:
     """Tells the user of a new file, and removes it if the program has refused the job."""
     written, total = path.stat(), sum(file.stat().st_size for file in path.parent.glob(f"*{ENDING}"))
-    note(
+    (note if total >= _NOTABLE_BYTES else detail)(
         "kept_examples",
         f"a run's examples are kept in {path} ({written.st_size / 1e6:.1f} of {total / 1e6:.1f} MB in that "
         "folder); without that file, resume= needs the data again",

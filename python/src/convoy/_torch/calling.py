@@ -31,7 +31,7 @@ class Forward:
     def __init__(self, module: torch.nn.Module, usage: Usage) -> None:
         self._module, self._forward, self._usage = module, module.forward, usage
         self._output = 0  # which of the module's tensors is trained
-        self.notes: dict[str, None] = {}  # in their order
+        self.notes: dict[str, str] = {}  # the remedy of each text, or ""
         vars(module)["forward"] = self.forward
 
     def forward(self, images: torch.Tensor) -> torch.Tensor:
@@ -60,7 +60,7 @@ class Forward:
                     "return only the logits, as aux_logits=False does"
                 )
             self._output = min(whole, key=lambda k: type(outputs[k].grad_fn).__name__.startswith("Softmax"))
-            self.notes[f"the module returns {len(outputs)} tensors, and the loss gets output[{self._output}]"] = None
+            self.notes[f"the module returns {len(outputs)} tensors, and the loss gets output[{self._output}]"] = ""
         return outputs[self._output]
 
 
@@ -90,13 +90,13 @@ def _count_weights(outputs: Iterable[torch.Tensor]) -> int:
 class _Idioms(torch.overrides.TorchFunctionMode):
     """Lets a constant batch size stand for any, and keeps dropout out of eval mode."""
 
-    def __init__(self, training: bool, constant: int, examples: int, notes: dict[str, None]) -> None:
+    def __init__(self, training: bool, constant: int, examples: int, notes: dict[str, str]) -> None:
         self._training, self._constant, self._examples, self._notes = (training, constant, examples, notes)
 
     def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if func in _DROPOUTS and kwargs["training"] and kwargs["p"] and not self._training:
             remedy = "pass training=self.training, so that both agree"
-            self._notes[f"F.{func.__name__} drops values in your evaluation too, but not in Convoy's: {remedy}"] = None
+            self._notes[f"F.{func.__name__} drops values in your evaluation too, but not in Convoy's"] = remedy
             return args[0]
         if self._constant and func in _RESHAPES and args[0].shape[:1] == (self._examples,):
             sides = pytree.tree_leaves(args[1:])

@@ -58,7 +58,7 @@ def write(
         resting = _in_eval_mode(module) if module.training else []
         if measuring := translation.update_statistics(resting + _in_eval_mode(own), usage.is_script):
             about["update_statistics"] = measuring
-        notes += _notes_on_modes(own, resting, usage)
+        notes |= _notes_on_modes(own, resting, usage)
         weights = {name: weight.tensor for name, weight in translation.weights.items()}
         folder.write_network(path, translation, weights, **about, input=settings, layers=translation.layers())
         template = folder.template_of(own, translation)
@@ -66,8 +66,8 @@ def write(
     if pretrained is None and not usage.is_script:
         verdict = "trained, so the defaults fine-tune" if trained else "untrained, so the defaults train from scratch"
         note("module_weights", f"the module's weights look {verdict}", f"pretrained={not trained} says otherwise")
-    for text in notes:
-        note("module_behaviour", text)
+    for text, remedy in notes.items():
+        note("module_behaviour", text, remedy)
     if is_guess and not exact:  # a job warns itself
         caution(
             "unknown_normalisation",
@@ -81,15 +81,15 @@ def _in_eval_mode(module: torch.nn.Module) -> list[str]:
     return [name for name, part in module.named_modules() if not part.training]
 
 
-def _notes_on_modes(own: torch.nn.Module, resting: list[str], usage: Usage) -> list[str]:
+def _notes_on_modes(own: torch.nn.Module, resting: list[str], usage: Usage) -> dict[str, str]:
     """Names the first submodule whose eval mode the job does not keep."""
     for name in resting:
         part = own.get_submodule(name)
         is_trained_norm = hasattr(part, "running_mean") and any(p.requires_grad for p in part.parameters())
         matters = is_trained_norm or isinstance(part, torch.nn.modules.dropout._DropoutNd) or not usage.is_script
         if part.training and matters:
-            return [f"{name} is in eval mode, but trains as after net.train(); requires_grad_(False) freezes layers"]
-    return []
+            return {f"{name} is in eval mode, but trains as after net.train()": "requires_grad_(False) freezes layers"}
+    return {}
 
 
 def template_of(module: torch.nn.Module, shapes: Sequence[Sequence[int]]) -> bytes:

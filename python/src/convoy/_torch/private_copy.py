@@ -29,7 +29,7 @@ _HOOKS = ("forward_pre_hooks", "forward_hooks", "backward_pre_hooks", "backward_
 
 def private_copy(
     module: torch.nn.Module, shapes: Sequence[Shape], usage: Usage
-) -> tuple[torch.nn.Module, Shape, list[str]]:
+) -> tuple[torch.nn.Module, Shape, dict[str, str]]:
     """Returns a copy in float32 and training mode, with its lazy layers made, the first shape it takes, and notes."""
     own, forward, shape = _first_that_runs(module, shapes, usage)
     try:
@@ -38,7 +38,7 @@ def private_copy(
         raise
     except Exception as error:  # noqa: BLE001 (the user's code can raise anything)
         raise failure(own, error, "it fails when it is called again") from None
-    return own, shape, list(forward.notes)
+    return own, shape, forward.notes
 
 
 def run_once(module: torch.nn.Module, shape: Shape, usage: Usage) -> None:
