@@ -24,7 +24,8 @@ func reportRun(ctx context.Context, c *cobra.Command, res *train.Result, o train
 		return
 	}
 	err := writeReport(ctx, res.Dir, filepath.Clean(res.Dir), res.Cautions, o)
-	if res.ReportFile = runs.ReportIn(res.Dir); err == nil && !res.Stored {
+	res.ReportFile = runs.ReportIn(res.Dir)
+	if err == nil && !res.Stored {
 		_ = runs.WriteJSONFile(filepath.Join(res.Dir, rundir.Result), res.Summary) // its readers also look for the report
 	}
 	noteMissingReport(c, res.Dir, err)
