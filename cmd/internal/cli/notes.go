@@ -99,7 +99,7 @@ func (b *Briefing) watch(printed []string) {
 func (b *Briefing) explainFlags() {
 	if parent.Attached() && b.namedFlag && !b.explained {
 		b.explained = true
-		_ = layout.Printf(b.c.ErrOrStderr(), "(in Python, --some-flag X is some_flag=X, and --set KEY=X is set={\"KEY\": X})\n")
+		_ = layout.Printf(b.c.ErrOrStderr(), "(in Python, --label-column X is label_column=X, and --set KEY=X is set={\"KEY\": X})\n")
 	}
 }
 

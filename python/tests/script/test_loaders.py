@@ -382,7 +382,7 @@ def test_what_the_package_finds_stays_with_the_run(capsys):
     loss = nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 3.0]), reduction="none")
     run = convoy.train(model=net, data=data, optimizer=optimizer, schedule=schedule, loss=loss, epochs=1, threads=1)
     said = capsys.readouterr().err
-    assert said.count("note: ") == 3 and said.count("cannot repeat") == said.count("some_flag=X") == 1
+    assert said.count("note: ") == 3 and said.count("cannot repeat") == said.count("(in Python,") == 1
     stored = {notice["name"] for notice in json.loads((run.path / "notes.json").read_text())}
     assert stored >= {"python_unrepeatable_transform", "python_schedule", "python_kept_examples"}
     for same in run, convoy.open(run.path), convoy.train(resume=run.path, epochs=2, threads=1):
