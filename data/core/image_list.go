@@ -98,8 +98,14 @@ func (s *Set) labelCells(ctx context.Context, name string) (func(i int) string, 
 		return nil, err
 	}
 	table, err := TargetsOf(ctx, s)
-	names := s.Manifest.NamesOfClasses()
-	return func(i int) string { return labelCell(table.Value(int(labels[i])), names) }, err
+	names, cells := s.Manifest.NamesOfClasses(), make([]string, LabelsIn(s.Manifest))
+	return func(i int) string {
+		label := labels[i]
+		if cells[label] == "" {
+			cells[label] = labelCell(table.Value(int(label)), names)
+		}
+		return cells[label]
+	}, err
 }
 
 // labelCell joins classes as a table of corrections does. Several numbers get the names of their targets.

@@ -1,8 +1,8 @@
 package dataset
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
@@ -43,7 +43,9 @@ type Row struct {
 func RowAt(split string, i int) Row { return Row{uint8(slices.Index(Splits, split)), int32(i)} }
 
 // String returns a name such as train[12].
-func (r Row) String() string { return fmt.Sprintf("%s[%d]", Splits[r.split], r.index) }
+func (r Row) String() string { return rowName(Splits[r.split], int(r.index)) }
+
+func rowName(table string, i int) string { return table + "[" + strconv.Itoa(i) + "]" }
 
 // NumberRows gives Rows to the examples that have no Files.
 func (s *Set) NumberRows() {
@@ -62,7 +64,7 @@ func (s *Set) NumberRows() {
 func LeftOutRows(reason, name string, n int) []LeftOut {
 	rows := make([]string, n)
 	for i := range rows {
-		rows[i] = fmt.Sprintf("%s[%d]", name, i)
+		rows[i] = rowName(name, i)
 	}
 	return LeftOutFiles(reason, rows)
 }

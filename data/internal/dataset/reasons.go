@@ -50,13 +50,13 @@ var reasons = map[string]struct{ fact, remedy string }{
 	ExcludedByFlag: {fact: "that --exclude names"},
 	OutsideSplits:  {fact: "outside the named splits"},
 	UnusedSplit:    {fact: "in an unused split"},
-	Withheld:       {fact: "whose labels are withheld"},
+	Withheld:       {fact: "with a withheld label"},
 	Unsorted:       {fact: "that --sort-into gave no class"},
 	Derived:        {fact: "like masks or thumbnails"},
 	Figure:         {fact: "like previews or figures"},
 	OtherSource:    {fact: "in other files than those that are read"},
-	Duplicate:      {fact: "that repeat a training image"},
-	LikeHeldOut:    {fact: "that are related to a held-out image"},
+	Duplicate:      {fact: "repeating a training image"},
+	LikeHeldOut:    {fact: "related to a held-out image"},
 	Unfamiliar:     {fact: "that the teacher finds out-of-distribution"},
 }
 

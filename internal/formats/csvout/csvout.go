@@ -20,6 +20,17 @@ var (
 	number  = regexp.MustCompile(`^-\d+(\.\d+)?$`)
 )
 
+// isPlain reports whether a cell needs no guard, escape or quotes. Most do not, and this test is much faster.
+func isPlain(cell string) bool {
+	for i := range len(cell) {
+		c := cell[i]
+		if c < ' ' || c > '~' || c == ',' || c == ';' || c == '"' {
+			return false
+		}
+	}
+	return cell == "" || strings.IndexByte(" -=+@", cell[0]) < 0 && cell[len(cell)-1] != ' '
+}
+
 // Text returns the cell for a name. One that looks like a formula gets an apostrophe.
 func Text(name string) string {
 	if formula.MatchString(name) && !number.MatchString(name) {
@@ -30,7 +41,7 @@ func Text(name string) string {
 
 // Path is Text for a file. It puts "./" in front instead, so that the cell still names the file.
 func Path(path string) string {
-	if formula.MatchString(path) {
+	if !isPlain(path) && formula.MatchString(path) {
 		return "./" + path
 	}
 	return path
@@ -45,10 +56,14 @@ type Writer struct {
 // Row writes cells. Line breaks and characters that act on a terminal become escapes, so a row is
 // one line.
 func (w *Writer) Row(cells ...string) error {
-	var row []byte
+	row := make([]byte, 0, 128)
 	for i, cell := range cells {
 		if i > 0 {
 			row = append(row, ',')
+		}
+		if isPlain(cell) {
+			row = append(row, cell...)
+			continue
 		}
 		cell = strings.ReplaceAll(printable.Lines(cell), "\n", `\n`)
 		// In some countries spreadsheets split at semicolons, which encoding/csv does not quote.
