@@ -52,6 +52,7 @@ var writers = map[string]string{
 	"job model --out":               "--out @/a.safetensors run",
 	"job plot --out":                "--out @/a.png run",
 	"job report --out":              "--out @/a.html run",
+	"job submit --image-list":       "--image-list @/a.csv job.yaml",
 	"job submit --out":              "--out @/a.safetensors job.yaml",
 	"job submit --tensorboard":      "--tensorboard @ --watch job.yaml",
 	"job sweep --tensorboard":       "--tensorboard @ --watch job.yaml",
