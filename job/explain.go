@@ -9,7 +9,6 @@ import (
 	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
-	"convoy/internal/system/platform"
 )
 
 // Value is the value of a key in a resolved job.
@@ -184,23 +183,19 @@ func (f File) dropped() (changes []string) {
 // droppedWithData names the flags that the job file has for its data set, and that are lost because an override
 // has replaced that set.
 func (f File) droppedWithData() notice.Notice {
-	var args []string
+	var flags []string
 	for _, k := range keys {
 		isSetting := k.isIn("data") && k.option.Name != "" && k.path != "data.name" && k.path != "data.dir"
 		if !isSetting || !f.Overridden("data") || f.Overridden(k.path) || !k.used(f.origin.read) || k.used(&f) {
 			continue
 		}
-		if value := textOf(k.get(f.origin.read)); k.option.Kind == "bool" {
-			args = append(args, "--"+k.option.Name)
-		} else {
-			args = append(args, "--"+k.option.Name, value)
-		}
+		flags = append(flags, "--"+k.option.Name)
 	}
-	if args == nil {
+	if flags == nil {
 		return notice.Notice{}
 	}
 	return notice.Notef("dropped_data_settings", "--data replaces the job file's data set with all its settings").
-		Advise("to keep them, add `%s`", platform.Command(args...))
+		Advise("to keep them, give %s again, or name the folder with --data-dir", strings.Join(flags, ", "))
 }
 
 // change describes the change of a key. The values of stages are too long for a note.

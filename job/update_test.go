@@ -71,8 +71,8 @@ func errorOf(_ string, err error) error { return err }
 func TestAnotherDataSetDropsSettings(t *testing.T) {
 	const file = "model: lenet\ndata: {dir: old, folds: 5, group_pattern: '(p[0-9]+)', skip_broken: true}"
 	for overrides, want := range map[string]string{
-		"data=new":              "--folds 5 --skip-broken --group-pattern",
-		"data=new data.folds=0": "`--skip-broken",
+		"data=new":              "--folds, --skip-broken, --group-pattern again",
+		"data=new data.folds=0": "give --skip-broken",
 		"data.dir=new":          "",
 	} {
 		f, err := Parse([]byte(file), "job.yaml", strings.Fields(overrides)...)
