@@ -22,6 +22,7 @@ type provenance struct {
 	passed     []LeftOut
 	unlabelled []string // the names of the unlabelled examples, as from nameOfUnlabelled; may be nil
 	update     bool     // see AsUpdate
+	repeated   bool     // likewise
 }
 
 // Account counts a set's images beyond what its manifest says.
@@ -40,7 +41,8 @@ func AccountOf(s *Set) Account {
 			if !s.isNew(name, i) {
 				continue
 			}
-			if a.New++; name == Train {
+			a.New++
+			if name == Train {
 				a.NewTrained++
 			}
 		}
@@ -48,16 +50,17 @@ func AccountOf(s *Set) Account {
 	return a
 }
 
-// AsUpdate returns a copy of a set whose account counts the examples that After has not recognised as new. If
-// After was not needed, none is new.
-func AsUpdate(s *Set) *Set {
+// AsUpdate returns a copy of a set whose account counts the examples that After has not recognised as new.
+// repeated says that an earlier run had this very set. Then none is new, although After was not told of that run.
+func AsUpdate(s *Set, repeated bool) *Set {
 	update := *s
 	update.provenance.update = true
+	update.provenance.repeated = repeated
 	return &update
 }
 
 func (s *Set) isNew(name string, i int) bool {
-	return s.provenance.update && i < len(s.roles[name]) && s.roles[name][i] == split.Unused
+	return s.provenance.update && !s.provenance.repeated && i < len(s.roles[name]) && s.roles[name][i] == split.Unused
 }
 
 // setLeftOut gives a set all its counts of left-out images.

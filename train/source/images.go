@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"os"
+	"slices"
 
 	"convoy/data/core"
 )
@@ -15,3 +16,8 @@ func (j Job) WriteImages(ctx context.Context, f *os.File) error {
 
 // isUpdate reports whether the weights of l, which may be nil, come from runs whose images are all known.
 func (l *lineage) isUpdate() bool { return l != nil && !l.Lost && len(l.Sets)+len(l.Images) > 0 }
+
+// hasUnreadSet reports whether Opener.after has left an earlier set unread, because it equals the job's own.
+func (l *lineage) hasUnreadSet() bool {
+	return slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) })
+}

@@ -85,7 +85,7 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 		return nil, l, errors.Join(err, set.Close())
 	}
 	if l.weights.isUpdate() && !generated(set.Manifest.Name) {
-		set = core.AsUpdate(set)
+		set = core.AsUpdate(set, l.weights.hasUnreadSet())
 	}
 	if l != (lineages{}) {
 		l.weights.rename(labelled, set.Manifest.ForRecipe())
