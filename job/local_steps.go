@@ -10,7 +10,7 @@ import "errors"
 
 const maxLocalSteps = 4096
 
-// These are the defaults of the outer optimizer; docs/concepts/distributed-training.md has the experiment.
+// These are the defaults of the outer optimizer; docs/reference/studies.md has the experiment.
 // Nesterov's momentum β is stable while a change, times the rate, is less than (2+2β)/(1+2β) of the way
 // to the minimum. Replicas with a momentum overshoot it, so the rate is below 1.
 const (

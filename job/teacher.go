@@ -32,7 +32,7 @@ func (r Recipe) Taught() bool { return r.Teacher.Loaded.Manifest != "" }
 func (t Teacher) Stored() Start { return Start{State: t.Loaded.Manifest, Manifest: t.Loaded.Manifest} }
 
 const (
-	// defaultTemperature is from the experiment in docs/reference/training.md.
+	// defaultTemperature is from the experiment in docs/reference/studies.md.
 	defaultTemperature = 2
 	maxTemperature     = 100
 )

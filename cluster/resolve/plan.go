@@ -12,7 +12,7 @@ import (
 
 // This file has the rules of plan_for. They say which larger batches reach the usual accuracy, and
 // in how many epochs. An Estimate then chooses among them. The learning rates follow the batch by
-// the rules of package job. docs/concepts/distributed-training.md has the experiments.
+// the rules of package job. docs/reference/studies.md has the experiments.
 const (
 	planCores = 4 // of each machine
 	// worthwhile is the least speed-up that is worth another model, or more machines.
