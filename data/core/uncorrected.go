@@ -39,7 +39,8 @@ var redrawn = notice.Notef("corrections_redraw_split", "the corrections exclude 
 // divideUncorrected is divide for files that may have corrections.
 func (o Options) divideUncorrected(ctx context.Context, d *split.Divider, m *Manifest) (uncorrectedSet, error) {
 	u := d.Files.Uncorrected
-	if d.Files.Uncorrected = nil; u == nil {
+	d.Files.Uncorrected = nil
+	if u == nil {
 		return nil, o.divide(ctx, d, m)
 	}
 	before, about := *d, *m

@@ -144,7 +144,8 @@ func (t *tiffFile) readPages(among stack, chosen job.Bands) (all *Samples, _ err
 		if err != nil {
 			return nil, err
 		} else if all == nil {
-			if all = s; s.bytes != nil {
+			all = s
+			if s.bytes != nil {
 				all.bytes = slices.Grow(s.bytes, (channelsFor(len(from))-1)*len(s.bytes))
 			}
 		} else {

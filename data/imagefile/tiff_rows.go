@@ -57,7 +57,8 @@ func (r *rowPages) reader(height, width int) (pixelReader, error) {
 	return func(wanted func(int) bool, use rowUser) error {
 		t, budget := r.first, int64(2*maxBytes) // pages may share huge blocks, or long lists of them
 		for y, p := range pages[:height] {
-			if t.shift = p.shift; p.directory != t.start {
+			t.shift = p.shift
+			if p.directory != t.start {
 				if err := t.read(p.directory); err != nil {
 					return err
 				}

@@ -173,7 +173,8 @@ func (r *packBitsReader) Read(b []byte) (n int, err error) {
 			r.left, r.literal = 257-int(code), false
 		}
 	}
-	if n = min(len(b), r.left); r.literal {
+	n = min(len(b), r.left)
+	if r.literal {
 		n, err = r.stored.Read(b[:n])
 	} else {
 		for i := range b[:n] {

@@ -12,7 +12,8 @@ import (
 // of the files and the shards can lose an image in silence. It releases Found.
 func (s *Set) Reconcile() {
 	rest := s.Found
-	if s.Found = nil; rest == nil {
+	s.Found = nil
+	if rest == nil {
 		return
 	}
 	settled := make(map[string]bool, len(rest))

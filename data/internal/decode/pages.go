@@ -20,7 +20,8 @@ func (s *List) judgePages(set *dataset.Set) {
 	counts, firsts := map[coding.Pages]int{}, map[coding.Pages]*File{}
 	for i := range s.Files {
 		if f := &s.Files[i]; f.coding != nil {
-			if counts[f.coding.Pages]++; firsts[f.coding.Pages] == nil {
+			counts[f.coding.Pages]++
+			if firsts[f.coding.Pages] == nil {
 				firsts[f.coding.Pages] = f
 			}
 		}

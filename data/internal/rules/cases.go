@@ -123,7 +123,8 @@ func (x *imageIndex) offers(tables []caseTable) (all []reading.Choice) {
 	for _, shared := range x.sharedChoice(lists.Map(alike, func(t caseTable) *labelTable { return t.labelTable }), all[0].Add.Table) {
 		for _, c := range lists.Where(all, func(c reading.Choice) bool { return c.Add.Table == all[0].Add.Table }) {
 			both := shared
-			if both.Add.Layout = c.Add.Layout; c.Add.GroupPattern != "" {
+			both.Add.Layout = c.Add.Layout
+			if c.Add.GroupPattern != "" {
 				both.Meaning += ", and " + c.Meaning
 			}
 			together = append(together, both)

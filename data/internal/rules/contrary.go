@@ -67,7 +67,8 @@ func (v *inventory) rivalPlaces(ctx context.Context, s *listing, plausible bool)
 		offers := c.choices(rows, job.Table{})
 		confirm := lists.Find(offers, func(c reading.Choice) bool { return c.Add.GroupPattern == own })
 		choices := v.working(ctx, lists.Where(offers, func(c reading.Choice) bool { return c.Add != confirm.Add }), s).kept
-		if confirm.Meaning = "the assumption is right"; v.works(ctx, confirm.Add) {
+		confirm.Meaning = "the assumption is right"
+		if v.works(ctx, confirm.Add) {
 			choices = append(choices, assume(confirm))
 		}
 		return []reading.Warning{reading.WarningOf(notice.Gravef(name, "%s", finding).Advise("put the keys' place in parentheses with --group-pattern"), choices...)}
@@ -90,7 +91,8 @@ func (s *listing) againstFolders() string {
 	for _, f := range s.Files {
 		for dir := path.Dir(tree.Slashed(f.Path)); dir != path.Dir(dir); dir = path.Dir(dir) {
 			if class, is := classOf[labels.Fold(path.Base(dir))]; is {
-				if folders[dir], inFolders = true, inFolders+1; !slices.Contains(s.Targets.ClassesOf(f.Label), class) {
+				folders[dir], inFolders = true, inFolders+1
+				if !slices.Contains(s.Targets.ClassesOf(f.Label), class) {
 					strays = append(strays, f.Path)
 				}
 				break

@@ -85,7 +85,8 @@ func (e *evidence) compare(ctx context.Context, used []*labelTable, t *surveyed)
 			if theirs[image] == nil {
 				continue
 			}
-			if d.shared++; sameLabels(ours[image], theirs[image], len(d.says) > 1) {
+			d.shared++
+			if sameLabels(ours[image], theirs[image], len(d.says) > 1) {
 				continue
 			}
 			if d.differ++; d.differ == 1 {

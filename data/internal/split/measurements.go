@@ -32,7 +32,8 @@ func (t *tally) measurement() bool {
 			continue
 		}
 		number, _ := strconv.ParseFloat(parts[1], 64) // it has only digits
-		if all = append(all, point{number, int32(g)}); t.sizes[g] > 1 {
+		all = append(all, point{number, int32(g)})
+		if t.sizes[g] > 1 {
 			shared, fractions = append(shared, point{number, int32(g)}), fractions+min(len(parts[2]), 1)
 		}
 	}
@@ -70,7 +71,8 @@ func (t *tally) coincides() bool {
 	}
 	runs := make([]int32, len(t.group))
 	for row := 1; row < len(runs); row++ {
-		if runs[row] = int32(row); t.group[row] == t.group[row-1] {
+		runs[row] = int32(row)
+		if t.group[row] == t.group[row-1] {
 			runs[row] = runs[row-1]
 		}
 	}

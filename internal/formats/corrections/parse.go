@@ -115,7 +115,8 @@ func (e *extent) Write(text []byte) (int, error) {
 	for _, c := range text {
 		switch c {
 		case '\n', '\r':
-			if e.filled = false; !e.quoted {
+			e.filled = false
+			if !e.quoted {
 				e.cells = 0
 			}
 			continue
