@@ -23,13 +23,13 @@ type evaluation struct {
 func (p *project) evaluate(m *model, f *folder) {
 	var got evaluation
 	p.readJSON(&got, fmt.Sprintf("coordinator model eval %s --data %s", m.dir, f.dir))
-	labels, answers := f.labels(), p.predict(m.dir, f)
+	labels, answers := f.evaluated(), p.predict(m.dir, f)
 	scored := lists.Where(sortedKeys(labels), func(file string) bool { return slices.Contains(m.classes, labels[file]) })
 	p.wantAccuracy(m.dir, got.Accuracy, share(right(answers, labels, scored), len(scored)))
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{
 		runs.UnknownClasses:  len(scored) < len(labels),
 		runs.UntestedClasses: lacksClass(m.classes, labels, scored),
-		runs.LeftOutImages:   len(labels) < len(f.photos),
+		runs.LeftOutImages:   len(f.labels()) < len(f.photos),
 		runs.TrainedBefore:   among(m.trained, scored) > 0,
 	})
 	others := lists.Where(scored, func(file string) bool { return !m.trained[file] })
@@ -63,17 +63,29 @@ func (p *project) evaluateOwn(m *model, flags string) {
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{runs.UnknownClasses: false, runs.UntestedClasses: lacksClass(m.classes, labels, scored)})
 }
 
-// compare checks `model compare` on the photos of a folder that have trained neither model.
+// related reports whether a photo's patient has trained a model.
+func (m *model) related(f *folder, file string) bool {
+	return slices.ContainsFunc(sortedKeys(f.photos), func(other string) bool {
+		return f.photos[other].patient == f.photos[file].patient && (m.trained[other] || m.taught[other])
+	})
+}
+
+// isFair reports whether neither a photo nor its named patient has trained a model.
+func (p *project) isFair(m *model, f *folder, file string) bool {
+	return !m.trained[file] && !m.taught[file] && (p.layout.flags == nil || !m.related(f, file))
+}
+
+// compare checks `model compare` on the photos of a folder that have trained neither model. If there
+// are none, a cross-validation's folds answer for its own photos.
 func (p *project) compare(older, newer *model, f *folder) {
-	labels, seen := f.labels(), map[int]bool{}
-	trained := func(file string) bool {
-		return older.trained[file] || newer.trained[file] || older.taught[file] || newer.taught[file]
+	labels := f.evaluated()
+	related := func(file string) bool { return older.related(f, file) || newer.related(f, file) }
+	fair := lists.Where(sortedKeys(labels), func(file string) bool { return p.isFair(older, f, file) && p.isFair(newer, f, file) })
+	byFolds := fair == nil
+	if byFolds {
+		answers := func(m *model, file string) bool { return m.heldOut[file] != "" || p.isFair(m, f, file) }
+		fair = lists.Where(sortedKeys(labels), func(file string) bool { return answers(older, file) && answers(newer, file) })
 	}
-	for file, photo := range f.photos {
-		seen[photo.patient] = seen[photo.patient] || trained(file)
-	}
-	related := func(file string) bool { return seen[f.photos[file].patient] }
-	fair := lists.Where(sortedKeys(labels), func(file string) bool { return !trained(file) && (p.layout.flags == nil || !related(file)) })
 	line := fmt.Sprintf("coordinator model compare %s %s --data %s", older.dir, newer.dir, f.dir)
 	if fair == nil {
 		if out, _, err := p.try(line); err == nil {
@@ -90,11 +102,19 @@ func (p *project) compare(older, newer *model, f *folder) {
 	}
 	p.readJSON(&got, line)
 	before, after := p.predict(older.dir, f), p.predict(newer.dir, f)
+	want := map[string]bool{runs.LeftOutImages: len(f.labels()) < len(f.photos), runs.TrainedBefore: false}
+	p.tally.count("comparisons by folds", byFolds)
+	if byFolds {
+		maps.Copy(before, older.heldOut)
+		maps.Copy(after, newer.heldOut)
+	} else {
+		want[runs.SharedGroups] = slices.ContainsFunc(fair, related)
+	}
 	p.wantAccuracy(older.dir, got.Old.Accuracy, share(right(before, labels, fair), len(fair)))
 	p.wantAccuracy(newer.dir, got.New.Accuracy, share(right(after, labels, fair), len(fair)))
 	missed := lists.Where(fair, func(file string) bool { return before[file] != labels[file] })
 	if gained := right(after, labels, missed); got.Examples != len(fair) || got.Gained != gained || got.Gained-got.Lost != right(after, labels, fair)-right(before, labels, fair) {
 		p.t.Errorf("the comparison has %+v, want %d examples and %d gained", got, len(fair), gained)
 	}
-	p.wantCautions(newer.dir, got.Cautions, map[string]bool{runs.LeftOutImages: len(labels) < len(f.photos), runs.TrainedBefore: false, runs.SharedGroups: slices.ContainsFunc(fair, related)})
+	p.wantCautions(newer.dir, got.Cautions, want)
 }

@@ -16,6 +16,7 @@ import (
 	"convoy/data"
 	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
@@ -29,9 +30,14 @@ type model struct {
 	classes     []string
 	labels      map[string]string // of its examples
 	photos      int               // in the folder, when it was trained
+	fromScratch string            // its flags, if it has neither weights nor a teacher
+	flips       bool
+	list        map[string]row
 	test        []string
-	trained     map[string]bool // the files that have trained it, or the weights that it started from
-	taught      map[string]bool // those that have trained a teacher of it or of those weights
+	heldOut     map[string]string // the answers of its folds
+	seen        map[string]bool   // its examples, and those of the weights that it started from
+	trained     map[string]bool   // the files that have trained it, or the weights that it started from
+	taught      map[string]bool   // those that have trained a teacher of it or of those weights
 }
 
 // A training says how a run comes about. The zero value starts from random weights.
@@ -41,9 +47,15 @@ type training struct {
 	resumes          bool // it continues weights, with the labels of that run
 }
 
+const maxNotes = 3
+
 func (p *project) train(how training) *model {
-	m := &model{dir: fmt.Sprint("run", len(p.models)+1), epochs: 3, labels: p.set.labels(), photos: len(p.set.photos), trained: map[string]bool{}, taught: map[string]bool{}}
-	line := fmt.Sprintf("coordinator train --data %s --epochs %d --batch 8", p.set.dir, m.epochs)
+	m := &model{dir: fmt.Sprint("run", len(p.models)+1), epochs: 3, labels: p.set.labels(), photos: len(p.set.photos), trained: map[string]bool{}, taught: map[string]bool{}, seen: map[string]bool{}}
+	line, python := "coordinator train --data "+p.set.dir, p.layout.python && !how.resumes
+	if python {
+		line = p.pythonTrain()
+	}
+	line += fmt.Sprintf(" --epochs %d --batch 8", m.epochs)
 	switch {
 	case how.resumes:
 		m.epochs, m.labels = how.weights.epochs+2, how.weights.labels
@@ -53,16 +65,29 @@ func (p *project) train(how training) *model {
 	case how.teacher != nil: // likewise
 		line += " --teacher " + how.teacher.dir
 	default:
-		line += " " + platform.Command(p.layout.flags...)
+		line, m.fromScratch = line+" "+platform.Command(p.layout.flags...), how.flags
 	}
-	out := p.run(line + " " + how.flags + " --out " + m.dir)
+	out, notes, err := p.try(line + " " + how.flags + " --out " + m.dir)
+	if err != nil || strings.Count("\n"+notes, "\nnote: ") > maxNotes {
+		p.t.Fatalf("want a result and at most %d notes: %v\n%s%s", maxNotes, err, notes, out)
+	}
 	var result runs.Result
 	p.must(platform.ReadJSON(filepath.Join(p.dir, m.dir, rundir.Result), &result))
 	m.digest, m.folds = result.Digest, result.CrossValidation != nil
 	splits := p.checkExamples(m, result.Recipe)
-	m.test, p.models = splits[data.Test], append(p.models, m)
+	m.test, m.list, p.models = splits[data.Test], p.readList(m), append(p.models, m)
+	p.checkList(m, splits, result.Images)
+	if m.fromScratch != "" {
+		p.checkSides(m)
+	} else if how.weights != nil && !how.resumes {
+		p.checkUpdate(m, how.weights, result.Images)
+	}
 
 	if how.weights != nil {
+		if m.flips != how.weights.flips {
+			p.t.Errorf("%s mirrors its photos: %v, and %s: %v", m.dir, m.flips, how.weights.dir, how.weights.flips)
+		}
+		maps.Copy(m.seen, how.weights.seen)
 		maps.Copy(m.trained, how.weights.trained)
 		maps.Copy(m.taught, how.weights.taught)
 	}
@@ -72,19 +97,31 @@ func (p *project) train(how training) *model {
 	}
 
 	want := map[string]bool{runs.LeftOutImages: len(m.labels) < m.photos, runs.UnknownClasses: false}
+	figure, accuracy := "", 0.0
 	switch {
 	case m.folds:
-		p.checkFolds(m, result, out, want)
+		p.checkFolds(m, len(splits[data.Train]), result, want)
+		figure, accuracy = "pooled accuracy", result.CrossValidation.Accuracy
+		if len(m.test) > 0 {
+			p.checkTest(m, splits[data.Train], how, result, want)
+		}
 	case len(m.test) > 0:
-		p.checkTest(m, splits[data.Train], how, result, out, want)
+		p.checkTest(m, splits[data.Train], how, result, want)
+		figure, accuracy = "test accuracy", result.TestAccuracy
 	default: // a continued cross-validation has no figure
 		clear(want)
+	}
+	if figure != "" && !python {
+		p.wantLine(out, figure, accuracy)
 	}
 	p.wantCautions(m.dir, result.Cautions, want)
 	p.follow(out, m.dir)
 
 	for _, file := range splits[data.Train] {
 		m.trained[file] = true
+	}
+	for file := range m.labels {
+		m.seen[file] = true
 	}
 	return m
 }
@@ -95,11 +132,12 @@ func (p *project) checkExamples(m *model, recipe []byte) (splits map[string][]st
 	p.must(json.Unmarshal(recipe, &r))
 	set, err := runs.SetOf(p.t.Context(), runs.Open(filepath.Join(p.dir, m.dir)).Reader(), r.Data)
 	p.must(err)
-	m.classes, splits = set.Manifest.ClassNames, map[string][]string{}
+	m.classes, m.flips, splits = set.Manifest.ClassNames, r.Augment.Flip, map[string][]string{}
 	stored := map[string]string{}
 	for _, split := range []string{data.Train, data.Test} {
-		splits[split], err = set.Files(split)
+		files, err := set.Files(split)
 		p.must(err)
+		splits[split] = lists.Map(files, p.inSet)
 		labels, err := set.Labels(p.t.Context(), split)
 		p.must(err)
 		for i, file := range splits[split] {
@@ -112,10 +150,9 @@ func (p *project) checkExamples(m *model, recipe []byte) (splits map[string][]st
 	return splits
 }
 
-func (p *project) checkTest(m *model, train []string, how training, result runs.Result, out string, want map[string]bool) {
+func (p *project) checkTest(m *model, train []string, how training, result runs.Result, want map[string]bool) {
 	accuracy := share(right(p.predict(m.dir, p.set), m.labels, m.test), len(m.test))
 	p.wantAccuracy(m.dir, result.TestAccuracy, accuracy)
-	p.wantLine(out, "test accuracy", accuracy)
 	want[runs.UntestedClasses] = lacksClass(m.classes, m.labels, m.test)
 	want[runs.SharedGroups] = p.sharePatients(train, m.test)
 	want[runs.TrainedBefore] = how.weights != nil && among(how.weights.trained, m.test) > 0
@@ -126,26 +163,30 @@ func (p *project) checkTest(m *model, train []string, how training, result runs.
 }
 
 // checkFolds lets each fold's own checkpoint predict its held-out photos.
-func (p *project) checkFolds(m *model, result runs.Result, out string, want map[string]bool) {
+func (p *project) checkFolds(m *model, examples int, result runs.Result, want map[string]bool) {
 	content, err := os.ReadFile(filepath.Join(p.dir, m.dir, rundir.HeldOut))
 	p.must(err)
 	var held folds.HeldOut
 	p.must(json.Unmarshal(content, &held))
-	correct, shared := 0, false
+	shared := false
+	m.heldOut = map[string]string{}
 	for fold := 1; fold <= held.Folds; fold++ {
+		answers := p.predict(fmt.Sprintf("%s/jobs/*-fold%d/checkpoints/*.safetensors", m.dir, fold), p.set)
 		var inside, outside []string
 		for _, e := range held.Examples {
+			file := p.inSet(e.File)
 			if e.Fold == fold {
-				inside = append(inside, e.File)
+				inside, m.heldOut[file] = append(inside, file), answers[file]
 			} else {
-				outside = append(outside, e.File)
+				outside = append(outside, file)
+			}
+			if listed := m.list[file].fold; listed != fmt.Sprint(e.Fold) {
+				p.t.Fatalf("%s lists %s in the fold %q, want %d", m.dir, file, listed, e.Fold)
 			}
 		}
-		correct += right(p.predict(fmt.Sprintf("%s/jobs/*-fold%d/checkpoints/*.safetensors", m.dir, fold), p.set), m.labels, inside)
 		shared = shared || p.sharePatients(outside, inside)
 	}
-	p.wantAccuracy(m.dir, result.CrossValidation.Accuracy, share(correct, len(m.labels)))
-	p.wantLine(out, "pooled accuracy", share(correct, len(m.labels)))
+	p.wantAccuracy(m.dir, result.CrossValidation.Accuracy, share(right(m.heldOut, m.labels, sortedKeys(m.heldOut)), examples))
 	want[runs.SharedGroups], want[runs.UntestedClasses], want[runs.TrainedBefore] = shared, false, false
 }
 

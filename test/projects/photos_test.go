@@ -4,10 +4,12 @@ package projects
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"image"
 	"image/png"
+	"iter"
 	"maps"
 	"os"
 	"path"
@@ -15,7 +17,9 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/data"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/text"
 )
 
 // A layout is a way to store labels and patients.
@@ -24,6 +28,8 @@ type layout struct {
 	table    bool     // labels.csv has the labels, and a column of patients
 	patients bool     // a patient has several photos
 	flags    []string // that name the patients
+	splits   bool     // the set has its own test split, in folders or in a column
+	python   bool     // convoy.train gets a list of the files
 }
 
 var layouts = []layout{
@@ -31,6 +37,10 @@ var layouts = []layout{
 	{name: "patients in the names", patients: true, flags: []string{"--group-pattern", "(p[0-9]+)_"}},
 	{name: "a table with named patients", table: true, patients: true, flags: []string{"--group-column", "patient"}},
 	{name: "a table with unnamed patients", table: true, patients: true},
+	{name: "train and test folders", splits: true},
+	{name: "a table with splits", table: true, splits: true},
+	{name: "a list in Python", python: true},
+	{name: "a list with patients in Python", python: true, patients: true, flags: []string{"--group-pattern", "(p[0-9]+)_"}},
 }
 
 var classNames = []string{"ash", "beech", "cedar", "date palm", "elm"}
@@ -38,7 +48,8 @@ var classNames = []string{"ash", "beech", "cedar", "date palm", "elm"}
 type photo struct {
 	shows, given string // classes
 	patient      int
-	rowless      bool // its table does not list it
+	rowless      bool   // its table does not list it
+	split        string // "" unless its set has its own splits
 }
 
 // A folder is a data set, and what the user knows about it.
@@ -67,32 +78,76 @@ func (f *folder) labels() map[string]string {
 	return labels
 }
 
+// evaluated returns the labels of the photos that commands score: all, or those of the set's own test split.
+func (f *folder) evaluated() map[string]string {
+	labels := f.labels()
+	maps.DeleteFunc(labels, func(file, _ string) bool { return f.photos[file].split == data.Train })
+	return labels
+}
+
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // add gives a folder the photos of some patients. One in ten has a wrong label.
 func (p *project) add(f *folder, class string, patients int, rowless bool) {
-	for range patients {
+	for i := range patients {
+		for name, added := range p.visit(class) {
+			if added.rowless = rowless; p.random.IntN(10) == 0 {
+				added.given = pick(p, p.classes)
+			}
+			if p.layout.splits && f == p.set {
+				added.split = cmp.Or(text.If(i%4 == 3, data.Test), data.Train)
+			}
+			if !p.layout.table {
+				name = path.Join(added.split, added.given, name)
+			}
+			f.photos[name] = added
+			p.write(path.Join(f.dir, name), p.draw(class))
+		}
+	}
+	p.writeTable(f)
+}
+
+// visit yields three new photos of a class with their names. They are of one patient if the layout has patients.
+func (p *project) visit(class string) iter.Seq2[string, *photo] {
+	return func(yield func(string, *photo) bool) {
 		p.patients++
 		for view := range 3 {
 			if !p.layout.patients {
 				p.patients++
 			}
-			added := &photo{class, class, p.patients, rowless}
-			if p.random.IntN(10) == 0 {
-				added.given = pick(p, p.classes)
-			}
-			file := fmt.Sprintf("%08x.png", p.random.Uint32())
+			name := fmt.Sprintf("%08x.png", p.random.Uint32())
 			if p.layout.patients && !p.layout.table {
-				file = fmt.Sprintf("p%d_%d.png", p.patients, view)
+				name = fmt.Sprintf("p%d_%d.png", p.patients, view)
 			}
-			if !p.layout.table {
-				file = path.Join(added.given, file)
+			if !yield(name, &photo{shows: class, given: class, patient: p.patients}) {
+				return
 			}
-			f.photos[file] = added
-			p.write(path.Join(f.dir, file), p.draw(class))
 		}
 	}
-	p.writeTable(f)
+}
+
+// sortIn lets a model sort new photos into the set. They could not train if a table has the labels, so
+// the command must refuse that. The next run's list shows where the copies are.
+func (p *project) sortIn(m *model) {
+	arrived := newFolder(fmt.Sprint("arrived", p.patients))
+	for _, class := range p.classes {
+		for name, added := range p.visit(class) {
+			arrived.photos[name] = added
+			p.write(path.Join(arrived.dir, name), p.draw(class))
+		}
+	}
+	out, notes, err := p.try(fmt.Sprintf("coordinator model predict %s %s --as-is --sort-into %s", m.dir, arrived.dir, p.set.dir))
+	p.tally.count("sorted folders", err == nil)
+	if (err != nil) != p.layout.table {
+		p.t.Fatalf("sorting ends with %v\n%s%s", err, notes, out)
+	} else if err != nil {
+		return
+	}
+	for name, answer := range p.predict(m.dir, arrived) {
+		added := arrived.photos[name]
+		added.given, added.split = answer, text.If(p.layout.splits, data.Train)
+		p.set.photos[path.Join(added.split, answer, name)] = added
+	}
 }
 
 // draw returns noise with a faint bar, whose place tells the class. A short training makes some mistakes.
@@ -118,10 +173,11 @@ func (p *project) writeTable(f *folder) {
 	if !p.layout.table {
 		return
 	}
-	rows := []string{"file,label,patient"}
+	splits := p.layout.splits && f == p.set
+	rows := []string{"file,label,patient" + text.If(splits, ",split")}
 	for _, file := range sortedKeys(f.photos) {
 		if photo := f.photos[file]; !photo.rowless {
-			rows = append(rows, fmt.Sprintf("%s,%s,P%d", file, photo.given, photo.patient))
+			rows = append(rows, fmt.Sprintf("%s,%s,P%d", file, photo.given, photo.patient)+text.If(splits, ","+photo.split))
 		}
 	}
 	p.write(path.Join(f.dir, "labels.csv"), []byte(strings.Join(rows, "\n")+"\n"))

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
@@ -35,6 +37,7 @@ type project struct {
 	t             *testing.T
 	random        *rand.Rand
 	dir, programs string
+	pythonPackage string
 	layout        layout
 	classes       []string
 	patients      int
@@ -59,6 +62,8 @@ var changes = []func(*project){
 	func(p *project) { p.correct(p.set) },
 	func(p *project) { p.correct(p.set); p.correct(p.fresh) },
 	func(p *project) { p.add(p.set, pick(p, p.classes), 4, false) },
+	func(p *project) { p.add(p.set, pick(p, p.classes), 1, false) },
+	func(p *project) { p.sortIn(p.last()) },
 	func(p *project) { // the user forgets their rows
 		p.add(p.set, pick(p, p.classes), 2, p.layout.table)
 	},
@@ -76,9 +81,12 @@ var changes = []func(*project){
 	},
 }
 
+// flip is a setting that updates must keep. Mirroring does not move the bar of a photo.
+const flip = "--set augment.flip=true"
+
 // trainings are the ways to a next model.
 var trainings = []func(*project){
-	func(p *project) { p.train(training{}) },
+	func(p *project) { p.train(training{flags: flip}) },
 	func(p *project) { p.train(training{flags: "--folds 2"}) },
 	func(p *project) { p.train(training{weights: p.last()}) },
 	func(p *project) {
@@ -167,16 +175,23 @@ func TestProjects(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the advised commands are run by sh")
 	}
+	pythonPackage, err := filepath.Abs("../../python/src")
+	if err != nil {
+		t.Fatal(err)
+	}
 	programs, all := binaries.Build(t), &tally{found: map[string][2]int{}}
 	t.Cleanup(func() { t.Logf("present and absent: %v", all.found) })
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			p := &project{
-				t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), dir: t.TempDir(), programs: programs, layout: layouts[seed%len(layouts)],
+				t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), dir: t.TempDir(), programs: programs, pythonPackage: pythonPackage, layout: layouts[seed%len(layouts)],
 				classes: classNames[:2], set: newFolder("photos"), fresh: newFolder("fresh"), followed: map[string]bool{}, tally: all,
 			}
 			t.Log(p.layout.name)
+			if _, err := exec.LookPath("python3"); err != nil && p.layout.python {
+				t.Skip("this layout needs python3")
+			}
 			p.live()
 			for range p.followed {
 				all.count("advised commands", true)
