@@ -127,7 +127,11 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 		c := Caution{ValidationCopies: int(l.val), TestCopies: int(l.test), FoldCopies: int(l.folds)}
 		parts := slices.Concat(affected(l.val, d.Val, "validation examples"), affected(l.test, d.Test, "test examples"), affected(l.folds, e.Examples, "examples that the folds hold out"))
 		if len(parts) > 0 {
-			all = append(all, c.saying(notice.Gravef(kind, "%s %s, so the figures are optimistic.", fact, strings.Join(parts, " and ")).Advise("%s", l.remedy())))
+			told := notice.Cautionf(kind, "%s %s, so the figures are optimistic.", fact, strings.Join(parts, " and ")).Advise("%s", l.remedy())
+			if isLargeLeak(l.val, d.Val) || isLargeLeak(l.test, d.Test) || isLargeLeak(l.folds, e.Examples) {
+				told.Weight = notice.Grave
+			}
+			all = append(all, c.saying(told))
 		}
 		return len(parts) > 0
 	}
@@ -151,6 +155,9 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 	}
 	return all
 }
+
+// isLargeLeak reports whether a leak can change an accuracy by five points.
+func isLargeLeak(n uint32, of int) bool { return n > 0 && 20*int(n) >= of }
 
 func affected(n uint32, of int, examples string) []string {
 	if n == 0 || 100*int(n) < of {
