@@ -172,6 +172,9 @@ func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) 
 func (f File) dropped() (changes []string) {
 	read := f.origin.read
 	for _, k := range keys {
+		if parent(k.path) == "model.loaded" { // it is a record, and is renewed whenever the weights are loaded
+			continue
+		}
 		was, at := read.origin.at[k.path], f.origin.at[k.path]
 		if k.get != nil && was != "" && (at == "" || at == was) && !subject(k.path) && f.chosen(k.path) != OriginWeights && k.get(read) != k.get(&f) {
 			changes = append(changes, change(k.path, textOf(k.get(read)), textOf(k.get(&f))))

@@ -125,7 +125,7 @@ var keys = []key{
 		since(5).example("([a-z]+)_").readingFlag("regexp", "take groups from file names: the part of each path that the parentheses match, as in '(patient[0-9]+)'"),
 	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesGroups, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage. A job changes it to groups if it also keeps out unlabelled images of held-out groups.").or(CopiesTogether).
 		since(3).adds(8, CopiesGroups),
-	wordKey("data.held_out", func(f *File) *string { return &f.Data.HeldOut }, []string{HeldOutExtended, HeldOutFilled}, "How many new images an update holds out. extended takes each split's share of them, and filled its share of the whole set.").or(HeldOutExtended + ", or " + HeldOutFilled + " in a record").
+	wordKey("data.held_out", func(f *File) *string { return &f.Data.HeldOut }, []string{HeldOutExtended, HeldOutFilled}, "How many new images an update holds out. With extended, a split takes its share of the new images. With filled, new images fill it to its share of the whole set.").or(HeldOutExtended + ", or " + HeldOutFilled + " in a record").
 		since(9),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) *int { return &f.Input.Height }, func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size.").and(func(f *File) any { return &f.Input.Width }).
 		since(1).withGroup().example("30x40").flag("resize", "size", "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"),
