@@ -19,7 +19,10 @@ func (e Evaluated) independent() float64 {
 	if e.Groups == nil {
 		return float64(e.Examples)
 	}
-	return min(max(1, e.Groups.Effective), float64(e.Examples))
+	if n := e.Groups.Effective; n >= 1 { // a client has sent it, so it may be NaN
+		return min(n, float64(e.Examples))
+	}
+	return min(1, float64(e.Examples))
 }
 
 // few begins a caution about the size of the sample, and returns it with its figures. finding ends the sentence.

@@ -145,18 +145,25 @@ func AmongTrained(ctx context.Context, s *Set, name string, earlier *Set, p Prog
 	if err != nil {
 		return nil, err
 	}
-	equal, matches := present.Equal(), map[int32][]int{}
+	type namesake struct {
+		image int32
+		name  uint64
+	}
+	equal, byImage, byName := present.Equal(), map[int32]int{}, map[namesake]int{}
 	err = similar.Recognise(ctx, before, present, func(was, is int, sure bool) {
 		if sure && was < earlier.Manifest.Train {
-			matches[equal[is]] = append(matches[equal[is]], was)
+			byName[namesake{equal[is], before.Names[was]}] = was
+			if _, known := byImage[equal[is]]; !known {
+				byImage[equal[is]] = was
+			}
 		}
 	})
 	indices, start := slices.Repeat([]int{-1}, s.Manifest.Len(name)), s.Manifest.counts().Start(name)
 	for i := range indices {
-		for _, was := range matches[equal[start+i]] { // among equal images, the name decides
-			if indices[i] < 0 || before.Names[was] == present.Names[start+i] {
-				indices[i] = was
-			}
+		if was, found := byName[namesake{equal[start+i], present.Names[start+i]}]; found { // among equal images, the name decides
+			indices[i] = was
+		} else if was, found := byImage[equal[start+i]]; found {
+			indices[i] = was
 		}
 	}
 	return indices, err
