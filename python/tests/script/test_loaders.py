@@ -17,6 +17,7 @@ import pytest
 import torch
 from convoy._data import JobReader, forked, on_disk
 from convoy._script import storage
+from helpers import stored_notes
 from PIL import Image, ImageOps
 from torch import nn
 from torch.utils.data import (
@@ -96,7 +97,7 @@ def trained(net, data, test, tolerance=1e-5, **flags):
 
 
 @pytest.mark.parametrize("lossless", [True, False])
-def test_photos_are_predicted_as_they_were_tested(folder, lossless, monkeypatch, capsys):
+def test_photos_are_predicted_as_they_were_tested(folder, lossless, monkeypatch):
     if not lossless:
         monkeypatch.setattr(storage, "LOSSLESS_BYTES", 0)
     train = ImageFolder(
@@ -109,7 +110,7 @@ def test_photos_are_predicted_as_they_were_tested(folder, lossless, monkeypatch,
         for images in [file for file, _ in test.samples], test, data["test"]:
             assert np.allclose(run.predict(images), want, atol=1e-5)
     assert run.class_names[:3] == ["a", "b", "c"] and run.steps == 2 * len(data["train"])
-    assert ("compressed" in capsys.readouterr().err) != lossless
+    assert ("compressed" in stored_notes()) != lossless
 
 
 @pytest.mark.parametrize(

@@ -163,7 +163,8 @@ def test_the_manual_has_the_oldest_versions():
 
 def test_a_loader_over_a_table_of_files(capsys):
     torch, transforms = pytest.importorskip("torch"), pytest.importorskip("torchvision.transforms")
-    coloured = X // 2 + 127 * np.eye(3, dtype=np.uint8)[Y, None, None]
+    shown = np.where(np.arange(60) == 7, (Y + 1) % 3, Y)  # a corrected label is no suspect, so another one is wrong
+    coloured = X // 2 + 127 * np.eye(3, dtype=np.uint8)[shown, None, None]
     files = saved(lambda i: f"set/{NAMES[Y[i]]}/{i}.png", coloured)
 
     class Scans:
