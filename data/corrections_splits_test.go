@@ -215,6 +215,7 @@ func TestARowBelongsToItsPhoto(t *testing.T) {
 		"moved to its class":  {"dog", func() { move("train/dog/a.pgm"); replace() }, "13 []", ""},
 		"replaced":            {"dog", replace, "12 []", "not the photo that was corrected"},
 		"moved to a third":    {"dog", func() { move("train/eel/a.pgm") }, "12 []", "a later change of the label overrules"},
+		"excluded, renamed":   {"", func() { move("train/cat/a.pgm") }, "", "delete its row too"},
 		"kept, then moved":    {"cat", func() { move("train/dog/a.pgm") }, "12 []", ""},
 	} {
 		inPets(t)
@@ -222,7 +223,7 @@ func TestARowBelongsToItsPhoto(t *testing.T) {
 		if err == nil {
 			err = place.Update(func(table *corrections.Table) error {
 				content := corrections.OnDisk(func(file string) string { return "pets/" + file }).Content(file)
-				table.Put(file, corrections.Correction{Labels: []string{c.label}}, corrections.Basis{From: []string{"cat"}, Content: content})
+				table.Put(file, corrections.Correction{Labels: strings.Fields(c.label), Exclude: c.label == ""}, corrections.Basis{From: []string{"cat"}, Content: content})
 				return nil
 			})
 		}

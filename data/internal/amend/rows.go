@@ -56,6 +56,7 @@ func (e *edit) obey(ctx context.Context, l Labels, t *corrections.Table, whole b
 		told.Add(notice.Notef("corrections_follow_photos", "%s has %s whose photo is found under another path, such as %s, which is now %s",
 			t.Path, text.NumberOf(len(moves), "row"), moves[0].From, moves[0].To))
 	}
+	told.Add(renamedExclusions(t, moves))
 	if lost != nil {
 		told.Add(notice.Cautionf("corrections_of_other_photos", "%s has %s that cannot be applied, because the file is not the photo that was corrected, such as row %d for %s",
 			t.Path, text.NumberOf(len(lost), "row"), lost[0].Line, lost[0].File).
@@ -67,6 +68,21 @@ func (e *edit) obey(ctx context.Context, l Labels, t *corrections.Table, whole b
 			Advise("delete such a row, or correct the photo again in this run"))
 	}
 	return append(told, e.warnOfStrays(l, t.Path, strays)...), nil
+}
+
+// renamedExclusions cautions about exclusions that have passed to another name. A renamed photo cannot be told
+// from the remaining copy of a duplicate that was excluded and then deleted.
+func renamedExclusions(t *corrections.Table, moves []corrections.Move) notice.Notice {
+	renamed := lists.Where(moves, func(m corrections.Move) bool {
+		row, _ := t.Of(m.To)
+		return row.Exclude && path.Base(corrections.Key(m.To)) != path.Base(m.From)
+	})
+	if len(renamed) == 0 {
+		return notice.Notice{}
+	}
+	return notice.Cautionf("exclusions_follow_content", "%s excludes %s with the content of a file that is gone, such as %s for %s",
+		t.Path, text.NumberOf(len(renamed), "image"), renamed[0].To, renamed[0].From).
+		Advise("if you have deleted a duplicate, delete its row too")
 }
 
 // A standing says how a row relates to its image's own label.
