@@ -58,7 +58,7 @@ for storage, kind in itertools.product(STORAGES, ["u1", "u2"]):
     for n, axes in itertools.product([2, 3, 5, 13, 40], ["YXC", "YXS", "SYX", "TZYXC"]):
         want(write("channels", axes, values(axes, kind, C=n, S=n), metadata={"axes": axes}, **storage))
     for n in 2, 5, 13:
-        for metadata in {}, None:
+        for metadata in dict[str, str](), None:
             want(write("refused", "last", values("YXC", kind, C=n), metadata=metadata, **storage))
             want(write("unnamed", "first", values("CYX", kind, C=n), metadata=metadata, **storage))
         for axes, planes in ("YXS", "contig"), ("SYX", "separate"):
