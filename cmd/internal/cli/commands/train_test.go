@@ -78,7 +78,7 @@ func TestTrain(t *testing.T) {
 	two, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "two"), "--workers", "2")...)
 	other, _ := trained(t, append(flags, "--out", filepath.Join(t.TempDir(), "other"), "--seed", "2")...)
 
-	if !regexp.MustCompile(`(?m)^epoch \d/2  step \d+/10  loss \d`).MatchString(shown) {
+	if !regexp.MustCompile(`(?m)^epoch \d/2  step \d+/12  loss \d`).MatchString(shown) {
 		t.Errorf("no line with a loss:\n%s", shown)
 	}
 	if one.Model != "lenet-relu" || one.Data != "mnist" || one.Epochs != 2 || one.Steps != 10 || one.Workers != 1 {

@@ -70,13 +70,11 @@ func (l *lines) Close() error { return nil }
 // several.
 func position(s *api.JobStatus) string {
 	r, _ := job.ParseRecipe([]byte(s.GetRecipe())) // another release's has neither rounds nor stages here
-	unit, done, all := "step", s.GetStep(), s.GetSteps()
+	unit := "step"
 	if r.Local() {
 		unit = "round"
-	} else if s.GetTrainingStepsTotal() > 0 { // settings and advice do not count evaluations either
-		done, all = s.TrainingSteps, s.TrainingStepsTotal
 	}
-	out := fmt.Sprintf("epoch %s  %s %s", text.Of(s.GetEpoch(), s.GetEpochs()), unit, text.Of(done, all))
+	out := fmt.Sprintf("epoch %s  %s %s", text.Of(s.GetEpoch(), s.GetEpochs()), unit, text.Of(s.GetStep(), s.GetSteps()))
 	if len(r.Stages) > 1 {
 		out += "  stage " + text.Of(uint32(r.StageAt(max(0, int(s.GetStep())-1)).Index+1), uint32(len(r.Stages)))
 	}

@@ -86,12 +86,6 @@ func TestPositionOfRounds(t *testing.T) {
 	}
 }
 
-func TestPositionCountsNoEvaluations(t *testing.T) {
-	if got := position(&api.JobStatus{Epoch: 2, Epochs: 2, Step: 3, Steps: 4, TrainingSteps: 2, TrainingStepsTotal: 2}); got != "epoch 2/2  step 2/2" {
-		t.Error(got)
-	}
-}
-
 // What a job waits for is shown once it has waited for a while.
 func TestPatient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -124,7 +118,7 @@ func TestPatient(t *testing.T) {
 func TestView(t *testing.T) {
 	v := view{status: history[7].status}
 	const (
-		head  = "lenet-k3v9qa  epoch 2/2  step 49/92\n"
+		head  = "lenet-k3v9qa  epoch 2/2  step 49/94\n"
 		facts = "loss 0.8000  test loss 0.1875  accuracy 81.25 %  top-5 90.62 %\n"
 		back  = "\r\x1b[A\x1b[A\x1b[A"
 	)
