@@ -372,8 +372,15 @@ func (s *session) release6() {
 	s.use(
 		"job list -o json", // with the jobs of folds
 		"data check flawed --skip-broken -o json",
+	)
+	// These images train, so the test keeps two of each class. With one, the AUC has no interval.
+	write(s.t, s.dir, "flawed/convoy-corrections.csv", "file,label,exclude\nc0/2.ppm,c1,\nc1/1.ppm,c1,yes\n")
+	s.use(
 		"train --job module.yaml --skip-broken --out flawed-run --no-progress -o json",
 		"model eval flawed-run --roc roc.svg -o json",
+	)
+	flawedPhotos(s.t, s.dir)
+	s.use(
 		"model compare folds-run student --data flawed --skip-broken --picture changes.png -o json",
 		"model predict folds-run noise --sort-into sorted -o json",
 		"bench infer --job module.yaml --input 3x64x64 --classes 2 --layer-times --seconds 0.1 -o json",

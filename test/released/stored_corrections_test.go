@@ -79,7 +79,8 @@ func testStoredCorrectionsAndModules(t *testing.T, old *release) {
 		}
 	})
 	command(binaries.Build(t), "data verify set")
-	for _, run := range runs {
+	runs[0].check(t, dir) // its command holds images out before it corrects them, which gives another model
+	for _, run := range runs[1:] {
 		run.check(t, dir, run.Flags)
 	}
 	must(t, os.Remove(filepath.Join(dir, "flawed", "convoy-corrections.csv")))
