@@ -158,9 +158,8 @@ func (t *tally) count(check string, found bool) {
 	t.found[check] = n
 }
 
-// usualSeeds have each layout. They start from a student's weights, continue a student whose splits avoid its
-// teacher's images, and start from weights that have seen the folder.
-var usualSeeds = []int{68, 1, 94, 11}
+// usualSeeds have each layout. They include a second update of a student, and comparisons by the answers of folds.
+var usualSeeds = []int{1, 2, 3, 4, 5, 6, 7, 8}
 
 func TestProjects(t *testing.T) {
 	seeds := usualSeeds
