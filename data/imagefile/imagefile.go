@@ -158,7 +158,7 @@ type Image struct {
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 	Lost        Loss
 	Bands       int         // how many bands or pages there are to choose from, if a choice would read more of them
-	Coding      coding.File // zero unless the image needs a window, has chosen bands, or is DICOM
+	Coding      coding.File // zero unless the image needs a window, has chosen bands or pages like rows, or is DICOM
 }
 
 // Options say how the content of a file becomes pixels.
@@ -182,8 +182,11 @@ func Decode(content []byte, o Options) (*Image, error) {
 		return nil, err
 	}
 	if found.name == "TIFF" {
-		lost, bands := tiffLosses(content, o.Values.Bands)
+		lost, bands, pages := tiffLosses(content, o.Values.Bands)
 		p.Lost, p.Bands = p.Lost|lost, bands
+		if pages == coding.LikeRows { // the first page alone is as doubtful as any choice
+			p.Coding.Pages = pages
+		}
 	} else {
 		p.Lost |= found.unread(content)
 	}

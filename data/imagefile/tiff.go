@@ -82,9 +82,6 @@ func tiffHeader(f file) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
-	if err := t.checkAxes(); err != nil {
-		return Header{}, err
-	}
 	h := Header{Height: t.height, Width: t.width, Orientation: t.orientation(), Depth: t.depth(), PixelBytes: t.pixelBytes(), ManyBands: t.manyBands()}
 	h.ExtraBytes = t.extraBytes()
 	if h.Orientation == 0 {

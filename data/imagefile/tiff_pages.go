@@ -48,9 +48,9 @@ func (t *tiffFile) stack() stack {
 	}
 	if len(s.bands) > 1 {
 		s.kind = about.kind
-	}
-	if !about.namesImage && t.mayBeRows(len(s.bands), about.kind) {
-		s.kind = coding.MaybeRows
+		if !about.namesImage {
+			s.kind = t.byShape(len(s.bands), about.kind)
+		}
 	}
 	s.more = t.isVolume() || len(lists.Where(pages, func(p page) bool { return !p.preview })) > len(s.bands)
 	return s

@@ -151,12 +151,19 @@ func TestPagesThatAreRows(t *testing.T) {
 		}
 	}
 	for description, want := range map[string]string{
-		"": "look like the rows of an image with 2 bands", `{"shape": [3, 3, 2]}`: "'axes': 'YXC'",
 		`{"shape": [3, 3, 2], "axes": "YXZ"}`: "moveaxis", `{"shape": [4, 3, 2], "axes": "YXC"}`: "rows are missing",
 		`{"shape": [60000, 3, 2], "axes": "YXC"}`: "make it smaller",
 	} {
 		if _, err := Decode(rowsOf(3, description), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", description, err, want)
+		}
+	}
+	for _, description := range []string{"", `{"shape": [3, 3, 2]}`} { // a true stack may have this shape
+		for bands, first := range map[job.Bands]byte{{}: 0, {2}: 6} {
+			p, err := Decode(rowsOf(3, description), Options{Values: job.Values{Bands: bands}})
+			if err != nil || len(p.Pixels) != 6 || p.Pixels[0] != first || p.Coding.Pages != coding.LikeRows {
+				t.Errorf("%q with the bands %v: %+v, %v", description, bands, p, err)
+			}
 		}
 	}
 	if p, err := Decode(rowsOf(3, "ImageJ=1\nimages=3\nchannels=3\n"), o); err != nil || p.Coding.Pages != coding.MaybeRows {
@@ -179,7 +186,12 @@ func TestPagesAgainstTifffile(t *testing.T) {
 		if _, err := ReadHeader(bytes.NewReader(file), int64(len(file))); (err != nil) != (kind == "refused") {
 			t.Errorf("%s: %v", name, err)
 		}
-		if kind == "refused" {
+		if kind == "rows" {
+			if s, err := ReadSamples(file, job.Bands{1}); err != nil || s.Coding.Pages != coding.LikeRows {
+				t.Errorf("%s: %+v, %v", name, s, err)
+			}
+		}
+		if kind == "refused" || kind == "rows" {
 			continue
 		}
 		var got []float32

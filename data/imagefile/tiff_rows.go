@@ -93,23 +93,15 @@ func (t *tiffFile) isNarrow(n int) bool {
 	return t.samples == 1 && t.width <= maxNarrow && t.width < min(t.height, n) && t.width > 1
 }
 
-// mayBeRows reports whether the shape of n pages casts doubt on what they are said to be. tifffile calls the
+// byShape returns what n pages are said to be, unless their shape casts doubt on it. tifffile calls the
 // first axis C in the descriptions for ImageJ and OME, unless it is told otherwise.
-func (t *tiffFile) mayBeRows(n int, said coding.Pages) bool {
+func (t *tiffFile) byShape(n int, said coding.Pages) coding.Pages {
 	likeImages := t.height == t.width && n != t.height || n < min(t.height, t.width)
-	return n > 1 && (t.isNarrow(n) || said == coding.Unnamed && !likeImages)
-}
-
-// checkAxes refuses narrow pages that nothing describes.
-func (t *tiffFile) checkAxes() error {
-	if t.rows != nil || !t.isNarrow(maxPages) { // so that most headers need only the first directory
-		return nil
+	switch {
+	case t.isNarrow(n) && said == coding.Unnamed:
+		return coding.LikeRows
+	case t.isNarrow(n), said == coding.Unnamed && !likeImages:
+		return coding.MaybeRows
 	}
-	about, pages := t.describe(t.pages())
-	n := len(slices.DeleteFunc(pages, page.unlike))
-	if about.kind != coding.Unnamed || about.namesImage || !t.isNarrow(n) {
-		return nil
-	}
-	return unsupported{fmt.Sprintf("the file has %d pages of %d×%d pixels, which look like the rows of an image with %d bands, and it does not name its axes: %s",
-		n, t.width, t.height, t.width, coding.NameAxes)}
+	return said
 }

@@ -85,19 +85,19 @@ func jpegUnread(content []byte) Loss {
 }
 
 func tiffUnread(content []byte) Loss {
-	lost, _ := tiffLosses(content, job.Bands{})
+	lost, _, _ := tiffLosses(content, job.Bands{})
 	return lost
 }
 
-// tiffLosses returns what is left out with a choice of bands, and Image.Bands.
-func tiffLosses(content []byte, chosen job.Bands) (lost Loss, bands int) {
+// tiffLosses returns what is left out with a choice of bands, Image.Bands, and what the pages are.
+func tiffLosses(content []byte, chosen job.Bands) (lost Loss, bands int, kind coding.Pages) {
 	t, err := parseTIFF(fileOf(content))
 	if err != nil {
-		return 0, 0
+		return 0, 0, 0
 	}
 	s := t.stack()
 	if chosen != (job.Bands{}) {
-		return lossIf(s.more, LostPages), 0
+		return lossIf(s.more, LostPages), 0, s.kind
 	}
 	read := max(tiffChannels[t.colours], t.alpha+1)
 	if t.colours == asPalette { // without its opacity
@@ -112,5 +112,5 @@ func tiffLosses(content []byte, chosen job.Bands) (lost Loss, bands int) {
 	if lost != 0 {
 		bands = t.samples * len(s.bands)
 	}
-	return lost | lossIf(s.more, LostPages), bands
+	return lost | lossIf(s.more, LostPages), bands, s.kind
 }

@@ -1,6 +1,7 @@
 package coding
 
 // Pages says what the chosen bands of a file are. TIFF's pages can be chosen as bands, whatever they are.
+// LikeRows is also told if no bands are chosen.
 type Pages uint8
 
 // These are the kinds of pages.
@@ -10,6 +11,7 @@ const (
 	Slices                 // the file says that they are not channels
 	Unclear                // its descriptions are damaged, do not fit its pages, or contradict each other
 	MaybeRows              // the pages have the shape that the rows of a bands-last array would have
+	LikeRows               // they are also too narrow for images, and the file does not describe them
 )
 
 // NameAxes is the remedy for an array of height × width × bands without names.
@@ -23,6 +25,7 @@ func (p Pages) String() string {
 		Slices:    "pages that the file calls slices, time points or separate images",
 		Unclear:   "pages whose description is incomplete or contradictory",
 		MaybeRows: "pages that may be single rows of an image",
+		LikeRows:  "narrow pages that look like the rows of one image",
 	}[p]
 }
 
@@ -31,7 +34,7 @@ func (p Pages) Doubtful() bool { return p > Unnamed }
 
 // Remedy says how to get a file whose pages are known to be channels.
 func (p Pages) Remedy() string {
-	if p == Unnamed || p == MaybeRows {
+	if p == Unnamed || p == MaybeRows || p == LikeRows {
 		return "to say which axis has the bands, " + NameAxes
 	}
 	return "if you want channels, save the files again with their channels marked, as in an ImageJ hyperstack"
@@ -42,5 +45,5 @@ func (p Pages) Warning() string {
 	if !p.Doubtful() {
 		return ""
 	}
-	return "the bands are " + p.String() + ": " + p.Remedy()
+	return "the image is read from " + p.String() + ": " + p.Remedy()
 }

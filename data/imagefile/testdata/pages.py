@@ -1,7 +1,8 @@
 """Writes TIFF files of many layouts into the working directory, and beside each the bands that tifffile finds.
 
 NAME.want has all bands of the first slice and time point as little-endian float32. A name begins with what
-the bands are: channels, slices or unnamed. It begins with "refused" if the pages cut through the image.
+the bands are: channels, slices or unnamed. If the pages cut through the image, it begins with "refused", or
+with "rows" if the file does not say so.
 """
 
 import itertools
@@ -59,7 +60,7 @@ for storage, kind in itertools.product(STORAGES, ["u1", "u2"]):
         want(write("channels", axes, values(axes, kind, C=n, S=n), metadata={"axes": axes}, **storage))
     for n in 2, 5, 13:
         for metadata in dict[str, str](), None:
-            want(write("refused", "last", values("YXC", kind, C=n), metadata=metadata, **storage))
+            want(write("rows", "last", values("YXC", kind, C=n), metadata=metadata, **storage))
             want(write("unnamed", "first", values("CYX", kind, C=n), metadata=metadata, **storage))
         for axes, planes in ("YXS", "contig"), ("SYX", "separate"):
             want(write("channels", planes, values(axes, kind, S=n), planarconfig=planes, **storage))

@@ -15,7 +15,7 @@ import (
 )
 
 // judgePages says what the chosen bands are, unless they are channels in all files. Users may choose any pages
-// on purpose, so it refuses nothing.
+// on purpose, and a true stack may be narrow, so it refuses nothing.
 func (s *List) judgePages(set *dataset.Set) {
 	counts, firsts := map[coding.Pages]int{}, map[coding.Pages]*File{}
 	for i := range s.Files {
@@ -42,6 +42,9 @@ func (s *List) judgePages(set *dataset.Set) {
 		set.Notes.Add(notice.Notef(n.Name, "--bands chooses among pages that the files do not describe, such as the %d pages of %d×%d pixels in %.80s",
 			f.coding.Bands, f.width, f.height, filepath.ToSlash(f.Path)).Advise("%s", n.Remedy))
 		return
+	case worst == coding.LikeRows:
+		n = notice.Cautionf(n.Name, "the images are read from %s", strings.Join(parts, ", and from ")).Advise("%s", n.Remedy)
+		n.Weight = notice.Grave
 	case mixed && worst.Doubtful():
 		n.Weight = notice.Grave
 	}

@@ -59,6 +59,21 @@ func TestPagesAsBandsAreTold(t *testing.T) {
 	}
 }
 
+func TestNarrowPagesAreReadWithAGraveCaution(t *testing.T) {
+	files := petFiles{}
+	for i := range 12 {
+		page := datafiles.TIFFPage{Width: 2, Pixels: append(make([]byte, 5), byte(20*i))}
+		files[fmt.Sprintf("%c/%d.tif", 'a'+i/6, i)] = datafiles.TIFF(page, page, page)
+	}
+	dir := datafiles.Write(t, files)
+	for _, bands := range []string{"", "2"} {
+		told := core.CautionsOf(mustOpen(t, dir, data.Options{Layout: job.Layout{Bands: bands}}).Warnings).Named("pages_as_bands")
+		if len(told) != 1 || told[0].Weight != notice.Grave || !strings.Contains(told[0].Remedy, "'YXC'") {
+			t.Errorf("with the bands %q: %v", bands, told)
+		}
+	}
+}
+
 func TestDefaultBackgroundMustNotEraseASet(t *testing.T) {
 	files := petFiles{}
 	for i, name := range perPet("{split}/{pet}/{n}.png", 0, 12) {
