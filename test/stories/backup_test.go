@@ -160,7 +160,7 @@ func TestDifferentBackupsDoNotMix(t *testing.T) {
 func TestChangesDuringABackup(t *testing.T) {
 	skip.Long(t, skip.Race)
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 1})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 1, Steady: true}) // it keeps a connection to the leader
 	const wide = "model: {layers: [{type: flatten}, {type: linear, out: 2000}, {type: linear, out: 10}]}\ndata: small\nepochs: 1\nbatch: 32\n"
 	copied := c.WaitDone(c.Submit(wide, clustertest.Small())).Job
 	other := c.WaitDone(c.Submit(clustertest.Job(1, 1), clustertest.Small())).Job
