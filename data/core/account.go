@@ -23,6 +23,7 @@ type provenance struct {
 	unlabelled []string // the names of the unlabelled examples, as from nameOfUnlabelled; may be nil
 	update     bool     // see AsUpdate
 	repeated   bool     // likewise
+	extended   bool     // Extended has chosen the splits
 }
 
 // Account counts a set's images beyond what its manifest says.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/data/internal/split"
+	"convoy/internal/formats/corrections"
 )
 
 // Extended is Divided for an update, whose set comes from After. The splits that were set aside keep the
@@ -13,10 +14,35 @@ func Extended(ctx context.Context, s *Set, o Options) (*Set, error) {
 	update := *s
 	update.extends = true
 	divided, err := update.Divided(ctx, o)
-	if divided == &update {
-		return s, err
+	if err != nil {
+		return nil, err
+	} else if divided == &update {
+		return s, nil
 	}
-	return divided, err
+	divided.provenance.extended = true
+	return divided, nil
+}
+
+// AfterExclusions returns a copy of a set that comes from After, in which the images that an earlier run's
+// corrections have excluded are not new. corrected is that run's job.Source.Corrected.
+func AfterExclusions(s *Set, corrected string) *Set {
+	record, _ := corrections.ParseRecord(corrected) // a damaged one has excluded nothing
+	if len(record) == 0 || s.roles == nil {
+		return s
+	}
+	after := *s
+	after.uncorrected = s.uncorrected.then(func(_ context.Context, u *Set) (*Set, error) { return AfterExclusions(u, corrected), nil })
+	after.roles = map[string][]split.Role{}
+	for name, roles := range s.roles {
+		after.roles[name] = slices.Clone(roles)
+		files, _ := s.Files(name) // corrections need these names
+		for i, file := range files[:min(len(files), len(roles))] {
+			if c, _ := record.Of(file); c.Exclude && roles[i] == split.Unused {
+				after.roles[name][i] = split.Excluded
+			}
+		}
+	}
+	return &after
 }
 
 // A Supply counts the images among which the splits of a set can be chosen again.

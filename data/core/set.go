@@ -183,7 +183,12 @@ func (s *Set) reader(split string) (shard.Reader, error) {
 }
 
 // TestFrom describes where the test examples come from.
-func (s *Set) TestFrom() string { return testFrom(s.Manifest, s.testFolder) }
+func (s *Set) TestFrom() string {
+	if s.provenance.extended && s.Manifest.Validation != nil && s.Manifest.Test > 0 {
+		return "set aside for an update"
+	}
+	return testFrom(s.Manifest, s.testFolder)
+}
 
 // Builtin reports whether the set called name needs no files.
 func Builtin(name string) bool { return name == builtin.Name }

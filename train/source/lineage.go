@@ -33,6 +33,8 @@ type lineage struct {
 	// run's own set.
 	Sets []earlierSet `json:"sets,omitempty"`
 	Lost bool         `json:"lost,omitempty"` // some images are unknown
+	// Corrected is the last run's job.Source.Corrected. Images lacks those that it has excluded.
+	Corrected string `json:"corrected,omitempty"`
 	// Continued is the manifest of the run that the job continues. That set keeps its splits.
 	Continued string `json:"continued,omitempty"`
 	// Teachers are those of the runs. Their images decide no split, but a test on them is optimistic.
@@ -158,9 +160,11 @@ func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lin
 	if _, inCluster := run.Reader().(*client.Client); inCluster {
 		own.near = ""
 	}
+	status, _ := run.Status(ctx) // a single file has no job file
+	f, _ := job.Parse([]byte(status.GetJobFile()), run.ID())
 	l, err := storedLineage(own.near, r.Stored())
 	if l == nil && err == nil {
-		l, err = o.traceStart(ctx, run, ancestors-1)
+		l, err = o.traceStart(ctx, f, ancestors-1)
 	}
 	if err != nil {
 		return nil, err
@@ -172,7 +176,7 @@ func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lin
 		}
 		l.addTeacher(teacher)
 	}
-	l.Origin, l.Continued = r.Hash().String(), ""
+	l.Origin, l.Continued, l.Corrected = r.Hash().String(), "", f.Data.Corrected
 	l.Sets = append(slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return s.Data.Manifest == r.Data.Manifest }), own)
 	return l, nil
 }
@@ -190,13 +194,11 @@ func recipeOfRun(run runs.Run) (job.Recipe, bool) {
 }
 
 // traceStart follows the job file of a run that has stored no lineage, such as a cluster's job.
-func (o Opener) traceStart(ctx context.Context, run runs.Run, ancestors int) (*lineage, error) {
-	status, _ := run.Status(ctx) // a single file has no job file
-	f, err := job.Parse([]byte(status.GetJobFile()), run.ID())
+func (o Opener) traceStart(ctx context.Context, f job.File, ancestors int) (*lineage, error) {
 	switch from := f.Weights.From; {
-	case err == nil && f.Schedule.Start.Run != "":
+	case f.Schedule.Start.Run != "":
 		return o.trace(ctx, f.Schedule.Start.Run, ancestors)
-	case err == nil && from != "" && !hub.IsName(from):
+	case from != "" && !hub.IsName(from):
 		return o.trace(ctx, from, ancestors)
 	}
 	return &lineage{}, nil

@@ -102,6 +102,7 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 	if err != nil {
 		return nil, err
 	}
+	both = core.AfterExclusions(core.AfterExclusions(both, weights.Corrected), l.teacher.Corrected)
 	n := core.SupplyOf(both)
 	if 2*n.Untrained < n.Wanted { // a test on fewer would say less than one that is a little optimistic
 		return set, nil

@@ -149,8 +149,12 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 		return usual.After(ctx, nil, nil)
 	}
 	set, err := usual.After(ctx, l.Images, o.progress())
-	if err != nil || l.Continued == m.Digest().String() || ranOn(*f, m) {
-		return set, err
+	if err != nil {
+		return nil, err
+	}
+	set = core.AfterExclusions(set, l.Corrected)
+	if l.Continued == m.Digest().String() || ranOn(*f, m) {
+		return set, nil
 	}
 	return o.dividedAgain(ctx, f, set, l.mayExtend(*f), set.Leaks.Trained, "the given weights")
 }

@@ -20,6 +20,7 @@ const (
 	Tested
 	Unsure // it looks like a trained image, but also like others
 	Unused
+	Excluded // the corrections of the last run have kept it out, so it is not new either
 )
 
 // preferred lists the roles that a split may take. It first takes those that it had before, so

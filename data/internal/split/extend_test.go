@@ -56,6 +56,7 @@ func TestExtend(t *testing.T) {
 		"one after folds":          {folds, of(Unused, 1), 0, "30 0 0 0", "0 0 0 0"},
 		"five after folds":         {folds, of(Unused, 5), 0, "0 0 0 1", "0 0 0 0"},
 		"30 after folds":           {folds, of(Unused, 30), 0, "0 0 0 10", "0 0 0 0"},
+		"30 beside excluded ones":  {append(slices.Clip(folds), of(Excluded, 90)), of(Unused, 30), 0, "0 0 0 10", "0 0 0 0"},
 		"200 after folds":          {folds, of(Unused, 200), 0, "0 0 0 30", "0 0 0 0"},
 		"1,000 after folds":        {folds, of(Unused, 1000), 0, "0 0 0 100", "0 0 0 0"},
 		"validation after folds":   {folds, of(Unused, 30), 1000, "0 0 0 5", "0 0 0 5"},

@@ -35,6 +35,30 @@ func TestACalibratedFileReadsLikeItsRun(t *testing.T) {
 	}
 }
 
+func TestExcludedPhotosAreNotNew(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	addPhotos(t, "set", 0, 60, 1, "red", "green")
+	table := "file,label,exclude\n"
+	for i := range 20 {
+		table += fmt.Sprintf("red/%d.png,,yes\ngreen/%[1]d.png,,yes\n", i)
+	}
+	must(t, os.WriteFile("set/convoy-corrections.csv", []byte(table), 0o666))
+	trainQuickly(t, "--data set --folds 2 --out first")
+
+	addPhotos(t, "set", 60, 66, 1, "red", "green")
+	update, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --weights first --out update")...)
+	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Train != 88 || d.Test != 4 || slices.ContainsFunc(update.Cautions, runs.Caution.IsLeak) {
+		t.Errorf("want a third of the 12 new photos in the test: %+v, %+v", d, update.Cautions)
+	}
+	if update.TestSource != "set aside for an update" {
+		t.Errorf("the test is %q, although it has no share of each class", update.TestSource)
+	}
+	if again, _ := trained(t, strings.Fields("train --threads 1 -o json --job update/job.yaml --out again")...); again.Digest != update.Digest {
+		t.Errorf("the job file gives %s, want %s", again.Digest, update.Digest)
+	}
+}
+
 func TestAnUpdateContinuesTheProject(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
