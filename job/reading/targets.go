@@ -6,6 +6,14 @@ import (
 	"convoy/job"
 )
 
+// BadNumbers is the error of a table that has the columns of the targets, but cells that cannot be read.
+// The reading fits such a set, so no other one may take its place.
+type BadNumbers struct{ Err error }
+
+func (e BadNumbers) Error() string { return e.Err.Error() }
+
+func (e BadNumbers) Unwrap() error { return e.Err }
+
 // forClasses returns the parts of r that only make sense if the labels are classes.
 func (r Reading) forClasses() (c Reading) {
 	c.LabelColumn, c.LabelPattern, c.Separator, c.Spelling = r.LabelColumn, r.LabelPattern, r.Separator, r.Spelling

@@ -121,7 +121,7 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 			return set, nil
 		case err == nil:
 			err = errors.Join(errors.New("it gives none of that run's classes"), set.Close())
-		case ctx.Err() != nil || reading.IsAmbiguity(err):
+		case ctx.Err() != nil || reading.IsAmbiguity(err) || errors.As(err, new(reading.BadNumbers)):
 			return nil, err
 		}
 		first = cmp.Or(first, err)

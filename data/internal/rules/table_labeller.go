@@ -10,6 +10,7 @@ import (
 	"convoy/data/internal/labels"
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/job/reading"
 )
 
 // A labeller is the part of reading tables in which classes and numbers differ.
@@ -73,6 +74,9 @@ func (l byNumbers) columns(t *labelTable, free labels.Columns) (labels.Columns, 
 // read sorts the examples by their images, so that a table can be sorted without changing the set.
 func (l byNumbers) read(tables []labels.Table, rows []labels.Row) (labels.Set, error) {
 	found, err := labels.ReadNumbers(tables, rows, l.o.Table)
+	if err != nil {
+		return found, reading.BadNumbers{Err: err}
+	}
 	name := func(e labels.Row) string {
 		t := l.tables[e.Table]
 		if t.content != nil { // the names of its images begin with their rows
@@ -86,7 +90,7 @@ func (l byNumbers) read(tables []labels.Table, rows []labels.Row) (labels.Set, e
 		}
 		return cmp.Or(strings.Compare(name(a), name(b)), a.Image-b.Image)
 	})
-	return found, err
+	return found, nil
 }
 
 // besideTargets returns the columns that may have another role. A count may be the name of a file by accident.

@@ -59,6 +59,26 @@ func TestExcludedPhotosAreNotNew(t *testing.T) {
 	}
 }
 
+func TestABlankCellStopsTheUpdateOfARegression(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	table := "file,count\n"
+	for i := range 30 {
+		table += fmt.Sprintf("red/%d.png,%d\n", i, i%3) // they could be classes
+	}
+	for _, dir := range []string{"set", "other"} {
+		addPhotos(t, dir, 0, 31, 1, "red")
+		must(t, os.WriteFile(dir+"/counts.csv", []byte(table), 0o666))
+	}
+	trainQuickly(t, "--data set --target-column count --out first")
+	for _, dir := range []string{"set", "other"} {
+		for cell, want := range map[string]string{"": "--blank skip", "<5": "row 32"} {
+			must(t, os.WriteFile(dir+"/counts.csv", []byte(table+"red/30.png,"+cell+"\n"), 0o666))
+			says(t, 2, "train --epochs 1 --weights first --data "+dir, want)
+		}
+	}
+}
+
 func TestAnUpdateContinuesTheProject(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
