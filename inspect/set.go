@@ -113,12 +113,21 @@ func (t *Trained) SetShards(m core.Manifest, get func(digest.Sum) ([]byte, error
 // InOrder opens the labelled examples of a set, for all threads to read in order. Its arguments are those
 // of SetShards.
 func InOrder(m core.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) (*core.Set, error) {
+	set, err := AllInOrder(m, get, names)
+	if err != nil {
+		return nil, err
+	}
+	return core.Labelled(set), nil
+}
+
+// AllInOrder is InOrder with the unlabelled examples.
+func AllInOrder(m core.Manifest, get func(digest.Sum) ([]byte, error), names func() ([]byte, error)) (*core.Set, error) {
 	set, err := lazily(m, m.Needs(max(1, runtime.GOMAXPROCS(0)/2)), get) // a shard for each thread, and some to spare
 	if err != nil {
 		return nil, err
 	}
 	set.UseNames(names)
-	return core.Labelled(set), nil
+	return set, nil
 }
 
 // lazily opens a set for reading in order, with limit bytes of shards in memory. It ends at its

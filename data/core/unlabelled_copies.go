@@ -137,5 +137,9 @@ func (k keptOut) note(added int, hasVal bool) notice.Notice {
 	count(k.grouped, "image of the same group, such as a patient, as a "+held, "images of the same groups, such as patients, as "+held+"s")
 	count(k.labelled, "labelled training image", "labelled training images")
 	count(k.repeated, "duplicate", "duplicates")
-	return notice.Notef("unlabelled_added", "%s %s added; kept out: %s", text.NumberOf(added, "unlabelled image"), dataset.Plural(added, "is", "are"), cmp.Or(strings.Join(reasons, ", "), "none"))
+	kept := cmp.Or(strings.Join(reasons, ", "), "none")
+	if added == 0 {
+		return notice.Cautionf("no_unlabelled_added", "0 unlabelled images are added; kept out: %s", kept).Advise("name a folder with other images than the data set's")
+	}
+	return notice.Notef("unlabelled_added", "%s %s added; kept out: %s", text.NumberOf(added, "unlabelled image"), dataset.Plural(added, "is", "are"), kept)
 }

@@ -83,6 +83,7 @@ func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*d
 	}
 	own, err := o.traceRun(ctx, run, mostAncestors)
 	if err == nil {
+		own.unlabelled = true
 		err = o.readSets(ctx, own)
 	}
 	if err != nil {
@@ -92,27 +93,9 @@ func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*d
 	if err != nil {
 		return nil, err
 	}
-	if r, _ := recipeOfRun(run); r.Data.Unlabelled > 0 {
-		o.readUnlabelled(ctx, run, r.Data, own)
-	}
 	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
 		return nil, err
 	}
 	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
 	return set, nil
-}
-
-// readUnlabelled adds the whole set of a run to l, in which its unlabelled images count as trained.
-func (o Opener) readUnlabelled(ctx context.Context, run runs.Run, d job.Data, l *lineage) {
-	life, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	if d.Train <= mostEarlierImages {
-		if set, _, err := run.Data(life, fail); err == nil {
-			if images, err := l.Images.With(life, set, o.progress()); err == nil {
-				l.Images = images
-				return
-			}
-		}
-	}
-	l.Lost = true
 }

@@ -41,6 +41,7 @@ type lineage struct {
 	Teachers []*lineage `json:"teachers,omitempty"`
 
 	unrecorded bool // the job's file may be a run's record, but not of these weights on these images
+	unlabelled bool // the unlabelled images of Sets count as trained
 }
 
 // mayExtend reports whether f may have job.HeldOutExtended for the images of l.
@@ -235,11 +236,18 @@ const mostEarlierImages, mostEarlierDownload = 500_000, 1 << 30
 // readSets moves the sets of l to its images, except the built-in ones.
 func (o Opener) readSets(ctx context.Context, l *lineage) error {
 	for _, s := range l.Sets {
-		if generated(s.Data.Name) {
+		whole := l.unlabelled && s.Data.Unlabelled > 0
+		if whole && s.Data.Train > mostEarlierImages {
+			whole, l.Lost = false, true
+		}
+		if generated(s.Data.Name) && !whole {
 			continue
 		}
 		var images data.Seen
 		set, err := o.openEarlier(ctx, s)
+		if err == nil && !whole {
+			set = core.Labelled(set)
+		}
 		if err == nil {
 			images, err = l.Images.With(ctx, set, o.progress())
 		}
@@ -264,7 +272,7 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 		if m == nil || err != nil {
 			return nil, errors.Join(errOutOfReach, err)
 		}
-		return inspect.InOrder(*m, inspect.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
+		return inspect.AllInOrder(*m, inspect.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
 			func() ([]byte, error) { return inspect.NamesAround(dir, s.Data) })
 	}
 	if o.Cluster == nil || s.near != "" {
@@ -280,6 +288,6 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 	if err != nil || m.Bytes() > mostEarlierDownload {
 		return nil, errors.Join(errOutOfReach, err)
 	}
-	return inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return viaCluster(o.Cluster).Shard(ctx, sha) },
+	return inspect.AllInOrder(m, func(sha digest.Sum) ([]byte, error) { return viaCluster(o.Cluster).Shard(ctx, sha) },
 		func() ([]byte, error) { return names, nil })
 }

@@ -134,10 +134,11 @@ func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teac
 			return set, err
 		}
 	}
+	l.unrecorded = l.unrecorded || o.origin.continued != ""
+	l.unlabelled = l.mayExtend(*f) // older runs have held them out, and keep their digests
 	if err := o.readSets(ctx, l); err != nil {
 		return nil, err
 	}
-	l.unrecorded = l.unrecorded || o.origin.continued != ""
 	return o.avoiding(ctx, f, usual, l)
 }
 

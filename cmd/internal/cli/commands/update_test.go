@@ -59,6 +59,29 @@ func TestExcludedPhotosAreNotNew(t *testing.T) {
 	}
 }
 
+func TestAStudentsUnlabelledPhotosAreNotHeldOutLater(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	addPhotos(t, "set", 0, 30, 1, "red", "green")
+	addPhotos(t, "pile", 30, 60, 1, "red", "green")
+	trainQuickly(t, "--data set --out teacher")
+	trainQuickly(t, "--data set --teacher teacher --unlabelled-data pile --out student")
+
+	addPhotos(t, "set", 30, 60, 1, "red", "green")
+	update, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --weights student --out update")...)
+	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Test != 6 || slices.ContainsFunc(update.Cautions, runs.Caution.IsLeak) {
+		t.Errorf("want only the student's 6 test images: %+v, %+v", d, update.Cautions)
+	}
+	if again, _ := trained(t, strings.Fields("train --threads 1 -o json --job update/job.yaml --out again")...); again.Digest != update.Digest {
+		t.Errorf("the job file gives %s, want %s", again.Digest, update.Digest)
+	}
+
+	none, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --teacher update --unlabelled-data pile --out none")...)
+	if !slices.ContainsFunc(none.Cautions, func(c runs.Caution) bool { return c.Kind == "no_unlabelled_added" }) {
+		t.Errorf("all unlabelled images are labelled by now: %+v", none.Cautions)
+	}
+}
+
 func TestABlankCellStopsTheUpdateOfARegression(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
