@@ -252,7 +252,9 @@ mpi() {
 		"${launcher[@]}" coordinator train --distributed "${endless[@]}" --out "runs/$name-long" &>"$name-long.out" </dev/null &
 		says "$name-long" 'step [1-9]'
 		kill -USR1 $!
-		! wait $! && grep -q 'which is saved' "$name-long.out" || die "$name does not pass the signal on"
+		# After it has passed a signal on, MPICH's launcher sometimes ignores the exit codes of its tasks.
+		! wait $! || [ "$name" = mpiexec.hydra ] || die "$name reports success for an interrupted run"
+		grep -q 'which is saved' "$name-long.out" || die "$name does not pass the signal on"
 	done
 	say "Open MPI and MPICH give the digest, and pass signals on"
 }
