@@ -1,6 +1,7 @@
 """Optimizer and scheduler objects take the steps of PyTorch. With TEST_LARGE=1 these tests train with every one."""
 
 import copy
+import inspect
 import math
 import os
 import random
@@ -87,7 +88,6 @@ OPTIMIZERS = {
     "dampening": lambda p: optim.SGD(p, 0.01, 0.9, 0.3, 0.01),
     "Adam": lambda p: optim.Adam(p, torch.tensor(1e-3), (0.8, 0.9), 1e-6, 0.01),
     "AdamW": lambda p: optim.AdamW(p, fused=True),
-    "decoupled": lambda p: optim.Adam(p, weight_decay=0.5, decoupled_weight_decay=True),
     "AMSGrad": lambda p: optim.AdamW(p, betas=(0.9, 0.8), amsgrad=True),
     "Adamax": lambda p: optim.Adamax(p, weight_decay=0.01),
     "NAdam": lambda p: optim.NAdam(p, weight_decay=0.01),
@@ -97,6 +97,8 @@ OPTIMIZERS = {
     "RMSprop": lambda p: optim.RMSprop(p, 2e-4),
     "centered": lambda p: optim.RMSprop(p, 2e-4, 0.9, 1e-6, 0.01, 0.5, centered=True),
 }
+if "decoupled_weight_decay" in inspect.signature(optim.Adam).parameters:  # PyTorch 2.5 lacks it
+    OPTIMIZERS["decoupled"] = lambda p: optim.Adam(p, weight_decay=0.5, decoupled_weight_decay=True)
 
 
 @pytest.mark.parametrize("make", cases(OPTIMIZERS, "Adadelta", "centered"))
