@@ -218,6 +218,12 @@ func testRenamedPhoto(r localRun) {
 	if reported := reportedFolds(r.t.Context(), p.reader, r.status); reported.Pager.Total != len(reported.Result.Suspects)-1 {
 		r.t.Errorf("a report offers %d of %d suspects", reported.Pager.Total, len(reported.Result.Suspects))
 	}
+	count := fmt.Sprintf("Suspect labels</dt>\n      <dd>%d</dd>", r.status.CrossValidation.Suspects-1)
+	expect(r.t, p, r.get("/suspects?"), 200, count, "you have kept come last")
+	result, err := ResultReport(r.t.Context(), p.reader, r.dir, nil, 1)
+	if err != nil || !strings.Contains(string(result), count) {
+		r.t.Errorf("the run's report lacks %q: %v", count, err)
+	}
 	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
 	r.wantTable(header, "a&b5.png,,yes,'=dark,"+r.content("a&b5.png"))
 }

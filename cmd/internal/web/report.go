@@ -104,7 +104,7 @@ func ResultReport(ctx context.Context, reader runs.Reader, id string, cautions [
 		return nil, err
 	}
 	r.examine(ctx, false, within)
-	r.Folds = foldsOf(crossValidationOf(ctx, reader, r.status))
+	r.Folds = foldsOf(crossValidationOf(ctx, reader, r.status, true))
 	return r.write(ctx)
 }
 

@@ -34,6 +34,7 @@ type crossValidation struct {
 	Folds, Examples int
 	Figures         []figure
 	Suspects        []suspect // all, without images
+	Open            int       // the user has kept the labels of the later suspects, and can still undo that
 	classes         []string
 }
 
@@ -84,12 +85,11 @@ const noSuspects = "The suspects are not shown: "
 
 // reportedFolds returns a job's cross-validation with its first open suspects.
 func reportedFolds(ctx context.Context, from runs.Reader, j *api.JobStatus) foldsView {
-	f := foldsOf(crossValidationOf(ctx, from, j))
+	f := foldsOf(crossValidationOf(ctx, from, j, true))
 	if f.Result == nil {
 		return f
 	}
-	open := f.Result.putKeptLast(ctx, j)
-	all := f.Result.Suspects[:open]
+	all := f.Result.Suspects[:f.Result.Open]
 	f.Pager = pager{End: min(len(all), reportedSuspects), Total: len(all)}
 	var err error
 	if f.Suspects, err = withImages(ctx, from, j, all[:f.Pager.End]); err != nil {
@@ -109,10 +109,7 @@ func (v *visit) folds(r run) foldsView {
 		return foldsView{Note: note}
 	}
 	result, err := v.page.crossValidations.get(v.ctx, identity(j), nil, func(ctx context.Context, _ *crossValidation) (*crossValidation, time.Duration, error) {
-		result, err := crossValidationOf(ctx, v.page.reader, j)
-		if result != nil && v.page.Local {
-			result.putKeptLast(ctx, j)
-		}
+		result, err := crossValidationOf(ctx, v.page.reader, j, v.page.Local)
 		return result, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending {
@@ -142,15 +139,21 @@ func foldsOf(result *crossValidation, err error) foldsView {
 	return foldsView{Result: result}
 }
 
-// crossValidationOf returns nil unless the job is a finished cross-validation.
-func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) (*crossValidation, error) {
+// crossValidationOf returns nil unless the job is a finished cross-validation. local lets it read the
+// corrections on this machine.
+func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus, local bool) (*crossValidation, error) {
 	held, err := runs.HeldOut(ctx, from, j, nil)
 	if held == nil || err != nil {
 		return nil, err
 	}
 	p, set := held.Predictions(), dataOf(j)
-	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), classes: p.Classes}
-	for _, s := range p.Suspects() {
+	open := p.Suspects()
+	var kept []crossval.Suspect
+	if local {
+		open, kept = source.Unconfirmed(ctx, j.JobFile, open)
+	}
+	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), Open: len(open), classes: p.Classes}
+	for _, s := range slices.Concat(open, kept) {
 		suggested := lists.Map(s.Suggested, func(name string) int32 { return int32(slices.Index(p.Classes, name)) })
 		c.Suspects = append(c.Suspects, suspect{Score: s.Score, Target: s.Target, index: s.Example, card: card{
 			Example: exampleID(set, inspect.Position{Split: data.Train, Index: s.Example}), File: s.File, Title: s.Name(),
@@ -158,18 +161,6 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus) 
 		}})
 	}
 	return c, nil
-}
-
-// putKeptLast moves the suspects whose labels the user has kept to the end, where that can still be undone.
-// It returns the number of the others.
-func (c *crossValidation) putKeptLast(ctx context.Context, j *api.JobStatus) int {
-	numbered := make([]crossval.Suspect, len(c.Suspects))
-	for i, s := range c.Suspects {
-		numbered[i] = crossval.Suspect{Example: i, File: s.File, Label: s.Given.names}
-	}
-	open, kept := source.Unconfirmed(ctx, j.JobFile, numbered)
-	c.Suspects = lists.Map(append(open, kept...), func(s crossval.Suspect) suspect { return c.Suspects[s.Example] })
-	return len(open)
 }
 
 // withImages returns a copy of some suspects that has their thumbnails.
