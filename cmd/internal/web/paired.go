@@ -20,6 +20,7 @@ type pairedView struct {
 	Old, New *api.JobStatus
 	Test     *pairedTest
 	Note     string // why it may be missing
+	ByFolds  bool   // the command can pair the jobs' held-out answers, although the page cannot
 }
 
 type pairedTest struct {
@@ -28,9 +29,13 @@ type pairedTest struct {
 	Of    int    // examples; a sample has fewer
 }
 
-// Command returns the command that compares the jobs on any images.
+// Command returns the command that compares the jobs by their folds, or else on any images.
 func (p pairedView) Command() string {
-	return platform.Coordinator("model", "compare", platform.Operand(p.Old.Job), platform.Operand(p.New.Job), "--data", "FOLDER")
+	args := []string{"model", "compare", platform.Operand(p.Old.Job), platform.Operand(p.New.Job)}
+	if !p.ByFolds {
+		args = append(args, "--data", "FOLDER")
+	}
+	return platform.Coordinator(args...)
 }
 
 // paired returns nil unless there are two jobs whose data the visitor may see.
@@ -46,7 +51,8 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	case p.Old.Phase != api.Phase_PHASE_FINISHED || p.New.Phase != api.Phase_PHASE_FINISHED:
 		p.Note = "A paired test needs two finished jobs."
 	case dataOf(p.Old).Manifest != dataOf(p.New).Manifest:
-		p.Note = "The jobs have different data sets, so a paired test needs the folder of the images."
+		p.Note = "The jobs have different data sets, and each is scored on its own images and labels. So corrected labels alone can raise the figures below."
+		p.ByFolds = run{JobStatus: p.Old}.CrossValidates() && run{JobStatus: p.New}.CrossValidates()
 	case slices.ContainsFunc(runs.CautionsOf(jobs...), runs.Caution.IsLeak):
 		p.Note = "Some held-out images depend on the training, so a paired test needs the folder of the images to leave them out."
 	case dataOf(p.Old).Untested():
