@@ -12,6 +12,7 @@ import (
 	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/joining"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
@@ -123,6 +124,28 @@ func (c *trio) awaitNote() string {
 	return notes[0]
 }
 
+// awaitLogged waits until the Raft logs of some coordinators have the present addresses of all. The status
+// shows an address as soon as a member answers there, but the leader writes it later.
+func (c *trio) awaitLogged(ids ...string) {
+	c.t.Helper()
+	for _, id := range ids {
+		c.await("present addresses in the log of "+id, func(clustercmd.ClusterJSON) bool {
+			var log []byte
+			segments, _ := filepath.Glob(filepath.Join(id, rundir.Raft, "*.wal"))
+			for _, path := range segments {
+				content, _ := os.ReadFile(path) // it is read again
+				log = append(log, content...)
+			}
+			for _, address := range c.at {
+				if !bytes.Contains(log, []byte(address)) {
+					return false
+				}
+			}
+			return true
+		})
+	}
+}
+
 func TestAFounderWithoutItsFolder(t *testing.T) {
 	skip.Long(t)
 	c := startTrio(t, "")
@@ -203,7 +226,8 @@ func TestATokenClusterMoves(t *testing.T) {
 	c.awaitHealth(1)
 	typed(t, "job submit job.yaml --watch --timeout 2m")
 
-	c.stop("a", "b", "c") // the log has the new addresses
+	c.awaitLogged("a", "c")
+	c.stop("a", "b", "c")
 	c.start("a", founds)
 	c.start("c", "")
 	typed(t, "job list --timeout 2m")
