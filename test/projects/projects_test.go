@@ -21,7 +21,7 @@ import (
 
 var (
 	firstSeed = flag.Int("projects.first", 1, "the first seed")
-	seedCount = flag.Int("projects.seeds", 0, "how many seeds to run, -parallel at a time (default: one for each layout)")
+	seedCount = flag.Int("projects.seeds", 0, "how many seeds to run, -parallel at a time (default: a few that have each layout)")
 )
 
 func TestMain(m *testing.M) {
@@ -158,8 +158,9 @@ func (t *tally) count(check string, found bool) {
 	t.found[check] = n
 }
 
-// usualSeeds have each layout. They include a second update of a student, and comparisons by the answers of folds.
-var usualSeeds = []int{1, 2, 3, 4, 5, 6, 7, 8}
+// usualSeeds have each layout. They include a second update of a student, a student on a list that has
+// grown in Python, and comparisons by the answers of folds.
+var usualSeeds = []int{1, 2, 3, 4, 5, 6, 7, 8, 15}
 
 func TestProjects(t *testing.T) {
 	seeds := usualSeeds

@@ -12,6 +12,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/data"
+	"convoy/data/correct"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/system/objects"
@@ -64,8 +65,8 @@ func ReadingOf(ctx context.Context, run runs.Run, dir string) job.Source {
 	return earlier
 }
 
-// likeEarlier is Like for the run whose weights f starts from, which have been read. If the job's teacher
-// was trained on the job's folder and the weights were not, it is Like for the teacher.
+// likeEarlier is Like for the run whose weights f starts from, which have been read. If the teacher's set
+// is closer to the job's than that run's is, it is Like for the teacher.
 func (o Opener) likeEarlier(ctx context.Context, f job.File, g *initialWeights) Opener {
 	if f.Recorded() {
 		return o
@@ -74,12 +75,32 @@ func (o Opener) likeEarlier(ctx context.Context, f job.File, g *initialWeights) 
 	if g != nil && g.model == nil {
 		like = o.likeNamed(ctx, f.Weights.From, g.path != "")
 	}
-	if from := f.Teacher.From; from != "" && dir != "" && like.earlier.data.Dir != dir {
-		if teacher := o.likeNamed(ctx, from, rundir.Exists(from)); teacher.earlier.data.Dir == dir {
+	if from := f.Teacher.From; from != "" && dir != "" && like.earlier.closeness(dir) < sameSet {
+		if teacher := o.likeNamed(ctx, from, rundir.Exists(from)); teacher.earlier.closeness(dir) > like.earlier.closeness(dir) {
 			return teacher
 		}
 	}
 	return like
+}
+
+// A closeness says how an earlier run's data set is related to a job's.
+type closeness int
+
+const (
+	otherSet closeness = iota
+	// A folder keeps its path when it grows, but Python writes a changed list into a new file beside the old one.
+	sameProject
+	sameSet
+)
+
+func (m earlierReading) closeness(dir string) closeness {
+	switch was := m.data.Dir; {
+	case was == dir:
+		return sameSet
+	case correct.FromPython(was) && correct.FromPython(dir) && filepath.Dir(was) == filepath.Dir(dir):
+		return sameProject
+	}
+	return otherSet
 }
 
 // likeNamed is Like for a path on this machine, or else a cluster's job.
