@@ -5,6 +5,7 @@ package projects
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -132,12 +133,21 @@ func (p *project) lookBack(m *model) {
 			p.t.Errorf("the job file of %s gives the digest %s, want %s", m.dir, again.Digest, m.digest)
 		}
 		p.tally.count("repeated jobs", true)
-	case len(m.test) > 0:
-		p.evaluateOwn(m, " --data "+p.set.dir)
-		fallthrough
 	default:
+		if p.isOtherSet(m) {
+			p.evaluate(m, p.set)
+		} else if len(m.test) > 0 {
+			p.evaluateOwn(m, " --data "+p.set.dir)
+		}
 		p.train(training{weights: m, resumes: true})
 	}
+}
+
+// isOtherSet reports whether later corrections have made the folder another set than the list of a run in Python.
+// That run has recorded its own corrections by the list's names, so they cannot restore its set from the folder.
+func (p *project) isOtherSet(m *model) bool {
+	corrected := slices.ContainsFunc(sortedKeys(p.set.photos), func(file string) bool { return m.labels[file] != p.set.photos[file].given })
+	return p.layout.python && corrected && !maps.Equal(m.labels, p.set.labels())
 }
 
 // A tally counts how often each check has found something, and how often nothing.
