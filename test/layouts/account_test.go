@@ -47,8 +47,7 @@ func TestEveryImageIsListed(t *testing.T) {
 		if !l.Right(Read(t.Context(), root, reading.Reading{})) {
 			return
 		}
-		// A preview among the examples looks like one without a row.
-		if slices.ContainsFunc(set.LeftOut, func(l core.LeftOut) bool { return l.Reason != "no_row" }) {
+		if slices.ContainsFunc(set.LeftOut, func(left core.LeftOut) bool { return !looksLikeExamples(l, left) }) {
 			report.Fail(l, Fault{"a caution although all examples are read", fmt.Sprint(set.LeftOut)})
 		}
 		for _, row := range rows {
@@ -59,4 +58,14 @@ func TestEveryImageIsListed(t *testing.T) {
 			}
 		}
 	})
+}
+
+// looksLikeExamples reports whether images that are no examples deserve a caution. A preview among the examples
+// looks like one without a row. A repository's figure looks misplaced if its folder has the name of a class.
+func looksLikeExamples(l *Layout, left core.LeftOut) bool {
+	outsideClasses := func(file string) bool {
+		top, _, _ := strings.Cut(file, "/")
+		return !slices.ContainsFunc(l.examples, func(e example) bool { return slices.Contains(e.labels, top) })
+	}
+	return left.Reason == "no_row" || core.IsMisplaced(left.Reason) && left.Files != nil && !slices.ContainsFunc(left.Files, outsideClasses)
 }
