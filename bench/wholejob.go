@@ -13,7 +13,7 @@ import (
 	"convoy/internal/system/failpoint"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func wholeJobPart() part {
@@ -93,12 +93,12 @@ func (m *machine) oneAndEight(ctx context.Context, subject, times string, s fail
 }
 
 // openSimulated opens the data and the weights of a fine-tuning job for simulated machines.
-func (m *machine) openSimulated(ctx context.Context, settings ...string) (source.Job, error) {
+func (m *machine) openSimulated(ctx context.Context, settings ...string) (gather.Job, error) {
 	f, err := m.tuning(append(settings, simulated)...)
 	if err != nil {
-		return source.Job{}, err
+		return gather.Job{}, err
 	}
-	return source.Opener{}.Job(ctx, f)
+	return gather.Opener{}.Job(ctx, f)
 }
 
 // onOneMachine trains a job in this process, as a simulated machine.

@@ -14,7 +14,7 @@ import (
 	"convoy/models"
 	"convoy/models/outputs"
 	"convoy/optim"
-	"convoy/train/source"
+	"convoy/train/gather"
 	"convoy/weights/classifier"
 )
 
@@ -23,7 +23,7 @@ import (
 func (p *previousRun) classes() (_ classnames.Classes, known bool) {
 	d := p.about.Recipe.Data
 	if m, err := inspect.ManifestAround(filepath.Dir(p.path), d); err == nil && m != nil {
-		return source.ClassesOf(*m), true
+		return gather.ClassesOf(*m), true
 	}
 	if card := p.about.Card; card != nil && card.Classes != nil {
 		return classnames.Classes{Count: d.Classes, Names: card.Classes}, true
@@ -35,18 +35,18 @@ func (p *previousRun) classes() (_ classnames.Classes, known bool) {
 // named model, fixes their number.
 func (p *previousRun) checkCount(f job.File, m data.Manifest) error {
 	if outputs, _ := p.classes(); outputs.Count != m.Classes {
-		return source.OtherClasses(p.run, f, classnames.Compare(outputs, source.ClassesOf(m)))
+		return gather.OtherClasses(p.run, f, classnames.Compare(outputs, gather.ClassesOf(m)))
 	}
 	return nil
 }
 
 // matchClasses gives each class of j the output that the run has trained for its name. It returns a
 // note unless the classes are the same.
-func (p *previousRun) matchClasses(j source.Job) (note notice.Notice, err error) {
+func (p *previousRun) matchClasses(j gather.Job) (note notice.Notice, err error) {
 	if j.Recipe.Data.Manifest == p.about.Recipe.Data.Manifest {
 		return note, nil
 	}
-	run, classes := platform.Quote(p.run), source.ClassesOf(j.Set.Manifest)
+	run, classes := platform.Quote(p.run), gather.ClassesOf(j.Set.Manifest)
 	outputs, known := p.classes()
 	if !known && outputs.Count == classes.Count {
 		return notice.Notef("matched_by_position", "%s has no names of classes, so its outputs are matched by position", run).
@@ -59,17 +59,17 @@ func (p *previousRun) matchClasses(j source.Job) (note notice.Notice, err error)
 	case change.InPlace():
 		return notice.Notef("renamed_outputs", "some outputs of %s continue under other names: %s", run, change.Renamed()), nil
 	case change.Kept() == 0:
-		return note, source.OtherClasses(p.run, j.File, change)
+		return note, gather.OtherClasses(p.run, j.File, change)
 	}
 	if fits, err := p.rearrange(j.Recipe, change.Rows); err != nil || !fits {
-		return note, cmp.Or(err, source.OtherClasses(p.run, j.File, change))
+		return note, cmp.Or(err, gather.OtherClasses(p.run, j.File, change))
 	}
 	return notice.Notef("matched_by_name", "%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
 }
 
 // matchScales converts a regression head to the scales of j's data set, so that its answers stay the same.
 // Call it after matchClasses.
-func (p *previousRun) matchScales(j source.Job) error {
+func (p *previousRun) matchScales(j gather.Job) error {
 	m, was := j.Set.Manifest, p.about.Card
 	m.Scales = j.Recipe.OutputScales(m.Scales)
 	if was == nil || was.Scales == nil || m.Scales == nil {

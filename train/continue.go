@@ -23,7 +23,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // previousRun is a finished training, read from a run's folder or a checkpoint. Another job can
@@ -73,7 +73,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	}
 	s.tell(matched)
 	if !names(overrides, "data") {
-		ctx = source.Telling(ctx, source.PythonCautions(ctx, runs.Open(name)))
+		ctx = gather.Telling(ctx, gather.PythonCautions(ctx, runs.Open(name)))
 	}
 	return s.trainContinued(ctx, j)
 }
@@ -86,7 +86,7 @@ func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, 
 		return nil, err
 	}
 	j.Close()
-	if err := source.CheckStart(ctx, file, j.Set.Manifest); err != nil {
+	if err := gather.CheckStart(ctx, file, j.Set.Manifest); err != nil {
 		return nil, err
 	}
 	if j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
@@ -97,7 +97,7 @@ func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, 
 
 // trainContinued prepares a folder with the state that j starts from, and trains in it as in that
 // of a resumed run.
-func (s *session) trainContinued(ctx context.Context, j source.Job) (*Result, error) {
+func (s *session) trainContinued(ctx context.Context, j gather.Job) (*Result, error) {
 	named := s.Dir != ""
 	if err := s.makeFolder(j.File.Name); err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func asksMore(run string, overrides []string) bool {
 	if names(overrides, "epochs") {
 		return true
 	}
-	file, err := source.ReadJobFile(filepath.Join(run, rundir.JobFile), nil)
+	file, err := gather.ReadJobFile(filepath.Join(run, rundir.JobFile), nil)
 	if err != nil {
 		return false // resuming reports why
 	}
@@ -198,7 +198,7 @@ func readPreviousRun(run, path string) (p *previousRun, err error) {
 // readJobFile adds the settings of the run's job file that the recipe does not have.
 func (p *previousRun) readJobFile() error {
 	path := filepath.Join(p.run, rundir.JobFile)
-	file, err := source.ReadJobFile(path, nil)
+	file, err := gather.ReadJobFile(path, nil)
 	if err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func (p *previousRun) start(r job.Recipe) (job.Start, *data.Blob, error) {
 
 // prepare fills the folder of a new run. It writes the state that the run starts from, and
 // the job file last, because that makes the folder a run.
-func prepare(dir string, j source.Job) (err error) {
+func prepare(dir string, j gather.Job) (err error) {
 	content := filepath.Join(dir, rundir.Data)
 	defer func() {
 		if err != nil {

@@ -9,12 +9,12 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func recordOf(t *testing.T, res *train.Result, overrides ...string) job.File {
 	t.Helper()
-	f, err := source.ReadJobFile(filepath.Join(res.Dir, rundir.JobFile), overrides)
+	f, err := gather.ReadJobFile(filepath.Join(res.Dir, rundir.JobFile), overrides)
 	must(t, err)
 	return f
 }

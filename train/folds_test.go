@@ -23,7 +23,7 @@ import (
 	"convoy/job"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // writeNoisy writes n images of each of two classes into dir. They overlap, so some predictions are wrong.
@@ -215,7 +215,7 @@ func TestFoldsSurviveTheirLeader(t *testing.T) {
 	var ids []string
 	var want [][]byte
 	for i, file := range []job.File{jobOf(), jobOf("early_stop.patience=9")} {
-		j, err := source.Opener{}.Job(t.Context(), file)
+		j, err := gather.Opener{}.Job(t.Context(), file)
 		c.Must(err, "open the job")
 		s, err := c.Client.Submit(t.Context(), j.Submission(fmt.Sprint("cross-validation-", i), ""))
 		j.Close()

@@ -23,7 +23,7 @@ import (
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // A run reads an imported set in S3 where it lies. Its folder then has the set's manifest and
@@ -67,7 +67,7 @@ func ownPlace(dir string) string { return location.Spellings(filepath.Join(dir, 
 // placeSets puts the sets and weights of jobs into the run's store on all cores, which spares their
 // upload. In a distributed run that store becomes the place of sets that have none. A run that other
 // machines may join uploads all else, since its coordinator then indexes the shards for them.
-func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...source.Job) error {
+func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...gather.Job) error {
 	alone := s.Share == nil && !c.replicated
 	for _, j := range jobs {
 		if set := j.Upload(); set != nil && set.Place == "" && (alone || c.replicated) {

@@ -20,7 +20,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Run trains a job in a new folder and returns when it has finished. Make the file with
@@ -68,7 +68,7 @@ type run struct {
 	*session
 	file   job.File
 	about  Data
-	opened source.Job // of a new run, until it is submitted
+	opened gather.Job // of a new run, until it is submitted
 }
 
 // train runs the job on a cluster in the run's folder.
@@ -138,7 +138,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 // job, so the request ID can follow from the recipe.
 func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error) {
 	j := r.opened
-	r.opened = source.Job{}
+	r.opened = gather.Job{}
 	if j.Set == nil {
 		jobs, err := c.List(ctx)
 		if err != nil {

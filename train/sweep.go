@@ -19,7 +19,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // SweepResult is the outcome of a sweep that has ended.
@@ -85,10 +85,10 @@ func ResumeSweep(ctx context.Context, dir string, o Options) (*SweepResult, erro
 type sweepRun struct {
 	*session
 	plan   runs.SweepPlan
-	opened source.Sweep // of a new sweep, until it is submitted
+	opened gather.Sweep // of a new sweep, until it is submitted
 }
 
-func newPlan(s source.Sweep) (runs.SweepPlan, error) {
+func newPlan(s gather.Sweep) (runs.SweepPlan, error) {
 	p := runs.SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
 	identity := fmt.Append(nil, s.Metric, s.Rungs)
 	for i, j := range s.Jobs {
@@ -166,7 +166,7 @@ func (s *sweepRun) follow(ctx context.Context, c localCluster, planned job.Sweep
 // begin resumes the folder's sweep, or submits it if the folder has none yet.
 func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep) (*api.SweepRecord, error) {
 	opened := s.opened
-	s.opened = source.Sweep{}
+	s.opened = gather.Sweep{}
 	if opened.Jobs == nil {
 		record, err := c.Sweep(ctx, s.plan.ID())
 		if err == nil {

@@ -28,7 +28,7 @@ import (
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Options say where and how a job is trained. None of them changes the model.
@@ -98,7 +98,7 @@ var (
 // session is one call of this package.
 type session struct {
 	Options  // Dir is empty until the folder is made, unless the caller has named it
-	source   source.Opener
+	source   gather.Opener
 	movedTo  string          // the new place of a resumed run's set, or ""
 	scores   *compute.Scores // of the cluster's workers
 	emitting sync.Mutex
@@ -112,7 +112,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
 	}
 	s := &session{Options: o, seen: notice.Seen{}}
-	s.source = source.Opener{
+	s.source = gather.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {

@@ -10,7 +10,7 @@ import (
 	"convoy/data"
 	"convoy/job"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 	"convoy/weights"
 )
 
@@ -60,7 +60,7 @@ func (j Job) trial() (trial, error) {
 		return trial{}, err
 	}
 	loaded, err := weights.Load(f, set, nil) // whitening layers need kernels
-	return trial{source.Job{File: loaded.File, Set: set, Initial: loaded.Initial, Recipe: loaded.Recipe}}, err
+	return trial{gather.Job{File: loaded.File, Set: set, Initial: loaded.Initial, Recipe: loaded.Recipe}}, err
 }
 
 // first is the first n examples of a split.

@@ -17,7 +17,7 @@ import (
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/lab/local"
-	"convoy/train/source"
+	"convoy/train/gather"
 	"convoy/weights"
 )
 
@@ -150,7 +150,7 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 	if err != nil {
 		return client.Submission{}, err
 	}
-	return trial{source.Job{File: j.File, Set: set, Initial: j.Initial}}.submission(), nil
+	return trial{gather.Job{File: j.File, Set: set, Initial: j.Initial}}.submission(), nil
 }
 
 // dots are images of one pixel.

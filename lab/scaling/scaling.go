@@ -25,7 +25,7 @@ import (
 	"convoy/job"
 	"convoy/lab/local/hosts"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Mode is the kind of scaling.
@@ -41,7 +41,7 @@ const (
 type Options struct {
 	// Subject is the job to measure. Without one, Model trains on generated digits, as Batch, Wire,
 	// WireUnit and Simulate say.
-	Subject *source.Job
+	Subject *gather.Job
 	// Existing is the cluster to measure. Without one, Run starts a cluster on this machine for each
 	// point, as Replicas, Threads, Link, Loss, Delay and Worker say.
 	Existing *Existing

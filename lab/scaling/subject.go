@@ -10,17 +10,17 @@ import (
 	"convoy/client"
 	"convoy/cluster/resolve"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // A trial is the job of one point.
-type trial struct{ source.Job }
+type trial struct{ gather.Job }
 
 func (t trial) submission() client.Submission { return t.Submission(requestID(), "") }
 
 // SubjectOf returns the job to measure of a user's job. If the job's folds are jobs, that is the first of
 // them: they are most of its work, and each needs the cluster only for itself.
-func SubjectOf(j source.Job) *source.Job {
+func SubjectOf(j gather.Job) *gather.Job {
 	if len(j.Folds) > 0 {
 		return &j.Folds[0]
 	}

@@ -9,7 +9,7 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func withSubject(t *testing.T, overrides ...string) Options {
@@ -22,7 +22,7 @@ func withSubject(t *testing.T, overrides ...string) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Subject = &source.Job{File: f, Set: &data.Set{Manifest: set}}
+	o.Subject = &gather.Job{File: f, Set: &data.Set{Manifest: set}}
 	return o
 }
 

@@ -10,7 +10,7 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/reading"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Result is what a program makes of a layout: a stop or a set.
@@ -72,7 +72,7 @@ func Resume(ctx context.Context, jobFile string) Result {
 }
 
 func open(ctx context.Context, f job.File) Result {
-	set, err := source.Opener{}.Data(ctx, &f)
+	set, err := gather.Opener{}.Data(ctx, &f)
 	if err != nil {
 		return stopOf(err)
 	}

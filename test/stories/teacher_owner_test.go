@@ -9,7 +9,7 @@ import (
 	"convoy/job"
 	"convoy/keys"
 	"convoy/test/clustertest"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // A teacher that cannot be fetched from the cluster is reported with its true cause only.
@@ -25,7 +25,7 @@ func TestTeacherOfAnotherUser(t *testing.T) {
 	c.WaitDone(adas.Job)
 
 	bob := c.Authority.Key(keys.User, "bob")
-	opener := source.Opener{
+	opener := gather.Opener{
 		Cluster: func(do func(*client.Client) error) error { return do(c.Dial(bob)) },
 	}
 	for teacher, want := range map[string]string{

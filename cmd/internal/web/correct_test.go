@@ -28,7 +28,7 @@ import (
 	"convoy/internal/formats/corrections"
 	"convoy/internal/test/skip"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // wrongExample is the number of a&b5.png, whose set is sorted by name.
@@ -212,7 +212,7 @@ func testRenamedPhoto(r localRun) {
 	p := r.page()
 	expect(r.t, p, r.get("/suspects?"), 200, "label kept")
 	suspects := []crossval.Suspect{{File: "a&b5.png", Label: []string{"=dark"}}, {File: "a&b6.png", Label: []string{"=dark"}}}
-	if open, kept := source.Unconfirmed(r.t.Context(), r.status.JobFile, suspects); len(kept) != 1 || len(open) != 1 || open[0].File != "a&b6.png" {
+	if open, kept := gather.Unconfirmed(r.t.Context(), r.status.JobFile, suspects); len(kept) != 1 || len(open) != 1 || open[0].File != "a&b6.png" {
 		r.t.Errorf("open: %v, kept: %v", open, kept)
 	}
 	if reported := reportedFolds(r.t.Context(), p.reader, r.status); reported.Pager.Total != len(reported.Result.Suspects)-1 {

@@ -12,7 +12,7 @@ import (
 	"convoy/data/core"
 	"convoy/inspect"
 	"convoy/internal/system/platform"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // pairedView is the paired test of two jobs, as `model compare` makes it.
@@ -122,7 +122,7 @@ func groupsOf(ctx context.Context, from runs.Reader, j *api.JobStatus, set *data
 	if run == nil {
 		return core.Groups{}, errors.New("the groups of the images are not known")
 	}
-	groups, lost, err := source.Opener{}.GroupsOfRun(ctx, run, dataOf(j), set)
+	groups, lost, err := gather.Opener{}.GroupsOfRun(ctx, run, dataOf(j), set)
 	if lost {
 		err = errors.New("the groups of the images are not stored with the job")
 	}

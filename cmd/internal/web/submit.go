@@ -22,7 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/nn/zoo"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 const (
@@ -90,7 +90,7 @@ func (p *Page) submit(w http.ResponseWriter, r *http.Request) {
 	}
 	d := draft{visit: v, Sets: v.heldSets()}
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-	var j source.Job
+	var j gather.Job
 	err := d.read(r)
 	if err == nil {
 		j, err = d.prepare()
@@ -128,16 +128,16 @@ func (d *draft) read(r *http.Request) error {
 }
 
 // prepare checks the job. Neither it nor the cluster opens a path that the file names.
-func (d *draft) prepare() (source.Job, error) {
+func (d *draft) prepare() (gather.Job, error) {
 	f, err := job.Parse([]byte(d.File), "job file")
 	if err != nil {
-		return source.Job{}, err
+		return gather.Job{}, err
 	}
 	set, err := d.openSet(f)
 	if err != nil {
-		return source.Job{}, err
+		return gather.Job{}, err
 	}
-	j, err := source.Opener{Offline: !d.page.Downloads}.ForVisitor(d.ctx, f, set)
+	j, err := gather.Opener{Offline: !d.page.Downloads}.ForVisitor(d.ctx, f, set)
 	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
 		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit --pretrained`")
 	}
@@ -152,7 +152,7 @@ func (d *draft) openSet(f job.File) (*data.Set, error) {
 	if err != nil {
 		return nil, f.Errorf("data", "%v: choose a data set from the list, or upload yours with `coordinator job submit`", err)
 	}
-	return source.HeldSet(d.ctx, d.page.cluster, held)
+	return gather.HeldSet(d.ctx, d.page.cluster, held)
 }
 
 // heldSet returns the data set that was chosen, or else the one that the file names.

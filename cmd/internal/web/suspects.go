@@ -16,7 +16,7 @@ import (
 	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Numbers of suspects on a page and in a report.
@@ -150,7 +150,7 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus, 
 	open := p.Suspects()
 	var kept []crossval.Suspect
 	if local {
-		open, kept = source.Unconfirmed(ctx, j.JobFile, open)
+		open, kept = gather.Unconfirmed(ctx, j.JobFile, open)
 	}
 	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), Open: len(open), classes: p.Classes}
 	for _, s := range slices.Concat(open, kept) {

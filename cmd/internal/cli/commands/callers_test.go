@@ -20,7 +20,7 @@ import (
 	"convoy/lab/scaling"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // A feature is something that the preparation of a job must do.
@@ -112,7 +112,7 @@ func (t trial) submitted(flags ...string) runs.StatusJSON {
 func (t trial) submit() { t.wantJob(t.submitted().Job) }
 
 func (t trial) goProgram() {
-	file, err := source.ReadJobFile("job.yaml", nil)
+	file, err := gather.ReadJobFile("job.yaml", nil)
 	must(t.T, err)
 	prepared, err := train.Prepare(t.Context(), file, train.Options{})
 	must(t.T, err)
@@ -132,7 +132,7 @@ func (t trial) sweep() {
 	}
 	id := strings.TrimSpace(command(t.T, strings.Fields(line)...))
 	t.wantJob(job.TrialID(id, 1, 2))
-	sweep, err := source.ReadSweepFile("sweep.yaml", nil)
+	sweep, err := gather.ReadSweepFile("sweep.yaml", nil)
 	must(t.T, err)
 	prepared, err := train.PrepareSweep(t.Context(), sweep, train.Options{})
 	must(t.T, err)

@@ -12,14 +12,14 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // A job that names a set of the cluster has the recipe that it has with the set's files.
 func TestDataThatTheClusterHolds(t *testing.T) {
 	address, _ := served(t)
 	t.Setenv(client.AddressVariable, address)
-	t.Setenv(source.DatasetsVariable, t.TempDir())
+	t.Setenv(gather.DatasetsVariable, t.TempDir())
 	t.Chdir(t.TempDir())
 	must := func(errs ...error) {
 		t.Helper()

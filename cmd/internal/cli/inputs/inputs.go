@@ -1,5 +1,5 @@
 // Package inputs opens data sets and weights for commands: it adds flags, notes, progress and
-// prompts to package source.
+// prompts to package gather.
 //
 // When a user picks one of the offered readings, offers.go runs the command line again with its
 // flags. cmd/internal/cli/input.go decides whether the user can be asked.
@@ -32,20 +32,20 @@ import (
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
 // fetch a published set. r is nil if the command has no flags for a cluster.
-func Opener(c *cobra.Command, r *remote.Flags) source.Opener {
-	o := source.Opener{
+func Opener(c *cobra.Command, r *remote.Flags) gather.Opener {
+	o := gather.Opener{
 		PhotoCache: PhotoCache(),
 		Notify:     func(n notice.Notice) { cli.Tell(c, n) },
 		Trouble:    func(text string) { cli.Note(c, text) },
 		Progress:   OnMeter(progress.NewStages(c)),
 		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
-			set, _ := fetch.Find(source.Fetchable(), name)
+			set, _ := fetch.Find(gather.Fetchable(), name)
 			if !cli.CanAsk(c) || !Agreed(ctx, c.InOrStdin(), c.ErrOrStderr(), set) {
 				return false, nil
 			}

@@ -6,7 +6,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Job has the flags that describe a job, on this machine and on a cluster alike.
@@ -28,7 +28,7 @@ func (j *Job) Read() (job.File, error) { return ReadJob(j.File, j.Overrides()) }
 // ReadJob is Job.Read for a path, which may be empty, and some overrides.
 func ReadJob(path string, overrides []string) (job.File, error) {
 	if path != "" {
-		return source.ReadJobFile(path, overrides)
+		return gather.ReadJobFile(path, overrides)
 	}
 	file, err := job.ParseOverrides(overrides...)
 	return file, failure.Usage(err)

@@ -5,11 +5,11 @@ import (
 
 	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/system/failure"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // ParentFlags adds --expect and --notices to a command that has its RunE. With them, a parent process names a file
-// of source.Expected items, and one of its own notices about the job. Without a parent the flags do not exist.
+// of gather.Expected items, and one of its own notices about the job. Without a parent the flags do not exist.
 func ParentFlags(c *cobra.Command) {
 	if !parent.Attached() {
 		return
@@ -20,18 +20,18 @@ func ParentFlags(c *cobra.Command) {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *expect != "" {
-			items, err := source.ReadExpected(*expect)
+			items, err := gather.ReadExpected(*expect)
 			if err != nil {
 				return failure.Usagef("read the items that the network must get: %w", err)
 			}
-			c.SetContext(source.Expecting(c.Context(), items))
+			c.SetContext(gather.Expecting(c.Context(), items))
 		}
 		if *notices != "" {
-			found, err := source.ReadNotices(*notices)
+			found, err := gather.ReadNotices(*notices)
 			if err != nil {
 				return failure.Usagef("read the notices of the Python package: %w", err)
 			}
-			c.SetContext(source.Telling(c.Context(), found))
+			c.SetContext(gather.Telling(c.Context(), found))
 		}
 		return run(c, args)
 	}

@@ -16,7 +16,7 @@ import (
 	"convoy/lab/speed"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 const jobHelp = `--job measures the network of a job file, with its algorithm and precision.
@@ -101,9 +101,9 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 	if err := inputs.CheckClasses(j.classes); err != nil && c.Flags().Changed("classes") {
 		return job.Recipe{}, nil, err
 	}
-	f, err := source.ReadJobFile(j.path, append(sets, inputs.ReadingOverrides(c)...))
+	f, err := gather.ReadJobFile(j.path, append(sets, inputs.ReadingOverrides(c)...))
 	if err == nil {
-		f, err = source.Opener{}.Configure(c.Context(), f)
+		f, err = gather.Opener{}.Configure(c.Context(), f)
 	}
 	if err != nil {
 		return job.Recipe{}, nil, err

@@ -27,7 +27,7 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/reading"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // CheckedJSON is what `data check -o json` prints.
@@ -170,7 +170,7 @@ func locateSet(ctx context.Context, from string) (name, dir string, err error) {
 		found, err := data.Identify(ctx, from, data.FormatAuto)
 		return found.Name, from, err
 	}
-	if dir, found := source.Fetched(from); found {
+	if dir, found := gather.Fetched(from); found {
 		return filepath.Base(dir), dir, nil
 	}
 	return "", "", fmt.Errorf("there is no %s: name a data set's folder or file, or one from `coordinator data fetch`", platform.Quote(from))

@@ -18,23 +18,23 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/suggest"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func fetchCommand() *cobra.Command {
 	var f inputs.FetchFlags
 	c := &cobra.Command{
-		Use:   "fetch " + strings.Join(source.FetchNames(), "|"),
+		Use:   "fetch " + strings.Join(gather.FetchNames(), "|"),
 		Short: "Download a published data set",
 		Long: `Downloads a data set from its publisher and checks the digest of every file.
 ` + "`train --data NAME`" + ` then finds it. The files go to the folder that the variable
-` + source.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
+` + gather.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
 Files that are already there are not fetched again, and an interrupted download
 continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 		Example: `  coordinator data fetch fashion-mnist
   coordinator train --data fashion-mnist
   coordinator data fetch cifar10 -o ~/cifar10 --mirror https://example.org/cifar`,
-		Args: cli.One("the set's name: " + strings.Join(source.FetchNames(), ", ")),
+		Args: cli.One("the set's name: " + strings.Join(gather.FetchNames(), ", ")),
 		RunE: func(c *cobra.Command, args []string) error { return fetchSet(c, f, args[0]) },
 	}
 	f.Out.Flag(c, "folder to download into")
@@ -53,12 +53,12 @@ type FetchJSON struct {
 }
 
 func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
-	set, found := fetch.Find(source.Fetchable(), name)
+	set, found := fetch.Find(gather.Fetchable(), name)
 	if !found {
-		near := suggest.Closest(name, source.FetchNames())
+		near := suggest.Closest(name, gather.FetchNames())
 		did := text.If(near != "", fmt.Sprintf(" (did you mean %s?)", near))
 		return failure.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
-			name, did, strings.Join(source.FetchNames(), ", "))
+			name, did, strings.Join(gather.FetchNames(), ", "))
 	}
 	dir := f.Out.Path
 	if err := protected.CheckFolder(dir); err != nil {
@@ -66,7 +66,7 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	}
 	if dir == "" {
 		var err error
-		if dir, err = source.FetchedDir(set.Name); err != nil {
+		if dir, err = gather.FetchedDir(set.Name); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/job"
 	"convoy/job/reading"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // importFlags are the flags of `data import`.
@@ -149,7 +149,7 @@ func (f *importFlags) followJob(c *cobra.Command) error {
 	if f.resize != "" || f.o.KeepAspect {
 		return failure.Usagef("--job says how photos are stored: leave out --resize, --keep-aspect and --crop-pct")
 	}
-	file, err := source.ReadJobFile(f.job, nil)
+	file, err := gather.ReadJobFile(f.job, nil)
 	if err == nil {
 		f.o, err = inputs.Opener(c, nil).ForImport(c.Context(), file, f.o)
 	}

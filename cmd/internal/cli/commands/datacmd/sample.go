@@ -28,7 +28,7 @@ import (
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/nn"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // sampleFlags are the flags of `data sample`.
@@ -124,7 +124,7 @@ examples came from image files, it lists those.`,
 func (f sampleFlags) open(c *cobra.Command, name string) (*data.Set, error) {
 	opener, from := inputs.Opener(c, nil), f.reading.Source(job.Source{Name: name, SkipBroken: f.skipBroken})
 	if f.augment != "" {
-		file, err := source.ReadJobFile(f.augment, nil) // preparation reports an error
+		file, err := gather.ReadJobFile(f.augment, nil) // preparation reports an error
 		if err == nil && file.Augment.Transforms != "" && file.Input.Height > 0 {
 			sized := job.Default()
 			sized.Data, sized.Input = from, file.Input
@@ -208,7 +208,7 @@ func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 	if f.split != data.Train {
 		return nil, fmt.Errorf("--augment %s: only training examples are augmented: leave out --split %s", f.augment, f.split)
 	}
-	file, err := source.ReadJobFile(f.augment, nil)
+	file, err := gather.ReadJobFile(f.augment, nil)
 	if err == nil {
 		err = file.Fits(m.ForRecipe())
 	}

@@ -26,7 +26,7 @@ import (
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // options are the flags of `doctor`, which has those of `serve` too.
@@ -120,11 +120,11 @@ func (f *options) need(c *cobra.Command) (models.Need, error) {
 	if f.job == "" {
 		return models.Need{}, nil
 	}
-	file, err := source.ReadJobFile(f.job, inputs.ReadingOverrides(c))
+	file, err := gather.ReadJobFile(f.job, inputs.ReadingOverrides(c))
 	if err != nil {
 		return models.Need{}, err
 	}
-	j, err := source.Opener{}.Resolve(c.Context(), file)
+	j, err := gather.Opener{}.Resolve(c.Context(), file)
 	if err != nil {
 		return models.Need{}, err
 	}

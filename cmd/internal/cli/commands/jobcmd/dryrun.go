@@ -12,7 +12,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // DryRunJSON is what `job submit --dry-run -o json` prints.
@@ -25,13 +25,13 @@ type DryRunJSON struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func dryRunOf(j source.Job) DryRunJSON {
+func dryRunOf(j gather.Job) DryRunJSON {
 	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
 }
 
 // printDryRun prints what would be submitted. The text is itself a job file: origins, data and
 // recipe are comments. They have their own lines, because scripts read the values with sed.
-func printDryRun(w io.Writer, o cli.Output, j source.Job) error {
+func printDryRun(w io.Writer, o cli.Output, j gather.Job) error {
 	dry := dryRunOf(j)
 	if o == cli.JSON {
 		return cli.WriteJSON(w, dry)
@@ -48,7 +48,7 @@ func printDryRun(w io.Writer, o cli.Output, j source.Job) error {
 }
 
 // printOrigins prints, as comments, the values of a job or of a sweep's trials by their origin.
-func printOrigins(w io.Writer, jobs ...source.Job) error {
+func printOrigins(w io.Writer, jobs ...gather.Job) error {
 	has := map[job.Value]bool{} // the keys and origins, without values
 	first := jobs[0].File.Values()
 	for _, j := range jobs {

@@ -23,7 +23,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // statusPatience is how long `job status` waits for a cluster to evaluate the folds.
@@ -56,7 +56,7 @@ func heldOutSoon(c *cobra.Command, from runs.Reader, s *api.JobStatus) *folds.He
 func pooledOf(ctx context.Context, from runs.Reader, s *api.JobStatus, h *folds.HeldOut) *runs.CrossValidationJSON {
 	pooled := runs.CrossValidationOf(h)
 	if _, local := from.(*runs.Folders); local && h != nil {
-		open, _ := source.Unconfirmed(ctx, s.GetJobFile(), h.Predictions().Suspects())
+		open, _ := gather.Unconfirmed(ctx, s.GetJobFile(), h.Predictions().Suspects())
 		pooled.Suspects = len(open)
 		pooled.Locate(s.GetJob(), filepath.Join(s.GetJob(), rundir.Calibrated))
 	}
@@ -113,7 +113,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	open, kept := source.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
+	open, kept := gather.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
 	if err := runs.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // submitFlags are the flags that `job submit` and `job sweep` share.
@@ -138,14 +138,14 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 }
 
 // open prepares the job, and writes the list of its images if that is wanted. Close f.notes afterwards.
-func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (source.Job, error) {
+func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (gather.Job, error) {
 	o := f.opener(c, r)
 	if !c.Flags().Changed("image-list") {
 		return o.Job(c.Context(), file)
 	}
 	list, err := outfile.Claim(c, f.imageList, outfile.ImageList, f.job.File, file.Data.Dir, file.Data.Table.Path)
 	if err != nil {
-		return source.Job{}, err
+		return gather.Job{}, err
 	}
 	in, err := o.Job(c.Context(), file)
 	if err != nil {
@@ -176,7 +176,7 @@ func fetchModel(c *cobra.Command, cl *client.Client, r job.Recipe, id string, mo
 const allNotes = "--dry-run shows all"
 
 // opener returns the opener of jobs for a cluster, which can name its data sets. Close f.notes afterwards.
-func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) source.Opener {
+func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) gather.Opener {
 	o := inputs.Opener(c, r)
 	o.ClusterData, f.notes = true, cli.NewBriefing(c)
 	if !f.dryRun {
@@ -186,7 +186,7 @@ func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) source.Opener {
 }
 
 // show reports on a job that was just submitted, and follows it if that is wanted.
-func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in source.Job, s *api.JobStatus) error {
+func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in gather.Job, s *api.JobStatus) error {
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
 		cli.Warn(c, WorkerWarnings(in.File, in.Recipe, fleet)...)
@@ -223,7 +223,7 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 }
 
 // foresee prints the cautions that are known before the training, for a command that ends without a result.
-func (f *submitFlags) foresee(in source.Job) {
+func (f *submitFlags) foresee(in gather.Job) {
 	for _, n := range runs.Foreseen(in.File, in.Recipe, in.Set) {
 		f.notes.Tell(n)
 	}
@@ -231,7 +231,7 @@ func (f *submitFlags) foresee(in source.Job) {
 
 // repeatWarnings prints the cautions about a job's inputs again if its status lacks them, because
 // coordinators of earlier releases do not keep them.
-func repeatWarnings(c *cobra.Command, in source.Job, s *api.JobStatus) {
+func repeatWarnings(c *cobra.Command, in gather.Job, s *api.JobStatus) {
 	if len(runs.FactsOfJob(s).Warnings) == 0 {
 		cli.Tell(c, in.AllCautions()...)
 	}

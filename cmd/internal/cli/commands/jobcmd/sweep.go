@@ -27,7 +27,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
@@ -52,7 +52,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
 		Args: cli.One("a sweep file such as examples/sweep.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := source.ReadSweepFile(args[0], settings.Overrides())
+			file, err := gather.ReadSweepFile(args[0], settings.Overrides())
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 	return c
 }
 
-func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep source.Sweep) error {
+func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep gather.Sweep) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	if err == nil && !f.watching {
 		f.foresee(sweep.Jobs[0])
@@ -84,7 +84,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.
 	case err != nil:
 		return err
 	case f.watching:
-		if i := slices.IndexFunc(sweep.Jobs, func(j source.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
+		if i := slices.IndexFunc(sweep.Jobs, func(j gather.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
 			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
 			defer repeatWarnings(c, sweep.Jobs[i], trial)
 		}
@@ -115,7 +115,7 @@ type plannedTrialJSON struct {
 }
 
 // printTrials prints what would be submitted.
-func printTrials(w io.Writer, o cli.Output, s source.Sweep) error {
+func printTrials(w io.Writer, o cli.Output, s gather.Sweep) error {
 	var trials []plannedTrialJSON
 	plan, rows := client.PlanOf(s.Sweep), follow.NewTrialTable(s.Keys, "RECIPE")
 	for i, j := range s.Jobs {

@@ -24,7 +24,7 @@ import (
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/kernels"
-	"convoy/train/source"
+	"convoy/train/gather"
 	"convoy/weights/hub"
 )
 
@@ -148,7 +148,7 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 	if isForeign(c, other) && !isForeign(c, name) {
 		own.published, own.classNames = publishedFlags{}, ""
 	}
-	hasEpochs := func(name string) bool { return !isForeign(c, name) && !source.IsOurs(name) }
+	hasEpochs := func(name string) bool { return !isForeign(c, name) && !gather.IsOurs(name) }
 	if hasEpochs(other) && !hasEpochs(name) {
 		own.best = false
 	}
@@ -159,9 +159,9 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 
 // isForeign reports whether a name looks like the weights of another program.
 func isForeign(c *cobra.Command, name string) bool {
-	pinned := source.PinOf(name) != "" && !rundir.Exists(name)
-	bare := hub.EndsAsWeights(name) && !source.IsOurs(name)
-	return pinned || bare || source.IsPublished(c.Context(), name)
+	pinned := gather.PinOf(name) != "" && !rundir.Exists(name)
+	bare := hub.EndsAsWeights(name) && !gather.IsOurs(name)
+	return pinned || bare || gather.IsPublished(c.Context(), name)
 }
 
 func (f *compareFlags) compare(c *cobra.Command, older, newer *contender) (report comparisonReport, err error) {

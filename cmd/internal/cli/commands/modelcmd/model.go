@@ -31,7 +31,7 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/kernels"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // DefaultClasses is the number of classes that a model is shown with.
@@ -136,7 +136,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 	})
 	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
 	switch {
-	case (unreachable || !found && runs.NotFound(err)) && source.PinOf(name) != "":
+	case (unreachable || !found && runs.NotFound(err)) && gather.PinOf(name) != "":
 		return f.withPublished(c, name, do)
 	case unreachable && !f.plainUnreachable: // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)

@@ -30,7 +30,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // checkSortInto refuses a folder for --sort-into before the model is loaded.
@@ -77,7 +77,7 @@ func (f *predictFlags) startSorting(c *cobra.Command, m *classifier, paths []str
 		return nil, err
 	}
 	classes := f.choice.Classes
-	read := source.ReadingOf(c.Context(), m.run, f.sortInto)
+	read := gather.ReadingOf(c.Context(), m.run, f.sortInto)
 	place, err := intake.Find(c.Context(), f.sortInto, read, classes, append(slices.Clip(paths), f.out.Path))
 	if err != nil {
 		return nil, cmp.Or(c.Context().Err(), failure.Usage(err))

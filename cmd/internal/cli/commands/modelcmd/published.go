@@ -19,7 +19,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text/suggest"
 	"convoy/models"
-	"convoy/train/source"
+	"convoy/train/gather"
 	"convoy/weights/hub"
 )
 
@@ -45,7 +45,7 @@ const inputKeys = "input."
 
 // meant reports whether a name refers to pretrained weights, regardless of a cluster's jobs.
 func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
-	return source.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
+	return gather.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
 }
 
 // unused returns an error if flags are given for a network that needs none.
@@ -76,7 +76,7 @@ func (f *publishedFlags) open(c *cobra.Command, name string) (*inspect.Trained, 
 
 // pinHint helps with a name that may have been meant as a model with published weights.
 func pinHint(name string) string {
-	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return source.PinOf(m) == "" })
+	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return gather.PinOf(m) == "" })
 	if slices.Contains(models.Names(), name) {
 		return " (only " + strings.Join(pinned, ", ") + " have published weights)"
 	}
@@ -89,7 +89,7 @@ func pinHint(name string) string {
 // openFile is inspect.Open. It says how to use a file that may have another program's weights.
 func openFile(path string) (*inspect.Trained, error) {
 	t, err := inspect.Open(path)
-	if err != nil && hub.EndsAsWeights(path) && !source.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
+	if err != nil && hub.EndsAsWeights(path) && !gather.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
 		err = fmt.Errorf("%w; to use them as they are, name their network with --model", err)
 	}
 	return t, failure.Usage(err)

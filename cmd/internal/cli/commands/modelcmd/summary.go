@@ -32,7 +32,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 func listCommand() *cobra.Command {
@@ -223,9 +223,9 @@ func targetsOfRun(ctx context.Context, run runs.Run) ([]string, error) {
 
 // ofJobFile opens the job's data only if the flags do not describe it.
 func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, error) {
-	f, err := source.ReadJobFile(path, inputs.ReadingOverrides(c))
+	f, err := gather.ReadJobFile(path, inputs.ReadingOverrides(c))
 	if err == nil {
-		f, err = source.Opener{}.Configure(c.Context(), f)
+		f, err = gather.Opener{}.Configure(c.Context(), f)
 	}
 	if err != nil {
 		return models.Model{}, err

@@ -21,7 +21,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/nn"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // Command returns `coordinator module`.
@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 
 // inputCommand prints the shape of a job's input. Its arguments are the module's own settings for the input.
 func inputCommand() *cobra.Command {
-	return jobCommand("input SETTING...", func(c *cobra.Command, settings []string, j *inputs.Job, o source.Opener) error {
+	return jobCommand("input SETTING...", func(c *cobra.Command, settings []string, j *inputs.Job, o gather.Opener) error {
 		f, err := j.Read()
 		if err == nil && f.Origin("model.name") == job.OriginEffort { // its input size is not the module's
 			f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
@@ -56,7 +56,7 @@ func inputCommand() *cobra.Command {
 
 // jobCommand returns a command that takes the flags of `train` or `job submit`, and skips those that do not
 // describe the job.
-func jobCommand(use string, run func(*cobra.Command, []string, *inputs.Job, source.Opener) error) *cobra.Command {
+func jobCommand(use string, run func(*cobra.Command, []string, *inputs.Job, gather.Opener) error) *cobra.Command {
 	var j inputs.Job
 	var cluster remote.Flags
 	var submits bool
@@ -81,7 +81,7 @@ func computeCommand() *cobra.Command {
 	return new(cli.Output).With(&cobra.Command{
 		Use: "compute FOLDER", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			t, err := source.Opener{}.Network(c.Context(), args[0])
+			t, err := gather.Opener{}.Network(c.Context(), args[0])
 			if err != nil {
 				return err
 			}

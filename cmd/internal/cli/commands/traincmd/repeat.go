@@ -22,7 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // request is what a distributed command asks for. Repeating it continues the run in its folder.
@@ -101,7 +101,7 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 	opener.Scratch, opener.Notify, opener.Trouble = dir, nil, nil
 	switch isSweep := rundir.IsSweep(dir); {
 	case r.file != nil && !isSweep:
-		recorded, err := source.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
+		recorded, err := gather.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 	return []string{"it was started by another kind of command"}, nil
 }
 
-func (r request) sweepDifferences(ctx context.Context, opener source.Opener, dir string) ([]string, error) {
+func (r request) sweepDifferences(ctx context.Context, opener gather.Opener, dir string) ([]string, error) {
 	plan, err := runs.ReadSweepPlan(dir)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // printResult leaves out the line about the data if that stands above it already.
@@ -93,14 +93,14 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
-	f, errFile := source.ReadJobFile(path, nil)
+	f, errFile := gather.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
 	var compare, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		f.Data.Dir = nearby(f.Data.Dir)
 		compare = compareStep(res, f)
 		better = advice.Better(f, r.Data, decidingScores(res), platform.Operand(dir))
-		if !source.StartsFromTrained(f) { // no fold could hold those images out
+		if !gather.StartsFromTrained(f) { // no fold could hold those images out
 			folds = advice.Folds(f, r.Data, path, data.IsImported)
 		}
 	}

@@ -30,7 +30,7 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/source"
+	"convoy/train/gather"
 )
 
 // trainFlags are the flags of `train`.
@@ -259,5 +259,5 @@ func (f *trainFlags) readSweep() (job.Sweep, error) {
 	if f.job.File != "" {
 		return job.Sweep{}, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
-	return source.ReadSweepFile(f.sweep, f.job.Overrides())
+	return gather.ReadSweepFile(f.sweep, f.job.Overrides())
 }

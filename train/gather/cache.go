@@ -1,0 +1,63 @@
+package gather
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"convoy/data"
+	"convoy/internal/notice"
+	"convoy/internal/system/failure"
+	"convoy/job"
+)
+
+// cache has what the preparations of one call share. Data and weights that several jobs use are read,
+// stored and reported only once.
+type cache struct {
+	Opener
+	data     map[splitKey]Job           // the first job with these settings
+	named    map[string]*initialWeights // by model.weights
+	sets     map[string]*data.Set       // by the digest of their manifest, their leaks and their account
+	blobs    map[string]*data.Blob      // loaded weights, by that digest
+	teachers map[job.Teacher]*teacherModel
+	trials   bool // the jobs are those of a sweep
+}
+
+// splitKey is equal for jobs that get the same splits of a data set.
+type splitKey struct {
+	DataKey
+	origin
+}
+
+func newCache(o Opener) *cache {
+	if notify, seen := o.Notify, (notice.Seen{}); notify != nil {
+		o.Notify = func(n notice.Notice) {
+			if seen.First(n) {
+				notify(n)
+			}
+		}
+	}
+	return &cache{o, map[splitKey]Job{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, false}
+}
+
+// abandon closes what was opened before err.
+func (c *cache) abandon(ctx context.Context, err error) error {
+	for _, j := range c.data {
+		j.Close()
+	}
+	return interruption(ctx, err)
+}
+
+// interruption replaces err if ctx has ended and err does not say so.
+func interruption(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil && !errors.Is(err, failure.ErrInterrupted) {
+		return failure.Interruptedf("interrupted while the data set was read: nothing was written")
+	}
+	return err
+}
+
+// shared returns the first set or blob that was given for a manifest.
+func shared[T any](known map[string]*T, manifest string, given *T) *T {
+	known[manifest] = cmp.Or(known[manifest], given)
+	return known[manifest]
+}
