@@ -9,23 +9,29 @@ import (
 	"strings"
 
 	"convoy/internal/jobkeys"
+	"convoy/internal/transform"
 )
 
-// A member of a cluster skips the steps of a recipe that it cannot read. So each key, value and layer
-// names the first version of the log (ps/control/version.go) whose members know it, and a job waits
-// for the highest of those that it uses. testdata/released.txt pins the released versions. Anything
-// new takes the next one.
+// A member of a cluster skips the training steps of a recipe that it cannot read. So each key, value,
+// layer and augmentation step names the first version of the log (ps/control/version.go) whose members
+// know it, and a job waits for the highest of those that it uses. testdata/released.txt pins the released
+// versions. Anything new takes the next one.
 
 func init() { jobkeys.LogVersion, jobkeys.NewestLogVersion = logVersion, newestLogVersion }
 
-// versions says which version of the log first knew a key or a type of layer.
+// versions says which version of the log first knew a key, a type of layer or a type of augmentation step.
 type versions struct {
 	first uint32
-	later map[string]uint32 // values of the key, or attributes of the layer, that came later
+	later map[string]uint32 // values of the key, attributes of the layer, or parameters of the step, that came later
 }
 
 // with returns the version that knows a value or an attribute.
 func (v versions) with(word string) uint32 { return max(v.first, v.later[word]) }
+
+// withChoice returns the version that knows both a parameter of an augmentation step and its value.
+func (v versions) withChoice(parameter, value string) uint32 {
+	return max(v.with(parameter), v.with(parameter+"="+value))
+}
 
 func (v versions) newest() uint32 {
 	return slices.Max(append(slices.Collect(maps.Values(v.later)), v.first))
@@ -60,6 +66,19 @@ var layerVersions = map[string]versions{
 	"attention": {first: 5}, "position_embedding": {first: 5}, "token_pool": {first: 5}, "standardized_linear": {first: 5},
 	"concat": {first: 8}, "slice": {first: 8}, "channel_shuffle": {first: 8}, "gate": {first: 8},
 	"channel_dropout": {first: 8}, "unflatten": {first: 8}, "offset": {first: 8},
+}
+
+// transformVersions has each of transform.Types, the steps of augment.transforms. In later, a parameter
+// is written as "filter", and one of its choices as "filter=bicubic".
+var transformVersions = map[string]versions{
+	"resize": {first: 9}, "center_crop": {first: 9}, "pad": {first: 9}, "random_crop": {first: 9}, "resized_crop": {first: 9},
+	"horizontal_flip": {first: 9}, "vertical_flip": {first: 9}, "transpose": {first: 9}, "quarter_turns": {first: 9},
+	"rotation": {first: 9}, "affine": {first: 9}, "perspective": {first: 9},
+	"color_jitter": {first: 9}, "levels": {first: 9}, "grayscale": {first: 9}, "gaussian_blur": {first: 9}, "gaussian_noise": {first: 9},
+	"sharpness": {first: 9}, "invert": {first: 9}, "posterize": {first: 9}, "solarize": {first: 9}, "autocontrast": {first: 9}, "equalize": {first: 9},
+	"rand_augment": {first: 9}, "trivial_augment": {first: 9}, "operation": {first: 9},
+	"erasing": {first: 9}, "cutout": {first: 9}, "coarse_dropout": {first: 9},
+	"apply": {first: 9}, "choice": {first: 9}, "order": {first: 9},
 }
 
 // derivedVersions has the fields of Recipe that come from the data set, the network or the release.
@@ -118,7 +137,21 @@ func (r *Recipe) logVersion() uint32 {
 			}
 		}
 	}
-	return max(version, layersVersion(r.Layers))
+	return max(version, layersVersion(r.Layers), transformsVersion(r.Augment.Transforms))
+}
+
+// transformsVersion returns the version that knows the augmentation steps in a canonical text, including
+// the nested ones. A parameter that has its default does not count, because the text leaves it out.
+func transformsVersion(text string) (version uint32) {
+	steps, _ := transform.Parse(text) // Check rejects an invalid list
+	for _, step := range steps.Flat() {
+		known := transformVersions[step.Type]
+		version = max(version, known.first)
+		for parameter, value := range step.Written() {
+			version = max(version, known.withChoice(parameter, value))
+		}
+	}
+	return version
 }
 
 // layersVersion returns the version that knows some layers and those inside them. It reads their
@@ -154,6 +187,9 @@ func newestLogVersion() uint32 {
 		version = max(version, k.newest())
 	}
 	for _, v := range layerVersions {
+		version = max(version, v.newest())
+	}
+	for _, v := range transformVersions {
 		version = max(version, v.newest())
 	}
 	return version

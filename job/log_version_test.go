@@ -1,11 +1,13 @@
 package job
 
 import (
+	"maps"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 
+	"convoy/internal/transform"
 	"convoy/nn"
 )
 
@@ -36,6 +38,16 @@ func vocabulary() map[string]uint32 {
 			names = append(names, a.Name)
 		}
 		add("layer:"+kind, ".", layerVersions[kind], names)
+	}
+	for _, kind := range transform.Types() {
+		name, known := "transform:"+kind.Name, transformVersions[kind.Name]
+		all[name] = known.first
+		for _, p := range kind.Parameters {
+			all[name+"."+p.Name] = known.with(p.Name)
+			for _, choice := range p.Choices {
+				all[name+"."+p.Name+"="+choice] = known.withChoice(p.Name, choice)
+			}
+		}
 	}
 	for name, version := range derivedVersions {
 		all["recipe:"+name] = version
@@ -75,7 +87,8 @@ func TestReleasedVersionsLearnNothingNew(t *testing.T) {
 		case ok && version != want:
 			t.Errorf("%s has the log version %d, but was released with %d", name, version, want)
 		case !ok && version != last+1:
-			t.Errorf("%s is new, but has the log version %d: give a key .since(%[3]d), a value .adds(%[3]d, VALUE), and a layer or its attribute %[3]d in layerVersions", name, version, last+1)
+			t.Errorf("%s is new, but has the log version %d: give a key .since(%[3]d), a value .adds(%[3]d, VALUE), a layer or its attribute %[3]d in layerVersions, "+
+				"and an augmentation step, its parameter or its PARAMETER=CHOICE %[3]d in transformVersions", name, version, last+1)
 		case version > newestLogVersion():
 			t.Errorf("%s has the log version %d, which no cluster reaches", name, version)
 		}
@@ -96,6 +109,36 @@ func TestALaterKeyOutsideTheRecipeHoldsAJobBack(t *testing.T) {
 		f := mustParse(t, plainJob, override)
 		if got := logVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
 			t.Errorf("%s waits for version %d, want %d", override, got, want)
+		}
+	}
+}
+
+// All released augmentation steps have the version of their key, so this test lends some a later version.
+func TestALaterAugmentationStepHoldsAJobBack(t *testing.T) {
+	const released = 9
+	later := newestLogVersion() + 1
+	defer func(was map[string]versions) { transformVersions = was }(transformVersions)
+	transformVersions = maps.Clone(transformVersions)
+	transformVersions["invert"] = versions{first: later}
+	transformVersions["rotation"] = versions{released, map[string]uint32{"center": later, "fill": later, "padding_mode=edge": later}}
+	if got := newestLogVersion(); got != later {
+		t.Errorf("the newest version is %d, want %d", got, later)
+	}
+	for steps, want := range map[string]uint32{
+		"none":                    1,
+		"[{type: vertical_flip}]": released,
+		"[{type: vertical_flip}, {type: invert}]":                           later,
+		"[{type: apply, steps: [{type: choice, steps: [{type: invert}]}]}]": later,
+		"[{type: rotation, degrees: 5}]":                                    released,
+		"[{type: rotation, degrees: 5, center: [1, 2]}]":                    later,
+		"[{type: rotation, degrees: 5, fill: 0}]":                           released, // the default
+		"[{type: rotation, degrees: 5, padding_mode: reflect}]":             released,
+		"[{type: rotation, degrees: 5, padding_mode: edge}]":                later,
+		"[{type: affine, padding_mode: edge}]":                              released,
+	} {
+		f := mustParse(t, plainJob, transform.Key+"="+steps)
+		if got := logVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
+			t.Errorf("%s waits for version %d, want %d", steps, got, want)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func MaxSide(channels int) int {
 // images have their own sizes.
 func (l List) Fits(channels, height, width int) error {
 	greyOrRGB := channels == 1 || channels == 3
-	for _, s := range l.flat() {
+	for _, s := range l.Flat() {
 		if named(s.Type).needsColours && !greyOrRGB {
 			return fmt.Errorf("%s: %s needs images of 1 or 3 channels, not %d: leave it out", Key, s.Type, channels)
 		}

@@ -26,8 +26,9 @@ const (
 
 // A form is the syntax of a parameter, with the field that it sets.
 type form struct {
-	Want string
-	set  func(s *Step, words []string) (text string) // returns the canonical text, or "" if the words are invalid
+	Want    string
+	Choices []string                                    // the valid words, or nil if the value is not one word out of a list
+	set     func(s *Step, words []string) (text string) // returns the canonical text, or "" if the words are invalid
 }
 
 // read sets the parameter, and returns its canonical text unless that is the default's. value may be nil.
@@ -56,7 +57,7 @@ func (p Parameter) read(s *Step, path string, value any) (string, error) {
 
 func oneOf(set func(*Step, string), all ...string) form {
 	last := len(all) - 1
-	return form{strings.Join(all[:last], ", ") + " or " + all[last], func(s *Step, words []string) string {
+	return form{strings.Join(all[:last], ", ") + " or " + all[last], all, func(s *Step, words []string) string {
 		if len(words) != 1 || !slices.Contains(all, words[0]) {
 			return ""
 		}
@@ -85,7 +86,7 @@ func (b bounds) numbers(others string, set func(s *Step, v []float64) []float64)
 	if b.whole {
 		noun = "whole number"
 	}
-	return form{fmt.Sprintf("a %s from %v to %v%s", noun, b.low, b.high, others), func(s *Step, words []string) string {
+	return form{fmt.Sprintf("a %s from %v to %v%s", noun, b.low, b.high, others), nil, func(s *Step, words []string) string {
 		v := lists.Map(words, number)
 		if len(v) == 0 || slices.ContainsFunc(v, b.exclude) {
 			return ""

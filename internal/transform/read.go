@@ -45,7 +45,7 @@ func valueOf(text string) (value any) {
 // Read checks a list as a job file has it. A value is a string, a []any or a map[string]any.
 func Read(value any) (List, error) {
 	l, err := readList(Key, value, 1)
-	if n, size := len(l.flat()), len(l.String()); n > maxSteps || size > maxText {
+	if n, size := len(l.Flat()), len(l.String()); n > maxSteps || size > maxText {
 		return nil, fmt.Errorf("%s has %d steps in %d bytes: want at most %d steps in %d bytes", Key, n, size, maxSteps, maxText)
 	}
 	return l, err
@@ -75,6 +75,7 @@ func (s *Step) read(path string, value any, depth int) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	s.Type, s.text = t.Name, "{type: "+t.Name
+	s.written = map[string]string{}
 	for _, p := range t.Parameters {
 		text, at := "", path+"."+p.Name
 		if p.Name == steps.Name {
@@ -88,6 +89,7 @@ func (s *Step) read(path string, value any, depth int) error {
 		}
 		if text != "" {
 			s.text += ", " + p.Name + ": " + text
+			s.written[p.Name] = text
 		}
 	}
 	s.text += "}"

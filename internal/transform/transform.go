@@ -3,7 +3,8 @@
 //
 // A job holds its list as canonical text, because job.Augment must be comparable. The text is YAML in
 // one line, and leaves defaults out. It enters the recipe's hash, so neither a default nor the order
-// of the parameters in types.go may change.
+// of the parameters in types.go may change. A new type, parameter or choice needs a log version in
+// job/log_version.go.
 package transform
 
 import (
@@ -52,8 +53,13 @@ type Step struct {
 	Steps   List
 	Weights []float64
 
-	text string
+	text    string
+	written map[string]string // see Written
 }
+
+// Written returns the parameters that the step's canonical text names, each with the text of its value.
+// Parameters that have their default are left out. Do not change the result.
+func (s Step) Written() map[string]string { return s.written }
 
 // String returns the step's canonical text.
 func (s Step) String() string { return s.text }
@@ -68,10 +74,10 @@ func (l List) String() string {
 
 func bracketed(items []string) string { return "[" + strings.Join(items, ", ") + "]" }
 
-// flat returns the steps and all steps inside them.
-func (l List) flat() (all List) {
+// Flat returns the steps and all steps inside them.
+func (l List) Flat() (all List) {
 	for _, s := range l {
-		all = append(append(all, s), s.Steps.flat()...)
+		all = append(append(all, s), s.Steps.Flat()...)
 	}
 	return all
 }
@@ -79,5 +85,5 @@ func (l List) flat() (all List) {
 // Mirrors reports whether the list with this text flips some images horizontally.
 func Mirrors(text string) bool {
 	l, _ := Parse(text) // an invalid list never runs
-	return slices.ContainsFunc(l.flat(), func(s Step) bool { return s.Type == "horizontal_flip" && s.P > 0 })
+	return slices.ContainsFunc(l.Flat(), func(s Step) bool { return s.Type == "horizontal_flip" && s.P > 0 })
 }

@@ -15,7 +15,7 @@ import (
 // that it does not know, and its state would differ from then on. So a cluster keeps its version until
 // all members know the next one.
 //
-// A job key that names a later version (job/keys.go) raises Version to it.
+// A job key, layer or augmentation step that names a later version (job/log_version.go) raises Version to it.
 var Version = max(FoldsVersion, jobkeys.NewestLogVersion())
 
 const (
