@@ -336,7 +336,7 @@ compose-short: build ## the beginning of compose-test: the images, one job throu
 
 # The engine has no network, so the releases' modules are downloaded first.
 .PHONY: compose-upgrade
-compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d c7ab978b
+compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d c7ab978b 0d7025d3
 compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
 	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
 	for commit in $(COMMITS); do \

@@ -31,6 +31,7 @@ var exported = [][]string{
 	4: {},
 	5: {"data/dicom"},
 	6: {},
+	7: {},
 }
 
 // TestGoAPI lets apidiff look for changes that break a program that imports Convoy.

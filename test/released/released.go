@@ -10,8 +10,10 @@
 //	-all     builds and runs every release, and reads no recording
 //	-record  writes the recordings that are missing
 //
-// To add a release, append it to releases, test what is new in it, and run with -record. After you
-// change what a test asks of the releases, delete that test's archives, and run with -record.
+// To add a release, append it to releases, to exported and to the parts of observe, test what is new
+// in it, and run with -record. Also list it in job/testdata/released.txt, in docs/reference/releases.md
+// and in the Makefile's target compose-upgrade. After you change what a test asks of the releases,
+// delete that test's archives, and run with -record.
 //
 // The private keys in the recordings belong to test clusters, and protect nothing.
 package released

@@ -40,6 +40,7 @@ var releases = []*release{
 	{number: 4, commit: "89bc9c8b"},
 	{number: 5, commit: "e5f2694d"},
 	{number: 6, commit: "c7ab978b"},
+	{number: 7, commit: "0d7025d3"},
 }
 
 // newest is the number of the last release.

@@ -221,7 +221,7 @@ func observe(t *testing.T, bin string, number int) map[string]bool {
 		s.flags = []string{"--http", s.page}
 	}
 	s.start(t, bin)
-	for _, part := range []func(){s.release1, s.release2, s.release3, s.release4, s.release5, s.release6}[:number] {
+	for _, part := range []func(){s.release1, s.release2, s.release3, s.release4, s.release5, s.release6, s.release7}[:number] {
 		part()
 		scrape(t, s.metrics, s.seen)
 		scrape(t, s.workerMetrics, s.seen)
@@ -390,6 +390,24 @@ func (s *session) release6() {
 		"model compare folds-run",
 	)
 	s.visit(s.page, "GET /example", "POST /correct")
+}
+
+func (s *session) release7() {
+	measurements(s.t, s.dir)
+	write(s.t, s.dir, "regression.yaml", regressionJob)
+	s.use(
+		"train --job regression.yaml --out regression-run --no-progress -o json",
+		"model eval regression-run --plot predicted.png -o json",
+		"model predict regression-run noise -o json",
+		"model calibrate folds-run --positive c1 --sensitivity 0.9 -o json",
+		"model eval folds-run/calibrated.safetensors --positive c1 -o json",
+		"job submit --data noise --effort 1 --dry-run -o json",
+		"job submit regression.yaml --image-list images.csv --dry-run",
+		// These fail.
+		"train --job regression.yaml --target-column absent",
+		"train --job folds.yaml --positive absent",
+		"train --effort 99",
+	)
 }
 
 func TestJSONExitCodesAndMetrics(t *testing.T) {

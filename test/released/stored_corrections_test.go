@@ -79,7 +79,11 @@ func testStoredCorrectionsAndModules(t *testing.T, old *release) {
 		}
 	})
 	command(binaries.Build(t), "data verify set")
-	runs[0].check(t, dir) // its command holds images out before it corrects them, which gives another model
+	if old.number >= 7 {
+		runs[0].check(t, dir, runs[0].Flags)
+	} else { // the same command holds images out before it corrects them, which gives another model than in release 6
+		runs[0].check(t, dir)
+	}
 	for _, run := range runs[1:] {
 		run.check(t, dir, run.Flags)
 	}

@@ -4,6 +4,8 @@ package released
 
 import (
 	"encoding/json"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -36,6 +38,19 @@ func trials(t *testing.T, text string) []result {
 	return sweep.Trials
 }
 
+// removeReports deletes the reports below dir, and the scores from which they are made. Runs have both since
+// release 7. For the 10,000 test images of the digits they are too large to record, so only the tests with
+// fewer images keep them.
+func removeReports(t *testing.T, dir string) {
+	t.Helper()
+	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && (entry.Name() == "report.html" || entry.Name() == "scores-test.f32") {
+			return os.Remove(path)
+		}
+		return err
+	}))
+}
+
 // TestStoredSweeps opens a sweep that finished, and continues one that was killed.
 func TestStoredSweeps(t *testing.T) { since(t, 2, testStoredSweeps) }
 
@@ -46,7 +61,9 @@ func testStoredSweeps(t *testing.T, old *release) {
 		write(t, dir, "sweep.yaml", sweepFile)
 		killed := (&cluster{dir: dir}).process(t, old.programs, "coordinator", append(sweep, "killed")...)
 		endAt(t, killed, syscall.SIGKILL, filepath.Join(dir, "killed", "jobs", "*", "*", "*.safetensors"))
-		return trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
+		whole := trials(t, succeed(t, old.programs, "coordinator", dir, append(sweep, "whole")...))
+		removeReports(t, dir)
+		return whole
 	})
 	for _, args := range [][]string{
 		append(sweep, "new"),
@@ -96,6 +113,7 @@ func testBackupAndKeys(t *testing.T, old *release) {
 			parse(t, succeed(t, old.programs, "coordinator", c.dir, "train", "--job", "tuned.yaml", "--out", "run", "--no-progress", "-o", "json")),
 		}
 		c.stop(t)
+		removeReports(t, c.dir)
 		return jobs{finished, paused, want}
 	})
 
