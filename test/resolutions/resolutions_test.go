@@ -4,7 +4,7 @@
 // A seed draws one combination of settings, data set, weights and teacher, and an entry point that
 // prepares it. The result is a text with the resolved job, its recipe's hash, the origins of its values
 // and all notices, or the error. The text is the same on every machine, and in any order of the seeds.
-// testdata has the texts of the first seeds, and two hashes for each of 2,500 seeds.
+// testdata has the texts of the first seeds and of a few rare cases, and two hashes for each of 2,500 seeds.
 //
 // If a job changes on purpose, record all seeds again:
 //
@@ -32,6 +32,8 @@ const (
 	// The seeds up to quickSeeds draw nothing that is slow to prepare, and their whole texts are recorded.
 	quickSeeds    = 40
 	recordedSeeds = 2500
+
+	whySkipped = "the jobs are prepared one after another, and hardly use the kernels"
 )
 
 var (
@@ -42,24 +44,29 @@ var (
 )
 
 func TestQuickSeeds(t *testing.T) {
-	skip.Under(t, skip.Race|skip.Bochs, "the seeds are prepared one after another, and hardly use the kernels")
+	skip.Under(t, skip.Race|skip.Bochs, whySkipped)
 	path := absolute(t, "testdata/quick.txt")
 	w := newWorkspace(t)
 	var texts []string
 	for seed := uint64(1); seed <= quickSeeds; seed++ {
 		texts = append(texts, w.resolve(seed).text())
 	}
+	compareTexts(t, path, texts)
+}
+
+// compareTexts compares whole texts with their record in a file. Each text begins with its description.
+func compareTexts(t *testing.T, path string, texts []string) {
 	const separator = "\n========\n"
 	if *update {
 		writeFile(t, path, []byte(strings.Join(texts, separator)))
 	}
 	recorded := strings.Split(readFile(t, path), separator)
 	if len(recorded) != len(texts) {
-		t.Fatalf("%s has %d seeds, want %d", path, len(recorded), len(texts))
+		t.Fatalf("%s has %d texts, want %d", path, len(recorded), len(texts))
 	}
 	for i, got := range texts {
 		if got != recorded[i] {
-			t.Errorf("seed %d has changed: %s\nIts text is now:\n%s", i+1, firstDifference(got, recorded[i]), got)
+			t.Errorf("%s, in this text:\n%s", firstDifference(got, recorded[i]), got)
 		}
 	}
 }

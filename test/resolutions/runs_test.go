@@ -50,6 +50,10 @@ var earlierRuns = []earlierRun{
 
 const quickRuns = 2
 
+func runNamed(name string) earlierRun {
+	return earlierRuns[slices.IndexFunc(earlierRuns, func(r earlierRun) bool { return r.name == name })]
+}
+
 // drawRun draws one of the runs whose data set passes a test. It returns false if there is none.
 func (c *combination) drawRun(suits func(dataSet) bool) (earlierRun, bool) {
 	runs := earlierRuns
@@ -82,7 +86,7 @@ func (w *workspace) runFolder(r earlierRun) string {
 		case strings.Contains(r.settings, "model.pretrained"):
 			w.cachePinned(r.model)
 		case strings.Contains(r.settings, "teacher"):
-			w.runFolder(earlierRuns[0])
+			w.runFolder(runNamed("augmented"))
 		case strings.Contains(r.settings, lostWeights):
 			writeFile(w.t, lostWeights, w.weightsOfModel(r.model, ""))
 			defer func() { must(w.t, os.Remove(lostWeights)) }()
