@@ -24,6 +24,7 @@ import (
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/cli/commands/servecmd"
 	"convoy/cmd/internal/cli/commands/tokencmd"
+	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/storage"
@@ -47,12 +48,12 @@ var outputs = map[string]any{
 	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},
 	"data-check": datacmd.CheckedJSON{}, "data-converter": datacmd.ConverterJSON{}, "data-fetch": datacmd.FetchJSON{}, "data-import data-verify": datacmd.ImportedJSON{}, "data-sample": datacmd.SampleJSON{},
 	"doctor": doctorcmd.DoctorJSON{}, "error": cli.Failure{}, "healthcheck": servecmd.HealthJSON{}, "version": cli.Build{},
-	"job-cancel job-pause job-resume job-status job-submit job-watch": runs.StatusJSON{}, "job-submit-dry-run": jobcmd.DryRunJSON{},
+	"job-cancel job-pause job-resume job-status job-submit job-watch": runs.StatusJSON{}, "job-submit-dry-run": dryrun.DryRunJSON{},
 	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.DiffJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
 	"job-list": []runs.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.PersonalPageJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
-	"job-sweep-dry-run": jobcmd.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
+	"job-sweep-dry-run": dryrun.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
 	"cluster-evict token-enable token-list token-revoke": []tokencmd.TokenJSON{},
 	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli/commands/jobcmd"
+	"convoy/cmd/internal/cli/dryrun"
 	"convoy/job"
 	"convoy/train/gather"
 )
@@ -35,7 +35,7 @@ func TestDataThatTheClusterHolds(t *testing.T) {
 	command(t, "train", "--job", "job.yaml", "--out", "run")
 	command(t, "job", "submit", "job.yaml")
 	jobs := [][]string{{"job.yaml"}, {"job.yaml", "--set", "model.weights=run"}, {"whiten.yaml"}}
-	var local []jobcmd.DryRunJSON
+	var local []dryrun.DryRunJSON
 	for _, args := range jobs {
 		d, err := dryRun(t, args...)
 		must(err)

@@ -9,15 +9,15 @@ import (
 	"testing"
 
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli/commands/jobcmd"
+	"convoy/cmd/internal/cli/dryrun"
 )
 
 // dryRun resolves a job file with `job submit --dry-run -o json`.
-func dryRun(t *testing.T, args ...string) (jobcmd.DryRunJSON, error) {
+func dryRun(t *testing.T, args ...string) (dryrun.DryRunJSON, error) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), append([]string{"job", "submit", "--dry-run", "-o", "json"}, args...), &stdout, &stderr)
-	var d jobcmd.DryRunJSON
+	var d dryrun.DryRunJSON
 	if err == nil {
 		err = json.Unmarshal(stdout.Bytes(), &d)
 	}

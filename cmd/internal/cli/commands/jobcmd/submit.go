@@ -13,6 +13,7 @@ import (
 	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
@@ -123,7 +124,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	}
 	f.notes.Print(allNotes)
 	if f.dryRun {
-		return printDryRun(c.OutOrStdout(), f.output, in)
+		return dryrun.PrintJob(c.OutOrStdout(), f.output, in)
 	}
 	return r.WithProgress(c, func(cl *client.Client) error {
 		s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))

@@ -17,6 +17,7 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
@@ -63,7 +64,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 			}
 			f.notes.Print(allNotes)
 			if f.dryRun {
-				return printTrials(c.OutOrStdout(), f.output, sweep)
+				return dryrun.PrintSweep(c.OutOrStdout(), f.output, sweep)
 			}
 			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, r, cl, sweep) })
 		},
@@ -97,41 +98,6 @@ func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.
 	}
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `%s`\n", result{id: s.GetSweep(), sweep: true}.watchCommand(c))
 	return err
-}
-
-// PlannedSweepJSON is what `job sweep --dry-run -o json` prints.
-type PlannedSweepJSON struct {
-	Name   string             `json:"name"`
-	Metric string             `json:"metric"`
-	Keys   []string           `json:"keys"`
-	Rungs  []*api.Rung        `json:"rungs"`
-	Trials []plannedTrialJSON `json:"trials"`
-}
-
-type plannedTrialJSON struct {
-	Trial    int            `json:"trial"`
-	Settings map[string]any `json:"settings"`
-	DryRunJSON
-}
-
-// printTrials prints what would be submitted.
-func printTrials(w io.Writer, o cli.Output, s gather.Sweep) error {
-	var trials []plannedTrialJSON
-	plan, rows := client.PlanOf(s.Sweep), follow.NewTrialTable(s.Keys, "RECIPE")
-	for i, j := range s.Jobs {
-		values, hash := s.Trials[i].Values, j.Recipe.Hash().String()
-		trials = append(trials, plannedTrialJSON{i + 1, runs.SettingsJSON(s.Keys, values), dryRunOf(j)})
-		rows.Add(i+1, values, text.Short(hash))
-	}
-	if o == cli.JSON {
-		return cli.WriteJSON(w, PlannedSweepJSON{plan.Name, plan.Metric, plan.Keys, plan.Rungs, trials})
-	}
-	out := cli.Printer{To: w, Err: rows.Print(w)}
-	out.Printf("%s\n", follow.PlanText(plan, len(trials), api.SplitOfAll(trials, func(t plannedTrialJSON) bool { return t.ValidationExamples > 0 })))
-	if out.Err != nil {
-		return out.Err
-	}
-	return printOrigins(w, s.Jobs...)
 }
 
 const aSweep = "a sweep's id from `coordinator job sweep list`"

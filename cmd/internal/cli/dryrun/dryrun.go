@@ -1,4 +1,8 @@
-package jobcmd
+// Package dryrun prints a prepared job or sweep for the flag --dry-run: its settings, the origin of each
+// setting, and its recipe. The commands that start jobs share it, so that their output is the same.
+//
+// The names of the JSON types are also those of their definitions in docs/output.schema.json.
+package dryrun
 
 import (
 	"cmp"
@@ -15,7 +19,7 @@ import (
 	"convoy/train/gather"
 )
 
-// DryRunJSON is what `job submit --dry-run -o json` prints.
+// DryRunJSON is what `--dry-run -o json` prints for a job.
 type DryRunJSON struct {
 	JobFile    string          `json:"job_file"`
 	Values     []job.Value     `json:"values"`
@@ -29,9 +33,9 @@ func dryRunOf(j gather.Job) DryRunJSON {
 	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
 }
 
-// printDryRun prints what would be submitted. The text is itself a job file: origins, data and
+// PrintJob prints a prepared job. The text is itself a job file: origins, data and
 // recipe are comments. They have their own lines, because scripts read the values with sed.
-func printDryRun(w io.Writer, o cli.Output, j gather.Job) error {
+func PrintJob(w io.Writer, o cli.Output, j gather.Job) error {
 	dry := dryRunOf(j)
 	if o == cli.JSON {
 		return cli.WriteJSON(w, dry)
