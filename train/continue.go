@@ -78,21 +78,24 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	return s.trainContinued(ctx, j)
 }
 
-// repeatContinued trains the job file of a continued run again. The state that it starts from is
-// in the folder of that file.
-func (s *session) repeatContinued(ctx context.Context, file job.File) (*Result, error) {
+// openContinued prepares the job file of a continued run for another training. The state that it starts
+// from is in the folder of that file. The data set of the result is already closed.
+func (s *session) openContinued(ctx context.Context, file job.File) (gather.Job, error) {
 	j, err := s.source.Resolve(ctx, file)
 	if err != nil {
-		return nil, err
+		return gather.Job{}, err
 	}
 	j.Close()
 	if err := gather.CheckStart(ctx, file, j.Set.Manifest); err != nil {
-		return nil, err
+		return gather.Job{}, err
 	}
-	if j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start); err != nil {
-		return nil, failure.Usage(err)
-	}
-	return s.trainContinued(ctx, j)
+	j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start)
+	return j, failure.Usage(err)
+}
+
+// tellStart says from which state a continued job starts.
+func (s *session) tellStart(from job.Start) {
+	s.tell(notice.Notef("continued", "a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State))
 }
 
 // trainContinued prepares a folder with the state that j starts from, and trains in it as in that
@@ -109,8 +112,7 @@ func (s *session) trainContinued(ctx context.Context, j gather.Job) (*Result, er
 		return nil, err
 	}
 	s.source.Home = s.Dir
-	from := j.File.Schedule.Start
-	s.tell(notice.Notef("continued", "a new job continues from epoch %d of %s, state %s", from.Epochs, platform.Quote(from.Run), from.State))
+	s.tellStart(j.File.Schedule.Start)
 	return (&run{session: s, file: j.File}).train(ctx)
 }
 

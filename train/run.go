@@ -27,40 +27,60 @@ import (
 // [job.Parse]. Its paths are relative to the working directory, or to the file's name.
 func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 	return in(ctx, o, "", func(s *session) (*Result, error) {
-		s.setWorkers(1)
-		if err := cmp.Or(failure.Usage(file.Check()), checkFree(s.Dir)); err != nil {
+		j, err := s.openJob(ctx, file)
+		if err != nil {
 			return nil, err
-		}
-		if s.Workers < file.Workers.Min && s.Share == nil {
-			return nil, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
 		}
 		if file.Schedule.Start != (job.Start{}) {
-			return s.repeatContinued(ctx, file)
+			return s.trainContinued(ctx, j)
 		}
-		r := &run{session: s}
-		var err error
-		if r.opened, err = s.source.Job(ctx, file); err != nil {
-			return nil, err
-		}
-		r.file = r.opened.File
+		r := &run{session: s, file: j.File, opened: j}
 		defer func() { r.opened.Close() }()
-		if err := coordinator.CheckMemory(r.opened.Recipe, s.Workers); err != nil {
-			return nil, err
-		}
-		if s.Share != nil { // at least one more machine is expected, and perhaps one like this
-			if warning := advice.ForMachines(r.file, r.opened.Recipe, max(2, r.file.PlanFor, r.file.Workers.Min), s.Workers*s.Threads); warning != "" {
-				s.emit(Warning(warning))
-			}
-		}
-		if hint := advice.ForPrecision(r.file, r.opened.Recipe, s.Workers*s.Threads); hint != "" && kernels.IntegersPay() {
-			s.tell(notice.Notef("faster_precision", "%s", hint))
-		}
 		r.opened.Set.DrawAhead() // while the coordinator starts
 		if err := s.makeFolder(r.file.Name); err != nil {
 			return nil, err
 		}
 		return r.train(ctx)
 	})
+}
+
+// openJob is all that Run does before it makes the run's folder: it checks the options, prepares the
+// job, and gives advice on it. The caller closes the job.
+func (s *session) openJob(ctx context.Context, file job.File) (gather.Job, error) {
+	s.setWorkers(1)
+	if err := cmp.Or(failure.Usage(file.Check()), checkFree(s.Dir)); err != nil {
+		return gather.Job{}, err
+	}
+	if s.Workers < file.Workers.Min && !s.othersMayJoin {
+		return gather.Job{}, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
+	}
+	if file.Schedule.Start != (job.Start{}) {
+		return s.openContinued(ctx, file)
+	}
+	j, err := s.source.Job(ctx, file)
+	if err != nil {
+		return gather.Job{}, err
+	}
+	if err := coordinator.CheckMemory(j.Recipe, s.Workers); err != nil {
+		j.Close()
+		return gather.Job{}, err
+	}
+	if s.othersMayJoin { // at least one more machine is expected, and perhaps one like this
+		if warning := advice.ForMachines(j.File, j.Recipe, max(2, j.File.PlanFor, j.File.Workers.Min), s.Workers*s.Threads); warning != "" {
+			s.emit(Warning(warning))
+		}
+	}
+	if hint := advice.ForPrecision(j.File, j.Recipe, s.Workers*s.Threads); hint != "" && kernels.IntegersPay() {
+		s.tell(notice.Notef("faster_precision", "%s", hint))
+	}
+	return j, nil
+}
+
+// warnAboutWorkers warns if the job's settings do not suit the number of workers.
+func (s *session) warnAboutWorkers(file job.File) {
+	for _, text := range file.WorkerWarnings(s.Workers) {
+		s.emit(Warning(text))
+	}
 }
 
 // run is the training of one job.
@@ -73,9 +93,7 @@ type run struct {
 
 // train runs the job on a cluster in the run's folder.
 func (r *run) train(ctx context.Context) (result *Result, err error) {
-	for _, text := range r.file.WorkerWarnings(r.Workers) {
-		r.emit(Warning(text))
-	}
+	r.warnAboutWorkers(r.file)
 	err = r.withCluster(ctx, []job.File{r.file}, models.Need{}, func(ctx context.Context, c localCluster) (err error) {
 		result, err = r.follow(ctx, c)
 		return err

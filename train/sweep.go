@@ -35,22 +35,10 @@ type SweepResult struct {
 // Sweep trains the trials of a sweep in a new folder. Make the sweep with [job.ParseSweep]. If it
 // ends without a winner, Sweep returns both the result and an error.
 func Sweep(ctx context.Context, sweep job.Sweep, o Options) (*SweepResult, error) {
-	return in(ctx, o, "", func(session *session) (_ *SweepResult, err error) {
-		if len(sweep.Trials) == 0 {
-			return nil, failure.Usagef("the sweep has no trials: make it with job.ParseSweep")
-		}
-		if err := checkFree(o.Dir); err != nil {
-			return nil, err
-		}
+	return in(ctx, o, "", func(session *session) (*SweepResult, error) {
 		s := &sweepRun{session: session}
-		if s.opened, err = s.source.Sweep(ctx, sweep); err != nil {
-			return nil, err
-		}
 		defer func() { s.opened.Close() }()
-		if s.plan, err = newPlan(s.opened); err != nil {
-			return nil, err
-		}
-		if err := s.checkWorkers(); err != nil {
+		if err := s.open(ctx, sweep); err != nil {
 			return nil, err
 		}
 		if err := s.makeFolder(s.plan.Name); err != nil {
@@ -88,6 +76,24 @@ type sweepRun struct {
 	opened gather.Sweep // of a new sweep, until it is submitted
 }
 
+// open is all that Sweep does before it makes the sweep's folder: it checks the options, and prepares the
+// trials. The caller closes s.opened, also after an error.
+func (s *sweepRun) open(ctx context.Context, sweep job.Sweep) (err error) {
+	if len(sweep.Trials) == 0 {
+		return failure.Usagef("the sweep has no trials: make it with job.ParseSweep")
+	}
+	if err := checkFree(s.Dir); err != nil {
+		return err
+	}
+	if s.opened, err = s.source.Sweep(ctx, sweep); err != nil {
+		return err
+	}
+	if s.plan, err = newPlan(s.opened); err != nil {
+		return err
+	}
+	return s.checkWorkers()
+}
+
 func newPlan(s gather.Sweep) (runs.SweepPlan, error) {
 	p := runs.SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
 	identity := fmt.Append(nil, s.Metric, s.Rungs)
@@ -110,7 +116,7 @@ func newPlan(s gather.Sweep) (runs.SweepPlan, error) {
 
 func (s *sweepRun) checkWorkers() error {
 	s.setWorkers(s.plan.Workers(threads.Cores(), s.Threads, host.Memory()))
-	if s.Workers < s.plan.MinWorkers && s.Share == nil {
+	if s.Workers < s.plan.MinWorkers && !s.othersMayJoin {
 		return failure.Usagef("--workers %d: a trial needs at least %d (workers.min or audit)", s.Workers, s.plan.MinWorkers)
 	}
 	return models.Fits("this machine", s.plan.Need.Together(s.Workers), host.Memory())

@@ -104,6 +104,9 @@ type session struct {
 	emitting sync.Mutex
 	seen     notice.Seen
 	told     notice.List
+
+	// othersMayJoin says that workers of other machines are expected. A dry run sets it without Options.Share.
+	othersMayJoin bool
 }
 
 // in runs do in a session, and gives its error a kind. resumed is "" for a new run.
@@ -111,7 +114,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	if o.Workers < 0 || o.Threads < 0 {
 		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
 	}
-	s := &session{Options: o, seen: notice.Seen{}}
+	s := &session{Options: o, seen: notice.Seen{}, othersMayJoin: o.Share != nil}
 	s.source = gather.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },

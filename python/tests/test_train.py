@@ -92,6 +92,11 @@ def test_a_question_is_an_error(photos):
         convoy.train(data=data)
 
 
+def test_a_dry_run_is_refused():
+    with pytest.raises(convoy.BadInput, match="takes no dry_run="):
+        convoy.train(dry_run=True)
+
+
 def test_other_commands(run):
     assert [job.digest for job in convoy.command("job list", run)] == [run.digest]
     assert len(convoy.command("job ledger", run)) > 1

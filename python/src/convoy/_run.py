@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from . import _child, _format, _module, _request, _suspects
-from ._errors import BadInput, Error
+from ._errors import BadInput, Error, bad_input
 from ._flags import StrPath
 from ._model import Model, version_of
 from ._progress import Progress, in_notebook, muted
@@ -158,6 +158,8 @@ def train(**flags: Any) -> Run:
     An interrupt saves the step, and the same call then continues the run. If `out` already has the run that is
     asked for, the call continues it or returns its result. It never replaces another run.
     """
+    if flags.get("dry_run"):
+        raise bad_input("train() returns a trained run, so it takes no dry_run=: run `coordinator train --dry-run`")
     progress = Progress()
     with _request.as_flags(flags) as (plain, template):
         run = _train_or_continue(plain, template, progress)

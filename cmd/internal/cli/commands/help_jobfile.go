@@ -21,7 +21,7 @@ var jobFileIntroduction = []string{
 		"Setting `optimizer.lr` turns those off too, unless the weights come from `model.pretrained`, or you name a repository or folder with a config.json.",
 	"Setting any `augment` key replaces the whole default augmentation. Whenever a key changes the default of another, a note says so, " +
 		"except for the keys that choose the model, the weights and the data. " +
-		"`coordinator job submit FILE --dry-run` prints the values that a job will use, and where each comes from.",
+		"`coordinator train --job FILE --dry-run` prints the values that a job will use, and where each comes from.",
 }
 
 // jobFileTopic is `coordinator help job-file`. tools/man parses its indentation.

@@ -30,15 +30,17 @@ func (s *sharing) flags(flags *pflag.FlagSet) {
 	help.Distributed.Add(flags, "share", "listen", "advertise")
 }
 
+// check checks the flags without opening a port.
+func (s *sharing) check() error {
+	if !s.on && (s.listen != "" || s.advertise != "") {
+		return failure.Usagef("--listen and --advertise need --share: without it, train opens no port")
+	}
+	return cmp.Or(cli.CheckAddress("--listen", s.listen), cli.CheckAddress("--advertise", s.advertise))
+}
+
 // open returns the listener, or nil without --share.
 func (s *sharing) open() (net.Listener, error) {
-	if !s.on {
-		if s.listen != "" || s.advertise != "" {
-			return nil, failure.Usagef("--listen and --advertise need --share: without it, train opens no port")
-		}
-		return nil, nil
-	}
-	if err := cmp.Or(cli.CheckAddress("--listen", s.listen), cli.CheckAddress("--advertise", s.advertise)); err != nil {
+	if err := s.check(); err != nil || !s.on {
 		return nil, err
 	}
 	l, err := net.Listen("tcp", cmp.Or(s.listen, ":"+client.DefaultPort))

@@ -42,6 +42,7 @@ type trainFlags struct {
 	features         int64
 	output           cli.Output
 	distributed      bool
+	dryRun           bool
 	monitor          *monitoring
 
 	asked *job.File // a new job, once it is read
@@ -64,6 +65,8 @@ pressing it again exits immediately.
 
 Settings that have no flag are keys of a job file, which --set can set too.
 ` + "`coordinator help job-file`" + ` lists them, and explains the defaults.
+--dry-run prints all settings of the job and where each comes from. It checks
+the job and reads its data, but creates no folder and opens no port.
 
 With --share it prints a command that other machines run to join as workers, at
 any time. Add --plan-for N to choose settings that train faster on N machines.
@@ -78,6 +81,7 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 		Example: `  coordinator train
   coordinator train --data photos --pretrained
   coordinator train --data photos --effort 2
+  coordinator train --data photos --effort 2 --dry-run
   coordinator train --data photos --pretrained --share --plan-for 4
   srun coordinator train --distributed --data photos --out runs/a
   coordinator train --data photos --weights timm/resnet50.a1_in1k
@@ -97,10 +101,11 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
 	c.Flags().BoolVar(&f.distributed, "distributed", false, "train one run with all tasks that Slurm, mpirun or Kubernetes has started; repeating the command continues it")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the job's settings or the sweep's trials, and train nothing")
 	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
-	help.JobFile.Add(c.Flags(), "sweep")
+	help.JobFile.Add(c.Flags(), "sweep", "dry-run")
 	help.Performance.Add(c.Flags(), "workers", "threads")
 	help.Distributed.Add(c.Flags(), "distributed")
 	help.Common(c, "data", "pretrained", "effort", "model", "resize", "out", "resume", "share", "web")
@@ -154,6 +159,9 @@ func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 }
 
 func (f *trainFlags) run(c *cobra.Command) error {
+	if f.dryRun {
+		return f.runDry(c)
+	}
 	if f.distributed {
 		return f.runTask(c)
 	}
@@ -176,8 +184,10 @@ func (f *trainFlags) run(c *cobra.Command) error {
 }
 
 // newFolder returns the folder in which the command may create a run, or "" if it only resumes one.
+// For a dry run, only a folder that --out names counts.
 func (f *trainFlags) newFolder() string {
-	if f.resume != "" && len(f.job.Overrides()) == 0 {
+	onlyResumes := f.resume != "" && len(f.job.Overrides()) == 0
+	if onlyResumes || f.dryRun {
 		return f.out
 	}
 	return cmp.Or(f.out, rundir.Runs)
