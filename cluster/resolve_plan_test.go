@@ -60,13 +60,17 @@ func TestPlans(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.train, " ", c.overrides), func(t *testing.T) {
 			skip.Case(t, c.note != "")
-			unplanned, m := parsed(t, c.overrides), photos(c.train)
-			f, _ := resolved(t, unplanned, m)
+			r := resolve.Start(parsed(t, c.overrides))
+			r.SetData(photos(c.train))
+			if err := r.Resolve(); err != nil {
+				t.Fatal(err)
+			}
+			f := r.File
 			got := fmt.Sprintf("%d/%d, %d epochs, lr %v, %s", f.Batch, f.MicroBatches, f.Epochs, f.Optimizer.LR, f.Wire.Format)
 			if n := f.Schedule.WarmupSteps; n > 0 {
 				got += fmt.Sprint(", warm-up ", n)
 			}
-			if notes := strings.Join(resolve.PlanNotes(unplanned, m).Lines(), "\n"); got != c.want || !strings.Contains(notes, c.note) {
+			if notes := strings.Join(r.PlanNotes().Lines(), "\n"); got != c.want || !strings.Contains(notes, c.note) {
 				t.Errorf("%d examples, %s: %q, want %q and the note %q in\n%s", c.train, c.overrides, got, c.want, c.note, notes)
 			}
 		})

@@ -34,18 +34,6 @@ func (f File) noisyStatistics() notice.List {
 // Their variance can be near 0, and the gradient is divided by its root.
 const tooFewExamples = 4
 
-// ProtectLastBatch sets share_last if a small last batch would harm batch normalisation. layout is
-// that of the job's network. It changes only new jobs: not a file that gives share_last, that
-// continues a run, that is a run's record or that was not parsed.
-func (f *File) ProtectLastBatch(d Data, layout []gradient.Tensor) {
-	if f.origin == nil || f.origin.record || f.Schedule.Start != (Start{}) {
-		return
-	}
-	if r := f.Recipe(d); r.Sequence().lastIsTiny() && r.measures(layout) {
-		choose(f, OriginData, "share_last", &f.LastBatch.Share, true)
-	}
-}
-
 // Cautions says if the last batch harms batch normalisation. layout is that of the recipe's network.
 func (r Recipe) Cautions(layout []gradient.Tensor) notice.List {
 	s := r.Sequence()

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"convoy/internal/text"
 )
 
 // Reduction says how a set's photos were reduced when they were read. It is the zero value for
@@ -88,4 +90,10 @@ func checkValidation(f *File) error {
 		return fmt.Errorf("data.validation %v: %s", v, wantValidation)
 	}
 	return nil
+}
+
+// Expected returns what is known of a set's targets before it is read. An imported set needs no column, so
+// it may still turn out to have numbers.
+func (s Source) Expected() Data {
+	return Data{Target: text.If(s.Table.TargetColumn != "", TargetNumbers)}
 }

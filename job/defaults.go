@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"math"
 	"strconv"
 	"strings"
@@ -96,67 +95,4 @@ func (s Defaults) Rate(batch int) float32 {
 func twoDigits(v float64) float32 {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 32) // an infinity if v is too large, which Check rejects
 	return float32(rounded)
-}
-
-// fromScratch chooses the defaults of the job's network.
-func (f *File) fromScratch(d Data) {
-	s, o := DefaultsFor(f.Model, d), &f.Optimizer
-	if _, named := family(f.Model); named && d.Train > 0 {
-		choose(f, OriginData, "batch", &f.Batch, max(batchFor(d), f.MicroBatches, 2*s.MicroBatch, f.weightedBatch(d)))
-	}
-	if f.Sampling == SamplingBalanced && d.Train > 0 {
-		choose(f, OriginData, "augment", &f.Augment, f.shiftFor(d))
-	}
-	if s.MicroBatch > 0 {
-		f.chooseMicroBatches(OriginModel, s.MicroBatch)
-	}
-	from, lr := OriginModel, s.Rate(max(1, f.Batch))
-	if o.adam() {
-		from, lr, s.Momentum, s.ClipNorm = OriginDefault, adamLR, 0, 0
-	}
-	choose(f, from, "optimizer.lr", &o.LR, lr)
-	choose(f, from, "optimizer.momentum", &o.Momentum, s.Momentum)
-	choose(f, from, "optimizer.clip_norm", &o.ClipNorm, s.ClipNorm)
-	choose(f, OriginModel, "schedule.type", &f.Schedule.Type, s.Schedule)
-	choose(f, OriginModel, "model.init", &f.Init, s.Init)
-	f.chooseNormalize(s)
-}
-
-// chooseMicroBatches gives each micro-batch at least that many examples.
-func (f *File) chooseMicroBatches(from Origin, examples int) {
-	choose(f, from, "micro_batches", &f.MicroBatches, max(MicroBatchesOf(f.Batch, examples), min(f.Wire.Unit, defaultMicroBatches)))
-}
-
-// chooseNormalize chooses the normalisation of s, or leaves it to the job's weights.
-func (f *File) chooseNormalize(s Defaults) {
-	if f.Weights.From != "" {
-		s = plain
-	}
-	if !f.Gives("input.low") && !f.Gives("input.high") && f.claim(OriginModel, "input.normalize") {
-		f.Input.Normalize, f.Input.Low, f.Input.High = s.Normalize, s.Low, s.High
-	}
-}
-
-// DefaultOverrides returns the overrides, KEY=VALUE, that would change a recipe's
-// settings to the defaults of its network. It returns none if the recipe has them
-// already, or if the job has Muon or an untuned optimizer, or starts from another job or from pretrained weights.
-func (r Recipe) DefaultOverrides() (sets []string) {
-	if r.Stored() != (Start{}) || r.Optimizer.muon() || r.Optimizer.kind().usualLR != 0 {
-		return nil
-	}
-	was := FileOf(r)
-	f := was
-	f.origin = f.origin.override("batch", "")
-	if r.Input.Normalize != NormalizeAuto {
-		f.origin = f.origin.override("input.normalize", "")
-	}
-	f.fromScratch(r.Data)
-	f.Optimizer.Nesterov = f.Optimizer.Nesterov && f.Optimizer.Momentum != 0
-	for _, name := range strings.Fields("optimizer.lr optimizer.momentum optimizer.nesterov optimizer.clip_norm schedule model.init input.normalize input.low input.high") {
-		get := lookup(cmp.Or(shorthands[name], name)).get
-		if get(&f) != get(&was) || name == "schedule" && r.Schedule.ScaleBatch != 0 {
-			sets = append(sets, name+"="+textOf(get(&f)))
-		}
-	}
-	return sets
 }

@@ -12,7 +12,7 @@
 //
 // The file is strict YAML. One table (keys.go) declares each key: its range,
 // meaning, flag and log version, and how it enters the recipe and job.yaml. One
-// resolver (resolve.go) decides the keys that a file leaves out. The idea of
+// pure function, [Resolve], decides the keys that a file leaves out. The idea of
 // separating the arithmetic from the rest of a job comes from reproducible
 // builds (reproducible-builds.org): name a result by its inputs.
 //
@@ -23,11 +23,19 @@
 // reject unknown keys. The file's digest of the pretrained weights overrides the rules that choose
 // among the networks in a weights file.
 //
+// # Defaults
+//
+// [Resolve] applies one ordered list of named rules to the typed job and to the [Facts] that its caller
+// has gathered about weights, images and the network. Start reading at the list.
+//
+//	rules.go          the list, with the name and the reason of each rule, and the files that have their code
+//	resolve.go        applies the list, keeps the order of precedence, and writes the trace
+//	facts.go          the facts
+//	explain.go        the notes on keys that change other defaults, from resolving the job again without them
+//	resolve_steps.go  the methods with which a program applies single rules
+//
 // # Implementation notes
 //
-// The resolver records the origin of each default, and explain.go has the notes on keys that change
-// other defaults. module.go chooses the defaults of a PyTorch module from the measurements of
-// weights/measure.go. effort.go has the levels of effort, and muon.go the rates that they use.
 // A job that continues another one names that job's last state in its recipe
 // (start.go). [Values] carries the intensity window and the bands through manifest, recipe and
 // card.

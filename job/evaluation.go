@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"convoy/internal/numeric/measure"
-	"convoy/internal/target"
 	"convoy/nn"
 )
 
@@ -44,13 +43,6 @@ const (
 	ThresholdsSignificant = "significant"
 	ThresholdsBest        = "best"
 )
-
-// chooseThresholds leaves the record of a run alone, because its thresholds may have decided an early stop.
-func (f *File) chooseThresholds(d Data) {
-	if d.Val > 0 && d.Kind().Has(target.Thresholds) && f.Thresholds == "" && !f.isRecord() {
-		choose(f, OriginData, "thresholds", &f.Thresholds, ThresholdsSignificant)
-	}
-}
 
 // Validated returns the result of a validation's answers, with the thresholds that they choose.
 func (r Recipe) Validated(answers []float32) measure.Result {

@@ -2,11 +2,10 @@ package job
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
-	"convoy/gradient"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 )
@@ -46,39 +45,39 @@ func subject(key string) bool {
 	return parent(key) == "data" || parent(key) == "teacher.loaded" || slices.Contains([]string{"teacher.from", "name", "model.name", "model.layers", "model.weights", "model.pretrained"}, key)
 }
 
-// SideEffectNotes returns notes on the values that typed keys have changed besides their own. f is
-// resolved for d, and layout is that of its network.
-func (f File) SideEffectNotes(d Data, layout []gradient.Tensor) (notes notice.List) {
+// Explain returns notes on the values that typed keys have changed besides their own, in a job that is
+// resolved with all its facts. Without withValues the notes name only the keys, which suits the trials of a
+// sweep. Like Resolve, this method can change from release to release.
+func (f File) Explain(withValues bool) (notes notice.List) {
 	if f.origin == nil || f.origin.read == nil {
 		return nil
 	}
 	if dropped := f.dropped(); dropped != nil {
-		notes = append(notes, notice.Notef("overridden_keys", "overrides also change the job file's %s", strings.Join(dropped, ", ")))
+		notes = append(notes, notice.Notef("overridden_keys", "overrides also change the job file's %s", jobfacts.Describe(dropped, withValues)))
 	}
 	notes.Add(f.droppedWithData())
-	stages := len(f.Stages)
-	f.ApplyDefaults(d)
-	if len(f.Stages) > stages {
+	if f.choiceOf("stages").rule == noHeadStageRule {
 		notes = append(notes, notice.Notef("no_head_stage", "stages: the head is not trained first, because it is frozen or the network has no backbone"))
 	}
-	if f.module() != nil && f.hasOwnOptimizer() { // its script expects no defaults
+	expectsNoDefaults := f.module() != nil && f.hasOwnOptimizer() || f.fromScript()
+	if expectsNoDefaults || f.origin.record {
 		return notes
 	}
-	causes, changes := f.changedDefaults(d, layout)
-	if causes == nil || f.origin.record || f.fromScript() {
+	causes, changes := f.changedDefaults()
+	if causes == nil {
 		return notes
 	}
-	expected, surprising := changes, []string(nil)
+	expected, surprising := changes, []jobfacts.Change(nil)
 	if slices.ContainsFunc(causes, func(key string) bool { return !slices.Contains(everydayKeys, key) }) {
-		expected = lists.Where(changes, func(c string) bool { return c == "stages" })
-		surprising = lists.Where(changes, func(c string) bool { return c != "stages" })
+		expected = lists.Where(changes, func(c jobfacts.Change) bool { return c.Key == "stages" })
+		surprising = lists.Where(changes, func(c jobfacts.Change) bool { return c.Key != "stages" })
 	}
 	cause := strings.Join(causes, " and ")
 	if len(expected) > 0 {
-		notes = append(notes, notice.Detailf("adapted_defaults", DefaultsAdapted+"%s: %s", cause, strings.Join(expected, ", ")))
+		notes = append(notes, notice.Detailf("adapted_defaults", DefaultsAdapted+"%s: %s", cause, jobfacts.Describe(expected, withValues)))
 	}
 	if len(surprising) > 0 {
-		notes = append(notes, notice.Notef("changed_defaults", "because the job sets %s, other defaults change: %s", cause, strings.Join(surprising, ", ")).
+		notes = append(notes, notice.Notef("changed_defaults", "because the job sets %s, other defaults change: %s", cause, jobfacts.Describe(surprising, withValues)).
 			Advise("to keep an old value, add --set KEY=VALUE"))
 	}
 	return notes
@@ -87,14 +86,14 @@ func (f File) SideEffectNotes(d Data, layout []gradient.Tensor) (notes notice.Li
 // everydayKeys are those whose users expect the other defaults to follow.
 var everydayKeys = []string{"epochs", "input.resize", "model.freeze"}
 
-// DefaultsAdapted begins the note of SideEffectNotes that asks for no action. It names the stages, which
+// DefaultsAdapted begins the note of Explain that asks for no action. It names the stages, which
 // follow many keys, and the defaults that follow the epochs, the input size or the frozen layers.
 const DefaultsAdapted = "defaults are adapted to "
 
 // changedDefaults returns the defaults that differ from those of a job with the same subject, and
 // the typed keys that cause this. It knows no rule of the resolver, so it misses none.
-func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes []string) {
-	now, usual := f.Values(), f.valuesWith(d, layout)
+func (f File) changedDefaults() (causes []string, changes []jobfacts.Change) {
+	now, usual := f.Values(), f.subjectWith().Values()
 	var changed, typed []int
 	for i, v := range now {
 		switch {
@@ -104,7 +103,7 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
 		case slices.Contains(adamKeys, v.Key) && (v.Value == "" || usual[i].Value == ""): // it comes and goes with the type
 		case parent(v.Key) == "criterion": // it gives a module's own learning rate the meaning that it has in PyTorch
-		case usual[i].Value == MetricAccuracy && !d.Kind().Measures(MetricAccuracy): // it stands for no metric
+		case usual[i].Value == MetricAccuracy && !f.Facts().data().Kind().Measures(MetricAccuracy): // it stands for no metric
 		case v.Value != usual[i].Value:
 			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
 		}
@@ -117,7 +116,7 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 		if settings()[i].Zero == nil && !strings.HasPrefix(v.Value, "[") { // a list
 			v.Value = "[" + v.Value + "]"
 		}
-		alone := f.valuesWith(d, layout, v.Key+"="+v.Value)
+		alone := f.subjectWith(v.Key + "=" + v.Value).Values()
 		if slices.ContainsFunc(changed, func(i int) bool { return alone[i].Value != usual[i].Value }) {
 			causes = append(causes, v.Key)
 		}
@@ -128,48 +127,38 @@ func (f File) changedDefaults(d Data, layout []gradient.Tensor) (causes, changes
 	return causes, changes
 }
 
-// valuesWith returns the values of a job that has only the subject, the effort and the plan of f, and these
-// overrides.
-func (f File) valuesWith(d Data, layout []gradient.Tensor, overrides ...string) []Value {
-	u := unread("")
-	u.Model, u.Layers, u.Data, u.Weights.From = f.Model, f.Layers, f.Data, f.Weights.From
-	u.Effort, u.origin.facts = f.Effort, f.facts()
-	u.Teacher = Teacher{From: f.Teacher.From, Loaded: f.Teacher.Loaded}
+// subjectWith resolves a job that types only the subject and the effort of f, and these overrides. It has the
+// facts of f.
+func (f File) subjectWith(overrides ...string) File {
+	typed, facts := unread(""), f.Facts()
+	typed.Data, typed.Weights.From, typed.Effort, typed.origin.learned = f.Data, f.Weights.From, f.Effort, f.learned()
+	typed.Teacher = Teacher{From: f.Teacher.From, Loaded: f.Teacher.Loaded}
+	if f.Origin("model.layers") != OriginWeights { // otherwise the facts have the network
+		typed.Model, typed.Layers = f.Model, f.Layers
+	}
 	for _, o := range overrides {
-		_ = u.Set(o) // a value that is invalid by itself changes nothing
+		_ = typed.Set(o) // a value that is invalid by itself changes nothing
 	}
-	for _, k := range keys {
-		if f.chosen(k.path) == OriginPlan {
-			_ = u.Choose(OriginPlan, k.path+"="+k.written(&f)) // f has taken the same value
-		}
+	typed = typed.withInitialDefaults()
+	other, _, _ := Resolve(typed, facts) // a key that is invalid by itself leaves the other keys valid
+	if facts.Network != nil && len(f.Weights.Freeze) > 0 && len(other.Weights.Freeze) == 0 {
+		facts.Network = facts.Network.unfrozen()
+		other, _, _ = Resolve(typed, facts)
 	}
-	u.resolve()
-	if f.published() {
-		_, _ = u.Adopt(f.Model, f.origin.published) // f itself may have replaced what is invalid
+	return other
+}
+
+// unfrozen returns the network as it would be built for a job without frozen layers.
+func (n BuiltNetwork) unfrozen() *BuiltNetwork {
+	n.Layout = slices.Clone(n.Layout)
+	for i := range n.Layout {
+		n.Layout[i].Frozen = false
 	}
-	if f.origin.inherited != nil {
-		_, _ = u.Inherit(*f.origin.inherited) // f has taken the same values
-	}
-	for i := range keys {
-		if f.Origin(keys[i].path) == OriginRun {
-			u.take(OriginRun, &keys[i], &f)
-		}
-	}
-	if m := f.module(); m != nil {
-		u.origin.module = m
-		u.chooseAsModule()
-	}
-	u.ApplyDefaults(d)
-	layout = slices.Clone(layout)
-	for i := range layout {
-		layout[i].Frozen = layout[i].Frozen && len(u.Weights.Freeze) > 0
-	}
-	u.ProtectLastBatch(d, layout)
-	return u.Values()
+	return &n
 }
 
 // dropped lists the values of the job file that an override of another key has replaced.
-func (f File) dropped() (changes []string) {
+func (f File) dropped() (changes []jobfacts.Change) {
 	read := f.origin.read
 	for _, k := range keys {
 		if parent(k.path) == "model.loaded" { // it is a record, and is renewed whenever the weights are loaded
@@ -201,10 +190,7 @@ func (f File) droppedWithData() notice.Notice {
 		Advise("to keep them, give %s again, or name the folder with --data-dir", strings.Join(flags, ", "))
 }
 
-// change describes the change of a key. The values of stages are too long for a note.
-func change(key, from, to string) string {
-	if key == "stages" {
-		return key
-	}
-	return fmt.Sprintf("%s (%s → %s)", key, cmp.Or(from, "none"), cmp.Or(to, "none"))
+// change describes the change of a key, whose values may be empty.
+func change(key, from, to string) jobfacts.Change {
+	return jobfacts.Change{Key: key, From: cmp.Or(from, "none"), To: cmp.Or(to, "none")}
 }

@@ -190,7 +190,7 @@ func (f File) complete(overrides []string) (File, error) {
 			return File{}, err
 		}
 	}
-	f.resolve()
+	f = f.withInitialDefaults()
 	if err := f.Check(); err != nil {
 		return File{}, err
 	}

@@ -97,7 +97,9 @@ func TestAFineTuningFileKeepsItsRecipe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again.publish("", nil)
+		if _, err := again.Adopt("", nil); err != nil {
+			t.Fatal(err)
+		}
 		if again.ApplyDefaults(d); !reflect.DeepEqual(again.Recipe(d), f.Recipe(d)) {
 			t.Errorf("%s: recipe\n%s\nwas\n%s", choice, again.Recipe(d).Canonical(), f.Recipe(d).Canonical())
 		}

@@ -52,16 +52,6 @@ func (f File) checkFolds() error {
 	return nil
 }
 
-// chooseNoBest keeps no best checkpoint if no examples can choose it. That also overrides the record of
-// an earlier run, which had a test split.
-func (f *File) chooseNoBest(d Data) {
-	if d.Untested() && f.Recorded() && !f.Overridden("checkpoint.best") {
-		f.Checkpoint.Best = BestNone
-	} else if d.Untested() {
-		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
-	}
-}
-
 // fitsFolds returns the key that needs examples which a cross-validation does not have.
 func (f File) fitsFolds(d Data) (key string, err error) {
 	switch {

@@ -28,18 +28,6 @@ func (f File) lossOn(d Data) string {
 	return f.Loss
 }
 
-// chooseMetric names the leading metric in the file, so that its readers need no data set.
-// Accuracy stays unnamed, as in released files.
-func (f *File) chooseMetric(d Data) {
-	switch metric := f.leadingMetric(d); {
-	case d.Train == 0 || metric == MetricAccuracy || f.EarlyStop.Metric != "":
-	case f.EarlyStop.Patience > 0:
-		choose(f, OriginData, "early_stop.metric", &f.EarlyStop.Metric, metric)
-	case f.Checkpoint.Best == "":
-		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, metric)
-	}
-}
-
 // CheckMetric returns an error, with the remedy, unless evaluations on d measure a metric.
 func (d Data) CheckMetric(name string) error {
 	switch kind := d.Kind(); {

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,56 @@ import (
 	"convoy/internal/jobfacts"
 )
 
+// Origin says where a value comes from.
+type Origin string
+
+// These are the origins, in their order of precedence.
+const (
+	OriginTyped   Origin = "typed"   // the job file, an override or a flag
+	OriginPlan    Origin = "plan"    // the machines of plan_for
+	OriginEffort  Origin = "effort"  // the level of effort
+	OriginRun     Origin = "run"     // the training of the run that the weights come from
+	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
+	OriginData    Origin = "data"    // the data set's size, labels or files
+	OriginModel   Origin = "model"   // the model's tuned defaults
+	OriginDefault Origin = "default" // the general default
+)
+
+// rank is higher for an origin that takes precedence. The last two are equal: one step chooses
+// between them, and may choose again.
+func (o Origin) rank() int {
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginTyped}, o)
+}
+
+// Origin returns where the value of a key comes from.
+func (f File) Origin(key string) Origin {
+	if f.Gives(key) {
+		return OriginTyped
+	}
+	return cmp.Or(f.chosen(key), OriginDefault)
+}
+
+// A choice says how the resolver has set a key.
+type choice struct {
+	from Origin
+	rule string // "" if a program has chosen the value
+}
+
+// chosen returns the origin with which the resolver has set a key or its group, else "".
+func (f File) chosen(key string) Origin { return f.choiceOf(key).from }
+
+func (f File) choiceOf(key string) choice {
+	if f.origin == nil {
+		return choice{}
+	}
+	return cmp.Or(f.origin.chosen[key], f.origin.chosen[parent(key)])
+}
+
+// hasChoiceOf reports whether some key has a value of this origin.
+func (f File) hasChoiceOf(from Origin) bool {
+	return slices.ContainsFunc(keys, func(k key) bool { return f.chosen(k.path) == from && !f.Gives(k.path) })
+}
+
 // origins records where the values of a File come from. Copies of a File share it, so clone it
 // before a change.
 type origins struct {
@@ -16,14 +67,19 @@ type origins struct {
 	read       *File             // the file before overrides and defaults
 	at         map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
 	overridden map[string]bool   // paths of keys that an override set
-	chosen     map[string]Origin // paths of keys that the resolver set
+	chosen     map[string]choice // paths of keys that the resolver set
 
-	published []string // the input that the weights were published with; nil for other weights
-	inherited *Recipe  // of the run whose network and input the job has taken, or nil
-	module    *module  // the converted network that the job has taken, or nil
-	facts     jobfacts.Facts
-	record    bool // the file is a run's record
-	splits    bool // it has the settings of a data folder, and no override has replaced them
+	record  bool // the file is a run's record
+	splits  bool // it has the settings of a data folder, and no override has replaced them
+	example bool // there is no file, and the overrides change the job of ParseOverrides
+
+	// The rules store here what they have taken from their facts. So a resolved job can be resolved again for
+	// another data set without those facts, as the job of a fold is.
+	inherited *Recipe // of the run whose network and input the job has taken, or nil
+	module    *module // the converted network that the job has taken, or nil
+	learned   jobfacts.Facts
+
+	facts Facts // all that the resolver was given so far
 }
 
 // clone returns a copy that may be changed. o may be nil.

@@ -127,23 +127,3 @@ func checkClassWeights(f *File) error {
 
 // balances reports whether the job favours some classes.
 func (f File) balances() bool { return !f.ClassWeights.IsZero() || f.Sampling == SamplingBalanced }
-
-// weightedBatch returns the smallest default batch. With class weights most batches should have an
-// example of a minority class: otherwise a few large gradients carry its class, and clipping
-// cancels their weight.
-func (f File) weightedBatch(d Data) int {
-	batch := smallestBatch
-	for !f.ClassWeights.IsZero() && batch < 64 && d.Train >= 30*batch {
-		batch *= 2
-	}
-	return batch
-}
-
-// shiftFor returns the default augmentation of balanced sampling, without which a network memorises
-// the examples that repeat. It moves images by an eighth, which unlike mirroring suits all classes.
-func (f File) shiftFor(d Data) Augment {
-	if f.Input.Fit != "" {
-		d.Height, d.Width = f.Input.Resized(d)
-	}
-	return Augment{Shift: min(d.Height/8, d.Width/8, maxPad)}
-}

@@ -1,91 +1,129 @@
 package job
 
 import (
-	"cmp"
+	"maps"
 	"slices"
-	"strings"
+
+	"convoy/internal/jobfacts"
+	"convoy/internal/notice"
 )
 
-// This file is the resolver: it decides the value of each key that a job leaves out. A job learns
-// about itself in steps, and each step may choose values:
+// Resolve chooses a value for each key that a job leaves out, by the ordered rules in rules.go. It is a
+// pure function: the result depends only on the two arguments, which it does not change. The trace says
+// which rule has set each key.
 //
-//	Parse             the job is read   ResolvePretrained, and ApplyDefaults without a data set
-//	Adopt             the config.json   model and input
-//	AdoptConverted    the config.json   layers, and which are frozen
-//	Inherit           an earlier run    the same
-//	Choose            the images        validation split, fit and photos; normalisation, from the weights
-//	InheritTraining   the classes       an earlier run's augmentation, balancing and frozen layers
-//	ShowWhole         the targets       no crop for regression
-//	ApplyDefaults     the set's size    withEffort, withMuon, fromModule, fineTune or fromScratch, then chooseMetric
-//	Learn             images, network   facts for withEffort and withMuon
-//	MeasureWith       the weights       the learning rates of a converted network
-//	ProtectLastBatch  the network       share_last
-//	Choose            a step's cost     with plan_for: batch, micro-batches, epochs and wire format
+// Some facts depend on earlier choices. For example, photos are stored for the size of the network's input.
+// So if a rule needs a fact that is pending, Resolve stops there, names the fact in the trace, and returns
+// the job as far as it is resolved. The caller gathers the fact for that job, and calls Resolve again with
+// the same typed file.
 //
-// All of them write through claim, which applies the order of precedence and records the origin.
-
-// Origin says where a value comes from.
-type Origin string
-
-// These are the origins, in their order of precedence.
-const (
-	OriginTyped   Origin = "typed"   // the job file, an override or a flag
-	OriginPlan    Origin = "plan"    // the machines of plan_for
-	OriginEffort  Origin = "effort"  // the level of effort
-	OriginRun     Origin = "run"     // the training of the run that the weights come from
-	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
-	OriginData    Origin = "data"    // the data set's size, labels or files
-	OriginModel   Origin = "model"   // the model's tuned defaults
-	OriginDefault Origin = "default" // the general default
-)
-
-// rank is higher for an origin that takes precedence. The last two are equal: one step chooses
-// between them, and may choose again.
-func (o Origin) rank() int {
-	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginTyped}, o)
+// Resolve serves Convoy's own commands, and can change from release to release. Other programs call
+// train.Prepare or weights.Load.
+func Resolve(typed File, facts Facts) (File, jobfacts.Trace, error) {
+	f := typed.draft(facts)
+	f.followRules()
+	return f.File, f.trace(), f.err
 }
 
-// Origin returns where the value of a key comes from.
-func (f File) Origin(key string) Origin {
-	if f.Gives(key) {
-		return OriginTyped
+// A rule chooses the values of some keys.
+type rule struct {
+	name   string
+	reason string // completes the sentence "This rule sets these keys, because …" of --dry-run
+	// applies reports whether the rule concerns the job.
+	applies func(*draft) bool
+	// needs is the fact that the resolver asks for before it applies the rule, or 0.
+	needs jobfacts.Need
+	// choose sets the keys, through draft.claim or the function choose.
+	choose func(*draft)
+}
+
+// A draft is a job while the rules complete it. Only a draft can set a default, so only the rules can.
+type draft struct {
+	File
+	facts    Facts
+	data     Data           // of the facts, or the zero value
+	method   trainingMethod // see chooseMethod
+	justRead bool           // the file gets its initial defaults
+
+	rule    string                 // the name of the rule that is being applied
+	notices map[string]notice.List // by the name of the rule
+	taken   []string               // the settings that takeInput has applied
+	needs   jobfacts.Need          // as in jobfacts.Trace
+	trial   string                 // likewise
+	err     error                  // the first error of a rule
+}
+
+func (f File) draft(facts Facts) *draft {
+	return &draft{File: f, facts: facts, data: facts.data(), notices: map[string]notice.List{}}
+}
+
+// followRules applies the rules in their order, until one needs a pending fact. It continues after an error, so
+// that an explanation can compare the job with a variant in which one key is invalid.
+func (f *draft) followRules() {
+	for _, r := range rules {
+		if !r.applies(f) {
+			continue
+		}
+		f.rule = r.name
+		if !f.waitsFor(r.needs) {
+			r.choose(f)
+		}
+		if f.needs != 0 {
+			break
+		}
 	}
-	return cmp.Or(f.chosen(key), OriginDefault)
+	f.remember()
 }
 
-// chosen returns the origin with which the resolver has set a key or its group, else "".
-func (f File) chosen(key string) Origin {
+// waitsFor reports whether a fact is pending, and if so makes the resolver stop and ask for it.
+func (f *draft) waitsFor(fact jobfacts.Need) bool {
+	f.needs = f.facts.Pending & fact
+	return f.needs != 0
+}
+
+// remember stores the facts in the job, for its explanation.
+func (f *draft) remember() {
+	if f.origin != nil {
+		known := f.origin.facts.with(f.facts)
+		f.change().facts = known
+	}
+}
+
+// change returns the job's origins for a change that does not affect copies of the job. It shares their maps.
+func (f *draft) change() *origins {
 	if f.origin == nil {
-		return ""
+		f.origin = f.origin.clone()
 	}
-	return cmp.Or(f.origin.chosen[key], f.origin.chosen[parent(key)])
+	own := *f.origin
+	f.origin = &own
+	return f.origin
 }
 
-// claim reports whether an origin may set all these keys, and if so records that it does.
-func (f *File) claim(from Origin, keys ...string) bool {
+// claim reports whether an origin may set all these keys. If so, it records that the current rule sets them.
+func (f *draft) claim(from Origin, keys ...string) bool {
 	if slices.ContainsFunc(keys, func(key string) bool { return f.Origin(key).rank() > from.rank() }) {
 		return false
 	}
 	if f.origin != nil {
-		f.origin = f.origin.clone()
+		chosen := copyOf(f.origin.chosen)
 		for _, key := range keys {
-			f.origin.chosen[key] = from
+			chosen[key] = choice{from, f.rule}
 		}
+		f.change().chosen = chosen
 	}
 	return true
 }
 
 // choose sets the field of a key, unless its value takes precedence.
-func choose[T any](f *File, from Origin, key string, field *T, value T) {
+func choose[T any](f *draft, from Origin, key string, field *T, value T) {
 	if f.claim(from, key) {
 		*field = value
 	}
 }
 
-// Choose is Set for a default: it leaves a key alone whose origin takes precedence. A typed key
-// still leaves the choice open if it is input.normalize: auto, or an empty input.fit.
-func (f *File) Choose(from Origin, setting string) error {
-	key, value, _ := strings.Cut(setting, "=")
+// chooseSetting is choose for a key and its value as text, such as input.resize=224. A typed key still
+// leaves the choice open if it is input.normalize: auto, or an empty input.fit.
+func (f *draft) chooseSetting(from Origin, key, value string) error {
 	switch {
 	case key == "input.normalize" && from == OriginWeights && f.Input.Normalize == NormalizeAuto:
 		f.origin = f.origin.without(normalizeKeys...)
@@ -95,49 +133,50 @@ func (f *File) Choose(from Origin, setting string) error {
 	if !f.claim(from, key) {
 		return nil
 	}
+	if f.origin != nil && lookup(key) == nil { // setting a group writes to the maps
+		f.origin = f.origin.clone()
+	}
 	return f.override(key, value)
 }
 
-// resolve applies the defaults that are known when a file and its overrides have been read.
-func (f *File) resolve() {
-	f.ResolvePretrained()
-	f.claim(OriginDefault, "optimizer.lr") // see tuned
-	if f.Optimizer.canonical().Type == OptimizerAdamW {
-		choose(f, OriginDefault, "optimizer.weight_decay", &f.Optimizer.WeightDecay, adamWDecay)
+// tell adds a notice to the decision of the current rule.
+func (f *draft) tell(n notice.Notice) {
+	if n.Text != "" {
+		f.notices[f.rule] = append(f.notices[f.rule], n)
 	}
-	f.ApplyDefaults(Data{})
 }
 
-// tuned reports whether Parse found no learning rate. Tuned defaults only work together, so a job
-// with its own learning rate gets none of them. Nor does a File that a program has put together.
-func (f File) tuned() bool { return f.chosen("optimizer.lr") != "" }
-
-// ApplyDefaults adapts the settings to a data set, which Parse did not know yet. If
-// the file gives no learning rate, ApplyDefaults chooses the optimizer, schedule and
-// batch size with which the network learns this set. Values that the file gives
-// stay. A file written by File.YAML gives all of them. ApplyDefaults also chooses
-// the metric that compares epochs.
-func (f *File) ApplyDefaults(d Data) {
-	// Weights that leave main layers random need the defaults of training from scratch. Published
-	// ones keep those of fine-tuning despite a learning rate, but only in a new job.
-	published := f.published() && !f.Recorded() && !f.Gives("model.loaded")
-	transfer := f.Weights.From != "" && !f.Weights.Partial
-	switch {
-	case f.hasEffort() && !transfer:
-		f.withEffort(d)
-	case f.hasMuonDefaults() && !transfer:
-		f.withMuon(d)
-	case f.hasEffort(), f.hasMuonDefaults():
-		f.fineTune(d)
-	case f.module() != nil:
-		f.fromModule(d)
-	case transfer && (f.tuned() || published):
-		f.fineTune(d)
-	case f.tuned():
-		f.fromScratch(d)
+// fail records the error of a rule. err may be nil. No fact is worth gathering after an error.
+func (f *draft) fail(err error) {
+	if err != nil && f.err == nil {
+		f.err, f.facts.Pending = err, 0
 	}
-	f.chooseMetric(d)
-	f.chooseNoBest(d)
-	f.chooseThresholds(d)
-	f.chooseTemperature()
+}
+
+// trace returns the decisions that stand in the job, also those that were made when it was parsed.
+func (f *draft) trace() jobfacts.Trace {
+	keysOf := map[string][]string{}
+	if f.origin != nil {
+		for _, key := range slices.Sorted(maps.Keys(f.origin.chosen)) {
+			if !f.Gives(key) {
+				name := f.origin.chosen[key].rule
+				keysOf[name] = append(keysOf[name], key)
+			}
+		}
+	}
+	t := jobfacts.Trace{Needs: f.needs, Trial: f.trial}
+	for _, r := range rules {
+		if keys, notices := keysOf[r.name], f.notices[r.name]; len(keys)+len(notices) > 0 {
+			t.Decisions = append(t.Decisions, jobfacts.Decision{Rule: r.name, Reason: r.reason, Keys: keys, Notices: notices})
+		}
+	}
+	return t
+}
+
+// withInitialDefaults resolves a file that has just been read, for a data set that is still unknown.
+func (f File) withInitialDefaults() File {
+	initial := f.draft(Facts{Data: &Data{}})
+	initial.justRead = true
+	initial.followRules() // only the facts about weights and plans can cause errors
+	return initial.File
 }

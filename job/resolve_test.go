@@ -1,8 +1,11 @@
 package job
 
 import (
+	"reflect"
 	"strings"
 	"testing"
+
+	"convoy/internal/jobfacts"
 )
 
 var photos900 = Data{Name: "cats", Manifest: strings.Repeat("0", 64), Train: 900, Test: 9, Classes: 2, Channels: 3, Height: 32, Width: 32}
@@ -100,5 +103,98 @@ func TestRecords(t *testing.T) {
 		if f.Recorded() != c.want || strings.Contains(string(f.YAML()), "record") { // older coordinators reject the key
 			t.Errorf("with %s, Recorded is %t for\n%s", c.override, f.Recorded(), c.text)
 		}
+	}
+}
+
+// photoFacts are all facts about a job that fine-tunes on a folder of 900 photos.
+func photoFacts(typed File) Facts {
+	d := photos900
+	d.Photos = Reduction{Side: 36}
+	set := &OpenedSet{Source: typed.Data, Data: d, FromFiles: true}
+	return Facts{
+		FindsWeights: true, Published: &jobfacts.Published{Model: "resnet18", Input: []string{"input.resize=32", "input.fit=crop"}},
+		Images: set, Splits: set, Symmetry: &jobfacts.Symmetry{Symmetric: true}, Data: &d, Network: &BuiltNetwork{},
+	}
+}
+
+func typedJob(t *testing.T, overrides string) File {
+	t.Helper()
+	f, err := ParseOverrides(strings.Fields("data=cats " + overrides)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func TestResolveIsPure(t *testing.T) {
+	const overrides = "model.pretrained=true effort=2 batch=16"
+	typed := typedJob(t, overrides)
+	facts := photoFacts(typed)
+	first, firstTrace, err := Resolve(typed, facts)
+	second, secondTrace, _ := Resolve(typed, facts)
+	if err != nil || !reflect.DeepEqual(first, second) || !reflect.DeepEqual(firstTrace, secondTrace) {
+		t.Errorf("two calls differ, with the error %v:\n%s\n%s", err, first.YAML(), second.YAML())
+	}
+	if !reflect.DeepEqual(typed, typedJob(t, overrides)) || !reflect.DeepEqual(facts, photoFacts(typed)) {
+		t.Error("Resolve has changed its arguments")
+	}
+}
+
+func TestResolveAsksOnlyForFactsThatARuleNeeds(t *testing.T) {
+	const always = jobfacts.NeedImages | jobfacts.NeedSplits | jobfacts.NeedData | jobfacts.NeedNetwork
+	for overrides, want := range map[string]jobfacts.Need{
+		"":                            always,
+		"effort=1":                    always | jobfacts.NeedSymmetry,
+		"effort=1 augment.flip=false": always,
+		"plan_for=4":                  always | jobfacts.NeedPlan,
+	} {
+		typed := typedJob(t, overrides)
+		facts, asked := photoFacts(typed), jobfacts.Need(0)
+		facts.Published, facts.Pending = nil, ^jobfacts.Need(0)
+		for {
+			_, trace, err := Resolve(typed, facts)
+			if err != nil || trace.Needs == 0 {
+				break
+			}
+			if trace.Needs < asked {
+				t.Errorf("%s: fact %b is needed after %b", overrides, trace.Needs, asked)
+			}
+			asked, facts.Pending = asked|trace.Needs, facts.Pending&^trace.Needs
+		}
+		if asked != want {
+			t.Errorf("%s: the resolver asks for the facts %b, want %b", overrides, asked, want)
+		}
+	}
+}
+
+func TestTraceNamesTheRuleOfEachDefault(t *testing.T) {
+	typed := typedJob(t, "model.pretrained=true batch=16")
+	_, trace, err := Resolve(typed, photoFacts(typed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ruleOf := map[string]string{}
+	for _, d := range trace.Decisions {
+		for _, key := range d.Keys {
+			ruleOf[key] = d.Rule
+		}
+	}
+	for key, want := range map[string]string{
+		"model.name": "pinned_weights", "input.resize": "published_input", "input.photos": "original_photos",
+		"optimizer.type": "tuning_optimizer", "stages": "tuning_stages", "batch": "", "seed": "",
+	} {
+		if ruleOf[key] != want {
+			t.Errorf("%s is set by rule %q, want %q", key, ruleOf[key], want)
+		}
+	}
+}
+
+func TestRulesHaveDistinctNamesAndReasons(t *testing.T) {
+	seen := map[string]bool{"": true}
+	for _, r := range rules {
+		if seen[r.name] || r.reason == "" {
+			t.Errorf("rule %q needs a name of its own, and a reason", r.name)
+		}
+		seen[r.name] = true
 	}
 }

@@ -153,7 +153,7 @@ func (s *search) trial(base File, point []ast.Node) (File, error) {
 	f.origin.filename = base.origin.filename
 	f.leaveOptimizer(base.Optimizer)
 	f.leaveCurves(base.Schedule)
-	f.resolve()
+	f = f.withInitialDefaults()
 	return f, cmp.Or(f.CheckTrial(), f.Check())
 }
 

@@ -31,25 +31,13 @@ func (r Recipe) Taught() bool { return r.Teacher.Loaded.Manifest != "" }
 // Stored names the teacher's blob as Recipe.Stored names that of the initial weights.
 func (t Teacher) Stored() Start { return Start{State: t.Loaded.Manifest, Manifest: t.Loaded.Manifest} }
 
-const (
-	// defaultTemperature is from the experiment in docs/reference/studies.md.
-	defaultTemperature = 2
-	maxTemperature     = 100
-)
+const maxTemperature = 100
 
 var temperatures = bounds{func(v float32) bool { return v == 0 || v >= 1 && v <= maxTemperature }, fmt.Sprint("from 1 to ", maxTemperature)}
 
 var someTeacher = fmt.Sprintf("teacher.loaded={manifest: %q, bytes: 1, mmacs: 1}", strings.Repeat("1", 64))
 
 func hasTeacher(f *File) bool { return f.Teacher.From != "" || f.Teacher.Loaded != LoadedTeacher{} }
-
-// chooseTemperature gives a job with a teacher its default temperature.
-func (f *File) chooseTemperature() {
-	if hasTeacher(f) && f.Teacher.Temperature == 0 {
-		f.Teacher.Temperature = defaultTemperature
-		f.claim(OriginModel, "teacher.temperature")
-	}
-}
 
 // loadedTeacherText returns the group teacher.loaded as YAML.
 func loadedTeacherText(f *File) string {

@@ -83,7 +83,8 @@ func TestTransformsOfAProgram(t *testing.T) {
 func TestEffortAddsNothingToTransforms(t *testing.T) {
 	for _, list := range []string{"none", "[{type: apply, steps: [{type: horizontal_flip}]}]"} {
 		f, _ := withTransforms(list)
-		f.chooseAugment(Data{Height: 32, Width: 32, Classes: 10}, cutoutEpochs)
+		d := Data{Height: 32, Width: 32, Classes: 10}
+		f.apply(Facts{Data: &d}, func(f *draft) { f.chooseAugment(d, cutoutEpochs) })
 		if a := f.Augment; a != (Augment{Transforms: a.Transforms}) || a.Mirrors() != (list != "none") {
 			t.Errorf("%s: %+v", list, a)
 		}

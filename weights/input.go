@@ -2,11 +2,11 @@ package weights
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -15,9 +15,9 @@ import (
 	"convoy/nn/zoo"
 )
 
-// suit gives a job the normalisation that the weights were trained with, unless the job names
+// suit resolves a job with the normalisation that the weights were trained with, unless the job names
 // one. It says so if the weights contradict the job's.
-func (s *Source) suit(f *job.File, p *mapping, channels int) (notes notice.List, err error) {
+func (s *Source) suit(r *resolve.Resolution, p *mapping, channels int) (notes notice.List, err error) {
 	if s.changed {
 		notes = append(notes, notice.Notef("changed_checkpoint", "the checkpoint is not as this release writes it: it was edited, is damaged or is of another release; its weights are taken as they are"))
 	}
@@ -26,6 +26,7 @@ func (s *Source) suit(f *job.File, p *mapping, channels int) (notes notice.List,
 		seen = p.inputs()
 	}
 	var note notice.Notice
+	f := &r.File
 	if own := f.Input.Normalize; own == job.NormalizeAuto {
 		in, why := s.normalisation(p, seen, f.Model, f.Input.Order)
 		if channels != 1 && channels != 3 {
@@ -34,11 +35,9 @@ func (s *Source) suit(f *job.File, p *mapping, channels int) (notes notice.List,
 				in, why = job.Input{Normalize: job.NormalizeSet}, "because the weights were trained with other channels"
 			}
 		}
-		f.Input.Low, f.Input.High, f.Input.Mean, f.Input.Std = in.Low, in.High, in.Mean, in.Std
 		note = notice.Detailf("normalisation", "input.normalize is %s, %s", in.Normalize, why)
-		err = errors.Join(
-			f.Choose(job.OriginWeights, "input.normalize="+in.Normalize),
-			f.Choose(job.OriginWeights, "input.order="+cmp.Or(f.Input.Order, in.Order)))
+		r.Facts.Normalisation = &in
+		err = r.Resolve()
 	} else if was.Normalize != "" && (was.Normalize != own || was.Mean != f.Input.Mean || was.Std != f.Input.Std) {
 		note = notice.Notef("other_normalisation", "input.normalize is %s, but the weights were trained with %s", described(f.Input), described(was))
 	}

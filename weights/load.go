@@ -1,7 +1,6 @@
 package weights
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -35,48 +34,57 @@ type Job struct {
 // Load opens the path model.weights, if the file has one. A whitening layer that gets no weights
 // gets the kernels of the training images.
 func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
-	defer func() { j.Notes, j.Routine = j.Notices.Lines(), j.Notices.OfWeight(notice.Detail).Lines() }()
 	if s == nil && f.Weights.From != "" {
 		if s, err = Open(f.Weights.From); err != nil {
 			return j, f.Errorf("model.weights", "%w", err)
 		}
 	}
-	before := f.Weights.Loaded
-	f.Weights.Loaded = job.Loaded{}
-	if s != nil {
-		f.Weights.From = cmp.Or(f.Weights.From, "(given by a program)")
-	} else if f.Weights.Key != "" {
-		return j, f.Errorf("model.weights_key", "model.weights_key chooses a network in a file of weights, but the job has none: name the file in model.weights")
+	r := resolve.Start(f)
+	if s != nil && f.Weights.From == "" {
+		r.Facts.WeightsAt = "(given by a program)"
 	}
-	if j.File, j.Recipe, err = resolve.Job(f, set.Manifest); err != nil || f.Schedule.Start != (job.Start{}) {
-		return j, err
-	}
-	net, err := models.ForRecipe(j.Recipe)
-	if err != nil {
-		return j, err
-	}
-	j.Notices = j.defaultsNotes(net)
-	j.Notices.Add(logitNotes(j.Recipe, set.Manifest.NamesOfClasses())...)
-	if s == nil && len(f.Weights.Freeze) > 0 {
-		j.Notices.Add(notice.Cautionf("frozen_random_layers", "model.freeze without model.weights: the frozen layers keep their random weights"))
-	}
-	if s == nil && !resolve.Whitens(net) {
-		return j, nil
-	}
-	l := loader{j, set, s, net, &optim.State{}}
-	if err := l.load(before); err != nil {
-		return j, err
-	}
-	j = l.Job
-	if before.For == j.Recipe.LoadedFor() && before.Digest != j.Recipe.Weights.Loaded.Digest {
-		j.Notices.Add(notice.Notef("changed_weights", "the weights have changed since the job file was written: this job starts from the new ones"))
-	}
-	return j, nil
+	return Complete(&r, set, s)
 }
 
-// defaultsNotes returns the notices on the defaults that j has got.
-func (j Job) defaultsNotes(net *nn.Net) notice.List {
-	return append(j.File.SideEffectNotes(j.Recipe.Data, net.Layout()), j.Recipe.Cautions(net.Layout())...)
+// Complete is Load for a job whose other facts are gathered already. s is nil if the job has no weights.
+// It serves Convoy's own commands, and can change from release to release.
+func Complete(r *resolve.Resolution, set *data.Set, s *Source) (Job, error) {
+	l := loader{Resolution: *r, set: set, source: s, given: &optim.State{}}
+	initial, err := l.complete()
+	*r = l.Resolution
+	j := Job{File: l.File, Recipe: l.Recipe, Initial: initial, Notices: l.Notices}
+	j.Notes, j.Routine = j.Notices.Lines(), j.Notices.OfWeight(notice.Detail).Lines()
+	if initial != nil {
+		j.Start = initial.AsSet()
+	}
+	return j, err
+}
+
+// complete resolves the job, and returns its initial values if it has some.
+func (l *loader) complete() (*data.Blob, error) {
+	f, recorded := l.File, l.File.Weights.Loaded
+	if l.source == nil && f.Weights.Key != "" {
+		return nil, f.Errorf("model.weights_key", "model.weights_key chooses a network in a file of weights, but the job has none: name the file in model.weights")
+	}
+	l.SetData(l.set.Manifest)
+	l.Facts.Loaded = &job.Loaded{}
+	if err := l.Resolve(); err != nil || f.Schedule.Start != (job.Start{}) {
+		return nil, err
+	}
+	l.net, l.defaultsNotes = l.Net, l.DefaultsNotes()
+	l.Notices = slices.Clone(l.defaultsNotes)
+	l.Notices.Add(logitNotes(l.Recipe, l.set.Manifest.NamesOfClasses())...)
+	if l.source == nil && len(l.File.Weights.Freeze) > 0 {
+		l.Notices.Add(notice.Cautionf("frozen_random_layers", "model.freeze without model.weights: the frozen layers keep their random weights"))
+	}
+	if l.source == nil && !resolve.Whitens(l.net) {
+		return nil, nil
+	}
+	initial, err := l.load(recorded)
+	if err == nil && recorded.For == l.Recipe.LoadedFor() && recorded.Digest != l.Recipe.Weights.Loaded.Digest {
+		l.Notices.Add(notice.Notef("changed_weights", "the weights have changed since the job file was written: this job starts from the new ones"))
+	}
+	return initial, err
 }
 
 // Check returns those errors of Load that can be found without the data set, which can take
@@ -110,25 +118,28 @@ func misfit(f job.File, err error) error {
 	return f.Errorf("model.weights", "weights for model %s: %w", f.Model, err)
 }
 
-// loader gives a resolved job the values that it starts from.
+// loader gives a job the values that it starts from, and gathers the facts that they show.
 type loader struct {
-	Job
-	set    *data.Set
-	source *Source // nil if the job only whitens
-	net    *nn.Net
-	given  *optim.State
+	resolve.Resolution
+	Notices notice.List
+	set     *data.Set
+	source  *Source // nil if the job has no weights
+	net     *nn.Net // as it was first built; later facts change no layer
+	given   *optim.State
+
+	defaultsNotes notice.List // those of Notices that later facts can outdate
 }
 
-// load sets the job's weights. recorded is what its file said of them.
-func (l *loader) load(recorded job.Loaded) (err error) {
+// load returns the job's initial values. recorded is what its file said of them.
+func (l *loader) load(recorded job.Loaded) (_ *data.Blob, err error) {
 	if l.source != nil {
 		if err := l.source.check(); err != nil {
-			return l.File.Errorf("model.weights", "%w", err)
+			return nil, l.File.Errorf("model.weights", "%w", err)
 		}
 	}
 	// The parameters, and a tensor in another order on its way to them.
 	if err := host.Afford("loading the weights", l.source.bytes()+8*int64(l.net.NumParams()), ""); err != nil {
-		return l.File.Errorf("model.weights", "%w", err)
+		return nil, l.File.Errorf("model.weights", "%w", err)
 	}
 	l.given.Params = make([]float32, l.net.NumParams())
 	if l.source == nil {
@@ -137,18 +148,17 @@ func (l *loader) load(recorded job.Loaded) (err error) {
 		err = l.take(recorded)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := l.adaptDefaults(); err != nil {
-		return err
+		return nil, err
 	}
-	if l.Initial, err = state.ToBlob(l.given); err != nil {
-		return err
+	initial, err := state.ToBlob(l.given)
+	if err != nil {
+		return nil, err
 	}
-	l.Start = l.Initial.AsSet()
-	loaded := job.Loaded{Digest: l.given.Digest().String(), Manifest: l.Initial.Manifest().Digest().String(), For: l.Recipe.LoadedFor()}
-	l.File.Weights.Loaded, l.Recipe.Weights.Loaded = loaded, loaded
-	return nil
+	l.Facts.Loaded = &job.Loaded{Digest: l.given.Digest().String(), Manifest: initial.Manifest().Digest().String(), For: l.Recipe.LoadedFor()}
+	return initial, l.Resolve()
 }
 
 // take loads one of the source's networks. If one has the recorded digest, that is the one: a
@@ -216,11 +226,8 @@ func (l *loader) fill(p *mapping) error {
 	params := l.given.Params
 	state.MarkAbsent(params)
 	if p != nil {
-		notes, err := l.source.suit(&l.File, p, l.set.Manifest.Channels)
+		notes, err := l.source.suit(&l.Resolution, p, l.set.Manifest.Channels)
 		if err != nil {
-			return l.File.Errorf("model.weights", "%w", err)
-		}
-		if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
 			return err
 		}
 		l.Notices.Add(notes...)

@@ -11,6 +11,7 @@ import (
 	"convoy/data/core"
 	"convoy/gradient"
 	"convoy/internal/converted"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/rng"
@@ -30,19 +31,20 @@ const (
 	resNetGradient = 1.2e4
 )
 
-// adaptDefaults chooses the job's defaults again, if they depend on the loaded weights.
+// adaptDefaults resolves the job again, if its defaults depend on the loaded weights.
 func (l *loader) adaptDefaults() error {
-	before := l.Job
-	measured, err := l.File.MeasureWith(l.measure)
-	if !measured || err != nil {
+	measured := l.Resolution // the measurement reads the complete job, which this resolution starts again
+	measured.Offer(jobfacts.NeedMeasures, func(r *resolve.Resolution) error {
+		measures, err := l.measure()
+		r.Facts.Measures = &measures
+		return err
+	})
+	if err := measured.Resolve(); err != nil || measured.Facts.Measures == nil {
 		return err
 	}
-	if l.File, l.Recipe, err = resolve.Job(l.File, l.set.Manifest); err != nil {
-		return err
-	}
-	outdated := before.defaultsNotes(l.net)
-	l.Notices = lists.Where(l.Notices, func(n notice.Notice) bool { return !slices.Contains(outdated, n) })
-	l.Notices.Add(l.defaultsNotes(l.net)...)
+	l.Resolution = measured
+	l.Notices = lists.Where(l.Notices, func(n notice.Notice) bool { return !slices.Contains(l.defaultsNotes, n) })
+	l.Notices.Add(l.DefaultsNotes()...)
 	return nil
 }
 

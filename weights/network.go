@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/cluster/resolve"
 	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/job"
@@ -67,11 +68,12 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 		classes = head.dims()[0]
 	}
 	channels := first.dims()[1]
-	notes, err := s.suit(&f, p, channels)
+	r := resolve.Start(f)
+	notes, err := s.suit(&r, p, channels)
 	if err != nil {
 		return n, err
 	}
-	if n.Recipe, err = s.publishedRecipe(f, channels, classes); err != nil {
+	if n.Recipe, err = s.publishedRecipe(r.File, channels, classes); err != nil {
 		return n, err
 	}
 	if n.Params, err = wholly(n.Recipe, p.part, optional); err != nil {
@@ -109,7 +111,7 @@ func (s *Source) publishedRecipe(f job.File, channels, classes int) (job.Recipe,
 	plain.Model, plain.Layers = f.Model, f.Layers
 	d := inspect.PublishedData(f.Input, channels, classes)
 	d.Target = string((&card.Card{Scales: s.Scales}).Kind())
-	plain.ApplyDefaults(d)
+	plain = resolve.Unchecked(plain, d)
 	plain.Input, plain.Augment = f.Input, job.Augment{}
 	r := plain.Recipe(d)
 	return r, r.Check()

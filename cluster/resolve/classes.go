@@ -9,6 +9,19 @@ import (
 	"convoy/job"
 )
 
+// spellingOf returns the classes that a job names, as a data set with these classes writes them.
+func spellingOf(f job.File, classes []string) (*job.Spelling, error) {
+	weights, err := forClasses(f.ClassWeights, classes)
+	if err != nil {
+		return nil, f.Errorf("class_weights", "%w", err)
+	}
+	positive, err := positiveAmong(f.Positive, classes)
+	if err != nil {
+		return nil, f.Errorf("positive", "%w", err)
+	}
+	return &job.Spelling{ClassWeights: weights, Positive: positive}, nil
+}
+
 // forClasses spells the names in w as the data set does, because workers look them up exactly.
 func forClasses(w job.ClassWeights, classes []string) (job.ClassWeights, error) {
 	if len(w.InOrder) > 0 {

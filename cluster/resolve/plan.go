@@ -5,13 +5,13 @@ import (
 	"math"
 	"slices"
 
-	"convoy/data/core"
 	"convoy/gradient"
+	"convoy/internal/jobfacts"
 	"convoy/job"
 )
 
-// This file has the rules of plan_for. They say which larger batches reach the usual accuracy, and
-// in how many epochs. An Estimate then chooses among them. The learning rates follow the batch by
+// This file finds the fastest settings for plan_for. It knows which larger batches reach the usual accuracy, and
+// in how many epochs. An Estimate then compares them. The learning rates follow the batch by
 // the rules of package job. docs/reference/studies.md has the experiments.
 const (
 	planCores = 4 // of each machine
@@ -50,47 +50,61 @@ type candidate struct {
 	Estimate
 }
 
-// candidateOf completes f with some settings, KEY=VALUE. It leaves out those of typed keys.
-func candidateOf(f job.File, m core.Manifest, settings ...string) (c candidate, err error) {
-	for _, s := range settings {
-		if err := f.Choose(job.OriginPlan, s); err != nil {
-			return c, err
-		}
-	}
-	if c.file, c.recipe, err = complete(f, m); err != nil {
+// candidateWith resolves a copy of r with a plan, which is a list of KEY=VALUE.
+func (r Resolution) candidateWith(plan ...string) (c candidate, err error) {
+	r.Facts.Plan, r.Facts.Network = plan, nil
+	r.Facts.Pending |= jobfacts.NeedNetwork
+	if err := r.Resolve(); err != nil {
 		return c, err
 	}
+	c.file, c.recipe = r.File, r.Recipe
 	c.Estimate, err = EstimateOf(c.recipe)
 	return c, err
 }
 
-// wantsPlan reports whether f asks for a plan that it does not have yet.
-func wantsPlan(f job.File) bool {
-	return f.PlanFor > 0 && !slices.ContainsFunc(f.Values(), func(v job.Value) bool { return v.Origin == job.OriginPlan })
+// A planSearch has the job without a plan, and the one that is fastest on the planned machines. They
+// are the same if no other job beats the usual one, whether that runs on one machine or on all.
+type planSearch struct{ usual, best candidate }
+
+// searchPlan gathers the settings with which the machines of plan_for are fastest.
+func (r *Resolution) searchPlan() error {
+	usual, err := r.candidateWith()
+	if err != nil {
+		return err
+	}
+	plan, best := r.fastestPlan(usual), usual
+	if plan != nil {
+		if best, err = r.candidateWith(plan...); err != nil {
+			return err
+		}
+	}
+	r.Facts.Plan = plan
+	if r.plan == nil || plan != nil {
+		r.plan = &planSearch{usual, best}
+	}
+	return nil
 }
 
-// plan returns the job without a plan, and the one that is fastest on f.PlanFor machines. They
-// are the same if no other job beats the usual one, whether that runs on one machine or on all.
-func plan(f job.File, m core.Manifest) (usual, best candidate, err error) {
-	if usual, err = candidateOf(f, m); err != nil || f.PlanFor == 1 {
-		return usual, usual, err
+// fastestPlan returns nil if no plan is worth another model than the usual one.
+func (r *Resolution) fastestPlan(usual candidate) (plan []string) {
+	machines := r.File.PlanFor
+	if machines == 1 {
+		return nil
 	}
-	var chosen []string
-	least := min(usual.seconds(1), usual.seconds(f.PlanFor))
+	least := min(usual.seconds(1), usual.seconds(machines))
 	for batch := usual.file.Batch; batch == usual.file.Batch || usual.bears(batch); batch *= 2 {
 		larger := usual.withBatch(batch)
-		c, err := candidateOf(f, m, larger...)
+		c, err := r.candidateWith(larger...)
 		if err != nil { // a typed key contradicts the batch, as a long warm-up may
 			break
 		}
 		for _, v := range c.variants() {
-			if seconds := v.seconds(f.PlanFor); worthwhile*seconds <= least {
-				chosen, least = slices.Concat(larger, v.settings), seconds
+			if seconds := v.seconds(machines); worthwhile*seconds <= least {
+				plan, least = slices.Concat(larger, v.settings), seconds
 			}
 		}
 	}
-	best, err = candidateOf(f, m, chosen...)
-	return usual, best, err
+	return plan
 }
 
 // fineTunes reports whether the job has the learning rate of fine-tuning's defaults.

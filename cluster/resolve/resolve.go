@@ -1,142 +1,156 @@
-// Package resolve completes a job file for its data set and checks that the job can be trained.
+// Package resolve drives job.Resolve: it gathers each fact that the resolver asks for, calls it again, and
+// checks that the complete job can be trained.
 //
-// The command line resolves a job before it submits it. The coordinator resolves it
-// again, because clients in other languages do not. Both call Job, so they reject the
-// same files with the same messages.
+// `train`, `job submit`, sweeps, folds and the coordinator all use this one driver, so they get the same
+// job and reject the same files with the same messages. The coordinator resolves a submitted job again,
+// because clients in other languages do not. The driver itself gathers the facts that follow from a
+// manifest: the spelling of the classes, the built network and the plan. Its callers add those that need
+// weights or images.
 //
-// plan.go has what plan_for chooses, by the estimate of a job's time in estimate.go.
+// # Files
+//
+//	resolve.go   the driver
+//	check.go     the checks of a complete job
+//	classes.go   how the data set writes the classes that a job names
+//	network.go   what building the network shows
+//	plan.go      the search for the settings that plan_for chooses
+//	estimate.go  the estimate of a job's time, by which that search compares them
+//	explain.go   the notes on the defaults and on the plan
 package resolve
 
 import (
-	"cmp"
-	"errors"
+	"maps"
 
 	"convoy/data/core"
 	"convoy/internal/jobfacts"
 	"convoy/job"
-	"convoy/job/card"
-	"convoy/models"
 	"convoy/nn"
-	"convoy/optim"
 )
 
-// Job fills in the values of f that depend on the data set, and returns the recipe. It builds the
+// A Resolution is a job as the user has typed it, the facts that are known about it, and the result of
+// resolving the two. To complete the job, add facts or gatherers, and call Resolve. A copy of a Resolution is
+// independent of the original, so callers can try a fact on one.
+type Resolution struct {
+	Facts job.Facts
+	// Trial says that the job is a trial of a sweep. Its notes then leave out the values, which differ between trials.
+	Trial bool
+
+	// File and Trace are the last result of job.Resolve.
+	File  job.File
+	Trace jobfacts.Trace
+	// Recipe and Net are set once the job has been resolved and checked for a data set.
+	Recipe job.Recipe
+	Net    *nn.Net
+
+	typed     job.File
+	gatherers map[jobfacts.Need]Gatherer
+	manifest  *core.Manifest // nil until SetData
+	built     job.Recipe     // the checked recipe that Net was built for
+	plan      *planSearch    // nil unless the job has asked for a plan
+}
+
+// A Gatherer stores a fact in r.Facts. r.File is the job as far as it could be resolved without that fact.
+type Gatherer func(r *Resolution) error
+
+// Start returns the resolution of a job about which nothing is known yet.
+func Start(typed job.File) Resolution { return Resolution{File: typed, typed: typed} }
+
+// Job resolves a job for a data set that is known by its manifest, and returns the recipe. It builds the
 // network, so that a job that cannot be trained is rejected here and not on a worker. Errors
 // begin with the position in the job file.
 func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
-	if !wantsPlan(f) {
-		return complete(f, m)
-	}
-	_, best, err := plan(f, m)
-	return best.file, best.recipe, err
+	r := Start(f)
+	r.SetData(m)
+	err := r.Resolve()
+	return r.File, r.Recipe, err
 }
 
-// complete is Job without a plan.
-func complete(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
-	if err := m.TooLarge(f.Data.Window, core.MaxResidentBytes); err != nil {
-		return f, job.Recipe{}, f.Errorf("data", "data set %q: %w", f.Data.Name, err)
-	}
-	if f.Model == "" {
-		return f, job.Recipe{}, f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
-	}
-	if v := f.Data.Validation; v > 0 && v != m.ForRecipe().ValShare || v == job.ValidationNone && m.Val > 0 {
-		return f, job.Recipe{}, f.Errorf("data.validation", "data set %q is stored with other splits than data.validation %v: submit the job with `coordinator job submit`, which divides it", m.Name, v)
-	}
-	if f.Data.Folds != m.Folds || m.Folds > 0 && m.FoldOf == nil {
-		return f, job.Recipe{}, f.Errorf("data.folds", "data set %q is stored with other folds than data.folds %d: submit the job with `coordinator job submit`, which divides it", m.Name, f.Data.Folds)
-	}
-	var err error
-	if f.ClassWeights, err = forClasses(f.ClassWeights, m.NamesOfClasses()); err != nil {
-		return f, job.Recipe{}, f.Errorf("class_weights", "%w", err)
-	}
-	if f.Positive, err = positiveAmong(f.Positive, m.NamesOfClasses()); err != nil {
-		return f, job.Recipe{}, f.Errorf("positive", "%w", err)
-	}
-	if f.Loss == job.LossBinary && f.Criterion.IsZero() && card.Binary(m.Kind(), m.Classes) {
-		f.Loss = job.LossCrossEntropy // for two classes they are the same function
-	}
-	f.ApplyDefaults(m.ForRecipe())
-	r := f.Recipe(m.ForRecipe())
-	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
-		return f, r, err
-	}
-	if err := optim.Check(r.Optimizer); err != nil {
-		return f, r, f.Errorf("optimizer.type", "%w", err)
-	}
-	f.Layers = withLogit(r, m.NamesOfClasses())
-	r.Layers = f.Layers
-	net, err := models.ForRecipe(r)
-	if errors.Is(err, models.ErrStage) && len(f.Stages) == 2 {
-		// The defaults train the head first, but this network has no backbone, or a frozen head.
-		if err := f.Choose(job.OriginWeights, "stages=["+f.Stages[1].String()+"]"); err != nil {
-			return f, r, err
+// Unchecked resolves a job that will not be trained, for data that is only described. It builds no network.
+func Unchecked(f job.File, d job.Data) job.File {
+	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d}) // only the facts about weights and plans can cause errors
+	return resolved
+}
+
+// BeforeImages resolves a job as far as it is when its images are read, without reading them.
+func BeforeImages(f job.File) job.File {
+	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages}) // only facts can cause errors
+	return resolved
+}
+
+// Offer makes a fact pending. Resolve calls gather if a rule needs that fact.
+func (r *Resolution) Offer(fact jobfacts.Need, gather Gatherer) {
+	gatherers := map[jobfacts.Need]Gatherer{}
+	maps.Copy(gatherers, r.gatherers)
+	gatherers[fact] = gather
+	r.gatherers = gatherers
+	r.Facts.Pending |= fact
+}
+
+// SetData names the data set that the job trains on. From then on, Resolve chooses the defaults of training,
+// and checks the job.
+func (r *Resolution) SetData(m core.Manifest) {
+	r.manifest = &m
+	r.Offer(jobfacts.NeedTrainable, (*Resolution).tryTraining)
+	r.Offer(jobfacts.NeedData, (*Resolution).describeData)
+	r.Offer(jobfacts.NeedPlan, (*Resolution).searchPlan)
+	r.Offer(jobfacts.NeedNetwork, (*Resolution).describeNetwork)
+}
+
+// Resolve resolves the typed job with the facts, after it has gathered those that the rules need.
+func (r *Resolution) Resolve() (err error) {
+	for {
+		if r.File, r.Trace, err = job.Resolve(r.typed, r.Facts); err != nil {
+			return err
 		}
-		r.Stages = f.Stages
-		net, err = models.ForRecipe(r)
+		need := r.Trace.Needs
+		if need == 0 {
+			break
+		}
+		r.Facts.Pending &^= need
+		if err := r.gatherers[need](r); err != nil {
+			return err
+		}
+		if need == jobfacts.NeedMeasures && len(r.Facts.Plan) == 0 { // they change the job's length, so a plan may pay after all
+			r.Facts.Pending |= jobfacts.NeedPlan
+		}
 	}
-	if errors.Is(err, models.ErrStage) {
-		return f, r, f.Errorf("stages", "%w", err)
-	}
-	if err != nil {
-		return f, r, f.Errorf(f.ModelKey(), "%w", err)
-	}
-	if f.Learn(func(facts *jobfacts.Facts) { describe(net, facts) }) {
-		return complete(f, m)
-	}
-	if most := largestBatch(net); r.Batch > most {
-		return f, r, f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
-	}
-	input, err := models.InputOf(r)
-	if err == nil {
-		_, err = core.NewPreparation(m, input, r.Augment, r.Seed)
-	}
-	if err != nil {
-		return f, r, f.Errorf("input.normalize", "%w", err)
-	}
-	f.ProtectLastBatch(r.Data, net.Layout())
-	r.LastBatch = f.LastBatch
-	return f, r.WithFactors(net.Layout()), nil
-}
-
-// largestBatch keeps the estimates of a job's memory within an int64.
-func largestBatch(net *nn.Net) int {
-	values := net.Input().Len()
-	for _, l := range net.Layers() {
-		values += l.Out.Len()
-	}
-	return 1 << 54 / values
-}
-
-// Model checks only the part of f that needs no data set: that its model exists. Call
-// it before reading a data set, which can take minutes.
-func Model(f job.File) (models.Model, error) {
-	m, err := models.Of(f.Recipe(job.Data{}))
-	if err != nil {
-		return m, f.Errorf(f.ModelKey(), "%w", err)
-	}
-	return m, nil
-}
-
-// Whitens reports whether a network's first layer takes its weights from the training images.
-func Whitens(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
-
-// Loaded checks that the client has loaded the weights that a resolved job needs. A
-// coordinator cannot load them: it reads no paths that clients name.
-func Loaded(f job.File, r job.Recipe) error {
-	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
-	switch {
-	case f.Weights.Loaded != job.Loaded{} && f.Weights.Loaded.For != r.LoadedFor():
-		return f.Errorf("model.loaded", "model.loaded belongs to other weights, data, inputs or layers: %s", remedy)
-	case f.Teacher.From != "" && !r.Taught():
-		return f.Errorf("teacher.from", "the job came without its teacher, which the client must read: submit the job with `coordinator job submit`")
-	case r.Stored() != job.Start{}:
+	if r.manifest == nil {
 		return nil
-	case f.Weights.From != "":
-		return f.Errorf("model.weights", "the job came without the values of model.weights, which the client must read: %s", remedy)
 	}
-	net, err := models.ForRecipe(r)
-	if err == nil && Whitens(net) {
-		return f.Errorf(f.ModelKey(), "the job came without the kernels of its whitening layer, which the client must compute: %s", remedy)
+	return r.check()
+}
+
+// check sets the recipe of a complete job, and returns an error if the job cannot be trained.
+func (r *Resolution) check() error {
+	r.Recipe = r.File.Recipe(*r.Facts.Data)
+	if err := r.build(); err != nil {
+		return err
 	}
+	if err := checkInput(r.File, r.Recipe, r.Net, *r.manifest); err != nil {
+		return err
+	}
+	r.Recipe = r.Recipe.WithFactors(r.Net.Layout())
+	return nil
+}
+
+// describeData gathers the facts that the manifest has.
+func (r *Resolution) describeData() (err error) {
+	d := r.manifest.ForRecipe()
+	if err := checkStored(r.File, *r.manifest, d); err != nil {
+		return err
+	}
+	r.Facts.Data = &d
+	r.Facts.Spelling, err = spellingOf(r.File, r.manifest.NamesOfClasses())
 	return err
+}
+
+// tryTraining finds out whether the job can be trained with the settings that it has inherited so far. The
+// resolver asks this once for each group of settings.
+func (r *Resolution) tryTraining() error {
+	_, _, err := Job(r.File, *r.manifest)
+	answers := map[string]bool{r.Trace.Trial: err == nil}
+	maps.Copy(answers, r.Facts.Trainable)
+	r.Facts.Trainable = answers
+	r.Facts.Pending |= jobfacts.NeedTrainable
+	return nil
 }

@@ -32,6 +32,16 @@ type Network struct {
 	UnknownNormalisation bool `json:"unknown_normalisation"`
 }
 
+// RepeatsGrey reports whether images with these channels are repeated for the module's three. Otherwise
+// weights.Load changes the shape of the first kernels, which an Exact module forbids.
+func (n Network) RepeatsGrey(channels int) bool { return n.Exact && n.Shape[0] == 3 && channels == 1 }
+
+// HasOutputsFor reports whether the module's last layer suits a number of classes. binary says that each
+// image has one of two classes, for which one output is enough.
+func (n Network) HasOutputsFor(classes int, binary bool) bool {
+	return n.Classes == classes || n.Classes == 1 && binary
+}
+
 // Measures are the sizes within a network from which its learning rates follow.
 type Measures struct {
 	// FanIn is the most inputs of an output that no normalisation follows, except in the last layer.

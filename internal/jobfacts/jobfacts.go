@@ -1,12 +1,53 @@
-// Package jobfacts has what the defaults of package job need to know about a network and its images.
-// That package builds no network and reads no image, so others tell it, with job.File.Learn.
+// Package jobfacts has the plain types with which other packages talk to job.Resolve: what they have
+// found out about weights, images and networks, which facts the resolver still needs, and the trace of
+// its decisions. Facts are the same on every machine.
 package jobfacts
 
-// Facts are the same on every machine.
+import (
+	"convoy/internal/converted"
+)
+
+// A Need is a set of facts that are costly to gather, so the resolver asks for each only if a rule
+// depends on it. The names are those of the fields of job.Facts.
+type Need uint
+
+// These are the facts that the resolver asks for, in the order in which it does.
+const (
+	NeedImages Need = 1 << iota
+	NeedSplits
+	NeedTrainable
+	NeedSymmetry
+	NeedData
+	NeedMeasures
+	NeedPlan
+	NeedNetwork
+)
+
+// Facts are those that the defaults of Muon and of an effort depend on. A resolved job keeps them.
 type Facts struct {
 	Layers     int // that have weights
 	Parameters int
 	Normalised bool // the network has batch normalisation
 	MinBatch   int  // the smallest batch for which Muon's update is a small part of a step
 	Symmetric  bool // a mirrored image looks like another one of its class
+}
+
+// Published is what the config.json of pretrained weights says.
+type Published struct {
+	Model string
+	Input []string // job keys with their values, such as input.resize=224
+}
+
+// Module is a network that was converted from a PyTorch module.
+type Module struct {
+	converted.Network
+	Name string // of its architecture, or "" if that is not a valid name for a job
+}
+
+// Symmetry is the result of the test whether training images may be mirrored.
+type Symmetry struct {
+	Symmetric bool
+	// Directed names the class or target whose images differ most clearly from their mirror images, as
+	// in `class "left"`. It is "" if the set is Symmetric, or has too few images to tell.
+	Directed string
 }

@@ -19,7 +19,7 @@ func (m Model) published(timm, transformers string, pin Pin) Model {
 	return m
 }
 
-// Scales are sizes within a pretrained network, from which job/scaled.go derives the rates of
+// Scales are sizes within a pretrained network, from which job/rules_scaled.go derives the rates of
 // fine-tuning. Adam's steps have the same size whatever the weights and the features are.
 type Scales struct {
 	// Features is the mean Euclidean norm of the head's input for photos of 224 pixels, and

@@ -62,7 +62,7 @@ type Model struct {
 	Pretrained Pin    // zero if the model has no pinned weights
 	Scales     Scales // zero if ResNet's rates of fine-tuning suit the model
 	// Probe says that the features of its pretrained backbone are good as they are. By default only
-	// the head trains then, which must be an nn.StandardizedLinear: see job/probe.go.
+	// the head trains then, which must be an nn.StandardizedLinear: see job/rules_probe.go.
 	Probe bool
 }
 

@@ -3,8 +3,8 @@ package archtest
 import (
 	"go/ast"
 	"go/parser"
-	"go/printer"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -36,22 +36,13 @@ func hiddenAssignments(file *ast.File) (found []ast.Stmt) {
 }
 
 func mentions(condition, target ast.Expr) bool {
-	want := printed(target)
+	want := types.ExprString(target)
 	for n := range ast.Preorder(condition) {
-		if e, is := n.(ast.Expr); is && printed(e) == want {
+		if e, is := n.(ast.Expr); is && types.ExprString(e) == want {
 			return true
 		}
 	}
 	return false
-}
-
-// printed does what types.ExprString does, whose package takes seconds to compile.
-func printed(e ast.Expr) string {
-	var text strings.Builder
-	if err := printer.Fprint(&text, token.NewFileSet(), e); err != nil {
-		panic(err)
-	}
-	return text.String()
 }
 
 // TestNoHiddenAssignments wants an assignment on its own line, unless the `if` tests it.
@@ -65,6 +56,12 @@ func TestNoHiddenAssignments(t *testing.T) {
 
 // eachSource parses all Go files but the tests.
 func eachSource(t *testing.T, see func(*token.FileSet, *ast.File)) {
+	files := token.NewFileSet()
+	eachSourceIn(t, files, func(file *ast.File) { see(files, file) })
+}
+
+// eachSourceIn is eachSource for a caller that keeps the positions.
+func eachSourceIn(t *testing.T, files *token.FileSet, see func(*ast.File)) {
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -74,12 +71,11 @@ func eachSource(t *testing.T, see func(*token.FileSet, *ast.File)) {
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
-		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
-		see(files, file)
+		see(file)
 		return nil
 	})
 	if err != nil {

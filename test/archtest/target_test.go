@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,13 +18,13 @@ var (
 // namesAKind reports whether a node chooses code for each kind of target, compares with one kind, or
 // branches on a released multi-label flag. Questions about a kind's features do not count.
 func namesAKind(n ast.Node) bool {
-	isKind := func(e ast.Expr) bool { return kindOfTarget.MatchString(printed(e)) }
+	isKind := func(e ast.Expr) bool { return kindOfTarget.MatchString(types.ExprString(e)) }
 	isFlag := func(e ast.Expr) bool {
-		return multiLabel.MatchString(strings.ReplaceAll(printed(e), "target.Several", ""))
+		return multiLabel.MatchString(strings.ReplaceAll(types.ExprString(e), "target.Several", ""))
 	}
 	switch n := n.(type) {
 	case *ast.SelectorExpr:
-		return n.Sel.Name == "Choose" && printed(n.X) == "target"
+		return n.Sel.Name == "Choose" && types.ExprString(n.X) == "target"
 	case *ast.BinaryExpr:
 		return (n.Op == token.EQL || n.Op == token.NEQ) && (isKind(n.X) || isKind(n.Y))
 	case *ast.IfStmt:

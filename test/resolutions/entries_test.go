@@ -64,12 +64,22 @@ func openerJob(c *combination) {
 	if !c.finish(j, err) {
 		return
 	}
+	c.checkFacts(f, j)
 	switch n := c.below(100); {
 	case n < 12:
 		c.resubmit(j.File, j.Set.Manifest)
 	case n < 27 && !c.set.slow:
 		c.describe("the resolved job file is prepared again")
 		c.repeat(string(j.File.YAML())+oneOf(c.dice, "", "", "record: true\n", "record: false\n"), "again.yaml")
+	}
+}
+
+// checkFacts checks that the preparation has chosen nothing by itself: one call of the resolver with the
+// gathered facts must give the same job.
+func (c *combination) checkFacts(typed job.File, j gather.Job) {
+	again, _, err := job.Resolve(typed, j.File.Facts())
+	if got, want := string(again.YAML()), string(j.File.YAML()); err != nil || got != want {
+		c.t.Errorf("the facts give another job, with the error %v: %s, in\n%s", err, firstDifference(got, want), want)
 	}
 }
 

@@ -15,12 +15,20 @@ import (
 // stored and reported only once.
 type cache struct {
 	Opener
-	data     map[splitKey]Job           // the first job with these settings
+	data     map[splitKey]openedSet     // by the settings of the first job that has opened it
 	named    map[string]*initialWeights // by model.weights
 	sets     map[string]*data.Set       // by the digest of their manifest, their leaks and their account
 	blobs    map[string]*data.Blob      // loaded weights, by that digest
 	teachers map[job.Teacher]*teacherModel
 	trials   bool // the jobs are those of a sweep
+}
+
+// An openedSet is a data set with all that was found out while it was opened.
+type openedSet struct {
+	set            *data.Set
+	images, splits *job.OpenedSet // as in job.Facts
+	cautions       notice.List
+	lineage        lineages
 }
 
 // splitKey is equal for jobs that get the same splits of a data set.
@@ -37,13 +45,13 @@ func newCache(o Opener) *cache {
 			}
 		}
 	}
-	return &cache{o, map[splitKey]Job{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, false}
+	return &cache{o, map[splitKey]openedSet{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, false}
 }
 
 // abandon closes what was opened before err.
 func (c *cache) abandon(ctx context.Context, err error) error {
-	for _, j := range c.data {
-		j.Close()
+	for _, opened := range c.data {
+		_ = opened.set.Close() // nothing was written that is still needed
 	}
 	return interruption(ctx, err)
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/cluster/resolve"
 	"convoy/gradient"
 	"convoy/internal/converted"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
@@ -42,17 +44,24 @@ func (g *initialWeights) unsupported() error {
 		errors.New(`  convoy.convert(net, "converted")`))
 }
 
-// adoptConverted gives f the layers of converted weights, unless it has a model. Other weights leave f alone.
-func (g *initialWeights) adoptConverted(f *job.File) error {
-	if g.config.Converted == nil || f.NamesModel() {
+// describeModule adds the facts about converted weights. It reads their layers only for a job without a model.
+func (g *initialWeights) describeModule(r *resolve.Resolution) error {
+	n := g.config.Converted
+	if n == nil {
 		return nil
 	}
-	if err := f.AdoptConverted(*g.config.Converted); err != nil {
-		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
-	}
+	r.Facts.Module = &jobfacts.Module{Network: *n}
 	if name := strings.Trim(strings.ToLower(g.config.Architecture), "._-"); jobName.MatchString(name) {
-		return f.Choose(job.OriginWeights, fmt.Sprintf("name=%.40s", name))
+		r.Facts.Module.Name = fmt.Sprintf("%.40s", name)
 	}
+	if r.File.NamesModel() {
+		return nil
+	}
+	parsed := job.Default()
+	if err := parsed.Set("model.layers=" + string(n.Layers)); err != nil {
+		return errors.Unwrap(err) // Set repeats all layers in front of the cause
+	}
+	r.Facts.ModuleLayers = parsed.Layers
 	return nil
 }
 
@@ -64,8 +73,8 @@ func (p *preparation) converted() *converted.Network {
 	return p.weights.config.Converted
 }
 
-// fitConverted gives a converted network an output for each class, and compares its input with the images.
-func (p *preparation) fitConverted(context.Context) error {
+// checkConverted compares the input and the outputs of a converted network with the data set.
+func (p *preparation) checkConverted(context.Context) error {
 	n := p.converted()
 	if n == nil {
 		return nil
@@ -73,12 +82,10 @@ func (p *preparation) fitConverted(context.Context) error {
 	d := p.Set.Manifest.ForRecipe()
 	height, width := p.File.Input.Size(d)
 	own, in := nn.Shape{C: n.Shape[0], H: n.Shape[1], W: n.Shape[2]}, nn.Shape{C: d.Channels, H: height, W: width}
-	if n.Exact && own.C == 3 && in.C == 1 { // otherwise weights.Load would change the first kernels' shape
-		repeat := nn.Named{Name: "grey_to_rgb", Layer: nn.Concat{Layers: nn.Chain{nn.Slice{}, nn.Slice{}, nn.Slice{}}}}
-		p.File.Layers, in.C = append(job.List(nn.Chain{repeat}), p.File.Layers...), own.C
-		p.tell(notice.Detailf("grey_to_rgb", "the images are grey, so the module gets each of them in all three channels"))
+	if n.RepeatsGrey(in.C) {
+		in.C = own.C
 	}
-	fits := n.Classes == d.Classes || n.Classes == 1 && card.Binary(d.Kind(), d.Classes)
+	fits := n.HasOutputsFor(d.Classes, card.Binary(d.Kind(), d.Classes))
 	switch {
 	case n.Exact && !fits:
 		return failure.Usagef("the module has %s, but the data has %d %s: give its last layer %s, as num_classes=%[2]d does in timm and torchvision%[5]s",
@@ -91,13 +98,7 @@ func (p *preparation) fitConverted(context.Context) error {
 		p.tell(notice.Notef("converted_for_other_size", "the module was converted for images of %d×%d", own.H, own.W).
 			Advise("if its code computes paddings or windows from that size, convert it again with resize=(%d, %d)", in.H, in.W))
 	}
-	if !fits {
-		resizeHead(&p.File, n.Classes, d)
-	}
-	if p.File.QuickenStatistics() {
-		p.tell(notice.Detailf("statistics_momentum", "batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind").
-			Advise("a job with its own optimizer and lr keeps the module's"))
-	}
+	p.tellDecisions()
 	if n.UnknownNormalisation && !p.File.Gives("input.normalize") {
 		p.tell(notice.Cautionf(reading.Ambiguous, "the module's weights are trained, but their normalisation is unknown, so they get values from 0 to 1").
 			Advise("give the mean= and std= of their training (input.mean and input.std); mean=0, std=1 confirms this guess"))

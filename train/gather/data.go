@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"convoy/client/runs"
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/data/fetch"
@@ -27,67 +28,6 @@ import (
 	"convoy/job/reading"
 	"convoy/nn/zoo"
 )
-
-// Data opens the data set of f, and stores in f what it has decided: the set's name and folder,
-// and whatever else a run's job file needs to open the same set again. If only a folder is
-// given, the set is named after it. If only a name is given, it may be a folder's path.
-// It holds out no image that trained the weights of a run's job file.
-// A large set is not in memory: check its Err after reading examples.
-func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
-	set, _, err := o.untrainedData(ctx, f)
-	return set, err
-}
-
-// usualData is Data for a job whose weights have seen none of the images.
-func (o Opener) usualData(ctx context.Context, f *job.File) (*data.Set, error) {
-	set, err := o.uncropped(ctx, f)
-	if err == nil {
-		set, err = choosePhotos(f, set)
-	}
-	if err == nil {
-		set, err = o.inFolds(ctx, f, set)
-	}
-	if err != nil || !needsValidation(*f, set.Manifest) {
-		return set, err
-	}
-	if err := f.Choose(job.OriginData, "data.validation="+thresholdShare.String()); err != nil {
-		return nil, errors.Join(err, set.Close())
-	}
-	if set, err = o.divided(ctx, f, set, optionsOf(*f).IgnoreDuplicates); err == nil {
-		core.Tell(set, notice.Notef("validation_for_thresholds", "%d training images are set aside for validation, where each class's threshold is chosen", set.Manifest.Val).
-			Advise("--validation none trains on all"))
-	}
-	return set, err
-}
-
-// choosePhotos stores the default of input.photos in f. The result replaces set.
-func choosePhotos(f *job.File, set *data.Set) (*data.Set, error) {
-	m := set.Manifest
-	if !m.HasPhotos() || !f.ReadsOriginals() {
-		return set, nil
-	}
-	if err := f.Choose(job.OriginData, "input.photos="+job.PhotosOriginal); err != nil {
-		return nil, errors.Join(err, set.Close())
-	}
-	if !core.EvaluatesOriginals(m, f.Input) {
-		remedy := text.If(f.Data.Dir == "" || data.IsImported(f.Data.Dir), "a set from `coordinator data import FOLDER --job JOB.yaml` avoids that")
-		core.Tell(set, notice.Notef("reduced_test_photos", "the test photos of %s are stored reduced, so predictions from their files can differ slightly from the test", m.Name).Advise("%s", remedy))
-	}
-	return set, nil
-}
-
-// A multi-label job with at least leastForThresholds training examples holds out thresholdShare of
-// them to choose its thresholds.
-const (
-	thresholdShare     = job.Validation(job.ValidationUnit / 10)
-	leastForThresholds = 100
-)
-
-// needsValidation reports whether a job gets a validation split that it did not ask for. A set that
-// only the cluster has stays as it is, and so do the splits of a script.
-func needsValidation(f job.File, m data.Manifest) bool {
-	return m.Kind().Has(target.Thresholds) && !m.Exact && m.Val == 0 && m.Train >= leastForThresholds && f.Data.Validation == 0 && f.Data.Dir != "" && !f.Recorded() && f.Data.Folds == 0
-}
 
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
 // again. The result replaces found.
@@ -168,7 +108,7 @@ func optionsOf(f job.File) data.Options {
 	}
 	if f.ReadsOriginals() {
 		o.FitFor = prepare.FitOf(f.Input)
-		o.FitFor.Fit = cmp.Or(o.FitFor.Fit, job.FitSquash) // as find chooses it for huge images
+		o.FitFor.Fit = cmp.Or(o.FitFor.Fit, job.FitSquash) // as the resolver chooses it for huge images
 	}
 	m, _ := zoo.Find(f.Model)
 	o.SmallPhotos = m.Probe // the other models have released digests
@@ -189,8 +129,7 @@ func (o Opener) ForImport(ctx context.Context, f job.File, given data.Options) (
 		return given, failure.Usage(f.Errorf("input.fit", "the job does not fit photos to its input: give it pretrained weights, or input.resize and input.fit"))
 	}
 	f.Data.Table.TargetColumn = cmp.Or(given.Table.TargetColumn, f.Data.Table.TargetColumn)
-	f.ShowWhole(f.Data.Expected())
-	own := optionsOf(f)
+	own := optionsOf(resolve.BeforeImages(f))
 	given.Height, given.Width, given.KeepAspect, given.CropPct = own.FitHeight, own.FitWidth, true, own.CropPct
 	given.FitFor, given.SmallPhotos = own.FitFor, own.SmallPhotos
 	return given, nil
@@ -221,20 +160,6 @@ type DataKey struct {
 // DataKeyOf returns the settings on which Opener.Data depends.
 func DataKeyOf(f job.File) DataKey {
 	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), f.Data.HeldOut, optionsOf(f), keepsGroupsOut(f)}
-}
-
-// adoptData stores in f what Opener.Data has decided for a file with the same DataKey.
-func adoptData(f *job.File, opened job.File) {
-	f.Data.Name, f.Data.Dir, f.Data.Validation = opened.Data.Name, opened.Data.Dir, opened.Data.Validation
-	f.Data.Table, f.Data.Layout, f.Data.Copies = opened.Data.Table, opened.Data.Layout, cmp.Or(f.Data.Copies, opened.Data.Copies)
-	f.Data.UnlabelledDir, f.Data.Corrected = opened.Data.UnlabelledDir, opened.Data.Corrected
-	f.Data.Outputs, f.Data.HeldOut = opened.Data.Outputs, opened.Data.HeldOut
-	f.Data.SkipBroken, f.Data.Skipped = opened.Data.SkipBroken, opened.Data.Skipped
-	if opened.Data.Copies == job.CopiesGroups {
-		f.Data.Copies = job.CopiesGroups
-	}
-	f.Input.Fit = cmp.Or(f.Input.Fit, opened.Input.Fit)
-	f.Input.Photos = cmp.Or(f.Input.Photos, opened.Input.Photos)
 }
 
 // find opens the set that f names, and stores its name and folder in f.
@@ -281,18 +206,14 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	noteSkipped(*f, set)
 	f.Data.Table.Path, f.Data.Corrected = cmp.Or(f.Data.Table.Path, set.LabelTable), set.Corrected
 	f.Data.Table.LabelColumn = cmp.Or(f.Data.Table.LabelColumn, set.LabelColumn)
-	if m := set.Manifest; m.HasPhotos() && f.Input.Fit == "" && !data.IsImported(dir) {
-		err = f.Choose(job.OriginData, "input.fit="+job.FitSquash)
-		if m.Exact {
-			return set, err
-		}
+	if m := set.Manifest; m.HasPhotos() && !m.Exact && f.Input.Fit == "" && !data.IsImported(dir) {
 		note := notice.Notef("squashed", "the images are far larger than %d×%d, so they are stored reduced, and then squashed", m.Height, m.Width)
 		if f.Data.Side > 0 {
 			note.Text = fmt.Sprintf("the images are stored as photos for the teacher, and squashed to %d×%d for the student", m.Height, m.Width)
 		}
 		core.Tell(set, note.Advise(data.KeepShape))
 	}
-	return set, err
+	return set, nil
 }
 
 // normalName lets users write a set's name as in --data Fashion_MNIST.

@@ -44,7 +44,7 @@ func TestSeveralLabelsGetAValidationSplit(t *testing.T) {
 	for _, c := range []struct {
 		train, val      int
 		given, recorded job.Validation
-	}{{200, 20, 0, thresholdShare}, {200, 0, job.ValidationNone, job.ValidationNone}, {99, 0, 0, 0}} {
+	}{{200, 20, 0, job.ValidationUnit / 10}, {200, 0, job.ValidationNone, job.ValidationNone}, {99, 0, 0, 0}} {
 		f := job.Default()
 		f.Data = job.Source{Dir: importTagged(t, c.train), Validation: c.given}
 		set, err := Opener{}.Data(t.Context(), &f)

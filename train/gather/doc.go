@@ -1,13 +1,16 @@
 // Package gather prepares jobs: it opens the weights, the teacher and the data set that a job file names,
-// and completes the file. Every command and package train do that here, by the stages in stages.go, so
-// a job means the same everywhere.
+// and gathers the facts about them. It chooses no default. The rules of job.Resolve do that, and this
+// package reaches them through a resolve.Resolution. Every command and package train prepare their jobs
+// here, by the stages in stages.go, so a job means the same everywhere.
 //
 // The weights come first, because their config.json chooses the model and its input before the data
 // set is opened. The web form has its own stages, which open no path (visitor.go).
 //
 // # Files
 //
-//	inherit.go         keeps the settings of the run that trained the weights
+//	data_facts.go      reads and divides the data set, in the steps that the resolver asks for
+//	mirror.go          tests whether the images may be mirrored
+//	inherit.go         describes the run that trained the weights
 //	remembered.go      applies an earlier run's reading of the data
 //	groups.go          keeps a run's groups
 //	skipped.go         records the files that --skip-broken leaves out
@@ -18,7 +21,7 @@
 //	taught_earlier.go  does so for the teachers of earlier runs
 //	folds.go           makes the jobs of a cross-validation's folds
 //	compared.go        opens one set for two models
-//	converted.go       takes the folder of a translated PyTorch module
+//	converted.go       describes and checks a translated PyTorch module
 //
 // # Corrections
 //

@@ -89,7 +89,7 @@ func TestExactSets(t *testing.T) {
 		{script{train: large, test: small, trained: 4}, true, "a09f0ddce34b"},
 		{script{train: large, test: small, trained: 4, paths: true}, true, ""}, // image/jpeg may change
 		{script{train: large, test: small, trained: 4, paths: true, grey: true}, true, ""},
-		{script{train: small, test: small, trained: leastForThresholds, several: true}, false, "9a9b19db3545"},
+		{script{train: small, test: small, trained: 100, several: true}, false, "9a9b19db3545"},
 	} {
 		path := c.write(t)
 		j := resolved(t, Opener{}, "data.dir="+path, "input.crop_pct=0.8", "data.side=40")

@@ -8,6 +8,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/data/core"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
@@ -17,7 +18,8 @@ import (
 
 // Job is a job that can be trained, with all that it needs. Callers pass it on whole.
 type Job struct {
-	File    job.File // complete
+	File    job.File       // complete
+	Trace   jobfacts.Trace // says which rule has chosen each default
 	Set     *data.Set
 	Recipe  job.Recipe
 	Initial *data.Blob // the weights to upload, nil if there are none
@@ -99,7 +101,7 @@ func (o Opener) ForVisitor(ctx context.Context, f job.File, set *data.Set) (Job,
 
 func (o Opener) prepare(ctx context.Context, f job.File, u use) (Job, error) {
 	p := newCache(o).preparation(f, u)
-	if err := p.chooseModel(ctx); err != nil {
+	if err := p.findModel(ctx); err != nil {
 		return Job{}, err
 	}
 	if err := p.complete(ctx); err != nil {
@@ -115,7 +117,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	var trials []*preparation
 	for i, t := range s.Trials { // before the data sets, which can take minutes
 		p := c.preparation(t.File, toTrain)
-		if err := p.chooseModel(ctx); err != nil {
+		if err := p.findModel(ctx); err != nil {
 			return Sweep{}, s.InTrial(i, err)
 		}
 		trials = append(trials, p)

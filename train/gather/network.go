@@ -12,6 +12,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/client/runs"
+	"convoy/cluster/resolve"
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
@@ -74,14 +75,16 @@ func (o Opener) Network(ctx context.Context, name string, settings ...string) (*
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	t, err := newCache(o).network(ctx, name, &f)
+	r := resolve.Start(f)
+	t, err := newCache(o).network(ctx, name, &r)
 	if ctx.Err() != nil {
 		return nil, weightsError(ctx, &f, err)
 	}
 	return t, failure.Usage(err)
 }
 
-func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect.Trained, error) {
+func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution) (*inspect.Trained, error) {
+	f := &r.File
 	g, err := c.find(ctx, f)
 	if err != nil {
 		return nil, err
@@ -89,7 +92,7 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 	if g.model == nil && g.missing != nil {
 		return nil, g.missing
 	}
-	if err := c.settle(name, f, g); err != nil {
+	if err := c.describeInput(name, r, g); err != nil {
 		return nil, err
 	}
 	if g.model != nil {
@@ -134,9 +137,10 @@ func (c *cache) network(ctx context.Context, name string, f *job.File) (*inspect
 // torchvisionInput is how torchvision brings a photo to the size of its ImageNet weights.
 var torchvisionInput = []string{"input.fit=" + job.FitCrop, "input.crop_pct=0.875", "input.filter=" + job.FilterBilinear}
 
-// settle sets the model and preprocessing of f. If a config.json omits them, the user must supply
-// them. Weights without one are assumed to follow torchvision's convention.
-func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
+// describeInput resolves a job with the model and the preprocessing of its weights. If a config.json omits them,
+// the user must supply them. Weights without one are assumed to follow torchvision's convention.
+func (c *cache) describeInput(name string, r *resolve.Resolution, g *initialWeights) error {
+	f := &r.File
 	model, input, origin := g.config.Model, g.config.Input, "as the weights were published: "
 	switch described := g.config.Architecture != ""; {
 	case described && model == "":
@@ -160,10 +164,7 @@ func (c *cache) settle(name string, f *job.File, g *initialWeights) error {
 	if err := c.checkSettings(f, g); err != nil {
 		return err
 	}
-	if err := g.adoptConverted(f); err != nil {
-		return err
-	}
-	taken, err := f.Adopt(model, input)
+	taken, err := g.resolveWithConfig(r, model, input)
 	if i := slices.Index(taken, "input.fit="+job.FitPad); i >= 0 && g.config.Border {
 		taken[i] += " with bars of the mean colour"
 	}

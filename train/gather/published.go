@@ -14,6 +14,7 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
@@ -42,13 +43,18 @@ func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 		_, err := resolve.Model(f)
 		return f, failure.Usage(err)
 	}
-	_, err := newCache(o).configure(ctx, &f)
-	return f, err
+	r := resolve.Start(f)
+	_, err := newCache(o).configure(ctx, &r)
+	return r.File, err
 }
 
 // configure is Configure. It returns nil for a job without weights.
-func (c *cache) configure(ctx context.Context, f *job.File) (g *initialWeights, err error) {
-	f.ResolvePretrained()
+func (c *cache) configure(ctx context.Context, r *resolve.Resolution) (g *initialWeights, err error) {
+	r.Facts.FindsWeights = true
+	if err := r.Resolve(); err != nil {
+		return nil, failure.Usage(err)
+	}
+	f := &r.File
 	if f.Pretrained {
 		return nil, failure.Usage(f.Check())
 	}
@@ -66,13 +72,13 @@ func (c *cache) configure(ctx context.Context, f *job.File) (g *initialWeights, 
 	switch {
 	case err != nil:
 	case g.model != nil:
-		err = c.adopt(f, g)
+		err = c.describePublished(r, g)
 	case g.missing != nil && !MayBeJob(from) && (f.Model == "" || strings.Contains(hub.NameIn(from), "@") && f.Weights.Loaded == job.Loaded{}):
 		err = g.missing
 	}
 	if err == nil && !f.NamesModel() {
-		if _, err = c.read(ctx, f, g); err == nil {
-			err = g.inherit(f)
+		if _, err = c.read(ctx, r, g); err == nil {
+			err = g.describeRun(r)
 		}
 	}
 	if err == nil && f.Model == "" {
@@ -155,37 +161,17 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 	return m, config, nil
 }
 
-// adopt applies a published model's config.json to f.
-func (c *cache) adopt(f *job.File, g *initialWeights) error {
-	f.Weights.From = g.model.Address
-	if g.config.Architecture == "" {
-		if g.path == "" || rundir.Exists(filepath.Join(g.path, "config.json")) {
-			c.tell(notice.Notef("no_config", "found no config.json of timm or Transformers for %s", g.model.Name).
-				Advise("check that the job prepares images as the weights need"))
-		}
-		return nil
+// describePublished resolves a job with the address of a published model, and with its config.json.
+func (c *cache) describePublished(r *resolve.Resolution, g *initialWeights) error {
+	r.Facts.WeightsAt = g.model.Address
+	f := &r.File
+	if describesJob, err := c.checkConfig(f, g); !describesJob {
+		return cmp.Or(err, r.Resolve())
 	}
-	// Weights from a file are loaded into whichever network the job names. A job that sets its own
-	// learning rate specifies every setting that determines its digest.
-	loose := g.path != "" && !runs.IsFolder(g.path) && f.NamesModel()
-	complete := f.Weights.Loaded != job.Loaded{} && !f.Overridden("model.weights")
-	switch err := g.contradiction(f); {
-	case err != nil && !loose:
-		return err
-	case complete:
-		return nil
-	case err != nil:
-		c.tell(notice.Notef("unused_config", "the config.json beside the weights describes %s, not %s: it is not used", g.config.Architecture, f.Model))
-		return nil
-	case loose && f.Gives("optimizer.lr"):
-		c.tell(notice.Notef("unused_config", "the config.json beside the weights is not used in a job with its own model and learning rate").
-			Advise("name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
-		return nil
-	}
-	if err := cmp.Or(c.checkSettings(f, g), g.adoptConverted(f)); err != nil {
+	if err := c.checkSettings(f, g); err != nil {
 		return err
 	}
-	taken, err := f.Adopt(g.config.Model, g.config.Input)
+	taken, err := g.resolveWithConfig(r, g.config.Model, g.config.Input)
 	if err != nil {
 		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
 	}
@@ -200,6 +186,51 @@ func (c *cache) adopt(f *job.File, g *initialWeights) error {
 		c.tell(notice.Notef("other_padding", "the weights were published with bars of the mean colour (crop_mode border), but the job trains and predicts with black ones"))
 	}
 	return nil
+}
+
+// checkConfig reports whether a published model's config.json describes the job's network and input.
+func (c *cache) checkConfig(f *job.File, g *initialWeights) (describesJob bool, _ error) {
+	if g.config.Architecture == "" {
+		if g.path == "" || rundir.Exists(filepath.Join(g.path, "config.json")) {
+			c.tell(notice.Notef("no_config", "found no config.json of timm or Transformers for %s", g.model.Name).
+				Advise("check that the job prepares images as the weights need"))
+		}
+		return false, nil
+	}
+	// Weights from a file are loaded into whichever network the job names. A job that sets its own
+	// learning rate specifies every setting that determines its digest.
+	loose := g.path != "" && !runs.IsFolder(g.path) && f.NamesModel()
+	complete := f.Weights.Loaded != job.Loaded{} && !f.Overridden("model.weights")
+	switch err := g.contradiction(f); {
+	case err != nil && !loose:
+		return false, err
+	case complete:
+	case err != nil:
+		c.tell(notice.Notef("unused_config", "the config.json beside the weights describes %s, not %s: it is not used", g.config.Architecture, f.Model))
+	case loose && f.Gives("optimizer.lr"):
+		c.tell(notice.Notef("unused_config", "the config.json beside the weights is not used in a job with its own model and learning rate").
+			Advise("name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
+	default:
+		return true, nil
+	}
+	return false, nil
+}
+
+// resolveWithConfig resolves a job with the model and the input settings that its weights were published
+// with. It returns the settings that the job has taken.
+func (g *initialWeights) resolveWithConfig(r *resolve.Resolution, model string, input []string) (taken []string, err error) {
+	if !r.File.NamesModel() && g.config.Converted == nil {
+		taken = []string{"model=" + model}
+	}
+	r.Facts.Published = &jobfacts.Published{Model: model, Input: input}
+	if err := g.describeModule(r); err != nil {
+		return nil, err
+	}
+	err = r.Resolve()
+	return append(taken, lists.Where(input, func(setting string) bool {
+		key, _, _ := strings.Cut(setting, "=")
+		return r.File.Origin(key) == job.OriginWeights
+	})...), err
 }
 
 // checkSettings refuses a published preprocessing that Convoy lacks, unless f has its own. It notes

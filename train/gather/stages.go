@@ -1,18 +1,18 @@
 package gather
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/data/core"
-	"convoy/data/symmetry"
 	"convoy/inspect"
+	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -36,8 +36,9 @@ type stage struct {
 	uses use
 }
 
-// stages lead from a job file whose model is chosen to a Job, in this order. Every command prepares
-// its jobs here, so a feature that has its stage works in all of them.
+// stages lead from a job file whose model is chosen to a Job, in this order. They gather facts, check them and
+// tell the user about them, and leave every choice of a value to the resolver. Every command prepares its jobs
+// here, so a feature that has its stage works in all of them.
 func (p *preparation) stages() []stage {
 	return []stage{
 		{p.tellHandedOver, toTrain},
@@ -50,15 +51,13 @@ func (p *preparation) stages() []stage {
 		{p.openData, toTrain | toCheck},
 		{p.divideHeldData, forVisitor},
 		{p.surveyData, toTrain},
-		{p.matchClasses, toTrain | toCheck},
-		{p.fitConverted, toTrain},
-		{p.inheritTraining, toTrain},
-		{p.testSymmetry, toTrain | toCheck | forVisitor},
-		// The defaults depend on all of that. The recipe is then complete.
-		{p.applyDefaults, toTrain | toCheck | forVisitor},
+		{p.checkTeacher, toTrain | toCheck},
+		{p.checkConverted, toTrain},
+		{p.compareWithRun, toTrain},
+		// The resolver asks for the remaining facts. The recipe is then complete.
+		{p.finishResolving, toTrain | toCheck | forVisitor},
 		{p.checkExpected, toTrain | toCheck},
 		{p.findStart, toTrain},
-		{p.explainEffort, toTrain},
 		{p.explain, toTrain},
 		{p.caution, toTrain | forVisitor | toRepeat},
 		{p.explainConverted, toTrain},
@@ -71,12 +70,12 @@ func (p *preparation) stages() []stage {
 type preparation struct {
 	*cache
 	Job
-	use use
+	use        use
+	resolution resolve.Resolution // Job.File is its last result
 
-	weights  *initialWeights  // nil if the job has none to load
-	teacher  *teacherModel    // nil likewise
-	newData  bool             // no other job of the cache has opened its set
-	symmetry symmetry.Verdict // only with an effort
+	weights *initialWeights // nil if the job has none to load
+	teacher *teacherModel   // nil likewise
+	newData bool            // no other job of the cache has opened its set
 	// show tells the user what is not among the job's own Cautions, because it reaches the result with its set.
 	show func(...notice.Notice)
 }
@@ -84,7 +83,7 @@ type preparation struct {
 // preparation begins to prepare a job. Each caution that a stage tells becomes one of the job's Cautions.
 func (c *cache) preparation(f job.File, u use) *preparation {
 	own := *c // it shares the maps
-	p := &preparation{cache: &own, use: u, Job: Job{File: f}, show: c.tell}
+	p := &preparation{cache: &own, use: u, Job: Job{File: f}, resolution: resolve.Start(f), show: c.tell}
 	own.Notify = func(n notice.Notice) {
 		p.Cautions = append(p.Cautions, notice.List{n}.Cautions()...).Unique()
 		c.tell(n)
@@ -92,14 +91,18 @@ func (c *cache) preparation(f job.File, u use) *preparation {
 	return p
 }
 
-// chooseModel is the stage before all others. A sweep runs it for all trials first.
-func (p *preparation) chooseModel(ctx context.Context) (err error) {
+// findModel is the stage before all others: it gathers the facts by which weights name the job's model. A sweep
+// runs it for all trials first.
+func (p *preparation) findModel(ctx context.Context) (err error) {
 	switch p.use {
 	case toTrain:
-		p.weights, err = p.configure(ctx, &p.File)
-	case toCheck:
-		p.File, err = p.Configure(ctx, p.File)
+		p.weights, err = p.configure(ctx, &p.resolution)
+	case toCheck: // it loads no weights, so their layers stay as they are
+		var configured job.File
+		configured, err = p.Configure(ctx, p.resolution.File)
+		p.resolution = resolve.Start(configured)
 	}
+	p.resolution.Trial, p.File = p.trials, p.resolution.File
 	return err
 }
 
@@ -112,84 +115,103 @@ func (p *preparation) complete(ctx context.Context) error {
 		if err := s.run(ctx); err != nil {
 			return err
 		}
+		if p.use != toRepeat {
+			p.File, p.Trace, p.Recipe = p.resolution.File, p.resolution.Trace, p.resolution.Recipe
+		}
 	}
 	return nil
 }
 
 func (p *preparation) openTeacher(ctx context.Context) (err error) {
-	p.teacher, err = p.teacherOf(ctx, &p.File)
-	p.Teacher = p.teacher.upload()
-	return err
-}
-
-// openData is Opener.untrainedData, but opens each set only once.
-func (p *preparation) openData(ctx context.Context) error {
-	f, g := &p.File, p.weights
-	key := splitKey{DataKeyOf(*f), p.origin}
-	if g != nil && (g.path != "" || g.model == nil) {
-		key.origin.name = f.Weights.From
-	}
-	first, known := p.data[key]
-	if p.newData = !known; p.newData {
-		o, earlier := p.likeEarlier(ctx, *f, g), len(p.Cautions)
-		o.origin, o.values = key.origin, o.values.Or(g.values().Or(p.teacher.values()))
-		inherits := f.Data.Layout.Intensity == ""
-		set, l, err := o.untrainedData(ctx, f)
-		if err != nil {
-			return err
-		}
-		if inherits {
-			p.tell(g.unlike(set))
-		}
-		first = Job{File: *f, Set: shared(p.sets, fmt.Sprint(set.Manifest.Digest(), set.Leaks, core.AccountOf(set)), set), Cautions: p.Cautions[earlier:], lineage: l}
-		p.data[key] = first
-	}
-	p.tell(first.Cautions...)
-	adoptData(f, first.File)
-	f.ShowWhole(first.Set.Manifest.ForRecipe())
-	p.Set, p.lineage = first.Set, first.lineage
-	return nil
-}
-
-// matchClasses checks the teacher's classes, and gives inherited layers an output for each class.
-func (p *preparation) matchClasses(context.Context) error {
-	if err := p.teacher.check(p.File, p.Set, p.tell); err != nil {
+	if p.teacher, err = p.teacherOf(ctx, &p.File); p.teacher == nil {
 		return err
 	}
-	if p.weights != nil {
-		p.followRun(&p.File, p.weights, p.Set.Manifest.ForRecipe())
-	}
-	return nil
+	p.Teacher = p.teacher.blob
+	input, _ := p.teacher.card.Input.Job()
+	facts := &p.resolution.Facts
+	facts.Teacher = &job.Teacher{From: p.teacher.from, Loaded: p.teacher.loaded}
+	facts.TeacherSide, facts.Continues = core.SideFor(input), p.origin.continued != ""
+	return p.resolution.Resolve()
 }
 
-// applyDefaults completes the file and the recipe, and fits the weights to the network.
-func (p *preparation) applyDefaults(context.Context) error {
-	if !p.loadsWeights() {
-		f, r, err := resolve.Job(p.File, p.Set.Manifest)
-		if err == nil && p.use == forVisitor { // before its folds are uploaded
-			err = resolve.Loaded(f, r)
-		}
-		if err == nil {
-			p.File, p.Recipe = f, r
-		}
-		return failure.Usage(err)
+// openData is Opener.Data, but opens each set only once.
+func (p *preparation) openData(ctx context.Context) error {
+	key := splitKey{DataKeyOf(resolve.BeforeImages(p.File)), p.origin}
+	if g := p.weights; g != nil && (g.path != "" || g.model == nil) {
+		key.origin.name = p.File.Weights.From
 	}
+	opened, known := p.data[key]
+	if p.newData = !known; p.newData {
+		var err error
+		if opened, err = p.openNewData(ctx, key.origin); err != nil {
+			return err
+		}
+		p.data[key] = opened
+	}
+	p.tell(opened.cautions...)
+	p.Set, p.lineage = opened.set, opened.lineage
+	facts := &p.resolution.Facts
+	facts.Images, facts.Splits = forJob(*opened.images, p.File.Data), forJob(*opened.splits, p.File.Data)
+	return p.resolution.Resolve()
+}
+
+// openNewData opens the job's set, which must not hold out the images that the weights from some origin have seen.
+func (p *preparation) openNewData(ctx context.Context, from origin) (openedSet, error) {
+	f, g, earlier := p.File, p.weights, len(p.Cautions)
+	o := p.likeEarlier(ctx, f, g)
+	o.origin, o.values = from, o.values.Or(g.values().Or(p.teacher.values()))
+	r := p.resolution
+	s, err := o.gatherData(ctx, &r)
+	if err != nil {
+		return openedSet{}, err
+	}
+	if f.Data.Layout.Intensity == "" { // so the set has inherited the weights' window
+		p.tell(g.unlike(s.set))
+	}
+	set := shared(p.sets, fmt.Sprint(r.Facts.Splits.Data.Manifest, s.set.Leaks, core.AccountOf(s.set)), s.set)
+	return openedSet{set, r.Facts.Images, r.Facts.Splits, p.Cautions[earlier:], s.lineage}, nil
+}
+
+func (p *preparation) checkTeacher(context.Context) error {
+	return p.teacher.check(p.File, p.Set, p.tell)
+}
+
+// finishResolving completes the file and the recipe, and fits the weights to the network.
+func (p *preparation) finishResolving(ctx context.Context) error {
+	r := &p.resolution
+	images := p.offerMirrorTests(ctx)
+	var err error
+	if p.loadsWeights() {
+		err = p.loadWeights()
+	} else {
+		r.SetData(p.Set.Manifest)
+		if err = r.Resolve(); err == nil && p.use == forVisitor { // before its folds are uploaded
+			err = resolve.Loaded(r.File, r.Recipe)
+		}
+	}
+	return cmp.Or(images.err, failure.Usage(err))
+}
+
+// loadWeights resolves the job with its initial values, and tells of the choices.
+func (p *preparation) loadWeights() error {
 	var source *weights.Source
 	if p.weights != nil {
 		source = p.weights.source
 	}
-	j, err := weights.Load(p.File, p.Set, source)
+	r := &p.resolution
+	j, err := weights.Complete(r, p.Set, source)
+	p.tellDecisions()
 	if err != nil {
-		return failure.Usage(err)
+		return err
 	}
-	told := slices.Concat(j.Notices, resolve.PlanNotes(p.File, p.Set.Manifest))
-	if p.trials { // each has other values
-		told = told.Reworded(func(text string) string { return changedValues.ReplaceAllString(text, "") })
-	}
-	p.tell(told...)
-	p.File, p.Recipe = j.File, j.Recipe
+	p.tell(slices.Concat(j.Notices, r.PlanNotes())...)
 	p.Initial = shared(p.blobs, j.Recipe.Stored().Manifest, j.Initial)
 	return nil
+}
+
+// tellDecisions tells the notices of the rules that have applied so far. The set has that about its crop.
+func (p *preparation) tellDecisions() {
+	p.tell(p.resolution.Trace.Notices().Without(jobfacts.Uncropped)...)
 }
 
 // loadsWeights reports whether the job gets new initial values, or keeps those that its file names.
@@ -213,11 +235,9 @@ func (p *preparation) findStart(ctx context.Context) error {
 	return nil
 }
 
-// changedValues matches the values in the notes of job.File.SideEffectNotes.
-var changedValues = regexp.MustCompile(` \([^()]* → [^()]*\)`)
-
-// explain tells the user of defaults that may cost accuracy.
+// explain tells the user of the main choices of an effort, and of defaults that may cost accuracy.
 func (p *preparation) explain(context.Context) error {
+	p.tell(p.resolution.EffortNotes()...)
 	if lost := crop.InJob(p.Recipe, p.Set.AspectRatios); lost != (crop.Loss{}) {
 		p.tell(notice.Notef(runs.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", crop.Flags(p.Recipe.Input)))
 	}

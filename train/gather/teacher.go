@@ -31,8 +31,8 @@ type teacherModel struct {
 	calibrate string
 }
 
-// teacherOf opens the teacher of f, and stores in f which file that is. It returns nil for a job
-// without one. A run's job file keeps the teacher of that run, if the run's folder has it.
+// teacherOf opens the teacher of f. It returns nil for a job without one.
+// A run's job file keeps the teacher of that run, if the run's folder has it.
 func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *teacherModel, err error) {
 	given := f.Teacher
 	if given.From == "" && given.Loaded == (job.LoadedTeacher{}) {
@@ -54,9 +54,7 @@ func (c *cache) teacherOf(ctx context.Context, f *job.File) (t *teacherModel, er
 	if given.Loaded != (job.LoadedTeacher{}) && given.Loaded != t.loaded {
 		c.tell(notice.Notef("changed_teacher", "the teacher has changed since the job file was written: this job learns from the new one"))
 	}
-	f.Teacher.From, f.Teacher.Loaded = t.from, t.loaded
-	input, _ := t.card.Input.Job()
-	return t, c.storeFor(f, input)
+	return t, nil
 }
 
 // storedTeacher opens the copy of a teacher in the folder of the run whose job file is f.
@@ -161,12 +159,4 @@ func (t *teacherModel) check(f job.File, set *data.Set, tell func(...notice.Noti
 		tell(notice.Notef("uncalibrated_teacher", "the teacher is not calibrated, so it also labels images of none of the classes").Advise("%s", t.calibrate))
 	}
 	return nil
-}
-
-// upload returns the teacher's blob. t may be nil.
-func (t *teacherModel) upload() *data.Blob {
-	if t == nil {
-		return nil
-	}
-	return t.blob
 }

@@ -60,29 +60,24 @@ func (o Opener) lineageOf(ctx context.Context, f job.File) (*lineage, error) {
 	return l, nil
 }
 
-// untrainedData is Data, and also returns the lineages of the job's weights and teacher.
-func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, l lineages, err error) {
-	if err := locateUnlabelled(f); err != nil { // before the labelled set, which can take minutes
-		return nil, l, err
-	}
-	if l.teacher, err = o.teacherLineage(ctx, *f); err != nil {
-		return nil, l, failure.Usage(err)
-	}
-	if set, l.weights, err = o.labelledData(ctx, f, l.teacher); err != nil {
-		return nil, l, err
+// suitingLineages gives a set the splits that suit what the job's weights and teacher have seen, and adds its
+// unlabelled images. The result replaces set.
+func (o Opener) suitingLineages(ctx context.Context, f *job.File, set *data.Set, l lineages) (_ *data.Set, err error) {
+	if set, err = o.untrained(ctx, f, set, l); err != nil {
+		return nil, err
 	}
 	if set, err = o.untaught(ctx, f, set, l); err != nil {
-		return nil, l, err
+		return nil, err
 	}
 	if set, err = o.countEarlierTeachers(ctx, set, l); err != nil {
-		return nil, l, err
+		return nil, err
 	}
 	labelled := core.Labelled(set).Manifest
 	if set, err = o.withUnlabelled(ctx, f, set); err != nil {
-		return nil, l, err
+		return nil, err
 	}
 	if err := recordSkipped(f, set); err != nil {
-		return nil, l, errors.Join(err, set.Close())
+		return nil, errors.Join(err, set.Close())
 	}
 	if l.weights.isUpdate() && !generated(set.Manifest.Name) {
 		set = core.AsUpdate(set, l.weights.hasUnreadSet())
@@ -91,30 +86,27 @@ func (o Opener) untrainedData(ctx context.Context, f *job.File) (set *data.Set, 
 		l.weights.rename(labelled, set.Manifest.ForRecipe())
 		l.teacher.rename(labelled, set.Manifest.ForRecipe())
 	}
-	return set, l, nil
+	return set, nil
 }
 
-// labelledData returns the set of f as it suits the job's weights, and their lineage. Both lineages may be nil.
-func (o Opener) labelledData(ctx context.Context, f *job.File, teacher *lineage) (*data.Set, *lineage, error) {
-	l, err := o.lineageOf(ctx, *f)
-	if err != nil {
-		return nil, nil, failure.Usage(err)
-	}
-	usual, err := o.usualData(ctx, f)
-	if err != nil || l == nil {
-		return usual, nil, err
+// untrained returns a set that holds out no image that has trained the job's weights, if that is possible. The
+// result replaces usual.
+func (o Opener) untrained(ctx context.Context, f *job.File, usual *data.Set, seen lineages) (*data.Set, error) {
+	l := seen.weights
+	if l == nil {
+		return usual, nil
 	}
 	defer o.endProgress()
-	set, err := o.after(ctx, f, usual, l, teacher)
+	set, err := o.after(ctx, f, usual, l, seen.teacher)
 	if err != nil {
-		return nil, nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, usual.Close())))
+		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, usual.Close())))
 	}
 	set.Leaks.Trained.Val = max(set.Leaks.Trained.Val, l.generatedVal(set.Manifest))
 	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost && !generated(set.Manifest.Name)
 	if n := set.Leaks.Trained.Val + set.Leaks.Trained.Test; n > 0 {
 		core.Tell(set, notice.Detailf(runs.TrainedBefore, "the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
 	}
-	return set, l, nil
+	return set, nil
 }
 
 // after returns a set with splits that suit the lineage. It does not read an earlier set that equals

@@ -4,7 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"convoy/cluster/resolve"
+	"convoy/data"
 	"convoy/data/core"
+	"convoy/internal/jobfacts"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/nn/zoo"
@@ -23,7 +26,7 @@ func (p *preparation) readPinnedWeights(ctx context.Context) (err error) {
 	if g.model, g.config, err = p.fromHub(ctx, named.From, true); err != nil {
 		return err
 	}
-	if err := p.adopt(&p.File, g); err != nil {
+	if err := p.describePublished(&p.resolution, g); err != nil {
 		return err
 	}
 	path, err := p.published(ctx, g)
@@ -35,35 +38,48 @@ func (p *preparation) readPinnedWeights(ctx context.Context) (err error) {
 }
 
 // divideHeldData gives the visitor's set the splits and the folds that the job asks for.
-func (p *preparation) divideHeldData(ctx context.Context) (err error) {
-	f, m := &p.File, p.held.Manifest
-	if f.Data.UnlabelledDir != "" && m.Unlabelled == 0 {
-		return failure.Usage(f.Errorf(unlabelledKey, "the page reads no folders, and %s has no unlabelled images: submit the job with `coordinator job submit`", m.Name))
+func (p *preparation) divideHeldData(ctx context.Context) error {
+	typed, m := p.File.Data, p.held.Manifest
+	if typed.UnlabelledDir != "" && m.Unlabelled == 0 {
+		return failure.Usage(p.File.Errorf(unlabelledKey, "the page reads no folders, and %s has no unlabelled images: submit the job with `coordinator job submit`", m.Name))
 	}
-	own := *f
-	own.Data = withoutFiles(f.Data)
-	if divides := f.Data.Folds != m.Folds || f.Data.Validation > 0 && f.Data.Validation != m.ForRecipe().ValShare; divides {
-		own.Data.Table.GroupColumn, own.Data.Layout.GroupPattern = f.Data.Table.GroupColumn, f.Data.Layout.GroupPattern
-	}
-	if f.Teacher.Loaded == (job.LoadedTeacher{}) && m.Unlabelled > 0 {
+	if p.File.Teacher.Loaded == (job.LoadedTeacher{}) && m.Unlabelled > 0 {
 		p.held = core.Labelled(p.held)
 	}
-	if p.Set, err = p.usualData(ctx, &own); err != nil {
+	s, own := &setReader{Opener: p.Opener}, p.resolution
+	own.Offer(jobfacts.NeedImages, func(r *resolve.Resolution) (err error) {
+		f := r.File
+		f.Data = withoutFiles(typed, m)
+		r.Facts.Images, err = s.read(ctx, f)
+		return err
+	})
+	if err := own.Resolve(); err != nil {
 		return err
 	}
-	p.data[splitKey{}] = p.Job
-	if f.Data.Name != m.Name { // its other keys describe the files of another set
-		f.Data = own.Data
+	divided, err := s.divideAsAsked(ctx, &own)
+	if err != nil {
+		return err
 	}
-	f.Data.Name, f.Data.Validation = own.Data.Name, own.Data.Validation
-	if f.Weights.Loaded == (job.Loaded{}) { // loaded weights belong to the input as it is
-		f.Input.Photos = own.Input.Photos
-		f.ShowWhole(m.ForRecipe())
+	p.Set, p.data[splitKey{}] = s.set, openedSet{set: s.set}
+
+	facts := &p.resolution.Facts
+	facts.Splits = s.describe(divided)
+	if typed.Name == m.Name { // otherwise its other keys describe the files of another set
+		typed.Name, typed.Validation = divided.Data.Name, divided.Data.Validation
+		facts.Splits.Source = typed
 	}
-	return nil
+	if p.File.Weights.Loaded == (job.Loaded{}) { // loaded weights belong to the input as it is
+		facts.Images = own.Facts.Images
+	}
+	return p.resolution.Resolve()
 }
 
-// withoutFiles returns the keys of d that do not say where its files are, or how they are read.
-func withoutFiles(d job.Source) job.Source {
-	return job.Source{Name: d.Name, Window: d.Window, Folds: d.Folds, Validation: d.Validation, Copies: d.Copies}
+// withoutFiles returns the keys of d that do not say where its files are, or how they are read. The keys for
+// groups stay if the stored set m must be divided again.
+func withoutFiles(d job.Source, m data.Manifest) job.Source {
+	own := job.Source{Name: d.Name, Window: d.Window, Folds: d.Folds, Validation: d.Validation, Copies: d.Copies}
+	if d.Folds != m.Folds || d.Validation > 0 && d.Validation != m.ForRecipe().ValShare {
+		own.Table.GroupColumn, own.Layout.GroupPattern = d.Table.GroupColumn, d.Layout.GroupPattern
+	}
+	return own
 }

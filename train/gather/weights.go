@@ -12,6 +12,7 @@ import (
 
 	"convoy/client"
 	"convoy/client/runs"
+	"convoy/cluster/resolve"
 	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
@@ -29,7 +30,7 @@ func (p *preparation) readWeights(ctx context.Context) error {
 	if p.weights == nil {
 		return nil
 	}
-	stored, err := p.read(ctx, &p.File, p.weights)
+	stored, err := p.read(ctx, &p.resolution, p.weights)
 	switch {
 	case err != nil:
 		return weightsError(ctx, &p.File, err)
@@ -38,19 +39,19 @@ func (p *preparation) readWeights(ctx context.Context) error {
 		p.Job, p.use = *stored, toRepeat
 		return p.countNear(ctx, p.Job)
 	}
-	if err := p.weights.inherit(&p.File); err != nil { // configure has not read them if the job names its model
+	if err := p.weights.describeRun(&p.resolution); err != nil { // configure has not read them if the job names its model
 		return weightsError(ctx, &p.File, err)
 	}
-	return failure.Usage(p.weights.source.Check(p.File))
+	return failure.Usage(p.weights.source.Check(p.resolution.File))
 }
 
-// read sets g.source. If the weights are gone and f is the job file of a run, it returns that job
+// read sets g.source. If the weights are gone and the job file is that of a run, it returns that job
 // instead.
-func (c *cache) read(ctx context.Context, f *job.File, g *initialWeights) (stored *Job, err error) {
-	from, path, missing := f.Weights.From, g.path, g.missing
-	f.Weights.From = cmp.Or(path, from)
-	if g.source != nil {
-		return nil, nil
+func (c *cache) read(ctx context.Context, r *resolve.Resolution, g *initialWeights) (stored *Job, err error) {
+	from, path, missing := r.File.Weights.From, g.path, g.missing
+	r.Facts.WeightsAt = cmp.Or(path, from)
+	if err := r.Resolve(); err != nil || g.source != nil {
+		return nil, err
 	}
 	if g.model != nil {
 		path, missing = c.published(ctx, g)
@@ -58,7 +59,7 @@ func (c *cache) read(ctx context.Context, f *job.File, g *initialWeights) (store
 	if missing == nil {
 		return nil, c.open(ctx, g, path)
 	}
-	if j, ok := c.withStoredWeights(ctx, *f); ok {
+	if j, ok := c.withStoredWeights(ctx, r.File); ok {
 		c.tell(notice.Notef("stored_weights", "%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
 		return &j, nil
 	}

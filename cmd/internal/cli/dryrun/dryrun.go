@@ -23,6 +23,7 @@ import (
 type DryRunJSON struct {
 	JobFile    string          `json:"job_file"`
 	Values     []job.Value     `json:"values"`
+	Rules      []ruleJSON      `json:"rules"`
 	Recipe     json.RawMessage `json:"recipe"`
 	RecipeHash string          `json:"recipe_hash"`
 	runs.DataJSON
@@ -30,10 +31,28 @@ type DryRunJSON struct {
 }
 
 func dryRunOf(j gather.Job) DryRunJSON {
-	return DryRunJSON{string(j.File.YAML()), j.File.Values(), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), rulesOf(j), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
 }
 
-// PrintJob prints a prepared job. The text is itself a job file: origins, data and
+// ruleJSON is a rule of the resolver, and the keys whose defaults it has chosen.
+type ruleJSON struct {
+	Name   string   `json:"name"`
+	Reason string   `json:"reason"`
+	Keys   []string `json:"keys"`
+}
+
+// rulesOf returns the rules that have chosen a value of the job, in their order.
+func rulesOf(j gather.Job) []ruleJSON {
+	rules := []ruleJSON{}
+	for _, d := range j.Trace.Decisions {
+		if len(d.Keys) > 0 {
+			rules = append(rules, ruleJSON{d.Rule, d.Reason, d.Keys})
+		}
+	}
+	return rules
+}
+
+// PrintJob prints a prepared job. The text is itself a job file: origins, rules, data and
 // recipe are comments. They have their own lines, because scripts read the values with sed.
 func PrintJob(w io.Writer, o cli.Output, j gather.Job) error {
 	dry := dryRunOf(j)
@@ -47,6 +66,7 @@ func PrintJob(w io.Writer, o cli.Output, j gather.Job) error {
 	out := cli.Printer{To: layout.Raw(w)}
 	out.Printf("%s\n", dry.JobFile)
 	out.Err = cmp.Or(out.Err, printOrigins(w, j))
+	printRules(&out, dry.Rules, layout.Room(w))
 	out.Printf("\n# data %s\n# recipe %s\n# %s\n", dry.DataJSON, dry.RecipeHash, pretty)
 	return out.Err
 }
@@ -81,4 +101,18 @@ func printOrigins(w io.Writer, jobs ...gather.Job) error {
 	}
 	out.Printf("# %-8s %s\n", job.OriginDefault, "all other keys")
 	return out.Err
+}
+
+// printRules prints, as comments, which rule has chosen which keys, and why.
+func printRules(out *cli.Printer, rules []ruleJSON, width int) {
+	if len(rules) > 0 {
+		out.Printf("\n# The rules that have chosen the defaults, in their order:\n")
+	}
+	for _, d := range rules {
+		indent := ""
+		for _, line := range layout.Wrap(fmt.Sprintf("%s sets %s, because %s.", d.Name, strings.Join(d.Keys, ", "), d.Reason), width-len("#   ")) {
+			out.Printf("# %s%s\n", indent, line)
+			indent = "  "
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/lists"
@@ -112,7 +113,7 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 	if err != nil {
 		return job.Recipe{}, nil, failure.Usage(err)
 	}
-	f.ApplyDefaults(d)
+	f = resolve.Unchecked(f, d)
 	j.kind = d.Kind()
 	r := j.measurable(f.Recipe(d))
 	net, err := models.ForRecipe(r)

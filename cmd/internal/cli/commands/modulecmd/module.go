@@ -11,11 +11,13 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/inspect"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -39,7 +41,10 @@ func inputCommand() *cobra.Command {
 			f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
 		}
 		if err == nil {
-			_, err = f.Adopt(f.Model, settings)
+			r := resolve.Start(f)
+			r.Facts.Published = &jobfacts.Published{Model: f.Model, Input: settings}
+			err = r.Resolve()
+			f = r.File
 		}
 		if err != nil {
 			return failure.Usage(err)

@@ -10,7 +10,7 @@ import (
 	"convoy/nn/zoo"
 )
 
-// This file has what the key effort chooses, besides the rates of muon.go. Each value follows from the
+// This file has what the key effort chooses, besides the rates of rules_muon.go. Each value follows from the
 // level, the data set and the network. A typed key replaces one value, and changes another only where the
 // two would contradict each other. docs/reference/studies.md has the experiments.
 
@@ -30,10 +30,11 @@ type level struct {
 }
 
 var levels = [...]level{
-	1: {zoo.Fast{Widths: [3]int{32, 64, 96}}, 64, 2, 0, 3, 3, 0.7},
-	2: {zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, 64, 7, 0.2, 9, 9, 0.5}, // the longest one without shifts
-	3: {zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, 72, 10, 0, 27, 27, 0.35},
-	4: {zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, 128, 15, 0, 81, 81, 0.25},
+	1: {network: zoo.Fast{Widths: [3]int{32, 64, 96}}, side: 64, epochs: 2, modelEpochs: 3, tuningEpochs: 3, resizedCrop: 0.7},
+	// Level 2 is the longest one without shifts.
+	2: {network: zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, side: 64, epochs: 7, smoothing: 0.2, modelEpochs: 9, tuningEpochs: 9, resizedCrop: 0.5},
+	3: {network: zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, side: 72, epochs: 10, modelEpochs: 27, tuningEpochs: 27, resizedCrop: 0.35},
+	4: {network: zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, side: 128, epochs: 15, modelEpochs: 81, tuningEpochs: 81, resizedCrop: 0.25},
 }
 
 // MaxEffort is the highest value of File.Effort.
@@ -74,10 +75,15 @@ func (f File) choosesNetwork() bool {
 	return f.hasEffort() && unnamed && f.Weights.From == "" && !f.Pretrained
 }
 
+// getsFastNetwork is false for the job of a fold, which keeps the network that was whitened.
+func getsFastNetwork(f *draft) bool {
+	return f.method == effortFromScratch && f.choosesNetwork() && f.Weights.Loaded == Loaded{}
+}
+
 // chooseNetwork chooses the input size and the layers. Without a data set, that is the size to which
 // images are brought if they differ.
-func (f *File) chooseNetwork(d Data) {
-	l := f.level()
+func (f *draft) chooseNetwork() {
+	l, d := f.level(), f.data
 	if f.claim(OriginEffort, "input.resize") {
 		f.Input.Height, f.Input.Width = l.resize(d)
 	}
@@ -118,22 +124,22 @@ func (f File) levelEpochs(d Data) int {
 	return int(float64(epochs) * math.Sqrt(levelExamples/float64(min(max(d.Train, tinySet), levelExamples))))
 }
 
-// withEffort chooses how a network trains from scratch.
-func (f *File) withEffort(d Data) {
-	if f.choosesNetwork() && f.Weights.Loaded == (Loaded{}) { // a fold keeps the network that was whitened
-		f.chooseNetwork(d)
-	}
-	epochs := f.levelEpochs(d)
-	choose(f, OriginEffort, "epochs", &f.Epochs, epochs)
+// chooseEffortLength chooses the epochs and the optimizer of a network that trains from scratch.
+func (f *draft) chooseEffortLength() {
+	choose(f, OriginEffort, "epochs", &f.Epochs, f.levelEpochs(f.data))
 	choose(f, OriginEffort, "optimizer.type", &f.Optimizer.Type, OptimizerMuon)
 	if f.choosesNetwork() && f.Optimizer.muon() {
 		choose(f, OriginEffort, "optimizer.iterations", &f.Optimizer.Iterations, 3)
 	}
-	f.chooseRates(OriginEffort, d, epochs)
+}
+
+// chooseRegularisation chooses label smoothing, augmentation and evaluation from scratch.
+func (f *draft) chooseRegularisation() {
+	d := f.data
 	if d.Train == 0 {
 		return
 	}
-	if f.facts().Normalised && f.lossOn(d) == LossCrossEntropy {
+	if f.learned().Normalised && f.lossOn(d) == LossCrossEntropy {
 		smoothing := float32(usualSmoothing)
 		if f.choosesNetwork() {
 			smoothing = cmp.Or(f.level().smoothing, smoothing)
@@ -143,19 +149,17 @@ func (f *File) withEffort(d Data) {
 	if d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
 		choose(f, OriginEffort, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
-	f.chooseAugment(d, epochs)
+	f.chooseAugment(d, f.levelEpochs(d))
 	f.chooseViews(d, f.Effort > 1 && d.Kind().Has(target.Cropping))
 }
 
 // chooseAugment chooses the augmentation for a number of epochs from scratch.
-func (f *File) chooseAugment(d Data, epochs int) {
+func (f *draft) chooseAugment(d Data, epochs int) {
 	if f.listsTransforms() {
 		return
 	}
-	if f.Input.Fit != "" { // augmentation changes the fitted image
-		d.Height, d.Width = f.Input.Resized(d)
-	}
-	a, side := &f.Augment, min(d.Height, d.Width)
+	height, width := f.augmentedSize()
+	a, side := &f.Augment, min(height, width)
 	var shift, cutout int
 	switch {
 	case !d.Kind().Has(target.Cropping):
@@ -172,16 +176,16 @@ func (f *File) chooseAugment(d Data, epochs int) {
 }
 
 // chooseFlip mirrors images if the data set allows it.
-func (f *File) chooseFlip() {
+func (f *draft) chooseFlip() {
 	if !f.listsTransforms() && f.claim(OriginEffort, "augment.flip") {
-		f.Augment.Flip, f.Augment.Alternate = f.facts().Symmetric, f.facts().Symmetric
+		f.Augment.Flip, f.Augment.Alternate = f.learned().Symmetric, f.learned().Symmetric
 	}
 }
 
 // chooseViews chooses the test-time augmentation.
-func (f *File) chooseViews(d Data, shifted bool) {
+func (f *draft) chooseViews(d Data, shifted bool) {
 	e := &f.Evaluation
-	choose(f, OriginEffort, "evaluation.flip", &e.Flip, f.facts().Symmetric && f.Augment.Mirrors())
+	choose(f, OriginEffort, "evaluation.flip", &e.Flip, f.learned().Symmetric && f.Augment.Mirrors())
 	if height, width := f.Input.Size(d); shifted {
 		choose(f, OriginEffort, "evaluation.shift", &e.Shift, min(height, width)/28)
 	}
@@ -191,7 +195,7 @@ func (f *File) chooseViews(d Data, shifted bool) {
 }
 
 // strengthenTuning chooses the augmentation with which all layers of a pretrained network train.
-func (f *File) strengthenTuning(d Data, headOnly bool) {
+func (f *draft) strengthenTuning(d Data, headOnly bool) {
 	if d.Train == 0 { // the weights may yet turn out to be untrained
 		return
 	}
@@ -203,7 +207,7 @@ func (f *File) strengthenTuning(d Data, headOnly bool) {
 }
 
 // preferMuon fine-tunes the published ResNets with Muon. It was not compared with AdamW on other networks.
-func (f *File) preferMuon() {
+func (f *draft) preferMuon() {
 	m, _ := family(f.Model)
 	isResNet := m.Pretrained != zoo.Pin{} && !m.Probe && !f.scaled()
 	if f.hasEffort() && f.published() && isResNet && f.claim(OriginEffort, "optimizer.type") {

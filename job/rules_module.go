@@ -3,10 +3,8 @@ package job
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"convoy/internal/converted"
-	"convoy/nn"
 	"convoy/nn/zoo"
 )
 
@@ -31,50 +29,6 @@ type module struct {
 	converted.Measures
 }
 
-// AdoptConverted gives a job that names no model a converted network. Call Adopt afterwards.
-func (f *File) AdoptConverted(n converted.Network) error {
-	f.origin = f.origin.clone()
-	f.origin.module = &module{Network: n}
-	f.claim(OriginWeights, "model.name")
-	if err := f.Choose(OriginWeights, "model.layers="+string(n.Layers)); err != nil {
-		return err
-	}
-	f.chooseAsModule()
-	return f.Weights.check()
-}
-
-// inheritModule treats a run's named layers as a pretrained module, which is where they usually come
-// from. Layers with numbers keep their released defaults.
-func (f *File) inheritModule() {
-	if len(f.Layers) == 0 {
-		return
-	}
-	if first, err := f.Layers[0].spec(); err == nil && first.Name != "" {
-		f.origin.module = &module{Network: converted.Network{Pretrained: true}}
-	}
-}
-
-// chooseAsModule chooses the frozen layers, and how the data is read. Untrained weights count as partial
-// ones, by which the job file records that this is no fine-tuning.
-func (f *File) chooseAsModule() {
-	m := f.module()
-	if len(m.Freeze) > 0 {
-		choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, m.Freeze)
-	}
-	if len(f.Weights.Freeze) > 0 && len(m.UpdateStatistics) > 0 {
-		choose(f, OriginWeights, "model.update_statistics", &f.UpdateStatistics, m.UpdateStatistics)
-	}
-	if m.Exact {
-		choose(f, OriginWeights, "data.outputs", &f.Data.Outputs, min(m.Classes, maxOutputs))
-	}
-	if m.Script && f.Data.Folds == 0 { // a script holds out nothing for thresholds
-		choose(f, OriginWeights, "data.validation", &f.Data.Validation, ValidationAuto)
-	}
-	if !m.Pretrained {
-		choose(f, OriginWeights, "model.weights_partial", &f.Weights.Partial, true)
-	}
-}
-
 // module returns nil for any other network.
 func (f File) module() *module {
 	if f.origin == nil {
@@ -86,31 +40,15 @@ func (f File) module() *module {
 // fromScript reports whether the job stands for the training loop of a PyTorch script.
 func (f File) fromScript() bool { return f.module() != nil && f.module().Script }
 
-// MeasureWith calls measure if the job's defaults depend on its weights, and reports whether it did.
-// ApplyDefaults then follows the result.
-func (f *File) MeasureWith(measure func() (converted.Measures, error)) (bool, error) {
-	if f.module() == nil || f.hasOwnOptimizer() {
-		return false, nil
-	}
-	measures, err := measure()
-	f.origin = f.origin.clone()
-	f.origin.module = &module{f.origin.module.Network, measures}
-	return true, err
-}
-
 // hasOwnOptimizer reports whether the job says all that a PyTorch script says to its optimizer.
 func (f File) hasOwnOptimizer() bool {
 	return f.Gives("optimizer.lr") && (f.Gives("optimizer.type") || f.Gives("optimizer.momentum"))
 }
 
-// fromModule chooses the defaults of a converted network. They replace those of fine-tuning, which
+// chooseModuleTraining chooses the defaults of a converted network. They replace those of fine-tuning, which
 // Parse has chosen for any weights.
-func (f *File) fromModule(d Data) {
-	if !f.Weights.Partial && !f.hasOwnOptimizer() {
-		f.fineTune(d)
-		return
-	}
-	examples := 4
+func (f *draft) chooseModuleTraining() {
+	d, examples := f.data, 4
 	if network, _ := networkOf(f.Layers); hasBatchNorm(network) { // Check reports the error
 		examples = normalisedMicroBatch
 		if f.fromScript() {
@@ -137,7 +75,7 @@ func freshEpochs(steps int) int {
 }
 
 // chooseFresh chooses how untrained weights learn.
-func (f *File) chooseFresh(d Data) {
+func (f *draft) chooseFresh(d Data) {
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(perEpoch))
 	choose(f, OriginWeights, "stages", &f.Stages, nil)
@@ -152,34 +90,6 @@ func (f *File) chooseFresh(d Data) {
 	}
 	if f.tuned() {
 		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate*math.Sqrt(float64(f.Batch)/freshBatch)))
-	}
-}
-
-// QuickenStatistics gives the batch normalisations of an untrained, converted network at least PyTorch's
-// default momentum, and reports whether that has changed any. Smaller ones are meant for ImageNet's
-// 100,000 steps: after a few hundred, an evaluation would still see much of the initial statistics.
-func (f *File) QuickenStatistics() bool {
-	network, err := networkOf(f.Layers)
-	if err != nil || f.module() == nil || !f.Weights.Partial || f.hasOwnOptimizer() {
-		return false
-	}
-	before := f.Layers
-	raiseMomentum(network)
-	f.Layers = List(network)
-	return !slices.Equal(before, f.Layers)
-}
-
-func raiseMomentum(network nn.Chain) {
-	for i, l := range network {
-		spec := nn.SpecOf(l)
-		for _, a := range spec.Attributes {
-			if inner, nested := a.Value.(*nn.Chain); nested {
-				raiseMomentum(*inner)
-			} else if momentum, ok := a.Value.(*float32); ok && a.Name == "momentum" {
-				*momentum = max(*momentum, 0.1)
-			}
-		}
-		network[i] = spec.Layer()
 	}
 }
 

@@ -25,23 +25,12 @@ const (
 	muonMicroBatch                 = 32
 )
 
-func (f File) facts() jobfacts.Facts {
+// learned returns what the rules have stored about the job's network and images.
+func (f File) learned() jobfacts.Facts {
 	if f.origin == nil {
 		return jobfacts.Facts{}
 	}
-	return f.origin.facts
-}
-
-// Learn lets note change the facts that the defaults of Muon and of an effort follow. It reports whether
-// they have changed; call ApplyDefaults again then. It does not call note for other jobs.
-func (f *File) Learn(note func(*jobfacts.Facts)) bool {
-	if f.origin == nil || !f.hasEffort() && !f.hasMuonDefaults() {
-		return false
-	}
-	before := f.facts()
-	f.origin = f.origin.clone()
-	note(&f.origin.facts)
-	return f.facts() != before
+	return f.origin.learned
 }
 
 // hasMuonDefaults reports whether the job gets Muon's defaults. A learning rate does not turn them off.
@@ -49,25 +38,12 @@ func (f File) hasMuonDefaults() bool {
 	return f.origin != nil && f.Optimizer.muon() && (f.tuned() || !f.isRecord())
 }
 
-// withMuon chooses how a network trains from scratch in a job without an effort.
-func (f *File) withMuon(d Data) {
-	from := OriginModel
-	if f.module() != nil { // Parse has chosen the defaults of fine-tuning
-		from = OriginWeights
-		choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(d.Train/freshBatch))
-	}
-	f.chooseRates(from, d, f.Epochs)
-	if f.Sampling == SamplingBalanced && d.Train > 0 {
-		choose(f, OriginData, "augment", &f.Augment, f.shiftFor(d))
-	}
-}
-
 // muonBatchFor returns the batch for some epochs. The batch and the number of steps grow alike.
 func (f File) muonBatchFor(d Data, epochs int) int {
 	seen, batch := float64(epochs)*float64(d.Train), 2*smallestBatch
 	for 8*batch <= d.Train {
 		efficient := batch < largestMuonBatch && seen >= float64(6*batch*batch)
-		updateIsCostly := f.hasEffort() && batch < f.facts().MinBatch && seen >= float64(2*batch*minMuonSteps)
+		updateIsCostly := f.hasEffort() && batch < f.learned().MinBatch && seen >= float64(2*batch*minMuonSteps)
 		if !efficient && !updateIsCostly {
 			break
 		}
@@ -76,8 +52,21 @@ func (f File) muonBatchFor(d Data, epochs int) int {
 	return batch
 }
 
-// chooseRates chooses the batch, the optimizer's settings and the schedule for some epochs.
-func (f *File) chooseRates(from Origin, d Data, epochs int) {
+// chooseRates chooses the batch, the optimizer's settings and the schedule.
+func (f *draft) chooseRates() {
+	switch d := f.data; {
+	case f.hasEffort():
+		f.chooseRatesFor(OriginEffort, d, f.levelEpochs(d))
+	case f.module() != nil: // Parse has chosen the defaults of fine-tuning, which only this origin replaces
+		choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(d.Train/freshBatch))
+		f.chooseRatesFor(OriginWeights, d, f.Epochs)
+	default:
+		f.chooseRatesFor(OriginModel, d, f.Epochs)
+	}
+}
+
+// chooseRatesFor is chooseRates for a number of epochs.
+func (f *draft) chooseRatesFor(from Origin, d Data, epochs int) {
 	batch := f.muonBatchFor(d, epochs)
 	f.chooseMuonBatch(from, batch)
 	if !f.hasEffort() || f.chosen("batch") == OriginPlan {
@@ -92,7 +81,7 @@ func (f *File) chooseRates(from Origin, d Data, epochs int) {
 	choose(f, from, "stages", &f.Stages, nil)
 	choose(f, from, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	warmup := steps / 10
-	if f.facts().Normalised {
+	if f.learned().Normalised {
 		warmup /= 2
 		choose(f, from, "optimizer.batchnorm_momentum", &f.Optimizer.BatchNormMomentum, twoDigits(min(max(statisticsSpans/steps, 0.1), 0.5)))
 	}
@@ -110,7 +99,7 @@ func (f *File) chooseRates(from Origin, d Data, epochs int) {
 }
 
 // chooseMuonBatch chooses a batch, and its micro-batches.
-func (f *File) chooseMuonBatch(from Origin, batch int) {
+func (f *draft) chooseMuonBatch(from Origin, batch int) {
 	parts := MicroBatchesOf(batch, muonMicroBatch)
 	if f.Gives("micro_batches") {
 		batch = max(batch, fewExamples*f.MicroBatches)
@@ -126,8 +115,8 @@ func (f *File) chooseMuonBatch(from Origin, batch int) {
 }
 
 // chooseUpdate chooses the optimizer's settings. A job with an effort may name another optimizer.
-func (f *File) chooseUpdate(from Origin, batch int, epochs, steps float64) {
-	o, facts := &f.Optimizer, f.facts()
+func (f *draft) chooseUpdate(from Origin, batch int, epochs, steps float64) {
+	o, facts := &f.Optimizer, f.learned()
 	growth := fmath.Exp(ratePower * fmath.Log(float64(batch)/muonBatch))
 	var rate, decay float64
 	var momentum, clip float32

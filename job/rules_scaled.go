@@ -25,7 +25,7 @@ const (
 	smallSide = 64.0
 )
 
-func (f *File) scales() zoo.Scales {
+func (f *draft) scales() zoo.Scales {
 	if m := f.module(); m != nil {
 		return m.scales()
 	}
@@ -33,11 +33,11 @@ func (f *File) scales() zoo.Scales {
 	return m.Scales
 }
 
-func (f *File) scaled() bool { return f.scales() != zoo.Scales{} }
+func (f *draft) scaled() bool { return f.scales() != zoo.Scales{} }
 
 // rateShares returns the rates of the head and of the backbone as shares of ResNet's. The norm of
 // the features is about a power of the images' side.
-func (f *File) rateShares(d Data) (head, backbone float64) {
+func (f *draft) rateShares(d Data) (head, backbone float64) {
 	if !f.scaled() {
 		return 1, 1
 	}
@@ -48,7 +48,7 @@ func (f *File) rateShares(d Data) (head, backbone float64) {
 }
 
 // tuningEpochs returns for how many epochs all layers train after the head.
-func (f *File) tuningEpochs() int {
+func (f *draft) tuningEpochs() int {
 	if f.scaled() {
 		return f.lengthened(scaledTuningEpochs)
 	}

@@ -6,15 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/transform"
 )
 
-// This file has what a job keeps of the run that trained its weights. Inherit takes the input first, because
-// that decides how images are read, and the network needs it for any task. The rest suits only the run's
-// task, so it waits for the data set.
+// This file has what a job keeps of the training of the run that its weights come from. An earlier rule has
+// taken the run's input, because that decides how images are read, and the network needs it for any task.
+// The rest suits only the run's task, so it waits for the data set.
 
 // FollowsRun reports whether Inherit applies to the job, for weights with the recipe r. A job with another
 // model keeps its own settings, and so does a record, which names all of them.
@@ -67,37 +68,55 @@ func (f File) bundles(was *File, u Update) (all []bundle) {
 		bundle{keys: of("positive"), decided: own(lookup("positive"))})
 }
 
-// InheritTraining completes Inherit with the run's augmentation, balancing, frozen layers and positive class,
-// where the job leaves them open. It returns the note on all that the job has kept and not kept.
-func (f *File) InheritTraining(u Update) notice.Notice {
-	if f.origin == nil || f.origin.inherited == nil || !u.Fits(*f) { // the error is not about the run's settings
-		return notice.Notice{}
+func updatesRun(f *draft) bool {
+	return f.facts.Update != nil && f.origin != nil && f.origin.inherited != nil
+}
+
+// inheritTraining takes the run's augmentation, balancing, frozen layers and positive class, where the job
+// leaves them open. It tells of all that the job has kept and not kept.
+func (f *draft) inheritTraining() {
+	if !f.trainable("") { // the job's error is not about the run's settings
+		return
 	}
-	r := *f.origin.inherited
+	r, u := *f.origin.inherited, *f.facts.Update
 	was := FileOf(r)
 	if n := len(r.Stages); n > 0 {
 		was.Weights.Freeze = slices.Concat(was.Weights.Freeze, r.Stages[n-1].Freeze)
 	}
 	var kept, unfit []*key
 	for _, b := range f.bundles(&was, u) {
-		with, used := *f, lists.Where(b.keys, func(k *key) bool { return k.used(&was) })
+		without, used := f.File, lists.Where(b.keys, func(k *key) bool { return k.used(&was) })
 		if b.decided || len(used) == 0 && !b.evenOff {
 			continue
 		}
 		for _, k := range b.keys {
-			with.take(OriginRun, k, &was)
+			f.take(OriginRun, k, &was)
 		}
-		if u.SameTask && (u.SameClasses || !b.byIndex) && u.Fits(with) {
-			*f, kept = with, append(kept, used...)
-		} else {
-			unfit = append(unfit, used...)
+		suitsTask := u.SameTask && (u.SameClasses || !b.byIndex)
+		switch {
+		case suitsTask && f.trainable(b.keys[0].path):
+			kept = append(kept, used...)
+		case f.needs != 0:
+			return
+		default:
+			f.File, unfit = without, append(unfit, used...)
 		}
 	}
-	return f.updateNote(r, kept, lists.Map(unfit, func(k *key) string { return k.setting(&was) }), u)
+	f.tell(f.updateNote(r, kept, lists.Map(unfit, func(k *key) string { return k.setting(&was) }), u))
+}
+
+// trainable reports whether the job can be trained as it stands. trial names that state. If the answer is
+// still pending, the resolver stops and asks for it.
+func (f *draft) trainable(trial string) bool {
+	answer, known := f.facts.Trainable[trial]
+	if !known && f.waitsFor(jobfacts.NeedTrainable) {
+		f.trial = trial
+	}
+	return answer
 }
 
 // take gives a key the value that it has in another file, unless its own takes precedence.
-func (f *File) take(from Origin, k *key, other *File) {
+func (f *draft) take(from Origin, k *key, other *File) {
 	if !f.claim(from, k.path) {
 		return
 	}
@@ -105,7 +124,7 @@ func (f *File) take(from Origin, k *key, other *File) {
 		f.claim(from, "augment")
 	}
 	values := k.fields(other)
-	for i, field := range k.fields(f) {
+	for i, field := range k.fields(&f.File) {
 		reflect.ValueOf(field).Elem().Set(reflect.ValueOf(values[i]).Elem())
 	}
 }

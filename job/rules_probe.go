@@ -2,7 +2,6 @@ package job
 
 import (
 	"math"
-	"slices"
 
 	"convoy/nn"
 	"convoy/nn/zoo"
@@ -31,8 +30,8 @@ const (
 // their weights, whose gradients are small.
 var afterProbe = Stage{BackboneLRFactor: [2]float32{0.003, 0.03}, NoBackboneDecay: true}
 
-// probe is fineTune for these networks.
-func (f *File) probe(d Data) {
+// freezeBackbone freezes all of the backbone, or with a higher effort all but its last blocks.
+func (f *draft) freezeBackbone() {
 	frozen := nn.Backbone
 	if f.Effort > 1 {
 		frozen = zoo.BeforeLastBlocks
@@ -41,16 +40,23 @@ func (f *File) probe(d Data) {
 	if f.origin != nil && !f.origin.record { // the pass through the backbone takes nearly all of the time
 		choose(f, OriginWeights, "precision", &f.Precision, PrecisionInt16)
 	}
-	headOnly, batch := slices.Contains(f.Weights.Freeze, nn.Backbone), tuningBatchFor(d)
-	if headOnly {
-		batch = min(max(ceilDiv(d.Train, probeSteps/probeEpochs), 2), defaultBatch)
-	}
-	f.chooseTransfer(d, batch, headOnly)
+}
+
+// probeBatchFor returns the batch with which a head takes about probeSteps steps.
+func probeBatchFor(d Data) int {
+	return min(max(ceilDiv(d.Train, probeSteps/probeEpochs), 2), defaultBatch)
+}
+
+func (f *draft) chooseProbeOptimizer() {
 	if !f.LastBatch.Drop { // a step on a few examples would count as much as any other
 		choose(f, OriginWeights, "share_last", &f.LastBatch.Share, true)
 	}
-	f.choosePenalty(d)
+	f.choosePenalty(f.data)
+}
 
+// chooseProbeStages chooses the epochs, the learning rate and the stages.
+func (f *draft) chooseProbeStages() {
+	d, headOnly := f.data, f.headOnly()
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	epochs := min(max(ceilDiv(probeSteps, perEpoch), fewestProbeEpochs), probeEpochs)
 	if headOnly && f.Augment != f.Augment.flips() { // each epoch is a pass through the backbone
@@ -68,7 +74,7 @@ func (f *File) probe(d Data) {
 
 // choosePenalty chooses Adam with the weight decay of probeC. AdamW, if the file names it, keeps its
 // own: that is not the gradient of a penalty.
-func (f *File) choosePenalty(d Data) {
+func (f *draft) choosePenalty(d Data) {
 	o := &f.Optimizer
 	if !o.Nesterov && f.claim(OriginWeights, "optimizer.type", "optimizer.momentum") {
 		o.Type, o.Momentum = OptimizerAdam, 0

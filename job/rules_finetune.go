@@ -42,16 +42,17 @@ func (o Optimizer) rateFactor() float64 {
 	return sgdFactor
 }
 
-// fineTune chooses the defaults of fine-tuning.
-func (f *File) fineTune(d Data) {
-	if m, _ := family(f.Model); m.Probe && !f.Gives("stages") {
-		f.probe(d)
-		return
-	}
-	headOnly := slices.Contains(f.Weights.Freeze, nn.Backbone)
-	f.chooseTransfer(d, tuningBatchFor(d), headOnly)
+// headOnly reports whether the whole backbone is frozen.
+func (f File) headOnly() bool { return slices.Contains(f.Weights.Freeze, nn.Backbone) }
+
+func (f *draft) chooseTuningOptimizer() {
 	f.preferMuon()
 	f.chooseOptimizer()
+}
+
+// chooseTuningStages chooses the epochs, the learning rate and the stages.
+func (f *draft) chooseTuningStages() {
+	d, headOnly := f.data, f.headOnly()
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	head := headEpochs
 	if !headOnly {
@@ -61,7 +62,11 @@ func (f *File) fineTune(d Data) {
 }
 
 // chooseTransfer chooses the batch, and what all jobs with pretrained weights have in common.
-func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
+func (f *draft) chooseTransfer() {
+	d, batch := f.data, tuningBatchFor(f.data)
+	if f.method == linearProbe && f.headOnly() {
+		batch = probeBatchFor(d)
+	}
 	if f.Gives("micro_batches") {
 		batch = max(batch, f.MicroBatches)
 	}
@@ -74,7 +79,10 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
 	}
 	f.chooseNormalize(plain)
-	switch {
+}
+
+func (f *draft) chooseTransferAugment() {
+	switch d, headOnly := f.data, f.headOnly(); {
 	case f.hasEffort():
 		f.strengthenTuning(d, headOnly)
 	case !d.Kind().Has(target.Cropping): // and a mirror would change a position or an angle
@@ -87,7 +95,7 @@ func (f *File) chooseTransfer(d Data, batch int, headOnly bool) {
 
 // chooseEpochs chooses the length of a job whose head should train for some epochs. It returns how
 // many the head gets.
-func (f *File) chooseEpochs(d Data, wanted int, headOnly bool) (head float64) {
+func (f *draft) chooseEpochs(d Data, wanted int, headOnly bool) (head float64) {
 	_, longer := tuningFactors(d)
 	epochs, head := wanted+longer*f.tuningEpochs(), float64(wanted)
 	switch {
@@ -110,7 +118,7 @@ func (f *File) chooseEpochs(d Data, wanted int, headOnly bool) (head float64) {
 }
 
 // chooseOptimizer chooses AdamW, unless the file names an optimizer or a setting of SGD.
-func (f *File) chooseOptimizer() {
+func (f *draft) chooseOptimizer() {
 	o := &f.Optimizer
 	if o.Type == "" && !o.Nesterov && f.claim(OriginWeights, "optimizer.type", "optimizer.momentum") {
 		o.Type, o.Momentum = OptimizerAdamW, 0
@@ -127,7 +135,7 @@ func (f *File) chooseOptimizer() {
 }
 
 // chooseStages chooses the learning rate and the stages. The head trains for that many epochs.
-func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
+func (f *draft) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	first, rate := f.headRate(d, head*perEpoch), tuningRate*math.Sqrt(float64(f.Batch)/tuningBatch)
 	if 0 < d.Train && d.Train < fewPhotos {
 		rate *= math.Sqrt(float64(d.Train) / fewPhotos)
@@ -155,7 +163,7 @@ func (f *File) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 
 // headThen chooses a stage in which the head trains for some epochs at the rate first. Unless
 // headOnly, the stage tuning follows at the other rate.
-func (f *File) headThen(tuning Stage, d Data, head, first, rate float64, headOnly bool) {
+func (f *draft) headThen(tuning Stage, d Data, head, first, rate float64, headOnly bool) {
 	var probe Stage
 	if f.Schedule.WarmupEpochs == 0 && f.Schedule.WarmupSteps == 0 {
 		probe.Warmup, tuning.Warmup = 0.1, 0.2
@@ -178,7 +186,7 @@ func (f *File) headThen(tuning Stage, d Data, head, first, rate float64, headOnl
 
 // headRate returns Adam's rate for a new head. The features are means over the last maps, so they
 // scatter more for small images. A short training needs larger steps.
-func (f *File) headRate(d Data, steps float64) float64 {
+func (f *draft) headRate(d Data, steps float64) float64 {
 	share := f.relativeSide(d)
 	if f.scaled() {
 		share, _ = f.rateShares(d)
@@ -188,7 +196,7 @@ func (f *File) headRate(d Data, steps float64) float64 {
 
 // relativeSide returns the side of the network's input as a multiple of headSide, within the range
 // in which the rates were tried.
-func (f *File) relativeSide(d Data) float64 {
+func (f *draft) relativeSide(d Data) float64 {
 	height, width := f.Input.Size(d)
 	return min(max(math.Sqrt(float64(height*width))/headSide, 0.25), 1.5)
 }
@@ -201,4 +209,13 @@ func tuningBatchFor(d Data) int {
 		batch *= 2
 	}
 	return batch
+}
+
+// tuningFactors returns the factors for the head's rate and for the epochs while all layers train. A probability
+// saturates, but a number shows all noise of the head's steps, and its error keeps falling for longer.
+func tuningFactors(d Data) (headRate float64, epochs int) {
+	if d.Kind().Has(target.Probabilities) {
+		return 1, 1
+	}
+	return 0.2, 2
 }

@@ -1,0 +1,111 @@
+package resolve
+
+import (
+	"cmp"
+	"errors"
+
+	"convoy/data/core"
+	"convoy/job"
+	"convoy/models"
+	"convoy/nn"
+	"convoy/optim"
+)
+
+// This file has the checks that a job can be trained. Their errors begin with the position in the job file.
+
+// checkStored returns an error unless a data set is stored as the job needs it.
+func checkStored(f job.File, m core.Manifest, d job.Data) error {
+	if err := m.TooLarge(f.Data.Window, core.MaxResidentBytes); err != nil {
+		return f.Errorf("data", "data set %q: %w", f.Data.Name, err)
+	}
+	if f.Model == "" {
+		return f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
+	}
+	if v := f.Data.Validation; v > 0 && v != d.ValShare || v == job.ValidationNone && m.Val > 0 {
+		return f.Errorf("data.validation", "data set %q is stored with other splits than data.validation %v: submit the job with `coordinator job submit`, which divides it", m.Name, v)
+	}
+	if f.Data.Folds != m.Folds || m.Folds > 0 && m.FoldOf == nil {
+		return f.Errorf("data.folds", "data set %q is stored with other folds than data.folds %d: submit the job with `coordinator job submit`, which divides it", m.Name, f.Data.Folds)
+	}
+	return nil
+}
+
+// checkKeys checks the keys of a job, whose recipe is r, against each other and against the data set.
+func checkKeys(f job.File, r job.Recipe) error {
+	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
+		return err
+	}
+	if err := optim.Check(r.Optimizer); err != nil {
+		return f.Errorf("optimizer.type", "%w", err)
+	}
+	return nil
+}
+
+// networkError gives an error of building a job's network its position. err may be nil.
+func networkError(f job.File, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, models.ErrStage):
+		return f.Errorf("stages", "%w", err)
+	}
+	return f.Errorf(f.ModelKey(), "%w", err)
+}
+
+// checkInput returns an error unless a job's batches can be prepared for its network.
+func checkInput(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
+	if most := largestBatch(net); r.Batch > most {
+		return f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
+	}
+	input, err := models.InputOf(r)
+	if err == nil {
+		_, err = core.NewPreparation(m, input, r.Augment, r.Seed)
+	}
+	if err != nil {
+		return f.Errorf("input.normalize", "%w", err)
+	}
+	return nil
+}
+
+// largestBatch keeps the estimates of a job's memory within an int64.
+func largestBatch(net *nn.Net) int {
+	values := net.Input().Len()
+	for _, l := range net.Layers() {
+		values += l.Out.Len()
+	}
+	return 1 << 54 / values
+}
+
+// Model checks only the part of f that needs no data set: that its model exists. Call
+// it before reading a data set, which can take minutes.
+func Model(f job.File) (models.Model, error) {
+	m, err := models.Of(f.Recipe(job.Data{}))
+	if err != nil {
+		return m, f.Errorf(f.ModelKey(), "%w", err)
+	}
+	return m, nil
+}
+
+// Whitens reports whether a network's first layer takes its weights from the training images.
+func Whitens(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
+
+// Loaded checks that the client has loaded the weights that a resolved job needs. A
+// coordinator cannot load them: it reads no paths that clients name.
+func Loaded(f job.File, r job.Recipe) error {
+	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
+	switch {
+	case f.Weights.Loaded != job.Loaded{} && f.Weights.Loaded.For != r.LoadedFor():
+		return f.Errorf("model.loaded", "model.loaded belongs to other weights, data, inputs or layers: %s", remedy)
+	case f.Teacher.From != "" && !r.Taught():
+		return f.Errorf("teacher.from", "the job came without its teacher, which the client must read: submit the job with `coordinator job submit`")
+	case r.Stored() != job.Start{}:
+		return nil
+	case f.Weights.From != "":
+		return f.Errorf("model.weights", "the job came without the values of model.weights, which the client must read: %s", remedy)
+	}
+	net, err := models.ForRecipe(r)
+	if err == nil && Whitens(net) {
+		return f.Errorf(f.ModelKey(), "the job came without the kernels of its whitening layer, which the client must compute: %s", remedy)
+	}
+	return err
+}

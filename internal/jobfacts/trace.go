@@ -1,0 +1,37 @@
+package jobfacts
+
+import (
+	"convoy/internal/notice"
+)
+
+// A Trace records how job.Resolve has arrived at a job.
+type Trace struct {
+	// Decisions has the rules that have set a key or have a notice, in the order of the rules.
+	Decisions []Decision
+	// Needs is the pending fact at which the resolver has stopped, or 0 if it has applied all rules.
+	Needs Need
+	// Trial goes with NeedTrainable. It is the key under which job.Facts.Trainable must have the answer.
+	Trial string
+}
+
+// A Decision is the part of one rule in a job.
+type Decision struct {
+	Rule   string
+	Reason string
+	// Keys are those whose value in the job is the one that this rule has chosen. A group such as augment
+	// stands for all of its keys.
+	Keys []string
+	// Notices tell the user about a choice that they might not expect.
+	Notices notice.List
+}
+
+// Notices returns the notices of all decisions.
+func (t Trace) Notices() (all notice.List) {
+	for _, d := range t.Decisions {
+		all = append(all, d.Notices...)
+	}
+	return all
+}
+
+// Uncropped names the notice that a job's images are not cropped, because that would change its targets.
+const Uncropped = "uncropped"

@@ -1,0 +1,120 @@
+package job
+
+import (
+	"cmp"
+	"reflect"
+
+	"convoy/gradient"
+	"convoy/internal/converted"
+	"convoy/internal/jobfacts"
+)
+
+// Facts are what Resolve knows besides the job file. They are plain data, which package train/gather and the
+// driver in cluster/resolve collect. A fact with the zero value is unknown, and the rules that depend
+// on it do not apply.
+//
+// Like Resolve, this type serves Convoy's own commands, and can change from release to release.
+type Facts struct {
+	// Pending has the facts that the caller can still gather. Resolve stops at the first rule that needs one.
+	Pending jobfacts.Need
+
+	// FindsWeights says that the caller will look for the job's weights, also for the pinned ones of its model.
+	FindsWeights bool
+	// WeightsAt is where the weights were found: an absolute path, or an address with a revision.
+	WeightsAt string
+	// Published is the config.json of the weights, if it describes the job's network.
+	Published *jobfacts.Published
+	// Module describes weights that were converted from PyTorch, and ModuleLayers are their layers.
+	Module       *jobfacts.Module
+	ModuleLayers []Layer
+	// Run is the recipe with which Convoy has trained the weights. It is nil if they have a config.json.
+	Run *Recipe
+	// RunHasLogit says that the last of that recipe's layers turns one logit into the scores of two classes.
+	RunHasLogit bool
+	// WeightsUnmirrored says that Convoy has trained the weights, and without mirrored images.
+	WeightsUnmirrored bool
+
+	// Teacher identifies the teacher that was found. Its temperature is not used.
+	Teacher *Teacher
+	// TeacherSide is the length of the shorter side that the teacher needs in stored photos.
+	TeacherSide int
+	// Continues says that the job continues the state of a run, so it must keep that run's data set.
+	Continues bool
+
+	// Images is the data set as it was first read, and Splits is that set after its examples were divided.
+	Images, Splits *OpenedSet
+	// Update compares the data set with that of Run. Its function Fits is not used.
+	Update *Update
+	// Trainable says whether the job can be trained with each group of settings that it might inherit from
+	// Run. The keys are those of jobfacts.Trace.Trial.
+	Trainable map[string]bool
+	Symmetry  *jobfacts.Symmetry
+
+	// Loaded identifies the initial values that were loaded for the job. While they are being loaded, it
+	// points to the zero value.
+	Loaded *Loaded
+	// Measures are those of a converted network, with its weights and on the job's images.
+	Measures *converted.Measures
+	// Normalisation has the normalisation and the order of colours that the weights were trained with.
+	Normalisation *Input
+
+	// Data describes the examples that the job trains on.
+	Data *Data
+	// Spelling has the classes that the job names, as the data set writes them.
+	Spelling *Spelling
+	// Plan has the job keys and values, such as batch=512, with which the machines of plan_for are fastest.
+	Plan []string
+	// Network describes the job's network, built for Data.
+	Network *BuiltNetwork
+}
+
+// An OpenedSet is a data set that was read for a job. It is a part of Facts.
+type OpenedSet struct {
+	// Source has the job's data keys, completed so that they open the same set again.
+	Source Source
+	Data   Data
+	// FromFiles says that the set was read from a folder of its own files, and not from an import.
+	FromFiles bool
+}
+
+// Spelling has the classes that a job names, as its data set writes them. It is a part of Facts.
+type Spelling struct {
+	ClassWeights ClassWeights
+	Positive     string
+}
+
+// A BuiltNetwork is what building a job's network shows. It is a part of Facts.
+type BuiltNetwork struct {
+	Layout []gradient.Tensor
+	// Size has all facts except Symmetric.
+	Size jobfacts.Facts
+	// WithLogit is nil unless the job's layers end in one value, and its data has two classes. It then has
+	// those layers, followed by one that turns the value into the scores of both classes.
+	WithLogit []Layer
+	// HeadStageFails says that the job has two stages, and that they do not fit the network.
+	HeadStageFails bool
+}
+
+// Facts returns the facts with which the job was resolved. Like its result, this method can change from
+// release to release.
+func (f File) Facts() Facts {
+	if f.origin == nil {
+		return Facts{}
+	}
+	return f.origin.facts
+}
+
+// with returns the facts, updated by those that newer knows. None is pending in the result.
+func (facts Facts) with(newer Facts) Facts {
+	known, more := reflect.ValueOf(&facts).Elem(), reflect.ValueOf(newer)
+	for i := range more.NumField() {
+		if !more.Field(i).IsZero() {
+			known.Field(i).Set(more.Field(i))
+		}
+	}
+	facts.Pending = 0
+	return facts
+}
+
+// data returns the description of the data set, or the zero value if it is unknown.
+func (facts Facts) data() Data { return *cmp.Or(facts.Data, &Data{}) }

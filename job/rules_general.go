@@ -1,0 +1,86 @@
+package job
+
+import (
+	"convoy/internal/jobfacts"
+	"convoy/internal/target"
+	"convoy/nn/zoo"
+)
+
+// This file has the rules that are the same for all methods of training.
+
+func wasJustRead(f *draft) bool { return f.justRead }
+
+func hasNoFile(f *draft) bool { return f.justRead && f.origin.example }
+
+// chooseExample marks the model and the data set of ParseOverrides as defaults, so that weights may replace the model.
+func (f *draft) chooseExample() {
+	for _, key := range []string{"model.name", "data.name"} {
+		f.claim(OriginDefault, key)
+	}
+}
+
+func asksForPretrained(f *draft) bool { return f.Pretrained && (f.justRead || f.facts.FindsWeights) }
+
+// choosePinnedWeights replaces Pretrained by the address of the model's pinned weights. An override of
+// model.pretrained or model.weights replaces the other key of the file. If Pretrained stays, Check says why.
+func (f *draft) choosePinnedWeights() {
+	asked, named := f.Overridden("model.pretrained"), f.Overridden("model.weights")
+	if f.Weights.From != "" && (named || !asked) {
+		f.Pretrained = asked == named
+		return
+	}
+	f.publish(&jobfacts.Published{Model: zoo.DefaultPretrained})
+	if m, _ := zoo.Find(f.Model); m.Pretrained != (zoo.Pin{}) {
+		f.claim(OriginModel, "model.weights")
+		f.Weights.From, f.Weights.Loaded, f.Pretrained = m.Pretrained.Address(), Loaded{}, false
+	}
+}
+
+// chooseGeneralDefaults applies once to a file that was read. It also records that the file has no learning
+// rate of its own, which File.tuned reports.
+func (f *draft) chooseGeneralDefaults() {
+	f.claim(OriginDefault, "optimizer.lr")
+	if f.Optimizer.canonical().Type == OptimizerAdamW {
+		choose(f, OriginDefault, "optimizer.weight_decay", &f.Optimizer.WeightDecay, adamWDecay)
+	}
+}
+
+// chooseMetric names the leading metric in the file, so that its readers need no data set.
+// Accuracy stays unnamed, as in released files.
+func (f *draft) chooseMetric() {
+	switch metric := f.leadingMetric(f.data); {
+	case f.data.Train == 0 || metric == MetricAccuracy || f.EarlyStop.Metric != "":
+	case f.EarlyStop.Patience > 0:
+		choose(f, OriginData, "early_stop.metric", &f.EarlyStop.Metric, metric)
+	case f.Checkpoint.Best == "":
+		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, metric)
+	}
+}
+
+// chooseNoBest keeps no best checkpoint if no examples can choose it. That also overrides the record of
+// an earlier run, which had a test split.
+func (f *draft) chooseNoBest() {
+	if f.data.Untested() && f.Recorded() && !f.Overridden("checkpoint.best") {
+		f.Checkpoint.Best = BestNone
+	} else if f.data.Untested() {
+		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
+	}
+}
+
+// chooseThresholds leaves the record of a run alone, because its thresholds may have decided an early stop.
+func (f *draft) chooseThresholds() {
+	if f.data.Val > 0 && f.data.Kind().Has(target.Thresholds) && f.Thresholds == "" && !f.isRecord() {
+		choose(f, OriginData, "thresholds", &f.Thresholds, ThresholdsSignificant)
+	}
+}
+
+// defaultTemperature is from the experiment in docs/reference/studies.md.
+const defaultTemperature = 2
+
+// chooseTemperature gives a job with a teacher its default temperature. A typed 0 also stands for the default.
+func (f *draft) chooseTemperature() {
+	if hasTeacher(&f.File) && f.Teacher.Temperature == 0 {
+		f.Teacher.Temperature = defaultTemperature
+		f.claim(OriginModel, "teacher.temperature")
+	}
+}

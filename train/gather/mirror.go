@@ -1,0 +1,46 @@
+package gather
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"convoy/cluster/resolve"
+	"convoy/data"
+	"convoy/data/symmetry"
+	"convoy/internal/jobfacts"
+)
+
+// mirrorTests gather the facts that say whether a job may mirror its training images.
+type mirrorTests struct {
+	err error // of reading the images, which is no fault of the job's settings
+}
+
+// offerMirrorTests lets the resolver ask for these facts. Each test runs at most once, although the search
+// for a plan resolves the job many times.
+func (p *preparation) offerMirrorTests(ctx context.Context) *mirrorTests {
+	t := &mirrorTests{}
+	symmetric := sync.OnceValues(func() (*jobfacts.Symmetry, error) { return testSymmetry(ctx, p.Set) })
+	p.resolution.Offer(jobfacts.NeedSymmetry, func(r *resolve.Resolution) (err error) {
+		r.Facts.Symmetry, err = symmetric()
+		return t.fail(err)
+	})
+	return t
+}
+
+// fail records an error, which may be nil.
+func (t *mirrorTests) fail(err error) error {
+	if err != nil {
+		t.err = fmt.Errorf("test whether the images may be mirrored: %w", err)
+	}
+	return t.err
+}
+
+func testSymmetry(ctx context.Context, set *data.Set) (*jobfacts.Symmetry, error) {
+	v, err := symmetry.Test(ctx, set)
+	fact := &jobfacts.Symmetry{Symmetric: v.Symmetric}
+	if m := set.Manifest; err == nil && v.Class >= 0 {
+		fact.Directed = fmt.Sprintf("%s %q", m.Kind().Noun(1), m.NamesOfClasses()[v.Class])
+	}
+	return fact, err
+}
