@@ -214,7 +214,8 @@ func variety(r job.Recipe, again string) string {
 	case r.Augment != (job.Augment{}) || side < 16:
 		return "Give it more training examples, of the same kind as the test examples."
 	case r.Data.Channels == 3:
-		return "More training examples help, and so do random changes: " + with(again, "augment.flip=true", fmt.Sprintf("augment.crop=%d", side/8))
+		return "More training examples help, and so do random changes: " + with(again, fmt.Sprintf("augment.crop=%d", side/8)) +
+			", and `--set augment.flip=true` too if left and right do not matter"
 	}
 	return "More training examples help, and so do random changes: " + with(again, "augment.shift=2")
 }

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -9,7 +8,6 @@ import (
 	"convoy/gradient"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/reading"
 	"convoy/nn/zoo"
 )
 
@@ -29,39 +27,78 @@ const (
 	fastModel = "mobilenet-v3-small"
 )
 
-// Better returns the step that is most likely to give a better model than the run in a folder, whose
-// last evaluation is s. For a good result that is a faster one. It returns the zero Step if no step
-// stands out.
-func Better(f job.File, d job.Data, s *api.Scores, dir string) Step {
-	m, _ := zoo.Find(f.Model)
-	switch {
-	case PhotosFromScratch(f, d):
-		return Step{"start from pretrained weights, usually far more accurate", train(f, append(teacherOf(f), "--pretrained")...)}
-	case !photos(d) || f.Weights.From == "" || f.Weights.Partial || f.Teacher.From != "":
-		return Step{}
-	case !weak(s) && m.Probe && d.Kind().Has(target.Probabilities):
-		f.Data.Folds = 0
-		return Step{"teach a far faster network, best with --unlabelled-data", train(f, "--model", fastModel, "--pretrained", "--teacher", dir)}
-	case !weak(s):
-		return Step{}
-	case !m.Probe:
-		return Step{"try a backbone that is usually more accurate, but predicts more slowly", train(f, "--model", bestModel, "--pretrained")}
-	case d.Labelled() >= fewPerClass*d.Classes && slices.Contains(f.Weights.Freeze, gradient.Backbone):
-		return Step{"train the backbone's last two blocks too", train(f, "--model", f.Model, "--pretrained", "--freeze", zoo.BeforeLastBlocks)}
-	}
-	return Step{"more images help most: see which " + wordsFor(d.Kind()).lacking + " need them, and whether labels are wrong", Mistakes(d.Kind(), dir).Args}
+// A Change is advice to train a run's job again with other flags. It is only a proposal: the caller adds the
+// user's own flags, and prints the command only if that resolves to another job.
+type Change struct {
+	What string
+	// Without has the job keys, or groups of them, that the user's command must no longer set.
+	Without []string
+	Flags   []string
+	// Longer says that the advice holds only if the changed job has more epochs.
+	Longer bool
 }
 
-// MoreEffort returns the step that repeats a weak run with a higher effort, or the zero Step. flags
-// describe the job f, which is not resolved. An effort would change little if f has its own length or rate.
-func MoreEffort(f job.File, flags []string, s *api.Scores) Step {
+// LearningRate is in Change.Without if the job gets another network, for which the user's rate was not chosen.
+const LearningRate = "optimizer.lr"
+
+// Better returns the changes that are most likely to give a better model than the run in a folder, whose
+// last evaluation is s. For a good result that is a faster one. The first change that can be trained is the
+// advice. Better returns none if no change stands out.
+func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 	m, _ := zoo.Find(f.Model)
-	ownRecipe := f.Gives("epochs") || f.Gives("optimizer.lr")
-	if !weak(s) || ownRecipe || m.Probe || f.Effort >= job.MaxEffort {
-		return Step{}
+	otherNetwork := []string{"model", LearningRate}
+	switch {
+	case PhotosFromScratch(f, d):
+		const what = "start from pretrained weights, usually far more accurate"
+		return []Change{ // the user's model stays if it has pretrained weights
+			{What: what, Without: []string{LearningRate}, Flags: []string{"--pretrained"}},
+			{What: what, Without: otherNetwork, Flags: []string{"--pretrained"}},
+		}
+	case !fineTunesOnPhotos(f, d):
+	case !weak(s) && m.Probe && d.Kind().Has(target.Probabilities):
+		return []Change{{
+			What:    "teach a far faster network, best with --unlabelled-data",
+			Without: append(otherNetwork, "data.folds"), Flags: []string{"--model", fastModel, "--pretrained", "--teacher", dir},
+		}}
+	case !weak(s):
+	case !m.Probe:
+		return []Change{{
+			What:    "try a backbone that is usually more accurate, but predicts more slowly",
+			Without: otherNetwork, Flags: []string{"--model", bestModel, "--pretrained"},
+		}}
+	case !LacksImages(f, d, s):
+		return []Change{{What: "train the backbone's last two blocks too", Without: []string{"model.freeze"}, Flags: []string{"--freeze", zoo.BeforeLastBlocks}}}
+	}
+	return nil
+}
+
+// fineTunesOnPhotos reports whether a job trains pretrained weights on photos, without a teacher.
+func fineTunesOnPhotos(f job.File, d job.Data) bool {
+	return photos(d) && f.Weights.From != "" && !f.Weights.Partial && f.Teacher.From == ""
+}
+
+// LacksImages reports whether a result is weak although the job has the best backbone, and training more of
+// that backbone is not promising or has been tried.
+func LacksImages(f job.File, d job.Data, s *api.Scores) bool {
+	m, _ := zoo.Find(f.Model)
+	mayUnfreeze := d.Labelled() >= fewPerClass*d.Classes && slices.Contains(f.Weights.Freeze, gradient.Backbone)
+	return fineTunesOnPhotos(f, d) && weak(s) && m.Probe && !mayUnfreeze
+}
+
+// MoreImages is Mistakes for a run that LacksImages.
+func MoreImages(k target.Kind, dir string) Step {
+	return Step{"more images help most: see which " + wordsFor(k).lacking + " need them, and whether labels are wrong", Mistakes(k, dir).Args}
+}
+
+// MoreEffort returns the change that repeats a weak run with a higher effort, or none. f is the job as the user
+// has typed it. An effort would change little if f has its own learning rate.
+func MoreEffort(f job.File, s *api.Scores) []Change {
+	m, _ := zoo.Find(f.Model)
+	if !weak(s) || f.Gives(LearningRate) || m.Probe || f.Effort >= job.MaxEffort {
+		return nil
 	}
 	level := strconv.Itoa(max(2, f.Effort+1))
-	return Step{"train longer, with a stronger recipe", slices.Concat([]string{"train"}, flags, []string{"--effort", level})}
+	return []Change{{What: "train longer, with a stronger recipe", Without: []string{"effort"}, Flags: []string{"--effort", level}, Longer: true}}
 }
 
 // fewTestExamples is the size below which a test split's accuracy is uncertain by about three points or more.
@@ -115,39 +152,4 @@ func weak(s *api.Scores) bool {
 		score, measured := s.Metric(metric)
 		return measured && score < weakScore
 	})
-}
-
-// teacherOf returns the flags that give another job the teacher of f, if it has one.
-func teacherOf(f job.File) (flags []string) {
-	if f.Teacher.From != "" {
-		flags = append(flags, "--teacher", f.Teacher.From)
-	}
-	if f.Data.UnlabelledDir != "" {
-		flags = append(flags, "--unlabelled-data", f.Data.UnlabelledDir)
-	}
-	return flags
-}
-
-// train returns the command of another job that reads, weighs and fits the images as f does.
-func train(f job.File, flags ...string) []string {
-	args := append([]string{"train", "--data", cmp.Or(f.Data.Dir, f.Data.Name)}, reading.Of(f.Data).Arguments()...)
-	if f.Data.SkipBroken {
-		args = append(args, "--skip-broken")
-	}
-	if !f.ClassWeights.IsZero() {
-		args = append(args, "--class-weights", f.ClassWeights.String())
-	}
-	if f.Positive != "" {
-		args = append(args, "--positive", f.Positive)
-	}
-	if f.Data.Folds > 0 {
-		args = append(args, "--folds", strconv.Itoa(f.Data.Folds))
-	}
-	if f.Sampling == job.SamplingBalanced {
-		args = append(args, "--sampling", f.Sampling)
-	}
-	if f.Input.Fit == job.FitPad && f.Weights.From != "" {
-		args = append(args, "--fit", job.FitPad, "--set", "input.crop_pct=1")
-	}
-	return append(args, flags...)
 }

@@ -106,7 +106,7 @@ func TestAdvice(t *testing.T) {
 		{
 			"photos by heart", fewPhotos, nil,
 			epochsOfRun([4]float64{0.9, 0.6, 1.5, 0.35}, [4]float64{0.01, 0.999, 4, 0.36}),
-			[]string{"99.90 %", "36.00 %", "--set augment.flip=true --set augment.crop=8`"},
+			[]string{"99.90 %", "36.00 %", "job.yaml --set augment.crop=8`", "if left and right do not matter"},
 		},
 		{"digits by heart", manyDigits, nil, epochsOfRun([4]float64{0.01, 0.999, 4, 0.36}), []string{"augment.shift=2"}},
 

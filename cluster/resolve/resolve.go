@@ -16,6 +16,7 @@
 //	plan.go      the search for the settings that plan_for chooses
 //	estimate.go  the estimate of a job's time, by which that search compares them
 //	explain.go   the notes on the defaults and on the plan
+//	variant.go   other jobs, resolved with the facts of a trained one
 package resolve
 
 import (

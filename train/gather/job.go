@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/client"
+	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/jobfacts"
@@ -82,7 +83,19 @@ func (s Sweep) Close() {
 
 // Job prepares a job that will be trained or submitted. The caller closes it.
 func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
-	return o.prepare(ctx, f, toTrain)
+	j, err := o.prepare(ctx, f, toTrain)
+	if seen, _ := ctx.Value(precedentKey{}).(*resolve.Precedent); seen != nil && err == nil {
+		*seen = resolve.Precedent{File: j.File, Manifest: j.Set.Manifest, Weights: f.Weights.From}
+	}
+	return j, err
+}
+
+type precedentKey struct{}
+
+// Keeping returns a context in which Opener.Job stores the job that it has prepared in p. A command can then
+// resolve similar jobs after the training, which the public result of package train does not allow.
+func Keeping(ctx context.Context, p *resolve.Precedent) context.Context {
+	return context.WithValue(ctx, precedentKey{}, p)
 }
 
 // Resolve is Job without the job's weights and folds. After an error, the result has the closed data

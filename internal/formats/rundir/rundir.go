@@ -3,6 +3,7 @@
 //
 //	job.yaml                     the resolved job file; it makes a folder a run
 //	data.json                    what the job is trained and tested on
+//	flags.json                   the flags of the command that has started the run
 //	notes.json                   all that was found and decided before the training
 //	images.csv                   each image that was found, with its label and its split
 //	labels.json                  tags and notes, once they were changed after the start
@@ -56,6 +57,7 @@ const (
 	JobFile   = "job.yaml"
 	About     = "data.json"
 	Notes     = "notes.json"
+	Flags     = "flags.json"
 	Images    = "images.csv"
 	Labels    = "labels.json"
 	Result    = "result.json"

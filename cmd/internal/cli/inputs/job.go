@@ -1,6 +1,8 @@
 package inputs
 
 import (
+	"io"
+
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli/help"
@@ -34,24 +36,18 @@ func ReadJob(path string, overrides []string) (job.File, error) {
 	return file, failure.Usage(err)
 }
 
-// Arguments returns the flags that describe the job again, except one.
-func (j *Job) Arguments(except string) (args []string) {
+// ParseJob returns the Job that some flags describe.
+func ParseJob(args []string) (*Job, error) {
+	j, flags := &Job{}, pflag.NewFlagSet("job", pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	j.Flags(flags)
+	return j, flags.Parse(args)
+}
+
+// Arguments returns the flags that describe the job again, except those that set some keys or groups of keys.
+func (j *Job) Arguments(without ...string) (args []string) {
 	if j.File != "" {
 		args = []string{"--job", j.File}
 	}
-	for _, one := range j.list {
-		switch name := "--" + one.Name; {
-		case one.Name == except || !j.flags.Changed(one.Name):
-		case one.Kind != "bool":
-			args = append(args, name, one.text)
-		case one.text == "true":
-			args = append(args, name)
-		default:
-			args = append(args, name+"="+one.text)
-		}
-	}
-	for _, set := range j.sets {
-		args = append(args, "--set", set)
-	}
-	return args
+	return append(args, j.Settings.Arguments(without...)...)
 }

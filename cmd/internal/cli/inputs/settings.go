@@ -9,6 +9,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/jobkeys"
+	"convoy/internal/lists"
 	"convoy/job/reading"
 )
 
@@ -81,4 +82,38 @@ func (s *Settings) Overrides() []string {
 		}
 	}
 	return slices.Concat(groups, s.sets, keys)
+}
+
+// Arguments returns the settings as flags again, except those that set some keys or groups of keys.
+func (s *Settings) Arguments(without ...string) (args []string) {
+	for _, one := range s.list {
+		switch name := "--" + one.Name; {
+		case !s.flags.Changed(one.Name) || IsAmong(one.Key, without):
+		case one.Kind != "bool":
+			args = append(args, name, one.text)
+		case one.text == "true":
+			args = append(args, name)
+		default:
+			args = append(args, name+"="+one.text)
+		}
+	}
+	for _, set := range s.sets {
+		if !IsAmong(keyOf(set), without) {
+			args = append(args, "--set", set)
+		}
+	}
+	return args
+}
+
+// Keys returns the job keys that the settings give.
+func (s *Settings) Keys() []string { return lists.Map(s.Overrides(), keyOf) }
+
+func keyOf(override string) string {
+	key, _, _ := strings.Cut(override, "=")
+	return strings.TrimSpace(key)
+}
+
+// IsAmong reports whether a job key is one of some keys, or lies in one of those groups.
+func IsAmong(key string, keys []string) bool {
+	return slices.ContainsFunc(keys, func(k string) bool { return strings.HasPrefix(key+".", k+".") })
 }

@@ -2,6 +2,7 @@ package traincmd
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,8 +29,8 @@ import (
 )
 
 // printResult leaves out the line about the data if that stands above it already.
-func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advice.Step, saidData bool) error {
-	w := c.OutOrStdout()
+func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData bool) error {
+	w, o := c.OutOrStdout(), f.output
 	if o == cli.JSON {
 		return cli.WriteJSON(w, res.Summary)
 	}
@@ -71,7 +72,7 @@ func printResult(c *cobra.Command, o cli.Output, res *train.Result, longer advic
 	}
 	out.Pairs(append(rows, res.Comparison.Rows(res.TestExamples)...))
 	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
-	printNextSteps(&out, res, longer)
+	f.printNextSteps(c.Context(), &out, res)
 	return out.Err
 }
 
@@ -90,18 +91,25 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names the few steps that matter most for a finished run: how to get a better model
 // or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
-func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
+func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *train.Result) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
-	f, errFile := gather.ReadJobFile(path, nil)
+	record, errFile := gather.ReadJobFile(path, nil)
 	r, errRecipe := job.ParseRecipe(res.Recipe)
-	var compare, better, folds advice.Step
+	var compare, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
-		f.Data.Dir = nearby(f.Data.Dir)
-		compare = compareStep(res, f)
-		better = advice.Better(f, r.Data, decidingScores(res), platform.Operand(dir))
-		if !gather.StartsFromTrained(f) { // no fold could hold those images out
-			folds = advice.Folds(f, r.Data, path, data.IsImported)
+		record.Data.Dir = nearby(record.Data.Dir)
+		compare = compareStep(res, record)
+		a, scores := newAdviser(ctx, dir, record, &f.job, f.prepared), decidingScores(res)
+		if a.typed != nil {
+			longer = a.first(advice.MoreEffort(*a.typed, scores))
+		}
+		better = a.first(advice.Better(record, r.Data, scores, platform.Operand(dir)))
+		if advice.LacksImages(record, r.Data, scores) {
+			better = advice.MoreImages(res.Kind(), platform.Operand(dir))
+		}
+		if !gather.StartsFromTrained(record) { // no fold could hold those images out
+			folds = advice.Folds(record, r.Data, path, data.IsImported)
 		}
 	}
 	for _, step := range []advice.Step{compare, longer, better, folds} {
@@ -134,14 +142,6 @@ func printNextSteps(out *cli.Printer, res *train.Result, longer advice.Step) {
 
 func decidingScores(res *train.Result) *api.Scores {
 	return cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test())
-}
-
-// moreEffort offers the command's own job with a higher effort. A resumed run does not know its command.
-func (f *trainFlags) moreEffort(res *train.Result) advice.Step {
-	if f.asked == nil {
-		return advice.Step{}
-	}
-	return advice.MoreEffort(*f.asked, f.job.Arguments("effort"), decidingScores(res))
 }
 
 // compareStep offers to compare a run with the run whose weights it started from. That needs test

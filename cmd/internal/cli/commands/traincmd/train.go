@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
+	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
@@ -45,7 +46,7 @@ type trainFlags struct {
 	dryRun           bool
 	monitor          *monitoring
 
-	asked *job.File // a new job, once it is read
+	prepared resolve.Precedent // a new job, once it is prepared
 }
 
 // Command returns `train`.
@@ -227,7 +228,7 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 	}
 	reportRun(ctx, c, result, o)
 	f.tellCautions(result.Cautions)
-	return printResult(c, f.output, result, f.moreEffort(result), f.monitor.saidData && cli.OneStream(c))
+	return f.printResult(c, result, f.monitor.saidData && cli.OneStream(c))
 }
 
 func (f *trainFlags) tellCautions(cautions []runs.Caution) {
@@ -247,8 +248,14 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	if err != nil {
 		return nil, err
 	}
-	f.asked = &file
-	return train.Run(ctx, file, o)
+	show := o.Events
+	o.Events = func(e train.Event) {
+		if started, is := e.(train.Started); is {
+			_ = keepFlags(started.Dir, &f.job) // without them, advice takes its flags from the job file
+		}
+		show(e)
+	}
+	return train.Run(gather.Keeping(ctx, &f.prepared), file, o)
 }
 
 func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {

@@ -1,0 +1,178 @@
+package traincmd
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"convoy/client/advice"
+	"convoy/client/runs"
+	"convoy/cluster/resolve"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
+	"convoy/internal/system/platform"
+	"convoy/job"
+	"convoy/job/reading"
+	"convoy/train/gather"
+)
+
+// This file turns proposed changes of a job into commands. A command keeps the user's flags, and it is resolved
+// before it is printed, so no advice is refused or trains the same model again.
+
+// startingFlags is the content of a run's flags.json.
+type startingFlags struct {
+	Dir  string   `json:"dir"` // the working directory, to which their paths are relative
+	Args []string `json:"args"`
+}
+
+// keepFlags stores the flags of a new run in its folder, for the advice after --resume.
+func keepFlags(dir string, flags *inputs.Job) error {
+	here, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	return runs.WriteJSONFile(filepath.Join(dir, rundir.Flags), startingFlags{here, append([]string{}, flags.Arguments()...)})
+}
+
+// keptFlags returns the flags that have started a run, or nil if they are unknown or were typed in another directory.
+func keptFlags(dir string) *inputs.Job {
+	var kept startingFlags
+	here, _ := os.Getwd() // without it, the directories differ
+	if platform.ReadJSON(filepath.Join(dir, rundir.Flags), &kept) != nil || kept.Dir != here {
+		return nil
+	}
+	if flags, err := inputs.ParseJob(kept.Args); err == nil {
+		return flags
+	}
+	return nil
+}
+
+// An adviser writes the commands that train the job of a finished run with a change.
+type adviser struct {
+	record    job.File // the run's job.yaml
+	precedent resolve.Precedent
+	flags     *inputs.Job // the user's; empty if they are unknown
+	// typed is the job of those flags. It is nil if they are unknown, or if they repeat a run's job.yaml,
+	// whose keys are not the user's choices.
+	typed *job.File
+}
+
+// newAdviser returns the adviser of the run in dir. prepared is the zero value if the run was resumed.
+func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.Job, prepared resolve.Precedent) adviser {
+	a := adviser{record: record, precedent: prepared, flags: flags}
+	if prepared.File.Model == "" {
+		a.precedent.File, a.flags = record, keptFlags(dir)
+		if m, err := runs.Open(dir).Manifest(ctx); err == nil && m != nil { // without it, no job resolves
+			a.precedent.Manifest = *m
+		}
+	}
+	if a.flags == nil {
+		a.flags, _ = inputs.ParseJob(nil) // no flags are always valid
+	} else if f, err := a.flags.Read(); err == nil && !f.Gives("record") && !f.Recorded() {
+		a.typed = &f
+	}
+	return a
+}
+
+// first returns the step of the first change that gives another job which can be trained, or the zero Step.
+func (a adviser) first(changes []advice.Change) advice.Step {
+	for _, c := range changes {
+		args := slices.Concat(a.arguments(c.Without), c.Flags)
+		if !a.changesJob(args, c.Longer) {
+			continue
+		}
+		if a.typed != nil && a.typed.Gives(advice.LearningRate) && slices.Contains(c.Without, advice.LearningRate) {
+			c.What += "; your learning rate is left out, because it was chosen for other weights"
+		}
+		return advice.Step{What: c.What, Args: append([]string{"train"}, args...)}
+	}
+	return advice.Step{}
+}
+
+// changesJob reports whether flags give a job that can be trained, and that differs from the run's. With longer,
+// it must have more epochs.
+func (a adviser) changesJob(args []string, longer bool) bool {
+	was, errWas := readFlags(a.arguments(nil))
+	changed, err := readFlags(args)
+	if cmp.Or(errWas, err) != nil {
+		return false
+	}
+	after, err := a.precedent.Recipe(changed)
+	if err != nil || changed.Weights.From != was.Weights.From {
+		return err == nil
+	}
+	before, err := a.precedent.Recipe(was)
+	return err == nil && after.Hash() != before.Hash() && (!longer || after.Epochs > before.Epochs)
+}
+
+func readFlags(args []string) (job.File, error) {
+	flags, err := inputs.ParseJob(args)
+	if err != nil {
+		return job.File{}, err
+	}
+	return flags.Read()
+}
+
+// arguments returns the flags of the run's job, without some keys. No flag can remove a key from a job file,
+// so if the user's file has one of them, the flags spell its other keys out.
+func (a adviser) arguments(without []string) []string {
+	inFile := a.settingsOfFile()
+	if a.typed != nil && !slices.ContainsFunc(inFile, func(v job.Value) bool { return inputs.IsAmong(v.Key, without) }) {
+		return a.flags.Arguments(without...)
+	}
+	task, _ := inputs.ParseJob(flagsOfTask(a.record)) // these flags exist, and their values are parsed later
+	args := task.Arguments(slices.Concat(without, a.flags.Keys())...)
+	for _, v := range inFile {
+		if !inputs.IsAmong(v.Key, without) && !slices.Contains(task.Keys(), v.Key) && !slices.Contains(keysOfTask, v.Key) {
+			args = append(args, "--set", v.Key+"="+v.Value)
+		}
+	}
+	return append(args, a.flags.Settings.Arguments(without...)...)
+}
+
+// settingsOfFile returns the keys that the user's own job file sets, with values that --set takes.
+func (a adviser) settingsOfFile() (settings []job.Value) {
+	if a.typed == nil || a.flags.File == "" {
+		return nil
+	}
+	f := a.typed
+	values := append(f.Values(), job.Value{Key: "effort", Value: strconv.Itoa(f.Effort)}, job.Value{Key: "plan_for", Value: strconv.Itoa(f.PlanFor)})
+	for i, s := range job.Settings() {
+		if v := &values[i]; s.Zero == nil && !strings.HasPrefix(v.Value, "[") { // a list
+			v.Value = "[" + v.Value + "]"
+		}
+	}
+	return lists.Where(values, func(v job.Value) bool { return f.Gives(v.Key) && !f.Overridden(v.Key) })
+}
+
+// keysOfTask are those that flagsOfTask sets under another name, as --data sets data.dir.
+var keysOfTask = []string{"data.name", "data.dir", "model.name", "model.weights", "model.pretrained"}
+
+// flagsOfTask returns the flags of a job with the network of a run's record f, which reads, weighs and fits
+// the images in the same way. It leaves the other settings to the defaults.
+func flagsOfTask(f job.File) []string {
+	args := append([]string{"--data", cmp.Or(f.Data.Dir, f.Data.Name)}, reading.Of(f.Data).Arguments()...)
+	add := func(used bool, flag ...string) {
+		if used {
+			args = append(args, flag...)
+		}
+	}
+	pinned := f.Weights.From != "" && f.Weights.From == gather.PinOf(f.Model)
+	add(f.Model != job.Listed, "--model", f.Model)
+	add(pinned, "--pretrained")
+	add(f.Weights.From != "" && !pinned, "--weights", f.Weights.From)
+	add(f.Teacher.From != "", "--teacher", f.Teacher.From)
+	add(f.Data.UnlabelledDir != "", "--unlabelled-data", f.Data.UnlabelledDir)
+	add(f.Data.SkipBroken, "--skip-broken")
+	add(!f.ClassWeights.IsZero(), "--class-weights", f.ClassWeights.String())
+	add(f.Positive != "", "--positive", f.Positive)
+	add(f.Data.Folds > 0, "--folds", strconv.Itoa(f.Data.Folds))
+	add(f.Sampling == job.SamplingBalanced, "--sampling", f.Sampling)
+	add(f.Input.Fit == job.FitPad && f.Weights.From != "", "--fit", job.FitPad, "--set", "input.crop_pct=1")
+	return args
+}
