@@ -16,20 +16,26 @@ const (
 	places = regions * regions * orientations
 	// corners says which edges are next to which, wherever the object is, as for the tip of an arrow.
 	corners = len(neighbours) * orientations * orientations
+
+	featureCount = brightness + places + corners
 )
 
 var (
 	neighbours   = [...][2]int{{0, 1}, {1, -1}, {1, 0}, {1, 1}, {0, 2}, {2, 0}} // rows and columns of cells
-	featureParts = [][2]int{{0, brightness}, {brightness, brightness + places}, {brightness + places, brightness + places + corners}}
+	featureParts = [][2]int{{0, brightness}, {brightness, brightness + places}, {brightness + places, featureCount}}
 )
 
-// difference returns the features of an image, [channels][side][side], minus those of its mirror image.
-// Each part has a norm of about 1, unless the image is symmetric itself.
-func difference(image []float32) []float32 {
+// featuresOf returns the features of an image, [channels][side][side], and those of its mirror image.
+func featuresOf(image []float32) (own, mirrored []float32) {
 	g := gridOf(image)
-	own, other := g.features(), g.mirrored().features()
+	return g.features(), g.mirrored().features()
+}
+
+// difference subtracts the features of a mirror image from the image's own, in place, and returns own.
+// Each part of the result has a norm of about 1, unless the image is symmetric itself.
+func difference(own, mirrored []float32) []float32 {
 	for _, part := range featureParts {
-		a, b := own[part[0]:part[1]], other[part[0]:part[1]]
+		a, b := own[part[0]:part[1]], mirrored[part[0]:part[1]]
 		size := dot(a, a)
 		for i := range a {
 			a[i] -= b[i]
@@ -85,7 +91,7 @@ func (g *grid) mirrored() *grid {
 }
 
 func (g *grid) features() []float32 {
-	all := make([]float32, brightness+places+corners)
+	all := make([]float32, featureCount)
 	for y := range g {
 		for x, c := range g[y] {
 			region := y*regions/cells*regions + x*regions/cells

@@ -44,44 +44,62 @@ type Verdict struct {
 
 // Test examines the labelled training images of a set.
 func Test(ctx context.Context, set *core.Set) (Verdict, error) {
-	m := set.Manifest
-	labels, err := set.Labels(ctx, core.Train)
+	members, leastAgreement, err := classMembers(ctx, set)
 	if err != nil {
 		return Verdict{}, err
 	}
-	table, err := core.TargetsOf(ctx, set)
-	if err != nil {
-		return Verdict{}, err
-	}
-	members, leastAgreement := target.Choose(table.Kind, byClass, byClass, byQuarter)(table, labels[:m.Labelled()])
 	classesOf, tested := sample(members)
-	prepare, err := core.NewPreparation(m, job.Input{Height: side, Width: side, Fit: job.FitSquash, Normalize: job.NormalizeUnit}, job.Augment{}, 0)
-	if err != nil {
-		return Verdict{}, err
-	}
-	differences, image := make([][][]float32, len(members)), make([]float32, prepare.Len())
-	for i := 0; i < m.Train && ctx.Err() == nil; i++ { // in order, so that each shard is read once
-		if classesOf[i] == nil {
-			continue
-		}
-		prepare.Evaluate(set.Train, []int{i}, image, []int32{0})
-		d := difference(image)
-		for _, class := range classesOf[i] {
+	differences := make([][][]float32, len(members))
+	err = readImages(ctx, set, classesOf, func(image []float32, classes []int) {
+		d := difference(featuresOf(image))
+		for _, class := range classes {
 			differences[class] = append(differences[class], d)
 		}
-	}
-	if err := ctx.Err(); err != nil {
+	})
+	if err != nil {
 		return Verdict{}, err
 	}
 	v, clearest := Verdict{Symmetric: tested, Class: -1}, float64(minDeviations)
 	for class, all := range differences {
 		for _, part := range featureParts {
 			if agreement, deviations := direction(all, part[0], part[1]); agreement >= leastAgreement && deviations >= clearest {
-				v, clearest = Verdict{Class: class * m.Classes / len(members)}, deviations
+				v, clearest = Verdict{Class: class * set.Manifest.Classes / len(members)}, deviations
 			}
 		}
 	}
 	return v, set.Err()
+}
+
+// classMembers returns the labelled training examples of each class, and the agreement that a direction needs.
+func classMembers(ctx context.Context, set *core.Set) (members [][]int32, agreement float64, err error) {
+	labels, err := set.Labels(ctx, core.Train)
+	if err != nil {
+		return nil, 0, err
+	}
+	table, err := core.TargetsOf(ctx, set)
+	if err != nil {
+		return nil, 0, err
+	}
+	members, agreement = target.Choose(table.Kind, byClass, byClass, byQuarter)(table, labels[:set.Manifest.Labelled()])
+	return members, agreement, nil
+}
+
+// readImages calls visit for each training example in classesOf. The image has the shape
+// [channels][side][side], and is valid only during the call. The caller must check set.Err afterwards.
+func readImages(ctx context.Context, set *core.Set, classesOf map[int][]int, visit func(image []float32, classes []int)) error {
+	input := job.Input{Height: side, Width: side, Fit: job.FitSquash, Normalize: job.NormalizeUnit}
+	prepare, err := core.NewPreparation(set.Manifest, input, job.Augment{}, 0)
+	if err != nil {
+		return err
+	}
+	image := make([]float32, prepare.Len())
+	for i := 0; i < set.Manifest.Train && ctx.Err() == nil; i++ { // in order, so that each shard is read once
+		if classes := classesOf[i]; classes != nil {
+			prepare.Evaluate(set.Train, []int{i}, image, []int32{0})
+			visit(image, classes)
+		}
+	}
+	return ctx.Err()
 }
 
 // byClass returns the examples of each class, and the agreement that a direction needs.
@@ -127,13 +145,18 @@ func sample(members [][]int32) (classesOf map[int][]int, enough bool) {
 		if len(all) >= enoughImages {
 			large++
 		}
-		n := min(len(all), max(usualImages/tested, minPerClass), maxPerClass)
-		for j := range n {
-			i := int(all[int64(j)*int64(len(all))/int64(n)])
-			classesOf[i] = append(classesOf[i], class)
-		}
+		addEvenly(classesOf, class, all, min(max(usualImages/tested, minPerClass), maxPerClass))
 	}
 	return classesOf, 2*large > tested
+}
+
+// addEvenly adds up to limit examples of a class to classesOf. They are spread evenly over the class.
+func addEvenly(classesOf map[int][]int, class int, examples []int32, limit int) {
+	n := min(len(examples), limit)
+	for j := range n {
+		i := int(examples[int64(j)*int64(len(examples))/int64(n)])
+		classesOf[i] = append(classesOf[i], class)
+	}
 }
 
 // direction tests whether elements [low, high) of some vectors have a mean other than 0. agreement is the
