@@ -8,7 +8,10 @@
 // For regression, each quarter of a target's values takes the place of a class. A position or an angle gives
 // the outer quarters a direction, and a count does not.
 //
-// The result enters a recipe, so the arithmetic is the same on every machine.
+// Test is that test. MirroredClasses asks a narrower question: whether mirroring turns one class into another.
+// That is so if two classes have opposite directions, and look alike apart from them.
+//
+// The results enter a recipe, so the arithmetic is the same on every machine.
 package symmetry
 
 import (
