@@ -48,7 +48,9 @@ type Facts struct {
 	// Trainable says whether the job can be trained with each group of settings that it might inherit from
 	// Run. The keys are those of jobfacts.Trace.Trial.
 	Trainable map[string]bool
-	Symmetry  *jobfacts.Symmetry
+	// An effort mirrors images only if they have Symmetry. Fine-tuning does unless there are MirroredClasses.
+	Symmetry        *jobfacts.Symmetry
+	MirroredClasses *jobfacts.MirroredClasses
 
 	// Loaded identifies the initial values that were loaded for the job. While they are being loaded, it
 	// points to the zero value.

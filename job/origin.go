@@ -75,9 +75,10 @@ type origins struct {
 
 	// The rules store here what they have taken from their facts. So a resolved job can be resolved again for
 	// another data set without those facts, as the job of a fold is.
-	inherited *Recipe // of the run whose network and input the job has taken, or nil
-	module    *module // the converted network that the job has taken, or nil
-	learned   jobfacts.Facts
+	inherited       *Recipe // of the run whose network and input the job has taken, or nil
+	module          *module // the converted network that the job has taken, or nil
+	learned         jobfacts.Facts
+	mirroredClasses bool // two classes are each other's mirror images
 
 	facts Facts // all that the resolver was given so far
 }

@@ -64,6 +64,7 @@ var rules = []rule{
 	{name: "frozen_backbone", reason: "this network's features are good without further training", applies: trainsBy(linearProbe), choose: (*draft).freezeBackbone},
 	{name: "transfer", reason: "transfer learning needs small batches and a decaying learning rate", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransfer},
 	{name: "transfer_augmentation", reason: "this augmentation suits the weights, the effort and the targets", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransferAugment},
+	{name: "mirrored_classes", reason: "a flip would turn the images of one class into those of another", applies: flipsByDefault, needs: jobfacts.NeedMirroredClasses, choose: (*draft).keepClassesApart},
 	{name: "tuning_optimizer", reason: "this optimizer fine-tunes the network best", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningOptimizer},
 	{name: "tuning_stages", reason: "the head trains first, and then the layers that are not frozen", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningStages},
 	{name: "probe_optimizer", reason: "the head is a logistic regression with an L2 penalty", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeOptimizer},

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/nn"
 )
@@ -90,6 +91,28 @@ func (f *draft) chooseTransferAugment() {
 	case f.module() != nil && f.module().Ready:
 	case f.published() && !headOnly && f.Input.Fit == FitCrop:
 		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
+	}
+}
+
+// flipsByDefault reports whether the defaults of fine-tuning mirror the job's images. An effort has its own, stricter test.
+func flipsByDefault(f *draft) bool {
+	return trainsBy(fineTuning, linearProbe)(f) && f.Augment.Flip && f.Origin("augment.flip") == OriginWeights
+}
+
+// keepClassesApart turns the flips off if they would give training images the wrong label.
+func (f *draft) keepClassesApart() {
+	switch found := f.facts.MirroredClasses; {
+	case found == nil:
+	case found.Unread:
+		f.tell(notice.Notef("mirroring_untested", "images are also mirrored, and the data set is too large to download for a test of whether that turns one class into another").
+			Advise("if left and right matter, add `--set augment.flip=false --set augment.resized_crop=%v`", f.Augment.ResizedCrop))
+	case found.Pair != nil:
+		f.change().mirroredClasses = true
+		f.tell(notice.Notef("mirrored_classes", "images are not mirrored, because classes %q and %q look like each other's mirror images", found.Pair[0], found.Pair[1]).
+			Advise("if left and right do not matter, add `--set augment.flip=true --set augment.resized_crop=%v`", f.Augment.ResizedCrop))
+	}
+	if f.origin.mirroredClasses {
+		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, false)
 	}
 }
 

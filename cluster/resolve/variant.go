@@ -34,7 +34,7 @@ func (p Precedent) Recipe(typed job.File) (_ job.Recipe, err error) {
 	} else if r.Facts.Published, err = presumedConfig(typed); err != nil {
 		return job.Recipe{}, err
 	}
-	r.Facts.Images, r.Facts.Symmetry = known.Images, known.Symmetry
+	r.Facts.Images, r.Facts.Symmetry, r.Facts.MirroredClasses = known.Images, known.Symmetry, known.MirroredClasses
 	r.Facts.Splits = &job.OpenedSet{Source: p.File.Data, Data: p.Manifest.ForRecipe()}
 	r.SetData(p.Manifest)
 	err = r.Resolve()

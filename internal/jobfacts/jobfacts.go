@@ -20,6 +20,7 @@ const (
 	NeedData
 	NeedMeasures
 	NeedPlan
+	NeedMirroredClasses
 	NeedNetwork
 )
 
@@ -50,4 +51,12 @@ type Symmetry struct {
 	// Directed names the class or target whose images differ most clearly from their mirror images, as
 	// in `class "left"`. It is "" if the set is Symmetric, or has too few images to tell.
 	Directed string
+}
+
+// MirroredClasses is the result of the search for two classes that are each other's mirror images.
+type MirroredClasses struct {
+	// Pair has the names of the two classes. It is nil if there are none, or if the set is Unread.
+	Pair []string
+	// Unread says that there was no search, because it would download a large data set.
+	Unread bool
 }

@@ -25,6 +25,11 @@ func (p *preparation) offerMirrorTests(ctx context.Context) *mirrorTests {
 		r.Facts.Symmetry, err = symmetric()
 		return t.fail(err)
 	})
+	mirrored := sync.OnceValues(func() (*jobfacts.MirroredClasses, error) { return p.findMirroredClasses(ctx) })
+	p.resolution.Offer(jobfacts.NeedMirroredClasses, func(r *resolve.Resolution) (err error) {
+		r.Facts.MirroredClasses, err = mirrored()
+		return t.fail(err)
+	})
 	return t
 }
 
@@ -43,4 +48,18 @@ func testSymmetry(ctx context.Context, set *data.Set) (*jobfacts.Symmetry, error
 		fact.Directed = fmt.Sprintf("%s %q", m.Kind().Noun(1), m.NamesOfClasses()[v.Class])
 	}
 	return fact, err
+}
+
+func (p *preparation) findMirroredClasses(ctx context.Context) (*jobfacts.MirroredClasses, error) {
+	m := p.Set.Manifest
+	inCluster := (p.held != nil || p.File.Data.Dir == "") && !generated(m.Name)
+	if isLargeInS3(p.File, p.Set) || inCluster && m.Bytes() > maxSearchedDownload {
+		return &jobfacts.MirroredClasses{Unread: true}, nil
+	}
+	pair, found, err := symmetry.MirroredClasses(ctx, p.Set)
+	if !found {
+		return &jobfacts.MirroredClasses{}, err
+	}
+	names := m.NamesOfClasses()
+	return &jobfacts.MirroredClasses{Pair: []string{names[pair[0]], names[pair[1]]}}, err
 }

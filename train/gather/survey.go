@@ -27,11 +27,11 @@ func (p *preparation) surveyData(ctx context.Context) error {
 	return failure.Usage(cmp.Or(p.countNear(ctx, p.Job), p.overview(ctx, p.File, p.Set)))
 }
 
-// searchedInS3 is the size of the largest imported set that is downloaded to look at its examples.
-const searchedInS3 = 64 << 20
+// maxSearchedDownload is the size of the largest imported set that is downloaded to look at its examples.
+const maxSearchedDownload = 64 << 20
 
 func isLargeInS3(f job.File, set *data.Set) bool {
-	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > searchedInS3 && data.IsImported(f.Data.Dir)
+	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > maxSearchedDownload && data.IsImported(f.Data.Dir)
 }
 
 // countNear looks for near-duplicates across the splits, unless the set is built in or the cluster's.
