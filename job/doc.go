@@ -28,11 +28,12 @@
 // [Resolve] applies one ordered list of named rules to the typed job and to the [Facts] that its caller
 // has gathered about weights, images and the network. Start reading at the list.
 //
-//	rules.go          the list, with the name and the reason of each rule, and the files that have their code
-//	resolve.go        applies the list, keeps the order of precedence, and writes the trace
-//	facts.go          the facts
-//	explain.go        the notes on keys that change other defaults, from resolving the job again without them
-//	resolve_steps.go  the methods with which a program applies single rules
+//	rules.go           the list, with the name and the reason of each rule, and the files that have their code
+//	resolve.go         applies the list, keeps the order of precedence, and writes the trace
+//	facts.go           the facts
+//	explain.go         the notes on keys that change other defaults, from resolving the job again without them
+//	explain_effort.go  the note on an effort that changes nothing
+//	resolve_steps.go   the methods with which a program applies single rules
 //
 // # Implementation notes
 //

@@ -45,8 +45,10 @@ func subject(key string) bool {
 	return parent(key) == "data" || parent(key) == "teacher.loaded" || slices.Contains([]string{"teacher.from", "name", "model.name", "model.layers", "model.weights", "model.pretrained"}, key)
 }
 
-// Explain returns notes on the values that typed keys have changed besides their own, in a job that is
-// resolved with all its facts. Without withValues the notes name only the keys, which suits the trials of a
+// Explain returns notes on the values that typed keys have changed besides their own, and on an effort that
+// has changed none. The job must be resolved with all its facts.
+//
+// Without withValues the notes name only the keys, which suits the trials of a
 // sweep. Like Resolve, this method can change from release to release.
 func (f File) Explain(withValues bool) (notes notice.List) {
 	if f.origin == nil || f.origin.read == nil {
@@ -55,7 +57,7 @@ func (f File) Explain(withValues bool) (notes notice.List) {
 	if dropped := f.dropped(); dropped != nil {
 		notes = append(notes, notice.Notef("overridden_keys", "overrides also change the job file's %s", jobfacts.Describe(dropped, withValues)))
 	}
-	notes.Add(f.droppedWithData())
+	notes.Add(f.droppedWithData(), f.idleEffort())
 	if f.choiceOf("stages").rule == noHeadStageRule {
 		notes = append(notes, notice.Notef("no_head_stage", "stages: the head is not trained first, because it is frozen or the network has no backbone"))
 	}

@@ -65,6 +65,7 @@ func (f File) hasChoiceOf(from Origin) bool {
 type origins struct {
 	filename   string
 	read       *File             // the file before overrides and defaults
+	typed      *File             // the file after overrides, but before defaults
 	at         map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
 	overridden map[string]bool   // paths of keys that an override set
 	chosen     map[string]choice // paths of keys that the resolver set

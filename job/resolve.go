@@ -176,7 +176,7 @@ func (f *draft) trace() jobfacts.Trace {
 // withInitialDefaults resolves a file that has just been read, for a data set that is still unknown.
 func (f File) withInitialDefaults() File {
 	initial := f.draft(Facts{Data: &Data{}})
-	initial.justRead = true
+	initial.justRead, initial.change().typed = true, &f
 	initial.followRules() // only the facts about weights and plans can cause errors
 	return initial.File
 }

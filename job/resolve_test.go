@@ -225,3 +225,26 @@ func TestFineTuningDoesNotFlipOneClassIntoAnother(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEffortThatChangesNothingSaysSo(t *testing.T) {
+	const frozen, ownKeys = "model.pretrained=true model.freeze=backbone ", "model.pretrained=true epochs=4 augment.resized_crop=0.5 "
+	for overrides, want := range map[string]string{
+		"effort=1":                       "",
+		"effort=4":                       "",
+		"model.pretrained=true effort=3": "",
+		frozen + "effort=1":              "", // it adds Muon and mirrored views
+		frozen + "effort=3":              "effort 3 changes nothing here: the model is the same as with effort 1, because the backbone is frozen",
+		ownKeys + "effort=2":             "the same as with effort 1, because the job sets the keys",
+		"model=dinov2-small model.pretrained=true augment.flip=false effort=1": "the same as with no effort; `--effort 2` gives another one",
+	} {
+		typed := typedJob(t, overrides)
+		facts := photoFacts(typed)
+		if typed.Weights.From == "" {
+			facts.Published = nil
+		}
+		f, _, err := Resolve(typed, facts)
+		if got := strings.Join(f.Explain(true).Named("idle_effort").Lines(), ""); err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: the note is %q and the error %v, want %q", overrides, got, err, want)
+		}
+	}
+}
