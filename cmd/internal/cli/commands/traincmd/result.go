@@ -95,7 +95,8 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	record, errFile := gather.ReadJobFile(path, nil)
-	r, errRecipe := job.ParseRecipe(res.Recipe)
+	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
+	r, errRecipe := job.ParseRecipe(canonical)
 	var compare, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		record.Data.Dir = nearby(record.Data.Dir)
