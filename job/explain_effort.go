@@ -14,11 +14,16 @@ func (f File) idleEffort() notice.Notice {
 	if !f.hasEffort() || f.origin.typed == nil {
 		return notice.Notice{}
 	}
-	own, lowest := f.recipeWithEffort(f.Effort), f.Effort
-	for lowest > 0 && f.recipeWithEffort(lowest-1) == own {
+	facts := f.Facts()
+	facts.Plan = nil // each effort would get its own
+	own, lowest := f.recipeWithEffort(f.Effort, facts), f.Effort
+	for lowest > 0 && f.recipeWithEffort(lowest-1, facts) == own {
 		lowest--
 	}
 	if lowest == f.Effort {
+		return notice.Notice{}
+	}
+	if f.recipeWithEffort(f.Effort, f.Facts()) != f.Recipe(facts.data()).Hash() { // a program has changed the job after Parse
 		return notice.Notice{}
 	}
 	other := fmt.Sprint("effort ", lowest)
@@ -27,7 +32,7 @@ func (f File) idleEffort() notice.Notice {
 	}
 	note := notice.Notef("idle_effort", "effort %d changes nothing here: the model is the same as with %s", f.Effort, other)
 	for higher := f.Effort + 1; higher <= MaxEffort; higher++ {
-		if f.recipeWithEffort(higher) != own {
+		if f.recipeWithEffort(higher, facts) != own {
 			return note.Advise("`--effort %d` gives another one", higher)
 		}
 	}
@@ -39,9 +44,9 @@ func (f File) idleEffort() notice.Notice {
 	return note.Advise("leave out keys such as epochs, so that the effort can choose them")
 }
 
-// recipeWithEffort returns the hash of the recipe that the job would have with another effort, and with the same facts.
-func (f File) recipeWithEffort(effort int) digest.Sum {
-	typed, facts := *f.origin.typed, f.Facts()
+// recipeWithEffort returns the hash of the recipe that the job would have with another effort.
+func (f File) recipeWithEffort(effort int, facts Facts) digest.Sum {
+	typed := *f.origin.typed
 	typed.Effort = effort
 	// A job without an effort inherits more of an earlier run than was tried. Such settings can usually be trained.
 	trainable := map[string]bool{}

@@ -248,3 +248,20 @@ func TestAnEffortThatChangesNothingSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEffortThatMattersGetsNoSuchNote(t *testing.T) {
+	planned := typedJob(t, "model=resnet20 effort=4 plan_for=8")
+	plan := photoFacts(planned)
+	plan.Published, plan.Plan = nil, []string{"batch=128", "micro_batches=8", "epochs=900"}
+	thawed := typedJob(t, "model.pretrained=true model.freeze=backbone effort=3")
+	thawed.Weights.Freeze = nil // as a program may
+	for name, c := range map[string]struct {
+		typed File
+		facts Facts
+	}{"the plan has the effort's epochs": {planned, plan}, "a program has unfrozen the backbone": {thawed, photoFacts(thawed)}} {
+		f, _, err := Resolve(c.typed, c.facts)
+		if notes := f.Explain(true).Named("idle_effort"); err != nil || len(notes) > 0 {
+			t.Errorf("%s: %q, with the error %v", name, notes.Lines(), err)
+		}
+	}
+}
