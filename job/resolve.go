@@ -2,6 +2,7 @@ package job
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 
 	"convoy/internal/jobfacts"
@@ -33,7 +34,8 @@ type rule struct {
 	applies func(*draft) bool
 	// needs is the fact that the resolver asks for before it applies the rule, or 0.
 	needs jobfacts.Need
-	// choose sets the keys, through draft.claim or the function choose.
+	// choose sets defaults with the function choose or with draft.claim. It calls draft.adjusted for a key that it
+	// rewrites whatever its origin is.
 	choose func(*draft)
 }
 
@@ -45,16 +47,17 @@ type draft struct {
 	method   trainingMethod // see chooseMethod
 	justRead bool           // the file gets its initial defaults
 
-	rule    string                 // the name of the rule that is being applied
-	notices map[string]notice.List // by the name of the rule
-	taken   []string               // the settings that takeInput has applied
-	needs   jobfacts.Need          // as in jobfacts.Trace
-	trial   string                 // likewise
-	err     error                  // the first error of a rule
+	rule      string                 // the name of the rule that is being applied
+	notices   map[string]notice.List // by the name of the rule
+	rewritten map[string][]string    // the keys of draft.adjusted, likewise
+	taken     []string               // the settings that takeInput has applied
+	needs     jobfacts.Need          // as in jobfacts.Trace
+	trial     string                 // likewise
+	err       error                  // the first error of a rule
 }
 
 func (f File) draft(facts Facts) *draft {
-	return &draft{File: f, facts: facts, data: facts.data(), notices: map[string]notice.List{}}
+	return &draft{File: f, facts: facts, data: facts.data(), notices: map[string]notice.List{}, rewritten: map[string][]string{}}
 }
 
 // followRules applies the rules in their order, until one needs a pending fact. It continues after an error, so
@@ -139,6 +142,16 @@ func (f *draft) chooseSetting(from Origin, key, value string) error {
 	return f.override(key, value)
 }
 
+// adjusted adds a key to the decision of the current rule, if its value has changed since the job was as before.
+// The key keeps its origin, because the rule has only fitted the value to a fact.
+func (f *draft) adjusted(before File, keys ...*key) {
+	for _, k := range keys {
+		if !reflect.DeepEqual(k.fields(&before), k.fields(&f.File)) {
+			f.rewritten[f.rule] = append(f.rewritten[f.rule], k.path)
+		}
+	}
+}
+
 // tell adds a notice to the decision of the current rule.
 func (f *draft) tell(n notice.Notice) {
 	if n.Text != "" {
@@ -166,7 +179,7 @@ func (f *draft) trace() jobfacts.Trace {
 	}
 	t := jobfacts.Trace{Needs: f.needs, Trial: f.trial}
 	for _, r := range rules {
-		if keys, notices := keysOf[r.name], f.notices[r.name]; len(keys)+len(notices) > 0 {
+		if keys, notices := append(keysOf[r.name], f.rewritten[r.name]...), f.notices[r.name]; len(keys)+len(notices) > 0 {
 			t.Decisions = append(t.Decisions, jobfacts.Decision{Rule: r.name, Reason: r.reason, Keys: keys, Notices: notices})
 		}
 	}

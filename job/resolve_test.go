@@ -169,7 +169,9 @@ func TestResolveAsksOnlyForFactsThatARuleNeeds(t *testing.T) {
 
 func TestTraceNamesTheRuleOfEachDefault(t *testing.T) {
 	typed := typedJob(t, "model.pretrained=true batch=16")
-	_, trace, err := Resolve(typed, photoFacts(typed))
+	facts := photoFacts(typed)
+	facts.Images.Source.Dir = "/photos/cats"
+	_, trace, err := Resolve(typed, facts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +183,7 @@ func TestTraceNamesTheRuleOfEachDefault(t *testing.T) {
 	}
 	for key, want := range map[string]string{
 		"model.name": "pinned_weights", "input.resize": "published_input", "input.photos": "original_photos",
-		"optimizer.type": "tuning_optimizer", "stages": "tuning_stages", "batch": "", "seed": "",
+		"data.dir": "found_images", "optimizer.type": "tuning_optimizer", "stages": "tuning_stages", "batch": "", "seed": "",
 	} {
 		if ruleOf[key] != want {
 			t.Errorf("%s is set by rule %q, want %q", key, ruleOf[key], want)

@@ -5,7 +5,8 @@ import (
 )
 
 // rules choose every default of a job, in this order. A rule sees the choices of the rules above it. It may
-// replace one, unless that has an origin of a higher precedence; no rule replaces a typed key.
+// replace one, unless that has an origin of a higher precedence. No default replaces a typed key, but a few rules
+// fit one to a fact: they make a path absolute, for example, or spell a class as the data set does.
 //
 // A rule applies only if its facts are known. Parse knows none, and resolves the job for an empty data set.
 // The values that it chooses stay until a rule replaces them, when the job is resolved with its facts.

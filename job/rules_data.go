@@ -62,11 +62,11 @@ func (f *draft) removeCrop(d Data) bool {
 	return *in != before
 }
 
-func (f *draft) recordImages() {
-	found := f.facts.Images.Source
-	if f.chosen("data.name") == OriginDefault && found.Name != f.Data.Name { // a folder has replaced the example's digits
-		f.claim(OriginDefault, "data.name")
-	}
+func (f *draft) recordImages() { f.recordData(f.facts.Images.Source) }
+
+// recordData completes the data keys with what was found, so that they open the same set again.
+func (f *draft) recordData(found Source) {
+	defer f.adjusted(f.File, keysUnder("data.")...)
 	f.Data = found
 }
 
@@ -104,4 +104,4 @@ func dividesImages(f *draft) bool {
 	return f.facts.Splits != nil || f.facts.Pending&jobfacts.NeedSplits != 0
 }
 
-func (f *draft) recordSplits() { f.Data = f.facts.Splits.Source }
+func (f *draft) recordSplits() { f.recordData(f.facts.Splits.Source) }

@@ -61,6 +61,7 @@ func (f *draft) chooseMetric() {
 // an earlier run, which had a test split.
 func (f *draft) chooseNoBest() {
 	if f.data.Untested() && f.Recorded() && !f.Overridden("checkpoint.best") {
+		defer f.adjusted(f.File, lookup("checkpoint.best"))
 		f.Checkpoint.Best = BestNone
 	} else if f.data.Untested() {
 		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)

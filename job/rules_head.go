@@ -21,6 +21,7 @@ func hasRunAndData(f *draft) bool {
 // fitRun gives inherited layers an output for each class. One logit stays if the data has two classes. A job
 // with its own model is told which settings of the run it lacks.
 func (f *draft) fitRun() {
+	defer f.adjusted(f.File, lookup("model.layers"))
 	d, run, last := f.facts.Splits.Data, f.facts.Run, len(f.Layers)-1
 	hasLogit := f.facts.RunHasLogit && last >= 0 && f.Layers[last] == run.Layers[len(run.Layers)-1]
 	switch {
@@ -61,6 +62,7 @@ func hasModuleAndData(f *draft) bool {
 
 // fitModule gives a converted network an output for each class, and the channels that it expects.
 func (f *draft) fitModule() {
+	defer f.adjusted(f.File, lookup("model.layers"))
 	m, d := f.facts.Module, f.facts.Splits.Data
 	if m.RepeatsGrey(d.Channels) {
 		repeat := nn.Named{Name: "grey_to_rgb", Layer: nn.Concat{Layers: nn.Chain{nn.Slice{}, nn.Slice{}, nn.Slice{}}}}

@@ -49,6 +49,7 @@ func (f *draft) spellClasses() {
 	if spelling == nil {
 		return
 	}
+	defer f.adjusted(f.File, lookup("class_weights"), lookup("positive"), lookup("loss"))
 	if !f.ClassWeights.IsZero() {
 		f.ClassWeights = spelling.ClassWeights
 	}

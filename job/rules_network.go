@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"errors"
 
 	"convoy/internal/jobfacts"
 )
@@ -14,6 +15,7 @@ func buildsNetwork(f *draft) bool {
 }
 
 func (f *draft) addLogit() {
+	defer f.adjusted(f.File, lookup("model.layers"))
 	if layers := f.facts.Network.WithLogit; layers != nil {
 		f.Layers = layers
 	}
@@ -44,8 +46,15 @@ func hasNormalisation(f *draft) bool {
 func (f *draft) takeNormalisation() {
 	in, trained := &f.Input, f.facts.Normalisation
 	in.Low, in.High, in.Mean, in.Std = trained.Low, trained.High, trained.Mean, trained.Std
-	f.fail(f.chooseSetting(OriginWeights, "input.normalize", trained.Normalize))
-	f.fail(f.chooseSetting(OriginWeights, "input.order", cmp.Or(in.Order, trained.Order)))
+	err := errors.Join(
+		f.chooseSetting(OriginWeights, "input.normalize", trained.Normalize),
+		f.chooseSetting(OriginWeights, "input.order", cmp.Or(in.Order, trained.Order)))
+	if err != nil {
+		f.fail(f.Errorf("model.weights", "%w", err))
+	}
 }
 
-func (f *draft) recordLoaded() { f.Weights.Loaded = *f.facts.Loaded }
+func (f *draft) recordLoaded() {
+	defer f.adjusted(f.File, lookup("model.loaded.digest"))
+	f.Weights.Loaded = *f.facts.Loaded
+}

@@ -15,7 +15,10 @@ import (
 func hasFoundWeights(f *draft) bool { return f.facts.WeightsAt != "" }
 
 // recordWeights names the weights in a way that does not depend on the working directory or on the date.
-func (f *draft) recordWeights() { f.Weights.From = f.facts.WeightsAt }
+func (f *draft) recordWeights() {
+	defer f.adjusted(f.File, lookup("model.weights"))
+	f.Weights.From = f.facts.WeightsAt
+}
 
 func takesModule(f *draft) bool { return f.facts.Module != nil && !f.NamesModel() }
 
@@ -151,6 +154,7 @@ func (f *draft) recordTeacher() {
 	case f.Data.Side == 0 && (replaced || !f.Recorded()):
 		choose(f, OriginData, "data.side", &f.Data.Side, side)
 	case replaced: // the file has the side of another teacher
+		defer f.adjusted(f.File, lookup("data.side"))
 		f.Data.Side = side
 	}
 }

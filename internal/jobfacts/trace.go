@@ -18,8 +18,8 @@ type Trace struct {
 type Decision struct {
 	Rule   string
 	Reason string
-	// Keys are those whose value in the job is the one that this rule has chosen. A group such as augment
-	// stands for all of its keys.
+	// Keys are those whose default in the job is the one that this rule has chosen, and those that it has fitted
+	// to a fact. A group such as augment stands for all of its keys.
 	Keys []string
 	// Notices tell the user about a choice that they might not expect.
 	Notices notice.List
