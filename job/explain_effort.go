@@ -11,7 +11,7 @@ import (
 // idleEffort returns a note if the job's effort gives the same model as the next lower one, or as no effort.
 // It finds that out by resolving the job with both, so it needs to know no rule.
 func (f File) idleEffort() notice.Notice {
-	if !f.hasEffort() || f.origin.typed == nil {
+	if !f.hasEffort() || f.origin.withoutDefaults == nil {
 		return notice.Notice{}
 	}
 	facts := f.Facts()
@@ -46,7 +46,7 @@ func (f File) idleEffort() notice.Notice {
 
 // recipeWithEffort returns the hash of the recipe that the job would have with another effort.
 func (f File) recipeWithEffort(effort int, facts Facts) digest.Sum {
-	typed := *f.origin.typed
+	typed := *f.origin.withoutDefaults
 	typed.Effort = effort
 	// A job without an effort inherits more of an earlier run than was tried. Such settings can usually be trained.
 	trainable := map[string]bool{}

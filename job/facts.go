@@ -10,7 +10,7 @@ import (
 )
 
 // Facts are what Resolve knows besides the job file. They are plain data, which package train/gather and the
-// driver in cluster/resolve collect. A fact with the zero value is unknown, and the rules that depend
+// driver in cluster/resolve collect. A fact whose field is nil or empty is unknown, and the rules that depend
 // on it do not apply.
 //
 // Like Resolve, this type serves Convoy's own commands, and can change from release to release.
@@ -46,14 +46,15 @@ type Facts struct {
 	// Update compares the data set with that of Run. Its function Fits is not used.
 	Update *Update
 	// Trainable says whether the job can be trained with each group of settings that it might inherit from
-	// Run. The keys are those of jobfacts.Trace.Trial.
+	// Run. The keys are those of jobfacts.Trace.InheritedGroup.
 	Trainable map[string]bool
-	// An effort mirrors images only if they have Symmetry. Fine-tuning does unless there are MirroredClasses.
+	// Symmetry decides whether a job with an effort mirrors its images, and MirroredClasses whether another
+	// fine-tuning does.
 	Symmetry        *jobfacts.Symmetry
 	MirroredClasses *jobfacts.MirroredClasses
 
-	// Loaded identifies the initial values that were loaded for the job. While they are being loaded, it
-	// points to the zero value.
+	// Loaded identifies the initial values that were loaded for the job. A pointer to an empty Loaded says that
+	// they are about to be loaded.
 	Loaded *Loaded
 	// Measures are those of a converted network, with its weights and on the job's images.
 	Measures *converted.Measures

@@ -25,8 +25,8 @@ const (
 	OriginDefault Origin = "default" // the general default
 )
 
-// rank is higher for an origin that takes precedence. The last two are equal: one step chooses
-// between them, and may choose again.
+// rank is higher for an origin that takes precedence. The last two are equal: a rule may replace
+// a value of either origin with one of the other.
 func (o Origin) rank() int {
 	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginTyped}, o)
 }
@@ -63,12 +63,12 @@ func (f File) hasChoiceOf(from Origin) bool {
 // origins records where the values of a File come from. Copies of a File share it, so clone it
 // before a change.
 type origins struct {
-	filename   string
-	read       *File             // the file before overrides and defaults
-	typed      *File             // the file after overrides, but before defaults
-	at         map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
-	overridden map[string]bool   // paths of keys that an override set
-	chosen     map[string]choice // paths of keys that the resolver set
+	filename        string
+	read            *File             // the file before overrides and defaults
+	withoutDefaults *File             // the file after overrides, but before defaults
+	at              map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
+	overridden      map[string]bool   // paths of keys that an override set
+	chosen          map[string]choice // paths of keys that the resolver set
 
 	record  bool // the file is a run's record
 	splits  bool // it has the settings of a data folder, and no override has replaced them

@@ -47,13 +47,13 @@ type draft struct {
 	method   trainingMethod // see chooseMethod
 	justRead bool           // the file gets its initial defaults
 
-	rule      string                 // the name of the rule that is being applied
-	notices   map[string]notice.List // by the name of the rule
-	rewritten map[string][]string    // the keys of draft.adjusted, likewise
-	taken     []string               // the settings that takeInput has applied
-	needs     jobfacts.Need          // as in jobfacts.Trace
-	trial     string                 // likewise
-	err       error                  // the first error of a rule
+	rule           string                 // the name of the rule that is being applied
+	notices        map[string]notice.List // by the name of the rule
+	rewritten      map[string][]string    // the keys of draft.adjusted, likewise
+	taken          []string               // the settings that takeInput has applied
+	needs          jobfacts.Need          // as in jobfacts.Trace
+	inheritedGroup string                 // likewise
+	err            error                  // the first error of a rule
 }
 
 func (f File) draft(facts Facts) *draft {
@@ -177,7 +177,7 @@ func (f *draft) trace() jobfacts.Trace {
 			}
 		}
 	}
-	t := jobfacts.Trace{Needs: f.needs, Trial: f.trial}
+	t := jobfacts.Trace{Needs: f.needs, InheritedGroup: f.inheritedGroup}
 	for _, r := range rules {
 		if keys, notices := append(keysOf[r.name], f.rewritten[r.name]...), f.notices[r.name]; len(keys)+len(notices) > 0 {
 			t.Decisions = append(t.Decisions, jobfacts.Decision{Rule: r.name, Reason: r.reason, Keys: keys, Notices: notices})
@@ -189,7 +189,7 @@ func (f *draft) trace() jobfacts.Trace {
 // withInitialDefaults resolves a file that has just been read, for a data set that is still unknown.
 func (f File) withInitialDefaults() File {
 	initial := f.draft(Facts{Data: &Data{}})
-	initial.justRead, initial.change().typed = true, &f
+	initial.justRead, initial.change().withoutDefaults = true, &f
 	initial.followRules() // only the facts about weights and plans can cause errors
 	return initial.File
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // The methods in this file let a program resolve a job step by step. Each applies the rules of one fact.
-// Convoy's own packages do not call them, because the result would depend on their order.
+// Convoy's other packages do not call them, because the result would depend on their order.
 
 // apply applies a part of a rule to the job, and returns the draft with its error and its notices.
 func (f *File) apply(facts Facts, part func(*draft)) *draft {
@@ -95,7 +95,7 @@ func (f *File) InheritTraining(u Update) (note notice.Notice) {
 			*f = inheriting
 			return note
 		}
-		facts.Trainable[d.trial] = fits(inheriting)
+		facts.Trainable[d.inheritedGroup] = fits(inheriting)
 	}
 }
 

@@ -45,7 +45,7 @@ func (f *draft) compareInput() {
 	}
 }
 
-// resizeHead gives the last layer that has this many outputs one for each class of d.
+// resizeHead finds the last layer with this number of outputs, and gives it one output for each class of d.
 func (f *draft) resizeHead(outputs int, d Data) {
 	f.Layers = slices.Clone(f.Layers)
 	for i, l := range slices.Backward(f.Layers) {

@@ -105,12 +105,12 @@ func (f *draft) inheritTraining() {
 	f.tell(f.updateNote(r, kept, lists.Map(unfit, func(k *key) string { return k.setting(&was) }), u))
 }
 
-// trainable reports whether the job can be trained as it stands. trial names that state. If the answer is
-// still pending, the resolver stops and asks for it.
-func (f *draft) trainable(trial string) bool {
-	answer, known := f.facts.Trainable[trial]
+// trainable reports whether the job can be trained as it stands, with the group of settings that it has just
+// inherited. If the answer is still pending, the resolver stops and asks for it.
+func (f *draft) trainable(group string) bool {
+	answer, known := f.facts.Trainable[group]
 	if !known && f.waitsFor(jobfacts.NeedTrainable) {
-		f.trial = trial
+		f.inheritedGroup = group
 	}
 	return answer
 }

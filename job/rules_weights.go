@@ -114,7 +114,8 @@ func (r Recipe) geometry() (settings []string) {
 // normalizeKeys are the keys with which weights state their normalisation.
 var normalizeKeys = []string{"input.normalize", "input.mean", "input.std"}
 
-// takeInput applies those settings, such as input.resize=224, that the job own leaves open.
+// takeInput applies settings such as input.resize=224, except those on which the job had already decided. own is
+// the job as it was before it took the model of its weights.
 func (f *draft) takeInput(own File, input []string) {
 	for _, setting := range input {
 		key, value, _ := strings.Cut(setting, "=")

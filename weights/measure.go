@@ -33,7 +33,7 @@ const (
 
 // adaptDefaults resolves the job again, if its defaults depend on the loaded weights.
 func (l *loader) adaptDefaults() error {
-	measured := l.Resolution // the measurement reads the complete job, which this resolution starts again
+	measured := l.Resolution // The measurement needs the complete job, so the resolver works on a copy.
 	measured.Offer(jobfacts.NeedMeasures, func(r *resolve.Resolution) error {
 		measures, err := l.measure()
 		r.Facts.Measures = &measures

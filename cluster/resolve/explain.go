@@ -14,7 +14,7 @@ import (
 // DefaultsNotes says which defaults the typed keys of a complete job have changed, and has the cautions about its
 // last batch.
 func (r Resolution) DefaultsNotes() notice.List {
-	return append(r.File.Explain(!r.Trial), r.Recipe.Cautions(r.Net.Layout())...)
+	return append(r.File.Explain(!r.InSweep), r.Recipe.Cautions(r.Net.Layout())...)
 }
 
 // PlanNotes says what plan_for has changed in a complete job, and how many machines pay. It returns nothing
@@ -25,7 +25,7 @@ func (r Resolution) PlanNotes() notice.List {
 	}
 	f, usual, best := r.File, r.plan.usual, r.plan.best
 	keys := changed(usual.file, best.file)
-	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(jobfacts.Describe(keys, !r.Trial), "nothing"))
+	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(jobfacts.Describe(keys, !r.InSweep), "nothing"))
 	if f.PlanFor == 1 {
 		return notice.List{changes}
 	}

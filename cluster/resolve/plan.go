@@ -85,7 +85,7 @@ func (r *Resolution) searchPlan() error {
 	return nil
 }
 
-// fastestPlan returns nil if no plan is worth another model than the usual one.
+// fastestPlan returns nil if no plan saves enough time to justify a model that differs from the usual one.
 func (r *Resolution) fastestPlan(usual candidate) (plan []string) {
 	machines := r.File.PlanFor
 	if machines == 1 {

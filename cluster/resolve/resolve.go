@@ -9,14 +9,15 @@
 //
 // # Files
 //
-//	resolve.go   the driver
-//	check.go     the checks of a complete job
-//	classes.go   how the data set writes the classes that a job names
-//	network.go   what building the network shows
-//	plan.go      the search for the settings that plan_for chooses
-//	estimate.go  the estimate of a job's time, by which that search compares them
-//	explain.go   the notes on the defaults and on the plan
-//	variant.go   other jobs, resolved with the facts of a trained one
+//	resolve.go    the driver
+//	check.go      the checks of a complete job
+//	classes.go    how the data set writes the classes that a job names
+//	network.go    what building the network shows
+//	plan.go       the search for the settings that plan_for chooses
+//	estimate.go   the estimate of a job's time, by which that search compares them
+//	explain.go    the notes on the defaults and on the plan
+//	precedent.go  other jobs, resolved with the facts of a trained one
+//	costs.go      the work of each stage, from which progress bars and estimates follow
 package resolve
 
 import (
@@ -33,8 +34,8 @@ import (
 // independent of the original, so callers can try a fact on one.
 type Resolution struct {
 	Facts job.Facts
-	// Trial says that the job is a trial of a sweep. Its notes then leave out the values, which differ between trials.
-	Trial bool
+	// InSweep says that the job is a trial of a sweep. Its notes then leave out the values, which differ between trials.
+	InSweep bool
 
 	// File and Trace are the last result of job.Resolve.
 	File  job.File
@@ -149,7 +150,7 @@ func (r *Resolution) describeData() (err error) {
 // resolver asks this once for each group of settings.
 func (r *Resolution) tryTraining() error {
 	_, _, err := Job(r.File, *r.manifest)
-	answers := map[string]bool{r.Trace.Trial: err == nil}
+	answers := map[string]bool{r.Trace.InheritedGroup: err == nil}
 	maps.Copy(answers, r.Facts.Trainable)
 	r.Facts.Trainable = answers
 	r.Facts.Pending |= jobfacts.NeedTrainable

@@ -10,8 +10,9 @@ type Trace struct {
 	Decisions []Decision
 	// Needs is the pending fact at which the resolver has stopped, or 0 if it has applied all rules.
 	Needs Need
-	// Trial goes with NeedTrainable. It is the key under which job.Facts.Trainable must have the answer.
-	Trial string
+	// InheritedGroup goes with NeedTrainable. It names the group of settings that the job has just taken from an
+	// earlier run, and is the key under which job.Facts.Trainable must have the answer.
+	InheritedGroup string
 }
 
 // A Decision is the part of one rule in a job.

@@ -87,7 +87,7 @@ func (s *setReader) gatherSplits(ctx context.Context, r *resolve.Resolution) err
 	if err != nil {
 		return err
 	}
-	if s.set, err = s.suitingLineages(ctx, &f, s.set, s.lineage); err != nil {
+	if s.set, err = s.applyLineages(ctx, &f, s.set, s.lineage); err != nil {
 		return err
 	}
 	r.Facts.Splits = s.describe(f)
@@ -137,8 +137,8 @@ func noteReducedTest(f job.File, set *data.Set) {
 	}
 }
 
-// forJob returns the fact about a set for any job with the same DataKey. own has the data keys of that job.
-func forJob(opened job.OpenedSet, own job.Source) *job.OpenedSet {
+// withDataKeysOf returns the fact about a set for any job with the same DataKey. own has the data keys of that job.
+func withDataKeysOf(opened job.OpenedSet, own job.Source) *job.OpenedSet {
 	found := opened.Source
 	own.Name, own.Dir, own.Validation = found.Name, found.Dir, found.Validation
 	own.Table, own.Layout, own.Copies = found.Table, found.Layout, cmp.Or(own.Copies, found.Copies)

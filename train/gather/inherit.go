@@ -16,8 +16,8 @@ func (g *initialWeights) run() (job.Recipe, bool) {
 	return r, ok && g.config.Architecture == ""
 }
 
-// describeRun resolves a job with the facts about the run that trained its weights, which have been read.
-func (g *initialWeights) describeRun(r *resolve.Resolution) error {
+// resolveWithRun resolves a job with the facts about the run that trained its weights, which have been read.
+func (g *initialWeights) resolveWithRun(r *resolve.Resolution) error {
 	trained, isOurs := g.source.Recipe()
 	r.Facts.WeightsUnmirrored = isOurs && !trained.Augment.Mirrors()
 	if run, ok := g.run(); ok {

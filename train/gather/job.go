@@ -92,9 +92,9 @@ func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 
 type precedentKey struct{}
 
-// Keeping returns a context in which Opener.Job stores the job that it has prepared in p. A command can then
+// StoringPrecedent returns a context in which Opener.Job stores the job that it has prepared in p. A command can then
 // resolve similar jobs after the training, which the public result of package train does not allow.
-func Keeping(ctx context.Context, p *resolve.Precedent) context.Context {
+func StoringPrecedent(ctx context.Context, p *resolve.Precedent) context.Context {
 	return context.WithValue(ctx, precedentKey{}, p)
 }
 

@@ -92,7 +92,7 @@ func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution)
 	if g.model == nil && g.missing != nil {
 		return nil, g.missing
 	}
-	if err := c.describeInput(name, r, g); err != nil {
+	if err := c.resolveForInference(name, r, g); err != nil {
 		return nil, err
 	}
 	if g.model != nil {
@@ -137,9 +137,9 @@ func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution)
 // torchvisionInput is how torchvision brings a photo to the size of its ImageNet weights.
 var torchvisionInput = []string{"input.fit=" + job.FitCrop, "input.crop_pct=0.875", "input.filter=" + job.FilterBilinear}
 
-// describeInput resolves a job with the model and the preprocessing of its weights. If a config.json omits them,
+// resolveForInference resolves a job with the model and the preprocessing of its weights. If a config.json omits them,
 // the user must supply them. Weights without one are assumed to follow torchvision's convention.
-func (c *cache) describeInput(name string, r *resolve.Resolution, g *initialWeights) error {
+func (c *cache) resolveForInference(name string, r *resolve.Resolution, g *initialWeights) error {
 	f := &r.File
 	model, input, origin := g.config.Model, g.config.Input, "as the weights were published: "
 	switch described := g.config.Architecture != ""; {

@@ -72,13 +72,13 @@ func (c *cache) configure(ctx context.Context, r *resolve.Resolution) (g *initia
 	switch {
 	case err != nil:
 	case g.model != nil:
-		err = c.describePublished(r, g)
+		err = c.resolveWithPublished(r, g)
 	case g.missing != nil && !MayBeJob(from) && (f.Model == "" || strings.Contains(hub.NameIn(from), "@") && f.Weights.Loaded == job.Loaded{}):
 		err = g.missing
 	}
 	if err == nil && !f.NamesModel() {
 		if _, err = c.read(ctx, r, g); err == nil {
-			err = g.describeRun(r)
+			err = g.resolveWithRun(r)
 		}
 	}
 	if err == nil && f.Model == "" {
@@ -161,8 +161,8 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 	return m, config, nil
 }
 
-// describePublished resolves a job with the address of a published model, and with its config.json.
-func (c *cache) describePublished(r *resolve.Resolution, g *initialWeights) error {
+// resolveWithPublished resolves a job with the address of a published model, and with its config.json.
+func (c *cache) resolveWithPublished(r *resolve.Resolution, g *initialWeights) error {
 	r.Facts.WeightsAt = g.model.Address
 	f := &r.File
 	if describesJob, err := c.checkConfig(f, g); !describesJob {

@@ -97,12 +97,12 @@ func (p *preparation) findModel(ctx context.Context) (err error) {
 	switch p.use {
 	case toTrain:
 		p.weights, err = p.configure(ctx, &p.resolution)
-	case toCheck: // it loads no weights, so their layers stay as they are
+	case toCheck: // Starting again drops the facts about the weights, because a check does not fit them to the data set.
 		var configured job.File
 		configured, err = p.Configure(ctx, p.resolution.File)
 		p.resolution = resolve.Start(configured)
 	}
-	p.resolution.Trial, p.File = p.trials, p.resolution.File
+	p.resolution.InSweep, p.File = p.trials, p.resolution.File
 	return err
 }
 
@@ -151,7 +151,7 @@ func (p *preparation) openData(ctx context.Context) error {
 	p.tell(opened.cautions...)
 	p.Set, p.lineage = opened.set, opened.lineage
 	facts := &p.resolution.Facts
-	facts.Images, facts.Splits = forJob(*opened.images, p.File.Data), forJob(*opened.splits, p.File.Data)
+	facts.Images, facts.Splits = withDataKeysOf(*opened.images, p.File.Data), withDataKeysOf(*opened.splits, p.File.Data)
 	return p.resolution.Resolve()
 }
 
@@ -209,7 +209,8 @@ func (p *preparation) loadWeights() error {
 	return nil
 }
 
-// tellDecisions tells the notices of the rules that have applied so far. The set has that about its crop.
+// tellDecisions tells the notices of the rules that have applied so far. It leaves out the notice
+// about uncropped images, which was attached to the data set and is told with the set's other notes.
 func (p *preparation) tellDecisions() {
 	p.tell(p.resolution.Trace.Notices().Without(jobfacts.Uncropped)...)
 }

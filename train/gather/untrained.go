@@ -60,10 +60,10 @@ func (o Opener) lineageOf(ctx context.Context, f job.File) (*lineage, error) {
 	return l, nil
 }
 
-// suitingLineages gives a set the splits that suit what the job's weights and teacher have seen, and adds its
+// applyLineages gives a set the splits that suit what the job's weights and teacher have seen, and adds its
 // unlabelled images. The result replaces set.
-func (o Opener) suitingLineages(ctx context.Context, f *job.File, set *data.Set, l lineages) (_ *data.Set, err error) {
-	if set, err = o.untrained(ctx, f, set, l); err != nil {
+func (o Opener) applyLineages(ctx context.Context, f *job.File, set *data.Set, l lineages) (_ *data.Set, err error) {
+	if set, err = o.avoidTrainedImages(ctx, f, set, l); err != nil {
 		return nil, err
 	}
 	if set, err = o.untaught(ctx, f, set, l); err != nil {
@@ -89,9 +89,9 @@ func (o Opener) suitingLineages(ctx context.Context, f *job.File, set *data.Set,
 	return set, nil
 }
 
-// untrained returns a set that holds out no image that has trained the job's weights, if that is possible. The
+// avoidTrainedImages returns a set that holds out no image that has trained the job's weights, if that is possible. The
 // result replaces usual.
-func (o Opener) untrained(ctx context.Context, f *job.File, usual *data.Set, seen lineages) (*data.Set, error) {
+func (o Opener) avoidTrainedImages(ctx context.Context, f *job.File, usual *data.Set, seen lineages) (*data.Set, error) {
 	l := seen.weights
 	if l == nil {
 		return usual, nil

@@ -26,7 +26,7 @@ func (p *preparation) readPinnedWeights(ctx context.Context) (err error) {
 	if g.model, g.config, err = p.fromHub(ctx, named.From, true); err != nil {
 		return err
 	}
-	if err := p.describePublished(&p.resolution, g); err != nil {
+	if err := p.resolveWithPublished(&p.resolution, g); err != nil {
 		return err
 	}
 	path, err := p.published(ctx, g)

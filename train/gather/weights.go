@@ -39,7 +39,7 @@ func (p *preparation) readWeights(ctx context.Context) error {
 		p.Job, p.use = *stored, toRepeat
 		return p.countNear(ctx, p.Job)
 	}
-	if err := p.weights.describeRun(&p.resolution); err != nil { // configure has not read them if the job names its model
+	if err := p.weights.resolveWithRun(&p.resolution); err != nil { // configure has not read them if the job names its model
 		return weightsError(ctx, &p.File, err)
 	}
 	return failure.Usage(p.weights.source.Check(p.resolution.File))

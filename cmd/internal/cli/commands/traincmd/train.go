@@ -255,7 +255,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 		}
 		show(e)
 	}
-	return train.Run(gather.Keeping(ctx, &f.prepared), file, o)
+	return train.Run(gather.StoringPrecedent(ctx, &f.prepared), file, o)
 }
 
 func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
