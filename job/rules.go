@@ -63,11 +63,12 @@ var rules = []rule{
 
 	// From pretrained weights: rules_finetune.go and rules_probe.go.
 	{name: "frozen_backbone", reason: "this network's features are good without further training", applies: trainsBy(linearProbe), choose: (*draft).freezeBackbone},
-	{name: "transfer", reason: "transfer learning needs small batches and a decaying learning rate", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransfer},
-	{name: "transfer_augmentation", reason: "this augmentation suits the weights, the effort and the targets", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransferAugment},
+	{name: "transfer", reason: "pretrained weights train for only a few epochs, with small batches, a falling learning rate and few checkpoints", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransfer},
+	{name: "transfer_augmentation", reason: "random crops and flips help when the backbone trains, unless they would change the targets", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransferAugment},
 	{name: "mirrored_classes", reason: "a flip would turn the images of one class into those of another", applies: flipsByDefault, needs: jobfacts.NeedMirroredClasses, choose: (*draft).keepClassesApart},
-	{name: "tuning_optimizer", reason: "this optimizer fine-tunes the network best", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningOptimizer},
-	{name: "tuning_stages", reason: "the head trains first, and then the layers that are not frozen", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningStages},
+	{name: "inherited_flips", reason: "the earlier run's flips may not suit new classes", applies: inheritsFlips, needs: jobfacts.NeedMirroredClasses, choose: (*draft).warnOfFlips},
+	{name: "tuning_optimizer", reason: "fine-tuning uses AdamW with clipping, or with an effort Muon for a ResNet, unless the job has its own optimizer", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningOptimizer},
+	{name: "tuning_stages", reason: "the new head trains by itself before any layer of the backbone does, with rates that follow the batch and the input size", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningStages},
 	{name: "probe_optimizer", reason: "the head is a logistic regression with an L2 penalty", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeOptimizer},
 	{name: "probe_stages", reason: "the head trains until it converges", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeStages},
 

@@ -163,3 +163,16 @@ func (f File) updateNote(r Recipe, kept []*key, unfit []string, u Update) notice
 	note.Text += "."
 	return note.Advise("Your flags replace these, as in `--set %s=%s`.", k.path, off)
 }
+
+// inheritsFlips reports whether an update mirrors its images because the earlier run did, on other classes.
+func inheritsFlips(f *draft) bool {
+	return f.facts.Update != nil && !f.facts.Update.SameClasses && f.Augment.Flip && f.Origin("augment.flip") == OriginRun
+}
+
+// warnOfFlips leaves the flips on, because they may have been the user's own choice.
+func (f *draft) warnOfFlips() {
+	if found := f.facts.MirroredClasses; found != nil && found.Pair != nil {
+		f.tell(notice.Cautionf("mirrored_classes", "images are mirrored as in the earlier run, but classes %q and %q look like each other's mirror images", found.Pair[0], found.Pair[1]).
+			Advise("if left and right matter, add `--set augment.flip=false`"))
+	}
+}

@@ -53,4 +53,8 @@ func TestPretrainedDoesNotMirrorLeftIntoRight(t *testing.T) {
 		t.Errorf("left and right arrows are flipped:\n%s", printed)
 	}
 	wantAll(t, 0, dry+"signs", "flip: true") // a direction alone does no harm
+
+	wantAll(t, 0, "train --threads 1 --model lenet-bn --pretrained --resize 32 --epochs 1 --data signs --out signs-run", "digest")
+	writeArrowheads(t, "signs/right", 1)
+	wantAll(t, 0, "train --dry-run --weights signs-run --data signs", "flip: true", `mirrored as in the earlier run, but classes "left" and "right"`)
 }
