@@ -38,20 +38,20 @@ type Change struct {
 	Longer bool
 }
 
-// LearningRate is in Change.Without if the job gets another network, for which the user's rate was not chosen.
-const LearningRate = "optimizer.lr"
+// learningRate is in Change.Without if the job gets another network, for which the user's rate was not chosen.
+const learningRate = "optimizer.lr"
 
 // Better returns the changes that are most likely to give a better model than the run in a folder, whose
 // last evaluation is s. For a good result that is a faster one. The first change that can be trained is the
 // advice. Better returns none if no change stands out.
 func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 	m, _ := zoo.Find(f.Model)
-	otherNetwork := []string{"model", LearningRate}
+	otherNetwork := []string{"model", learningRate}
 	switch {
 	case PhotosFromScratch(f, d):
 		const what = "start from pretrained weights, usually far more accurate"
 		return []Change{ // the user's model stays if it has pretrained weights
-			{What: what, Without: []string{LearningRate}, Flags: []string{"--pretrained"}},
+			{What: what, Without: []string{learningRate}, Flags: []string{"--pretrained"}},
 			{What: what, Without: otherNetwork, Flags: []string{"--pretrained"}},
 		}
 	case !fineTunesOnPhotos(f, d):
@@ -62,10 +62,12 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 		}}
 	case !weak(s):
 	case !m.Probe:
-		return []Change{{
-			What:    "try a backbone that is usually more accurate, but predicts more slowly",
-			Without: otherNetwork, Flags: []string{"--model", bestModel, "--pretrained"},
-		}}
+		const what = "try a backbone that is usually more accurate, but predicts more slowly"
+		flags := []string{"--model", bestModel, "--pretrained"}
+		return []Change{ // it takes only sides that are multiples of its patch size
+			{What: what, Without: otherNetwork, Flags: flags},
+			{What: what, Without: append(otherNetwork, "input.resize", "input.pad"), Flags: flags},
+		}
 	case !LacksImages(f, d, s):
 		return []Change{{What: "train the backbone's last two blocks too", Without: []string{"model.freeze"}, Flags: []string{"--freeze", zoo.BeforeLastBlocks}}}
 	}
@@ -94,7 +96,7 @@ func MoreImages(k target.Kind, dir string) Step {
 // has typed it. An effort would change little if f has its own learning rate.
 func MoreEffort(f job.File, s *api.Scores) []Change {
 	m, _ := zoo.Find(f.Model)
-	if !weak(s) || f.Gives(LearningRate) || m.Probe || f.Effort >= job.MaxEffort {
+	if !weak(s) || f.Gives(learningRate) || m.Probe || f.Effort >= job.MaxEffort {
 		return nil
 	}
 	level := strconv.Itoa(max(2, f.Effort+1))

@@ -36,6 +36,9 @@ func (p Precedent) Recipe(typed job.File) (_ job.Recipe, err error) {
 	}
 	r.Facts.Images, r.Facts.Symmetry, r.Facts.MirroredClasses = known.Images, known.Symmetry, known.MirroredClasses
 	r.Facts.Splits = &job.OpenedSet{Source: p.File.Data, Data: p.Manifest.ForRecipe()}
+	if typed.Teacher.From != "" { // no default depends on which teacher it is
+		r.Facts.Teacher = &job.Teacher{From: typed.Teacher.From, Loaded: job.LoadedTeacher{Manifest: p.Manifest.Digest().String(), Bytes: 1}}
+	}
 	r.SetData(p.Manifest)
 	err = r.Resolve()
 	return r.Recipe, err

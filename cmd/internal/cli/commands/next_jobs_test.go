@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"image"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -54,14 +56,33 @@ func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 	const flags = "--data noise --resize 32 --seed 3 --set augment.flip=false"
 	wantAdvisedJobs(t, flags+" --out run", flags+" --effort 2", flags+" --pretrained")
 	wantAdvisedJobs(t, "--resume run", flags+" --effort 2", flags+" --pretrained")
-	// The keys of a run's job file are not the user's choices.
-	wantAdvisedJobs(t, "--job run/job.yaml --seed 4", "--data ./noise --seed 4 --pretrained")
+	const again = "--data noise --resize 32 --seed 4 --set augment.flip=false"
+	wantAdvisedJobs(t, "--job run/job.yaml --seed 4", again+" --effort 2", again+" --pretrained")
+
+	// Without the flags of a run, the keys of its job file are not known to be the user's choices.
+	record, err := os.ReadFile("run/job.yaml")
+	if err == nil {
+		err = os.WriteFile("run/edited.yaml", append(record, "# edited\n"...), 0o666)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantAdvisedJobs(t, "--job run/edited.yaml --seed 4", "--data ./noise --seed 4 --pretrained")
+
+	here, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir("..")
+	folder := filepath.Base(here)
+	moved := strings.Replace(flags, "noise", "./"+folder+"/noise", 1)
+	wantAdvisedJobs(t, "--resume "+folder+"/run", moved+" --effort 2", moved+" --pretrained")
 }
 
 func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	amongNoise(t, "own.yaml", "model: lenet5\ndata: {dir: noise}\ninput: {resize: 32}\nepochs: 1\naugment: {flip: false}\noptimizer: {lr: 0.01}\n")
 	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1", "--data noise --resize 32 --epochs 1 --pretrained")
-	if !strings.Contains(printed, "your learning rate is left out") {
+	if !strings.Contains(printed, "without your model, optimizer.lr,") {
 		t.Errorf("the advice drops --lr without a word:\n%s", printed)
 	}
 	wantAdvisedJobs(t, "--job own.yaml --seed 2", "--data ./noise --set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2 --pretrained")
@@ -76,5 +97,6 @@ func TestAdviceMustChangeTheJob(t *testing.T) {
 		t.Errorf("an effort without an effect gets no note:\n%s", printed)
 	}
 	// An update inherits the frozen backbone, and DINOv2 cannot take images of this size.
-	wantAdvisedJobs(t, "--data noise --weights frozen --resize 28 --set input.pad=1")
+	wantAdvisedJobs(t, "--data noise --weights frozen --resize 28 --set input.pad=1", "--data noise"+other)
+	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --teacher first", "--data noise --resize 28 --epochs 1 --teacher first --pretrained")
 }

@@ -3,7 +3,6 @@ package traincmd
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/train/gather"
@@ -24,49 +22,21 @@ import (
 // This file turns proposed changes of a job into commands. A command keeps the user's flags, and it is resolved
 // before it is printed, so no advice is refused or trains the same model again.
 
-// startingFlags is the content of a run's flags.json.
-type startingFlags struct {
-	Dir  string   `json:"dir"` // the working directory, to which their paths are relative
-	Args []string `json:"args"`
-}
-
-// keepFlags stores the flags of a new run in its folder, for the advice after --resume.
-func keepFlags(dir string, flags *inputs.Job) error {
-	here, err := os.Getwd()
-	if err != nil {
-		return err
-	}
-	return runs.WriteJSONFile(filepath.Join(dir, rundir.Flags), startingFlags{here, append([]string{}, flags.Arguments()...)})
-}
-
-// keptFlags returns the flags that have started a run, or nil if they are unknown or were typed in another directory.
-func keptFlags(dir string) *inputs.Job {
-	var kept startingFlags
-	here, _ := os.Getwd() // without it, the directories differ
-	if platform.ReadJSON(filepath.Join(dir, rundir.Flags), &kept) != nil || kept.Dir != here {
-		return nil
-	}
-	if flags, err := inputs.ParseJob(kept.Args); err == nil {
-		return flags
-	}
-	return nil
-}
-
 // An adviser writes the commands that train the job of a finished run with a change.
 type adviser struct {
 	record    job.File // the run's job.yaml
 	precedent resolve.Precedent
 	flags     *inputs.Job // the user's; empty if they are unknown
-	// typed is the job of those flags. It is nil if they are unknown, or if they repeat a run's job.yaml,
-	// whose keys are not the user's choices.
+	// typed is the job of those flags. It is nil if they are unknown, or if they name a run's job.yaml
+	// whose own flags are unknown. The keys of that file are not the user's choices.
 	typed *job.File
 }
 
 // newAdviser returns the adviser of the run in dir. prepared is the zero value if the run was resumed.
 func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.Job, prepared resolve.Precedent) adviser {
-	a := adviser{record: record, precedent: prepared, flags: flags}
+	a := adviser{record: record, precedent: prepared, flags: chosenFlags(flags)}
 	if prepared.File.Model == "" {
-		a.precedent.File, a.flags = record, keptFlags(dir)
+		a.precedent.File, a.flags = record, storedFlags(filepath.Join(dir, rundir.JobFile))
 		if m, err := runs.Open(dir).Manifest(ctx); err == nil && m != nil { // without it, no job resolves
 			a.precedent.Manifest = *m
 		}
@@ -86,12 +56,23 @@ func (a adviser) first(changes []advice.Change) advice.Step {
 		if !a.changesJob(args, c.Longer) {
 			continue
 		}
-		if a.typed != nil && a.typed.Gives(advice.LearningRate) && slices.Contains(c.Without, advice.LearningRate) {
-			c.What += "; your learning rate is left out, because it was chosen for other weights"
+		if keys := a.leftOut(c); len(keys) > 0 {
+			c.What += " (without your " + strings.Join(keys, ", ") + ", which would not suit that job)"
 		}
 		return advice.Step{What: c.What, Args: append([]string{"train"}, args...)}
 	}
 	return advice.Step{}
+}
+
+// leftOut returns the keys that the user has set, and that a change drops without setting them itself.
+func (a adviser) leftOut(c advice.Change) []string {
+	own, _ := inputs.ParseJob(c.Flags) // changesJob has parsed them
+	inFile := lists.Map(a.settingsOfFile(), func(v job.Value) string { return strings.TrimSuffix(v.Key, ".name") })
+	keys := lists.Where(slices.Concat(a.flags.Keys(), inFile), func(key string) bool {
+		return inputs.IsAmong(key, c.Without) && !slices.Contains(own.Keys(), key)
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // changesJob reports whether flags give a job that can be trained, and that differs from the run's. With longer,

@@ -251,7 +251,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	show := o.Events
 	o.Events = func(e train.Event) {
 		if started, is := e.(train.Started); is {
-			_ = keepFlags(started.Dir, &f.job) // without them, advice takes its flags from the job file
+			_ = storeFlags(started.Dir, &f.job) // without them, advice takes its flags from the job file
 		}
 		show(e)
 	}
