@@ -24,6 +24,7 @@
 //   - place reads an imported set where it lies.
 //   - shardindex finds and checks single examples of a shard.
 //   - teacher computes the answers of the network that a job learns from.
+//   - features divides the pass through frozen layers among the workers, and stores its results.
 //   - shardpatch describes a shard by the images that its receiver has.
 //   - versions tells apart the sets that have one name.
 //

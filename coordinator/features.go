@@ -16,17 +16,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
+	"convoy/cluster/features"
 	"convoy/cluster/metrics"
 	"convoy/cluster/place"
-	"convoy/coordinator/internal/features"
 	"convoy/data/core"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 )
-
-// featureBytes limits the features on a coordinator's disk. ImageNet's from ResNet-50 take 11 GB.
-const featureBytes = 16 << 30
 
 // featureService divides the frozen layers' pass among a job's workers, and keeps the results.
 type featureService struct {
@@ -44,7 +41,7 @@ func openFeatures(shards *shardService) *featureService {
 	if n.cfg.FeatureCache != "" && os.MkdirAll(dir, 0o700) != nil { // workers should share their pass all the same
 		dir = filepath.Join(n.cfg.Dir, rundir.Features)
 	}
-	s.cache = features.New(features.Options{Dir: dir, Limit: featureBytes, Examples: s.examples, Room: func(bytes int64) error {
+	s.cache = features.New(features.Options{Dir: dir, Limit: features.MaxBytes, Examples: s.examples, Room: func(bytes int64) error {
 		if d := n.space(); n.cfg.FeatureCache == "" && short(d, bytes) {
 			return errors.New(shortage(d))
 		}

@@ -37,6 +37,9 @@ const (
 	forgetAfter = time.Minute
 )
 
+// MaxBytes limits the features in one folder. ImageNet's from ResNet-50 take 11 GB.
+const MaxBytes = 16 << 30
+
 // ErrInvalid is wrapped by the error for a request that no worker of this release makes.
 var ErrInvalid = errors.New("invalid request")
 
