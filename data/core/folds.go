@@ -24,6 +24,9 @@ const DigitsInFolds = builtin.Name + "-folds"
 // mostInFolds keeps the folds and groups within a manifest's size.
 const mostInFolds = 1_000_000
 
+// TooFewGroups is the error of InFolds for a set that has fewer independent groups of examples than folds.
+type TooFewGroups = split.TooFewGroups
+
 // leastTest returns the number of test examples that the set needs.
 func (m Manifest) leastTest() int {
 	if m.Folds > 0 && m.Val == 0 {

@@ -26,7 +26,7 @@ func Folds(set dataset.Set, first []int32, k int) ([]byte, error) {
 	s := strataOf(set, distinct(first)/k)
 	units := Aside{}.units(s, first, nil, dataset.Test)
 	if len(units) < k {
-		return nil, tooFew(k, len(units), len(first))
+		return nil, TooFewGroups{Folds: k, Groups: len(units), Images: len(first)}
 	}
 	slices.SortStableFunc(units, func(a, b unit) int { return cmp.Compare(len(b.members), len(a.members)) })
 	const whole = 1 << 30 // the share of a stratum that all folds have together
@@ -54,18 +54,21 @@ func Folds(set dataset.Set, first []int32, k int) ([]byte, error) {
 	return folds, nil
 }
 
-func tooFew(k, units, images int) error {
+// TooFewGroups is the error of a set that has fewer independent groups of examples than folds.
+type TooFewGroups struct{ Folds, Groups, Images int }
+
+func (e TooFewGroups) Error() string {
 	remedy := "add images"
-	if units < images {
+	if e.Groups < e.Images {
 		remedy += " of other groups"
 	}
-	if units > 1 {
-		remedy = fmt.Sprintf("give --folds %d or fewer, or %s", units, remedy)
+	if e.Groups > 1 {
+		remedy = fmt.Sprintf("give --folds %d or fewer, or %s", e.Groups, remedy)
 	}
-	if units == images {
-		return fmt.Errorf("%d folds need as many training images, and there are %d: %s", k, images, remedy)
+	if e.Groups == e.Images {
+		return fmt.Sprintf("%d folds need as many training images, and there are %d: %s", e.Folds, e.Images, remedy)
 	}
-	return fmt.Errorf("%d folds need as many independent groups, and the %d training images form %s, counting duplicates as one: %s", k, images, text.NumberOf(units, "group"), remedy)
+	return fmt.Sprintf("%d folds need as many independent groups, and the %d training images form %s, counting duplicates as one: %s", e.Folds, e.Images, text.NumberOf(e.Groups, "group"), remedy)
 }
 
 // InOneFold returns the classes whose training examples all lie in one fold.

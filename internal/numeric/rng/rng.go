@@ -44,6 +44,8 @@ const (
 
 	Substitute Purpose = 16 // for an example that a teacher keeps out; i: epoch, j: position
 
+	Sample Purpose = 21 // of the examples on which networks are compared; i: 0 for examples, 1 for classes
+
 	Transform Purpose = 20 // of augment.transforms; i: epoch, j: example
 )
 
