@@ -85,7 +85,7 @@ func (s *foldService) predict(ctx context.Context, p *evaluation, pool *kernels.
 	if err != nil {
 		return nil, err
 	}
-	heads, err := folds.NewHeads(ctx, r, set, weights, s.cached(p.job, m.Digest()), pool)
+	heads, err := folds.NewHeads(ctx, r, set, weights, folds.FeatureCache{Fetch: s.cached(p.job, m.Digest())}, pool)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@
 // If only the last layer trains, each fold is a short computation on the job's cached features, and
 // this package trains the folds itself (heads.go). A job for each would spend far longer on loading,
 // hashing and saving the frozen weights. Other folds are jobs, whose models it reads (models.go).
+// To compare networks on a small sample, it can also train such jobs itself (train.go).
 package folds
 
 import (
@@ -111,9 +112,14 @@ func (net model) rescaled(own, final []target.Scale) model {
 	}
 }
 
-// Models has the networks of a cross-validation. A model is valid until the next one is opened.
-type Models interface {
+// FoldModels has the network of each fold. A model is valid until the next one is opened.
+type FoldModels interface {
 	fold(ctx context.Context, fold int) (model, error)
+}
+
+// Models has all networks of a cross-validation.
+type Models interface {
+	FoldModels
 	// final may return a model that gives no logits.
 	final(ctx context.Context) (model, error)
 }
@@ -125,7 +131,8 @@ const (
 	mostDistances = 2000
 )
 
-var errDiverged = errors.New("the network's outputs are not finite, because its training has diverged: train again with a lower --lr")
+// ErrDiverged means that the training of a fold has failed.
+var ErrDiverged = errors.New("the network's outputs are not finite, because its training has diverged: train again with a lower --lr")
 
 // Predict returns the held-out predictions for the set of a job, without the names of the files. It
 // calls done after each fold.
@@ -133,6 +140,46 @@ var errDiverged = errors.New("the network's outputs are not finite, because its 
 // The final model has trained on all images, so their distances would be too small. Each fold's model
 // therefore measures its held-out images against prototypes of its own training images.
 func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*HeldOut, error) {
+	m := set.Manifest
+	p, err := newPredictor(ctx, set)
+	if err != nil {
+		return nil, err
+	}
+	p.calibrates = m.Kind().Has(target.Probabilities) && len(p.labels) >= inspect.FewestToCalibrate
+	for fold := range m.Folds {
+		if err := p.predictFold(ctx, m, from, fold); err != nil {
+			return nil, err
+		}
+		done()
+	}
+	if !p.calibrates {
+		return p.HeldOut, nil
+	}
+	return p.HeldOut, p.calibrate(ctx, m, from)
+}
+
+// Evaluate is Predict without a calibration, and returns only the pooled metrics. After each fold it calls
+// enough with those of the folds so far, and skips the remaining folds if that returns true.
+func Evaluate(ctx context.Context, set *core.Set, from FoldModels, enough func(crossval.Pooled) bool) (pooled crossval.Pooled, _ error) {
+	p, err := newPredictor(ctx, set)
+	if err != nil {
+		return pooled, err
+	}
+	for fold := range set.Manifest.Folds {
+		if err := p.predictFold(ctx, set.Manifest, from, fold); err != nil {
+			return pooled, err
+		}
+		soFar := p.Predictions()
+		soFar.Examples = lists.Where(soFar.Examples, func(e crossval.Example) bool { return e.Logits != nil })
+		if pooled = soFar.Pooled(); enough(pooled) {
+			break
+		}
+	}
+	return pooled, nil
+}
+
+// newPredictor returns a predictor that has the labels of a set's examples, and no logits yet.
+func newPredictor(ctx context.Context, set *core.Set) (*predictor, error) {
 	m := set.Manifest
 	labels, err := set.Labels(ctx, core.Train)
 	if err != nil {
@@ -142,7 +189,7 @@ func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*Hel
 	if err != nil {
 		return nil, err
 	}
-	p := predictor{labels: labels[:m.Labelled()], HeldOut: &HeldOut{Folds: m.Folds, Classes: m.NamesOfClasses(), MultiLabel: m.Kind() == target.Several, Scales: m.Scales}}
+	p := &predictor{labels: labels[:m.Labelled()], HeldOut: &HeldOut{Folds: m.Folds, Classes: m.NamesOfClasses(), MultiLabel: m.Kind() == target.Several, Scales: m.Scales}}
 	for i, label := range p.labels {
 		truth := table.Value(int(label))
 		p.Examples = append(p.Examples, Example{Fold: int(m.FoldOf[i]) + 1, Labels: append([]int32{}, truth.Classes...), Values: truth.Numbers})
@@ -150,22 +197,20 @@ func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*Hel
 			p.Examples[i].Group = strconv.Itoa(int(m.GroupOf[i]))
 		}
 	}
-	p.calibrates = m.Kind().Has(target.Probabilities) && len(p.labels) >= inspect.FewestToCalibrate
-	for fold := range m.Folds {
-		net, err := from.fold(ctx, fold)
-		if err == nil {
-			kept, held := divide(m, fold)
-			err = p.predict(ctx, net, kept, held)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("fold %d: %w", fold+1, err)
-		}
-		done()
+	return p, nil
+}
+
+// predictFold predicts the examples that a fold holds out.
+func (p *predictor) predictFold(ctx context.Context, m core.Manifest, from FoldModels, fold int) error {
+	net, err := from.fold(ctx, fold)
+	if err == nil {
+		kept, held := divide(m, fold)
+		err = p.predict(ctx, net, kept, held)
 	}
-	if !p.calibrates {
-		return p.HeldOut, nil
+	if err != nil {
+		return fmt.Errorf("fold %d: %w", fold+1, err)
 	}
-	return p.HeldOut, p.calibrate(ctx, m, from)
+	return nil
 }
 
 // divide returns the labelled examples that a fold trains on, and those that it holds out.
@@ -203,7 +248,7 @@ func (p *predictor) predict(ctx context.Context, net model, kept, held []int) (e
 		}
 	})
 	if err == nil && !finite {
-		return errDiverged
+		return ErrDiverged
 	}
 	return err
 }
@@ -216,7 +261,7 @@ func (p *predictor) summarise(ctx context.Context, net model, examples []int) (*
 		finite = summary.Add(features) && finite
 	})
 	if err == nil && !finite {
-		return nil, errDiverged
+		return nil, ErrDiverged
 	}
 	return summary, err
 }

@@ -8,10 +8,8 @@ import (
 	"convoy/cluster/compute"
 	"convoy/cluster/state"
 	"convoy/data/core"
-	"convoy/digest"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/kernels"
@@ -64,12 +62,22 @@ type Heads struct {
 	pool     *kernels.Pool
 }
 
-// A Fetch passes the features that the cluster has cached for a shelf to put.
+// A Fetch passes the features that are cached for a shelf to put.
 type Fetch func(ctx context.Context, shelf *compute.Shared, put func(example int, values []float32))
 
-// NewHeads gathers the features of a job's set, and computes with pool those that fetch lacks. weights
+// A FeatureCache spares Heads the computation of some features.
+type FeatureCache struct {
+	Fetch Fetch
+	// Store receives the features that were missing, a few at a time. It may be nil.
+	Store func(shelf *compute.Shared, examples []int, values [][]float32)
+}
+
+// storedAtOnce is the number of examples in a call of FeatureCache.Store.
+const storedAtOnce = 64
+
+// NewHeads gathers the features of a job's set, and computes with pool those that the cache lacks. weights
 // is the blob that the job starts from. Close the result.
-func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Blob, fetch Fetch, pool *kernels.Pool) (h *Heads, err error) {
+func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Blob, cache FeatureCache, pool *kernels.Pool) (h *Heads, err error) {
 	f, _ := headFeatures(r)
 	h = &Heads{recipe: r, set: set, cut: f.Cut, features: make([][]float32, f.Examples)}
 	if h.net, err = models.ForRecipe(r); err != nil {
@@ -81,15 +89,10 @@ func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Bl
 	if h.labels, err = set.Labels(ctx, core.Train); err != nil {
 		return nil, err
 	}
-	h.initial = models.ZerosOf(h.net, r)
-	state.MarkAbsent(h.initial.Params)
-	if err := state.Load(r, weights, h.initial); err != nil {
+	if h.initial, err = initialState(h.net, r, weights); err != nil {
 		return nil, err
 	}
-	if err := models.Complete(r, h.initial.Params); err != nil {
-		return nil, err
-	}
-	if err := h.gather(ctx, set, fetch, pool); err != nil {
+	if err := h.gather(ctx, set, cache, pool); err != nil {
 		return nil, err
 	}
 	h.params, h.pool = floats.Make(len(h.initial.Params)), kernels.NewPool(1) // a step is too short for more threads
@@ -110,7 +113,7 @@ func (h *Heads) computer(ctx context.Context, j *state.Job, set *core.Set, pool 
 	return c, err
 }
 
-func (h *Heads) gather(ctx context.Context, set *core.Set, fetch Fetch, pool *kernels.Pool) error {
+func (h *Heads) gather(ctx context.Context, set *core.Set, cache FeatureCache, pool *kernels.Pool) error {
 	c, err := h.computer(ctx, state.NewJob("", h.recipe), set, pool)
 	if err != nil {
 		return err
@@ -120,17 +123,26 @@ func (h *Heads) gather(ctx context.Context, set *core.Set, fetch Fetch, pool *ke
 	if shelf == nil {
 		return errors.New("the job has no features of its training images")
 	}
-	fetch(ctx, shelf, func(example int, values []float32) { h.features[example] = slices.Clone(values) })
+	cache.Fetch(ctx, shelf, func(example int, values []float32) { h.features[example] = slices.Clone(values) })
 	var missing []int
 	for i, values := range h.features {
 		if values == nil {
 			missing = append(missing, i)
 		}
 	}
-	for k, values := range shelf.Extract(h.initial.Params, missing) {
-		h.features[missing[k]] = values
+	for examples := range slices.Chunk(missing, storedAtOnce) {
+		values := shelf.Extract(h.initial.Params, examples)
+		if err := errors.Join(ctx.Err(), set.Err()); err != nil { // the values are invalid
+			return err
+		}
+		for k, i := range examples {
+			h.features[i] = values[k]
+		}
+		if cache.Store != nil {
+			cache.Store(shelf, examples, values)
+		}
 	}
-	return errors.Join(ctx.Err(), set.Err())
+	return ctx.Err()
 }
 
 // labelled is a split that has only labels, for a job that has the features of all its examples.
@@ -156,33 +168,10 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	c.Preload(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
 	copy(h.params, h.initial.Params)
 	keeper := state.NewUnrecorded(j, optim.StateFor(r, h.initial.Layout, h.params))
-	if err := train(ctx, c, keeper); err != nil {
+	if err := train(ctx, c, keeper, nil); err != nil {
 		return nil, err
 	}
 	return h.head(keeper.State().Model()).rescaled(r.OutputScales(m.Scales), h.set.Manifest.Scales), nil
-}
-
-// train computes all steps of a job.
-func train(ctx context.Context, c *compute.Computer, k *state.Keeper) error {
-	var grad []float32
-	root := tree.Node{High: k.Job().Recipe.MicroBatches}
-	for t := 0; t < k.Job().Sequence.Len() && ctx.Err() == nil; t++ {
-		g := &state.Gradient{}
-		if length := k.GradientLen(t); length == 0 {
-			g.Row = k.NewRow(nil, digest.Sums{})
-		} else {
-			grad = floats.Grown(grad, length)
-			c.Schedule(t, []tree.Node{root})
-			row, finite := k.Mean(grad, nil, c.Node(k.State().Params, t, root, grad, nil))
-			if !finite && ctx.Err() == nil {
-				return errDiverged
-			}
-			g.Row, g.Data = row, grad
-		}
-		k.Apply(g)
-		k.Committed(k.Step())
-	}
-	return ctx.Err()
 }
 
 func (h *Heads) final(context.Context) (model, error) {
