@@ -259,6 +259,9 @@ func (r *repository) download(ctx context.Context, d download.File, e entry, nam
 	if space, err := disk.Measure(r.dir); err == nil && space.Free+disk.Size(d.Part) < e.bytes {
 		return errNoRoom
 	}
+	if EndsAsWeights(name) && e.bytes > 0 {
+		r.Note(fmt.Sprintf("downloading the weights of %s, %s, from %s", r.name, host.Bytes(e.bytes), r.Endpoint.Host))
+	}
 	if _, err = d.Get(ctx); errors.Is(err, download.ErrDiffers) { // see entry.checker
 		_, err = d.Get(ctx)
 	}
