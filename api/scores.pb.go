@@ -681,10 +681,11 @@ type Copies struct {
 	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// What the client has found in the job's data, weights and settings. data_warnings has the same cautions as
 	// lines, for the clients of earlier releases.
-	Cautions      []*Notice   `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
-	Classes       *ClassSizes `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"` // unset for regression, and if counting them would have read a large set
-	Files         string      `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`     // how the image files store their values, as JSON (job/coding); empty for 8-bit images
-	Account       *Account    `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"` // unset for the built-in set, and from clients of earlier releases
+	Cautions      []*Notice    `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
+	Classes       *ClassSizes  `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"`                            // unset for regression, and if counting them would have read a large set
+	Files         string       `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`                                // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	Account       *Account     `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"`                            // unset for the built-in set, and from clients of earlier releases
+	ModelChoice   *ModelChoice `protobuf:"bytes,32,opt,name=model_choice,json=modelChoice,proto3" json:"model_choice,omitempty"` // unset unless the job was submitted with the model auto
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -866,6 +867,191 @@ func (x *Copies) GetAccount() *Account {
 	return nil
 }
 
+func (x *Copies) GetModelChoice() *ModelChoice {
+	if x != nil {
+		return x.ModelChoice
+	}
+	return nil
+}
+
+// ModelChoice says how the client has chosen a job's network from the training images.
+type ModelChoice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Effort        uint32                 `protobuf:"varint,1,opt,name=effort,proto3" json:"effort,omitempty"`
+	Metric        string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // of the candidates' scores, such as accuracy
+	Candidates    []*Candidate           `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // a clause that says why the chosen candidate has won
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelChoice) Reset() {
+	*x = ModelChoice{}
+	mi := &file_scores_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelChoice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelChoice) ProtoMessage() {}
+
+func (x *ModelChoice) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelChoice.ProtoReflect.Descriptor instead.
+func (*ModelChoice) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ModelChoice) GetEffort() uint32 {
+	if x != nil {
+		return x.Effort
+	}
+	return 0
+}
+
+func (x *ModelChoice) GetMetric() string {
+	if x != nil {
+		return x.Metric
+	}
+	return ""
+}
+
+func (x *ModelChoice) GetCandidates() []*Candidate {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
+}
+
+func (x *ModelChoice) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// Candidate is a network that the model auto has considered.
+type Candidate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"` // a built-in model, or fast for the network that an effort trains from scratch
+	Pretrained    bool                   `protobuf:"varint,2,opt,name=pretrained,proto3" json:"pretrained,omitempty"`
+	Chosen        bool                   `protobuf:"varint,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	Excluded      string                 `protobuf:"bytes,4,opt,name=excluded,proto3" json:"excluded,omitempty"` // a clause that says why it could not be chosen; the fields below are then unset
+	Height        uint32                 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`    // of its input, in pixels
+	Width         uint32                 `protobuf:"varint,6,opt,name=width,proto3" json:"width,omitempty"`
+	Macs          uint64                 `protobuf:"varint,7,opt,name=macs,proto3" json:"macs,omitempty"`                                     // the multiply-adds to predict one image
+	Score         float64                `protobuf:"fixed64,8,opt,name=score,proto3" json:"score,omitempty"`                                  // cross-validated
+	ScoredImages  uint32                 `protobuf:"varint,9,opt,name=scored_images,json=scoredImages,proto3" json:"scored_images,omitempty"` // the training images that the score is measured on; 0 if there is no score
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Candidate) Reset() {
+	*x = Candidate{}
+	mi := &file_scores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Candidate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Candidate) ProtoMessage() {}
+
+func (x *Candidate) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
+func (*Candidate) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Candidate) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *Candidate) GetPretrained() bool {
+	if x != nil {
+		return x.Pretrained
+	}
+	return false
+}
+
+func (x *Candidate) GetChosen() bool {
+	if x != nil {
+		return x.Chosen
+	}
+	return false
+}
+
+func (x *Candidate) GetExcluded() string {
+	if x != nil {
+		return x.Excluded
+	}
+	return ""
+}
+
+func (x *Candidate) GetHeight() uint32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *Candidate) GetWidth() uint32 {
+	if x != nil {
+		return x.Width
+	}
+	return 0
+}
+
+func (x *Candidate) GetMacs() uint64 {
+	if x != nil {
+		return x.Macs
+	}
+	return 0
+}
+
+func (x *Candidate) GetScore() float64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
+}
+
+func (x *Candidate) GetScoredImages() uint32 {
+	if x != nil {
+		return x.ScoredImages
+	}
+	return 0
+}
+
 // Account says what became of the images that are not a job's examples, and which examples are new.
 type Account struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -877,7 +1063,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1075,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1088,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{8}
+	return file_scores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Account) GetLeftOut() []*LeftOut {
@@ -930,7 +1116,7 @@ type NewImages struct {
 
 func (x *NewImages) Reset() {
 	*x = NewImages{}
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1128,7 @@ func (x *NewImages) String() string {
 func (*NewImages) ProtoMessage() {}
 
 func (x *NewImages) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1141,7 @@ func (x *NewImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewImages.ProtoReflect.Descriptor instead.
 func (*NewImages) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{9}
+	return file_scores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NewImages) GetImages() uint32 {
@@ -985,7 +1171,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1183,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1196,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{10}
+	return file_scores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Notice) GetName() string {
@@ -1056,7 +1242,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1254,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1267,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{11}
+	return file_scores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -1139,7 +1325,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1337,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1350,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{12}
+	return file_scores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -1208,7 +1394,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1406,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1419,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{13}
+	return file_scores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -1276,7 +1462,7 @@ type Groups struct {
 
 func (x *Groups) Reset() {
 	*x = Groups{}
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1474,7 @@ func (x *Groups) String() string {
 func (*Groups) ProtoMessage() {}
 
 func (x *Groups) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1487,7 @@ func (x *Groups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Groups.ProtoReflect.Descriptor instead.
 func (*Groups) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{14}
+	return file_scores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Groups) GetCount() uint32 {
@@ -1338,7 +1524,7 @@ type ClassSizes struct {
 
 func (x *ClassSizes) Reset() {
 	*x = ClassSizes{}
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1536,7 @@ func (x *ClassSizes) String() string {
 func (*ClassSizes) ProtoMessage() {}
 
 func (x *ClassSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1549,7 @@ func (x *ClassSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassSizes.ProtoReflect.Descriptor instead.
 func (*ClassSizes) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{15}
+	return file_scores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClassSizes) GetCommonest() uint32 {
@@ -1406,7 +1592,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1604,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1617,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{16}
+	return file_scores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1519,7 +1705,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xe8\x06\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xa3\a\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1548,7 +1734,27 @@ const file_scores_proto_rawDesc = "" +
 	"\bcautions\x18\x12 \x03(\v2\x11.convoy.v1.NoticeR\bcautions\x12/\n" +
 	"\aclasses\x18\x13 \x01(\v2\x15.convoy.v1.ClassSizesR\aclasses\x12\x14\n" +
 	"\x05files\x18\x1e \x01(\tR\x05files\x12,\n" +
-	"\aaccount\x18\x1f \x01(\v2\x12.convoy.v1.AccountR\aaccount\"f\n" +
+	"\aaccount\x18\x1f \x01(\v2\x12.convoy.v1.AccountR\aaccount\x129\n" +
+	"\fmodel_choice\x18  \x01(\v2\x16.convoy.v1.ModelChoiceR\vmodelChoice\"\x8b\x01\n" +
+	"\vModelChoice\x12\x16\n" +
+	"\x06effort\x18\x01 \x01(\rR\x06effort\x12\x16\n" +
+	"\x06metric\x18\x02 \x01(\tR\x06metric\x124\n" +
+	"\n" +
+	"candidates\x18\x03 \x03(\v2\x14.convoy.v1.CandidateR\n" +
+	"candidates\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf2\x01\n" +
+	"\tCandidate\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x1e\n" +
+	"\n" +
+	"pretrained\x18\x02 \x01(\bR\n" +
+	"pretrained\x12\x16\n" +
+	"\x06chosen\x18\x03 \x01(\bR\x06chosen\x12\x1a\n" +
+	"\bexcluded\x18\x04 \x01(\tR\bexcluded\x12\x16\n" +
+	"\x06height\x18\x05 \x01(\rR\x06height\x12\x14\n" +
+	"\x05width\x18\x06 \x01(\rR\x05width\x12\x12\n" +
+	"\x04macs\x18\a \x01(\x04R\x04macs\x12\x14\n" +
+	"\x05score\x18\b \x01(\x01R\x05score\x12#\n" +
+	"\rscored_images\x18\t \x01(\rR\fscoredImages\"f\n" +
 	"\aAccount\x12-\n" +
 	"\bleft_out\x18\x01 \x03(\v2\x12.convoy.v1.LeftOutR\aleftOut\x12,\n" +
 	"\x06update\x18\x02 \x01(\v2\x14.convoy.v1.NewImagesR\x06update\"=\n" +
@@ -1612,7 +1818,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -1622,15 +1828,17 @@ var file_scores_proto_goTypes = []any{
 	(*EpochSummary)(nil),    // 5: convoy.v1.EpochSummary
 	(*Metric)(nil),          // 6: convoy.v1.Metric
 	(*Copies)(nil),          // 7: convoy.v1.Copies
-	(*Account)(nil),         // 8: convoy.v1.Account
-	(*NewImages)(nil),       // 9: convoy.v1.NewImages
-	(*Notice)(nil),          // 10: convoy.v1.Notice
-	(*FoldLeaks)(nil),       // 11: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 12: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 13: convoy.v1.Holdout
-	(*Groups)(nil),          // 14: convoy.v1.Groups
-	(*ClassSizes)(nil),      // 15: convoy.v1.ClassSizes
-	(*LeftOut)(nil),         // 16: convoy.v1.LeftOut
+	(*ModelChoice)(nil),     // 8: convoy.v1.ModelChoice
+	(*Candidate)(nil),       // 9: convoy.v1.Candidate
+	(*Account)(nil),         // 10: convoy.v1.Account
+	(*NewImages)(nil),       // 11: convoy.v1.NewImages
+	(*Notice)(nil),          // 12: convoy.v1.Notice
+	(*FoldLeaks)(nil),       // 13: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 14: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 15: convoy.v1.Holdout
+	(*Groups)(nil),          // 16: convoy.v1.Groups
+	(*ClassSizes)(nil),      // 17: convoy.v1.ClassSizes
+	(*LeftOut)(nil),         // 18: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
@@ -1642,22 +1850,24 @@ var file_scores_proto_depIdxs = []int32{
 	5,  // 6: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
 	5,  // 7: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
 	5,  // 8: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	11, // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	12, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	13, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	13, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	16, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	10, // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
-	15, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
-	8,  // 16: convoy.v1.Copies.account:type_name -> convoy.v1.Account
-	16, // 17: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
-	9,  // 18: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
-	14, // 19: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	13, // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	14, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	15, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	15, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	18, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	12, // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
+	17, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
+	10, // 16: convoy.v1.Copies.account:type_name -> convoy.v1.Account
+	8,  // 17: convoy.v1.Copies.model_choice:type_name -> convoy.v1.ModelChoice
+	9,  // 18: convoy.v1.ModelChoice.candidates:type_name -> convoy.v1.Candidate
+	18, // 19: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
+	11, // 20: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
+	16, // 21: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1671,7 +1881,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,15 @@ func withCautions(ofSet *api.Copies, set *core.Set, others notice.List) (facts *
 	return facts, cautions.Lines()
 }
 
+// withChoice adds the choice of a job's network to the facts about its data set. Both may be nil.
+func withChoice(facts *api.Copies, choice *api.ModelChoice) *api.Copies {
+	if choice != nil {
+		facts = cmp.Or(facts, &api.Copies{})
+		facts.ModelChoice = choice
+	}
+	return facts
+}
+
 // cautionsOf returns the warnings of a set and the cautions among others. It shortens them to what a job may have.
 func cautionsOf(set *core.Set, others notice.List) (cautions notice.List) {
 	all := lists.Map(others.Cautions().Unique(), func(n notice.Notice) core.Warning { return reading.WarningOf(n) })

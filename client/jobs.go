@@ -39,6 +39,8 @@ type Submission struct {
 	Folds []Submission
 	// Cautions are about the job's weights and settings. Its result repeats them, with the warnings of Data.
 	Cautions notice.List
+	// Choice says how the network was chosen, if the job's model was auto. The job's status repeats it.
+	Choice *api.ModelChoice
 }
 
 // Submit uploads the shards of the data set that the cluster does not have, and submits the
@@ -50,7 +52,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 // request uploads what a job needs, and returns the request that submits it.
 func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
-	request.Copies, request.DataWarnings = withCautions(setfacts.ForJob(ctx, s.Data), s.Data, s.Cautions)
+	request.Copies, request.DataWarnings = withCautions(withChoice(setfacts.ForJob(ctx, s.Data), s.Choice), s.Data, s.Cautions)
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()

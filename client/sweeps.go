@@ -23,8 +23,9 @@ type SweepSubmission struct {
 	// be nil. Trials with the same set should share the pointer.
 	Data    []*core.Set
 	Initial []*core.Blob
-	// Cautions has an element for each trial too, or none.
+	// Cautions and Choices have an element for each trial too, or none.
 	Cautions []notice.List
+	Choices  []*api.ModelChoice
 	// Teachers has the teachers of the trials, in any order. An element may be nil.
 	Teachers []*core.Blob
 	// Deprecated: use Initial.
@@ -74,6 +75,9 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 			cautions = s.Cautions[i]
 		}
 		trial.Copies, trial.DataWarnings = withCautions(facts[set], set, cautions)
+		if i < len(s.Choices) {
+			trial.Copies = withChoice(trial.Copies, s.Choices[i])
+		}
 		request.Trials = append(request.Trials, trial)
 	}
 	if r, err = call(ctx, c, c.timeout, replica.SubmitSweep, request); err == nil {

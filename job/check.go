@@ -35,6 +35,9 @@ func (f File) Check() error {
 	if err := f.checkEffort(); err != nil {
 		return f.Errorf("effort", "%w", err)
 	}
+	if f.awaitsChoice() { // the other checks depend on the defaults of a network, so they apply to each candidate
+		return f.checkAuto()
+	}
 	if err := f.checkPretrained(); err != nil {
 		return f.Errorf("model.pretrained", "%w", err)
 	}

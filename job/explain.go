@@ -99,7 +99,7 @@ func (f File) changedDefaults() (causes []string, changes []jobfacts.Change) {
 	var changed, typed []int
 	for i, v := range now {
 		switch {
-		case subject(v.Key), v.Origin == OriginPlan, v.Origin == OriginEffort: // those two have their own notes
+		case subject(v.Key), v.Origin == OriginAuto, v.Origin == OriginPlan, v.Origin == OriginEffort: // those three have their own notes
 		case v.Origin == OriginTyped:
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
@@ -137,6 +137,9 @@ func (f File) subjectWith(overrides ...string) File {
 	typed.Teacher = Teacher{From: f.Teacher.From, Loaded: f.Teacher.Loaded}
 	if f.Origin("model.layers") != OriginWeights { // otherwise the facts have the network
 		typed.Model, typed.Layers = f.Model, f.Layers
+	}
+	if f.Origin("input.resize") == OriginAuto {
+		_ = typed.Set("input.resize=" + f.Input.resize()) // it is valid
 	}
 	for _, o := range overrides {
 		_ = typed.Set(o) // a value that is invalid by itself changes nothing

@@ -11,7 +11,7 @@ import (
 // idleEffort returns a note if the job's effort gives the same model as the next lower one, or as no effort.
 // It finds that out by resolving the job with both, so it needs to know no rule.
 func (f File) idleEffort() notice.Notice {
-	if !f.hasEffort() || f.origin.withoutDefaults == nil {
+	if !f.hasEffort() || f.origin.withoutDefaults == nil || f.Facts().Choice != nil { // auto's effort also sets the input size
 		return notice.Notice{}
 	}
 	facts := f.Facts()

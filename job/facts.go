@@ -18,6 +18,9 @@ type Facts struct {
 	// Pending has the facts that the caller can still gather. Resolve stops at the first rule that needs one.
 	Pending jobfacts.Need
 
+	// Choice is the network that has won the comparison for a job whose model is auto.
+	Choice *jobfacts.Choice
+
 	// FindsWeights says that the caller will look for the job's weights, also for the pinned ones of its model.
 	FindsWeights bool
 	// WeightsAt is where the weights were found: an absolute path, or an address with a revision.

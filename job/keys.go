@@ -43,8 +43,8 @@ type shared struct {
 var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name").
 		since(1).when(always),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width.").or("required, unless model.layers, effort or pretrained weights define the network").
-		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train (default lenet-relu)"),
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width. auto compares a few networks on the training images, and the resolved job has the winner in its place.").or("required, unless model.layers, effort or pretrained weights define the network").
+		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train, or auto to choose one from the data (default auto for a FOLDER argument, otherwise lenet-relu)"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers.").
 		since(1).when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
 	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)).
@@ -173,7 +173,7 @@ var keys = []key{
 	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1.").since(3),
 	transformsKey("Ordered steps that change the stored image, like Compose in torchvision. Their result is fitted only if it lacks the input's size. The other augment keys apply after them.").
 		since(9).or("none").example("[{type: vertical_flip}]"),
-	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. Each level takes about three times as long as the one before. Keys that you set stay, and the resolved job has the chosen values in its place. 0 disables it.").
+	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. For the model auto it sets the budget, and is at least 1. Each level takes about three times as long as the one before. Keys that you set stay, and the resolved job has the chosen values in its place. 0 disables it.").
 		since(9).when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, 4 is most accurate; each level takes about three times as long"),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 14, depending on the data set's size").
 		since(1).when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 14 when fine-tuning)"),

@@ -16,6 +16,7 @@ type Origin string
 // These are the origins, in their order of precedence.
 const (
 	OriginTyped   Origin = "typed"   // the job file, an override or a flag
+	OriginAuto    Origin = "auto"    // the comparison of networks for the model auto
 	OriginPlan    Origin = "plan"    // the machines of plan_for
 	OriginEffort  Origin = "effort"  // the level of effort
 	OriginRun     Origin = "run"     // the training of the run that the weights come from
@@ -28,7 +29,7 @@ const (
 // rank is higher for an origin that takes precedence. The last two are equal: a rule may replace
 // a value of either origin with one of the other.
 func (o Origin) rank() int {
-	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginTyped}, o)
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginAuto, OriginTyped}, o)
 }
 
 // Origin returns where the value of a key comes from.

@@ -37,6 +37,9 @@ type rule struct {
 	// choose sets defaults with the function choose or with draft.claim. It calls draft.adjusted for a key that it
 	// rewrites whatever its origin is.
 	choose func(*draft)
+	// restarts says that the rule chooses what users usually type. The job then gets its initial defaults
+	// again, so that it becomes the same job as if they had typed it.
+	restarts bool
 }
 
 // A draft is a job while the rules complete it. Only a draft can set a default, so only the rules can.
@@ -73,6 +76,9 @@ func (f *draft) followRules() {
 		}
 		if f.needs != 0 {
 			break
+		}
+		if r.restarts {
+			f.File = f.withInitialDefaults()
 		}
 	}
 	f.remember()

@@ -11,6 +11,10 @@ import (
 // A rule applies only if its facts are known. Parse knows none, and resolves the job for an empty data set.
 // The values that it chooses stay until a rule replaces them, when the job is resolved with its facts.
 var rules = []rule{
+	// The model auto becomes an ordinary one: rules_auto.go.
+	{name: "model_of_weights", reason: "the job's own weights decide its network", applies: hasAutoAndWeights, choose: (*draft).leaveModelToWeights},
+	{name: "chosen_model", reason: "this network has won the comparison on the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice, restarts: true},
+
 	// Defaults that need no facts: rules_general.go.
 	{name: "example_job", reason: "a job without a job file trains a small network on the built-in digits", applies: hasNoFile, choose: (*draft).chooseExample},
 	{name: "pinned_weights", reason: "model.pretrained stands for the pinned weights of the model", applies: asksForPretrained, choose: (*draft).choosePinnedWeights},

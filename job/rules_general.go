@@ -19,7 +19,9 @@ func (f *draft) chooseExample() {
 	}
 }
 
-func asksForPretrained(f *draft) bool { return f.Pretrained && (f.justRead || f.facts.FindsWeights) }
+func asksForPretrained(f *draft) bool {
+	return f.Pretrained && !f.awaitsChoice() && (f.justRead || f.facts.FindsWeights)
+}
 
 // choosePinnedWeights replaces Pretrained by the address of the model's pinned weights. An override of
 // model.pretrained or model.weights replaces the other key of the file. If Pretrained stays, Check says why.

@@ -8,7 +8,7 @@ import (
 type trainingMethod int
 
 const (
-	ownSettings       trainingMethod = iota // none of those rules applies, because the job has its own learning rate
+	ownSettings       trainingMethod = iota // none of those rules applies, because the job has its own learning rate, or no network yet
 	modelDefaults                           // from random weights, with the tuned settings of the model
 	effortFromScratch                       // from random weights, with the settings of an effort
 	muonFromScratch                         // from random weights with Muon, but without an effort
@@ -29,6 +29,8 @@ func (f *draft) chooseMethod() {
 	published := f.published() && !f.Recorded() && !f.Gives("model.loaded")
 	transfer := f.Weights.From != "" && !f.Weights.Partial
 	switch {
+	case f.awaitsChoice():
+		f.method = ownSettings
 	case f.hasEffort() && !transfer:
 		f.method = effortFromScratch
 	case f.hasMuonDefaults() && !transfer:

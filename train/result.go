@@ -49,6 +49,9 @@ type (
 	// Account is a Summary's Images. It counts those that were Found, Trained, HeldOut and LeftOut, the last
 	// also by their reason, and for an update the New ones.
 	Account = runs.Account
+	// ModelChoice is in the Summary of a job whose model was auto. It has the Candidates, each with its Model, its
+	// cross-validated Score in the choice's Metric, its RelativeCost of prediction, and whether it was Chosen.
+	ModelChoice = runs.ModelChoiceJSON
 	// Target has the Name of a numeric target, its MAE, RMSE and R2, and the ConstantMAE and ConstantRMSE of
 	// the best constant guess.
 	Target = runs.TargetJSON
@@ -67,7 +70,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		return nil, err
 	}
 	res := Summary{
-		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about, Images: runs.AccountOf(s),
+		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about, Images: runs.AccountOf(s), ModelChoice: runs.ModelChoiceIn(s),
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
 		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(),
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),

@@ -116,7 +116,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	}
 	s := &session{Options: o, seen: notice.Seen{}, othersMayJoin: o.Share != nil}
 	s.source = gather.Opener{
-		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
+		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {
 			if stage != "" {
@@ -151,6 +151,7 @@ func resumeCommand(dir string) string { return platform.Coordinator("train", "--
 func (s *session) setWorkers(byDefault int) {
 	s.Workers = cmp.Or(s.Workers, byDefault)
 	s.Threads = cmp.Or(s.Threads, threads.Cores()/s.Workers, 1)
+	s.source.Threads = s.Workers * s.Threads
 }
 
 func (s *session) emit(e Event) {

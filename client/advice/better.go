@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/gradient"
+	"convoy/internal/jobfacts"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/nn/zoo"
@@ -23,7 +24,6 @@ const (
 	// With fewer than fewPerClass training images in a class, a backbone has too little to learn from.
 	fewPerClass = 100
 
-	bestModel = "dinov2-small"
 	fastModel = "mobilenet-v3-small"
 )
 
@@ -41,14 +41,29 @@ type Change struct {
 // learningRate is in Change.Without if the job gets another network, for which the user's rate was not chosen.
 const learningRate = "optimizer.lr"
 
-// Better returns the changes that are most likely to give a better model than the run in a folder, whose
+// Auto returns the change that lets the model auto choose the network, if a run on a folder is weak or has trained on
+// photos from scratch. A student must stay small, and DINOv2 is the most accurate of auto's own candidates.
+func Auto(f job.File, d job.Data, s *api.Scores) []Change {
+	m, _ := zoo.Find(f.Model)
+	mayGain := weak(s) || PhotosFromScratch(f, d)
+	if !mayGain || f.Data.Dir == "" || f.Teacher.From != "" || m.Probe && f.Weights.From != "" {
+		return nil
+	}
+	return []Change{{
+		What:    "let Convoy choose the network, which is usually more accurate",
+		Without: []string{"model", "input.resize", "input.pad", "epochs", "batch", "optimizer", "schedule", "stages"},
+		Flags:   []string{"--model", jobfacts.AutoModel},
+	}}
+}
+
+// Better returns the changes besides Auto that are most likely to give a better model than the run in a folder, whose
 // last evaluation is s. For a good result that is a faster one. The first change that can be trained is the
 // advice. Better returns none if no change stands out.
 func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 	m, _ := zoo.Find(f.Model)
 	otherNetwork := []string{"model", learningRate}
 	switch {
-	case PhotosFromScratch(f, d):
+	case PhotosFromScratch(f, d) && f.Teacher.From != "":
 		const what = "start from pretrained weights, usually far more accurate"
 		return []Change{ // the user's model stays if it has pretrained weights
 			{What: what, Without: []string{learningRate}, Flags: []string{"--pretrained"}},
@@ -60,14 +75,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 			What:    "teach a far faster network, best with --unlabelled-data",
 			Without: append(otherNetwork, "data.folds"), Flags: []string{"--model", fastModel, "--pretrained", "--teacher", dir},
 		}}
-	case !weak(s):
-	case !m.Probe:
-		const what = "try a backbone that is usually more accurate, but predicts more slowly"
-		flags := []string{"--model", bestModel, "--pretrained"}
-		return []Change{ // it takes only sides that are multiples of its patch size
-			{What: what, Without: otherNetwork, Flags: flags},
-			{What: what, Without: append(otherNetwork, "input.resize", "input.pad"), Flags: flags},
-		}
+	case !weak(s), !m.Probe:
 	case !LacksImages(f, d, s):
 		return []Change{{What: "train the backbone's last two blocks too", Without: []string{"model.freeze"}, Flags: []string{"--freeze", zoo.BeforeLastBlocks}}}
 	}
@@ -96,11 +104,16 @@ func MoreImages(k target.Kind, dir string) Step {
 // has typed it. An effort would change little if f has its own learning rate.
 func MoreEffort(f job.File, s *api.Scores) []Change {
 	m, _ := zoo.Find(f.Model)
-	if !weak(s) || f.Gives(learningRate) || m.Probe || f.Effort >= job.MaxEffort {
+	fixedInput := f.Model == jobfacts.AutoModel && f.Gives("input.resize") // auto spends its effort mostly on pixels
+	if !weak(s) || f.Gives(learningRate) || m.Probe || fixedInput || f.Effort >= job.MaxEffort {
 		return nil
 	}
-	level := strconv.Itoa(max(2, f.Effort+1))
-	return []Change{{What: "train longer, with a stronger recipe", Without: []string{"effort"}, Flags: []string{"--effort", level}, Longer: true}}
+	change := Change{What: "train longer, with a stronger recipe", Without: []string{"effort"}, Longer: true}
+	if f.Model == jobfacts.AutoModel {
+		change.What = "spend about three times as long on a more accurate model"
+	}
+	change.Flags = []string{"--effort", strconv.Itoa(max(2, f.Effort+1))}
+	return []Change{change}
 }
 
 // fewTestExamples is the size below which a test split's accuracy is uncertain by about three points or more.

@@ -20,10 +20,11 @@ func TestBetter(t *testing.T) {
 		accuracy        float64
 		want            string
 	}{
-		{"", 3, 300, 0.95, "--pretrained"},
-		{"", 1, 300, 0.5, ""},
+		{"", 3, 300, 0.95, "--model auto"},
+		{"", 1, 300, 0.5, "--model auto"},
+		{"", 1, 300, 0.95, ""},
 		{"model.pretrained=true", 3, 300, 0.95, ""},
-		{"model.pretrained=true", 3, 300, 0.74, "--model dinov2-small --pretrained"},
+		{"model.pretrained=true", 3, 300, 0.74, "--model auto"},
 		{"teacher=big data.unlabelled_dir=more", 3, 300, 0.5, "--pretrained"},
 		{"model.pretrained=true teacher=big", 3, 300, 0.74, ""},
 		{dino + " data.folds=5", 3, 300, 0.95, "--model mobilenet-v3-small --pretrained --teacher run"},
@@ -31,13 +32,13 @@ func TestBetter(t *testing.T) {
 		{dino, 3, 3000, 0.8, "--freeze ..encoder.layer.9"},
 		{dino + " model.freeze=none", 3, 3000, 0.8, "more images"},
 	} {
-		f, err := job.ParseOverrides(strings.Fields("data=pets " + c.sets)...)
+		f, err := job.ParseOverrides(strings.Fields("data=pets data.dir=pets " + c.sets)...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		d := job.Data{Channels: c.channels, Height: 32, Width: 32, Train: c.train, Classes: 10}
 		scores := &api.Scores{Accuracy: c.accuracy}
-		got := firstFlags(advice.Better(f, d, scores, "run"))
+		got := firstFlags(advice.Auto(f, d, scores)) + firstFlags(advice.Better(f, d, scores, "run"))
 		if advice.LacksImages(f, d, scores) {
 			got += "more images"
 		}
@@ -67,7 +68,7 @@ func TestTwoBlocksAreLeftToTrain(t *testing.T) {
 }
 
 func TestMoreEffort(t *testing.T) {
-	for sets, want := range map[string]string{"": "--effort 2", "effort=2": "--effort 3", "effort=4": "", "optimizer.lr=0.1": ""} {
+	for sets, want := range map[string]string{"": "--effort 2", "effort=2": "--effort 3", "effort=4": "", "model=auto": "--effort 2", "model=auto input.resize=112": "", "optimizer.lr=0.1": ""} {
 		f, err := job.ParseOverrides(strings.Fields(sets)...)
 		if err != nil {
 			t.Fatal(err)

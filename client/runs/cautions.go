@@ -184,7 +184,7 @@ func (e Evaluated) critic() critic {
 // moreTraining is the remedy for a network that has learned little, if no cause stands out.
 func (e Evaluated) moreTraining() string {
 	if e.Recipe.Stored() == (job.Start{}) && e.Recipe.Data.Channels == 3 {
-		return "Train with --pretrained, on more examples, or for more --epochs."
+		return "Train with --model auto, on more examples, or for more --epochs."
 	}
 	return "Train for more --epochs, or on more examples."
 }

@@ -66,7 +66,8 @@ type Result struct {
 	Job   string `json:"job"`
 	Model string `json:"model"`
 	DataJSON
-	Images          *Account          `json:"images,omitempty"` // nil for the runs of earlier releases
+	Images          *Account          `json:"images,omitempty"`       // nil for the runs of earlier releases
+	ModelChoice     *ModelChoiceJSON  `json:"model_choice,omitempty"` // if the job's model was auto
 	Recipe          json.RawMessage   `json:"recipe"`
 	RecipeHash      string            `json:"recipe_hash"`
 	Workers         int               `json:"workers" common:"worker_count"`

@@ -15,20 +15,21 @@ type StatusJSON struct {
 	Name  string `json:"name"`
 	Model string `json:"model,omitempty"`
 	DataJSON
-	Images             *Account        `json:"images,omitempty"`
-	Phase              string          `json:"phase"` // queued, running, pausing, paused, finished, failed, cancelled, suspect
-	Reason             string          `json:"reason,omitempty"`
-	Recipe             json.RawMessage `json:"recipe,omitempty"`
-	RecipeHash         string          `json:"recipe_hash"`
-	Step               uint64          `json:"step"`  // done, evaluations included
-	Steps              uint64          `json:"steps"` // of the whole job
-	Committed          uint64          `json:"committed"`
-	TrainingSteps      uint64          `json:"training_steps"`
-	TrainingStepsTotal uint64          `json:"training_steps_total"`
-	Epoch              uint32          `json:"epoch"` // 1-based
-	Epochs             uint32          `json:"epochs"`
-	TrainLoss          *float64        `json:"train_loss"`
-	EpochTrainLoss     *float64        `json:"epoch_train_loss,omitempty"`
+	Images             *Account         `json:"images,omitempty"`
+	ModelChoice        *ModelChoiceJSON `json:"model_choice,omitempty"` // if the job's model was auto
+	Phase              string           `json:"phase"`                  // queued, running, pausing, paused, finished, failed, cancelled, suspect
+	Reason             string           `json:"reason,omitempty"`
+	Recipe             json.RawMessage  `json:"recipe,omitempty"`
+	RecipeHash         string           `json:"recipe_hash"`
+	Step               uint64           `json:"step"`  // done, evaluations included
+	Steps              uint64           `json:"steps"` // of the whole job
+	Committed          uint64           `json:"committed"`
+	TrainingSteps      uint64           `json:"training_steps"`
+	TrainingStepsTotal uint64           `json:"training_steps_total"`
+	Epoch              uint32           `json:"epoch"` // 1-based
+	Epochs             uint32           `json:"epochs"`
+	TrainLoss          *float64         `json:"train_loss"`
+	EpochTrainLoss     *float64         `json:"epoch_train_loss,omitempty"`
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
 	TestLoss     *float64 `json:"test_loss"`
@@ -73,8 +74,8 @@ type StatusJSON struct {
 func StatusOf(s *api.JobStatus) StatusJSON {
 	j := StatusJSON{
 		Job: s.GetJob(), Name: s.GetName(), DataJSON: DataOf(s), Images: AccountOf(s), Phase: s.GetPhase().Name(), Reason: s.GetReason(),
-		RecipeHash: s.GetRecipeHash(),
-		Step:       s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
+		RecipeHash: s.GetRecipeHash(), ModelChoice: ModelChoiceIn(s),
+		Step: s.GetStep(), Steps: s.GetSteps(), Committed: s.GetCommitted(),
 		TrainingSteps: s.GetTrainingSteps(), TrainingStepsTotal: s.GetTrainingStepsTotal(),
 		Epoch: s.GetEpoch(), Epochs: s.GetEpochs(),
 		ImagesPerSecond: s.GetImagesPerSecond(), SecondsLeft: s.GetSecondsLeft(),

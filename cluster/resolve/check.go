@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"convoy/data/core"
+	"convoy/internal/jobfacts"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -17,6 +18,9 @@ import (
 func checkStored(f job.File, m core.Manifest, d job.Data) error {
 	if err := m.TooLarge(f.Data.Window, core.MaxResidentBytes); err != nil {
 		return f.Errorf("data", "data set %q: %w", f.Data.Name, err)
+	}
+	if f.Model == jobfacts.AutoModel {
+		return f.Errorf("model.name", "only a client that has the images chooses the network for model auto: submit the job with `coordinator job submit`, or call train.Prepare in Go")
 	}
 	if f.Model == "" {
 		return f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
@@ -79,6 +83,9 @@ func largestBatch(net *nn.Net) int {
 // Model checks only the part of f that needs no data set: that its model exists. Call
 // it before reading a data set, which can take minutes.
 func Model(f job.File) (models.Model, error) {
+	if f.Model == jobfacts.AutoModel {
+		return models.Model{}, f.Errorf("model.name", "model auto is chosen only when a job is trained or submitted: name a network, such as the one that `coordinator train FOLDER --dry-run` shows")
+	}
 	m, err := models.Of(f.Recipe(job.Data{}))
 	if err != nil {
 		return m, f.Errorf(f.ModelKey(), "%w", err)

@@ -101,5 +101,8 @@ func (r Resolution) EffortNotes() notice.List {
 	default:
 		what += "; images are not mirrored, because left and right differ in " + s.Directed
 	}
+	if r.Facts.Choice != nil { // its effort may be lower than the one that the user has typed
+		return notice.List{notice.Notef("effort", "the chosen recipe has %s", what)}
+	}
 	return notice.List{notice.Notef("effort", "effort %d: %s", f.Effort, what)}
 }

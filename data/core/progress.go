@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"strings"
 	"sync"
 
 	"convoy/data/internal/check"
@@ -31,8 +32,16 @@ const (
 	StageDownload Stage = "downloading weights" // before a job's set is opened
 )
 
+const tryPrefix = "trying "
+
+// StageTry is the stage in which the model auto cross-validates a network.
+func StageTry(network string) Stage { return Stage(tryPrefix + network) }
+
 // Unit returns the noun, in the plural, that the stage counts.
 func (s Stage) Unit() string {
+	if strings.HasPrefix(string(s), tryPrefix) {
+		return "images"
+	}
 	return cmp.Or(map[Stage]string{
 		StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageCopies: "examples",
 		StageShard: "examples", stagePack: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "passes",

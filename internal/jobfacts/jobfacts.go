@@ -13,7 +13,8 @@ type Need uint
 
 // These are the facts that the resolver asks for, in the order in which it does.
 const (
-	NeedImages Need = 1 << iota
+	NeedChoice Need = 1 << iota
+	NeedImages
 	NeedSplits
 	NeedTrainable
 	NeedSymmetry
@@ -59,4 +60,17 @@ type MirroredClasses struct {
 	Pair []string
 	// Unread says that there was no search, because it would download a large data set.
 	Unread bool
+}
+
+// AutoModel is the value of model.name with which the network is chosen from the training images.
+const AutoModel = "auto"
+
+// Choice is the network that a job with the AutoModel gets.
+type Choice struct {
+	// Model is a built-in model with pinned weights, or "" for the network that an effort trains from scratch.
+	Model string
+	// Side is the size of the model's square input. It is 0 for the network from scratch, whose effort chooses it.
+	Side int
+	// Effort is the effort whose recipe the network gets, or 0 for the defaults of fine-tuning.
+	Effort int
 }

@@ -16,6 +16,9 @@ var (
 	// Flags lists the flags in the order of their keys. Do not change the result.
 	Flags func() []Flag
 
+	// NamesNetwork reports whether a job file gives a model, layers or weights, or cannot be read.
+	NamesNetwork func(file []byte) bool
+
 	// LogVersion returns the oldest version of the log whose members can read a job. recipe is
 	// canonical, and file is the output of job.File.YAML.
 	LogVersion func(recipe, file []byte) uint32

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"convoy/data"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/train/auto"
 )
 
 // cache has what the preparations of one call share. Data and weights that several jobs use are read,
@@ -20,6 +22,8 @@ type cache struct {
 	sets     map[string]*data.Set       // by the digest of their manifest, their leaks and their account
 	blobs    map[string]*data.Blob      // loaded weights, by that digest
 	teachers map[job.Teacher]*teacherModel
+	surveyed map[*data.Set]bool
+	chooser  *auto.Chooser
 	trials   bool // the jobs are those of a sweep
 }
 
@@ -45,14 +49,24 @@ func newCache(o Opener) *cache {
 			}
 		}
 	}
-	return &cache{o, map[splitKey]openedSet{}, map[string]*initialWeights{}, map[string]*data.Set{}, map[string]*data.Blob{}, map[job.Teacher]*teacherModel{}, false}
+	return &cache{
+		Opener: o, data: map[splitKey]openedSet{}, named: map[string]*initialWeights{}, sets: map[string]*data.Set{}, blobs: map[string]*data.Blob{},
+		teachers: map[job.Teacher]*teacherModel{}, surveyed: map[*data.Set]bool{}, chooser: o.newChooser(),
+	}
+}
+
+// closeOthers closes the sets that none of some jobs trains on, such as the one on which networks were compared.
+func (c *cache) closeOthers(jobs ...Job) {
+	for _, opened := range c.data {
+		if !slices.ContainsFunc(jobs, func(j Job) bool { return j.Set == opened.set }) {
+			_ = opened.set.Close() // nothing was written that is still needed
+		}
+	}
 }
 
 // abandon closes what was opened before err.
 func (c *cache) abandon(ctx context.Context, err error) error {
-	for _, opened := range c.data {
-		_ = opened.set.Close() // nothing was written that is still needed
-	}
+	c.closeOthers()
 	return interruption(ctx, err)
 }
 

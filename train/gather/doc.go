@@ -8,6 +8,7 @@
 //
 // # Files
 //
+//	choice.go          compares the candidates of the model auto, through package auto
 //	data_facts.go      reads and divides the data set, in the steps that the resolver asks for
 //	mirror.go          tests whether the images may be mirrored
 //	inherit.go         describes the run that trained the weights

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/cluster/resolve"
 	"convoy/data"
@@ -28,6 +29,8 @@ type Job struct {
 	Folds   []Job      // the jobs of its folds, if they need some; they read Set, and share its blobs
 	// Cautions are those about its inputs, besides the warnings of Set.
 	Cautions notice.List
+	// Choice is the comparison that has chosen its network, or nil if the job's model was not auto.
+	Choice *api.ModelChoice
 
 	lineage lineages
 }
@@ -43,7 +46,7 @@ func (j Job) Upload() *data.Set {
 // Submission returns the job as a client submits it.
 func (j Job) Submission(requestID, owner string) client.Submission {
 	folds := lists.Map(j.Folds, func(f Job) client.Submission { return client.Submission{File: f.File.YAML(), Data: f.Upload()} })
-	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Initial: j.Initial, Teacher: j.Teacher, Folds: folds, Cautions: j.Cautions}
+	return client.Submission{RequestID: requestID, Owner: owner, File: j.File.YAML(), Data: j.Upload(), Initial: j.Initial, Teacher: j.Teacher, Folds: folds, Cautions: j.Cautions, Choice: j.Choice}
 }
 
 // AllCautions returns the cautions about all inputs of the job, the gravest first.
@@ -70,6 +73,7 @@ func (s Sweep) Submission(requestID, owner string) client.SweepSubmission {
 	for _, j := range s.Jobs {
 		all.Data, all.Initial = append(all.Data, j.Upload()), append(all.Initial, j.Initial)
 		all.Teachers, all.Cautions = append(all.Teachers, j.Teacher), append(all.Cautions, j.Cautions)
+		all.Choices = append(all.Choices, j.Choice)
 	}
 	return all
 }
@@ -115,10 +119,13 @@ func (o Opener) ForVisitor(ctx context.Context, f job.File, set *data.Set) (Job,
 func (o Opener) prepare(ctx context.Context, f job.File, u use) (Job, error) {
 	p := newCache(o).preparation(f, u)
 	if err := p.findModel(ctx); err != nil {
-		return Job{}, err
+		return Job{}, p.abandon(ctx, err)
 	}
 	if err := p.complete(ctx); err != nil {
 		return Job{Set: p.Set}, p.abandon(ctx, err)
+	}
+	if p.Choice != nil && u != forVisitor { // a visitor's sets all read the one that the caller has opened
+		p.closeOthers(p.Job)
 	}
 	return p.Job, nil
 }
@@ -131,7 +138,7 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	for i, t := range s.Trials { // before the data sets, which can take minutes
 		p := c.preparation(t.File, toTrain)
 		if err := p.findModel(ctx); err != nil {
-			return Sweep{}, s.InTrial(i, err)
+			return Sweep{}, c.abandon(ctx, s.InTrial(i, err))
 		}
 		trials = append(trials, p)
 		if opened.Name = cmp.Or(opened.Name, p.File.Name); s.Name == "" && opened.Name != p.File.Name { // the weights have chosen the models
@@ -151,5 +158,6 @@ func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
 	if err := opened.ChooseMetric(sets); err != nil {
 		return Sweep{}, c.abandon(ctx, failure.Usage(err))
 	}
+	c.closeOthers(opened.Jobs...)
 	return opened, nil
 }

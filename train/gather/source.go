@@ -18,6 +18,10 @@ type Opener struct {
 	Scratch string
 	// PhotoCache is as in data.Options.
 	PhotoCache string
+	// FeatureCache and Threads serve the trials of the model auto, and are as in auto.Chooser. By default
+	// those use all cores.
+	FeatureCache string
+	Threads      int
 	// DirSetting tells users how to name a data set's folder. The default is the job file's key.
 	DirSetting string
 	// Notify receives the notices of all weights about data, weights and settings. A preparation tells each once.

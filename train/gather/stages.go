@@ -75,7 +75,6 @@ type preparation struct {
 
 	weights *initialWeights // nil if the job has none to load
 	teacher *teacherModel   // nil likewise
-	newData bool            // no other job of the cache has opened its set
 	// show tells the user what is not among the job's own Cautions, because it reaches the result with its set.
 	show func(...notice.Notice)
 }
@@ -91,9 +90,14 @@ func (c *cache) preparation(f job.File, u use) *preparation {
 	return p
 }
 
-// findModel is the stage before all others: it gathers the facts by which weights name the job's model. A sweep
-// runs it for all trials first.
+// findModel is the stage before all others: it gathers the facts by which a comparison or weights name the job's
+// model. A sweep runs it for all trials first.
 func (p *preparation) findModel(ctx context.Context) (err error) {
+	if p.File.Model == jobfacts.AutoModel {
+		if err := p.chooseModel(ctx); err != nil {
+			return err
+		}
+	}
 	switch p.use {
 	case toTrain:
 		p.weights, err = p.configure(ctx, &p.resolution)
@@ -106,9 +110,12 @@ func (p *preparation) findModel(ctx context.Context) (err error) {
 	return err
 }
 
-// complete runs the stages.
-func (p *preparation) complete(ctx context.Context) error {
-	for _, s := range p.stages() {
+// complete runs all stages.
+func (p *preparation) complete(ctx context.Context) error { return p.run(ctx, p.stages()) }
+
+// run runs those of some stages that the preparation's use needs.
+func (p *preparation) run(ctx context.Context, stages []stage) error {
+	for _, s := range stages {
 		if s.uses&p.use == 0 {
 			continue
 		}
@@ -141,7 +148,7 @@ func (p *preparation) openData(ctx context.Context) error {
 		key.origin.name = p.File.Weights.From
 	}
 	opened, known := p.data[key]
-	if p.newData = !known; p.newData {
+	if !known {
 		var err error
 		if opened, err = p.openNewData(ctx, key.origin); err != nil {
 			return err
@@ -242,9 +249,9 @@ func (p *preparation) explain(context.Context) error {
 	if lost := crop.InJob(p.Recipe, p.Set.AspectRatios); lost != (crop.Loss{}) {
 		p.tell(notice.Notef(runs.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", crop.Flags(p.Recipe.Input)))
 	}
-	if advice.PhotosFromScratch(p.File, p.Set.Manifest.ForRecipe()) {
+	if p.Choice == nil && advice.PhotosFromScratch(p.File, p.Set.Manifest.ForRecipe()) {
 		p.tell(notice.Notef("from_scratch", "the network starts from random weights").
-			Advise("on photos, --pretrained is usually far more accurate"))
+			Advise("on photos, `coordinator train FOLDER` is usually far more accurate, because it tries pretrained networks too"))
 	}
 	return nil
 }

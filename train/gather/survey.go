@@ -13,11 +13,12 @@ import (
 	"convoy/job"
 )
 
-// surveyData looks for duplicates in a set that was just opened, and shows how its files were understood.
+// surveyData looks for duplicates in a set that no earlier job has, and shows how its files were understood.
 func (p *preparation) surveyData(ctx context.Context) error {
-	if !p.newData {
+	if p.surveyed[p.Set] {
 		return nil
 	}
+	p.surveyed[p.Set] = true
 	defer func() { p.tell(core.NotesOf(p.Set)...) }()
 	if isLargeInS3(p.File, p.Set) {
 		p.tell(notice.Notef("duplicates_unsearched", "%s is not searched for duplicates, which would download it", p.Set.Manifest.Name).

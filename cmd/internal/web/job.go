@@ -57,7 +57,7 @@ func (v *visit) job(id string) view {
 		d.Curves = v.curvesOf(d.Run)
 		d.Folds = v.folds(d.Run)
 		d.addStored(v.ctx, v.page.reader, id)
-	}, "folds", "targets", "curves", "timing", "images", "results", "notes")
+	}, "folds", "targets", "curves", "timing", "choice", "images", "results", "notes")
 }
 
 // addStored adds what only the folder of a run has.
@@ -139,6 +139,9 @@ func (r run) Cautions() []runs.Caution {
 
 // Images says what became of the images that were found for the job. It may be nil.
 func (r run) Images() *runs.Account { return runs.AccountOf(r.JobStatus) }
+
+// Choice says how the job's network was chosen. It is nil unless its model was auto.
+func (r run) Choice() *runs.ModelChoiceJSON { return runs.ModelChoiceIn(r.JobStatus) }
 
 // Left estimates the time to the end, "" if the job takes no steps.
 func (r run) Left() string { return runs.Left(r.JobStatus) }

@@ -245,7 +245,9 @@ func TestTheFormOffersPretrainedWeights(t *testing.T) {
 	expect(t, p, httptest.NewRequest("GET", "/submit?pretrained=1", nil), 200, "pretrained: true", "selected")
 	expect(t, p, httptest.NewRequest("GET", "/submit?effort=1", nil), 200, "effort: 2", "selected")
 
-	form := url.Values{"file": {fmt.Sprintf(fineTuning, "photos")}, "set": {markup}}
+	expect(t, p, httptest.NewRequest("GET", "/submit?auto=1", nil), 200, "model: auto", "selected")
+
+	form := url.Values{"file": {"model: {pretrained: true}\ndata: photos"}, "set": {markup}}
 	r := httptest.NewRequest("POST", "/submit", strings.NewReader(form.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	expect(t, p, r, 400, "a coordinator downloads no weights", "coordinator job web")

@@ -61,7 +61,7 @@ func (r *report) write(ctx context.Context, further ...string) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	parts := []string{"job", "folds", "summary", "images", "targets", "curves", "examined", "plots", "mistakes", "results", "notes"}
+	parts := []string{"job", "folds", "summary", "choice", "images", "targets", "curves", "examined", "plots", "mistakes", "results", "notes"}
 	return r.document(view{r.Run.Job, r.jobView, append(parts, further...)})
 }
 

@@ -28,9 +28,15 @@ import (
 const (
 	maxFormBytes = 256 << 10
 	firstJob     = "model: lenet-relu\ndata: digits\nepochs: 3\noptimizer:\n  lr: 0.2\n"
-	fromScratch  = "data: %s\neffort: 2\n"
-	fineTuning   = "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n"
 )
+
+// jobTemplates are the job files that the form offers, each for a parameter of its address. The data set is for a
+// cluster that holds none.
+var jobTemplates = []struct{ parameter, file, data string }{
+	{"effort", "data: %s\neffort: 2\n", "digits"},
+	{"pretrained", "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n", "photos"},
+	{"auto", "model: auto\neffort: 1\ndata: %s\n", "photos"},
+}
 
 // draft is the form for a job.
 type draft struct {
@@ -43,23 +49,21 @@ type draft struct {
 
 var errNoSubmit = refusal(codes.PermissionDenied, "this page takes no jobs: it is only for watching, or belongs to one run")
 
-// form offers a first job, one with an effort, one that fine-tunes pretrained weights, or the file
-// of the job that the query names.
+// form offers a first job, one of jobTemplates, or the file of the job that the query names.
 func (v *visit) form() view {
 	v.Static, v.ctx = true, context.WithoutCancel(v.ctx) // no stream would bring late data
 	if !v.MaySubmit() {
 		return v.failed(errNoSubmit)
 	}
 	d := draft{visit: v, ID: rand.Text(), File: firstJob, Sets: v.heldSets()}
-	if v.Query.Has("pretrained") || v.Query.Has("effort") {
-		file, name := fromScratch, "digits"
-		if v.Query.Has("pretrained") {
-			file, name = fineTuning, "photos"
+	for _, t := range jobTemplates {
+		if !v.Query.Has(t.parameter) {
+			continue
 		}
 		if len(d.Sets) > 0 {
-			name, d.Set = d.Sets[0].Name, d.Sets[0].Manifest
+			t.data, d.Set = d.Sets[0].Name, d.Sets[0].Manifest
 		}
-		d.File = fmt.Sprintf(file, strconv.Quote(name))
+		d.File = fmt.Sprintf(t.file, strconv.Quote(t.data))
 	}
 	if id := v.Query.Get("job"); id != "" {
 		j := v.status(id)
@@ -139,7 +143,7 @@ func (d *draft) prepare() (gather.Job, error) {
 	}
 	j, err := gather.Opener{Offline: !d.page.Downloads}.ForVisitor(d.ctx, f, set)
 	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
-		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit --pretrained`")
+		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit`; a job with an effort and no model needs no weights")
 	}
 	return j, err
 }

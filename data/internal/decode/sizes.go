@@ -12,6 +12,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/tree"
 	"convoy/internal/notice"
+	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -89,9 +90,9 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 	case to.Height != 0:
 		return to, o.Fits(s.set(dataset.Shape{Channels: 1, Height: to.Height, Width: to.Width}), len(s.Files))
 	case one:
-		return to, fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: %s, or make them smaller with --resize, such as --resize 64", s.Root, found[0].size(), dataset.MaxImageBytes, fineTune)
+		return to, fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: %s, or make them smaller with --resize, such as --resize 64", s.Root, found[0].size(), dataset.MaxImageBytes, autoRemedy(s.Root))
 	}
-	return to, fmt.Errorf("the %d images in %s %w, height×width: %s: %s, or bring them to one with --resize, such as --resize 64", len(s.Files), s.Root, ErrSizes, listSizes(found), fineTune)
+	return to, fmt.Errorf("the %d images in %s %w, height×width: %s: %s, or bring them to one with --resize, such as --resize 64", len(s.Files), s.Root, ErrSizes, listSizes(found), autoRemedy(s.Root))
 }
 
 // shapeOf finds the number of channels, which the headers of most formats do not tell.
@@ -112,8 +113,10 @@ func (s *List) shapeOf(f File, o dataset.Options) dataset.Shape {
 // ErrSizes is part of the error for images of different sizes, if no size was given.
 var ErrSizes = errors.New("are of different sizes")
 
-// fineTune is the first remedy for photos, since its weights choose a size.
-const fineTune = "fine-tune published weights with `coordinator train --pretrained`"
+// autoRemedy is the first remedy for a folder of photos without a size.
+func autoRemedy(root string) string {
+	return fmt.Sprintf("let Convoy choose the network and its input size with `%s`", platform.Coordinator("train", platform.Operand(root)))
+}
 
 // Distorts reports whether resizing an image changes its proportions visibly: by more than 5 %.
 func Distorts(height, width, toHeight, toWidth int) bool {

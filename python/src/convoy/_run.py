@@ -137,7 +137,8 @@ def train(**flags: Any) -> Run:
     target_column  asks for regression on these columns of a DataFrame, or of a folder's table
     positive    of two classes, the one to find
     classes     for data in memory, the names of the outputs in their order, or their number
-    model       a torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
+    model       "auto" chooses the network from the training images, and `model_choice` in the result says how; or a
+                torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
     optimizer, schedule, loss  names, or the objects of a PyTorch script; see docs/reference/scripts.md
     effort      1 to 4 chooses the recipe, and without a model the network; each level takes three times as long
     pretrained  True fine-tunes published weights; for a module, it says whether its weights are trained

@@ -54,10 +54,11 @@ func wantAdvisedJobs(t *testing.T, flags string, want ...string) (printed string
 func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 	amongNoise(t)
 	const flags = "--data noise --resize 32 --seed 3 --set augment.flip=false"
-	wantAdvisedJobs(t, flags+" --out run", flags+" --effort 2", flags+" --pretrained")
-	wantAdvisedJobs(t, "--resume run", flags+" --effort 2", flags+" --pretrained")
+	const auto = "noise --seed 3 --set augment.flip=false"
+	wantAdvisedJobs(t, flags+" --out run", auto, flags+" --effort 2")
+	wantAdvisedJobs(t, "--resume run", auto, flags+" --effort 2")
 	const again = "--data noise --resize 32 --seed 4 --set augment.flip=false"
-	wantAdvisedJobs(t, "--job run/job.yaml --seed 4", again+" --effort 2", again+" --pretrained")
+	wantAdvisedJobs(t, "--job run/job.yaml --seed 4", "noise --seed 4 --set augment.flip=false", again+" --effort 2")
 
 	// Without the flags of a run, the keys of its job file are not known to be the user's choices.
 	record, err := os.ReadFile("run/job.yaml")
@@ -67,7 +68,7 @@ func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantAdvisedJobs(t, "--job run/edited.yaml --seed 4", "--data ./noise --seed 4 --pretrained")
+	wantAdvisedJobs(t, "--job run/edited.yaml --seed 4", "./noise --seed 4")
 
 	here, err := os.Getwd()
 	if err != nil {
@@ -76,27 +77,26 @@ func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 	t.Chdir("..")
 	folder := filepath.Base(here)
 	moved := strings.Replace(flags, "noise", "./"+folder+"/noise", 1)
-	wantAdvisedJobs(t, "--resume "+folder+"/run", moved+" --effort 2", moved+" --pretrained")
+	wantAdvisedJobs(t, "--resume "+folder+"/run", "./"+folder+"/"+auto, moved+" --effort 2")
 }
 
 func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	amongNoise(t, "own.yaml", "model: lenet5\ndata: {dir: noise}\ninput: {resize: 32}\nepochs: 1\naugment: {flip: false}\noptimizer: {lr: 0.01}\n")
-	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1", "--data noise --resize 32 --epochs 1 --pretrained")
-	if !strings.Contains(printed, "without your model, optimizer.lr,") {
+	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1", "noise")
+	if !strings.Contains(printed, "without your epochs, input.resize, model, optimizer.lr,") {
 		t.Errorf("the advice drops --lr without a word:\n%s", printed)
 	}
-	wantAdvisedJobs(t, "--job own.yaml --seed 2", "--data ./noise --set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2 --pretrained")
+	wantAdvisedJobs(t, "--job own.yaml --seed 2", "./noise --set augment.flip=false --seed 2")
 }
 
 func TestAdviceMustChangeTheJob(t *testing.T) {
 	amongNoise(t)
-	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --out first", "--data noise --resize 28 --epochs 1 --pretrained")
-	const other = " --model dinov2-small --pretrained"
-	printed := wantAdvisedJobs(t, "--data noise --weights first --freeze backbone --effort 2 --out frozen", "--data noise --effort 2"+other)
+	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --out first", "noise")
+	printed := wantAdvisedJobs(t, "--data noise --weights first --freeze backbone --effort 2 --out frozen", "noise --effort 2")
 	if !strings.Contains(printed, "effort 2 changes nothing here") {
 		t.Errorf("an effort without an effect gets no note:\n%s", printed)
 	}
-	// An update inherits the frozen backbone, and DINOv2 cannot take images of this size.
-	wantAdvisedJobs(t, "--data noise --weights frozen --resize 28 --set input.pad=1", "--data noise"+other)
+	// An update inherits the frozen backbone, so no effort changes it.
+	wantAdvisedJobs(t, "--data noise --weights frozen --resize 28 --set input.pad=1", "noise")
 	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --teacher first", "--data noise --resize 28 --epochs 1 --teacher first --pretrained")
 }

@@ -27,11 +27,12 @@ type DryRunJSON struct {
 	Recipe     json.RawMessage `json:"recipe"`
 	RecipeHash string          `json:"recipe_hash"`
 	runs.DataJSON
-	Warnings []string `json:"warnings,omitempty"`
+	ModelChoice *runs.ModelChoiceJSON `json:"model_choice,omitempty"` // if the job's model was auto
+	Warnings    []string              `json:"warnings,omitempty"`
 }
 
 func dryRunOf(j gather.Job) DryRunJSON {
-	return DryRunJSON{string(j.File.YAML()), j.File.Values(), rulesOf(j), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), j.AllCautions().Lines()}
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), rulesOf(j), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), runs.ModelChoiceOf(j.Choice), j.AllCautions().Lines()}
 }
 
 // ruleJSON is a rule of the resolver, and the keys whose defaults it has chosen.
@@ -67,6 +68,7 @@ func PrintJob(w io.Writer, o cli.Output, j gather.Job) error {
 	out.Printf("%s\n", dry.JobFile)
 	out.Err = cmp.Or(out.Err, printOrigins(w, j))
 	printRules(&out, dry.Rules, layout.Room(w))
+	printChoice(&out, dry.ModelChoice, layout.Room(w))
 	out.Printf("\n# data %s\n# recipe %s\n# %s\n", dry.DataJSON, dry.RecipeHash, pretty)
 	return out.Err
 }
@@ -92,7 +94,7 @@ func printOrigins(w io.Writer, jobs ...gather.Job) error {
 		}
 	}
 	row("ORIGIN", "KEY", "VALUE")
-	for _, from := range []job.Origin{job.OriginTyped, job.OriginPlan, job.OriginEffort, job.OriginRun, job.OriginWeights, job.OriginData, job.OriginModel} {
+	for _, from := range []job.Origin{job.OriginTyped, job.OriginAuto, job.OriginPlan, job.OriginEffort, job.OriginRun, job.OriginWeights, job.OriginData, job.OriginModel} {
 		for _, v := range first {
 			if has[job.Value{Key: v.Key, Origin: from}] {
 				row(from, v.Key, printable.Text(cmp.Or(v.Value, "none")))
@@ -114,5 +116,18 @@ func printRules(out *cli.Printer, rules []ruleJSON, width int) {
 			out.Printf("# %s%s\n", indent, line)
 			indent = "  "
 		}
+	}
+}
+
+// printChoice prints, as comments, how the model auto has chosen the network. It prints nothing for nil.
+func printChoice(out *cli.Printer, c *runs.ModelChoiceJSON, width int) {
+	if c == nil {
+		return
+	}
+	var table strings.Builder
+	cli.PrintChoice(&cli.Printer{To: layout.Screen{Stream: &table, Width: width - len("# ")}}, c)
+	out.Printf("\n")
+	for line := range strings.Lines(table.String()) {
+		out.Printf("# %s", line)
 	}
 }

@@ -39,11 +39,12 @@ import (
 // fetch a published set. r is nil if the command has no flags for a cluster.
 func Opener(c *cobra.Command, r *remote.Flags) gather.Opener {
 	o := gather.Opener{
-		PhotoCache: PhotoCache(),
-		Notify:     func(n notice.Notice) { cli.Tell(c, n) },
-		Trouble:    func(text string) { cli.Note(c, text) },
-		Progress:   OnMeter(progress.NewStages(c)),
-		Cluster:    func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
+		PhotoCache:   PhotoCache(),
+		FeatureCache: cli.UserCache("features"),
+		Notify:       func(n notice.Notice) { cli.Tell(c, n) },
+		Trouble:      func(text string) { cli.Note(c, text) },
+		Progress:     OnMeter(progress.NewStages(c)),
+		Cluster:      func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
 			set, _ := fetch.Find(gather.Fetchable(), name)
 			if !cli.CanAsk(c) || !Agreed(ctx, c.InOrStdin(), c.ErrOrStderr(), set) {

@@ -1,12 +1,18 @@
 package inputs
 
 import (
+	"fmt"
 	"io"
+	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/jobfacts"
+	"convoy/internal/jobkeys"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/train/gather"
 )
@@ -22,6 +28,29 @@ func (j *Job) Flags(flags *pflag.FlagSet) {
 	j.Settings.Flags(flags)
 	flags.StringVar(&j.File, "job", "", "read a job file first; other flags override it")
 	help.JobFile.Add(flags, "job")
+}
+
+// TakeFolder reads a command's argument as the value of --data.
+func (j *Job) TakeFolder(folder string) error {
+	if slices.ContainsFunc(j.Keys(), func(key string) bool { return key == "data" || key == "data.dir" }) {
+		return fmt.Errorf("the argument %s and a flag both name the data set: leave out one of them", platform.Quote(folder))
+	}
+	return j.flags.Set("data", folder)
+}
+
+// DefaultToAuto adds --model auto, unless a flag or the job file names a network.
+func (j *Job) DefaultToAuto() error {
+	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool {
+		return slices.Contains([]string{"model", "model.name", "model.layers", "model.weights"}, key)
+	})
+	file, _ := os.ReadFile(j.File) // Read reports a file that cannot be read
+	switch {
+	case byFlag || jobkeys.NamesNetwork(file):
+		return nil
+	case j.File != "": // --model would reset the file's other keys of that group
+		return j.flags.Set("set", "model.name="+jobfacts.AutoModel)
+	}
+	return j.flags.Set("model", jobfacts.AutoModel)
 }
 
 // Read returns the job of the file, if there is one, with the settings applied.

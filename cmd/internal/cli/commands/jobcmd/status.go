@@ -95,6 +95,9 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"phase", printable.Text(phase)},
 		{"data", about.String()},
 	}
+	if choice := runs.ModelChoiceIn(s); choice != nil {
+		rows = append(rows, []string{"network", choice.Winner()})
+	}
 	if account := runs.AccountOf(s); account != nil {
 		rows = append(rows, []string{"images", account.String()})
 	}

@@ -20,6 +20,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -53,10 +54,11 @@ type jobFlags struct {
 func jobSubmitCommand(r *remote.Flags) *cobra.Command {
 	var f jobFlags
 	c := &cobra.Command{
-		Use:   "submit [FILE]",
+		Use:   "submit [FOLDER|FILE]",
 		Short: "Submit a job",
 		Long: `Submits a job to a cluster, and prints its ID. Describe the job with the flags
-of ` + "`train`" + `, with a job file, or with both.
+of ` + "`train`" + `, with a job file, or with both. A FOLDER of images means the same as for
+` + "`train`" + `: this machine compares a few networks, and the cluster trains the best.
 
 The command checks the job, and uploads the parts of the data set that the
 cluster does not have. The cluster trains the same model as ` + "`train`" + `, bit for bit.
@@ -64,10 +66,10 @@ cluster does not have. The cluster trains the same model as ` + "`train`" + `, b
 The paths of --data and --weights are on this machine. --data also takes the
 name or digest of a data set that the cluster already stores; ` + "`data list`" + ` shows
 them. --weights also takes one of the cluster's jobs.`,
-		Example: `  coordinator job submit --data photos --pretrained --out model.safetensors
+		Example: `  coordinator job submit photos --out model.safetensors
   coordinator job submit examples/lenet.yaml --lr 0.05 --seed 7 --watch
   coordinator job submit examples/lenet.yaml --dry-run`,
-		Args: f.takeFile,
+		Args: f.takeArgument,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c, r) },
 	}
 	f.job.Flags(c.Flags())
@@ -81,14 +83,19 @@ them. --weights also takes one of the cluster's jobs.`,
 	return c
 }
 
-// takeFile reads the argument as the value of --job. Unlike `train`, the command needs a file or a
-// setting, because the default job would occupy a cluster that others share.
-func (f *jobFlags) takeFile(c *cobra.Command, args []string) error {
+// takeArgument reads a folder as `train` does, and another argument as the value of --job. Unlike `train`, the
+// command needs an argument or a setting, because the default job would occupy a cluster that others share.
+func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0 && (f.job.File != "" || len(f.job.Overrides()) > 0):
 		return nil
 	case len(args) != 1 || args[0] == "":
-		return fmt.Errorf("%d arguments: want one job file such as examples/lenet.yaml, or flags such as --data photos", len(args))
+		return fmt.Errorf("%d arguments: want one folder of images, one job file such as examples/lenet.yaml, or flags such as --data photos", len(args))
+	case runs.IsFolder(args[0]) && !runs.Resumable(args[0]), objects.IsAddress(args[0]):
+		if err := f.job.TakeFolder(args[0]); err != nil {
+			return err
+		}
+		return f.job.DefaultToAuto()
 	case f.job.File != "":
 		return fmt.Errorf("%s and --job both name a job file: leave one out", platform.Quote(args[0]))
 	}
@@ -197,6 +204,7 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 	}
 	about := runs.AboutSet(in.Set)
 	notes.Printf("data %s\n", about)
+	cli.PrintChoice(&notes, runs.ModelChoiceOf(in.Choice))
 	if f.watching {
 		notes.Printf("job %s\n", s.GetJob())
 	}

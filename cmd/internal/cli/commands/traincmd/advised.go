@@ -13,7 +13,9 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/train/gather"
@@ -59,10 +61,28 @@ func (a adviser) first(changes []advice.Change) advice.Step {
 		if keys := a.leftOut(c); len(keys) > 0 {
 			c.What += " (without your " + strings.Join(keys, ", ") + ", which would not suit that job)"
 		}
-		return advice.Step{What: c.What, Args: append([]string{"train"}, args...)}
+		return advice.Step{What: c.What, Args: append([]string{"train"}, withFolderArgument(args)...)}
 	}
 	return advice.Step{}
 }
+
+// withFolderArgument replaces --data FOLDER --model auto by the argument that stands for them.
+func withFolderArgument(args []string) []string {
+	data, model := slices.Index(args, "--data"), slices.Index(args, "--model")
+	if data < 0 || model < 0 || args[model+1] != jobfacts.AutoModel || slices.Contains(args, "--job") {
+		return args
+	}
+	short := []string{platform.Operand(args[data+1])}
+	for i, arg := range args {
+		if !slices.Contains([]int{data, data + 1, model, model + 1}, i) {
+			short = append(short, arg)
+		}
+	}
+	return short
+}
+
+// choseItsNetwork reports whether the user's model was auto.
+func (a adviser) choseItsNetwork() bool { return a.typed != nil && a.typed.Model == jobfacts.AutoModel }
 
 // leftOut returns the keys that the user has set, and that a change drops without setting them itself.
 func (a adviser) leftOut(c advice.Change) []string {
@@ -82,6 +102,9 @@ func (a adviser) changesJob(args []string, longer bool) bool {
 	changed, err := readFlags(args)
 	if cmp.Or(errWas, err) != nil {
 		return false
+	}
+	if changed.Model == jobfacts.AutoModel { // only the comparison would tell its recipe
+		return was.Model != changed.Model || was.Effort != changed.Effort
 	}
 	after, err := a.precedent.Recipe(changed)
 	if err != nil || changed.Weights.From != was.Weights.From {

@@ -41,7 +41,7 @@ type monitoring struct {
 	showing  sync.Mutex // guards meter and steps, which notes about other machines interrupt
 	steps    progress.Progress
 	trials   *follow.Trials    // of a sweep; it is also steps
-	saidData bool              // the line about the data was printed
+	saidData bool              // the line about the data and the choice of the network were printed
 	dir      string            // of the run or the sweep, once it has started
 	folders  map[string]string // of the jobs and the sweep, by their IDs
 	staying  *page.OfRun       // the web UI, if it outlasts the cluster
@@ -167,7 +167,9 @@ func (m *monitoring) show(event train.Event) {
 		job := e.Status.GetJob()
 		m.folders = map[string]string{job: filepath.Clean(e.Dir)}
 		if !parent.Draws() {
-			m.print("data %s\njob %s, folder %s\n", e.Data, job, printable.Text(e.Dir))
+			m.print("data %s\n", e.Data)
+			cli.PrintChoice(&cli.Printer{To: stderr}, runs.ModelChoiceIn(e.Status))
+			m.print("job %s, folder %s\n", job, printable.Text(e.Dir))
 			m.saidData = true
 		}
 		if !quiet {

@@ -28,7 +28,7 @@ import (
 	"convoy/train/gather"
 )
 
-// printResult leaves out the line about the data if that stands above it already.
+// printResult leaves out the line about the data and the table of candidates if those stand above it already.
 func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData bool) error {
 	w, o := c.OutOrStdout(), f.output
 	if o == cli.JSON {
@@ -37,6 +37,10 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
 	deciding := runs.DecidingMetrics(string(jobFile))
 	out := cli.Printer{To: w}
+	if res.ModelChoice != nil && !saidData {
+		cli.PrintChoice(&out, res.ModelChoice)
+		out.Printf("\n")
+	}
 	if layout.IsTerminal(w) && o != cli.Wide {
 		out.Err = follow.PrintAbridged(w, res.History, res.Best, res.Dir, deciding...)
 	} else {
@@ -50,6 +54,9 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	var rows [][]string
 	if !saidData {
 		rows = [][]string{{"data", res.DataJSON.String()}}
+	}
+	if res.ModelChoice != nil {
+		rows = append(rows, []string{"network", res.ModelChoice.Winner()})
 	}
 	if res.Images != nil {
 		rows = append(rows, []string{"images", res.Images.String()})
@@ -97,11 +104,14 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	record, errFile := gather.ReadJobFile(path, nil)
 	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
 	r, errRecipe := job.ParseRecipe(canonical)
-	var compare, longer, better, folds advice.Step
+	var compare, auto, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		record.Data.Dir = nearby(record.Data.Dir)
 		compare = compareStep(res, record)
 		a, scores := newAdviser(ctx, dir, record, &f.job, f.prepared), decidingScores(res)
+		if res.ModelChoice == nil && !a.choseItsNetwork() {
+			auto = a.first(advice.Auto(record, r.Data, scores))
+		}
 		if a.typed != nil {
 			longer = a.first(advice.MoreEffort(*a.typed, scores))
 		}
@@ -113,7 +123,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 			folds = advice.Folds(record, r.Data, path, data.IsImported)
 		}
 	}
-	for _, step := range []advice.Step{compare, longer, better, folds} {
+	for _, step := range []advice.Step{compare, auto, longer, better, folds} {
 		if step.Args != nil {
 			next.Add(step.What, step.Args...)
 		}
@@ -131,7 +141,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
 	switch {
-	case longer.Args != nil || better.Args != nil || folds.Args != nil:
+	case auto.Args != nil || longer.Args != nil || better.Args != nil || folds.Args != nil:
 	case model != dir:
 		next.Export(model, dir, r.Data.Channels)
 	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:

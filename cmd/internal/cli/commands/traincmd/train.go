@@ -30,6 +30,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/nn/zoo"
 	"convoy/train"
 	"convoy/train/gather"
 )
@@ -53,12 +54,16 @@ type trainFlags struct {
 func Command() *cobra.Command {
 	f := trainFlags{monitor: &monitoring{}}
 	c := &cobra.Command{
-		Use:   "train",
+		Use:   "train [FOLDER]",
 		Short: "Train or fine-tune a network on this machine",
-		Long: `Trains a network on this machine. Use --data for your own images, with one
-folder for each class. Add --effort to let Convoy choose the recipe, and
---pretrained to fine-tune a downloaded network. Without flags it trains a small
-network on built-in digits.
+		Long: `Trains a network on this machine. FOLDER has your images, with one folder for
+each class or with a table of labels. Convoy compares a few networks on the
+training images, and trains the best one. --effort 2 to 4 spends more time for a
+more accurate model. Without arguments it trains a small network on built-in
+digits.
+
+FOLDER stands for --data FOLDER --model auto. To choose the network yourself,
+add --model, and --pretrained to fine-tune its downloaded weights.
 
 Progress goes to stderr and the result to stdout. The run's folder has the model
 and everything that --resume needs. Ctrl-C saves the current step and exits;
@@ -80,16 +85,17 @@ command to continue it, on any number of nodes.
 Training is deterministic: the model does not depend on --workers, --threads or
 the number of machines. The command opens no port unless a flag asks for one.`,
 		Example: `  coordinator train
-  coordinator train --data photos --pretrained
-  coordinator train --data photos --effort 2
-  coordinator train --data photos --effort 2 --dry-run
-  coordinator train --data photos --pretrained --share --plan-for 4
-  srun coordinator train --distributed --data photos --out runs/a
-  coordinator train --data photos --weights timm/resnet50.a1_in1k
+  coordinator train photos
+  coordinator train photos --effort 2
+  coordinator train photos --dry-run
+  coordinator train photos --model resnet18 --pretrained
+  coordinator train photos --weights timm/resnet50.a1_in1k
+  coordinator train photos --share --plan-for 4
+  srun coordinator train photos --distributed --out runs/a
   coordinator train --workers 4 --out runs/four -o json
   coordinator train --sweep examples/sweep.yaml
   coordinator train --resume runs/four`,
-		Args: func(c *cobra.Command, args []string) error { return launcher.ExplainUsage(c, noTrainArgument(args)) },
+		Args: func(c *cobra.Command, args []string) error { return launcher.ExplainUsage(c, f.takeArgument(args)) },
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	c.SetFlagErrorFunc(launcher.ExplainUsage)
@@ -113,22 +119,36 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	return c
 }
 
-// noTrainArgument rejects arguments, and names the flag that was probably meant.
-func noTrainArgument(args []string) error {
+// takeArgument reads `train FOLDER`. For an argument that is no data set, it names the flag that was probably meant.
+func (f *trainFlags) takeArgument(args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	flag := "--data"
-	info, err := os.Stat(args[0])
-	switch {
-	case err == nil && runs.Resumable(args[0]):
-		flag = "--resume"
-	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(args[0]))):
-		flag = "--job"
-	case err != nil || !info.IsDir():
-		return fmt.Errorf("%s is not a flag: train takes only flags, such as --model lenet5", platform.Quote(args[0]))
+	if len(args) > 1 || args[0] == "" {
+		return fmt.Errorf("%d arguments: want one folder that holds all images, such as `coordinator train photos`, and flags for everything else", len(args))
 	}
-	return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
+	if flag := flagMeantFor(args[0]); flag != "" {
+		return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
+	}
+	if err := f.job.TakeFolder(args[0]); err != nil || f.resume != "" || f.sweep != "" { // a run and a sweep have their own models
+		return err
+	}
+	return f.job.DefaultToAuto()
+}
+
+// flagMeantFor returns the flag of a run, a job file or a model, and "" for other arguments.
+func flagMeantFor(arg string) string {
+	_, isModel := zoo.Find(arg)
+	switch {
+	case runs.Resumable(arg):
+		return "--resume"
+	case runs.IsFolder(arg):
+	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(arg))):
+		return "--job"
+	case isModel:
+		return "--model"
+	}
+	return ""
 }
 
 // options checks the flags and variables that every kind of run has.
@@ -150,7 +170,7 @@ func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 	}
 	opener := inputs.Opener(c, nil)
 	o = train.Options{
-		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: cli.UserCache("features"),
+		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: opener.FeatureCache,
 		Fetch: opener.Fetch, PhotoCache: opener.PhotoCache, Cluster: opener.Cluster,
 	}
 	if c.Flags().Changed("workers") {

@@ -1,0 +1,107 @@
+// Package auto chooses the network of a job whose model is auto.
+//
+// The candidates are two pretrained backbones, and the fast network that an effort trains from scratch. Each is
+// cross-validated on a stratified sample of the training images. A backbone gets a linear probe on its frozen
+// features, and the fast network is trained on halves of the sample. The candidate with the lowest expected
+// error wins. The resolver then turns the job into an ordinary one with that network (job/rules_auto.go).
+//
+// The choice is a pure function of the job's keys and its training split. It does not depend on the test
+// images, the job's seed, the threads, a clock, or on what could be downloaded: a trial that cannot run is an
+// error. docs/reference/studies.md has the experiments that chose the numbers.
+//
+// # Files
+//
+//	candidates.go  the table of candidates, and the budget that sets their input sizes
+//	sample.go      the images on which they are compared
+//	trial.go       the cross-validation of one candidate
+//	decide.go      the winner, from the scores
+package auto
+
+import (
+	"context"
+	"errors"
+
+	"convoy/api"
+	"convoy/cluster/resolve"
+	"convoy/data/core"
+	"convoy/digest"
+	"convoy/inspect/folds"
+	"convoy/internal/jobfacts"
+	"convoy/internal/lists"
+	"convoy/internal/system/failure"
+	"convoy/job"
+)
+
+// A Chooser compares the candidates for jobs. It remembers its trials, so the jobs of a sweep share them.
+// Its calls must not overlap.
+type Chooser struct {
+	// Prepare completes the job of a trial on a sample, and loads its weights.
+	Prepare func(ctx context.Context, f job.File, sample *core.Set) (Prepared, error)
+	// Threads is the number of threads of a trial, at least 1.
+	Threads int
+	// FeatureCache is a folder in which the probes leave their features for the job and for later trials, or "".
+	FeatureCache string
+	// Progress follows the trials. It may be nil.
+	Progress core.Progress
+
+	samples map[digest.Sum]*sample // by the manifest of the whole set
+}
+
+// Prepared is the job of a trial, with the jobs of its folds if it needs some.
+type Prepared struct {
+	folds.FoldJob
+	Folds []folds.FoldJob
+}
+
+// ForReading returns the resolution by which to read the images of a job for Choose. It is that of the first
+// candidate, which needs the largest photos. If that one wins, the job can keep the set and the features.
+func ForReading(typed job.File) resolve.Resolution {
+	r := resolve.Start(typed)
+	candidatesFor(typed)[0].enter(&r)
+	return r
+}
+
+// Choose returns the network of a job, and the comparison that it has won. read is the result of
+// ForReading, with the facts about the set.
+func (c *Chooser) Choose(ctx context.Context, typed job.File, read resolve.Resolution, set *core.Set) (jobfacts.Choice, *api.ModelChoice, error) {
+	s, err := c.sampleOf(ctx, set)
+	if err != nil {
+		return jobfacts.Choice{}, nil, err
+	}
+	all := candidatesFor(typed)
+	var misfits []error
+	for _, k := range all {
+		if k.fitBudget(typed, s); k.excluded != "" {
+			continue
+		}
+		if err := k.resolve(read, set.Manifest, s); err != nil {
+			k.excluded, misfits = "it does not fit the job: "+err.Error(), append(misfits, err)
+		}
+	}
+	entrants := lists.Where(all, func(k *candidate) bool { return k.excluded == "" })
+	if len(entrants) == 0 { // fitBudget leaves at least one, so that has an error
+		return jobfacts.Choice{}, nil, failure.Usage(misfits[0])
+	}
+	m := metricFor(typed, set.Manifest)
+	if len(entrants) > 1 && s.set != nil {
+		if err := c.tryAll(ctx, entrants, s, m); err != nil {
+			return jobfacts.Choice{}, nil, err
+		}
+	}
+	winner, reason := decide(entrants, s, m)
+	rows := lists.Map(all, func(k *candidate) *api.Candidate { return k.row(k == winner) })
+	return winner.Choice, &api.ModelChoice{Effort: uint32(effortOf(typed)), Metric: m.Name, Candidates: rows, Reason: reason}, nil
+}
+
+// tryAll gives the candidates their scores. One whose training diverges gets none.
+func (c *Chooser) tryAll(ctx context.Context, entrants []*candidate, s *sample, m metric) (err error) {
+	for i, k := range entrants {
+		k.score, err = c.try(ctx, k, s, m, func(soFar score) bool { return isHopeless(k, soFar, entrants[:i], s, m) })
+		if errors.Is(err, folds.ErrDiverged) {
+			k.excluded = "its training on the sample has diverged"
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
