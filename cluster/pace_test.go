@@ -129,3 +129,31 @@ func TestTimeLeftWithExtraction(t *testing.T) {
 		t.Errorf("%v left after the first step, want %v", got, rest)
 	}
 }
+
+// TestWorkDone has a head that trains for free, after a teacher's pass and an extraction of 1,000 units
+// each. The second stage takes 8,000.
+func TestWorkDone(t *testing.T) {
+	r := job.Recipe{Data: job.Data{Train: 2000, Test: 2000}, Epochs: 3, Batch: 100, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
+	shared := steptime.Pass{Frozen: 1, Shared: true}
+	work := pace.NewWork(r, []steptime.Cost{
+		{Training: shared, Evaluation: shared, Teacher: 1000, Extraction: 1000},
+		{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}},
+	})
+	for name, c := range map[string]struct {
+		step       int
+		extraction *api.Extraction
+		want       float64
+	}{
+		"start":                    {0, nil, 0},
+		"half the teacher's pass":  {0, &api.Extraction{Done: 1, Total: 2, Teacher: true}, 0.05},
+		"half the extraction":      {0, &api.Extraction{Done: 1, Total: 2}, 0.15},
+		"a repeated extraction":    {5, &api.Extraction{Done: 1, Total: 2}, 0.2},
+		"two thirds of the steps":  {42, nil, 0.2},
+		"all but the last of them": {62, nil, 0.8},
+		"end":                      {63, nil, 1},
+	} {
+		if got := work.Done(c.step, c.extraction); math.Abs(got-c.want) > 1e-9 {
+			t.Errorf("%s: %v of the work is done, want %v", name, got, c.want)
+		}
+	}
+}

@@ -60,6 +60,16 @@ func (m model) extraction(s job.StageSpan) load {
 	return load{kind{stage: s.Index}, m.costs[s.Index].Teacher + m.costs[s.Index].Extraction}
 }
 
+// pass returns the work of the teacher's pass or else of the frozen layers' pass, which together are a
+// stage's extraction. It also returns the work of the pass before that one.
+func (m model) pass(s job.StageSpan, teacher bool) (work, before float64) {
+	c := m.costs[s.Index]
+	if teacher {
+		return c.Teacher, 0
+	}
+	return c.Extraction, c.Teacher
+}
+
 // from returns the work of step t and all later ones. It takes equal epochs together.
 func (m model) from(t int) (all []load) {
 	if t >= m.seq.Len() {

@@ -4,6 +4,7 @@
 // Steps differ by orders of magnitude: a head trains on cached features in microseconds, and the next
 // stage trains all layers. So a model counts the work of each step, and measurements turn work into
 // time, separately for each kind of step. A kind that has not run yet gets the speed of the others.
+// Progress bars show the counted work itself; see Work.
 package pace
 
 import (
@@ -97,11 +98,7 @@ func (p *Pace) Left() time.Duration {
 // LeftDuring is Left while the next step waits for its extraction, which has gone from one share
 // of its work to another in some time. teacher says that it is the pass of the job's teacher.
 func (p *Pace) LeftDuring(teacher bool, from, to float64, took time.Duration) time.Duration {
-	c := p.costs[p.recipe.StageAt(p.next).Index]
-	work, before := c.Extraction, c.Teacher
-	if teacher {
-		work, before = c.Teacher, 0
-	}
+	work, before := p.pass(p.recipe.StageAt(p.next), teacher)
 	if to <= from || work == 0 || took < Least {
 		return p.Left()
 	}

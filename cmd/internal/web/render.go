@@ -69,6 +69,7 @@ var templates = sync.OnceValue(func() *template.Template {
 		"whyLagging": runs.WhyLagging,
 		"loading":    runs.Loading,
 		"extracting": runs.Extracting,
+		"workDone":   new(runs.WorkMeter).Done,
 
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 	}).ParseFS(files, "templates/*.html"))

@@ -48,23 +48,21 @@ class Progress:
 
     def status(self, status: dict[str, Any]) -> None:
         parts = [status["name"], f"epoch {status['epoch']}/{status['epochs']}"]
-        done, total = status["training_steps"], status["training_steps_total"]
-        parts.append(f"step {done}/{total}")
+        parts.append(f"step {status['training_steps']}/{status['training_steps_total']}")
         if status.get("features_total"):
-            done, total = status.get("features_done", 0), status["features_total"]
-            parts.append(f"features of {done}/{total} images")
+            parts.append(f"features of {status.get('features_done', 0)}/{status['features_total']} images")
 
         def shown(field: str, pattern: str) -> str:
             return "" if status.get(field) is None else pattern.format(status[field])
 
         parts += [shown("train_loss", "loss {:.4f}"), headline(status, "validation"), headline(status, "test")]
         parts += [shown("seconds_left", "{:.0f} s left"), shown("reason", "{}")]
-        self._bar(" · ".join(filter(None, parts)), done, total)
+        self._bar(" · ".join(filter(None, parts)), status["work_done"], 1)
 
     def count(self, count: dict[str, Any]) -> None:
         self._bar(count["text"], count["done"], count["total"])
 
-    def _bar(self, text: str, done: int, total: int) -> None:
+    def _bar(self, text: str, done: float, total: int) -> None:
         extent = f' value="{done}" max="{total}"' if total else ""
         self.show(f"<progress{extent}></progress> {escape(text)}", text)
 

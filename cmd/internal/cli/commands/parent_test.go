@@ -90,6 +90,9 @@ func TestParentInterruptsByClosingStdin(t *testing.T) {
 		for step := uint64(0); step <= reached; {
 			value, _ := a.until("status")
 			step = decode[runs.StatusJSON](t, value).Step
+			if done, is := decode[map[string]any](t, value)["work_done"].(float64); !is || step > 0 && done <= 0 {
+				t.Fatalf("the status has no value for the progress bar: %s", value)
+			}
 		}
 		if err := a.stdin.Close(); err != nil {
 			t.Fatal(err)

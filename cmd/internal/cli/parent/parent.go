@@ -9,7 +9,7 @@
 //	output    text that the command writes to stdout
 //	message   text that it writes to stderr, unless that is a terminal
 //	folder    the folder of the run or sweep that it trains
-//	status    a job's progress, as `job status` prints it (only with Draws)
+//	status    a job's progress, as `job status` prints it, and work_done for its bar (only with Draws)
 //	count     the progress of other work (only with Draws)
 //	answered  the end of the answer to a request: null, or its failure
 //	failure   the error with which the command ends

@@ -15,12 +15,19 @@ const sendEvery = 250 * time.Millisecond
 type events struct {
 	sent *api.JobStatus
 	at   time.Time
+	work runs.WorkMeter
+}
+
+// status is the event of a job.
+type status struct {
+	runs.StatusJSON
+	WorkDone float64 `json:"work_done"` // the value of the progress bar, from 0 to 1
 }
 
 func (e *events) Show(s *api.JobStatus) error {
 	if time.Since(e.at) >= sendEvery || s.GetPhase() != e.sent.GetPhase() || s.GetReason() != e.sent.GetReason() {
 		e.sent, e.at = s, time.Now()
-		parent.Send("status", runs.StatusOf(s))
+		parent.Send("status", status{runs.StatusOf(s), e.work.Done(s)})
 	}
 	return nil
 }

@@ -87,6 +87,7 @@ type view struct {
 	status  *api.JobStatus
 	shown   string
 	results results
+	work    runs.WorkMeter
 }
 
 // span is text with a style, which is a parameter of ECMA-48's "select graphic rendition".
@@ -165,8 +166,8 @@ func facts(gap string, all [][2]string) (line []span) {
 }
 
 func (v *view) bar(width int) (bar []span) {
-	done := min(1, float64(v.status.GetStep())/float64(max(1, v.status.GetSteps())))
-	percent := fmt.Sprintf(" %3.0f%%", 100*done)
+	done := v.work.Done(v.status)
+	percent := fmt.Sprintf(" %3.0f%%", math.Floor(100*done))
 	cells := max(0, width-len(percent))
 	blend := []string{"62", "63", "99", "135", "171", "207"} // from blue to pink
 	for i := range int(math.Round(done * float64(cells))) {

@@ -5,12 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/resolve"
+	"convoy/data/core"
 	"convoy/job"
 	"convoy/test/toyjob"
 )
@@ -143,5 +146,35 @@ func TestView(t *testing.T) {
 	v.status = withReason(trainingStatus(50, 1), "a\n\x1b[2J")
 	if got := v.redraw(100); !strings.Contains(got, `a\n\x1b[2J`) {
 		t.Errorf("a reason acts on the terminal: %q", got)
+	}
+}
+
+func TestBarMeasuresWork(t *testing.T) {
+	f, err := job.Parse([]byte("data: digits\nmodel: resnet18\ninput: {resize: 64}\nepochs: 3\nstages: [{epochs: 2, freeze: backbone}, {}]"), "job.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, r, err := resolve.Job(f, core.Digits().Manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Data.Name = "photos" // the built-in set has no extraction
+	var v view
+	steps := uint64(r.Sequence().Len())
+	percent := func(step uint64, x *api.Extraction) int {
+		v.status = &api.JobStatus{Recipe: string(r.Canonical()), Step: step, Steps: steps, Extraction: x}
+		bar := v.bar(60)
+		n, _ := strconv.Atoi(strings.Trim(bar[len(bar)-1].text, " %"))
+		return n
+	}
+	start, extracting, extracted := percent(0, nil), percent(0, &api.Extraction{Done: 9, Total: 10}), percent(0, nil)
+	if start != 0 || extracting < 10 || extracted != extracting {
+		t.Errorf("the bar shows %d %% before the extraction, %d %% near its end and %d %% after it", start, extracting, extracted)
+	}
+	if head := percent(steps*2/3, nil); head < extracting || head > 35 {
+		t.Errorf("the bar shows %d %% after the head's stage", head)
+	}
+	if last, end := percent(steps-1, nil), percent(steps, nil); last == 100 || end != 100 {
+		t.Errorf("the bar shows %d %% before the last step, and %d %% after it", last, end)
 	}
 }
