@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -61,9 +62,14 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	if res.Images != nil {
 		rows = append(rows, []string{"images", res.Images.String()})
 	}
+	var took [][]string
+	if !res.Stored { // otherwise the command has only read the result
+		took = f.timeRow()
+	}
 	rows = slices.Concat(rows, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
+	}, took, [][]string{
 		{"digest", res.Digest},
 		{"model", layout.Whole(res.ModelFile)},
 	})
@@ -179,6 +185,11 @@ func nearby(dir string) string {
 	return "." + string(filepath.Separator) + short
 }
 
+// timeRow has the time of the whole command, including the preparation of the data and the report.
+func (f *trainFlags) timeRow() [][]string {
+	return [][]string{{"total time", text.Roughly(time.Since(f.began))}}
+}
+
 // reportRow names the report, if there is one.
 func reportRow(path string) [][]string {
 	if path == "" {
@@ -187,11 +198,11 @@ func reportRow(path string) [][]string {
 	return [][]string{{"report", layout.Whole(path)}}
 }
 
-func printSweep(c *cobra.Command, o cli.Output, res *train.SweepResult) error {
-	w, report := c.OutOrStdout(), runs.ReportIn(res.Dir)
+func (f *trainFlags) printSweep(c *cobra.Command, res *train.SweepResult) error {
+	w, o, report := c.OutOrStdout(), f.output, runs.ReportIn(res.Dir)
 	if res.ModelFile == "" {
 		return follow.PrintSweep(w, o, res.Record, res.Cautions)
 	}
 	files := [][]string{{"model", layout.Whole(res.ModelFile)}, {"job file", layout.Whole(res.JobFile)}}
-	return follow.PrintSweep(w, o, res.Record, res.Cautions, append(files, reportRow(report)...)...)
+	return follow.PrintSweep(w, o, res.Record, res.Cautions, slices.Concat(files, reportRow(report), f.timeRow())...)
 }

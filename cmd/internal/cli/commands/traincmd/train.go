@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -47,12 +48,13 @@ type trainFlags struct {
 	dryRun           bool
 	monitor          *monitoring
 
+	began    time.Time         // the start of the command
 	prepared resolve.Precedent // a new job, once it is prepared
 }
 
 // Command returns `train`.
 func Command() *cobra.Command {
-	f := trainFlags{monitor: &monitoring{}}
+	f := trainFlags{monitor: &monitoring{}, began: time.Now()}
 	c := &cobra.Command{
 		Use:   "train [FOLDER]",
 		Short: "Train or fine-tune a network on this machine",
@@ -236,7 +238,7 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 		}
 		reportSweep(ctx, c, result, o)
 		f.tellCautions(result.Cautions)
-		return errors.Join(printSweep(c, f.output, result), err)
+		return errors.Join(f.printSweep(c, result), err)
 	}
 	result, err := f.trainJob(ctx, o)
 	if err != nil {
