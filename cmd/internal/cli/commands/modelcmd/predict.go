@@ -41,7 +41,13 @@ func predictCommand() *cobra.Command {
 		Use:   "predict RUN|JOB|FILE IMAGE...",
 		Short: "Classify images with a trained network",
 		Long: `Shows the five most probable classes of each image. Name a trained network, such
-as a run's folder or a model file, and then images or folders of images.
+as a run's folder or a model file, and then images or folders of images. For
+more than five images it prints one line for each, and a summary.
+
+The summary counts the images of each predicted class. For a regression model it
+has the mean and the range of each target. An archive or a data set always gets
+this short form. --top, --all-scores and -o wide show the classes of each image
+instead, however many images there are.
 
 Images are PNG, JPEG, GIF, BMP, WebP, TIFF or PNM files. HEIC, AVIF, JPEG XL and
 JPEG 2000 files need an installed converter, such as ImageMagick. Folders are
@@ -181,21 +187,33 @@ func (f *predictFlags) startSurvey(c *cobra.Command, m classifier, rows format, 
 // print writes to stdout while it classifies. After an interruption the output is short, but valid.
 func (f *predictFlags) print(c *cobra.Command, m classifier, format string, paths []string) error {
 	rows, isText := formatOf(format, f.choice), format == cli.Text || format == cli.Wide
-	if wantsScores := f.choice.top > 0 || f.choice.all; f.sortInto != "" && isText && !wantsScores {
+	wantsScores := f.choice.top > 0 || f.choice.all
+	if f.sortInto != "" && isText && !wantsScores {
 		rows = summaryFormat{}
 	}
 	s, g, err := f.startSurvey(c, m, rows, paths)
 	if err != nil {
 		return err
 	}
+	results := g.copied(s, s.all())
+	var brief *briefFormat
+	isDefault := format == cli.Text && !wantsScores && g == nil
+	mayBeMany := s.total > maxDetailedImages || s.total == 0
+	if isDefault && mayBeMany {
+		brief = &briefFormat{textFormat{f.choice}, f.choice.newSummary()}
+		s.product = predictions{brief}
+	}
 	out, summaryTo := &rowBuffer{to: c.OutOrStdout(), meter: s.meter}, c.OutOrStdout()
 	if !isText {
 		out.to, summaryTo = layout.Raw(out.to), c.ErrOrStderr()
 	}
-	err = writeRows(rows.document(out), g.copied(s, s.all()))
-	err = cmp.Or(out.flush(), err, s.failures())
+	err = writeRows(rows.document(out), results)
+	err = cmp.Or(out.flush(), err)
 	s.end()
-	return cmp.Or(err, g.print(summaryTo))
+	if err == nil && brief != nil { // an unreadable file does not prevent the summary
+		err = brief.printSummary(summaryTo, counts{s.read, s.unread})
+	}
+	return cmp.Or(err, s.failures(), g.print(summaryTo))
 }
 
 // write gives a file all predictions. Beside a regular file it keeps those that are finished.

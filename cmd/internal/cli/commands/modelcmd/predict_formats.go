@@ -63,6 +63,7 @@ type choice struct {
 // A presenter writes the answers of one kind of model.
 type presenter interface {
 	lines(a infer.Answer) string // of text; each begins with a line break
+	newSummary() summary         // for the text of many images
 	fill(j *PredictionJSON, a infer.Answer)
 	// headings returns the columns of CSV after the file's, and rows their cells.
 	headings() []string

@@ -49,11 +49,14 @@ func startSurvey(c *cobra.Command, m classifier, p product, what string, paths [
 
 func (s *survey) note(text string) { s.meter.Above(func() { note(s.c, text) }) }
 
-// all computes the results of all images, and keeps none.
+// all counts the images. Its sequence computes their results, and keeps none. The caller may choose
+// another product for that count before it begins the sequence.
 func (s *survey) all() iter.Seq2[result, error] {
 	ctx := s.c.Context()
 	s.total = s.inputs.List(ctx)
-	return s.counted(s.model.results(ctx, s.product, s.inputs, s.inputs.Images(ctx, s.note)))
+	return func(yield func(result, error) bool) {
+		s.counted(s.model.results(ctx, s.product, s.inputs, s.inputs.Images(ctx, s.note)))(yield)
+	}
 }
 
 // counted adds each result to the tally before it yields it.
