@@ -32,6 +32,15 @@ func First(list []string, n int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:n], ", "), len(list)-n)
 }
 
+// Or joins one or more alternatives, as in "a, b or c".
+func Or(words []string) string {
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
+	}
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}
+
 // Where returns a new list of the elements that match.
 func Where[S ~[]T, T any](list S, matches func(T) bool) (found S) {
 	for _, e := range list {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // AJob says how to name a job on the command line; see client.Client's Find.
@@ -54,11 +55,16 @@ func expanded(root *cobra.Command, args []string) []string {
 
 // takesNext reports whether the word after a flag is its value.
 func takesNext(c *cobra.Command, flag string) bool {
-	f := c.Flags().Lookup(strings.TrimPrefix(flag, "--"))
-	if len(flag) == 2 && flag[1] != '-' {
-		f = c.Flags().ShorthandLookup(flag[1:])
-	}
+	f := flagOf(c, flag)
 	return f != nil && f.NoOptDefVal == ""
+}
+
+// flagOf returns the flag of c that a word such as --out or -o names, or nil.
+func flagOf(c *cobra.Command, word string) *pflag.Flag {
+	if len(word) == 2 && word[1] != '-' {
+		return c.Flags().ShorthandLookup(word[1:])
+	}
+	return c.Flags().Lookup(strings.TrimPrefix(word, "--"))
 }
 
 // matching returns the files that match a path with * or ? in its last part, or the path

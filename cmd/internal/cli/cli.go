@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -80,16 +81,23 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	if runtime.GOOS == "windows" {
 		args = expanded(root, args)
 	}
+	args = withVersionCommand(args)
 	root.SetArgs(joined(root, args))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
-	if err != nil && !started { // flags or arguments, which cobra checked
-		err = failure.Usagef("%w; see `%s --help`", mistyped(command, args, err), command.CommandPath())
-	} else if err != nil {
+	switch {
+	case err != nil && !started: // flags or arguments, which cobra checked
+		err = cmp.Or(misplaced(root, joined(root, args)), mistyped(command, args, err))
+		err = failure.Usagef("%w; see `%s --help`", err, command.CommandPath())
+	case err != nil:
 		if more := placed(command, err.Error(), args, programs...); more != "" {
 			err = fmt.Errorf("%w%s", err, more)
 		}
+	case !started: // -h or --help
+		noteMisplacedHelp(root, args)
+	case command.Name() == "help":
+		noteMisplacedHelp(root, slices.Concat(command.Flags().Args(), []string{"--help"}))
 	}
 	if err != nil && asksForJSON(args) {
 		return jsonError{err}
@@ -154,13 +162,8 @@ func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return nil
 		}
-		did := ""
-		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-			did = fmt.Sprintf(" (did you mean %q?)", near[0])
-		}
-		return fmt.Errorf("unknown command %q for %q%s", args[0], c.CommandPath(), did)
+		return fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
 	}
-	c.SuggestionsMinimumDistance = 2
 	help.AddCommands(c, "", commands...)
 	return c
 }

@@ -11,6 +11,7 @@ import (
 
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
@@ -39,7 +40,7 @@ func (o *Output) Flag(c *cobra.Command, more ...string) {
 	}
 	*o = Text
 	formats := Formats(more...)
-	choice := strings.Join(formats[:len(formats)-1], ", ") + " or " + formats[len(formats)-1]
+	choice := lists.Or(formats)
 	c.Flags().VarP(value{"format", func() string { return string(*o) }, func(s string) error {
 		if !slices.Contains(formats, s) {
 			return errors.New("want " + choice)

@@ -27,7 +27,8 @@ func Version(program string) *cobra.Command {
 		Short: "Print the release and its arithmetic version",
 		Long: `Prints Convoy's version, the Go version that built it, and the arithmetic
 version, which identifies how results are computed and rounded. All processes of
-a cluster need the same arithmetic version to get bit-identical results.`,
+a cluster need the same arithmetic version to get bit-identical results.
+--version does the same as this command.`,
 		Example: "  " + program + " version",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
