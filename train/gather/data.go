@@ -22,8 +22,6 @@ import (
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
-	"convoy/internal/text"
-	"convoy/internal/text/suggest"
 	"convoy/job"
 	"convoy/job/reading"
 	"convoy/nn/zoo"
@@ -180,7 +178,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	}
 	dir, err := locate(f)
 	if err != nil {
-		return nil, failure.Usage(f.Errorf("data.dir", "%w", err))
+		return nil, failure.Usage(f.Errorf("data.dir", "%w%s", err, pathHint(f.Data.Dir)))
 	}
 	f.Data.Dir = dir
 	if f.Data.TestSplit != "" && data.IsImported(dir) {
@@ -247,9 +245,7 @@ func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, erro
 	if set, published := fetch.Find(Fetchable(), name); published {
 		return nil, o.fetch(ctx, set, &f.Data)
 	}
-	hint := text.If(suggest.Closest(name, []string{"digits"}) != "", ` (did you mean "digits", which is built in?)`)
-	return nil, failure.Usage(f.Errorf("data.name", "data set %q needs the folder of its files%s: name it with %s; sets without a folder are digits, %s%s",
-		name, hint, o.dirSetting(), strings.Join(FetchNames(), ", "), cluster))
+	return nil, failure.Usage(f.Errorf("data.name", "%w", o.unknownData(name, cluster)))
 }
 
 // scratch returns the nearest folder around o.Scratch that exists.
@@ -287,7 +283,7 @@ func chooseData(f *job.File) error {
 		case found:
 			d.Name, d.Dir = filepath.Base(fetchedTo), fetchedTo
 		case strings.ContainsFunc(d.Name, func(r rune) bool { return r < 0x80 && os.IsPathSeparator(uint8(r)) }):
-			return failure.Usage(f.Errorf("data.name", "%w", err))
+			return failure.Usage(f.Errorf("data.name", "%w%s", err, pathHint(d.Name)))
 		}
 	case d.Dir != "" && data.Builtin(d.Name):
 		if !f.Overridden("data.dir") || f.Overridden("data.name") {

@@ -60,7 +60,7 @@ func TestDataThatTheClusterHolds(t *testing.T) {
 	}
 
 	command(t, "job", "submit", "job.yaml", "--data-dir", "other") // a second set named pets
-	for name, want := range map[string]string{"pets": `matches 2 data sets.*\(110 examples, uploaded .*` + sum + ` \(100 examples, uploaded `, "cats": "needs the folder.*data list", sum[:7]: "needs the folder"} {
+	for name, want := range map[string]string{"pets": `matches 2 data sets.*\(110 examples, uploaded .*` + sum + ` \(100 examples, uploaded `, "cats": "there is no folder.*data list", sum[:7]: "there is no folder"} {
 		if code, _, stderr := ran(t, "job", "submit", "job.yaml", "--data", name); code != 2 || !regexp.MustCompile(want).MatchString(stderr) {
 			t.Errorf("%s: exit code %d, %s", name, code, stderr)
 		}
