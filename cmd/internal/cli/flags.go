@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"convoy/internal/lists"
 	"convoy/internal/text/suggest"
 	"convoy/job"
 )
@@ -67,8 +69,13 @@ func mistyped(c *cobra.Command, args []string, err error) error {
 			return fmt.Errorf("%s has one dash: type --%s", a, a[1:])
 		}
 	}
-	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && invalid.GetFlag().Name == "output" && c.Flag("out") != nil {
-		return fmt.Errorf("%w, or name a path with --out", err)
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && invalid.GetFlag().Name == "output" {
+		switch pictures := pictureFlags(c); {
+		case len(pictures) > 0 && isPicture(invalid.GetValue()):
+			return fmt.Errorf("%w, or name a picture with %s", err, lists.Or(pictures))
+		case c.Flag("out") != nil:
+			return fmt.Errorf("%w, or name a path with --out", err)
+		}
 	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -78,10 +85,43 @@ func mistyped(c *cobra.Command, args []string, err error) error {
 	if near := nearFlag(c, name); near != "" {
 		return fmt.Errorf("%w, did you mean --%s?", err, near)
 	}
+	if pictures := pictureFlags(c); len(pictures) > 0 && asksForPicture(c.Root(), name, args) {
+		return fmt.Errorf("%w, did you mean %s?", err, lists.Or(pictures))
+	}
 	if remedy := job.Absent(name); remedy != "" && canSet(c, "") {
 		return fmt.Errorf("%w: %s", err, remedy)
 	}
 	return err
+}
+
+// pictureUsage matches the help of a flag that names a picture to write, such as "SVG or PNG file for…".
+var pictureUsage = regexp.MustCompile(`^(PNG|SVG)( or \w+)? file`)
+
+// pictureFlags returns the flags of c that name a picture to write, with their dashes.
+func pictureFlags(c *cobra.Command) (flags []string) {
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && pictureUsage.MatchString(f.Usage) {
+			flags = append(flags, "--"+f.Name)
+		}
+	})
+	return flags
+}
+
+func isPicture(path string) bool {
+	return slices.Contains([]string{".png", ".svg"}, strings.ToLower(filepath.Ext(path)))
+}
+
+// asksForPicture reports whether an unknown flag is probably meant to name a picture. That is so if
+// its value is a picture's file, or if the flag names a picture in another command.
+func asksForPicture(root *cobra.Command, name string, args []string) bool {
+	flag := "--" + name
+	for i, arg := range args {
+		isValue := strings.HasPrefix(arg, flag+"=") || i > 0 && args[i-1] == flag
+		if isValue && filepath.Ext(arg) != "" {
+			return isPicture(arg)
+		}
+	}
+	return slices.ContainsFunc(commandsBelow(root), func(c *cobra.Command) bool { return slices.Contains(pictureFlags(c), flag) })
 }
 
 // canSet reports whether c's --set takes a key, or any key for "". SetsKey can limit it to a group.
@@ -110,6 +150,10 @@ func nearFlag(c *cobra.Command, name string) string {
 		return plain
 	case byKey != "":
 		return byKey
+	case key == "input.resize" && slices.Contains(names, "input"): // the size of an image without a data set
+		return "input"
+	case plain == "input" && slices.Contains(names, "resize"):
+		return "resize"
 	case slices.Contains(names, key): // as workers is
 		return key
 	case key != "" && job.Absent(name) == "" && canSet(c, key):

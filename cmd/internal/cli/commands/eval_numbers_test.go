@@ -72,8 +72,8 @@ func TestEvaluateNumbers(t *testing.T) {
 	says(t, 0, "model eval good --data new --group-pattern _([0-9])", "no intervals, because they need 10 groups", "2 whole groups")
 	says(t, 2, "model eval good --data new --target-column size", `lacks the network's target "=<year>"`)
 	says(t, 2, "model eval good --data digits", "has classes, but the network is a regression model")
-	says(t, 2, "model eval good --roc roc.png", "--roc does not work with regression")
-	says(t, 2, "model eval good --confusion matrix.png", "a regression model has no confusion matrix")
+	says(t, 2, "model eval good --roc roc.png", "--roc does not work with regression", "come from --plot and")
+	says(t, 2, "model eval good --confusion matrix.png", "a regression model has no confusion matrix", "come from --plot and")
 
 	says(t, 0, training+"=<year>,size --lr 0.00001 --out bad")
 	compared := printedAs[modelcmd.ModelComparisonJSON](t, "model compare bad good --data new --picture changes.png"+patients)

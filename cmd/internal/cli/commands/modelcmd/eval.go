@@ -23,6 +23,7 @@ import (
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
+	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/kernels"
 )
@@ -180,13 +181,16 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 
 // suitsKind returns an error if the flags request a picture that the network's kind of target lacks.
 func (f *evalFlags) suitsKind(t *inspect.Trained) error {
+	kind := t.Kind()
+	instead := "for this model, pictures come from " + text.If(kind.Has(target.Ranking), "--confusion, ") +
+		cmp.Or(text.If(kind.Has(target.Probabilities), "--roc"), "--plot") + " and --mistakes-picture"
 	switch {
-	case f.confusion != "" && !t.Kind().Has(target.Ranking):
-		return failure.Usagef("--confusion: a %s model has no confusion matrix: leave it out, and see the mistakes with --mistakes-picture", t.Kind().Adjective())
-	case f.plot != "" && t.Kind().Has(target.Classes):
-		return failure.Usagef("--plot shows the values of a regression model, but this one predicts classes: leave it out, or draw ROC curves with --roc")
-	case f.roc != "":
-		return failure.Usage(t.Kind().Refuse(target.Probabilities, "--roc"))
+	case f.confusion != "" && !kind.Has(target.Ranking):
+		return failure.Usagef("--confusion: a %s model has no confusion matrix: leave it out; %s", kind.Adjective(), instead)
+	case f.plot != "" && kind.Has(target.Classes):
+		return failure.Usagef("--plot shows the values of a regression model, but this one predicts classes: leave it out; %s", instead)
+	case f.roc != "" && !kind.Has(target.Probabilities):
+		return failure.Usagef("%w; %s", kind.Refuse(target.Probabilities, "--roc"), instead)
 	}
 	return nil
 }
