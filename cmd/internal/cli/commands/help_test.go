@@ -120,6 +120,29 @@ func TestShortHelpOfTheFirstCommands(t *testing.T) {
 	}
 }
 
+func TestShortHelpHasTheMainHyperparameters(t *testing.T) {
+	for _, command := range []string{"train", "job submit"} {
+		shown := flagsIn(helpOf(t, 80, "coordinator "+command+" -h"))
+		for _, flag := range []string{"--epochs", "--batch", "--lr"} {
+			if !slices.Contains(shown, flag) {
+				t.Errorf("%s -h lacks %s", command, flag)
+			}
+		}
+	}
+}
+
+func TestComparingCommandsNameEachOther(t *testing.T) {
+	commands := []string{"coordinator model compare", "coordinator job compare", "coordinator job diff"}
+	for _, command := range commands {
+		short := strings.Join(strings.Fields(helpOf(t, 80, command+" -h")), " ")
+		for _, other := range commands {
+			if !strings.Contains(short, other) {
+				t.Errorf("%s -h does not name %s", command, other)
+			}
+		}
+	}
+}
+
 func TestWaysToAskForHelp(t *testing.T) {
 	for same, lines := range map[string][]string{
 		"train -h":          {"-h train", "train --data photos -h", "train -h --epochs 2", "train --pretrained -h", "train -h -- --help"},

@@ -36,7 +36,10 @@ func compareCommand(r *remote.Flags) *cobra.Command {
 their best epochs and the results of their last ones. --out also draws them,
 with the curves by epoch, in one picture. JOB is a cluster's job, and SWEEP
 selects all trials of a sweep. RUN is the folder of a run, or one with several
-runs in it. They may be mixed, and may still be training.`,
+runs in it. They may be mixed, and may still be training.
+
+Use ` + "`coordinator model compare`" + ` to test whether one model is better on the same
+images, and ` + "`coordinator job diff`" + ` to find the step at which two runs diverge.`,
 		Example: "  coordinator job compare runs/lenet-1 runs/lenet-2 lenet-relu-k3v9qa\n  coordinator job compare runs -o runs.png",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

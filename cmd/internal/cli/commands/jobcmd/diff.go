@@ -27,7 +27,11 @@ include the data set's manifest and the arithmetic version, and then the record
 of each step. It prints the first step that differs, and what differs there. It
 ignores which workers computed a step, and when. If one run continues another,
 steps are compared by their place in the training. Exit code 0 means that there
-is no difference, 1 that there is one.`,
+is no difference, 1 that there is one.
+
+Use ` + "`coordinator job compare`" + ` for the settings, results and curves of runs, and
+` + "`coordinator model compare`" + ` to test whether one model is better on the same
+images.`,
 		Example: `  coordinator job diff runs/lenet-relu-1 runs/lenet-relu-2
   coordinator job diff runs/lenet-relu-1 lenet-relu-k3v9qa --addr 10.0.0.5:7070 -o json`,
 		Args: cli.Arguments(2, 2, "two job IDs (see `coordinator job list`) or run folders"),

@@ -79,7 +79,7 @@ them. --weights also takes one of the cluster's jobs.`,
 	help.Output.Add(c.Flags(), "image-list")
 	outfile.Flag(c)
 	f.attach(c, "print the job's settings, and submit nothing", "follow the job until it ends")
-	help.Common(c, "data", "pretrained", "effort", "model", "out", "watch", "dry-run", "set", "addr")
+	help.Common(c, "data", "pretrained", "effort", "model", "epochs", "batch", "lr", "out", "watch", "dry-run", "set", "addr")
 	return c
 }
 

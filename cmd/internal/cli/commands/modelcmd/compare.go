@@ -43,7 +43,9 @@ func compareCommand() *cobra.Command {
 		Short: "Test whether a new model is better than an old one",
 		Long: `Scores two networks on the same images, and shows which ones the new network has
 gained and lost. An image of a class that a network lacks counts as its mistake.
-A multi-label answer is right if all its labels are.
+A multi-label answer is right if all its labels are. Use
+` + "`coordinator job compare`" + ` for the settings and curves of runs, and
+` + "`coordinator job diff`" + ` to find the step at which two runs diverge.
 
 The images are the test split of --data, or all if it has none. Those that have
 trained or validated either network are left out, with the rest of their groups.

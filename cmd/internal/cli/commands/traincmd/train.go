@@ -117,7 +117,7 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	help.JobFile.Add(c.Flags(), "sweep", "dry-run")
 	help.Performance.Add(c.Flags(), "workers", "threads")
 	help.Distributed.Add(c.Flags(), "distributed")
-	help.Common(c, "data", "pretrained", "effort", "model", "resize", "out", "resume", "share", "web")
+	help.Common(c, "data", "pretrained", "effort", "model", "resize", "epochs", "batch", "lr", "out", "resume", "share", "web")
 	return c
 }
 
