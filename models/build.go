@@ -3,12 +3,10 @@ package models
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
-	"strconv"
-	"strings"
 
 	"convoy/kernels"
+	"convoy/models/inputsize"
 	"convoy/nn"
 )
 
@@ -29,7 +27,8 @@ func (m Model) Build(classes int, in nn.Shape, o nn.Options) (*nn.Net, error) {
 	net, err := nn.Build(layers, in, o)
 	if tooSmall(err) {
 		if side := smallest(layers, in, o); side > 0 {
-			return nil, fmt.Errorf("images of %d×%d are too small, the smallest that work are %d×%d: %w", in.H, in.W, side, side, err)
+			err = fmt.Errorf("images of %d×%d are too small, the smallest that work are %d×%d: %w", in.H, in.W, side, side, err)
+			return nil, inputsize.Refuse(err, m.Input, nn.Shape{C: in.C, H: side, W: side})
 		}
 	}
 	if err != nil {
@@ -47,15 +46,11 @@ func (m Model) checkPatches(in nn.Shape) error {
 	if p == 0 || in.H%p == 0 && in.W%p == 0 {
 		return nil
 	}
-	size := func(round int) string {
-		h, w := max(p, (in.H+round)/p*p), max(p, (in.W+round)/p*p)
-		if h == w {
-			return strconv.Itoa(h)
-		}
-		return fmt.Sprintf("%dx%d", h, w)
+	rounded := func(up int) nn.Shape {
+		return nn.Shape{C: in.C, H: max(p, (in.H+up)/p*p), W: max(p, (in.W+up)/p*p)}
 	}
-	return fmt.Errorf("images of %d×%d do not divide into patches of %d×%[3]d: resize them to a multiple of %[3]d, such as %s",
-		in.H, in.W, p, strings.Join(slices.Compact([]string{size(0), size(p - 1)}), " or "))
+	err := fmt.Errorf("images of %d×%d do not divide into patches of %d×%[3]d, so their sides must be multiples of %[3]d", in.H, in.W, p)
+	return inputsize.Refuse(err, m.Input, rounded(0), rounded(p-1))
 }
 
 func tooSmall(err error) bool { return errors.As(err, new(kernels.TooSmall)) }

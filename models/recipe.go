@@ -1,14 +1,18 @@
 package models
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 
 	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/text"
 	"convoy/job"
+	"convoy/models/inputsize"
 	"convoy/nn"
 	"convoy/optim"
 )
@@ -64,9 +68,7 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 		return nil, err
 	}
 	net, err := model.Build(d.Classes, in, OptionsOf(r))
-	if tooSmall(err) {
-		err = fmt.Errorf("%w; input.resize enlarges the data's", err)
-	}
+	err = adviseResize(err, r.Input.Pad)
 	if err == nil && len(r.Weights.Freeze) > 0 {
 		net, err = frozen(net, r)
 	}
@@ -90,6 +92,22 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 			r.Model, d.Name, net.Classes(), d.Classes, d.Kind().Noun(d.Classes), d.Classes)
 	}
 	return net, nil
+}
+
+// adviseResize adds the remedy to an error about the size of the input, and returns other errors as they
+// are. pad is the border that the job adds to each side of a resized image.
+func adviseResize(err error, pad int) error {
+	var refused inputsize.Error
+	switch {
+	case errors.As(err, &refused):
+		return fmt.Errorf("%w; %s; a job file has the key input.resize", err, refused.Remedy(func(in nn.Shape) string {
+			h, w := max(1, in.H-2*pad), max(1, in.W-2*pad)
+			return "--resize " + strconv.Itoa(h) + text.If(w != h, "x"+strconv.Itoa(w))
+		}))
+	case tooSmall(err): // the network has another fault too, which hides the size that works
+		return fmt.Errorf("%w; enlarge the images with --resize; a job file has the key input.resize", err)
+	}
+	return err
 }
 
 // frozen applies model.freeze and model.update_statistics.

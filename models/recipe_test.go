@@ -1,9 +1,12 @@
 package models
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -57,7 +60,7 @@ func TestListedShapesThatDoNotMeet(t *testing.T) {
 		"the network ends in 12 values, the data has 10 classes":                  {nn.Flatten{}, nn.Linear{Out: 12}},
 		"the network has no parameters":                                           {nn.Flatten{}},
 		"too small, the smallest that work are 40×40: layer 0 (MaxPool 40×40)":    {nn.MaxPool{Kernel: 40, Stride: 40}, nn.Flatten{}, nn.Linear{Out: 10}},
-		"larger than the padded input 28×28; input.resize enlarges the data's":    {nn.MaxPool{Kernel: 4096, Stride: 4096}, nn.Flatten{}, nn.Linear{Out: 10}},
+		"larger than the padded input 28×28; enlarge the images with --resize":    {nn.MaxPool{Kernel: 40}, nn.Linear{Out: 10}, nn.MaxPool{Kernel: 2}},
 		"layer 0 (MaxPool 4096×4096), input 1×28×28: pooling window 4096×4096 is": {nn.MaxPool{Kernel: 4096, Stride: 4096}, nn.MaxPool{Kernel: 4096, Stride: 4096}, nn.Linear{Out: 10}},
 		"its table has 2 rows for 1 channels of the input":                        {nn.Conv{Out: 3, Kernel: 3, Table: nn.Table{"XX.", ".XX"}}},
 		"from 1 to 6 channels in 2 groups":                                        {nn.Conv{Out: 6, Kernel: 1, Groups: 2}},
@@ -66,6 +69,37 @@ func TestListedShapesThatDoNotMeet(t *testing.T) {
 		r := job.Recipe{Model: job.Listed, Data: job.Data{Name: "digits", Classes: 10, Channels: 1, Height: 28, Width: 28}, Layers: job.List(layers)}
 		if _, err := ForRecipe(r); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", layers, err, want)
+		}
+	}
+}
+
+// TestRefusedSizesNameResize follows the advice of each model that refuses an image, and of a list of layers.
+func TestRefusedSizesNameResize(t *testing.T) {
+	data := job.Data{Name: "digits", Classes: 10, Channels: 1, Height: 20, Width: 20}
+	listed := job.List(nn.Chain{nn.MaxPool{Kernel: 40}, nn.Flatten{}, nn.Linear{Out: 10}})
+	const designed, key = " for the size that the network was designed for", "; a job file has the key input.resize"
+	for want, r := range map[string]job.Recipe{
+		"; use --resize 65, or --resize 224" + designed + key:                {Model: "alexnet"},
+		"; use --resize 32, or --resize 224" + designed + key:                {Model: "vgg11/4"},
+		"; use --resize 63, or --resize 220" + designed + key:                {Model: "nin", Input: job.Input{Pad: 2}},
+		"; use --resize 14 or --resize 28, or --resize 224" + designed + key: {Model: "dinov2-small"},
+		"; use --resize 14x28 or --resize 28x42, or --resize 224":            {Model: "dinov2-small", Input: job.Input{Height: 20, Width: 30}},
+		"; use --resize 224 or --resize 238" + key:                           {Model: "dinov2-small", Input: job.Input{Height: 225, Width: 225}},
+		"; use --resize 14, or --resize 224":                                 {Model: "dinov2-small", Input: job.Input{Height: 8, Width: 8}},
+		"; use --resize 40" + key:                                            {Model: job.Listed, Layers: listed},
+	} {
+		r.Data = data
+		_, err := ForRecipe(r)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", r.Model, err, want)
+			continue
+		}
+		for _, size := range regexp.MustCompile(`--resize (\d+)(?:x(\d+))?`).FindAllStringSubmatch(want, -1) {
+			r.Input.Height, _ = strconv.Atoi(size[1])
+			r.Input.Width, _ = strconv.Atoi(cmp.Or(size[2], size[1]))
+			if _, err := ForRecipe(r); err != nil {
+				t.Errorf("%s with %s: %v", r.Model, size[0], err)
+			}
 		}
 	}
 }

@@ -31,6 +31,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/job"
 	"convoy/models"
+	"convoy/models/inputsize"
 	"convoy/nn"
 	"convoy/train/gather"
 )
@@ -125,7 +126,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 			}
 			sum, err := inspect.Summarize(m, s.SummaryOptions)
 			if err != nil {
-				return failure.Usage(err)
+				return failure.Usage(adviseInput(err))
 			}
 			sum.Bands, sum.Intensity = s.values.Bands.String(), s.values.Intensity.String()
 			sum.Targets = s.targets
@@ -147,6 +148,15 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	help.Network.Add(c.Flags(), "auxiliary", "algorithm", "precision")
 	help.Common(c, "input", "classes", "batch", "plan", "output")
 	return c
+}
+
+// adviseInput adds the remedy to an error about the size of the input, and returns other errors as they are.
+func adviseInput(err error) error {
+	var refused inputsize.Error
+	if !errors.As(err, &refused) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, refused.Remedy(func(in nn.Shape) string { return "--input " + (*inputs.ImageShape)(&in).String() }))
 }
 
 // model finds the model that a name means, and fills in the flags that were not given.
