@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"image/color"
@@ -42,7 +43,7 @@ func TestTally(t *testing.T) {
 		[]float32{1, 3, 3, 0, 0, 0, 0},  // likewise, and is right
 		[]float32{1, 3, 3, 2, 5, 2, 0},  // five are greater
 		[]float32{1, 3, 3, 2, 5, 0, 0},  // four are
-		[]float32{-9, 1, 1, 1, 1, 1, 1}, // no class is likely, but the label is ruled out
+		[]float32{-9, 1, 1, 1, 1, 1, 1}, // the label is ruled out, but the answer is not confident
 	)
 	if got := fmt.Sprint(e.Correct, e.Top5, e.Confusion.Matrix(3)); got != "1 3 [[3 2 0] [0 0 0] [0 0 0]]" {
 		t.Errorf("correct, top 5 and the matrix in groups of three classes: %s", got)
@@ -51,8 +52,24 @@ func TestTally(t *testing.T) {
 	if s := scores[1]; !reflect.DeepEqual(s, ClassScore{Class: 1, Examples: 1, Predicted: 3, Correct: 1, Precision: new(1.0 / 3), Recall: new(1.0)}) || scores[6].Recall != nil {
 		t.Errorf("class 1 has %+v, and one without examples %+v", s, scores[6])
 	}
-	if got, want := described(e.Mistakes), []string{"{test 3} [0] 1 false 0.17", "{test 1} [0] 4 false 0.72"}; !slices.Equal(got, want) {
+	if got, want := described(e.Mistakes), []string{"{test 2} [0] 4 false 0.74", "{test 1} [0] 4 false 0.72"}; !slices.Equal(got, want) {
 		t.Errorf("mistakes %q, want %q", got, want)
+	}
+}
+
+// TestMarginsOrderAsProbabilities includes two answers whose order depends on the temperature, and two whose
+// probabilities round to 1.
+func TestMarginsOrderAsProbabilities(t *testing.T) {
+	for _, d := range []target.Decoder{{Kind: target.One}, {Kind: target.One, Temperature: 4}} {
+		var mistakes []Mistake
+		for _, scores := range [][]float32{{-50, 1, 0.9}, {0, 3, 0}, {-50, 2, 0}, {0, 900, 0}, {0, 901, 0}} {
+			mistakes = append(mistakes, wrongClass(d, 0, 1, scores))
+		}
+		ranked := (&ranking{most: len(mistakes), list: mistakes}).first()
+		byProbability := func(a, b Mistake) int { return cmp.Compare(b.Probability, a.Probability) }
+		if !slices.IsSortedFunc(ranked, byProbability) || ranked[0].Margin <= ranked[1].Margin {
+			t.Errorf("temperature %v: %+v", d.Temperature, ranked)
+		}
 	}
 }
 

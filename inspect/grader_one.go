@@ -1,10 +1,12 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"convoy/data/core"
+	"convoy/internal/numeric/fmath"
 	"convoy/internal/target"
 )
 
@@ -40,15 +42,30 @@ func (classGrader) grade(c *tally, i int, label int32, scores []float32) {
 	}
 }
 
-// wrongClass describes an example for which another class is predicted. Without thresholds, its margin is
-// the difference of the two scores, the logarithm of the ratio of their probabilities. Unlike the
-// greatest probability, that is also high if the label is ruled out and other classes are in doubt.
+// wrongClass describes an example for which another class is predicted.
 func wrongClass(d target.Decoder, label, predicted int, scores []float32) Mistake {
 	p := d.Probabilities(scores)
 	return Mistake{
 		Labels: []int32{int32(label)}, Class: predicted, Probability: p[predicted], LabelProbability: p[label],
-		Margin: aboveThreshold(d, scores, predicted) - aboveThreshold(d, scores, label),
+		Margin: marginOverOthers(d, scores, predicted),
 	}
+}
+
+// marginOverOthers returns by how much the score of a class exceeds the log-sum-exp of all other scores.
+// Without thresholds, that is the log-odds of the class times the temperature. So it orders answers as
+// their probabilities do, and it still tells them apart when those round to 1.
+func marginOverOthers(d target.Decoder, scores []float32, class int) float64 {
+	var others []float64
+	for other := range scores {
+		if other != class {
+			others = append(others, aboveThreshold(d, scores, other))
+		}
+	}
+	temperature, runnerUp, sum := float64(cmp.Or(d.Temperature, 1)), slices.Max(others), 0.0
+	for _, score := range others {
+		sum += fmath.Exp((score - runnerUp) / temperature)
+	}
+	return aboveThreshold(d, scores, class) - runnerUp - float64(temperature*fmath.Log(sum))
 }
 
 func (classGrader) finish(c *tally, e *Evaluation) {
