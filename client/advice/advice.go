@@ -28,7 +28,7 @@ func Of(history []ledger.Epoch, r job.Recipe, classes *api.ClassSizes, again str
 	last := history[len(history)-1]
 	split, by := api.SplitOf(last.Validation), besideGuessing(last, r)
 	switch {
-	case guesses(last, r.Data):
+	case guesses(last, r.Data) || onPlateau(last, r):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
 	case stuck(history, r.Data) && !classes.Imbalanced(last.Deciding().Measured): // else a caution has the remedy
 		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
@@ -119,6 +119,15 @@ func guessingLoss(r job.Recipe) float64 {
 	return math.Log(float64(r.Data.Classes))
 }
 
+// onPlateau reports whether a network still finds all classes about equally likely: its training and test
+// losses are within 2 % of guessingLoss. Tiny differences between its outputs can then lift the accuracy
+// above guessing. A network that gets one in five of the other examples right has left the plateau.
+func onPlateau(e ledger.Epoch, r job.Recipe) bool {
+	level, p := guessingLoss(r), guess(r.Data)
+	near := func(loss float64) bool { return math.Abs(loss-level) < level/50 }
+	return steps(r) >= fewSteps && near(e.TrainLoss) && near(e.Deciding().Loss) && right(e) < p+(1-p)/5
+}
+
 // stuck reports whether a network seems to give all test examples the same answer since
 // the first epoch. That beats guessing if one class has more examples than the others. A
 // network that learns changes its accuracy or its loss.
@@ -160,6 +169,15 @@ const fewSteps = 100
 
 // steps counts a recipe's training steps.
 func steps(r job.Recipe) int { return r.Epochs * r.Sequence().BatchesPerEpoch() }
+
+// DefaultRate returns the change that trains a job again without the user's learning rate, or none if the
+// user has set none. That also restores the model's other defaults. f is the job as the user has typed it.
+func DefaultRate(f job.File) []Change {
+	if !f.Gives(learningRate) {
+		return nil
+	}
+	return []Change{{What: "train with the defaults that suit the model", Without: []string{learningRate}}}
+}
 
 // remedy advises on a network that learned nothing.
 func remedy(r job.Recipe, again string) string {

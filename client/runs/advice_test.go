@@ -60,6 +60,12 @@ func TestAdvice(t *testing.T) {
 			[]string{"learned next to nothing", "model.init=balanced"},
 		},
 		{
+			"lenet's plateau, where chance lifts the accuracy", manyDigits,
+			[]string{"model=lenet", "optimizer.lr=0.1", "batch=128", "epochs=2"},
+			epochsOfRun([4]float64{2.3087, 0.0985, 2.3079, 0.1}, [4]float64{2.3067, 0.1014, 2.3026, 0.1354}),
+			[]string{"learned next to nothing", "13.54 %", "model.init=balanced"},
+		},
+		{
 			"penalties that do not fall", manyDigits,
 			[]string{"model=lenet5", "optimizer.lr=1"},
 			epochsOfRun([4]float64{344, 0.1225, 363, 0.126}, [4]float64{360, 0.1233, 353, 0.126}, [4]float64{355, 0.1233, 353, 0.126}),
@@ -115,6 +121,7 @@ func TestAdvice(t *testing.T) {
 			epochsOfRun([4]float64{0.6493, 0.7849, 0.1197, 0.9649}, [4]float64{0.0841, 0.9753, 0.0678, 0.9798}, [4]float64{0.0518, 0.9847, 0.0513, 0.9848}), nil,
 		},
 		{"its first epoch", manyDigits, nil, epochsOfRun([4]float64{0.6493, 0.7849, 0.1197, 0.9649}), nil},
+		{"right answers from small outputs", manyDigits, nil, epochsOfRun([4]float64{2.3, 0.3, 2.29, 0.6}), nil},
 		{"a slow first epoch", fewPhotos, nil, epochsOfRun([4]float64{1.38, 0.29, 1.3, 0.41}), nil},
 		{
 			"CIFAR-10 after 30 epochs",

@@ -137,7 +137,7 @@ func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 
 // Remarks returns the paragraphs that end a result: the grave cautions, the advice, which may be empty, and the
 // other cautions. Each begins with an empty line. The advice for a network that did not learn takes the
-// place of the caution that says so, because its remedy follows from the whole training. The
+// place of the cautions that say so, because its remedy follows from the whole training. The
 // exception is class imbalance, which the advice does not cover.
 func Remarks(advice string, cautions []Caution) string {
 	var all strings.Builder
@@ -148,12 +148,21 @@ func Remarks(advice string, cautions []Caution) string {
 		all.WriteString("\n" + advice + "\n")
 	}
 	for _, c := range cautions {
-		advised := advice != "" && c.Kind == NoBetterThanCommonest && c.Remedy != balanceClasses
+		aboutAnswers := c.Kind == NoBetterThanCommonest || c.Kind == NeverPredicted
+		advised := advice != "" && aboutAnswers && c.Remedy != balanceClasses
 		if !c.IsGrave() && !advised {
 			all.WriteString("\n" + c.Label() + c.Text + "\n")
 		}
 	}
 	return all.String()
+}
+
+// FailedToLearn reports whether a run's model is of no use: it has advice on a failed training, or a
+// caution that a constant answer would do as well.
+func FailedToLearn(advice string, cautions []Caution) bool {
+	return advice != "" || slices.ContainsFunc(cautions, func(c Caution) bool {
+		return c.Kind == NoBetterThanCommonest || c.Kind == NoBetterThanConstant
+	})
 }
 
 // Label returns what precedes c on a terminal. An ordinary caution with figures is a paragraph without one.

@@ -182,6 +182,9 @@ func TestRemarksSayItOnce(t *testing.T) {
 	if got := Remarks(advice, CautionsFor(confused([]int{1000, 0}, []int{1000, 0}))); got != "\n"+advice+"\n" {
 		t.Errorf("equal classes: %q", got)
 	}
+	if got := Remarks(advice, CautionsFor(confused([]int{600, 400, 0}, []int{400, 600, 0}, []int{500, 500, 0}))); got != "\n"+advice+"\n" {
+		t.Errorf("a class that is never predicted: %q", got)
+	}
 	if got := Remarks(advice, CautionsFor(confused([]int{950, 0}, []int{50, 0}))); !strings.Contains(got, balanceClasses) {
 		t.Errorf("unequal classes: %q", got)
 	}

@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"convoy/internal/formats/picture"
+	"convoy/internal/test/skip"
 )
 
 // amongNoise is amongFiles with the set "noise", whose two classes of colour images look the same. So every
@@ -82,11 +84,24 @@ func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 
 func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	amongNoise(t, "own.yaml", "model: lenet5\ndata: {dir: noise}\ninput: {resize: 32}\nepochs: 1\naugment: {flip: false}\noptimizer: {lr: 0.01}\n")
-	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1", "noise")
+	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1",
+		"--model lenet5 --data noise --resize 32 --epochs 1", "noise")
 	if !strings.Contains(printed, "without your epochs, input.resize, model, optimizer.lr,") {
 		t.Errorf("the advice drops --lr without a word:\n%s", printed)
 	}
-	wantAdvisedJobs(t, "--job own.yaml --seed 2", "./noise --set augment.flip=false --seed 2")
+	const spelled = "--data ./noise --set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2"
+	wantAdvisedJobs(t, "--job own.yaml --seed 2", "--model lenet5 "+spelled, "./noise --set augment.flip=false --seed 2")
+}
+
+func TestFailedRunIsToldHowToLearn(t *testing.T) {
+	skip.Long(t)
+	amongFiles(t)
+	const flags = "--model lenet --epochs 1"
+	printed := wantAdvisedJobs(t, flags+" --lr 0.1", flags)
+	_, list, _ := strings.Cut(printed, "What next?")
+	if !strings.HasPrefix(list, "\n  train with the defaults") || regexp.MustCompile("calibrate|export|serve").MatchString(list) {
+		t.Errorf("the steps after a failed training:%s", list)
+	}
 }
 
 func TestAdviceMustChangeTheJob(t *testing.T) {

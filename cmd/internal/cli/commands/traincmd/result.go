@@ -104,17 +104,22 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names the few steps that matter most for a finished run: how to get a better model
 // or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
+// A run that has failed to learn is told first how to train, and never how to calibrate or deploy.
 func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *train.Result) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	record, errFile := gather.ReadJobFile(path, nil)
 	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
 	r, errRecipe := job.ParseRecipe(canonical)
-	var compare, auto, longer, better, folds advice.Step
+	failed := runs.FailedToLearn(res.Advice, res.Cautions)
+	var learn, compare, auto, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		record.Data.Dir = nearby(record.Data.Dir)
 		compare = compareStep(res, record)
 		a, scores := newAdviser(ctx, dir, record, &f.job, f.prepared), decidingScores(res)
+		if a.typed != nil && failed {
+			learn = a.first(advice.DefaultRate(*a.typed))
+		}
 		if res.ModelChoice == nil && !a.choseItsNetwork() {
 			auto = a.first(advice.Auto(record, r.Data, scores))
 		}
@@ -125,11 +130,11 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 		if advice.LacksImages(record, r.Data, scores) {
 			better = advice.MoreImages(res.Kind(), platform.Operand(dir))
 		}
-		if !gather.StartsFromTrained(record) { // no fold could hold those images out
+		if res.Advice == "" && !gather.StartsFromTrained(record) { // no fold could hold those images out
 			folds = advice.Folds(record, r.Data, path, data.IsImported)
 		}
 	}
-	for _, step := range []advice.Step{compare, auto, longer, better, folds} {
+	for _, step := range []advice.Step{learn, compare, auto, longer, better, folds} {
 		if step.Args != nil {
 			next.Add(step.What, step.Args...)
 		}
@@ -147,7 +152,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
 	switch {
-	case auto.Args != nil || longer.Args != nil || better.Args != nil || folds.Args != nil:
+	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil || folds.Args != nil:
 	case model != dir:
 		next.Export(model, dir, r.Data.Channels)
 	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
