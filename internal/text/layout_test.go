@@ -51,6 +51,20 @@ func TestLayoutTable(t *testing.T) {
 	}
 }
 
+func TestTableWrapsTightlyBeforeItSplits(t *testing.T) {
+	rows := [][]string{{"LAYER", "TYPE", "SIZE"}, {"features.denseblock1.norm1", "Conv 64, kernel 3×3, no bias", "1"}}
+	table := layout.Table{Dotted: []string{"LAYER"}, Wrapped: []string{"TYPE"}, Optional: []string{"SIZE"}}
+	const want = `LAYER              TYPE
+features.          Conv 64, kernel
+denseblock1.norm1  3×3, no bias
+note: -o wide also shows SIZE
+`
+	var out strings.Builder
+	if err := table.Print(layout.Screen{Stream: &out, Width: 36, Notes: &out}, rows); err != nil || out.String() != want {
+		t.Errorf("%v\n%swant\n%s", err, &out, want)
+	}
+}
+
 func TestTablesFitAndLoseNothing(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		headings := strings.Fields("A B C D E F")[:rapid.IntRange(1, 6).Draw(t, "columns")]

@@ -9,6 +9,7 @@ import (
 type column struct {
 	heading      string
 	cells        []string
+	lines        func(cell string, width int) []string // wraps a cell
 	wraps, right bool
 	filled       bool // a cell has a value
 	widest       int  // cell
@@ -21,7 +22,7 @@ func (c *column) add(cell string) {
 		c.unbroken = c.widest
 		return
 	}
-	for _, line := range Wrap(cell, tight) {
+	for _, line := range c.lines(cell, tight) {
 		c.unbroken = max(c.unbroken, Width(line))
 	}
 }

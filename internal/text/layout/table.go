@@ -14,7 +14,7 @@ import (
 const (
 	gap     = "  "
 	missing = "-" // an empty cell, so that scripts can count columns
-	// Wrapped columns keep this width, or the smaller one if the table is split anyway.
+	// Wrapped columns keep this width, or the smaller one if no optional column is left to make room.
 	readable, tight = 24, 16
 )
 
@@ -23,6 +23,7 @@ const (
 // a list of Pairs for each row. The fields name columns by their headings.
 type Table struct {
 	Wrapped  []string // hold sentences or lists
+	Dotted   []string // hold names such as layer1.0.conv1, which may wrap after a dot
 	Optional []string // the least important first; a note names those that are left out
 	Second   string   // begins the second table, if there is one
 	Keys     int      // leading columns that each table repeats; unset: 1
@@ -59,7 +60,11 @@ func (t *Table) columnsOf(rows [][]string) (all []column) {
 		if slices.Contains(t.omitted, heading) {
 			continue
 		}
-		c := column{heading: printable.Text(heading), wraps: slices.Contains(t.Wrapped, heading), right: t.Right && i >= t.keys()}
+		c := column{heading: printable.Text(heading), right: t.Right && i >= t.keys(), lines: Wrap}
+		c.wraps = slices.Contains(t.Wrapped, heading)
+		if slices.Contains(t.Dotted, heading) {
+			c.wraps, c.lines = true, wrapAtDots
+		}
 		for _, row := range rows[1:] {
 			c.add(cmp.Or(printable.Text(row[i]), missing))
 		}
@@ -79,7 +84,7 @@ func (t *Table) choose(all []column, room int) []column {
 		return slices.DeleteFunc(slices.Clone(all), func(c column) bool { return slices.Contains(headings, c.heading) })
 	}
 	out := t.Optional
-	if least(without(out), readable) > room && !t.Growing {
+	if least(without(out), tight) > room && !t.Growing {
 		return all // it takes several tables in any case
 	}
 	for i := len(out) - 1; i >= 0; i-- {
@@ -145,7 +150,7 @@ func (t *Table) render(columns []column, room int, several bool) string {
 	}
 	t.printed = headings
 	for y := range columns[0].cells {
-		row(func(c column, width int) []string { return Wrap(c.cells[y], width) })
+		row(func(c column, width int) []string { return c.lines(c.cells[y], width) })
 	}
 	return b.String()
 }

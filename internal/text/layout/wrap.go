@@ -50,12 +50,22 @@ func pieces(text string, width int) (all []string) {
 func Wrap(text string, width int) []string { return hang(text, width, "") }
 
 // hang is Wrap with an indent before all lines but the first.
-func hang(text string, width int, indent string) (lines []string) {
+func hang(text string, width int, indent string) []string {
 	if Width(text) <= width {
 		return []string{text}
 	}
+	return fill(pieces(strings.TrimRight(text, " "), width-len(indent)), width, indent)
+}
+
+// wrapAtDots is Wrap for a name whose lines may end after a dot.
+func wrapAtDots(name string, width int) []string {
+	return fill(strings.SplitAfter(name, "."), width, "")
+}
+
+// fill puts as many parts on each line as fit, and an indent before all lines but the first.
+func fill(parts []string, width int, indent string) (lines []string) {
 	line := ""
-	for _, p := range pieces(strings.TrimRight(text, " "), width-len(indent)) {
+	for _, p := range parts {
 		if line != "" && Width(line+p) > width {
 			lines = append(lines, line)
 			line, p = indent, strings.TrimLeft(p, " ")

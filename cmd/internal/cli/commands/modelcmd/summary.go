@@ -95,11 +95,14 @@ job's network is shown for that job's data. For a sweep, its winning trial is
 used. The name of a built-in model always means that model.
 
 Each line has the shape of the output (channels × height × width), the
-parameters, the multiply-adds for one example (MACS), the receptive field in
-pixels (FIELD) and its stride, the algorithm, and the memory of the output
-(ACTIVATIONS) for one example or for --batch examples. A layer whose algorithm
-is "fused" is computed together with the previous one and has no output in
-memory. With --batch the command also shows the memory that training takes.
+parameters, and the multiply-adds for one example (MACS). The other columns
+appear if the terminal has room, and always with -o wide. The receptive field
+is the side of the square of input pixels that one output value depends on. The
+cumulative stride is the product of all strides up to the layer. ACTIVATIONS is
+the memory of the output, for one example or for --batch examples. A layer whose
+algorithm is "fused" is computed together with the previous one and has no
+output in memory. With --batch the command also shows the memory that training
+takes.
 
 --plan adds the operators that run in training and in inference, for a network
 without frozen layers. Each line has the layers that one operator computes, its
@@ -272,7 +275,7 @@ func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.Strin
 func printSummary(w io.Writer, s inspect.Summary, kind target.Kind) error {
 	out := cli.Printer{To: w}
 	out.Printf("%s for images of %s and %d %s\n\n", s.Model, shapeOf(s.Input), s.Classes, kind.Noun(s.Classes))
-	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "FIELD", "STRIDE", "ALGORITHM", "ACTIVATIONS"}}
+	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "RECEPTIVE FIELD", "CUMULATIVE STRIDE", "ALGORITHM", "ACTIVATIONS"}}
 	examples, total := max(1, s.Batch), 0
 	for _, l := range s.Layers {
 		total += l.Activations
@@ -282,7 +285,10 @@ func printSummary(w io.Writer, s inspect.Summary, kind target.Kind) error {
 		})
 	}
 	rows = append(rows, []string{"total", "", "", parameters(s.Params, s.FixedParams), text.Grouped(s.MACs), "", "", "", sizeCell(examples * total)})
-	out.Table(layout.Table{Wrapped: []string{"TYPE"}, Second: "FIELD"}, rows)
+	out.Table(layout.Table{
+		Dotted: []string{"LAYER"}, Wrapped: []string{"TYPE"},
+		Optional: []string{"ALGORITHM", "CUMULATIVE STRIDE", "ACTIVATIONS", "RECEPTIVE FIELD"},
+	}, rows)
 	if s.Defaults != nil {
 		out.Printf("\ndefaults for batches of 256: %s\n", s.Defaults)
 	}
