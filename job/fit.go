@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"convoy/internal/lists"
+
 	"github.com/goccy/go-yaml/ast"
 )
 
@@ -123,11 +125,11 @@ func (i Input) checkFit() (key string, err error) {
 	const needsFit = "%s needs input.fit: set it to %s"
 	switch custom := i.Normalize == NormalizeCustom; {
 	case i.Fit == "" && i.Filter == FilterBicubic:
-		return "input.filter", fmt.Errorf(needsFit, "input.filter "+i.Filter, alternatives(fits))
+		return "input.filter", fmt.Errorf(needsFit, "input.filter "+i.Filter, lists.Or(fits))
 	case i.Fit == "" && i.CropPct != 0 && i.CropPct != 1:
-		return "input.crop_pct", fmt.Errorf(needsFit, "input.crop_pct "+short(i.CropPct), alternatives(fits))
+		return "input.crop_pct", fmt.Errorf(needsFit, "input.crop_pct "+short(i.CropPct), lists.Or(fits))
 	case i.Fit == "" && i.CropRounding == RoundDown:
-		return "input.crop_rounding", fmt.Errorf(needsFit, "input.crop_rounding "+RoundDown, alternatives(fits))
+		return "input.crop_rounding", fmt.Errorf(needsFit, "input.crop_rounding "+RoundDown, lists.Or(fits))
 	case custom && i.Std == [3]float32{}:
 		return "input.normalize", errors.New("input.normalize custom needs input.std, and usually input.mean: such as 0.5, or [0.229, 0.224, 0.225]")
 	case !custom && i.Mean != [3]float32{}:

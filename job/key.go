@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"convoy/internal/jobkeys"
+	"convoy/internal/lists"
 )
 
 // key is a row of the table in keys.go.
@@ -68,16 +69,8 @@ func (k key) or(initial string) key {
 
 // of names the words that a text key takes.
 func (k key) of(words ...string) key {
-	k.kind = alternatives(words)
+	k.kind = lists.Or(words)
 	return k
-}
-
-// alternatives formats several words as "a, b or c".
-func alternatives(words []string) string {
-	if len(words) == 1 {
-		return words[0]
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
 // setText sets the value of a text key.
@@ -153,7 +146,7 @@ func choiceKey(path string, field func(*File) *string, words []string, want, mea
 
 // wordKey is a choiceKey whose field is empty if the key is left out.
 func wordKey(path string, field func(*File) *string, words []string, meaning string) key {
-	return choiceKey(path, field, append([]string{""}, words...), alternatives(words), meaning)
+	return choiceKey(path, field, append([]string{""}, words...), lists.Or(words), meaning)
 }
 
 // ownOr describes words of which the first stands for the model's own choice.

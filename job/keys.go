@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/nn/zoo"
 )
@@ -276,7 +277,7 @@ var keys = []key{
 		since(2).withGroup().given("average.decay=0.9"),
 	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "Number of training steps between EMA updates.").or("1").
 		since(2).omits("1").given("average.decay=0.9"),
-	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, alternatives(schedules), "Learning rate schedule.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off").
+	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, lists.Or(schedules), "Learning rate schedule.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off").
 		since(1).adds(2, ScheduleLinear).adds(9, ScheduleCurve).when(always).example(ScheduleCosine, ScheduleLinear).flag("schedule", "name", "learning rate schedule: constant, step, cosine or linear (default the model's own, constant with --lr)"),
 	listKey("schedule.milestones", "list of epochs", func(f *File) *[]int { return &f.Schedule.Milestones }, numberList, setMilestones, checkMilestones, "Epochs after which the step schedule multiplies the learning rate by gamma, as in MultiStepLR.").
 		since(1).when(func(f *File) bool { return f.Schedule.Type == ScheduleStep && f.Schedule.Every <= 0 }).example("[1, 2]").given("schedule={type: step, milestones: [1]}"),
@@ -323,7 +324,7 @@ var keys = []key{
 		since(1).when(always),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
 		since(1).when(always),
-	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), alternatives(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), lists.Or(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).adds(9, MetricMAE, MetricRMSE, MetricR2),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first.").since(2),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines.").since(1),

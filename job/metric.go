@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 )
@@ -32,9 +33,9 @@ func (f File) lossOn(d Data) string {
 func (d Data) CheckMetric(name string) error {
 	switch kind := d.Kind(); {
 	case !slices.Contains(target.MetricNames(), name):
-		return fmt.Errorf("%q is not a metric: want %s", clip(name), alternatives(target.MetricNames()))
+		return fmt.Errorf("%q is not a metric: want %s", clip(name), lists.Or(target.MetricNames()))
 	case !kind.Measures(name):
-		return fmt.Errorf("%s %s: take %s", name, d.unlike(target.Measuring(name)), alternatives(kind.Offered()))
+		return fmt.Errorf("%s %s: take %s", name, d.unlike(target.Measuring(name)), lists.Or(kind.Offered()))
 	}
 	return nil
 }
@@ -48,7 +49,7 @@ func (d Data) unlike(wanted target.Kind) string {
 func (f File) fitsLabels(d Data) (key string, err error) {
 	kind, row, examples := d.Kind(), d.Answers().Row(), max(d.Val, d.Test)
 	if wanted, named := target.Find(func(k target.Kind) bool { return slices.Contains(k.Losses(), f.Loss) }); named && wanted != kind && !f.takesOneHot(d) {
-		return "loss", fmt.Errorf("loss %s %s: leave it out, or take %s", f.Loss, d.unlike(wanted), alternatives(kind.Losses()))
+		return "loss", fmt.Errorf("loss %s %s: leave it out, or take %s", f.Loss, d.unlike(wanted), lists.Or(kind.Losses()))
 	}
 	if err := f.fitsCriterion(d); err != nil {
 		return "criterion", err

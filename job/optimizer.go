@@ -112,7 +112,7 @@ func (f File) checkOptimizer() (key string, err error) {
 		if s.used && kind.lacks(s.key) {
 			owners := optimizerNames(lists.Where(optimizerTypes, func(t optimizerType) bool { return !t.lacks(s.key) }))
 			other := textIf(s.key == "momentum" && !kind.lacks("beta1"), ", and give optimizer.beta1")
-			return "optimizer." + s.key, fmt.Errorf("optimizer.%s is for type %s, not %s: set optimizer.type or leave it out%s", s.key, alternatives(owners), kind.name, other)
+			return "optimizer." + s.key, fmt.Errorf("optimizer.%s is for type %s, not %s: set optimizer.type or leave it out%s", s.key, lists.Or(owners), kind.name, other)
 		}
 	}
 	switch {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"convoy/internal/lists"
 	"convoy/nn/zoo"
 )
 
@@ -43,7 +44,7 @@ func (f File) checkPretrained() error {
 			have = append(have, m.Name)
 		}
 	}
-	return fmt.Errorf("model %s has no pretrained weights: choose %s, or name weights with model.weights instead", clip(f.Model), alternatives(have))
+	return fmt.Errorf("model %s has no pretrained weights: choose %s, or name weights with model.weights instead", clip(f.Model), lists.Or(have))
 }
 
 // expectedInput returns Input, with a fit if weights that are not read yet may bring one.

@@ -111,7 +111,7 @@ func aboveZero(path string, n ast.Node) (float32, error) {
 func wordOf(path string, n ast.Node, words ...string) (string, error) {
 	switch word := strings.ToLower(scalar(n)); slices.Index(words, word) {
 	case -1:
-		return "", fmt.Errorf("%s: want %s", describe(path, n), alternatives(words))
+		return "", fmt.Errorf("%s: want %s", describe(path, n), lists.Or(words))
 	case 0:
 		return "", nil
 	default:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lists"
 	"convoy/internal/target"
 
 	"github.com/goccy/go-yaml/ast"
@@ -126,7 +127,7 @@ func optionOf[T any](k Key, field *T, read func(string, ast.Node) (T, error)) op
 }
 
 func wordOption(name string, field *string, initial, meaning string, words ...string) option {
-	return optionOf(Key{name, alternatives(words), initial, meaning}, field, func(path string, n ast.Node) (string, error) {
+	return optionOf(Key{name, lists.Or(words), initial, meaning}, field, func(path string, n ast.Node) (string, error) {
 		if !slices.Contains(words, scalar(n)) {
 			return "", fmt.Errorf("%s: want %s", describe(path, n), strings.Join(words, " or "))
 		}
