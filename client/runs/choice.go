@@ -52,7 +52,7 @@ func ModelChoiceOf(c *api.ModelChoice) *ModelChoiceJSON {
 			Model: k.Model, FromScratch: !k.Pretrained, Chosen: k.Chosen, Excluded: k.Excluded, Height: int(k.Height), Width: int(k.Width),
 			ScoredImages: int(k.ScoredImages), MACs: k.Macs, RelativeCost: float64(k.Macs) / float64(cheapest),
 		}
-		if k.ScoredImages > 0 {
+		if k.ScoredImages > 0 && !math.IsNaN(k.Score) && !math.IsInf(k.Score, 0) {
 			j.Score = &k.Score
 		}
 		return j

@@ -6,7 +6,8 @@
 // error wins. The resolver then turns the job into an ordinary one with that network (job/rules_auto.go).
 //
 // The choice is a pure function of the job's keys and its training split. It does not depend on the test
-// images, the job's seed, the threads, a clock, or on what could be downloaded: a trial that cannot run is an
+// images, apart from their share in how the set is stored, such as in grey or in colour. Nor does it depend on the
+// job's seed, the threads, a clock, or on what could be downloaded: a trial that cannot run is an
 // error. docs/reference/studies.md has the experiments that chose the numbers.
 //
 // # Files
@@ -20,6 +21,7 @@ package auto
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"convoy/api"
 	"convoy/cluster/resolve"
@@ -29,6 +31,7 @@ import (
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
+	"convoy/internal/text/layout"
 	"convoy/job"
 )
 
@@ -54,7 +57,8 @@ type Prepared struct {
 }
 
 // ForReading returns the resolution by which to read the images of a job for Choose. It is that of the first
-// candidate, which needs the largest photos. If that one wins, the job can keep the set and the features.
+// candidate, whose trial takes the longest. If that one wins, the job keeps the set and the features. The other
+// trials take the photos as they are stored for it, even if their own jobs store slightly larger ones.
 func ForReading(typed job.File) resolve.Resolution {
 	r := resolve.Start(typed)
 	candidatesFor(typed)[0].enter(&r)
@@ -74,8 +78,8 @@ func (c *Chooser) Choose(ctx context.Context, typed job.File, read resolve.Resol
 		if k.fitBudget(typed, s); k.excluded != "" {
 			continue
 		}
-		if err := k.resolve(read, set.Manifest, s); err != nil {
-			k.excluded, misfits = "it does not fit the job: "+err.Error(), append(misfits, err)
+		if err := k.resolve(typed, read, set.Manifest, s); err != nil {
+			k.excluded, misfits = "it does not fit the job: "+causeOf(typed, err), append(misfits, err)
 		}
 	}
 	entrants := lists.Where(all, func(k *candidate) bool { return k.excluded == "" })
@@ -93,7 +97,15 @@ func (c *Chooser) Choose(ctx context.Context, typed job.File, read resolve.Resol
 	return winner.Choice, &api.ModelChoice{Effort: uint32(effortOf(typed)), Metric: m.Name, Candidates: rows, Reason: reason}, nil
 }
 
-// tryAll gives the candidates their scores. One whose training diverges gets none.
+// maxCauseWidth limits the text of an error in the comparison, which travels with the job.
+const maxCauseWidth = 300
+
+// causeOf returns the text of an error about a job, without the position of its model in front.
+func causeOf(typed job.File, err error) string {
+	return layout.Cut(strings.TrimPrefix(err.Error(), typed.At("")+": "), maxCauseWidth)
+}
+
+// tryAll gives the candidates their scores. One whose training diverges gets none, but one must have a score.
 func (c *Chooser) tryAll(ctx context.Context, entrants []*candidate, s *sample, m metric) (err error) {
 	for i, k := range entrants {
 		k.score, err = c.try(ctx, k, s, m, func(soFar score) bool { return isHopeless(k, soFar, entrants[:i], s, m) })
@@ -102,6 +114,9 @@ func (c *Chooser) tryAll(ctx context.Context, entrants []*candidate, s *sample, 
 		} else if err != nil {
 			return err
 		}
+	}
+	if scored(entrants) == nil {
+		return errors.New("the training of every candidate has diverged on the sample: check the images and the targets with `coordinator data check`")
 	}
 	return nil
 }

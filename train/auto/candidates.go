@@ -120,14 +120,16 @@ func (k *candidate) enter(r *resolve.Resolution) {
 
 // resolve completes the user's job with the candidate, for the set with the manifest m. It returns an error if
 // the job's own keys do not suit the candidate.
-func (k *candidate) resolve(r resolve.Resolution, m core.Manifest, s *sample) error {
+func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifest, s *sample) error {
+	withoutImages := resolve.Start(typed) // r's images are stored for another candidate, which gives the job an input.fit
+	k.enter(&withoutImages)
+	if err := withoutImages.Resolve(); err != nil {
+		return err
+	}
+	if err := withoutImages.File.Check(); err != nil {
+		return err
+	}
 	k.enter(&r)
-	if err := r.Resolve(); err != nil {
-		return err
-	}
-	if err := r.File.Check(); err != nil {
-		return err
-	}
 	r.SetData(m)
 	if err := r.Resolve(); err != nil {
 		return err

@@ -22,10 +22,11 @@ import (
 // chooseModel gathers the fact for a job whose model is auto. It reads the job's images with the stages of a
 // second preparation, because the winner may need them stored in another way.
 func (p *preparation) chooseModel(ctx context.Context) error {
-	typed := p.File
+	typed := p.typed
 	p.resolution.Offer(jobfacts.NeedChoice, func(r *resolve.Resolution) error {
 		others := *p.cache
 		others.Notify = func(n notice.Notice) { p.show(n) } // the job's own stages collect its cautions
+		others.sets = map[string]*data.Set{}                // the notes of a set may be about the input that it was read for
 		reader := others.preparation(typed, p.use)
 		reader.resolution = auto.ForReading(typed)
 		if err := reader.readForChoice(ctx); err != nil {
@@ -34,7 +35,10 @@ func (p *preparation) chooseModel(ctx context.Context) error {
 		defer p.endProgress()
 		winner, comparison, err := p.chooser.Choose(ctx, typed, reader.resolution, reader.Set)
 		r.Facts.Choice, p.Choice = &winner, comparison
-		return choiceError(ctx, reader.File, err)
+		if err != nil && ctx.Err() != nil {
+			return failure.Interruptedf("interrupted while the networks were compared: nothing was written, and the same command makes the same choice")
+		}
+		return offerNoDownload(typed, err)
 	})
 	return p.resolution.Resolve()
 }
@@ -51,16 +55,14 @@ func (p *preparation) readForChoice(ctx context.Context) error {
 	return p.run(ctx, []stage{{p.openTeacher, p.use}, {p.openData, p.use}})
 }
 
-// choiceError gives an error of the comparison its remedy. err may be nil.
-func choiceError(ctx context.Context, f job.File, err error) error {
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return failure.Interruptedf("interrupted while the networks were compared: nothing was written, and the same command makes the same choice")
-	case errors.Is(err, failure.ErrUnreachable):
-		fromScratch := platform.Coordinator("train", "--data", cmp.Or(f.Data.Dir, f.Data.Name), "--effort", "1")
-		return fmt.Errorf("model auto needs pretrained weights for its comparison. To train from scratch without a download, use `%s`. The cause: %w", fromScratch, err)
+// offerNoDownload adds a remedy to the error of a job with the model auto, if that is about weights which could not
+// be downloaded. It returns other errors, and nil, as they are.
+func offerNoDownload(typed job.File, err error) error {
+	if typed.Model != jobfacts.AutoModel || !errors.Is(err, failure.ErrUnreachable) {
+		return err
 	}
-	return err
+	flags := platform.Command("--data", cmp.Or(typed.Data.Dir, typed.Data.Name), "--effort", "1")
+	return fmt.Errorf("model auto needs pretrained weights. To train from scratch without a download, replace the folder or the model by `%s`. The cause: %w", flags, err)
 }
 
 // newChooser returns the chooser for the jobs of one call.
@@ -70,7 +72,10 @@ func (o Opener) newChooser() *auto.Chooser {
 		Threads: cmp.Or(o.Threads, threads.Cores()), FeatureCache: o.FeatureCache, Progress: o.progress(),
 		Prepare: func(ctx context.Context, f job.File, sample *data.Set) (auto.Prepared, error) {
 			j, err := o.ForVisitor(ctx, f, sample)
-			return auto.Prepared{FoldJob: j.asFold(), Folds: lists.Map(j.Folds, Job.asFold)}, failure.Usage(err)
+			if err != nil {
+				return auto.Prepared{}, failure.Usage(err)
+			}
+			return auto.Prepared{FoldJob: j.asFold(), Folds: lists.Map(j.Folds, Job.asFold)}, nil
 		},
 	}
 }

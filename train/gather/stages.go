@@ -71,6 +71,7 @@ type preparation struct {
 	*cache
 	Job
 	use        use
+	typed      job.File           // as the caller has passed it
 	resolution resolve.Resolution // Job.File is its last result
 
 	weights *initialWeights // nil if the job has none to load
@@ -82,7 +83,7 @@ type preparation struct {
 // preparation begins to prepare a job. Each caution that a stage tells becomes one of the job's Cautions.
 func (c *cache) preparation(f job.File, u use) *preparation {
 	own := *c // it shares the maps
-	p := &preparation{cache: &own, use: u, Job: Job{File: f}, resolution: resolve.Start(f), show: c.tell}
+	p := &preparation{cache: &own, use: u, typed: f, Job: Job{File: f}, resolution: resolve.Start(f), show: c.tell}
 	own.Notify = func(n notice.Notice) {
 		p.Cautions = append(p.Cautions, notice.List{n}.Cautions()...).Unique()
 		c.tell(n)
@@ -101,6 +102,7 @@ func (p *preparation) findModel(ctx context.Context) (err error) {
 	switch p.use {
 	case toTrain:
 		p.weights, err = p.configure(ctx, &p.resolution)
+		err = offerNoDownload(p.typed, err)
 	case toCheck: // Starting again drops the facts about the weights, because a check does not fit them to the data set.
 		var configured job.File
 		configured, err = p.Configure(ctx, p.resolution.File)

@@ -33,7 +33,7 @@ func (p *preparation) readWeights(ctx context.Context) error {
 	stored, err := p.read(ctx, &p.resolution, p.weights)
 	switch {
 	case err != nil:
-		return weightsError(ctx, &p.File, err)
+		return offerNoDownload(p.typed, weightsError(ctx, &p.File, err))
 	case stored != nil:
 		stored.Cautions = p.Cautions // its stages have told p too
 		p.Job, p.use = *stored, toRepeat

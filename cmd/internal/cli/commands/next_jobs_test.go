@@ -43,7 +43,7 @@ func wantAdvisedJobs(t *testing.T, flags string, want ...string) (printed string
 	_, list, _ := strings.Cut(printed, "What next?")
 	var got []string
 	for line := range strings.Lines(list) {
-		if _, advised, ok := strings.Cut(line, "coordinator train "); ok && !strings.Contains(advised, "--folds") {
+		if _, advised, ok := strings.Cut(line, "coordinator train "); ok && !strings.Contains(advised, "--folds") && !strings.HasPrefix(line, "note: ") {
 			got = append(got, strings.ReplaceAll(strings.TrimSpace(advised), `\`, "/"))
 		}
 	}
@@ -86,7 +86,7 @@ func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	amongNoise(t, "own.yaml", "model: lenet5\ndata: {dir: noise}\ninput: {resize: 32}\nepochs: 1\naugment: {flip: false}\noptimizer: {lr: 0.01}\n")
 	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1",
 		"--model lenet5 --data noise --resize 32 --epochs 1", "noise")
-	if !strings.Contains(printed, "without your epochs, input.resize, model, optimizer.lr,") {
+	if !strings.Contains(printed, "without your epochs, input.resize, optimizer.lr,") {
 		t.Errorf("the advice drops --lr without a word:\n%s", printed)
 	}
 	const spelled = "--data ./noise --set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2"

@@ -231,7 +231,9 @@ func TestAutoKeepsTheUsersKeys(t *testing.T) {
 		}
 	}
 	wantAll(t, 2, "train tints --freeze nowhere", "nowhere")
+	wantAll(t, 2, "train tints --pretrained=false --set input.crop_pct=0.9", "input.crop_pct 0.9 needs input.fit")
 	wantAll(t, 2, "train tints --data digits", "both name the data set")
+	wantAll(t, 2, "job submit tnits --dry-run", "there is no folder and no job file tnits")
 }
 
 func TestAutoTakesEveryKindOfTarget(t *testing.T) {
@@ -270,6 +272,7 @@ func TestAutoFailsWithoutItsWeights(t *testing.T) {
 	wantAll(t, 2, "train tints", "is not the pinned file")
 	t.Setenv("HF_HUB_OFFLINE", "1")
 	wantAll(t, 2, "train tints", "--data tints --effort 1", "HF_HUB_OFFLINE")
+	wantAll(t, 2, "train tints --resize 120", "--data tints --effort 1") // only one candidate fits, so there is no trial
 	if _, err := os.Stat("runs"); err == nil {
 		t.Error("a failed choice has left a folder")
 	}

@@ -2,8 +2,11 @@ package jobcmd
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +23,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
@@ -105,7 +109,9 @@ func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 
 func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	file, err := f.job.Read()
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) && filepath.Ext(f.job.File) == "" {
+		return failure.Usagef("there is no folder and no job file %s: check the path, or name a data set of the cluster with --data", platform.Quote(f.job.File))
+	} else if err != nil {
 		return err
 	}
 	var model *outfile.File
