@@ -1,6 +1,8 @@
 package job
 
 import (
+	"slices"
+
 	"convoy/internal/jobfacts"
 	"convoy/internal/jobkeys"
 )
@@ -14,12 +16,20 @@ func (f File) awaitsChoice() bool { return f.Model == jobfacts.AutoModel }
 func init() { jobkeys.NamesNetwork = namesNetwork }
 
 func namesNetwork(file []byte) bool {
-	f := unread("")
 	body, err := parseSource(file, "")
-	if err == nil && body != nil {
-		err = f.read("", body, body)
+	if err != nil || body == nil {
+		return err != nil
 	}
-	return err != nil || f.Gives("model.name") || f.Gives("model.layers") || f.Gives("model.weights")
+	f, varied := unread(""), []parameter(nil)
+	if section, base, err := splitSweep(body, ""); err == nil {
+		f, varied = base, section.parameters
+	} else if f.read("", body, body) != nil {
+		return true
+	}
+	return slices.ContainsFunc(jobkeys.NetworkKeys, func(key string) bool {
+		isVaried := slices.ContainsFunc(varied, func(p parameter) bool { return p.path == key })
+		return isVaried || key != "model" && f.Gives(key) // the group also has keys such as model.freeze
+	})
 }
 
 func (f File) checkAuto() error {

@@ -3,6 +3,9 @@ package resolve
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"convoy/data/core"
 	"convoy/internal/jobfacts"
@@ -87,6 +90,9 @@ func Model(f job.File) (models.Model, error) {
 		return models.Model{}, f.Errorf("model.name", "model auto is chosen only when a job is trained or submitted: name a network, such as the one that `coordinator train FOLDER --dry-run` shows")
 	}
 	m, err := models.Of(f.Recipe(job.Data{}))
+	if base, _, _ := strings.Cut(f.Model, "/"); err != nil && f.Model != job.Listed && !slices.Contains(models.Names(), base) {
+		err = fmt.Errorf("%w; the model %s chooses one for your images", err, jobfacts.AutoModel)
+	}
 	if err != nil {
 		return m, f.Errorf(f.ModelKey(), "%w", err)
 	}

@@ -12,11 +12,14 @@ type Flag struct {
 	Usage string
 }
 
+// NetworkKeys are those with which a job names its network. model is the short form of model.name.
+var NetworkKeys = []string{"model", "model.name", "model.layers", "model.weights"}
+
 var (
 	// Flags lists the flags in the order of their keys. Do not change the result.
 	Flags func() []Flag
 
-	// NamesNetwork reports whether a job file gives a model, layers or weights, or cannot be read.
+	// NamesNetwork reports whether the file of a job or a sweep gives one of NetworkKeys, or cannot be read.
 	NamesNetwork func(file []byte) bool
 
 	// LogVersion returns the oldest version of the log whose members can read a job. recipe is

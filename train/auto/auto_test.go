@@ -32,6 +32,7 @@ func TestBudget(t *testing.T) {
 		{1_000_000, 128, "", "112 128 0"},
 		{500, 500, "effort=2", "196 160 0"},
 		{50, 32, "model.pretrained=false", "0"},
+		{300, 32, "teacher=big", "128 0"},
 	} {
 		typed, err := job.ParseOverrides(strings.Fields("model=auto " + c.overrides)...)
 		if err != nil {
@@ -63,6 +64,7 @@ func TestDecide(t *testing.T) {
 		{job.MetricAccuracy, 20_000, [3]float64{0.8, 0.75, 0.6}, "mobilenet-v3-large", "from the full training on 20000 images"},
 		{job.MetricAccuracy, 1000, [3]float64{0.15, 0.08, 0.01}, "dinov2-small", "best score"},
 		{job.MetricMAE, 600, [3]float64{12, 11, 7}, "fast", "best score"},
+		{job.MetricMAE, 600, [3]float64{13, 10, 8.5}, "mobilenet-v3-large", "from the full training"},
 		{job.MetricR2, 600, [3]float64{math.NaN(), 0.5, -3}, "mobilenet-v3-large", "best score"},
 	} {
 		all := candidatesFor(job.File{})
@@ -73,6 +75,19 @@ func TestDecide(t *testing.T) {
 		winner, reason := decide(all, &sample{ofImages: c.images}, metric{target.MetricNamed(c.metric)})
 		if winner.name() != c.want || !strings.Contains(reason, c.reason) {
 			t.Errorf("%s of %v, for %d images: %s, because %s; want %s", c.metric, c.scores, c.images, winner.name(), reason, c.want)
+		}
+	}
+}
+
+func TestOnlyAClearGapIsHopeless(t *testing.T) {
+	all := candidatesFor(job.File{})
+	all[1].score = score{value: 0.9, images: 108, trainedOn: 87}
+	for _, c := range []struct {
+		soFar score
+		want  bool
+	}{{score{0.85, 54, 54}, false}, {score{0.85, 5400, 54}, true}, {score{0.7, 54, 54}, true}} {
+		if got := isHopeless(all[2], c.soFar, all[:2], &sample{ofImages: 108}, metric{target.MetricNamed(job.MetricAccuracy)}); got != c.want {
+			t.Errorf("%v behind 90 %%: hopeless is %v", c.soFar, got)
 		}
 	}
 }

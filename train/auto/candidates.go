@@ -14,6 +14,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/nn/zoo"
 )
 
 // A backbone is a pretrained candidate.
@@ -23,6 +24,8 @@ type backbone struct {
 	levels [job.MaxEffort]level
 	// The budget may reduce the input's side to a multiple of sideStep, but not below minSide.
 	sideStep, minSide int
+	// slow says that it predicts too slowly for a student, whose purpose is to be faster than its teacher.
+	slow bool
 	// input repeats the preprocessing in the config.json of the pinned weights. With it the images can be
 	// read and the candidates checked before anything is downloaded. The job takes the file's own settings.
 	input []string
@@ -34,13 +37,21 @@ type level struct{ side, effort int }
 // backbones are in the order of preference for a set that is too small to compare them.
 var backbones = []backbone{
 	{
-		model: "dinov2-small", levels: [...]level{{112, 0}, {196, 0}, {224, 1}, {224, 2}}, sideStep: 14, minSide: 56,
+		model: "dinov2-small", levels: [...]level{{112, 0}, {196, 0}, {224, 1}, {224, 2}}, sideStep: 14, minSide: 56, slow: true,
 		input: []string{"input.fit=crop", "input.crop_pct=0.875", "input.filter=bicubic", "input.crop_rounding=down", "input.normalize=imagenet"},
 	},
 	{
 		model: "mobilenet-v3-large", levels: [...]level{{128, 0}, {160, 1}, {192, 2}, {224, 3}}, sideStep: 32, minSide: 64,
 		input: []string{"input.fit=crop", "input.crop_pct=0.875", "input.filter=bicubic", "input.normalize=imagenet"},
 	},
+}
+
+// Weights returns the addresses of the weights that a choice may download.
+func Weights() []string {
+	return lists.Map(backbones, func(b backbone) string {
+		m, _ := zoo.Find(b.model)
+		return m.Pretrained.Address()
+	})
 }
 
 const (
@@ -73,9 +84,12 @@ func effortOf(typed job.File) int { return max(1, typed.Effort) }
 func candidatesFor(typed job.File) (all []*candidate) {
 	effort := effortOf(typed)
 	refusesWeights := typed.Gives("model.pretrained") && !typed.Pretrained
-	for i := 0; i < len(backbones) && !refusesWeights; i++ {
-		b, l := &backbones[i], backbones[i].levels[effort-1]
-		all = append(all, &candidate{Choice: jobfacts.Choice{Model: b.model, Side: l.side, Effort: l.effort}, backbone: b})
+	for i, b := range backbones {
+		if refusesWeights || b.slow && typed.Teacher.From != "" {
+			continue
+		}
+		l := b.levels[effort-1]
+		all = append(all, &candidate{Choice: jobfacts.Choice{Model: b.model, Side: l.side, Effort: l.effort}, backbone: &backbones[i]})
 	}
 	if refusesWeights || !needsWeights(typed) {
 		all = append(all, &candidate{Choice: jobfacts.Choice{Effort: effort}})
@@ -160,6 +174,10 @@ func (k *candidate) trialKeys(s *sample, m metric) []string {
 	keys := []string{"data=" + s.set.Manifest.Name, fmt.Sprintf("input.resize=%dx%d", k.height, k.width)}
 	if k.backbone == nil {
 		keys = append(keys, fmt.Sprint("effort=", k.Effort), fmt.Sprint("data.folds=", scratchFolds), "input.fit="+job.FitSquash)
+		if k.file.Gives("epochs") { // few epochs harm this candidate most; an effort gives a smaller set more in the same way
+			more := math.Sqrt(float64(s.ofImages) / float64(s.set.Train.Len()))
+			keys = append(keys, fmt.Sprint("epochs=", int(float64(k.file.Epochs)*more)))
+		}
 	} else {
 		keys = append(keys, "model="+k.Model, "model.pretrained=true", "model.freeze="+nn.Backbone, fmt.Sprint("data.folds=", s.set.Manifest.Folds))
 	}

@@ -20,13 +20,15 @@ import (
 const (
 	frozenExponent, trainedExponent = 0.1, 0.2
 	// tuningFactor is the share of a probe's error that remains after all layers have trained on the same images.
-	tuningFactor = 0.92
+	// It is lower for regression, because features that were learned for classes say little about counts and sizes.
+	tuningFactor, regressionTuningFactor = 0.92, 0.7
 
 	// An expected error ties with the lowest one if it is at most tieFactor times that, plus tieShare for a metric
 	// that goes from 0 to 1.
 	tieFactor, tieShare = 1.02, 0.002
-	// A network from scratch gets no second fold if the first gives hopelessFactor times the lowest expected error.
-	hopelessFactor = 1.25
+	// A network from scratch gets no second fold if the first gives hopelessFactor times the lowest expected error,
+	// even after one standard error is subtracted.
+	hopelessFactor = 1.15
 )
 
 // A metric is what the candidates are compared by.
@@ -55,17 +57,32 @@ func (m metric) errorOf(value float64) float64 {
 	return math.Sqrt(1 - value) // R² becomes the RMSE relative to that of a constant guess
 }
 
+// standardError estimates how much an error varies between samples of so many images.
+func (m metric) standardError(e float64, images int) float64 {
+	if m.Share && e <= 1 {
+		return math.Sqrt(e * (1 - e) / float64(images))
+	}
+	return e / math.Sqrt(float64(images))
+}
+
 // expectedError returns the error that a candidate with a score will probably have after its job.
-func expectedError(k *candidate, measured score, s *sample, m metric) float64 {
+func expectedError(k *candidate, s *sample, m metric) float64 {
+	return extrapolate(k, m.errorOf(k.score.value), k.score.trainedOn, s, m)
+}
+
+// extrapolate converts the error e of a candidate's trial, whose models have trained on some images, to that of its job.
+func extrapolate(k *candidate, e float64, trainedOn int, s *sample, m metric) float64 {
 	exponent, factor := frozenExponent, 1.0
 	if k.trainsAllLayers() {
 		exponent = trainedExponent
 	}
 	if k.trainsAllLayers() && k.backbone != nil {
-		factor = tuningFactor
+		factor = regressionTuningFactor
+		if m.Share {
+			factor = tuningFactor
+		}
 	}
-	factor *= fmath.Exp(exponent * fmath.Log(float64(measured.trainedOn)/float64(s.ofImages)))
-	e := m.errorOf(measured.value)
+	factor *= fmath.Exp(exponent * fmath.Log(float64(trainedOn)/float64(s.ofImages)))
 	if m.Share { // the factor applies to the odds of an error, so a network that has learned nothing gains nothing
 		reduced := float64(factor * min(e, 1))
 		return reduced / (reduced + (1 - min(e, 1)))
@@ -79,9 +96,9 @@ func scored(candidates []*candidate) []*candidate {
 
 // isHopeless reports whether a candidate is so far behind one of the others that its remaining folds cannot make it win.
 func isHopeless(k *candidate, soFar score, others []*candidate, s *sample, m metric) bool {
-	return slices.ContainsFunc(scored(others), func(other *candidate) bool {
-		return expectedError(k, soFar, s, m) > hopelessFactor*expectedError(other, other.score, s, m)
-	})
+	e := m.errorOf(soFar.value)
+	optimistic := extrapolate(k, max(0, e-m.standardError(e, soFar.images)), soFar.trainedOn, s, m)
+	return slices.ContainsFunc(scored(others), func(other *candidate) bool { return optimistic > hopelessFactor*expectedError(other, s, m) })
 }
 
 // decide returns the candidate with the lowest expected error, or the cheapest one that ties with it. reason is a
@@ -94,7 +111,7 @@ func decide(entrants []*candidate, s *sample, m metric) (winner *candidate, reas
 	case len(tried) == 0:
 		return entrants[0], "it is usually the best, and there are too few independent training images to compare the candidates"
 	}
-	expected := func(k *candidate) float64 { return expectedError(k, k.score, s, m) }
+	expected := func(k *candidate) float64 { return expectedError(k, s, m) }
 	best := slices.MinFunc(tried, func(a, b *candidate) int { return cmp.Compare(expected(a), expected(b)) })
 	limit := float64(tieFactor * expected(best))
 	if m.Share {

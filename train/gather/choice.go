@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
+	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/inspect/folds"
@@ -35,6 +37,9 @@ func (p *preparation) chooseModel(ctx context.Context) error {
 		defer p.endProgress()
 		winner, comparison, err := p.chooser.Choose(ctx, typed, reader.resolution, reader.Set)
 		r.Facts.Choice, p.Choice = &winner, comparison
+		if err == nil && p.trials { // a sweep shows no table of candidates
+			p.tell(notice.Notef("chosen_network", "model auto has chosen %s", runs.ModelChoiceOf(comparison).Winner()))
+		}
 		if err != nil && ctx.Err() != nil {
 			return failure.Interruptedf("interrupted while the networks were compared: nothing was written, and the same command makes the same choice")
 		}
@@ -62,7 +67,8 @@ func offerNoDownload(typed job.File, err error) error {
 		return err
 	}
 	flags := platform.Command("--data", cmp.Or(typed.Data.Dir, typed.Data.Name), "--effort", "1")
-	return fmt.Errorf("model auto needs pretrained weights. To train from scratch without a download, replace the folder or the model by `%s`. The cause: %w", flags, err)
+	return fmt.Errorf("model auto needs pretrained weights: %s. To train from scratch without a download, replace the folder or the model by `%s`. The cause: %w",
+		strings.Join(auto.Weights(), " and "), flags, err)
 }
 
 // newChooser returns the chooser for the jobs of one call.

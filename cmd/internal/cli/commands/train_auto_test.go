@@ -176,6 +176,9 @@ func TestAutoChoosesByTheTrainingImagesAlone(t *testing.T) {
 	if got := rowsOf(want.ModelChoice); got != "dinov2-small:scored mobilenet-v3-large:scored fast:scored" {
 		t.Errorf("the candidates are %s", got)
 	}
+	if short := dryRunOf(t, "tints --epochs 1").ModelChoice; *short.Candidates[2].Score >= *want.ModelChoice.Candidates[2].Score {
+		t.Errorf("the trial from scratch ignores --epochs: %v", short.Table())
+	}
 	if err := errors.Join(os.Rename("tints/test/a", "tints/c"), os.Rename("tints/test/b", "tints/test/a"), os.Rename("tints/c", "tints/test/b")); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +208,8 @@ func TestAutoLeavesItsFeaturesToTheJob(t *testing.T) {
 func TestAutoKeepsTheUsersKeys(t *testing.T) {
 	skip.Long(t)
 	withTinyBackbones(t)
-	amongTints(t, 32, "named.yaml", "model: lenet\ndata: digits\ninput: {resize: 28}", "unnamed.yaml", "epochs: 4", "auto.yaml", "model: auto\ndata: tints")
+	amongTints(t, 32, "named.yaml", "model: lenet\ndata: digits\ninput: {resize: 28}", "unnamed.yaml", "epochs: 4", "auto.yaml", "model: auto\ndata: tints",
+		"rates.yaml", "sweep: {parameters: {optimizer.lr: [0.01, 0.02]}}", "models.yaml", "input: {resize: 28}\nsweep: {parameters: {model: [lenet, lenet-relu]}}")
 	for flags, want := range map[string]string{
 		"tints --resize 120":                        "dinov2-small:out mobilenet-v3-large:untried fast:out",
 		"tints --pretrained":                        "dinov2-small:scored mobilenet-v3-large:scored",
@@ -230,6 +234,11 @@ func TestAutoKeepsTheUsersKeys(t *testing.T) {
 			t.Errorf("the job lacks %v, or is chosen by %s:\n%s", want, dry.ModelChoice.Metric, dry.JobFile)
 		}
 	}
+	wantAll(t, 0, "train tints --sweep rates.yaml --dry-run", "model auto has chosen")
+	if printed := wantAll(t, 0, "train tints --sweep models.yaml --dry-run", "lenet-relu"); strings.Contains(printed, "model auto") {
+		t.Errorf("auto takes part in a sweep of models:\n%s", printed)
+	}
+	wantAll(t, 2, "train tints --model best", "the model auto chooses one")
 	wantAll(t, 2, "train tints --freeze nowhere", "nowhere")
 	wantAll(t, 2, "train tints --pretrained=false --set input.crop_pct=0.9", "input.crop_pct 0.9 needs input.fit")
 	wantAll(t, 2, "train tints --data digits", "both name the data set")

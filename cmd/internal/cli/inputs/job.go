@@ -38,16 +38,15 @@ func (j *Job) TakeFolder(folder string) error {
 	return j.flags.Set("data", folder)
 }
 
-// DefaultToAuto adds --model auto, unless a flag or the job file names a network.
-func (j *Job) DefaultToAuto() error {
-	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool {
-		return slices.Contains([]string{"model", "model.name", "model.layers", "model.weights"}, key)
-	})
-	file, _ := os.ReadFile(j.File) // Read reports a file that cannot be read
+// DefaultToAuto adds --model auto, unless a flag or a file names a network. path is that of the job file or the
+// sweep's file, or "".
+func (j *Job) DefaultToAuto(path string) error {
+	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool { return slices.Contains(jobkeys.NetworkKeys, key) })
+	file, _ := os.ReadFile(path) // the command reports a file that cannot be read
 	switch {
 	case byFlag || jobkeys.NamesNetwork(file):
 		return nil
-	case j.File != "": // --model would reset the file's other keys of that group
+	case path != "": // --model would reset the file's other keys of that group
 		return j.flags.Set("set", "model.name="+jobfacts.AutoModel)
 	}
 	return j.flags.Set("model", jobfacts.AutoModel)

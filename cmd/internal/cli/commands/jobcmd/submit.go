@@ -99,7 +99,7 @@ func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 		if err := f.job.TakeFolder(args[0]); err != nil {
 			return err
 		}
-		return f.job.DefaultToAuto()
+		return f.job.DefaultToAuto(f.job.File)
 	case f.job.File != "":
 		return fmt.Errorf("%s and --job both name a job file: leave one out", platform.Quote(args[0]))
 	}

@@ -132,10 +132,10 @@ func (f *trainFlags) takeArgument(args []string) error {
 	if flag := flagMeantFor(args[0]); flag != "" {
 		return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
 	}
-	if err := f.job.TakeFolder(args[0]); err != nil || f.resume != "" || f.sweep != "" { // a run and a sweep have their own models
+	if err := f.job.TakeFolder(args[0]); err != nil || f.resume != "" { // a run has its own model
 		return err
 	}
-	return f.job.DefaultToAuto()
+	return f.job.DefaultToAuto(cmp.Or(f.sweep, f.job.File))
 }
 
 // flagMeantFor returns the flag of a run, a job file or a model, and "" for other arguments.
