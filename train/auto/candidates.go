@@ -149,7 +149,8 @@ func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifes
 		return err
 	}
 	d := r.Recipe.Data
-	if k.file = r.File; k.backbone == nil && s.height > 0 { // its own job stores images of one size as they are
+	k.file = r.File
+	if k.backbone == nil && s.height > 0 { // its own job stores images of one size as they are
 		d.Height, d.Width, d.Photos = s.height, s.width, job.Reduction{}
 		k.file = resolve.Unchecked(k.file, d)
 	}
