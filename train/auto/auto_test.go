@@ -30,7 +30,7 @@ func TestBudget(t *testing.T) {
 		{50_000, 32, "model.pretrained=true", "56 64"},
 		{50_000, 32, "input.resize=224", "112 128 0"}, // the typed size takes the place of these
 		{1_000_000, 128, "", "112 128 0"},
-		{500, 500, "effort=2", "196 160 0"},
+		{500, 500, "effort=2", "224 160 0"},
 		{50, 32, "model.pretrained=false", "0"},
 		{300, 32, "teacher=big", "128 0"},
 	} {

@@ -20,7 +20,7 @@ import (
 // A backbone is a pretrained candidate.
 type backbone struct {
 	model string
-	// levels has an entry for each effort. Each takes about three times the multiply-adds of the one before.
+	// levels has an entry for each effort. Each takes two to four times the multiply-adds of the one before.
 	levels [job.MaxEffort]level
 	// The budget may reduce the input's side to a multiple of sideStep, but not below minSide.
 	sideStep, minSide int
@@ -37,7 +37,7 @@ type level struct{ side, effort int }
 // backbones are in the order of preference for a set that is too small to compare them.
 var backbones = []backbone{
 	{
-		model: "dinov2-small", levels: [...]level{{112, 0}, {196, 0}, {224, 1}, {224, 2}}, sideStep: 14, minSide: 56, slow: true,
+		model: "dinov2-small", levels: [...]level{{112, 0}, {224, 0}, {224, 1}, {224, 2}}, sideStep: 14, minSide: 56, slow: true,
 		input: []string{"input.fit=crop", "input.crop_pct=0.875", "input.filter=bicubic", "input.crop_rounding=down", "input.normalize=imagenet"},
 	},
 	{
