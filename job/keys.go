@@ -45,7 +45,7 @@ var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name").
 		since(1).when(always),
 	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width. auto compares a few networks on the training images, and the resolved job has the winner in its place.").or("required, unless model.layers, effort or pretrained weights define the network").
-		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train, or auto to choose one from the data (default auto for a FOLDER argument, otherwise lenet-relu)"),
+		since(1).when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train, or auto to choose one from the data (default lenet-relu)"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers.").
 		since(1).when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
 	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)).

@@ -154,7 +154,7 @@ func TestStaleToken(t *testing.T) {
 	}
 	_, err := get(t, h, "org/private")
 	says(t, err, "Invalid credentials")
-	if check(t, whole(t, h)); len(notes) != 1 || !strings.Contains(notes[0], "refuses your token") {
+	if check(t, whole(t, h)); len(notes) != 2 || !strings.Contains(notes[0], "refuses your token") || !strings.HasPrefix(notes[1], "downloading the weights of") {
 		t.Errorf("notes %q", notes)
 	}
 }

@@ -42,7 +42,9 @@ func withTinyBackbones(t *testing.T) *hubtest.Server {
 		m.Names = zoo.Names{Timm: m.Names.Timm, Transformers: m.Names.Transformers}
 		m.Layers = func(classes int) nn.Chain {
 			return nn.Chain{
-				nn.Named{Name: "encoder.layer.9", Layer: nn.Conv{Out: 128, Kernel: 14, Stride: 14}}, nn.ReLU{}, nn.GlobalAvgPool{},
+				nn.Named{Name: "encoder.layer.9", Layer: nn.Conv{Out: 128, Kernel: 14, Stride: 14}},
+				nn.ReLU{},
+				nn.GlobalAvgPool{},
 				nn.Named{Name: "classifier", Layer: head(classes)},
 			}
 		}
