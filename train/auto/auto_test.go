@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/test/skip"
@@ -89,6 +90,23 @@ func TestOnlyAClearGapIsHopeless(t *testing.T) {
 		if got := isHopeless(all[2], c.soFar, all[:2], &sample{ofImages: 108}, metric{target.MetricNamed(job.MetricAccuracy)}); got != c.want {
 			t.Errorf("%v behind 90 %%: hopeless is %v", c.soFar, got)
 		}
+	}
+}
+
+func TestTrialFromScratchFollowsTypedEpochs(t *testing.T) {
+	skip.Long(t)
+	typed, err := job.ParseOverrides("effort=1", "epochs=3", "optimizer.lr=0.5")
+	if err != nil {
+		t.Fatal(err)
+	}
+	drawn, err := core.TrainingSample(t.Context(), core.Digits(), 20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := candidate{file: typed}
+	keys := strings.Join(k.trialKeys(&sample{set: drawn, ofImages: 80}, metric{}), " ")
+	if !strings.Contains(keys, "epochs=6") || strings.Contains(keys, "optimizer") {
+		t.Errorf("a quarter of the images get %s: want twice the epochs, and no other key of the user", keys)
 	}
 }
 

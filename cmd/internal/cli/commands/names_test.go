@@ -163,8 +163,8 @@ func TestNamesInErrorsStayText(t *testing.T) {
 	picture := inOddFolder(t)
 	for _, name := range []string{"./" + odder + "/absent", "./" + odder, picture} {
 		for _, line := range []string{
-			"train --job X", "train --resume X", "train --sweep X", "train --weights X", "train --model X", "train --set X", "train --data-dir X/a", "train X",
-			"job history X", "job ledger X", "job verify X", "job diff X X", "job plot X -o a.svg", "job report X -o a.html", "job tag X a", "job submit X",
+			"train --job X", "train --resume X", "train --sweep X", "train --weights X", "train --model X", "train --set X", "train --data-dir X/a", "train X/a",
+			"job history X", "job ledger X", "job verify X", "job diff X X", "job plot X -o a.svg", "job report X -o a.html", "job tag X a", "job submit X/a", "job submit --job X",
 			"model eval X", "model predict X X", "model summary X", "model export X -o a.onnx", "model export a.pt -o X/a/b.onnx",
 			"data verify X", "data import X -o X", "cluster restore X --check", "keys list X", "keys add X user ada", "job list --tls X", "X",
 		} {

@@ -178,9 +178,6 @@ func TestAutoChoosesByTheTrainingImagesAlone(t *testing.T) {
 	if got := rowsOf(want.ModelChoice); got != "dinov2-small:scored mobilenet-v3-large:scored fast:scored" {
 		t.Errorf("the candidates are %s", got)
 	}
-	if short := dryRunOf(t, "tints --epochs 1").ModelChoice; *short.Candidates[2].Score >= *want.ModelChoice.Candidates[2].Score {
-		t.Errorf("the trial from scratch ignores --epochs: %v", short.Table())
-	}
 	if err := errors.Join(os.Rename("tints/test/a", "tints/c"), os.Rename("tints/test/b", "tints/test/a"), os.Rename("tints/c", "tints/test/b")); err != nil {
 		t.Fatal(err)
 	}
