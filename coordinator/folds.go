@@ -19,11 +19,11 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 	"convoy/ps/control"
+	"convoy/scoring/folds"
 )
 
 const (

@@ -11,13 +11,13 @@ import (
 	"convoy/cluster/compute"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // compute returns the content of a job's held-out.json.
@@ -66,7 +66,7 @@ func (s *foldService) predict(ctx context.Context, p *evaluation, pool *kernels.
 	if err != nil {
 		return nil, err
 	}
-	set, err := inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return shards.shard(ctx, sha) }, func() ([]byte, error) { return nil, nil })
+	set, err := scoring.InOrder(m, func(sha digest.Sum) ([]byte, error) { return shards.shard(ctx, sha) }, func() ([]byte, error) { return nil, nil })
 	if err != nil {
 		return nil, err
 	}

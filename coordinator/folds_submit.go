@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/inspect/folds"
 	"convoy/job"
+	"convoy/scoring/folds"
 )
 
 // submitFolds submits the jobs that train the folds of the job id. They enter the log before it, so a

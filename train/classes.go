@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/notice"
 	"convoy/internal/system/platform"
@@ -14,6 +13,7 @@ import (
 	"convoy/models"
 	"convoy/models/outputs"
 	"convoy/optim"
+	"convoy/scoring"
 	"convoy/train/gather"
 	"convoy/weights/classifier"
 )
@@ -22,7 +22,7 @@ import (
 // outside its run's folder.
 func (p *previousRun) classes() (_ classnames.Classes, known bool) {
 	d := p.about.Recipe.Data
-	if m, err := inspect.ManifestAround(filepath.Dir(p.path), d); err == nil && m != nil {
+	if m, err := scoring.ManifestAround(filepath.Dir(p.path), d); err == nil && m != nil {
 		return gather.ClassesOf(*m), true
 	}
 	if card := p.about.Card; card != nil && card.Classes != nil {

@@ -15,7 +15,6 @@ import (
 	"convoy/cluster/state"
 	"convoy/coordinator"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
@@ -23,6 +22,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -89,7 +89,7 @@ func (s *session) openContinued(ctx context.Context, file job.File) (gather.Job,
 	if err := gather.CheckStart(ctx, file, j.Set.Manifest); err != nil {
 		return gather.Job{}, err
 	}
-	j.Initial, err = inspect.Start(filepath.Dir(file.At("")), file.Schedule.Start)
+	j.Initial, err = scoring.Start(filepath.Dir(file.At("")), file.Schedule.Start)
 	return j, failure.Usage(err)
 }
 

@@ -14,12 +14,12 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -157,7 +157,7 @@ func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err
 	d.repairing.Lock()
 	defer d.repairing.Unlock()
 	is := func(s data.Shard) bool { return s.Digest() == sha }
-	if b, err = inspect.ShardsIn(d.ctx, filepath.Join(d.dir, rundir.Cache, "shards"))(sha); err != nil { // older releases' workers made this copy
+	if b, err = scoring.ShardsIn(d.ctx, filepath.Join(d.dir, rundir.Cache, "shards"))(sha); err != nil { // older releases' workers made this copy
 		set := d.origin(func(m data.Manifest) bool { return slices.ContainsFunc(m.Shards, is) })
 		if set == nil {
 			return nil, fmt.Errorf("shard %.8s is damaged or missing", sha)

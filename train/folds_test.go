@@ -15,12 +15,12 @@ import (
 	"testing"
 
 	"convoy/client/runs"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 	"convoy/test/clustertest"
 	"convoy/train"
 	"convoy/train/gather"
@@ -101,7 +101,7 @@ func TestFoldsAsJobs(t *testing.T) {
 		}
 	}
 	pooled := res.CrossValidation
-	calibrated, err := inspect.Open(pooled.CalibratedFile)
+	calibrated, err := scoring.Open(pooled.CalibratedFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,6 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/target"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
@@ -26,6 +25,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/scoring"
 	"convoy/train"
 	"convoy/weights"
 )
@@ -184,7 +184,7 @@ func must(t *testing.T, err error) {
 // evaluated returns the scores of the test examples as a worker computes them from the run's shards.
 // They must give the loss that the job has recorded.
 func evaluated(t *testing.T, result *train.Result) []float32 {
-	network, err := inspect.Open(result.ModelFile)
+	network, err := scoring.Open(result.ModelFile)
 	must(t, err)
 	set, err := network.Set()
 	must(t, err)
@@ -246,7 +246,7 @@ func checkCheckpoints(t *testing.T, run string, paths []string) {
 		}
 		light, err := infer.Open(path, infer.Options{})
 		must(t, err)
-		network, err := inspect.Open(path)
+		network, err := scoring.Open(path)
 		must(t, err)
 		state, err := models.ZerosFor(network.Recipe)
 		must(t, err)

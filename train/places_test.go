@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // A run leaves an imported set in S3. It ends if the set cannot be read there, and continues at
@@ -76,7 +76,7 @@ func testSetInS3(t *testing.T, o data.Options) {
 	if n := disk.Size(filepath.Join(store, "shards")); n > 0 {
 		t.Errorf("the run has %d bytes of shards", n)
 	}
-	if _, err := inspect.ShardsIn(t.Context(), store)(imported.Manifest.Shards[0].Digest()); err != nil {
+	if _, err := scoring.ShardsIn(t.Context(), store)(imported.Manifest.Shards[0].Digest()); err != nil {
 		t.Errorf("readers of the run do not find its set: %v", err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/inspect/crossval"
+	"convoy/scoring/crossval"
 	"convoy/train"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/test/clustertest"
 	"convoy/train"
 	"convoy/train/gather"
@@ -73,7 +73,7 @@ func TestStudentWithUnlabelledImages(t *testing.T) {
 		t.Errorf("comparison %+v", c)
 	}
 
-	network, err := inspect.Open(student.Dir)
+	network, err := scoring.Open(student.Dir)
 	must(t, err)
 	own, err := network.Set()
 	must(t, err)
@@ -97,7 +97,7 @@ func TestStudentWithUnlabelledImages(t *testing.T) {
 		t.Fatalf("a cancelled run ended with %v", err)
 	}
 	// The run must make its shards again, without the teacher's run.
-	m, err := inspect.ManifestAround(dir, r.Data)
+	m, err := scoring.ManifestAround(dir, r.Data)
 	must(t, err)
 	for _, s := range m.Shards {
 		must(t, os.Remove(filepath.Join(dir, rundir.Data, "shards", s.SHA256)))
@@ -113,7 +113,7 @@ func TestStudentIsNotTestedOnWhatTrainedItsTeacher(t *testing.T) {
 	teacher := trained(t, tiny(t, scenes(t, 0, 40), 32, "input.fit=crop"))
 	student := trained(t, tiny(t, scenes(t, 0, 60), 8, "teacher="+teacher.Dir, "data.unlabelled_dir="+scenes(t, 50, 70)))
 	filesOf := func(run, split string) []string {
-		network, err := inspect.Open(run)
+		network, err := scoring.Open(run)
 		must(t, err)
 		set, err := network.Set()
 		must(t, err)

@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // The formats of Export.
 const (
-	ONNX        = inspect.ONNX
-	Safetensors = inspect.Safetensors
+	ONNX        = scoring.ONNX
+	Safetensors = scoring.Safetensors
 )
 
 // Export returns the network of a run's folder, a checkpoint or an export as a file for other
@@ -37,7 +37,7 @@ type ExportOptions struct {
 func ExportWith(ctx context.Context, path, format string, o ExportOptions) (file []byte, notes []string, err error) {
 	var told notice.List
 	m := o.Manifest
-	t, err := inspect.Open(path)
+	t, err := scoring.Open(path)
 	if err == nil && m != nil {
 		err = t.SetManifest(*m)
 		told.Add(t.NamingNote(*m))

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"convoy/cluster/resolve"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/models"
 	"convoy/models/outputs"
+	"convoy/scoring"
 )
 
 // Network is a model with pretrained weights.
@@ -109,7 +109,7 @@ func (s *Source) publishedRecipe(f job.File, channels, classes int) (job.Recipe,
 		return job.Recipe{}, err
 	}
 	plain.Model, plain.Layers = f.Model, f.Layers
-	d := inspect.PublishedData(f.Input, channels, classes)
+	d := scoring.PublishedData(f.Input, channels, classes)
 	d.Target = string((&card.Card{Scales: s.Scales}).Kind())
 	plain = resolve.Unchecked(plain, d)
 	plain.Input, plain.Augment = f.Input, job.Augment{}

@@ -12,12 +12,12 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/checkpoint/export"
-	"convoy/inspect"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/models"
 	"convoy/nn/zoo"
+	"convoy/scoring"
 	"convoy/weights"
 	"convoy/weights/hub"
 	"convoy/weights/pretrained"
@@ -28,13 +28,13 @@ var classes = []string{`say "é"`, "b, c", "<d>"}
 const cropped = "input.resize=56 input.fit=crop input.crop_pct=0.875 input.filter=bicubic input.normalize=imagenet "
 
 // network returns a model whose tensors all differ. change may alter its card.
-func network(t *testing.T, name string, channels int, settings string, change func(*card.Card)) *inspect.Trained {
+func network(t *testing.T, name string, channels int, settings string, change func(*card.Card)) *scoring.Network {
 	t.Helper()
 	f, err := job.ParseOverrides(strings.Fields("model=" + name + " " + cropped + settings)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := inspect.PublishedData(f.Input, channels, len(classes))
+	d := scoring.PublishedData(f.Input, channels, len(classes))
 	f.ApplyDefaults(d)
 	net, err := models.ForRecipe(f.Recipe(d))
 	if err != nil {
@@ -44,7 +44,7 @@ func network(t *testing.T, name string, channels int, settings string, change fu
 	for i := range params {
 		params[i] = float32(1+i%1009) / 1024
 	}
-	trained, err := inspect.Published(name, f.Recipe(d), params, nil, false)
+	trained, err := scoring.Published(name, f.Recipe(d), params, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,9 +61,9 @@ func network(t *testing.T, name string, channels int, settings string, change fu
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := inspect.WeightsFile(inspect.StateDict(m), meta)
+	file, err := scoring.WeightsFile(scoring.StateDict(m), meta)
 	if err == nil {
-		trained, err = inspect.Open(filepath.Join(written(t, map[string][]byte{"m.safetensors": file}), "m.safetensors"))
+		trained, err = scoring.Open(filepath.Join(written(t, map[string][]byte{"m.safetensors": file}), "m.safetensors"))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func written(t *testing.T, files map[string][]byte) string {
 }
 
 // exported returns a folder, what package hub reads from it, and its tensors.
-func exported(t *testing.T, from *inspect.Trained, library string) (f *pretrained.Folder, dir string, c hub.Config, tensors map[string][]float32) {
+func exported(t *testing.T, from *scoring.Network, library string) (f *pretrained.Folder, dir string, c hub.Config, tensors map[string][]float32) {
 	t.Helper()
 	f, err := pretrained.Export(from, library)
 	if err != nil {

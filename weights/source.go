@@ -17,7 +17,6 @@ import (
 	"convoy/checkpoint"
 	"convoy/checkpoint/export"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/converted"
 	"convoy/internal/system/host"
 	"convoy/internal/target"
@@ -25,6 +24,7 @@ import (
 	"convoy/job/card"
 	"convoy/job/coding"
 	"convoy/models"
+	"convoy/scoring"
 )
 
 // Source holds pretrained weights, and what is known about their training.
@@ -55,7 +55,7 @@ type Source struct {
 // a file of torch.save. If the file has several networks, Load chooses one.
 func Open(path string) (*Source, error) {
 	if !checkpoint.IsExport(path) { // which another program may have changed
-		t, notOurs := inspect.Open(path)
+		t, notOurs := scoring.Open(path)
 		if notOurs == nil {
 			return sourceOf(t)
 		}
@@ -75,7 +75,7 @@ func Open(path string) (*Source, error) {
 	}
 	if r, err := job.ParseRecipe([]byte(w.Meta[export.RecipeKey])); err == nil {
 		if in, err := models.InputOf(r); err == nil {
-			s.recipe, s.input, s.ownOrder = r, in, !inspect.IsPublished(r)
+			s.recipe, s.input, s.ownOrder = r, in, !scoring.IsPublished(r)
 		}
 		if c, err := card.Read(w.Meta); err == nil && c != nil {
 			s.files, s.Scales, s.standardised = c.Input.Files, c.Scales, s.changed
@@ -84,7 +84,7 @@ func Open(path string) (*Source, error) {
 	return s, nil
 }
 
-func sourceOf(t *inspect.Trained) (*Source, error) {
+func sourceOf(t *scoring.Network) (*Source, error) {
 	p, err := t.Bare(1)
 	if err != nil {
 		return nil, err
@@ -141,4 +141,4 @@ func (s *Source) bytes() (n int64) {
 }
 
 // SetManifest tells the source which data set it was trained on.
-func (s *Source) SetManifest(m data.Manifest) { s.Classes = inspect.ClassNamesOf(m) }
+func (s *Source) SetManifest(m data.Manifest) { s.Classes = scoring.ClassNamesOf(m) }

@@ -10,10 +10,10 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/models/outputs"
+	"convoy/scoring"
 )
 
 func TestHeadsOfRegression(t *testing.T) {
@@ -54,7 +54,7 @@ func TestARegressionExportHasUnitsAndKeepsItsBits(t *testing.T) {
 	for i := range params {
 		params[i] = 1 / float32(i+1)
 	}
-	trained, err := inspect.Published("m", r, params, s.Scales, false)
+	trained, err := scoring.Published("m", r, params, s.Scales, false)
 	must()
 	file, _, err := trained.Export(Safetensors)
 	must()
@@ -66,7 +66,7 @@ func TestARegressionExportHasUnitsAndKeepsItsBits(t *testing.T) {
 	if weight, bias := tensors["1.weight"].Float32s()[0], tensors["1.bias"].Float32s()[0]; weight != 5 || bias != 2000+5./19 || len(tensors) != 2 {
 		t.Errorf("%d tensors, with the weight %v and the bias %v", len(tensors), weight, bias)
 	}
-	back, err := inspect.Open(path)
+	back, err := scoring.Open(path)
 	must()
 	if !slices.Equal(back.Params, params) {
 		t.Errorf("read back %v, want %v", back.Params, params)

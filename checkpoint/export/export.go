@@ -1,5 +1,5 @@
 // Package export reads the files that `model export` writes, and says which metadata they have.
-// Package inspect writes them.
+// Package scoring writes them.
 //
 // An export has the network of its recipe without auxiliary classifiers, with the checkpoint's
 // values. So it gives the checkpoint's scores, bit for bit. The package reads only the weights and

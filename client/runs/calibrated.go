@@ -11,10 +11,10 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/scoring"
 )
 
 // ErrOtherWeights says that a calibrated file belongs to another checkpoint, such as an earlier one
@@ -22,15 +22,15 @@ import (
 var ErrOtherWeights = errors.New("was calibrated for another checkpoint")
 
 // Calibrated returns nil: a cluster stores no calibration.
-func (*clusterJob) Calibrated(digest.Sum) (*inspect.Trained, error) { return nil, nil }
+func (*clusterJob) Calibrated(digest.Sum) (*scoring.Network, error) { return nil, nil }
 
-func (r *folder) Calibrated(state digest.Sum) (*inspect.Trained, error) {
+func (r *folder) Calibrated(state digest.Sum) (*scoring.Network, error) {
 	return r.calibratedIn(state, r.named)
 }
 
 // calibratedIn looks wherever `model calibrate` writes by default. That is the folder that it was
 // given: the run's own, its sweep's, or another that the user named the run by.
-func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *inspect.Trained, first error) {
+func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *scoring.Network, first error) {
 	dirs := slices.Concat(named, []string{r.dir, r.home})
 	if r.plan == nil { // a sweep's own model file is a copy of one trial's
 		trials, _ := trialsIn(r.home) // most folders are not sweeps
@@ -53,7 +53,7 @@ func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *inspect.Tra
 }
 
 // Calibrated is Run.Calibrated for the run with an ID.
-func (f *Folders) Calibrated(ctx context.Context, id string, state digest.Sum) (*inspect.Trained, error) {
+func (f *Folders) Calibrated(ctx context.Context, id string, state digest.Sum) (*scoring.Network, error) {
 	r, err := f.run(ctx, id)
 	if err != nil {
 		return nil, err
@@ -62,8 +62,8 @@ func (f *Folders) Calibrated(ctx context.Context, id string, state digest.Sum) (
 }
 
 // openCalibrated checks the whole file, so that no command recommends one that the next refuses.
-func openCalibrated(path string, state digest.Sum) (*inspect.Trained, error) {
-	t, err := inspect.Open(path)
+func openCalibrated(path string, state digest.Sum) (*scoring.Network, error) {
+	t, err := scoring.Open(path)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s cannot be read", platform.Quote(path))

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // CalibrationAdvice is the command that gives a network a calibrated file. All messages that advise a
@@ -26,7 +26,7 @@ func (a CalibrationAdvice) String() string { return "`" + a.Command + "`" + a.Re
 
 // AdviseCalibration looks at what exists for t, a network that Convoy has trained. The user has called it
 // name, perhaps with --best. run is nil for a model file that was opened by itself.
-func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name string, best bool) CalibrationAdvice {
+func AdviseCalibration(ctx context.Context, run Run, t *scoring.Network, name string, best bool) CalibrationAdvice {
 	command := func(flags ...string) string {
 		return platform.Coordinator(append(calibrateArgs(run, t, name, best), flags...)...)
 	}
@@ -35,8 +35,8 @@ func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name st
 		s, _ = run.Status(ctx) // a single file has none
 	}
 	local, _ := run.(*folder)
-	heldOut := max(t.Recipe.Data.Val, t.Recipe.Data.Test) >= inspect.FewestToCalibrate
-	newImages := fmt.Sprintf(", where FOLDER has %d or more labelled images that did not train it", inspect.FewestToCalibrate)
+	heldOut := max(t.Recipe.Data.Val, t.Recipe.Data.Test) >= scoring.FewestToCalibrate
+	newImages := fmt.Sprintf(", where FOLDER has %d or more labelled images that did not train it", scoring.FewestToCalibrate)
 	hasSet := findsItsSet(t, name)
 	switch {
 	case hasSet && heldOut, foldsCalibrate(local, s, t):
@@ -59,10 +59,10 @@ func AdviseCalibration(ctx context.Context, run Run, t *inspect.Trained, name st
 
 // findsItsSet reports whether a command finds t's training images without --data. A model file is opened
 // again, because the present command's --data may have supplied them.
-func findsItsSet(t *inspect.Trained, name string) bool {
+func findsItsSet(t *scoring.Network, name string) bool {
 	var err error
 	if isFile(name) {
-		t, err = inspect.Open(name)
+		t, err = scoring.Open(name)
 	}
 	if err == nil {
 		_, err = t.Set()
@@ -71,7 +71,7 @@ func findsItsSet(t *inspect.Trained, name string) bool {
 }
 
 // calibrateArgs names the network for `model calibrate`, and the file to write.
-func calibrateArgs(run Run, t *inspect.Trained, name string, best bool) []string {
+func calibrateArgs(run Run, t *scoring.Network, name string, best bool) []string {
 	args := []string{"model", "calibrate", platform.Operand(name)}
 	if best {
 		args = append(args, "--best")
@@ -88,7 +88,7 @@ func calibrateArgs(run Run, t *inspect.Trained, name string, best bool) []string
 
 // foldsCalibrate reports whether t is the final model of a cross-validation whose calibration is stored.
 // local is nil for a cluster's job.
-func foldsCalibrate(local *folder, s *api.JobStatus, t *inspect.Trained) bool {
+func foldsCalibrate(local *folder, s *api.JobStatus, t *scoring.Network) bool {
 	stored := local == nil || isFile(filepath.Join(local.dir, rundir.HeldOut))
 	return stored && s.GetDigest() == t.Digest.String() && s.GetCrossValidation().GetTemperature() != 0
 }

@@ -2,11 +2,11 @@ package runs
 
 import (
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 // These are the kinds of cautions about a model's positive class and its thresholds.
@@ -23,10 +23,10 @@ func PositiveAssumed(first, second string) Caution {
 		Advise("Name the class with --positive."))
 }
 
-// ThresholdCautions returns a caution if a split of a set, or inspect.All, has chosen a network's thresholds.
-func ThresholdCautions(t *inspect.Trained, m core.Manifest, split string) []Caution {
+// ThresholdCautions returns a caution if a split of a set, or scoring.All, has chosen a network's thresholds.
+func ThresholdCautions(t *scoring.Network, m core.Manifest, split string) []Caution {
 	on := t.ChosenOn()
-	if overlaps := on.Split == split || split == inspect.All; !overlaps || on.Manifest != m.Digest().String() {
+	if overlaps := on.Split == split || split == scoring.All; !overlaps || on.Manifest != m.Digest().String() {
 		return nil
 	}
 	return []Caution{Caution{Examples: on.Count}.saying(notice.Cautionf(ChoseThreshold,

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/inspect"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 func TestUntestedClassesNameTheirCause(t *testing.T) {
@@ -33,7 +33,7 @@ func TestUntestedClassesNameTheirCause(t *testing.T) {
 
 func TestUnknownClassesCountAsMistakes(t *testing.T) {
 	e := confused([]int{450, 50}, []int{0, 500})
-	e.Unknown = inspect.UnknownClasses{Classes: []string{"fox"}, Listed: `"fox"`, Examples: 250, Unscored: 250, Correct: 950}
+	e.Unknown = scoring.UnknownClasses{Classes: []string{"fox"}, Listed: `"fox"`, Examples: 250, Unscored: 250, Correct: 950}
 	if got := CautionsFor(e); len(got) != 1 || *got[0].Overall != 0.76 || !strings.Contains(got[0].Text, "250 of the 1250 images. With those images counted as mistakes, the accuracy is 76.00 %") {
 		t.Error(kindsAndTexts(got))
 	}

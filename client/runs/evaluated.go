@@ -10,11 +10,11 @@ import (
 	"convoy/api"
 	"convoy/client/internal/setfacts"
 	"convoy/data/core"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/job"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // Evaluated says what a network was trained on, and what one evaluation has scored. Every command that
@@ -34,8 +34,8 @@ type Evaluated struct {
 	// Foreign means that the scored set is not the network's own. The leaks among its splits then do not count.
 	Foreign   bool
 	Published bool   // the network has published weights
-	Unlike    string // how the scored files differ from the training files; see inspect.Trained.Unlike
-	Unknown   inspect.UnknownClasses
+	Unlike    string // how the scored files differ from the training files; see scoring.Network.Unlike
+	Unknown   scoring.UnknownClasses
 	Overlap   Overlap
 	Pooled    *api.CrossValidation // for PooledSplit
 
@@ -123,7 +123,7 @@ func (e Evaluated) holdout() *api.Holdout {
 }
 
 // EvaluatedIn describes an evaluation of a job's checkpoint t on a split of that job. s may be nil.
-func EvaluatedIn(s *api.JobStatus, t *inspect.Trained, scored inspect.Evaluation, split string) Evaluated {
+func EvaluatedIn(s *api.JobStatus, t *scoring.Network, scored scoring.Evaluation, split string) Evaluated {
 	e, names := inJob(s, split), t.ClassNames()
 	e.Scores, e.Examples, e.Unknown = scored.Figures(), scored.Examples, scored.Unknown
 	e.Step, e.Recipe, e.Published, e.Name = uint64(t.Step), t.Recipe, t.IsPublished(), func(class int) string { return names[class] }
@@ -132,7 +132,7 @@ func EvaluatedIn(s *api.JobStatus, t *inspect.Trained, scored inspect.Evaluation
 
 // On returns e with what an open set says: the job's own set as it is today, or another one. The caller adds the
 // Overlap, and the groups that it finds.
-func (e Evaluated) On(t *inspect.Trained, set *core.Set, splits ...string) Evaluated {
+func (e Evaluated) On(t *scoring.Network, set *core.Set, splits ...string) Evaluated {
 	e.Unlike, e.Foreign, e.Relabelled = t.Unlike(set), !t.TrainedOn(set.Manifest), core.Relabelled(set, splits...)
 	if e.Foreign {
 		e.Set, e.Groups = FactsOfSet(set), nil

@@ -23,12 +23,12 @@ import (
 	"convoy/cluster/ledger"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
+	"convoy/scoring"
 )
 
 // folder is the Run of files on this machine. Except for its labels it changes none of them, and
@@ -192,7 +192,7 @@ func (r *folder) WriteModel(ctx context.Context, best bool, f *os.File) (*api.Jo
 	}
 	sum, err := copyCheckpoint(f, path)
 	if err == nil {
-		_, err = inspect.Open(path) // it checks the state's digest
+		_, err = scoring.Open(path) // it checks the state's digest
 	}
 	if best {
 		s.Best, s.BestSha256 = cmp.Or(s.Best, &api.Evaluated{}), sum.sha256
@@ -226,7 +226,7 @@ func (r *folder) Recipe() ([]byte, error) {
 	}
 	var m core.Manifest
 	if err == nil {
-		m, err = inspect.ManifestNamed(r.home, file.Data.Name)
+		m, err = scoring.ManifestNamed(r.home, file.Data.Name)
 	}
 	if err != nil {
 		return nil, failure.Usage(err)
@@ -263,8 +263,8 @@ func (r *folder) Record(ctx context.Context) (verify.Run, error) {
 	}
 	run := verify.Run{
 		Recipe: recipe, Rows: r.Rows(ctx, 0), Digests: map[int]digest.Sum{}, Data: r.Data,
-		Start:   func(context.Context) (*core.Blob, error) { return inspect.Start(r.home, recipe.Stored()) },
-		Teacher: func(context.Context) (*core.Blob, error) { return inspect.Start(r.home, recipe.Teacher.Stored()) },
+		Start:   func(context.Context) (*core.Blob, error) { return scoring.Start(r.home, recipe.Stored()) },
+		Teacher: func(context.Context) (*core.Blob, error) { return scoring.Start(r.home, recipe.Teacher.Stored()) },
 	}
 	paths := r.checkpoints()
 	if len(paths) == 0 && r.job != "" {
@@ -289,7 +289,7 @@ func (r *folder) Manifest(context.Context) (*core.Manifest, error) {
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	return inspect.ManifestAround(r.home, recipe.Data)
+	return scoring.ManifestAround(r.home, recipe.Data)
 }
 
 func (r *folder) Data(life context.Context, fail func(error)) (*core.Set, *core.Lazy, error) {
@@ -297,7 +297,7 @@ func (r *folder) Data(life context.Context, fail func(error)) (*core.Set, *core.
 	if err != nil {
 		return nil, nil, failure.Usage(err)
 	}
-	return inspect.DataAround(life, r.home, recipe, fail)
+	return scoring.DataAround(life, r.home, recipe, fail)
 }
 
 // jobFile returns the job file of a run, and its current tags and notes.

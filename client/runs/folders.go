@@ -19,12 +19,12 @@ import (
 	"convoy/client"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // lookEvery is the time between two looks at the files of a run that is followed.
@@ -248,7 +248,7 @@ func (f *Folders) WriteModel(ctx context.Context, id string, best bool, to *os.F
 
 func (f *Folders) Manifest(ctx context.Context, d job.Data) (core.Manifest, error) {
 	for _, r := range f.all(ctx) {
-		if m, err := inspect.ManifestAround(r.home, d); err == nil && m != nil {
+		if m, err := scoring.ManifestAround(r.home, d); err == nil && m != nil {
 			return *m, nil
 		}
 	}
@@ -258,7 +258,7 @@ func (f *Folders) Manifest(ctx context.Context, d job.Data) (core.Manifest, erro
 func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err error) {
 	err = os.ErrNotExist
 	for _, r := range f.all(ctx) {
-		if shard, err = inspect.ShardsIn(ctx, filepath.Join(r.home, rundir.Data))(sha); err == nil {
+		if shard, err = scoring.ShardsIn(ctx, filepath.Join(r.home, rundir.Data))(sha); err == nil {
 			break
 		}
 	}
@@ -267,7 +267,7 @@ func (f *Folders) Shard(ctx context.Context, sha digest.Sum) (shard []byte, err 
 
 func (f *Folders) FileNames(ctx context.Context, d job.Data) (packed []byte, err error) {
 	for _, r := range f.all(ctx) {
-		if packed, err = inspect.NamesAround(r.home, d); packed != nil {
+		if packed, err = scoring.NamesAround(r.home, d); packed != nil {
 			break
 		}
 	}

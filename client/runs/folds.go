@@ -12,14 +12,14 @@ import (
 	"convoy/client"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
+	"convoy/scoring/folds"
 )
 
 // CrossValidated returns the recipe of a job, and whether the job cross-validates.
@@ -83,7 +83,7 @@ func SetOf(ctx context.Context, from Reader, d job.Data) (*core.Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return inspect.InOrder(m, func(sha digest.Sum) ([]byte, error) { return from.Shard(ctx, sha) }, func() ([]byte, error) { return from.FileNames(ctx, d) })
+	return scoring.InOrder(m, func(sha digest.Sum) ([]byte, error) { return from.Shard(ctx, sha) }, func() ([]byte, error) { return from.FileNames(ctx, d) })
 }
 
 // CalibratedModel returns the file of the final model, whose checkpoint is in path, with its
@@ -92,20 +92,20 @@ func CalibratedModel(h *folds.HeldOut, path string) ([]byte, error) {
 	if h.Calibration == nil {
 		return nil, nil
 	}
-	t, err := inspect.Open(path)
+	t, err := scoring.Open(path)
 	if err == nil {
 		err = calibrate(t, h)
 	}
 	if err != nil {
 		return nil, err
 	}
-	content, _, err := t.Export(inspect.Safetensors)
+	content, _, err := t.Export(scoring.Safetensors)
 	return content, err
 }
 
 // CalibrateByFolds gives the model of a finished cross-validation its calibration, also on a cluster,
 // which stores no calibrated file. It does nothing for other runs.
-func CalibrateByFolds(ctx context.Context, run Run, t *inspect.Trained) error {
+func CalibrateByFolds(ctx context.Context, run Run, t *scoring.Network) error {
 	h, err := HeldOutOf(ctx, run, t)
 	if err != nil || h == nil || h.Calibration == nil {
 		return err
@@ -114,7 +114,7 @@ func CalibrateByFolds(ctx context.Context, run Run, t *inspect.Trained) error {
 }
 
 // HeldOutOf is HeldOut for a run if t is its final model, and otherwise nil.
-func HeldOutOf(ctx context.Context, run Run, t *inspect.Trained) (*folds.HeldOut, error) {
+func HeldOutOf(ctx context.Context, run Run, t *scoring.Network) (*folds.HeldOut, error) {
 	if !t.Recipe.CrossValidates() {
 		return nil, nil
 	}
@@ -125,7 +125,7 @@ func HeldOutOf(ctx context.Context, run Run, t *inspect.Trained) (*folds.HeldOut
 	return HeldOut(ctx, run.Reader(), s, nil)
 }
 
-func calibrate(t *inspect.Trained, h *folds.HeldOut) error {
+func calibrate(t *scoring.Network, h *folds.HeldOut) error {
 	c, err := card.DecodeCalibration(h.Calibration)
 	t.SetCalibration(c)
 	if t.LacksThresholds() && h.Thresholds != nil {

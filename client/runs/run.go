@@ -10,9 +10,9 @@ import (
 	"convoy/client/runs/verify"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // A Run is a cluster's job or the folder of a run. It may still be training.
@@ -44,7 +44,7 @@ type Run interface {
 	WriteModel(ctx context.Context, best bool, f *os.File) (*api.JobStatus, error)
 	// Calibrated returns the file of `model calibrate` that has the state with this digest, or nil. The
 	// error says why a file that exists cannot be used. It should not stop a command.
-	Calibrated(state digest.Sum) (*inspect.Trained, error)
+	Calibrated(state digest.Sum) (*scoring.Network, error)
 	// Manifest describes the data set that the run trains on. It is nil for a file outside its
 	// run's folder.
 	Manifest(ctx context.Context) (*core.Manifest, error)

@@ -6,12 +6,12 @@ import (
 
 	"convoy/api"
 	"convoy/data/core"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/job"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
+	"convoy/scoring/folds"
 )
 
 // WriteSuspects writes the table and the picture of some of a job's suspects into dir. If the examples
@@ -36,8 +36,8 @@ func WriteSuspects(ctx context.Context, from Reader, s *api.JobStatus, h *folds.
 // TrainingImages gives the images of a set's held-out predictions.
 func TrainingImages(set *core.Set) crossval.Images {
 	return func(examples []int, side int) ([]image.Image, error) {
-		return inspect.Pictures(set, lists.Map(examples, func(i int) inspect.Mistake {
-			return inspect.Mistake{Position: inspect.Position{Split: core.Train, Index: i}}
+		return scoring.Pictures(set, lists.Map(examples, func(i int) scoring.Mistake {
+			return scoring.Mistake{Position: scoring.Position{Split: core.Train, Index: i}}
 		}), side)
 	}
 }

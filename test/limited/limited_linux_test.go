@@ -19,12 +19,12 @@ import (
 	"testing"
 	"time"
 
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testports"
 	"convoy/models"
+	"convoy/scoring"
 )
 
 func TestMain(m *testing.M) {
@@ -119,7 +119,7 @@ func (r *run) prepare() {
 		file = strings.Replace(file, "model: {", "model: {weights: first/"+rundir.Model+", ", 1)
 	}
 	train("free")
-	trained, err := inspect.Open(r.path("free"))
+	trained, err := scoring.Open(r.path("free"))
 	must(r.t, err)
 	r.need, err = models.NeedOf(trained.Recipe)
 	must(r.t, err)

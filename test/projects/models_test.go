@@ -14,12 +14,12 @@ import (
 
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/scoring/folds"
 )
 
 // A model is a finished run, and what the test knows about it.

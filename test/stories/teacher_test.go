@@ -19,10 +19,10 @@ import (
 	"convoy/client/runs/verify"
 	"convoy/cluster/compute"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring"
 	"convoy/test/clustertest"
 	"convoy/train"
 	"convoy/train/gather"
@@ -79,15 +79,15 @@ func newSchoolOf(t *testing.T, network string) school {
 	s.must(err)
 	result, err := train.Run(t.Context(), f, train.Options{Dir: filepath.Join(s.dir, "run"), Threads: 1})
 	s.must(err)
-	trained, err := inspect.Open(result.Dir)
+	trained, err := scoring.Open(result.Dir)
 	s.must(err)
 	set, err := gather.Opener{}.Data(t.Context(), &f)
 	s.must(err)
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	_, err = trained.Calibrate(t.Context(), pool, set, inspect.CalibrateOptions{Split: data.Test, Accept: 0.95})
+	_, err = trained.Calibrate(t.Context(), pool, set, scoring.CalibrateOptions{Split: data.Test, Accept: 0.95})
 	s.must(err)
-	file, _, err := trained.Export(inspect.Safetensors)
+	file, _, err := trained.Export(scoring.Safetensors)
 	s.must(err)
 	s.must(os.WriteFile(filepath.Join(s.dir, "teacher.safetensors"), file, 0o644))
 	return s

@@ -27,12 +27,12 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect/folds"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/scoring/folds"
 )
 
 // A Chooser compares the candidates for jobs. It remembers its trials, so the jobs of a sweep share them.

@@ -9,12 +9,12 @@ import (
 	"convoy/cluster/features"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect/crossval"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring/crossval"
+	"convoy/scoring/folds"
 )
 
 // A score is the result of a candidate's cross-validation.

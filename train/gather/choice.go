@@ -10,7 +10,6 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/data"
-	"convoy/inspect/folds"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -18,6 +17,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/scoring/folds"
 	"convoy/train/auto"
 )
 

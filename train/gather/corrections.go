@@ -9,7 +9,6 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/data/correct"
-	"convoy/inspect/crossval"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -17,6 +16,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/scoring/crossval"
 )
 
 // recordedCorrections returns data.Options.Corrected. A run's job file keeps the corrections that it has

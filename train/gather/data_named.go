@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // Named opens a data set by its name, its folder or both, without a job file.
@@ -60,7 +60,7 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	switch {
 	case err != nil: // today's corrections may exclude a broken file
 		return set, ctx.Err()
-	case !inspect.SameSet(own.Manifest, r.Data):
+	case !scoring.SameSet(own.Manifest, r.Data):
 		return set, own.Close()
 	}
 	amended, err := o.Amended(ctx, own, from)
@@ -73,7 +73,7 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	o.values = was.Values
 	set, err := o.toEvaluate(ctx, f, true)
 	o.Notify = nil // further attempts read the same files
-	if err != nil || inspect.SameSet(set.Manifest, was) {
+	if err != nil || scoring.SameSet(set.Manifest, was) {
 		return set, err
 	}
 	m := set.Manifest
@@ -98,7 +98,7 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 // fileFor returns a job file that converts the images of a source like the job of r.
 func fileFor(from job.Source, r job.Recipe) job.File {
 	f, was := job.Default(), r.Data
-	f.Data, f.Input = from, inspect.AsPredicted(r.Input, was)
+	f.Data, f.Input = from, scoring.AsPredicted(r.Input, was)
 	f.Input.Photos = cmp.Or(f.Input.Photos, job.PhotosReduced)
 	f.Data.Background = cmp.Or(from.Background, was.Photos.Background)
 	if r.Taught() || was.Exact {
@@ -108,7 +108,7 @@ func fileFor(from job.Source, r job.Recipe) job.File {
 	case was.Photos != job.Reduction{}:
 		f.Input.Fit = cmp.Or(f.Input.Fit, job.FitCrop)
 		f.Input.Height, f.Input.Width = was.Height, was.Width
-	case inspect.Squashes(was):
+	case scoring.Squashes(was):
 		f.Input.Fit = ""
 		f.Input.Height, f.Input.Width = was.Height, was.Width
 	}
@@ -147,17 +147,17 @@ func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data
 		if err != nil {
 			continue
 		}
-		if l != nil && !inspect.SameSet(set.Manifest, was) {
+		if l != nil && !scoring.SameSet(set.Manifest, was) {
 			if again, err := o.avoiding(ctx, &f, set, l); err == nil {
 				set = again
 			}
 		}
-		if !inspect.SameSet(set.Manifest, was) {
+		if !scoring.SameSet(set.Manifest, was) {
 			if set, err = o.untaught(ctx, &f, set, lineages{l, teacher}); err != nil {
 				continue
 			}
 		}
-		if inspect.SameSet(set.Manifest, was) {
+		if scoring.SameSet(set.Manifest, was) {
 			return set
 		}
 		_ = set.Close() // it was only read

@@ -17,11 +17,11 @@ import (
 
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/numeric/rng"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // A script describes an examples file with noise, which no lossy step keeps. Its first two images are equal.
@@ -122,7 +122,7 @@ func checkRecognised(t *testing.T, j Job, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := again.Close(); err != nil || !inspect.SameSet(again.Manifest, j.Recipe.Data) {
+	if err := again.Close(); err != nil || !scoring.SameSet(again.Manifest, j.Recipe.Data) {
 		t.Errorf("an evaluation reads %+v, want %+v (%v)", again.Manifest.ForRecipe(), j.Recipe.Data, err)
 	}
 }
@@ -136,7 +136,7 @@ func TestOtherPhotosAreEvaluatedAsPredicted(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(j.Close)
-		j.Recipe.Input = inspect.AsPredicted(j.Recipe.Input, j.Recipe.Data)
+		j.Recipe.Input = scoring.AsPredicted(j.Recipe.Input, j.Recipe.Data)
 		if n, steps := differing(t, j, dir, data.Test); n > 0 || slices.Contains(steps, "stored") != inexact {
 			t.Errorf("%d photos differ, with the steps %q", n, steps)
 		}

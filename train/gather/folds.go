@@ -10,10 +10,10 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect/folds"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/scoring/folds"
 )
 
 // inFolds gives a set the folds that f asks for. The result replaces set.

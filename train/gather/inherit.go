@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"convoy/cluster/resolve"
-	"convoy/inspect"
 	"convoy/job"
 	"convoy/models/outputs"
+	"convoy/scoring"
 )
 
 // run returns the recipe of weights that have been read. Weights with a config.json follow that instead.
@@ -35,7 +35,7 @@ func (p *preparation) compareWithRun(context.Context) error {
 	}
 	m, given := p.Set.Manifest, p.weights.source
 	facts.Update = &job.Update{
-		SameTask:    !inspect.IsPublished(*facts.Run) && given.KnowsTask(m),
+		SameTask:    !scoring.IsPublished(*facts.Run) && given.KnowsTask(m),
 		SameClasses: slices.Equal(given.Classes, m.NamesOfClasses()),
 		Scripted:    m.Exact,
 	}

@@ -17,10 +17,10 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/weights/hub"
 )
 
@@ -188,7 +188,7 @@ func recipeOfRun(run runs.Run) (job.Recipe, bool) {
 	if r, err := job.ParseRecipe(canonical); err == nil {
 		return r, true
 	}
-	if t, err := inspect.Open(run.ID()); err == nil && !t.IsPublished() {
+	if t, err := scoring.Open(run.ID()); err == nil && !t.IsPublished() {
 		return t.Recipe, true
 	}
 	return job.Recipe{}, false
@@ -224,7 +224,7 @@ func (l *lineage) generatedVal(m data.Manifest) (n int) {
 // rename replaces a set that equals m by d, which the folder of the new run will have. l may be nil.
 func (l *lineage) rename(m data.Manifest, d job.Data) {
 	for i := 0; l != nil && i < len(l.Sets); i++ {
-		if was := &l.Sets[i].Data; !generated(was.Name) && inspect.SameSet(m, *was) {
+		if was := &l.Sets[i].Data; !generated(was.Name) && scoring.SameSet(m, *was) {
 			*was = d
 		}
 	}
@@ -268,12 +268,12 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 		return nil, errOutOfReach
 	}
 	if dir := folderWith(s.near, filepath.Join(rundir.Data, "manifests", s.Data.Manifest)); dir != "" {
-		m, err := inspect.ManifestAround(dir, s.Data)
+		m, err := scoring.ManifestAround(dir, s.Data)
 		if m == nil || err != nil {
 			return nil, errors.Join(errOutOfReach, err)
 		}
-		return inspect.AllInOrder(*m, inspect.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
-			func() ([]byte, error) { return inspect.NamesAround(dir, s.Data) })
+		return scoring.AllInOrder(*m, scoring.ShardsIn(ctx, filepath.Join(dir, rundir.Data)),
+			func() ([]byte, error) { return scoring.NamesAround(dir, s.Data) })
 	}
 	if o.Cluster == nil || s.near != "" {
 		return nil, errOutOfReach
@@ -288,6 +288,6 @@ func (o Opener) openEarlier(ctx context.Context, s earlierSet) (*data.Set, error
 	if err != nil || m.Bytes() > mostEarlierDownload {
 		return nil, errors.Join(errOutOfReach, err)
 	}
-	return inspect.AllInOrder(m, func(sha digest.Sum) ([]byte, error) { return viaCluster(o.Cluster).Shard(ctx, sha) },
+	return scoring.AllInOrder(m, func(sha digest.Sum) ([]byte, error) { return viaCluster(o.Cluster).Shard(ctx, sha) },
 		func() ([]byte, error) { return names, nil })
 }

@@ -13,7 +13,6 @@ import (
 	"convoy/checkpoint"
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
-	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
@@ -22,6 +21,7 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn/zoo"
+	"convoy/scoring"
 	"convoy/weights"
 	"convoy/weights/hub"
 )
@@ -61,12 +61,12 @@ func IsOurs(path string) bool {
 		return false
 	}
 	_, err := checkpoint.Recipe(path)
-	return err == nil || inspect.IsExport(path)
+	return err == nil || scoring.IsExport(path)
 }
 
 // Network opens pretrained weights for inference. name is a value of model.weights, or a model with
 // pinned weights. settings are job file overrides for values that config.json lacks.
-func (o Opener) Network(ctx context.Context, name string, settings ...string) (*inspect.Trained, error) {
+func (o Opener) Network(ctx context.Context, name string, settings ...string) (*scoring.Network, error) {
 	from := name
 	if !rundir.Exists(name) {
 		from = cmp.Or(PinOf(name), name)
@@ -83,7 +83,7 @@ func (o Opener) Network(ctx context.Context, name string, settings ...string) (*
 	return t, failure.Usage(err)
 }
 
-func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution) (*inspect.Trained, error) {
+func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution) (*scoring.Network, error) {
 	f := &r.File
 	g, err := c.find(ctx, f)
 	if err != nil {
@@ -115,7 +115,7 @@ func (c *cache) network(ctx context.Context, name string, r *resolve.Resolution)
 	}
 	c.tell(n.Notices...)
 	n.Recipe.Data.Target = cmp.Or(n.Recipe.Data.Target, string(g.config.Kind))
-	t, err := inspect.Published(name, n.Recipe, n.Params, s.Scales, g.config.Border && !f.Gives("input.fit"))
+	t, err := scoring.Published(name, n.Recipe, n.Params, s.Scales, g.config.Border && !f.Gives("input.fit"))
 	if err != nil || g.model == nil {
 		return t, err
 	}

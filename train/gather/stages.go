@@ -11,12 +11,12 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/crop"
+	"convoy/scoring"
 	"convoy/weights"
 )
 
@@ -240,7 +240,7 @@ func (p *preparation) findStart(ctx context.Context) error {
 	if err := CheckStart(ctx, p.File, p.Set.Manifest); err != nil {
 		return err
 	}
-	blob, _ := inspect.Start(filepath.Dir(p.File.At("")), start)
+	blob, _ := scoring.Start(filepath.Dir(p.File.At("")), start)
 	p.Initial = shared(p.blobs, start.Manifest, blob)
 	return nil
 }

@@ -9,10 +9,10 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // A teacher repeats the labels of the images that have trained it, so they flatter its own figures, and
@@ -70,7 +70,7 @@ func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*da
 		counted.Leaks.Taught.Val, counted.Leaks.Folds.Taught = l.generatedVal(m), l.trainedInFolds(&data.Set{Manifest: m})
 		return &counted, nil
 	}
-	if slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !inspect.SameSet(m, s.Data) }) {
+	if slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !scoring.SameSet(m, s.Data) }) {
 		if err := o.readSets(ctx, l); err != nil {
 			return nil, err
 		}

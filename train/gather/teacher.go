@@ -11,12 +11,12 @@ import (
 	"convoy/client/runs"
 	"convoy/cluster/teacher"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn"
+	"convoy/scoring"
 )
 
 const wantTeacher = "name the folder of a run, a model file of Convoy, or a cluster's job"
@@ -63,7 +63,7 @@ func (o Opener) storedTeacher(f job.File, t job.Teacher) (*teacherModel, error) 
 	if home == "" {
 		home = filepath.Dir(f.At(""))
 	}
-	blob, err := inspect.Start(home, t.Stored())
+	blob, err := scoring.Start(home, t.Stored())
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 	if t.card.Calibration.Summary == nil && !trained.IsPublished() {
 		t.calibrate = "to keep them out, teach with a calibrated file, which you get from " + runs.AdviseCalibration(ctx, run, trained, name, false).String()
 	}
-	file, _, err := trained.Export(inspect.Safetensors)
+	file, _, err := trained.Export(scoring.Safetensors)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +121,9 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 }
 
 // trainedTeacher returns no run for a model file.
-func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name string) (*inspect.Trained, runs.Run, error) {
+func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name string) (*scoring.Network, runs.Run, error) {
 	if runs.IsPath(name) && !runs.IsFolder(name) {
-		trained, err := inspect.Open(name)
+		trained, err := scoring.Open(name)
 		return trained, nil, err
 	}
 	run, err := finder.Run(ctx, name)
@@ -134,7 +134,7 @@ func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name st
 	if err != nil {
 		return nil, nil, err
 	}
-	trained, err := inspect.Open(path)
+	trained, err := scoring.Open(path)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -12,11 +12,11 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // origin names the weights that a job starts from.
@@ -118,7 +118,7 @@ func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teac
 	}
 	if all(func(d job.Data) bool { return d.Labelled()+d.Val+d.Test == m.Labelled()+m.Val+m.Test }) {
 		set, err := o.avoiding(ctx, f, usual, l)
-		same := func(d job.Data) bool { return inspect.SameSet(set.Manifest, d) }
+		same := func(d job.Data) bool { return scoring.SameSet(set.Manifest, d) }
 		if err == nil && !all(same) && l.Continued != "" && teacher != nil { // the run's splits may have avoided its teacher's images
 			set, err = o.avoidTaught(ctx, f, set, lineages{&lineage{Images: l.Images}, teacher})
 		}

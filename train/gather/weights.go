@@ -13,13 +13,13 @@ import (
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cluster/resolve"
-	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/weights"
 )
 
@@ -103,7 +103,7 @@ func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bo
 	if !f.NamesModel() { // a run's job file does
 		return j, false
 	}
-	blob, err := inspect.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())
+	blob, err := scoring.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())
 	if err != nil {
 		return j, false
 	}

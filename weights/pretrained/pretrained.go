@@ -15,10 +15,10 @@ import (
 
 	"convoy/checkpoint/export"
 	"convoy/checkpoint/statefile"
-	"convoy/inspect"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/notice"
 	"convoy/nn/zoo"
+	"convoy/scoring"
 	"convoy/weights/hub"
 )
 
@@ -32,7 +32,7 @@ type Folder struct {
 const useONNX = "export it with `--with-preprocessing -o model.onnx`"
 
 // Export returns a network's folder for one of hub.Libraries. For "" it chooses the library.
-func Export(t *inspect.Trained, library string) (*Folder, error) {
+func Export(t *scoring.Network, library string) (*Folder, error) {
 	m, notes, err := t.Exportable()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func Export(t *inspect.Trained, library string) (*Folder, error) {
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
 	}
-	f.Files[hub.WeightsFile], err = inspect.WeightsFile(tensorsFor(m, model.Names, library), map[string]string{sourceKey: m.Digest.String()})
+	f.Files[hub.WeightsFile], err = scoring.WeightsFile(tensorsFor(m, model.Names, library), map[string]string{sourceKey: m.Digest.String()})
 	return f, err
 }
 

@@ -7,10 +7,10 @@ import (
 	"convoy/checkpoint"
 	"convoy/checkpoint/export"
 	"convoy/checkpoint/onnx"
-	"convoy/inspect"
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/nn/zoo"
+	"convoy/scoring"
 	"convoy/weights/hub"
 )
 
@@ -39,7 +39,7 @@ func ends(m *export.Model, names zoo.Names, library string) (first, last string)
 func tensorsFor(m *export.Model, names zoo.Names, library string) (tensors []checkpoint.Named) {
 	rename := renamer(names, library)
 	first, last := ends(m, names, library)
-	for _, t := range inspect.StateDict(m) {
+	for _, t := range scoring.StateDict(m) {
 		layer, rest := rename(t.Name)
 		t.Name = layer + rest
 		switch temperature := float32(m.Card.Calibration.Temperature); {

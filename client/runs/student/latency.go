@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/infer"
-	"convoy/inspect"
+	"convoy/scoring"
 )
 
 // A network is timed for this long, but at least fewestCalls and at most mostCalls times.
@@ -18,7 +18,7 @@ const (
 
 // latency returns the median time in seconds in which a network classifies one prepared image. That does
 // not depend on what the image shows.
-func latency(ctx context.Context, t *inspect.Trained, threads int) (float64, error) {
+func latency(ctx context.Context, t *scoring.Network, threads int) (float64, error) {
 	m, err := t.Model(infer.Options{Threads: threads, AsIs: true})
 	if err != nil {
 		return 0, err

@@ -15,10 +15,10 @@ import (
 	"convoy/cluster/teacher"
 	"convoy/data/core"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // Options say how to compare.
@@ -69,7 +69,7 @@ type comparison struct {
 	Options
 	finder           *runs.Finder
 	status           *api.JobStatus // of the student
-	student, teacher *inspect.Trained
+	student, teacher *scoring.Network
 }
 
 // open reads the student's last checkpoint, and the copy of the teacher that the job has used.
@@ -86,7 +86,7 @@ func (c *comparison) open(ctx context.Context, from runs.Reader, id string, r jo
 	if err != nil {
 		return err
 	}
-	if c.teacher, err = inspect.OfModel("the teacher", *model); err != nil {
+	if c.teacher, err = scoring.OfModel("the teacher", *model); err != nil {
 		return err
 	}
 	run, err := c.finder.Run(ctx, id)
@@ -95,7 +95,7 @@ func (c *comparison) open(ctx context.Context, from runs.Reader, id string, r jo
 	}
 	path, err := run.Model(ctx, false)
 	if err == nil {
-		c.student, err = inspect.Open(path)
+		c.student, err = scoring.Open(path)
 	}
 	return err
 }
@@ -185,10 +185,10 @@ func fileOf(s *api.JobStatus) job.File {
 }
 
 // test evaluates n test examples that are spread evenly over the split.
-func (c *comparison) test(ctx context.Context, t *inspect.Trained, set *core.Set, n int) (*api.Scores, error) {
+func (c *comparison) test(ctx context.Context, t *scoring.Network, set *core.Set, n int) (*api.Scores, error) {
 	pool := kernels.NewPool(c.Threads)
 	defer pool.Close()
-	e, err := t.Evaluate(ctx, pool, set, inspect.EvalOptions{Most: n, Progress: c.Progress})
+	e, err := t.Evaluate(ctx, pool, set, scoring.EvalOptions{Most: n, Progress: c.Progress})
 	if err != nil {
 		return nil, err
 	}

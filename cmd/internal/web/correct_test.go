@@ -23,11 +23,11 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/test/skip"
 	"convoy/job"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
 	"convoy/train/gather"
 )
 
@@ -67,7 +67,7 @@ func localPage(reader runs.Reader) *Page {
 }
 
 func (r localRun) id(example int) string {
-	return exampleID(dataOf(r.status), inspect.Position{Split: data.Train, Index: example})
+	return exampleID(dataOf(r.status), scoring.Position{Split: data.Train, Index: example})
 }
 
 func (r localRun) get(view string) *http.Request {

@@ -8,9 +8,9 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/target"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // download is a copy of a job's model.
@@ -19,7 +19,7 @@ type download struct {
 	sha256   string // of its checkpoint
 	data     job.Data
 	manifest data.Manifest
-	examples []inspect.Example // likewise
+	examples []scoring.Example // likewise
 }
 
 // renew fetches a job's newest or best checkpoint, unless it has that.
@@ -46,21 +46,21 @@ func (d *download) renew(ctx context.Context, c runs.Reader, j *api.JobStatus, b
 	if err := setThresholds(ctx, c, j, t); err != nil {
 		return err
 	}
-	d.model, d.sha256 = model{Trained: t}, sha256
+	d.model, d.sha256 = model{Network: t}, sha256
 	return nil
 }
 
 // draw is model.draw, after it has classified the samples.
 func (d *download) draw(ctx context.Context, c runs.Reader, layer string, chosen int) (*drawing, error) {
 	if d.examples == nil {
-		examples, err := inspect.ChooseExamples(ctx, d.manifest, c.Shard)
+		examples, err := scoring.ChooseExamples(ctx, d.manifest, c.Shard)
 		if err != nil {
 			return nil, err
 		}
 		d.examples = examples
 	}
 	if d.model.samples == nil {
-		classified, err := classify(d.model.Trained, d.examples)
+		classified, err := classify(d.model.Network, d.examples)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +71,7 @@ func (d *download) draw(ctx context.Context, c runs.Reader, layer string, chosen
 
 // setThresholds gives a multi-label network the thresholds of its own evaluation, or those of the
 // job's last one if its checkpoint is from the middle of an epoch.
-func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *inspect.Trained) error {
+func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *scoring.Network) error {
 	if !t.Kind().Has(target.Thresholds) || t.Step == 0 {
 		return nil
 	}
@@ -83,13 +83,13 @@ func setThresholds(ctx context.Context, c runs.Reader, j *api.JobStatus, t *insp
 	return nil
 }
 
-func fetchCheckpoint(ctx context.Context, c runs.Reader, job string, best bool) (*inspect.Trained, error) {
+func fetchCheckpoint(ctx context.Context, c runs.Reader, job string, best bool) (*scoring.Network, error) {
 	if local := runs.LocalRun(ctx, c, job); local != nil {
 		path, err := local.Model(ctx, best)
 		if err != nil {
 			return nil, err
 		}
-		return inspect.Open(path)
+		return scoring.Open(path)
 	}
 	f, err := os.CreateTemp("", "convoy-page-*.safetensors")
 	if err != nil {
@@ -100,5 +100,5 @@ func fetchCheckpoint(ctx context.Context, c runs.Reader, job string, best bool) 
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	return inspect.Open(f.Name())
+	return scoring.Open(f.Name())
 }

@@ -17,10 +17,10 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/data/imagefile"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 // Limits of an enlarged photo.
@@ -74,7 +74,7 @@ func (v *visit) enlarged() (enlargement, error) {
 		}
 		note += " The original cannot be shown: " + printable.Text(err.Error()) + "."
 	}
-	stored, err := inspect.Pictures(e.set, []inspect.Mistake{{Position: e.Position}}, enlargedSide)
+	stored, err := scoring.Pictures(e.set, []scoring.Mistake{{Position: e.Position}}, enlargedSide)
 	if err != nil {
 		return enlargement{}, err
 	}

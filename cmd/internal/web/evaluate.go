@@ -8,10 +8,10 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/kernels"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // Limits of an evaluation.
@@ -54,7 +54,7 @@ func (d *download) isFinal(j *api.JobStatus) bool {
 
 // set opens the model's data set for reading in order.
 func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
-	set, err := inspect.ShardByShard(ctx, d.manifest, c.Shard)
+	set, err := scoring.ShardByShard(ctx, d.manifest, c.Shard)
 	if err == nil && !d.manifest.Builtin() {
 		set.UseNames(func() ([]byte, error) { return c.FileNames(ctx, d.data) })
 	}
@@ -64,11 +64,11 @@ func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
 // evaluate evaluates a split of the model's set, and keeps the outcomes unless they are too many. The training
 // examples get the predictions of the folds. The network computes only if the run has kept no scores, or o asks for
 // a sample.
-func (d *download) evaluate(ctx context.Context, c runs.Reader, j *api.JobStatus, set *data.Set, o inspect.EvalOptions, within effort) (e inspect.Evaluation, err error) {
-	t, m, pool := d.model.Trained, d.manifest, kernels.NewPool(within.threads)
+func (d *download) evaluate(ctx context.Context, c runs.Reader, j *api.JobStatus, set *data.Set, o scoring.EvalOptions, within effort) (e scoring.Evaluation, err error) {
+	t, m, pool := d.model.Network, d.manifest, kernels.NewPool(within.threads)
 	defer pool.Close()
-	take := func(given [][]float32, examples int) (inspect.Evaluation, error) {
-		o.Given, o.Most, o.AtOnce, o.Outcomes = given, examples, inspect.SamplesAtOnce*within.threads, examples*m.Classes <= maxAnswers
+	take := func(given [][]float32, examples int) (scoring.Evaluation, error) {
+		o.Given, o.Most, o.AtOnce, o.Outcomes = given, examples, scoring.SamplesAtOnce*within.threads, examples*m.Classes <= maxAnswers
 		return t.Evaluate(ctx, pool, set, o)
 	}
 	if o.Split == data.Train {

@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 const (
@@ -45,7 +45,7 @@ func (c cell) Shade() int {
 }
 
 // matrixOf returns nil if there are too many classes to show all, and none is confused.
-func matrixOf(counts inspect.Confusion, names []string) *matrix {
+func matrixOf(counts scoring.Confusion, names []string) *matrix {
 	classes := shownClasses(counts)
 	if len(classes) == 0 {
 		return nil
@@ -75,7 +75,7 @@ func matrixOf(counts inspect.Confusion, names []string) *matrix {
 }
 
 // shownClasses returns all classes if they fit, and else those of the most frequent confusions.
-func shownClasses(counts inspect.Confusion) []int {
+func shownClasses(counts scoring.Confusion) []int {
 	shown := map[int]bool{}
 	if len(counts) <= maxMatrix {
 		for class := range counts {

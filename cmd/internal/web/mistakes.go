@@ -12,10 +12,10 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/target"
+	"convoy/scoring"
 )
 
 // Limits of the view of mistakes.
@@ -52,7 +52,7 @@ type examination struct {
 }
 
 type classRow struct {
-	inspect.ClassScore
+	scoring.ClassScore
 	Name string
 }
 
@@ -97,9 +97,9 @@ func (v *visit) mistakes() view {
 // examine evaluates the model on the validation examples, or else the test examples. With pooled it evaluates
 // the held-out predictions of the job's folds.
 func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, pooled bool) (*examination, error) {
-	t, m := d.model.Trained, d.manifest
+	t, m := d.model.Network, d.manifest
 	x := &examination{Step: t.Step, Split: "test", Of: m.Test, HeldOut: pooled, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: m.Classes}
-	o := inspect.EvalOptions{Split: data.Test, Mistakes: maxMistakes}
+	o := scoring.EvalOptions{Split: data.Test, Mistakes: maxMistakes}
 	switch {
 	case pooled:
 		x.Split, x.Of, o.Split = "held-out", m.Labelled(), data.Train
@@ -119,7 +119,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	if x.Examples == x.Of && !pooled && !d.isFinal(j) { // a sample lacks examples, and a result has its own cautions
 		x.Cautions = runs.CautionsFor(runs.EvaluatedIn(j, t, e, x.Split))
 	}
-	images, err := inspect.Pictures(set, e.Mistakes, mistakeSide)
+	images, err := scoring.Pictures(set, e.Mistakes, mistakeSide)
 	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 }
 
 // addMistakes gives each card the network's answer.
-func (x *examination) addMistakes(e inspect.Evaluation, t *inspect.Trained) {
+func (x *examination) addMistakes(e scoring.Evaluation, t *scoring.Network) {
 	for i, wrong := range e.Mistakes {
 		x.cards[i].Suggested = labelsOf(suggestion(t.Kind(), wrong, e.Mistakes), x.names)
 		x.Mistakes = append(x.Mistakes, mistake{x.cards[i], wrong.Class, x.names[wrong.Class], wrong.Missed, wrong.Probability, wrong.Margin})
@@ -148,12 +148,12 @@ func (x *examination) addMistakes(e inspect.Evaluation, t *inspect.Trained) {
 
 // suggestion returns the labels with which the network would be right. A multi-label example may have
 // several of the listed mistakes, and each of its cards suggests mending all of them.
-func suggestion(k target.Kind, wrong inspect.Mistake, listed []inspect.Mistake) []int32 {
+func suggestion(k target.Kind, wrong scoring.Mistake, listed []scoring.Mistake) []int32 {
 	if k.Has(target.Ranking) {
 		return []int32{int32(wrong.Class)}
 	}
 	classes := slices.Clone(wrong.Labels)
-	for _, m := range lists.Where(listed, func(m inspect.Mistake) bool { return m.Position == wrong.Position }) {
+	for _, m := range lists.Where(listed, func(m scoring.Mistake) bool { return m.Position == wrong.Position }) {
 		if m.Missed {
 			classes = slices.DeleteFunc(classes, func(class int32) bool { return int(class) == m.Class })
 		} else {
@@ -177,7 +177,7 @@ func measuredIn(s *api.Scores) []string {
 }
 
 // sumUp fills in the figures of all classes and of each.
-func (x *examination) sumUp(e inspect.Evaluation, t *inspect.Trained) {
+func (x *examination) sumUp(e scoring.Evaluation, t *scoring.Network) {
 	names, scores := t.ClassNames(), e.Figures()
 	x.Figures, x.Notes, x.names = figuresOf("", scores, measuredIn(scores)), e.Notes, names
 	for _, s := range e.Worst(maxClassRows) {

@@ -3,11 +3,11 @@ package web
 import (
 	"html/template"
 
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
+	"convoy/scoring"
 )
 
 // maxPlots is the number of numeric targets that get a plot.
@@ -32,14 +32,14 @@ type targetRow struct {
 
 type miss struct {
 	card
-	inspect.Miss
+	scoring.Miss
 }
 
 // addErrors is addMistakes for a regression model.
-func (x *examination) addErrors(e inspect.Evaluation, t *inspect.Trained) error {
+func (x *examination) addErrors(e scoring.Evaluation, t *scoring.Network) error {
 	x.Errors = &numericErrors{}
 	targets := e.Targets(x.names)
-	for _, s := range inspect.Weakest(targets, maxPlots) {
+	for _, s := range scoring.Weakest(targets, maxPlots) {
 		png, err := picture.Parity{Panels: []picture.ParityPanel{s.Panel()}}.Encode("png")
 		if err != nil {
 			return err

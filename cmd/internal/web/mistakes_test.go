@@ -18,10 +18,10 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/test/skip"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/train"
 )
 
@@ -143,7 +143,7 @@ func TestMistakesOfSeveralLabels(t *testing.T) {
 }
 
 func TestAMatrixOfManyClassesShowsTheConfusedOnes(t *testing.T) {
-	counts, names := make(inspect.Confusion, 1000), inspect.ClassNamesOf(data.Manifest{Classes: 1000})
+	counts, names := make(scoring.Confusion, 1000), scoring.ClassNamesOf(data.Manifest{Classes: 1000})
 	for class := range counts {
 		counts[class] = map[int]int{class: 50}
 	}

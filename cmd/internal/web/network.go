@@ -16,10 +16,10 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/kernels"
 	"convoy/nn"
+	"convoy/scoring"
 )
 
 // Limits of a sheet.
@@ -45,7 +45,7 @@ type drawing struct {
 type sample struct {
 	Image        template.URL
 	Truth        string
-	Answer       inspect.Prediction
+	Answer       scoring.Prediction
 	Right, Wrong bool
 }
 
@@ -68,7 +68,7 @@ func (v *visit) network() view {
 		if !v.mayOpen(j, &d.Network.Note) {
 			return
 		}
-		layer, chosen := v.Query.Get("layer"), v.number("sample", 0, inspect.MaxSamples-1)
+		layer, chosen := v.Query.Get("layer"), v.number("sample", 0, scoring.MaxSamples-1)
 		key := fmt.Sprint(identity(j), " ", chosen, " ", layer)
 		drawn, err := p.drawings.get(v.ctx, key, j.CheckpointSha256, func(ctx context.Context, old *drawing) (*drawing, time.Duration, error) {
 			drawn, err := p.painter.paint(ctx, p.reader, j, layer, chosen, old != nil && j.Phase.Running())
@@ -99,11 +99,11 @@ func (v *visit) mayOpen(j *api.JobStatus, note *string) bool {
 
 // A model is a network with its answers to some examples.
 type model struct {
-	*inspect.Trained
-	samples []inspect.Sample
+	*scoring.Network
+	samples []scoring.Sample
 }
 
-func classify(t *inspect.Trained, examples []inspect.Example) (model, error) {
+func classify(t *scoring.Network, examples []scoring.Example) (model, error) {
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	samples, err := t.Samples(pool, examples)

@@ -11,11 +11,11 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
-	"convoy/inspect"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/scoring"
 )
 
 const (
@@ -132,9 +132,9 @@ func (p *painter) checkSize(j *api.JobStatus) error {
 	if err != nil {
 		return err
 	}
-	pass := net.Memory(inspect.SamplesAtOnce, 1)
+	pass := net.Memory(scoring.SamplesAtOnce, 1)
 	state := pass.Parameters * (1 + len(optim.RuleFor(r).Slots()))
-	examples := inspect.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
+	examples := scoring.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
 	bytes := int64(state + pass.Activations + examples)
 	if p.dedicated {
 		return host.Afford("examining the network", bytes, "open the page on another machine")

@@ -10,8 +10,8 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/system/platform"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -24,7 +24,7 @@ type pairedView struct {
 }
 
 type pairedTest struct {
-	inspect.Changes
+	scoring.Changes
 	Split string // for people
 	Of    int    // examples; a sample has fewer
 }
@@ -84,11 +84,11 @@ func (p *painter) compare(ctx context.Context, ofOld, ofNew runs.Reader, older, 
 	within, readers, jobs := atRest, [2]runs.Reader{ofOld, ofNew}, [2]*api.JobStatus{older, newer}
 	within.most = min(within.most, max(1, maxAnswers/dataOf(newer).Classes)) // more would have no outcomes
 	var set *data.Set
-	var both [2]inspect.Evaluation
+	var both [2]scoring.Evaluation
 	evaluate := func(i, sample int) error {
 		return p.work(ctx, readers[i], jobs[i], &p.examinationsPaid, false, func() (err error) {
 			if set, err = p.loaded.set(ctx, readers[i]); err == nil {
-				both[i], err = p.loaded.evaluate(ctx, readers[i], jobs[i], set, inspect.EvalOptions{Split: split, Most: sample}, within)
+				both[i], err = p.loaded.evaluate(ctx, readers[i], jobs[i], set, scoring.EvalOptions{Split: split, Most: sample}, within)
 			}
 			return err
 		})
@@ -110,7 +110,7 @@ func (p *painter) compare(ctx context.Context, ofOld, ofNew runs.Reader, older, 
 		return nil, err
 	}
 	var ok bool
-	if test.Changes, ok = inspect.CompareEvaluations(set.Manifest, both[0], both[1], groups); !ok {
+	if test.Changes, ok = scoring.CompareEvaluations(set.Manifest, both[0], both[1], groups); !ok {
 		return nil, errors.New("the examples are too many for this page")
 	}
 	return test, nil

@@ -13,9 +13,9 @@ import (
 
 	"convoy/client/runs"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/scoring"
 )
 
 // Limits of visitors' photos.
@@ -62,7 +62,7 @@ type photoAnswer struct {
 	Explained  int           // the class or the target of the map
 	Name       string        // of that
 	Noun       string        // "class" or "target"
-	Rule       string        // see inspect.Trained.Rule
+	Rule       string        // see scoring.Network.Rule
 	Unlabelled bool          // multi-label only: no class is above its threshold
 	Changes    string
 	Picture    template.URL
@@ -123,7 +123,7 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 	}
 	p := &v.page.painter
 	err = p.work(v.ctx, v.page.reader, j, &p.photosPaid, false, func() (err error) {
-		a, err = v.explainCalibrated(j.Job, p.loaded.model.Trained, file, class)
+		a, err = v.explainCalibrated(j.Job, p.loaded.model.Network, file, class)
 		return err
 	})
 	return a, err
@@ -131,7 +131,7 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 
 // explainCalibrated prefers the checkpoint's calibrated file. It reads that for each photo, because a
 // user may write or remove it at any time. Only the folders of runs have such files.
-func (v *visit) explainCalibrated(run string, checkpoint *inspect.Trained, file []byte, class int) (*photoAnswer, error) {
+func (v *visit) explainCalibrated(run string, checkpoint *scoring.Network, file []byte, class int) (*photoAnswer, error) {
 	folders, local := v.page.reader.(*runs.Folders)
 	if !local {
 		return explain(v.ctx, checkpoint, file, class)
@@ -152,7 +152,7 @@ func (v *visit) explainCalibrated(run string, checkpoint *inspect.Trained, file 
 	return a, nil
 }
 
-func explain(ctx context.Context, m *inspect.Trained, file []byte, class int) (*photoAnswer, error) {
+func explain(ctx context.Context, m *scoring.Network, file []byte, class int) (*photoAnswer, error) {
 	network, err := m.Model(infer.Options{Threads: 1, MaxPixels: photoPixels()})
 	if err != nil {
 		return nil, err
@@ -161,13 +161,13 @@ func explain(ctx context.Context, m *inspect.Trained, file []byte, class int) (*
 	if err != nil {
 		return nil, err
 	}
-	e, picture, err := inspect.Explain(ctx, network, in, file, class)
+	e, picture, err := scoring.Explain(ctx, network, in, file, class)
 	if err != nil {
 		return nil, refusal(codes.InvalidArgument, "%v", err)
 	}
 	var urls encoder
 	a := &photoAnswer{
-		Step: m.Step, Classes: e.Answer.Leading(inspect.TopN), Values: e.Values(), Unlabelled: len(e.Labels()) == 0,
+		Step: m.Step, Classes: e.Answer.Leading(scoring.TopN), Values: e.Values(), Unlabelled: len(e.Labels()) == 0,
 		Explained: cmp.Or(e.Class.Index, e.Value.Index), Name: cmp.Or(e.Class.Name, e.Value.Name), Rule: m.Rule(), Noun: m.Kind().Noun(1),
 		Changes: e.Image.Changes.String(), Picture: urls.url(picture), Legend: e.Legend(),
 		MaxDistance: network.Describe().MaxDistance, Distance: e.Distance, Unfamiliar: e.Unfamiliar,

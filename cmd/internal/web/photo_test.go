@@ -14,13 +14,13 @@ import (
 
 	"convoy/client/runs"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/host"
 	"convoy/internal/test/skip"
 	"convoy/internal/text"
 	"convoy/kernels"
 	"convoy/keys"
+	"convoy/scoring"
 )
 
 func postPhoto(t *testing.T, p *Page, v Visitor, url string, body io.Reader, code int, texts ...string) {
@@ -88,7 +88,7 @@ func TestAPhotoGetsValuesOrADecision(t *testing.T) {
 	post(trained(t, ", target_column: label", labels), "map of label", "<span>20", "!%", "!calibrate", "!threshold")
 
 	dir := trained(t, "", labels)
-	network, err := inspect.Open(dir)
+	network, err := scoring.Open(dir)
 	if err == nil {
 		err = network.SetPositive("2040")
 	}
@@ -96,7 +96,7 @@ func TestAPhotoGetsValuesOrADecision(t *testing.T) {
 		t.Fatal(err)
 	}
 	network.SetThreshold(1e-30)
-	file, _, err := network.Export(inspect.Safetensors)
+	file, _, err := network.Export(scoring.Safetensors)
 	if err = cmp.Or(err, os.WriteFile(filepath.Join(dir, rundir.Calibrated), file, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestOnlyTheOwnerMayPostAPhoto(t *testing.T) {
 // calibrate writes a calibrated copy of a run's model into a folder.
 func calibrate(t *testing.T, run, dir string) *infer.Model {
 	t.Helper()
-	network, err := inspect.Open(run)
+	network, err := scoring.Open(run)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,10 +131,10 @@ func calibrate(t *testing.T, run, dir string) *infer.Model {
 	}
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	if _, err := network.Calibrate(t.Context(), pool, set, inspect.CalibrateOptions{Split: inspect.All, Accept: 0.95}); err != nil {
+	if _, err := network.Calibrate(t.Context(), pool, set, scoring.CalibrateOptions{Split: scoring.All, Accept: 0.95}); err != nil {
 		t.Fatal(err)
 	}
-	file, _, err := network.Export(inspect.Safetensors)
+	file, _, err := network.Export(scoring.Safetensors)
 	if err = cmp.Or(err, os.WriteFile(filepath.Join(dir, rundir.Calibrated), file, 0o600)); err != nil {
 		t.Fatal(err)
 	}

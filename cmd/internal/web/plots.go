@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"html/template"
 
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/text"
+	"convoy/scoring"
 )
 
 // maxPictured is the most classes whose whole confusion matrix fits a screen. More would also take long to encode.
@@ -24,7 +24,7 @@ func svgURL(content []byte) template.URL {
 }
 
 // addPlots draws what `model eval` draws with --roc and --confusion.
-func (x *examination) addPlots(e inspect.Evaluation, t *inspect.Trained) error {
+func (x *examination) addPlots(e scoring.Evaluation, t *scoring.Network) error {
 	if err := x.addROC(e, t); err != nil || x.Matrix == nil || !x.Matrix.Part || x.AllClasses > maxPictured {
 		return err
 	}
@@ -38,7 +38,7 @@ func (x *examination) addPlots(e inspect.Evaluation, t *inspect.Trained) error {
 }
 
 // addROC adds the AUC to the figures too. It has no interval, which would need the groups of the examples.
-func (x *examination) addROC(e inspect.Evaluation, t *inspect.Trained) error {
+func (x *examination) addROC(e scoring.Evaluation, t *scoring.Network) error {
 	if e.Outcomes == nil || !e.Outcomes.HasProbabilities() {
 		x.ROC = &rocPlot{Lines: []string{"left out, because there are too many examples and classes"}}
 		return nil

@@ -17,13 +17,13 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/correct"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/lists"
 	"convoy/internal/system/objects"
 	"convoy/internal/target"
 	"convoy/job"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
 )
 
 // A card shows a suspect or a mistake. assets/review.js opens it in a dialog.
@@ -58,13 +58,13 @@ func (l labels) Numbers() string {
 
 // exampleID names an example to a browser. It includes the set's digest, because a tab may outlive its
 // run: in another run with the same folder, the same number is another image.
-func exampleID(d job.Data, at inspect.Position) string {
+func exampleID(d job.Data, at scoring.Position) string {
 	return fmt.Sprintf("%s-%d-%.16s", at.Split, at.Index, d.Manifest)
 }
 
 // An example is one that a browser has named.
 type example struct {
-	inspect.Position
+	scoring.Position
 	set  *data.Set
 	file string // "" if it is not known
 }

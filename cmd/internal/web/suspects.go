@@ -12,10 +12,10 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
 	"convoy/train/gather"
 )
 
@@ -156,7 +156,7 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus, 
 	for _, s := range slices.Concat(open, kept) {
 		suggested := lists.Map(s.Suggested, func(name string) int32 { return int32(slices.Index(p.Classes, name)) })
 		c.Suspects = append(c.Suspects, suspect{Score: s.Score, Target: s.Target, index: s.Example, card: card{
-			Example: exampleID(set, inspect.Position{Split: data.Train, Index: s.Example}), File: s.File, Title: s.Name(),
+			Example: exampleID(set, scoring.Position{Split: data.Train, Index: s.Example}), File: s.File, Title: s.Name(),
 			Given: labels{p.Examples[s.Example].Labels, s.Label}, Suggested: labels{suggested, s.Suggested},
 		}})
 	}

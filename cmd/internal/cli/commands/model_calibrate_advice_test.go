@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/inspect"
 	"convoy/internal/test/skip"
+	"convoy/scoring"
 )
 
 var quotedCommand = regexp.MustCompile("`[^`]*coordinator ([^`]+)`")
@@ -27,7 +27,7 @@ func adviceIn(t *testing.T, message string, want int) (lines []string) {
 
 func wantCalibrated(t *testing.T, file string) {
 	t.Helper()
-	if network, err := inspect.Open(file); err != nil || network.Calibration().Temperature == 0 {
+	if network, err := scoring.Open(file); err != nil || network.Calibration().Temperature == 0 {
 		t.Fatalf("%s is not calibrated: %v", file, err)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
+	"convoy/scoring"
 )
 
 // TestModelCommandsTakeAClustersJob: without a local copy of the data set, a job gives the answers
@@ -63,7 +63,7 @@ func TestModelCommandsTakeAClustersJob(t *testing.T) {
 	if name := decode[[]modelcmd.PredictionJSON](t, outputs[0][0])[0].Predictions[0].Name; name != "cat" && name != "dog" {
 		t.Errorf("the job predicts %q", name)
 	}
-	if s := decode[inspect.Summary](t, outputs[0][1]); s.Classes != 2 || s.Model != "lenet-relu" {
+	if s := decode[scoring.Summary](t, outputs[0][1]); s.Classes != 2 || s.Model != "lenet-relu" {
 		t.Errorf("the job's summary: %+v", s)
 	}
 }

@@ -28,12 +28,12 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/storage"
-	"convoy/inspect"
 	"convoy/internal/formats/jsonout"
 	"convoy/lab/chaos"
 	"convoy/lab/cores"
 	"convoy/lab/scaling"
 	"convoy/lab/speed"
+	"convoy/scoring"
 )
 
 const schemaFile = "../../../../docs/output.schema.json"
@@ -58,10 +58,10 @@ var outputs = map[string]any{
 	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
 	"model-calibrate": modelcmd.CalibrationJSON{}, "model-compare": modelcmd.ModelComparisonJSON{},
-	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []inspect.Summary{},
+	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
 	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": modelcmd.PredictionsFileJSON{},
 	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
-	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": inspect.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
+	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": scoring.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
 }
 
 // synonym matches names for things that have another one.
@@ -127,7 +127,7 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
 	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
-	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || pkg == "convoy/client/runs" || pkg == "convoy/inspect" {
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || pkg == "convoy/client/runs" || pkg == "convoy/scoring" {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}
 	for part := range strings.SplitSeq(qualified, ".") {

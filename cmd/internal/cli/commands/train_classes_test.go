@@ -11,12 +11,12 @@ import (
 	"convoy/checkpoint"
 	"convoy/client/runs"
 	"convoy/cluster/state"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
+	"convoy/scoring"
 	"convoy/test/clustertest"
 )
 
@@ -38,7 +38,7 @@ func continued(t *testing.T, dir, flags, note string) (res runs.Result, start, i
 		t.Errorf("%s: want the note %q:\n%s", flags, note, stderr)
 	}
 	r := decode[job.Recipe](t, string(res.Recipe))
-	blob, err := inspect.Start(filepath.Dir(res.ModelFile), r.Schedule.Start)
+	blob, err := scoring.Start(filepath.Dir(res.ModelFile), r.Schedule.Start)
 	must(t, err)
 	start, err = models.ZerosFor(r)
 	must(t, err)

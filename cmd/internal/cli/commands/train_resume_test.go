@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/skip"
+	"convoy/scoring"
 	"convoy/test/clustertest"
 )
 
@@ -58,7 +58,7 @@ func TestInterruptSavesTheStep(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "jobs", jobs[0].Name(), "checkpoints", name)); err != nil {
 		t.Error(err)
 	}
-	if _, err := inspect.Open(dir); err != nil {
+	if _, err := scoring.Open(dir); err != nil {
 		t.Error(err)
 	}
 	for _, sign := range []string{"job ", "  loss"} { // immediately, and a little later

@@ -6,13 +6,13 @@ import (
 
 	"convoy/api/apitext"
 	"convoy/client/runs"
-	"convoy/inspect"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. outputs is
@@ -47,7 +47,7 @@ func FoldFileRows(j *runs.CrossValidationJSON) [][]string {
 	if j.CalibratedFile == "" && j.Temperature != 0 {
 		calibrated = "the file is missing: `" + platform.Coordinator("model", "calibrate", platform.Operand(filepath.Dir(j.SuspectsFile))) + "` writes it again"
 	} else if j.CalibratedFile == "" {
-		calibrated = fmt.Sprintf("no: that needs %d images", inspect.FewestToCalibrate)
+		calibrated = fmt.Sprintf("no: that needs %d images", scoring.FewestToCalibrate)
 	}
 	suspects := []string{"suspect labels", fmt.Sprintf("%d, likeliest first in %s; %s shows them", j.Suspects, printable.Text(j.SuspectsFile), filepath.Base(j.SuspectsPicture))}
 	if !j.Scores().Kind().Has(target.Probabilities) {

@@ -16,13 +16,13 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
+	"convoy/scoring/folds"
 	"convoy/train/gather"
 )
 
@@ -167,7 +167,7 @@ func writeCalibrated(c *cobra.Command, h *folds.HeldOut, checkpoint string) (str
 	if err != nil {
 		return "", err
 	}
-	if earlier, err := inspect.Open(model.Path); err == nil && earlier.Rule() != "" {
+	if earlier, err := scoring.Open(model.Path); err == nil && earlier.Rule() != "" {
 		cli.Warn(c, platform.Quote(model.Path)+" loses its decision threshold: set it again with `coordinator model calibrate`")
 	}
 	return model.Path, model.Write(content)

@@ -21,13 +21,13 @@ import (
 	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/scoring/folds"
 )
 
 func statusCommand(r *remote.Flags) *cobra.Command {

@@ -15,13 +15,13 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // calibrateFlags are the flags of `model calibrate`.
@@ -92,7 +92,7 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
 		if kind := t.Kind(); !kind.Has(target.Probabilities) {
 			return failure.Usagef("`model calibrate` does not work with a %s model, which has no probabilities: use %s as it is; `coordinator model eval` shows its errors", kind.Adjective(), platform.Quote(name))
 		}
@@ -129,7 +129,7 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 		}
 		path = filepath.Join(name, rundir.Calibrated)
 	}
-	if format, err = outfile.FormatOf(c, path, inspect.Safetensors, inspect.ONNX); err != nil {
+	if format, err = outfile.FormatOf(c, path, scoring.Safetensors, scoring.ONNX); err != nil {
 		return nil, "", err
 	}
 	file, err = outfile.Claim(c, path, outfile.Export, name, f.data.Name, f.data.Dir, f.classNames)
@@ -137,7 +137,7 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 }
 
 // calibrate fits the network. It leaves the set of the held-out images in s.
-func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subject, name string) (r CalibrationJSON, err error) {
+func (f *calibrateFlags) calibrate(c *cobra.Command, t *scoring.Network, s *subject, name string) (r CalibrationJSON, err error) {
 	_, errOwn := t.Set()
 	switch {
 	case s.set == nil && errOwn != nil && t.IsPublished():
@@ -157,8 +157,8 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subj
 	if m.Test == 0 && !withoutFolds {
 		return f.byFolds(c, t, *s, name)
 	}
-	o := inspect.CalibrateOptions{Split: core.SampleSplit(m), Accept: f.accept}
-	if m.Val >= inspect.FewestToCalibrate {
+	o := scoring.CalibrateOptions{Split: core.SampleSplit(m), Accept: f.accept}
+	if m.Val >= scoring.FewestToCalibrate {
 		o.Split = data.Val
 	}
 	if f.sensitivity != 0 && o.Split == data.Train {
@@ -170,7 +170,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subj
 		return r, err
 	}
 	r.Cautions = runs.GravestFirst(append(r.Cautions, s.warnings(c, t)...))
-	var fit inspect.Calibrated
+	var fit scoring.Calibrated
 	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
 		why, err := s.findThresholds(c, t, pool)
 		if err != nil {
@@ -198,7 +198,7 @@ func (f *calibrateFlags) calibrate(c *cobra.Command, t *inspect.Trained, s *subj
 var errAllTrained = errors.New("all images have trained the network")
 
 // heldOut returns the examples of a split of s.set that did not train the network, or nil for all.
-func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]inspect.Position, []runs.Caution, error) {
+func (s subject) heldOut(c *cobra.Command, t *scoring.Network, split string) ([]scoring.Position, []runs.Caution, error) {
 	switch {
 	case s.run == nil:
 		return nil, nil, nil
@@ -223,7 +223,7 @@ func (s subject) heldOut(c *cobra.Command, t *inspect.Trained, split string) ([]
 }
 
 // warnAbout says why a fit may not hold for new images.
-func warnAbout(c *cobra.Command, fit inspect.Calibrated) {
+func warnAbout(c *cobra.Command, fit scoring.Calibrated) {
 	n := fit.FittedOn.Count
 	switch {
 	case fit.Temperature == calibration.Coldest || fit.Temperature == calibration.Hottest:

@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
-	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 // checkDecision checks the flags of the threshold before the network is read.
@@ -34,7 +34,7 @@ func (f *calibrateFlags) decides() string {
 }
 
 // adjust gives a network the calibration and the threshold of the flags. The result will be written to path.
-func (f *calibrateFlags) adjust(c *cobra.Command, t *inspect.Trained, s subject, name, path string) (r CalibrationJSON, err error) {
+func (f *calibrateFlags) adjust(c *cobra.Command, t *scoring.Network, s subject, name, path string) (r CalibrationJSON, err error) {
 	source, err := f.inherit(c, t, s, path)
 	if err != nil {
 		return r, err
@@ -66,7 +66,7 @@ func (f *calibrateFlags) adjust(c *cobra.Command, t *inspect.Trained, s subject,
 
 // inherit gives a network of two classes what an earlier call has set, and names the source. That is the
 // network's own file, the file at path, its run's calibrated file, or its folds.
-func (f *calibrateFlags) inherit(c *cobra.Command, t *inspect.Trained, s subject, path string) (source string, err error) {
+func (f *calibrateFlags) inherit(c *cobra.Command, t *scoring.Network, s subject, path string) (source string, err error) {
 	flag := f.decides()
 	if !t.Binary() && flag == "" {
 		return "", nil
@@ -93,16 +93,16 @@ func (f *calibrateFlags) inherit(c *cobra.Command, t *inspect.Trained, s subject
 }
 
 // modelAt returns the model in a regular file, or nil.
-func modelAt(path string) *inspect.Trained {
+func modelAt(path string) *scoring.Network {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	t, _ := inspect.Open(path) // any other file has no threshold to lose
+	t, _ := scoring.Open(path) // any other file has no threshold to lose
 	return t
 }
 
 // earlierCopy returns the result of an earlier calibration of t, or else t. replaced and run may be nil.
-func earlierCopy(t, replaced *inspect.Trained, run runs.Run) *inspect.Trained {
+func earlierCopy(t, replaced *scoring.Network, run runs.Run) *scoring.Network {
 	switch {
 	case t.Adjusted():
 	case replaced != nil && replaced.Digest == t.Digest:
@@ -115,7 +115,7 @@ func earlierCopy(t, replaced *inspect.Trained, run runs.Run) *inspect.Trained {
 }
 
 // rate says how the network finds its positive class among the images of the fit.
-func (f *calibrateFlags) rate(c *cobra.Command, t *inspect.Trained, s subject, r *CalibrationJSON) {
+func (f *calibrateFlags) rate(c *cobra.Command, t *scoring.Network, s subject, r *CalibrationJSON) {
 	if t.Positive() == nil {
 		return
 	}

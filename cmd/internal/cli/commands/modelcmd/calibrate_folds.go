@@ -6,16 +6,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
-	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // byFolds gives a network that has trained on all images the calibration of its folds. A cluster has no
 // calibrated file for it, and a run's may have been deleted.
-func (f *calibrateFlags) byFolds(c *cobra.Command, t *inspect.Trained, s subject, name string) (r CalibrationJSON, err error) {
+func (f *calibrateFlags) byFolds(c *cobra.Command, t *scoring.Network, s subject, name string) (r CalibrationJSON, err error) {
 	t.SetCalibration(card.Calibration{})
 	s.run = runAround(t, s.run)
 	if s.run != nil {

@@ -9,12 +9,12 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // CalibrationJSON is the result of `model calibrate`.
@@ -38,7 +38,7 @@ type CalibrationJSON struct {
 	RatesJSON
 
 	whole    bool           // the set has no other splits
-	scored   inspect.Scored // empty without a fit
+	scored   scoring.Scored // empty without a fit
 	decision [][]string     // rows of text
 }
 
@@ -67,7 +67,7 @@ func (r CalibrationJSON) print(w io.Writer) error {
 }
 
 // describe adds what the network has got.
-func (r *CalibrationJSON) describe(t *inspect.Trained) {
+func (r *CalibrationJSON) describe(t *scoring.Network) {
 	fit := t.Calibration()
 	r.Temperature, r.Accept = float32(cmp.Or(fit.Temperature, 1)), cmp.Or(fit.Accept, 1)
 	if fit.Summary != nil {
@@ -85,9 +85,9 @@ func (r *CalibrationJSON) describe(t *inspect.Trained) {
 }
 
 // addRates adds the rates of the positive class on the images of the fit. dependent is as in a diagnosis.
-func (r *CalibrationJSON) addRates(rates inspect.Rates, positives int, dependent string) {
+func (r *CalibrationJSON) addRates(rates scoring.Rates, positives int, dependent string) {
 	r.RatesJSON = ratesJSON(rates, false)
-	add := func(name string, e *inspect.Estimate, images string) {
+	add := func(name string, e *scoring.Estimate, images string) {
 		if e != nil {
 			r.decision = append(r.decision, []string{name, fmt.Sprintf("%.1f %%%s of %s", 100*e.Value, e.Ends(100, 1), images)})
 		}

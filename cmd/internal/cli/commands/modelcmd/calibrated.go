@@ -11,12 +11,12 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
+	"convoy/scoring"
 )
 
 // CalibratedJSON is part of the result of each command that can be given a calibrated run.
@@ -26,12 +26,12 @@ type CalibratedJSON struct {
 
 // nameCalibrated tells the user about a calibrated copy of a run's network. The command still uses
 // the network itself, because a run's name always means the same scores.
-func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run runs.Run, name string) (j CalibratedJSON) {
+func (f *networkFlags) nameCalibrated(c *cobra.Command, t *scoring.Network, run runs.Run, name string) (j CalibratedJSON) {
 	lack := "this model is not calibrated"
-	suffices := (*inspect.Trained).Adjusted
+	suffices := (*scoring.Network).Adjusted
 	if f.wantsUnfamiliar {
 		lack = "this model cannot tell unfamiliar images, so all go to its classes"
-		suffices = func(t *inspect.Trained) bool { return t.Calibration().MaxDistance > 0 }
+		suffices = func(t *scoring.Network) bool { return t.Calibration().MaxDistance > 0 }
 	}
 	if f.published.backbone || f.calibrates || suffices(t) || !t.Kind().Has(target.Probabilities) {
 		return j
@@ -58,7 +58,7 @@ func (f *networkFlags) nameCalibrated(c *cobra.Command, t *inspect.Trained, run 
 	return j
 }
 
-func (f *networkFlags) advice(c *cobra.Command, t *inspect.Trained, run runs.Run, name string) runs.CalibrationAdvice {
+func (f *networkFlags) advice(c *cobra.Command, t *scoring.Network, run runs.Run, name string) runs.CalibrationAdvice {
 	return runs.AdviseCalibration(c.Context(), run, t, name, f.best)
 }
 
@@ -69,7 +69,7 @@ func calibratedByFolds(ctx context.Context, run runs.Run) bool {
 }
 
 // finds reports whether the commands that are given the run will name this file.
-func (s subject) finds(t *inspect.Trained, path string) bool {
+func (s subject) finds(t *scoring.Network, path string) bool {
 	if s.run == nil {
 		return false
 	}
@@ -79,7 +79,7 @@ func (s subject) finds(t *inspect.Trained, path string) bool {
 
 // suggest prints the commands that use a new calibrated file. They go to stderr, because programs may
 // read the result.
-func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject, name, file, format string) {
+func (f *calibrateFlags) suggest(c *cobra.Command, t *scoring.Network, s subject, name, file, format string) {
 	found := s.finds(t, file)
 	if !found {
 		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
@@ -98,7 +98,7 @@ func (f *calibrateFlags) suggest(c *cobra.Command, t *inspect.Trained, s subject
 		}
 	}
 	next.Serve(file)
-	if format != inspect.ONNX {
+	if format != scoring.ONNX {
 		next.Export(file, stem, t.Net.Input().C)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/inspect"
 	"convoy/internal/system/failure"
+	"convoy/scoring"
 )
 
 // CardCommand returns `coordinator module card`, which gives a parent process the input steps of a model's
@@ -15,7 +15,7 @@ func CardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "card MODEL", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return f.withNetwork(c, args[0], func(t *inspect.Trained, _ subject) error {
+			return f.withNetwork(c, args[0], func(t *scoring.Network, _ subject) error {
 				card, err := t.Card()
 				if err != nil {
 					return failure.Usage(err)

@@ -14,7 +14,6 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -24,6 +23,7 @@ import (
 	"convoy/job"
 	"convoy/job/card"
 	"convoy/kernels"
+	"convoy/scoring"
 	"convoy/train/gather"
 	"convoy/weights/hub"
 )
@@ -86,15 +86,15 @@ type contender struct {
 	name    string // as the user gave it
 	role    string // "old" or "new"
 	best    bool
-	network *inspect.Trained
+	network *scoring.Network
 	subject // its set has the images in the network's form
-	answers inspect.Answers
+	answers scoring.Answers
 	folds   *foldAnswers // nil unless they answer for the images that have trained the network
 }
 
 // compared is the result of `model compare`, and the comparisonReport of models that predict classes.
 type compared struct {
-	inspect.Changes
+	scoring.Changes
 	older, newer *contender
 	images       comparedImages
 	cautions     []runs.Caution
@@ -154,7 +154,7 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 	if hasEpochs(other) && !hasEpochs(name) {
 		own.best = false
 	}
-	return own.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+	return own.withNetwork(c, name, func(t *scoring.Network, s subject) error {
 		return do(&contender{name: name, role: []string{"old", "new"}[which], best: own.best, network: t, subject: s})
 	})
 }
@@ -198,8 +198,8 @@ func compareClasses(c *cobra.Command, pool *kernels.Pool, r *compared) (comparis
 		}
 	}
 	older, newer := r.older, r.newer
-	r.Changes = inspect.Compare(r.data(), older.answers, newer.answers, r.images.units)
-	known := func(s inspect.ClassChanges) bool {
+	r.Changes = scoring.Compare(r.data(), older.answers, newer.answers, r.images.units)
+	known := func(s scoring.ClassChanges) bool {
 		return s.Examples > 0 && (older.answers.Knows(s.Class) || newer.answers.Knows(s.Class))
 	}
 	if !slices.ContainsFunc(r.ByClass, known) && r.Old+r.New == 0 {
@@ -210,7 +210,7 @@ func compareClasses(c *cobra.Command, pool *kernels.Pool, r *compared) (comparis
 }
 
 // answer classifies some images of the contender's set.
-func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspect.Position) error {
+func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []scoring.Position) error {
 	if err := m.network.SetData(m.set); err != nil {
 		return failure.Usage(err)
 	}
@@ -222,7 +222,7 @@ func (m *contender) answer(c *cobra.Command, pool *kernels.Pool, images []inspec
 		m.network.SetChosenThresholds(nil, card.Examples{})
 	}
 	meter := m.meter(c)
-	m.answers, err = m.network.Answer(c.Context(), pool, m.set, inspect.EvalOptions{Only: images, HeldOut: m.folds.scores(), Progress: meter.Count})
+	m.answers, err = m.network.Answer(c.Context(), pool, m.set, scoring.EvalOptions{Only: images, HeldOut: m.folds.scores(), Progress: meter.Count})
 	meter.Close()
 	for _, n := range append(m.answers.Notes.Lines(), thresholds.String(), text.If(m.network.Rule() != "", "it answers "+m.network.Rule())) {
 		if n != "" {
@@ -241,11 +241,11 @@ func (r compared) both() []*contender { return []*contender{r.older, r.newer} }
 func (r compared) data() data.Manifest { return r.newer.set.Manifest }
 
 // classes returns those of the data set that have examples, or false positives.
-func (r compared) classes() []inspect.ClassChanges {
-	return lists.Where(r.ByClass, func(s inspect.ClassChanges) bool { return s.Examples+s.OldFalse+s.NewFalse > 0 })
+func (r compared) classes() []scoring.ClassChanges {
+	return lists.Where(r.ByClass, func(s scoring.ClassChanges) bool { return s.Examples+s.OldFalse+s.NewFalse > 0 })
 }
 
-func (r compared) className(s inspect.ClassChanges) string { return r.images.classNames[s.Class] }
+func (r compared) className(s scoring.ClassChanges) string { return r.images.classNames[s.Class] }
 
 // changed returns the indices of the images that were gained, or of those that were lost.
 func (r compared) changed(gained bool) (list []int) {

@@ -8,8 +8,8 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/lists"
+	"convoy/scoring"
 )
 
 // qualify returns the cautions of a comparison. One that holds for only one network names it.
@@ -43,7 +43,7 @@ func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
 		Unlike:  t.Unlike(m.set),
 		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
 	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
-	if slices.ContainsFunc(r.images.positions, func(p inspect.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
+	if slices.ContainsFunc(r.images.positions, func(p scoring.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
 		cautions = append(cautions, m.cautions(c, func(c runs.Caution) bool { return c.Chose(m.best) })...)
 	}
 	if m.folds != nil {

@@ -10,14 +10,14 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job/card"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // The final model of a cross-validation has trained on all its images. But each was held out of one fold, whose
@@ -27,12 +27,12 @@ import (
 type foldAnswers struct {
 	*folds.HeldOut
 	own      data.Manifest // of the run
-	examples map[inspect.Position]folds.Example
-	logits   map[inspect.Position][]float32
+	examples map[scoring.Position]folds.Example
+	logits   map[scoring.Position][]float32
 }
 
 // scores returns nil for nil.
-func (a *foldAnswers) scores() map[inspect.Position][]float32 {
+func (a *foldAnswers) scores() map[scoring.Position][]float32 {
 	if a == nil {
 		return nil
 	}
@@ -81,9 +81,9 @@ func (m *contender) readFolds(c *cobra.Command, split string) (*foldAnswers, err
 	if err != nil {
 		return nil, err
 	}
-	a := &foldAnswers{h, own.Manifest, map[inspect.Position]folds.Example{}, map[inspect.Position][]float32{}}
+	a := &foldAnswers{h, own.Manifest, map[scoring.Position]folds.Example{}, map[scoring.Position][]float32{}}
 	for i, was := range indices {
-		if at := (inspect.Position{Split: split, Index: i}); was >= 0 {
+		if at := (scoring.Position{Split: split, Index: i}); was >= 0 {
 			a.examples[at], a.logits[at] = h.Examples[was], h.Examples[was].Logits
 		}
 	}
@@ -96,7 +96,7 @@ func (m *contender) readFolds(c *cobra.Command, split string) (*foldAnswers, err
 
 // answeredByFolds counts the compared images for which a contender's folds have answered.
 func (r compared) answeredByFolds(m *contender) int {
-	return len(lists.Where(r.images.positions, func(p inspect.Position) bool { return m.folds.scores()[p] != nil }))
+	return len(lists.Where(r.images.positions, func(p scoring.Position) bool { return m.folds.scores()[p] != nil }))
 }
 
 // answeredBy says which answers are those of folds, "" if none are.

@@ -9,16 +9,16 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
+	"convoy/scoring"
 )
 
 // comparedImages are the examples of a data set on which two networks can be compared fairly.
 type comparedImages struct {
 	split      string
-	positions  []inspect.Position
+	positions  []scoring.Position
 	files      []string // of the whole split; nil if they are unknown
 	classNames []string
 
@@ -59,7 +59,7 @@ func chooseImages(c *cobra.Command, older, newer *contender, byFolds bool) (imag
 			images.source(set.Manifest), images.leftOut(), text.If(images.related > 0, ", from other groups"))
 	}
 	units, err := core.WithDuplicates(c.Context(), set, images.groups, images.split)
-	images.units = lists.Map(images.positions, func(p inspect.Position) int { return units.Of(p.Split, p.Index) })
+	images.units = lists.Map(images.positions, func(p scoring.Position) int { return units.Of(p.Split, p.Index) })
 	return images, err
 }
 
@@ -77,7 +77,7 @@ func usableImages(split string, groups core.Groups, older, newer *contender) (im
 		}
 	}
 	for i := range set.Manifest.Len(split) {
-		at, seen, related := inspect.Position{Split: split, Index: i}, false, false
+		at, seen, related := scoring.Position{Split: split, Index: i}, false, false
 		for _, m := range both {
 			if m.folds.scores()[at] == nil {
 				seen, related = seen || m.hasSeen(split, i), related || seenGroups[m][groups.Of(split, i)]
@@ -122,8 +122,8 @@ func (images comparedImages) leftOut() string {
 }
 
 // example returns the position and the file of compared image i.
-func (images comparedImages) example(i int) inspect.Mistake {
-	m := inspect.Mistake{Position: images.positions[i]}
+func (images comparedImages) example(i int) scoring.Mistake {
+	m := scoring.Mistake{Position: images.positions[i]}
 	if m.Index < len(images.files) {
 		m.File = images.files[m.Index]
 	}

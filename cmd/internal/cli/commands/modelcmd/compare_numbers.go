@@ -15,7 +15,6 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
@@ -26,22 +25,23 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // numberComparison is the comparisonReport of two regression models. Gained and lost images are those whose error
 // has shrunk or grown.
 type numberComparison struct {
 	*compared
-	inspect.ErrorChanges
+	scoring.ErrorChanges
 	scores map[*contender]*api.Scores
 }
 
 func compareNumbers(c *cobra.Command, pool *kernels.Pool, common *compared) (comparisonReport, error) {
 	r := numberComparison{compared: common, scores: map[*contender]*api.Scores{}}
-	var evaluations []inspect.Evaluation
+	var evaluations []scoring.Evaluation
 	for _, m := range r.both() {
 		meter := m.meter(c)
-		e, err := m.network.Evaluate(c.Context(), pool, m.set, inspect.EvalOptions{Split: r.images.split, Only: r.images.positions, HeldOut: m.folds.scores(), Progress: meter.Count})
+		e, err := m.network.Evaluate(c.Context(), pool, m.set, scoring.EvalOptions{Split: r.images.split, Only: r.images.positions, HeldOut: m.folds.scores(), Progress: meter.Count})
 		meter.Close()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", platform.Quote(m.name), err)
@@ -49,7 +49,7 @@ func compareNumbers(c *cobra.Command, pool *kernels.Pool, common *compared) (com
 		evaluations = append(evaluations, e)
 		r.scores[m], m.answers.Result = e.Figures(), e.Result
 	}
-	r.ErrorChanges = inspect.CompareErrors(evaluations[0].Targets(r.older.network.ClassNames()), evaluations[1].Targets(r.newer.network.ClassNames()), r.images.units)
+	r.ErrorChanges = scoring.CompareErrors(evaluations[0].Targets(r.older.network.ClassNames()), evaluations[1].Targets(r.newer.network.ClassNames()), r.images.units)
 	r.Changes = r.Overall()
 	return r, nil
 }
@@ -102,13 +102,13 @@ func (r numberComparison) score(m *contender) string {
 func (r numberComparison) printTargets(out *cli.Printer) {
 	shown := slices.Clone(r.Targets)
 	if len(shown) > printedClasses {
-		size := func(t inspect.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
-		slices.SortStableFunc(shown, func(a, b inspect.TargetChange) int { return cmp.Compare(size(b), size(a)) })
+		size := func(t scoring.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
+		slices.SortStableFunc(shown, func(a, b scoring.TargetChange) int { return cmp.Compare(size(b), size(a)) })
 		shown = shown[:printedWorst]
 	}
 	rows, format := [][]string{{"TARGET", "OLD", "NEW", "DIFFERENCE", "95 % CONFIDENCE"}}, target.MetricNamed(measure.MAE).Format
 	for _, t := range shown {
-		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), inspect.SignedError(t.Test.Difference), inspect.ErrorRange(t.Test)})
+		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), scoring.SignedError(t.Test.Difference), scoring.ErrorRange(t.Test)})
 	}
 	out.Printf("\nMAE of %s\n", cmp.Or(text.If(len(shown) == len(r.Targets), "each target"), fmt.Sprintf("the %d of %d targets that changed most", len(shown), len(r.Targets))))
 	out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
@@ -118,7 +118,7 @@ func (r numberComparison) printTargets(out *cli.Printer) {
 func (r numberComparison) cells(i int) []string {
 	t := r.Deciding(i)
 	values := lists.Map([]float64{t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}, t.New.Scale.Format)
-	return append([]string{cmp.Or(text.If(r.ByExample[i] < 0, inspect.Better), inspect.Worse), t.New.Name}, values...)
+	return append([]string{cmp.Or(text.If(r.ByExample[i] < 0, scoring.Better), scoring.Worse), t.New.Name}, values...)
 }
 
 func (r numberComparison) draw(file *outfile.PictureFile) error {
@@ -160,7 +160,7 @@ func (r numberComparison) json() ModelComparisonJSON {
 	}
 	image := func(i int) changedImageJSON {
 		at := r.images.example(i)
-		return changedImageJSON{File: at.File, Split: at.Split, Index: at.Index, Values: lists.Map(r.Targets, func(t inspect.TargetChange) changedValueJSON {
+		return changedImageJSON{File: at.File, Split: at.Split, Index: at.Index, Values: lists.Map(r.Targets, func(t scoring.TargetChange) changedValueJSON {
 			return changedValueJSON{t.New.Name, t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}
 		})}
 	}

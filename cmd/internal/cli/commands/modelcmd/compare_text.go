@@ -11,13 +11,13 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 func (r compared) print(w io.Writer) error {
@@ -25,8 +25,8 @@ func (r compared) print(w io.Writer) error {
 	out.Pairs(r.figureRows(r.score, r.Difference(), r.GainedAndLost()))
 	classes := r.classes()
 	if all := len(classes); all > printedClasses {
-		change := func(s inspect.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
-		slices.SortStableFunc(classes, func(a, b inspect.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
+		change := func(s scoring.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
+		slices.SortStableFunc(classes, func(a, b scoring.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
 		classes = classes[:printedWorst]
 		out.Printf("\nright answers in the %d of %d classes that changed most\n", len(classes), all)
 	} else {
@@ -78,7 +78,7 @@ func (r compared) groups() string {
 	}
 }
 
-func (r compared) classRows(classes []inspect.ClassChanges, room int) [][]string {
+func (r compared) classRows(classes []scoring.ClassChanges, room int) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "OLD", "NEW", "GAINED", "LOST"}}
 	if !r.older.network.Kind().Has(target.Ranking) || !r.newer.network.Kind().Has(target.Ranking) { // a model could predict all classes
 		rows[0] = append(rows[0], "FALSE POSITIVES")
@@ -104,10 +104,10 @@ func (r compared) draw(file *outfile.PictureFile) error {
 		Title: r.title(),
 		Lines: []string{r.GainedAndLost() + text.If(max(r.Gained, r.Lost) > mostChanges, fmt.Sprintf("; at most %d of each are shown", mostChanges)), r.Difference()},
 	}
-	var shown []inspect.Mistake
+	var shown []scoring.Mistake
 	for _, change := range []string{"lost", "gained"} {
 		for _, j := range r.changedImages(evenly(r.changed(change == "gained"), mostChanges)) {
-			m := inspect.Mistake{Position: inspect.Position{Split: j.Split, Index: j.Index}, File: j.File}
+			m := scoring.Mistake{Position: scoring.Position{Split: j.Split, Index: j.Index}, File: j.File}
 			shown = append(shown, m)
 			album.Photos = append(album.Photos, picture.Captioned{File: exampleOf(m), Caption: []string{
 				strings.ToUpper(change) + ": " + labelList(j.Labels), "old: " + labelList(j.Old), "new: " + labelList(j.New),

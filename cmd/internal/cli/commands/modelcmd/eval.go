@@ -16,8 +16,6 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -26,6 +24,8 @@ import (
 	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/kernels"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // evalFlags are the flags of `model eval`.
@@ -104,8 +104,8 @@ also reads the run's own data set, to count the images that trained the network.
 
 func (f *evalFlags) check() error {
 	switch {
-	case !slices.Contains([]string{data.Test, data.Val, data.Train, inspect.All}, f.split):
-		return failure.Usagef("--split %s: want %s, %s, %s or %s", f.split, data.Test, data.Val, data.Train, inspect.All)
+	case !slices.Contains([]string{data.Test, data.Val, data.Train, scoring.All}, f.split):
+		return failure.Usagef("--split %s: want %s, %s, %s or %s", f.split, data.Test, data.Val, data.Train, scoring.All)
 	case f.mistakes < 0:
 		return failure.Usagef("--mistakes %d: want 0 or more", f.mistakes)
 	case f.album != "" && (f.mistakes == 0 || f.mistakes > mostInAlbum):
@@ -147,7 +147,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	f.needs = f.suitsKind
-	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) (err error) {
+	return f.withNetwork(c, name, func(t *scoring.Network, s subject) (err error) {
 		if s.set == nil {
 			if s.set, err = f.ownSet(c, t, s.run); err != nil {
 				return err
@@ -180,7 +180,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 }
 
 // suitsKind returns an error if the flags request a picture that the network's kind of target lacks.
-func (f *evalFlags) suitsKind(t *inspect.Trained) error {
+func (f *evalFlags) suitsKind(t *scoring.Network) error {
 	kind := t.Kind()
 	instead := "for this model, pictures come from " + text.If(kind.Has(target.Ranking), "--confusion, ") +
 		cmp.Or(text.If(kind.Has(target.Probabilities), "--roc"), "--plot") + " and --mistakes-picture"
@@ -196,7 +196,7 @@ func (f *evalFlags) suitsKind(t *inspect.Trained) error {
 }
 
 // suits returns an error if the flags request something that the data set or the memory lacks.
-func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
+func (f *evalFlags) suits(t *scoring.Network, m data.Manifest) error {
 	const perCell = 40 // bytes: the number, and its text with and without indentation
 	switch n := int64(t.Net.Classes()); {
 	case f.split == data.Val && m.Val == 0 && t.TrainedOn(m):
@@ -209,13 +209,13 @@ func (f *evalFlags) suits(t *inspect.Trained, m data.Manifest) error {
 	return nil
 }
 
-func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r *evaluated, err error) {
+func (f *evalFlags) evaluate(c *cobra.Command, t *scoring.Network, s subject) (r *evaluated, err error) {
 	r = &evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated, wide: f.output == cli.Wide}
 	if err := f.suits(t, r.data); err != nil {
 		return r, err
 	}
 	if r.split == data.Train && r.data.Train == 0 { // a folder without splits
-		r.split = inspect.All
+		r.split = scoring.All
 	}
 	var given [][]float32
 	if r.split == data.Test && r.data.Test == 0 {
@@ -224,7 +224,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		}
 		r.split = card.Folds
 		if given == nil {
-			r.split = inspect.All
+			r.split = scoring.All
 		}
 	}
 	var thresholds notice.Notice
@@ -234,7 +234,7 @@ func (f *evalFlags) evaluate(c *cobra.Command, t *inspect.Trained, s subject) (r
 		}
 		meter := progress.Start(c, "evaluating", "examples")
 		defer meter.Close()
-		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, inspect.EvalOptions{
+		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, scoring.EvalOptions{
 			Split: r.split, Mistakes: f.mistakes, Progress: meter.Count, Precision: f.precision, Compare: true, Given: given, Outcomes: true,
 		})
 		return err
@@ -257,9 +257,9 @@ func reportClasses(c *cobra.Command, r *evaluated, groups core.Groups) evalRepor
 
 // evaluated is the result of `model eval`, and the evalReport of a model that predicts classes.
 type evaluated struct {
-	inspect.Evaluation
+	scoring.Evaluation
 	diagnosis
-	network   *inspect.Trained
+	network   *scoring.Network
 	data      data.Manifest
 	corrected runs.CorrectionsJSON
 	split     string
@@ -277,7 +277,7 @@ type evaluated struct {
 
 // whole reports whether the split has all examples of the set.
 func (r evaluated) whole() bool {
-	return r.split == inspect.All || r.data.Train+r.data.Val == 0
+	return r.split == scoring.All || r.data.Train+r.data.Val == 0
 }
 
 // state says which values the network has.
@@ -291,7 +291,7 @@ func (r evaluated) state() string {
 // ranks reports whether the classes compete, so that an image has one true class among them.
 func (r evaluated) ranks() bool { return r.network.Kind().Has(target.Ranking) }
 
-func (r evaluated) hasTop5() bool { return len(r.names) > inspect.TopN && r.ranks() }
+func (r evaluated) hasTop5() bool { return len(r.names) > scoring.TopN && r.ranks() }
 
 func (r evaluated) title() string {
 	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)
@@ -302,8 +302,8 @@ func (r evaluated) title() string {
 }
 
 // drawAlbum gives the captions of an album their images, and writes it.
-func drawAlbum(file *outfile.PictureFile, album picture.Album, set *data.Set, shown []inspect.Mistake) error {
-	images, err := inspect.Pictures(set, shown, picture.AlbumSide)
+func drawAlbum(file *outfile.PictureFile, album picture.Album, set *data.Set, shown []scoring.Mistake) error {
+	images, err := scoring.Pictures(set, shown, picture.AlbumSide)
 	if err != nil {
 		return err
 	}

@@ -12,11 +12,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/inspect"
-	"convoy/inspect/crossval"
 	"convoy/internal/notice"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/scoring"
+	"convoy/scoring/crossval"
 )
 
 // qualify prints the notes of an evaluation, and returns its cautions. thresholds may be a note.
@@ -29,11 +29,11 @@ func (f *evalFlags) qualify(c *cobra.Command, r evaluated, s subject, thresholds
 	case r.split == data.Test && (f.data.Name != "" || f.data.Dir != ""):
 		note(c, r.data.Name+" is the data set that the network was trained on, so only the job's test examples count: --split all takes all")
 	}
-	if own && f.mistakes > 0 && (r.split == inspect.All || r.split == data.Train) {
+	if own && f.mistakes > 0 && (r.split == scoring.All || r.split == data.Train) {
 		note(c, "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: "+findWrongLabels(t.Recipe))
 	}
-	cli.Tell(c, append(r.Notes.Without(inspect.NoteUnknownClasses), thresholds)...)
-	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == inspect.All) {
+	cli.Tell(c, append(r.Notes.Without(scoring.NoteUnknownClasses), thresholds)...)
+	if fit := t.Calibration().FittedOn; fit.Manifest == r.data.Digest().String() && (fit.Split == r.split || r.split == scoring.All) {
 		note(c, "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
 	e, err := f.describe(c, r, s)
@@ -78,7 +78,7 @@ func (f *evalFlags) describe(c *cobra.Command, r evaluated, s subject) (e runs.E
 // splits returns those of the set that were scored.
 func (r evaluated) splits() []string {
 	switch r.split {
-	case inspect.All:
+	case scoring.All:
 		return []string{data.Train, data.Val, data.Test}
 	case card.Folds:
 		return []string{data.Train}
@@ -94,7 +94,7 @@ func findWrongLabels(r job.Recipe) string {
 }
 
 // warnings returns the warnings about s.set. The run has those of its own set.
-func (s subject) warnings(c *cobra.Command, t *inspect.Trained) []runs.Caution {
+func (s subject) warnings(c *cobra.Command, t *scoring.Network) []runs.Caution {
 	if len(s.set.Warnings) == 0 && s.run != nil && t.TrainedOn(s.set.Manifest) {
 		return s.cautions(c, runs.Caution.IsWarning)
 	}

@@ -13,19 +13,19 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // diagnosis has the figures of `model eval` that laboratories report.
 type diagnosis struct {
-	byImage   inspect.Diagnosis
-	byGroup   *inspect.WholeGroups // nil without named groups
+	byImage   scoring.Diagnosis
+	byGroup   *scoring.WholeGroups // nil without named groups
 	groupedBy string
 	dependent string // why the images are not independent; "" if they are
 }
@@ -93,7 +93,7 @@ func ruleRow(rule string) [][]string {
 
 // groups returns those of the evaluated set. With lost, it has groups that are not known. The other figures do
 // not depend on them, so an error is only a note.
-func (f *networkFlags) groups(c *cobra.Command, t *inspect.Trained, s subject) (groups core.Groups, lost bool) {
+func (f *networkFlags) groups(c *cobra.Command, t *scoring.Network, s subject) (groups core.Groups, lost bool) {
 	var err error
 	if f.data.Name == "" && f.data.Dir == "" && s.run != nil {
 		groups, lost, err = inputs.Opener(c, nil).GroupsOfRun(c.Context(), s.run, t.Recipe.Data, s.set)
@@ -110,7 +110,7 @@ func (f *networkFlags) groups(c *cobra.Command, t *inspect.Trained, s subject) (
 
 func (r evaluated) tooLarge() string {
 	return fmt.Sprintf("%s examples of %s classes have more than %s probabilities, or need over a quarter of the memory: evaluate fewer examples",
-		text.Grouped(r.Examples+r.LeftOut), text.Grouped(len(r.names)), text.Grouped(inspect.MaxProbabilities))
+		text.Grouped(r.Examples+r.LeftOut), text.Grouped(len(r.names)), text.Grouped(scoring.MaxProbabilities))
 }
 
 // aucRow returns the line of the AUC among the main figures, or nothing.
@@ -121,13 +121,13 @@ func (d diagnosis) aucRow() [][]string {
 	return [][]string{{"AUC", d.byImage.Overall.AUC.AsAUC() + text.If(!d.byImage.Binary, ", the mean of the classes")}}
 }
 
-func (r evaluated) printRates(out *cli.Printer, shown []inspect.ClassScore) {
+func (r evaluated) printRates(out *cli.Printer, shown []scoring.ClassScore) {
 	intervals := ", with 95 % confidence intervals"
 	if r.dependent != "" {
 		intervals = "; no intervals, because " + printable.Text(r.dependent)
 	}
 	out.Printf("\n%s%s\n", cmp.Or(text.If(r.network.Positive() != nil, "the positive class"), "each class as the positive one"), intervals)
-	out.Table(layout.Table{}, r.rateRows(r.byImage, lists.Map(shown, func(s inspect.ClassScore) int { return s.Class })))
+	out.Table(layout.Table{}, r.rateRows(r.byImage, lists.Map(shown, func(s scoring.ClassScore) int { return s.Class })))
 }
 
 func (r evaluated) printGroups(out *cli.Printer) {
@@ -146,9 +146,9 @@ func (r evaluated) printGroups(out *cli.Printer) {
 	}
 }
 
-func (r evaluated) rateRows(d inspect.Diagnosis, classes []int) [][]string {
+func (r evaluated) rateRows(d scoring.Diagnosis, classes []int) [][]string {
 	rows := [][]string{{"CLASS", "SENSITIVITY, %", "SPECIFICITY, %", "AUC"}}
-	add := func(name string, rates inspect.Rates) {
+	add := func(name string, rates scoring.Rates) {
 		rows = append(rows, []string{name, rates.Sensitivity.AsRate(), rates.Specificity.AsRate(), rates.AUC.AsAUC()})
 	}
 	for _, class := range r.positives(classes) {

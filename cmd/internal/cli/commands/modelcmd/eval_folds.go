@@ -4,17 +4,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
-	"convoy/inspect"
-	"convoy/inspect/folds"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/job/card"
+	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // heldOutScores returns the logits of the folds and their corrected predictions, for a network whose set has no
 // test split. If there are none, that is an error unless the user has named the set.
-func (f *evalFlags) heldOutScores(c *cobra.Command, t *inspect.Trained, s subject) (_ [][]float32, _ *folds.HeldOut, err error) {
+func (f *evalFlags) heldOutScores(c *cobra.Command, t *scoring.Network, s subject) (_ [][]float32, _ *folds.HeldOut, err error) {
 	s.run = runAround(t, s.run)
 	var h *folds.HeldOut
 	if s.status(c) != nil && t.TrainedOn(s.set.Manifest) && f.precision == "" {

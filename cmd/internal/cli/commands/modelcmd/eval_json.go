@@ -5,11 +5,11 @@ import (
 
 	"convoy/client/runs"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/numeric/measure"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // EvaluationJSON is what `model eval -o json` prints.
@@ -126,7 +126,7 @@ type cornerJSON struct {
 	Threshold      float64 `json:"min_probability"`
 }
 
-func ratesJSON(r inspect.Rates, withCurve bool) (j RatesJSON) {
+func ratesJSON(r scoring.Rates, withCurve bool) (j RatesJSON) {
 	j.Sensitivity, j.SensitivityInterval = estimateJSON(r.Sensitivity)
 	j.Specificity, j.SpecificityInterval = estimateJSON(r.Specificity)
 	j.AUC, j.AUCInterval = estimateJSON(r.AUC)
@@ -136,7 +136,7 @@ func ratesJSON(r inspect.Rates, withCurve bool) (j RatesJSON) {
 	return j
 }
 
-func estimateJSON(e *inspect.Estimate) (value *float64, interval []float64) {
+func estimateJSON(e *scoring.Estimate) (value *float64, interval []float64) {
 	if e == nil {
 		return nil, nil
 	}
@@ -205,7 +205,7 @@ func (r evaluated) commonJSON() EvaluationJSON {
 	if r.Changed != nil {
 		j.OwnPrecision = r.network.Precision()
 	}
-	targets := lists.Map(r.Targets(r.names), func(t inspect.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
+	targets := lists.Map(r.Targets(r.names), func(t scoring.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
 	var accuracy, top5 *float64
 	if value, measured := figures.Metric(measure.Accuracy); measured {
 		j.Accuracy, j.Top5, accuracy = value, figures.Top5, &value
@@ -241,7 +241,7 @@ func (r evaluated) json(withCurves bool) EvaluationJSON {
 	return j
 }
 
-func (r evaluated) mistakeJSON(m inspect.Mistake) mistakeJSON {
+func (r evaluated) mistakeJSON(m scoring.Mistake) mistakeJSON {
 	j := mistakeJSON{
 		File: m.File, Split: m.Split, Index: m.Index, Labels: lists.Map(m.Labels, func(class int32) string { return r.names[class] }),
 		Class: m.Class, Name: r.names[m.Class], Missed: m.Missed, Probability: m.Probability,

@@ -12,7 +12,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
@@ -20,13 +19,14 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 // numberEvaluation is the evalReport of a regression model.
 type numberEvaluation struct {
 	*evaluated
-	targets   []inspect.TargetScore
-	ofGroups  []inspect.TargetScore // nil without named groups
+	targets   []scoring.TargetScore
+	ofGroups  []scoring.TargetScore // nil without named groups
 	intervals string                // a clause about them
 }
 
@@ -39,7 +39,7 @@ func reportNumbers(_ *cobra.Command, e *evaluated, groups core.Groups) evalRepor
 	if byGroup.Groups() < r.Examples && !groups.Suspected {
 		whole := residual.Independent(byGroup.Groups())
 		whole.Inflation, r.groupedBy = design.Inflation, groups.Flags
-		r.ofGroups = lists.Map(r.targets, func(t inspect.TargetScore) inspect.TargetScore { return t.OfGroups(byGroup).WithIntervals(whole) })
+		r.ofGroups = lists.Map(r.targets, func(t scoring.TargetScore) scoring.TargetScore { return t.OfGroups(byGroup).WithIntervals(whole) })
 	}
 	unit := cmp.Or(text.If(design.Groups() < r.Examples, "groups"), "examples")
 	switch {
@@ -49,7 +49,7 @@ func reportNumbers(_ *cobra.Command, e *evaluated, groups core.Groups) evalRepor
 		r.intervals = fmt.Sprintf("; no intervals, because they need %d %s", residual.FewestGroups, unit)
 	default:
 		r.intervals = text.If(design.Groups() < r.Examples, fmt.Sprintf("; the intervals allow for their %d groups", design.Groups()))
-		r.targets = lists.Map(r.targets, func(t inspect.TargetScore) inspect.TargetScore { return t.WithIntervals(design) })
+		r.targets = lists.Map(r.targets, func(t scoring.TargetScore) scoring.TargetScore { return t.WithIntervals(design) })
 	}
 	if groups.Suspected && r.heldOut == nil && design.Groups() < r.Examples {
 		r.intervals += "; they seem to be grouped as by `" + groups.Flags + "`"
@@ -94,9 +94,9 @@ func (r numberEvaluation) largestShift() string {
 	return fmt.Sprintf("%s by at most %.2g%s", printable.Text(r.names[most]), r.Shifts[most], text.If(len(scales) > 1, ", and the others by less of their deviation"))
 }
 
-func printTargets(out *cli.Printer, all []inspect.TargetScore) {
-	rows, shown := [][]string{{"TARGET", "METRIC", "VALUE", "95 % CONFIDENCE", "CONSTANT GUESS"}}, inspect.Weakest(all, printedWorst)
-	names := layout.Abridged(lists.Map(shown, func(t inspect.TargetScore) string { return printable.Text(t.Name) }), cli.CellRoom(out.To))
+func printTargets(out *cli.Printer, all []scoring.TargetScore) {
+	rows, shown := [][]string{{"TARGET", "METRIC", "VALUE", "95 % CONFIDENCE", "CONSTANT GUESS"}}, scoring.Weakest(all, printedWorst)
+	names := layout.Abridged(lists.Map(shown, func(t scoring.TargetScore) string { return printable.Text(t.Name) }), cli.CellRoom(out.To))
 	for i, t := range shown {
 		scores := runs.TargetOf(t.Name, t.Errors).Scores()
 		for _, v := range t.Values() {
@@ -113,12 +113,12 @@ func printTargets(out *cli.Printer, all []inspect.TargetScore) {
 	}
 }
 
-func weakestWords(shown, all []inspect.TargetScore) string {
+func weakestWords(shown, all []scoring.TargetScore) string {
 	return fmt.Sprintf("the %d of %d targets with the lowest R²", len(shown), len(all))
 }
 
 func (r numberEvaluation) album() picture.Album {
-	return picture.Album{Title: "the largest errors of " + r.title(), Lines: []string{r.examples()}, Photos: lists.Map(r.Mistakes, func(m inspect.Mistake) picture.Captioned {
+	return picture.Album{Title: "the largest errors of " + r.title(), Lines: []string{r.examples()}, Photos: lists.Map(r.Mistakes, func(m scoring.Mistake) picture.Captioned {
 		miss := r.network.Miss(m)
 		return picture.Captioned{File: exampleOf(m), Caption: []string{miss.Target, "true " + miss.Truth, "predicted " + miss.Predicted}}
 	})}
@@ -127,9 +127,9 @@ func (r numberEvaluation) album() picture.Album {
 // drawPlot writes the predicted against the true values.
 func (r evaluated) drawPlot(file *outfile.PictureFile) error {
 	all := r.Targets(r.names)
-	shown := inspect.Weakest(all, picture.MaxParityPanels)
+	shown := scoring.Weakest(all, picture.MaxParityPanels)
 	content, err := picture.Parity{
-		Title: r.title(), Panels: lists.Map(shown, inspect.TargetScore.Panel),
+		Title: r.title(), Panels: lists.Map(shown, scoring.TargetScore.Panel),
 		Lines: []string{r.examples() + "; darker dots stand for more of them" + text.If(len(shown) < len(all), "; "+weakestWords(shown, all))},
 	}.Encode(file.Format)
 	if err != nil {
@@ -153,7 +153,7 @@ type targetScoreJSON struct {
 	Shift        *float64  `json:"largest_change,omitempty"`
 }
 
-func targetScoreOf(t inspect.TargetScore) targetScoreJSON {
+func targetScoreOf(t scoring.TargetScore) targetScoreJSON {
 	return targetScoreJSON{
 		TargetJSON:  runs.TargetOf(t.Name, t.Errors),
 		MAEInterval: t.Intervals[measure.MAE], RMSEInterval: t.Intervals[measure.RMSE], R2Interval: t.Intervals[measure.R2],

@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/internal/text/layout"
+	"convoy/scoring"
 )
 
-func resultOf(c inspect.Confusion) measure.Result {
+func resultOf(c scoring.Confusion) measure.Result {
 	r := measure.Result{Form: measure.Form{Classes: len(c)}, ByClass: make([]measure.Class, len(c))}
 	for class, row := range c {
 		r.ByClass[class].Correct = row[class]
@@ -31,15 +31,15 @@ func resultOf(c inspect.Confusion) measure.Result {
 
 func TestEvaluationsFit(t *testing.T) {
 	for _, classes := range []int{printedClasses, 1000} {
-		r := evaluated{network: &inspect.Trained{}, wide: true}
-		r.Mistakes = []inspect.Mistake{{File: strings.Repeat("柴犬/dog", 5), Labels: []int32{0}, Class: 1}}
+		r := evaluated{network: &scoring.Network{}, wide: true}
+		r.Mistakes = []scoring.Mistake{{File: strings.Repeat("柴犬/dog", 5), Labels: []int32{0}, Class: 1}}
 		for i := range classes {
 			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
 			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
 		}
 		r.Result = resultOf(r.Confusion)
-		widest := &inspect.Estimate{Value: 1, Interval: []float64{1, 1}}
-		r.byImage.ByClass = slices.Repeat([]inspect.Rates{{Sensitivity: widest, Specificity: widest, AUC: widest}}, classes)
+		widest := &scoring.Estimate{Value: 1, Interval: []float64{1, 1}}
+		r.byImage.ByClass = slices.Repeat([]scoring.Rates{{Sensitivity: widest, Specificity: widest, AUC: widest}}, classes)
 		var out strings.Builder
 		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestEvaluationsFit(t *testing.T) {
 }
 
 func TestChangesAreOneLine(t *testing.T) {
-	r := evaluated{network: &inspect.Trained{}, precision: "int16", Evaluation: inspect.Evaluation{Examples: 10, Changed: new(3)}}
+	r := evaluated{network: &scoring.Network{}, precision: "int16", Evaluation: scoring.Evaluation{Examples: 10, Changed: new(3)}}
 	for several, want := range map[bool]string{
 		false: "int16 instead of fp32 changes 3 of 10 answers",
 		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
@@ -70,15 +70,15 @@ func TestChangesAreOneLine(t *testing.T) {
 
 // TestPrintedEvaluation pins the tables of few and of many classes.
 func TestPrintedEvaluation(t *testing.T) {
-	e := inspect.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: inspect.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
+	e := scoring.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: scoring.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
 	r := evaluated{
-		network: &inspect.Trained{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets", Train: 90}, split: "test",
+		network: &scoring.Network{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets", Train: 90}, split: "test",
 		Evaluation: e, names: []string{"cat", "dog", "2"},
 	}
 	r.network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
-	r.Mistakes = []inspect.Mistake{
+	r.Mistakes = []scoring.Mistake{
 		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99, Margin: 4.6},
-		{Position: inspect.Position{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
+		{Position: scoring.Position{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
 	}
 	var out bytes.Buffer
 	if err := r.print(&out); err != nil {
@@ -113,7 +113,7 @@ test example 7  cat    2          50.00 %      0.25
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
 	}
 	const n = 21
-	r.Evaluation, r.names = inspect.Evaluation{Examples: n, Confusion: make(inspect.Confusion, n)}, make([]string, n)
+	r.Evaluation, r.names = scoring.Evaluation{Examples: n, Confusion: make(scoring.Confusion, n)}, make([]string, n)
 	for i := range n {
 		r.names[i] = string(rune('a' + i))
 		r.Confusion[i] = map[int]int{i: 20 + i}

@@ -11,13 +11,13 @@ import (
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // With up to printedClasses classes all are printed, otherwise the worst ones.
@@ -120,7 +120,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 	scores := r.Scores()
 	heading := ""
 	if !few {
-		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s inspect.ClassScore) bool { return s.Examples == 0 })
+		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s scoring.ClassScore) bool { return s.Examples == 0 })
 		heading = fmt.Sprintf("the %d of %d classes with the lowest %s\n", len(scores), len(r.names), r.presentation().weakestBy)
 	}
 	// Two classes are usually judged by sensitivity and specificity, and more by precision and recall.
@@ -145,7 +145,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 }
 
 // classRows can leave out the recall, which is the sensitivity of another table.
-func (r evaluated) classRows(scores []inspect.ClassScore, withRecall bool) [][]string {
+func (r evaluated) classRows(scores []scoring.ClassScore, withRecall bool) [][]string {
 	rows := [][]string{r.presentation().classColumns}
 	for _, s := range scores {
 		row := []string{
@@ -207,15 +207,15 @@ func (r evaluated) mistakeRows() [][]string {
 	return rows
 }
 
-func (r evaluated) wrongClassCells(m inspect.Mistake) (given, answer string) {
+func (r evaluated) wrongClassCells(m scoring.Mistake) (given, answer string) {
 	return r.names[m.Labels[0]], r.names[m.Class]
 }
 
-func (r evaluated) wrongLabelCells(m inspect.Mistake) (given, answer string) {
+func (r evaluated) wrongLabelCells(m scoring.Mistake) (given, answer string) {
 	return printable.Text(r.network.Names(m.Labels)), verdict(m) + " " + r.names[m.Class]
 }
 
-func verdict(m inspect.Mistake) string {
+func verdict(m scoring.Mistake) string {
 	if m.Missed {
 		return "missed"
 	}
@@ -223,7 +223,7 @@ func verdict(m inspect.Mistake) string {
 }
 
 // exampleOf names the example of a mistake by its file, or else by its index.
-func exampleOf(m inspect.Mistake) string {
+func exampleOf(m scoring.Mistake) string {
 	return cmp.Or(m.File, fmt.Sprintf("%s example %d", m.Split, m.Index))
 }
 

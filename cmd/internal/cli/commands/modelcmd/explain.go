@@ -11,11 +11,11 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
+	"convoy/scoring"
 )
 
 // explainFlags are the flags of `model explain`.
@@ -81,7 +81,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if err != nil {
 		return failure.Usage(err)
 	}
-	e, drawn, err := inspect.Explain(c.Context(), m.Model, in, content, class)
+	e, drawn, err := scoring.Explain(c.Context(), m.Model, in, content, class)
 	if err != nil {
 		return cmp.Or(c.Context().Err(), failure.Usage(err))
 	}

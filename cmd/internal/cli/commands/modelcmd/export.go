@@ -13,11 +13,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/inspect"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
+	"convoy/scoring"
 	"convoy/weights/hub"
 	"convoy/weights/pretrained"
 )
@@ -66,7 +66,7 @@ data. A graph of two classes with a decision threshold has the output "labels".`
 }
 
 // An exporter writes a network. It returns the number of bytes, and notes for the user.
-type exporter func(*inspect.Trained) (bytes int, notes notice.List, err error)
+type exporter func(*scoring.Network) (bytes int, notes notice.List, err error)
 
 func (f *exportFlags) run(c *cobra.Command, name string) error {
 	claim := f.claimFile
@@ -78,7 +78,7 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
 		if err := s.prepare(c, t, 0); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	})
 }
 
-var fileFormats = []string{inspect.ONNX, inspect.Safetensors}
+var fileFormats = []string{scoring.ONNX, scoring.Safetensors}
 
 func (f *exportFlags) ending() string {
 	return strings.ToLower(strings.TrimPrefix(filepath.Ext(f.out.Path), "."))
@@ -112,7 +112,7 @@ func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, e
 	f.format = cmp.Or(f.format, f.ending())
 	switch {
 	case f.out.Path == "":
-		return nil, failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, inspect.ONNX))
+		return nil, failure.Usagef("no file to write: name it with -o, such as -o network.%s", cmp.Or(f.format, scoring.ONNX))
 	case !slices.Contains(fileFormats, f.format):
 		return nil, failure.Usagef("format %q: give --format onnx or safetensors, or a file with that ending; for timm or Transformers, name a folder with a slash at its end", f.format)
 	}
@@ -120,7 +120,7 @@ func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, e
 		return nil, err
 	}
 	file, err := outfile.Claim(c, f.out.Path, outfile.Export, inputs...)
-	return func(t *inspect.Trained) (_ int, notes notice.List, err error) {
+	return func(t *scoring.Network) (_ int, notes notice.List, err error) {
 		var content []byte
 		if f.preprocessing {
 			content, notes, err = t.ExportWithPreprocessing()
@@ -143,7 +143,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 		return nil, err
 	}
 	folder, err := outfile.ClaimFolder(c, f.out.Path, outfile.ExportFolder, inputs...)
-	return func(t *inspect.Trained) (bytes int, _ notice.List, _ error) {
+	return func(t *scoring.Network) (bytes int, _ notice.List, _ error) {
 		made, err := pretrained.Export(t, f.format)
 		if err != nil {
 			return 0, nil, failure.Usage(err)
@@ -161,7 +161,7 @@ func (f *exportFlags) checkFormat() error {
 	switch ending := f.ending(); {
 	case slices.Contains(fileFormats, ending) && ending != f.format:
 		return failure.Usagef("--format %s contradicts the ending of %s: change one of them", f.format, platform.Quote(f.out.Path))
-	case f.preprocessing && f.format == inspect.Safetensors:
+	case f.preprocessing && f.format == scoring.Safetensors:
 		return failure.Usagef("--with-preprocessing: a safetensors file has only weights: name a file that ends in .onnx, or leave the flag out and name a folder/ for timm or Transformers")
 	}
 	return nil

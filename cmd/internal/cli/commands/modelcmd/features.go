@@ -6,10 +6,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // featureFlags are the flags of `model features`.
@@ -41,7 +41,7 @@ first convolution instead, which needs no image.` + networkHelp,
 			if err != nil {
 				return err
 			}
-			return f.withNetwork(c, args[0], func(t *inspect.Trained, _ subject) error { return f.draw(c, file, t, args[1:]) })
+			return f.withNetwork(c, args[0], func(t *scoring.Network, _ subject) error { return f.draw(c, file, t, args[1:]) })
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")
@@ -69,7 +69,7 @@ func (f *featureFlags) check(args []string) error {
 	return nil
 }
 
-func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, t *inspect.Trained, images []string) error {
+func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, t *scoring.Network, images []string) error {
 	g, err := f.grid(c, t, images)
 	if err != nil {
 		return failure.Usage(err)
@@ -81,7 +81,7 @@ func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, t *insp
 }
 
 // grid returns the tiles that the flags ask for.
-func (f *featureFlags) grid(c *cobra.Command, t *inspect.Trained, images []string) (g picture.Grid, err error) {
+func (f *featureFlags) grid(c *cobra.Command, t *scoring.Network, images []string) (g picture.Grid, err error) {
 	if f.filters {
 		return t.Filters()
 	}

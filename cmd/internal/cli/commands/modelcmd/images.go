@@ -17,11 +17,11 @@ import (
 	"convoy/data"
 	"convoy/data/external"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // imageFlags are the flags of the commands that give a network the user's images.
@@ -55,7 +55,7 @@ func (f *imageFlags) inputs(args []string) []string {
 type classifier struct {
 	*infer.Model
 	kind      target.Kind
-	rule      string // see inspect.Trained.Rule
+	rule      string // see scoring.Network.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
 	run        runs.Run // nil for published weights
@@ -73,7 +73,7 @@ func (m classifier) noteRule(c *cobra.Command) {
 
 // withClassifier calls do with the network that a name means.
 func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(classifier) error) error {
-	return f.withNetwork(c, name, func(t *inspect.Trained, s subject) error {
+	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
 		if err := s.prepare(c, t, f.options.Threads); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 	})
 }
 
-func (f *imageFlags) classifier(c *cobra.Command, t *inspect.Trained) (m classifier, err error) {
+func (f *imageFlags) classifier(c *cobra.Command, t *scoring.Network) (m classifier, err error) {
 	f.options.Background = f.data.Background
 	if f.options.Values, err = f.data.Reading.Values(); err != nil {
 		return m, failure.Usagef("--%w", err)

@@ -1,4 +1,4 @@
-// Package modelcmd implements the commands of `coordinator model`. Package inspect does their work.
+// Package modelcmd implements the commands of `coordinator model`. Package scoring does their work.
 //
 // compare_images.go chooses the images on which two models are compared. resume.go names the
 // settings that must be equal for `predict` and `embed` to reuse results.
@@ -22,7 +22,6 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
 	"convoy/digest"
-	"convoy/inspect"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
@@ -31,6 +30,7 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -75,7 +75,7 @@ type networkFlags struct {
 	calibrates       bool // the command makes a calibration or needs none, so it names no earlier one
 	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
 	// needs, if not nil, can refuse the network before the data set is read.
-	needs func(*inspect.Trained) error
+	needs func(*scoring.Network) error
 }
 
 func (f *networkFlags) flags(c *cobra.Command) {
@@ -93,7 +93,7 @@ func (f *networkFlags) positiveFlag(c *cobra.Command) {
 }
 
 // setPositive applies --positive, if it is given.
-func (f *networkFlags) setPositive(t *inspect.Trained) error {
+func (f *networkFlags) setPositive(t *scoring.Network) error {
 	if f.positive == "" {
 		return nil
 	}
@@ -115,7 +115,7 @@ type subject struct {
 }
 
 // withNetwork resolves a name and the flags, and calls do with the resulting network.
-func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*scoring.Network, subject) error) error {
 	if err := f.notYetCalibrated(c, name); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*inspe
 	return err
 }
 
-func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*inspect.Trained, subject) error) error {
+func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*scoring.Network, subject) error) error {
 	if f.best {
 		return failure.Usagef("--best: %s is not a run or a job: leave it out", platform.Quote(name))
 	}
@@ -156,7 +156,7 @@ func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*ins
 }
 
 // use gives a network the names and the data set of the flags, and calls do.
-func (f *networkFlags) use(c *cobra.Command, name string, t *inspect.Trained, run runs.Run, do func(*inspect.Trained, subject) error) error {
+func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, run runs.Run, do func(*scoring.Network, subject) error) error {
 	if f.classNames != "" {
 		names, err := classnames.ReadFile(f.classNames, t.Net.Classes())
 		if err != nil {
@@ -186,7 +186,7 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *inspect.Trained, ru
 }
 
 // open reads a run's network. A cluster supplies its job's data set.
-func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, error) {
+func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*scoring.Network, error) {
 	ctx := c.Context()
 	path, err := run.Model(ctx, f.best)
 	if err != nil {
@@ -214,7 +214,7 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*inspect.Trained, e
 
 // runAround returns the run whose folder has the network's file, such as its calibrated one, and otherwise named.
 // The File of a cluster's network is only its job's ID.
-func runAround(t *inspect.Trained, named runs.Run) runs.Run {
+func runAround(t *scoring.Network, named runs.Run) runs.Run {
 	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && rundir.Exists(t.File) {
 		return runs.Open(dir)
 	}
@@ -222,7 +222,7 @@ func runAround(t *inspect.Trained, named runs.Run) runs.Run {
 }
 
 // ownSet returns the data set that a network was trained on, with the corrections that were made since.
-func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run) (*data.Set, error) {
+func (f *networkFlags) ownSet(c *cobra.Command, t *scoring.Network, run runs.Run) (*data.Set, error) {
 	set, err := t.Set()
 	if err != nil {
 		return nil, failure.Usage(err)
@@ -232,7 +232,7 @@ func (f *networkFlags) ownSet(c *cobra.Command, t *inspect.Trained, run runs.Run
 
 // prepare is for commands that do not evaluate the data set in the flags. It tells the user how that
 // set was used, and finds the thresholds.
-func (s subject) prepare(c *cobra.Command, t *inspect.Trained, threads int) error {
+func (s subject) prepare(c *cobra.Command, t *scoring.Network, threads int) error {
 	if s.set != nil {
 		cli.Tell(c, t.NamingNote(s.set.Manifest))
 	}
@@ -245,7 +245,7 @@ func (s subject) prepare(c *cobra.Command, t *inspect.Trained, threads int) erro
 
 // findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
 // none, it returns a note.
-func (s subject) findThresholds(c *cobra.Command, t *inspect.Trained, pool *kernels.Pool) (notice.Notice, error) {
+func (s subject) findThresholds(c *cobra.Command, t *scoring.Network, pool *kernels.Pool) (notice.Notice, error) {
 	if !t.LacksThresholds() {
 		return notice.Notice{}, nil
 	}

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 // classPresenter shows the classes of a single-label model. top and all are those of the choice.
@@ -25,7 +25,7 @@ func (p classPresenter) entries() int {
 	if p.all {
 		return len(p.Classes)
 	}
-	return min(len(p.Classes), cmp.Or(p.top, inspect.TopN))
+	return min(len(p.Classes), cmp.Or(p.top, scoring.TopN))
 }
 
 // marks reports whether the model marks unfamiliar images.

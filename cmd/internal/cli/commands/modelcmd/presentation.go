@@ -7,10 +7,10 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data/core"
-	"convoy/inspect"
 	"convoy/internal/formats/picture"
 	"convoy/internal/target"
 	"convoy/kernels"
+	"convoy/scoring"
 )
 
 // An evalReport shows the result of `model eval`.
@@ -37,7 +37,7 @@ type presentation struct {
 	changed                                        string // what that counts
 	confidentColumns, classColumns, mistakeColumns []string
 	weakestBy                                      string // the figure that ranks the classes
-	mistakeCells                                   func(evaluated, inspect.Mistake) (given, answer string)
+	mistakeCells                                   func(evaluated, scoring.Mistake) (given, answer string)
 }
 
 func presentationOf(k target.Kind) presentation {

@@ -13,12 +13,12 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/suggest"
 	"convoy/models"
+	"convoy/scoring"
 	"convoy/train/gather"
 	"convoy/weights/hub"
 )
@@ -56,7 +56,7 @@ func (f *publishedFlags) unused(name string) error {
 	return nil
 }
 
-func (f *publishedFlags) open(c *cobra.Command, name string) (*inspect.Trained, error) {
+func (f *publishedFlags) open(c *cobra.Command, name string) (*scoring.Network, error) {
 	var settings []string
 	if f.model != "" {
 		settings = append(settings, "model="+f.model)
@@ -86,9 +86,9 @@ func pinHint(name string) string {
 	return ""
 }
 
-// openFile is inspect.Open. It says how to use a file that may have another program's weights.
-func openFile(path string) (*inspect.Trained, error) {
-	t, err := inspect.Open(path)
+// openFile is scoring.Open. It says how to use a file that may have another program's weights.
+func openFile(path string) (*scoring.Network, error) {
+	t, err := scoring.Open(path)
 	if err != nil && hub.EndsAsWeights(path) && !gather.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
 		err = fmt.Errorf("%w; to use them as they are, name their network with --model", err)
 	}

@@ -18,7 +18,6 @@ import (
 	"convoy/data/search"
 	"convoy/digest"
 	"convoy/infer"
-	"convoy/inspect"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -26,6 +25,7 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/card"
+	"convoy/scoring"
 )
 
 // resumeHelp ends the help of the commands that keep their results.
@@ -52,7 +52,7 @@ type output struct {
 
 // identify names all that decides a network's results for an image. It hashes the weights themselves,
 // because a job's digest also stands for their average, and for exports in fewer bits.
-func identify(t *inspect.Trained, o infer.Options) (string, error) {
+func identify(t *scoring.Network, o infer.Options) (string, error) {
 	c, err := t.Card()
 	if err != nil {
 		return "", err

@@ -22,7 +22,6 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/inspect"
 	"convoy/internal/netplan"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -33,6 +32,7 @@ import (
 	"convoy/models"
 	"convoy/models/inputsize"
 	"convoy/nn"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -47,10 +47,10 @@ the weights that --pretrained downloads.`,
 		Example: "  coordinator model list",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			list := []inspect.Summary{}
+			list := []scoring.Summary{}
 			rows := [][]string{{"MODEL", "INPUT", "PARAMETERS", "MACS", "LR", "ABOUT"}}
 			for _, m := range models.All() {
-				s, err := inspect.Summarize(m, inspect.SummaryOptions{Input: m.Input, Classes: DefaultClasses, Algorithm: job.AlgorithmAuto})
+				s, err := scoring.Summarize(m, scoring.SummaryOptions{Input: m.Input, Classes: DefaultClasses, Algorithm: job.AlgorithmAuto})
 				if err != nil {
 					return err
 				}
@@ -71,7 +71,7 @@ the weights that --pretrained downloads.`,
 
 // summaryFlags are the flags of `model summary`.
 type summaryFlags struct {
-	inspect.SummaryOptions
+	scoring.SummaryOptions
 	auxiliary bool
 	kind      target.Kind // of a job
 	values    job.Values  // of a trained network
@@ -85,7 +85,7 @@ const maxBatch = 1 << 20
 
 func summaryCommand() *cobra.Command {
 	var o cli.Output
-	s := summaryFlags{SummaryOptions: inspect.SummaryOptions{Algorithm: job.AlgorithmAuto}}
+	s := summaryFlags{SummaryOptions: scoring.SummaryOptions{Algorithm: job.AlgorithmAuto}}
 	c := &cobra.Command{
 		Use:   "summary MODEL|JOB.yaml|RUN|JOB",
 		Short: "Show a model layer by layer",
@@ -127,7 +127,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 			if err != nil {
 				return err
 			}
-			sum, err := inspect.Summarize(m, s.SummaryOptions)
+			sum, err := scoring.Summarize(m, s.SummaryOptions)
 			if err != nil {
 				return failure.Usage(adviseInput(err))
 			}
@@ -191,13 +191,13 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 
 // recipe returns that of a trained network.
 func (s *summaryFlags) recipe(c *cobra.Command, name string) (r job.Recipe, err error) {
-	var t *inspect.Trained
+	var t *scoring.Network
 	switch base, _, _ := strings.Cut(name, "/"); {
 	case s.published.meant(c, name) && !slices.Contains(models.Names(), base): // vgg11/3 is a mistyped model
 		t, err = s.published.open(c, name)
 	case s.published.unused(name) != nil:
 		return r, s.published.unused(name)
-	case inspect.IsExport(name):
+	case scoring.IsExport(name):
 		t, err = openFile(name)
 	default:
 		err = s.cluster.WithRun(c, name, func(run runs.Run) error {
@@ -272,7 +272,7 @@ func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 
 func shapeOf(d [3]int) string { return nn.Shape{C: d[0], H: d[1], W: d[2]}.String() }
 
-func printSummary(w io.Writer, s inspect.Summary, kind target.Kind) error {
+func printSummary(w io.Writer, s scoring.Summary, kind target.Kind) error {
 	out := cli.Printer{To: w}
 	out.Printf("%s for images of %s and %d %s\n\n", s.Model, shapeOf(s.Input), s.Classes, kind.Noun(s.Classes))
 	rows := [][]string{{"LAYER", "TYPE", "OUTPUT", "PARAMETERS", "MACS", "RECEPTIVE FIELD", "CUMULATIVE STRIDE", "ALGORITHM", "ACTIVATIONS"}}

@@ -4,15 +4,15 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/inspect"
 	"convoy/internal/target"
 	"convoy/internal/text/layout"
 	"convoy/models"
+	"convoy/scoring"
 )
 
 func TestSummaryIsOneTableAt80Columns(t *testing.T) {
 	for _, m := range models.All() {
-		s, err := inspect.Summarize(m, inspect.SummaryOptions{Input: m.Input, Classes: DefaultClasses})
+		s, err := scoring.Summarize(m, scoring.SummaryOptions{Input: m.Input, Classes: DefaultClasses})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,13 +16,13 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/inspect"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/nn"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -106,7 +106,7 @@ func computeCommand() *cobra.Command {
 }
 
 // compute returns the scores of a batch, and the gradient of each tensor that is not frozen.
-func compute(t *inspect.Trained, b nn.Batch) (results checkpoint.Weights) {
+func compute(t *scoring.Network, b nn.Batch) (results checkpoint.Weights) {
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	scores, grad := make([]float32, len(b.Labels)*t.Net.Classes()), make([]float32, len(t.Params))

@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/data"
-	"convoy/inspect"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
@@ -25,6 +24,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/train"
 	"convoy/train/gather"
 )
@@ -155,7 +155,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil || folds.Args != nil:
 	case model != dir:
 		next.Export(model, dir, r.Data.Channels)
-	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= inspect.FewestToCalibrate:
+	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= scoring.FewestToCalibrate:
 		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:
 		next.Export(dir, dir, r.Data.Channels)

@@ -1,0 +1,83 @@
+package scoring
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"convoy/data/core"
+	"convoy/internal/formats/picture"
+	"convoy/internal/lists"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/residual"
+	"convoy/internal/target"
+	"convoy/internal/text"
+)
+
+// A TargetScore has the figures of one numeric target.
+type TargetScore struct {
+	Name  string
+	Scale target.Scale
+	measure.Errors
+	residual.Column
+	Intervals map[string][]float64 // with 95 % confidence, for those metrics that have one
+}
+
+// TargetNames returns the names of a regression model's targets. Other models have none.
+func (t *Network) TargetNames() []string { return t.ClassNames()[:len(t.Decoder().Scales)] }
+
+// Targets returns the figures of a regression model's targets, without intervals.
+func (e Evaluation) Targets(names []string) (scores []TargetScore) {
+	for i, column := range e.Columns {
+		scores = append(scores, TargetScore{Name: names[i], Scale: e.decoder.Scales[i], Errors: e.Result.ByTarget[i], Column: column})
+	}
+	return scores
+}
+
+// WithIntervals returns the figures with their intervals.
+func (s TargetScore) WithIntervals(d residual.Design) TargetScore {
+	s.Intervals = map[string][]float64{}
+	for _, v := range s.Values() {
+		if ends := d.Interval(v.Name, s.Column); ends != nil {
+			s.Intervals[v.Name] = ends
+		}
+	}
+	return s
+}
+
+// OfGroups returns the figures if each group gets one answer. Its true and predicted values are the means of its examples.
+func (s TargetScore) OfGroups(d residual.Design) TargetScore {
+	means := d.Means(s.Column)
+	return TargetScore{Name: s.Name, Scale: s.Scale, Errors: means.Errors(), Column: means}
+}
+
+// Design says which of the evaluated examples share a group.
+func (o *Outcomes) Design(groups core.Groups) residual.Design {
+	return residual.Grouped(len(o.positions), func(i int) int { return groups.Of(o.positions[i].Split, o.positions[i].Index) })
+}
+
+// Weakest returns all targets if they are at most n, and otherwise the n with the lowest R².
+func Weakest(scores []TargetScore, n int) []TargetScore {
+	if len(scores) <= n {
+		return scores
+	}
+	return slices.SortedStableFunc(slices.Values(scores), func(a, b TargetScore) int { return cmp.Compare(a.R2(), b.R2()) })[:n]
+}
+
+// Panel returns the target's part of a plot of predicted against true values.
+func (s TargetScore) Panel() picture.ParityPanel {
+	figures := lists.Map(s.Values(), func(v measure.Value) string {
+		m := target.MetricNamed(v.Name)
+		return m.Words + " " + m.Format(v.Value)
+	})
+	return picture.ParityPanel{Title: s.Name, Caption: strings.Join(figures, ", "), Truth: s.Truth, Predicted: s.Predicted}
+}
+
+// A Miss is the largest error of one example, for people.
+type Miss struct{ Target, Truth, Predicted, Error string }
+
+// Miss describes a mistake of a regression model.
+func (t *Network) Miss(m Mistake) Miss {
+	scale, truth, predicted := t.Decoder().Scales[m.Class], m.Truth[m.Class], m.Predicted[m.Class]
+	return Miss{t.names[m.Class], scale.Format(truth), scale.Format(predicted), text.If(predicted > truth, "+") + scale.Format(predicted-truth)}
+}
