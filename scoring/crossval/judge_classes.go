@@ -30,7 +30,7 @@ func (classJudge) check(p Predictions, e Example) error {
 func (classJudge) summarise(p Predictions, r *Pooled) {
 	r.Correct = len(lists.Where(p.Examples, p.correct))
 	r.Accuracy = float64(r.Correct) / float64(r.Examples)
-	r.Low, r.High = p.interval(r.Accuracy)
+	r.Low, r.High = p.Design().Share(func(i int) bool { return p.correct(p.Examples[i]) })
 }
 
 func (p Predictions) correct(e Example) bool {

@@ -27,18 +27,6 @@ func (numberJudge) summarise(p Predictions, r *Pooled) {
 	}
 }
 
-// Design says how the errors depend on each other: by their groups, and because the folds share training examples.
-func (p Predictions) Design() residual.Design {
-	d := residual.Grouped(len(p.Examples), func(i int) any {
-		if group := p.Examples[i].Group; group != "" {
-			return group
-		}
-		return i
-	})
-	d.Inflation = p.overlapEffect()
-	return d
-}
-
 func (p Predictions) columns() []residual.Column {
 	columns := make([]residual.Column, len(p.Classes))
 	for _, e := range p.Examples {

@@ -1,8 +1,8 @@
-// Package residual draws conclusions from the errors of a regression: 95 % confidence intervals of MAE, RMSE
-// and R², and a paired test of two models. The examples may come in groups, such as the images of one
-// patient, within which errors are correlated.
+// Package residual draws conclusions from a model's errors: 95 % confidence intervals of MAE, RMSE, R² and
+// shares such as the accuracy, and a paired test of two regression models. The examples may come in groups, such as
+// the images of one patient, within which errors are correlated.
 //
-// Standard errors come from the jackknife that leaves out one group at a time. It needs no random numbers,
+// The standard errors of a regression come from the jackknife that leaves out one group at a time. It needs no random numbers,
 // and takes linear time. Results are bit-identical on every machine.
 package residual
 
