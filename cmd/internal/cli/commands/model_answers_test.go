@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/evaluation"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
 	"convoy/internal/lists"
@@ -65,7 +66,7 @@ func TestAThresholdDecides(t *testing.T) {
 	writeLevels(t, "label", illIfDark)
 	wantAll(t, 0, trainLevels, "")
 	wantAll(t, 0, "model eval run -o json", `"positive_class": "well"`, "assumed_positive")
-	if plain, named := evaluation(t, "run"), evaluation(t, "run", "--positive", "ill"); *named.Sensitivity != *plain.Specificity || len(named.Cautions) != len(plain.Cautions)-1 {
+	if plain, named := evaluationOf(t, "run"), evaluationOf(t, "run", "--positive", "ill"); *named.Sensitivity != *plain.Specificity || len(named.Cautions) != len(plain.Cautions)-1 {
 		t.Errorf("--positive changes %+v into %+v", plain, named)
 	}
 	wantAll(t, 2, "model calibrate run --threshold 0.2", "--positive ill or --positive well")
@@ -89,7 +90,7 @@ func TestAThresholdDecides(t *testing.T) {
 	check("run", 0.5)
 	wantAll(t, 0, "model predict "+file+" set --sort-into sorted", "180  ill")
 	wantServed(t, file, "/predict", lists.Find(plain, func(p modelcmd.PredictionJSON) bool { return illness(p) == sorted[20] }).Image, `[{"label":"ill"`)
-	if n := evaluation(t, file, "--split", "all").Classes[0].Predicted; n != 180 {
+	if n := evaluationOf(t, file, "--split", "all").Classes[0].Predicted; n != 180 {
 		t.Errorf("eval finds %d ill images, want 180", n)
 	}
 	wantAll(t, 0, "model calibrate run --positive well", "kept the threshold", "temperature")
@@ -106,8 +107,8 @@ func TestAThresholdDecides(t *testing.T) {
 func TestFoldsChooseTheThresholdOfTwoClasses(t *testing.T) {
 	writeLevels(t, "label", illIfDark)
 	wantAll(t, 0, trainLevels+"--folds 2 --positive ill", "")
-	fit := decode[modelcmd.CalibrationJSON](t, command(t, "model", "calibrate", "run", "--sensitivity", "0.95", "-o", "json"))
-	if e := evaluation(t, fit.File); fit.Examples != 200 || *fit.Sensitivity < 0.95 || *e.Sensitivity != *fit.Sensitivity || e.Positive != "ill" {
+	fit := decode[evaluation.Calibration](t, command(t, "model", "calibrate", "run", "--sensitivity", "0.95", "-o", "json"))
+	if e := evaluationOf(t, fit.File); fit.Examples != 200 || *fit.Sensitivity < 0.95 || *e.Sensitivity != *fit.Sensitivity || e.Positive != "ill" {
 		t.Errorf("the fit is %+v, and its evaluation %+v", fit, e)
 	}
 	wantAll(t, 0, "model eval "+fit.File, "chosen on 200 of these images")
@@ -120,7 +121,7 @@ func TestHeldOutImagesChooseTheThresholdsOfLabels(t *testing.T) {
 	if printed := wantAll(t, 0, "model predict run/calibrated.safetensors set/0.pgm", ""); strings.Contains(printed, "all thresholds") {
 		t.Errorf("the folds have chosen no thresholds:\n%s", printed)
 	}
-	if a, b := evaluation(t, "run"), evaluation(t, "run/calibrated.safetensors"); !reflect.DeepEqual(a.PooledMetrics, b.PooledMetrics) {
+	if a, b := evaluationOf(t, "run"), evaluationOf(t, "run/calibrated.safetensors"); !reflect.DeepEqual(a.PooledMetrics, b.PooledMetrics) {
 		t.Errorf("the thresholds change the pooled metrics from %v to %v", a.PooledMetrics, b.PooledMetrics)
 	}
 	wantAll(t, 0, "model calibrate run", "chosen on 200 held-out images")

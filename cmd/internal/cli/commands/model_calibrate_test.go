@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/evaluation"
 	"convoy/internal/test/skip"
 )
 
@@ -47,7 +47,7 @@ func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 	if ran != 7 {
 		t.Errorf("want 3 commands after the training and 4 after the calibration, got %q", steps)
 	}
-	if e := decode[modelcmd.EvaluationJSON](t, command(t, "model", "eval", "run.onnx", "--data", "set", "-o", "json")); e.Temperature == 0 {
+	if e := decode[evaluation.EvaluationJSON](t, command(t, "model", "eval", "run.onnx", "--data", "set", "-o", "json")); e.Temperature == 0 {
 		t.Error("the suggested export has no temperature")
 	}
 }
@@ -74,7 +74,7 @@ func TestAClustersJobHasNoCalibratedFile(t *testing.T) {
 	must(t, os.WriteFile("job.yaml", []byte("name: remote\nmodel: lenet-relu\ndata: {dir: set}\nepochs: 1\n"), 0o644))
 	command(t, "job", "submit", "job.yaml", "--addr", address, "--watch")
 	wantAll(t, 0, "model calibrate remote -o calibrated.safetensors --addr "+address, "given remote do not know of this file", "model serve calibrated.safetensors")
-	if e := evaluation(t, "remote", "--addr", address); e.CalibratedFile != "" || e.Temperature != 0 {
+	if e := evaluationOf(t, "remote", "--addr", address); e.CalibratedFile != "" || e.Temperature != 0 {
 		t.Errorf("the job has the temperature %v and the file %q", e.Temperature, e.CalibratedFile)
 	}
 }

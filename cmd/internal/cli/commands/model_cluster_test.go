@@ -37,7 +37,7 @@ func TestModelCommandsTakeAClustersJob(t *testing.T) {
 	must(t, os.RemoveAll("pets"))
 
 	for _, flags := range [][]string{{"--addr", address}, {"--addr", address, "--best", "--split", "train"}} {
-		job, run := evaluation(t, "remote", flags...), evaluation(t, "run", flags...)
+		job, run := evaluationOf(t, "remote", flags...), evaluationOf(t, "run", flags...)
 		if job.Checkpoint = run.Checkpoint; !reflect.DeepEqual(job, run) || job.Classes[1].Name != "dog" {
 			t.Errorf("%v: the job has\n%+v\nthe run\n%+v", flags, job, run)
 		}

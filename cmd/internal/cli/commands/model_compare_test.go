@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/evaluation"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/test/skip"
@@ -37,9 +37,9 @@ func trainQuickly(t *testing.T, flags string) {
 	trained(t, strings.Fields("train"+quickly+" --optimizer adamw --lr 0.003 --epochs 6 "+flags)...)
 }
 
-func comparison(t *testing.T, line string) modelcmd.ModelComparisonJSON {
+func comparison(t *testing.T, line string) evaluation.ModelComparisonJSON {
 	t.Helper()
-	return decode[modelcmd.ModelComparisonJSON](t, command(t, strings.Fields("model compare -o json "+line)...))
+	return decode[evaluation.ModelComparisonJSON](t, command(t, strings.Fields("model compare -o json "+line)...))
 }
 
 // The old model lacks a class. On the classes that it knows it is as good as the new one.
@@ -85,11 +85,11 @@ func TestCompareByHeldOutAnswers(t *testing.T) {
 	}
 	trainQuickly(t, "--data set --folds 2 --out old")
 	trainQuickly(t, "--data set --out split")
-	pooled := evaluation(t, "old")
+	pooled := evaluationOf(t, "old")
 	if j := comparison(t, "old old"); j.Examples != 60 || j.Old.Correct != pooled.Correct || pooled.Correct != 56 || j.Old.ByFolds != 60 || len(j.Cautions) > 0 {
 		t.Errorf("with itself: %+v", j)
 	}
-	if j := comparison(t, "split old"); j.Examples != 6 || j.Old.Correct != evaluation(t, "split").Correct || j.Old.Folds != 0 || j.New.ByFolds != 6 {
+	if j := comparison(t, "split old"); j.Examples != 6 || j.Old.Correct != evaluationOf(t, "split").Correct || j.Old.Folds != 0 || j.New.ByFolds != 6 {
 		t.Errorf("with a test split: %+v", j)
 	}
 
@@ -102,7 +102,7 @@ func TestCompareByHeldOutAnswers(t *testing.T) {
 	for _, line := range []string{"old new", "old/calibrated.safetensors new --data set --picture changes.png"} {
 		j := comparison(t, line)
 		kinds := lists.Map(j.Cautions, func(c runs.Caution) string { return c.Kind })
-		if j.Examples != 61 || j.Old.Correct != 61 || j.New.Correct != evaluation(t, "new").Correct || j.Old.ByFolds != 59 || j.New.ByFolds != 61 ||
+		if j.Examples != 61 || j.Old.Correct != 61 || j.New.Correct != evaluationOf(t, "new").Correct || j.Old.ByFolds != 59 || j.New.ByFolds != 61 ||
 			!slices.Equal(kinds, []string{"changed_labels", "removed_images", "unequal_folds"}) || !strings.Contains(j.Cautions[0].Text, "old model: Since its run, 4 labels changed, and 4 of") {
 			t.Errorf("%s: %+v", line, j)
 		}
@@ -182,7 +182,7 @@ func TestCompareSeveralLabels(t *testing.T) {
 	write("fresh", 200, 228, 7)
 	trainQuickly(t, "--data two --epochs 15 --out old")
 	trainQuickly(t, "--data three --epochs 15 --out new")
-	j, e := comparison(t, "old new --data fresh"), evaluation(t, "new", "--data", "fresh")
+	j, e := comparison(t, "old new --data fresh"), evaluationOf(t, "new", "--data", "fresh")
 	if blue := j.Classes[0]; j.Old.Correct != 12 || j.New.Correct != e.Correct || j.Verdict != "better" || math.Abs(j.Difference-(e.Accuracy-12.0/28)) > 1e-12 ||
 		blue.Name != "blue" || blue.Examples != 16 || blue.OldCorrect != 0 || blue.Gained != e.Classes[0].Correct || blue.NewFalse != e.Classes[0].Predicted-blue.Gained {
 		t.Errorf("%+v", j)

@@ -11,8 +11,8 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/data"
+	"convoy/evaluation"
 	"convoy/internal/formats/picture"
 	"convoy/internal/test/skip"
 )
@@ -61,7 +61,7 @@ func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 	for i, file := range append(checkpoints, dir) {
 		row := evaluations[min(i, 1)]
 		for _, threads := range []string{"1", "3"} {
-			e := evaluation(t, file, "--threads", threads)
+			e := evaluationOf(t, file, "--threads", threads)
 			if e.LossSum != row.GetLossSum() || e.Correct != int(row.GetCorrect()) || e.Examples != int(row.GetExamples()) {
 				t.Errorf("%s has loss %v, %d correct of %d; the run recorded %v, %d of %d",
 					file, e.LossSum, e.Correct, e.Examples, row.GetLossSum(), row.GetCorrect(), row.GetExamples())
@@ -74,14 +74,14 @@ func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 			}
 		}
 	}
-	if e := evaluation(t, dir, "--split", "train"); e.Examples != 70 || e.Split != "train" {
+	if e := evaluationOf(t, dir, "--split", "train"); e.Examples != 70 || e.Split != "train" {
 		t.Errorf("the training examples: %+v", e)
 	}
 }
 
-// evaluation runs `model eval -o json`.
-func evaluation(t *testing.T, run string, flags ...string) modelcmd.EvaluationJSON {
+// evaluationOf runs `model eval -o json`.
+func evaluationOf(t *testing.T, run string, flags ...string) evaluation.EvaluationJSON {
 	t.Helper()
 	out := command(t, append([]string{"model", "eval", run, "-o", "json"}, flags...)...)
-	return decode[modelcmd.EvaluationJSON](t, out)
+	return decode[evaluation.EvaluationJSON](t, out)
 }

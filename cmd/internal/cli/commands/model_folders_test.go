@@ -15,8 +15,8 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/data"
+	"convoy/evaluation"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/test/skip"
@@ -74,8 +74,8 @@ func TestEvalOnFolders(t *testing.T) {
 	}
 	for _, copies := range []string{job.CopiesTogether, job.CopiesIgnore} {
 		result, _ := trained(t, strings.Fields("train --data old --set data.validation=0.2 --set data.copies="+copies+" --out "+copies+quickly)...)
-		e := evaluation(t, copies, "--data", "old")
-		if !reflect.DeepEqual(e, evaluation(t, copies)) || e.Loss != result.TestLoss || len(e.TestMetrics) != 2 || !reflect.DeepEqual(e.TestMetrics, result.TestMetrics) {
+		e := evaluationOf(t, copies, "--data", "old")
+		if !reflect.DeepEqual(e, evaluationOf(t, copies)) || e.Loss != result.TestLoss || len(e.TestMetrics) != 2 || !reflect.DeepEqual(e.TestMetrics, result.TestMetrics) {
 			t.Errorf("copies %s: the job's own folder gives %+v, the run %+v", copies, e, result)
 		}
 	}
@@ -158,7 +158,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	}
 	command(t, "job", "model", "run", "-o", "alone.safetensors")
 	threshold := measure.Probability(final.Measured.Thresholds[0])
-	for _, e := range []modelcmd.EvaluationJSON{evaluation(t, "run"), evaluation(t, "alone.safetensors", "--data", "set")} {
+	for _, e := range []evaluation.EvaluationJSON{evaluationOf(t, "run"), evaluationOf(t, "alone.safetensors", "--data", "set")} {
 		if e.LossSum != final.LossSum || e.Correct != int(final.Correct) || !reflect.DeepEqual(e.TestMetrics, runs.MetricsOf(api.ScoresOf(final))) ||
 			*e.Classes[0].Threshold != threshold || threshold == 0.5 || len(e.Mistakes) == 0 || e.Mistakes[0].Index%10 != 9 {
 			t.Errorf("%+v, but the run recorded %v", e, final)

@@ -20,15 +20,15 @@ func TestEvalOfWholeGroups(t *testing.T) {
 	must(t, os.WriteFile("set/labels.csv", []byte(table), 0o644))
 	trainQuickly(t, "--data set --label-column label --group-column patient --out run")
 	for _, flags := range []string{"", "--data set"} {
-		e := evaluation(t, "run", strings.Fields(flags)...)
+		e := evaluationOf(t, "run", strings.Fields(flags)...)
 		if g := e.WholeGroups; g == nil || g.Groups != 2 || g.Correct != 2 || *g.AUC != 1 || g.Interval == nil || e.SensitivityInterval != nil || e.Positive != "red" {
 			t.Errorf("with %q: %+v, groups %+v", flags, e, g)
 		}
 	}
-	if e := evaluation(t, "run", "--data", "set", "--group-column", "none"); e.WholeGroups != nil || e.SensitivityInterval == nil || e.Classes[0].Curve != nil {
+	if e := evaluationOf(t, "run", "--data", "set", "--group-column", "none"); e.WholeGroups != nil || e.SensitivityInterval == nil || e.Classes[0].Curve != nil {
 		t.Errorf("without groups: %+v", e)
 	}
-	if e := evaluation(t, "run", "--roc", "roc.png"); len(e.Classes[1].Curve) != 3 || !strings.HasPrefix(string(contentOf(t, "roc.png")), "\x89PNG") {
+	if e := evaluationOf(t, "run", "--roc", "roc.png"); len(e.Classes[1].Curve) != 3 || !strings.HasPrefix(string(contentOf(t, "roc.png")), "\x89PNG") {
 		t.Errorf("with --roc: %+v", e)
 	}
 	must(t, os.RemoveAll("set"))
@@ -51,7 +51,7 @@ func TestEvalOfGroupsInFolds(t *testing.T) {
 	addPhotos(t, "set", 0, 24, 4, "red", "green", "blue")
 	trainQuickly(t, `--data set --folds 2 --out run --group-pattern /([a-z]+\d+)_`)
 	for _, stored := range []bool{true, false} { // a cluster has only the file names
-		e := evaluation(t, "run", "--roc", "roc.svg")
+		e := evaluationOf(t, "run", "--roc", "roc.svg")
 		if g := e.WholeGroups; e.PooledAccuracy == nil || e.AUC == nil || e.Classes[0].AUCInterval != nil || g == nil || g.Groups != 18 || g.Interval != nil {
 			t.Errorf("stored %v: %+v, groups %+v", stored, e, g)
 		}

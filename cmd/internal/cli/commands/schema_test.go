@@ -28,6 +28,7 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/storage"
+	"convoy/evaluation"
 	"convoy/internal/formats/jsonout"
 	"convoy/lab/chaos"
 	"convoy/lab/cores"
@@ -57,8 +58,8 @@ var outputs = map[string]any{
 	"cluster-evict token-enable token-list token-revoke": []tokencmd.TokenJSON{},
 	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
 	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
-	"model-calibrate": modelcmd.CalibrationJSON{}, "model-compare": modelcmd.ModelComparisonJSON{},
-	"model-eval": modelcmd.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
+	"model-calibrate": evaluation.Calibration{}, "model-compare": evaluation.ModelComparisonJSON{},
+	"model-eval": evaluation.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
 	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": modelcmd.PredictionsFileJSON{},
 	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
 	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": scoring.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
@@ -127,7 +128,7 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
 	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
-	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || pkg == "convoy/client/runs" || pkg == "convoy/scoring" {
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/client/runs", "convoy/scoring", "convoy/evaluation"}, pkg) {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}
 	for part := range strings.SplitSeq(qualified, ".") {

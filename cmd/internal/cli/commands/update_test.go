@@ -26,7 +26,7 @@ func TestACalibratedFileReadsLikeItsRun(t *testing.T) {
 	}
 	must(t, os.WriteFile("names.csv", []byte(table), 0o666))
 	trainQuickly(t, "--data set --labels names.csv --folds 2 --out run")
-	if e := evaluation(t, "run/calibrated.safetensors", "--data", "set"); e.Examples != 24 || e.Classes[0].Name != "cold" {
+	if e := evaluationOf(t, "run/calibrated.safetensors", "--data", "set"); e.Examples != 24 || e.Classes[0].Name != "cold" {
 		t.Errorf("%+v", e)
 	}
 	trainQuickly(t, "--data set --weights run/calibrated.safetensors --out update")

@@ -1,26 +1,20 @@
 package modelcmd
 
 import (
-	"errors"
-	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/cli/progress"
-	"convoy/data"
-	"convoy/data/core"
+	"convoy/evaluation"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
-	"convoy/kernels"
 	"convoy/scoring"
 )
 
@@ -32,10 +26,6 @@ type calibrateFlags struct {
 	threads                int
 	out                    cli.Destination
 }
-
-// With fewer than reliableFit images, the share that a threshold for 95 % accepts varies by more than
-// three points (two standard errors).
-const reliableFit = 200
 
 func calibrateCommand() *cobra.Command {
 	f := calibrateFlags{networkFlags: networkFlags{calibrates: true}}
@@ -92,14 +82,21 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
+	return f.withModel(c, name, func(m namedModel) error {
+		t := m.Network
 		if kind := t.Kind(); !kind.Has(target.Probabilities) {
 			return failure.Usagef("`model calibrate` does not work with a %s model, which has no probabilities: use %s as it is; `coordinator model eval` shows its errors", kind.Adjective(), platform.Quote(name))
 		}
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}
-		r, err := f.adjust(c, t, s, name, file.Path)
+		var r *evaluation.Calibration
+		err := f.withEvaluator(c, f.threads, func(e evaluation.Evaluator) (err error) {
+			r, err = e.Calibrate(c.Context(), m.Model, evaluation.CalibrateOptions{
+				Accept: f.accept, Refit: c.Flags().Changed("accept"), Sensitivity: f.sensitivity, Threshold: f.threshold, Positive: f.positive, Replaced: modelAt(file.Path),
+			})
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -112,10 +109,10 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		}
 		cli.Tell(c, notes...)
 		r.File, r.Bytes = file.Path, len(content)
-		if err := f.out.Show(c, r, r.print); err != nil || outfile.IsStream(c, file.Path) {
+		if err := f.out.Show(c, r, func(w io.Writer) error { return printCalibration(w, r) }); err != nil || outfile.IsStream(c, file.Path) {
 			return err
 		}
-		f.suggest(c, t, s, name, file.Path, format)
+		f.suggest(c, m.Model, file.Path, format)
 		return nil
 	})
 }
@@ -136,101 +133,25 @@ func (f *calibrateFlags) claim(c *cobra.Command, name string) (file *outfile.Fil
 	return file, format, err
 }
 
-// calibrate fits the network. It leaves the set of the held-out images in s.
-func (f *calibrateFlags) calibrate(c *cobra.Command, t *scoring.Network, s *subject, name string) (r CalibrationJSON, err error) {
-	_, errOwn := t.Set()
+// checkDecision checks the flags of the threshold before the network is read.
+func (f *calibrateFlags) checkDecision(c *cobra.Command) error {
+	outside := func(flag string, share float64) bool { return c.Flags().Changed(flag) && !(share > 0 && share < 1) }
 	switch {
-	case s.set == nil && errOwn != nil && t.IsPublished():
-		return r, failure.Usage(errOwn)
-	case s.set == nil && errOwn != nil:
-		return r, failure.Usagef("%w, as in %v", errOwn, f.advice(c, t, s.run, name))
-	case s.set == nil:
-		if s.set, err = f.ownSet(c, t, s.run); err != nil {
-			return r, err
-		}
-	case errOwn != nil && f.accept < 1 && !t.IsPublished():
-		return r, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", s.set.Manifest.Name)
+	case outside("sensitivity", f.sensitivity):
+		return failure.Usagef("--sensitivity %v: want a share above 0 and below 1, such as 0.95", f.sensitivity)
+	case outside("threshold", f.threshold):
+		return failure.Usagef("--threshold %v: want a probability above 0 and below 1, such as 0.2; 0.5 removes a threshold", f.threshold)
+	case f.sensitivity != 0 && f.threshold != 0:
+		return failure.Usagef("--sensitivity and --threshold both set the threshold: leave out one")
 	}
-	m := s.set.Manifest
-	// A file outside its run has no folds. Its training images can fit a temperature, but no distance.
-	withoutFolds := (f.data.Name != "" || f.data.Dir != "") && s.status(c) == nil && f.accept == 1
-	if m.Test == 0 && !withoutFolds {
-		return f.byFolds(c, t, *s, name)
-	}
-	o := scoring.CalibrateOptions{Split: core.SampleSplit(m), Accept: f.accept}
-	if m.Val >= scoring.FewestToCalibrate {
-		o.Split = data.Val
-	}
-	if f.sensitivity != 0 && o.Split == data.Train {
-		return r, failure.Usagef("--sensitivity needs images that did not train the network: name the folder of its run, or new images with --data")
-	}
-	if o.Only, r.Cautions, err = s.heldOut(c, t, o.Split); errors.Is(err, errAllTrained) {
-		return r, failure.Usagef("%w: run %v", err, f.advice(c, t, s.run, name))
-	} else if err != nil {
-		return r, err
-	}
-	r.Cautions = runs.GravestFirst(append(r.Cautions, s.warnings(c, t)...))
-	var fit scoring.Calibrated
-	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
-		why, err := s.findThresholds(c, t, pool)
-		if err != nil {
-			return err
-		}
-		meter := progress.Start(c, "calibrating", "images")
-		defer meter.Close()
-		o.Progress = meter.Count
-		fit, err = t.Calibrate(c.Context(), pool, s.set, o)
-		if t.LacksThresholds() {
-			fit.Notes.Add(why)
-		}
-		return err
-	})
-	if err != nil {
-		return r, err
-	}
-	cli.Tell(c, fit.Notes...)
-	warnAbout(c, fit)
-	r.Data, r.Split, r.Examples, r.whole = m.Name, o.Split, fit.FittedOn.Count, m.Train+m.Val == 0
-	r.Before, r.After, r.scored = errorOf(fit.Before), errorOf(fit.After), fit.Scored
-	return r, nil
+	return nil
 }
 
-var errAllTrained = errors.New("all images have trained the network")
-
-// heldOut returns the examples of a split of s.set that did not train the network, or nil for all.
-func (s subject) heldOut(c *cobra.Command, t *scoring.Network, split string) ([]scoring.Position, []runs.Caution, error) {
-	switch {
-	case s.run == nil:
-		return nil, nil, nil
-	case t.TrainedOn(s.set.Manifest) && split == data.Train:
-		return nil, []runs.Caution{runs.OnTrained(s.set.Manifest.Train, s.set.Manifest.Train, nil)}, nil
-	case t.TrainedOn(s.set.Manifest):
-		return nil, s.cautions(c, runs.Caution.IsLeak), nil
+// modelAt returns the model in a regular file, or nil.
+func modelAt(path string) *scoring.Network {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
 	}
-	others, all, untraced, err := s.untrained(c, split)
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case len(others) == 0 && all > 0:
-		return nil, nil, failure.Mark(fmt.Errorf("the network was trained on all %d images of %s", all, s.set.Manifest.Name), errAllTrained)
-	case len(others) < all:
-		note(c, fmt.Sprintf("left out %d of the %d images, because the network was trained on them", all-len(others), all))
-	}
-	if untraced {
-		return others, []runs.Caution{runs.UnknownTraining()}, nil
-	}
-	return others, nil, nil
-}
-
-// warnAbout says why a fit may not hold for new images.
-func warnAbout(c *cobra.Command, fit scoring.Calibrated) {
-	n := fit.FittedOn.Count
-	switch {
-	case fit.Temperature == calibration.Coldest || fit.Temperature == calibration.Hottest:
-		warn(c, "the temperature has reached its limit, so the scores say little about these images: check the network with `coordinator model eval`")
-	case fit.After.Answers > 0 && fit.After.Right == fit.After.Answers:
-		warn(c, "no answer for the %d images is wrong, so the fit assumes about one mistake: name more or harder images with --data", n)
-	case n < reliableFit:
-		warn(c, "%d images give only a rough fit: name %d or more with --data", n, reliableFit)
-	}
+	t, _ := scoring.Open(path) // any other file has no threshold to lose
+	return t
 }

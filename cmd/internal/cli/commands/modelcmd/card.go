@@ -5,7 +5,6 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/system/failure"
-	"convoy/scoring"
 )
 
 // CardCommand returns `coordinator module card`, which gives a parent process the input steps of a model's
@@ -15,8 +14,8 @@ func CardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "card MODEL", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return f.withNetwork(c, args[0], func(t *scoring.Network, _ subject) error {
-				card, err := t.Card()
+			return f.withModel(c, args[0], func(m namedModel) error {
+				card, err := m.Network.Card()
 				if err != nil {
 					return failure.Usage(err)
 				}

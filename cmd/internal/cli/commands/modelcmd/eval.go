@@ -7,25 +7,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/client/runs"
 	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/evaluation"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/job/card"
-	"convoy/kernels"
 	"convoy/scoring"
-	"convoy/scoring/folds"
 )
 
 // evalFlags are the flags of `model eval`.
@@ -147,13 +141,8 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	f.needs = f.suitsKind
-	return f.withNetwork(c, name, func(t *scoring.Network, s subject) (err error) {
-		if s.set == nil {
-			if s.set, err = f.ownSet(c, t, s.run); err != nil {
-				return err
-			}
-		}
-		r, err := f.evaluate(c, t, s)
+	return f.withModel(c, name, func(m namedModel) error {
+		r, err := f.evaluate(c, m.Model)
 		if err == nil && roc != nil {
 			err = r.drawROC(roc)
 		}
@@ -161,21 +150,26 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 			err = r.drawPlot(plot)
 		}
 		if err == nil && confusion != nil {
-			err = confusion.Draw(r.Picture(r.title(), r.names).Draw)
+			err = confusion.Draw(r.Picture(r.title(), r.Names).Draw)
 		}
 		if err == nil && album != nil {
-			err = drawAlbum(album, r.report.album(), s.set, r.Mistakes)
+			err = drawAlbum(album, r.album(), r.Set, r.Mistakes)
 		}
 		switch {
 		case err != nil:
 			return err
 		case f.output == cli.JSON:
-			return cli.WriteJSON(c.OutOrStdout(), r.report.json(roc != nil))
+			for _, caution := range lists.Where(r.Cautions, runs.Caution.IsAboutCoverage) { // the JSON goes to a file or a program
+				note(c, caution.Text)
+			}
+			j := r.JSON(roc != nil)
+			j.CalibratedJSON = m.calibrated
+			return cli.WriteJSON(c.OutOrStdout(), j)
 		}
 		if !r.wide && !c.Flags().Changed("mistakes") {
 			r.Mistakes = r.Mistakes[:min(len(r.Mistakes), printedMistakes)]
 		}
-		return r.report.print(c.OutOrStdout())
+		return r.print(c.OutOrStdout())
 	})
 }
 
@@ -195,120 +189,18 @@ func (f *evalFlags) suitsKind(t *scoring.Network) error {
 	return nil
 }
 
-// suits returns an error if the flags request something that the data set or the memory lacks.
-func (f *evalFlags) suits(t *scoring.Network, m data.Manifest) error {
-	const perCell = 40 // bytes: the number, and its text with and without indentation
-	switch n := int64(t.Net.Classes()); {
-	case f.split == data.Val && m.Val == 0 && t.TrainedOn(m):
-		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split, or train with --set data.validation=0.1", f.split, m.Name)
-	case f.split == data.Val && m.Val == 0:
-		return failure.Usagef("--split %s: the data set %s has no validation examples: leave out --split", f.split, m.Name)
-	case f.output == cli.JSON && t.Kind().Has(target.Ranking):
-		return t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json")
-	}
-	return nil
-}
-
-func (f *evalFlags) evaluate(c *cobra.Command, t *scoring.Network, s subject) (r *evaluated, err error) {
-	r = &evaluated{network: t, data: s.set.Manifest, corrected: runs.CorrectionsIn(s.set.Corrected), split: f.split, precision: cmp.Or(f.precision, t.Precision()), names: t.ClassNames(), calibrated: s.calibrated, wide: f.output == cli.Wide}
-	if err := f.suits(t, r.data); err != nil {
-		return r, err
-	}
-	if r.split == data.Train && r.data.Train == 0 { // a folder without splits
-		r.split = scoring.All
-	}
-	var given [][]float32
-	if r.split == data.Test && r.data.Test == 0 {
-		if given, r.heldOut, err = f.heldOutScores(c, t, s); err != nil {
+func (f *evalFlags) evaluate(c *cobra.Command, m evaluation.Model) (r evaluated, err error) {
+	if t := m.Network; f.output == cli.JSON && t.Kind().Has(target.Ranking) {
+		const perCell = 40 // bytes: the number, and its text with and without indentation
+		n := int64(t.Net.Classes())
+		if err := t.Afford(fmt.Sprintf("the confusion matrix of %d classes in JSON", n), perCell*n*n, "leave out -o json"); err != nil {
 			return r, err
 		}
-		r.split = card.Folds
-		if given == nil {
-			r.split = scoring.All
-		}
 	}
-	var thresholds notice.Notice
-	err = cli.WithPool(f.threads, func(pool *kernels.Pool) (err error) {
-		if thresholds, err = s.findThresholds(c, t, pool); err != nil {
-			return err
-		}
-		meter := progress.Start(c, "evaluating", "examples")
-		defer meter.Close()
-		r.Evaluation, err = t.Evaluate(c.Context(), pool, s.set, scoring.EvalOptions{
-			Split: r.split, Mistakes: f.mistakes, Progress: meter.Count, Precision: f.precision, Compare: true, Given: given, Outcomes: true,
-		})
+	r.wide = f.output == cli.Wide
+	err = f.withEvaluator(c, f.threads, func(e evaluation.Evaluator) (err error) {
+		r.Evaluation, err = e.Evaluate(c.Context(), m, evaluation.Options{Split: f.split, Mistakes: f.mistakes, Precision: f.precision})
 		return err
 	})
-	if err != nil {
-		return r, err
-	}
-	var groups core.Groups
-	groups, r.lostGroups = f.groups(c, t, s)
-	r.groups = api.NewGroups(lists.Map(r.Outcomes.Members(groups), func(members []int) int { return len(members) }), groups.Suspected)
-	r.report = r.presentation().report(c, r, groups)
-	r.cautions, err = f.qualify(c, *r, s, thresholds)
 	return r, err
-}
-
-func reportClasses(c *cobra.Command, r *evaluated, groups core.Groups) evalReport {
-	r.diagnosis = diagnose(c, *r, groups)
-	return r
-}
-
-// evaluated is the result of `model eval`, and the evalReport of a model that predicts classes.
-type evaluated struct {
-	scoring.Evaluation
-	diagnosis
-	network   *scoring.Network
-	data      data.Manifest
-	corrected runs.CorrectionsJSON
-	split     string
-	precision string
-	names     []string // of the network's classes
-	cautions  []runs.Caution
-	heldOut   *folds.HeldOut // if the split is card.Folds
-	report    evalReport
-
-	groups     *api.Groups // nil unless some of the examples are known to share one
-	lostGroups bool        // the set has groups that are not known
-	calibrated CalibratedJSON
-	wide       bool // the text has all tables
-}
-
-// whole reports whether the split has all examples of the set.
-func (r evaluated) whole() bool {
-	return r.split == scoring.All || r.data.Train+r.data.Val == 0
-}
-
-// state says which values the network has.
-func (r evaluated) state() string {
-	if r.network.IsPublished() {
-		return "the published weights"
-	}
-	return fmt.Sprintf("state %d", r.network.Step)
-}
-
-// ranks reports whether the classes compete, so that an image has one true class among them.
-func (r evaluated) ranks() bool { return r.network.Kind().Has(target.Ranking) }
-
-func (r evaluated) hasTop5() bool { return len(r.names) > scoring.TopN && r.ranks() }
-
-func (r evaluated) title() string {
-	title := fmt.Sprintf("%s on %s", r.network.Recipe.Model, r.data.Name)
-	if r.whole() {
-		return title
-	}
-	return title + ", " + r.split
-}
-
-// drawAlbum gives the captions of an album their images, and writes it.
-func drawAlbum(file *outfile.PictureFile, album picture.Album, set *data.Set, shown []scoring.Mistake) error {
-	images, err := scoring.Pictures(set, shown, picture.AlbumSide)
-	if err != nil {
-		return err
-	}
-	for i, img := range images {
-		album.Photos[i].Image = img
-	}
-	return file.Draw(album.Draw)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/evaluation"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/internal/text/layout"
@@ -29,17 +30,22 @@ func resultOf(c scoring.Confusion) measure.Result {
 	return r
 }
 
+func evaluatedBy(t *scoring.Network) evaluated {
+	return evaluated{Evaluation: &evaluation.Evaluation{Metrics: evaluation.Metrics{Network: t}, Set: &data.Set{}}}
+}
+
 func TestEvaluationsFit(t *testing.T) {
 	for _, classes := range []int{printedClasses, 1000} {
-		r := evaluated{network: &scoring.Network{}, wide: true}
+		r := evaluatedBy(&scoring.Network{})
+		r.wide = true
 		r.Mistakes = []scoring.Mistake{{File: strings.Repeat("柴犬/dog", 5), Labels: []int32{0}, Class: 1}}
 		for i := range classes {
-			r.names = append(r.names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
+			r.Names = append(r.Names, fmt.Sprint(i, strings.Repeat("柴犬 dog", 30)))
 			r.Confusion = append(r.Confusion, maps.Collect(slices.All(slices.Repeat([]int{12345}, classes))))
 		}
 		r.Result = resultOf(r.Confusion)
 		widest := &scoring.Estimate{Value: 1, Interval: []float64{1, 1}}
-		r.byImage.ByClass = slices.Repeat([]scoring.Rates{{Sensitivity: widest, Specificity: widest, AUC: widest}}, classes)
+		r.ByImage.ByClass = slices.Repeat([]scoring.Rates{{Sensitivity: widest, Specificity: widest, AUC: widest}}, classes)
 		var out strings.Builder
 		if err := r.print(layout.Screen{Stream: &out, Width: layout.Standard, Notes: &out}); err != nil {
 			t.Fatal(err)
@@ -56,12 +62,13 @@ func TestEvaluationsFit(t *testing.T) {
 }
 
 func TestChangesAreOneLine(t *testing.T) {
-	r := evaluated{network: &scoring.Network{}, precision: "int16", Evaluation: scoring.Evaluation{Examples: 10, Changed: new(3)}}
+	r := evaluatedBy(&scoring.Network{})
+	r.Precision, r.Examples, r.Changed = "int16", 10, new(3)
 	for several, want := range map[bool]string{
 		false: "int16 instead of fp32 changes 3 of 10 answers",
 		true:  "int16 instead of fp32 changes the labels of 3 of 10 examples",
 	} {
-		r.network.Recipe.Data.Target = string(map[bool]target.Kind{true: target.Several}[several])
+		r.Network.Recipe.Data.Target = string(map[bool]target.Kind{true: target.Several}[several])
 		if got := r.figureRows()[2][1]; got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -71,11 +78,10 @@ func TestChangesAreOneLine(t *testing.T) {
 // TestPrintedEvaluation pins the tables of few and of many classes.
 func TestPrintedEvaluation(t *testing.T) {
 	e := scoring.Evaluation{Examples: 10, LossSum: 5, Correct: 7, Top5: 10, Confusion: scoring.Confusion{{0: 4, 2: 1}, {0: 1, 1: 3, 2: 1}, nil}}
-	r := evaluated{
-		network: &scoring.Network{File: "model.safetensors", Step: 12}, data: data.Manifest{Name: "pets", Train: 90}, split: "test",
-		Evaluation: e, names: []string{"cat", "dog", "2"},
-	}
-	r.network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
+	r := evaluatedBy(&scoring.Network{File: "model.safetensors", Step: 12})
+	r.Set.Manifest, r.Split = data.Manifest{Name: "pets", Train: 90}, "test"
+	r.Metrics.Evaluation, r.Names = e, []string{"cat", "dog", "2"}
+	r.Network.Recipe.Model, r.Result = "lenet", resultOf(r.Confusion)
 	r.Mistakes = []scoring.Mistake{
 		{File: "dog/\x1b.png", Labels: []int32{1}, Class: 0, Probability: 0.99, Margin: 4.6},
 		{Position: scoring.Position{Split: "test", Index: 7}, Labels: []int32{0}, Class: 2, Probability: 0.5, Margin: 0.25},
@@ -113,9 +119,9 @@ test example 7  cat    2          50.00 %      0.25
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
 	}
 	const n = 21
-	r.Evaluation, r.names = scoring.Evaluation{Examples: n, Confusion: make(scoring.Confusion, n)}, make([]string, n)
+	r.Metrics.Evaluation, r.Names = scoring.Evaluation{Examples: n, Confusion: make(scoring.Confusion, n)}, make([]string, n)
 	for i := range n {
-		r.names[i] = string(rune('a' + i))
+		r.Names[i] = string(rune('a' + i))
 		r.Confusion[i] = map[int]int{i: 20 + i}
 	}
 	r.Confusion[3][4], r.Confusion[7][9] = 2, 5

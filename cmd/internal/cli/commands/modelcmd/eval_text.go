@@ -6,17 +6,15 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 
 	"convoy/api/apitext"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/formats/picture"
+	"convoy/evaluation"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/job/card"
 	"convoy/scoring"
 )
 
@@ -29,9 +27,44 @@ const (
 // printedMistakes is the number of mistakes in the text, unless it is wide or the user asks for a number.
 const printedMistakes = 5
 
+// evaluated shows the result of `model eval`.
+type evaluated struct {
+	*evaluation.Evaluation
+	wide bool // the text has all tables
+}
+
+// classWording has the words and columns that differ between single-label and multi-label models.
+type classWording struct {
+	changes                                        string // a format for the changed examples, and all of them
+	changed                                        string // what that counts
+	confidentColumns, classColumns, mistakeColumns []string
+	weakestBy                                      string // the figure that ranks the classes
+	mistakeCells                                   func(evaluated, scoring.Mistake) (given, answer string)
+}
+
+func (r evaluated) wording() classWording {
+	if r.Ranks() {
+		return classWording{
+			changes: "%d of %s", changed: "answer", weakestBy: "recall", mistakeCells: evaluated.wrongClassCells,
+			confidentColumns: []string{"PROBABILITY", "ANSWERS", "SHARE", "ACCURACY"},
+			classColumns:     []string{"CLASS", "EXAMPLES", "PRECISION", "RECALL"},
+			mistakeColumns:   []string{"EXAMPLE", "CLASS", "PREDICTED", "PROBABILITY", "MARGIN"},
+		}
+	}
+	return classWording{
+		changes: "the labels of %d of %s", changed: "example", weakestBy: "average precision", mistakeCells: evaluated.wrongLabelCells,
+		confidentColumns: []string{"PROBABILITY", "PREDICTED LABELS", "SHARE", "PRECISION"},
+		classColumns:     []string{"CLASS", "EXAMPLES", "PRECISION", "RECALL", "AVERAGE PRECISION", "THRESHOLD"},
+		mistakeColumns:   []string{"EXAMPLE", "LABELS", "MISTAKE", "PROBABILITY", "MARGIN"},
+	}
+}
+
 func (r evaluated) print(w io.Writer) error {
-	names := lists.Map(r.names, printable.Text)
-	r.names = layout.Abridged(names, cli.CellRoom(w))
+	if r.ByTarget != nil {
+		return r.printErrors(w)
+	}
+	r.Evaluation = new(*r.Evaluation)
+	r.Names = layout.Abridged(lists.Map(r.Names, printable.Text), cli.CellRoom(w))
 	out := cli.Printer{To: w}
 	out.Pairs(r.figureRows())
 	r.printConfident(&out)
@@ -40,29 +73,45 @@ func (r evaluated) print(w io.Writer) error {
 		out.Printf("\nthe most confident mistakes, by logit margin; check whether their labels are right\n")
 		out.Table(layout.Table{Wrapped: []string{"LABELS"}}, r.mistakeRows())
 	}
-	out.Printf("%s", text.If(!r.wide, "\n-o wide shows more figures\n")+runs.Remarks("", r.cautions))
+	out.Printf("%s", text.If(!r.wide, "\n-o wide shows more figures\n")+runs.Remarks("", r.Cautions))
 	return out.Err
 }
 
 // firstRows are the same for all kinds of targets. changes says what another precision has changed.
 func (r evaluated) firstRows(changes func() string) [][]string {
 	rows := [][]string{
-		{"model", fmt.Sprintf("%s, %s of %s", r.network.Recipe.Model, r.state(), r.network.File)},
-		{"data", r.data.Name + ", " + r.examples() + r.corrected.Clause()},
+		{"model", fmt.Sprintf("%s, %s of %s", r.Network.Recipe.Model, r.state(), r.Network.File)},
+		{"data", r.Set.Manifest.Name + ", " + r.Scope() + runs.CorrectionsIn(r.Set.Corrected).Clause()},
 	}
-	rows = append(rows, ruleRow(r.network.Rule())...)
+	rows = append(rows, ruleRow(r.Network.Rule())...)
 	if r.Changed != nil {
-		rows = append(rows, []string{"arithmetic", fmt.Sprintf("%s instead of %s changes %s", r.precision, r.network.Precision(), changes())})
+		rows = append(rows, []string{"arithmetic", fmt.Sprintf("%s instead of %s changes %s", r.Precision, r.Network.Precision(), changes())})
 	}
 	return append(rows, []string{"loss", text.Loss(r.Loss())})
 }
 
+// state says which values the network has.
+func (r evaluated) state() string {
+	if r.Network.IsPublished() {
+		return "the published weights"
+	}
+	return fmt.Sprintf("state %d", r.Network.Step)
+}
+
+// ruleRow returns the line of a network's decision threshold, or nothing.
+func ruleRow(rule string) [][]string {
+	if rule == "" {
+		return nil
+	}
+	return [][]string{{"answers", printable.Text(rule)}}
+}
+
 func (r evaluated) figureRows() [][]string {
 	figures, rows := r.Figures(), r.firstRows(r.changes)
-	if r.ranks() {
+	if r.Ranks() {
 		rows = append(rows, []string{"accuracy", text.Percent(r.Accuracy())})
 	}
-	if r.hasTop5() {
+	if r.HasTop5() {
 		rows = append(rows, []string{"top-5", text.Percent(figures.Top5)})
 	}
 	for _, v := range r.Result.Values() {
@@ -71,7 +120,7 @@ func (r evaluated) figureRows() [][]string {
 	rows = append(rows, r.aucRow()...)
 	if r.Reliability.Answers > 0 {
 		value := fmt.Sprintf("%.3f (ECE)", r.Reliability.ECE())
-		if t := r.network.Calibration().Temperature; t != 0 {
+		if t := r.Network.Calibration().Temperature; t != 0 {
 			value += fmt.Sprintf(", with the temperature %.3g", t)
 		}
 		rows = append(rows, []string{"calibration error", value})
@@ -81,50 +130,34 @@ func (r evaluated) figureRows() [][]string {
 
 // changes compares the answers with those in the network's own precision.
 func (r evaluated) changes() string {
-	p := r.presentation()
+	p := r.wording()
 	return fmt.Sprintf(p.changes, *r.Changed, text.NumberOf(r.Examples, p.changed))
 }
 
 // printConfident prints the accuracy against the share of answers that reach a probability.
 func (r evaluated) printConfident(out *cli.Printer) {
-	calibrated := r.network.Calibration().Temperature != 0
+	calibrated := r.Network.Calibration().Temperature != 0
 	if r.Reliability.Answers == 0 || !r.wide && !calibrated {
 		return
 	}
-	rows := [][]string{r.presentation().confidentColumns}
-	for _, l := range confidentOf(r.Reliability) {
+	rows := [][]string{r.wording().confidentColumns}
+	for _, l := range r.Confident() {
 		rows = append(rows, []string{fmt.Sprintf("%.0f %% or more", 100*l.Probability), strconv.Itoa(l.Answers), text.Percent(l.Share), percentCell(l.Accuracy)})
 	}
 	out.Printf("\n")
 	out.Table(layout.Table{}, rows)
 }
 
-// examples says which were evaluated.
-func (r evaluated) examples() string {
-	switch {
-	case r.LeftOut > 0:
-		return fmt.Sprintf("%d of %s", r.Examples, text.NumberOf(r.Examples+r.LeftOut, r.kind()+"example"))
-	case r.kind() == "" && r.Examples > 1:
-		return fmt.Sprintf("all %d examples", r.Examples)
-	}
-	return text.NumberOf(r.Examples, r.kind()+"example")
-}
-
-// kind is the word before "examples", with its space. It is empty if they are the whole set.
-func (r evaluated) kind() string {
-	return text.If(!r.whole(), strings.Replace(r.split, card.Folds, "held-out", 1)+" ")
-}
-
 func (r evaluated) printClasses(out *cli.Printer) {
-	few := len(r.names) <= printedClasses
+	few := len(r.Names) <= printedClasses
 	scores := r.Scores()
 	heading := ""
 	if !few {
 		scores = slices.DeleteFunc(r.Worst(printedWorst), func(s scoring.ClassScore) bool { return s.Examples == 0 })
-		heading = fmt.Sprintf("the %d of %d classes with the lowest %s\n", len(scores), len(r.names), r.presentation().weakestBy)
+		heading = fmt.Sprintf("the %d of %d classes with the lowest %s\n", len(scores), len(r.Names), r.wording().weakestBy)
 	}
 	// Two classes are usually judged by sensitivity and specificity, and more by precision and recall.
-	withRates := r.byImage.ByClass != nil && (r.wide || r.byImage.Binary)
+	withRates := r.ByImage.ByClass != nil && (r.wide || r.ByImage.Binary)
 	if r.wide || !withRates {
 		out.Printf("\n%s", heading)
 		out.Table(layout.Table{}, r.classRows(scores, !withRates))
@@ -146,10 +179,10 @@ func (r evaluated) printClasses(out *cli.Printer) {
 
 // classRows can leave out the recall, which is the sensitivity of another table.
 func (r evaluated) classRows(scores []scoring.ClassScore, withRecall bool) [][]string {
-	rows := [][]string{r.presentation().classColumns}
+	rows := [][]string{r.wording().classColumns}
 	for _, s := range scores {
 		row := []string{
-			r.names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall),
+			r.Names[s.Class], strconv.Itoa(s.Examples), percentCell(s.Precision), percentCell(s.Recall),
 			percentCell(s.AveragePrecision), percentCell(s.Threshold),
 		}
 		rows = append(rows, row[:len(rows[0])])
@@ -174,8 +207,8 @@ func (r evaluated) matrixRows() [][]string {
 	for i, counts := range r.Confusion.Matrix(1) {
 		rows[0] = append(rows[0], fmt.Sprintf("%2d", i))
 		row := []string{strconv.Itoa(i)}
-		if r.names[i] != row[0] {
-			row[0] += " " + r.names[i]
+		if r.Names[i] != row[0] {
+			row[0] += " " + r.Names[i]
 		}
 		for _, n := range counts {
 			cell := strconv.Itoa(n)
@@ -192,13 +225,13 @@ func (r evaluated) matrixRows() [][]string {
 func (r evaluated) pairRows() [][]string {
 	rows := [][]string{{"CLASS", "PREDICTED", "EXAMPLES"}}
 	for _, m := range r.Confusion.Frequent(printedWorst) {
-		rows = append(rows, []string{r.names[m.Class], r.names[m.Predicted], strconv.Itoa(m.Examples)})
+		rows = append(rows, []string{r.Names[m.Class], r.Names[m.Predicted], strconv.Itoa(m.Examples)})
 	}
 	return rows
 }
 
 func (r evaluated) mistakeRows() [][]string {
-	p := r.presentation()
+	p := r.wording()
 	rows := [][]string{p.mistakeColumns}
 	for _, m := range r.Mistakes {
 		given, answer := p.mistakeCells(r, m)
@@ -208,11 +241,11 @@ func (r evaluated) mistakeRows() [][]string {
 }
 
 func (r evaluated) wrongClassCells(m scoring.Mistake) (given, answer string) {
-	return r.names[m.Labels[0]], r.names[m.Class]
+	return r.Names[m.Labels[0]], r.Names[m.Class]
 }
 
 func (r evaluated) wrongLabelCells(m scoring.Mistake) (given, answer string) {
-	return printable.Text(r.network.Names(m.Labels)), verdict(m) + " " + r.names[m.Class]
+	return printable.Text(r.Network.Names(m.Labels)), verdict(m) + " " + r.Names[m.Class]
 }
 
 func verdict(m scoring.Mistake) string {
@@ -225,18 +258,4 @@ func verdict(m scoring.Mistake) string {
 // exampleOf names the example of a mistake by its file, or else by its index.
 func exampleOf(m scoring.Mistake) string {
 	return cmp.Or(m.File, fmt.Sprintf("%s example %d", m.Split, m.Index))
-}
-
-// album returns the mistakes' captions, without their images.
-func (r evaluated) album() picture.Album {
-	a := picture.Album{Title: "the most confident mistakes of " + r.title(), Lines: []string{r.examples() + text.If(len(r.Mistakes) == 0, ", and no mistake")}}
-	for _, m := range r.Mistakes {
-		a.Photos = append(a.Photos, picture.Captioned{File: exampleOf(m), Caption: []string{
-			"labelled " + r.network.Names(m.Labels),
-			fmt.Sprintf("%s %s", verdict(m), r.names[m.Class]),
-			"probability " + text.Percent(m.Probability),
-			fmt.Sprintf("logit margin %.2f", m.Margin),
-		}})
-	}
-	return a
 }

@@ -10,6 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/evaluation"
 	"convoy/infer"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
@@ -64,7 +65,7 @@ type ExplanationJSON struct {
 	File string `json:"file"`
 	PredictionJSON
 	Explained classJSON `json:"explained"`
-	CalibratedJSON
+	evaluation.CalibratedJSON
 }
 
 func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {

@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/evaluation"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -78,18 +79,18 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
-		if err := s.prepare(c, t, 0); err != nil {
+	return f.withModel(c, name, func(m namedModel) error {
+		if err := f.prepare(c, m.Model, 0); err != nil {
 			return err
 		}
-		bytes, notes, err := write(t)
+		bytes, notes, err := write(m.Network)
 		if err != nil {
 			return err
 		}
 		if err := cli.PrintNotes(c.ErrOrStderr(), notes.Lines()); err != nil {
 			return err
 		}
-		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, s.calibrated}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
+		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, m.calibrated}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
 	})
 }
 
@@ -172,5 +173,5 @@ type ExportJSON struct {
 	File   string `json:"file"`
 	Format string `json:"file_format"`
 	Bytes  int    `json:"bytes"`
-	CalibratedJSON
+	evaluation.CalibratedJSON
 }

@@ -41,7 +41,7 @@ first convolution instead, which needs no image.` + networkHelp,
 			if err != nil {
 				return err
 			}
-			return f.withNetwork(c, args[0], func(t *scoring.Network, _ subject) error { return f.draw(c, file, t, args[1:]) })
+			return f.withModel(c, args[0], func(m namedModel) error { return f.draw(c, file, m.Network, args[1:]) })
 		},
 	}
 	c.Flags().StringVar(&f.layer, "layer", "", "layer to draw")

@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/data"
 	"convoy/data/external"
+	"convoy/evaluation"
 	"convoy/infer"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -59,7 +60,7 @@ type classifier struct {
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
 	run        runs.Run // nil for published weights
-	calibrated CalibratedJSON
+	calibrated evaluation.CalibratedJSON
 	search     data.Search
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
 	macs       int                    // multiply-adds for one image
@@ -73,15 +74,15 @@ func (m classifier) noteRule(c *cobra.Command) {
 
 // withClassifier calls do with the network that a name means.
 func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(classifier) error) error {
-	return f.withNetwork(c, name, func(t *scoring.Network, s subject) error {
-		if err := s.prepare(c, t, f.options.Threads); err != nil {
+	return f.withModel(c, name, func(named namedModel) error {
+		if err := f.prepare(c, named.Model, f.options.Threads); err != nil {
 			return err
 		}
-		m, err := f.classifier(c, t)
+		m, err := f.classifier(c, named.Network)
 		if err != nil {
 			return err
 		}
-		m.run, m.calibrated = s.run, s.calibrated
+		m.run, m.calibrated = named.Run, named.calibrated
 		return do(m)
 	})
 }

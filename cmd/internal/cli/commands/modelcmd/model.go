@@ -1,15 +1,13 @@
-// Package modelcmd implements the commands of `coordinator model`. Package scoring does their work.
+// Package modelcmd implements the commands of `coordinator model`. They parse flags and print: packages evaluation,
+// scoring and infer do their work.
 //
-// compare_images.go chooses the images on which two models are compared. resume.go names the
-// settings that must be equal for `predict` and `embed` to reuse results.
+// resume.go names the settings that must be equal for `predict` and `embed` to reuse results.
 package modelcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -20,10 +18,9 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/data"
 	"convoy/digest"
+	"convoy/evaluation"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -106,16 +103,14 @@ func precisionFlag(c *cobra.Command, precision *string) {
 	help.Performance.Add(c.Flags(), "precision")
 }
 
-// A subject is what the arguments and flags of a command name.
-type subject struct {
-	run runs.Run  // nil for published weights
-	set *data.Set // nil unless the flags name one
-
-	calibrated CalibratedJSON // for the command's result; the user already has the note
+// A namedModel is what the arguments and flags of a command name.
+type namedModel struct {
+	evaluation.Model
+	calibrated evaluation.CalibratedJSON // for the command's result; the user already has the note
 }
 
-// withNetwork resolves a name and the flags, and calls do with the resulting network.
-func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*scoring.Network, subject) error) error {
+// withModel resolves a name and the flags, and calls do with the resulting model.
+func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedModel) error) error {
 	if err := f.notYetCalibrated(c, name); err != nil {
 		return err
 	}
@@ -144,7 +139,7 @@ func (f *networkFlags) withNetwork(c *cobra.Command, name string, do func(*scori
 	return err
 }
 
-func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*scoring.Network, subject) error) error {
+func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(namedModel) error) error {
 	if f.best {
 		return failure.Usagef("--best: %s is not a run or a job: leave it out", platform.Quote(name))
 	}
@@ -156,7 +151,7 @@ func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(*sco
 }
 
 // use gives a network the names and the data set of the flags, and calls do.
-func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, run runs.Run, do func(*scoring.Network, subject) error) error {
+func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, run runs.Run, do func(namedModel) error) error {
 	if f.classNames != "" {
 		names, err := classnames.ReadFile(f.classNames, t.Net.Classes())
 		if err != nil {
@@ -182,7 +177,13 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, ru
 	if err := f.setPositive(t); err != nil {
 		return err
 	}
-	return do(t, subject{run, set, f.nameCalibrated(c, t, run, name)})
+	m := namedModel{Model: evaluation.Model{Network: t, Name: name, Run: run, Best: f.best, Images: set}}
+	if !f.published.backbone && !f.calibrates {
+		var hint string
+		m.calibrated.CalibratedFile, hint = m.CalibratedCopy(c.Context(), f.wantsUnfamiliar)
+		note(c, hint)
+	}
+	return do(m)
 }
 
 // open reads a run's network. A cluster supplies its job's data set.
@@ -212,50 +213,28 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*scoring.Network, e
 	})
 }
 
-// runAround returns the run whose folder has the network's file, such as its calibrated one, and otherwise named.
-// The File of a cluster's network is only its job's ID.
-func runAround(t *scoring.Network, named runs.Run) runs.Run {
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && rundir.Exists(t.File) {
-		return runs.Open(dir)
-	}
-	return named
-}
-
-// ownSet returns the data set that a network was trained on, with the corrections that were made since.
-func (f *networkFlags) ownSet(c *cobra.Command, t *scoring.Network, run runs.Run) (*data.Set, error) {
-	set, err := t.Set()
-	if err != nil {
-		return nil, failure.Usage(err)
-	}
-	return inputs.Opener(c, nil).Like(c.Context(), run).Amended(c.Context(), set, f.data.Reading.Source(job.Source{}))
+// withEvaluator calls do with an evaluator that prints its notes and its progress.
+func (f *networkFlags) withEvaluator(c *cobra.Command, threads int, do func(evaluation.Evaluator) error) error {
+	return cli.WithPool(threads, func(pool *kernels.Pool) error {
+		return do(evaluation.Evaluator{
+			Pool: pool, Opener: inputs.Opener(c, nil), Reading: f.data.Reading.Source(job.Source{}),
+			Notify:   func(n notice.Notice) { cli.Tell(c, n) },
+			Progress: func(stage, unit string) evaluation.Meter { return progress.Start(c, stage, progress.Unit(unit)) },
+		})
+	})
 }
 
 // prepare is for commands that do not evaluate the data set in the flags. It tells the user how that
 // set was used, and finds the thresholds.
-func (s subject) prepare(c *cobra.Command, t *scoring.Network, threads int) error {
-	if s.set != nil {
-		cli.Tell(c, t.NamingNote(s.set.Manifest))
+func (f *networkFlags) prepare(c *cobra.Command, m evaluation.Model, threads int) error {
+	if m.Images != nil {
+		cli.Tell(c, m.Network.NamingNote(m.Images.Manifest))
 	}
-	return cli.WithPool(threads, func(pool *kernels.Pool) error {
-		why, err := s.findThresholds(c, t, pool)
+	return f.withEvaluator(c, threads, func(e evaluation.Evaluator) error {
+		why, err := e.FindThresholds(c.Context(), m)
 		cli.Tell(c, why)
 		return err
 	})
-}
-
-// findThresholds sets a multi-label network's decision thresholds for its checkpoint. If there are
-// none, it returns a note.
-func (s subject) findThresholds(c *cobra.Command, t *scoring.Network, pool *kernels.Pool) (notice.Notice, error) {
-	if !t.LacksThresholds() {
-		return notice.Notice{}, nil
-	}
-	if s.run != nil {
-		_ = t.ReadThresholds(c.Context(), s.run.Rows) // without a ledger, the validation examples give the same ones
-	}
-	meter := progress.Start(c, "choosing thresholds", "examples")
-	defer meter.Close()
-	why, err := t.ChooseThresholds(c.Context(), pool, meter.Count)
-	return why, cmp.Or(c.Context().Err(), err)
 }
 
 // note prints those notes that are not empty.

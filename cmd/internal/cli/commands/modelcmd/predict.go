@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/sorter"
+	"convoy/evaluation"
 	"convoy/infer"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -152,7 +153,7 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 // PredictionsFileJSON is the result of `model predict` if the predictions go to a file.
 type PredictionsFileJSON struct {
 	cli.FileJSON
-	CalibratedJSON
+	evaluation.CalibratedJSON
 	Sorted *sorter.Sorted `json:"sorted,omitempty"`
 }
 

@@ -1,9 +1,8 @@
-package modelcmd
+package evaluation
 
 import (
+	"context"
 	"slices"
-
-	"github.com/spf13/cobra"
 
 	"convoy/api"
 	"convoy/client/runs"
@@ -13,8 +12,8 @@ import (
 )
 
 // qualify returns the cautions of a comparison. One that holds for only one network names it.
-func (r compared) qualify(c *cobra.Command) (cautions []runs.Caution) {
-	ofOld, ofNew := r.cautionsOf(c, r.older), r.cautionsOf(c, r.newer)
+func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
+	ofOld, ofNew := r.cautionsOf(ctx, r.Older), r.cautionsOf(ctx, r.Newer)
 	among := func(caution runs.Caution, others []runs.Caution) bool {
 		return slices.ContainsFunc(others, func(other runs.Caution) bool { return other.Text == caution.Text })
 	}
@@ -35,19 +34,19 @@ func (r compared) qualify(c *cobra.Command) (cautions []runs.Caution) {
 
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
 // answers are, how much chance matters, and which classes the network lacks.
-func (r compared) cautionsOf(c *cobra.Command, m *contender) []runs.Caution {
-	t, names := m.network, m.network.ClassNames()
+func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []runs.Caution {
+	t, names := m.Network, m.Network.ClassNames()
 	cautions := lists.Where(runs.CautionsFor(runs.Evaluated{
 		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
-		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.set), Foreign: true, Published: t.IsPublished(),
-		Unlike:  t.Unlike(m.set),
-		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.set, r.data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
+		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
+		Unlike:  t.Unlike(m.Images),
+		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
 	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
-	if slices.ContainsFunc(r.images.positions, func(p scoring.Position) bool { return core.Tested(m.set, p.Split, p.Index) }) {
-		cautions = append(cautions, m.cautions(c, func(c runs.Caution) bool { return c.Chose(m.best) })...)
+	if slices.ContainsFunc(r.images.positions, func(p scoring.Position) bool { return core.Tested(m.Images, p.Split, p.Index) }) {
+		cautions = append(cautions, m.runCautions(ctx, func(c runs.Caution) bool { return c.Chose(m.Best) })...)
 	}
 	if m.folds != nil {
-		cautions = append(cautions, r.foldCautions(c, m)...)
+		cautions = append(cautions, r.foldCautions(ctx, m)...)
 	}
-	return append(cautions, runs.ThresholdCautions(t, m.set.Manifest, r.images.split)...)
+	return append(cautions, runs.ThresholdCautions(t, m.Images.Manifest, r.images.split)...)
 }

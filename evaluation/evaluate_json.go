@@ -1,7 +1,8 @@
-package modelcmd
+package evaluation
 
 import (
 	"math"
+	"slices"
 
 	"convoy/client/runs"
 	"convoy/data"
@@ -58,7 +59,7 @@ type EvaluationJSON struct {
 	WholeGroups *wholeGroupsJSON `json:"whole_groups,omitempty"`
 
 	CalibrationError *float64        `json:"calibration_error,omitempty"` // none if a multi-label model predicts no label
-	Confident        []confidentJSON `json:"confident_answers"`
+	Confident        []ConfidentJSON `json:"confident_answers"`
 	Temperature      float32         `json:"temperature,omitempty"`
 	CalibratedJSON
 
@@ -68,17 +69,24 @@ type EvaluationJSON struct {
 	Changed      *int   `json:"changed_examples,omitempty"`
 }
 
-// confidentJSON counts the answers that have at least a probability.
-type confidentJSON struct {
+// CalibratedJSON is part of the result of each command that can be given a calibrated run.
+type CalibratedJSON struct {
+	CalibratedFile string `json:"calibrated_file,omitempty"`
+}
+
+// ConfidentJSON counts the answers that have at least a probability.
+type ConfidentJSON struct {
 	Probability float64  `json:"min_probability"`
 	Answers     int      `json:"answer_count"`
 	Share       float64  `json:"coverage"`
 	Accuracy    *float64 `json:"selective_accuracy"` // null without answers
 }
 
-func confidentOf(r calibration.Reliability) (list []confidentJSON) {
+// Confident counts the answers that reach each of some probabilities.
+func (m *Metrics) Confident() (list []ConfidentJSON) {
+	r := m.Reliability
 	for i, n := range r.Above {
-		j := confidentJSON{Probability: calibration.Levels[i], Answers: n.Answers}
+		j := ConfidentJSON{Probability: calibration.Levels[i], Answers: n.Answers}
 		if n.Answers > 0 {
 			j.Share, j.Accuracy = float64(n.Answers)/float64(r.Answers), new(float64(n.Right)/float64(n.Answers))
 		}
@@ -161,15 +169,15 @@ type groupScoreJSON struct {
 	RatesJSON
 }
 
-func (r evaluated) wholeGroupsJSON(withCurves bool) *wholeGroupsJSON {
-	g := r.byGroup
+func (r *Evaluation) wholeGroupsJSON(withCurves bool) *wholeGroupsJSON {
+	g := r.ByGroup
 	if g == nil {
 		return nil
 	}
-	j := &wholeGroupsJSON{GroupedBy: r.groupedBy, Groups: g.Groups, Mixed: g.Mixed, Correct: g.Correct, RatesJSON: ratesJSON(g.Overall, false)}
+	j := &wholeGroupsJSON{GroupedBy: r.GroupedBy, Groups: g.Groups, Mixed: g.Mixed, Correct: g.Correct, RatesJSON: ratesJSON(g.Overall, false)}
 	j.Accuracy, j.Interval = estimateJSON(g.Accuracy)
 	for class, rates := range g.ByClass {
-		j.Classes = append(j.Classes, groupScoreJSON{class, r.names[class], g.Counts[class].Examples, ratesJSON(rates, withCurves)})
+		j.Classes = append(j.Classes, groupScoreJSON{class, r.Names[class], g.Counts[class].Examples, ratesJSON(rates, withCurves)})
 	}
 	return j
 }
@@ -188,32 +196,32 @@ type mistakeJSON struct {
 }
 
 // commonJSON has all but the tables of classes and targets, and the mistakes.
-func (r evaluated) commonJSON() EvaluationJSON {
+func (r *Evaluation) commonJSON() EvaluationJSON {
 	figures := r.Figures()
 	j := EvaluationJSON{
-		Model: r.network.Recipe.Model, Checkpoint: r.network.File, Step: r.network.Step, Digest: r.network.Digest.String(),
-		Data: r.data.Name, Manifest: r.data.Digest().String(), Split: r.split,
+		Model: r.Network.Recipe.Model, Checkpoint: r.Network.File, Step: r.Network.Step, Digest: r.Network.Digest.String(),
+		Data: r.Set.Manifest.Name, Manifest: r.Set.Manifest.Digest().String(), Split: r.Split,
 		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
-		Accuracy: math.NaN(), Top5: math.NaN(), Confusion: r.Confusion.Matrix(1), Cautions: r.cautions,
-		CalibrationError: errorOf(r.Reliability), Temperature: float32(r.network.Calibration().Temperature),
-		Precision: r.precision, Changed: r.Changed, CalibratedJSON: r.calibrated, CorrectionsJSON: r.corrected,
-		RatesJSON: ratesJSON(r.byImage.Overall, false),
+		Accuracy: math.NaN(), Top5: math.NaN(), Confusion: r.Confusion.Matrix(1), Cautions: r.Cautions,
+		CalibrationError: errorOf(r.Reliability), Temperature: float32(r.Network.Calibration().Temperature),
+		Precision: r.Precision, Changed: r.Changed, CorrectionsJSON: runs.CorrectionsIn(r.Set.Corrected),
+		RatesJSON: ratesJSON(r.ByImage.Overall, false),
 	}
-	if r.byImage.Binary {
-		j.Positive, j.Threshold = r.names[r.byImage.Positive], r.network.Threshold()
+	if r.ByImage.Binary {
+		j.Positive, j.Threshold = r.Names[r.ByImage.Positive], r.Network.Threshold()
 	}
 	if r.Changed != nil {
-		j.OwnPrecision = r.network.Precision()
+		j.OwnPrecision = r.Network.Precision()
 	}
-	targets := lists.Map(r.Targets(r.names), func(t scoring.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
+	targets := lists.Map(r.Targets(r.Names), func(t scoring.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
 	var accuracy, top5 *float64
 	if value, measured := figures.Metric(measure.Accuracy); measured {
 		j.Accuracy, j.Top5, accuracy = value, figures.Top5, &value
 	}
-	if r.hasTop5() {
+	if r.HasTop5() {
 		top5 = &j.Top5
 	}
-	switch metrics := runs.MetricsOf(figures); r.split {
+	switch metrics := runs.MetricsOf(figures); r.Split {
 	case data.Test:
 		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, accuracy, top5, metrics
 		j.TestBaselines, j.TestTargets = runs.BaselinesOf(figures), targets
@@ -230,23 +238,31 @@ func (r evaluated) commonJSON() EvaluationJSON {
 	return j
 }
 
-func (r evaluated) json(withCurves bool) EvaluationJSON {
+// JSON returns the result for programs. withCurves adds the points of the ROC curves.
+func (r *Evaluation) JSON(withCurves bool) EvaluationJSON {
 	j := r.commonJSON()
-	j.Mistakes, j.Confident, j.WholeGroups = lists.Map(r.Mistakes, r.mistakeJSON), confidentOf(r.Reliability), r.wholeGroupsJSON(withCurves)
+	if r.ByTarget != nil {
+		j.RegressionJSON = r.regressionJSON()
+		return j
+	}
+	if r.ByImage.Binary && r.Network.Positive() == nil { // only JSON has figures that assume a positive class
+		j.Cautions = append(slices.Clone(j.Cautions), runs.PositiveAssumed(r.Names[0], r.Names[1]))
+	}
+	j.Mistakes, j.Confident, j.WholeGroups = lists.Map(r.Mistakes, r.mistakeJSON), r.Confident(), r.wholeGroupsJSON(withCurves)
 	for i, s := range r.Scores() {
 		j.Classes = append(j.Classes, scoreJSON{
-			i, r.names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold, ratesJSON(r.byImage.ByClass[i], withCurves),
+			i, r.Names[i], s.Examples, s.Predicted, s.Correct, s.Precision, s.Recall, s.AveragePrecision, s.Threshold, ratesJSON(r.ByImage.ByClass[i], withCurves),
 		})
 	}
 	return j
 }
 
-func (r evaluated) mistakeJSON(m scoring.Mistake) mistakeJSON {
+func (r *Evaluation) mistakeJSON(m scoring.Mistake) mistakeJSON {
 	j := mistakeJSON{
-		File: m.File, Split: m.Split, Index: m.Index, Labels: lists.Map(m.Labels, func(class int32) string { return r.names[class] }),
-		Class: m.Class, Name: r.names[m.Class], Missed: m.Missed, Probability: m.Probability,
+		File: m.File, Split: m.Split, Index: m.Index, Labels: lists.Map(m.Labels, func(class int32) string { return r.Names[class] }),
+		Class: m.Class, Name: r.Names[m.Class], Missed: m.Missed, Probability: m.Probability,
 	}
-	if r.ranks() {
+	if r.Ranks() {
 		j.LabelProbability = &m.LabelProbability
 	}
 	return j

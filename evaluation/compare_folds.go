@@ -1,11 +1,10 @@
-package modelcmd
+package evaluation
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
 	"convoy/data"
@@ -41,13 +40,13 @@ func (a *foldAnswers) scores() map[scoring.Position][]float32 {
 
 // withFoldAnswers returns the images that can be compared with the answers of folds. If that adds none, it
 // returns unseen.
-func withFoldAnswers(c *cobra.Command, unseen comparedImages, older, newer *contender) (images comparedImages, err error) {
+func withFoldAnswers(ctx context.Context, unseen comparedImages, older, newer *Contender) (images comparedImages, err error) {
 	split := data.Train
-	if newer.set.Manifest.Train == 0 { // a set without splits is read as one test split
+	if newer.Images.Manifest.Train == 0 { // a set without splits is read as one test split
 		split = data.Test
 	}
-	for _, m := range []*contender{older, newer} {
-		if m.folds, err = m.readFolds(c, split); err != nil {
+	for _, m := range []*Contender{older, newer} {
+		if m.folds, err = m.readFolds(ctx, split); err != nil {
 			return images, err
 		}
 	}
@@ -61,23 +60,24 @@ func withFoldAnswers(c *cobra.Command, unseen comparedImages, older, newer *cont
 }
 
 // readFolds returns nil unless the contender is the final model of a cross-validation on images of the split.
-func (m *contender) readFolds(c *cobra.Command, split string) (*foldAnswers, error) {
-	run := runAround(m.network, m.run)
-	if (subject{run: run}).status(c) == nil {
+func (m *Contender) readFolds(ctx context.Context, split string) (*foldAnswers, error) {
+	inRun := m.inItsRun()
+	if inRun.status(ctx) == nil {
 		return nil, nil
 	}
-	h, err := runs.HeldOutOf(c.Context(), run, m.network)
+	run := inRun.Run
+	h, err := runs.HeldOutOf(ctx, run, m.Network)
 	if h == nil || err != nil {
 		return nil, err
 	}
-	own, err := runs.SetOf(c.Context(), run.Reader(), m.network.Recipe.Data)
+	own, err := runs.SetOf(ctx, run.Reader(), m.Network.Recipe.Data)
 	if err != nil {
-		return nil, fmt.Errorf("the images of %s, by which its held-out answers are paired: %w", m.name, err)
+		return nil, fmt.Errorf("the images of %s, by which its held-out answers are paired: %w", m.Name, err)
 	}
 	if len(h.Examples) != own.Manifest.Labelled() || len(h.Classes) != own.Manifest.Classes {
-		return nil, failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.name, own.Manifest.Labelled())
+		return nil, failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.Name, own.Manifest.Labelled())
 	}
-	indices, err := core.AmongTrained(c.Context(), m.set, split, own, nil)
+	indices, err := core.AmongTrained(ctx, m.Images, split, own, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -90,21 +90,21 @@ func (m *contender) readFolds(c *cobra.Command, split string) (*foldAnswers, err
 	if len(a.examples) == 0 {
 		return nil, nil
 	}
-	m.run = run
+	m.Run = run
 	return a, nil
 }
 
 // answeredByFolds counts the compared images for which a contender's folds have answered.
-func (r compared) answeredByFolds(m *contender) int {
+func (r *Comparison) answeredByFolds(m *Contender) int {
 	return len(lists.Where(r.images.positions, func(p scoring.Position) bool { return m.folds.scores()[p] != nil }))
 }
 
 // answeredBy says which answers are those of folds, "" if none are.
-func (r compared) answeredBy() string {
+func (r *Comparison) answeredBy() string {
 	var parts []string
-	for _, m := range r.both() {
+	for _, m := range r.Both() {
 		if n := r.answeredByFolds(m); n > 0 {
-			parts = append(parts, fmt.Sprintf("%s: held out by %d folds", m.role, m.folds.Folds)+text.If(n < r.Examples, fmt.Sprintf(", and %d by its final model", r.Examples-n)))
+			parts = append(parts, fmt.Sprintf("%s: held out by %d folds", m.Role, m.folds.Folds)+text.If(n < r.Examples, fmt.Sprintf(", and %d by its final model", r.Examples-n)))
 		}
 	}
 	if parts == nil {
@@ -114,7 +114,7 @@ func (r compared) answeredBy() string {
 }
 
 // acrossFolds counts the compared images whose named group the contender's folds have divided.
-func (r compared) acrossFolds(m *contender) (n int) {
+func (r *Comparison) acrossFolds(m *Contender) (n int) {
 	groups := r.images.groups
 	if m.folds == nil || groups.Suspected { // the run has its own caution about those
 		return 0
@@ -132,17 +132,17 @@ func (r compared) acrossFolds(m *contender) (n int) {
 }
 
 // foldCautions returns the cautions about a contender's held-out answers.
-func (r compared) foldCautions(c *cobra.Command, m *contender) []runs.Caution {
-	leaks := m.cautions(c, func(caution runs.Caution) bool { return caution.IsLeak() && caution.FoldCopies > 0 })
-	return slices.Concat(leaks, runs.ThresholdCautions(m.network, m.folds.own, card.Folds), runs.Warned(r.changedSince(c, m)))
+func (r *Comparison) foldCautions(ctx context.Context, m *Contender) []runs.Caution {
+	leaks := m.runCautions(ctx, func(caution runs.Caution) bool { return caution.IsLeak() && caution.FoldCopies > 0 })
+	return slices.Concat(leaks, runs.ThresholdCautions(m.Network, m.folds.own, card.Folds), runs.Warned(r.changedSince(ctx, m)))
 }
 
 // changedSince cautions if the folder's labels or images differ from those of a contender's run. A user who has
 // followed its suspects has turned its mistakes into right answers, or has removed them.
-func (r compared) changedSince(c *cobra.Command, m *contender) (cautions notice.List) {
+func (r *Comparison) changedSince(ctx context.Context, m *Contender) (cautions notice.List) {
 	const name, remedy = "changed_labels", "Only new images, labelled without its answers, give a fair comparison."
-	labels, err := m.set.Labels(c.Context(), r.images.split)
-	table, errTable := core.TargetsOf(c.Context(), m.set)
+	labels, err := m.Images.Labels(ctx, r.images.split)
+	table, errTable := core.TargetsOf(ctx, m.Images)
 	if err != nil || errTable != nil { // the comparison has read both
 		return nil
 	}
@@ -159,7 +159,7 @@ func (r compared) changedSince(c *cobra.Command, m *contender) (cautions notice.
 	switch {
 	case agreeing > 0:
 		cautions.Add(notice.Cautionf(name, "Since its run, %s changed, and %d of them to its own held-out answer. %s", text.NumberOf(changed, "label"), agreeing, favours).Advise(remedy))
-	case changed > 0 && !m.network.Kind().Has(target.Classes):
+	case changed > 0 && !m.Network.Kind().Has(target.Classes):
 		cautions.Add(notice.Cautionf(name, "Since its run, the targets of %s changed. %s", text.NumberOf(changed, "image"), favours).Advise(remedy))
 	}
 	if gone := len(m.folds.Examples) - len(m.folds.examples); gone > 0 {
@@ -169,7 +169,7 @@ func (r compared) changedSince(c *cobra.Command, m *contender) (cautions notice.
 }
 
 // sameTarget reports whether an example of a run with these classes or targets has the value that it has today.
-func (r compared) sameTarget(names []string, then folds.Example, now target.Value) bool {
+func (r *Comparison) sameTarget(names []string, then folds.Example, now target.Value) bool {
 	for k, value := range then.Values {
 		if i := slices.Index(r.images.classNames, names[k]); i >= 0 && now.Numbers[i] != value {
 			return false
@@ -182,8 +182,8 @@ func (r compared) sameTarget(names []string, then folds.Example, now target.Valu
 }
 
 // unequalFolds cautions if the folds of one run have trained on more images than those of the other.
-func (r compared) unequalFolds() notice.List {
-	a, b := r.older.folds, r.newer.folds
+func (r *Comparison) unequalFolds() notice.List {
+	a, b := r.Older.folds, r.Newer.folds
 	if a == nil || b == nil || a.Folds == b.Folds {
 		return nil
 	}

@@ -1,57 +1,52 @@
-package modelcmd
+package evaluation
 
 import (
 	"context"
 	"errors"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"convoy/client/runs"
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/system/failure"
-	"convoy/kernels"
 	"convoy/scoring"
 )
 
 // overlap counts the scored examples that have trained the network, and evaluates the rest.
-func (f *evalFlags) overlap(c *cobra.Command, r evaluated, s subject) (runs.Overlap, error) {
-	switch own := r.network.TrainedOn(r.data); {
-	case own && r.split == data.Train:
-		return f.withRest(c, r, s, nil)
-	case own && r.split == scoring.All:
-		return f.withRest(c, r, s, heldOutOf(r.data))
-	case own || s.run == nil:
+func (e Evaluator) overlap(ctx context.Context, m Model, r *Evaluation, o Options) (runs.Overlap, error) {
+	switch own := r.Network.TrainedOn(r.Set.Manifest); {
+	case own && r.Split == data.Train:
+		return e.withRest(ctx, r, o, nil)
+	case own && r.Split == scoring.All:
+		return e.withRest(ctx, r, o, heldOutOf(r.Set.Manifest))
+	case own || m.Run == nil:
 		return runs.Overlap{}, nil
 	}
-	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
+	set, err := e.Opener.Trained(ctx, m.Run, r.Set)
 	if err != nil {
 		return runs.Overlap{}, err
 	}
-	var o runs.Overlap
-	others, examples := untrainedIn(set, r.split)
+	var found runs.Overlap
+	others, examples := untrainedIn(set, r.Split)
 	if len(others) < examples {
-		o, err = f.withRest(c, r, s, others)
+		found, err = e.withRest(ctx, r, o, others)
 	} else {
-		o.Untraced = mayHaveTrained(r.network, set, examples)
+		found.Untraced = mayHaveTrained(r.Network, set, examples)
 	}
 	if err == nil {
-		o.Grouped, err = r.inTrainedGroups(c.Context(), set, others)
+		found.Grouped, err = r.inTrainedGroups(ctx, set, others)
 	}
-	return o, err
+	return found, err
 }
 
 // inTrainedGroups counts the scored ones of some untrained examples whose named group has trained the network.
 // set knows its trained examples.
-func (r evaluated) inTrainedGroups(ctx context.Context, set *data.Set, untrained []scoring.Position) (n int, _ error) {
+func (r *Evaluation) inTrainedGroups(ctx context.Context, set *data.Set, untrained []scoring.Position) (n int, _ error) {
 	groups, err := core.GroupsOf(set)
 	if err != nil || groups.Flags == "" || groups.Suspected {
 		return 0, err
 	}
-	trained, err := trainedGroups(set, groups, set.Trained, []string{data.Train}, r.network)
+	trained, err := trainedGroups(set, groups, set.Trained, []string{data.Train}, r.Network)
 	labels := map[string][]int32{}
 	for _, split := range []string{data.Train, data.Val, data.Test} {
 		if err == nil {
@@ -61,7 +56,7 @@ func (r evaluated) inTrainedGroups(ctx context.Context, set *data.Set, untrained
 	if err != nil {
 		return 0, err
 	}
-	classes := scoring.ClassNamesOf(r.data)
+	classes := scoring.ClassNamesOf(r.Set.Manifest)
 	for _, p := range untrained {
 		unscored := r.LeftOut > 0 && slices.Contains(r.Unknown.Classes, classes[labels[p.Split][p.Index]])
 		if trained[groups.Of(p.Split, p.Index)] && !unscored {
@@ -123,36 +118,21 @@ func heldOutOf(m data.Manifest) (all []scoring.Position) {
 }
 
 // withRest returns the overlap if all examples but the others have trained the network.
-func (f *evalFlags) withRest(c *cobra.Command, r evaluated, s subject, others []scoring.Position) (o runs.Overlap, err error) {
-	o.Trained = r.Examples
+func (e Evaluator) withRest(ctx context.Context, r *Evaluation, o Options, others []scoring.Position) (runs.Overlap, error) {
 	if others == nil {
-		return o, nil
+		return runs.Overlap{Trained: r.Examples}, nil
 	}
-	err = cli.WithPool(f.threads, func(pool *kernels.Pool) error {
-		e, err := r.network.Evaluate(c.Context(), pool, s.set, scoring.EvalOptions{Split: r.split, Only: others, Precision: f.precision})
-		if err == nil {
-			o.Trained, o.Rest = r.Examples-e.Examples, e.Figures()
-		}
-		return err
-	})
-	if errors.Is(err, failure.ErrUsage) { // the others are all of classes that the network lacks
-		err = nil
+	rest, err := r.Network.Evaluate(ctx, e.Pool, r.Set, scoring.EvalOptions{Split: r.Split, Only: others, Precision: o.Precision})
+	switch {
+	case errors.Is(err, failure.ErrUsage): // the others are all of classes that the network lacks
+		return runs.Overlap{Trained: r.Examples}, nil
+	case err != nil:
+		return runs.Overlap{}, err
 	}
-	return o, err
+	return runs.Overlap{Trained: r.Examples - rest.Examples, Rest: rest.Figures()}, nil
 }
 
-// untrained returns those of all examples in a split of s.set that have not trained s.run. With
-// untraced, some of them may have.
-func (s subject) untrained(c *cobra.Command, wanted string) (others []scoring.Position, all int, untraced bool, _ error) {
-	set, err := inputs.Opener(c, nil).Trained(c.Context(), s.run, s.set)
-	if err != nil {
-		return nil, 0, false, err
-	}
-	others, all = untrainedIn(set, wanted)
-	return others, all, set.Leaks.Untraced, nil
-}
-
-// untrainedIn is untrained for a set that knows its trained examples.
+// untrainedIn returns those of all examples in a split that have not trained the network. set knows its trained ones.
 func untrainedIn(set *data.Set, wanted string) (others []scoring.Position, all int) {
 	for _, split := range []string{data.Train, data.Val, data.Test} {
 		for i := 0; i < set.Manifest.Len(split) && (wanted == split || wanted == scoring.All); i++ {

@@ -1,12 +1,9 @@
-package modelcmd
+package evaluation
 
 import (
+	"context"
 	"strings"
 
-	"github.com/spf13/cobra"
-
-	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/inputs"
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/lists"
@@ -31,26 +28,26 @@ type comparedImages struct {
 
 // chooseImages leaves out the images that either network has seen. It tells the networks' sets which those are.
 // With byFolds, or if no image is left, the folds of a cross-validation answer for the images that it has seen.
-func chooseImages(c *cobra.Command, older, newer *contender, byFolds bool) (images comparedImages, err error) {
-	for _, m := range []*contender{older, newer} {
-		m.set = core.Labelled(m.set)
-		if m.run != nil {
-			if m.set, err = inputs.Opener(c, nil).Influenced(c.Context(), m.run, m.set); err != nil {
+func (e Evaluator) chooseImages(ctx context.Context, older, newer *Contender, byFolds bool) (images comparedImages, err error) {
+	for _, m := range []*Contender{older, newer} {
+		m.Images = core.Labelled(m.Images)
+		if m.Run != nil {
+			if m.Images, err = e.Opener.Influenced(ctx, m.Run, m.Images); err != nil {
 				return images, err
 			}
 		}
 	}
-	set := newer.set
+	set := newer.Images
 	groups, err := core.GroupsOf(set)
 	if err != nil {
 		return images, err
 	}
-	cli.Tell(c, groups.Notes...)
+	e.tell(groups.Notes...)
 	if images, err = usableImages(core.SampleSplit(set.Manifest), groups, older, newer); err != nil {
 		return images, err
 	}
 	if byFolds || len(images.positions) == 0 {
-		if images, err = withFoldAnswers(c, images, older, newer); err != nil {
+		if images, err = withFoldAnswers(ctx, images, older, newer); err != nil {
 			return images, err
 		}
 	}
@@ -58,21 +55,21 @@ func chooseImages(c *cobra.Command, older, newer *contender, byFolds bool) (imag
 		return images, failure.Usagef("no image is left to compare the models on: of %s, %s. Add labelled images that neither model has seen%s, or name a folder of them with --data",
 			images.source(set.Manifest), images.leftOut(), text.If(images.related > 0, ", from other groups"))
 	}
-	units, err := core.WithDuplicates(c.Context(), set, images.groups, images.split)
+	units, err := core.WithDuplicates(ctx, set, images.groups, images.split)
 	images.units = lists.Map(images.positions, func(p scoring.Position) int { return units.Of(p.Split, p.Index) })
 	return images, err
 }
 
 // usableImages returns the images of a split for which both contenders have a fair answer, and counts the others.
-func usableImages(split string, groups core.Groups, older, newer *contender) (images comparedImages, err error) {
-	set, both := newer.set, []*contender{older, newer}
+func usableImages(split string, groups core.Groups, older, newer *Contender) (images comparedImages, err error) {
+	set, both := newer.Images, []*Contender{older, newer}
 	images = comparedImages{split: split, groups: groups, classNames: set.Manifest.NamesOfClasses()}
 	if images.files, err = set.Files(split); err != nil {
 		return images, err
 	}
-	seenGroups := map[*contender]map[int]bool{}
+	seenGroups := map[*Contender]map[int]bool{}
 	for _, m := range both {
-		if seenGroups[m], err = trainedGroups(set, groups, m.hasSeen, []string{data.Train, data.Val}, m.network); err != nil {
+		if seenGroups[m], err = trainedGroups(set, groups, m.hasSeen, []string{data.Train, data.Val}, m.Network); err != nil {
 			return images, err
 		}
 	}
@@ -100,8 +97,8 @@ func usableImages(split string, groups core.Groups, older, newer *contender) (im
 
 // hasSeen reports whether an image has trained the network. Validation images count too, because they
 // choose epochs, trials and thresholds.
-func (m *contender) hasSeen(split string, i int) bool {
-	return m.set.Trained(split, i) || core.Validated(m.set, split, i)
+func (m *Contender) hasSeen(split string, i int) bool {
+	return m.Images.Trained(split, i) || core.Validated(m.Images, split, i)
 }
 
 // source names all images of the split.
@@ -119,13 +116,4 @@ func (images comparedImages) leftOut() string {
 		parts = append(parts, text.Grouped(images.related)+" had a group in common with a training image")
 	}
 	return strings.Join(parts, ", and ")
-}
-
-// example returns the position and the file of compared image i.
-func (images comparedImages) example(i int) scoring.Mistake {
-	m := scoring.Mistake{Position: images.positions[i]}
-	if m.Index < len(images.files) {
-		m.File = images.files[m.Index]
-	}
-	return m
 }

@@ -1,4 +1,4 @@
-package modelcmd
+package evaluation
 
 import (
 	"math"
@@ -32,8 +32,8 @@ type ModelComparisonJSON struct {
 
 	Classes      []classChangeJSON  `json:"class_scores"`
 	Targets      []targetChangeJSON `json:"target_changes,omitempty"`
-	GainedImages []changedImageJSON `json:"gained_images"`
-	LostImages   []changedImageJSON `json:"lost_images"`
+	GainedImages []ChangedImageJSON `json:"gained_images"`
+	LostImages   []ChangedImageJSON `json:"lost_images"`
 	Cautions     []runs.Caution     `json:"cautions,omitempty"`
 }
 
@@ -64,7 +64,8 @@ type classChangeJSON struct {
 	NewFalse   int    `json:"new_false_positives"`
 }
 
-type changedImageJSON struct {
+// ChangedImageJSON describes an image that the new model has gained or lost.
+type ChangedImageJSON struct {
 	File   string             `json:"example_file,omitempty"`
 	Split  string             `json:"split"`
 	Index  int                `json:"example_index"`
@@ -75,13 +76,13 @@ type changedImageJSON struct {
 }
 
 // commonJSON has what all kinds of targets share. Its accuracies are null.
-func (r compared) commonJSON() ModelComparisonJSON {
+func (r *Comparison) commonJSON() ModelComparisonJSON {
 	return ModelComparisonJSON{
-		Old: r.contenderJSON(r.older, r.Old), New: r.contenderJSON(r.newer, r.New),
-		Data: r.data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.newer.set.Corrected),
+		Old: r.contenderJSON(r.Older, r.Old), New: r.contenderJSON(r.Newer, r.New),
+		Data: r.Data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.Newer.Images.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
 		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.Verdict(),
-		Cautions: r.cautions,
+		Cautions: r.Cautions,
 	}
 }
 
@@ -93,18 +94,23 @@ func endsOf(r paired.Result) []float64 {
 	return []float64{r.Low, r.High}
 }
 
-func (r compared) json() ModelComparisonJSON {
+// JSON returns the result for programs.
+func (r *Comparison) JSON() ModelComparisonJSON {
 	j := r.commonJSON()
+	if r.Errors != nil {
+		r.addErrors(&j)
+		return j
+	}
 	j.Old.Accuracy, j.New.Accuracy, j.Difference = r.share(r.Old), r.share(r.New), r.Test.Difference
-	j.GainedImages, j.LostImages = r.changedImages(r.changed(true)), r.changedImages(r.changed(false))
-	for _, s := range r.classes() {
-		j.Classes = append(j.Classes, classChangeJSON{r.className(s), s.Examples, s.Old, s.New, s.Gained, s.Lost, s.OldFalse, s.NewFalse})
+	j.GainedImages, j.LostImages = r.ChangedImages(r.Changed(true)), r.ChangedImages(r.Changed(false))
+	for _, s := range r.Classes() {
+		j.Classes = append(j.Classes, classChangeJSON{r.ClassName(s), s.Examples, s.Old, s.New, s.Gained, s.Lost, s.OldFalse, s.NewFalse})
 	}
 	return j
 }
 
-func (r compared) contenderJSON(m *contender, correct int) contenderJSON {
-	t := m.network
+func (r *Comparison) contenderJSON(m *Contender, correct int) contenderJSON {
+	t := m.Network
 	j := contenderJSON{Model: t.Recipe.Model, File: t.File, Step: t.Step, Digest: t.Digest.String(), Correct: correct, Accuracy: math.NaN(), Unknown: r.unknownTo(m)}
 	if m.folds != nil {
 		j.Folds, j.ByFolds = m.folds.Folds, r.answeredByFolds(m)
@@ -112,29 +118,29 @@ func (r compared) contenderJSON(m *contender, correct int) contenderJSON {
 	return j
 }
 
-func (r compared) share(examples int) float64 { return float64(examples) / float64(r.Examples) }
+func (r *Comparison) share(examples int) float64 { return float64(examples) / float64(r.Examples) }
 
 // unknownTo returns the classes of the compared images that a network lacks.
-func (r compared) unknownTo(m *contender) (names []string) {
+func (r *Comparison) unknownTo(m *Contender) (names []string) {
 	for _, s := range r.ByClass {
 		if s.Examples > 0 && !m.answers.Knows(s.Class) {
-			names = append(names, r.className(s))
+			names = append(names, r.ClassName(s))
 		}
 	}
 	return names
 }
 
-// changedImages describes the compared images that have these indices.
-func (r compared) changedImages(indices []int) []changedImageJSON {
-	oldNames, newNames := r.older.network.ClassNames(), r.newer.network.ClassNames()
+// ChangedImages describes the compared images that have these indices.
+func (r *Comparison) ChangedImages(indices []int) []ChangedImageJSON {
+	oldNames, newNames := r.Older.Network.ClassNames(), r.Newer.Network.ClassNames()
 	named := func(classes []int32, names []string) []string {
 		return lists.Map(classes, func(class int32) string { return names[class] })
 	}
-	return lists.Map(indices, func(i int) changedImageJSON {
-		at := r.images.example(i)
-		return changedImageJSON{
-			File: at.File, Split: at.Split, Index: at.Index, Labels: r.labels(i),
-			Old: named(r.older.answers.List[i].Classes, oldNames), New: named(r.newer.answers.List[i].Classes, newNames),
+	return lists.Map(indices, func(i int) ChangedImageJSON {
+		at := r.Example(i)
+		return ChangedImageJSON{
+			File: at.File, Split: at.Split, Index: at.Index, Labels: named(r.Data().ClassesOf(int(r.Newer.answers.List[i].Label)), r.images.classNames),
+			Old: named(r.Older.answers.List[i].Classes, oldNames), New: named(r.Newer.answers.List[i].Classes, newNames),
 		}
 	})
 }

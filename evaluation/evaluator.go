@@ -1,0 +1,56 @@
+package evaluation
+
+import (
+	"fmt"
+
+	"convoy/internal/notice"
+	"convoy/internal/text/printable"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/train/gather"
+)
+
+// An Evaluator evaluates, compares and calibrates models. Only its Pool must be set.
+type Evaluator struct {
+	Pool *kernels.Pool
+	// Opener reads the data sets of the models' runs, to recognise the images that have trained them.
+	Opener gather.Opener
+	// Reading has the user's settings for reading labels. Its corrections also apply to a model's own data set.
+	Reading job.Source
+	// Notify receives the notes and warnings that are not part of a result, as soon as they are known.
+	Notify func(notice.Notice)
+	// Progress is called at the start of a long stage, such as "evaluating", that counts a unit, such as "images".
+	Progress func(stage, unit string) Meter
+}
+
+// A Meter shows the progress of one stage.
+type Meter interface {
+	Count(done, total int)
+	Close()
+}
+
+type silentMeter struct{}
+
+func (silentMeter) Count(int, int) {}
+func (silentMeter) Close()         {}
+
+func (e Evaluator) start(stage, unit string) Meter {
+	if e.Progress == nil {
+		return silentMeter{}
+	}
+	return e.Progress(stage, unit)
+}
+
+// tell skips the notices without a text.
+func (e Evaluator) tell(notices ...notice.Notice) {
+	for _, n := range notices {
+		if n.Text != "" && e.Notify != nil {
+			e.Notify(n)
+		}
+	}
+}
+
+// note tells a note, whose arguments may be the user's text.
+func (e Evaluator) note(name, format string, args ...any) {
+	e.tell(notice.Notef(name, "%s", printable.Text(fmt.Sprintf(format, args...))))
+}
