@@ -27,23 +27,25 @@ type Contender struct {
 	Scores *api.Scores // of a regression model
 
 	answers scoring.Answers
-	folds   *foldAnswers // nil unless they answer for the images that have trained the network
+	known   map[scoring.Position][]float32 // scores that the network need not or must not compute; may be nil
+	folds   *foldAnswers                   // nil unless they answer for the images that have trained the network
 }
 
 // A Comparison says whether a new model is better than an old one. For regression models, the gained and lost
 // images are those whose error has shrunk or grown.
 type Comparison struct {
-	scoring.Changes
-	Errors       *scoring.ErrorChanges // nil unless both are regression models
+	Changes
+	Errors       *ErrorChanges // nil unless both are regression models
 	Older, Newer *Contender
 	Cautions     []runs.Caution
 
 	images comparedImages
-	opened [2]*data.Set
+	opened []*data.Set
 }
 
 // Compare scores two models on the same images of a data set, and leaves out those that either has seen. If from
-// names no set, it means the new run's folder. The caller must close the result.
+// names no set, it means the new run's folder if either run has folds, and otherwise the runs' own test images. The
+// caller must close the result.
 func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Source) (_ *Comparison, err error) {
 	if err := comparableKinds(older, newer); err != nil {
 		return nil, err
@@ -51,7 +53,7 @@ func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Sou
 	opener, named := e.Opener.LikeBoth(ctx, older.Run, newer.Run), from.Name != "" || from.Dir != ""
 	if !named {
 		if from.Dir = opener.Folder(); from.Dir == "" || !older.Network.Recipe.CrossValidates() && !newer.Network.Recipe.CrossValidates() {
-			return nil, failure.Usagef("name the images with --data: a folder of new photos, or the training folder after it has grown")
+			return e.CompareRuns(ctx, older, newer)
 		}
 	}
 	sets, err := opener.WithTargets(newer.Network.TargetNames()).ForBoth(ctx, from, [2]job.Recipe{older.Network.Recipe, newer.Network.Recipe})
@@ -59,7 +61,8 @@ func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Sou
 		return nil, err
 	}
 	older.Images, newer.Images = sets[0], sets[1]
-	r := &Comparison{Older: &Contender{Model: older, Role: "old"}, Newer: &Contender{Model: newer, Role: "new"}, opened: sets}
+	r := newComparison(older, newer)
+	r.opened = sets[:]
 	e.explainSets(older.Images, newer.Images)
 	if r.images, err = e.chooseImages(ctx, r.Older, r.Newer, !named); err == nil {
 		err = e.test(ctx, r)
@@ -70,8 +73,12 @@ func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Sou
 	return r, nil
 }
 
+func newComparison(older, newer Model) *Comparison {
+	return &Comparison{Older: &Contender{Model: older, Role: "old"}, Newer: &Contender{Model: newer, Role: "new"}}
+}
+
 // Close releases the images.
-func (r *Comparison) Close() error { return errors.Join(r.opened[0].Close(), r.opened[1].Close()) }
+func (r *Comparison) Close() error { return errors.Join(lists.Map(r.opened, (*data.Set).Close)...) }
 
 // comparableKinds returns an error unless both networks predict classes, or both the same numeric targets.
 func comparableKinds(older, newer Model) error {
@@ -122,8 +129,8 @@ func (e Evaluator) testClasses(ctx context.Context, r *Comparison) error {
 		}
 	}
 	older, newer := r.Older, r.Newer
-	r.Changes = scoring.Compare(r.Data(), older.answers, newer.answers, r.images.units)
-	known := func(s scoring.ClassChanges) bool {
+	r.Changes = compareAnswers(r.Data(), older.answers, newer.answers, r.images.units)
+	known := func(s ClassChanges) bool {
 		return s.Examples > 0 && (older.answers.Knows(s.Class) || newer.answers.Knows(s.Class))
 	}
 	if !slices.ContainsFunc(r.ByClass, known) && r.Old+r.New == 0 {
@@ -147,7 +154,7 @@ func (e Evaluator) answer(ctx context.Context, m *Contender, images []scoring.Po
 		dropFoldThresholds(t)
 	}
 	meter := e.start("evaluating the "+m.Role+" model", "examples")
-	m.answers, err = t.Answer(ctx, e.Pool, m.Images, scoring.EvalOptions{Only: images, HeldOut: m.folds.scores(), Progress: meter.Count})
+	m.answers, err = t.Answer(ctx, e.Pool, m.Images, scoring.EvalOptions{Only: images, AtOnce: e.AtOnce, HeldOut: m.known, Progress: meter.Count})
 	meter.Close()
 	for _, n := range append(m.answers.Notes, thresholds, notice.Notef("threshold", "%s", text.If(t.Rule() != "", "it answers "+t.Rule()))) {
 		if n.Text != "" {
@@ -161,14 +168,14 @@ func (e Evaluator) testErrors(ctx context.Context, r *Comparison) error {
 	var targets [2][]scoring.TargetScore
 	for i, m := range r.Both() {
 		meter := e.start("evaluating the "+m.Role+" model", "examples")
-		scored, err := m.Network.Evaluate(ctx, e.Pool, m.Images, scoring.EvalOptions{Split: r.images.split, Only: r.images.positions, HeldOut: m.folds.scores(), Progress: meter.Count})
+		scored, err := m.Network.Evaluate(ctx, e.Pool, m.Images, scoring.EvalOptions{Split: r.images.split, Only: r.images.positions, AtOnce: e.AtOnce, HeldOut: m.known, Progress: meter.Count})
 		meter.Close()
 		if err != nil {
 			return fmt.Errorf("%s: %w", platform.Quote(m.Name), err)
 		}
 		targets[i], m.Scores, m.answers.Result = scored.Targets(m.Network.ClassNames()), scored.Figures(), scored.Result
 	}
-	r.Errors = new(scoring.CompareErrors(targets[0], targets[1], r.images.units))
+	r.Errors = new(compareErrors(targets[0], targets[1], r.images.units))
 	r.Changes = r.Errors.Overall()
 	return nil
 }
@@ -180,12 +187,12 @@ func (r *Comparison) Both() []*Contender { return []*Contender{r.Older, r.Newer}
 func (r *Comparison) Data() data.Manifest { return r.Newer.Images.Manifest }
 
 // Classes returns those of the data set that have examples, or false positives.
-func (r *Comparison) Classes() []scoring.ClassChanges {
-	return lists.Where(r.ByClass, func(s scoring.ClassChanges) bool { return s.Examples+s.OldFalse+s.NewFalse > 0 })
+func (r *Comparison) Classes() []ClassChanges {
+	return lists.Where(r.ByClass, func(s ClassChanges) bool { return s.Examples+s.OldFalse+s.NewFalse > 0 })
 }
 
 // ClassName returns the name of one of the Classes.
-func (r *Comparison) ClassName(s scoring.ClassChanges) string { return r.images.classNames[s.Class] }
+func (r *Comparison) ClassName(s ClassChanges) string { return r.images.classNames[s.Class] }
 
 // Changed returns the indices of the images that were gained, or of those that were lost.
 func (r *Comparison) Changed(gained bool) (list []int) {

@@ -6,6 +6,7 @@ import (
 
 	"convoy/api"
 	"convoy/client/runs"
+	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/scoring"
@@ -35,18 +36,29 @@ func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
 // answers are, how much chance matters, and which classes the network lacks.
 func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []runs.Caution {
-	t, names := m.Network, m.Network.ClassNames()
-	cautions := lists.Where(runs.CautionsFor(runs.Evaluated{
-		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
-		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
-		Unlike:  t.Unlike(m.Images),
-		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
-	}), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
-	if slices.ContainsFunc(r.images.positions, func(p scoring.Position) bool { return core.Tested(m.Images, p.Split, p.Index) }) {
+	cautions := lists.Where(r.aboutImages(ctx, m), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
+	wasTested := func(p scoring.Position) bool {
+		return r.images.stored && p.Split == data.Test || core.Tested(m.Images, p.Split, p.Index)
+	}
+	if slices.ContainsFunc(r.images.positions, wasTested) {
 		cautions = append(cautions, m.runCautions(ctx, func(c runs.Caution) bool { return c.Chose(m.Best) })...)
 	}
 	if m.folds != nil {
 		cautions = append(cautions, r.foldCautions(ctx, m)...)
 	}
-	return append(cautions, runs.ThresholdCautions(t, m.Images.Manifest, r.images.split)...)
+	return append(cautions, runs.ThresholdCautions(m.Network, m.Images.Manifest, r.images.split)...)
+}
+
+// aboutImages returns all cautions of an evaluation of one network on the compared images.
+func (r *Comparison) aboutImages(ctx context.Context, m *Contender) []runs.Caution {
+	if r.images.stored {
+		return runs.CautionsOf(m.status(ctx))
+	}
+	t, names := m.Network, m.Network.ClassNames()
+	return runs.CautionsFor(runs.Evaluated{
+		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
+		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
+		Unlike:  t.Unlike(m.Images),
+		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
+	})
 }

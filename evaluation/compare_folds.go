@@ -27,15 +27,6 @@ type foldAnswers struct {
 	*folds.HeldOut
 	own      data.Manifest // of the run
 	examples map[scoring.Position]folds.Example
-	logits   map[scoring.Position][]float32
-}
-
-// scores returns nil for nil.
-func (a *foldAnswers) scores() map[scoring.Position][]float32 {
-	if a == nil {
-		return nil
-	}
-	return a.logits
 }
 
 // withFoldAnswers returns the images that can be compared with the answers of folds. If that adds none, it
@@ -46,7 +37,7 @@ func withFoldAnswers(ctx context.Context, unseen comparedImages, older, newer *C
 		split = data.Test
 	}
 	for _, m := range []*Contender{older, newer} {
-		if m.folds, err = m.readFolds(ctx, split); err != nil {
+		if err := m.matchFolds(ctx, split); err != nil {
 			return images, err
 		}
 	}
@@ -55,48 +46,51 @@ func withFoldAnswers(ctx context.Context, unseen comparedImages, older, newer *C
 			return images, err
 		}
 	}
-	older.folds, newer.folds = nil, nil
+	older.folds, older.known, newer.folds, newer.known = nil, nil, nil, nil
 	return unseen, nil
 }
 
-// readFolds returns nil unless the contender is the final model of a cross-validation on images of the split.
-func (m *Contender) readFolds(ctx context.Context, split string) (*foldAnswers, error) {
+// matchFolds finds the images of a split among those of the contender's cross-validation, if it is the final model
+// of one.
+func (m *Contender) matchFolds(ctx context.Context, split string) error {
 	inRun := m.inItsRun()
 	if inRun.status(ctx) == nil {
-		return nil, nil
+		return nil
 	}
-	run := inRun.Run
-	h, err := runs.HeldOutOf(ctx, run, m.Network)
+	h, err := runs.HeldOutOf(ctx, inRun.Run, m.Network)
 	if h == nil || err != nil {
-		return nil, err
+		return err
 	}
-	own, err := runs.SetOf(ctx, run.Reader(), m.Network.Recipe.Data)
+	own, err := runs.SetOf(ctx, inRun.Run.Reader(), m.Network.Recipe.Data)
 	if err != nil {
-		return nil, fmt.Errorf("the images of %s, by which its held-out answers are paired: %w", m.Name, err)
-	}
-	if len(h.Examples) != own.Manifest.Labelled() || len(h.Classes) != own.Manifest.Classes {
-		return nil, failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.Name, own.Manifest.Labelled())
+		return fmt.Errorf("the images of %s, by which its held-out answers are paired: %w", m.Name, err)
 	}
 	indices, err := core.AmongTrained(ctx, m.Images, split, own, nil)
-	if err != nil {
-		return nil, err
+	if err != nil || !slices.ContainsFunc(indices, func(was int) bool { return was >= 0 }) {
+		return err
 	}
-	a := &foldAnswers{h, own.Manifest, map[scoring.Position]folds.Example{}, map[scoring.Position][]float32{}}
+	m.Run = inRun.Run
+	return m.takeFolds(h, own.Manifest, split, indices)
+}
+
+// takeFolds lets the folds of a run on the set own answer for images of a split. indices has the place of each such
+// image among the run's, or -1.
+func (m *Contender) takeFolds(h *folds.HeldOut, own data.Manifest, split string, indices []int) error {
+	if len(h.Examples) != own.Labelled() || len(h.Classes) != own.Classes {
+		return failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.Name, own.Labelled())
+	}
+	m.folds, m.known = &foldAnswers{h, own, map[scoring.Position]folds.Example{}}, map[scoring.Position][]float32{}
 	for i, was := range indices {
 		if at := (scoring.Position{Split: split, Index: i}); was >= 0 {
-			a.examples[at], a.logits[at] = h.Examples[was], h.Examples[was].Logits
+			m.folds.examples[at], m.known[at] = h.Examples[was], h.Examples[was].Logits
 		}
 	}
-	if len(a.examples) == 0 {
-		return nil, nil
-	}
-	m.Run = run
-	return a, nil
+	return nil
 }
 
 // answeredByFolds counts the compared images for which a contender's folds have answered.
 func (r *Comparison) answeredByFolds(m *Contender) int {
-	return len(lists.Where(r.images.positions, func(p scoring.Position) bool { return m.folds.scores()[p] != nil }))
+	return len(lists.Where(r.images.positions, func(p scoring.Position) bool { return m.folds != nil && m.known[p] != nil }))
 }
 
 // answeredBy says which answers are those of folds, "" if none are.
@@ -110,7 +104,7 @@ func (r *Comparison) answeredBy() string {
 	if parts == nil {
 		return ""
 	}
-	return strings.Join(parts, "; ") + "; scored by today's labels"
+	return strings.Join(parts, "; ") + text.If(!r.images.stored, "; scored by today's labels")
 }
 
 // acrossFolds counts the compared images whose named group the contender's folds have divided.

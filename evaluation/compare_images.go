@@ -2,6 +2,7 @@ package evaluation
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"convoy/data"
@@ -18,6 +19,7 @@ type comparedImages struct {
 	positions  []scoring.Position
 	files      []string // of the whole split; nil if they are unknown
 	classNames []string
+	stored     bool // they are those that both runs have held out and stored, and not a folder's
 
 	groups core.Groups
 	units  []int // for each position, a number that its group and its duplicates share
@@ -55,9 +57,15 @@ func (e Evaluator) chooseImages(ctx context.Context, older, newer *Contender, by
 		return images, failure.Usagef("no image is left to compare the models on: of %s, %s. Add labelled images that neither model has seen%s, or name a folder of them with --data",
 			images.source(set.Manifest), images.leftOut(), text.If(images.related > 0, ", from other groups"))
 	}
+	err = images.findUnits(ctx, set)
+	return images, err
+}
+
+// findUnits finds the chosen images of a set that a test must keep together.
+func (images *comparedImages) findUnits(ctx context.Context, set *data.Set) error {
 	units, err := core.WithDuplicates(ctx, set, images.groups, images.split)
 	images.units = lists.Map(images.positions, func(p scoring.Position) int { return units.Of(p.Split, p.Index) })
-	return images, err
+	return err
 }
 
 // usableImages returns the images of a split for which both contenders have a fair answer, and counts the others.
@@ -76,7 +84,7 @@ func usableImages(split string, groups core.Groups, older, newer *Contender) (im
 	for i := range set.Manifest.Len(split) {
 		at, seen, related := scoring.Position{Split: split, Index: i}, false, false
 		for _, m := range both {
-			if m.folds.scores()[at] == nil {
+			if m.known[at] == nil {
 				seen, related = seen || m.hasSeen(split, i), related || seenGroups[m][groups.Of(split, i)]
 			}
 		}
@@ -104,6 +112,17 @@ func (m *Contender) hasSeen(split string, i int) bool {
 // source names all images of the split.
 func (images comparedImages) source(m data.Manifest) string {
 	return text.NumberOf(m.Len(images.split), text.If(m.Train > 0 && m.Test > 0, map[string]string{data.Train: "training ", data.Test: "test "}[images.split])+"image") + " in " + m.Name
+}
+
+// scope says how many of those are compared.
+func (images comparedImages) scope(m data.Manifest) string {
+	switch n := len(images.positions); {
+	case images.leftOut() != "":
+		return fmt.Sprintf("%d of %s", n, images.source(m))
+	case n < m.Len(images.split):
+		return fmt.Sprintf("a sample of %d of %s", n, images.source(m))
+	}
+	return images.source(m)
 }
 
 // leftOut says why images were left out, "" if none was.

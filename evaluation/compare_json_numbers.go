@@ -3,7 +3,6 @@ package evaluation
 import (
 	"convoy/client/runs"
 	"convoy/internal/lists"
-	"convoy/scoring"
 )
 
 type targetChangeJSON struct {
@@ -35,7 +34,7 @@ func (r *Comparison) addErrors(j *ModelComparisonJSON) {
 	}
 	image := func(i int) ChangedImageJSON {
 		at := r.Example(i)
-		return ChangedImageJSON{File: at.File, Split: at.Split, Index: at.Index, Values: lists.Map(r.Errors.Targets, func(t scoring.TargetChange) changedValueJSON {
+		return ChangedImageJSON{File: at.File, Split: at.Split, Index: at.Index, Values: lists.Map(r.Errors.Targets, func(t TargetChange) changedValueJSON {
 			return changedValueJSON{t.New.Name, t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}
 		})}
 	}

@@ -11,7 +11,7 @@ import (
 
 // Rows returns the figures of the comparison as labels and values for people. The user's text in them is printable.
 func (r *Comparison) Rows() [][]string {
-	rows := [][]string{{"data", text.If(r.images.leftOut() != "", fmt.Sprintf("%d of ", r.Examples)) + r.images.source(r.Data()) + runs.CorrectionsIn(r.Newer.Images.Corrected).Clause()}}
+	rows := [][]string{{"data", r.images.scope(r.Data()) + runs.CorrectionsIn(r.Newer.Images.Corrected).Clause()}}
 	add := func(label, value string) {
 		if value != "" {
 			rows = append(rows, []string{label, printable.Text(value)})

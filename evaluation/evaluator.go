@@ -3,10 +3,12 @@ package evaluation
 import (
 	"fmt"
 
+	"convoy/data"
 	"convoy/internal/notice"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -21,6 +23,12 @@ type Evaluator struct {
 	Notify func(notice.Notice)
 	// Progress is called at the start of a long stage, such as "evaluating", that counts a unit, such as "images".
 	Progress func(stage, unit string) Meter
+
+	// AtOnce is the number of images in a pass of a comparison; 0 takes as many as is fastest.
+	AtOnce int
+	// MaxImages returns how many images of a split a network may compute in CompareRuns, which otherwise takes a
+	// sample. If it is nil, there is no limit.
+	MaxImages func(t *scoring.Network, m data.Manifest, split string) int
 }
 
 // A Meter shows the progress of one stage.

@@ -33,8 +33,21 @@ type Answers struct {
 // Knows reports whether the network has a class of the data set.
 func (a Answers) Knows(class int) bool { return a.classes[class] != unknown }
 
+// Predicts reports whether the answer for example i includes a class of the data set.
+func (a Answers) Predicts(i int, class int32) bool {
+	return slices.Contains(a.List[i].Classes, a.classes[class])
+}
+
+// PredictedAs counts the answers that include a class of the data set.
+func (a Answers) PredictedAs(class int) int {
+	if !a.Knows(class) {
+		return 0
+	}
+	return a.Result.ByClass[a.classes[class]].Predicted
+}
+
 // Answer classifies examples of a set, as Evaluate does. But it leaves none out: an example of a class
-// that the network lacks gets a wrong answer. Of o it reads Only, HeldOut and Progress.
+// that the network lacks gets a wrong answer. Of o it reads Only, AtOnce, HeldOut and Progress.
 func (t *Network) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Answers, error) {
 	m := set.Manifest
 	if err := cmp.Or(t.converts(m), t.Suits(m)); err != nil {

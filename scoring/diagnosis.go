@@ -15,7 +15,6 @@ const MaxProbabilities = 50_000_000
 // Outcomes are the labels and the probabilities of an evaluation's examples.
 type Outcomes struct {
 	positions []Position
-	answers   []Answer
 	labels    [][]int32   // the classes of each example
 	columns   [][]float64 // for each class, its probability in each example; nil if they are too many
 }
@@ -41,8 +40,6 @@ func (c *tally) record(i int, label int32, scores []float32) {
 		return
 	}
 	o.positions, o.labels = append(o.positions, c.examples.position(i)), append(o.labels, c.truth.Value(int(label)).Classes)
-	predicted := c.decoder.Decode(scores).Classes
-	o.answers = append(o.answers, Answer{label, predicted, slices.Equal(predicted, o.labels[len(o.labels)-1])})
 	if o.columns != nil {
 		for class, p := range c.decoder.Probabilities(scores) {
 			o.columns[class] = append(o.columns[class], p)

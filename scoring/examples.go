@@ -147,9 +147,34 @@ func (b block) score(pass *nn.Run, s selection, heldOut map[Position][]float32, 
 	}
 }
 
-// blocks calls use for each block of a selection. Of o it reads AtOnce and Progress.
+// labelsIfScored returns the stored label of each example of a selection if heldOut has scores for all of them, and
+// otherwise nil. Their images then need not be decoded.
+func (s selection) labelsIfScored(ctx context.Context, heldOut map[Position][]float32) (labels []int32, err error) {
+	bySplit := map[string][]int32{}
+	for i := range s.n {
+		if heldOut[s.position(i)] == nil {
+			return nil, nil
+		}
+	}
+	for i := range s.n {
+		at := s.position(i)
+		if bySplit[at.Split] == nil {
+			if bySplit[at.Split], err = s.set.Labels(ctx, at.Split); err != nil {
+				return nil, err
+			}
+		}
+		labels = append(labels, bySplit[at.Split][at.Index])
+	}
+	return labels, nil
+}
+
+// blocks calls use for each block of a selection. Of o it reads AtOnce, HeldOut and Progress.
 func (t *Network) blocks(ctx context.Context, pool *kernels.Pool, s selection, l labelling, o EvalOptions, use func(block) error) error {
 	inputs, err := t.preparation()
+	if err != nil {
+		return err
+	}
+	scoredLabels, err := s.labelsIfScored(ctx, o.HeldOut)
 	if err != nil {
 		return err
 	}
@@ -163,7 +188,11 @@ func (t *Network) blocks(ctx context.Context, pool *kernels.Pool, s selection, l
 			o.Progress(low, s.n)
 		}
 		read := labels[:min(most, s.n-low)]
-		t.prepare(pool, inputs, s, low, images, read)
+		if scoredLabels != nil {
+			copy(read, scoredLabels[low:])
+		} else {
+			t.prepare(pool, inputs, s, low, images, read)
+		}
 		if err := s.set.Err(); err != nil {
 			return err
 		}

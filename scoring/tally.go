@@ -67,3 +67,10 @@ func (c *tally) finish(choose bool) Evaluation {
 	e.Mistakes = c.worst.first()
 	return e
 }
+
+func oneIf(holds bool) int {
+	if holds {
+		return 1
+	}
+	return 0
+}

@@ -3,11 +3,11 @@ package web
 import (
 	"context"
 	"errors"
-	"math"
 
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
+	"convoy/evaluation"
 	"convoy/internal/lists"
 	"convoy/kernels"
 	"convoy/scoring"
@@ -47,6 +47,11 @@ func (e effort) examples(m data.Manifest, split string, macs float64) int {
 	return max(1, n)
 }
 
+// examplesFor is examples for a network.
+func (e effort) examplesFor(t *scoring.Network, m data.Manifest, split string) int {
+	return e.examples(m, split, float64(t.Net.MACs())*float64(t.Recipe.Views(t.Step).Len()))
+}
+
 // isFinal reports whether the model is the one that the job has finished with.
 func (d *download) isFinal(j *api.JobStatus) bool {
 	return j.Phase == api.Phase_PHASE_FINISHED && d.model.Digest.String() == j.Digest
@@ -62,8 +67,7 @@ func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
 }
 
 // evaluate evaluates a split of the model's set, and keeps the outcomes unless they are too many. The training
-// examples get the predictions of the folds. The network computes only if the run has kept no scores, or o asks for
-// a sample.
+// examples get the predictions of the folds. The network computes only if the run has kept no scores.
 func (d *download) evaluate(ctx context.Context, c runs.Reader, j *api.JobStatus, set *data.Set, o scoring.EvalOptions, within effort) (e scoring.Evaluation, err error) {
 	t, m, pool := d.model.Network, d.manifest, kernels.NewPool(within.threads)
 	defer pool.Close()
@@ -78,27 +82,11 @@ func (d *download) evaluate(ctx context.Context, c runs.Reader, j *api.JobStatus
 		}
 		return take(pooled, len(pooled))
 	}
-	if o.Most > 0 {
-		return take(nil, o.Most)
+	own := evaluation.Model{Network: t, Run: runs.RunOf(ctx, c, j), Images: set}
+	if kept := (evaluation.Evaluator{Pool: pool}).StoredScores(ctx, own, o.Split); kept != nil {
+		return take(kept, len(kept))
 	}
-	if kept, loss := d.keptScores(ctx, c, j, o.Split); kept != nil {
-		if e, err = take(kept, len(kept)); err != nil || math.Abs(e.Loss()-loss) <= 1e-9*loss {
-			return e, err
-		}
-	}
-	return take(nil, within.examples(m, o.Split, float64(t.Net.MACs())*float64(t.Recipe.Views(t.Step).Len())))
-}
-
-// keptScores returns the scores that a run has kept of its final model, or nil, and the loss that they must give.
-func (d *download) keptScores(ctx context.Context, c runs.Reader, j *api.JobStatus, split string) (_ [][]float32, loss float64) {
-	local, recorded := runs.LocalRun(ctx, c, j.Job), j.Test()
-	if split == data.Val {
-		recorded = j.Validation
-	}
-	if local == nil || recorded == nil || !d.isFinal(j) {
-		return nil, 0
-	}
-	return local.Scores(split, d.manifest.Len(split), d.manifest.Classes), recorded.Loss
+	return take(nil, within.examplesFor(t, m, o.Split))
 }
 
 // heldOutScores returns the logits that the folds have given the labelled examples of a job.

@@ -40,7 +40,7 @@ func TestViews(t *testing.T) {
 		{"/?job=a", 200, "<figcaption>Training and test accuracy, %"},
 		{"/?job=a", 200, `data-run="1"`},
 		{"/?job=a&job=b", 200, "<figcaption>Training accuracy, %"},
-		{"/?job=a&job=b", 200, "needs two finished jobs"},
+		{"/?job=a&job=b", 200, "needs two finished runs"},
 		{"/?job=a", 200, "<figcaption>Learning rate"},
 		{"/", 200, "!Learning rate"},
 		{"/?job=a", 200, `class="send" width="50%"`},

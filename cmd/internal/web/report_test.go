@@ -133,7 +133,7 @@ func TestAPairedTestOfTwoRuns(t *testing.T) {
 	must(t, err)
 	link := "/?" + url.Values{"job": {poor, good}}.Encode()
 	lost := "0 images gained, " + text.Grouped(10-int(10*j.TestAccuracy+0.5)) + " lost"
-	expect(t, ReadOnly(runs.NewFolders(good, poor)), get(link), 200, "On all 10 test examples: -", lost, "McNemar", "--data FOLDER")
+	expect(t, ReadOnly(runs.NewFolders(good, poor)), get(link), 200, "10 test images in", lost, "McNemar", "--data FOLDER")
 	must(t, os.Remove(scoresFile(t, poor, data.Test)))
 	expect(t, ReadOnly(runs.NewFolders(good, poor)), get(link), 200, lost)
 }
@@ -142,7 +142,7 @@ func TestAComparisonOfFoldsWithOtherLabels(t *testing.T) {
 	before, _, _ := foldsPage(t, "", "dark", "bright")
 	after := trained(t, ", folds: 2, validation: none", darkOrBright)
 	link := "/?" + url.Values{"job": {before, after}}.Encode()
-	body := expect(t, ReadOnly(runs.NewFolders(before, after)), get(link), 200, "its own images and labels", "held-out answers of both", "!--data FOLDER")
+	body := expect(t, ReadOnly(runs.NewFolders(before, after)), get(link), 200, "different images or labels", "held-out answers of both", "!--data FOLDER")
 	if above, _, _ := strings.Cut(body, `id="paired"`); !strings.Contains(above, "With only 10 test examples") {
 		t.Errorf("the cautions do not precede the figures:\n%s", above)
 	}

@@ -39,6 +39,7 @@ trained or validated either network are left out, with the rest of their groups.
 So --data may be the training folder after it has grown. Its files are read with
 the flags for labels of NEW's run, where those fit.
 
+Without --data, two runs are compared on their test images, which must be the same.
 A run with --folds answers for its own images by the fold that held each out. That
 applies without --data, which then means NEW's folder, and if no other image is left.
 

@@ -19,7 +19,6 @@ import (
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // printErrors is print for regression models.
@@ -45,13 +44,13 @@ func (r compared) printErrors(w io.Writer) error {
 func (r compared) printTargets(out *cli.Printer) {
 	shown := slices.Clone(r.Errors.Targets)
 	if len(shown) > printedClasses {
-		size := func(t scoring.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
-		slices.SortStableFunc(shown, func(a, b scoring.TargetChange) int { return cmp.Compare(size(b), size(a)) })
+		size := func(t evaluation.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
+		slices.SortStableFunc(shown, func(a, b evaluation.TargetChange) int { return cmp.Compare(size(b), size(a)) })
 		shown = shown[:printedWorst]
 	}
 	rows, format := [][]string{{"TARGET", "OLD", "NEW", "DIFFERENCE", "95 % CONFIDENCE"}}, target.MetricNamed(measure.MAE).Format
 	for _, t := range shown {
-		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), scoring.SignedError(t.Test.Difference), scoring.ErrorRange(t.Test)})
+		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), evaluation.SignedError(t.Test.Difference), evaluation.ErrorRange(t.Test)})
 	}
 	out.Printf("\nMAE of %s\n", cmp.Or(text.If(len(shown) == len(r.Errors.Targets), "each target"), fmt.Sprintf("the %d of %d targets that changed most", len(shown), len(r.Errors.Targets))))
 	out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
@@ -61,7 +60,7 @@ func (r compared) printTargets(out *cli.Printer) {
 func (r compared) cells(i int) []string {
 	t := r.Errors.Deciding(i)
 	values := lists.Map([]float64{t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}, t.New.Scale.Format)
-	return append([]string{cmp.Or(text.If(r.Errors.ByExample[i] < 0, scoring.Better), scoring.Worse), t.New.Name}, values...)
+	return append([]string{cmp.Or(text.If(r.Errors.ByExample[i] < 0, evaluation.Better), evaluation.Worse), t.New.Name}, values...)
 }
 
 // drawErrors is draw for regression models.

@@ -32,8 +32,8 @@ func (r compared) print(w io.Writer) error {
 	out.Pairs(r.Rows())
 	classes := r.Classes()
 	if all := len(classes); all > printedClasses {
-		change := func(s scoring.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
-		slices.SortStableFunc(classes, func(a, b scoring.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
+		change := func(s evaluation.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
+		slices.SortStableFunc(classes, func(a, b evaluation.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
 		classes = classes[:printedWorst]
 		out.Printf("\nright answers in the %d of %d classes that changed most\n", len(classes), all)
 	} else {
@@ -44,7 +44,7 @@ func (r compared) print(w io.Writer) error {
 	return out.Err
 }
 
-func (r compared) classRows(classes []scoring.ClassChanges, room int) [][]string {
+func (r compared) classRows(classes []evaluation.ClassChanges, room int) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "OLD", "NEW", "GAINED", "LOST"}}
 	if !r.Older.Network.Kind().Has(target.Ranking) || !r.Newer.Network.Kind().Has(target.Ranking) { // a model could predict all classes
 		rows[0] = append(rows[0], "FALSE POSITIVES")

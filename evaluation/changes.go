@@ -1,10 +1,9 @@
-package scoring
+package evaluation
 
 import (
-	"slices"
-
 	"convoy/data/core"
 	"convoy/internal/numeric/paired"
+	"convoy/scoring"
 )
 
 // Counts compare the right answers of an old and a new network.
@@ -20,13 +19,6 @@ func (c *Counts) add(oldRight, newRight bool) {
 	c.New += oneIf(newRight)
 	c.Gained += oneIf(newRight && !oldRight)
 	c.Lost += oneIf(oldRight && !newRight)
-}
-
-func oneIf(holds bool) int {
-	if holds {
-		return 1
-	}
-	return 0
 }
 
 // ClassChanges are about the examples of one class. An answer is right if it includes the class.
@@ -47,16 +39,16 @@ type Changes struct {
 	targets int // of regression models
 }
 
-// Compare counts and tests the changes between two networks' answers for the same examples of the set m.
+// compareAnswers counts and tests the changes between two networks' answers for the same examples of the set m.
 // groups has a number for each example, which dependent examples share.
-func Compare(m core.Manifest, older, newer Answers, groups []int) Changes {
+func compareAnswers(m core.Manifest, older, newer scoring.Answers, groups []int) Changes {
 	c := Changes{ByClass: make([]ClassChanges, m.Classes)}
 	var sums []paired.Group
 	index := map[int]int{}
 	for i, old := range older.List {
 		c.add(old.Right, newer.List[i].Right)
 		for _, class := range m.ClassesOf(int(old.Label)) {
-			c.ByClass[class].add(older.predicts(i, class), newer.predicts(i, class))
+			c.ByClass[class].add(older.Predicts(i, class), newer.Predicts(i, class))
 		}
 		if _, found := index[groups[i]]; !found {
 			index[groups[i]], sums = len(sums), append(sums, paired.Group{})
@@ -67,22 +59,16 @@ func Compare(m core.Manifest, older, newer Answers, groups []int) Changes {
 	}
 	for class := range c.ByClass {
 		own := &c.ByClass[class]
-		own.Class, own.OldFalse, own.NewFalse = class, older.predictedAs(class)-own.Old, newer.predictedAs(class)-own.New
+		own.Class, own.OldFalse, own.NewFalse = class, older.PredictedAs(class)-own.Old, newer.PredictedAs(class)-own.New
 	}
 	c.Test, c.Groups = paired.Test(sums), len(sums)
 	c.Improved = c.New > c.Old
 	return c
 }
 
-// predicts reports whether the answer for example i includes a class of the data set.
-func (a Answers) predicts(i int, class int32) bool {
-	return slices.Contains(a.List[i].Classes, a.classes[class])
-}
-
-// predictedAs counts the answers that include a class of the data set.
-func (a Answers) predictedAs(class int) int {
-	if !a.Knows(class) {
-		return 0
+func oneIf(holds bool) int {
+	if holds {
+		return 1
 	}
-	return a.Result.ByClass[a.classes[class]].Predicted
+	return 0
 }

@@ -1,4 +1,4 @@
-package scoring
+package evaluation
 
 import (
 	"cmp"
@@ -8,11 +8,12 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/numeric/paired"
 	"convoy/internal/numeric/residual"
+	"convoy/scoring"
 )
 
 // A TargetChange compares the errors of two regression models for one target.
 type TargetChange struct {
-	Old, New TargetScore
+	Old, New scoring.TargetScore
 	Test     paired.Result // of the new MAE minus the old one
 	// Unit makes the errors of several targets comparable. It is the standard deviation of the training values,
 	// averaged over both models. A single target keeps its own unit, 1.
@@ -31,11 +32,11 @@ type ErrorChanges struct {
 	design residual.Design
 }
 
-// CompareErrors is Compare for two regression models whose targets have the same names.
-func CompareErrors(older, newer []TargetScore, groups []int) ErrorChanges {
+// compareErrors is compareAnswers for two regression models whose targets have the same names.
+func compareErrors(older, newer []scoring.TargetScore, groups []int) ErrorChanges {
 	c := ErrorChanges{ByExample: make([]float64, len(groups)), design: residual.Grouped(len(groups), func(i int) int { return groups[i] })}
 	for _, score := range newer {
-		t := TargetChange{Old: lists.Find(older, func(old TargetScore) bool { return old.Name == score.Name }), New: score, Unit: 1}
+		t := TargetChange{Old: lists.Find(older, func(old scoring.TargetScore) bool { return old.Name == score.Name }), New: score, Unit: 1}
 		if len(newer) > 1 {
 			t.Unit = (t.Old.Scale.Std + t.New.Scale.Std) / 2
 		}
