@@ -10,6 +10,7 @@ import (
 	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/scoring"
+	"convoy/scoring/folds"
 )
 
 // CalibrateOptions say what Calibrate does.
@@ -46,13 +47,12 @@ type Calibration struct {
 
 	Network *scoring.Network `json:"-"`
 	IsWhole bool             `json:"-"` // the set has no other splits
-	// Rates are those of the positive class, among the Positives and Negatives of the fit.
-	Rates                scoring.Rates `json:"-"`
-	Positives, Negatives int           `json:"-"`
-	Dependence           string        `json:"-"` // as in Metrics
+	// Detection is measured on the images of the fit. It is nil without a fit or a positive class.
+	Detection *Detection `json:"-"`
 
 	set    *data.Set      // nil without a fit
 	scored scoring.Scored // empty without a fit
+	folds  *folds.HeldOut // nil unless they have given the scores
 }
 
 // Calibrate gives a model's network a temperature, a summary of its training images and a threshold. The network
@@ -84,6 +84,12 @@ func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (
 	}
 	r.describe()
 	e.rate(ctx, m, o, r)
+	own := m.Cautions(ctx)
+	runs.Record(t, own)
+	if o.Threshold == 0 { // otherwise the user has removed any threshold on purpose
+		own = runs.Unrepeated(own, m.Replacing(ctx, runs.OutputsOf(o.Replaced)))
+	}
+	r.Cautions = runs.WithModelCautions(own, r.Cautions)
 	return r, nil
 }
 

@@ -9,8 +9,6 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
-	"convoy/internal/text/printable"
-	"convoy/job/card"
 	"convoy/scoring"
 )
 
@@ -38,10 +36,6 @@ func (e Evaluator) inherit(ctx context.Context, m Model, o CalibrateOptions) (so
 	}
 	if names := t.ClassNames(); flag != "" && t.Positive() == nil {
 		return "", failure.Usagef("%s needs the positive class, and the model has none: add --positive %s or --positive %s", flag, platform.Quote(names[0]), platform.Quote(names[1]))
-	}
-	if old := o.Replaced; flag == "" && old != nil && old.Rule() != "" && old.Rule() != earlier.Rule() {
-		e.tell(notice.Cautionf("lost_threshold", "%s has another model that answers %s, and loses that threshold", platform.Quote(old.File), printable.Text(old.Rule())).
-			Advise("set one with --sensitivity or --threshold"))
 	}
 	if o.Threshold != 0 && !t.Adjusted() && m.isCalibratedByFolds(ctx) {
 		return "the folds", runs.CalibrateByFolds(ctx, m.Run, t)
@@ -71,16 +65,18 @@ func (e Evaluator) rate(ctx context.Context, m Model, o CalibrateOptions, r *Cal
 		e.note("no_rates", "no image was read: `coordinator model eval` shows the sensitivity and the specificity of the new file")
 		return
 	}
-	groups, lost := e.groupsOf(ctx, m, r.set)
-	shared := r.scored.Members(groups) != nil
-	r.Dependence = dependence(r.Split == card.Folds, groups, shared, lost)
-	r.Rates, r.Positives = m.Network.RatesOn(r.scored, r.Dependence == "")
-	r.Negatives, r.RatesJSON = len(r.scored.Examples)-r.Positives, ratesJSON(r.Rates, false)
+	sample, names, class := Sample{Folds: r.folds}, m.Network.ClassNames(), *m.Network.Positive()
+	sample.Groups, sample.LostGroups = e.groupsOf(ctx, m, r.set)
+	design, about := sample.design(r.scored.Design(sample.Groups))
+	rates, positives := m.Network.RatesOn(r.scored, design)
+	r.Detection = &Detection{rates, names[class], names[1-class], positives, len(r.scored.Examples) - positives, about}
+	r.RatesJSON = ratesJSON(rates, false)
 	if o.Sensitivity == 0 {
 		return
 	}
-	r.Cautions = append(r.Cautions, runs.SensitivityCautions(o.Sensitivity, r.Rates.Sensitivity.Value, r.Positives, shared || lost)...)
-	if r.Rates.Specificity.Value == 0 {
+	grouped := design == nil || design.Groups() < len(r.scored.Examples)
+	r.Cautions = append(r.Cautions, runs.SensitivityCautions(o.Sensitivity, rates.Sensitivity.Value, positives, grouped)...)
+	if rates.Specificity.Value == 0 {
 		e.tell(notice.Cautionf("all_positive", "with this threshold all these images are positive").Advise("lower --sensitivity, or train a better model"))
 	}
 }

@@ -31,10 +31,7 @@ func (e Evaluator) fit(ctx context.Context, m Model, o CalibrateOptions, r *Cali
 	if about.Test == 0 && !withoutFolds {
 		return fitByFolds(ctx, m, o, r)
 	}
-	on := scoring.CalibrateOptions{Split: core.SampleSplit(about), Accept: o.Accept}
-	if about.Val >= scoring.FewestToCalibrate {
-		on.Split = data.Val
-	}
+	on := scoring.CalibrateOptions{Split: scoring.SplitToCalibrate(about), Accept: o.Accept}
 	if o.Sensitivity != 0 && on.Split == data.Train {
 		return failure.Usagef("--sensitivity needs images that did not train the network: name the folder of its run, or new images with --data")
 	}
@@ -149,8 +146,8 @@ func fitByFolds(ctx context.Context, m Model, o CalibrateOptions, r *Calibration
 		if err != nil {
 			return err
 		}
-		r.scored = h.Scored(fit.FittedOn)
-		r.scored.Examples = h.Amended(r.set).Scored(fit.FittedOn).Examples
+		r.folds = h.Amended(r.set)
+		r.scored = r.folds.Scored(fit.FittedOn)
 	}
 	r.Cautions = m.runCautions(ctx, runs.Caution.IsLeak)
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"convoy/client/runs"
 	"convoy/internal/system/platform"
@@ -33,6 +34,9 @@ func (m Model) CalibratedCopy(ctx context.Context, wantsUnfamiliar bool) (file, 
 			lack, platform.Quote(platform.Operand(calibrated.File)), calibrated.Rule(), text.If(m.Best, ", without --best"))
 	case calibrated != nil && suffices(calibrated):
 		return calibrated.File, lack + ": to use its calibration, name " + platform.Quote(platform.Operand(calibrated.File)) + " instead" + text.If(m.Best, ", without --best")
+	case errors.Is(err, runs.ErrOtherWeights) && !wantsUnfamiliar:
+		isSaid := slices.ContainsFunc(m.Cautions(ctx), func(c runs.Caution) bool { return c.Kind == runs.StaleCalibration })
+		return "", text.If(!isSaid, fmt.Sprintf("%s, because %v", lack, err))
 	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
 		return "", fmt.Sprintf("%s%v: write it again with %v", text.If(wantsUnfamiliar, lack+", and "), err, m.CalibrationAdvice(ctx))
 	case m.isCalibratedByFolds(ctx):

@@ -1,7 +1,10 @@
 package evaluation
 
 import (
+	"slices"
+
 	"convoy/data/core"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/paired"
 	"convoy/scoring"
 )
@@ -13,62 +16,102 @@ type Counts struct {
 	Gained, Lost int // examples that only the new network, or only the old one, gets right
 }
 
-func (c *Counts) add(oldRight, newRight bool) {
+func (c *Counts) add(p pair) {
 	c.Examples++
-	c.Old += oneIf(oldRight)
-	c.New += oneIf(newRight)
-	c.Gained += oneIf(newRight && !oldRight)
-	c.Lost += oneIf(oldRight && !newRight)
+	c.Old += oneIf(p.oldRight)
+	c.New += oneIf(p.newRight)
+	c.Gained += oneIf(p.newRight && !p.oldRight)
+	c.Lost += oneIf(p.oldRight && !p.newRight)
 }
 
-// ClassChanges are about the examples of one class. An answer is right if it includes the class.
-type ClassChanges struct {
-	Counts
-	Class              int // of the data set
-	OldFalse, NewFalse int // false positives: other examples for which the class is predicted
-}
-
-// Changes say how the answers of a new network differ from those of an old one.
-type Changes struct {
-	Counts
-	Test     paired.Result
-	Improved bool           // the difference favours the new network
-	Groups   int            // independent ones, which the test has used
-	ByClass  []ClassChanges // for each class of the data set
-
-	targets int // of regression models
-}
-
-// compareAnswers counts and tests the changes between two networks' answers for the same examples of the set m.
-// groups has a number for each example, which dependent examples share.
-func compareAnswers(m core.Manifest, older, newer scoring.Answers, groups []int) Changes {
-	c := Changes{ByClass: make([]ClassChanges, m.Classes)}
-	var sums []paired.Group
-	index := map[int]int{}
-	for i, old := range older.List {
-		c.add(old.Right, newer.List[i].Right)
-		for _, class := range m.ClassesOf(int(old.Label)) {
-			c.ByClass[class].add(older.Predicts(i, class), newer.Predicts(i, class))
-		}
-		if _, found := index[groups[i]]; !found {
-			index[groups[i]], sums = len(sums), append(sums, paired.Group{})
-		}
-		sum := &sums[index[groups[i]]]
-		sum.Examples++
-		sum.Gain += oneIf(newer.List[i].Right) - oneIf(old.Right)
-	}
-	for class := range c.ByClass {
-		own := &c.ByClass[class]
-		own.Class, own.OldFalse, own.NewFalse = class, older.PredictedAs(class)-own.Old, newer.PredictedAs(class)-own.New
-	}
-	c.Test, c.Groups = paired.Test(sums), len(sums)
-	c.Improved = c.New > c.Old
-	return c
-}
+func (c Counts) share(examples int) float64 { return float64(examples) / float64(c.Examples) }
 
 func oneIf(holds bool) int {
 	if holds {
 		return 1
 	}
 	return 0
+}
+
+// A pair says whether each network has answered one example rightly.
+type pair struct {
+	group              int // a number that dependent examples share
+	oldRight, newRight bool
+}
+
+// A Change compares the share of right answers on some examples.
+type Change struct {
+	Counts
+	Test   paired.Result
+	Groups int // independent ones, which the test has used
+}
+
+// changeOf returns the zero value for no pairs.
+func changeOf(pairs []pair) (c Change) {
+	if len(pairs) == 0 {
+		return c
+	}
+	var sums []paired.Group
+	index := map[int]int{}
+	for _, p := range pairs {
+		c.add(p)
+		if _, found := index[p.group]; !found {
+			index[p.group], sums = len(sums), append(sums, paired.Group{})
+		}
+		sum := &sums[index[p.group]]
+		sum.Examples++
+		sum.Gain += oneIf(p.newRight) - oneIf(p.oldRight)
+	}
+	c.Test, c.Groups = paired.Test(sums), len(sums)
+	return c
+}
+
+// ClassChanges are about the examples of one class. An answer is right if it includes the class.
+type ClassChanges struct {
+	Change
+	Class              int // of the data set
+	OldFalse, NewFalse int // false positives: other examples for which the class is predicted
+}
+
+// RateChanges compare how two networks find a positive class.
+type RateChanges struct {
+	Class string
+	// Sensitivity is about the examples of the class, and Specificity about all others. Each may have no examples.
+	Sensitivity, Specificity Change
+}
+
+// Changes say how the answers of a new network differ from those of an old one.
+type Changes struct {
+	Change
+	Improved bool           // the difference of all examples favours the new network
+	ByClass  []ClassChanges // for each class of the data set
+	Rates    *RateChanges   // nil unless a network has a positive class that the data set has too
+
+	targets int // of regression models
+}
+
+// compareAnswers counts and tests the changes between two networks' answers for the same examples of the set m.
+// groups has a number for each example, which dependent examples share. positive is a class of m, or negative.
+func compareAnswers(m core.Manifest, older, newer scoring.Answers, groups []int, positive int) Changes {
+	var all, negatives []pair
+	byClass := make([][]pair, m.Classes)
+	for i, old := range older.List {
+		classes := m.ClassesOf(int(old.Label))
+		all = append(all, pair{groups[i], old.Right, newer.List[i].Right})
+		for _, class := range classes {
+			byClass[class] = append(byClass[class], pair{groups[i], older.Predicts(i, class), newer.Predicts(i, class)})
+		}
+		if class := int32(positive); positive >= 0 && !slices.Contains(classes, class) {
+			negatives = append(negatives, pair{groups[i], !older.Predicts(i, class), !newer.Predicts(i, class)})
+		}
+	}
+	c := Changes{Change: changeOf(all)}
+	c.Improved = c.New > c.Old
+	for class, own := range lists.Map(byClass, changeOf) {
+		c.ByClass = append(c.ByClass, ClassChanges{own, class, older.PredictedAs(class) - own.Old, newer.PredictedAs(class) - own.New})
+	}
+	if positive >= 0 {
+		c.Rates = &RateChanges{m.NamesOfClasses()[positive], c.ByClass[positive].Change, changeOf(negatives)}
+	}
+	return c
 }

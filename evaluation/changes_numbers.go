@@ -51,7 +51,8 @@ func compareErrors(older, newer []scoring.TargetScore, groups []int) ErrorChange
 
 // Overall tests ByExample. An example is gained if its error has shrunk.
 func (c ErrorChanges) Overall() Changes {
-	all := Changes{Test: c.design.Difference(func(i int) float64 { return c.ByExample[i] }), Groups: c.design.Groups(), targets: len(c.Targets)}
+	all := Changes{targets: len(c.Targets)}
+	all.Test, all.Groups = c.design.Difference(func(i int) float64 { return c.ByExample[i] }), c.design.Groups()
 	all.Examples, all.Improved = len(c.ByExample), all.Test.Difference < 0
 	for _, change := range c.ByExample {
 		all.Gained += oneIf(change < 0)

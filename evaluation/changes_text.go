@@ -3,6 +3,7 @@ package evaluation
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"convoy/internal/numeric/measure"
 	"convoy/internal/numeric/paired"
@@ -11,31 +12,17 @@ import (
 	"convoy/internal/text"
 )
 
-// These are the verdicts about the new network.
-const (
-	Better  = "better"
-	Worse   = "worse"
-	Unclear = "unclear"
-)
-
-// Verdict says what the test has found.
-func (c Changes) Verdict() string {
-	switch {
-	case !c.Test.Significant():
-		return Unclear
-	case c.Improved:
-		return Better
-	}
-	return Worse
-}
-
 // Difference writes the tested difference with its interval.
 func (c Changes) Difference() string {
 	if c.targets == 0 {
-		return fmt.Sprintf("%+.2f points (95 %% confidence: %+.2f to %+.2f)", 100*c.Test.Difference, 100*c.Test.Low, 100*c.Test.High)
+		return c.points()
 	}
 	ends := ErrorRange(c.Test)
 	return "MAE " + SignedError(c.Test.Difference) + text.If(c.targets > 1, " standard deviations") + text.If(ends != "", " (95 % confidence: "+ends+")")
+}
+
+func (c Change) points() string {
+	return fmt.Sprintf("%+.2f points (95 %% confidence: %+.2f to %+.2f)", 100*c.Test.Difference, 100*c.Test.Low, 100*c.Test.High)
 }
 
 // SignedError writes the change of an error.
@@ -67,17 +54,50 @@ func (c Changes) Conclusion() string {
 	if c.Groups < c.Examples {
 		test, unit = ofGroups, "groups"
 	}
-	p := fmt.Sprintf("p = %.3g", c.Test.P)
-	if c.Test.P < 0.0001 {
-		p = "p < 0.0001"
-	}
-	switch {
+	switch verdict := c.Verdict(); {
 	case c.targets > 0 && c.Groups < residual.FewestGroups:
 		return unclear + fmt.Sprintf("a test needs %d independent images or groups, not %d.", residual.FewestGroups, c.Groups)
-	case c.Verdict() != Unclear:
-		return fmt.Sprintf("The new model is %s: chance is unlikely to explain the difference (%s, %s).", c.Verdict(), p, test)
+	case c.IsTradeOff():
+		return "Neither model is simply better, because there is a trade-off. The new one " + c.Rates.described() + "."
+	case verdict != Unclear && !c.Test.Significant():
+		return fmt.Sprintf("The new model is %s: it %s.", verdict, c.Rates.described())
+	case verdict != Unclear:
+		return fmt.Sprintf("The new model is %s: chance is unlikely to explain the difference (%s, %s).", verdict, pValue(c.Test), test) + c.Rates.sentence()
 	case c.Gained+c.Lost == 0:
 		return unclear + unchanged + "."
 	}
-	return unclear + fmt.Sprintf("chance can explain the difference (%s, %s). More %s can decide it.", p, test, unit)
+	return unclear + fmt.Sprintf("chance can explain the difference (%s, %s). More %s can decide it.", pValue(c.Test), test, unit) + c.Rates.sentence()
+}
+
+func pValue(r paired.Result) string {
+	if r.P < 0.0001 {
+		return "p < 0.0001"
+	}
+	return fmt.Sprintf("p = %.3g", r.P)
+}
+
+// sentence follows a verdict about the accuracy. It is empty for nil.
+func (r *RateChanges) sentence() string {
+	if r == nil {
+		return ""
+	}
+	return " The new one " + r.described() + "."
+}
+
+// described says what the new model does, without its subject.
+func (r *RateChanges) described() string {
+	var parts []string
+	against := func(c Change, oldCount int) string {
+		if c.Old == c.New {
+			return ", like the old one"
+		}
+		return fmt.Sprintf(" instead of %d (%s)", oldCount, pValue(c.Test))
+	}
+	if c := r.Sensitivity; c.Examples > 0 {
+		parts = append(parts, fmt.Sprintf("finds %d of the %s%s", c.New, text.NumberOf(c.Examples, fmt.Sprintf("%.40q image", r.Class)), against(c, c.Old)))
+	}
+	if c := r.Specificity; c.Examples > 0 {
+		parts = append(parts, fmt.Sprintf("has %s among the %s%s", text.NumberOf(c.Examples-c.New, "false positive"), text.NumberOf(c.Examples, "other image"), against(c, c.Examples-c.Old)))
+	}
+	return strings.Join(parts, ", and ")
 }

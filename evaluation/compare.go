@@ -129,7 +129,7 @@ func (e Evaluator) testClasses(ctx context.Context, r *Comparison) error {
 		}
 	}
 	older, newer := r.Older, r.Newer
-	r.Changes = compareAnswers(r.Data(), older.answers, newer.answers, r.images.units)
+	r.Changes = compareAnswers(r.Data(), older.answers, newer.answers, r.images.units, r.positiveClass())
 	known := func(s ClassChanges) bool {
 		return s.Examples > 0 && (older.answers.Knows(s.Class) || newer.answers.Knows(s.Class))
 	}
@@ -138,6 +138,19 @@ func (e Evaluator) testClasses(ctx context.Context, r *Comparison) error {
 			quotedList(lists.Map(r.Classes(), r.ClassName)), quotedList(newer.Network.ClassNames()))
 	}
 	return nil
+}
+
+// positiveClass returns the class of the data set that is the positive one of the new model, or else of the old one.
+// It returns -1 if there is none.
+func (r *Comparison) positiveClass() int {
+	for _, m := range []*Contender{r.Newer, r.Older} {
+		if own := m.Network.Positive(); own != nil {
+			if class := m.answers.InSet(*own); class >= 0 {
+				return class
+			}
+		}
+	}
+	return -1
 }
 
 // answer classifies some images of a contender's set.

@@ -1,7 +1,9 @@
 package evaluation
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"convoy/api"
@@ -9,6 +11,9 @@ import (
 	"convoy/data"
 	"convoy/data/core"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/target"
 	"convoy/scoring"
 )
 
@@ -30,7 +35,45 @@ func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
 		}
 		cautions = append(cautions, caution)
 	}
-	return runs.GravestFirst(append(cautions, runs.Warned(r.unequalFolds())...))
+	aboutVerdict := runs.Warned(slices.Concat(r.hiddenLosses(), r.aboutPositive()))
+	replacing := r.Newer.Replacing(ctx, runs.OutputsOf(r.Older.Network))
+	return runs.GravestFirst(slices.Concat(aboutVerdict, replacing, cautions, runs.Warned(r.unequalFolds())))
+}
+
+// hiddenLosses names the classes or targets for which the new model is significantly worse, unless the verdict says so.
+func (r *Comparison) hiddenLosses() notice.List {
+	var losses []string
+	if r.Errors != nil {
+		format := target.MetricNamed(measure.MAE).Format
+		losses = lists.Map(r.Errors.declined(), func(t TargetChange) string {
+			return fmt.Sprintf("the MAE of %.40q is %s instead of %s", t.New.Name, format(t.New.MAE), format(t.Old.MAE))
+		})
+	}
+	for _, s := range r.declined() {
+		if r.Newer.answers.Knows(s.Class) { // a lacking class has its own caution
+			losses = append(losses, fmt.Sprintf("it finds %d of the %d %.40q images instead of %d", s.New, s.Examples, r.ClassName(s), s.Old))
+		}
+	}
+	if losses == nil || r.Verdict() == Worse || r.IsTradeOff() {
+		return nil
+	}
+	return notice.List{notice.Cautionf("partly_worse", "The new model is significantly worse in part: %s.", lists.First(losses, 5)).
+		Advise("If that matters more than the other images, keep the old model.")}
+}
+
+// aboutPositive cautions if the comparison cannot say how the models find their positive class.
+func (r *Comparison) aboutPositive() notice.List {
+	ofOld, ofNew := r.Older.Network.PositiveName(), r.Newer.Network.PositiveName()
+	switch untested := r.Rates == nil || r.Rates.Sensitivity.Examples == 0; {
+	case ofOld == "" && ofNew == "":
+	case untested:
+		return notice.List{notice.Cautionf("untested_sensitivity", "No compared image has the positive class %.40q, so the verdict says nothing about the sensitivity.", cmp.Or(ofNew, ofOld)).
+			Advise("Add images of that class.")}
+	case ofOld != "" && ofNew != "" && ofOld != ofNew:
+		return notice.List{notice.Cautionf("different_positives", "The old model has the positive class %.40q, but the new one %.40q. The sensitivity is that of %.40q.", ofOld, ofNew, r.Rates.Class).
+			Advise("--positive chooses the class for both.")}
+	}
+	return nil
 }
 
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
@@ -46,6 +89,8 @@ func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []runs.Cautio
 	if m.folds != nil {
 		cautions = append(cautions, r.foldCautions(ctx, m)...)
 	}
+	// What the new model has lost since its own predecessor may not matter here, and qualify compares it with the old one.
+	cautions = slices.DeleteFunc(runs.WithModelCautions(m.Cautions(ctx), cautions), runs.Caution.IsAboutReplacing)
 	return append(cautions, runs.ThresholdCautions(m.Network, m.Images.Manifest, r.images.split)...)
 }
 

@@ -29,6 +29,12 @@ type ModelComparisonJSON struct {
 	Interval        []float64 `json:"difference_interval"`
 	P               float64   `json:"p_value"`
 	Verdict         string    `json:"verdict"`
+	TradeOff        bool      `json:"trade_off"`
+	Conclusion      string    `json:"conclusion"`
+
+	Positive    string          `json:"positive_class,omitempty"`
+	Sensitivity *rateChangeJSON `json:"sensitivity_change,omitempty"`
+	Specificity *rateChangeJSON `json:"specificity_change,omitempty"`
 
 	Classes      []classChangeJSON  `json:"class_scores"`
 	Targets      []targetChangeJSON `json:"target_changes,omitempty"`
@@ -51,6 +57,25 @@ type contenderJSON struct {
 	// These are for regression.
 	Metrics runs.Metrics `json:"test_metrics,omitempty"`
 	runs.TestErrorsJSON
+}
+
+type rateChangeJSON struct {
+	Examples   int       `json:"examples"`
+	Old        float64   `json:"old_rate"`
+	New        float64   `json:"new_rate"`
+	Gained     int       `json:"gained"`
+	Lost       int       `json:"lost"`
+	Difference float64   `json:"rate_difference"`
+	Interval   []float64 `json:"difference_interval"`
+	P          float64   `json:"p_value"`
+}
+
+// rateJSON returns nil without examples.
+func (c Change) rateJSON() *rateChangeJSON {
+	if c.Examples == 0 {
+		return nil
+	}
+	return &rateChangeJSON{c.Examples, c.share(c.Old), c.share(c.New), c.Gained, c.Lost, c.Test.Difference, endsOf(c.Test), c.Test.P}
 }
 
 type classChangeJSON struct {
@@ -82,7 +107,7 @@ func (r *Comparison) commonJSON() ModelComparisonJSON {
 		Data: r.Data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.Newer.Images.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
 		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.Verdict(),
-		Cautions: r.Cautions,
+		TradeOff: r.IsTradeOff(), Conclusion: r.Conclusion(), Cautions: r.Cautions,
 	}
 }
 
@@ -102,6 +127,9 @@ func (r *Comparison) JSON() ModelComparisonJSON {
 		return j
 	}
 	j.Old.Accuracy, j.New.Accuracy, j.Difference = r.share(r.Old), r.share(r.New), r.Test.Difference
+	if r.Rates != nil {
+		j.Positive, j.Sensitivity, j.Specificity = r.Rates.Class, r.Rates.Sensitivity.rateJSON(), r.Rates.Specificity.rateJSON()
+	}
 	j.GainedImages, j.LostImages = r.ChangedImages(r.Changed(true)), r.ChangedImages(r.Changed(false))
 	for _, s := range r.Classes() {
 		j.Classes = append(j.Classes, classChangeJSON{r.ClassName(s), s.Examples, s.Old, s.New, s.Gained, s.Lost, s.OldFalse, s.NewFalse})
@@ -117,8 +145,6 @@ func (r *Comparison) contenderJSON(m *Contender, correct int) contenderJSON {
 	}
 	return j
 }
-
-func (r *Comparison) share(examples int) float64 { return float64(examples) / float64(r.Examples) }
 
 // unknownTo returns the classes of the compared images that a network lacks.
 func (r *Comparison) unknownTo(m *Contender) (names []string) {

@@ -20,6 +20,11 @@ func (r *Comparison) Rows() [][]string {
 	add("left out", r.images.leftOut())
 	add("groups", r.groups())
 	add("answers", r.answeredBy())
+	if r.Rates != nil {
+		add("positive class", r.Rates.Class)
+		add("sensitivity", r.Rates.Sensitivity.oldAndNew())
+		add("specificity", r.Rates.Specificity.oldAndNew())
+	}
 	add("old", r.score(r.Older)+": "+r.Older.Name)
 	add("new", r.score(r.Newer)+": "+r.Newer.Name)
 	add("difference", r.Difference())
@@ -30,6 +35,14 @@ func (r *Comparison) Rows() [][]string {
 		}
 	}
 	return rows
+}
+
+// oldAndNew returns "" without examples.
+func (c Change) oldAndNew() string {
+	if c.Examples == 0 {
+		return ""
+	}
+	return fmt.Sprintf("old %.1f %%, new %.1f %% of %s: %s", 100*c.share(c.Old), 100*c.share(c.New), text.NumberOf(c.Examples, "image"), c.points())
 }
 
 func (r *Comparison) score(m *Contender) string {

@@ -15,7 +15,8 @@
 //
 // compare.go scores two models. compare_images.go chooses the images on which that is fair, and compare_folds.go
 // pairs the held-out answers of cross-validations. compare_runs.go takes the images that two runs have stored instead
-// of a folder. changes.go and changes_numbers.go test the differences, and changes_text.go words the verdict.
+// of a folder. changes.go and changes_numbers.go test the differences, verdict.go decides,
+// and changes_text.go words the verdict.
 //
 // calibrate.go calibrates a model: calibrate_fit.go fits the temperature, and calibrate_decision.go has the
 // threshold of the positive class.

@@ -68,7 +68,7 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
 		return nil, err
 	}
-	cautions := runs.CautionsFor(scored)
+	cautions := runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored))
 	if t.Threshold() != nil { // it gives up accuracy on purpose
 		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool { return c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0 })
 	}

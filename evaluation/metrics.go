@@ -27,16 +27,16 @@ type Metrics struct {
 	Network   *scoring.Network
 	Names     []string // of the network's classes or targets
 	GroupedBy string   // the flags that name the groups of ByGroup or TargetsByGroup
+	// AboutIntervals says what dependence the intervals allow for, or why there are none. It is "" for independent images.
+	AboutIntervals string
 
 	// These are for a model that predicts classes.
-	ByImage    scoring.Diagnosis
-	ByGroup    *scoring.WholeGroups // nil without named groups
-	Dependence string               // why the images are not independent; "" if they are
+	ByImage scoring.Diagnosis
+	ByGroup *scoring.WholeGroups // nil without named groups
 
 	// These are for a regression model.
 	ByTarget       []scoring.TargetScore
 	TargetsByGroup []scoring.TargetScore // nil without named groups
-	AboutIntervals string                // a clause that begins with a semicolon, or ""
 
 	groups *api.Groups // nil unless some of the examples are known to share one
 }
@@ -53,12 +53,29 @@ func MetricsOf(t *scoring.Network, scored scoring.Evaluation, s Sample) Metrics 
 	return m
 }
 
+// design returns how the examples depend on each other, or nil if that is not known, and Metrics.AboutIntervals.
+// byGroup says which of them share one of the sample's Groups.
+func (s Sample) design(byGroup residual.Design) (_ *residual.Design, about string) {
+	groups := func(d residual.Design) string { return text.NumberOf(d.Groups(), "group") }
+	switch {
+	case s.Folds != nil:
+		d := s.Folds.Predictions().Design()
+		return &d, "the intervals allow for the overlap of the folds" + text.If(d.Groups() < len(s.Folds.Examples), ", and for "+groups(d))
+	case s.LostGroups:
+		return nil, "no intervals, because the images are in groups that are not known"
+	case byGroup.IsIndependent():
+		return &byGroup, ""
+	}
+	return &byGroup, "the intervals allow for their " + groups(byGroup) + text.If(s.Groups.Suspected, "; they seem to be grouped as by `"+s.Groups.Flags+"`")
+}
+
 // addRates takes the examples of each group, which are nil if no two share one.
 func (m *Metrics) addRates(s Sample, members [][]int) {
-	m.Dependence = dependence(s.Folds != nil, s.Groups, members != nil, s.LostGroups)
-	m.ByImage = m.Diagnose(m.Dependence == "")
-	if m.Outcomes.HasProbabilities() && members != nil && !s.Groups.Suspected {
-		m.ByGroup, m.GroupedBy = new(m.WholeGroups(members, s.Folds == nil)), s.Groups.Flags
+	var design *residual.Design
+	design, m.AboutIntervals = s.design(m.Outcomes.Design(s.Groups))
+	m.ByImage = m.Diagnose(design)
+	if design != nil && m.Outcomes.HasProbabilities() && members != nil && !s.Groups.Suspected {
+		m.ByGroup, m.GroupedBy = new(m.WholeGroups(members, design.Inflation)), s.Groups.Flags
 	}
 	if class := m.Network.Positive(); class != nil {
 		m.ByImage.SetPositive(*class)
@@ -68,44 +85,33 @@ func (m *Metrics) addRates(s Sample, members [][]int) {
 	}
 }
 
-// dependence says why some images are not independent, or returns "". With shared, some are in the same group.
-func dependence(ofFolds bool, groups core.Groups, shared, lost bool) string {
-	switch {
-	case ofFolds:
-		return "the folds share training images"
-	case shared && groups.Suspected:
-		return "the images seem to be grouped as by `" + groups.Flags + "`"
-	case shared || lost:
-		return "the images are in groups"
-	}
-	return ""
-}
-
 func (m *Metrics) addErrors(s Sample) {
-	m.ByTarget = m.Targets(m.Names)
 	byGroup := m.Outcomes.Design(s.Groups)
-	design, lost := byGroup, s.LostGroups
-	if s.Folds != nil {
-		design, lost = s.Folds.Predictions().Design(), false
+	design, about := s.design(byGroup)
+	m.ByTarget, m.AboutIntervals = m.Targets(m.Names), about
+	if design == nil {
+		return
 	}
 	if byGroup.Groups() < m.Examples && !s.Groups.Suspected {
 		whole := residual.Independent(byGroup.Groups())
 		whole.Inflation, m.GroupedBy = design.Inflation, s.Groups.Flags
 		m.TargetsByGroup = lists.Map(m.ByTarget, func(t scoring.TargetScore) scoring.TargetScore { return t.OfGroups(byGroup).WithIntervals(whole) })
 	}
-	grouped := design.Groups() < m.Examples
-	switch {
-	case lost:
-		m.AboutIntervals = "; no intervals, because the images are in groups that are not known"
-	case design.Groups() < residual.FewestGroups:
-		m.AboutIntervals = fmt.Sprintf("; no intervals, because they need %d %s", residual.FewestGroups, cmp.Or(text.If(grouped, "groups"), "examples"))
-	default:
-		m.AboutIntervals = text.If(grouped, fmt.Sprintf("; the intervals allow for their %d groups", design.Groups()))
-		m.ByTarget = lists.Map(m.ByTarget, func(t scoring.TargetScore) scoring.TargetScore { return t.WithIntervals(design) })
+	if design.Groups() < residual.FewestGroups {
+		m.AboutIntervals = fmt.Sprintf("no intervals, because they need %d %s", residual.FewestGroups, cmp.Or(text.If(design.Groups() < m.Examples, "groups"), "examples"))
+		return
 	}
-	if s.Groups.Suspected && s.Folds == nil && grouped {
-		m.AboutIntervals += "; they seem to be grouped as by `" + s.Groups.Flags + "`"
+	m.ByTarget = lists.Map(m.ByTarget, func(t scoring.TargetScore) scoring.TargetScore { return t.WithIntervals(*design) })
+}
+
+// Detection returns how the model finds its positive class, or nil if it has none.
+func (m *Metrics) Detection() *Detection {
+	class := m.Network.Positive()
+	if class == nil {
+		return nil
 	}
+	positives := m.Result.ByClass[*class].Examples
+	return &Detection{m.ByImage.Overall, m.Names[*class], m.Names[1-*class], positives, m.Examples - positives, m.AboutIntervals}
 }
 
 // Ranks reports whether the classes compete, so that an image has one true class among them.

@@ -3,14 +3,13 @@ package evaluation
 import (
 	"cmp"
 	"context"
-	"path/filepath"
 	"slices"
 
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/scoring"
@@ -37,13 +36,30 @@ func (m Model) status(ctx context.Context) *api.JobStatus {
 	return status
 }
 
-// inItsRun returns m with the run whose folder has the network's file, such as its calibrated one. It changes
-// nothing for other files, nor for a cluster's network, whose File is only its job's ID.
+// inItsRun returns m with the run that is around its file: see runs.Around.
 func (m Model) inItsRun() Model {
-	if dir := filepath.Dir(m.Network.File); rundir.IsRun(dir) && rundir.Exists(m.Network.File) {
-		m.Run = runs.Open(dir)
-	}
+	m.Run = runs.Around(m.Network, m.Run)
 	return m
+}
+
+// Cautions returns what every user of the model must know. The results of this package include them.
+func (m Model) Cautions(ctx context.Context) []runs.Caution {
+	return runs.ModelCautions(ctx, m.Run, m.Network, m.Name, m.Best)
+}
+
+// Replacing returns the cautions about what the model lacks of an older one, whose place it takes.
+func (m Model) Replacing(ctx context.Context, older runs.Outputs) []runs.Caution {
+	cautions := runs.NamingModel(runs.Warned(runs.Replacing(older, runs.OutputsOf(m.Network), runs.UnknownCount)), m.Run, m.Network, m.Name, m.Best)
+	for i, c := range cautions {
+		if c.Kind != runs.LostThreshold {
+			continue
+		}
+		// The run of an update knows whether it holds out enough images to restore the threshold.
+		if own := lists.Find(m.Cautions(ctx), func(own runs.Caution) bool { return own.Notice().Text == c.Notice().Text }); own.Remedy != "" {
+			cautions[i] = own
+		}
+	}
+	return cautions
 }
 
 // runCautions returns those of the run's cautions that are wanted.

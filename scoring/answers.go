@@ -33,6 +33,9 @@ type Answers struct {
 // Knows reports whether the network has a class of the data set.
 func (a Answers) Knows(class int) bool { return a.classes[class] != unknown }
 
+// InSet returns the class of the data set for one of the network's, or -1 if the set lacks it.
+func (a Answers) InSet(class int) int { return slices.Index(a.classes, int32(class)) }
+
 // Predicts reports whether the answer for example i includes a class of the data set.
 func (a Answers) Predicts(i int, class int32) bool {
 	return slices.Contains(a.List[i].Classes, a.classes[class])

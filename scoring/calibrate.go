@@ -21,6 +21,14 @@ import (
 // FewestToCalibrate is the number of held-out images below which a fit is mostly chance.
 const FewestToCalibrate = 20
 
+// SplitToCalibrate returns the held-out images of a set on which a calibration is fitted.
+func SplitToCalibrate(m core.Manifest) string {
+	if m.Val >= FewestToCalibrate {
+		return core.Val
+	}
+	return core.SampleSplit(m)
+}
+
 // These limits bound the time and the memory of Calibrate.
 const (
 	mostHeldOut    = 10_000

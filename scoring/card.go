@@ -6,6 +6,7 @@ import (
 	"convoy/checkpoint/modelfile"
 	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/notice"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/target"
 	"convoy/job"
@@ -25,7 +26,7 @@ func (t *Network) Card() (_ *card.Card, err error) {
 	}
 	c := *base
 	c.Thresholds, c.Calibration = t.thresholds, t.calibration
-	c.Positive, c.ChosenOn = t.positive, t.chosenOn
+	c.Positive, c.ChosenOn, c.WantedSensitivity, c.Cautions = t.positive, t.chosenOn, t.wantedSensitivity, t.recorded
 	if t.KnowsNames() || !t.numbered() {
 		c.Classes = t.names
 	}
@@ -43,6 +44,12 @@ func (t *Network) cardOfData() (*card.Card, error) {
 	}
 	return c, nil
 }
+
+// RecordedCautions returns those that the network's file has.
+func (t *Network) RecordedCautions() notice.List { return t.recorded }
+
+// RecordCautions sets the cautions that an export of the network will have.
+func (t *Network) RecordCautions(cautions notice.List) { t.recorded = cautions }
 
 // Unlike says how the values in the files of another set differ from those of the training files, and what to do.
 // It is "" if they do not.

@@ -33,6 +33,9 @@ func (t *Network) SetPositive(name string) error {
 	if err != nil {
 		return fmt.Errorf("--positive %w", err)
 	}
+	if t.positive != nil && *t.positive != class {
+		t.wantedSensitivity = 0 // it was that of the other class
+	}
 	t.positive = &class
 	return nil
 }
@@ -56,11 +59,22 @@ func (t *Network) setLead(lead float64, on card.Examples) {
 
 // SetChosenThresholds replaces the thresholds, and records which held-out images have chosen them.
 func (t *Network) SetChosenThresholds(scores []float32, on card.Examples) {
-	t.thresholds, t.chosenOn = scores, on
+	t.thresholds, t.chosenOn, t.wantedSensitivity = scores, on, 0
 }
 
 // ChosenOn returns the images on which a calibration has chosen the thresholds, or the zero value.
 func (t *Network) ChosenOn() card.Examples { return t.chosenOn }
+
+// WantedSensitivity returns the sensitivity for which the Threshold was chosen, or 0 if that is not known.
+func (t *Network) WantedSensitivity() float64 { return t.wantedSensitivity }
+
+// PositiveName returns the name of the Positive class, or "".
+func (t *Network) PositiveName() string {
+	if t.positive == nil {
+		return ""
+	}
+	return t.names[*t.positive]
+}
 
 // Adjusted reports whether the network has a temperature or a Threshold.
 func (t *Network) Adjusted() bool { return t.calibration.Temperature != 0 || t.Threshold() != nil }
@@ -69,6 +83,7 @@ func (t *Network) Adjusted() bool { return t.calibration.Temperature != 0 || t.T
 func (t *Network) Inherit(from *Network) {
 	t.calibration, t.positive = from.calibration, cmp.Or(from.positive, t.positive)
 	t.SetChosenThresholds(from.thresholds, from.chosenOn)
+	t.wantedSensitivity = from.wantedSensitivity
 }
 
 // Threshold returns the probability above which the network answers its positive class. It is nil if

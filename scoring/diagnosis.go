@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/residual"
 	"convoy/internal/system/host"
 	"convoy/job/card"
 )
@@ -15,8 +16,15 @@ const MaxProbabilities = 50_000_000
 // Outcomes are the labels and the probabilities of an evaluation's examples.
 type Outcomes struct {
 	positions []Position
-	labels    [][]int32   // the classes of each example
-	columns   [][]float64 // for each class, its probability in each example; nil if they are too many
+	answers
+	columns [][]float64 // for each class, its probability in each example; nil if they are too many
+}
+
+// answers has the true and the predicted classes of each of some examples or groups.
+type answers struct{ labels, predicted [][]int32 }
+
+func (a *answers) add(labels, predicted []int32) {
+	a.labels, a.predicted = append(a.labels, labels), append(a.predicted, predicted)
 }
 
 // newOutcomes returns room for n examples. It keeps no probabilities if they would take a quarter of the memory.
@@ -39,7 +47,8 @@ func (c *tally) record(i int, label int32, scores []float32) {
 	if o == nil {
 		return
 	}
-	o.positions, o.labels = append(o.positions, c.examples.position(i)), append(o.labels, c.truth.Value(int(label)).Classes)
+	o.positions = append(o.positions, c.examples.position(i))
+	o.add(c.truth.Value(int(label)).Classes, c.decoder.Decode(scores).Classes)
 	if o.columns != nil {
 		for class, p := range c.decoder.Probabilities(scores) {
 			o.columns[class] = append(o.columns[class], p)
@@ -71,9 +80,10 @@ type Diagnosis struct {
 // SetPositive chooses the positive class of a Binary diagnosis.
 func (d *Diagnosis) SetPositive(class int) { d.Positive, d.Overall = class, d.ByClass[class] }
 
-// Diagnose needs the evaluation's Outcomes. It gives intervals only if the examples are independent.
-func (e Evaluation) Diagnose(independent bool) Diagnosis {
-	return e.diagnose(e.Result.ByClass, e.Outcomes.labels, independent, func(class int) []float64 {
+// Diagnose needs the evaluation's Outcomes. The intervals of the rates allow for the design of the examples, and with
+// nil there are none. The AUC has one only if the examples are independent.
+func (e Evaluation) Diagnose(design *residual.Design) Diagnosis {
+	return e.diagnose(e.Result.ByClass, e.Outcomes.answers, design, func(class int) []float64 {
 		if !e.Outcomes.HasProbabilities() {
 			return nil
 		}
@@ -81,15 +91,15 @@ func (e Evaluation) Diagnose(independent bool) Diagnosis {
 	})
 }
 
-// diagnose takes the labels of examples or groups, and a function that gives their probabilities of a class.
-func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independent bool, probabilities func(class int) []float64) Diagnosis {
+// diagnose takes the answers of examples or groups, and a function that gives their probabilities of a class.
+func (e Evaluation) diagnose(counts []measure.Class, a answers, design *residual.Design, probabilities func(class int) []float64) Diagnosis {
 	d := Diagnosis{Binary: card.Binary(e.decoder.Kind, len(counts))}
 	for class, c := range counts {
-		r := ratesOf(c, len(labels), independent)
-		r.ROC = measure.NewROC(probabilities(class), func(i int) bool { return slices.Contains(labels[i], int32(class)) })
+		r := a.ratesOf(int32(class), c, design)
+		r.ROC = measure.NewROC(probabilities(class), func(i int) bool { return slices.Contains(a.labels[i], int32(class)) })
 		if r.ROC != nil {
 			r.AUC = &Estimate{Value: r.ROC.AUC()}
-			if low, high, ok := r.ROC.Interval(); ok && independent {
+			if low, high, ok := r.ROC.Interval(); ok && design != nil && design.IsIndependent() {
 				r.AUC.Interval = []float64{low, high}
 			}
 		}
@@ -107,25 +117,41 @@ func (e Evaluation) diagnose(counts []measure.Class, labels [][]int32, independe
 	return d
 }
 
-// ratesOf returns the sensitivity and the specificity of a class among n examples.
-func ratesOf(c measure.Class, n int, independent bool) Rates {
-	negatives := n - c.Examples
-	return Rates{
-		Sensitivity: proportion(c.Correct, c.Examples, independent),
-		Specificity: proportion(negatives-(c.Predicted-c.Correct), negatives, independent),
-	}
+// ratesOf returns the sensitivity and the specificity of a class, whose answers c counts. design may be nil.
+func (a answers) ratesOf(class int32, c measure.Class, design *residual.Design) Rates {
+	negatives := len(a.labels) - c.Examples
+	r := Rates{Sensitivity: proportion(c.Correct, c.Examples), Specificity: proportion(negatives-(c.Predicted-c.Correct), negatives)}
+	a.bound(r.Sensitivity, class, true, c.Examples, design)
+	a.bound(r.Specificity, class, false, negatives, design)
+	return r
 }
 
-func proportion(n, of int, independent bool) *Estimate {
+// bound gives e its interval. e is the share of right answers among the n examples that have a class, or that lack it.
+func (a answers) bound(e *Estimate, class int32, has bool, n int, design *residual.Design) {
+	var low, high float64
+	switch {
+	case e == nil || design == nil:
+		return
+	case design.IsIndependent(): // the same interval, without a pass over the examples for each class
+		low, high = measure.Wilson(e.Value, float64(n))
+	default:
+		counts := func(i int) bool { return slices.Contains(a.labels[i], class) == has }
+		var right []bool
+		for i, predicted := range a.predicted {
+			if counts(i) {
+				right = append(right, slices.Contains(predicted, class) == has)
+			}
+		}
+		low, high = design.Among(counts).Share(func(i int) bool { return right[i] })
+	}
+	e.Interval = []float64{low, high}
+}
+
+func proportion(n, of int) *Estimate {
 	if of == 0 {
 		return nil
 	}
-	e := &Estimate{Value: float64(n) / float64(of)}
-	if independent {
-		low, high := measure.Wilson(e.Value, float64(of))
-		e.Interval = []float64{low, high}
-	}
-	return e
+	return &Estimate{Value: float64(n) / float64(of)}
 }
 
 // mean averages a rate over the classes that have it and have examples.

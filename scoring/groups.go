@@ -6,6 +6,7 @@ import (
 	"convoy/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/residual"
 )
 
 // WholeGroups has the figures of an evaluation in which each group, such as a patient, gets one answer. That
@@ -19,29 +20,34 @@ type WholeGroups struct {
 }
 
 // Members returns the indices of each group's examples, or nil if no two examples share a group.
-func (o *Outcomes) Members(groups core.Groups) [][]int { return membersOf(o.positions, groups) }
-
-// Members is like Outcomes.Members.
-func (s Scored) Members(groups core.Groups) [][]int { return membersOf(s.Positions, groups) }
-
-func membersOf(positions []Position, groups core.Groups) (members [][]int) {
+func (o *Outcomes) Members(groups core.Groups) (members [][]int) {
 	index := map[int]int{}
-	for i, p := range positions {
+	for i, p := range o.positions {
 		group := groups.Of(p.Split, p.Index)
 		if _, found := index[group]; !found {
 			index[group], members = len(members), append(members, nil)
 		}
 		members[index[group]] = append(members[index[group]], i)
 	}
-	if len(members) == len(positions) {
+	if len(members) == len(o.positions) {
 		return nil
 	}
 	return members
 }
 
-// WholeGroups needs Outcomes that have probabilities, and their Members. It gives intervals only if the groups
-// are independent.
-func (e Evaluation) WholeGroups(members [][]int, independent bool) WholeGroups {
+// Design says which of the evaluated examples share a group.
+func (o *Outcomes) Design(groups core.Groups) residual.Design { return designOf(o.positions, groups) }
+
+// Design is like Outcomes.Design.
+func (s Scored) Design(groups core.Groups) residual.Design { return designOf(s.Positions, groups) }
+
+func designOf(positions []Position, groups core.Groups) residual.Design {
+	return residual.Grouped(len(positions), func(i int) int { return groups.Of(positions[i].Split, positions[i].Index) })
+}
+
+// WholeGroups needs Outcomes that have probabilities, and their Members. inflation multiplies the variances, as
+// in a residual.Design.
+func (e Evaluation) WholeGroups(members [][]int, inflation float64) WholeGroups {
 	o := e.Outcomes
 	pure := lists.Where(members, func(examples []int) bool {
 		return !slices.ContainsFunc(examples, func(i int) bool { return !slices.Equal(o.labels[i], o.labels[examples[0]]) })
@@ -56,11 +62,18 @@ func (e Evaluation) WholeGroups(members [][]int, independent bool) WholeGroups {
 		})
 	}
 	w := WholeGroups{Groups: len(pure), Mixed: len(members) - len(pure), Counts: make([]measure.Class, len(o.columns))}
-	for group, answer := range e.groupAnswers(len(pure), means) {
-		w.Correct += oneIf(slices.Equal(answer, labels[group]))
+	a, design := answers{labels, e.groupAnswers(len(pure), means)}, residual.Independent(len(pure))
+	design.Inflation = inflation
+	right := func(group int) bool { return slices.Equal(a.predicted[group], labels[group]) }
+	for group, answer := range a.predicted {
+		w.Correct += oneIf(right(group))
 		countAnswer(w.Counts, labels[group], answer)
 	}
-	w.Accuracy, w.Diagnosis = proportion(w.Correct, w.Groups, independent), e.diagnose(w.Counts, labels, independent, means)
+	if w.Accuracy = proportion(w.Correct, w.Groups); w.Accuracy != nil {
+		low, high := design.Share(right)
+		w.Accuracy.Interval = []float64{low, high}
+	}
+	w.Diagnosis = e.diagnose(w.Counts, a, &design, means)
 	return w
 }
 
@@ -71,11 +84,11 @@ func (e Evaluation) groupAnswers(n int, means func(class int) []float64) [][]int
 		columns[class] = means(class)
 		scores[class] = e.decoder.Threshold(class)
 	}
-	answers, thresholds := make([][]int32, n), e.decoder.Probabilities(scores)
-	for group := range answers {
-		answers[group] = graderOf(e.decoder.Kind).ofMeans(lists.Map(columns, func(column []float64) float64 { return column[group] }), thresholds)
+	all, thresholds := make([][]int32, n), e.decoder.Probabilities(scores)
+	for group := range all {
+		all[group] = graderOf(e.decoder.Kind).ofMeans(lists.Map(columns, func(column []float64) float64 { return column[group] }), thresholds)
 	}
-	return answers
+	return all
 }
 
 // countAnswer adds one answer to the counts of all classes.

@@ -91,7 +91,7 @@ func OfModel(file string, m modelfile.Model) (*Network, error) {
 			return nil, err
 		}
 		t.thresholds, t.calibration = c.Thresholds, c.Calibration
-		t.positive, t.chosenOn = c.Positive, c.ChosenOn
+		t.positive, t.chosenOn, t.wantedSensitivity, t.recorded = c.Positive, c.ChosenOn, c.WantedSensitivity, c.Cautions
 		if c.Classes != nil {
 			t.SetClassNames(c.Classes, nil)
 		}

@@ -24,6 +24,9 @@ type outputs struct {
 	chosenOn    card.Examples // see card.Card
 	positive    *int          // likewise
 	calibration card.Calibration
+
+	wantedSensitivity float64     // see card.Card
+	recorded          notice.List // the card's Cautions
 }
 
 // Kind returns the kind of the network's targets.

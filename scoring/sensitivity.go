@@ -7,8 +7,14 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/numeric/residual"
 	"convoy/internal/text"
 )
+
+// FewestPositives returns how many held-out images of the positive class ReachSensitivity needs.
+func FewestPositives(sensitivity float64) int {
+	return max(1, int(math.Ceil((1-rounding)/(1-sensitivity)))-1)
+}
 
 // mayMiss returns how many of n positive examples a threshold may miss. It is negative if they are too few.
 //
@@ -45,24 +51,34 @@ func (t *Network) ReachSensitivity(wanted float64, on Scored) error {
 	misses := mayMiss(n, wanted)
 	switch {
 	case misses < 0:
-		lower := fmt.Sprintf("lower it to %v, ", float64(1000*n/(n+1))/1000)
-		return fmt.Errorf("it needs at least %.0f held-out images of %q, and the fit has %d: %sname more images with --data, or hold out all images with `coordinator train --folds 5`",
-			max(1, math.Ceil((1-rounding)/(1-wanted))-1), t.names[positive], n, text.If(n > 0, lower))
+		lower := fmt.Sprintf("lower it to %v, or ", float64(1000*n/(n+1))/1000)
+		return fmt.Errorf("it needs at least %d held-out images of %q, and the fit has %d: %sname a folder with --data that has so many, and images of %q, none of which has trained the model%s",
+			FewestPositives(wanted), t.names[positive], n, text.If(n > 0, lower), t.names[negative], t.orFolds())
 	case len(leads[negative]) == 0:
 		return fmt.Errorf("the fit has no image of %q, so the specificity would be unknown: name images of both classes with --data", t.names[negative])
 	}
 	slices.Sort(leads[positive])
 	slices.Sort(leads[negative])
 	t.setLead(thresholdFor(leads[positive], leads[negative], misses), on.Source)
+	t.wantedSensitivity = wanted
 	return nil
 }
 
+// orFolds ends the advice on too few held-out images. An update cannot have folds, because its initial weights have
+// seen the images.
+func (t *Network) orFolds() string {
+	return text.If(!t.Recipe.CrossValidates(), "; or hold out all images with `coordinator train --folds 5`, which must not start from an earlier run")
+}
+
 // RatesOn returns the sensitivity and the specificity of the positive class, and the number of its examples.
-// The rates have intervals if the examples are independent.
-func (t *Network) RatesOn(on Scored, independent bool) (_ Rates, positives int) {
+// design is as for Diagnose.
+func (t *Network) RatesOn(on Scored, design *residual.Design) (_ Rates, positives int) {
+	var a answers
 	counts := make([]measure.Class, len(t.names))
 	for _, e := range on.Examples {
-		countAnswer(counts, e.Classes, t.Decoder().Decode(e.Scores).Classes)
+		predicted := t.Decoder().Decode(e.Scores).Classes
+		a.add(e.Classes, predicted)
+		countAnswer(counts, e.Classes, predicted)
 	}
-	return ratesOf(counts[*t.positive], len(on.Examples), independent), counts[*t.positive].Examples
+	return a.ratesOf(int32(*t.positive), counts[*t.positive], design), counts[*t.positive].Examples
 }

@@ -45,9 +45,9 @@ func TestThresholdReachesItsSensitivity(t *testing.T) {
 			positives := draw(n, distance)
 			threshold := thresholdFor(positives, draw(n, 0), mayMiss(n, wanted))
 			missed, _ := slices.BinarySearch(positives, threshold)
-			truth, said := math.Erfc((threshold-distance)/math.Sqrt2)/2, proportion(n-missed, n, true).Interval
+			truth, said := math.Erfc((threshold-distance)/math.Sqrt2)/2, proportion(n-missed, n).Interval
 			mean += truth / trials
-			covered += oneIf(said[0] <= truth && truth <= said[1])
+			covered += oneIf(low <= truth && truth <= high)
 		}
 		t.Logf("%d positives: mean sensitivity %.4f, %d of %d intervals cover it", n, mean, covered, trials)
 		if mean < wanted-0.001 || mean > wanted+0.03 || covered < 0.9*trials {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/core"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
@@ -49,11 +48,6 @@ func (s TargetScore) WithIntervals(d residual.Design) TargetScore {
 func (s TargetScore) OfGroups(d residual.Design) TargetScore {
 	means := d.Means(s.Column)
 	return TargetScore{Name: s.Name, Scale: s.Scale, Errors: means.Errors(), Column: means}
-}
-
-// Design says which of the evaluated examples share a group.
-func (o *Outcomes) Design(groups core.Groups) residual.Design {
-	return residual.Grouped(len(o.positions), func(i int) int { return groups.Of(o.positions[i].Split, o.positions[i].Index) })
 }
 
 // Weakest returns all targets if they are at most n, and otherwise the n with the lowest R².

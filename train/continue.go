@@ -54,6 +54,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	} else if err != nil {
 		return nil, err
 	}
+	losses := gather.PredecessorAt(ctx, path).Losses(ctx, j.Set)
 	j.Close()
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
@@ -73,9 +74,9 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	}
 	s.tell(matched)
 	if !names(overrides, "data") {
-		ctx = gather.Telling(ctx, gather.PythonCautions(ctx, runs.Open(name)))
+		losses = append(losses, gather.PythonCautions(ctx, runs.Open(name))...)
 	}
-	return s.trainContinued(ctx, j)
+	return s.trainContinued(gather.Telling(ctx, losses), j)
 }
 
 // openContinued prepares the job file of a continued run for another training. The state that it starts

@@ -21,6 +21,12 @@ import (
 // or the best.
 var ErrOtherWeights = errors.New("was calibrated for another checkpoint")
 
+// otherWeights is ErrOtherWeights with the network in that file.
+type otherWeights struct{ *scoring.Network }
+
+func (e otherWeights) Error() string { return platform.Quote(e.File) + " " + ErrOtherWeights.Error() }
+func (e otherWeights) Unwrap() error { return ErrOtherWeights }
+
 // Calibrated returns nil: a cluster stores no calibration.
 func (*clusterJob) Calibrated(digest.Sum) (*scoring.Network, error) { return nil, nil }
 
@@ -70,7 +76,7 @@ func openCalibrated(path string, state digest.Sum) (*scoring.Network, error) {
 	case t.Calibration().Temperature == 0 && t.Positive() == nil:
 		return nil, fmt.Errorf("%s has no calibration", platform.Quote(path))
 	case t.Digest != state:
-		return nil, fmt.Errorf("%s %w", platform.Quote(path), ErrOtherWeights)
+		return nil, otherWeights{t}
 	}
 	return t, nil
 }

@@ -72,16 +72,25 @@ func findsItsSet(t *scoring.Network, name string) bool {
 
 // calibrateArgs names the network for `model calibrate`, and the file to write.
 func calibrateArgs(run Run, t *scoring.Network, name string, best bool) []string {
+	args := calibrateOperands(name, best)
+	if !IsFolder(name) {
+		return args
+	}
+	if _, err := run.Calibrated(t.Digest); err != nil && !errors.Is(err, ErrOtherWeights) {
+		args = append(args, "--overwrite")
+	}
+	return args
+}
+
+// calibrateOperands is calibrateArgs if no damaged file is in the way.
+func calibrateOperands(name string, best bool) []string {
 	args := []string{"model", "calibrate", platform.Operand(name)}
 	if best {
 		args = append(args, "--best")
 	}
 	if !IsFolder(name) {
 		stem := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(name), ".safetensors"), ".onnx")
-		return append(args, "--out", platform.Operand(stem+"-"+rundir.Calibrated))
-	}
-	if _, err := run.Calibrated(t.Digest); err != nil && !errors.Is(err, ErrOtherWeights) {
-		args = append(args, "--overwrite")
+		args = append(args, "--out", platform.Operand(stem+"-"+rundir.Calibrated))
 	}
 	return args
 }

@@ -17,4 +17,7 @@
 // about the set that the client has sent with the job. inputs.go adds the cautions that the
 // client has found in the data, the weights and the settings. calibrated.go finds a run's calibrated model, and calibrated_advice.go says
 // how to get one. folds.go reads the result of a cross-validation.
+//
+// ModelCautions (model.go) says what every user of a model must know, such as that its training is unfinished.
+// replacing.go finds what a model lacks of the one that it replaces.
 package runs

@@ -143,6 +143,7 @@ func ReportIn(dir string) string {
 // Locate sets the paths of the files in a run's folder.
 func (res *Result) Locate(dir string) {
 	res.ModelFile, res.ReportFile = filepath.Join(dir, rundir.Model), ReportIn(dir)
+	res.Cautions = namingRun(res.Cautions, dir)
 	res.CrossValidation.Locate(dir, filepath.Join(dir, rundir.Calibrated))
 	if res.Best != nil {
 		res.Best.File = filepath.Join(dir, rundir.Best)

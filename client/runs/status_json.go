@@ -86,7 +86,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
-		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: CautionsOf(s),
+		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: namingRun(CautionsOf(s), s.GetJob()),
 		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(),
 	}
 	var recipe struct{ Model string }

@@ -2,7 +2,7 @@
 // what the classes are called, and how scores become probabilities and decisions, or values.
 //
 // Checkpoints and exports carry a card in their metadata, as JSON under the keys "input", "classes"
-// and "output", and "calibration" if it has one. docs/reference/files.md describes them for other programs.
+// and "output", and "calibration" and "cautions" if they have any. docs/reference/files.md describes them for other programs.
 //
 // Equal cards give equal text on every machine. All replicas must write the same checkpoint, so a
 // change of that text needs a new version of the cluster's log.
@@ -15,15 +15,17 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
 )
 
 // These are the card's keys in a file's metadata.
 const (
-	InputKey   = "input"
-	ClassesKey = "classes"
-	OutputKey  = "output"
+	InputKey    = "input"
+	ClassesKey  = "classes"
+	OutputKey   = "output"
+	CautionsKey = "cautions"
 )
 
 // Card says how to use a network. Copies share their slices: replace one, but do not change it.
@@ -41,10 +43,14 @@ type Card struct {
 	ChosenOn Examples
 	// Positive is the class that a model of two classes should find, or nil.
 	Positive *int
+	// WantedSensitivity is the sensitivity for which a calibration chose the Thresholds, or 0.
+	WantedSensitivity float64
 	// Scales is nil except for regression. Each output is then a standardised target, and Classes names them.
 	Scales []target.Scale
 
 	Calibration Calibration
+	// Cautions are what a user of an export must know, because its run may be out of reach. Checkpoints have none.
+	Cautions notice.List
 }
 
 // New returns the card of state t of a recipe. in is the recipe's input as models.InputOf resolves
@@ -103,6 +109,9 @@ func (c *Card) Write(meta map[string]string) error {
 	if c.Calibration.Temperature != 0 {
 		values[CalibrationKey] = c.Calibration.json()
 	}
+	if c.Cautions != nil {
+		values[CautionsKey] = c.Cautions
+	}
 	for key, v := range values {
 		text, err := json.Marshal(v)
 		if err != nil {
@@ -115,9 +124,10 @@ func (c *Card) Write(meta map[string]string) error {
 
 // These limits bound the memory that a file's metadata can claim.
 const (
-	maxClasses    = 1 << 16
-	maxInputText  = 1 << 14 // bytes
-	maxOutputText = 1 << 22 // bytes; 64 for each class
+	maxClasses      = 1 << 16
+	maxInputText    = 1 << 14 // bytes
+	maxCautionsText = 1 << 14 // bytes
+	maxOutputText   = 1 << 22 // bytes; 64 for each class
 )
 
 // Read returns the card in a file's metadata, or nil if it has none. The card may be Partial.
@@ -128,6 +138,9 @@ func Read(meta map[string]string) (*Card, error) {
 	c, err := read(meta)
 	if err != nil {
 		return c, advise(err)
+	}
+	if decode(meta, CautionsKey, maxCautionsText, &c.Cautions) != nil { // another program may use the key
+		c.Cautions = nil
 	}
 	c.Calibration, err = readCalibration(meta)
 	return c, recalibrate(err)

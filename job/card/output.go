@@ -28,13 +28,14 @@ type output struct {
 	Default     bool           `json:"default_thresholds,omitempty"`
 	ChosenOn    Examples       `json:"thresholds_chosen_on,omitzero"`
 	Positive    *int           `json:"positive,omitempty"`
+	Sensitivity float64        `json:"wanted_sensitivity,omitempty"`
 	Scales      []target.Scale `json:"scales,omitempty"`
 }
 
 func (c *Card) output() output {
 	out := output{
 		Activation: c.Kind().Activation(), Independent: c.Several, Classes: c.Outputs, Thresholds: Cutoffs(c.Decoder(), c.Outputs),
-		ChosenOn: c.ChosenOn, Positive: c.Positive, Scales: c.Scales,
+		ChosenOn: c.ChosenOn, Positive: c.Positive, Sensitivity: c.WantedSensitivity, Scales: c.Scales,
 	}
 	for class := range out.Thresholds {
 		logit := orUnreachable(c.Decoder().Threshold(class))
@@ -54,7 +55,7 @@ func orUnreachable(logit float32) float32 {
 
 // card is the inverse of Card.output.
 func (out output) card() (*Card, error) {
-	c := &Card{Outputs: out.Classes, Several: out.Activation == sigmoid, ChosenOn: out.ChosenOn, Positive: out.Positive, Scales: out.Scales}
+	c := &Card{Outputs: out.Classes, Several: out.Activation == sigmoid, ChosenOn: out.ChosenOn, Positive: out.Positive, WantedSensitivity: out.Sensitivity, Scales: out.Scales}
 	if !out.Default {
 		c.Thresholds = out.Logits
 	}
@@ -114,6 +115,9 @@ func (c *Card) checkOutput() error {
 	}
 	if c.Positive != nil && !slices.Contains([]int{0, 1}, *c.Positive) {
 		return fmt.Errorf("%s.positive: %d, want 0 or 1", OutputKey, *c.Positive)
+	}
+	if c.WantedSensitivity < 0 || c.WantedSensitivity >= 1 {
+		return fmt.Errorf("%s.wanted_sensitivity: %v, want a share between 0 and 1", OutputKey, c.WantedSensitivity)
 	}
 	for _, s := range c.Scales {
 		if err := s.Check(); err != nil {

@@ -32,7 +32,8 @@ type initialWeights struct {
 	config  hub.Config
 	missing error // why there is neither a path nor a model
 
-	source *weights.Source // once it is read
+	source      *weights.Source // once it is read
+	predecessor Predecessor     // likewise
 }
 
 // Configure gives f the model and the input that its weights were published with, and checks

@@ -54,6 +54,7 @@ func (p *preparation) stages() []stage {
 		{p.checkTeacher, toTrain | toCheck},
 		{p.checkConverted, toTrain},
 		{p.compareWithRun, toTrain},
+		{p.compareWithPredecessor, toTrain},
 		// The resolver asks for the remaining facts. The recipe is then complete.
 		{p.finishResolving, toTrain | toCheck | forVisitor},
 		{p.checkExpected, toTrain | toCheck},

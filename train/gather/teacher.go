@@ -28,7 +28,8 @@ type teacherModel struct {
 	loaded job.LoadedTeacher
 	card   *card.Card
 	// calibrate is the remedy in the note about a teacher that cannot tell unfamiliar images.
-	calibrate string
+	calibrate  string
+	unfinished notice.List // cautions about its training
 }
 
 // teacherOf opens the teacher of f. It returns nil for a job without one.
@@ -71,7 +72,7 @@ func (o Opener) storedTeacher(f job.File, t job.Teacher) (*teacherModel, error) 
 	if m, err = teacher.Unpack(blob, t.Loaded); err != nil {
 		return nil, err
 	}
-	return &teacherModel{t.From, blob, t.Loaded, m.Card, ": this run keeps its copy of the teacher, so train another with a calibrated one to keep them out"}, nil
+	return &teacherModel{from: t.From, blob: blob, loaded: t.Loaded, card: m.Card, calibrate: ": this run keeps its copy of the teacher, so train another with a calibrated one to keep them out"}, nil
 }
 
 // findTeacher opens the teacher of f on this machine, or else in the cluster.
@@ -105,7 +106,7 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 	if err != nil {
 		return nil, err
 	}
-	t := &teacherModel{from: name}
+	t := &teacherModel{from: name, unfinished: unfinished(ctx, run, trained, name, "unfinished_teacher", "The teacher")}
 	if t.card, err = trained.Card(); err != nil {
 		return nil, err
 	}
@@ -155,6 +156,7 @@ func (t *teacherModel) check(f job.File, set *data.Set, tell func(...notice.Noti
 	if _, err := teacher.Match(t.card, set.Manifest); err != nil {
 		return failure.Usage(f.Errorf("teacher.from", "%w", err))
 	}
+	tell(t.unfinished...)
 	if set.Manifest.Unlabelled > 0 && t.card.Calibration.Summary == nil {
 		tell(notice.Notef("uncalibrated_teacher", "the teacher is not calibrated, so it also labels images of none of the classes").Advise("%s", t.calibrate))
 	}

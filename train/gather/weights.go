@@ -66,14 +66,19 @@ func (c *cache) read(ctx context.Context, r *resolve.Resolution, g *initialWeigh
 	if g.model != nil || !MayBeJob(from) {
 		return nil, missing
 	}
-	g.source, err = c.weightsOfJob(ctx, from, missing)
-	return nil, err
+	return nil, c.weightsOfJob(ctx, g, from, missing)
 }
 
 // open sets g.source to the weights in a file, with the classes that their config.json names.
 func (c *cache) open(ctx context.Context, g *initialWeights, path string) (err error) {
-	if g.source, err = weights.Open(path); err != nil || g.model == nil {
+	if g.source, err = weights.Open(path); err != nil {
 		return err
+	}
+	if g.model == nil {
+		if _, isOurs := g.source.Recipe(); isOurs {
+			g.predecessor = PredecessorAt(ctx, path)
+		}
+		return nil
 	}
 	g.describe(g.source)
 	switch l, err := g.model.Classes(ctx, classnames.Any); {
@@ -122,21 +127,20 @@ func MayBeJob(name string) bool { return jobName.MatchString(name) && !runs.IsPa
 
 // weightsOfJob downloads the weights of a cluster's job, or of a sweep's winner. missing says
 // where no file of that name is.
-func (o Opener) weightsOfJob(ctx context.Context, name string, missing error) (s *weights.Source, err error) {
+func (o Opener) weightsOfJob(ctx context.Context, g *initialWeights, name string, missing error) (err error) {
 	if o.Cluster == nil {
-		return nil, fmt.Errorf("%w: %s", missing, wantWeights)
+		return fmt.Errorf("%w: %s", missing, wantWeights)
 	}
-	err = o.Cluster(func(cl *client.Client) (err error) {
+	err = o.Cluster(func(cl *client.Client) error {
 		finder := runs.Finder{Note: o.trouble, Dial: func() (*client.Client, error) { return cl, nil }}
-		s, err = weightsOf(ctx, &finder, name)
-		return errors.Join(err, finder.Close())
+		return errors.Join(g.download(ctx, &finder, name), finder.Close())
 	})
 	if absent, is := asNoCluster(err); is {
-		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(name), wantWeights, absent)
+		return fmt.Errorf("%w%s: %s (%w)", missing, nearRun(name), wantWeights, absent)
 	} else if runs.NotInCluster(err) {
-		return nil, fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
+		return fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
-	return s, err
+	return err
 }
 
 // noCluster says that no process listens at the cluster's addresses. A name that was sought there is
@@ -164,22 +168,23 @@ func nearRun(path string) string {
 	return cmp.Or(neighbour(path), neighbour(inRuns))
 }
 
-func weightsOf(ctx context.Context, finder *runs.Finder, name string) (*weights.Source, error) {
+// download sets g.source to the weights of a cluster's job.
+func (g *initialWeights) download(ctx context.Context, finder *runs.Finder, name string) error {
 	run, err := finder.Run(ctx, name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	path, err := run.Model(ctx, false)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	m, err := run.Manifest(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s, err := weights.Open(path)
-	if err == nil && m != nil {
-		s.SetManifest(*m)
+	if g.source, err = weights.Open(path); err == nil && m != nil {
+		g.source.SetManifest(*m)
 	}
-	return s, err
+	g.predecessor = predecessorIn(ctx, run, path, name)
+	return err
 }

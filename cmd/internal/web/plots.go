@@ -43,7 +43,7 @@ func (x *examination) addROC(e scoring.Evaluation, t *scoring.Network) error {
 		x.ROC = &rocPlot{Lines: []string{"left out, because there are too many examples and classes"}}
 		return nil
 	}
-	d := e.Diagnose(false)
+	d := e.Diagnose(nil)
 	p := e.ROCPicture(t, "each class against all others", d, nil)
 	if p == nil {
 		return nil

@@ -115,3 +115,6 @@ func (d Design) standardError(without []float64) float64 {
 	}
 	return math.Sqrt(d.Inflation * squares * (n - 1) / n)
 }
+
+// IsIndependent reports whether the examples have neither groups nor any other dependence.
+func (d Design) IsIndependent() bool { return d.Groups() == len(d.groupOf) && d.Inflation == 1 }

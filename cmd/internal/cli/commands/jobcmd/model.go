@@ -11,7 +11,9 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/text/printable"
+	"convoy/scoring"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {
@@ -79,8 +81,15 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	if calibrated != "" {
 		cli.Note(c, "a checkpoint has no calibration: the calibrated model is "+printable.Text(calibrated))
 	}
+	var cautions []runs.Caution
+	if !outfile.IsStream(c, file.Path) {
+		if t, err := scoring.Open(file.Path); err == nil { // this machine may lack the memory for it
+			cautions = runs.ModelCautions(c.Context(), run, t, run.ID(), best)
+		}
+	}
+	cli.Warn(c, lists.Map(cautions, func(caution runs.Caution) string { return caution.Text })...)
 	step, sum := s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated, cautions}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
 }
 
 // DownloadJSON is what `job model -o json` prints.
@@ -91,5 +100,6 @@ type DownloadJSON struct {
 	Steps  uint64 `json:"steps"`
 	SHA256 string `json:"checkpoint_sha256"`
 
-	CalibratedFile string `json:"calibrated_file,omitempty"`
+	CalibratedFile string         `json:"calibrated_file,omitempty"`
+	Cautions       []runs.Caution `json:"cautions,omitempty"`
 }

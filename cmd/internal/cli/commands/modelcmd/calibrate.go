@@ -28,7 +28,7 @@ type calibrateFlags struct {
 }
 
 func calibrateCommand() *cobra.Command {
-	f := calibrateFlags{networkFlags: networkFlags{calibrates: true}}
+	f := calibrateFlags{networkFlags: networkFlags{calibrates: true, reportsCautions: true}}
 	c := &cobra.Command{
 		Use:   "calibrate RUN|JOB|FILE",
 		Short: "Calibrate probabilities, set a threshold, mark unfamiliar images",
@@ -145,13 +145,4 @@ func (f *calibrateFlags) checkDecision(c *cobra.Command) error {
 		return failure.Usagef("--sensitivity and --threshold both set the threshold: leave out one")
 	}
 	return nil
-}
-
-// modelAt returns the model in a regular file, or nil.
-func modelAt(path string) *scoring.Network {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	t, _ := scoring.Open(path) // any other file has no threshold to lose
-	return t
 }

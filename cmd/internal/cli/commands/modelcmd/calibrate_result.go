@@ -56,17 +56,7 @@ func decisionRows(r *evaluation.Calibration) [][]string {
 		return nil
 	}
 	rows := append([][]string{{"positive class", printable.Text(r.Positive)}}, ruleRow(cmp.Or(r.Network.Rule(), "the more probable class"))...)
-	if r.Positives+r.Negatives == 0 {
-		return rows
-	}
-	add := func(name string, e *scoring.Estimate, images string) {
-		if e != nil {
-			rows = append(rows, []string{name, fmt.Sprintf("%.1f %%%s of %s", 100*e.Value, e.Ends(100, 1), images)})
-		}
-	}
-	add("sensitivity", r.Rates.Sensitivity, text.NumberOf(r.Positives, "positive image"))
-	add("specificity", r.Rates.Specificity, text.NumberOf(r.Negatives, "negative image"))
-	return append(rows, []string{"intervals", cmp.Or(text.If(r.Dependence == "", "95 % confidence"), "none, because "+printable.Text(r.Dependence))})
+	return append(rows, r.Detection.Rows()...)
 }
 
 // suggest prints the commands that use a new calibrated file. They go to stderr, because programs may

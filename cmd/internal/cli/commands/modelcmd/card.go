@@ -10,7 +10,7 @@ import (
 // CardCommand returns `coordinator module card`, which gives a parent process the input steps of a model's
 // card. It finds the model as the commands of this package do.
 func CardCommand() *cobra.Command {
-	f := networkFlags{calibrates: true, published: publishedFlags{backbone: true}}
+	f := networkFlags{calibrates: true, reportsCautions: true, published: publishedFlags{backbone: true}}
 	c := &cobra.Command{
 		Use: "card MODEL", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

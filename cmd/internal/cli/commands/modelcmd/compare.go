@@ -24,7 +24,7 @@ type compareFlags struct {
 }
 
 func compareCommand() *cobra.Command {
-	var f compareFlags
+	f := compareFlags{networkFlags: networkFlags{reportsCautions: true}}
 	c := &cobra.Command{
 		Use:   "compare OLD NEW",
 		Short: "Test whether a new model is better than an old one",
@@ -47,6 +47,10 @@ An exact paired test says whether chance explains the difference: McNemar's, or
 for groups such as patients a permutation test of whole groups. The verdict is
 better, worse or unclear, at the 5 % level. It does not change the exit code.
 
+If a model has a positive class, its sensitivity and specificity are tested too.
+A model that gains one and loses the other is not called better or worse: the
+result names that trade-off, and the verdict is unclear.
+
 Two regression models need the same targets. A paired t-test compares their
 absolute errors, and the images whose error changed most are shown.` + networkHelp + `
 --model, --weights-key, --set and --class-names apply to the pretrained weights,
@@ -61,6 +65,7 @@ and --best to runs and jobs.`,
 	c.Flags().StringVar(&f.picture, "picture", "", "PNG file for the images that were gained and lost")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
+	f.positiveFlag(c)
 	c.Flag("data").Usage = "name, folder or s3://bucket/prefix of the labelled images"
 	outfile.Flag(c)
 	f.output.Flag(c)

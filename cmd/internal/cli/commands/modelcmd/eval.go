@@ -35,7 +35,7 @@ type evalFlags struct {
 const mostInAlbum = 1000
 
 func evalCommand() *cobra.Command {
-	var f evalFlags
+	f := evalFlags{networkFlags: networkFlags{reportsCautions: true}}
 	c := &cobra.Command{
 		Use:   "eval RUN|JOB|FILE",
 		Short: "Evaluate a trained network on a data set",
@@ -162,6 +162,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 			for _, caution := range lists.Where(r.Cautions, runs.Caution.IsAboutCoverage) { // the JSON goes to a file or a program
 				note(c, caution.Text)
 			}
+			warnOf(c, lists.Where(r.Cautions, runs.Caution.IsAboutModel))
 			j := r.JSON(roc != nil)
 			j.CalibratedJSON = m.calibrated
 			return cli.WriteJSON(c.OutOrStdout(), j)

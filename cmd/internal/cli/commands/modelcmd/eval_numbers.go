@@ -22,7 +22,7 @@ func (r evaluated) printErrors(w io.Writer) error {
 		rows = append(rows, []string{apitext.Words(metric), fmt.Sprintf("%s, the mean of %d targets", apitext.Metric(r.Figures(), metric), n)})
 	}
 	out.Pairs(rows)
-	out.Printf("\nerrors of the images%s\n", printable.Text(r.AboutIntervals))
+	out.Printf("\nerrors of the images%s\n", r.intervalsClause())
 	printTargets(&out, r.ByTarget)
 	if r.TargetsByGroup != nil {
 		out.Printf("\n%s of `%s`, by their mean values\n", text.NumberOf(len(r.TargetsByGroup[0].Truth), "whole group"), printable.Text(r.GroupedBy))

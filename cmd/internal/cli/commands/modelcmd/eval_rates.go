@@ -1,7 +1,6 @@
 package modelcmd
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 
@@ -13,14 +12,6 @@ import (
 	"convoy/scoring"
 )
 
-// positives returns the network's positive class, or else all these classes.
-func (r evaluated) positives(classes []int) []int {
-	if class := r.Network.Positive(); class != nil {
-		return []int{*class}
-	}
-	return classes
-}
-
 // aucRow returns the line of the AUC among the main figures, or nothing.
 func (r evaluated) aucRow() [][]string {
 	if r.ByImage.Overall.AUC == nil {
@@ -29,12 +20,13 @@ func (r evaluated) aucRow() [][]string {
 	return [][]string{{"AUC", r.ByImage.Overall.AUC.AsAUC() + text.If(!r.ByImage.Binary, ", the mean of the classes")}}
 }
 
+// intervalsClause ends the heading of a table with intervals.
+func (r evaluated) intervalsClause() string {
+	return text.If(r.AboutIntervals != "", "; "+printable.Text(r.AboutIntervals))
+}
+
 func (r evaluated) printRates(out *cli.Printer, shown []scoring.ClassScore) {
-	intervals := ", with 95 % confidence intervals"
-	if r.Dependence != "" {
-		intervals = "; no intervals, because " + printable.Text(r.Dependence)
-	}
-	out.Printf("\n%s%s\n", cmp.Or(text.If(r.Network.Positive() != nil, "the positive class"), "each class as the positive one"), intervals)
+	out.Printf("\neach class as the positive one, with 95 %% confidence intervals%s\n", r.intervalsClause())
 	out.Table(layout.Table{}, r.rateRows(r.ByImage, lists.Map(shown, func(s scoring.ClassScore) int { return s.Class })))
 }
 
@@ -50,7 +42,11 @@ func (r evaluated) printGroups(out *cli.Printer) {
 	}
 	out.Pairs(rows)
 	if g.Binary && g.Groups > 0 {
-		out.Table(layout.Table{}, r.rateRows(g.Diagnosis, []int{0, 1}))
+		classes := []int{0, 1}
+		if positive := r.Network.Positive(); positive != nil {
+			classes = []int{*positive}
+		}
+		out.Table(layout.Table{}, r.rateRows(g.Diagnosis, classes))
 	}
 }
 
@@ -59,7 +55,7 @@ func (r evaluated) rateRows(d scoring.Diagnosis, classes []int) [][]string {
 	add := func(name string, rates scoring.Rates) {
 		rows = append(rows, []string{name, rates.Sensitivity.AsRate(), rates.Specificity.AsRate(), rates.AUC.AsAUC()})
 	}
-	for _, class := range r.positives(classes) {
+	for _, class := range classes {
 		if d.ByClass[class].Sensitivity != nil || d.Binary {
 			add(r.Names[class], d.ByClass[class])
 		}

@@ -87,7 +87,7 @@ func (r evaluated) firstRows(changes func() string) [][]string {
 	if r.Changed != nil {
 		rows = append(rows, []string{"arithmetic", fmt.Sprintf("%s instead of %s changes %s", r.Precision, r.Network.Precision(), changes())})
 	}
-	return append(rows, []string{"loss", text.Loss(r.Loss())})
+	return append(append(rows, r.Detection().Rows()...), []string{"loss", text.Loss(r.Loss())})
 }
 
 // state says which values the network has.
@@ -136,15 +136,17 @@ func (r evaluated) changes() string {
 
 // printConfident prints the accuracy against the share of answers that reach a probability.
 func (r evaluated) printConfident(out *cli.Printer) {
-	calibrated := r.Network.Calibration().Temperature != 0
-	if r.Reliability.Answers == 0 || !r.wide && !calibrated {
+	// The table is about the more probable class, which a model with a threshold may not answer.
+	hasThreshold := r.Network.Threshold() != nil
+	usual := r.Network.Calibration().Temperature != 0 && !hasThreshold
+	if r.Reliability.Answers == 0 || !r.wide && !usual {
 		return
 	}
 	rows := [][]string{r.wording().confidentColumns}
 	for _, l := range r.Confident() {
 		rows = append(rows, []string{fmt.Sprintf("%.0f %% or more", 100*l.Probability), strconv.Itoa(l.Answers), text.Percent(l.Share), percentCell(l.Accuracy)})
 	}
-	out.Printf("\n")
+	out.Printf("\n%s", text.If(hasThreshold, "without the threshold, if the model answered the more probable class\n"))
 	out.Table(layout.Table{}, rows)
 }
 
@@ -162,7 +164,7 @@ func (r evaluated) printClasses(out *cli.Printer) {
 		out.Printf("\n%s", heading)
 		out.Table(layout.Table{}, r.classRows(scores, !withRates))
 	}
-	if withRates {
+	if withRates && r.Network.Positive() == nil { // otherwise the result begins with them
 		r.printRates(out, scores)
 	}
 	r.printGroups(out)

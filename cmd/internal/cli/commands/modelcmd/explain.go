@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
@@ -66,6 +67,7 @@ type ExplanationJSON struct {
 	PredictionJSON
 	Explained classJSON `json:"explained"`
 	evaluation.CalibratedJSON
+	Cautions []runs.Caution `json:"cautions,omitempty"`
 }
 
 func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {
@@ -86,7 +88,7 @@ func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m class
 	if err != nil {
 		return cmp.Or(c.Context().Err(), failure.Usage(err))
 	}
-	j := ExplanationJSON{File: file.Path, PredictionJSON: shown.json(e.Answer), CalibratedJSON: m.calibrated}
+	j := ExplanationJSON{File: file.Path, PredictionJSON: shown.json(e.Answer), CalibratedJSON: m.calibrated, Cautions: m.cautions}
 	name, figure, remarks := shown.explained(&j, e)
 	g := picture.Grid{Title: inTitle(name) + ": " + figure, Lines: remarks, Tiles: []picture.Tile{{Image: drawn}}, Scale: 1}
 	g.Lines = append(g.Lines, shown.Network+" on "+inTitle(filepath.Base(e.Image.Name)), e.Legend())

@@ -83,14 +83,17 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 		if err := f.prepare(c, m.Model, 0); err != nil {
 			return err
 		}
+		runs.Record(m.Network, m.cautions)
+		cautions := runs.Unrepeated(m.cautions, m.Replacing(c.Context(), runs.OutputsOf(modelAt(f.out.Path))))
 		bytes, notes, err := write(m.Network)
 		if err != nil {
 			return err
 		}
+		warnOf(c, cautions[len(m.cautions):])
 		if err := cli.PrintNotes(c.ErrOrStderr(), notes.Lines()); err != nil {
 			return err
 		}
-		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, m.calibrated}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
+		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, m.calibrated, cautions}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
 	})
 }
 
@@ -174,4 +177,5 @@ type ExportJSON struct {
 	Format string `json:"file_format"`
 	Bytes  int    `json:"bytes"`
 	evaluation.CalibratedJSON
+	Cautions []runs.Caution `json:"cautions,omitempty"`
 }

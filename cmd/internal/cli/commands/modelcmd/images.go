@@ -29,6 +29,7 @@ import (
 type imageFlags struct {
 	networkFlags
 	options infer.Options
+	inUse   runs.Outputs // of the model that a server answers with, and that the next one replaces
 }
 
 func (f *imageFlags) flags(c *cobra.Command) {
@@ -56,11 +57,13 @@ func (f *imageFlags) inputs(args []string) []string {
 type classifier struct {
 	*infer.Model
 	kind      target.Kind
+	outputs   runs.Outputs
 	rule      string // see scoring.Network.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
 	run        runs.Run // nil for published weights
 	calibrated evaluation.CalibratedJSON
+	cautions   []runs.Caution // the user already has them
 	search     data.Search
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
 	macs       int                    // multiply-adds for one image
@@ -82,7 +85,9 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 		if err != nil {
 			return err
 		}
-		m.run, m.calibrated = named.Run, named.calibrated
+		m.run, m.calibrated, m.cautions = named.Run, named.calibrated, named.cautions
+		warnOf(c, runs.Unrepeated(m.cautions, named.Replacing(c.Context(), f.inUse))[len(m.cautions):])
+		m.outputs = runs.OutputsOf(named.Network)
 		return do(m)
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"convoy/digest"
 	"convoy/evaluation"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -71,6 +72,7 @@ type networkFlags struct {
 	plainUnreachable bool
 	calibrates       bool // the command makes a calibration or needs none, so it names no earlier one
 	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
+	reportsCautions  bool // the command's result has the cautions about the model, so they are not printed before it
 	// needs, if not nil, can refuse the network before the data set is read.
 	needs func(*scoring.Network) error
 }
@@ -107,6 +109,7 @@ func precisionFlag(c *cobra.Command, precision *string) {
 type namedModel struct {
 	evaluation.Model
 	calibrated evaluation.CalibratedJSON // for the command's result; the user already has the note
+	cautions   []runs.Caution            // likewise
 }
 
 // withModel resolves a name and the flags, and calls do with the resulting model.
@@ -178,6 +181,10 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, ru
 		return err
 	}
 	m := namedModel{Model: evaluation.Model{Network: t, Name: name, Run: run, Best: f.best, Images: set}}
+	if !f.reportsCautions {
+		m.cautions = m.Cautions(c.Context())
+		warnOf(c, m.cautions)
+	}
 	if !f.published.backbone && !f.calibrates {
 		var hint string
 		m.calibrated.CalibratedFile, hint = m.CalibratedCopy(c.Context(), f.wantsUnfamiliar)
@@ -213,6 +220,15 @@ func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*scoring.Network, e
 	})
 }
 
+// modelAt returns the model in a regular file, or nil.
+func modelAt(path string) *scoring.Network {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	t, _ := scoring.Open(path) // any other file has nothing to lose
+	return t
+}
+
 // withEvaluator calls do with an evaluator that prints its notes and its progress.
 func (f *networkFlags) withEvaluator(c *cobra.Command, threads int, do func(evaluation.Evaluator) error) error {
 	return cli.WithPool(threads, func(pool *kernels.Pool) error {
@@ -235,6 +251,11 @@ func (f *networkFlags) prepare(c *cobra.Command, m evaluation.Model, threads int
 		cli.Tell(c, why)
 		return err
 	})
+}
+
+// warnOf prints cautions as warnings.
+func warnOf(c *cobra.Command, cautions []runs.Caution) {
+	cli.Warn(c, lists.Map(cautions, func(caution runs.Caution) string { return caution.Text })...)
 }
 
 // note prints those notes that are not empty.

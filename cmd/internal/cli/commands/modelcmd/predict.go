@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
@@ -154,7 +155,8 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 type PredictionsFileJSON struct {
 	cli.FileJSON
 	evaluation.CalibratedJSON
-	Sorted *sorter.Sorted `json:"sorted,omitempty"`
+	Sorted   *sorter.Sorted `json:"sorted,omitempty"`
+	Cautions []runs.Caution `json:"cautions,omitempty"`
 }
 
 // claim returns the file that -o names, or nil, and the format of the predictions. If a path is
@@ -245,7 +247,7 @@ func (f *predictFlags) write(c *cobra.Command, m classifier, format string, path
 			})
 		},
 		report: func(n counts) error {
-			return f.out.Show(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated, g.result()}, func(w io.Writer) error {
+			return f.out.Show(c, PredictionsFileJSON{cli.FileJSON{File: file.Path}, m.calibrated, g.result(), m.cautions}, func(w io.Writer) error {
 				return cmp.Or(layout.Printf(w, "%s: %v\n", file.Path, n), g.print(w))
 			})
 		},

@@ -111,10 +111,11 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	defer d.Close()
-	model, err := f.load(c, name)
+	model, outputs, err := f.load(c, name)
 	if err != nil {
 		return err
 	}
+	f.inUse = outputs
 	digest := model.Describe().Digest
 	f.limits.Name = name
 	if filepath.IsAbs(name) { // callers need not know this machine's folders

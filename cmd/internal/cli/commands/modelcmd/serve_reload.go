@@ -13,19 +13,20 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"convoy/client/runs"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
 	"convoy/internal/system/panics"
 )
 
 // load reads a model into memory. It outlives its file, the connection to a cluster, and the data set.
-func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, err error) {
+func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, outputs runs.Outputs, err error) {
 	err = f.withClassifier(c, name, func(m classifier) error {
-		model = m.Model
+		model, outputs = m.Model, m.outputs
 		m.noteRule(c)
 		return nil
 	})
-	return model, err
+	return model, outputs, err
 }
 
 // reloadOn replaces the handler's model at each signal. stop also interrupts a reading.
@@ -57,7 +58,7 @@ func (f *serveFlags) reloadOn(c *cobra.Command, signals <-chan os.Signal, name s
 
 // reload tries the new model on an image before a request meets it.
 func (f *serveFlags) reload(c *cobra.Command, name string, h *inferhttp.Handler, log *zap.Logger) error {
-	model, err := f.load(c, name)
+	model, outputs, err := f.load(c, name)
 	if err != nil {
 		return err
 	}
@@ -69,6 +70,7 @@ func (f *serveFlags) reload(c *cobra.Command, name string, h *inferhttp.Handler,
 		return errors.New("the new model's scores are not finite: its weights are damaged, or its training has diverged")
 	}
 	h.Replace(model)
+	f.inUse = outputs
 	log.Info("replaced the model", zap.String("digest", model.Describe().Digest))
 	return nil
 }

@@ -1,0 +1,192 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"convoy/api"
+	"convoy/client/internal/setfacts"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/system/platform"
+	"convoy/scoring"
+)
+
+// These kinds of cautions are about a model itself, whatever it is used for.
+const (
+	UnfinishedTraining = "unfinished_training" // the weights are not those with which its training ends
+	StaleCalibration   = "stale_calibration"   // its run has trained on since it was calibrated
+	LostClasses        = "lost_classes"        // it lacks classes or targets of the model that it replaces
+	LostThreshold      = "lost_threshold"      // it lacks the decision threshold of the model that it replaces
+)
+
+// Around returns the run whose folder has a network's file, such as its calibrated one, and otherwise named. The
+// File of a cluster's network is only its job's ID.
+func Around(t *scoring.Network, named Run) Run {
+	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && rundir.Exists(t.File) {
+		return Open(dir)
+	}
+	return named
+}
+
+// ModelCautions returns what every user of a model must know. All code that uses a model takes them from here. Its
+// arguments are those of AdviseCalibration.
+func ModelCautions(ctx context.Context, run Run, t *scoring.Network, name string, best bool) []Caution {
+	if t.IsPublished() {
+		return nil
+	}
+	var found notice.List
+	home := Around(t, run)
+	if s := statusOfOwn(ctx, home, t); s != nil {
+		found = slices.Concat(unfinished(t, s), stale(home, t, s), lostByUpdate(ctx, home, s))
+	} else {
+		found = knownFromFile(t)
+	}
+	if t.Threshold() != nil || hasCopyWithThreshold(home, t) {
+		found = found.Without(LostThreshold)
+	}
+	return NamingModel(Warned(found), run, t, name, best)
+}
+
+// statusOfOwn returns nil unless the run, which may be nil, has trained the network.
+func statusOfOwn(ctx context.Context, run Run, t *scoring.Network) *api.JobStatus {
+	if run == nil {
+		return nil
+	}
+	s, err := run.Status(ctx)
+	if err != nil || s.GetRecipeHash() != t.Recipe.Hash().String() {
+		return nil
+	}
+	return s
+}
+
+// progressOf returns the training steps that a network has had, and those of its whole job.
+func progressOf(t *scoring.Network) (done, all int) {
+	steps := t.Recipe.Sequence()
+	return steps.TrainingBefore(t.Step), steps.TrainingBefore(steps.Len())
+}
+
+// isResult reports whether a network is the last or the best checkpoint of a finished job.
+func isResult(t *scoring.Network, s *api.JobStatus) bool {
+	return s.Phase == api.Phase_PHASE_FINISHED && (s.Digest == t.Digest.String() || s.Best != nil && s.Best.Step == uint64(t.Step))
+}
+
+// isOutdated reports whether a job has finished with other weights than those of a network.
+func isOutdated(t *scoring.Network, s *api.JobStatus) bool {
+	done, all := progressOf(t)
+	return s.Phase == api.Phase_PHASE_FINISHED && !isResult(t, s) && done < all
+}
+
+func unfinishedAt(t *scoring.Network) notice.Notice {
+	done, all := progressOf(t)
+	return notice.Cautionf(UnfinishedTraining, "The training of this model is unfinished: it has the weights after step %d of %d, which are usually worse than the final ones.", done, all)
+}
+
+// unfinished cautions unless the network has had all the training of its job s.
+func unfinished(t *scoring.Network, s *api.JobStatus) notice.List {
+	n, job := unfinishedAt(t), platform.Operand(s.Job)
+	switch done, all := progressOf(t); {
+	case isResult(t, s) || done == all: // only an evaluation or the folds may be missing
+		return nil
+	case isOutdated(t, s) && t.Adjusted(): // stale says so
+		return nil
+	case isOutdated(t, s):
+		n = n.Advise("Name its run %s instead, which has finished.", platform.Quote(job))
+	case s.Phase == api.Phase_PHASE_PAUSED && IsFolder(s.Job):
+		n = n.Advise("Finish it with `%s`.", platform.Coordinator("train", "--resume", job))
+	case s.Phase == api.Phase_PHASE_PAUSED || s.Phase == api.Phase_PHASE_PAUSING:
+		n = n.Advise("Finish it with `%s`.", platform.Coordinator("job", "resume", job))
+	case s.Phase.Ended():
+		n = n.Advise("Its job has ended as %s: `%s` says more.", s.Phase.Name(), platform.Coordinator("job", "status", job))
+	default:
+		n = n.Advise("Its job is still %s: use the model again when that has finished.", s.Phase.Name())
+	}
+	return notice.List{n}
+}
+
+// stale cautions if the network is a calibrated copy of weights that its run has trained on, or if the run has such
+// a copy.
+func stale(run Run, t *scoring.Network, s *api.JobStatus) notice.List {
+	const remedy = "Calibrate the finished model with `%s`."
+	again := func(old *scoring.Network) string {
+		return platform.Coordinator(append([]string{"model", "calibrate", platform.Operand(run.ID())}, OutputsOf(old).thresholdFlags()...)...)
+	}
+	if t.Adjusted() {
+		if !isOutdated(t, s) {
+			return nil
+		}
+		done, all := progressOf(t)
+		return notice.List{notice.Cautionf(StaleCalibration, "This calibrated model has the unfinished weights after step %d of %d, and its run has trained on since.", done, all).Advise(remedy, again(t))}
+	}
+	_, err := run.Calibrated(t.Digest)
+	other, found := errors.AsType[otherWeights](err)
+	if !found || isResult(other.Network, s) || s.Phase != api.Phase_PHASE_FINISHED {
+		return nil
+	}
+	done, _ := progressOf(other.Network)
+	return notice.List{notice.Cautionf(StaleCalibration, "The calibration in %s belongs to other weights, those after step %d, so this model does not use it.", platform.Quote(other.File), done).
+		Advise(remedy, again(other.Network))}
+}
+
+// lostByUpdate returns what was found when a run started from an earlier model.
+func lostByUpdate(ctx context.Context, run Run, s *api.JobStatus) notice.List {
+	all := setfacts.CautionsOf(s)
+	if local := LocalRun(ctx, run.Reader(), run.ID()); local != nil && s.Copies == nil { // a folder stores those facts at its end
+		all = local.Notices()
+	}
+	return all.Named(LostClasses, LostThreshold)
+}
+
+// knownFromFile returns the cautions of a model outside its run. An export has recorded them. A checkpoint from the
+// end of an epoch may be the best one, or that of an early stop, so only one from within an epoch is surely unfinished.
+func knownFromFile(t *scoring.Network) notice.List {
+	recorded := t.RecordedCautions().Named(UnfinishedTraining, StaleCalibration, LostClasses, LostThreshold)
+	for i := range recorded {
+		recorded[i].Weight = notice.Caution
+	}
+	done, all := progressOf(t)
+	withinEpoch := done < all && done%max(1, t.Recipe.Sequence().TrainingPerEpoch()) != 0
+	if withinEpoch && len(recorded.Named(UnfinishedTraining, StaleCalibration)) == 0 {
+		return append(notice.List{unfinishedAt(t)}, recorded...)
+	}
+	return recorded
+}
+
+// hasCopyWithThreshold reports whether a run, which may be nil, has a calibrated copy of a network with a threshold.
+func hasCopyWithThreshold(run Run, t *scoring.Network) bool {
+	if run == nil {
+		return false
+	}
+	calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
+	return calibrated != nil && calibrated.Threshold() != nil
+}
+
+// Record keeps those of a network's ModelCautions in it that also hold for an export. It leaves out their remedies,
+// which name folders of this machine.
+func Record(t *scoring.Network, cautions []Caution) {
+	var kept notice.List
+	for _, c := range cautions {
+		aboutAnotherFile := c.Kind == StaleCalibration && !t.Adjusted()
+		if c.IsAboutModel() && !aboutAnotherFile {
+			kept = append(kept, c.Notice().Advise(""))
+		}
+	}
+	t.RecordCautions(kept)
+}
+
+// IsAboutModel reports whether c is of a kind that ModelCautions returns.
+func (c Caution) IsAboutModel() bool {
+	return c.Kind == UnfinishedTraining || c.Kind == StaleCalibration || c.IsAboutReplacing()
+}
+
+// IsAboutReplacing reports whether c says what a model lacks of the one that it replaces.
+func (c Caution) IsAboutReplacing() bool { return c.Kind == LostClasses || c.Kind == LostThreshold }
+
+// WithModelCautions returns the ModelCautions of a model, and then the other cautions of a result that do not repeat
+// them, the gravest first.
+func WithModelCautions(ofModel, others []Caution) []Caution {
+	return GravestFirst(slices.Concat(ofModel, lists.Where(others, func(c Caution) bool { return !c.IsAboutModel() })))
+}
