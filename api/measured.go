@@ -34,6 +34,9 @@ func NewMeasured(r measure.Result) *Measured {
 			m.SomeAbsent = append(m.SomeAbsent, uint32(class))
 		}
 	}
+	if r.Layout == measure.Predicted && len(r.ByClass) == 2 {
+		m.CorrectByClass = []uint32{uint32(r.ByClass[0].Correct), uint32(r.ByClass[1].Correct)}
+	}
 	for _, e := range r.ByTarget[:min(len(r.ByTarget), mostTargets)] {
 		m.Targets = append(m.Targets, &TargetErrors{Mae: e.MAE, Rmse: e.RMSE, ConstantMae: e.ConstantMAE, ConstantRmse: e.ConstantRMSE})
 	}

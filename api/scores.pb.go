@@ -107,10 +107,13 @@ type Measured struct {
 	RarestExamples uint32    `protobuf:"varint,9,opt,name=rarest_examples,json=rarestExamples,proto3" json:"rarest_examples,omitempty"` // of the one that has the fewest
 	SomeAbsent     []uint32  `protobuf:"varint,10,rep,packed,name=some_absent,json=someAbsent,proto3" json:"some_absent,omitempty"`     // the first five classes without examples; earlier releases name none
 	// For regression, the fields about classes are unset, and the metrics are means over the targets.
-	Baselines     []*Metric       `protobuf:"bytes,11,rep,name=baselines,proto3" json:"baselines,omitempty"` // the metrics of the best constant guess
-	Targets       []*TargetErrors `protobuf:"bytes,12,rep,name=targets,proto3" json:"targets,omitempty"`     // of the first eight targets
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Baselines []*Metric       `protobuf:"bytes,11,rep,name=baselines,proto3" json:"baselines,omitempty"` // the metrics of the best constant guess
+	Targets   []*TargetErrors `protobuf:"bytes,12,rep,name=targets,proto3" json:"targets,omitempty"`     // of the first eight targets
+	// The number of right answers for the examples of each class. Only a single-label set of two classes has
+	// it, and earlier releases leave it empty.
+	CorrectByClass []uint32 `protobuf:"varint,13,rep,packed,name=correct_by_class,json=correctByClass,proto3" json:"correct_by_class,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Measured) Reset() {
@@ -227,6 +230,13 @@ func (x *Measured) GetTargets() []*TargetErrors {
 	return nil
 }
 
+func (x *Measured) GetCorrectByClass() []uint32 {
+	if x != nil {
+		return x.CorrectByClass
+	}
+	return nil
+}
+
 // TargetErrors are the figures of one numeric target, in its units.
 type TargetErrors struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -309,12 +319,15 @@ type CrossValidation struct {
 	Suspects    uint32                 `protobuf:"varint,8,opt,name=suspects,proto3" json:"suspects,omitempty"`
 	Temperature float32                `protobuf:"fixed32,9,opt,name=temperature,proto3" json:"temperature,omitempty"` // 0 if the examples are too few for a calibration
 	// The file held-out.json, with the calibration, is stored as a blob until the job is deleted.
-	Manifest      string    `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Bytes         uint64    `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Problem       string    `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`   // why there is no result; the other fields are then unset
-	Measured      *Measured `protobuf:"bytes,13,opt,name=measured,proto3" json:"measured,omitempty"` // without thresholds; unset in the results of earlier releases
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Manifest string    `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Bytes    uint64    `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Problem  string    `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`   // why there is no result; the other fields are then unset
+	Measured *Measured `protobuf:"bytes,13,opt,name=measured,proto3" json:"measured,omitempty"` // without thresholds; unset in the results of earlier releases
+	// The interval of each class's recall, under the conditions of Measured.correct_by_class. That of a class
+	// without examples is empty.
+	RecallIntervals []*Interval `protobuf:"bytes,14,rep,name=recall_intervals,json=recallIntervals,proto3" json:"recall_intervals,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CrossValidation) Reset() {
@@ -438,6 +451,66 @@ func (x *CrossValidation) GetMeasured() *Measured {
 	return nil
 }
 
+func (x *CrossValidation) GetRecallIntervals() []*Interval {
+	if x != nil {
+		return x.RecallIntervals
+	}
+	return nil
+}
+
+// Interval is a 95 % confidence interval.
+type Interval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Low           float64                `protobuf:"fixed64,1,opt,name=low,proto3" json:"low,omitempty"`
+	High          float64                `protobuf:"fixed64,2,opt,name=high,proto3" json:"high,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Interval) Reset() {
+	*x = Interval{}
+	mi := &file_scores_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Interval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Interval) ProtoMessage() {}
+
+func (x *Interval) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Interval.ProtoReflect.Descriptor instead.
+func (*Interval) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Interval) GetLow() float64 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
+func (x *Interval) GetHigh() float64 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
 // Course sums up how a job's training has gone.
 type Course struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -456,7 +529,7 @@ type Course struct {
 
 func (x *Course) Reset() {
 	*x = Course{}
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +541,7 @@ func (x *Course) String() string {
 func (*Course) ProtoMessage() {}
 
 func (x *Course) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[4]
+	mi := &file_scores_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +554,7 @@ func (x *Course) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Course.ProtoReflect.Descriptor instead.
 func (*Course) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{4}
+	return file_scores_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Course) GetLast() *EpochSummary {
@@ -540,7 +613,7 @@ type EpochSummary struct {
 
 func (x *EpochSummary) Reset() {
 	*x = EpochSummary{}
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +625,7 @@ func (x *EpochSummary) String() string {
 func (*EpochSummary) ProtoMessage() {}
 
 func (x *EpochSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[5]
+	mi := &file_scores_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +638,7 @@ func (x *EpochSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochSummary.ProtoReflect.Descriptor instead.
 func (*EpochSummary) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{5}
+	return file_scores_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EpochSummary) GetEpoch() uint32 {
@@ -614,7 +687,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_scores_proto_msgTypes[6]
+	mi := &file_scores_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +699,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[6]
+	mi := &file_scores_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +712,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{6}
+	return file_scores_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Metric) GetName() string {
@@ -681,18 +754,22 @@ type Copies struct {
 	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// What the client has found in the job's data, weights and settings. data_warnings has the same cautions as
 	// lines, for the clients of earlier releases.
-	Cautions      []*Notice    `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
-	Classes       *ClassSizes  `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"`                            // unset for regression, and if counting them would have read a large set
-	Files         string       `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`                                // how the image files store their values, as JSON (job/coding); empty for 8-bit images
-	Account       *Account     `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"`                            // unset for the built-in set, and from clients of earlier releases
-	ModelChoice   *ModelChoice `protobuf:"bytes,32,opt,name=model_choice,json=modelChoice,proto3" json:"model_choice,omitempty"` // unset unless the job was submitted with the model auto
+	Cautions    []*Notice    `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
+	Classes     *ClassSizes  `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"`                            // unset for regression, and if counting them would have read a large set
+	Files       string       `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`                                // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	Account     *Account     `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"`                            // unset for the built-in set, and from clients of earlier releases
+	ModelChoice *ModelChoice `protobuf:"bytes,32,opt,name=model_choice,json=modelChoice,proto3" json:"model_choice,omitempty"` // unset unless the job was submitted with the model auto
+	TwoClasses  []string     `protobuf:"bytes,33,rep,name=two_classes,json=twoClasses,proto3" json:"two_classes,omitempty"`    // their names, if the set has exactly two classes and the names are short
+	// These identify the examples that the job is scored on. They are unset if the client has not read the labels.
+	TestDigests   *ExampleDigests `protobuf:"bytes,34,opt,name=test_digests,json=testDigests,proto3" json:"test_digests,omitempty"` // of the test split, or of the validation split if there is no test
+	FoldDigests   *ExampleDigests `protobuf:"bytes,35,opt,name=fold_digests,json=foldDigests,proto3" json:"fold_digests,omitempty"` // of the labelled training examples of a cross-validation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_scores_proto_msgTypes[7]
+	mi := &file_scores_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +781,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[7]
+	mi := &file_scores_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +794,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{7}
+	return file_scores_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Copies) GetValidation() uint32 {
@@ -874,6 +951,80 @@ func (x *Copies) GetModelChoice() *ModelChoice {
 	return nil
 }
 
+func (x *Copies) GetTwoClasses() []string {
+	if x != nil {
+		return x.TwoClasses
+	}
+	return nil
+}
+
+func (x *Copies) GetTestDigests() *ExampleDigests {
+	if x != nil {
+		return x.TestDigests
+	}
+	return nil
+}
+
+func (x *Copies) GetFoldDigests() *ExampleDigests {
+	if x != nil {
+		return x.FoldDigests
+	}
+	return nil
+}
+
+// ExampleDigests identifies a list of labelled examples, whatever the size at which their images are stored.
+type ExampleDigests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Labels        []byte                 `protobuf:"bytes,1,opt,name=labels,proto3" json:"labels,omitempty"` // SHA-256 of each example's file name and label, in order
+	Files         []byte                 `protobuf:"bytes,2,opt,name=files,proto3" json:"files,omitempty"`   // SHA-256 of a sample of the original files; empty if the client could not read them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExampleDigests) Reset() {
+	*x = ExampleDigests{}
+	mi := &file_scores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExampleDigests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExampleDigests) ProtoMessage() {}
+
+func (x *ExampleDigests) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExampleDigests.ProtoReflect.Descriptor instead.
+func (*ExampleDigests) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ExampleDigests) GetLabels() []byte {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ExampleDigests) GetFiles() []byte {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 // ModelChoice says how the client has chosen a job's network from the training images.
 type ModelChoice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -887,7 +1038,7 @@ type ModelChoice struct {
 
 func (x *ModelChoice) Reset() {
 	*x = ModelChoice{}
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1050,7 @@ func (x *ModelChoice) String() string {
 func (*ModelChoice) ProtoMessage() {}
 
 func (x *ModelChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[8]
+	mi := &file_scores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1063,7 @@ func (x *ModelChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelChoice.ProtoReflect.Descriptor instead.
 func (*ModelChoice) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{8}
+	return file_scores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ModelChoice) GetEffort() uint32 {
@@ -961,7 +1112,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1124,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[9]
+	mi := &file_scores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1137,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{9}
+	return file_scores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Candidate) GetModel() string {
@@ -1063,7 +1214,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1226,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[10]
+	mi := &file_scores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1239,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{10}
+	return file_scores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Account) GetLeftOut() []*LeftOut {
@@ -1116,7 +1267,7 @@ type NewImages struct {
 
 func (x *NewImages) Reset() {
 	*x = NewImages{}
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1279,7 @@ func (x *NewImages) String() string {
 func (*NewImages) ProtoMessage() {}
 
 func (x *NewImages) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1292,7 @@ func (x *NewImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewImages.ProtoReflect.Descriptor instead.
 func (*NewImages) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{11}
+	return file_scores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NewImages) GetImages() uint32 {
@@ -1171,7 +1322,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1334,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1347,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{12}
+	return file_scores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Notice) GetName() string {
@@ -1242,7 +1393,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1405,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1418,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{13}
+	return file_scores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -1325,7 +1476,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1488,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1501,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{14}
+	return file_scores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -1394,7 +1545,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1557,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1570,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{15}
+	return file_scores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -1452,17 +1603,18 @@ func (x *Holdout) GetRelabelled() uint32 {
 
 // Groups describes the groups, such as patients, of some examples.
 type Groups struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	Effective     float64                `protobuf:"fixed64,2,opt,name=effective,proto3" json:"effective,omitempty"` // Kish's effective number: the square of the sizes' sum, divided by the sum of their squares
-	Suspected     bool                   `protobuf:"varint,3,opt,name=suspected,proto3" json:"suspected,omitempty"`  // nobody has named them
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Count            uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Effective        float64                `protobuf:"fixed64,2,opt,name=effective,proto3" json:"effective,omitempty"`                                                // Kish's effective number: the square of the sizes' sum, divided by the sum of their squares
+	Suspected        bool                   `protobuf:"varint,3,opt,name=suspected,proto3" json:"suspected,omitempty"`                                                 // nobody has named them
+	EffectiveByClass []float64              `protobuf:"fixed64,4,rep,packed,name=effective_by_class,json=effectiveByClass,proto3" json:"effective_by_class,omitempty"` // the same number for the examples of each class, if there are two
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Groups) Reset() {
 	*x = Groups{}
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1626,7 @@ func (x *Groups) String() string {
 func (*Groups) ProtoMessage() {}
 
 func (x *Groups) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1639,7 @@ func (x *Groups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Groups.ProtoReflect.Descriptor instead.
 func (*Groups) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{16}
+	return file_scores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Groups) GetCount() uint32 {
@@ -1511,6 +1663,13 @@ func (x *Groups) GetSuspected() bool {
 	return false
 }
 
+func (x *Groups) GetEffectiveByClass() []float64 {
+	if x != nil {
+		return x.EffectiveByClass
+	}
+	return nil
+}
+
 // ClassSizes sums up how many examples the classes have.
 type ClassSizes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1524,7 +1683,7 @@ type ClassSizes struct {
 
 func (x *ClassSizes) Reset() {
 	*x = ClassSizes{}
-	mi := &file_scores_proto_msgTypes[17]
+	mi := &file_scores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1695,7 @@ func (x *ClassSizes) String() string {
 func (*ClassSizes) ProtoMessage() {}
 
 func (x *ClassSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[17]
+	mi := &file_scores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1708,7 @@ func (x *ClassSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassSizes.ProtoReflect.Descriptor instead.
 func (*ClassSizes) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{17}
+	return file_scores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClassSizes) GetCommonest() uint32 {
@@ -1592,7 +1751,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[18]
+	mi := &file_scores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1763,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[18]
+	mi := &file_scores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1776,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{18}
+	return file_scores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1650,7 +1809,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x04loss\x18\x01 \x01(\x01R\x04loss\x12\x1a\n" +
 	"\baccuracy\x18\x02 \x01(\x01R\baccuracy\x12\x12\n" +
 	"\x04top5\x18\x03 \x01(\x01R\x04top5\x12/\n" +
-	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xd5\x03\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xff\x03\n" +
 	"\bMeasured\x12+\n" +
 	"\ametrics\x18\x01 \x03(\v2\x11.convoy.v1.MetricR\ametrics\x12\x1c\n" +
 	"\tcommonest\x18\x02 \x01(\rR\tcommonest\x12-\n" +
@@ -1667,12 +1826,13 @@ const file_scores_proto_rawDesc = "" +
 	" \x03(\rR\n" +
 	"someAbsent\x12/\n" +
 	"\tbaselines\x18\v \x03(\v2\x11.convoy.v1.MetricR\tbaselines\x121\n" +
-	"\atargets\x18\f \x03(\v2\x17.convoy.v1.TargetErrorsR\atargets\"|\n" +
+	"\atargets\x18\f \x03(\v2\x17.convoy.v1.TargetErrorsR\atargets\x12(\n" +
+	"\x10correct_by_class\x18\r \x03(\rR\x0ecorrectByClass\"|\n" +
 	"\fTargetErrors\x12\x10\n" +
 	"\x03mae\x18\x01 \x01(\x01R\x03mae\x12\x12\n" +
 	"\x04rmse\x18\x02 \x01(\x01R\x04rmse\x12!\n" +
 	"\fconstant_mae\x18\x03 \x01(\x01R\vconstantMae\x12#\n" +
-	"\rconstant_rmse\x18\x04 \x01(\x01R\fconstantRmse\"\x8e\x03\n" +
+	"\rconstant_rmse\x18\x04 \x01(\x01R\fconstantRmse\"\xce\x03\n" +
 	"\x0fCrossValidation\x12\x14\n" +
 	"\x05folds\x18\x01 \x01(\rR\x05folds\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\x12\x1a\n" +
@@ -1688,7 +1848,11 @@ const file_scores_proto_rawDesc = "" +
 	" \x01(\tR\bmanifest\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x04R\x05bytes\x12\x18\n" +
 	"\aproblem\x18\f \x01(\tR\aproblem\x12/\n" +
-	"\bmeasured\x18\r \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\"\xe8\x01\n" +
+	"\bmeasured\x18\r \x01(\v2\x13.convoy.v1.MeasuredR\bmeasured\x12>\n" +
+	"\x10recall_intervals\x18\x0e \x03(\v2\x13.convoy.v1.IntervalR\x0frecallIntervals\"0\n" +
+	"\bInterval\x12\x10\n" +
+	"\x03low\x18\x01 \x01(\x01R\x03low\x12\x12\n" +
+	"\x04high\x18\x02 \x01(\x01R\x04high\"\xe8\x01\n" +
 	"\x06Course\x12+\n" +
 	"\x04last\x18\x01 \x01(\v2\x17.convoy.v1.EpochSummaryR\x04last\x12/\n" +
 	"\x06staged\x18\x02 \x01(\v2\x17.convoy.v1.EpochSummaryR\x06staged\x12\x19\n" +
@@ -1705,7 +1869,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xa3\a\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xc0\b\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1735,7 +1899,14 @@ const file_scores_proto_rawDesc = "" +
 	"\aclasses\x18\x13 \x01(\v2\x15.convoy.v1.ClassSizesR\aclasses\x12\x14\n" +
 	"\x05files\x18\x1e \x01(\tR\x05files\x12,\n" +
 	"\aaccount\x18\x1f \x01(\v2\x12.convoy.v1.AccountR\aaccount\x129\n" +
-	"\fmodel_choice\x18  \x01(\v2\x16.convoy.v1.ModelChoiceR\vmodelChoice\"\x8b\x01\n" +
+	"\fmodel_choice\x18  \x01(\v2\x16.convoy.v1.ModelChoiceR\vmodelChoice\x12\x1f\n" +
+	"\vtwo_classes\x18! \x03(\tR\n" +
+	"twoClasses\x12<\n" +
+	"\ftest_digests\x18\" \x01(\v2\x19.convoy.v1.ExampleDigestsR\vtestDigests\x12<\n" +
+	"\ffold_digests\x18# \x01(\v2\x19.convoy.v1.ExampleDigestsR\vfoldDigests\">\n" +
+	"\x0eExampleDigests\x12\x16\n" +
+	"\x06labels\x18\x01 \x01(\fR\x06labels\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\fR\x05files\"\x8b\x01\n" +
 	"\vModelChoice\x12\x16\n" +
 	"\x06effort\x18\x01 \x01(\rR\x06effort\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x124\n" +
@@ -1789,11 +1960,12 @@ const file_scores_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x01(\v2\x11.convoy.v1.GroupsR\x06groups\x12\x1e\n" +
 	"\n" +
 	"relabelled\x18\x04 \x01(\rR\n" +
-	"relabelled\"Z\n" +
+	"relabelled\"\x88\x01\n" +
 	"\x06Groups\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1c\n" +
 	"\teffective\x18\x02 \x01(\x01R\teffective\x12\x1c\n" +
-	"\tsuspected\x18\x03 \x01(\bR\tsuspected\"w\n" +
+	"\tsuspected\x18\x03 \x01(\bR\tsuspected\x12,\n" +
+	"\x12effective_by_class\x18\x04 \x03(\x01R\x10effectiveByClass\"w\n" +
 	"\n" +
 	"ClassSizes\x12\x1c\n" +
 	"\tcommonest\x18\x01 \x01(\rR\tcommonest\x12\x16\n" +
@@ -1818,56 +1990,61 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
 	(*TargetErrors)(nil),    // 2: convoy.v1.TargetErrors
 	(*CrossValidation)(nil), // 3: convoy.v1.CrossValidation
-	(*Course)(nil),          // 4: convoy.v1.Course
-	(*EpochSummary)(nil),    // 5: convoy.v1.EpochSummary
-	(*Metric)(nil),          // 6: convoy.v1.Metric
-	(*Copies)(nil),          // 7: convoy.v1.Copies
-	(*ModelChoice)(nil),     // 8: convoy.v1.ModelChoice
-	(*Candidate)(nil),       // 9: convoy.v1.Candidate
-	(*Account)(nil),         // 10: convoy.v1.Account
-	(*NewImages)(nil),       // 11: convoy.v1.NewImages
-	(*Notice)(nil),          // 12: convoy.v1.Notice
-	(*FoldLeaks)(nil),       // 13: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 14: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 15: convoy.v1.Holdout
-	(*Groups)(nil),          // 16: convoy.v1.Groups
-	(*ClassSizes)(nil),      // 17: convoy.v1.ClassSizes
-	(*LeftOut)(nil),         // 18: convoy.v1.LeftOut
+	(*Interval)(nil),        // 4: convoy.v1.Interval
+	(*Course)(nil),          // 5: convoy.v1.Course
+	(*EpochSummary)(nil),    // 6: convoy.v1.EpochSummary
+	(*Metric)(nil),          // 7: convoy.v1.Metric
+	(*Copies)(nil),          // 8: convoy.v1.Copies
+	(*ExampleDigests)(nil),  // 9: convoy.v1.ExampleDigests
+	(*ModelChoice)(nil),     // 10: convoy.v1.ModelChoice
+	(*Candidate)(nil),       // 11: convoy.v1.Candidate
+	(*Account)(nil),         // 12: convoy.v1.Account
+	(*NewImages)(nil),       // 13: convoy.v1.NewImages
+	(*Notice)(nil),          // 14: convoy.v1.Notice
+	(*FoldLeaks)(nil),       // 15: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 16: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 17: convoy.v1.Holdout
+	(*Groups)(nil),          // 18: convoy.v1.Groups
+	(*ClassSizes)(nil),      // 19: convoy.v1.ClassSizes
+	(*LeftOut)(nil),         // 20: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
-	6,  // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
-	6,  // 2: convoy.v1.Measured.baselines:type_name -> convoy.v1.Metric
+	7,  // 1: convoy.v1.Measured.metrics:type_name -> convoy.v1.Metric
+	7,  // 2: convoy.v1.Measured.baselines:type_name -> convoy.v1.Metric
 	2,  // 3: convoy.v1.Measured.targets:type_name -> convoy.v1.TargetErrors
-	6,  // 4: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
+	7,  // 4: convoy.v1.CrossValidation.metrics:type_name -> convoy.v1.Metric
 	1,  // 5: convoy.v1.CrossValidation.measured:type_name -> convoy.v1.Measured
-	5,  // 6: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
-	5,  // 7: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
-	5,  // 8: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	13, // 9: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	14, // 10: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	15, // 11: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	15, // 12: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	18, // 13: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	12, // 14: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
-	17, // 15: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
-	10, // 16: convoy.v1.Copies.account:type_name -> convoy.v1.Account
-	8,  // 17: convoy.v1.Copies.model_choice:type_name -> convoy.v1.ModelChoice
-	9,  // 18: convoy.v1.ModelChoice.candidates:type_name -> convoy.v1.Candidate
-	18, // 19: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
-	11, // 20: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
-	16, // 21: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	4,  // 6: convoy.v1.CrossValidation.recall_intervals:type_name -> convoy.v1.Interval
+	6,  // 7: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
+	6,  // 8: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
+	6,  // 9: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
+	15, // 10: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	16, // 11: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	17, // 12: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	17, // 13: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	20, // 14: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	14, // 15: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
+	19, // 16: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
+	12, // 17: convoy.v1.Copies.account:type_name -> convoy.v1.Account
+	10, // 18: convoy.v1.Copies.model_choice:type_name -> convoy.v1.ModelChoice
+	9,  // 19: convoy.v1.Copies.test_digests:type_name -> convoy.v1.ExampleDigests
+	9,  // 20: convoy.v1.Copies.fold_digests:type_name -> convoy.v1.ExampleDigests
+	11, // 21: convoy.v1.ModelChoice.candidates:type_name -> convoy.v1.Candidate
+	20, // 22: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
+	13, // 23: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
+	18, // 24: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -1881,7 +2058,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

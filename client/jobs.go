@@ -13,6 +13,7 @@ import (
 	"convoy/client/internal/setfacts"
 	"convoy/data/core"
 	"convoy/internal/notice"
+	"convoy/job"
 )
 
 // Submission is a job to submit.
@@ -52,7 +53,12 @@ func (c *Client) Submit(ctx context.Context, s Submission) (*api.JobStatus, erro
 // request uploads what a job needs, and returns the request that submits it.
 func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest, error) {
 	request := &api.SubmitRequest{RequestId: s.RequestID, JobFile: s.File, Owner: s.Owner}
-	request.Copies, request.DataWarnings = withCautions(withChoice(setfacts.ForJob(ctx, s.Data), s.Choice), s.Data, s.Cautions)
+	file, _ := job.Parse(s.File, "") // the coordinator reports what is wrong with it
+	facts := setfacts.ForJob(ctx, s.Data, file.Data.Dir)
+	if s.Held != nil && file.Positive != "" {
+		facts = setfacts.WithTwoClasses(facts, *s.Held)
+	}
+	request.Copies, request.DataWarnings = withCautions(withChoice(facts, s.Choice), s.Data, s.Cautions)
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()

@@ -60,15 +60,15 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		return nil, err
 	}
 	ratios, facts := map[*core.Set][]float32{}, map[*core.Set]*api.Copies{}
-	for set := range sent {
-		ratios[set], facts[set] = set.AspectRatios(), setfacts.ForJob(ctx, set)
-	}
 	for i, t := range s.Sweep.Trials {
 		trial := &api.TrialRequest{JobFile: t.File.YAML(), Values: t.Values}
 		var set *core.Set
 		var cautions notice.List
 		if i < len(s.Data) {
 			set = s.Data[i]
+			if facts[set] == nil {
+				ratios[set], facts[set] = set.AspectRatios(), setfacts.ForJob(ctx, set, t.File.Data.Dir)
+			}
 			trial.Manifest, trial.AspectRatios = sent[set], ratios[set]
 		}
 		if i < len(s.Cautions) {

@@ -33,6 +33,18 @@ func (classJudge) summarise(p Predictions, r *Pooled) {
 	r.Low, r.High = p.Design().Share(func(i int) bool { return p.correct(p.Examples[i]) })
 }
 
+// RecallInterval returns the 95 % confidence interval of a class's recall in a single-label set. Like that of the
+// accuracy, it allows for groups and for the overlap of the folds. It returns 0 and 0 for a class without examples.
+func (p Predictions) RecallInterval(class int32) (low, high float64) {
+	inClass := func(e Example) bool { return slices.Contains(e.Labels, class) }
+	examples := lists.Where(p.Examples, inClass)
+	if len(examples) == 0 {
+		return 0, 0
+	}
+	design := p.Design().Among(func(i int) bool { return inClass(p.Examples[i]) })
+	return design.Share(func(i int) bool { return p.correct(examples[i]) })
+}
+
 func (p Predictions) correct(e Example) bool {
 	return slices.Equal(p.Decoder.Decode(e.Logits).Classes, e.Labels)
 }

@@ -308,6 +308,10 @@ func (h *HeldOut) PooledAt(thresholds []float32) *api.CrossValidation {
 		Folds: uint32(h.Folds), Examples: uint32(pooled.Examples), Accuracy: pooled.Accuracy, Low: pooled.Low, High: pooled.High,
 		MultiLabel: h.MultiLabel, Suspects: uint32(len(p.Suspects())), Metrics: measured.Metrics, Measured: measured,
 	}
+	for class := range measured.CorrectByClass {
+		low, high := p.RecallInterval(int32(class))
+		v.RecallIntervals = append(v.RecallIntervals, &api.Interval{Low: low, High: high})
+	}
 	if h.Calibration != nil {
 		v.Temperature = float32(p.Temperature())
 	}

@@ -44,6 +44,9 @@ func compareMeasured(a, b *api.Measured) (fields []Field) {
 	count("label_count", (*api.Measured).GetLabels)
 	count("unpredicted_count", (*api.Measured).GetUnpredicted)
 	add("unpredicted_indices", func(m *api.Measured) string { return fmt.Sprint(m.SomeUnpredicted) })
+	if len(a.CorrectByClass) > 0 && len(b.CorrectByClass) > 0 { // earlier releases have not counted them
+		add("correct_by_class", func(m *api.Measured) string { return fmt.Sprint(m.CorrectByClass) })
+	}
 	x, y := a.Thresholds, b.Thresholds
 	for i := range max(len(x), len(y)) {
 		if i >= min(len(x), len(y)) || math.Float32bits(x[i]) != math.Float32bits(y[i]) {
