@@ -1,6 +1,7 @@
 package train
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -43,6 +44,12 @@ type (
 	// Best is a Summary's best epoch. It has Epoch, Step, the same figures as an Epoch, and the File and
 	// SHA256 of its checkpoint.
 	Best = runs.BestJSON
+	// BinaryRates are a Summary's TestRates, ValidationRates and PooledRates, which are nil unless its job names a
+	// positive class. They have the Sensitivity and the Specificity, each with a 95 % interval such as
+	// SensitivityInterval, and the counts Positives, Negatives, TruePositives and TrueNegatives.
+	BinaryRates = runs.BinaryRates
+	// SplitRates has the TestRates, ValidationRates and PooledRates of a job.
+	SplitRates = runs.SplitRates
 	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, UnlabelledExamples,
 	// ValidationExamples, TestExamples and TestSource. If TargetKind is job.TargetNumbers, Classes counts the targets.
 	Data = runs.DataJSON
@@ -77,7 +84,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
 		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s), Unfamiliar: s.GetUnfamiliar(),
-		CrossValidation: runs.PooledOf(s),
+		CrossValidation: runs.PooledOf(s), SplitRates: runs.RatesOf(s),
 	}
 	if res.Best != nil {
 		res.Best.Thresholds = h.Thresholds(res.Best.Epoch)
@@ -116,6 +123,7 @@ func (r *run) storedResult() (*Result, error) {
 		res.DataJSON = runs.DataOf(&api.JobStatus{Recipe: string(res.Recipe)})
 	}
 	res.Complete("")
+	res.CompleteRates(context.Background(), runs.Open(r.Dir))
 	if err := r.unedited(res.Recipe); err != nil {
 		return nil, err
 	}

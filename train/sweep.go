@@ -28,6 +28,8 @@ type SweepResult struct {
 	Record *api.SweepRecord // the trials' settings and results, and the winner's number
 	// ModelFile and JobFile are the winner's, or empty.
 	ModelFile, JobFile string
+	// Rates are the winner's, if the sweep names a positive class.
+	Rates SplitRates
 	// Cautions say why the winner's figures may mislead.
 	Cautions []Caution
 }
@@ -133,7 +135,8 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 	var trials []endedTrial
 	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {
 		if result.Record, err = s.follow(ctx, c, planned); err == nil {
-			result.Cautions = runs.SweepCautions(result.Record, runs.WinnerOf(c.life, c.Client, result.Record))
+			winner := runs.WinnerOf(c.life, c.Client, result.Record)
+			result.Rates, result.Cautions = runs.RatesOf(winner), runs.SweepCautions(result.Record, winner)
 			trials, err = s.results(c, result.Record)
 		}
 		return err

@@ -61,7 +61,7 @@ func (s *sweepRun) writeResults(result *SweepResult, trials []endedTrial) error 
 			return err
 		}
 	}
-	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Table), runs.SweepOf(r, result.Cautions))
+	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Table), runs.SweepOf(r, result.Rates, result.Cautions))
 }
 
 // write makes a folder that other commands read like that of a run. from is the job's folder in

@@ -11,7 +11,6 @@ import (
 	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -20,7 +19,7 @@ import (
 // and the web UI.
 type Caution struct {
 	Kind   string   `json:"kind"`
-	Jobs   []string `json:"cautioned_jobs,omitempty"` // if several jobs are compared; the other fields are the first one's
+	Jobs   []string `json:"cautioned_jobs,omitempty"` // if several jobs are compared; the text holds for each
 	Chosen []string `json:"chosen,omitempty"`         // for ChosenByTest
 	// Commonest and its share of the examples are for NoBetterThanCommonest with one class for each example.
 	Commonest      string  `json:"commonest_class,omitempty"`
@@ -98,33 +97,6 @@ const (
 	ChosenByTest          = "chosen_by_test"           // the examples have chosen what they measure
 )
 
-// CautionsOf returns the cautions of jobs, without repeats and the gravest first. A job that has not
-// ended has only those about its inputs.
-func CautionsOf(jobs ...*api.JobStatus) (all []Caution) {
-	var chosen []string
-	for _, s := range jobs {
-		chosen = append(chosen, chosenIn(s)...)
-		earlier := len(all) // a job's folds and its test may have cautions of one kind
-		for _, c := range ofJob(s) {
-			if len(jobs) > 1 {
-				c.Jobs = []string{s.Job}
-			}
-			if i := slices.IndexFunc(all[:earlier], c.Repeats); i >= 0 {
-				all[i].Jobs = slices.Compact(append(all[i].Jobs, s.Job))
-			} else {
-				all = append(all, c)
-			}
-		}
-	}
-	for i, c := range all {
-		if n := len(c.Jobs); n > 0 {
-			all[i].Text = printable.Text(c.Jobs[0]) + text.If(n > 1, fmt.Sprintf(" (and likewise %d more)", n-1)) + ": " + c.Text
-		}
-	}
-	slices.Sort(chosen)
-	return GravestFirst(append(all, chosenByTest(slices.Compact(chosen)...)...))
-}
-
 // SweepCautions returns the cautions of a sweep, with those of its winner, which may be nil.
 func SweepCautions(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 	all := GravestFirst(ofJob(winner))
@@ -185,7 +157,7 @@ type critic struct {
 
 func (e Evaluated) critic() critic {
 	return target.Choose(e.Scores.Kind(),
-		critic{Evaluated.likeCommonest, Evaluated.uncertainAccuracy, "arrows or letters"},
+		critic{Evaluated.likeCommonest, Evaluated.uncertainAnswers, "arrows or letters"},
 		critic{Evaluated.likeEqualScores, Evaluated.rareClass, "arrows or letters"},
 		critic{Evaluated.likeConstant, Evaluated.uncertainErrors, "positions or angles"})
 }

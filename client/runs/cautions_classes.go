@@ -3,6 +3,7 @@ package runs
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"convoy/internal/lists"
@@ -39,9 +40,12 @@ func (e Evaluated) likeCommonest() []Caution {
 	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
 		return e.withUnpredicted(Caution{}, "")
 	}
+	baseline := fmt.Sprintf("always answering %.40q", e.name(m.Commonest))
+	if slices.Contains(m.SomeUnpredicted, m.Commonest) { // the next sentence says that the network never answers that
+		baseline = "the best constant guess"
+	}
 	return e.withUnpredicted(Caution{Commonest: e.name(m.Commonest), CommonestShare: share}, fmt.Sprintf(
-		"The %s is %s than always answering %.40q, which gives %s.",
-		e.of("accuracy"), notBetter(accuracy, share), e.name(m.Commonest), text.Percent(share)))
+		"The %s is %s than %s, which gives %s.", e.of("accuracy"), notBetter(accuracy, share), baseline, text.Percent(share)))
 }
 
 // likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a

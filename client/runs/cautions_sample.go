@@ -1,6 +1,10 @@
 package runs
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
+
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
@@ -10,8 +14,12 @@ import (
 const CorrectedLabels = "corrected_labels"
 
 // An accuracy is uncertain if its confidence interval reaches further than this on each side.
-// Multi-label metrics are uncertain if a class has fewer examples, or if all examples are in fewer groups.
+// A sensitivity, a specificity and multi-label metrics are uncertain if a class has fewer examples, or if they
+// are in fewer groups.
 const widestMargin, fewestOfClass = 0.03, 30
+
+// The accuracy of an imbalanced set says little about a class with fewer examples than this.
+const handful = 10
 
 // independent returns how many independent examples the scored ones are worth. A job does not record the
 // answers of each group, so this takes the worst case, in which a group is right or wrong as a whole.
@@ -38,17 +46,56 @@ func (e Evaluated) few(finding string, args ...any) (Caution, notice.Notice) {
 	return c, n.Advise("%s", remedy)
 }
 
-func (e Evaluated) uncertainAccuracy() []Caution {
+// uncertainAnswers returns at most one caution for a single-label evaluation. It says that the examples are too
+// few for the accuracy, that those of a class are too few for its recall, or both.
+func (e Evaluated) uncertainAnswers() []Caution {
+	c, n, uncertain := e.uncertainAccuracy()
+	rates := e.uncertainRates()
+	switch {
+	case uncertain && !e.showsInterval:
+		n.Text = strings.TrimSpace(n.Text + " " + rates)
+		return []Caution{c.saying(n)}
+	case rates != "":
+		n = notice.Cautionf(FewExamples, "%s", rates).Advise("More %s narrow this.", cmp.Or(text.If(e.Groups != nil, "groups"), "of them"))
+		return []Caution{Caution{Examples: e.Examples, Groups: int(e.Groups.GetCount())}.saying(n)}
+	case !uncertain && e.Scores.Measured.Unequal() && e.Scores.Measured.RarestExamples < handful:
+		return e.rarest("the accuracy says little about that class")
+	}
+	return nil
+}
+
+// uncertainRates returns a sentence for the sensitivity and for the specificity if it rests on few examples, or "".
+func (e Evaluated) uncertainRates() string {
+	r := e.rates(e.Scores.Measured)
+	sizes, _ := e.Scores.Measured.TwoClassSizes()
+	var sentences []string
+	for _, rate := range r.Each() {
+		class := *e.Positive
+		if rate.Name != RateNames[0] {
+			class = 1 - class
+		}
+		if e.independentIn(class, sizes) >= fewestOfClass {
+			continue
+		}
+		sample := text.NumberOf(rate.Examples, e.of("example")) + " of " + cmp.Or(text.If(rate.Class != "", fmt.Sprintf("%.40q", rate.Class)), "the other class")
+		sentence := fmt.Sprintf("The %s rests on only %s%s", rate.Name, text.If(rate.Examples >= fewestOfClass, "a few groups among the "), sample)
+		if rate.Interval != nil {
+			sentence += fmt.Sprintf(", and may be %.1f to %.1f %%", 100*rate.Interval[0], 100*rate.Interval[1])
+		}
+		sentences = append(sentences, sentence+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
+// uncertainAccuracy reports whether the accuracy's interval is wide, and returns the caution that says so.
+func (e Evaluated) uncertainAccuracy() (c Caution, n notice.Notice, uncertain bool) {
 	low, high := measure.Wilson(e.Scores.Accuracy, e.independent())
 	if e.Split == PooledSplit { // the mistakes of folds are correlated
 		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
 	}
-	if high-low <= 2*widestMargin {
-		return nil
-	}
-	c, n := e.few("the true accuracy may be %.1f to %.1f %% (95 %% confidence%s)", 100*low, 100*high, text.If(e.Groups != nil, ", if each group counts as one example"))
+	c, n = e.few("the true accuracy may be %.1f to %.1f %% (95 %% confidence%s)", 100*low, 100*high, text.If(e.Groups != nil, ", if each group counts as one example"))
 	c.Interval = []float64{low, high}
-	return []Caution{c.saying(n)}
+	return c, n, high-low > 2*widestMargin
 }
 
 func (e Evaluated) rareClass() []Caution {
@@ -56,12 +103,16 @@ func (e Evaluated) rareClass() []Caution {
 		c, n := e.few("mAP and F1 are uncertain")
 		return []Caution{c.saying(n)}
 	}
-	rarest := e.Scores.Measured.GetRarestExamples()
-	if rarest == 0 || rarest >= fewestOfClass {
+	if rarest := e.Scores.Measured.GetRarestExamples(); rarest == 0 || rarest >= fewestOfClass {
 		return nil
 	}
+	return e.rarest("mAP and F1 are uncertain")
+}
+
+// rarest returns the caution about the few examples of the rarest class.
+func (e Evaluated) rarest(consequence string) []Caution {
 	return []Caution{Caution{Examples: e.Examples}.saying(notice.Cautionf(FewExamples,
-		"The rarest class has only %d of the %d %s, so mAP and F1 are uncertain.", rarest, e.Examples, e.of("examples")).Advise("Evaluate more examples of it."))}
+		"The rarest class has only %d of the %d %s, so %s.", e.Scores.Measured.RarestExamples, e.Examples, e.of("examples"), consequence).Advise("Evaluate more examples of it."))}
 }
 
 // correctedLabels cautions if corrections can have moved an accuracy by more than widestMargin. A table of

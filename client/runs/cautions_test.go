@@ -43,6 +43,11 @@ func trainedOn(e Evaluated, sizes ...int) Evaluated {
 	return e
 }
 
+func withPositive(e Evaluated, class int) Evaluated {
+	e.Positive = &class
+	return e
+}
+
 func inGroups(e Evaluated, sizes ...int) Evaluated {
 	e.Groups = api.NewGroups(sizes, false)
 	return e
@@ -93,6 +98,27 @@ func TestCautionsFor(t *testing.T) {
 		"a few cats by luck": {
 			confused([]int{948, 2}, []int{45, 5}),
 			`no_better_than_commonest: The test accuracy is not clearly better than always answering "dog", which gives 95.00 %. ` + balanceClasses,
+		},
+		"never the commonest": {
+			confused([]int{0, 1000}, []int{0, 1000}),
+			`no_better_than_commonest: The test accuracy is no better than the best constant guess, which gives 50.00 %. The network never predicts "dog". ` + longer,
+		},
+		"three positives": {
+			withPositive(confused([]int{997, 0}, []int{0, 3}), 1),
+			`few_examples: The sensitivity rests on only 3 test examples of "cat", and may be 43.8 to 100.0 %. More of them narrow this.`,
+		},
+		"three negatives": {
+			withPositive(confused([]int{997, 0}, []int{0, 3}), 0),
+			`few_examples: The specificity rests on only 3 test examples of "cat", and may be 43.8 to 100.0 %.`,
+		},
+		"few positives among few examples": {
+			withPositive(confused([]int{40, 0}, []int{0, 3}), 1),
+			`few_examples: With only 43 test examples, the true accuracy may be 91.8 to 100.0 % (95 % confidence). The sensitivity rests on only 3 test examples of "cat"`,
+		},
+		"enough positives": {withPositive(confused([]int{945, 5}, []int{10, 40}), 1), ""},
+		"a handful of one class": {
+			confused([]int{500, 0, 0}, []int{0, 500, 0}, []int{0, 0, 4}),
+			"few_examples: The rarest class has only 4 of the 1004 test examples, so the accuracy says little about that class.",
 		},
 		"most cats": {confused([]int{945, 5}, []int{10, 40}), ""},
 		"balanced at a price": {
@@ -154,7 +180,7 @@ func TestCautionsOfJobs(t *testing.T) {
 	}
 	got := CautionsOf(finishedWith("a", good, &api.Copies{Validation: 2, Test: 500}), finishedWith("b", bad, nil), finishedWith("c", bad, nil))
 	if len(got) != 2 || !strings.HasPrefix(got[0].Text, "a: The training examples include copies of 2 of the 200 validation examples and 500 of the 1000 test") ||
-		!strings.HasPrefix(got[1].Text, "b (and likewise 1 more): ") || got[1].Commonest != "dog" || !slices.Equal(got[1].Unpredicted, []string{"cat"}) {
+		!strings.HasPrefix(got[1].Text, "b and c: ") || got[1].Commonest != "dog" || !slices.Equal(got[1].Unpredicted, []string{"cat"}) {
 		t.Errorf("three jobs: %+v", got)
 	}
 	running := finishedWith("a", bad, nil)
@@ -163,6 +189,30 @@ func TestCautionsOfJobs(t *testing.T) {
 	}
 	if got := SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{{Epochs: 1}}}, finishedWith("a", bad, nil)); len(got) != 2 || got[1].Kind != ChosenByTest {
 		t.Errorf("a sweep: %s", kindsAndTexts(got))
+	}
+}
+
+func TestJobsShareOnlyEqualCautions(t *testing.T) {
+	var jobs []*api.JobStatus
+	for i, wrong := range []int{0, 10, 0, 1, 2, 3, 4} {
+		s := finishedWith(string(rune('a'+i)), confused([]int{25, 0}, []int{wrong, 25 - wrong}), nil)
+		s.Recipe = `{"data":{"test":50}}`
+		jobs = append(jobs, s)
+	}
+	jobs[1].Epoch, jobs[1].Best = 2, &api.Evaluated{Epoch: 1}
+	want := []string{
+		"a and c: With only 50 test examples, the true accuracy may be 92.9 to 100.0 %",
+		"b: With only 50 test examples, the true accuracy may be 67.0 to 88.8 %",
+		"b: The test examples chose the best epoch",
+		"d: With only 50 test examples, the true accuracy may be 89.5 to 99.6 %",
+		"e, f and g: The caution few_examples applies too, with other figures.",
+	}
+	got := CautionsOf(jobs...)
+	if !slices.EqualFunc(got, want, func(c Caution, start string) bool { return strings.HasPrefix(c.Text, start) }) {
+		t.Fatal(kindsAndTexts(got))
+	}
+	if rest := got[4]; rest.Interval != nil || len(rest.Jobs) != 3 {
+		t.Errorf("the summary of the other jobs is %+v", rest)
 	}
 }
 

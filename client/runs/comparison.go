@@ -7,7 +7,6 @@ import (
 	"convoy/api/apitext"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/job"
 )
 
 // ComparisonJSON compares a student with its teacher, on the same test examples and the same machine.
@@ -72,15 +71,4 @@ func (j *ComparisonJSON) Rows(testExamples int) [][]string {
 // KeptOut says how many unlabelled examples of a set a teacher found unfamiliar, or "" if none.
 func KeptOut(unfamiliar uint32, d DataJSON) string {
 	return text.If(unfamiliar > 0, fmt.Sprintf("%d of %d unlabelled images, which the teacher finds unfamiliar", unfamiliar, d.UnlabelledExamples))
-}
-
-// DataDiffers returns the note for a comparison of jobs with different data sets, or "".
-func DataDiffers(jobs []*api.JobStatus) string {
-	sets := map[string]bool{}
-	for _, s := range jobs {
-		if recipe, err := job.ParseRecipe([]byte(s.Recipe)); err == nil {
-			sets[recipe.Data.Manifest] = true
-		}
-	}
-	return text.If(len(sets) > 1, "the data sets of these jobs differ, so their results may not be comparable")
 }

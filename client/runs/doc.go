@@ -20,4 +20,7 @@
 //
 // ModelCautions (model.go) says what every user of a model must know, such as that its training is unfinished.
 // replacing.go finds what a model lacks of the one that it replaces.
+//
+// RatesOf (rates.go) gives the sensitivity and the specificity of a job with a positive class, which every result
+// shows first. SameExamples (same_examples.go) says whether the results of two jobs can be compared.
 package runs

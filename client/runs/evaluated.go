@@ -25,6 +25,7 @@ type Evaluated struct {
 	Split    string                 // TestSplit, ValidationSplit or PooledSplit; else a word for people, or ""
 	Recipe   job.Recipe             // of the network's training; it decides the remedies
 	Name     func(class int) string // "" if a class has only its number
+	Positive *int                   // the index of the positive class, if one of two classes is named as that
 
 	// Job has trained the network, whose state is that after Step. It is nil if that job is not known.
 	Job  *api.JobStatus
@@ -42,6 +43,8 @@ type Evaluated struct {
 	Groups     *api.Groups // of the scored examples; nil if those are independent, and for PooledSplit
 	LostGroups bool        // they are in groups, but those are not known
 	Relabelled int         // scored examples whose labels corrections have changed
+
+	showsInterval bool // the result has the accuracy's interval, so no caution needs to give it
 }
 
 // These are the splits that a job holds out from its training.
@@ -125,7 +128,7 @@ func (e Evaluated) holdout() *api.Holdout {
 // EvaluatedIn describes an evaluation of a job's checkpoint t on a split of that job. s may be nil.
 func EvaluatedIn(s *api.JobStatus, t *scoring.Network, scored scoring.Evaluation, split string) Evaluated {
 	e, names := inJob(s, split), t.ClassNames()
-	e.Scores, e.Examples, e.Unknown = scored.Figures(), scored.Examples, scored.Unknown
+	e.Scores, e.Examples, e.Unknown, e.Positive = scored.Figures(), scored.Examples, scored.Unknown, t.Positive()
 	e.Step, e.Recipe, e.Published, e.Name = uint64(t.Step), t.Recipe, t.IsPublished(), func(class int) string { return names[class] }
 	return e
 }
@@ -164,9 +167,17 @@ func evaluationsOf(s *api.JobStatus) (all []Evaluated) {
 	if !s.GetPhase().Ended() || json.Unmarshal([]byte(s.Recipe), &r) != nil || r.Simulated() > 0 {
 		return nil
 	}
+	positive, names := positiveOf(s)
+	name := func(class int) string {
+		if positive != nil && class < len(names) {
+			return names[class]
+		}
+		return s.ClassNames[uint32(class)]
+	}
 	add := func(scores *api.Scores, split string, examples int) {
 		e := inJob(s, split)
-		e.Scores, e.Examples, e.Recipe, e.Name = scores, examples, r, func(class int) string { return s.ClassNames[uint32(class)] }
+		e.Scores, e.Examples, e.Recipe, e.Name = scores, examples, r, name
+		e.Positive, e.showsInterval = positive, split == PooledSplit
 		all = append(all, e)
 	}
 	if s.CrossValidation != nil {
@@ -185,9 +196,6 @@ func evaluationsOf(s *api.JobStatus) (all []Evaluated) {
 func ofJob(s *api.JobStatus) (all []Caution) {
 	for _, e := range evaluationsOf(s) {
 		found := e.cautions()
-		if e.Split == PooledSplit { // the interval is part of the result
-			found = slices.DeleteFunc(found, func(c Caution) bool { return c.Interval != nil })
-		}
 		// What holds for the whole set is said once, at the end.
 		all = slices.DeleteFunc(all, func(c Caution) bool {
 			return slices.ContainsFunc(found, func(later Caution) bool { return later.Text == c.Text })
@@ -213,6 +221,9 @@ func WithFolds(s *api.JobStatus, h *folds.HeldOut) *api.JobStatus {
 	}
 	for _, class := range s.CrossValidation.Measured.Classes() {
 		s.ClassNames[class] = h.Classes[class]
+	}
+	if len(h.Classes) == 2 && positiveName(s) != "" { // its rates name both
+		s.ClassNames[0], s.ClassNames[1] = h.Classes[0], h.Classes[1]
 	}
 	return s
 }

@@ -18,7 +18,8 @@ const AmbiguousData = core.FoundAmbiguous
 // one kind.
 func (c Caution) IsWarning() bool { return c.FromInputs }
 
-// Repeats reports whether c says what another caution has said, perhaps with other figures.
+// Repeats reports whether c says what another caution about the same job has said, perhaps with the figures of
+// another evaluation.
 func (c Caution) Repeats(other Caution) bool {
 	return c.Kind == other.Kind && (!c.IsWarning() || c.Text == other.Text)
 }

@@ -36,6 +36,7 @@ func (l *Local) Result() *Result {
 		return nil
 	}
 	res.Complete("")
+	res.CompleteRates(context.Background(), l.Run)
 	res.Locate(l.folder.dir)
 	return &res
 }

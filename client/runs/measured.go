@@ -20,7 +20,7 @@ import (
 func WriteMeasured(dir string, s *api.JobStatus) error {
 	content, err := protojson.Marshal(&api.JobStatus{
 		Validation: s.Validation, TestMeasured: s.TestMeasured, ClassNames: s.ClassNames, CrossValidation: s.CrossValidation,
-		Copies: s.Copies, AspectRatios: s.AspectRatios, DataWarnings: s.DataWarnings, Unfamiliar: s.Unfamiliar,
+		Copies: s.Copies, AspectRatios: s.AspectRatios, DataWarnings: s.DataWarnings, Unfamiliar: s.Unfamiliar, Best: s.Best,
 	})
 	if err != nil {
 		return err
@@ -56,4 +56,14 @@ func (r *folder) measuredIn(last ledger.Epoch, ended bool) *api.JobStatus {
 		}
 	}
 	return s
+}
+
+// twoClassNames returns the names of the classes in the stored set of a run with two, or nil.
+func (r *folder) twoClassNames() map[uint32]string {
+	m, err := r.Manifest(context.Background())
+	if err != nil || m == nil || m.Classes != 2 {
+		return nil
+	}
+	names := m.NamesOfClasses()
+	return map[uint32]string{0: names[0], 1: names[1]}
 }

@@ -22,6 +22,7 @@ import (
 type BestJSON struct {
 	Epoch uint32 `json:"epoch"`
 	Step  uint64 `json:"step"`
+	SplitRates
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
 	TestLoss     *float64 `json:"test_loss"`
@@ -39,6 +40,7 @@ func BestOf(s *api.JobStatus) *BestJSON {
 		return nil
 	}
 	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5, s.ClassNames), SHA256: s.BestSha256}
+	j.SplitRates = BestRatesOf(s)
 	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
 	j.TestMetrics, j.TestErrorsJSON = MetricsOf(s.BestTest()), testErrorsOf(s.BestTest(), s.ClassNames)
 	return j
@@ -58,7 +60,10 @@ func (b *BestJSON) Describe(deciding []string) string {
 		return ""
 	}
 	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
-	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, apitext.Listed(apitext.Figures(by, deciding...), ", "), split, text.Loss(by.Loss))
+	rates := map[string]*BinaryRates{ValidationSplit: b.ValidationRates, TestSplit: b.TestRates}[split]
+	figures := lists.Map(rates.Each(), func(r Rate) [2]string { return [2]string{r.Name, r.String()} })
+	figures = append(figures, apitext.Figures(by, deciding...)...)
+	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, apitext.Listed(figures, ", "), split, text.Loss(by.Loss))
 }
 
 // Result is what `train -o json` prints.
@@ -76,6 +81,7 @@ type Result struct {
 	Steps           uint64            `json:"steps" common:"training_steps"` // of training
 	ImagesPerSecond float64           `json:"images_per_second"`
 	TrainLoss       float64           `json:"train_loss"` // of the last step
+	SplitRates                        // with a positive class
 	ValidationJSON                    // of the last state
 	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1; NaN for regression
 	TestLoss        float64           `json:"test_loss"`

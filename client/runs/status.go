@@ -116,6 +116,11 @@ func (o *reading) fill(r *folder) error {
 		s.ClassNames, s.Copies, s.DataWarnings = o.measured.GetClassNames(), o.measured.GetCopies(), o.measured.GetDataWarnings()
 		s.Unfamiliar = o.measured.GetUnfamiliar()
 	}
+	if positiveName(s) != "" && len(s.GetCopies().GetTwoClasses()) == 0 { // it is unfinished, or an earlier release's
+		if names := r.twoClassNames(); names != nil {
+			s.ClassNames = names
+		}
+	}
 	if s.Best == nil && s.JobFile != "" && file.BestBy() != "" {
 		s.Best = Best(s, o.epochs, file.BestBy())
 	}
@@ -175,9 +180,10 @@ func (o *reading) readResult(dir string) error {
 	s.HasTrainLoss, s.TrainLoss, s.ImagesPerSecond, s.WorkersUsed = true, res.TrainLoss, res.ImagesPerSecond, res.WorkersUsed
 	if s.CrossValidation = res.CrossValidation.message(); s.CrossValidation != nil {
 		s.CrossValidation.Measured = cmp.Or(o.measured.GetCrossValidation().GetMeasured(), s.CrossValidation.Measured)
+		s.CrossValidation.RecallIntervals = o.measured.GetCrossValidation().GetRecallIntervals()
 	}
 	if b := res.Best; b != nil {
-		s.Best, s.BestSha256 = b.evaluated(), b.SHA256
+		s.Best, s.BestSha256 = cmp.Or(o.measured.GetBest(), b.evaluated()), b.SHA256
 	}
 	s.EndedUnixNanos = cmp.Or(s.EndedUnixNanos, modified(filepath.Join(dir, rundir.Result)))
 	s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, s.EndedUnixNanos-int64(Seconds(o.epochs)*1e9))

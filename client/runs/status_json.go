@@ -30,6 +30,7 @@ type StatusJSON struct {
 	Epochs             uint32           `json:"epochs"`
 	TrainLoss          *float64         `json:"train_loss"`
 	EpochTrainLoss     *float64         `json:"epoch_train_loss,omitempty"`
+	SplitRates
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
 	TestLoss     *float64 `json:"test_loss"`
@@ -87,7 +88,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: namingRun(CautionsOf(s), s.GetJob()),
-		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(),
+		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(), SplitRates: RatesOf(s),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

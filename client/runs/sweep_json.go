@@ -23,11 +23,12 @@ type SweepJSON struct {
 
 // TrialJSON is a row of a sweep's table.
 type TrialJSON struct {
-	Trial    int            `json:"trial"`
-	Job      string         `json:"job"`
-	Settings map[string]any `json:"settings"`
-	Outcome  string         `json:"outcome"`
-	Epochs   uint32         `json:"epochs"`
+	Trial      int            `json:"trial"`
+	Job        string         `json:"job"`
+	Settings   map[string]any `json:"settings"`
+	Outcome    string         `json:"outcome"`
+	Epochs     uint32         `json:"epochs"`
+	SplitRates                // only in a sweep's Winner
 	ValidationJSON
 	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
 	TestLoss     *float64 `json:"test_loss"`
@@ -37,8 +38,8 @@ type TrialJSON struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// SweepOf converts a sweep's record. Its cautions are those of SweepCautions.
-func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
+// SweepOf converts a sweep's record. The rates are its winner's, and the cautions those of SweepCautions.
+func SweepOf(r *api.SweepRecord, rates SplitRates, cautions []Caution) SweepJSON {
 	plan := r.GetPlan()
 	s := SweepJSON{
 		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: apitext.SweepPhase(r),
@@ -48,6 +49,7 @@ func SweepOf(r *api.SweepRecord, cautions []Caution) SweepJSON {
 		trial := TrialOf(i+1, s.Keys, t)
 		s.Trials = append(s.Trials, trial)
 		if trial.Trial == int(r.GetWinner()) {
+			trial.SplitRates = rates
 			s.Winner = &trial
 		}
 	}

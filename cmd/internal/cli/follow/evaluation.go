@@ -6,6 +6,7 @@ import (
 	"convoy/api"
 	"convoy/api/apitext"
 	"convoy/client/runs"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -15,11 +16,19 @@ type Evaluation struct {
 	Split   string
 	Scores  *api.Scores // nil before the evaluation
 	Targets []runs.TargetJSON
-	Outputs int // of the network, which may have more targets than are recorded
+	Outputs int               // of the network, which may have more targets than are recorded
+	Rates   *runs.BinaryRates // nil without a positive class
 }
 
-// Rows returns a row for each metric, and then for each target if there are several. remark follows the first value.
-func (e Evaluation) Rows(metrics []string, remark string) (rows [][]string) {
+// RateRows returns the rows of a split's sensitivity and specificity, and none if r is nil.
+func RateRows(r *runs.BinaryRates) [][]string {
+	return lists.Map(r.Each(), func(rate runs.Rate) []string { return []string{r.Split + " " + rate.Name, rate.String()} })
+}
+
+// Rows returns a row for each rate and each metric, and then for each target if there are several. remark follows
+// the first metric's value.
+func (e Evaluation) Rows(metrics []string, remark string) [][]string {
+	rows := RateRows(e.Rates)
 	for i, metric := range metrics {
 		rows = append(rows, e.row(metric, text.If(i == 0, remark)))
 	}

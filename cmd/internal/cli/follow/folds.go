@@ -15,24 +15,26 @@ import (
 	"convoy/scoring"
 )
 
-// PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. outputs is
-// as in an Evaluation.
-func PooledRows(j *runs.CrossValidationJSON, outputs int) (rows [][]string) {
+// PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. rates and outputs
+// are as in an Evaluation, and deciding as in apitext.Shown.
+func PooledRows(j *runs.CrossValidationJSON, rates *runs.BinaryRates, outputs int, deciding []string) (rows [][]string) {
 	if j == nil {
 		return nil
 	}
 	rows = [][]string{{"folds", fmt.Sprintf("%d, with %d held-out predictions", j.Folds, j.Examples)}}
-	e := Evaluation{"pooled", j.Scores(), j.Targets, outputs}
+	e := Evaluation{"pooled", j.Scores(), j.Targets, outputs, rates}
+	rows = append(rows, RateRows(rates)...)
 	interval := func(metric string) string {
 		low, high, ok := j.IntervalOf(metric)
 		return text.If(ok, " ("+apitext.Interval(metric, low, high)+" with 95 % confidence)")
 	}
-	if e.Scores.Leading() != job.MetricAccuracy {
-		for _, metric := range apitext.Shown(nil, e.Scores) {
+	for _, metric := range apitext.Shown(deciding, e.Scores) {
+		if metric != job.MetricAccuracy || e.Scores.Leading() == metric {
 			rows = append(rows, e.row(metric, interval(metric)))
 		}
 	}
-	if accuracy := apitext.Metric(e.Scores, job.MetricAccuracy); accuracy != "" {
+	// The exact match ratio of a multi-label set comes last.
+	if accuracy := apitext.Metric(e.Scores, job.MetricAccuracy); accuracy != "" && e.Scores.Leading() != job.MetricAccuracy {
 		rows = append(rows, []string{"pooled " + apitext.AccuracyWords(e.Scores.Kind()), accuracy + interval(job.MetricAccuracy)})
 	}
 	return append(rows, e.targetRows()...)

@@ -92,10 +92,10 @@ func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial
 	}
 }
 
-// PrintSweep prints a sweep's table, winner and cautions. The text below the table ends with more.
-func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, cautions []runs.Caution, more ...[]string) error {
+// PrintSweep prints a sweep's table, its winner with its rates, and its cautions. The text below the table ends with more.
+func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, rates runs.SplitRates, cautions []runs.Caution, more ...[]string) error {
 	if o == cli.JSON {
-		return cli.WriteJSON(w, runs.SweepOf(r, cautions))
+		return cli.WriteJSON(w, runs.SweepOf(r, rates, cautions))
 	}
 	headings, figures := figureColumns(r)
 	all := NewTrialTable(r.GetPlan().GetKeys(), slices.Concat([]string{"EPOCHS"}, headings, []string{"DIGEST", "OUTCOME"})...)
@@ -105,7 +105,8 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, cautions []runs.C
 		outcome, sum := apitext.Outcome(t), hex.EncodeToString(t.GetDigest())
 		if i+1 == int(r.GetWinner()) {
 			outcome = "winner"
-			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), apitext.Words(r.GetPlan().GetMetric()), printable.Text(t.GetJob()))}, []string{"digest", sum})
+			summary = append(summary, []string{"winner", fmt.Sprintf("trial %d by %s %s, job %s", i+1, r.Split(), apitext.Words(r.GetPlan().GetMetric()), printable.Text(t.GetJob()))})
+			summary = slices.Concat(summary, RateRows(rates.ValidationRates), RateRows(rates.TestRates), [][]string{{"digest", sum}})
 		}
 		if t.GetReason() != "" {
 			failures = append(failures, []string{fmt.Sprint("trial ", i+1), printable.Text(t.GetReason())})

@@ -72,6 +72,14 @@ type compared struct {
 
 func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
 
+// deciding returns the rates of the split by which the job compares its epochs.
+func (o compared) deciding(rates runs.SplitRates) *runs.BinaryRates {
+	if o.Status.Validation != nil {
+		return rates.ValidationRates
+	}
+	return rates.TestRates
+}
+
 // leading returns the job's leading metric, also before its first evaluation.
 func (o compared) leading() string {
 	if best := o.Status.Best; best != nil {
@@ -87,6 +95,7 @@ func (jobs comparison) statuses() []*api.JobStatus {
 
 func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs comparison, err error) {
 	err = r.WithFinder(c, func(f *runs.Finder) error {
+		var readers []runs.Reader
 		for _, name := range names {
 			found, err := f.Runs(c.Context(), name)
 			if err != nil {
@@ -100,23 +109,21 @@ func readComparison(c *cobra.Command, r *remote.Flags, names []string) (jobs com
 				if err != nil {
 					return err
 				}
-				jobs = append(jobs, compared{proto.CloneOf(l.Status), epochs})
+				o := compared{proto.CloneOf(l.Status), epochs}
+				if o.Status.Best == nil && len(epochs) > 0 { // it keeps no best checkpoint
+					o.Status.Best = runs.Best(o.Status, epochs, o.Last().Deciding().Leading())
+				}
+				o.Status = runs.WithRateCounts(c.Context(), l.Run.Reader(), o.Status)
+				jobs, readers = append(jobs, o), append(readers, l.Run.Reader())
 			}
+		}
+		identified := runs.WithExampleDigests(c.Context(), jobs.statuses(), func(i int) runs.Reader { return readers[i] })
+		if note := runs.DataDiffers(identified); note != "" {
+			cli.Note(c, note)
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	for _, o := range jobs {
-		if o.Status.Best == nil && len(o.Epochs) > 0 { // it keeps no best checkpoint
-			o.Status.Best = runs.Best(o.Status, o.Epochs, o.Last().Deciding().Leading())
-		}
-	}
-	if note := runs.DataDiffers(jobs.statuses()); note != "" {
-		cli.Note(c, note)
-	}
-	return jobs, nil
+	return jobs, err
 }
 
 func (jobs comparison) settings(width int) []column {
@@ -151,7 +158,8 @@ func (jobs comparison) headline() []column {
 	for _, o := range jobs {
 		deciding = append(deciding, runs.DecidingMetrics(o.Status.JobFile)...)
 	}
-	each := func(prefix string, of func(compared) *api.Scores) (columns []column) {
+	each := func(prefix string, rates func(compared) *runs.BinaryRates, of func(compared) *api.Scores) []column {
+		columns := jobs.rates(prefix, rates)
 		for _, metric := range apitext.Shown(deciding, jobs.lastScores()...) {
 			columns = append(columns, jobs.evaluated(prefix+apitext.Words(metric), func(o compared) string { return metricCell(of(o), metric) }))
 		}
@@ -160,16 +168,34 @@ func (jobs comparison) headline() []column {
 	best := func(o compared) *api.Scores { return o.Status.Best.Deciding() }
 	columns := slices.Concat(
 		[]column{jobs.evaluated("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) })},
-		each("best "+split, best),
+		each("best "+split, func(o compared) *runs.BinaryRates { return o.deciding(runs.BestRatesOf(o.Status)) }, best),
 		[]column{
 			jobs.evaluated("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(best(o).Loss) }),
 			jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
 		},
-		each("last "+split, func(o compared) *api.Scores { return o.Last().Deciding() }))
+		each("last "+split, func(o compared) *runs.BinaryRates { return o.deciding(runs.RatesOf(o.Status)) },
+			func(o compared) *api.Scores { return o.Last().Deciding() }))
 	if split != "" {
-		columns = append(columns, each("last test ", func(o compared) *api.Scores { return o.Status.Test() })...)
+		columns = append(columns, each("last test ", func(o compared) *runs.BinaryRates { return runs.RatesOf(o.Status).TestRates },
+			func(o compared) *api.Scores { return o.Status.Test() })...)
 	}
 	return append(jobs.pooled(), columns...)
+}
+
+// rates returns the columns of the sensitivity and the specificity, and none if no job has them.
+func (jobs comparison) rates(prefix string, of func(compared) *runs.BinaryRates) (columns []column) {
+	for _, name := range runs.RateNames {
+		cells := func(heading string, cell func(runs.Rate) string) column {
+			return columnOf(heading, jobs, func(o compared) string {
+				rate := lists.Find(of(o).Each(), func(r runs.Rate) bool { return r.Name == name })
+				return text.If(rate.Examples > 0, cell(rate))
+			})
+		}
+		if estimates := cells(prefix+name, runs.Rate.Estimate); estimates.hasOther("") {
+			columns = append(columns, estimates, cells("  of", runs.Rate.Sample))
+		}
+	}
+	return columns
 }
 
 // metricCell marks an error that is averaged over targets, whose units may differ.
@@ -185,6 +211,7 @@ func (jobs comparison) pooled() (columns []column) {
 	if len(scores) == 0 {
 		return nil
 	}
+	columns = jobs.rates("pooled ", func(o compared) *runs.BinaryRates { return runs.RatesOf(o.Status).PooledRates })
 	for _, metric := range apitext.Shown([]string{job.MetricAccuracy}, scores...) {
 		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return metricCell(s.Pooled(), metric) }))
 		interval := columnOf("its 95 % interval", all, func(s *api.JobStatus) string {

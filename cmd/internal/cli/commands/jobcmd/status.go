@@ -62,7 +62,8 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 
 // showStatus also names the run's calibrated file, unless that is "". h and comparison may be nil.
 func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *folds.HeldOut, comparison *runs.ComparisonJSON) error {
-	w, j := c.OutOrStdout(), runs.Reviewed(runs.WithFolds(s, h), from.Rows(c.Context(), s.GetJob(), 0))
+	s = runs.WithRateCounts(c.Context(), from, runs.WithFolds(s, h))
+	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
 	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(c.Context(), from, s, h), j.CrossValidation), comparison
 	if o == cli.JSON {
 		return cli.WriteJSON(w, j)
@@ -107,10 +108,10 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", apitext.TrainLoss(s)},
 	}...)
-	deciding := runs.DecidingMetrics(s.GetJobFile())
-	rows = append(rows, follow.PooledRows(pooled, about.Classes)...)
+	deciding, rates := runs.DecidingMetrics(s.GetJobFile()), runs.RatesOf(s)
+	rows = append(rows, follow.PooledRows(pooled, rates.PooledRates, about.Classes, deciding)...)
 	if about.Data == "" || about.TestExamples > 0 {
-		rows = append(rows, evaluationRows(s, about, deciding)...)
+		rows = append(rows, evaluationRows(s, about, rates, deciding)...)
 	}
 	rows = append(rows, [][]string{
 		{"images/s", text.Rate(s.GetImagesPerSecond())},
@@ -143,14 +144,14 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 }
 
 // evaluationRows returns the figures of a job's last evaluations.
-func evaluationRows(s *api.JobStatus, about runs.DataJSON, deciding []string) (rows [][]string) {
+func evaluationRows(s *api.JobStatus, about runs.DataJSON, rates runs.SplitRates, deciding []string) (rows [][]string) {
 	validation := s.GetValidation()
 	if validation == nil && !s.GetHasTest() {
 		deciding = append(deciding, about.Kind().Leading(about.Classes))
 	}
 	metrics := apitext.Shown(deciding, validation, s.Test())
-	add := func(split string, scores *api.Scores, hasTop5 bool, remark string) {
-		e := follow.Evaluation{Split: split, Scores: scores, Targets: runs.TargetsOf(scores, s.GetClassNames()), Outputs: about.Classes}
+	add := func(split string, scores *api.Scores, rates *runs.BinaryRates, hasTop5 bool, remark string) {
+		e := follow.Evaluation{Split: split, Scores: scores, Targets: runs.TargetsOf(scores, s.GetClassNames()), Outputs: about.Classes, Rates: rates}
 		rows = append(rows, []string{split + " loss", apitext.Metric(scores, job.MetricLoss)})
 		rows = append(rows, e.Rows(metrics, remark)...)
 		if target.Measuring(metrics...).Has(target.Ranking) {
@@ -158,10 +159,10 @@ func evaluationRows(s *api.JobStatus, about runs.DataJSON, deciding []string) (r
 		}
 	}
 	if validation != nil {
-		add("validation", validation, s.HasValidationTop5, "")
+		add("validation", validation, rates.ValidationRates, s.HasValidationTop5, "")
 	}
 	isFinal := s.GetHasTest() && s.GetPhase() == api.Phase_PHASE_FINISHED
-	add("test", s.Test(), s.GetHasTestTop5(), text.If(isFinal, follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil)))
+	add("test", s.Test(), rates.TestRates, s.GetHasTestTop5(), text.If(isFinal, follow.OfLastState(s.GetEpoch(), runs.BestOf(s), validation != nil)))
 	return rows
 }
 

@@ -66,7 +66,7 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	if !res.Stored { // otherwise the command has only read the result
 		took = f.timeRow()
 	}
-	rows = slices.Concat(rows, follow.PooledRows(res.CrossValidation, res.Classes), metricRows(res, deciding), [][]string{
+	rows = slices.Concat(rows, follow.PooledRows(res.CrossValidation, res.PooledRates, res.Classes, deciding), metricRows(res, deciding), [][]string{
 		{"train loss", text.Loss(trainLoss)},
 		{"images/s", text.Rate(res.ImagesPerSecond)},
 	}, took, [][]string{
@@ -93,10 +93,10 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	v, test := res.Validation(), res.Test()
 	metrics := apitext.Shown(deciding, v, test)
 	if v != nil {
-		rows = follow.Evaluation{Split: "validation", Scores: v, Targets: res.ValidationTargets, Outputs: res.Classes}.Rows(metrics, "")
+		rows = follow.Evaluation{Split: "validation", Scores: v, Targets: res.ValidationTargets, Outputs: res.Classes, Rates: res.ValidationRates}.Rows(metrics, "")
 	}
 	if test != nil {
-		e := follow.Evaluation{Split: "test", Scores: test, Targets: res.TestTargets, Outputs: res.Classes}
+		e := follow.Evaluation{Split: "test", Scores: test, Targets: res.TestTargets, Outputs: res.Classes, Rates: res.TestRates}
 		rows = append(rows, e.Rows(metrics, follow.OfLastState(res.Epochs, res.Best, v != nil))...)
 	}
 	return rows
@@ -206,8 +206,8 @@ func reportRow(path string) [][]string {
 func (f *trainFlags) printSweep(c *cobra.Command, res *train.SweepResult) error {
 	w, o, report := c.OutOrStdout(), f.output, runs.ReportIn(res.Dir)
 	if res.ModelFile == "" {
-		return follow.PrintSweep(w, o, res.Record, res.Cautions)
+		return follow.PrintSweep(w, o, res.Record, res.Rates, res.Cautions)
 	}
 	files := [][]string{{"model", layout.Whole(res.ModelFile)}, {"job file", layout.Whole(res.JobFile)}}
-	return follow.PrintSweep(w, o, res.Record, res.Cautions, slices.Concat(files, reportRow(report), f.timeRow())...)
+	return follow.PrintSweep(w, o, res.Record, res.Rates, res.Cautions, slices.Concat(files, reportRow(report), f.timeRow())...)
 }
