@@ -57,6 +57,18 @@ def test_folds_give_a_pooled_accuracy_and_a_calibrated_model(photos):
     assert convoy.open(run.path).evaluate().pooled_accuracy == pooled.pooled_accuracy
 
 
+def test_a_positive_class_gives_sensitivity_and_specificity(photos, run):
+    assert run.test_rates is None
+    data = shutil.copytree(photos, "two", ignore=shutil.ignore_patterns(*CLASSES[2:]))
+    trained = convoy.train(data=data, positive=CLASSES[0], **TINY)
+    rates, evaluation = trained.test_rates, trained.evaluate()
+    assert isinstance(rates, convoy.Rates) and rates == convoy.open(trained.path).test_rates
+    assert (rates.positive_class, rates.sensitivity) == (CLASSES[0], rates.true_positives / rates.positive_examples)
+    assert (rates.sensitivity, rates.specificity) == (evaluation.sensitivity, evaluation.specificity)
+    assert rates.sensitivity_interval == evaluation.sensitivity_interval
+    assert repr(trained).index("test_rates.sensitivity") < repr(trained).index("test_accuracy")
+
+
 def test_a_run_is_trained_further(run):
     assert convoy.train(resume=run).path == run.path
     longer = convoy.train(resume=run, epochs=4, out="longer")

@@ -16,7 +16,7 @@ from ._errors import BadInput, Cancelled, Error, Unreachable, Unsupported
 from ._job import Job, job, submit
 from ._model import Model
 from ._module import convert
-from ._records import Record, Table
+from ._records import Rates, Record, Table
 from ._results import Comparison, Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
 from ._run import Run, train
 
@@ -32,6 +32,7 @@ __all__ = [
     "Picture",
     "Prediction",
     "Predictions",
+    "Rates",
     "Record",
     "Run",
     "Summary",

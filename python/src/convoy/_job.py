@@ -8,7 +8,7 @@ from . import _child, _request
 from ._errors import Error
 from ._flags import StrPath
 from ._model import Model
-from ._records import Caution, Field, Record, Table, wrap
+from ._records import Caution, Field, Rates, Record, Table, wrap
 from ._results import Picture, draw
 
 if TYPE_CHECKING:
@@ -29,6 +29,10 @@ class Job(Record):
     test_baselines = Field[Record | None]()  # the same for the best constant guess
     images = Field[Record | None]()  # found, trained, held_out, left_out and more
     cautions = Field[Table[Caution]]()
+    # With `positive`, these have the sensitivity and the specificity of each split that was evaluated.
+    test_rates = Field[Rates | None]()
+    validation_rates = Field[Rates | None]()
+    pooled_rates = Field[Rates | None]()
 
     def __init__(self, status: Mapping[str, Any], cluster: Mapping[str, Any], template: bytes | None = None) -> None:
         super().__init__(status)

@@ -11,6 +11,8 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+_RATES = ("pooled_rates", "validation_rates", "test_rates")
+
 
 class Field(Generic[_T]):
     """Gives a field its type. The field is None if the program has left it out."""
@@ -40,6 +42,8 @@ class Record:
     def __getitem__(self, name: str) -> Any:
         if name == "cautions" and self._fields[name]:
             return Table(map(Caution, self._fields[name]))
+        if name in _RATES:
+            return Rates(self._fields[name])
         return wrap(self._fields[name])
 
     def __iter__(self) -> Iterator[str]:
@@ -70,7 +74,7 @@ class Record:
         names = [name for name in self._shown if name in self._fields]
         names = names or [name for name, value in self._fields.items() if _fits_cell(value)]
         shown = {name: self._fields[name] for name in names if self._fields.get(name) is not None}
-        return shown | errors_in(self._fields) | values_in(self._fields)
+        return rates_in(self._fields) | shown | errors_in(self._fields) | values_in(self._fields)
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({', '.join(f'{k}={v!r}' for k, v in self._summary().items())})"
@@ -89,6 +93,27 @@ class Caution(Record):
     weight = Field[str]()  # "caution" or "grave"
     text = Field[str]()  # ends with the remedy
     remedy = Field[str | None]()
+
+
+class Rates(Record):
+    """The sensitivity and the specificity on one split, for a job with `positive`. Intervals have 95 % confidence."""
+
+    _shown = (
+        *("positive_class", "sensitivity", "sensitivity_interval", "positive_examples"),
+        *("specificity", "specificity_interval", "negative_examples"),
+    )
+
+    split = Field[str]()  # "test", "validation", or "pooled" for the folds
+    positive_class = Field[str]()
+    negative_class = Field[str | None]()
+    positive_examples = Field[int]()
+    negative_examples = Field[int]()
+    true_positives = Field[int]()
+    true_negatives = Field[int]()
+    sensitivity = Field[float | None]()  # None without positive examples
+    sensitivity_interval = Field[list[float] | None]()
+    specificity = Field[float | None]()  # None without negative examples
+    specificity_interval = Field[list[float] | None]()
 
 
 _R = TypeVar("_R", bound=Record)
@@ -147,6 +172,16 @@ def wrap(value: Any) -> Any:
     if isinstance(value, list) and all(isinstance(item, dict) for item in value):
         return Table(map(Record, value))
     return value
+
+
+def rates_in(fields: Mapping[str, Any]) -> dict[str, float]:
+    """Returns the sensitivity and the specificity of each split, by names such as test_rates.sensitivity."""
+    return {
+        f"{name}.{rate}": fields[name][rate]
+        for name in _RATES
+        for rate in ("sensitivity", "specificity")
+        if rate in fields.get(name, ())
+    }
 
 
 def errors_in(fields: Mapping[str, Any]) -> dict[str, float]:

@@ -11,7 +11,7 @@ from ._errors import BadInput, Error, bad_input
 from ._flags import StrPath
 from ._model import Model, version_of
 from ._progress import Progress, in_notebook, muted
-from ._records import Caution, Field, Record, Table, wrap
+from ._records import Caution, Field, Rates, Record, Table, wrap
 from ._results import Evaluation, Picture, draw
 
 # The folders of this process's interrupted runs, by their working directory and command line.
@@ -39,6 +39,10 @@ class Run(Record, Model):
     images = Field[Record | None]()  # found, trained, held_out, left_out and more; images.csv lists them
     cautions = Field[Table[Caution]]()
     advice = Field[str | None]()
+    # With `positive`, these have the sensitivity and the specificity of each split that was evaluated.
+    test_rates = Field[Rates | None]()
+    validation_rates = Field[Rates | None]()
+    pooled_rates = Field[Rates | None]()
 
     def __init__(self, folder: StrPath, flags: Mapping[str, Any] | None = None) -> None:
         Model.__init__(self, folder, flags)
@@ -135,7 +139,7 @@ def train(**flags: Any) -> Run:
                 network, and texts are sorted. Floats that are not whole numbers mean regression.
     targets     for data in memory, asks for regression and names the labels' columns, as in "count" or ["x", "y"]
     target_column  asks for regression on these columns of a DataFrame, or of a folder's table
-    positive    of two classes, the one to find
+    positive    of two classes, the one to find; the result then has `test_rates`, with its sensitivity
     classes     for data in memory, the names of the outputs in their order, or their number
     model       "auto" chooses the network from the training images, and `model_choice` in the result says how; or a
                 torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
