@@ -194,7 +194,12 @@ func (e Evaluated) independentIn(class int, sizes [2]int) float64 {
 	if e.Groups == nil {
 		return own
 	}
-	if counted := e.Groups.EffectiveByClass; len(counted) == 2 && counted[class] >= 1 { // a client has sent it, so it may be NaN
+	counted := e.Groups.EffectiveByClass
+	// A command that has found the job's groups again has not counted them by class.
+	if ofJob := e.holdout().GetGroups(); counted == nil && ofJob.GetCount() == e.Groups.Count && ofJob.GetEffective() == e.Groups.Effective {
+		counted = ofJob.GetEffectiveByClass()
+	}
+	if len(counted) == 2 && counted[class] >= 1 { // a client has sent it, so it may be NaN
 		return min(own, counted[class])
 	}
 	// Only the sum of the squared sizes of all groups is known. Each example of the other class adds at least 1

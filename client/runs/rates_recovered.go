@@ -81,7 +81,8 @@ func recount(ctx context.Context, from Reader, s *api.JobStatus, split string, s
 	// The outputs belong to this evaluation only if they give everything that it has recorded.
 	counted := api.NewMeasured(form.Of(answers, nil))
 	recorded := proto.CloneOf(scores.Measured)
-	if recorded.CorrectByClass = counted.CorrectByClass; proto.Equal(recorded, counted) {
+	recorded.CorrectByClass = counted.CorrectByClass
+	if proto.Equal(recorded, counted) {
 		scores.Measured.CorrectByClass = counted.CorrectByClass
 	}
 }
@@ -96,7 +97,8 @@ func (res *Result) CompleteRates(ctx context.Context, run Run) {
 		return
 	}
 	s = WithRateCounts(ctx, run.Reader(), s)
-	if res.SplitRates = RatesOf(s); res.Best != nil {
+	res.SplitRates = RatesOf(s)
+	if res.Best != nil {
 		res.Best.SplitRates = BestRatesOf(s)
 	}
 }

@@ -60,7 +60,8 @@ def test_folds_give_a_pooled_accuracy_and_a_calibrated_model(photos):
 def test_a_positive_class_gives_sensitivity_and_specificity(photos, run):
     assert run.test_rates is None
     data = shutil.copytree(photos, "two", ignore=shutil.ignore_patterns(*CLASSES[2:]))
-    trained = convoy.train(data=data, positive=CLASSES[0], **TINY)
+    model = {"layers": [{"type": "gap"}, {"type": "linear", "out": 2}]}
+    trained = convoy.train(data=data, positive=CLASSES[0], **TINY | {"model": model})
     rates, evaluation = trained.test_rates, trained.evaluate()
     assert isinstance(rates, convoy.Rates) and rates == convoy.open(trained.path).test_rates
     assert (rates.positive_class, rates.sensitivity) == (CLASSES[0], rates.true_positives / rates.positive_examples)

@@ -34,7 +34,7 @@ func TestFrontEndsHaveTheSameCautions(t *testing.T) {
 	cautions := func(line string) []string {
 		return lists.Map(printedAs[struct{ Cautions []runs.Caution }](t, line).Cautions, func(c runs.Caution) string { return c.Text })
 	}
-	const job = " --model lenet --resize 28 --lr 0.01 --batch 8 --epochs 2 --data set --label-column label --group-column patient --set checkpoint.best=none"
+	const job = " --model lenet --resize 28 --lr 0.01 --batch 8 --epochs 2 --data set --label-column label --group-column patient --positive red --set checkpoint.best=none"
 	want := cautions("train --threads 1 --out run" + job)
 	for _, part := range []string{"With only 2 groups, such as patients, among the 16 test examples", "changed the labels of 2 of the 16 test examples"} {
 		if !strings.Contains(strings.Join(want, "\n"), part) {
