@@ -65,11 +65,11 @@ func (e Evaluator) rate(ctx context.Context, m Model, o CalibrateOptions, r *Cal
 		e.note("no_rates", "no image was read: `coordinator model eval` shows the sensitivity and the specificity of the new file")
 		return
 	}
-	sample, names, class := Sample{Folds: r.folds}, m.Network.ClassNames(), *m.Network.Positive()
+	sample := Sample{Folds: r.folds}
 	sample.Groups, sample.LostGroups = e.groupsOf(ctx, m, r.set)
 	design, about := sample.design(r.scored.Design(sample.Groups))
 	rates, positives := m.Network.RatesOn(r.scored, design)
-	r.Detection = &Detection{rates, names[class], names[1-class], positives, len(r.scored.Examples) - positives, about}
+	r.Detection = detectionOf(m.Network, rates, positives, len(r.scored.Examples)-positives, about)
 	r.RatesJSON = ratesJSON(rates, false)
 	if o.Sensitivity == 0 {
 		return

@@ -22,7 +22,7 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 		return "a model outside its run has no test images"
 	case older.Phase != api.Phase_PHASE_FINISHED || newer.Phase != api.Phase_PHASE_FINISHED:
 		return "it needs two finished runs"
-	case runs.DataDiffers([]*api.JobStatus{older, newer}) != "":
+	case !runs.SameExamples(older, newer):
 		return "the runs were scored on different images or labels"
 	case slices.ContainsFunc(runs.CautionsOf(older, newer), runs.Caution.IsLeak):
 		return "some held-out images of the runs depend on their training"
@@ -34,7 +34,11 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 // have stored. It reads no folder of images, so a server may call it for any job.
 func (e Evaluator) CompareRuns(ctx context.Context, older, newer Model) (*Comparison, error) {
 	r := newComparison(older.inItsRun(), newer.inItsRun())
-	if why := WhyNotPaired(r.Older.status(ctx), r.Newer.status(ctx)); why != "" {
+	jobs := []*api.JobStatus{r.Older.status(ctx), r.Newer.status(ctx)}
+	if !slices.Contains(jobs, nil) {
+		jobs = runs.WithExampleDigests(ctx, jobs, func(i int) runs.Reader { return r.Both()[i].Run.Reader() })
+	}
+	if why := WhyNotPaired(jobs[0], jobs[1]); why != "" {
 		return nil, failure.Usagef("there is no comparison on the runs' own images, because %s; %s", why, nameImages)
 	}
 	most := math.MaxInt
@@ -46,11 +50,20 @@ func (e Evaluator) CompareRuns(ctx context.Context, older, newer Model) (*Compar
 			most = min(most, e.MaxImages(m.Network, about, core.SampleSplit(about)))
 		}
 	}
+	if !haveSameOrder(r.Older.Images.Manifest, r.Newer.Images.Manifest) {
+		return nil, failure.Usagef("the runs have stored other splits or classes; %s", nameImages)
+	}
 	var err error
 	if r.images, err = e.storedImages(ctx, r.Newer.Model, most); err != nil {
 		return nil, err
 	}
 	return r, e.test(ctx, r)
+}
+
+// haveSameOrder reports whether two sets with the same held-out images have them in one split, and number their classes alike.
+func haveSameOrder(a, b data.Manifest) bool {
+	sameSplit := core.SampleSplit(a) == core.SampleSplit(b) && a.Len(core.SampleSplit(a)) == b.Len(core.SampleSplit(b))
+	return sameSplit && slices.Equal(a.NamesOfClasses(), b.NamesOfClasses()) && slices.EqualFunc(a.LabelSets, b.LabelSets, slices.Equal)
 }
 
 // openHeldOut gives a contender the data set of its run, and the scores that the run has stored.

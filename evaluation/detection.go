@@ -1,19 +1,23 @@
 package evaluation
 
 import (
-	"fmt"
-
-	"convoy/internal/text"
+	"convoy/client/runs"
 	"convoy/internal/text/printable"
 	"convoy/scoring"
 )
 
-// A Detection says how well a model of two classes finds its positive class. Results begin with it.
+// A Detection says how well a model of two classes finds its positive class, at its threshold. Results begin with it.
 type Detection struct {
-	scoring.Rates
-	Positive, Negative   string // the names of the classes
-	Positives, Negatives int    // their examples
-	AboutIntervals       string // as in Metrics
+	runs.BinaryRates
+	AboutIntervals string // as in Metrics
+}
+
+// detectionOf describes the rates of a network with a positive class.
+func detectionOf(t *scoring.Network, rates scoring.Rates, positives, negatives int, aboutIntervals string) *Detection {
+	d := &Detection{runs.BinaryRates{PositiveClass: t.PositiveName(), NegativeClass: t.ClassNames()[1-*t.Positive()], Positives: positives, Negatives: negatives}, aboutIntervals}
+	d.Sensitivity, d.SensitivityInterval = estimateJSON(rates.Sensitivity)
+	d.Specificity, d.SpecificityInterval = estimateJSON(rates.Specificity)
+	return d
 }
 
 // Rows returns the sensitivity and the specificity as labels and printable values for people. d may be nil.
@@ -21,15 +25,9 @@ func (d *Detection) Rows() (rows [][]string) {
 	if d == nil {
 		return nil
 	}
-	add := func(name string, e *scoring.Estimate, class string, examples int) {
-		value := "unknown, because no image is " + printable.Text(class)
-		if e != nil {
-			value = fmt.Sprintf("%.1f %%%s of %s", 100*e.Value, e.Ends(100, 1), text.NumberOf(examples, printable.Text(class)+" image"))
-		}
-		rows = append(rows, []string{name, value})
+	for _, rate := range d.Each() {
+		rows = append(rows, []string{rate.Name, printable.Text(rate.String())})
 	}
-	add("sensitivity", d.Sensitivity, d.Positive, d.Positives)
-	add("specificity", d.Specificity, d.Negative, d.Negatives)
 	if d.AboutIntervals != "" {
 		rows = append(rows, []string{"", printable.Text(d.AboutIntervals)})
 	}

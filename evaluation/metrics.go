@@ -111,7 +111,7 @@ func (m *Metrics) Detection() *Detection {
 		return nil
 	}
 	positives := m.Result.ByClass[*class].Examples
-	return &Detection{m.ByImage.Overall, m.Names[*class], m.Names[1-*class], positives, m.Examples - positives, m.AboutIntervals}
+	return detectionOf(m.Network, m.ByImage.Overall, positives, m.Examples-positives, m.AboutIntervals)
 }
 
 // Ranks reports whether the classes compete, so that an image has one true class among them.

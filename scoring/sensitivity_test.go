@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"convoy/internal/numeric/measure"
 )
 
 func TestMayMiss(t *testing.T) {
@@ -45,7 +47,8 @@ func TestThresholdReachesItsSensitivity(t *testing.T) {
 			positives := draw(n, distance)
 			threshold := thresholdFor(positives, draw(n, 0), mayMiss(n, wanted))
 			missed, _ := slices.BinarySearch(positives, threshold)
-			truth, said := math.Erfc((threshold-distance)/math.Sqrt2)/2, proportion(n-missed, n).Interval
+			truth := math.Erfc((threshold-distance)/math.Sqrt2) / 2
+			low, high := measure.Wilson(float64(n-missed)/float64(n), float64(n))
 			mean += truth / trials
 			covered += oneIf(low <= truth && truth <= high)
 		}
