@@ -58,7 +58,8 @@ func (c Changes) Conclusion() string {
 	case c.targets > 0 && c.Groups < residual.FewestGroups:
 		return unclear + fmt.Sprintf("a test needs %d independent images or groups, not %d.", residual.FewestGroups, c.Groups)
 	case c.IsTradeOff():
-		return "Neither model is simply better, because there is a trade-off. The new one " + c.Rates.described() + "."
+		return "Neither model is simply better, because there is a trade-off. The new one " + c.Rates.described() +
+			". To compare them at one sensitivity, give both a threshold with `model calibrate --sensitivity`."
 	case verdict != Unclear && !c.Test.Significant():
 		return fmt.Sprintf("The new model is %s: it %s.", verdict, c.Rates.described())
 	case verdict != Unclear:

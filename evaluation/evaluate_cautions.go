@@ -3,7 +3,6 @@ package evaluation
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"convoy/client/runs"
@@ -69,9 +68,6 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 		return nil, err
 	}
 	cautions := runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored))
-	if t.Threshold() != nil { // it gives up accuracy on purpose
-		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool { return c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0 })
-	}
 	return append(cautions, runs.ThresholdCautions(t, r.Set.Manifest, r.Split)...), nil
 }
 

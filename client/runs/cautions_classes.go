@@ -37,7 +37,7 @@ func (e Evaluated) likeCommonest() []Caution {
 		return nil
 	}
 	share := e.share(m.CommonestExamples)
-	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) {
+	if m.Occurring < 2 || accuracy == 1 || accuracy > share+float64(e.luck(share)) || e.detects() {
 		return e.withUnpredicted(Caution{}, "")
 	}
 	baseline := fmt.Sprintf("always answering %.40q", e.name(m.Commonest))
@@ -46,6 +46,18 @@ func (e Evaluated) likeCommonest() []Caution {
 	}
 	return e.withUnpredicted(Caution{Commonest: e.name(m.Commonest), CommonestShare: share}, fmt.Sprintf(
 		"The %s is %s than %s, which gives %s.", e.of("accuracy"), notBetter(accuracy, share), baseline, text.Percent(share)))
+}
+
+// detects reports whether a network answers its positive class significantly more often for images of that class than
+// for the others. Its accuracy may still be below the commonest class's share, because it accepts false positives.
+func (e Evaluated) detects() bool {
+	r := e.rates(e.Scores.Measured)
+	if r == nil || r.Sensitivity == nil || r.Specificity == nil {
+		return false
+	}
+	positives, negatives := float64(r.Positives), float64(r.Negatives)
+	answered := float64(r.TruePositives+r.Negatives-r.TrueNegatives) / (positives + negatives)
+	return *r.Sensitivity+*r.Specificity-1 > oneSided*math.Sqrt(answered*(1-answered)*(1/positives+1/negatives))
 }
 
 // likeEqualScores is likeCommonest for multi-label data. If all examples get the same score, a

@@ -9,5 +9,7 @@
 // compares each run's list of images with that, recomputes each accuracy from `model predict`, checks
 // that a caution appears exactly when its account says so, and runs every command that the output advises.
 //
+// frontends_test.go gives pairs of models to the terminal, JSON, the web UI and Python, which must say the same.
+//
 // `make projects` runs 100 seeds, and `make projects FIRST=17 SEEDS=1` repeats one.
 package projects

@@ -231,6 +231,13 @@ class Evaluation(Record):
         """Returns a DataFrame with the precision, recall, specificity and AUC of each class, or each target's errors."""
         return (self.target_scores or self.class_scores).to_pandas()
 
+    def _summary(self) -> dict[str, Any]:
+        assumed = any(caution["kind"] == "assumed_positive" for caution in self._fields.get("cautions", []))
+        names = ("positive_class", "sensitivity", "sensitivity_interval", "specificity", "specificity_interval")
+        if assumed or "positive_class" not in self._fields:
+            return super()._summary()
+        return {name: self._fields[name] for name in names if name in self._fields} | super()._summary()
+
     def _pictures(self) -> str:
         pictures = self.roc_picture, self.plot_picture, self.mistakes_picture
         return "".join(picture._repr_html_() for picture in pictures if picture)
@@ -244,7 +251,7 @@ class Comparison(Record):
 
     _shown = (
         *("data", "examples", "gained", "lost"),
-        *("accuracy_difference", "mae_difference", "difference_interval", "p_value", "verdict"),
+        *("accuracy_difference", "mae_difference", "difference_interval", "p_value", "verdict", "conclusion"),
     )
 
     old = Field[Record]()
@@ -258,6 +265,12 @@ class Comparison(Record):
     difference_interval = Field[list[float]]()
     p_value = Field[float]()
     verdict = Field[str]()  # about the new model: "better", "worse" or "unclear"
+    trade_off = Field[bool]()  # the verdict is unclear, because one rate has risen and the other one has fallen
+    conclusion = Field[str]()  # the verdict in words
+    # These exist if a model has a positive class. Each change has `old_rate`, `new_rate` and `p_value`.
+    positive_class = Field[str | None]()
+    sensitivity_change = Field[Record | None]()
+    specificity_change = Field[Record | None]()
     class_scores = Field[Table[Record]]()
     gained_images = Field[Table[Record]]()
     lost_images = Field[Table[Record]]()
@@ -271,12 +284,18 @@ class Comparison(Record):
         return (self.target_changes or self.class_scores).to_pandas()
 
     def _summary(self) -> dict[str, Any]:
+        rates = {
+            f"{role}.{name}": self._fields[f"{name}_change"][f"{role}_rate"]
+            for name in ("sensitivity", "specificity")
+            for role in ("old", "new")
+            if f"{name}_change" in self._fields
+        }
         figures = {
             f"{role}.{name}": value
             for role in ("old", "new")
             for name, value in (errors_in(self._fields[role]) or {"test_accuracy": self[role].test_accuracy}).items()
         }
-        return figures | super()._summary()
+        return rates | figures | super()._summary()
 
     def _repr_html_(self) -> str:
         picture = self.picture._repr_html_() if self.picture else ""
