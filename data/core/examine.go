@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"convoy/data/imagefile"
 	"convoy/data/internal/check"
@@ -118,6 +119,10 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	}
 	told := toldBy(files)
 	for _, w := range told.Warnings {
+		if at := slices.IndexFunc(findings, func(f check.Finding) bool { return f.Kind == check.Outlier }); at >= 0 && w.Plain().Name == check.Outlier {
+			findings[at].Remedy = w.Remedy() // the finding has the cases, and the warning knows the flags
+			continue
+		}
 		findings = append(findings, check.Finding{Kind: w.Plain().Name, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
 	}
 	locate := func(at int) (l Located) {

@@ -17,6 +17,7 @@ import (
 	"convoy/data/internal/bucket"
 	"convoy/data/internal/codepage"
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/outliers"
 	"convoy/data/internal/reader"
 	"convoy/data/internal/tree"
 	"convoy/internal/notice"
@@ -94,6 +95,8 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 		s.Notes.Add(uncorrected(files, f, o)...)
 	}
 	fitOutputs(&s, f.Name, o.Outputs)
+	declarable := f.Images && f.Name != examplesFormat.Name
+	s.Warnings = append(s.Warnings, outliers.Warnings(s, o.Table.Unlabelled, declarable)...)
 	reword(&s, printable.Text)
 	s.Close = closeAll
 	return s, nil
