@@ -96,8 +96,8 @@ var keys = []key{
 		since(5).readingFlag("meaning", "meaning of an empty mark in the label table: absent, present, or skip to leave the image out"),
 	wordKey("data.uncertain", func(f *File) *string { return &f.Data.Table.Uncertain }, marks, "Meaning of an uncertain mark, such as -1. skip leaves the image out, as it does if the image's rows disagree.").or("required if there are any").
 		since(5).readingFlag("meaning", "meaning of an uncertain mark, such as -1: absent, present, or skip to leave the image out"),
-	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. none makes NA or -1 a class.").or("detected").
-		since(5).readingFlag("cells", "comma-separated cells that stand for a missing label, such as unknown; none makes NA or -1 a class"),
+	lineKey("data.unlabelled", func(f *File) *string { return &f.Data.Table.Unlabelled }, "Cells of the label table that stand for a missing label, with commas between them. For regression, codes such as -999. none makes NA or -1 a class.").or("detected").
+		since(5).readingFlag("cells", "comma-separated cells that stand for a missing label, such as unknown, or -999 in a target; none makes NA or -1 a class"),
 	wordKey("data.label_spelling", func(f *File) *string { return &f.Data.Table.Spelling }, []string{SpellingExact, SpellingLoose}, "exact keeps labels such as Cat and cat, or 1 and 01, apart. loose merges them.").or("detected where it is evident").
 		since(5).readingFlag("rule", "exact keeps a table's labels such as Cat and cat, or 1 and 01, apart; loose merges them"),
 	pathKey("data.corrections", func(f *File) *string { return &f.Data.Layout.Corrections }, noCheck, "Table that relabels or excludes single images. none applies no corrections.").or("convoy-corrections.csv in the data set's folder").

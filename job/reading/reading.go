@@ -48,6 +48,7 @@ func (r Reading) With(later Reading) Reading {
 
 // Without returns r without all that given decides.
 func (r Reading) Without(given Reading) Reading {
+	r = r.withoutContradictions(given)
 	fields := r.Fields()
 	for i, f := range given.Fields() {
 		if *f.Value != "" && (!f.addsUp() || *f.Value == job.TableNone || *f.Value == *fields[i].Value) {
@@ -60,7 +61,7 @@ func (r Reading) Without(given Reading) Reading {
 	if given.GroupColumn != "" || given.GroupPattern != "" {
 		r.GroupColumn, r.GroupPattern = "", ""
 	}
-	return r.withoutContradictions(given)
+	return r
 }
 
 // OfSets returns r without the flags that also apply to single images.

@@ -17,7 +17,7 @@ func (e BadNumbers) Unwrap() error { return e.Err }
 // forClasses returns the parts of r that only make sense if the labels are classes.
 func (r Reading) forClasses() (c Reading) {
 	c.LabelColumn, c.LabelPattern, c.Separator, c.Spelling = r.LabelColumn, r.LabelPattern, r.Separator, r.Spelling
-	c.PresenceColumn, c.Uncertain, c.Table.Unlabelled = r.PresenceColumn, r.Uncertain, r.Table.Unlabelled
+	c.PresenceColumn, c.Uncertain = r.PresenceColumn, r.Uncertain
 	if r.Blank != job.MarkSkip {
 		c.Blank = r.Blank
 	}
@@ -41,6 +41,9 @@ func (r Reading) withoutContradictions(given Reading) Reading {
 		r.TargetColumn = ""
 	}
 	own, fields := r.forClasses(), r.Fields()
+	if r.TargetColumn == "" { // these flags have described classes
+		own.Unlabelled = r.Unlabelled
+	}
 	for i, f := range own.Fields() {
 		if *f.Value != "" && given.TargetColumn != "" {
 			*fields[i].Value = ""

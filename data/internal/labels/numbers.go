@@ -20,16 +20,14 @@ func ReadNumbers(tables []Table, rows []Row, o job.Table) (Set, error) {
 	if err := dataset.CheckTargetNames(names); err != nil {
 		return Set{}, fmt.Errorf("%s: --target-column: %w", tables[0].Name, err)
 	}
+	codes := MissingCodesOf(o.Unlabelled)
 	// Rows without an image, such as totals, have no say in the notation.
-	r.Missing = lists.Where(rows, func(row Row) bool { return row.Image == Missing && r.blankIn(row) < 0 })
+	r.Missing = lists.Where(rows, func(row Row) bool { return row.Image == Missing && r.blankIn(row) < 0 && !r.hasCode(row, codes) })
 	r.rows = lists.Where(rows, func(row Row) bool { return row.Image != Missing })
 	if len(r.rows) == 0 && len(r.Missing) > 0 {
 		return r.Set, nil
 	}
-	if err := cmp.Or(r.leaveOutBlanks(), r.checkDivided()); err != nil {
-		return Set{}, err
-	}
-	values, err := r.parseNumbers(len(names))
+	values, err := r.readValues(len(names), codes)
 	if err == nil {
 		values, err = r.joinNumbers(values)
 	}
@@ -38,6 +36,43 @@ func ReadNumbers(tables []Table, rows []Row, o job.Table) (Set, error) {
 	}
 	r.tabulate(target.Numbers, names, values)
 	return r.Set, nil
+}
+
+// readValues removes the rows that lack a target or have a code in its place, and returns the values of the others.
+func (r *reader) readValues(targets int, codes MissingCodes) (values []target.Value, _ error) {
+	isCoded, all := func(row Row) bool { return r.hasCode(row, codes) }, len(r.rows)
+	errAllCoded := fmt.Errorf("every row of %s has a value that --unlabelled declares as missing: name fewer values", r.tables[0].Name)
+	coded := lists.Where(r.rows, isCoded)
+	if r.rows = slices.DeleteFunc(r.rows, isCoded); len(r.rows) == 0 && len(coded) > 0 {
+		return nil, errAllCoded
+	}
+	if err := cmp.Or(r.leaveOutBlanks(), r.checkDivided()); err != nil {
+		return nil, err
+	}
+	parsed, err := r.parseNumbers(targets)
+	if err != nil {
+		return nil, err
+	}
+	kept := r.rows[:0]
+	for i, row := range r.rows {
+		if slices.ContainsFunc(parsed[i].Numbers, codes.HasNumber) {
+			coded = append(coded, row)
+		} else {
+			kept, values = append(kept, row), append(values, parsed[i])
+		}
+	}
+	if r.rows = kept; len(kept) == 0 {
+		return nil, errAllCoded
+	}
+	if len(coded) > 0 {
+		r.Notes.Add(notice.Notef(dataset.NoLabel, "rows with a value that --unlabelled declares as missing are left out: %d of %d, such as %s", len(coded), all, r.rowName(coded[0])))
+	}
+	return values, nil
+}
+
+// hasCode reports whether the text of any target in a row is a code for a missing value.
+func (r *reader) hasCode(row Row, codes MissingCodes) bool {
+	return slices.ContainsFunc(r.tables[row.Table].Labels, func(c *sheet.Column) bool { return codes.HasText(c.Numeral(row.Index)) })
 }
 
 // blankIn returns the index of the first target that a row lacks, or -1.
