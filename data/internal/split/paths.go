@@ -12,9 +12,10 @@ import (
 
 // paths looks for groups in the paths of a set. The training examples come first.
 type paths struct {
-	files  []string
-	labels []int32
-	train  int
+	files   []string
+	labels  []int32
+	train   int
+	numbers func(row int) []float64 // see numbersOf
 }
 
 // suspects returns the widest part of the paths that looks like groups, and parts that a word names.
@@ -23,7 +24,7 @@ func (p paths) suspects() []suspect {
 	var found []suspect
 	try := func(c cut, looksLikeGroups func(*parts) bool) (repeated bool) {
 		s := p.cut(c)
-		if s.rests != nil && looksLikeGroups(&s) {
+		if s.rests != nil && looksLikeGroups(&s) && !p.repeatsLabels(c, &s) {
 			found = append(found, s.suspect(false))
 		}
 		return p.repeated(&s.tally)
@@ -94,7 +95,9 @@ func (p paths) numberedWords() (named, others []suspect) {
 		words = append(words, match[1])
 	}
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
-		switch s := p.cut(cutOf("(" + word + "[0-9]+)")); {
+		c := cutOf("(" + word + "[0-9]+)")
+		switch s := p.cut(c); {
+		case s.shared == 0 || p.repeatsLabels(c, &s):
 		case s.named(word):
 			named = append(named, s.suspect(true))
 		case 10*s.rows >= 9*len(p.files) && s.pure() && s.groupsByLabels():

@@ -42,7 +42,7 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 			found = append(found, suspect{Grouping{Column: a.Name, Of: a.Of}, t, named})
 		}
 	}
-	found = append(found, paths{files, labels, set.Train.Len()}.suspects()...)
+	found = append(found, paths{files, labels, set.Train.Len(), numbersOf(set)}.suspects()...)
 	if found == nil {
 		return nil
 	}
