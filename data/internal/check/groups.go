@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/data/internal/dataset"
+	"convoy/data/internal/patterns"
 	"convoy/data/internal/split"
 	"convoy/internal/text/printable"
 	"convoy/job/reading"
@@ -39,6 +40,9 @@ func MostShared(groupings []split.Grouping, files []string, n dataset.Counts) (m
 		if s.Val+s.Test > most.Val+most.Test {
 			most = s
 		}
+	}
+	if most.Pattern != "" && !most.Given { // the user has to copy it
+		most.Pattern = patterns.Simplest(most.Pattern, files)
 	}
 	return most
 }

@@ -1,6 +1,7 @@
 package split
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/job/reading"
@@ -139,14 +141,15 @@ func Given(files []string, known []Grouping, column, pattern string) (given []Gr
 		} else if g.Of == nil {
 			return nil, nil, fmt.Errorf("%s: %w: name the table with --labels, or take groups from file names with --group-pattern", g.Flag(), ErrNoColumn)
 		}
+		flag := cmp.Or(text.If(g.Pattern != "", "--group-pattern"), g.Flag()) // notes show an example instead of the pattern
 		without := slices.DeleteFunc(slices.Clone(files), func(file string) bool { return g.Of(file) != "" })
 		switch first := g.First(files); {
 		case len(without) == len(files):
 			return nil, nil, fmt.Errorf("%s finds no group for any image, such as %s: correct it, or leave it out", g.Flag(), printable.Text(files[0]))
 		case len(without) > 0:
-			notes = append(notes, notice.Notef("images_without_group", "%s finds no group for %d of %d images, such as %s: each is a group of its own", g.Flag(), len(without), len(files), printable.Text(without[0])))
+			notes = append(notes, notice.Notef("images_without_group", "%s finds no group for %d of %d images, such as %s: each is a group of its own", flag, len(without), len(files), printable.Text(without[0])))
 		case distinct(first) == len(files):
-			notes = append(notes, notice.Notef("groups_of_one", "%s puts each image in a group of its own, such as %.40q, so it changes nothing", g.Flag(), g.Of(files[0])))
+			notes = append(notes, notice.Notef("groups_of_one", "%s puts each image in a group of its own, such as %.40q, so it changes nothing", flag, g.Of(files[0])))
 		}
 	}
 	return given, notes, nil
