@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -84,9 +85,23 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 		rows = append(rows, []string{"kept out", kept})
 	}
 	out.Pairs(append(rows, res.Comparison.Rows(res.TestExamples)...))
-	out.Printf("%s", runs.Remarks(res.Advice, res.Cautions))
+	out.Printf("%s", f.remarks(c, res))
 	f.printNextSteps(c.Context(), &out, res)
 	return out.Err
+}
+
+// remarks returns a result's advice and cautions. If the warnings about the inputs stand above the result already, it
+// repeats only the grave ones, and refers to the others.
+func (f *trainFlags) remarks(c *cobra.Command, res *train.Result) string {
+	isNew := func(caution runs.Caution) bool {
+		return !cli.OneStream(c) || !caution.IsWarning() || caution.IsGrave() || !f.monitor.notes.Told(caution.Kind)
+	}
+	cautions := lists.Where(res.Cautions, isNew)
+	remarks := runs.Remarks(res.Advice, cautions)
+	if n := len(res.Cautions) - len(cautions); n > 0 {
+		remarks += "\nSee also the warning" + text.If(n > 1, "s") + " printed before the training.\n"
+	}
+	return remarks
 }
 
 func metricRows(res *train.Result, deciding []string) (rows [][]string) {
