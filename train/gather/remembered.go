@@ -136,6 +136,8 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 		tried.Data = part.With(given).Source(f.Data)
 		set, err := o.find(ctx, &tried, options)
 		switch {
+		case err == nil && given.TargetColumn == "" && o.earlier.readsOtherSource(tried.Data):
+			err = errors.Join(errors.New("they have no table"), set.Close())
 		case err == nil && o.earlier.fits(set.Manifest):
 			o.tell(notice.Detailf("remembered_reading", "the files are read as in the earlier run, with `%s`", part))
 			*f = tried
@@ -160,6 +162,12 @@ func folderOf(f job.File) string {
 	}
 	dir, _ := locate(&f) // find reports it
 	return dir
+}
+
+// readsOtherSource reports whether a target that the earlier run read from a table was found in the paths instead.
+// Numbered folders are classes then, unless the user asks for a target.
+func (m earlierReading) readsOtherSource(found job.Source) bool {
+	return found.Table.TargetColumn != "" && reading.Of(found).ReadsPaths() && !reading.Of(m.data).ReadsPaths()
 }
 
 func (m earlierReading) fits(set data.Manifest) bool {

@@ -16,7 +16,15 @@ func (o Options) NamesColumns() bool {
 	if o.AsksForGroups() { // the sheet may have only the groups
 		others.Sheet = o.Table.Sheet
 	}
+	if o.TargetInPaths() {
+		others.TargetColumn, others.Unlabelled = o.Table.TargetColumn, o.Table.Unlabelled
+	}
 	return o.Table != others
+}
+
+// TargetInPaths reports whether flags say that the names of folders or files have a number to predict.
+func (o Options) TargetInPaths() bool {
+	return o.Table.TargetColumn != "" && (o.Layout.LabelPattern != "" || o.AsksForFolders())
 }
 
 // AsksForTable reports whether a flag says that the labels are in a table.

@@ -144,7 +144,7 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 
 // suit returns an error if an option does not apply to the files at a location.
 func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) error {
-	forImages, byPaths := o.Given(), o.Table.Path == job.TableNone || o.Layout.LabelPattern != ""
+	forImages, byPaths := o.Given(), o.Given().ReadsPaths()
 	forImages.Exclude, forImages.Table = "", job.Table{}
 	if forImages.Corrections == job.TableNone {
 		forImages.Corrections = ""
@@ -154,8 +154,8 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 	}
 	var why string
 	switch {
-	case o.Table.TargetColumn != "" && (!f.Images || o.Format == dataset.Folder):
-		why = "--target-column needs image files with a table, Parquet or NumPy arrays: leave it out"
+	case o.Table.TargetColumn != "" && !f.Images:
+		why = "--target-column needs image files, Parquet or NumPy arrays: leave it out"
 	case (o.Height != 0 || o.SkipsIntact() || o.RGB) && !f.Images:
 		why = "resizing, RGB and leaving out broken files are for folders of images"
 	case o.TestSplit != "" && !f.Images:

@@ -9,6 +9,7 @@ import (
 
 	"convoy/data/internal/sheet"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/job/reading"
@@ -75,11 +76,7 @@ func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	if !s.Targets.Exclusive() || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies(c) {
 		return nil
 	}
-	gaps := slices.ContainsFunc(numbers, func(class string) bool {
-		n, err := strconv.Atoi(class)
-		return err != nil || n < -1 || n > len(numbers)
-	})
-	sizes := make([]int, len(s.Classes))
+	gaps, sizes := HaveGaps(numbers), make([]int, len(s.Classes))
 	for _, e := range s.Examples {
 		sizes[e.Label]++
 	}
@@ -87,8 +84,42 @@ func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	if !gaps && !uneven || headed && gaps != uneven {
 		return nil
 	}
-	return Ambiguity(fmt.Sprintf("the column %s has %d different numbers, which may be measurements. A network learns classes here, and does not know that these are ordered: %s", c, len(numbers), s.offer),
+	return Ambiguity(MayBeMeasurements(fmt.Sprintf("the column %s has", c), len(numbers))+": "+s.offer,
 		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, true))
+}
+
+// NumbersAsClasses names the note about classes that are numbers, but do not look enough like measurements for a warning.
+const NumbersAsClasses = "numbers_as_classes"
+
+// NoteNumbers returns that note if a column whose heading does not speak of labels has several numbers, as a column of
+// small counts does. Otherwise it returns the zero Notice.
+func (s Set) NoteNumbers(c *sheet.Column) notice.Notice {
+	const maxUnnoted = 2 // yes and no
+	unexplained := !c.Named && c.Heading != "" && !identifies(c) && rank(c) == rankOther
+	if !s.Targets.Exclusive() || !unexplained || len(s.Classes) <= maxUnnoted || !areNumbers(s.Classes) {
+		return notice.Notice{}
+	}
+	return notice.Notef(NumbersAsClasses, "%s", MayBeMeasurements(fmt.Sprintf("the column %s has", c), len(s.Classes))).Advise("%s", s.offer)
+}
+
+// MayBeMeasurements says that n classes are numbers. source begins the sentence, as in "the column age has".
+func MayBeMeasurements(source string, n int) string {
+	return fmt.Sprintf("%s %d different numbers, which may be measurements. A network learns classes here, and does not know that these are ordered", source, n)
+}
+
+func areNumbers(classes []string) bool {
+	return 10*len(lists.Where(classes, isAmount)) >= 9*len(classes)
+}
+
+// AreManyNumbers reports whether nearly all classes are numbers, and there are more of them than grades usually have.
+func AreManyNumbers(classes []string) bool { return len(classes) > mostGrades && areNumbers(classes) }
+
+// HaveGaps reports whether some classes are not the whole numbers from -1, 0 or 1 up to their count.
+func HaveGaps(classes []string) bool {
+	return slices.ContainsFunc(classes, func(class string) bool {
+		n, err := strconv.Atoi(class)
+		return err != nil || n < -1 || n > len(classes)
+	})
 }
 
 var withComma = regexp.MustCompile(`^[-+]?\d[\d.]*(,\d+)?$`)

@@ -61,7 +61,8 @@ func (r *reader) readValues(targets int, codes MissingCodes) (values []target.Va
 			kept, values = append(kept, row), append(values, parsed[i])
 		}
 	}
-	if r.rows = kept; len(kept) == 0 {
+	r.rows = kept
+	if len(kept) == 0 {
 		return nil, errAllCoded
 	}
 	if len(coded) > 0 {

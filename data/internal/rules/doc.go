@@ -21,6 +21,8 @@
 //	second_tables.go   compares the unused tables with the used ones
 //	contrary.go        makes cautions of what speaks against a table
 //	further.go         says when DICOM and other further formats are examples
+//	path_targets.go    reads a regression target from the names of folders or files
+//	path_numbers.go    offers that reading
 //	left_out.go        says why images are not examples
 //	label_origins.go   says which source has labelled an image
 package rules

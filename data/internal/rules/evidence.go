@@ -93,7 +93,7 @@ func (v *inventory) sourceChosen() bool {
 
 // byClassFolders reports whether folders name the classes of s.
 func (v *inventory) byClassFolders(s *listing) bool {
-	return len(s.tables) == 0 && v.o.Layout.LabelPattern == ""
+	return len(s.tables) == 0 && v.o.Layout.LabelPattern == "" && !v.o.TargetInPaths()
 }
 
 func labelsIn(path string) reading.Reading { return reading.Reading{Table: job.Table{Path: path}} }

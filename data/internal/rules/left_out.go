@@ -182,6 +182,7 @@ func (s *listing) otherImages(listed map[string]bool) otherImages {
 			}
 		}
 	}
+	add(o.unlabelled, s.unlabelled...)
 	for _, t := range s.unused() {
 		o.competes = o.competes || t.why == submission
 		add(o.elsewhere, t.heldImages()...)

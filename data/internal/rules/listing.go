@@ -22,6 +22,7 @@ type listing struct {
 	tried       map[string]bool      // the tables of which the notes tell
 	missing     []string             // files that rows name
 	lost        []string             // the classes that only those rows have
+	unlabelled  []string             // images whose paths give no number to predict
 	ambiguities []*reading.Ambiguity // that the readers have passed, and that become warnings
 	spools      []func() error       // copy images out of their tables
 

@@ -28,6 +28,7 @@ func merge(parts []*listing) *listing {
 		from, origins = append(from, s.From), append(origins, s.labelsFrom)
 		all.Targets.Kind = cmp.Or(all.Targets.Kind, s.Targets.Kind)
 		all.Notes, all.missing, all.tables = append(all.Notes, s.Notes...), append(all.missing, s.missing...), append(all.tables, s.tables...)
+		all.unlabelled = append(all.unlabelled, s.unlabelled...)
 		all.lost, all.unfitVal = append(all.lost, s.lost...), cmp.Or(all.unfitVal, s.unfitVal)
 		all.ambiguities, all.spools, all.unclear = append(all.ambiguities, s.ambiguities...), append(all.spools, s.spools...), all.unclear || s.unclear
 	}

@@ -13,6 +13,7 @@ import (
 
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/decode"
+	"convoy/data/internal/patterns"
 	"convoy/data/internal/sheet"
 	"convoy/data/internal/tree"
 	"convoy/internal/lists"
@@ -38,11 +39,9 @@ func labelsBy(pattern string) reading.Reading {
 	return reading.Reading{Layout: job.Layout{LabelPattern: pattern}}
 }
 
-// namePatterns returns the patterns that find classes in a sample of the file names. If there are other
-// labels, which may be nil, the classes must say something else, and hold nearly all images.
-func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
+// sampleNames returns some of the images whose names should have a label. other is as for namePatterns.
+func (e *evidence) sampleNames(other view) (sample []string) {
 	const sampled = 2000
-	var sample []string
 	i := 0
 	mayLackLabel := func(image string) bool { // test images may, unless their folder is read as a class
 		return folderPart(filepath.Dir(image)).split == dataset.Test && folderPart(other[image]).split != dataset.Test
@@ -52,10 +51,22 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 			sample = append(sample, image)
 		}
 	}
-	var numbers []reading.Choice // beside words, they count the images
 	if known := lists.Where(sample, func(image string) bool { _, has := other[image]; return has }); !minor(len(known), len(sample)) {
-		sample = known
+		return known
 	}
+	return sample
+}
+
+// slashedPaths returns the paths of all images as a pattern sees them.
+func (v *inventory) slashedPaths() []string {
+	return lists.Map(slices.Collect(v.top.ImagePaths()), tree.Slashed)
+}
+
+// namePatterns returns the patterns that find classes in a sample of the file names. If there are other
+// labels, which may be nil, the classes must say something else, and hold nearly all images.
+func (e *evidence) namePatterns(other view) (choices []string) {
+	sample := e.sampleNames(other)
+	var numbers []string // beside words, they count the images
 	for _, pattern := range usualPatterns {
 		labels := classesInNames(regexp.MustCompile(pattern), sample)
 		found := len(labels.counts()) > 1 && most(len(labels), len(sample))
@@ -66,11 +77,10 @@ func (e *evidence) namePatterns(other view) (choices []reading.Choice) {
 			differ := besideStorage || labels.cutsAcross(other)
 			found = differ && nearlyAll(len(labels), len(sample))
 		}
-		choice := reading.Choice{Meaning: "the labels are in the file names", Add: labelsBy(pattern)}
 		if found && other != nil && sheet.IsNumber(slices.Min(slices.Collect(maps.Values(labels)))) {
-			numbers = append(numbers, choice)
+			numbers = append(numbers, pattern)
 		} else if found {
-			choices = append(choices, choice)
+			choices = append(choices, pattern)
 		}
 	}
 	if choices == nil {
@@ -130,25 +140,74 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 	if !e.gathered || e.top.Total == 0 || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
 		return versions
 	}
-	choices, confirm := e.namePatterns(s.view()), e.confirm(s)
+	found := e.namePatterns(s.view())
+	if len(found) == 0 {
+		return versions
+	}
+	choices, confirm := e.nameOffers(found), e.confirm(s)
 	if len(choices) == 0 {
 		return versions
-	} else if versions != nil {
+	}
+	question := s.sharedPart(choices[0].Add.LabelPattern)
+	for i, c := range choices {
+		choices[i].Add.LabelPattern = patterns.Simplest(c.Add.LabelPattern, e.slashedPaths())
+	}
+	if versions != nil {
 		last := len(versions.Choices) - 1
 		choices, confirm.Add = append(choices, versions.Choices[:last]...), confirm.Add.With(versions.Choices[last].Add)
 	}
-	question := fmt.Sprintf("parts of file names such as %s recur in several classes", s.Files[0].Path)
 	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards()}
 }
 
-// readPattern lists the images in whose paths --label-pattern finds a label.
+// sharedPart says that the part which a pattern finds in the file names recurs. Its example is two images of
+// different classes, if the set has such a pair.
+func (s *listing) sharedPart(pattern string) string {
+	const finding = "parts of the file names recur in several classes"
+	find, _ := reading.Pattern("", pattern) // the pattern is valid
+	first := map[string]decode.File{}
+	for _, f := range s.Files {
+		part := find(path.Base(f.Name()))
+		if other, seen := first[part]; !seen {
+			first[part] = f
+		} else if part != "" && other.Label != f.Label {
+			return fmt.Sprintf("%s: %s and %s share %.40q", finding, other.Path, f.Path, part)
+		}
+	}
+	return finding
+}
+
+// readPattern lists the images in whose paths --label-pattern finds a class.
 func (v *inventory) readPattern(pattern string) (*listing, error) {
+	s, err := v.listByPattern(pattern)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.checkLearnable(v.o.Options)
+}
+
+// listByPattern is readPattern, but allows classes without training images.
+func (v *inventory) listByPattern(pattern string) (*listing, error) {
 	label, err := reading.Pattern("--label-pattern", pattern)
 	if err != nil {
 		return nil, err
 	}
-	s := &listing{List: decode.List{From: v.at, Root: v.at.Path}, labelsFrom: "the paths, by the pattern " + pattern}
-	var names, others []string
+	s, others := v.listByPaths(label)
+	s.labelsFrom = "the paths, by --label-pattern"
+	switch n := len(others); {
+	case v.top.Total == 0:
+		return nil, fmt.Errorf("--label-pattern is for image files, and %s holds none: leave it out", v.at.Path)
+	case len(s.Files) == 0:
+		return nil, fmt.Errorf("--label-pattern %s finds no label in %s: write it for paths such as %s", platform.Quote(pattern), v.at.Path, tree.Slashed(others[0]))
+	case n > 0:
+		s.Notes.Add(notice.Notef(dataset.NoMatch, "--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
+	}
+	return s, nil
+}
+
+// listByPaths lists the images with the class that label finds in their paths. It returns the others too.
+func (v *inventory) listByPaths(label func(slashed string) string) (s *listing, others []string) {
+	s = &listing{List: decode.List{From: v.at, Root: v.at.Path}}
+	var names []string
 	for path := range v.top.ImagePaths() {
 		if name := label(tree.Slashed(path)); name != "" {
 			s.Files, names = append(s.Files, decode.File{Path: path}), append(names, name)
@@ -156,20 +215,12 @@ func (v *inventory) readPattern(pattern string) (*listing, error) {
 			others = append(others, path)
 		}
 	}
-	switch n := len(others); {
-	case v.top.Total == 0:
-		return nil, fmt.Errorf("--label-pattern is for image files, and %s holds none: leave it out", v.at.Path)
-	case len(names) == 0:
-		return nil, fmt.Errorf("--label-pattern %s finds no label in %s: write it for paths such as %s", platform.Quote(pattern), v.at.Path, tree.Slashed(others[0]))
-	case n > 0:
-		s.Notes.Add(notice.Notef(dataset.NoMatch, "--label-pattern does not match %s, which %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), others[0]))
-	}
 	s.Classes = slices.Sorted(maps.Keys(setOf(names)))
 	for i, name := range names {
 		s.Files[i].Label, _ = slices.BinarySearch(s.Classes, name)
 	}
 	s.splitByPaths()
-	return s, s.checkLearnable(v.o.Options)
+	return s, others
 }
 
 // splitByPaths gives each file the split that one of its folders names. The folders around all files

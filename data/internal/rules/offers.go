@@ -205,6 +205,7 @@ func (s *listing) fingerprint(seed maphash.Seed) (sum uint64) {
 	if len(s.spools) > 0 { // the names of these images do not say which column has them
 		sum = uint64(s.tables[0].Files.Number)
 	}
+	sum += uint64(len(s.Targets.Names)) // the class 15 is not the number 15
 	for _, f := range s.Files {
 		sum += maphash.Comparable(seed, [3]string{f.Path, labels[f.Path], f.Split})
 	}

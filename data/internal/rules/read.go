@@ -18,7 +18,11 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	v := newInventory(at, o)
 	s, err := v.with(reading.Reading{}).find(ctx)
 	if err != nil {
-		if flags, found := v.onlyCaseTable(ctx); found {
+		flags, found := v.onlyCaseTable(ctx)
+		if !found {
+			flags, found = v.numberedFolders(ctx)
+		}
+		if found {
 			v = v.with(flags)
 			if s, err = v.with(reading.Reading{}).find(ctx); err == nil {
 				s.recorded = v.o.Table.Path

@@ -83,6 +83,8 @@ func (e *evidence) byFlags(ctx context.Context) (*listing, error) {
 	switch err := e.gather(ctx); {
 	case err != nil:
 		return nil, err
+	case o.TargetInPaths():
+		return e.readPathTargets()
 	case o.Layout.LabelPattern != "":
 		return e.readPattern(o.Layout.LabelPattern)
 	case o.AsksForFolders():
@@ -241,12 +243,30 @@ func (e *evidence) byTables(ctx context.Context) (*listing, error) {
 
 func (e *evidence) byNames(ctx context.Context) (*listing, error) {
 	s, err := e.replay(ctx) // which says what the folders and the tables lack
-	choices := e.namePatterns(nil)
-	if len(choices) == 0 || e.o.AsksForTable() && len(e.readings) == 0 {
+	found := e.namePatterns(nil)
+	hasOtherLabels := err == nil || reading.IsAmbiguity(err) || len(e.readings) > 0
+	if len(found) == 0 && hasOtherLabels {
+		return s, err
+	}
+	var choices []reading.Choice
+	if e.namesMayLabel() {
+		choices = e.nameOffers(found)
+	}
+	if choices = append(choices, e.tableChoices()...); len(choices) == 0 {
 		return s, err
 	}
 	if err == nil || reading.IsAmbiguity(err) {
 		err = cmp.Or(e.noFolders, errors.New("no table clearly has the labels"))
 	}
-	return nil, &reading.Ambiguity{Question: fmt.Sprintf("%v. But the file names may hold the labels", err), Choices: append(choices, e.tableChoices()...)}
+	return nil, &reading.Ambiguity{Question: fmt.Sprintf("%v. But the file names may hold the labels", err), Choices: choices}
+}
+
+// namesMayLabel reports whether the flags allow labels from the file names. With --target-column, the set must have
+// neither tables nor class folders.
+func (e *evidence) namesMayLabel() bool {
+	if e.o.Table.TargetColumn == "" {
+		return !e.o.AsksForTable() || len(e.readings) > 0
+	}
+	_, noFolders := e.listFolders()
+	return noFolders != nil && len(e.surveyed) == 0
 }

@@ -39,7 +39,7 @@ func (x example) inventory(t *testing.T) *inventory {
 		path, table, isTable := strings.Cut(line, ":")
 		content, row, _ := strings.Cut(table, "|")
 		for i := first; i < end; i++ {
-			fill := strings.NewReplacer("{n}", fmt.Sprint(100+i), "{pet}", []string{"cat", "dog"}[i%2], "{half}", []string{"ana", "bo"}[i/8], "{third}", fmt.Sprint(i/4))
+			fill := strings.NewReplacer("{n}", fmt.Sprint(100+i), "{pet}", []string{"cat", "dog"}[i%2], "{half}", []string{"ana", "bo"}[min(i/8, 1)], "{third}", fmt.Sprint(i/4))
 			if content += "\n" + fill.Replace(row); !isTable {
 				write(fill.Replace(path), "")
 			}
@@ -135,6 +135,7 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 			{files: inClasses + "{pet}/{n}.jpg", want: "--exclude '*.png'"},
 			{"{pet}/abc/{n}_r0_c0.png; {pet}/qzx/{n}_r0_c0.png", dataset.Options{Layout: levels(0, 0).Layout}, "--exclude qzx"},
 		},
+		"measurements in paths": {{files: "0-30 {n}/a.png", want: "--labels none --target-column value"}},
 		"partners": {
 			{files: inClasses + "{pet}/{n}_qzx.png", want: "--exclude '*_qzx.png'"},
 			{files: inClasses + "{pet}/qzx_{n}.png", want: "--exclude 'qzx_*.png'"},

@@ -170,8 +170,10 @@ func (d *division) add(ctx context.Context, path, split string) error {
 // pathsLabel reports whether a flag takes the labels of a table's images from their paths.
 func (d *division) pathsLabel(t *surveyed) bool {
 	var s *listing
-	if d.o.Layout.LabelPattern != "" {
-		s, _ = d.readPattern(d.o.Layout.LabelPattern) // the rules report the error
+	if d.o.TargetInPaths() {
+		s, _ = d.readPathTargets() // the rules report the error
+	} else if d.o.Layout.LabelPattern != "" {
+		s, _ = d.readPattern(d.o.Layout.LabelPattern) // likewise
 	} else if d.o.AsksForFolders() || t.aside {
 		s, _ = d.listFolders() // likewise
 	}

@@ -124,6 +124,9 @@ func (l *labelled) readAsGiven(ctx context.Context, paths []string) (*listing, e
 	}
 	if len(l.tables) == 0 {
 		why := cmp.Or(strings.Join(l.unused[:min(len(l.unused), 5)], "; "), "want a workbook or a file of CSV, JSON Lines or Parquet, or name one with --labels")
+		if l.o.Table.TargetColumn != "" {
+			why += "; numbers in the folder names need --labels none, and numbers in the file names --label-pattern"
+		}
 		return nil, noTables{fmt.Errorf("%s has no table with labels of its images%s: %s", l.at.Path, text.If(l.o.Table.TargetColumn != "", ", which --target-column needs"), why)}
 	}
 	first := l.tables[0]

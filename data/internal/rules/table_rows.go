@@ -60,7 +60,7 @@ func (l *labelled) listing(ctx context.Context) (s *listing, err error) {
 	first, paths := l.tables[0], few(pathsOfTables(l.tables))
 	s.labelsFrom = first.labelsIn(paths)
 	unused := lists.Map(l.unused, func(why string) notice.Notice { return notice.Notef("unused_table", "%s", why) })
-	s.Notes = slices.Concat(notice.List{notice.Detailf("table_columns", "read %s: %s", paths, first.roles())}, l.noteSheets(), unused, found.Notes, l.withoutRow(rows))
+	s.Notes = slices.Concat(notice.List{notice.Detailf("table_columns", "read %s: %s", paths, first.roles())}, l.noteSheets(), unused, found.Notes, s.Notes, l.withoutRow(rows))
 	return s, l.checkSplits(s, found)
 }
 
@@ -69,8 +69,12 @@ func (l *labelled) checkClasses(s *listing, found labels.Set) error {
 	if l.inventory.o.Evaluates() || found.Failed != nil {
 		return found.Failed
 	}
-	if d := found.SuspectMeasured(l.tables[0].Labels[0]); d != nil && l.o.Table.Separator == "" && len(l.tables[0].Labels) == 1 {
-		s.ambiguities = append(s.ambiguities, d)
+	if columns := l.tables[0].Labels; l.o.Table.Separator == "" && len(columns) == 1 {
+		if d := found.SuspectMeasured(columns[0]); d != nil {
+			s.ambiguities = append(s.ambiguities, d)
+		} else {
+			s.Notes.Add(found.NoteNumbers(columns[0]))
+		}
 	}
 	if l.o.Whole {
 		return nil

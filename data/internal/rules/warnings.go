@@ -31,6 +31,8 @@ var suspicions = []suspicion{
 	{"namesakes", (*evidence).suspectNamesakes},
 	// A part of the file names that recurs in several classes may be the label, or a channel: anna/cat_1.png.
 	{"parts of names", (*evidence).suspectNames},
+	// Many classes whose names are numbers may be measurements: 15/a.png to 72/b.png.
+	{"measurements in paths", (*evidence).suspectMeasuredPaths},
 	// Images that repeat the names of others may be masks or thumbnails: 1.png, 1_mask.png.
 	{"partners", (*evidence).suspectPartners},
 	// A few images beside large classes may be a repository's figures: docs/logo.png.
