@@ -85,6 +85,6 @@ func shapeOf(s string) string {
 		case 'A' <= c && c <= 'Z':
 			return `[A-Z]+`
 		}
-		return regexp.QuoteMeta(run)
+		return strings.ReplaceAll(regexp.QuoteMeta(run), " ", `\s`) // job files drop spaces at the ends of a value
 	})
 }
