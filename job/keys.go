@@ -85,7 +85,7 @@ var keys = []key{
 	columnsKey("data.label_column", func(f *File) *string { return &f.Data.Table.LabelColumn }, "Label column of the table, or a list with one column per class.").or("detected").
 		since(3).readingFlag("column", "label column of the table, or a comma-separated list with one column per class"),
 	columnsKey("data.target_column", func(f *File) *string { return &f.Data.Table.TargetColumn }, "For regression: the column of the table with the number to predict, or a list of such columns. Without a table, the name of the number in the folder names, or in the part of the paths that data.label_pattern finds.").or("none").
-		since(9).readingFlag("column", "for regression: the table's column with the number to predict, or a comma-separated list of columns; without a table, a name for the number in each image's path"),
+		since(9).readingFlag("column", "for regression: the table's column with the number to predict, or a comma-separated list of columns; without a table, a name for the number in the folder names, or in the file names with --label-pattern"),
 	columnKey("data.split_column", func(f *File) *string { return &f.Data.Table.SplitColumn }, "Column of the label table that gives the splits.").or("detected").
 		since(3).readingFlag("column", "column of the label table that gives the splits; none ignores it"),
 	textKey("data.label_separator", func(f *File) *string { return &f.Data.Table.Separator }, checkSeparator, "Separator between the labels in a multi-label cell: a character, space or none.").or("detected").

@@ -80,7 +80,7 @@ var writers = map[string]string{
 // noOutputs has the flags and arguments that speak of files, but create none outside a path that exists.
 var noOutputs = []string{
 	"--augment", "--authority", "--class-names", "--data", "--data-dir", "--data-place", "--encoding", "--exclude", "--file-column",
-	"--corrections", "--format", "--group-pattern", "--http-cert", "--http-key", "--job", "--label-pattern", "--labels", "--resume", "--sweep",
+	"--corrections", "--format", "--group-pattern", "--http-cert", "--http-key", "--job", "--label-pattern", "--target-column", "--labels", "--resume", "--sweep",
 	"--teacher", "--test-from", "--test-split", "--tls", "--token-file", "--train-from", "--unlabelled-data", "--val-from", "--webhook-secret-file", "--weights",
 	"--weights-key", "--worker-bin", "RUN|JOB|FILE",
 	"cluster recover --store", "cluster restore FILE", "data import --name", "data import --resize", "data verify DIR", "doctor --store",

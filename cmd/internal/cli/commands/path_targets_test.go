@@ -24,7 +24,7 @@ func TestTargetsFromFolderNames(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeAges(t, "own", -999, 20, 22, 25, 27, 30, 31, 34, 38, 40, 41, 45, 50)
 	writeAges(t, "new", -999, 21, 33)
-	must(t, os.WriteFile("job.yaml", []byte("model: {layers: [{type: gap}, {type: linear, out: 1}]}\nbatch: 8\n"), 0o644))
+	must(t, os.WriteFile("job.yaml", []byte("model: {layers: [{type: gap}, {type: linear, out: 4}, {type: linear, out: 1}]}\nbatch: 8\n"), 0o644))
 	const training = "train --job job.yaml --data own --threads 1 --epochs 1 --target-column age"
 	says(t, 0, training+" --out coded", "age is -999 in 2 examples", "--unlabelled -999")
 	says(t, 0, training+" --unlabelled -999 --out run", "26 found", "2 left out")
