@@ -25,7 +25,6 @@ import (
 	"testing"
 
 	"convoy/client/runs"
-	"convoy/evaluation"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/binaries"
@@ -124,6 +123,7 @@ func TestFrontEndsCompareAlike(t *testing.T) {
 			t.Parallel()
 			p := &project{t: t, random: rand.New(rand.NewPCG(1, 0)), dir: t.TempDir(), programs: programs, pythonPackage: pythonPackage}
 			p.writeSet(c)
+			p.write("compare.py", []byte(compareScript))
 			p.run("coordinator train --data set --model lenet-relu --epochs 8 --batch 16 --out old " + c.both + " " + c.old)
 			p.run("coordinator train --data set --model lenet-relu --epochs 8 --batch 16 --out new " + c.both + " " + c.new)
 			want := p.opinionIn(p.run("coordinator model compare old new -o json"), c)
@@ -134,7 +134,7 @@ func TestFrontEndsCompareAlike(t *testing.T) {
 				"JSON for the folder": p.opinionIn(p.run("coordinator model compare old new --data set -o json"), c),
 				"the terminal":        p.opinionOfTerminal(),
 				"the web UI":          p.opinionOfPage(),
-				"Python":              p.opinionIn(p.run(platform.Command("env", "PYTHONPATH="+pythonPackage, "CONVOY_BIN="+programs, "python3", "-B", "-c", compareScript)), c),
+				"Python":              p.opinionIn(p.run(platform.Command("env", "PYTHONPATH="+pythonPackage, "CONVOY_BIN="+programs, "python3", "-B", "compare.py")), c),
 			} {
 				if !reflect.DeepEqual(got, want) {
 					t.Errorf("%s says\n%q, but JSON\n%q", name, got, want)
@@ -152,7 +152,11 @@ print(json.dumps(dict(verdict=c.verdict, trade_off=c.trade_off, conclusion=c.con
 // opinionIn reads a result in JSON, and checks its verdict.
 func (p *project) opinionIn(result string, c pairing) opinion {
 	p.t.Helper()
-	var j evaluation.ModelComparisonJSON
+	var j struct {
+		Verdict, Conclusion string
+		TradeOff            bool `json:"trade_off"`
+		Cautions            []runs.Caution
+	}
 	p.must(json.Unmarshal([]byte(result), &j))
 	if j.Verdict != c.verdict || j.TradeOff != c.tradeOff {
 		p.t.Errorf("the verdict is %s and the trade-off %v, want %s and %v: %s", j.Verdict, j.TradeOff, c.verdict, c.tradeOff, j.Conclusion)
@@ -175,7 +179,7 @@ func (p *project) opinionOfTerminal() opinion {
 
 // opinionOfPage reads the paired test on the page that compares the runs.
 func (p *project) opinionOfPage() (o opinion) {
-	cmd := p.command("coordinator job web old new --listen 127.0.0.1:0 2>&1")
+	cmd := p.command("coordinator job web old new --http 127.0.0.1:0 2>&1")
 	out, err := cmd.StdoutPipe()
 	p.must(errors.Join(err, cmd.Start()))
 	defer func() { p.must(errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait())) }()
