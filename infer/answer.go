@@ -38,6 +38,9 @@ type Value struct {
 	Index int // in Answer.Scores
 	Name  string
 	Value float64 // in the units of the training data
+	// OutOfRange is true if Value lies outside the target's entry of Description.Ranges, by more than a
+	// quarter of the target's standard deviation. A negative count is an example. Value is never clipped.
+	OutOfRange bool
 
 	scale target.Scale
 }
@@ -51,8 +54,10 @@ func (a Answer) Values() (values []Value) {
 	if a.outputs == nil {
 		return nil
 	}
-	for i, number := range a.outputs.Decode(a.Scores).Numbers {
-		values = append(values, Value{i, a.outputs.targets[i], number, a.outputs.Scales[i]})
+	o := a.outputs
+	for i, number := range o.Decode(a.Scores).Numbers {
+		outOfRange := o.ranges != nil && o.Scales[i].IsOutside(o.ranges[i], number)
+		values = append(values, Value{i, o.targets[i], number, outOfRange, o.Scales[i]})
 	}
 	return values
 }

@@ -196,6 +196,9 @@ type Description struct {
 	Classes []string
 	// Targets replaces Classes in a regression model. It has a name for each of Answer.Values.
 	Targets []string
+	// Ranges has the lowest and the highest training value of each target. It is nil if the file does not
+	// record them: exported and calibrated files do, but checkpoints do not.
+	Ranges [][2]float64
 	// Positive is the class that a model of two classes should find, or "".
 	Positive string
 	// MultiLabel is true for a multi-label model, in which an image has any number of labels. Thresholds
@@ -234,7 +237,7 @@ func (m *Model) Describe() Description {
 		MultiLabel: f.Card.Several, Several: f.Card.Several, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation), Precision: modelfile.PrecisionOf(f.Recipe),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
-		Thresholds:  slices.Clone(m.outputs.cutoffs),
+		Thresholds: slices.Clone(m.outputs.cutoffs), Ranges: slices.Clone(m.outputs.ranges),
 		Temperature: float32(m.outputs.Temperature), MaxDistance: f.Card.Calibration.MaxDistance,
 	}
 }

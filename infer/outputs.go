@@ -12,12 +12,13 @@ type outputs struct {
 	target.Decoder
 	classes, targets []string // the names of the outputs are in one of these
 	positive         string
-	cutoffs          []float64 // see card.Cutoffs
-	offsets          []float32 // the classes rank by their scores minus these
+	cutoffs          []float64      // see card.Cutoffs
+	offsets          []float32      // the classes rank by their scores minus these
+	ranges           []target.Range // of a regression model's training values, or nil
 }
 
 func outputsOf(c *card.Card) *outputs {
-	o := &outputs{Decoder: c.Decoder(), cutoffs: card.Cutoffs(c.Decoder(), c.Outputs), offsets: make([]float32, c.Outputs)}
+	o := &outputs{Decoder: c.Decoder(), cutoffs: card.Cutoffs(c.Decoder(), c.Outputs), offsets: make([]float32, c.Outputs), ranges: c.Ranges}
 	names := c.Classes
 	for i := len(names); i < c.Outputs; i++ {
 		names = append(names, strconv.Itoa(i))

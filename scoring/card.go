@@ -16,7 +16,8 @@ import (
 )
 
 // Card says how to use the network. It is the card of its file, with the names, thresholds and
-// calibration that have been set since. For the checkpoint of an earlier release it follows from the data set.
+// calibration that have been set since, and with the ranges of its numeric targets if those are known. For the
+// checkpoint of an earlier release it follows from the data set.
 func (t *Network) Card() (_ *card.Card, err error) {
 	base := t.card
 	if base == nil {
@@ -30,7 +31,19 @@ func (t *Network) Card() (_ *card.Card, err error) {
 	if t.KnowsNames() || !t.numbered() {
 		c.Classes = t.names
 	}
+	if c.Scales != nil && c.Ranges == nil {
+		c.Ranges = t.trainedRanges()
+	}
 	return &c, nil
+}
+
+// trainedRanges returns the range of each numeric target in the training examples. It returns nil if their data
+// set is not found, because a model must work without it.
+func (t *Network) trainedRanges() []target.Range {
+	if t.search() != nil || t.manifest == nil {
+		return nil
+	}
+	return t.manifest.Ranges
 }
 
 func (t *Network) cardOfData() (*card.Card, error) {

@@ -37,14 +37,15 @@ type valuesJSON struct {
 }
 
 type valueJSON struct {
-	Name    string  `json:"name"`
-	Value   float64 `json:"predicted_value"`
-	Rounded string  `json:"rounded,omitempty"` // only from /explain
+	Name       string  `json:"name"`
+	Value      float64 `json:"predicted_value"`
+	Rounded    string  `json:"rounded,omitempty"` // only from /explain
+	OutOfRange bool    `json:"out_of_range,omitempty"`
 }
 
 func (t *ticket) values(a infer.Answer) (j valuesJSON) {
 	for _, v := range a.Values() {
-		j.Values = append(j.Values, valueJSON{v.Name, v.Value, text.If(t.explain, v.Rounded())})
+		j.Values = append(j.Values, valueJSON{v.Name, v.Value, text.If(t.explain, v.Rounded()), v.OutOfRange})
 		j.Warning = warningOf(a)
 	}
 	return j
@@ -147,6 +148,7 @@ type descriptionJSON struct {
 	Precision  string          `json:"arithmetic"`
 	Classes    []string        `json:"classes,omitempty"`
 	Targets    []string        `json:"targets,omitempty"`
+	Ranges     [][2]float64    `json:"target_ranges,omitempty"`
 	Positive   string          `json:"positive_class,omitempty"`
 	MultiLabel bool            `json:"several_labels"`
 	Thresholds []float64       `json:"thresholds,omitempty"`
@@ -164,7 +166,7 @@ func (h *Handler) describe() descriptionJSON {
 	defer m.users.Done()
 	d := m.about
 	return descriptionJSON{
-		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Precision, d.Classes, d.Targets, d.Positive, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
+		h.options.Name, d.Network, d.Parameters, d.Step, d.Digest, d.Precision, d.Classes, d.Targets, d.Ranges, d.Positive, d.MultiLabel, d.Thresholds, json.RawMessage(d.Preparation),
 		h.options.MaxBytes, d.MaxPixels, h.options.MaxWaiting, d.Temperature, d.MaxDistance,
 	}
 }

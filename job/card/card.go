@@ -47,6 +47,8 @@ type Card struct {
 	WantedSensitivity float64
 	// Scales is nil except for regression. Each output is then a standardised target, and Classes names them.
 	Scales []target.Scale
+	// Ranges has the range of each target in the training examples, or is nil. Checkpoints do not record it.
+	Ranges []target.Range
 
 	Calibration Calibration
 	// Cautions are what a user of an export must know, because its run may be out of reach. Checkpoints have none.

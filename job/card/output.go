@@ -30,12 +30,13 @@ type output struct {
 	Positive    *int           `json:"positive,omitempty"`
 	Sensitivity float64        `json:"wanted_sensitivity,omitempty"`
 	Scales      []target.Scale `json:"scales,omitempty"`
+	Ranges      []target.Range `json:"ranges,omitempty"`
 }
 
 func (c *Card) output() output {
 	out := output{
 		Activation: c.Kind().Activation(), Independent: c.Several, Classes: c.Outputs, Thresholds: Cutoffs(c.Decoder(), c.Outputs),
-		ChosenOn: c.ChosenOn, Positive: c.Positive, Sensitivity: c.WantedSensitivity, Scales: c.Scales,
+		ChosenOn: c.ChosenOn, Positive: c.Positive, Sensitivity: c.WantedSensitivity, Scales: c.Scales, Ranges: c.Ranges,
 	}
 	for class := range out.Thresholds {
 		logit := orUnreachable(c.Decoder().Threshold(class))
@@ -55,7 +56,7 @@ func orUnreachable(logit float32) float32 {
 
 // card is the inverse of Card.output.
 func (out output) card() (*Card, error) {
-	c := &Card{Outputs: out.Classes, Several: out.Activation == sigmoid, ChosenOn: out.ChosenOn, Positive: out.Positive, WantedSensitivity: out.Sensitivity, Scales: out.Scales}
+	c := &Card{Outputs: out.Classes, Several: out.Activation == sigmoid, ChosenOn: out.ChosenOn, Positive: out.Positive, WantedSensitivity: out.Sensitivity, Scales: out.Scales, Ranges: out.Ranges}
 	if !out.Default {
 		c.Thresholds = out.Logits
 	}
@@ -123,6 +124,9 @@ func (c *Card) checkOutput() error {
 		if err := s.Check(); err != nil {
 			return fmt.Errorf("%s.scales has %w", OutputKey, err)
 		}
+	}
+	if err := target.CheckRanges(c.Ranges, len(c.Scales)); err != nil {
+		return fmt.Errorf("%s has %w", OutputKey, err)
 	}
 	return nil
 }

@@ -49,6 +49,15 @@ def test_which_labels_are_targets(flags, targets, said, capsys):
     assert header.get("targets") == targets and said in notes and bool(said) == bool(notes)
 
 
+def test_a_value_outside_the_training_range_is_marked(capsys: pytest.CaptureFixture[str]) -> None:
+    with convoy.train(data=(X, RED), targets="count", **tiny(1)) as run:
+        answers = run.predict([X[0], np.full_like(X[0], (255, 100, 100)), X[1]])
+    assert [a.out_of_range for a in answers] == [[], ["count"], []]
+    assert "out_of_range" in repr(answers) and "out_of_range" not in repr(answers[0])
+    assert list(answers.to_pandas()["out_of_range"].notna()) == [False, True, False]
+    assert "outside the range of the training values" in capsys.readouterr().err
+
+
 def test_one_target():
     data = {"train": (X[:200], RED[:200]), "test": (X[200:], RED[200:])}
     with convoy.train(data=data, targets="count", **tiny(1)) as run:

@@ -57,7 +57,7 @@ async function ask(chosen) {
 }
 
 const classRow = p => ({ ...p, figure: percent(p.score) });
-const valueRow = (v, index) => ({ class: index, label: v.name, figure: v.rounded });
+const valueRow = (v, index) => ({ class: index, label: v.name, figure: v.rounded, out_of_range: v.out_of_range });
 
 function list(predictions) {
   $("classes").replaceChildren(...predictions.map(p => {
@@ -66,6 +66,7 @@ function list(predictions) {
     button.onclick = () => ask(p.class);
     item.querySelector(".name").textContent = p.label;
     item.querySelector(".mark").textContent = p.above_threshold ? "✓ above " + percent(p.threshold) : "";
+    item.querySelector(".doubt").textContent = p.out_of_range ? "outside the training range" : "";
     item.querySelector(".score").textContent = p.figure;
     Object.assign(item.querySelector("progress"), { value: p.score ?? 0, hidden: p.score === undefined });
     return item;

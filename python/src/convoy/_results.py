@@ -73,6 +73,11 @@ class Prediction(Record):
             raise ValueError(f"the model has {len(self.values)} numeric targets: read .values, or for classes .label")
         return next(iter(self.values.values()))
 
+    @property
+    def out_of_range(self) -> list[str]:
+        """The targets whose values lie clearly outside the range of the training values, such as a negative count."""
+        return [v["name"] for v in self._fields.get("values", ()) if v.get("out_of_range")]
+
     def _classes(self) -> list[dict[str, Any]]:
         if self.values:
             raise ValueError("a regression model has no classes: read a prediction's .values, or use numpy.asarray")
@@ -98,6 +103,8 @@ class Prediction(Record):
 
     def _summary(self) -> dict[str, Any]:
         marks = {name: value for name, value in self._fields.items() if name in ("labels", "unfamiliar", "distance")}
+        if self.out_of_range:
+            marks["out_of_range"] = self.out_of_range
         answer: dict[str, Any] = values_in(self._fields) or {"label": self.label, "probability": self.probability}
         return {"image": self.image, **answer, **marks}
 
@@ -143,7 +150,8 @@ class Predictions(Table[Prediction]):
     def to_pandas(self) -> "pandas.DataFrame":
         """Returns image, label and probability, and a column score_NAME for each class, as `predict -o csv` has.
 
-        A regression model has image, and predicted_NAME for each target.
+        A regression model has image, and predicted_NAME for each target. If any prediction has targets that are
+        `out_of_range`, a column of that name lists them.
         """
         import pandas
 

@@ -121,13 +121,13 @@ func (f *embedFlags) claim(c *cobra.Command, args []string) (matrix, list *outfi
 // list of files.
 type embeddings struct{ columns int }
 
-func (embeddings) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error] {
-	return func(yield func(infer.ImageInfo, error) bool) {
+func (embeddings) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[processed, error] {
+	return func(yield func(processed, error) bool) {
 		for e, err := range m.EmbedAll(ctx, sources) {
 			if err == nil {
 				err = embeddingRow(to, e.Features, e.Image.Name, "")
 			}
-			if !yield(e.Image, err) {
+			if !yield(processed{ImageInfo: e.Image}, err) {
 				return
 			}
 		}

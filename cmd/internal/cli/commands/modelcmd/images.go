@@ -61,6 +61,10 @@ type classifier struct {
 	rule      string // see scoring.Network.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
+	// Only a regression model has these, for each target. The ranges are nil if they are not known.
+	scales []target.Scale
+	ranges []target.Range
+
 	run        runs.Run // nil for published weights
 	calibrated evaluation.CalibratedJSON
 	cautions   []runs.Caution // the user already has them
@@ -101,6 +105,7 @@ func (f *imageFlags) classifier(c *cobra.Command, t *scoring.Network) (m classif
 		return m, failure.Usage(err)
 	}
 	m.kind, m.rule = t.Kind(), t.Rule()
+	m.scales, m.ranges = t.Decoder().Scales, m.Describe().Ranges
 	m.macs, m.identify = t.Net.MACs(), func() (string, error) { return identify(t, f.options) }
 	m.search.All = cmp.Or(f.options.Values.Intensity, t.Recipe.Data.Values.Intensity) != job.Intensity{}
 	if err := t.FigureTrouble(); err != nil && !f.options.AsIs {
@@ -164,7 +169,7 @@ func (m classifier) prepare(c *cobra.Command, path string) (*infer.Input, data.I
 			image = in.Image()
 		}
 		t := tally{c: c, model: m, above: func(print func()) { print() }}
-		if t.add(r.result(image, err)); err != nil {
+		if t.add(r.result(processed{ImageInfo: image}, err)); err != nil {
 			return nil, found, cmp.Or(c.Context().Err(), t.failures())
 		}
 		t.conclude()

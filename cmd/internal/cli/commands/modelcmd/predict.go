@@ -72,6 +72,8 @@ two classes with a decision threshold shows its decision first.
 
 A regression model shows the value of each target, in the units of its training
 data. CSV then has the columns file, predicted_NAME for each target, and error.
+Values are never clipped. A warning counts those that lie clearly outside the
+range of the training values, and JSON marks them with "out_of_range".
 
 A model from ` + "`coordinator model calibrate`" + ` also marks out-of-distribution
 images. JSON and CSV then have the fields "unfamiliar" and "distance".
@@ -265,13 +267,13 @@ func (f *predictFlags) write(c *cobra.Command, m classifier, format string, path
 // predictions is the product of `model predict`.
 type predictions struct{ format }
 
-func (p predictions) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error] {
-	return func(yield func(infer.ImageInfo, error) bool) {
+func (p predictions) rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[processed, error] {
+	return func(yield func(processed, error) bool) {
 		for a, err := range m.PredictAll(ctx, sources) {
 			if err == nil {
 				err = p.answer(to, a)
 			}
-			if !yield(a.Image, err) {
+			if !yield(processed{a.Image, outliersOf(a)}, err) {
 				return
 			}
 		}

@@ -114,7 +114,9 @@ func (s *valueSummary) add(a infer.Answer) string {
 		t.high.Value = max(t.high.Value, v.Value)
 		t.sum += v.Value
 	}
-	return strings.Join(lists.Map(values, func(v infer.Value) string { return v.Name + " " + v.Rounded() }), ", ")
+	return strings.Join(lists.Map(values, func(v infer.Value) string {
+		return v.Name + " " + v.Rounded() + text.If(v.OutOfRange, " ("+outOfRangeMark+")")
+	}), ", ")
 }
 
 func (s *valueSummary) print(out *cli.Printer, images int) {

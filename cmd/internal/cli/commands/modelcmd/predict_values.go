@@ -7,8 +7,12 @@ import (
 
 	"convoy/infer"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
+
+// outOfRangeMark follows a value with infer.Value.OutOfRange.
+const outOfRangeMark = "outside the training range"
 
 // valuePresenter shows the values of a regression model.
 type valuePresenter struct{ targets []string }
@@ -22,18 +26,19 @@ func (valuePresenter) lines(a infer.Answer) string {
 	}
 	var lines strings.Builder
 	for _, v := range values {
-		fmt.Fprintf(&lines, "\n  %*s  %s", width, v.Rounded(), printable.Text(v.Name))
+		fmt.Fprintf(&lines, "\n  %*s  %s%s", width, v.Rounded(), printable.Text(v.Name), text.If(v.OutOfRange, "  ← "+outOfRangeMark))
 	}
 	return lines.String()
 }
 
 type valueJSON struct {
-	Name  string  `json:"name"`
-	Value float64 `json:"predicted_value"` // in the units of the training data
+	Name       string  `json:"name"`
+	Value      float64 `json:"predicted_value"` // in the units of the training data
+	OutOfRange bool    `json:"out_of_range,omitempty"`
 }
 
 func (valuePresenter) fill(j *PredictionJSON, a infer.Answer) {
-	j.Values = lists.Map(a.Values(), func(v infer.Value) valueJSON { return valueJSON{v.Name, v.Value} })
+	j.Values = lists.Map(a.Values(), func(v infer.Value) valueJSON { return valueJSON{v.Name, v.Value, v.OutOfRange} })
 }
 
 // headings has a prefix for each name, so that the table can be joined with the true values, and no
@@ -48,5 +53,8 @@ func (valuePresenter) rows(a infer.Answer) [][]string {
 
 func (valuePresenter) explained(j *ExplanationJSON, e infer.Explanation) (name, figure string, remarks []string) {
 	j.Explained = classJSON{Class: e.Value.Index, Name: e.Value.Name, Probability: math.NaN()}
-	return e.Value.Name, e.Value.Rounded(), nil
+	if e.Value.OutOfRange {
+		remarks = append(remarks, "the value is "+outOfRangeMark)
+	}
+	return e.Value.Name, e.Value.Rounded(), remarks
 }

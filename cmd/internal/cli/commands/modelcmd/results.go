@@ -21,9 +21,15 @@ import (
 // A product is what a command computes for each image: a row of its output.
 type product interface {
 	// rows runs the model. It writes the row of each image that it can read, and then yields the image.
-	rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[infer.ImageInfo, error]
+	rows(ctx context.Context, m *infer.Model, sources iter.Seq[infer.Source], to io.Writer) iter.Seq2[processed, error]
 	// unread writes the row of a file that cannot be read. That may be empty.
 	unread(to io.Writer, name string, why error) error
+}
+
+// A processed is an image that has passed through the model, with what the command's warnings say about it.
+type processed struct {
+	infer.ImageInfo
+	outliers []outlier
 }
 
 // A fate says what has become of an image.
@@ -46,6 +52,7 @@ type result struct {
 	lost        imagefile.Loss
 	by          external.Program
 	unlike      string // see infer.ImageInfo
+	outliers    []outlier
 	row         []byte // valid until the next result
 
 	// These are not encoded.
@@ -55,7 +62,7 @@ type result struct {
 }
 
 // resultEncoding is the version of appendTo. It tells apart the parts of builds that name no release.
-const resultEncoding = 2
+const resultEncoding = 3
 
 // appendTo encodes r for a part.
 func (r result) appendTo(b []byte) []byte {
@@ -68,6 +75,7 @@ func (r result) appendTo(b []byte) []byte {
 		why = []byte(r.unlike)
 	}
 	b = append(b, byte(r.fate), byte(r.lost), byte(r.by))
+	b = appendOutliers(b, r.outliers)
 	for _, n := range [...]int{r.prefixBytes, len(r.name), len(why)} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -78,6 +86,7 @@ func (r result) appendTo(b []byte) []byte {
 func decodeResult(b []byte) (r result, err error) {
 	r = result{fate: fate(b[0]), lost: imagefile.Loss(b[1]), by: external.Program(b[2])}
 	b = b[3:]
+	r.outliers = cutOutliers(&b)
 	r.prefixBytes = cutNumber(&b)
 	nameBytes, whyBytes := cutNumber(&b), cutNumber(&b)
 	r.name = string(b[:nameBytes])
@@ -123,14 +132,14 @@ func (r *reading) convert(ctx context.Context, file []byte) (_ []byte, err error
 }
 
 // result takes what the model has returned. It leaves the row empty.
-func (r *reading) result(image infer.ImageInfo, err error) result {
+func (r *reading) result(image processed, err error) result {
 	done := result{name: image.Name, prefixBytes: len(r.found.Prefix), why: err, content: r.content, original: r.original}
 	switch {
 	case r.found.Err != nil:
 		done.fate, done.why = fateUnlisted, r.found.Err
 	case err == nil:
 		done.lost, done.by = image.Lost|r.converted.Lost, r.converted.By
-		done.unlike = image.Unlike
+		done.unlike, done.outliers = image.Unlike, image.outliers
 		if image.Light {
 			done.fate = fateLight
 		}

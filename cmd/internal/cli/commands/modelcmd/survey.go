@@ -108,6 +108,7 @@ type tally struct {
 	lightNamed          bool // the user has already seen the warnings about single light images
 	converters          external.Tally
 	lost                map[string]loss // by the reason
+	outOfRange          rangeTally
 	firstErrors         []error
 }
 
@@ -135,6 +136,7 @@ func (t *tally) add(r result) {
 		t.read++
 		t.converters.Add(r.name, r.by, nil)
 		t.addLosses(r)
+		t.outOfRange.add(t.model, r)
 	}
 }
 
@@ -188,6 +190,9 @@ func (t *tally) conclude() {
 	for _, kind := range slices.Sorted(maps.Keys(t.lost)) {
 		files := t.lost[kind]
 		warn(t.c, "in %s%s, %v", text.If(t.read > 1, fmt.Sprintf("%d of %d images, such as ", files.count, t.read)), files.first, kind)
+	}
+	if len(t.outOfRange) > 0 {
+		warn(t.c, "%s", t.outOfRange.warning(t.model, t.read))
 	}
 }
 
