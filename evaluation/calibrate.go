@@ -55,10 +55,13 @@ type Calibration struct {
 	folds  *folds.HeldOut // nil unless they have given the scores
 }
 
-// Calibrate gives a model's network a temperature, a summary of its training images and a threshold. The network
-// must have probabilities.
+// Calibrate gives a model's network a temperature, a summary of its training images and a threshold. A regression
+// model gets only the summary.
 func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (*Calibration, error) {
 	t := m.Network
+	if err := o.suit(t.Kind()); err != nil {
+		return nil, err
+	}
 	source, err := e.inherit(ctx, m, o)
 	if err != nil {
 		return nil, err

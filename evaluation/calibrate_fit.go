@@ -11,6 +11,7 @@ import (
 	"convoy/internal/numeric/calibration"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/scoring"
@@ -66,7 +67,8 @@ func (e Evaluator) imagesToFit(ctx context.Context, m Model, o CalibrateOptions)
 			return nil, failure.Usagef("%w, as in %v", err, m.CalibrationAdvice(ctx))
 		}
 		if o.Accept < 1 {
-			return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run, or add --accept 1", m.Images.Manifest.Name)
+			return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images, and %s is not the set as it was trained on: name the folder of the network's run%s", m.Images.Manifest.Name,
+				text.If(m.Network.Kind().Has(target.Probabilities), ", or add --accept 1"))
 		}
 	}
 	return e.imagesOf(ctx, m)
@@ -134,6 +136,8 @@ func fitByFolds(ctx context.Context, m Model, o CalibrateOptions, r *Calibration
 	switch {
 	case err != nil && !errors.Is(err, failure.ErrUsage): // the advice covers a missing file
 		return err
+	case !t.Kind().Has(target.Probabilities):
+		return failure.Usagef("all images of %s trained the network, and folds calibrate only classifiers: run %v", t.Recipe.Data.Name, m.CalibrationAdvice(ctx))
 	case fit.Temperature == 0:
 		return failure.Usagef("all images of %s trained the network, and no folds have calibrated these weights%s: run %v", t.Recipe.Data.Name,
 			text.If(!t.Recipe.CrossValidates(), ", because the run continues another"), m.CalibrationAdvice(ctx))

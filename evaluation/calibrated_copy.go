@@ -22,7 +22,10 @@ func (m Model) CalibratedCopy(ctx context.Context, wantsUnfamiliar bool) (file, 
 		lack = "this model cannot tell unfamiliar images, so all go to its classes"
 		suffices = func(t *scoring.Network) bool { return t.Calibration().MaxDistance > 0 }
 	}
-	if suffices(t) || !t.Kind().Has(target.Probabilities) {
+	if !t.Kind().Has(target.Probabilities) {
+		lack = "this model does not mark unfamiliar images"
+	}
+	if suffices(t) {
 		return "", ""
 	}
 	if m.Run == nil || t.IsPublished() {

@@ -14,7 +14,8 @@ type Answer struct {
 	// calibrated model's temperature. A regression model's are standardised: see Values.
 	Scores []float32
 	// Unfamiliar is true if the image is far from the training images, and so probably of none of the
-	// classes: its Distance is above Description.MaxDistance. If that is 0, both are zero.
+	// classes, or without meaningful Values: its Distance is above Description.MaxDistance. If that is 0,
+	// both are zero.
 	Unfamiliar bool
 	Distance   float32
 

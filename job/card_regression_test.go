@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/numeric/novelty"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/job/card"
@@ -38,5 +39,17 @@ func TestACardRecordsRangesOnlyIfItHasThem(t *testing.T) {
 		if _, err := card.Read(meta); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", damaged, err, want)
 		}
+	}
+}
+
+// Earlier releases refuse a calibration without a temperature.
+func TestARegressionHasATemperatureOnlyInItsFile(t *testing.T) {
+	meta := regressionMeta(t, func(c *card.Card) {
+		c.Calibration = card.Calibration{Summary: new(novelty.Summary), MaxDistance: 0.25, Accept: 0.95}
+		c.Calibration.Summary.Add([]float32{127, 0})
+	})
+	c, err := card.Read(meta)
+	if err != nil || c.Calibration.Temperature != 0 || c.Calibration.IsZero() || !strings.HasPrefix(meta[card.CalibrationKey], `{"temperature":1,`) {
+		t.Error(c, err, meta)
 	}
 }

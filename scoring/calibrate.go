@@ -13,6 +13,7 @@ import (
 	"convoy/internal/numeric/novelty"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
+	"convoy/internal/text"
 	"convoy/job/card"
 	"convoy/kernels"
 	"convoy/nn/onepass"
@@ -80,7 +81,8 @@ func (t *Network) SetCalibration(c card.Calibration) { t.calibration = c }
 
 // Calibrate fits a temperature on examples of a set that did not train the network, and summarises the
 // network's training images. The result replaces the network's calibration. It is bit-identical on every
-// machine. A network that LacksThresholds gets them from the same examples.
+// machine. A network that LacksThresholds gets them from the same examples. A regression model gets no
+// temperature, because it has no probabilities.
 func (t *Network) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.Set, o CalibrateOptions) (c Calibrated, err error) {
 	m := core.AmendedManifest(set)
 	labels, err := t.labelling(ctx, set)
@@ -95,7 +97,7 @@ func (t *Network) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.S
 		heldOut = heldOut.of(o.Only)
 	}
 	heldOut.n = min(heldOut.n, mostHeldOut, mostScores/t.Net.Classes())
-	if err := enough(heldOut.n, m, o.Accept); err != nil {
+	if err := t.enough(heldOut.n, m, o.Accept); err != nil {
 		return c, err
 	}
 	w := calibrator{Network: t, pool: pool, total: heldOut.n, progress: o.Progress}
@@ -108,10 +110,10 @@ func (t *Network) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.S
 	}
 	scored, distances, err := w.score(ctx, heldOut, labels, c.Summary)
 	examples := scored.Examples
-	if err = cmp.Or(err, enough(len(examples), m, o.Accept)); err != nil {
+	if err = cmp.Or(err, t.enough(len(examples), m, o.Accept)); err != nil {
 		return c, err
 	}
-	c.Temperature, c.FittedOn = calibration.Fit(examples, !t.Kind().Has(target.Ranking)), card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
+	c.FittedOn = card.Examples{Manifest: m.Digest().String(), Split: o.Split, Count: len(examples)}
 	if c.Summary != nil {
 		c.Accept, c.MaxDistance = o.Accept, novelty.Threshold(distances, o.Accept)
 	}
@@ -120,17 +122,22 @@ func (t *Network) Calibrate(ctx context.Context, pool *kernels.Pool, set *core.S
 	if t.LacksThresholds() && o.Split != core.Train {
 		t.SetChosenThresholds(scored.BestThresholds(t.Kind()), c.Scored.Source)
 	}
-	for _, e := range examples {
-		t.judge(&c.Before, 0, e)
-		t.judge(&c.After, c.Temperature, e)
+	if t.Kind().Has(target.Probabilities) {
+		c.Temperature = calibration.Fit(examples, !t.Kind().Has(target.Ranking))
+		for _, e := range examples {
+			t.judge(&c.Before, 0, e)
+			t.judge(&c.After, c.Temperature, e)
+		}
 	}
 	t.calibration, c.Notes = c.Calibration, t.matchNotes(m, labels)
 	return c, nil
 }
 
 // enough returns an error if n held-out images of the set m are too few.
-func enough(n int, m core.Manifest, accept float64) error {
+func (t *Network) enough(n int, m core.Manifest, accept float64) error {
 	switch {
+	case n < FewestToCalibrate && !t.Kind().Has(target.Probabilities): // folds calibrate only classifiers
+		return failure.Usagef("a calibration needs at least %d labelled images that did not train the network, and %s has %d: name more with --data", FewestToCalibrate, m.Name, n)
 	case n < FewestToCalibrate:
 		return failure.Usagef("a calibration needs at least %d images of the network's classes that did not train it, and %s has %d: name more with --data, or cross-validate, which calibrates on all images: `coordinator train --data FOLDER --pretrained --folds 5`", FewestToCalibrate, m.Name, n)
 	case accept < 1 && n < novelty.Fewest(accept):
@@ -164,7 +171,7 @@ func (w *calibrator) blocks(ctx context.Context, s selection, l labelling, use f
 func (w *calibrator) summarise(ctx context.Context) (*novelty.Summary, error) {
 	set, err := w.Set()
 	if err != nil {
-		return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images, or else --accept 1: %w", err)
+		return nil, failure.Usagef("to mark unfamiliar images, the command needs the training images%s: %w", text.If(w.Kind().Has(target.Probabilities), ", or else --accept 1"), err)
 	}
 	labels, err := w.labelling(ctx, set)
 	if err != nil {

@@ -76,8 +76,8 @@ func (t *Network) PositiveName() string {
 	return t.names[*t.positive]
 }
 
-// Adjusted reports whether the network has a temperature or a Threshold.
-func (t *Network) Adjusted() bool { return t.calibration.Temperature != 0 || t.Threshold() != nil }
+// Adjusted reports whether the network has a calibration or a Threshold.
+func (t *Network) Adjusted() bool { return !t.calibration.IsZero() || t.Threshold() != nil }
 
 // Inherit takes the calibration, the positive class and the thresholds of a copy of the network.
 func (t *Network) Inherit(from *Network) {

@@ -17,6 +17,7 @@ import (
 	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/notice"
+	"convoy/internal/text"
 	"convoy/nn"
 )
 
@@ -84,7 +85,7 @@ func (t *Network) Export(format string) (file []byte, notes notice.List, err err
 		notes = append(notes, notice.Notef("unmatched_views", "the exported network sees each image once: its metadata has evaluation.flip and evaluation.shift as the step views, which other programs must apply themselves"))
 	}
 	if c := m.Card.Calibration; c.Summary != nil && format == ONNX {
-		notes = append(notes, notice.Notef("unmatched_unfamiliar", "the graph divides its logits by the temperature, but marks no unfamiliar images").
+		notes = append(notes, notice.Notef("unmatched_unfamiliar", "the graph %smarks no unfamiliar images", text.If(c.Temperature != 0, "divides its logits by the temperature, but ")).
 			Advise("`coordinator model export --with-preprocessing` writes one that does"))
 	}
 	notes = append(notes, m.UnmatchedValues("the exported network")...)

@@ -73,7 +73,7 @@ func openCalibrated(path string, state digest.Sum) (*scoring.Network, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s cannot be read", platform.Quote(path))
-	case t.Calibration().Temperature == 0 && t.Positive() == nil:
+	case t.Calibration().IsZero() && t.Positive() == nil:
 		return nil, fmt.Errorf("%s has no calibration", platform.Quote(path))
 	case t.Digest != state:
 		return nil, otherWeights{t}

@@ -11,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
+	"convoy/internal/target"
 	"convoy/job"
 	"convoy/scoring"
 )
@@ -43,6 +44,10 @@ func AdviseCalibration(ctx context.Context, run Run, t *scoring.Network, name st
 		return CalibrationAdvice{Command: command()}
 	case !hasSet && heldOut:
 		return CalibrationAdvice{command("--data", "FOLDER"), ", where FOLDER is the data set that trained it"}
+	case !t.Kind().Has(target.Probabilities): // it needs its training images, and folds calibrate only classifiers
+		if !hasSet {
+			return CalibrationAdvice{platform.Coordinator("model", "calibrate", "RUN", "--data", "FOLDER"), newImages + ", and RUN is the folder of its run"}
+		}
 	case !hasSet:
 		return CalibrationAdvice{command("--data", "FOLDER", "--accept", "1"), newImages + "; to mark unfamiliar images too, name the folder of its run instead"}
 	case t.Recipe.CrossValidates() && local.awaitsResume():

@@ -32,8 +32,11 @@ type predictionJSON struct {
 
 // valuesJSON is a regression model's answer. Hugging Face has no such task.
 type valuesJSON struct {
-	Values  []valueJSON `json:"values,omitempty"`
-	Warning string      `json:"warning,omitempty"`
+	Values []valueJSON `json:"values,omitempty"`
+	// Only for a model that marks unfamiliar images.
+	Unfamiliar *bool    `json:"unfamiliar,omitempty"`
+	Distance   *float32 `json:"distance,omitempty"`
+	Warning    string   `json:"warning,omitempty"`
 }
 
 type valueJSON struct {
@@ -47,6 +50,9 @@ func (t *ticket) values(a infer.Answer) (j valuesJSON) {
 	for _, v := range a.Values() {
 		j.Values = append(j.Values, valueJSON{v.Name, v.Value, text.If(t.explain, v.Rounded()), v.OutOfRange})
 		j.Warning = warningOf(a)
+	}
+	if t.marks && j.Values != nil { // a classifier has these fields in its predictions
+		j.Unfamiliar, j.Distance = &a.Unfamiliar, &a.Distance
 	}
 	return j
 }

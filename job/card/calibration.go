@@ -1,6 +1,7 @@
 package card
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,7 @@ const CalibrationKey = "calibration"
 
 // Calibration is what `model calibrate` adds to a model. The zero value is none.
 type Calibration struct {
-	Temperature calibration.Temperature
+	Temperature calibration.Temperature // 0 for a regression model, which has only a Summary
 	FittedOn    Examples
 
 	// An image is unfamiliar if its distance from Summary is above MaxDistance, which the share Accept
@@ -25,6 +26,9 @@ type Calibration struct {
 	MaxDistance float32
 	Accept      float64
 }
+
+// IsZero reports whether the model has no calibration.
+func (c Calibration) IsZero() bool { return c.Temperature == 0 && c.Summary == nil }
 
 // Examples names the images of a fit.
 type Examples struct {
@@ -57,8 +61,9 @@ const cosine = "cosine"
 
 const maxCalibrationText = novelty.MaxBytes*4/3 + 1<<12 // bytes
 
+// json writes the neutral temperature 1 for a regression model, because earlier releases refuse a file without one.
 func (c Calibration) json() calibrationJSON {
-	j := calibrationJSON{Temperature: c.Temperature, FittedOn: c.FittedOn}
+	j := calibrationJSON{Temperature: cmp.Or(c.Temperature, 1), FittedOn: c.FittedOn}
 	if c.Summary != nil {
 		b := c.Summary.Bytes()
 		j.Familiar = &familiarJSON{cosine, c.Accept, c.MaxDistance, c.Summary.Features, digest.Of(b).String(), base64.StdEncoding.EncodeToString(b)}

@@ -108,7 +108,7 @@ func (c *Card) Write(meta map[string]string) error {
 	if c.Classes != nil {
 		values[ClassesKey] = c.Classes
 	}
-	if c.Calibration.Temperature != 0 {
+	if !c.Calibration.IsZero() {
 		values[CalibrationKey] = c.Calibration.json()
 	}
 	if c.Cautions != nil {
@@ -145,6 +145,9 @@ func Read(meta map[string]string) (*Card, error) {
 		c.Cautions = nil
 	}
 	c.Calibration, err = readCalibration(meta)
+	if !c.Kind().Has(target.Probabilities) {
+		c.Calibration.Temperature = 0 // see Calibration.json
+	}
 	return c, recalibrate(err)
 }
 

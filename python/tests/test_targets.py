@@ -58,6 +58,16 @@ def test_a_value_outside_the_training_range_is_marked(capsys: pytest.CaptureFixt
     assert "outside the range of the training values" in capsys.readouterr().err
 
 
+def test_a_calibrated_regression_marks_unfamiliar_images() -> None:
+    data = {"train": (X[:200], RED[:200]), "test": (X[200:], RED[200:])}
+    with convoy.train(data=data, targets="count", **tiny(1)) as run:
+        plain = run.predict(X[200:])
+        run.calibrate(accept=0.9)
+        answers = run.predict(X[200:])
+    assert 0 < answers.to_pandas()["unfamiliar"].sum() <= 10 and plain[0].unfamiliar is None
+    assert np.array_equal(answers, plain)
+
+
 def test_one_target():
     data = {"train": (X[:200], RED[:200]), "test": (X[200:], RED[200:])}
     with convoy.train(data=data, targets="count", **tiny(1)) as run:

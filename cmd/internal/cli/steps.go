@@ -53,11 +53,6 @@ func (n NextSteps) lines(args []string) string {
 	return done + line
 }
 
-// Predict suggests the command that gives a model the user's image.
-func (n NextSteps) Predict(model string) {
-	n.Add("classify your own image", "model", "predict", platform.Operand(model), "IMAGE")
-}
-
 // Explain suggests the command that shows why a model gives its answer.
 func (n NextSteps) Explain(model string) {
 	n.Add("see which parts of it decide", "model", "explain", platform.Operand(model), "IMAGE", "--out", "map.png")

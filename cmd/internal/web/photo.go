@@ -141,7 +141,7 @@ func (v *visit) explainCalibrated(run string, checkpoint *scoring.Network, file 
 	switch {
 	case err != nil:
 		return nil, err
-	case calibrated != nil && calibrated.Calibration().Temperature != 0:
+	case calibrated != nil && !calibrated.Calibration().IsZero():
 		a.Calibrated = calibrated.File
 		return a, nil
 	}

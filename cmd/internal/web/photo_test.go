@@ -85,7 +85,16 @@ func TestAPhotoGetsValuesOrADecision(t *testing.T) {
 		postPhoto(t, ReadOnly(runs.NewFolders(dir)), Visitor{}, "/photo"+v.With("job", dir), strings.NewReader(photo), 200, texts...)
 	}
 	labels := func(bright bool, _ int) string { return map[bool]string{false: "2040", true: "2050"}[bright] }
-	post(trained(t, ", target_column: label", labels), "map of label", "<span>20", "!%", "!calibrate", "!threshold")
+	numbers := trained(t, ", target_column: label", labels)
+	post(numbers, "map of label", "<span>20", "!%", "does not mark unfamiliar", "model calibrate", "!probabilities", "!threshold")
+	calibrate(t, numbers, numbers)
+	post(numbers, "<span>20", "distance from the training images", "!Unfamiliar", "!model calibrate", "!probabilities")
+	answer, err := fragment("answer", &photoAnswer{Values: []infer.Value{{OutOfRange: true}}, Unfamiliar: true})
+	for _, want := range []string{"its values may be meaningless", "outside the training range"} {
+		if err != nil || !strings.Contains(string(answer), want) {
+			t.Errorf("%s, %v; want %q", answer, err, want)
+		}
+	}
 
 	dir := trained(t, "", labels)
 	network, err := scoring.Open(dir)

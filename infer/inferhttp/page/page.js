@@ -72,10 +72,12 @@ function list(predictions) {
     return item;
   }));
   $("status").textContent = `${photo.name}: ${predictions[0].label}, ${predictions[0].figure}`;
-  $("unfamiliar").textContent = predictions[0].unfamiliar ? "Unfamiliar: this photo is unlike the training images, so it may be none of these classes." : "";
 }
 
 function show(answer) {
+  const { unfamiliar } = answer.predictions?.[0] ?? answer;
+  const doubt = answer.values ? "its values may be meaningless" : "it may be none of these classes";
+  $("unfamiliar").textContent = unfamiliar ? `Unfamiliar: this photo is unlike the training images, so ${doubt}.` : "";
   for (const button of $("classes").querySelectorAll("button")) button.ariaPressed = button.value == answer.class;
   $("picture").src = answer.picture;
   $("picture").alt = "The photo with the map of " + answer.label;

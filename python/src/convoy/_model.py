@@ -202,6 +202,7 @@ class Model:
         """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it.
 
         For two classes, `sensitivity=0.95` chooses a threshold for the `positive` class, and `threshold=` sets one.
+        The copy of a regression model only marks unfamiliar images.
         """
         flags = self._flags | flags | {"out": out and os.path.abspath(out)}
         with _data.on_disk(flags, model=self._targets, reader=_data.Reader(self._card)) as plain:

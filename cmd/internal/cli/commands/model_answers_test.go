@@ -151,7 +151,6 @@ func TestValuesHaveTheUsersUnits(t *testing.T) {
 	for _, flag := range []string{"--top 1", "--all-scores", "--sort-into sorted"} {
 		wantAll(t, 2, "model predict run set "+flag, strings.Fields(flag)[0]+" does not work with regression")
 	}
-	wantAll(t, 2, "model calibrate run", "a regression model")
 	wantServed(t, "model.safetensors", "/predict", first.Image, fmt.Sprintf(`{"values":[{"name":"=year","predicted_value":%v}`, first.Values[0].Value))
 	wantServed(t, "model.safetensors", "/explain?index=1", first.Image, `"class":1,"label":"size"`)
 	wantServed(t, "model.safetensors", "/predict?top_k=1", first.Image, "top_k does not work")

@@ -14,7 +14,6 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/target"
 	"convoy/scoring"
 )
 
@@ -51,7 +50,11 @@ A model of two classes can get a decision threshold for its --positive class.
 new ones is at least that share. --threshold sets it as a probability. That flag
 needs no images, and keeps an earlier calibration unless you add --data or
 --accept. A later calibration keeps the decisions; --threshold 0.5 removes the
-threshold. A multi-label model without thresholds gets them from the fit.` + networkHelp,
+threshold. A multi-label model without thresholds gets them from the fit.
+
+A regression model has no probabilities, so its copy only marks unfamiliar
+images, and predicts the same values. Its folds give no calibration: if all its
+images were in folds, name others with --data.` + networkHelp,
 		Example: `  coordinator model calibrate runs/pets
   coordinator model calibrate runs/skin --positive melanoma --sensitivity 0.95
   coordinator model calibrate runs/pets --data new-photos --accept 0.99 -o pets.safetensors`,
@@ -84,9 +87,6 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 	}
 	return f.withModel(c, name, func(m namedModel) error {
 		t := m.Network
-		if kind := t.Kind(); !kind.Has(target.Probabilities) {
-			return failure.Usagef("`model calibrate` does not work with a %s model, which has no probabilities: use %s as it is; `coordinator model eval` shows its errors", kind.Adjective(), platform.Quote(name))
-		}
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/client/advice"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/data"
@@ -28,7 +29,7 @@ func printCalibration(w io.Writer, r *evaluation.Calibration) error {
 	if r.Examples > 0 {
 		rows = append(rows, []string{"fitted on", fmt.Sprintf("%d %simages of %s", r.Examples, kind, r.Data)})
 	}
-	if r.Examples > 0 || r.Temperature != 1 {
+	if r.Network.Calibration().Temperature != 0 && (r.Examples > 0 || r.Temperature != 1) {
 		rows = append(rows, []string{"temperature", fmt.Sprintf("%.3g", r.Temperature)})
 	}
 	if r.After != nil {
@@ -70,7 +71,8 @@ func (f *calibrateFlags) suggest(c *cobra.Command, m evaluation.Model, file, for
 		return
 	}
 	next := cli.WhatNext(&cli.Printer{To: c.ErrOrStderr()}) // like a note, it may get lost
-	next.Predict(file)
+	predict := advice.Predict(m.Network.Kind(), platform.Operand(file))
+	next.Add(predict.What, predict.Args...)
 	next.Explain(file)
 	stem := strings.TrimSuffix(file, filepath.Ext(file))
 	if found && runs.IsFolder(name) {

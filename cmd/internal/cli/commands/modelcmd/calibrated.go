@@ -10,7 +10,6 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/target"
 )
 
 // notYetCalibrated returns an error if a name is a run's calibrated file that does not exist. The
@@ -24,9 +23,6 @@ func (f *networkFlags) notYetCalibrated(c *cobra.Command, name string) error {
 		t, err := f.open(c, run)
 		if err != nil {
 			return failure.Usagef("%s does not exist, and %w", platform.Quote(name), err)
-		}
-		if !t.Kind().Has(target.Probabilities) {
-			return failure.Usagef("%s does not exist, because a %s model has no calibration: name %s", platform.Quote(name), t.Kind().Adjective(), platform.Quote(dir))
 		}
 		return failure.Usagef("%s does not exist: write it with %v; or name %s for the model without a calibration",
 			platform.Quote(name), evaluation.Model{Network: t, Name: dir, Run: run, Best: f.best}.CalibrationAdvice(c.Context()), platform.Quote(dir))

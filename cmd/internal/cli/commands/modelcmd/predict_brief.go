@@ -93,8 +93,12 @@ func (s *classSummary) print(out *cli.Printer, images int) {
 	row(s.unfamiliar, "(unfamiliar)")
 }
 
-// A valueSummary has the range and the mean of a regression model's predictions for each target.
-type valueSummary struct{ targets []valueRange }
+// A valueSummary has the range and the mean of a regression model's predictions for each target. They
+// include the unfamiliar images, because some of those are ordinary ones: it only counts them.
+type valueSummary struct {
+	targets    []valueRange
+	unfamiliar int
+}
 
 type valueRange struct {
 	low, high infer.Value
@@ -114,9 +118,12 @@ func (s *valueSummary) add(a infer.Answer) string {
 		t.high.Value = max(t.high.Value, v.Value)
 		t.sum += v.Value
 	}
+	if a.Unfamiliar {
+		s.unfamiliar++
+	}
 	return strings.Join(lists.Map(values, func(v infer.Value) string {
 		return v.Name + " " + v.Rounded() + text.If(v.OutOfRange, " ("+outOfRangeMark+")")
-	}), ", ")
+	}), ", ") + text.If(a.Unfamiliar, ", but unfamiliar")
 }
 
 func (s *valueSummary) print(out *cli.Printer, images int) {
@@ -127,4 +134,7 @@ func (s *valueSummary) print(out *cli.Printer, images int) {
 		rows = append(rows, []string{printable.Text(mean.Name), mean.Rounded(), t.low.Rounded(), t.high.Rounded()})
 	}
 	out.Table(layout.Table{}, rows)
+	if s.unfamiliar > 0 {
+		out.Printf("These figures include %s (%s).\n", text.NumberOf(s.unfamiliar, "unfamiliar image"), text.Percent(float64(s.unfamiliar)/float64(images)))
+	}
 }

@@ -3,7 +3,6 @@ package modelcmd
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"convoy/infer"
@@ -17,8 +16,9 @@ import (
 // classPresenter shows the classes of a single-label model. top and all are those of the choice.
 type classPresenter struct {
 	infer.Description
-	top int
-	all bool
+	top         int
+	all         bool
+	familiarity familiarity
 }
 
 func (p classPresenter) entries() int {
@@ -28,9 +28,6 @@ func (p classPresenter) entries() int {
 	return min(len(p.Classes), cmp.Or(p.top, scoring.TopN))
 }
 
-// marks reports whether the model marks unfamiliar images.
-func (p classPresenter) marks() bool { return p.MaxDistance > 0 }
-
 func (p classPresenter) lines(a infer.Answer) string {
 	var lines strings.Builder
 	for _, c := range a.Leading(p.entries()) {
@@ -38,10 +35,7 @@ func (p classPresenter) lines(a infer.Answer) string {
 		lines.WriteString(text.If(c.Label, fmt.Sprintf("  ← label (above %s)", text.Percent(c.Threshold))))
 	}
 	lines.WriteString(text.If(len(a.Labels()) == 0, "\n  no class is above its threshold"))
-	if a.Unfamiliar {
-		fmt.Fprintf(&lines, "\n  unfamiliar, so it may be none of these: its distance %.3g is above %.3g", a.Distance, p.MaxDistance)
-	}
-	return lines.String()
+	return lines.String() + p.familiarity.line(a, "it may be none of these")
 }
 
 type classJSON struct {
@@ -61,16 +55,11 @@ func (p classPresenter) classJSON(class infer.Class) classJSON {
 
 func (p classPresenter) fill(j *PredictionJSON, a infer.Answer) {
 	j.Predictions = lists.Map(a.Leading(p.entries()), p.classJSON)
-	if p.marks() {
-		j.Unfamiliar, j.Distance = &a.Unfamiliar, &a.Distance
-	}
+	p.familiarity.fill(j, a)
 }
 
 func (p classPresenter) headings() []string {
-	headings := []string{"label", "score", errorColumn}
-	if p.marks() {
-		headings = append(headings, "unfamiliar", "distance")
-	}
+	headings := append([]string{"label", "score", errorColumn}, p.familiarity.headings()...)
 	if p.all {
 		for _, name := range p.Classes {
 			headings = append(headings, "score_"+name) // a class may be called "file"
@@ -83,10 +72,7 @@ func (p classPresenter) rows(a infer.Answer) [][]string { return p.rowsOf(a, a.T
 
 // rowsOf returns a row for each of some classes, or one row without a class.
 func (p classPresenter) rowsOf(a infer.Answer, classes []infer.Class) [][]string {
-	var more []string
-	if p.marks() {
-		more = []string{strconv.FormatBool(a.Unfamiliar), strconv.FormatFloat(float64(a.Distance), 'g', -1, 32)}
-	}
+	more := p.familiarity.cells(a)
 	if p.all {
 		more = append(more, lists.Map(a.Probabilities(), shortest)...)
 	}

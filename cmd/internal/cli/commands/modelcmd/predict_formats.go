@@ -77,8 +77,9 @@ type presenter interface {
 // forModel completes the choice of the flags.
 func (c choice) forModel(m classifier) choice {
 	c.Description = m.Describe()
-	classes := classPresenter{c.Description, c.top, c.all}
-	c.presenter = target.Choose[presenter](m.kind, classes, labelPresenter{classes}, valuePresenter{c.Targets})
+	marks := familiarity{c.MaxDistance}
+	classes := classPresenter{c.Description, c.top, c.all, marks}
+	c.presenter = target.Choose[presenter](m.kind, classes, labelPresenter{classes}, valuePresenter{c.Targets, marks})
 	return c
 }
 

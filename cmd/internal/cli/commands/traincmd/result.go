@@ -166,11 +166,15 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	}
 	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
+	canCalibrate := errRecipe == nil && max(r.Data.Val, r.Data.Test) >= scoring.FewestToCalibrate
 	switch {
-	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil || folds.Args != nil:
+	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil:
+	case canCalibrate && !res.Kind().Has(target.Probabilities): // beside the folds, which calibrate only classifiers
+		next.Add("mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
+	case folds.Args != nil:
 	case model != dir:
 		next.Export(model, dir, r.Data.Channels)
-	case errRecipe == nil && res.Kind().Has(target.Probabilities) && max(r.Data.Val, r.Data.Test) >= scoring.FewestToCalibrate:
+	case canCalibrate:
 		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:
 		next.Export(dir, dir, r.Data.Channels)
