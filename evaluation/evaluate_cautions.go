@@ -29,7 +29,9 @@ func (e Evaluator) explain(m Model, r *Evaluation, o Options, thresholds notice.
 		e.note("repeated_labels", "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: %s", findWrongLabels(t.Recipe))
 	}
 	e.tell(append(r.Notes.Without(scoring.NoteUnknownClasses), thresholds)...)
-	if fit := t.Calibration().FittedOn; fit.Manifest == about.Digest().String() && (fit.Split == r.Split || r.Split == scoring.All) {
+	fit := t.Calibration().FittedOn
+	wasFitted := fit.Manifest == about.Digest().String() && (fit.Split == r.Split || r.Split == scoring.All)
+	if wasFitted && t.Calibration().Temperature != 0 {
 		e.note("fitted_temperature", "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
 	}
 }

@@ -34,7 +34,8 @@ func OutputsOf(t *scoring.Network) (o Outputs) {
 	if t == nil {
 		return o
 	}
-	if o.Kind = t.Kind(); t.KnowsNames() && !t.IsPublished() {
+	o.Kind = t.Kind()
+	if t.KnowsNames() && !t.IsPublished() {
 		o.Names = t.ClassNames()
 	}
 	if threshold := t.Threshold(); threshold != nil {
