@@ -74,8 +74,7 @@ func (e Evaluator) rate(ctx context.Context, m Model, o CalibrateOptions, r *Cal
 	if o.Sensitivity == 0 {
 		return
 	}
-	grouped := design == nil || design.Groups() < len(r.scored.Examples)
-	r.Cautions = append(r.Cautions, runs.SensitivityCautions(o.Sensitivity, rates.Sensitivity.Value, positives, grouped)...)
+	r.Cautions = append(r.Cautions, runs.SensitivityCautions(o.Sensitivity, r.Detection.BinaryRates)...)
 	if rates.Specificity.Value == 0 {
 		e.tell(notice.Cautionf("all_positive", "with this threshold all these images are positive").Advise("lower --sensitivity, or train a better model"))
 	}

@@ -33,16 +33,20 @@ func ThresholdCautions(t *scoring.Network, m core.Manifest, split string) []Caut
 		"The model's decision threshold was chosen on %d of these images, so the figures that depend on it are optimistic.", on.Count).Advise("Evaluate other images with --data."))}
 }
 
-// SensitivityCautions returns a caution unless the n positive images that have chosen a threshold show its
-// wanted sensitivity within five points. found is the sensitivity on them.
-func SensitivityCautions(wanted, found float64, n int, grouped bool) []Caution {
+// SensitivityCautions returns a caution unless the positive images that have chosen a threshold show its wanted
+// sensitivity within five points. found has the rates on them. Without an interval, they are in unknown groups.
+func SensitivityCautions(wanted float64, found BinaryRates) []Caution {
 	const tolerance = 0.05
-	low, _ := measure.Wilson(found, float64(n))
-	if low >= wanted-tolerance && !grouped {
+	low, _ := measure.Wilson(*found.Sensitivity, float64(found.Positives))
+	lostGroups := found.SensitivityInterval == nil
+	if !lostGroups {
+		low = found.SensitivityInterval[0]
+	}
+	if low >= wanted-tolerance && !lostGroups {
 		return nil
 	}
-	return []Caution{Caution{Examples: n}.saying(notice.Cautionf(FewPositives,
+	return []Caution{Caution{Examples: found.Positives}.saying(notice.Cautionf(FewPositives,
 		"A threshold from %s reaches the wanted sensitivity only on average. On new images this one may give %.0f %%%s.",
-		text.NumberOf(n, "positive image"), 100*low, text.If(grouped, ", or less, because the images of a group are alike")).
+		text.NumberOf(found.Positives, "positive image"), 100*low, text.If(lostGroups, ", or less, because the images of a group are alike")).
 		Advise("Check it on more images with `coordinator model eval --data`."))}
 }

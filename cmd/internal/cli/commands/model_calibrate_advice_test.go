@@ -102,7 +102,7 @@ func TestAdviceForAClustersFoldsCalibrates(t *testing.T) {
 	wantAll(t, 0, "job submit job.yaml --watch"+at, "")
 	wantAll(t, 0, "model calibrate cv -o folds.safetensors"+at, "24 held-out images")
 	wantCalibrated(t, "folds.safetensors")
-	wantAll(t, 0, "model calibrate cv --positive dark --sensitivity 0.9 -o folds.safetensors"+at, "of 12 positive images")
+	wantAll(t, 0, "model calibrate cv --positive dark --sensitivity 0.9 -o folds.safetensors"+at, "of 12 dark images")
 	wantAll(t, 0, "model calibrate cv -o folds.safetensors"+at, "kept the threshold")
 	wantAll(t, 0, "model calibrate cv --positive dark --threshold 0.2 -o given.safetensors"+at, "kept the calibration of the folds")
 	wantAll(t, 0, adviceIn(t, wantAll(t, 0, "model predict cv new --sort-into sorted"+at, "cannot tell"), 1)[0]+at, "calibrated")

@@ -3,6 +3,7 @@ package commands
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +22,7 @@ func TestEvalOfWholeGroups(t *testing.T) {
 	trainQuickly(t, "--data set --label-column label --group-column patient --out run")
 	for _, flags := range []string{"", "--data set"} {
 		e := evaluationOf(t, "run", strings.Fields(flags)...)
-		if g := e.WholeGroups; g == nil || g.Groups != 2 || g.Correct != 2 || *g.AUC != 1 || g.Interval == nil || e.SensitivityInterval != nil || e.Positive != "red" {
+		if g := e.WholeGroups; g == nil || g.Groups != 2 || g.Correct != 2 || *g.AUC != 1 || g.Interval == nil || !slices.Equal(e.SensitivityInterval, g.SensitivityInterval) || e.Positive != "red" {
 			t.Errorf("with %q: %+v, groups %+v", flags, e, g)
 		}
 	}
@@ -32,7 +33,7 @@ func TestEvalOfWholeGroups(t *testing.T) {
 		t.Errorf("with --roc: %+v", e)
 	}
 	must(t, os.RemoveAll("set"))
-	says(t, 0, "model eval run --split all", "no intervals, because the images are in groups", "groups 20", "group accuracy 100.00 % (83.9–100.0), 20 right")
+	says(t, 0, "model eval run --split all", "the intervals allow for their 20 groups", "groups 20", "group accuracy 100.00 % (83.9–100.0), 20 right")
 	must(t, os.RemoveAll("run/data/groups"))
 	says(t, 0, "model eval run", "name the folder of set with --data", "no intervals", "With only 2 groups, such as patients, among the 8 test examples")
 
@@ -52,7 +53,7 @@ func TestEvalOfGroupsInFolds(t *testing.T) {
 	trainQuickly(t, `--data set --folds 2 --out run --group-pattern /([a-z]+\d+)_`)
 	for _, stored := range []bool{true, false} { // a cluster has only the file names
 		e := evaluationOf(t, "run", "--roc", "roc.svg")
-		if g := e.WholeGroups; e.PooledAccuracy == nil || e.AUC == nil || e.Classes[0].AUCInterval != nil || g == nil || g.Groups != 18 || g.Interval != nil {
+		if g := e.WholeGroups; e.PooledAccuracy == nil || e.AUC == nil || e.Classes[0].AUCInterval != nil || g == nil || g.Groups != 18 || g.Interval == nil || e.Classes[0].SensitivityInterval == nil {
 			t.Errorf("stored %v: %+v, groups %+v", stored, e, g)
 		}
 		must(t, os.RemoveAll("run/data/groups"))

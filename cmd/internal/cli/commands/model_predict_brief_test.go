@@ -73,7 +73,7 @@ func TestSummaryHasTheRangeOfValues(t *testing.T) {
 	}
 	first, summary := briefLevels(t)
 	want := fmt.Sprintf("200 images: TARGET MEAN MIN MAX size %.1f %.1f %.1f", sum/200, slices.Min(values), slices.Max(values))
-	if !regexp.MustCompile(`0\.pgm: size [-0-9.]+$`).MatchString(first) || summary != want {
+	if !regexp.MustCompile(`0\.pgm: size [-0-9.]+( \(outside the training range\))?$`).MatchString(first) || summary != want {
 		t.Errorf("the first line is %q and the summary %q, want %q", first, summary, want)
 	}
 }

@@ -70,7 +70,7 @@ and --best to runs and jobs.`,
 	outfile.Flag(c)
 	f.output.Flag(c)
 	help.Performance.Add(c.Flags(), "threads")
-	help.Common(c, "data", "picture", "group-column", "group-pattern", "best", "output")
+	help.Common(c, "data", "picture", "positive", "group-column", "group-pattern", "best", "output")
 	return c
 }
 
