@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -71,7 +72,8 @@ func progressOf(t *scoring.Network) (done, all int) {
 
 // isResult reports whether a network is the last or the best checkpoint of a finished job.
 func isResult(t *scoring.Network, s *api.JobStatus) bool {
-	return s.Phase == api.Phase_PHASE_FINISHED && (s.Digest == t.Digest.String() || s.Best != nil && s.Best.Step == uint64(t.Step))
+	isBest := s.Best != nil && s.Best.Step == uint64(t.Step) && s.RecipeHash == t.Recipe.Hash().String()
+	return s.Phase == api.Phase_PHASE_FINISHED && (s.Digest == t.Digest.String() || isBest)
 }
 
 // isOutdated reports whether a job has finished with other weights than those of a network.
@@ -80,9 +82,13 @@ func isOutdated(t *scoring.Network, s *api.JobStatus) bool {
 	return s.Phase == api.Phase_PHASE_FINISHED && !isResult(t, s) && done < all
 }
 
+// stepOf counts evaluations as steps too, like a job's status and the names of its checkpoints.
+func stepOf(t *scoring.Network) string {
+	return fmt.Sprintf("step %d of %d", t.Step, t.Recipe.Sequence().ModelStep())
+}
+
 func unfinishedAt(t *scoring.Network) notice.Notice {
-	done, all := progressOf(t)
-	return notice.Cautionf(UnfinishedTraining, "The training of this model is unfinished: it has the weights after step %d of %d, which are usually worse than the final ones.", done, all)
+	return notice.Cautionf(UnfinishedTraining, "The training of this model is unfinished: it has the weights after %s, which are usually worse than the final ones.", stepOf(t))
 }
 
 // unfinished cautions unless the network has had all the training of its job s.
@@ -118,16 +124,14 @@ func stale(run Run, t *scoring.Network, s *api.JobStatus) notice.List {
 		if !isOutdated(t, s) {
 			return nil
 		}
-		done, all := progressOf(t)
-		return notice.List{notice.Cautionf(StaleCalibration, "This calibrated model has the unfinished weights after step %d of %d, and its run has trained on since.", done, all).Advise(remedy, again(t))}
+		return notice.List{notice.Cautionf(StaleCalibration, "This calibrated model has the unfinished weights after %s, and its run has trained on since.", stepOf(t)).Advise(remedy, again(t))}
 	}
 	_, err := run.Calibrated(t.Digest)
 	other, found := errors.AsType[otherWeights](err)
 	if !found || isResult(other.Network, s) || s.Phase != api.Phase_PHASE_FINISHED {
 		return nil
 	}
-	done, _ := progressOf(other.Network)
-	return notice.List{notice.Cautionf(StaleCalibration, "The calibration in %s belongs to other weights, those after step %d, so this model does not use it.", platform.Quote(other.File), done).
+	return notice.List{notice.Cautionf(StaleCalibration, "The calibration in %s belongs to other weights, those after %s, so this model does not use it.", platform.Quote(other.File), stepOf(other.Network)).
 		Advise(remedy, again(other.Network))}
 }
 
