@@ -3,6 +3,7 @@ package evaluation
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"convoy/client/runs"
@@ -69,8 +70,17 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
 		return nil, err
 	}
-	cautions := runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored))
-	return append(cautions, runs.ThresholdCautions(t, r.Set.Manifest, r.Split)...), nil
+	return AtThreshold(runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored)), t, r.Set.Manifest, r.Split), nil
+}
+
+// AtThreshold adapts the cautions of an evaluation of a set's split to the network's decision threshold, if it has one.
+func AtThreshold(cautions []runs.Caution, t *scoring.Network, about core.Manifest, split string) []runs.Caution {
+	if t.Threshold() != nil { // it gives up accuracy on purpose, so a low one is no sign of a poor training
+		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool {
+			return c.Kind == runs.Mirrored || c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0
+		})
+	}
+	return append(cautions, runs.ThresholdCautions(t, about, split)...)
 }
 
 // splits returns those of the set that were scored.

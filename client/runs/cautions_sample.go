@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"convoy/internal/notice"
-	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
 )
 
@@ -89,10 +88,7 @@ func (e Evaluated) uncertainRates() string {
 
 // uncertainAccuracy reports whether the accuracy's interval is wide, and returns the caution that says so.
 func (e Evaluated) uncertainAccuracy() (c Caution, n notice.Notice, uncertain bool) {
-	low, high := measure.Wilson(e.Scores.Accuracy, e.independent())
-	if e.Split == PooledSplit { // the mistakes of folds are correlated
-		low, high = e.Pooled.GetLow(), e.Pooled.GetHigh()
-	}
+	low, high := e.AccuracyInterval()
 	c, n = e.few("the true accuracy may be %.1f to %.1f %% (95 %% confidence%s)", 100*low, 100*high, text.If(e.Groups != nil, ", if each group counts as one example"))
 	c.Interval = []float64{low, high}
 	return c, n, high-low > 2*widestMargin
