@@ -41,7 +41,10 @@ func (e Evaluation) ROCPicture(t *Network, examples string, d Diagnosis, groups 
 			classes = append(classes, class)
 		}
 	}
-	p := &picture.ROC{Lines: []string{examples}}
+	p := &picture.ROC{Lines: []string{examples}, Ring: "the model's threshold"}
+	if d.Binary && t.Threshold() == nil {
+		p.Ring = "the more probable class"
+	}
 	auc := func(class int) float64 { return d.ByClass[class].AUC.Value }
 	switch n := len(classes); {
 	case n == 0:

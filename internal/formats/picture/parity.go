@@ -77,6 +77,24 @@ func (p ParityPanel) panel() panel {
 	return drawn
 }
 
+// A Scatter is the layout of a ParityPanel at any size, as a Chart is that of curves.
+type Scatter struct {
+	XTicks, YTicks []Tick
+	Dots           []Dot // the densest last
+}
+
+// A Dot stands for the examples at one place of a Scatter.
+type Dot struct {
+	Point
+	Density float64 // from 0 for one example to 1, on a logarithmic scale
+}
+
+// Scatter lays the panel out for the web UI.
+func (p ParityPanel) Scatter() Scatter {
+	drawn := p.panel()
+	return Scatter{drawn.XTicks, drawn.YTicks, lists.Map(drawn.cloud, func(s spot) Dot { return Dot{s.Point, s.density(drawn.cloud)} })}
+}
+
 // axisAround is like fitAxis, but resolves values of any size and any distance from 0.
 func axisAround(values Path) axis {
 	if len(values) == 0 {
@@ -104,6 +122,11 @@ type spot struct {
 	points float64
 }
 
+// density is that of a Dot. cloud is the result of cloudOf that has the spot.
+func (s spot) density(cloud []spot) float64 {
+	return math.Log(s.points) / math.Log(max(8, cloud[len(cloud)-1].points))
+}
+
 // cloudOf merges places that would hide each other, which bounds the size of a file. The densest spot is last.
 func cloudOf(places Path) []spot {
 	const side = 101
@@ -124,8 +147,7 @@ func (s sheet) cloud(spots []spot, pixels func(...Point) Path) {
 	sparse, dense := color.RGBA{70, 160, 220, 255}, color.RGBA{0, 25, 70, 255}
 	diameter := max(5, 8-float64(len(spots)/100))
 	for _, one := range spots {
-		density := math.Log(one.points) / math.Log(max(8, spots[len(spots)-1].points))
-		s.line(pixels(one.Point, one.Point), style{mix(sparse, dense, density), diameter, nil})
+		s.line(pixels(one.Point, one.Point), style{mix(sparse, dense, one.density(spots)), diameter, nil})
 	}
 	if spots != nil {
 		s.line(pixels(Point{0, 100}, Point{100, 0}), style{colours[1], 1.5, guideStyle.dashes})

@@ -12,7 +12,7 @@ const MaxROCCurves = 10
 // A ROCCurve has false positive rates as X and sensitivities as Y, from 0 to 1.
 type ROCCurve struct {
 	Corners Path
-	Working *Point // at the model's own threshold; it gets a ring, and may be nil
+	Working *Point // of the model's answers; it gets a ring, and may be nil
 }
 
 // ROC is a picture of the ROC curves of some classes. A second panel enlarges the low false positive rates.
@@ -21,6 +21,7 @@ type ROC struct {
 	Lines    []string   // below the title
 	Classes  []string   // at most MaxROCCurves
 	Columns  [][]string // of the legend: each has a heading, and a cell for each class
+	Ring     string     // says what the working points stand for
 	Examples []ROCCurve // for each class
 	Groups   []ROCCurve // the same for whole groups, in a third panel; may be nil
 }
@@ -36,7 +37,7 @@ func (r ROC) Encode(format string) ([]byte, error) {
 	names := lists.Map(r.Classes, func(name string) string { return fit(fonts.text, name, nameWidth) })
 	heading := "positive class"
 	if slices.ContainsFunc(r.Examples, func(c ROCCurve) bool { return c.Working != nil }) {
-		heading += " (○ the model's threshold)"
+		heading += " (○ " + r.Ring + ")"
 	}
 	table := legend{slices.Concat([]string{heading}, names, []string{"chance"})}
 	for _, column := range r.Columns {
