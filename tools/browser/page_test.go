@@ -77,8 +77,10 @@ func (b *tab) showsResult(s status) {
 	b.t.Helper()
 	b.shows("h1", "finished")
 	b.shows("#settings", s.Digest)
-	b.want(`[...document.querySelectorAll("#summary dd")].filter(d => !/balanced/.test(d.previousSibling.textContent)).slice(0, 5).map(d => d.textContent)`,
-		fmt.Sprintf("%.2f %%,%.4f,%d/%d,%d/%d,%.0f", 100*s.TestAccuracy, s.EpochLoss, s.Epoch, s.Epochs, s.Step, s.Steps, s.ImagesPerSecond))
+	b.shows("#result .headline dd", fmt.Sprintf("%.2f %%", 100*s.TestAccuracy))
+	b.shows("#result #confusion", "Confusion matrix")
+	b.want(`[...document.querySelectorAll("#summary dd")].slice(0, 4).map(d => d.textContent)`,
+		fmt.Sprintf("%.4f,%d/%d,%d/%d,%.0f", s.EpochLoss, s.Epoch, s.Epochs, s.Step, s.Steps, s.ImagesPerSecond))
 	b.shows("#epochs tr:last-child", fmt.Sprintf("%d\t%.2f %%\t", s.Epochs, 100*s.TestAccuracy))
 	b.shows("#epochs tr:last-child", fmt.Sprintf("\t%.4f\t", s.TestLoss))
 	b.press(".chart", kb.ArrowLeft)
@@ -144,7 +146,7 @@ func (s story) readViews(other string) {
 	see("?job=", "#notes", markup)
 	see("log?job=", "#log", "finished")
 	see("?job="+other+"&job=", "#differences", "epochs\t2\t40")
-	s.shows("#paired", "On all 16 test examples")
+	s.shows("#paired", "16 test images in tiny")
 	s.press("[name=x]", kb.ArrowDown)
 	s.shows(".axis", "seconds")
 

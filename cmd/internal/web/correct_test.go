@@ -245,7 +245,7 @@ func testPermissions(r localRun) {
 	ended.Finish()
 	answers(r.t, ended, r.post(r.id(wrongExample), "exclude"), 409, "job web")
 
-	report, err := Report(r.t.Context(), runs.Open(r.dir).Reader(), r.dir, false)
+	report, err := Report(r.t.Context(), runs.Open(r.dir).Reader(), r.dir, false, nil)
 	if err != nil || !bytes.Contains(report, []byte("a report is only a file")) || bytes.Contains(report, []byte(`class="enlarge"`)) {
 		r.t.Errorf("the report offers corrections, or does not say where they are made: %v", err)
 	}

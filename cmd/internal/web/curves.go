@@ -25,7 +25,7 @@ type curves struct {
 	Full    bool    // it has all charts
 	// Shared says that one run's training and evaluations share charts. Colours then tell those apart, not runs.
 	Shared    bool
-	ByTime    bool
+	Axis      string // byStep, byEpoch or byTime
 	Scale     string
 	Smoothing int
 	Skipped   int // losses that are not finite
@@ -37,25 +37,39 @@ type chart struct {
 	Detail bool // a projector leaves it out
 }
 
+// These are the horizontal axes of charts, as the query names them.
+const byStep, byEpoch, byTime = "step", "epoch", "time"
+
 var scales = map[string]picture.Scale{"auto": picture.Automatic, "linear": picture.Linear, "log": picture.Logarithmic}
 
 // curves draws the first runs as the query asks, in the three charts that matter most. It gives the
 // runs their histories.
-func (v *visit) curves(heading string, runs []run) curves { return v.drawCurves(heading, runs, false) }
+func (v *visit) curves(heading string, runs []run) curves {
+	return v.drawCurves(heading, runs, false, byStep)
+}
+
+// comparedCurves draws all charts of some runs. Their steps are not comparable if their batches differ, so the default
+// axis has epochs.
+func (v *visit) comparedCurves(runs []run) curves {
+	return v.drawCurves("Curves", runs, false, byEpoch).inFull()
+}
 
 // curvesOf draws all charts of one run.
 func (v *visit) curvesOf(r run) curves {
-	return v.drawCurves("Curves", []run{r}, !r.Untested()).inFull()
+	return v.drawCurves("Curves", []run{r}, !r.Untested(), byStep).inFull()
 }
 
-func (v *visit) drawCurves(heading string, runs []run, shared bool) curves {
+func (v *visit) drawCurves(heading string, runs []run, shared bool, axis string) curves {
+	if asked := v.Query.Get("x"); asked == byStep || asked == byEpoch || asked == byTime {
+		axis = asked
+	}
 	smoothing := picture.DefaultSmoothing
 	if shared {
 		smoothing = maxSmoothing / 2 // the noise of single steps would hide the evaluations
 	}
 	c := curves{
 		Shared:  shared,
-		Heading: heading, Runs: runs[:min(len(runs), maxRuns)], ByTime: v.Query.Get("x") == "time",
+		Heading: heading, Runs: runs[:min(len(runs), maxRuns)], Axis: axis,
 		Scale: v.Query.Get("scale"), Smoothing: v.number("smoothing", smoothing, maxSmoothing),
 	}
 	if _, known := scales[c.Scale]; !known {
@@ -98,7 +112,7 @@ func (c curves) inFull() curves {
 		c = c.with(m.Name)
 	}
 	if slices.ContainsFunc(c.Runs, func(r run) bool { return r.History.recipe != nil }) {
-		c.add(chart{Title: "Learning rate", Detail: true}, picture.FromZero, func(h *history) picture.Curve { return h.rate.Curve(c.ByTime, 0) })
+		c.add(chart{Title: "Learning rate", Detail: true}, picture.FromZero, func(h *history) picture.Curve { return h.rate.Curve(c.Axis == byTime, 0) })
 	}
 	return c
 }
@@ -110,9 +124,9 @@ type curveOf func(*history) picture.Curve
 func (c curves) ofTraining(metric string) curveOf {
 	switch {
 	case metric == measure.Loss:
-		return func(h *history) picture.Curve { return h.loss.Curve(c.ByTime, c.Smoothing) }
+		return func(h *history) picture.Curve { return h.loss.Curve(c.Axis == byTime, c.Smoothing) }
 	case metric == measure.Accuracy && slices.ContainsFunc(c.Runs, run.HasAccuracy):
-		return func(h *history) picture.Curve { return h.accuracy.Curve(c.ByTime, c.Smoothing) }
+		return func(h *history) picture.Curve { return h.accuracy.Curve(c.Axis == byTime, c.Smoothing) }
 	}
 	return nil
 }
@@ -145,10 +159,10 @@ func (c *curves) addMetric(metric string, detail bool) {
 	}
 	evaluated := func(h *history) picture.Curve {
 		trace := h.evaluated[metric]
-		curve := trace.Curve(c.ByTime, 0)
+		curve := trace.Curve(c.Axis == byTime, 0)
 		if y, measured := plotted(h.best.Deciding(), metric); measured && h.best.Evaluated != nil {
 			curve.Best = &picture.Point{X: float64(h.best.TrainingSteps), Y: y}
-			if c.ByTime {
+			if c.Axis == byTime {
 				curve.Best.X = h.best.Seconds
 			}
 		}
@@ -171,16 +185,35 @@ func (c *curves) add(shown chart, scale picture.Scale, series ...curveOf) {
 				curve = of(r.History)
 			}
 			curve.Stages = lists.Map(r.History.stages, func(s stageStart) float64 {
-				if c.ByTime {
+				if c.Axis == byTime {
 					return s.seconds
 				}
 				return s.steps
 			})
+			if c.Axis == byEpoch {
+				curve = inEpochs(curve, r.History.stepsPerEpoch())
+			}
 			all = append(all, curve)
 		}
 	}
 	shown.Chart = picture.NewChart(all, scale)
 	c.Charts = append(c.Charts, shown)
+}
+
+// inEpochs converts a curve over training steps.
+func inEpochs(c picture.Curve, stepsPerEpoch float64) picture.Curve {
+	convert := func(p picture.Point) picture.Point { return picture.Point{X: p.X / stepsPerEpoch, Y: p.Y} }
+	c.Line, c.Band = lists.Map(c.Line, convert), lists.Map(c.Band, convert)
+	c.Stages = lists.Map(c.Stages, func(step float64) float64 { return step / stepsPerEpoch })
+	if c.Best != nil {
+		c.Best = new(convert(*c.Best))
+	}
+	return c
+}
+
+// AxisLabel names the horizontal axis. assets/readout.js reads it.
+func (c curves) AxisLabel() string {
+	return map[string]string{byStep: "training step", byEpoch: "epoch", byTime: "seconds"}[c.Axis]
 }
 
 // Split names the examples that the runs' epochs evaluate.

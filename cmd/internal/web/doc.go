@@ -6,6 +6,13 @@
 // page's stream repeats both, and sends the parts that have changed. Views get their data from
 // memos, so the load on a cluster does not grow with the number of people who watch a job.
 //
+// # Results
+//
+// A report and the page of a finished job begin with a result (result.go): the figures and the main plot of one split.
+// An examination (examination.go) scores that split, and package evaluation derives its rates and intervals. Until an
+// examination exists, or if it is only a sample, the figures are those that the job has recorded. model_facts.go adds
+// the model's cautions and the threshold of the run's calibrated file.
+//
 // # Access control
 //
 // The web UI has no sessions and no permissions of its own. A link carries a token that a person's

@@ -33,6 +33,11 @@ func (d *download) renew(ctx context.Context, c runs.Reader, j *api.JobStatus, b
 	if err != nil {
 		return err
 	}
+	return d.load(ctx, c, j, t, sha256)
+}
+
+// load makes a network of a job the model, and gives it the job's class names and thresholds.
+func (d *download) load(ctx context.Context, c runs.Reader, j *api.JobStatus, t *scoring.Network, sha256 string) error {
 	if d.data != t.Recipe.Data {
 		m, err := c.Manifest(ctx, t.Recipe.Data)
 		if err != nil {

@@ -7,11 +7,15 @@ import (
 	"convoy/api"
 	"convoy/client/runs"
 	"convoy/data"
+	"convoy/data/core"
 	"convoy/evaluation"
 	"convoy/internal/lists"
+	"convoy/internal/target"
+	modelcard "convoy/job/card"
 	"convoy/kernels"
 	"convoy/scoring"
 	"convoy/scoring/folds"
+	"convoy/train/gather"
 )
 
 // Limits of an evaluation.
@@ -66,31 +70,96 @@ func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
 	return set, err
 }
 
-// evaluate evaluates a split of the model's set, and keeps the outcomes unless they are too many. The training
-// examples get the predictions of the folds. The network computes only if the run has kept no scores.
-func (d *download) evaluate(ctx context.Context, c runs.Reader, j *api.JobStatus, set *data.Set, o scoring.EvalOptions, within effort) (e scoring.Evaluation, err error) {
-	t, m, pool := d.model.Network, d.manifest, kernels.NewPool(within.threads)
-	defer pool.Close()
-	take := func(given [][]float32, examples int) (scoring.Evaluation, error) {
-		o.Given, o.Most, o.AtOnce, o.Outcomes = given, examples, scoring.SamplesAtOnce*within.threads, examples*m.Classes <= maxAnswers
-		return t.Evaluate(ctx, pool, set, o)
-	}
-	if o.Split == data.Train {
-		pooled, err := heldOutScores(ctx, c, j, m)
-		if err != nil {
-			return e, err
-		}
-		return take(pooled, len(pooled))
-	}
-	own := evaluation.Model{Network: t, Run: runs.RunOf(ctx, c, j), Images: set}
-	if kept := (evaluation.Evaluator{Pool: pool}).StoredScores(ctx, own, o.Split); kept != nil {
-		return take(kept, len(kept))
-	}
-	return take(nil, within.examplesFor(t, m, o.Split))
+// scoredSplit is a split of a model's set, ready to be evaluated by the model or by its calibrated copy.
+type scoredSplit struct {
+	job    *api.JobStatus
+	name   string // runs.TestSplit, runs.ValidationSplit or runs.PooledSplit
+	set    *data.Set
+	of     int // examples that the split has
+	o      scoring.EvalOptions
+	sample evaluation.Sample
+	pool   *kernels.Pool
 }
 
-// heldOutScores returns the logits that the folds have given the labelled examples of a job.
-func heldOutScores(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manifest) ([][]float32, error) {
+// openSplit finds the scores that exist for a split: the predictions of the folds, or those that the run has kept.
+// Without any, a network computes as many examples as the effort allows. The caller closes the result's pool.
+func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatus, split string, within effort) (*scoredSplit, error) {
+	set, err := d.set(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	t, m, run := d.model.Network, d.manifest, runs.RunOf(ctx, c, j)
+	s := &scoredSplit{job: j, name: split, set: set, of: m.Test, o: scoring.EvalOptions{Split: data.Test, AtOnce: scoring.SamplesAtOnce * within.threads}}
+	switch split {
+	case runs.ValidationSplit:
+		s.of, s.o.Split = m.Val, data.Val
+	case runs.PooledSplit:
+		if s.sample.Folds, err = heldOut(ctx, c, j, m); err != nil {
+			return nil, err
+		}
+		s.of, s.o.Split = m.Labelled(), data.Train
+		s.o.Given = lists.Map(s.sample.Folds.Examples, func(e folds.Example) []float32 { return e.Logits })
+	}
+	s.pool = kernels.NewPool(within.threads)
+	if s.o.Given == nil {
+		s.o.Given = evaluation.Evaluator{Pool: s.pool}.StoredScores(ctx, evaluation.Model{Network: t, Run: run, Images: set}, s.o.Split)
+	}
+	if s.o.Most = len(s.o.Given); s.o.Given == nil {
+		s.o.Most = within.examplesFor(t, m, s.o.Split)
+	}
+	s.o.Outcomes = s.o.Most*m.Classes <= maxAnswers || !t.Kind().Has(target.Classes)
+	s.sample.Groups, s.sample.LostGroups = groupsOf(ctx, run, j, set)
+	return s, nil
+}
+
+// groupsOf returns the groups of a job's set. If lost is true, it has groups that are not known. run is nil for a
+// reader that is neither a client nor a folder.
+func groupsOf(ctx context.Context, run runs.Run, j *api.JobStatus, set *data.Set) (_ core.Groups, lost bool) {
+	if run == nil {
+		facts := j.GetCopies()
+		return core.Groups{}, facts.GetTestSplit().GetGroups() != nil || facts.GetValidationSplit().GetGroups() != nil
+	}
+	groups, lost, err := gather.Opener{}.GroupsOfRun(ctx, run, dataOf(j), set)
+	if err != nil { // only the intervals need them
+		return core.Groups{}, true
+	}
+	return groups, lost
+}
+
+// metrics evaluates the split with a network, and keeps some of its mistakes. The result has no Outcomes, and so no
+// rates, if those would be too many.
+func (s *scoredSplit) metrics(ctx context.Context, t *scoring.Network, mistakes int) (*evaluation.Metrics, error) {
+	o := s.o
+	o.Mistakes = mistakes
+	scored, err := t.Evaluate(ctx, s.pool, s.set, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case scored.Outcomes == nil:
+		return &evaluation.Metrics{Evaluation: scored, Network: t, Names: t.ClassNames()}, nil
+	}
+	return new(evaluation.MetricsOf(t, scored, s.sample)), nil
+}
+
+// evaluated describes a result of metrics for its cautions and for the interval of its accuracy.
+func (s *scoredSplit) evaluated(m *evaluation.Metrics) runs.Evaluated {
+	e := runs.EvaluatedIn(s.job, m.Network, m.Evaluation, s.name)
+	if s.sample.Folds != nil {
+		e.Pooled = s.sample.Folds.PooledAt(m.Network.Decoder().Thresholds)
+	}
+	return e
+}
+
+// cardName is the name by which a calibration records that the split has chosen its threshold.
+func (s *scoredSplit) cardName() string {
+	if s.sample.Folds != nil {
+		return modelcard.Folds
+	}
+	return s.o.Split
+}
+
+// heldOut returns the predictions that the folds have made for the labelled examples of a job.
+func heldOut(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manifest) (*folds.HeldOut, error) {
 	held, err := runs.HeldOut(ctx, c, j, nil)
 	switch {
 	case err != nil:
@@ -100,5 +169,5 @@ func heldOutScores(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.
 	case len(held.Examples) != m.Labelled() || len(held.Classes) != m.Classes:
 		return nil, errors.New("the held-out predictions belong to another data set: train again")
 	}
-	return lists.Map(held.Examples, func(e folds.Example) []float32 { return e.Logits }), nil
+	return held, nil
 }

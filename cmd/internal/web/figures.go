@@ -19,12 +19,18 @@ import (
 // A figure is a metric's value under its heading.
 type figure struct {
 	Heading, Value string
+	Interval       string // the ends of the value's 95 % confidence interval, or ""
+	Note           string // such as the examples that it counts, or a baseline; it may have a user's text
 	Leads          bool
 }
 
 // heading names a metric of a split, which may be empty: "Test macro F1", "Macro F1", "mAP".
 func heading(split, metric string) string {
-	words := text.If(split != "", split+" ") + apitext.Words(metric)
+	return capitalised(text.If(split != "", split+" ") + apitext.Words(metric))
+}
+
+// capitalised leaves abbreviations such as "mAP" as they are.
+func capitalised(words string) string {
 	if len(words) < 2 || unicode.IsUpper(rune(words[1])) {
 		return words
 	}
@@ -46,7 +52,7 @@ func labelled(s *api.Scores, metric, expected string) string {
 // s is nil before the evaluation. Unless there is room for only one metric, each error has its baseline.
 func figuresOf(split string, s *api.Scores, metrics []string) (list []figure) {
 	for i, metric := range metrics {
-		list = append(list, figure{heading(split, metric), cmp.Or(apitext.Metric(s, metric), "–"), i == 0})
+		list = append(list, figure{Heading: heading(split, metric), Value: cmp.Or(apitext.Metric(s, metric), "–"), Leads: i == 0})
 		if baseline, _ := s.Baseline(metric); baseline != 0 && len(metrics) > 1 {
 			list = append(list, figure{Heading: "Constant guess, " + apitext.Words(metric), Value: apitext.Baseline(s, metric)})
 		}
@@ -90,9 +96,24 @@ func (r run) deciding() []string {
 	return []string{r.History.metric}
 }
 
-// Figures returns the results of the job's last evaluations. If there is a final test, only the
-// primary validation metric is included.
+// RatesIn returns the sensitivity and the specificity in the job's last evaluation of a split, or nil.
+func (r run) RatesIn(split string) *runs.BinaryRates {
+	rates := r.Rates()
+	return map[string]*runs.BinaryRates{runs.PooledSplit: rates.PooledRates, runs.ValidationSplit: rates.ValidationRates, runs.TestSplit: rates.TestRates}[split]
+}
+
+// Figures returns the results of the job's last evaluations, led by the rates of its positive class.
 func (r run) Figures() []figure {
+	rates := r.Rates()
+	if last := cmp.Or(rates.TestRates, rates.ValidationRates); last != nil {
+		figures := lists.Map(rateFigures(last.Split, last), func(f figure) figure { return figure{Heading: f.Heading, Value: f.Value, Leads: true} })
+		return append(figures, r.metricFigures()...)
+	}
+	return r.metricFigures()
+}
+
+// metricFigures includes only the primary validation metric if there is a final test.
+func (r run) metricFigures() []figure {
 	leading := r.Leading()
 	metrics := shownMetrics(leading, r.deciding(), cmp.Or(r.Test(), r.Validation))
 	switch {

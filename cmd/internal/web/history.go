@@ -52,6 +52,17 @@ type stageStart struct{ steps, seconds float64 }
 // Staged reports whether the job has several stages.
 func (h *history) Staged() bool { return h.recipe != nil && len(h.recipe.Stages) > 1 }
 
+// stepsPerEpoch counts training steps. If this release cannot read the recipe, the first epoch tells.
+func (h *history) stepsPerEpoch() float64 {
+	switch {
+	case h.recipe != nil:
+		return float64(max(1, h.recipe.Sequence().TrainingPerEpoch()))
+	case len(h.Epochs) > 0:
+		return float64(max(1, h.Epochs[0].TrainingSteps)) / float64(max(1, h.Epochs[0].Epoch))
+	}
+	return float64(max(1, h.tally.TrainingSteps))
+}
+
 func newHistory(j *api.JobStatus) *history {
 	h := &history{metric: leadingOf(j), counts: run{JobStatus: j}.HasAccuracy(), evaluated: map[string]picture.Trace{}}
 	if recipe, err := job.ParseRecipe([]byte(j.Recipe)); err == nil {

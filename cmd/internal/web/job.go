@@ -1,12 +1,13 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc/codes"
 
 	"convoy/api"
 	"convoy/client/advice"
@@ -24,6 +25,7 @@ import (
 type jobView struct {
 	*visit
 	Run      run
+	Result   *result // nil unless the view begins with it, or is a report
 	Curves   curves
 	Network  networkView
 	Mistakes mistakesView
@@ -34,6 +36,8 @@ type jobView struct {
 	Ledger   ledgerPage
 	HasList  bool // of all images
 	Notes    notice.List
+
+	facts *modelFacts // nil unless the view uses the model
 }
 
 // ofJob returns a view with a job's heading above some parts, whose data fill collects. The summary comes
@@ -43,7 +47,7 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 	if j == nil {
 		return v.blank()
 	}
-	data := &jobView{visit: v, Run: run{JobStatus: j}}
+	data := &jobView{visit: v, Run: v.withRates(run{JobStatus: j})}
 	fill(data)
 	if !slices.Contains(parts, "summary") {
 		parts = append([]string{"summary"}, parts...)
@@ -52,12 +56,19 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 }
 
 func (v *visit) job(id string) view {
+	parts := []string{"summary", "folds", "targets", "curves", "timing", "choice", "images", "results", "notes"}
+	if v.status(id).GetPhase() == api.Phase_PHASE_FINISHED {
+		parts = []string{"result", "folds", "targets", "curves", "summary", "timing", "choice", "images", "results", "notes"}
+	}
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
 		d.Curves = v.curvesOf(d.Run)
 		d.Folds = v.folds(d.Run)
 		d.addStored(v.ctx, v.page.reader, id)
-	}, "folds", "targets", "curves", "timing", "choice", "images", "results", "notes")
+		if slices.Contains(parts, "result") {
+			d.addResult()
+		}
+	}, parts...)
 }
 
 // addStored adds what only the folder of a run has.
@@ -69,43 +80,41 @@ func (d *jobView) addStored(ctx context.Context, from runs.Reader, id string) {
 	}
 }
 
-// Unsaid returns the cautions that the job's heading does not have.
-func (d *jobView) Unsaid(cautions []runs.Caution) []runs.Caution {
-	said := d.Run.Cautions()
-	return slices.DeleteFunc(slices.Clone(cautions), func(c runs.Caution) bool { return slices.ContainsFunc(said, c.Repeats) })
-}
-
-type comparison struct {
-	*visit
-	Curves   curves
-	Settings []query.Key // that differ
-	Note     string      // why the results may not be comparable
-	Paired   *pairedView
-}
-
-func (v *visit) compare(ids []string) view {
-	if len(ids) > maxRuns {
-		return v.failed(refusal(codes.InvalidArgument, "%d jobs cannot be told apart in one chart: choose at most %d", len(ids), maxRuns))
-	}
-	var jobs []*api.JobStatus
-	for _, id := range ids {
-		if j := v.status(id); j != nil {
-			jobs = append(jobs, j)
-		}
-	}
-	if len(jobs) == 0 {
-		return v.blank()
-	}
-	c := comparison{v, v.curves("Curves", runsOf(jobs...)).inFull(), query.Differing(jobs), runs.DataDiffers(jobs), v.paired(jobs)}
-	return view{"Comparison", c, []string{"compare", "paired", "curves", "differences"}}
-}
-
 // run is a job as templates see it.
 type run struct {
 	*api.JobStatus
 	Index   int          // chooses its colour and dashes
 	History *history     // nil unless its curves are shown
 	Result  *runs.Result // nil unless it is a finished run that is shown by itself
+
+	rates *runs.SplitRates // nil unless they have been completed from what an earlier release has stored
+}
+
+// Rates returns the sensitivity and the specificity of a job with a positive class.
+func (r run) Rates() runs.SplitRates {
+	if r.rates != nil {
+		return *r.rates
+	}
+	return runs.RatesOf(r.JobStatus)
+}
+
+// Model returns the name of the job's network. A list of layers has none, so it takes the name of the job.
+func (r run) Model() string {
+	var recipe struct {
+		Model  string
+		Layers []struct{}
+	}
+	if _ = json.Unmarshal([]byte(r.Recipe), &recipe); recipe.Model != job.Listed { // a run may have no recipe
+		return recipe.Model
+	}
+	name, _ := query.Lookup("name") // every job has that key
+	return fmt.Sprintf("%s (%s)", cmp.Or(name.Show(r.JobStatus), job.Listed), text.NumberOf(len(recipe.Layers), "layer"))
+}
+
+// Data describes the job's data set, such as "flowers, 5 classes, 200 training examples".
+func (r run) Data() string {
+	d := dataOf(r.JobStatus)
+	return text.If(d.Name != "", fmt.Sprintf("%s, %d %s, %s", d.Name, d.Classes, d.Kind().Noun(d.Classes), text.NumberOf(d.Labelled(), "training example")))
 }
 
 func runsOf(jobs ...*api.JobStatus) (runs []run) {

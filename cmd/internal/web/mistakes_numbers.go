@@ -1,12 +1,8 @@
 package web
 
 import (
-	"html/template"
-
+	"convoy/evaluation"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lists"
-	"convoy/internal/numeric/measure"
-	"convoy/internal/target"
 	"convoy/scoring"
 )
 
@@ -16,18 +12,18 @@ const maxPlots = 12
 // numericErrors is the part of an examination that only a regression model has.
 type numericErrors struct {
 	Plots   []parityPlot
-	Targets []targetRow
+	Targets []targetRow // nil for a single target, whose errors are the examination's figures
 	Misses  []miss
 }
 
 type parityPlot struct {
-	Name  string
-	Image template.URL
+	Name string
+	picture.Scatter
 }
 
 type targetRow struct {
-	Name  string
-	Cells []string // MAE and RMSE, each followed by the constant guess's, and R²
+	Name    string
+	Figures []figure
 }
 
 type miss struct {
@@ -36,24 +32,19 @@ type miss struct {
 }
 
 // addErrors is addMistakes for a regression model.
-func (x *examination) addErrors(e scoring.Evaluation, t *scoring.Network) error {
+func (x *examination) addErrors(m *evaluation.Metrics) {
 	x.Errors = &numericErrors{}
-	targets := e.Targets(x.names)
-	for _, s := range scoring.Weakest(targets, maxPlots) {
-		png, err := picture.Parity{Panels: []picture.ParityPanel{s.Panel()}}.Encode("png")
-		if err != nil {
-			return err
+	for _, s := range scoring.Weakest(m.ByTarget, maxPlots) {
+		x.Errors.Plots = append(x.Errors.Plots, parityPlot{s.Name, s.Panel().Scatter()})
+	}
+	if len(m.ByTarget) > 1 {
+		for _, s := range m.ByTarget {
+			x.Errors.Targets = append(x.Errors.Targets, targetRow{s.Name, targetFigures(s)})
 		}
-		x.Errors.Plots = append(x.Errors.Plots, parityPlot{s.Name, pngURL(png)})
 	}
-	for _, s := range targets {
-		cells := lists.Map([]float64{s.MAE, s.ConstantMAE, s.RMSE, s.ConstantRMSE}, target.MetricNamed(measure.MAE).Format)
-		x.Errors.Targets = append(x.Errors.Targets, targetRow{s.Name, append(cells, target.MetricNamed(measure.R2).Format(s.R2()))})
+	for i, wrong := range m.Mistakes {
+		shown := miss{x.cards[i], m.Network.Miss(wrong)}
+		shown.Given.names, shown.Suggested.names = []string{shown.Target + " " + shown.Truth}, []string{shown.Target + " " + shown.Predicted}
+		x.Errors.Misses = append(x.Errors.Misses, shown)
 	}
-	for i, wrong := range e.Mistakes {
-		m := miss{x.cards[i], t.Miss(wrong)}
-		m.Given.names, m.Suggested.names = []string{m.Target + " " + m.Truth}, []string{m.Target + " " + m.Predicted}
-		x.Errors.Misses = append(x.Errors.Misses, m)
-	}
-	return nil
 }

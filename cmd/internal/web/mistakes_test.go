@@ -81,8 +81,8 @@ func pageOf(t *testing.T, dir string) (*Page, *api.JobStatus, func(view string) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if reader.names != 1 {
-			t.Errorf("the checkpoint was examined %d times, want once", reader.names)
+		if reader.names == 0 || reader.names > 2 {
+			t.Errorf("the checkpoint was examined %d times, want at most once for each of its two splits", reader.names)
 		}
 	})
 	v := visit{Query: map[string][]string{}}
@@ -104,7 +104,7 @@ func TestMistakesOfOneClass(t *testing.T) {
 		cells[0][2]+cells[1][2]+cells[2][2]+cells[3][2] != "4213" {
 		t.Errorf("the matrix has %q, want 4 2 above 1 3", cells)
 	}
-	report, err := Report(t.Context(), runs.Open(dir).Reader(), dir, false)
+	report, err := Report(t.Context(), runs.Open(dir).Reader(), dir, false, nil)
 	for _, want := range []string{"Confusion matrix", "wrong&amp;41.png", "Learning rate", "Training and validation accuracy", "ROC curves"} {
 		if err != nil || !bytes.Contains(report, []byte(want)) || bytes.Contains(report, []byte("<s>")) {
 			t.Errorf("the report lacks %q, or has markup: %v", want, err)
@@ -120,7 +120,7 @@ func TestMistakesOfSeveralLabels(t *testing.T) {
 	leading := apitext.Metric(j.Test(), job.MetricMeanAP)
 	expect(t, p, get("/jobs"), 200, "sort=-mean_average_precision", "<td>"+leading, "Validation mAP, %", "!Validation accuracy")
 	expect(t, p, get("/jobs?sort=-mean_average_precision"), 200, "<td>"+leading)
-	expect(t, p, get(link("")), 200, "Test mAP, last state</dt><dd>"+leading, "Test micro F1", "with mAP ", "!Test accuracy", "!balanced accuracy")
+	expect(t, p, get(link("")), 200, "all 10 test examples", "mAP</dt><dd>"+leading, "Micro F1", "Average precision", "with mAP ", "!Test accuracy", "!balanced accuracy")
 	expect(t, p, get(link("network")), 200, "✓ bright, light")
 	recorded := j.Validation
 	expect(t, p, get(link("mistakes")), 200, "!Confusion matrix", "Average precision", "✗ missed ", "<code>wrong&amp;4",
@@ -138,7 +138,7 @@ func TestMistakesOfSeveralLabels(t *testing.T) {
 		t.Fatal("thresholds of one half show nothing")
 	}
 	for _, threshold := range thresholds {
-		expect(t, p, get(link("mistakes")), 200, "<td>"+text.Percent(threshold)+"\n      </tr>")
+		expect(t, p, get(link("mistakes")), 200, "<td>"+text.Percent(threshold)+"\n    </tr>")
 	}
 }
 

@@ -68,6 +68,7 @@ func (v *visit) network() view {
 		if !v.mayOpen(j, &d.Network.Note) {
 			return
 		}
+		d.addModelCautions()
 		layer, chosen := v.Query.Get("layer"), v.number("sample", 0, scoring.MaxSamples-1)
 		key := fmt.Sprint(identity(j), " ", chosen, " ", layer)
 		drawn, err := p.drawings.get(v.ctx, key, j.CheckpointSha256, func(ctx context.Context, old *drawing) (*drawing, time.Duration, error) {

@@ -45,9 +45,9 @@ type painter struct {
 
 	mu sync.Mutex
 	// Each has its own account, because one evaluation costs as much as many drawings.
-	drawingsPaid, examinationsPaid, photosPaid time.Time
-	loaded                                     download
-	forget                                     *time.Timer
+	drawingsPaid, examinationsPaid, photosPaid, factsPaid time.Time
+	loaded                                                download
+	forget                                                *time.Timer
 }
 
 func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {
@@ -58,9 +58,14 @@ func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, la
 	return d, err
 }
 
-func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, within effort, following bool) (x *examination, err error) {
+// examine adds the threshold of the run's calibrated file if calibrated is true.
+func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, split string, calibrated bool, within effort, following bool) (x *examination, err error) {
 	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
-		x, err = p.loaded.examine(ctx, c, j, within, dataOf(j).Untested())
+		of := subject{split: split}
+		if calibrated {
+			of.calibrated = calibratedCopy(ctx, c, j, p.loaded.model.Network)
+		}
+		x, err = p.loaded.examine(ctx, c, j, of, within)
 		return err
 	})
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil { // the visitor has left

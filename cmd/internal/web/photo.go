@@ -38,6 +38,7 @@ func (v *visit) photo() view {
 			v.note(errNoPhoto)
 		} else {
 			d.Photo.Ready = v.mayOpen(d.Run.JobStatus, &d.Photo.Note)
+			d.addModelCautions()
 		}
 	}, "photo")
 }

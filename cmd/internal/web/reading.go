@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +14,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/client/runs"
+	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/job/query"
 )
 
@@ -52,6 +57,41 @@ func (v *visit) status(job string) *api.JobStatus {
 	})
 }
 
+// completedLife is how long the page keeps what it has read from the shards of a job to complete its status. Those
+// do not change, but reading them may have failed.
+const completedLife = 10 * time.Minute
+
+// withRates completes the rates of a job that an earlier release has finished.
+func (v *visit) withRates(r run) run {
+	j := r.JobStatus
+	if j.Phase != api.Phase_PHASE_FINISHED || !v.MaySee(j.Owner) {
+		return r
+	}
+	rates, err := v.page.rates.get(v.ctx, identity(j), j.Step, func(ctx context.Context, _ runs.SplitRates) (runs.SplitRates, time.Duration, error) {
+		return runs.RatesOf(runs.WithRateCounts(ctx, runs.Only(ctx, v.page.reader, j.Job), j)), completedLife, nil
+	})
+	if v.note(err); rates.LeadingRates() != nil {
+		r.rates = &rates
+	}
+	return r
+}
+
+// withExampleDigests returns the statuses with all that says whether the jobs were scored on the same examples. It
+// returns nil while that is being read.
+func (v *visit) withExampleDigests(jobs []*api.JobStatus) []*api.JobStatus {
+	hidden := func(j *api.JobStatus) bool { return !v.MaySee(j.Owner) }
+	if runs.DataDiffers(jobs) == "" || slices.ContainsFunc(jobs, hidden) {
+		return jobs
+	}
+	key := strings.Join(lists.Map(jobs, identity), "\n")
+	phases := fmt.Sprint(lists.Map(jobs, (*api.JobStatus).GetPhase))
+	digested, err := v.page.digested.get(v.ctx, key, phases, func(ctx context.Context, _ []*api.JobStatus) ([]*api.JobStatus, time.Duration, error) {
+		return runs.WithExampleDigests(ctx, jobs, func(i int) runs.Reader { return runs.Only(ctx, v.page.reader, jobs[i].Job) }), completedLife, nil
+	})
+	v.note(err)
+	return digested
+}
+
 // identity tells a job from a deleted one with the same ID.
 func identity(j *api.JobStatus) string { return fmt.Sprint(j.Job, "/", j.SubmittedUnixNanos) }
 
@@ -61,12 +101,18 @@ type list struct {
 	Known    bool        // the cluster has answered
 	Owners   bool        // jobs have them, unlike runs
 	Settings []query.Key // the first few that differ
-	Metric   string      // of the column of results
+	Metric   string      // that sorts the column of results
 
 	Rows func() (template.HTML, error) // renders them once for all viewers and updates
 }
 
 func (l list) Runs() []run { return runsOf(l.Jobs...) }
+
+// SharedMetric returns the leading metric of all jobs, or "" if theirs differ. Each result then names its own.
+func (l list) SharedMetric() string {
+	differs := func(r run) bool { return r.Leading() != l.Metric }
+	return text.If(!slices.ContainsFunc(l.Runs(), differs), l.Metric)
+}
 
 // A pace says how long a list holds: longer for each job that the leader has to sort.
 type pace struct{ least, perJob time.Duration }
@@ -85,7 +131,8 @@ func (v *visit) search(q client.Query, token string, version any, p pace) list {
 		if page.Total > manyJobs {
 			v.page.crowded.Store(true)
 		}
-		settings := query.Differing(page.Jobs)
+		inModelColumn := func(k query.Key) bool { return k.Name == "model" || k.Name == "model.layers" }
+		settings := slices.DeleteFunc(query.Differing(page.Jobs), inModelColumn)
 		l := list{Page: page, Known: true, Owners: v.HasCluster(), Settings: settings[:min(len(settings), 3)], Metric: leadingOf(page.Jobs...)}
 		l.Rows = sync.OnceValues(func() (template.HTML, error) { return fragment("rows", l) })
 		return l, p.least + time.Duration(page.Total)*p.perJob, err

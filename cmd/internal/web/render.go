@@ -64,14 +64,18 @@ var templates = sync.OnceValue(func() *template.Template {
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
 		"outcome": apitext.Outcome, "sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"count": text.NumberOf, "name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
-		"baseline":   apitext.Baseline,
-		"bestFirst":  bestFirst,
-		"whyLagging": runs.WhyLagging,
-		"loading":    runs.Loading,
-		"extracting": runs.Extracting,
-		"workDone":   new(runs.WorkMeter).Done,
+		"baseline":       apitext.Baseline,
+		"bestFirst":      bestFirst,
+		"aboutIntervals": aboutIntervals,
+		"whyLagging":     runs.WhyLagging,
+		"loading":        runs.Loading,
+		"extracting":     runs.Extracting,
+		"workDone":       new(runs.WorkMeter).Done,
 
-		"ms": func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
+		"ms":     func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
+		"wanted": func(share float64) string { return fmt.Sprintf("%.4g %%", 100*share) },
+		// A dot of a single example stays visible.
+		"opacity": func(density float64) string { return fmt.Sprintf("%.2f", 0.5+density/2) },
 	}).ParseFS(files, "templates/*.html"))
 })
 

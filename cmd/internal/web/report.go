@@ -1,8 +1,10 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,6 +13,7 @@ import (
 	"convoy/cluster/resolve"
 	"convoy/internal/text/printable"
 	"convoy/job"
+	"convoy/scoring"
 )
 
 // A report collects the views of a job for one file. If the model cannot be examined, the file says why.
@@ -29,7 +32,7 @@ func newReport(ctx context.Context, reader runs.Reader, id string) (*report, err
 	}
 	shown := proto.CloneOf(j)
 	shown.Job = printable.Text(j.Job) // that of a run is its folder
-	d := &jobView{visit: &visit{Static: true}, Run: run{JobStatus: shown, History: newHistory(j)}}
+	d := &jobView{visit: &visit{Static: true}, Run: run{JobStatus: shown, History: newHistory(j), rates: new(runs.RatesOf(runs.WithRateCounts(ctx, reader, j)))}}
 	for row, err := range reader.Rows(ctx, j.Job, 0) {
 		if err != nil {
 			return nil, err
@@ -43,30 +46,78 @@ func newReport(ctx context.Context, reader runs.Reader, id string) (*report, err
 	return &report{jobView: d, reader: reader, status: j}, nil
 }
 
-// examine adds the mistakes and plots of the newest or the best checkpoint, or those of the folds.
-func (r *report) examine(ctx context.Context, best bool, within effort) {
-	j := r.status
-	hasFolds := r.Run.CrossValidates() && j.Phase == api.Phase_PHASE_FINISHED
-	err := r.loaded.renew(ctx, r.reader, j, best)
-	if err == nil {
-		r.Mistakes.Examination, err = r.loaded.examine(ctx, r.reader, j, within, r.Run.Untested() || hasFolds && !best)
+// examine adds the result and the mistakes of the loaded model, or those of the folds. named is the calibrated file
+// that the user has asked for, or nil.
+func (r *report) examine(ctx context.Context, best bool, named *scoring.Network, within effort) {
+	j, t := r.status, r.loaded.model.Network
+	r.facts = &modelFacts{cautions: runs.ModelCautions(ctx, runs.RunOf(ctx, r.reader, j), cmp.Or(named, t), j.Job, best)}
+	if j.Phase.Running() { // the progress at the top says so
+		r.facts.cautions = slices.DeleteFunc(r.facts.cautions, func(c runs.Caution) bool { return c.Kind == runs.UnfinishedTraining })
 	}
+	of := subject{split: mistakesSplit(j), calibrated: named, named: named != nil}
+	if j.Phase == api.Phase_PHASE_FINISHED {
+		of.split = resultSplit(j, best)
+	}
+	if named == nil {
+		of.calibrated = calibratedCopy(ctx, r.reader, j, t)
+	}
+	x, err := r.loaded.examine(ctx, r.reader, j, of, within)
 	if err != nil {
-		r.Mistakes = mistakesView{Note: "The mistakes are not shown: " + err.Error()}
+		r.withoutModel(best, err)
+		return
+	}
+	r.Result = resultOf(r.Run, of.split, x)
+	if of.split == runs.TestSplit && mistakesSplit(j) == runs.ValidationSplit {
+		of.split, of.calibrated = runs.ValidationSplit, named
+		x, err = r.loaded.examine(ctx, r.reader, j, of, within)
+	}
+	if r.Mistakes.Examination = x; err != nil {
+		r.Mistakes = mistakesView{Note: noMistakes + err.Error()}
 	}
 }
 
-// write renders the parts that every report has, and further ones.
+const noMistakes = "The mistakes are not shown: "
+
+// withoutModel gives the report the recorded result of a job whose model cannot be examined.
+func (r *report) withoutModel(best bool, why error) {
+	r.Mistakes.Note = noMistakes + why.Error()
+	if r.status.Phase == api.Phase_PHASE_FINISHED {
+		r.Result = resultOf(r.Run, resultSplit(r.status, best), nil)
+	}
+}
+
+// write renders the parts that every report has, and further ones. The result comes first, and the course and the
+// speed of the training last. An unfinished job begins with its progress.
 func (r *report) write(ctx context.Context, further ...string) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	parts := []string{"job", "folds", "summary", "choice", "images", "targets", "curves", "examined", "plots", "mistakes", "results", "notes"}
+	parts := []string{"job", "result", "targets", "further plots", "folds", "mistakes", "curves", "summary", "choice", "images", "results", "notes"}
+	if r.status.Phase != api.Phase_PHASE_FINISHED {
+		parts = slices.Insert(slices.DeleteFunc(parts, func(part string) bool { return part == "summary" }), 1, "summary")
+	}
 	return r.document(view{r.Run.Job, r.jobView, append(parts, further...)})
 }
 
-// Report returns all views of a job as one file. It examines the newest checkpoint or the best one.
-func Report(ctx context.Context, reader runs.Reader, id string, best bool) ([]byte, error) {
+// load fetches the job's newest or best checkpoint. If a calibrated file has other weights, it takes those.
+func (r *report) load(ctx context.Context, best bool, named *scoring.Network) error {
+	err := r.loaded.renew(ctx, r.reader, r.status, best)
+	if named == nil || err == nil && r.loaded.model.Digest == named.Digest {
+		return err
+	}
+	t, err := scoring.Open(named.File)
+	if err != nil {
+		return err
+	}
+	if t.Threshold() != nil {
+		t.SetThreshold(0.5) // the model stands for the answers without one
+	}
+	return r.loaded.load(ctx, r.reader, r.status, t, "")
+}
+
+// Report returns all views of a job as one file. It examines the newest checkpoint or the best one. If calibrated is
+// not nil, it is a calibrated file of the job, and the report is about that file's answers.
+func Report(ctx context.Context, reader runs.Reader, id string, best bool, calibrated *scoring.Network) ([]byte, error) {
 	r, err := newReport(ctx, reader, id)
 	if err != nil {
 		return nil, err
@@ -75,8 +126,10 @@ func Report(ctx context.Context, reader runs.Reader, id string, best bool) ([]by
 	if err := reader.Logs(ctx, j.Job, false, runs.Readable(reader, r.Log.add)); err != nil && !errors.Is(err, runs.ErrNoLog) {
 		return nil, err
 	}
-	r.examine(ctx, best, atRest)
-	if err = r.loaded.renew(ctx, reader, j, best); err == nil {
+	if err = r.load(ctx, best, calibrated); err != nil {
+		r.withoutModel(best, err)
+	} else {
+		r.examine(ctx, best, calibrated, atRest)
 		r.Network.Drawing, err = r.loaded.draw(ctx, reader, "", 0)
 	}
 	if err != nil {
@@ -103,7 +156,11 @@ func ResultReport(ctx context.Context, reader runs.Reader, id string, cautions [
 	if err != nil {
 		return nil, err
 	}
-	r.examine(ctx, false, within)
+	if err := r.load(ctx, false, nil); err != nil {
+		r.withoutModel(false, err)
+	} else {
+		r.examine(ctx, false, nil, within)
+	}
 	r.Folds = foldsOf(crossValidationOf(ctx, reader, r.status, true))
 	return r.write(ctx)
 }

@@ -67,6 +67,9 @@ type Page struct {
 	ledgers      memo[[]*api.LedgerRow]
 	drawings     memo[*drawing]
 	examinations memo[*examination]
+	models       memo[*modelFacts]
+	rates        memo[runs.SplitRates]
+	digested     memo[[]*api.JobStatus]
 	pairs        memo[*pairedTest]
 	updates      memo[update]
 

@@ -35,13 +35,13 @@ func TestSuspects(t *testing.T) {
 		t.Fatal(err)
 	}
 	pooled := result.CrossValidation
-	expect(t, p, get(link("")), 200, "Pooled accuracy</dt><dd>"+text.Percent(pooled.Accuracy), "95 % confidence interval", `href="suspects?job=`, "!a&amp;b5.png")
+	expect(t, p, get(link("")), 200, "Result of the folds", "Accuracy</dt><dd>"+text.Percent(pooled.Accuracy)+" <small>(", "!Pooled accuracy", "95 % confidence interval", `href="suspects?job=`, "!a&amp;b5.png")
 	body := expect(t, p, get(link("suspects")), 200, "labelled &lt;s&gt;dark", "suggested: &lt;s&gt;bright", "a&amp;b5.png")
 	if n := strings.Count(body, `<img src="data:image/png`); n != pooled.Suspects {
 		t.Errorf("%d photos, want %d", n, pooled.Suspects)
 	}
-	report, err := Report(t.Context(), runs.Open(dir).Reader(), dir, false)
-	if err != nil || !bytes.Contains(report, []byte("Pooled accuracy")) || !bytes.Contains(report, []byte("suggested: &lt;s&gt;bright")) {
+	report, err := Report(t.Context(), runs.Open(dir).Reader(), dir, false, nil)
+	if err != nil || !bytes.Contains(report, []byte("Result of the folds")) || !bytes.Contains(report, []byte("suggested: &lt;s&gt;bright")) {
 		t.Errorf("the report lacks the folds: %v", err)
 	}
 	if err := os.Remove(filepath.Join(dir, rundir.HeldOut)); err != nil {

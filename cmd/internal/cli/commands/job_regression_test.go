@@ -67,7 +67,7 @@ func TestReportsOfRegression(t *testing.T) {
 			t.Errorf("%s shows %q:\n%s", c[0], ofClassifiers.FindString(out), out)
 		}
 	}
-	for file, want := range map[string]string{"plot.svg": "test MAE", "compare.svg": "test R²<", "report.html": "<td>&lt;b&gt;metres"} {
+	for file, want := range map[string]string{"plot.svg": "test MAE", "compare.svg": "test R²<", "report.html": "metres\">&lt;b&gt;metres"} {
 		if content := string(contentOf(t, file)); !strings.Contains(content, want) || ofClassifiers.MatchString(content) {
 			t.Errorf("%s lacks %q, or shows %q", file, want, ofClassifiers.FindString(content))
 		}

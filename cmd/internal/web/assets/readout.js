@@ -36,8 +36,8 @@ function readLine(line) {
   dot.setAttribute("r", ".35em");
 
   const [at, value] = pairsIn(line, "data-values")[nearest];
-  const byTime = chart.nextElementSibling.textContent === "seconds";
-  const where = byTime ? at.toFixed(1) + " s" : "step " + Math.round(at);
+  const axis = chart.nextElementSibling.textContent;
+  const where = { seconds: at.toFixed(1) + " s", epoch: "epoch " + +at.toFixed(1) }[axis] ?? "step " + Math.round(at);
   const run = document.querySelector(".legend").children[line.dataset.run];
   const row = document.createElement("div");
   const number = Object.assign(document.createElement("b"), { textContent: value });

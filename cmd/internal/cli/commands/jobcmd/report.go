@@ -1,6 +1,9 @@
 package jobcmd
 
 import (
+	"context"
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"convoy/client/runs"
@@ -8,7 +11,10 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/web"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/platform"
+	"convoy/scoring"
 )
 
 func reportCommand(r *remote.Flags) *cobra.Command {
@@ -19,8 +25,12 @@ func reportCommand(r *remote.Flags) *cobra.Command {
 		Short: "Write a job's report as one HTML file",
 		Long: `Writes a self-contained HTML report with the results, learning curves,
 misclassified examples, pictures of the network, settings, log and the end of
-the ledger. It opens without a server.`,
-		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
+the ledger. It opens without a server.
+
+If the run's calibrated file has a decision threshold, the report adds the
+sensitivity and the specificity at that threshold. Name the file instead of the
+run to get a report that begins with them.`,
+		Example: "  coordinator job report runs/lenet-relu-1 -o run.html\n  coordinator job report runs/skin/calibrated.safetensors -o skin.html",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := outfile.FormatOf(c, out.Path, "html"); err != nil {
@@ -31,8 +41,17 @@ the ledger. It opens without a server.`,
 				return err
 			}
 			var content []byte
-			err = r.WithRun(c, args[0], func(run runs.Run) (err error) {
-				content, err = web.Report(c.Context(), run.Reader(), run.ID(), best)
+			name, calibrated := args[0], calibratedInRun(args[0])
+			if calibrated != nil {
+				name = filepath.Dir(name) + string(filepath.Separator) // a path never means a cluster's job
+			}
+			err = r.WithRun(c, name, func(run runs.Run) (err error) {
+				if calibrated != nil {
+					if err := checkCalibrated(c.Context(), run, calibrated, best); err != nil {
+						return err
+					}
+				}
+				content, err = web.Report(c.Context(), run.Reader(), run.ID(), best, calibrated)
 				return err
 			})
 			if err != nil {
@@ -48,4 +67,30 @@ the ledger. It opens without a server.`,
 	c.Flags().BoolVar(&best, "best", false, "draw the network of the best epoch instead of the newest checkpoint")
 	outfile.Flag(c)
 	return c
+}
+
+// calibratedInRun opens a file of `model calibrate` in the folder of a run or a sweep. It returns nil for any other
+// name, whose faults the search for the run reports.
+func calibratedInRun(name string) *scoring.Network {
+	if base := filepath.Base(name); filepath.Ext(base) != ".safetensors" || base == rundir.Model || base == rundir.Best || !runs.Resumable(filepath.Dir(name)) {
+		return nil
+	}
+	if t, err := scoring.Open(name); err == nil && (t.Adjusted() || filepath.Base(name) == rundir.Calibrated) {
+		return t
+	}
+	return nil
+}
+
+// checkCalibrated returns an error unless the run has trained the weights of a calibrated file.
+func checkCalibrated(ctx context.Context, run runs.Run, t *scoring.Network, best bool) error {
+	s, err := run.Status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case best:
+		return failure.Usagef("%s is a single checkpoint: leave out --best, or name the folder of its run", platform.Quote(t.File))
+	case s.RecipeHash != t.Recipe.Hash().String():
+		return failure.Usagef("%s was not trained by the run %s: move it into the folder of its own run", platform.Quote(t.File), platform.Quote(run.ID()))
+	}
+	return nil
 }
