@@ -99,6 +99,16 @@ func TestAThresholdDecides(t *testing.T) {
 
 	wantAll(t, 0, "model calibrate run --threshold 0.3", "kept the calibration", "well if its probability is above 30.0 %")
 	wantAll(t, 0, "model calibrate run --sensitivity 0.8 -o json", "sensitivity_interval", "few_positives")
+	says(t, 0, "model calibrate run --sensitivity 0.8 --overwrite", "report.html does not show this threshold")
+	for name, first := range map[string]string{"run": "Result\n", "run/calibrated.safetensors": "Result at the threshold"} {
+		command(t, "job", "report", name, "-o", "run/report.html", "--overwrite")
+		for _, want := range []string{first, "well if its probability is above", "chosen for a sensitivity of 80 %", "threshold was chosen on"} {
+			if !strings.Contains(string(contentOf(t, "run/report.html")), want) {
+				t.Errorf("the report of %s lacks %q", name, want)
+			}
+		}
+	}
+	says(t, 2, "job report run/calibrated.safetensors --best -o best.html", "leave out --best")
 	wantAll(t, 0, "model eval "+file+" -o json", "chose_threshold")
 	wantAll(t, 0, "model calibrate run --threshold 0.5", "the more probable class")
 	check(file, 0.5)

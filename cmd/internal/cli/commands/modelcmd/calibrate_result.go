@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/data"
 	"convoy/evaluation"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -66,6 +67,10 @@ func (f *calibrateFlags) suggest(c *cobra.Command, m evaluation.Model, file, for
 	name, found := m.Name, isFound(m, file)
 	if !found {
 		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
+	}
+	if report := filepath.Join(name, rundir.Report); found && m.Network.Threshold() != nil && rundir.Exists(report) {
+		again := []string{"job", "report", platform.Operand(file), "-o", platform.Operand(report), "--overwrite"}
+		note(c, platform.Quote(report)+" does not show this threshold: `"+platform.Coordinator(again...)+"` writes it again")
 	}
 	if f.out.Output == cli.JSON {
 		return
