@@ -104,7 +104,8 @@ func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatu
 	if s.o.Given == nil {
 		s.o.Given = evaluation.Evaluator{Pool: s.pool}.StoredScores(ctx, evaluation.Model{Network: t, Run: run, Images: set}, s.o.Split)
 	}
-	if s.o.Most = len(s.o.Given); s.o.Given == nil {
+	s.o.Most = len(s.o.Given)
+	if s.o.Given == nil {
 		s.o.Most = within.examplesFor(t, m, s.o.Split)
 	}
 	s.o.Outcomes = s.o.Most*m.Classes <= maxAnswers || !t.Kind().Has(target.Classes)

@@ -104,7 +104,8 @@ func (r run) Model() string {
 		Model  string
 		Layers []struct{}
 	}
-	if _ = json.Unmarshal([]byte(r.Recipe), &recipe); recipe.Model != job.Listed { // a run may have no recipe
+	_ = json.Unmarshal([]byte(r.Recipe), &recipe) // a run may have none
+	if recipe.Model != job.Listed {
 		return recipe.Model
 	}
 	name, _ := query.Lookup("name") // every job has that key

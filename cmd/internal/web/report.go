@@ -71,7 +71,8 @@ func (r *report) examine(ctx context.Context, best bool, named *scoring.Network,
 		of.split, of.calibrated = runs.ValidationSplit, named
 		x, err = r.loaded.examine(ctx, r.reader, j, of, within)
 	}
-	if r.Mistakes.Examination = x; err != nil {
+	r.Mistakes.Examination = x
+	if err != nil {
 		r.Mistakes = mistakesView{Note: noMistakes + err.Error()}
 	}
 }
