@@ -3,6 +3,7 @@ package evaluation
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"convoy/client/runs"
 	"convoy/data"
@@ -87,11 +88,11 @@ func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (
 	}
 	r.describe()
 	e.rate(ctx, m, o, r)
-	own := m.Cautions(ctx)
+	// With --threshold 0.5, the user has removed any threshold on purpose.
+	settled := func(c runs.Caution) bool { return c.Kind == runs.LostThreshold && o.Threshold != 0 }
+	own := slices.DeleteFunc(m.Cautions(ctx), settled)
 	runs.Record(t, own)
-	if o.Threshold == 0 { // otherwise the user has removed any threshold on purpose
-		own = runs.Unrepeated(own, m.Replacing(ctx, runs.OutputsOf(o.Replaced)))
-	}
+	own = runs.Unrepeated(own, slices.DeleteFunc(m.Replacing(ctx, runs.OutputsOf(o.Replaced)), settled))
 	r.Cautions = runs.WithModelCautions(own, r.Cautions)
 	return r, nil
 }

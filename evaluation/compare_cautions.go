@@ -13,6 +13,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/scoring"
 )
@@ -37,6 +38,9 @@ func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
 	}
 	aboutVerdict := runs.Warned(slices.Concat(r.hiddenLosses(), r.aboutPositive()))
 	replacing := r.Newer.Replacing(ctx, runs.OutputsOf(r.Older.Network))
+	if r.Newer.copyWithThreshold() != nil { // it has been restored, and another caution names that file
+		replacing = slices.DeleteFunc(replacing, func(c runs.Caution) bool { return c.Kind == runs.LostThreshold })
+	}
 	return runs.GravestFirst(slices.Concat(aboutVerdict, replacing, cautions, runs.Warned(r.unequalFolds())))
 }
 
@@ -91,6 +95,10 @@ func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []runs.Cautio
 	}
 	// What the new model has lost since its own predecessor may not matter here, and qualify compares it with the old one.
 	cautions = slices.DeleteFunc(runs.WithModelCautions(m.Cautions(ctx), cautions), runs.Caution.IsAboutReplacing)
+	if calibrated := m.copyWithThreshold(); calibrated != nil {
+		cautions = append(cautions, runs.Warned(notice.List{notice.Cautionf("unused_threshold", "It is compared without a threshold, although %s answers %s.", platform.Quote(calibrated.File), calibrated.Rule()).
+			Advise("Name that file to compare the model as it is used.")})...)
+	}
 	return append(cautions, runs.ThresholdCautions(m.Network, m.Images.Manifest, r.images.split)...)
 }
 

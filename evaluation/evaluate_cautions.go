@@ -66,6 +66,9 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 	case r.groups != nil || m.Images != nil: // otherwise only the job may know them
 		scored.Groups = r.groups
 	}
+	if d := r.Detection(); d != nil && !s.LostGroups {
+		scored.Rates = &d.BinaryRates
+	}
 	scored.LostGroups = s.LostGroups && scored.Groups == nil && s.Folds == nil
 	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
 		return nil, err

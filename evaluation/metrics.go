@@ -77,12 +77,26 @@ func (m *Metrics) addRates(s Sample, members [][]int) {
 	if design != nil && m.Outcomes.HasProbabilities() && members != nil && !s.Groups.Suspected {
 		m.ByGroup, m.GroupedBy = new(m.WholeGroups(members, design.Inflation)), s.Groups.Flags
 	}
+	if m.groups != nil && m.ByImage.Binary {
+		m.groups.EffectiveByClass = []float64{m.effectiveIn(0, members), m.effectiveIn(1, members)}
+	}
 	if class := m.Network.Positive(); class != nil {
 		m.ByImage.SetPositive(*class)
 		if m.ByGroup != nil {
 			m.ByGroup.SetPositive(*class)
 		}
 	}
+}
+
+// effectiveIn returns how many independent examples those of a class are worth, if each group is right or wrong as a whole.
+func (m *Metrics) effectiveIn(class int32, members [][]int) float64 {
+	sizes := lists.Map(members, func(examples []int) int {
+		return len(lists.Where(examples, func(i int) bool { return m.Outcomes.Has(i, class) }))
+	})
+	if groups := api.NewGroups(sizes, false); groups != nil {
+		return groups.Effective
+	}
+	return float64(m.Result.ByClass[class].Examples)
 }
 
 func (m *Metrics) addErrors(s Sample) {

@@ -9,7 +9,6 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/data/core"
-	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/scoring"
@@ -49,17 +48,24 @@ func (m Model) Cautions(ctx context.Context) []runs.Caution {
 
 // Replacing returns the cautions about what the model lacks of an older one, whose place it takes.
 func (m Model) Replacing(ctx context.Context, older runs.Outputs) []runs.Caution {
-	cautions := runs.NamingModel(runs.Warned(runs.Replacing(older, runs.OutputsOf(m.Network), runs.UnknownCount)), m.Run, m.Network, m.Name, m.Best)
-	for i, c := range cautions {
-		if c.Kind != runs.LostThreshold {
-			continue
-		}
-		// The run of an update knows whether it holds out enough images to restore the threshold.
-		if own := lists.Find(m.Cautions(ctx), func(own runs.Caution) bool { return own.Notice().Text == c.Notice().Text }); own.Remedy != "" {
-			cautions[i] = own
-		}
+	ownSet := func() *data.Set {
+		set, _ := m.Network.Set() // a file outside its run has none
+		return set
 	}
-	return cautions
+	return runs.NamingModel(runs.Warned(runs.Replacing(ctx, older, runs.OutputsOf(m.Network), ownSet)), m.Run, m.Network, m.Name, m.Best)
+}
+
+// copyWithThreshold returns the calibrated copy in the model's run if that has a threshold, and the model has none.
+func (m Model) copyWithThreshold() *scoring.Network {
+	run := m.inItsRun().Run
+	if run == nil || m.Network.Threshold() != nil {
+		return nil
+	}
+	calibrated, _ := run.Calibrated(m.Network.Digest) // an error is about another file
+	if calibrated == nil || calibrated.Threshold() == nil {
+		return nil
+	}
+	return calibrated
 }
 
 // runCautions returns those of the run's cautions that are wanted.

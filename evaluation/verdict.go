@@ -30,7 +30,7 @@ const (
 )
 
 // Verdict says what the tests have found. With a positive class, a network is better if its accuracy, sensitivity or
-// specificity is significantly higher, and neither of the two rates has fallen.
+// specificity is significantly higher, and neither of the two rates has fallen significantly or by more than rateMargin.
 func (c Changes) Verdict() string {
 	switch {
 	case c.IsTradeOff():

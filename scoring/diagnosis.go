@@ -38,6 +38,9 @@ func newOutcomes(n, classes int) *Outcomes {
 	return o
 }
 
+// Has reports whether example i has a class.
+func (o *Outcomes) Has(i int, class int32) bool { return slices.Contains(o.labels[i], class) }
+
 // HasProbabilities reports whether they have been kept.
 func (o *Outcomes) HasProbabilities() bool { return o.columns != nil }
 

@@ -65,7 +65,7 @@ func (e Evaluated) uncertainAnswers() []Caution {
 
 // uncertainRates returns a sentence for the sensitivity and for the specificity if it rests on few examples, or "".
 func (e Evaluated) uncertainRates() string {
-	r := e.rates(e.Scores.Measured)
+	r := cmp.Or(e.Rates, e.rates(e.Scores.Measured))
 	sizes, _ := e.Scores.Measured.TwoClassSizes()
 	var sentences []string
 	for _, rate := range r.Each() {

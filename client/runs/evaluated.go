@@ -40,6 +40,10 @@ type Evaluated struct {
 	Overlap   Overlap
 	Pooled    *api.CrossValidation // for PooledSplit
 
+	// Rates, if not nil, come from the answer for each example. Their intervals are narrower than those that follow
+	// from the sizes of the Groups alone.
+	Rates *BinaryRates
+
 	Groups     *api.Groups // of the scored examples; nil if those are independent, and for PooledSplit
 	LostGroups bool        // they are in groups, but those are not known
 	Relabelled int         // scored examples whose labels corrections have changed

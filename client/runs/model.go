@@ -1,6 +1,8 @@
 package runs
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +15,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/platform"
+	"convoy/job/card"
 	"convoy/scoring"
 )
 
@@ -24,11 +27,21 @@ const (
 	LostThreshold      = "lost_threshold"      // it lacks the decision threshold of the model that it replaces
 )
 
-// Around returns the run whose folder has a network's file, such as its calibrated one, and otherwise named. The
-// File of a cluster's network is only its job's ID.
+// Around returns the run whose folder has a network's file, such as its calibrated one, if the user has named only
+// that file. For the file of a sweep, that is the trial which has trained it. Otherwise it returns named, which may be nil.
 func Around(t *scoring.Network, named Run) Run {
-	if dir := filepath.Dir(t.File); rundir.IsRun(dir) && rundir.Exists(t.File) {
-		return Open(dir)
+	dir := filepath.Dir(t.File)
+	if named != nil && IsFolder(named.ID()) || !isFile(t.File) { // the File of a cluster's network is only its job's ID
+		return named
+	}
+	trials, _ := trialsIn(dir) // most folders are not sweeps
+	for _, trial := range trials {
+		if recipe, err := trial.Recipe(); err == nil && bytes.Equal(recipe, t.Recipe.Canonical()) {
+			return trial
+		}
+	}
+	if rundir.IsRun(dir) && trials == nil {
+		return cmp.Or(trialAt(dir), runAt(dir))
 	}
 	return named
 }
@@ -46,7 +59,7 @@ func ModelCautions(ctx context.Context, run Run, t *scoring.Network, name string
 	} else {
 		found = knownFromFile(t)
 	}
-	if t.Threshold() != nil || hasCopyWithThreshold(home, t) {
+	if t.Threshold() != nil || hasSettledThreshold(home, t) {
 		found = found.Without(LostThreshold)
 	}
 	return NamingModel(Warned(found), run, t, name, best)
@@ -131,7 +144,7 @@ func stale(run Run, t *scoring.Network, s *api.JobStatus) notice.List {
 	if !found || isResult(other.Network, s) || s.Phase != api.Phase_PHASE_FINISHED {
 		return nil
 	}
-	return notice.List{notice.Cautionf(StaleCalibration, "The calibration in %s belongs to other weights, those after %s, so this model does not use it.", platform.Quote(other.File), stepOf(other.Network)).
+	return notice.List{notice.Cautionf(StaleCalibration, "The calibration in %s belongs to other weights, so this model does not use it.", platform.Quote(other.File)).
 		Advise(remedy, again(other.Network))}
 }
 
@@ -159,13 +172,18 @@ func knownFromFile(t *scoring.Network) notice.List {
 	return recorded
 }
 
-// hasCopyWithThreshold reports whether a run, which may be nil, has a calibrated copy of a network with a threshold.
-func hasCopyWithThreshold(run Run, t *scoring.Network) bool {
+// hasSettledThreshold reports whether the user has decided on the threshold of a network, in a calibrated copy in its
+// run, which may be nil. A copy that has neither a threshold nor the caution comes from `--threshold 0.5`.
+func hasSettledThreshold(run Run, t *scoring.Network) bool {
 	if run == nil {
 		return false
 	}
 	calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
-	return calibrated != nil && calibrated.Threshold() != nil
+	if calibrated == nil {
+		return false
+	}
+	byUser := calibrated.Calibration().FittedOn.Split != card.Folds
+	return calibrated.Threshold() != nil || byUser && len(calibrated.RecordedCautions().Named(LostThreshold)) == 0
 }
 
 // Record keeps those of a network's ModelCautions in it that also hold for an export. It leaves out their remedies,

@@ -11,6 +11,7 @@ import (
 	"convoy/data/internal/dataset"
 	"convoy/data/internal/split"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job/reading"
 )
@@ -120,7 +121,8 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	told := toldBy(files)
 	for _, w := range told.Warnings {
 		if at := slices.IndexFunc(findings, func(f check.Finding) bool { return f.Kind == check.Outlier }); at >= 0 && w.Plain().Name == check.Outlier {
-			findings[at].Remedy = w.Remedy() // the finding has the cases, and the warning knows the flags
+			// The finding has the cases, and the warning knows the flags.
+			findings[at].Remedy = text.If(len(w.Choices) > 0, "correct any typing errors and other units; ") + w.Remedy()
 			continue
 		}
 		findings = append(findings, check.Finding{Kind: w.Plain().Name, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})

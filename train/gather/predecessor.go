@@ -8,7 +8,6 @@ import (
 	"convoy/client/runs"
 	"convoy/data"
 	"convoy/internal/formats/classnames"
-	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/scoring"
@@ -76,21 +75,7 @@ func (p Predecessor) Losses(ctx context.Context, set *data.Set) notice.List {
 	if !update.Shares(p.outputs) || sharesByChance {
 		return nil
 	}
-	return runs.Replacing(p.outputs, update, heldOutOfClass(ctx, set, p.outputs.Positive()))
-}
-
-// heldOutOfClass counts the images of a class on which `model calibrate` fits a model of a set.
-func heldOutOfClass(ctx context.Context, set *data.Set, name string) int {
-	m := set.Manifest
-	if name == "" || m.Test == 0 { // folds hold out all images
-		return runs.UnknownCount
-	}
-	labels, err := set.Labels(ctx, scoring.SplitToCalibrate(m))
-	if err != nil {
-		return runs.UnknownCount
-	}
-	class := classnames.List{Names: m.NamesOfClasses()}.Match([]string{name})[0]
-	return len(lists.Where(labels, func(label int32) bool { return slices.Contains(m.ClassesOf(int(label)), class) }))
+	return runs.Replacing(ctx, p.outputs, update, func() *data.Set { return set })
 }
 
 // compareWithPredecessor tells what the job's model will lack of the one that it starts from.

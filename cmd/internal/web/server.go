@@ -98,6 +98,7 @@ func ReadOnly(reader runs.Reader) *Page {
 	p.drawings.size, p.lists.size, p.logs.size, p.sweeps.size = 32, 64, 64, 64
 	p.examinations.size, p.examinations.patience = 8, tick
 	p.crossValidations.size, p.suspects.size, p.tables.size = 8, 8, 8
+	p.digested.size, p.digested.patience = 8, tick // each fetch may read many shards
 	p.enlarging = make(chan struct{}, 1)
 	p.corrected.Store(new(make(chan struct{})))
 	p.mux.HandleFunc("GET /{$}", p.show)

@@ -108,5 +108,28 @@ func TestAnUpdateSaysHowToRestoreItsSensitivity(t *testing.T) {
 		}
 		wantKinds(t, strings.Replace(c.advice, "FOLDER", "fresh", 1))
 		wantKinds(t, "model eval "+c.run)
+		says(t, 0, "model compare first "+c.run+" --data fresh", "old model: It is compared without a threshold", "new model: It is compared without a threshold")
+	}
+
+	says(t, 0, "train --data new --epochs 1 --out plain --weights first --validation 0.5")
+	wantKinds(t, "model calibrate plain", runs.LostThreshold)
+	wantKinds(t, "model eval plain/calibrated.safetensors", runs.LostThreshold)
+	says(t, 0, "model export plain --out plain.onnx")
+	says(t, 0, "model compare first/calibrated.safetensors plain.onnx --data fresh", "model calibrate RUN --positive", "RUN stands for")
+	wantKinds(t, "model calibrate plain --positive red --threshold 0.5")
+	wantKinds(t, "model eval plain")
+}
+
+func TestTheFilesOfASweepBelongToItsTrials(t *testing.T) {
+	skip.Long(t)
+	t.Chdir(t.TempDir())
+	addPhotos(t, "spring", 0, 16, 1, "red", "green", "blue")
+	addPhotos(t, "autumn", 100, 116, 1, "red", "green")
+	says(t, 0, "train --data spring --epochs 2 --out first"+onColours)
+	must(t, os.WriteFile("sweep.yaml", []byte("model: {weights: first}\ndata: {dir: autumn}\nepochs: 1\nsweep:\n  parameters:\n    optimizer.lr: [0.01, 0.001]\n"), 0o600))
+	says(t, 0, "train --sweep sweep.yaml --threads 1 --out sweep")
+	for _, name := range []string{"sweep", "sweep/model.safetensors", "sweep/trial-2"} {
+		wantKinds(t, "model eval "+name, runs.LostClasses)
+		says(t, 0, "model compare sweep/trial-1 "+name, "which model is better")
 	}
 }
