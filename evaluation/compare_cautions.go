@@ -44,7 +44,7 @@ func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
 	return runs.GravestFirst(slices.Concat(aboutVerdict, replacing, cautions, runs.Warned(r.unequalFolds())))
 }
 
-// hiddenLosses names the classes or targets for which the new model is significantly worse, unless the verdict says so.
+// hiddenLosses names the classes or targets for which the new model is clearly worse, if the verdict calls it better.
 func (r *Comparison) hiddenLosses() notice.List {
 	var losses []string
 	if r.Errors != nil {
@@ -58,7 +58,7 @@ func (r *Comparison) hiddenLosses() notice.List {
 			losses = append(losses, fmt.Sprintf("it finds %d of the %d %.40q images instead of %d", s.New, s.Examples, r.ClassName(s), s.Old))
 		}
 	}
-	if losses == nil || r.Verdict() == Worse || r.IsTradeOff() {
+	if losses == nil || r.Verdict() != Better {
 		return nil
 	}
 	return notice.List{notice.Cautionf("partly_worse", "The new model is significantly worse in part: %s.", lists.First(losses, 5)).

@@ -66,14 +66,16 @@ func (c Changes) rateMoved(direction, level, margin float64) bool {
 	})
 }
 
-// declined returns the classes that the new network finds significantly less often. The level is divided among all
-// classes that have examples (Bonferroni's correction).
+// declined returns the classes that the new network finds less often, significantly and by more than rateMargin. The
+// level is divided among all classes that have examples (Bonferroni's correction).
 func (c Changes) declined() []ClassChanges {
 	tested := lists.Where(c.ByClass, func(s ClassChanges) bool { return s.Examples > 0 })
-	return lists.Where(tested, func(s ClassChanges) bool { return s.New < s.Old && s.Test.P <= paired.Level/float64(len(tested)) })
+	return lists.Where(tested, func(s ClassChanges) bool {
+		return s.Test.Difference < -rateMargin && s.Test.P <= paired.Level/float64(len(tested))
+	})
 }
 
-// declined is Changes.declined for the targets whose error has grown.
+// declined returns the targets whose error has grown significantly, with the same correction.
 func (c ErrorChanges) declined() []TargetChange {
 	return lists.Where(c.Targets, func(t TargetChange) bool {
 		return t.Test.Difference > 0 && t.Test.P <= paired.Level/float64(len(c.Targets))
