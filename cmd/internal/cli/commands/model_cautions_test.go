@@ -34,7 +34,7 @@ func TestEachUseOfAnUnfinishedModelSaysSo(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
 	addPhotos(t, "set", 0, 48, 1, "red", "green")
-	broken(t, "lenet", "  loss", strings.Fields("train --data set --epochs 150 --out run"+onColours)...)
+	_ = broken(t, "lenet", "  loss", strings.Fields("train --data set --epochs 150 --out run"+onColours)...) // it checks the exit code
 
 	const image, unfinished = " set/red/0.png", "The training of this model is unfinished"
 	for _, line := range []string{
