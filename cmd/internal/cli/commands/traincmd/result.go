@@ -167,7 +167,9 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
 	canCalibrate := errRecipe == nil && max(r.Data.Val, r.Data.Test) >= scoring.FewestToCalibrate
+	lostThreshold := slices.ContainsFunc(res.Cautions, func(c runs.Caution) bool { return c.Kind == runs.LostThreshold })
 	switch {
+	case lostThreshold: // its caution has the calibration that must come first
 	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil:
 	case canCalibrate && !res.Kind().Has(target.Probabilities): // beside the folds, which calibrate only classifiers
 		next.Add("mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
