@@ -31,7 +31,8 @@ const (
 // that file. For the file of a sweep, that is the trial which has trained it. Otherwise it returns named, which may be nil.
 func Around(t *scoring.Network, named Run) Run {
 	dir := filepath.Dir(t.File)
-	if named != nil && IsFolder(named.ID()) || !isFile(t.File) { // the File of a cluster's network is only its job's ID
+	namedAFolder := named != nil && IsFolder(named.ID())
+	if namedAFolder || !isFile(t.File) { // the File of a cluster's network is only its job's ID
 		return named
 	}
 	trials, _ := trialsIn(dir) // most folders are not sweeps
@@ -59,7 +60,9 @@ func ModelCautions(ctx context.Context, run Run, t *scoring.Network, name string
 	} else {
 		found = knownFromFile(t)
 	}
-	if t.Threshold() != nil || hasSettledThreshold(home, t) {
+	// hasSettledThreshold reads a whole model, so only an update that has lost its threshold calls it.
+	hasLostThreshold := len(found.Named(LostThreshold)) > 0
+	if hasLostThreshold && (t.Threshold() != nil || hasSettledThreshold(home, t)) {
 		found = found.Without(LostThreshold)
 	}
 	return NamingModel(Warned(found), run, t, name, best)
