@@ -161,25 +161,25 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 		t.Fatal(err)
 	}
 	defer computer.Stop()
-	keeper := state.NewKeeper(j, initial, 0, digest.Sum{})
-	keeper.Share(pool)
+	keeper := state.NewTrainState(j, initial, 0, digest.Sum{})
+	keeper.UseThreads(pool)
 	root := tree.Node{Low: 0, High: recipe.MicroBatches}
 	gradient := make([]float32, keeper.GradientLen(0))
 	for step := range j.Sequence.Len() {
 		computer.Schedule(step, []tree.Node{root})
 		if j.Sequence.At(step).Evaluation {
-			sums := computer.Node(keeper.State().Params, step, root, nil, nil)
+			sums := computer.ComputeBlock(keeper.State().Params, step, root, nil, nil)
 			accuracy = float64(sums.Correct) / float64(sums.Examples)
 			keeper.Apply(&state.Gradient{Row: keeper.NewRow(nil, sums)})
 			continue
 		}
 		g := gradient[:keeper.GradientLen(step)]
-		row, finite := keeper.Mean(g, nil, computer.Node(keeper.State().Params, step, root, g, nil))
+		row, finite := keeper.Mean(g, nil, computer.ComputeBlock(keeper.State().Params, step, root, g, nil))
 		if !finite {
 			t.Fatalf("step %d is not finite", step)
 		}
 		keeper.Apply(&state.Gradient{Row: row, Data: g})
-		keeper.Committed(keeper.Step())
+		keeper.DropRowsBefore(keeper.Step())
 	}
 	return accuracy
 }

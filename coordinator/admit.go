@@ -62,7 +62,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 			return nil, err
 		}
 		key := &api.KeyRecord{Name: name.text, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.claim == unclaimed && s.replica.FSM().Has(control.PeopleVersion)}
+		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.claim == unclaimed && s.replica.FSM().HasLogVersion(control.PeopleVersion)}
 		if name.claim == replacing {
 			if err := s.evict(ctx, name.text); err != nil {
 				return nil, err
@@ -85,7 +85,7 @@ func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, is
 	}
 	var why string
 	switch {
-	case !t.Genuine(issuer):
+	case !t.Verify(issuer):
 		why = "is wrong: copy it again, or " + newToken
 	case known.GetRevoked():
 		why = "is revoked: " + newToken

@@ -100,7 +100,7 @@ type Config struct {
 	lacks       func() string                                                                // what the replica lacks besides ps's own files
 	fetch       func(ctx context.Context, manifest digest.Sum) error                         // see ps.Config
 	quarantined func(worker, incarnation string)                                             // see ps.Config
-	carrier     bus.Carrier                                                                  // replaces the configured one
+	carrier     bus.Transport                                                                // replaces the configured one
 	dial        func(ctx context.Context, address string) (net.Conn, error)                  // replaces TCP
 	open        func(cfg Config, raftListener net.Listener, p *connections) (replica, error) // nil opens a *ps.Replica
 }

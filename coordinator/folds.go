@@ -152,7 +152,7 @@ func (s *foldService) next() *evaluation {
 		}
 	}
 	s.lock.Unlock()
-	if log := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && log.Has(control.FoldsVersion) {
+	if log := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && log.HasLogVersion(control.FoldsVersion) {
 		for _, r := range slices.Backward(log.Unevaluated()) {
 			if !s.foldsEnded(r.Submit.Job) {
 				continue
@@ -212,7 +212,7 @@ func (s *foldService) evaluate(ctx context.Context, e *evaluation) error {
 		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.job, err)
 	}
 	switch {
-	case stored.GetManifest() != "" || !log.Has(control.FoldsVersion):
+	case stored.GetManifest() != "" || !log.HasLogVersion(control.FoldsVersion):
 		return nil
 	case err != nil:
 		return s.recordProblem(ctx, e.job, err)

@@ -131,7 +131,7 @@ func (s *foldService) model(ctx context.Context, id string) (string, error) {
 
 // cached reads the features that workers have delivered, as a worker that claims no examples does.
 func (s *foldService) cached(id string, manifest digest.Sum) folds.Fetch {
-	return func(ctx context.Context, shelf *compute.Shared, put func(int, []float32)) {
+	return func(ctx context.Context, shelf *compute.SharedFeatures, put func(int, []float32)) {
 		if s.jobs.replica.FSM().Job(id).GetSubmit().GetAudit() > 0 { // it trusts no other job's features
 			return
 		}

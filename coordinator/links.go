@@ -99,7 +99,7 @@ func (s *links) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // Carrier carries the replica's messages. Workers in the same process use it too.
-func (s *links) Carrier() bus.Carrier { return s.cfg.carrier }
+func (s *links) Carrier() bus.Transport { return s.cfg.carrier }
 
 // Host returns the IP address of this machine at which other workers can reach one in this process,
 // or "" if the coordinator has no socket.
@@ -114,7 +114,7 @@ func (s *links) Host() string {
 
 // WorkerCarrier returns the carrier for a worker in this process, and the function that releases
 // it. With keys, the worker's ID must begin with this coordinator's and a hyphen.
-func (s *links) WorkerCarrier(ctx context.Context, id string) (_ bus.Carrier, release func() error, _ error) {
+func (s *links) WorkerCarrier(ctx context.Context, id string) (_ bus.Transport, release func() error, _ error) {
 	if _, local := s.cfg.carrier.(*bus.Local); local {
 		return s.cfg.carrier, func() error { return nil }, nil
 	}

@@ -86,7 +86,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 	}
 	return ps.Open(ps.Config{
 		ID: cfg.ID, Cluster: cfg.Cluster, Release: cfg.Release, Page: cfg.Page, Dir: cfg.Dir,
-		Carrier:     cfg.carrier,
+		Transport:   cfg.carrier,
 		ChunkFloats: cfg.ChunkFloats,
 		Pool:        cfg.pool,
 		Raft: raftnode.Config{

@@ -53,7 +53,7 @@ type room struct {
 }
 
 func (s *jobService) room(ctx context.Context) room {
-	r := room{inProcess: s.cfg.InProcess, limitsSums: s.replica.FSM().Has(control.SummedVersion), log: s.log}
+	r := room{inProcess: s.cfg.InProcess, limitsSums: s.replica.FSM().HasLogVersion(control.SummedVersion), log: s.log}
 	for _, p := range s.replica.Room(ctx) {
 		if p.Worker {
 			r.workers = append(r.workers, p)

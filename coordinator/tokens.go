@@ -115,7 +115,7 @@ func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRe
 	var revoked []*api.TokenRecord
 	for _, text := range req.GetTokens() {
 		known, _ := control.Token(state, text)
-		if t, err := admission.ParseToken(text); err == nil && t.Genuine(issuer) {
+		if t, err := admission.ParseToken(text); err == nil && t.Verify(issuer) {
 			known, _ = control.Token(state, t.ID)
 			known = cmp.Or(known, t.Record())
 		}

@@ -22,7 +22,7 @@ func (s *jobService) reportEnds(ctx context.Context) {
 		changed := s.replica.Changed()
 		var entry api.Entry
 		switch due := s.replica.FSM().Reports(); {
-		case !s.replica.IsLeader() || !s.replica.FSM().Has(2):
+		case !s.replica.IsLeader() || !s.replica.FSM().HasLogVersion(2):
 		case due.On != on:
 			if !on {
 				s.seldom.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")

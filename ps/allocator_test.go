@@ -15,12 +15,12 @@ import (
 // cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
 // are called a, b, c and so on, and can use eight workers.
 func cluster(workers string, jobs int) allocator.Cluster {
-	c := allocator.Cluster{Room: 100}
+	c := allocator.Cluster{ReplicaMemory: 100}
 	for i, job := range strings.Split(workers, "") {
 		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(job, "-"), Memory: 1})
 	}
 	for i := range jobs {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), Turn: allocator.Turn{Number: uint64(i)}, Active: true, Least: 1, First: 1, Helps: 8, Arithmetic: 1, Memory: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{Number: uint64(i)}, Active: true, MinWorkers: 1, InitialWorkers: 1, UsefulWorkers: 8, ComputeFraction: 1, Memory: 1})
 	}
 	return c
 }
@@ -35,32 +35,36 @@ func TestShares(t *testing.T) {
 		"equal shares":      {"aaaa", 2, func([]allocator.Job, []allocator.Worker) {}, "aabb"},
 		"the oldest first":  {"--", 3, func([]allocator.Job, []allocator.Worker) {}, "ab"},
 		"no needless move":  {"cb", 3, func([]allocator.Job, []allocator.Worker) {}, "cb"},
-		"priority":          {"aab", 3, func(j []allocator.Job, _ []allocator.Worker) { j[2].Priority, j[2].Helps = 1, 2 }, "acc"},
+		"priority":          {"aab", 3, func(j []allocator.Job, _ []allocator.Worker) { j[2].Priority, j[2].UsefulWorkers = 1, 2 }, "acc"},
 		"owners":            {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[3].Owner = "ada" }, "abdd"},
 		"a sweep is one":    {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[0].Sweep, j[1].Sweep, j[2].Sweep = "s", "s", "s" }, "abdd"},
-		"the greater gain":  {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].Arithmetic = 0.3 }, "abb"},
-		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, w[0].Spare = 1, true }, "babb"},
-		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].Helps, j[0].Most = 1, 2 }, "aa-"},
-		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].First = 3 }, "aaab"},
-		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].Least, j[0].First = 3, 3 }, "bb"},
+		"the greater gain":  {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].ComputeFraction = 0.3 }, "abb"},
+		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].UsefulWorkers, w[0].Spare = 1, true }, "babb"},
+		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].UsefulWorkers, j[0].MaxWorkers = 1, 2 }, "aa-"},
+		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].InitialWorkers = 3 }, "aaab"},
+		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].MinWorkers, j[0].InitialWorkers = 3, 3 }, "bb"},
 		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
-		"the fastest cores": {"---", 1, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, j[0].Most, w[1].Speed = 1, 1, 2 }, "-a-"},
+		"the fastest cores": {"---", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].UsefulWorkers, j[0].MaxWorkers, w[1].Speed = 1, 1, 2
+		}, "-a-"},
 		"a good link for the small job": {"aaa", 2, func(j []allocator.Job, w []allocator.Worker) {
-			j[1].Helps, w[0].Spare, w[0].Bandwidth, w[1].Bandwidth = 1, true, 1e6, 1e8
+			j[1].UsefulWorkers, w[0].Spare, w[0].Bandwidth, w[1].Bandwidth = 1, true, 1e6, 1e8
 		}, "aba"},
-		"a short job keeps its worker": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) { j[0].Helps, j[0].Most, w[1].Speed = 1, 1, 2 }, "a-"},
+		"a short job keeps its worker": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].UsefulWorkers, j[0].MaxWorkers, w[1].Speed = 1, 1, 2
+		}, "a-"},
 		"a long job changes it": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].Helps, j[0].Most, j[0].Lasts, w[1].Speed = 1, 1, true, 2
+			j[0].UsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].Speed = 1, 1, true, 2
 		}, "-a"},
 		"but not for a little": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].Helps, j[0].Most, j[0].Lasts, w[1].Speed = 1, 1, true, 1.3
+			j[0].UsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].Speed = 1, 1, true, 1.3
 		}, "a-"},
 		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
 		got := ""
-		for _, job := range allocator.Decide(c).Jobs {
+		for _, job := range allocator.Decide(c).JobByWorker {
 			got += (job + "-")[:1]
 		}
 		if got != test.want {
@@ -71,7 +75,7 @@ func TestShares(t *testing.T) {
 
 func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 	c := cluster("aa", 5)
-	c.Jobs[0].Priority, c.Jobs[0].Helps = 1, 1
+	c.Jobs[0].Priority, c.Jobs[0].UsefulWorkers = 1, 1
 	c.Jobs[1].Memory, c.Jobs[1].Active = 100, false
 	c.Jobs[2].WorkerMemory = 2 << 30
 	for job, want := range map[string]string{
@@ -79,7 +83,7 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 		"c": "it needs 1, and 0 of 2 can work on it; each needs 2",
 		"e": "waiting for workers: in use by a and 1 more",
 	} {
-		if got := allocator.Decide(c).Waits[job]; !strings.Contains(got, want) {
+		if got := allocator.Decide(c).WaitReasons[job]; !strings.Contains(got, want) {
 			t.Errorf("%s is %q, want %q", job, got, want)
 		}
 	}
@@ -88,14 +92,14 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 func drawCluster(t *rapid.T) allocator.Cluster {
 	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
 	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
-	c.Room = int64(draw(3, 9))
+	c.ReplicaMemory = int64(draw(3, 9))
 	for i := range c.Workers {
 		c.Workers[i].Memory = int64(draw(1, 3))
 	}
 	for i := range c.Jobs {
 		j := &c.Jobs[i]
-		j.Active, j.Priority, j.Owner, j.Helps, j.First = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
-		j.Least, j.Memory, j.WorkerMemory, j.Arithmetic = draw(1, j.First), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
+		j.Active, j.Priority, j.Owner, j.UsefulWorkers, j.InitialWorkers = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
+		j.MinWorkers, j.Memory, j.WorkerMemory, j.ComputeFraction = draw(1, j.InitialWorkers), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
 	}
 	return c
 }
@@ -105,7 +109,7 @@ func carryOut(c allocator.Cluster, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
 		c.Jobs[i].Active = slices.Contains(d.Admit, j.ID) || j.Active && !slices.Contains(d.Yield, j.ID)
 	}
-	for i, job := range d.Jobs {
+	for i, job := range d.JobByWorker {
 		if slices.Contains(d.Yield, job) {
 			job = ""
 		}
@@ -128,7 +132,7 @@ func TestDecisionsSettle(t *testing.T) {
 						taken += j.Memory
 					}
 				}
-				if round > 8 || taken > c.Room {
+				if round > 8 || taken > c.ReplicaMemory {
 					t.Fatalf("round %d, with %d bytes taken: %+v\nthen %+v", round, taken, c, allocator.Decide(c))
 				}
 			}
@@ -138,7 +142,7 @@ func TestDecisionsSettle(t *testing.T) {
 
 func BenchmarkDecide(b *testing.B) {
 	c := cluster(strings.Repeat("-", 256), 512)
-	c.Room = 1000
+	c.ReplicaMemory = 1000
 	for b.Loop() {
 		allocator.Decide(c)
 	}
@@ -147,10 +151,10 @@ func BenchmarkDecide(b *testing.B) {
 func TestLineGoesByPriorityAndThenByOwner(t *testing.T) {
 	c := allocator.Cluster{Workers: []allocator.Worker{{ID: "w", Job: "a1"}}}
 	for i, id := range []string{"a1", "c1", "a2", "a3", "b1", "b2"} {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], Turn: allocator.Turn{Number: uint64(i)}, Least: 1, First: 1, Helps: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], QueuePosition: allocator.QueuePosition{Number: uint64(i)}, MinWorkers: 1, InitialWorkers: 1, UsefulWorkers: 1})
 	}
 	c.Jobs[0].Active, c.Jobs[1].Priority = true, -1
-	if got, want := allocator.Decide(c).Line, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
+	if got, want := allocator.Decide(c).QueueFront, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
 		t.Errorf("line %v, want %v", got, want)
 	}
 }

@@ -20,14 +20,14 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// arrival brings a replica that started without a log into its cluster. protocol.Arrival decides
+// arrival brings a replica that started without a log into its cluster. protocol.Bootstrap decides
 // how.
 type arrival struct {
 	cfg      Config
 	node     *raftnode.Node
 	members  *members
 	identity *identityFile
-	rule     protocol.Arrival
+	rule     protocol.Bootstrap
 
 	why atomic.Pointer[string] // what it waits for; nil for nothing
 
@@ -43,7 +43,7 @@ const (
 	remindEvery  = time.Minute
 	// A poll counts at most this long as listening: a process that was suspended could not hear
 	// its peers.
-	longestPoll  = protocol.ListenFor / 4
+	longestPoll  = protocol.BootstrapListenTime / 4
 	replaceLimit = 15 * time.Second // for two changes of members
 )
 
@@ -70,27 +70,27 @@ func (a *arrival) run(ctx context.Context) error {
 		a.known[address] = ""
 	}
 	a.learn(a.cfg.Raft.Members)
-	var d protocol.Decision
+	var d protocol.BootstrapDecision
 	var running, listened time.Duration
 	for started := time.Now(); a.node.Newcomer() && ctx.Err() == nil; {
 		now := time.Since(started)
 		running, listened = now, listened+min(now-running, longestPoll)
 		a.learn(a.members.read())
-		peers, silence := a.ask(ctx, d.Course == protocol.Confirm)
+		peers, silence := a.ask(ctx, d.Action == protocol.BootstrapConfirmLeader)
 		d = a.rule.Decide(listened, a.node.LogState(), peers)
-		switch d.Course {
-		case protocol.Found:
+		switch d.Action {
+		case protocol.BootstrapNewCluster:
 			return a.found(ctx)
-		case protocol.Follow:
+		case protocol.BootstrapFollow:
 			return a.follow(ctx, d.Leader)
-		case protocol.Replace:
+		case protocol.BootstrapReplaceMember:
 			silence = a.replace(ctx, d)
-		case protocol.Foreign:
+		case protocol.BootstrapWrongCluster:
 			if a.rule.Restored {
 				return OtherBackup(d.Leader.Replica, a.cfg.Dir)
 			}
 		}
-		a.tell(d.Why, silence, running)
+		a.tell(d.WaitReason, silence, running)
 		pause(ctx, min(running/20, time.Second/2))
 	}
 	return nil
@@ -121,7 +121,7 @@ func (a *arrival) learn(list []raftnode.Member) {
 
 // ask asks all known coordinators. Those that it learns of meanwhile count as silent. silence says
 // why the others did not answer.
-func (a *arrival) ask(ctx context.Context, verify bool) (peers []protocol.Peer, silence error) {
+func (a *arrival) ask(ctx context.Context, verify bool) (peers []protocol.PolledPeer, silence error) {
 	a.learn(a.node.Callers())
 	addresses := slices.Sorted(maps.Keys(a.known))
 	answers, errs := make([]*api.HeldResponse, len(addresses)), make([]error, len(addresses))
@@ -133,7 +133,7 @@ func (a *arrival) ask(ctx context.Context, verify bool) (peers []protocol.Peer, 
 	listed := map[string]bool{a.cfg.ID: true} // one answer is enough, at whichever address
 	for i, h := range answers {
 		if h != nil && !listed[h.Replica] {
-			listed[h.Replica], peers = true, append(peers, protocol.Peer{ID: h.Replica, Address: addresses[i], Answer: h})
+			listed[h.Replica], peers = true, append(peers, protocol.PolledPeer{ID: h.Replica, Address: addresses[i], Status: h})
 		}
 		a.learn(membersOf(h))
 	}
@@ -141,7 +141,7 @@ func (a *arrival) ask(ctx context.Context, verify bool) (peers []protocol.Peer, 
 	for _, address := range slices.Sorted(maps.Keys(a.known)) {
 		i, id := slices.Index(addresses, address), a.known[address]
 		if !listed[id] && (id != "" || answers[i] == nil) {
-			listed[id], peers = id != "", append(peers, protocol.Peer{ID: id, Address: address})
+			listed[id], peers = id != "", append(peers, protocol.PolledPeer{ID: id, Address: address})
 		}
 	}
 	return peers, errors.Join(errs...)
@@ -166,7 +166,7 @@ func (a *arrival) found(ctx context.Context) error {
 	}
 	a.cfg.Log.Info("no cluster exists, so a new one begins")
 	for founded := time.Now(); ctx.Err() == nil; pause(ctx, 0) {
-		if peers, _ := a.ask(ctx, false); a.rule.MayStand(time.Since(founded), peers) {
+		if peers, _ := a.ask(ctx, false); a.rule.MayCampaign(time.Since(founded), peers) {
 			return a.node.AllowElections()
 		}
 	}
@@ -175,7 +175,7 @@ func (a *arrival) found(ctx context.Context) error {
 
 // follow first ties the folder to the leader's cluster, so that no other one continues its log.
 func (a *arrival) follow(ctx context.Context, leader *api.HeldResponse) error {
-	if a.rule.UID == "" && leader.Uid != "" {
+	if a.rule.ClusterUID == "" && leader.Uid != "" {
 		if err := a.identity.write(Identity{Replica: a.cfg.ID, Cluster: a.cfg.Cluster, UID: leader.Uid}); err != nil {
 			return err
 		}
@@ -193,8 +193,8 @@ func (a *arrival) follow(ctx context.Context, leader *api.HeldResponse) error {
 
 // replace does what a user would do with a leader of an earlier release. It skips a member that is
 // another process with this one's name.
-func (a *arrival) replace(ctx context.Context, d protocol.Decision) error {
-	if h, err := a.askAt(ctx, d.Member.Address, false); err != nil || h.Replica != a.cfg.ID || !protocol.Forgot(h) {
+func (a *arrival) replace(ctx context.Context, d protocol.BootstrapDecision) error {
+	if h, err := a.askAt(ctx, d.Member.Address, false); err != nil || h.Replica != a.cfg.ID || !protocol.MayHaveLostLog(h) {
 		return err
 	}
 	conn, err := a.cfg.Dial(d.Leader.LeaderAddress)

@@ -11,8 +11,8 @@ import (
 // scanLinks scans hosts with some bandwidths, the leader's first. disturb may change a probe's result.
 func scanLinks(t *testing.T, rates []float64, direct bool, disturb func(bandwidth.Probe) float64) (slow []int, waves int) {
 	t.Helper()
-	hosts := slices.Repeat([]bandwidth.Host{{Open: true}}, len(rates))
-	hosts[bandwidth.Leader].Open = false
+	hosts := slices.Repeat([]bandwidth.Host{{Dialable: true}}, len(rates))
+	hosts[bandwidth.LeaderHost].Dialable = false
 	s := bandwidth.NewScan(hosts, direct)
 	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
 		waves++
@@ -38,7 +38,7 @@ func TestAScanBlamesOnlySlowLinks(t *testing.T) {
 	for range 300 {
 		rates, direct := slices.Repeat([]float64{100}, 3+r.IntN(7)), r.IntN(3) > 0
 		want := r.Perm(len(rates))[:r.IntN(len(rates)-1)]
-		want = slices.DeleteFunc(want, func(host int) bool { return !direct && host == bandwidth.Leader })
+		want = slices.DeleteFunc(want, func(host int) bool { return !direct && host == bandwidth.LeaderHost })
 		for _, host := range want {
 			rates[host] = 10
 		}
@@ -75,7 +75,7 @@ func TestBusyCoresAreNotASlowLink(t *testing.T) {
 // Its gradients can reach the leader over the bus.
 func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
 	rates := []float64{100, 10, 10, 100}
-	s := bandwidth.NewScan([]bandwidth.Host{{}, {Open: true}, {Open: true}, {}}, true)
+	s := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {}}, true)
 	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
 		for _, p := range probes {
 			s.Add(p, min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
@@ -88,7 +88,7 @@ func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
 
 func TestACongestedLinkGetsASecondChance(t *testing.T) {
 	rates := []float64{100, 100, 100, 2}
-	s, congested := bandwidth.NewScan([]bandwidth.Host{{}, {Open: true}, {Open: true}, {Open: true}}, true), true
+	s, congested := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {Dialable: true}}, true), true
 	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
 		for _, p := range probes {
 			if congested && slices.Contains(p.Hosts[:], 3) {

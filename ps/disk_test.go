@@ -44,7 +44,7 @@ func newToyJob() *toyJob {
 	all := tree.Node{Low: 0, High: r.MicroBatches}
 	toy, j := &toyJob{recipe: r}, state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
-	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for t := range j.Sequence.Len() {
 		data, sums := toyjob.Partial(j, t, all, k.State().Params)
 		chain := k.Chain()
@@ -66,8 +66,8 @@ func newToyJob() *toyJob {
 
 // work sends a step's partial as soon as the one before is over, and again with
 // each head.
-func (toy *toyJob) work(carrier bus.Carrier) (stop func(), err error) {
-	return carrier.Subscribe(bus.Gradients(toyCluster, toyjob.ID), func(m bus.Message) {
+func (toy *toyJob) work(carrier bus.Transport) (stop func(), err error) {
+	return carrier.Subscribe(bus.GradientSubject(toyCluster, toyjob.ID), func(m bus.Message) {
 		next := uint64(0)
 		switch {
 		case m.GetHead() != nil:
@@ -85,8 +85,8 @@ func (toy *toyJob) work(carrier bus.Carrier) (stop func(), err error) {
 			h.Cluster = m.Cluster
 			p.Envelope = proto.CloneOf(p.Envelope)
 			p.Cluster = m.Cluster
-			_ = carrier.Publish(bus.Hello(toyCluster, "w1"), h)
-			_ = carrier.Publish(bus.ReplicaIn(toyCluster, "r1"), p)
+			_ = carrier.Publish(bus.HeartbeatSubject(toyCluster, "w1"), h)
+			_ = carrier.Publish(bus.ReplicaInbox(toyCluster, "r1"), p)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func (toy *toyJob) live(t *testing.T, dir string) error {
 	}
 	defer stop()
 	r, err := Open(Config{
-		ID: "r1", Cluster: toyCluster, Dir: dir, Carrier: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}},
+		ID: "r1", Cluster: toyCluster, Dir: dir, Transport: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}},
 		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errors.New("it is alone") },
 		Initial: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
 		Zeros: func(r job.Recipe) (*optim.State, error) {

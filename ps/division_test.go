@@ -17,7 +17,7 @@ import (
 // workersOf returns workers a, b, c, … with these seconds for a micro-batch.
 func workersOf(each ...float64) (workers []division.Worker) {
 	for i, x := range each {
-		workers = append(workers, division.Worker{ID: string(rune('a' + i)), Each: x})
+		workers = append(workers, division.Worker{ID: string(rune('a' + i)), SecondsPerMicroBatch: x})
 	}
 	return workers
 }
@@ -29,7 +29,7 @@ func widths(workers []division.Worker, p division.Plan) string {
 	var all []string
 	for _, w := range workers {
 		text := "-"
-		if blocks := p.Of(w.ID); blocks != nil {
+		if blocks := p.BlocksOf(w.ID); blocks != nil {
 			text = fmt.Sprint(division.Share{Blocks: blocks}.Len())
 		}
 		all = append(all, text)
@@ -63,8 +63,8 @@ func drawBatch(t *rapid.T, logMost int) division.Batch {
 func TestDivideEvenly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b, workers := drawBatch(t, 10), equal(rapid.IntRange(1, 20).Draw(t, "workers"))
-		workers[0].Adjacent = rapid.Bool().Draw(t, "an earlier release")
-		p := b.Evenly(workers)
+		workers[0].NeedsContiguousShare = rapid.Bool().Draw(t, "an earlier release")
+		p := b.EvenPlan(workers)
 		check(t, b, p)
 		if len(p) != min(len(workers), b.MicroBatches/b.Unit) {
 			t.Fatalf("%v leaves workers out", p)
@@ -73,12 +73,12 @@ func TestDivideEvenly(t *testing.T) {
 			if s.Len() > b.EvenShare(len(workers)) {
 				t.Fatalf("%v has a share above %d", p, b.EvenShare(len(workers)))
 			}
-			if workers[0].Adjacent && len(division.Ranges(s.Blocks)) != 1 || !workers[0].Adjacent && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
+			if workers[0].NeedsContiguousShare && len(division.Ranges(s.Blocks)) != 1 || !workers[0].NeedsContiguousShare && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
 				t.Fatalf("%v has too many blocks for %s", p, s.Worker)
 			}
 		}
 	})
-	if got := widths(equal(5), division.Batch{MicroBatches: 16, Unit: 1}.Evenly(equal(5))); got != "2 2 4 4 4" {
+	if got := widths(equal(5), division.Batch{MicroBatches: 16, Unit: 1}.EvenPlan(equal(5))); got != "2 2 4 4 4" {
 		t.Errorf("five workers get %s", got)
 	}
 }
@@ -106,7 +106,7 @@ func TestDivideFastest(t *testing.T) {
 		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
 	} {
 		workers := workersOf(c.each...)
-		if got := widths(workers, division.Batch{MicroBatches: c.m, Unit: 1, Node: c.node}.Fastest(workers)); got != c.want {
+		if got := widths(workers, division.Batch{MicroBatches: c.m, Unit: 1, PartialSeconds: c.node}.FastestPlan(workers)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
@@ -116,14 +116,14 @@ func TestDivideFastest(t *testing.T) {
 func TestFastestIsBest(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b := drawBatch(t, 4)
-		b.Node = float64(rapid.IntRange(0, 5).Draw(t, "node"))
+		b.PartialSeconds = float64(rapid.IntRange(0, 5).Draw(t, "node"))
 		workers := equal(rapid.IntRange(1, 4).Draw(t, "workers"))
 		for i := range workers {
-			workers[i].Each = float64(rapid.IntRange(1, 9).Draw(t, "each"))
+			workers[i].SecondsPerMicroBatch = float64(rapid.IntRange(1, 9).Draw(t, "each"))
 		}
-		p := b.Fastest(workers)
+		p := b.FastestPlan(workers)
 		check(t, b, p)
-		if got, want := b.Seconds(p, workers), exhaustive(b, workers, b.MicroBatches); got != want {
+		if got, want := b.StepSeconds(p, workers), exhaustive(b, workers, b.MicroBatches); got != want {
 			t.Fatalf("the slowest of %v takes %g, the best plan %g", p, got, want)
 		}
 	})
@@ -135,7 +135,7 @@ func exhaustive(b division.Batch, workers []division.Worker, left int) float64 {
 		return 0
 	}
 	for n := 0; n <= left && len(workers) > 0; n += b.Unit {
-		own := workers[0].Each*float64(n) + b.Node*float64(bits.OnesCount(uint(n)))
+		own := workers[0].SecondsPerMicroBatch*float64(n) + b.PartialSeconds*float64(bits.OnesCount(uint(n)))
 		best = min(best, max(own, exhaustive(b, workers[1:], left-n)))
 	}
 	return best
@@ -144,20 +144,20 @@ func exhaustive(b division.Batch, workers []division.Worker, left int) float64 {
 func TestMendKeepsWhatWasBegun(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b, all := drawBatch(t, 6), equal(8)
-		begun := b.Evenly(all[:rapid.IntRange(1, 8).Draw(t, "before")])
+		begun := b.EvenPlan(all[:rapid.IntRange(1, 8).Draw(t, "before")])
 		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w division.Worker) string { return w.ID }).Draw(t, "now")
-		p := b.Mend(begun, now)
+		p := b.RepairPlan(begun, now)
 		check(t, b, p)
 		for _, w := range now {
-			for _, n := range begun.Of(w.ID) {
-				if !slices.ContainsFunc(p.Of(w.ID), n.Overlaps) {
+			for _, n := range begun.BlocksOf(w.ID) {
+				if !slices.ContainsFunc(p.BlocksOf(w.ID), n.Overlaps) {
 					t.Fatalf("%v after %v: %s has lost %v", p, begun, w.ID, n)
 				}
 			}
 		}
 	})
 	b := division.Batch{MicroBatches: 8, Unit: 1}
-	if got := widths(equal(4), b.Mend(b.Evenly(equal(4)), equal(3))); got != "3 3 2 -" {
+	if got := widths(equal(4), b.RepairPlan(b.EvenPlan(equal(4)), equal(3))); got != "3 3 2 -" {
 		t.Errorf("without the fourth worker the shares are %s", got)
 	}
 }
@@ -167,11 +167,11 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 func busiest(p division.Plan, workers []division.Worker) (most float64) {
 	loads, receivers := make([]division.Load, len(workers)), len(workers)+2
 	for i, w := range workers {
-		loads[i].Nodes = len(p.Of(w.ID))
+		loads[i].Nodes = len(p.BlocksOf(w.ID))
 	}
-	for i, f := range division.Parts(division.Weights(loads, receivers), len(workers)) {
+	for i, f := range division.OwnerFractions(division.OwnerWeights(loads, receivers), len(workers)) {
 		own := float64(loads[i].Nodes)
-		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.Nodes())-own)+1-f)
+		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.BlockCount())-own)+1-f)
 	}
 	return most
 }
@@ -181,11 +181,11 @@ func busiest(p division.Plan, workers []division.Worker) (most float64) {
 func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 	for _, n := range []int{3, 5, 6, 7, 12} {
 		for _, m := range []int{8, 16, 32, 64} {
-			b := division.Batch{MicroBatches: m, Unit: 1, Node: 0.064}
+			b := division.Batch{MicroBatches: m, Unit: 1, PartialSeconds: 0.064}
 			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.EvenShare(n))}, n)...)
-			p := b.Evenly(workers)
+			p := b.EvenPlan(workers)
 			if m > 16 {
-				p = b.Fastest(workers)
+				p = b.FastestPlan(workers)
 			}
 			if got := busiest(p, workers); got > 3 {
 				t.Errorf("%d workers, %d micro-batches: %.2f gradients with %v", n, m, got, p)
@@ -197,9 +197,9 @@ func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 // A large cluster has more workers than a small one has units.
 func TestFastestUsesManyWorkers(t *testing.T) {
 	workers := equal(256)
-	workers[7].Each = 2
+	workers[7].SecondsPerMicroBatch = 2
 	b := division.Batch{MicroBatches: 1024, Unit: 1}
-	if p := b.Fastest(workers); len(p) != len(workers) || b.Seconds(p, workers) != 5 {
-		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.Seconds(p, workers), len(workers))
+	if p := b.FastestPlan(workers); len(p) != len(workers) || b.StepSeconds(p, workers) != 5 {
+		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.StepSeconds(p, workers), len(workers))
 	}
 }

@@ -43,7 +43,7 @@
 // # Leadership
 //
 // leadership.go reports that the replica leads once it has applied the whole log, and each jobShell
-// passes that on as protocol.Leading. Reads of jobs are linearizable: the leader answers only after
+// passes that on as protocol.BecameLeader. Reads of jobs are linearizable: the leader answers only after
 // a majority has confirmed its leadership (leadership.Fresh).
 //
 // A leader that loses NATS hands over to a voter that has NATS and the state. If a job's messages
@@ -54,7 +54,7 @@
 //
 //   - A replica that joins late or lacks files fetches rows and checkpoints (completeness.go). When
 //     it has the data sets too, the leader gives it a vote (promotion.go).
-//   - A replica without a log stays out of Raft until protocol.Arrival decides. It founds the
+//   - A replica without a log stays out of Raft until protocol.Bootstrap decides. It founds the
 //     cluster if no peer has seen an election. Otherwise it joins once the leader has demoted it to
 //     a non-voter.
 //   - A replica that was removed learns so from a confirmed leader, and stops (removal.go).

@@ -85,19 +85,19 @@ func (r *Replica) applied(c control.Change) {
 func (r *Replica) receive(m bus.Message) {
 	if m.From == r.cfg.ID && m.GetGradient() != nil { // a carrier within one process returns it
 		m.Buffer.Release()
-		r.messenger.refused(m.Refuse(bus.Duplicate))
+		r.messenger.refused(m.Reject(bus.Duplicate))
 		return
 	}
 	r.loop.post(func() {
 		defer m.Buffer.Release()
 		earlier := m.Cluster == "" && r.control.Mixed() // that release does not name its cluster
 		if err := m.CheckCluster(r.control.UID()); err != nil && !earlier {
-			r.messenger.refused(m.Refuse(err))
+			r.messenger.refused(m.Reject(err))
 			r.takeForeign(m)
 			return
 		}
 		if err := r.jobs.receive(m); err != nil {
-			r.messenger.refused(m.Refuse(err))
+			r.messenger.refused(m.Reject(err))
 		}
 	})
 }
@@ -139,5 +139,5 @@ func (r *Replica) idle() bool {
 		return false
 	}
 	_, joining := r.members.byVote()
-	return len(joining) == 0 && r.control.Has(control.Version)
+	return len(joining) == 0 && r.control.HasLogVersion(control.Version)
 }

@@ -10,7 +10,7 @@ import (
 // passBeforeStep passes the failpoints before the machine takes an event.
 func passBeforeStep(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case protocol.Again:
+	case protocol.Continue:
 		failpoint.Pass(failpoint.BeforeApply)
 	case protocol.Received:
 		switch {

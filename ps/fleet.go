@@ -80,7 +80,7 @@ func ownAddresses() (own []netip.Addr) {
 // hello takes a worker's hello, or returns why it is rejected.
 func (f *fleet) hello(m bus.Message, h *api.Hello) error {
 	now := f.clock()
-	if err := f.workers.Check(m.From, h, now); err != nil {
+	if err := f.workers.CheckHeartbeat(m.From, h, now); err != nil {
 		return err
 	}
 	if l := f.lost[m.From]; l != nil {
@@ -92,7 +92,7 @@ func (f *fleet) hello(m bus.Message, h *api.Hello) error {
 	if h.Leaving {
 		delete(f.workers, m.From)
 	} else {
-		f.workers[m.From] = &protocol.Worker{Hello: h, Term: m.Term, Job: m.Job, At: now}
+		f.workers[m.From] = &protocol.Worker{Heartbeat: h, Term: m.Term, Job: m.Job, HeartbeatAt: now}
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (f *fleet) hello(m bus.Message, h *api.Hello) error {
 // heard notes a chunk from a worker, whose hellos may wait behind its chunks.
 func (f *fleet) heard(worker string) {
 	if w := f.workers[worker]; w != nil {
-		w.At = f.clock()
+		w.HeartbeatAt = f.clock()
 	}
 }
 
@@ -108,7 +108,7 @@ func (f *fleet) heard(worker string) {
 func (f *fleet) report(worker, incarnation, problem string) {
 	key := worker + " " + incarnation
 	before := f.reports[key]
-	if bus.CheckName(worker) != nil || len(incarnation) > protocol.MaxIncarnation || len(problem) > wire.MaxProblem || before == nil && len(f.reports) >= maxShown {
+	if bus.CheckName(worker) != nil || len(incarnation) > protocol.MaxIncarnationBytes || len(problem) > wire.MaxProblemBytes || before == nil && len(f.reports) >= maxShown {
 		return
 	}
 	if before == nil || before.problem != problem {
@@ -124,8 +124,8 @@ func (f *fleet) answer(req *api.HeldRequest, answer *api.HeldResponse) {
 	if req.Problem != "" {
 		f.report(req.Worker, req.Incarnation, req.Problem)
 	}
-	if w := f.workers[req.Worker]; w != nil && w.Hello.Incarnation == req.Incarnation {
-		answer.Heard = f.clock()-w.At < heardFor
+	if w := f.workers[req.Worker]; w != nil && w.Heartbeat.Incarnation == req.Incarnation {
+		answer.Heard = f.clock()-w.HeartbeatAt < heardFor
 		answer.Problem = f.unfit(req.Worker, w)
 	}
 }
@@ -135,7 +135,7 @@ func (f *fleet) unfit(name string, w *protocol.Worker) string {
 	if why, is := f.quarantined.Has(name, w); is {
 		return "quarantined: " + why + ": test this machine, then start the worker again"
 	}
-	return w.Unfit()
+	return w.UnfitReason()
 }
 
 // watch notices which workers have fallen silent, at each tick. blocks says who has the
@@ -144,15 +144,15 @@ func (f *fleet) watch(blocks func(worker string) string) {
 	now := f.clock()
 	if now-f.looked > time.Second { // this process was suspended, not the workers
 		for _, w := range f.workers {
-			w.At = max(w.At, now)
+			w.HeartbeatAt = max(w.HeartbeatAt, now)
 		}
 	}
 	f.looked = now
 	for _, name := range slices.Sorted(maps.Keys(f.workers)) {
-		if w := f.workers[name]; now-w.At > lostAfter {
+		if w := f.workers[name]; now-w.HeartbeatAt > lostAfter {
 			delete(f.workers, name)
 			if len(f.lost) < maxShown {
-				f.lost[name] = &lost{at: w.At, blocks: blocks(name)}
+				f.lost[name] = &lost{at: w.HeartbeatAt, blocks: blocks(name)}
 			}
 			f.notifier.note()
 		}
@@ -186,9 +186,9 @@ func (f *fleet) status(assigned func(worker string) (ranges []tree.Node, waited 
 		w := f.workers[name]
 		ranges, waited := assigned(name)
 		status := &api.WorkerStatus{
-			Id: name, Job: w.Job, Step: w.Hello.Step, Threads: w.Hello.Threads, Problem: cmp.Or(f.unfit(name, w), w.Hello.Warning),
-			UpSeconds: time.Duration(w.Hello.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Hello.ComputeNanos).Seconds(),
-			Ranges: wire.Blocks(ranges), Reserve: w.Hello.Reserve, WaitSeconds: waited.Seconds(), Loading: w.Hello.Loading,
+			Id: name, Job: w.Job, Step: w.Heartbeat.Step, Threads: w.Heartbeat.Threads, Problem: cmp.Or(f.unfit(name, w), w.Heartbeat.Warning),
+			UpSeconds: time.Duration(w.Heartbeat.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Heartbeat.ComputeNanos).Seconds(),
+			Ranges: wire.BlocksToProto(ranges), Reserve: w.Heartbeat.Reserve, WaitSeconds: waited.Seconds(), Loading: w.Heartbeat.Loading,
 		}
 		if len(ranges) > 0 {
 			status.Low, status.High = status.Ranges[0].Low, status.Ranges[0].High
@@ -210,8 +210,8 @@ func (f *fleet) status(assigned func(worker string) (ranges []tree.Node, waited 
 func (f *fleet) room() []Room {
 	var all []Room
 	for _, name := range slices.Sorted(maps.Keys(f.workers)) {
-		if w := f.workers[name]; f.clock()-w.At < heardFor {
-			all = append(all, Room{ID: name, Worker: true, Memory: int64(w.Hello.Memory)})
+		if w := f.workers[name]; f.clock()-w.HeartbeatAt < heardFor {
+			all = append(all, Room{ID: name, Worker: true, Memory: int64(w.Heartbeat.Memory)})
 		}
 	}
 	return all

@@ -21,14 +21,14 @@ import (
 func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
 	t.Helper()
 	carrier := bus.NewLocal()
-	r, err := Open(Config{ID: "r1", Cluster: toyCluster, Dir: dir, Carrier: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}}})
+	r, err := Open(Config{ID: "r1", Cluster: toyCluster, Dir: dir, Transport: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.Run(ctx) }()
-	for changed := r.Changed(); !r.IsLeader() || !r.control.Has(2); changed = r.Changed() {
+	for changed := r.Changed(); !r.IsLeader() || !r.control.HasLogVersion(2); changed = r.Changed() {
 		<-changed
 	}
 	err = errors.Join(do(r), r.folders.removeDeleted(ctx))

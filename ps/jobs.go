@@ -36,8 +36,8 @@ type jobs struct {
 func newJobs(cfg shellConfig, fsm *control.FSM, l *leadership, replays func(uint64) bool) *jobs {
 	j := &jobs{shellConfig: cfg, control: fsm, leadership: l, replays: replays, shells: map[string]*jobShell{}, startFailures: map[string]startFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
-		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, Plans: &j.fleet.plans, Profiles: &j.fleet.profiles,
-		Log: fsm, Machine: j.machine,
+		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.fleet.quarantined, LastPlanVersion: &j.fleet.plans, Profiles: &j.fleet.profiles,
+		FSM: fsm, Machine: j.machine,
 	})
 	j.setRoom(nil)
 	return j
@@ -66,7 +66,7 @@ func (j *jobs) follow() {
 			}
 			changed = true
 		case s != nil && s.record != record:
-			s.step(protocol.Recorded{Job: record})
+			s.step(protocol.JobRecordChanged{Job: record})
 		}
 	}
 	if changed {
@@ -116,7 +116,7 @@ func (j *jobs) machine(id string) *protocol.Machine {
 func (j *jobs) dispatch(ev protocol.Event) {
 	for _, a := range j.dispatcher.Step(j.clock(), ev) {
 		switch a := a.(type) {
-		case protocol.Tell:
+		case protocol.DeliverToJob:
 			if s := j.shells[a.Job]; s != nil {
 				s.step(a.Event)
 			}
@@ -146,7 +146,7 @@ func (j *jobs) lead() {
 func (j *jobs) membersChanged() {
 	voters, joining := j.members.byVote()
 	for _, s := range j.shells {
-		s.step(protocol.Membership{Voters: voters, Joining: joining})
+		s.step(protocol.MembersChanged{Voters: voters, Joining: joining})
 	}
 }
 
@@ -164,7 +164,7 @@ func (j *jobs) receive(m bus.Message) error {
 	}
 	s := j.shells[m.Job]
 	if s == nil {
-		return bus.OtherJob
+		return bus.WrongJob
 	}
 	s.step(protocol.Received{Message: m})
 	return nil
@@ -176,8 +176,8 @@ func (j *jobs) tick() {
 	}
 	j.endRefused()
 	j.follow()
-	if !j.cfg.Carrier.Connected() {
-		j.dispatch(protocol.Offline{})
+	if !j.cfg.Transport.Connected() {
+		j.dispatch(protocol.BusDisconnected{})
 	}
 	j.dispatch(protocol.Tick{})
 	j.surveyMembers()
@@ -249,7 +249,7 @@ func turning(r *api.JobRecord) string {
 		if r.Trained {
 			return fmt.Sprintf("waiting for its folds after %d committed steps", r.Committed)
 		}
-		if control.Held(r) {
+		if control.WaitsAtRung(r) {
 			return fmt.Sprintf("waiting for its sweep after %d committed steps", r.Committed)
 		}
 		if r.RestStep > 0 {

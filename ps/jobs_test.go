@@ -58,7 +58,7 @@ func (g *group) listen(address string) net.Listener {
 
 func (g *group) open(id string, l net.Listener) {
 	r, err := Open(Config{
-		ID: id, Cluster: "test", Dir: g.dirs[id], Carrier: bus.NewLocal(),
+		ID: id, Cluster: "test", Dir: g.dirs[id], Transport: bus.NewLocal(),
 		Raft:    raftnode.Config{Members: g.members, Listener: l, Election: time.Minute},
 		Initial: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
 		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errStopping },

@@ -94,10 +94,10 @@ func newJobShell(cfg shellConfig, record *api.JobRecord, unable func(job string,
 	s.machine = protocol.NewMachine(protocol.MachineConfig{
 		Cluster: s.cfg.Cluster, Self: s.cfg.ID, Voters: voters, Joining: joining,
 		ChunkFloats: s.cfg.ChunkFloats,
-		Quarantined: s.fleet.quarantined, Plans: &s.fleet.plans, Profiles: &s.fleet.profiles, Addresses: s.fleet.addresses,
-		Recorded: func(t int) (digest.Sum, bool) { c, ok := s.known[t]; return c, ok },
+		Quarantined: s.fleet.quarantined, LastPlanVersion: &s.fleet.plans, Profiles: &s.fleet.profiles, Addresses: s.fleet.addresses,
+		CommittedChain: func(t int) (digest.Sum, bool) { c, ok := s.known[t]; return c, ok },
 	}, s.job, record)
-	s.leave, err = s.cfg.Carrier.Subscribe(bus.Gradients(s.cfg.Cluster, s.job.ID), s.receive)
+	s.leave, err = s.cfg.Transport.Subscribe(bus.GradientSubject(s.cfg.Cluster, s.job.ID), s.receive)
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to the job's gradients: %w", err)
 	}
@@ -159,15 +159,15 @@ func (s *jobShell) lead(role raftnode.Role) {
 
 func roleEvent(role raftnode.Role) protocol.Event {
 	if role.Leading {
-		return protocol.Leading{Term: role.Term}
+		return protocol.BecameLeader{Term: role.Term}
 	}
-	return protocol.Following{Term: role.Term, Leader: role.Leader}
+	return protocol.BecameFollower{Term: role.Term, Leader: role.Leader}
 }
 
 // step gives the machine an event and carries out its actions.
 func (s *jobShell) step(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case protocol.Recorded:
+	case protocol.JobRecordChanged:
 		s.takeRecord(ev.Job)
 	case protocol.FetchedGradient:
 		if ev.Err == nil {
@@ -198,13 +198,13 @@ func (s *jobShell) step(ev protocol.Event) {
 			}
 		}
 		for _, a := range actions {
-			if _, again := a.(protocol.Again); again {
+			if _, again := a.(protocol.Continue); again {
 				ev = a
 			} else {
 				s.carryOut(a, now)
 			}
 		}
-		if s.held() > held && !s.machine.Leads() {
+		if s.held() > held && !s.machine.IsLeader() {
 			failpoint.Pass(failpoint.AfterReceipt)
 		}
 		if ev != nil {
@@ -216,11 +216,11 @@ func (s *jobShell) step(ev protocol.Event) {
 
 // keeper is the state of the job that this replica holds. It is nil without a shell, and
 // until the first state is there.
-func (s *jobShell) keeper() *state.Keeper {
+func (s *jobShell) keeper() *state.TrainState {
 	if s == nil {
 		return nil
 	}
-	return s.machine.Keeper()
+	return s.machine.TrainState()
 }
 
 // held is the step of the state that this replica holds, 0 without one.
@@ -239,9 +239,9 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 		s.messenger.sendDirect(a.Step, a.To, a.Message)
 	case protocol.Connect:
 		s.messenger.connect(s.id(), a.Peers)
-	case protocol.Note:
+	case protocol.JobLogLine:
 		s.journal.write(s.id(), a.Line, a.Text)
-	case bus.Refused:
+	case bus.Rejection:
 		s.refused(a)
 	case protocol.Propose:
 		a.Entry.UnixNanos = decided.UnixNano() // the ages of its rows count back from then
@@ -250,21 +250,21 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 				s.post(protocol.ProposalFailed{Err: err})
 				return
 			}
-			s.post(protocol.Proposed{})
+			s.post(protocol.ProposalApplied{})
 		})
-	case protocol.Acknowledge:
+	case protocol.SendAckOverGRPC:
 		s.ask(a.To, askLimit, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			_, _ = c.Acknowledge(ctx, a.Ack) // the next receipt comes soon
 			return nil
 		}, nil)
-	case protocol.AskHeld:
+	case protocol.QueryReplicaStatus:
 		for _, id := range a.Replicas {
 			s.ask(id, askLimit, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 				answer, err := c.Held(ctx, &api.HeldRequest{Job: s.id()})
 				if err != nil {
 					return nil // the machine asks again
 				}
-				return protocol.Held{Response: answer}
+				return protocol.ReplicaStatusReceived{Response: answer}
 			}, nil)
 		}
 	case protocol.FetchGradient:
@@ -273,12 +273,12 @@ func (s *jobShell) carryOut(a protocol.Action, decided time.Time) {
 			return protocol.FetchedGradient{Gradient: g, Err: err}
 		}, func(err error) protocol.Event { return protocol.FetchedGradient{Err: err} })
 	case protocol.FetchState:
-		blank := s.machine.Keeper().Blank()
+		blank := s.machine.TrainState().NewEmptyState()
 		s.ask(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			got, err := state.FetchState(ctx, c, &api.FetchStateRequest{Job: s.id()}, func() *optim.State { return blank })
-			return protocol.FetchedState{Copy: got, Err: err}
+			return protocol.FetchedState{Snapshot: got, Err: err}
 		}, func(err error) protocol.Event { return protocol.FetchedState{Err: err} })
-	case protocol.Measure:
+	case protocol.ComputeMetrics:
 		s.task(func() { s.post(a.Run()) })
 	case protocol.CopyState:
 		s.task(func() { a.State.State() })

@@ -41,7 +41,7 @@ func (s *jobShell) prepare(record *api.JobRecord) {
 	}
 	known := s.ledgers.chains(record, keeper.Step())
 	pace := s.paceAfter(record)
-	keeper.Share(s.cfg.Pool)
+	keeper.UseThreads(s.cfg.Pool)
 	s.loop.post(func() {
 		if s.closed {
 			return
@@ -50,7 +50,7 @@ func (s *jobShell) prepare(record *api.JobRecord) {
 		for _, file := range saved {
 			s.step(file)
 		}
-		s.step(protocol.Prepared{Keeper: keeper})
+		s.step(protocol.StatePrepared{TrainState: keeper})
 	})
 }
 
@@ -68,7 +68,7 @@ func (s *jobShell) repairCheckpoint(record *api.JobRecord) {
 
 // fromCheckpoint returns the state of the newest checkpoint that is not damaged, nil
 // without one. saved has its file, and older ones that may yet be recorded as the best.
-func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.Keeper, saved []protocol.CheckpointWritten) {
+func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.TrainState, saved []protocol.CheckpointWritten) {
 	files := rundir.ListCheckpoints(s.dir)
 	for i := len(files) - 1; i >= 0; i-- {
 		if keeper != nil && !control.MayBecomeBest(record, files[i].Step) {
@@ -90,7 +90,7 @@ func (s *jobShell) fromCheckpoint(record *api.JobRecord) (keeper *state.Keeper, 
 		if keeper == nil {
 			s.journal.write(s.id(), logs.Event("checkpoint loaded", zap.Int("step", meta.Step)),
 				fmt.Sprintf("continuing from the checkpoint at step %d", meta.Step))
-			keeper = state.NewKeeper(s.job, from, meta.Step, meta.Chain)
+			keeper = state.NewTrainState(s.job, from, meta.Step, meta.Chain)
 		}
 	}
 	return keeper, saved
@@ -120,7 +120,7 @@ func fileDigest(path string) (digest.Sum, error) {
 }
 
 // fromStart returns state 0. It must be the one that the log has.
-func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
+func (s *jobShell) fromStart(record *api.JobRecord) (*state.TrainState, error) {
 	first, err := s.initial()
 	if errors.Is(err, core.ErrMissing) {
 		first, err = s.fetchInitial(err)
@@ -132,7 +132,7 @@ func (s *jobShell) fromStart(record *api.JobRecord) (*state.Keeper, error) {
 	if want, ok := control.InitialChain(record); ok && want != chain {
 		return nil, errors.New("it computes another initial state than the log has: run the same release everywhere")
 	}
-	return state.NewKeeper(s.job, first, 0, chain), nil
+	return state.NewTrainState(s.job, first, 0, chain), nil
 }
 
 // fetchFor is how long a replica repeats a fetch that fails, since the others may be restarting.

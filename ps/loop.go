@@ -35,13 +35,13 @@ func newLoop() *loop {
 	return l
 }
 
-// run calls tick every wire.TickEvery until ctx ends, and end after the last function. After a
-// tick that reports an idle replica, the next one follows after wire.IdleTickEvery, or as soon
+// run calls tick every wire.TickInterval until ctx ends, and end after the last function. After a
+// tick that reports an idle replica, the next one follows after wire.IdleTickInterval, or as soon
 // as news reports a change.
 func (l *loop) run(ctx context.Context, tick func() (idle bool), news func() bool, end func()) {
 	defer close(l.ended)
 	defer end()
-	ticker := time.NewTicker(wire.TickEvery)
+	ticker := time.NewTicker(wire.TickInterval)
 	defer ticker.Stop()
 	for idle := false; ; {
 		select {
@@ -60,9 +60,9 @@ func (l *loop) run(ctx context.Context, tick func() (idle bool), news func() boo
 		}
 		wasIdle := idle
 		if idle = tick(); idle {
-			ticker.Reset(coalesce.Until(time.Now(), wire.IdleTickEvery))
+			ticker.Reset(coalesce.Until(time.Now(), wire.IdleTickInterval))
 		} else if wasIdle {
-			ticker.Reset(wire.TickEvery)
+			ticker.Reset(wire.TickInterval)
 		}
 	}
 }

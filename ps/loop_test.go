@@ -24,12 +24,12 @@ func TestIdleLoopTicksRarelyUntilNews(t *testing.T) {
 				t.Errorf("%s: %d ticks, want %d", what, got, want)
 			}
 		}
-		expect("start", wire.TickEvery, 1)
-		expect("idle", 10*wire.IdleTickEvery, 10)
+		expect("start", wire.TickInterval, 1)
+		expect("idle", 10*wire.IdleTickInterval, 10)
 		l.post(func() {})
 		expect("an event without news", 0, 0)
 		l.post(func() { busy = true })
 		expect("news", 0, 1)
-		expect("busy", 10*wire.TickEvery, 10)
+		expect("busy", 10*wire.TickInterval, 10)
 	})
 }

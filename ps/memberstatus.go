@@ -102,7 +102,7 @@ func describe(r *api.ReplicaStatus, m raftnode.Member, answer *api.HeldResponse,
 		r.Job, r.Step = running, answer.Step
 	}
 	switch {
-	case protocol.Forgot(answer):
+	case protocol.MayHaveLostLog(answer):
 		r.Stage = stageJoining
 	case !answer.Nats:
 		r.Problem = NoNATS

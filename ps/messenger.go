@@ -17,7 +17,7 @@ import (
 // messenger sends this replica's messages, and counts the received ones that are rejected.
 type messenger struct {
 	replica, cluster string
-	carrier          bus.Carrier
+	carrier          bus.Transport
 	mesh             *mesh.Mesh    // brings gradients directly from workers
 	uid              func() string // identifies the cluster, "" while that is not known
 	clock            func() time.Duration
@@ -32,7 +32,7 @@ type messenger struct {
 // shell listens to its gradients.
 func (m *messenger) subscribe(receive func(bus.Message)) (unsubscribe func(), err error) {
 	unsubscribe = func() {}
-	for _, subject := range []string{bus.ReplicaIn(m.cluster, m.replica), bus.AllHellos(m.cluster)} {
+	for _, subject := range []string{bus.ReplicaInbox(m.cluster, m.replica), bus.AllHeartbeatSubjects(m.cluster)} {
 		stop, err := m.carrier.Subscribe(subject, receive)
 		if err != nil {
 			return unsubscribe, fmt.Errorf("subscribe to %s: %w", subject, err)
@@ -71,7 +71,7 @@ func (m *messenger) connect(job string, peers []mesh.Peer) {
 func (m *messenger) received(job string) uint64 { return m.mesh.ReceivedFrom(m.peers[job]) }
 
 // refused counts a rejected message.
-func (m *messenger) refused(r bus.Refused) {
+func (m *messenger) refused(r bus.Rejection) {
 	m.metrics.RefusedMessage(r.Kind, string(r.Reason()))
 	m.log.Debug("message refused", zap.String("kind", r.Kind), zap.String("from", r.From), zap.Error(r.Err))
 }
@@ -86,7 +86,7 @@ func (m *messenger) heardForeign() {
 	if m.foreignAt == 0 || now-m.foreignAt > foreignFor {
 		m.log.Warn("another cluster has the same name", zap.String("text", m.foreignProblem()))
 		// The other cluster may have no other way to hear of this one.
-		_ = m.publish(bus.Hello(m.cluster, m.replica), bus.Message{Envelope: &api.Envelope{
+		_ = m.publish(bus.HeartbeatSubject(m.cluster, m.replica), bus.Message{Envelope: &api.Envelope{
 			From: m.replica, Body: &api.Envelope_Hello{Hello: &api.Hello{Leaving: true}},
 		}})
 	}

@@ -32,7 +32,7 @@ func (a *activity) stale() bool {
 
 // activity also sets the metrics of the jobs.
 func (j *jobs) activity() *activity {
-	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.Waits(), line: j.dispatcher.Line(), at: time.Now()}
+	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.WaitReasons(), line: j.dispatcher.QueueFront(), at: time.Now()}
 	planned, lag := 0, 0
 	for id, s := range j.shells {
 		p := s.progress()
@@ -49,10 +49,10 @@ func (j *jobs) activity() *activity {
 // progress is how far a job is on this replica. The log follows behind it.
 type progress struct {
 	step            int
-	figures         protocol.Figures
+	figures         protocol.TrainingMetrics
 	workers         int    // in the plan
 	waiting         string // why there is no plan
-	sums, scaling   string // status texts, from Machine.Sums and Machine.Scaling
+	sums, scaling   string // status texts, from Machine.ReductionSummary and Machine.ScalingSummary
 	measuresLinks   bool
 	imagesPerSecond float64
 	timing          *api.Timing
@@ -62,12 +62,12 @@ type progress struct {
 
 // progress returns how far the job is. It runs in the loop.
 func (s *jobShell) progress() *progress {
-	p := &progress{sums: s.machine.Sums(), scaling: s.machine.Scaling(), measuresLinks: s.machine.MeasuresLinks(), timing: s.explain(), left: s.left}
+	p := &progress{sums: s.machine.ReductionSummary(), scaling: s.machine.ScalingSummary(), measuresLinks: s.machine.MeasuresLinks(), timing: s.explain(), left: s.left}
 	if k := s.keeper(); k != nil {
-		p.step, p.figures = k.Step(), s.machine.Figures()
+		p.step, p.figures = k.Step(), s.machine.TrainingMetrics()
 		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(k.Job().Sequence, k.Step()))
 	}
-	if p.workers, p.waiting = s.machine.Planned(); p.workers == 0 && p.waiting != "" {
+	if p.workers, p.waiting = s.machine.PlanStatus(); p.workers == 0 && p.waiting != "" {
 		p.waiting += s.fleet.unable()
 	}
 	if p.extraction = s.machine.Extraction(); p.extraction == nil {

@@ -41,9 +41,9 @@ func (c *membership) promote(jobs *jobs) {
 	if !c.leadership.role.Leading || len(joining) == 0 || p.asking || now.Sub(p.askedAt) < promoteEvery || jobs.lacks() != "" {
 		return
 	}
-	want := protocol.Readiness{Applied: p.index, Steps: jobs.held()}
+	want := protocol.PromotionTarget{AppliedIndex: p.index, Steps: jobs.held()}
 	p.askedAt, p.index = now, c.node.Committed()
-	if want.Applied == 0 {
+	if want.AppliedIndex == 0 {
 		return // the next time it is known which entries they must have applied
 	}
 	p.asking = true
@@ -53,10 +53,10 @@ func (c *membership) promote(jobs *jobs) {
 	})
 }
 
-func (c *membership) promoteReady(ctx context.Context, want protocol.Readiness) {
+func (c *membership) promoteReady(ctx context.Context, want protocol.PromotionTarget) {
 	joining := slices.DeleteFunc(c.members.others(), func(m raftnode.Member) bool { return m.Voter })
 	for i, answer := range c.members.askAll(ctx, joining, &api.HeldRequest{Complete: true}) {
-		if !want.Met(answer) || answer.LogVersion < control.Version {
+		if !want.ReachedBy(answer) || answer.LogVersion < control.Version {
 			continue
 		}
 		if err := c.giveVote(ctx, joining[i]); err != nil {
@@ -76,7 +76,7 @@ func (c *membership) giveVote(ctx context.Context, m raftnode.Member) error {
 }
 
 // demoteForgetful takes the vote from voters that have lost their log, while this replica leads.
-// They wait for that (see protocol.Arrival), and then join. It returns when ctx ends.
+// They wait for that (see protocol.Bootstrap), and then join. It returns when ctx ends.
 func (c *membership) demoteForgetful(ctx context.Context) {
 	for coalesce.Sleep(ctx, coalesce.Period) {
 		if !c.leadership.IsLeader() || c.node.Resting() { // such a voter refuses Raft's calls, which ends a rest
@@ -84,7 +84,7 @@ func (c *membership) demoteForgetful(ctx context.Context) {
 		}
 		voters := c.members.otherVoters()
 		for i, answer := range c.members.askAll(ctx, voters, &api.HeldRequest{}) {
-			if !protocol.Forgot(answer) || answer.Replica != voters[i].ID {
+			if !protocol.MayHaveLostLog(answer) || answer.Replica != voters[i].ID {
 				continue
 			}
 			if err := c.takeVote(ctx, voters[i]); err != nil && ctx.Err() == nil {

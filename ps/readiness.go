@@ -92,7 +92,7 @@ func (r *readiness) catchUp(ctx context.Context) {
 }
 
 // target returns what the leader has. A leader takes the newest states of the other voters.
-func (r *readiness) target(ctx context.Context) (want protocol.Readiness, answered bool) {
+func (r *readiness) target(ctx context.Context) (want protocol.PromotionTarget, answered bool) {
 	leader, _, _ := r.leadership.Leader()
 	asked, answered := r.members.otherVoters(), leader == r.members.self
 	if !answered {
@@ -101,7 +101,7 @@ func (r *readiness) target(ctx context.Context) (want protocol.Readiness, answer
 	want.Steps = map[string]uint64{}
 	job := oldestActive(r.jobs.control) // the release that runs one job names no others
 	for _, h := range r.members.askAll(ctx, asked, &api.HeldRequest{Job: job, Complete: true}) {
-		answered, want.Applied = answered || h != nil, max(want.Applied, h.GetApplied())
+		answered, want.AppliedIndex = answered || h != nil, max(want.AppliedIndex, h.GetApplied())
 		if h.GetReady() {
 			want.Steps[job] = max(want.Steps[job], h.Step)
 		}
@@ -113,17 +113,17 @@ func (r *readiness) target(ctx context.Context) (want protocol.Readiness, answer
 }
 
 // compare runs in the loop.
-func (r *readiness) compare(want protocol.Readiness) {
+func (r *readiness) compare(want protocol.PromotionTarget) {
 	held, needed, behind := r.jobs.held(), slices.Sorted(maps.Keys(want.Steps)), ""
 	for _, record := range r.jobs.control.Active() { // also if no other replica has a state yet
 		needed = append(needed, record.Submit.Job)
 	}
 	for _, id := range needed {
-		if !want.Holds(held, id) {
+		if !want.JobCaughtUp(held, id) {
 			behind = cmp.Or(r.jobs.problem(), fmt.Sprintf("does not hold the state of job %s yet", id))
 		}
 	}
-	if r.node.Applied() < want.Applied || r.jobs.replays(r.jobs.applied) {
+	if r.node.Applied() < want.AppliedIndex || r.jobs.replays(r.jobs.applied) {
 		behind = "has not applied " + raftnode.LacksLog + " yet"
 	}
 	r.behind.Store(&behind)

@@ -26,9 +26,9 @@ func (j *jobs) publish(subject string, m bus.Message) {
 }
 
 // refused counts a rejected message. It notes a partial that its worker would send in vain again.
-func (s *jobShell) refused(r bus.Refused) {
+func (s *jobShell) refused(r bus.Rejection) {
 	s.messenger.refused(r)
-	if r.Kind == "partial" && slices.Contains([]bus.Refusal{bus.Malformed, bus.OtherRecipe, bus.OtherChain}, r.Reason()) {
+	if r.Kind == "partial" && slices.Contains([]bus.RejectReason{bus.Malformed, bus.WrongRecipe, bus.WrongChain}, r.Reason()) {
 		s.stall.Note(s.clock(), fmt.Errorf("the results of worker %s do not fit the job (%w): run the same release everywhere, and test that machine", r.From, r.Err))
 	}
 }
@@ -36,7 +36,7 @@ func (s *jobShell) refused(r bus.Refused) {
 // endRefused gives up the jobs that this replica leads, and that refusals keep from advancing. Only
 // a restart mends a broken carrier, so then the replica ends, and its jobs can continue.
 func (j *jobs) endRefused() {
-	late := bus.TakeRefusal(j.cfg.Carrier)
+	late := bus.TakeRefusal(j.cfg.Transport)
 	for id, s := range j.shells {
 		s.stall.Note(j.clock(), late)
 		if !j.leadership.role.Leading || s.keeper() == nil || s.held() != s.stall.step || j.fleet.computes(id) {
@@ -54,7 +54,7 @@ func (j *jobs) endRefused() {
 // computes reports whether a worker is busy with a job.
 func (f *fleet) computes(job string) bool {
 	for _, w := range f.workers {
-		if w.Job == job && w.Hello.Ready && !w.Hello.Idle && f.clock()-w.At < heardFor {
+		if w.Job == job && w.Heartbeat.Ready && !w.Heartbeat.Idle && f.clock()-w.HeartbeatAt < heardFor {
 			return true
 		}
 	}

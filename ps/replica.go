@@ -29,13 +29,13 @@ import (
 
 // Config sets up a replica.
 type Config struct {
-	ID      string
-	Cluster string       // the cluster's name
-	Release string       // this program's version
-	Page    *api.WebPage // for the cluster's status; may be nil
-	Dir     string       // data folder, of this replica only: Raft log, ledgers, checkpoints
-	Carrier bus.Carrier
-	Raft    raftnode.Config // its Keys also secure the direct connections to workers
+	ID        string
+	Cluster   string       // the cluster's name
+	Release   string       // this program's version
+	Page      *api.WebPage // for the cluster's status; may be nil
+	Dir       string       // data folder, of this replica only: Raft log, ledgers, checkpoints
+	Transport bus.Transport
+	Raft      raftnode.Config // its Keys also secure the direct connections to workers
 	// Join has gRPC addresses of the cluster that this replica joins. With any, it founds none.
 	Join []string
 	// Dial connects to another replica's gRPC API.
@@ -130,11 +130,11 @@ func Open(cfg Config) (*Replica, error) {
 		removed: make(chan error, 2), broken: make(chan error, 1),
 	}
 	r.identity.known.Store(&identity)
-	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaIn(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
+	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Carrier, &cfg.Metrics.Process, r.mesh)
+	bus.Show(cfg.Transport, &cfg.Metrics.Process, r.mesh)
 	r.members = &members{self: cfg.ID, uid: r.UID, dial: cfg.Dial}
 	r.members.list.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgers(r.loop.ctx, cfg.Dir, r.members, r.fail, cfg.Metrics, cfg.Log)
@@ -162,14 +162,14 @@ func (r *Replica) assemble() {
 	clock := func() time.Duration { return time.Since(started) }
 	cfg := r.cfg
 	r.leadership = &leadership{
-		loop: r.loop, node: r.node, members: r.members, notifier: r.notifier, control: r.control, nats: cfg.Carrier.Connected, metrics: cfg.Metrics, log: cfg.Log,
+		loop: r.loop, node: r.node, members: r.members, notifier: r.notifier, control: r.control, nats: cfg.Transport.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
 	r.leadership.known.Store(&raftnode.Role{})
 	r.membership = &membership{
 		loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, refresh: r.refreshMembers, log: cfg.Log,
 	}
 	r.messenger = &messenger{
-		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Carrier, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
+		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Transport, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
 		peers: map[string][]mesh.Peer{},
 	}
 	r.fleet = newFleet(clock, r.notifier, cfg.Log)
@@ -195,9 +195,9 @@ func (r *Replica) assemble() {
 	r.clusterStatus.activity.Store(&activity{})
 	r.arrival = &arrival{
 		cfg: cfg, node: r.node, members: r.members, identity: &r.identity,
-		rule: protocol.Arrival{
-			Self: cfg.ID, At: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
-			UID: r.UID(), Restored: cfg.Raft.Seed != nil,
+		rule: protocol.Bootstrap{
+			Self: cfg.ID, Addresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
+			ClusterUID: r.UID(), Restored: cfg.Raft.Seed != nil,
 		},
 	}
 	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, notifier: r.notifier, jobs: r.jobs, arrival: r.arrival}
@@ -237,7 +237,7 @@ func (r *Replica) fail(err error) {
 // this replica. The error is then ErrRemoved. A leader first hands leadership over, unless
 // the context's cause is ErrKilled.
 func (r *Replica) Run(ctx context.Context) error {
-	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Carrier, r.cfg.ChunkFloats)
+	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Transport, r.cfg.ChunkFloats)
 	unsubscribe, err := r.messenger.subscribe(r.receive)
 	var broken error
 	if err == nil {

@@ -26,7 +26,7 @@ func (s *clusterStatus) scrape() *metrics.Cluster {
 	look := func() {
 		workers = s.fleet.count(s.jobs.dispatcher.JobOf)
 		for id, shell := range s.jobs.shells {
-			computing[id] = shell.machine.Computing()
+			computing[id] = shell.machine.RoundInProgress()
 		}
 	}
 	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, look) != nil {
@@ -77,7 +77,7 @@ func (f *fleet) count(jobOf func(worker string) string) (n metrics.Workers) {
 		switch _, quarantined := f.quarantined.Has(name, w); {
 		case quarantined:
 			n.Quarantined++
-		case w.Unfit() != "":
+		case w.UnfitReason() != "":
 			n.Unfit++
 		case jobOf(name) == "":
 			n.Idle++

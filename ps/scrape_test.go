@@ -48,7 +48,7 @@ func BenchmarkWithSeries(b *testing.B) {
 func TestEachWorkerIsCountedOnce(t *testing.T) {
 	f := newFleet(func() time.Duration { return 0 }, newNotifier(), zap.NewNop())
 	for _, name := range []string{"busy", "idle", "wrong"} {
-		f.workers[name] = &protocol.Worker{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
+		f.workers[name] = &protocol.Worker{Heartbeat: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
 	}
 	f.quarantined["wrong"], f.lost["gone"] = &api.Quarantined{}, &lost{}
 	f.report("gone", "1", "no NATS")

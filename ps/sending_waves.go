@@ -59,7 +59,7 @@ type position struct {
 // until ctx ends, which it must. The error is a gRPC status.
 func (s *service) StateSwarm(ctx context.Context, job string) (*swarm.Swarm, error) {
 	var now position
-	if err := s.withKeeper(ctx, job, func(k *state.Keeper) { now = s.positionOf(job, k) }); err != nil {
+	if err := s.withKeeper(ctx, job, func(k *state.TrainState) { now = s.positionOf(job, k) }); err != nil {
 		return nil, err
 	}
 	w, before, first := s.waves.enter(job, now)
@@ -81,7 +81,7 @@ func (s *service) StateSwarm(ctx context.Context, job string) (*swarm.Swarm, err
 }
 
 // withKeeper calls f in the loop, if this replica has a job's state. The error is a gRPC status.
-func (s *service) withKeeper(ctx context.Context, job string, f func(*state.Keeper)) error {
+func (s *service) withKeeper(ctx context.Context, job string, f func(*state.TrainState)) error {
 	held := false
 	err := s.loop.call(ctx, func() {
 		if k := s.jobs.find(job).keeper(); k != nil {
@@ -98,10 +98,10 @@ func (s *service) withKeeper(ctx context.Context, job string, f func(*state.Keep
 	return nil
 }
 
-func (s *service) positionOf(job string, k *state.Keeper) position {
+func (s *service) positionOf(job string, k *state.TrainState) position {
 	p, now := position{step: k.Step(), chain: k.Chain(), bytes: k.StateBytes()}, s.fleet.clock()
 	for name, w := range s.fleet.workers {
-		if h := w.Hello; w.Job == job && h.Ready && h.Step == uint64(p.step) && now-w.At < holderAge {
+		if h := w.Heartbeat; w.Job == job && h.Ready && h.Step == uint64(p.step) && now-w.HeartbeatAt < holderAge {
 			p.holders = append(p.holders, swarm.Source{Worker: name, Address: h.Address})
 		}
 	}
@@ -160,10 +160,10 @@ func (s *service) launch(w *wave, job string, bytes int64) (*swarm.Swarm, error)
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	context.AfterFunc(w.ctx, done)
-	var snapshot func() *state.Copy
+	var snapshot func() *state.Snapshot
 	var holders []swarm.Source
-	err = s.withKeeper(w.ctx, job, func(k *state.Keeper) {
-		snapshot, holders = k.Snapshot(), s.positionOf(job, k).holders
+	err = s.withKeeper(w.ctx, job, func(k *state.TrainState) {
+		snapshot, holders = k.DeferredSnapshot(), s.positionOf(job, k).holders
 		s.waves.lock.Lock()
 		defer s.waves.lock.Unlock()
 		w.taken, w.step, w.chain = time.Now(), k.Step(), k.Chain()
@@ -176,7 +176,7 @@ func (s *service) launch(w *wave, job string, bytes int64) (*swarm.Swarm, error)
 	return made, nil
 }
 
-func swarmOf(job string, c *state.Copy) *swarm.Swarm {
+func swarmOf(job string, c *state.Snapshot) *swarm.Swarm {
 	head := &api.SwarmHead{Name: c.Name(job), Step: uint64(c.Step), Chain: c.Chain[:], Bytes: uint64(c.State.Bytes())}
 	made := swarm.New(head, func(piece int) ([]byte, error) { return c.Append(nil, piece), nil })
 	sums := make([]digest.Sum, c.Pieces())

@@ -46,7 +46,7 @@ type service struct {
 // Held tells how far this replica is with a job.
 func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	answer := &api.HeldResponse{
-		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.uid(), Nats: s.cfg.Carrier.Connected(), Memory: uint64(s.cfg.Memory),
+		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.uid(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.Memory),
 		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page, LogState: s.node.LogState(), Unready: s.readiness.Unready(),
 	}
 	if req.Verify {
@@ -116,8 +116,8 @@ func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamin
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	defer done()
-	var snapshot func() *state.Copy
-	if err := s.withKeeper(out.Context(), req.Job, func(k *state.Keeper) { snapshot = k.Snapshot() }); err != nil {
+	var snapshot func() *state.Snapshot
+	if err := s.withKeeper(out.Context(), req.Job, func(k *state.TrainState) { snapshot = k.DeferredSnapshot() }); err != nil {
 		return err
 	}
 	return snapshot().Send(func(piece *api.StatePiece) error {
@@ -130,7 +130,7 @@ func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamin
 func (s *service) Acknowledge(_ context.Context, a *api.Ack) (*api.AckResponse, error) {
 	s.loop.post(func() {
 		if shell := s.jobs.find(a.Job); shell != nil {
-			shell.step(protocol.Receipt(a))
+			shell.step(protocol.AckEvent(a))
 		}
 	})
 	return &api.AckResponse{}, nil

@@ -112,7 +112,7 @@ func (j *jobs) tooLarge(record *api.JobRecord, reason error) {
 			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
 	}
 	if !j.leadership.role.Leading {
-		j.startFailures[id] = startFailure{retryAt: time.Now().Add(wire.TickEvery), noRoom: reason.Error()} // it may lead at any time
+		j.startFailures[id] = startFailure{retryAt: time.Now().Add(wire.TickInterval), noRoom: reason.Error()} // it may lead at any time
 		return
 	}
 	j.startFailures[id] = startFailure{retryAt: time.Now().Add(handOverPause), noRoom: reason.Error()}

@@ -79,7 +79,7 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
-	case record.Phase == api.Phase_PHASE_QUEUED && control.Held(record):
+	case record.Phase == api.Phase_PHASE_QUEUED && control.WaitsAtRung(record):
 		j.Reason = s.control.HeldFor(record)
 	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
 		j.Reason = cmp.Or(now.waits[j.Job], s.queueReason())
@@ -113,7 +113,7 @@ func (s *clusterStatus) queueReason() string {
 	switch active := oldestActive(s.control); {
 	case active == "":
 		return "waiting for its turn"
-	case !s.control.Has(2):
+	case !s.control.HasLogVersion(2):
 		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, notUpgraded)
 	default:
 		return fmt.Sprintf("waiting for its turn while job %s runs", active)
@@ -132,7 +132,7 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 		}
 		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), apitext.Words(stop.Metric), by, r.Standing.Improved.GetEpoch()))
 	}
-	if control.UnrecordedBest(r) > 0 {
+	if control.UnrecordedBestStep(r) > 0 {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))
 	}
 	return strings.Join(all, "; ")

@@ -32,7 +32,7 @@ const notUpgraded = "a coordinator has an earlier release or has not answered si
 // surveyMembers runs at each tick. Followers ask too, since they may lead at any moment.
 func (j *jobs) surveyMembers() {
 	role, every := j.leadership.role, surveyEvery
-	upgrades := role.Leading && !j.control.Has(control.Version)
+	upgrades := role.Leading && !j.control.HasLogVersion(control.Version)
 	if upgrades {
 		every = upgradeEvery
 	}
@@ -69,7 +69,7 @@ func (j *jobs) setRoom(others map[string]int64) {
 		}
 	}
 	if least > 0 { // a fifth is left for garbage and the records of jobs
-		j.dispatch(protocol.Room{Bytes: max(1, (least-j.cfg.IdleMemory)/5*4)})
+		j.dispatch(protocol.ReplicaMemoryChanged{Bytes: max(1, (least-j.cfg.IdleMemory)/5*4)})
 	}
 }
 
@@ -89,13 +89,13 @@ func (l *leadership) awaitVersion(ctx context.Context, e *api.Entry) error {
 
 // awaitUpgrade returns nil once the log has a version.
 func (l *leadership) awaitUpgrade(ctx context.Context, version uint32) error {
-	if l.control.Has(version) {
+	if l.control.HasLogVersion(version) {
 		return nil
 	}
 	limit := time.After(upgradeLimit)
 	for {
 		changed := l.notifier.Changed()
-		if l.control.Has(version) {
+		if l.control.HasLogVersion(version) {
 			return nil
 		}
 		select {

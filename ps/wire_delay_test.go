@@ -8,7 +8,7 @@ import (
 	"convoy/ps/wire"
 )
 
-// The limits that wire.Clock and wire.Delay promise.
+// The limits that wire.QueueDelayMeter and wire.PeakDelay promise.
 const (
 	maxDelay   = 30 * time.Second // a longer delay means another clock
 	delayLasts = 15 * time.Second // after this time a delay counts half
@@ -18,15 +18,15 @@ const (
 // receiver is a process with a Clock for one sender.
 type receiver struct {
 	out   wire.Outbox
-	clock wire.Clock
+	clock wire.QueueDelayMeter
 }
 
 // waited ticks until now, and then takes a message.
 func (r *receiver) waited(now, sent time.Duration) time.Duration {
 	for r.out.Now < now {
-		r.out.Begin(min(now, r.out.Now+wire.TickEvery))
+		r.out.Begin(min(now, r.out.Now+wire.TickInterval))
 	}
-	return r.clock.Waited(&r.out, uint64(sent))
+	return r.clock.Measure(&r.out, uint64(sent))
 }
 
 // The measurement depends neither on the offset of the clocks nor on a drift of 100 ppm.
@@ -65,7 +65,7 @@ func TestClockIgnoresWhatIsNoQueue(t *testing.T) {
 }
 
 func TestDelayRisesAtOnceAndFades(t *testing.T) {
-	var d wire.Delay
+	var d wire.PeakDelay
 	for _, s := range []struct{ now, waited, margin time.Duration }{
 		{0, 0, 0},
 		{0, 400, 800},
@@ -76,7 +76,7 @@ func TestDelayRisesAtOnceAndFades(t *testing.T) {
 		{1000 * delayLasts, 0, 0},
 	} {
 		d.Add(s.now, s.waited)
-		if got := d.Margin(s.now); got != s.margin {
+		if got := d.TimeoutMargin(s.now); got != s.margin {
 			t.Errorf("%+v: margin %v", s, got)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // keeperWith returns a keeper at step 0 that has so many of its gradient's 2 floats as parts.
-func keeperWith(t *testing.T, floats int) *state.Keeper {
+func keeperWith(t *testing.T, floats int) *state.TrainState {
 	t.Helper()
 	j := state.NewJob("job-1", job.Recipe{
 		Model: "toy", Data: job.Data{Name: "toy", Manifest: strings.Repeat("ab", 32), Train: 20, Test: 1, Classes: 2, Channels: 1, Height: 1, Width: 1},
@@ -22,7 +22,7 @@ func keeperWith(t *testing.T, floats int) *state.Keeper {
 		Optimizer: job.Optimizer{LR: 1}, Wire: job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
 	})
 	var chain digest.Sum
-	k := state.NewKeeper(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
+	k := state.NewTrainState(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
 	for i := range uint64(floats) {
 		if err := k.AddPart(&api.Part{RecipeHash: j.Hash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
 			t.Fatal(err)
@@ -39,19 +39,19 @@ func TestMissingIsLateAfter(t *testing.T) {
 		chunksFor    time.Duration // the bus brings chunks
 		want         time.Duration
 	}{
-		"nothing arrives": {sent: 1, want: wire.RepairAfter},
-		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + wire.RepairAfter},
-		"parts stall":     {floats: 1, sent: 1, want: wire.StalledAfter},
-		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.StalledAfter},
-		"far behind":      {floats: 1, sent: state.MaxAhead, bytesFor: busy, want: wire.RepairAfter},
+		"nothing arrives": {sent: 1, want: wire.RepairDelay},
+		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + wire.RepairDelay},
+		"parts stall":     {floats: 1, sent: 1, want: wire.StallTimeout},
+		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.StallTimeout},
+		"far behind":      {floats: 1, sent: state.MaxBufferedGradients, bytesFor: busy, want: wire.RepairDelay},
 	} {
-		var m wire.Missing
+		var m wire.LossDetector
 		k := keeperWith(t, c.floats)
-		for passed := time.Duration(0); passed <= c.want+wire.TickEvery; passed += wire.TickEvery {
+		for passed := time.Duration(0); passed <= c.want+wire.TickInterval; passed += wire.TickInterval {
 			if passed <= c.chunksFor {
-				m.Found()
+				m.Reset()
 			}
-			if late := m.Late(time.Minute+passed, k, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
+			if late := m.ShouldFetch(time.Minute+passed, k, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
 				t.Errorf("%s: late after %v: %v, want it after %v", name, passed, late, c.want)
 				break
 			}
@@ -60,11 +60,11 @@ func TestMissingIsLateAfter(t *testing.T) {
 }
 
 func TestMissingWaitsAgainForEachStep(t *testing.T) {
-	var m wire.Missing
+	var m wire.LossDetector
 	k := keeperWith(t, 0)
-	m.Late(time.Second, k, 2, 0)
-	k.Adopt(k.State(), 1, k.Chain(), nil)
-	if m.Late(time.Minute, k, 2, 0) {
+	m.ShouldFetch(time.Second, k, 2, 0)
+	k.Restore(k.State(), 1, k.Chain(), nil)
+	if m.ShouldFetch(time.Minute, k, 2, 0) {
 		t.Error("the wait for gradient 0 counts for gradient 1")
 	}
 }

@@ -127,7 +127,7 @@ func openLog(dir string) (*zap.Logger, func() error, error) {
 }
 
 // serve runs the server and the workers until do returns.
-func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *keys.Ring, sets *runData, kept func() *compute.Kept, log *zap.Logger, do func(context.Context, *client.Client) error) error {
+func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *keys.Ring, sets *runData, kept func() *compute.FeatureCache, log *zap.Logger, do func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
@@ -155,13 +155,13 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 
 // kept returns a function that gives a worker its place for features. All have the same one, unless
 // they audit each other: with the same wrong features, two workers would agree.
-func (s *session) kept(files []job.File) func() *compute.Kept {
-	limit := cmp.Or(s.FeatureMemory, compute.DefaultKeptBytes)
+func (s *session) kept(files []job.File) func() *compute.FeatureCache {
+	limit := cmp.Or(s.FeatureMemory, compute.DefaultFeatureCacheBytes)
 	if slices.ContainsFunc(files, func(f job.File) bool { return f.Audit > 0 }) {
-		return func() *compute.Kept { return compute.NewKept(limit / int64(s.Workers)) }
+		return func() *compute.FeatureCache { return compute.NewFeatureCache(limit / int64(s.Workers)) }
 	}
-	shared := compute.NewKept(limit)
-	return func() *compute.Kept { return shared }
+	shared := compute.NewFeatureCache(limit)
+	return func() *compute.FeatureCache { return shared }
 }
 
 func paused(s *api.JobStatus) bool {

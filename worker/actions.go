@@ -21,11 +21,11 @@ func (w *Worker) carryOut(a Action) {
 		w.sendDirect(a)
 	case Connect:
 		w.mesh.Connect(w.gate.uid, a.Peers)
-	case Again:
+	case Continue:
 		w.task(func(context.Context) { w.post(a) })
-	case Note:
+	case JobLogLine:
 		a.Write(w.cfg.Log, zap.InfoLevel)
-	case bus.Refused:
+	case bus.Rejection:
 		w.refused(a)
 	case Join:
 		wanted, meter := w.turn.want(w.ctx), &stream.Meter{Total: w.cfg.Metrics.DataBytes}
@@ -91,7 +91,7 @@ func (w *Worker) send(a Send) {
 	if partial {
 		failpoint.Pass(failpoint.WorkerBeforePartial)
 	}
-	if err := w.cfg.Carrier.Publish(a.Subject, a.Message); err != nil {
+	if err := w.cfg.Transport.Publish(a.Subject, a.Message); err != nil {
 		w.lost(a.Subject, err)
 	}
 	if partial {

@@ -15,18 +15,18 @@ import (
 // adder adds chunks at one level of an exchange: as an owner, or as a group's relay. It adds element
 // by element in the fixed tree, so the bits are those that the leader or any other worker would get.
 type adder struct {
-	keeper *state.Keeper
+	keeper *state.TrainState
 	layout *api.Exchange
 	level  int
-	rules  Rules
+	rules  Mutations
 	needed []int                 // the level's inputs that have examples in this step, in order
 	chunks map[int][]bus.Message // by the place of their input in needed; empty once added
 }
 
-func newAdder(k *state.Keeper, x *api.Exchange, level int, rules Rules) *adder {
+func newAdder(k *state.TrainState, x *api.Exchange, level int, rules Mutations) *adder {
 	o := &adder{keeper: k, layout: x, level: level, rules: rules, chunks: map[int][]bus.Message{}}
 	for i := range len(x.Sources) + len(x.Groups) {
-		if n := wire.Input(x, i); n.Low < n.High && wire.Level(x, i) == level && state.Examples(k.Job().Sequence, k.Step(), n.Low, n.High) > 0 {
+		if n := wire.Input(x, i); n.Low < n.High && wire.Level(x, i) == level && state.ExampleCount(k.Job().Sequence, k.Step(), n.Low, n.High) > 0 {
 			o.needed = append(o.needed, i)
 		}
 	}
@@ -40,7 +40,7 @@ func (o *adder) add(msg bus.Message) (total *floats.Buffer, first int, err error
 	at, needed := slices.BinarySearch(o.needed, int(a.Source))
 	switch {
 	case !needed || wire.Name(o.layout, wire.Sender(o.layout, int(a.Source), int(a.Chunk%o.layout.Owners))) != msg.From:
-		return nil, 0, bus.OtherSender
+		return nil, 0, bus.WrongSender
 	case a.Chunk >= o.layout.Chunks:
 		return nil, 0, fmt.Errorf("chunk %d of %d", a.Chunk, o.layout.Chunks)
 	}

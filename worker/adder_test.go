@@ -23,7 +23,7 @@ func randomCover(r *rand.Rand, n tree.Node) []*api.Share {
 }
 
 // treeSum returns the sum of a node's random micro-batches, or nil if it has no examples.
-func treeSum(k *state.Keeper, seed uint64, n tree.Node) []float32 {
+func treeSum(k *state.TrainState, seed uint64, n tree.Node) []float32 {
 	vectors := make([][]float32, 5)
 	for i := range vectors {
 		vectors[i] = make([]float32, testFloats)
@@ -35,7 +35,7 @@ func treeSum(k *state.Keeper, seed uint64, n tree.Node) []float32 {
 			dst[i] /= float32(1 + r.IntN(99)) // so that the order of additions matters
 		}
 		dst[0] = math.Float32frombits(1 << 31) // adding a zero would lose the sign of −0
-		return state.Examples(k.Job().Sequence, k.Step(), leaf, leaf+1) > 0
+		return state.ExampleCount(k.Job().Sequence, k.Step(), leaf, leaf+1) > 0
 	}) {
 		return nil
 	}
@@ -51,15 +51,15 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 	j, start := state.NewJob(testID, recipe), leaderKeeper(0)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 99))
-		k := state.NewKeeper(j, start.State(), r.IntN(2), start.Chain())
+		k := state.NewTrainState(j, start.State(), r.IntN(2), start.Chain())
 		x := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
-		o, chunks, got := newAdder(k, x, wire.Top, Rules{}), int(x.Chunks), make([]float32, testFloats)
+		o, chunks, got := newAdder(k, x, wire.Top, Mutations{}), int(x.Chunks), make([]float32, testFloats)
 		for _, i := range r.Perm(len(x.Sources) * chunks) {
-			sum := treeSum(k, seed, wire.Node(x.Sources[i/chunks]))
+			sum := treeSum(k, seed, wire.NodeFromProto(x.Sources[i/chunks]))
 			if sum == nil {
 				continue
 			}
-			low, high := state.Chunk(testFloats, chunks, i%chunks)
+			low, high := state.ChunkRange(testFloats, chunks, i%chunks)
 			msg := addendOf(k, 0, func(a *api.Addend) { a.Source, a.Chunk = uint32(i/chunks), uint32(i%chunks) }).Message
 			msg.Buffer = floats.GetBuffer(high - low)
 			msg.Data = append(msg.Buffer.Floats[:0], sum[low:high]...)

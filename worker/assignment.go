@@ -141,11 +141,13 @@ func (w *Worker) prepare(ctx context.Context, id string, meter *stream.Meter) (*
 		a.computer.LimitEvaluation(budget.Evaluated)
 	}
 	a.computer.AbandonWhen(life.Done()) // the next job waits for the cores
-	a.gradients.subscribe = func() (func(), error) { return w.cfg.Carrier.Subscribe(bus.Gradients(w.cfg.Cluster, id), w.receive) }
+	a.gradients.subscribe = func() (func(), error) {
+		return w.cfg.Transport.Subscribe(bus.GradientSubject(w.cfg.Cluster, id), w.receive)
+	}
 	if err := a.gradients.settle(); err != nil {
 		return nil, err
 	}
-	a.computer.Keep(w.cfg.Features, budget.Features)
+	a.computer.UseFeatureCache(w.cfg.Features, budget.Features)
 	a.drop, done = floats.Keep(), true
 	return a, nil
 }

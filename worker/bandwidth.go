@@ -23,15 +23,15 @@ type probing struct {
 
 // takeGauge times a burst that arrives, or does what the leader requests.
 func (m *Machine) takeGauge(msg bus.Message, g *api.Gauge) error {
-	leader := bus.ReplicaIn(m.cfg.Cluster, m.plan.leader)
+	leader := bus.ReplicaInbox(m.cfg.Cluster, m.plan.leader)
 	switch {
 	case g.Messages > 0:
 		if result := m.probing.timer.Add(m.out.Now, msg); result != nil {
-			m.out.SendGauge(leader, result)
+			m.out.SendBurstControl(leader, result)
 		}
 		return nil
 	case msg.From != m.plan.leader:
-		return bus.OtherSender
+		return bus.WrongSender
 	case g.Peer != nil:
 		m.addProbePeer(mesh.Peer{Name: g.Peer.Id, Address: g.Peer.Address})
 	}

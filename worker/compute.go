@@ -127,13 +127,13 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Computed)
 		done := Computed{Step: c.Step, Node: n}
 		length := a.computer.GradientLen(c.Step, n)
 		if c.Answers {
-			length = a.computer.AnswersLen(c.Step, n)
+			length = a.computer.PredictionsLen(c.Step, n)
 		}
 		if length > 0 {
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		done.Sums = a.computer.Node(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
+		done.Sums = a.computer.ComputeBlock(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
 		if ctx.Err() != nil {
 			return // the result is invalid
 		}
@@ -144,7 +144,7 @@ func (a *assignment) compute(ctx context.Context, c Compute, post func(Computed)
 // early returns a function that posts a result whenever more of its chunks are final, so
 // that they are sent while backward continues. It is nil for a single chunk, and for answers.
 func early(ctx context.Context, c Compute, part Computed, post func(Computed)) func(from int) {
-	chunks := state.Chunks(len(part.Data), c.ChunkFloats)
+	chunks := state.ChunkCount(len(part.Data), c.ChunkFloats)
 	if chunks < 2 || c.Answers {
 		return nil
 	}

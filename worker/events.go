@@ -24,8 +24,8 @@ type (
 		Unreached []string // peers without a connection
 		Loading   *api.Loading
 	}
-	// Again is an event that the machine asks for. It follows the events that are waiting.
-	Again struct{}
+	// Continue is an event that the machine asks for. It follows the events that are waiting.
+	Continue struct{}
 	// Received is a message from the bus.
 	Received struct{ bus.Message }
 	// Joined answers Join: the job's data and network are here, and its gradients are
@@ -43,7 +43,7 @@ type (
 	// FetchedState answers FetchState.
 	FetchedState struct {
 		Job string
-		*state.Copy
+		*state.Snapshot
 		Err error
 	}
 	// FetchedGradient answers FetchGradient.
@@ -87,7 +87,7 @@ type (
 
 // These are the actions that Machine.Step returns.
 type (
-	// Action is one of the types below, or a bus.Refused: the message received was rejected.
+	// Action is one of the types below, or a bus.Rejection: the message received was rejected.
 	Action = any
 	// Send publishes a message.
 	Send = wire.Send
@@ -132,6 +132,6 @@ type (
 	}
 	// Locate asks any replica who leads.
 	Locate struct{ Job string }
-	// Note is a line for the log.
-	Note = logs.Line
+	// JobLogLine is a line for the log.
+	JobLogLine = logs.Line
 )

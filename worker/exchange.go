@@ -51,7 +51,7 @@ func checkExchange(x *api.Exchange, microBatches, sums int) error {
 	}
 	end := 0
 	for _, g := range x.Groups {
-		n := wire.Node(g)
+		n := wire.NodeFromProto(g)
 		if onlyReceives := (tree.Node{Low: microBatches, High: microBatches}); !n.Valid(microBatches) && n != onlyReceives || n.Low < end {
 			return fmt.Errorf("%v is a group, after micro-batch %d", n, end)
 		}
@@ -59,9 +59,9 @@ func checkExchange(x *api.Exchange, microBatches, sums int) error {
 	}
 	end = 0
 	for i, s := range x.Sources {
-		n := wire.Node(s)
+		n := wire.NodeFromProto(s)
 		if len(x.Groups) > 0 && n == (tree.Node{}) {
-			continue // see wire.View
+			continue // see wire.ExchangeForWorker
 		}
 		if int(s.Worker) >= len(x.Workers) || !n.Valid(microBatches) || n.Low < end {
 			return fmt.Errorf("worker %d of %d is the source of %v, after micro-batch %d", s.Worker, len(x.Workers), n, end)
@@ -84,7 +84,7 @@ func (m *Machine) nextExchange() {
 	m.exchange = exchange{attempt: now}
 	if t := k.Step(); x.GetOwners() > 0 && t >= m.plan.step && t < m.job.Sequence.Len() && k.GradientLen(t) > 0 {
 		if err := checkExchange(x, m.job.Recipe.MicroBatches, k.Form().Sums); err != nil {
-			m.out.Do(bus.Refused{Kind: "plan", From: m.plan.leader, Err: err})
+			m.out.Add(bus.Rejection{Kind: "plan", From: m.plan.leader, Err: err})
 		} else {
 			m.beginExchange(x)
 		}
@@ -102,7 +102,7 @@ func (m *Machine) beginExchange(x *api.Exchange) {
 	e.layout, e.self, e.adders = x, m.route().self, map[int]*adder{}
 	for i, s := range x.Sources {
 		if int(s.Worker) == e.self && s.High > 0 {
-			e.partials = append(e.partials, ownPartial{index: i, node: wire.Node(s), unsent: int(x.Chunks)})
+			e.partials = append(e.partials, ownPartial{index: i, node: wire.NodeFromProto(s), unsent: int(x.Chunks)})
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (m *Machine) scatter() {
 		}
 		for ; s.unsent > 0; s.unsent-- {
 			low, high := wire.Chunk(e.layout, sums, s.unsent-1)
-			if low < d.From && !m.cfg.Rules.SendEarly {
+			if low < d.From && !m.cfg.Mutations.SendEarly {
 				break
 			}
 			if low < high {
@@ -144,7 +144,7 @@ func (m *Machine) sendRows(source int, d *result) {
 	}
 	form, before := m.keeper.Form(), 0
 	if d.Node.Low > 0 {
-		before = state.Examples(m.job.Sequence, d.Step, 0, d.Node.Low)
+		before = state.ExampleCount(m.job.Sequence, d.Step, 0, d.Node.Low)
 	}
 	first := form.Len(before)
 	for part := range slices.Chunk(form.Rows(d.Data), state.DirectChunkFloats(m.cfg.ChunkFloats)) {
@@ -160,7 +160,7 @@ func (m *Machine) sendAddend(input, chunk, first int, data []float32, buffer *fl
 		Step: uint64(m.keeper.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(input), Chunk: uint32(chunk),
 	}}}, first, data, buffer)
 	if to := wire.Adder(e.layout, wire.Level(e.layout, input), chunk%int(e.layout.Owners)); to != e.self {
-		m.out.Do(SendDirect{Step: m.keeper.Step(), To: []string{bus.WorkerIn(m.cfg.Cluster, wire.Name(e.layout, to))}, Message: msg})
+		m.out.Add(SendDirect{Step: m.keeper.Step(), To: []string{bus.WorkerInbox(m.cfg.Cluster, wire.Name(e.layout, to))}, Message: msg})
 		return
 	}
 	m.received(msg)
@@ -184,7 +184,7 @@ func (m *Machine) newer(term, plan uint64) int {
 
 // postpone keeps a message until the next exchange begins.
 func (m *Machine) postpone(msg bus.Message) {
-	if len(m.addends) < maxEarly && !m.cfg.Rules.DropAddends {
+	if len(m.addends) < maxEarly && !m.cfg.Mutations.DropAddends {
 		msg.Buffer.Retain()
 		m.addends = append(m.addends, msg)
 	}
@@ -197,15 +197,15 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 	e, t := &m.exchange, uint64(m.keeper.Step())
 	newer := m.newer(msg.Term, a.Plan)
 	switch {
-	case newer < 0 && !m.cfg.Rules.AnyPlan:
-		return bus.OldTerm
-	case a.Step < t || a.Step > t+state.MaxAhead:
-		return bus.OtherStep
+	case newer < 0 && !m.cfg.Mutations.AnyPlan:
+		return bus.StaleTerm
+	case a.Step < t || a.Step > t+state.MaxBufferedGradients:
+		return bus.WrongStep
 	case newer > 0 || a.Step > t:
 		m.postpone(msg)
 		return nil
 	case string(a.Chain) != string(e.attempt.chain[:]):
-		return bus.OtherChain
+		return bus.WrongChain
 	case e.layout == nil:
 		return bus.Unexpected
 	}
@@ -214,7 +214,7 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 		return bus.Unexpected
 	}
 	if e.adders[level] == nil {
-		e.adders[level] = newAdder(m.keeper, e.layout, level, m.cfg.Rules)
+		e.adders[level] = newAdder(m.keeper, e.layout, level, m.cfg.Mutations)
 	}
 	sum, first, err := e.adders[level].add(msg)
 	if sum == nil {
@@ -231,8 +231,8 @@ func (m *Machine) addend(msg bus.Message, a *api.Addend) error {
 
 // updateAhead uses the time in which the worker only waits for the rest of the gradient.
 func (m *Machine) updateAhead() {
-	if m.mayUpdateAhead && m.exchange.layout != nil && len(m.computing) == 0 && !m.again && m.keeper.UpdateAhead() {
+	if m.mayUpdateAhead && m.exchange.layout != nil && len(m.computing) == 0 && !m.again && m.keeper.UpdateEarly() {
 		m.again = true
-		m.out.Do(Again{})
+		m.out.Add(Continue{})
 	}
 }

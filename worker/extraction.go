@@ -46,7 +46,7 @@ type extraction struct {
 }
 
 // shelves are those of a pass, which numbers their examples one shelf after the other.
-type shelves []*compute.Shared
+type shelves []*compute.SharedFeatures
 
 // extract takes one turn of an extraction: it computes the examples that it claimed in the last
 // one, while those that it claims now are fetched.
@@ -80,9 +80,9 @@ func (w *Worker) extract(a *assignment, x Extract) {
 func (w *Worker) beginExtraction(a *assignment, x Extract, withTeacher bool) *extraction {
 	e := &extraction{stage: x.Stage, differed: x.Differed}
 	if answers := a.computer.TeacherShared(); withTeacher && answers != nil {
-		e.teacher, e.shelves = true, []*compute.Shared{answers}
+		e.teacher, e.shelves = true, []*compute.SharedFeatures{answers}
 	} else {
-		e.shelves = a.computer.Shared(x.State.Params, x.Step)
+		e.shelves = a.computer.SharedFeatures(x.State.Params, x.Step)
 	}
 	random := maphash.String(maphash.MakeSeed(), w.cfg.ID) | 1
 	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: random, Want: mostClaim}
@@ -118,11 +118,11 @@ func (w *Worker) takeTurn(a *assignment, e *extraction, x Extract) (_ *api.Extra
 		return nil, len(reply.Features) == 0
 	}
 	if a.data.stream != nil {
-		e.byShelf(reply.Claimed, func(s *compute.Shared, indices []int, _ int) {
+		e.byShelf(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
 			a.data.stream.Expect(s.Split, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
 		})
 	}
-	e.byShelf(req.Held, func(s *compute.Shared, indices []int, first int) {
+	e.byShelf(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
 		deliver := func(i int, values []float32) {
 			req.Delivered = append(req.Delivered, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
 		}
@@ -155,7 +155,7 @@ func (w *Worker) failedTurn(a *assignment, e *extraction, err error) (over bool)
 }
 
 // locate returns the shelf of an example of the pass, and the number of the shelf's first one.
-func (all shelves) locate(example uint32) (_ *compute.Shared, first int) {
+func (all shelves) locate(example uint32) (_ *compute.SharedFeatures, first int) {
 	for _, s := range all {
 		if int(example) < first+s.Examples {
 			return s, first
@@ -166,7 +166,7 @@ func (all shelves) locate(example uint32) (_ *compute.Shared, first int) {
 }
 
 // byShelf calls f for each run of examples on one shelf, with their indices in its split.
-func (e *extraction) byShelf(examples []uint32, f func(s *compute.Shared, indices []int, first int)) {
+func (e *extraction) byShelf(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
 	for len(examples) > 0 {
 		s, first := e.shelves.locate(examples[0])
 		var indices []int

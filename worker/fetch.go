@@ -43,7 +43,7 @@ func (w *Worker) fetchState(ctx context.Context, id string, a *assignment, hurry
 	}
 	blank := func() *optim.State { return models.ZerosOf(a.net, a.job.Recipe) }
 	var loan *swarm.Loan
-	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Copy, err error) {
+	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
 		if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
 			return nil, err
 		}
@@ -61,16 +61,16 @@ func (w *Worker) fetchState(ctx context.Context, id string, a *assignment, hurry
 	w.call(func() { // from here on, readState gives the pieces
 		loan.End()
 		a.fetchedAt = time.Now()
-		w.step(FetchedState{Job: id, Copy: got, Err: err})
+		w.step(FetchedState{Job: id, Snapshot: got, Err: err})
 	})
 	return nil
 }
 
 // queue asks the replicas until one gives a state, or until all fail for other reasons than being busy.
-func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Copy, error)) (*state.Copy, error) {
+func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error)) (*state.Snapshot, error) {
 	for begun := time.Now(); ; sleep.For(ctx, queuePause) {
 		patient, busy := time.Since(begun) < queueLimit, false
-		got, err := client.Ask(ctx, replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Copy, error) {
+		got, err := client.Ask(ctx, replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Snapshot, error) {
 			got, err := fetch(ctx, conn, patient)
 			busy = busy || status.Code(err) == codes.ResourceExhausted
 			return got, err

@@ -29,11 +29,11 @@ func TestQueueForAState(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			replicas := func() []grpc.ClientConnInterface { return make([]grpc.ClientConnInterface, 3) }
-			got, err := queue(t.Context(), replicas, func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Copy, error) {
+			got, err := queue(t.Context(), replicas, func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error) {
 				if unlessBusy && time.Since(begun) < c.lasts {
 					return nil, fmt.Errorf("fetch the state: %w", status.Error(c.refusal, c.name))
 				}
-				return &state.Copy{}, nil
+				return &state.Snapshot{}, nil
 			})
 			if waited := time.Since(begun); waited != c.wantWaited || (got != nil) != c.wantState {
 				t.Errorf("%s: %v, %v after %v; want a state: %t, after %v", c.name, got, err, waited, c.wantState, c.wantWaited)

@@ -31,9 +31,9 @@ func (m *Machine) fetchedGradient(ev FetchedGradient) {
 // apply applies the gradients that are here.
 func (m *Machine) apply() {
 	for {
-		g, err := m.keeper.Next()
+		g, err := m.keeper.NextGradient()
 		if err != nil { // and fetched again
-			m.out.Do(bus.Refused{Kind: "gradient", Err: err})
+			m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
 		}
 		switch {
 		case errors.Is(err, state.ErrStateDiffers):
@@ -43,7 +43,7 @@ func (m *Machine) apply() {
 			return
 		}
 		m.keeper.Apply(g)
-		m.keeper.Committed(m.keeper.Step()) // a worker answers for no rows
+		m.keeper.DropRowsBefore(m.keeper.Step()) // a worker answers for no rows
 		if len(m.results.done) > 0 && m.keeper.Step() > m.joinedAt+1 {
 			m.panics = 0
 		}
@@ -59,11 +59,11 @@ func (m *Machine) stateDiffers(err error) {
 		return // and the gradient comes again by repair
 	case m.confirmed != t+1:
 		m.fetching = true
-		m.out.Do(FetchGradient{m.out.Job, t})
+		m.out.Add(FetchGradient{m.out.Job, t})
 		return
 	}
 	m.differs++
-	m.out.Do(logs.Event("fetching the state", zap.String("job", m.out.Job), zap.Int("step", t), zap.Error(err)))
+	m.out.Add(logs.Event("fetching the state", zap.String("job", m.out.Job), zap.Int("step", t), zap.Error(err)))
 	if m.differs > 1 {
 		m.problem = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
 	}
@@ -75,7 +75,7 @@ func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
 	if c.Row != nil {
 		m.confirmed = 0
 	}
-	_, err := m.out.Receive(m.keeper, &m.missing, msg, true)
+	_, err := m.out.ReceiveChunk(m.keeper, &m.missing, msg, true)
 	if err == nil && c.Row == nil { // more chunks follow
 		m.bytesIn += uint64(4 * len(msg.Data))
 	}
@@ -95,7 +95,7 @@ func (m *Machine) located(r *api.HeldResponse) {
 		m.plan.reserve, m.plan.alone = false, false
 	}
 	if r.Leader != "" && r.Term < m.out.Term && m.out.Now-m.heardAt >= locateAfter {
-		m.out.Do(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
+		m.out.Add(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
 		m.out.Term, m.plan = r.Term, plan{}
 	}
 }
@@ -103,7 +103,7 @@ func (m *Machine) located(r *api.HeldResponse) {
 // forgetCluster leaves the job of a cluster that another one has replaced. After a restore, the terms
 // and the versions of plans start again, and the leader may have the very term of the old one.
 func (m *Machine) forgetCluster() {
-	m.out.Do(logs.Event("following a cluster with a new identity"))
+	m.out.Add(logs.Event("following a cluster with a new identity"))
 	m.drop()
 	m.out.Term, m.plan = 0, plan{}
 	m.routes = nil
@@ -115,17 +115,17 @@ func (m *Machine) forgetCluster() {
 func (m *Machine) headed(term uint64, h *api.Head) error {
 	switch {
 	case term < m.out.Term:
-		return bus.OldTerm
+		return bus.StaleTerm
 	case !bytes.Equal(h.RecipeHash, m.job.Hash[:]):
-		return bus.OtherRecipe
+		return bus.WrongRecipe
 	case h.Step > uint64(m.job.Sequence.Len()):
-		return bus.OtherStep
+		return bus.WrongStep
 	}
-	m.heardAt, m.headStep, m.headSent = m.out.Now, int(h.Step), wire.Sent(h)
+	m.heardAt, m.headStep, m.headSent = m.out.Now, int(h.Step), wire.GradientsSent(h)
 	m.distrust(h.Quarantined)
 	m.headStop = cmp.Or(int(min(h.StopStep, h.Step)), m.headStop)
 	if chain := m.keeper.Chain(); m.headStep == m.keeper.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.computing) == 0 {
-		m.out.Do(logs.Event("the leader has another state, fetching it", zap.String("job", m.out.Job), zap.Int("step", m.headStep)))
+		m.out.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.out.Job), zap.Int("step", m.headStep)))
 		m.refetch = true
 		m.fetchState()
 		return nil
@@ -140,8 +140,8 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 // offer sends the gradient applied last to a new leader that lacks it, so that the step
 // need not be computed again. Every process computes the same gradient.
 func (m *Machine) offer(leader string) {
-	g := m.keeper.Last()
-	if m.cfg.Rules.DropGradient {
+	g := m.keeper.LastGradient()
+	if m.cfg.Mutations.DropGradient {
 		g = nil
 	}
 	if g == nil || g.Step() != m.headStep || len(m.computing) > 0 {
@@ -151,7 +151,7 @@ func (m *Machine) offer(leader string) {
 		}
 		return
 	}
-	to := bus.ReplicaIn(m.cfg.Cluster, leader)
+	to := bus.ReplicaInbox(m.cfg.Cluster, leader)
 	for i := int(g.Row.Chunks) - 1; i >= 0; i-- {
 		m.out.SendChunk(to, g, i)
 	}
@@ -165,11 +165,11 @@ func (m *Machine) repairIfBehind() {
 	t := m.keeper.Step()
 	switch {
 	case m.fetching || m.headSent <= t:
-		m.missing.Found()
-	case !m.missing.Late(m.out.Now, m.keeper, m.headSent, m.links.Received):
+		m.missing.Reset()
+	case !m.missing.ShouldFetch(m.out.Now, m.keeper, m.headSent, m.links.Received):
 	case m.headStep == t+1:
 		m.fetching = true
-		m.out.Do(FetchGradient{m.out.Job, t})
+		m.out.Add(FetchGradient{m.out.Job, t})
 	default:
 		m.fetchState()
 	}
@@ -182,6 +182,6 @@ func (m *Machine) fetchState() {
 		m.startOver()
 	default:
 		m.fetching = true
-		m.out.Do(FetchState{m.out.Job})
+		m.out.Add(FetchState{m.out.Job})
 	}
 }

@@ -25,7 +25,7 @@ type Gate struct {
 	Cluster     string // the cluster's name
 	Self        string // worker id
 	Incarnation string // sorts by the time of the start
-	Rules       Rules
+	Mutations   Mutations
 
 	uid      string        // the cluster's, "" until a coordinator has said it
 	stranger string        // why the coordinators are those of another cluster, or ""
@@ -88,8 +88,8 @@ func (g *Gate) Problem(now time.Duration) string {
 	return ""
 }
 
-// Asks reports whether no coordinator has said yet which cluster it is of.
-func (g *Gate) Asks() bool { return g.uid == "" }
+// NeedsClusterID reports whether no coordinator has said yet which cluster it is of.
+func (g *Gate) NeedsClusterID() bool { return g.uid == "" }
 
 func (g *Gate) twin(now time.Duration) bool { return g.twinAt > 0 && now-g.twinAt < twinFor }
 
@@ -107,12 +107,12 @@ func (g *Gate) Out(now time.Duration, m bus.Message) bool {
 // with this worker's name, which may be its own. The process that started first keeps the
 // name.
 func (g *Gate) In(now time.Duration, m bus.Message) error {
-	if err := m.CheckCluster(g.uid); err != nil && !g.Rules.AnyCluster {
+	if err := m.CheckCluster(g.uid); err != nil && !g.Mutations.AnyCluster {
 		return err
 	}
 	if h := m.GetHello(); h != nil {
 		if m.From != g.Self {
-			return bus.OtherSender
+			return bus.WrongSender
 		}
 		if h.GetIncarnation() < g.Incarnation && !h.GetLeaving() {
 			g.twinAt = max(now, 1)
@@ -120,7 +120,7 @@ func (g *Gate) In(now time.Duration, m bus.Message) error {
 		return nil
 	}
 	if to := m.GetPlan().GetIncarnation(); g.twin(now) || to != "" && to != g.Incarnation {
-		return bus.OtherSender
+		return bus.WrongSender
 	}
 	return nil
 }

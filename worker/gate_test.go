@@ -24,11 +24,11 @@ func helloOf(g *Gate, now time.Duration) bus.Message {
 func TestGateKeepsToItsCluster(t *testing.T) {
 	g := gateOf("1")
 	message := func(uid string) bus.Message { m := planFor(1, 1, 0, 1).Message; m.Cluster = uid; return m }
-	if !g.Asks() || g.In(0, message("")) != bus.OtherCluster || g.Out(0, message("")) {
+	if !g.NeedsClusterID() || g.In(0, message("")) != bus.WrongCluster || g.Out(0, message("")) {
 		t.Error("a gate that knows no cluster is open")
 	}
 	g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
-	if g.Asks() || g.In(0, message("u")) != nil || g.In(0, message("v")) != bus.OtherCluster || g.In(0, message("")) != bus.OtherCluster {
+	if g.NeedsClusterID() || g.In(0, message("u")) != nil || g.In(0, message("v")) != bus.WrongCluster || g.In(0, message("")) != bus.WrongCluster {
 		t.Error("messages of this cluster and of others are taken for each other")
 	}
 	if out := message(""); !g.Out(0, out) || out.Cluster != "u" {
@@ -84,7 +84,7 @@ func TestTheFirstKeepsTheName(t *testing.T) {
 	}
 	own := planFor(1, 1, 0, 1).Message
 	own.Cluster, own.GetPlan().Incarnation = "u", "1"
-	if first.In(time.Second, own) != nil || second.In(time.Minute, own) != bus.OtherSender {
+	if first.In(time.Second, own) != nil || second.In(time.Minute, own) != bus.WrongSender {
 		t.Error("a plan for one reaches the other")
 	}
 	if later := time.Second + twinFor; second.Problem(later) != "" || !second.Out(later, own) {
@@ -100,8 +100,8 @@ func TestOtherNamesAreNoTwins(t *testing.T) {
 	for _, g := range []*Gate{g, older} {
 		g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
 	}
-	if err := g.In(time.Second, helloOf(older, 0)); err != bus.OtherSender {
-		t.Errorf("the hello of another worker: %v, want %v", err, bus.OtherSender)
+	if err := g.In(time.Second, helloOf(older, 0)); err != bus.WrongSender {
+		t.Errorf("the hello of another worker: %v, want %v", err, bus.WrongSender)
 	}
 	if got := g.Problem(time.Second); got != "" || !g.Out(time.Second, helloOf(g, 0)) {
 		t.Errorf("the gate is closed, with problem %q", got)

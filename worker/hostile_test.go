@@ -32,18 +32,18 @@ func TestRefusals(t *testing.T) {
 		want    error
 	}{
 		"fine":                   {head(k), nil},
-		"a former leader's plan": {planFor(0, 9, 0, 4), bus.OldTerm},
-		"a former plan":          {planFor(1, 6, 0, 4), bus.OldTerm},
-		"another job's":          {other("job-0", planFor(1, 6, 0, 4)), bus.OldTerm},
-		"another job":            {other("job-0", head(k)), bus.OtherJob},
-		"another recipe":         {from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{Step: 2}}}, nil), bus.OtherRecipe},
+		"a former leader's plan": {planFor(0, 9, 0, 4), bus.StaleTerm},
+		"a former plan":          {planFor(1, 6, 0, 4), bus.StaleTerm},
+		"another job's":          {other("job-0", planFor(1, 6, 0, 4)), bus.StaleTerm},
+		"another job":            {other("job-0", head(k)), bus.WrongJob},
+		"another recipe":         {from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{Step: 2}}}, nil), bus.WrongRecipe},
 		"a step that is done": {
-			from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{RecipeHash: hash[:], Step: 1}}}, nil), bus.OtherStep,
+			from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{RecipeHash: hash[:], Step: 1}}}, nil), bus.WrongStep,
 		},
-		"a step that is not": {far, bus.OtherStep},
+		"a step that is not": {far, bus.WrongStep},
 		"too few floats":     {short, bus.Malformed},
 		"no micro-batches":   {want(&api.Want{Step: 2, Low: 3, High: 3}), bus.Malformed},
-		"of an earlier step": {want(&api.Want{Step: 1, High: 4}), bus.OtherStep},
+		"of an earlier step": {want(&api.Want{Step: 1, High: 4}), bus.WrongStep},
 		"a receipt":          {from("r1", 1, &api.Envelope{Body: &api.Envelope_Ack{Ack: &api.Ack{}}}, nil), bus.Unexpected},
 	} {
 		d := joined(t, k, 0, 0, 0)
@@ -55,7 +55,7 @@ func TestRefusals(t *testing.T) {
 // checkRefusal requires exactly one refusal with that reason, or none for nil.
 func checkRefusal(t *testing.T, name string, actions []Action, want error) {
 	t.Helper()
-	got := asked[bus.Refused](actions)
+	got := asked[bus.Rejection](actions)
 	if (want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != want)) {
 		t.Errorf("%s: refused as %v, want %v", name, got, want)
 	}
@@ -64,13 +64,13 @@ func checkRefusal(t *testing.T, name string, actions []Action, want error) {
 // TestProblemsAreCut: a problem is cut to what a hello may hold.
 func TestProblemsAreCut(t *testing.T) {
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Err: errors.New(strings.Repeat("ä", wire.MaxProblem))})
+	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Err: errors.New(strings.Repeat("ä", wire.MaxProblemBytes))})
 	d.now += helloEvery
 	sent := asked[Send](d.step(Tick{}))
 	if len(sent) == 0 {
 		t.Fatal("no hello")
 	}
-	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxProblem-1 || n > wire.MaxProblem || !utf8.ValidString(d.m.problem) {
+	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxProblemBytes-1 || n > wire.MaxProblemBytes || !utf8.ValidString(d.m.problem) {
 		t.Errorf("a problem of %d bytes", n)
 	}
 }
@@ -117,12 +117,12 @@ func FuzzMachine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, late bool) {
 		d := newDriver(t, 16)
 		d.step(planFor(1, 1, 0, 3), Joined{ID: testID, Job: k.Job()})
-		fetched := FetchedState{Job: testID, Copy: k.Copy()}
+		fetched := FetchedState{Job: testID, Snapshot: k.Snapshot()}
 		if !late {
 			d.settle(fetched)
 		}
 		for _, m := range wiretest.Messages(stream) {
-			d.now += wire.TickEvery
+			d.now += wire.TickInterval
 			d.settle(Received{m})
 			d.settle(Tick{})
 		}
@@ -147,7 +147,7 @@ func (d *driver) settle(ev Event) {
 				if d.m.job.Sequence.At(c.Step).Evaluation {
 					done.Data = nil
 				}
-				done.Sums = digest.Sums{Examples: state.Examples(d.m.job.Sequence, c.Step, n.Low, n.High)}
+				done.Sums = digest.Sums{Examples: state.ExampleCount(d.m.job.Sequence, c.Step, n.Low, n.High)}
 				events = append(events, done)
 			}
 			events = append(events, Idle{})

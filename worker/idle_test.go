@@ -17,13 +17,13 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 		want  time.Duration
 	}{
 		{Tick{}, waitEvery},
-		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickEvery},
+		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
 		{Located{&api.HeldResponse{}}, waitEvery},
-		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickEvery},
-		{Received{plan}, wire.TickEvery},
+		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
+		{Received{plan}, wire.TickInterval},
 	} {
-		if m.Step(0, c.event); m.TickEvery() != c.want {
-			t.Errorf("after event %d it ticks every %v, want %v", i, m.TickEvery(), c.want)
+		if m.Step(0, c.event); m.TickInterval() != c.want {
+			t.Errorf("after event %d it ticks every %v, want %v", i, m.TickInterval(), c.want)
 		}
 	}
 }

@@ -30,9 +30,9 @@ func (m *Machine) keepEarly(msg bus.Message) error {
 		return nil // of what only a state answers
 	case m.job == nil:
 	case !bytes.Equal(recipe, m.job.Hash[:]):
-		return bus.OtherRecipe
+		return bus.WrongRecipe
 	case step >= uint64(m.job.Sequence.Len()):
-		return bus.OtherStep
+		return bus.WrongStep
 	}
 	if len(m.early) >= maxEarly {
 		return nil
@@ -41,7 +41,7 @@ func (m *Machine) keepEarly(msg bus.Message) error {
 	m.early = append(m.early, msg)
 	m.early = slices.DeleteFunc(m.early, func(old bus.Message) bool {
 		_, s, _ := streamed(old)
-		return s < step && step-s > uint64(cmp.Or(m.limits.Early, state.MaxAhead))
+		return s < step && step-s > uint64(cmp.Or(m.limits.Early, state.MaxBufferedGradients))
 	})
 	return nil
 }
@@ -63,7 +63,7 @@ func streamed(msg bus.Message) (recipe []byte, step uint64, ok bool) {
 // a job ends the work.
 func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	if term < m.out.Term || (term == m.out.Term && p.Version < m.plan.version) {
-		return bus.OldTerm
+		return bus.StaleTerm
 	}
 	m.heardAt, m.idle = m.out.Now, false
 	m.out.Term = term
@@ -76,7 +76,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 	m.out.Job = jobID
 	if jobID != "" {
 		m.joining = true
-		m.out.Do(Join{jobID})
+		m.out.Add(Join{jobID})
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
 // drop leaves the job. A computation may still be ending: no state is taken before it is Idle.
 func (m *Machine) drop() {
 	if m.out.Job != "" {
-		m.out.Do(Drop{})
+		m.out.Add(Drop{})
 	}
 	m.out.Job, m.job, m.reserved, m.deaf = "", nil, false, false
 	m.joining, m.fetching, m.problem, m.differs, m.panics, m.ofPanic = false, false, "", 0, 0, false
@@ -95,7 +95,7 @@ func (m *Machine) drop() {
 // dropState forgets the state, and all that belongs to its step.
 func (m *Machine) dropState() {
 	m.keeper, m.early, m.fetched, m.refetch = nil, nil, nil, false
-	m.headStep, m.headSent, m.headStop, m.missing = 0, 0, 0, wire.Missing{}
+	m.headStep, m.headSent, m.headStop, m.missing = 0, 0, 0, wire.LossDetector{}
 	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
 }
 
@@ -118,20 +118,22 @@ func (m *Machine) joined(ev Joined) {
 		m.sharing = sharing{on: ev.Shares, distrusted: map[string]bool{}}
 		m.mayUpdateAhead, m.limits = ev.UpdateAhead, ev.Limits
 		if m.joining = !m.plan.reserve; m.joining {
-			m.out.Do(FetchState{m.out.Job})
+			m.out.Add(FetchState{m.out.Job})
 		}
 	}
 }
 
 // cut shortens a problem to what a hello may hold.
-func cut(text string) string { return strings.ToValidUTF8(text[:min(len(text), wire.MaxProblem)], "") }
+func cut(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxProblemBytes)], "")
+}
 
 // failed notes why the job cannot be joined, and tries again later.
 func (m *Machine) failed(err error) {
 	m.joining, m.retryAt = false, m.out.Now+rejoinAfter
 	if text := cut(err.Error()); text != m.problem {
 		m.problem, m.ofPanic = text, false
-		m.out.Do(logs.Event("cannot work on the job", zap.String("job", m.out.Job), zap.Error(err)))
+		m.out.Add(logs.Event("cannot work on the job", zap.String("job", m.out.Job), zap.Error(err)))
 	}
 }
 
@@ -145,9 +147,9 @@ func (m *Machine) fetchedState(ev FetchedState) {
 	case ev.Err != nil && m.keeper == nil:
 		m.failed(ev.Err)
 	case ev.Err != nil:
-		m.out.Do(logs.Event("state not fetched, trying again", zap.String("job", m.out.Job), zap.Error(ev.Err)))
+		m.out.Add(logs.Event("state not fetched, trying again", zap.String("job", m.out.Job), zap.Error(ev.Err)))
 	default:
-		m.fetched = ev.Copy
+		m.fetched = ev.Snapshot
 	}
 }
 
@@ -155,15 +157,15 @@ func (m *Machine) takeState() {
 	c := m.fetched
 	m.fetched, m.joining, m.reserved = nil, false, false
 	if m.keeper == nil {
-		m.keeper, m.joinedAt = state.NewKeeper(m.job, c.State, c.Step, c.Chain), c.Step
-		m.keeper.Share(m.cfg.Runner)
+		m.keeper, m.joinedAt = state.NewTrainState(m.job, c.State, c.Step, c.Chain), c.Step
+		m.keeper.UseThreads(m.cfg.Runner)
 		if !m.limits.OneState { // a job that clips does not use the second state for updates
-			m.keeper.KeepProducts()
+			m.keeper.CacheFactorProducts()
 		}
-		m.keeper.LimitAhead(cmp.Or(m.limits.Ahead, state.MaxAhead))
-		m.out.Carry(m.keeper)
+		m.keeper.LimitBufferedGradients(cmp.Or(m.limits.Ahead, state.MaxBufferedGradients))
+		m.out.SetVectorFormat(m.keeper)
 		m.problem = "" // a fetch that failed before
-		m.out.Do(logs.Event("job joined", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
+		m.out.Add(logs.Event("job joined", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
 		early := m.early
 		m.early = nil
 		for i := 0; i < len(early) && m.keeper != nil; i++ {
@@ -179,6 +181,6 @@ func (m *Machine) takeState() {
 	}
 	m.refetch = false
 	m.results = results{} // they may come from another state of the same step
-	m.out.Do(logs.Event("state fetched", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
-	m.keeper.Adopt(c.State, c.Step, c.Chain, nil)
+	m.out.Add(logs.Event("state fetched", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
+	m.keeper.Restore(c.State, c.Step, c.Chain, nil)
 }

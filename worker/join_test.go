@@ -13,7 +13,7 @@ func TestAnotherJobInterruptsTheComputation(t *testing.T) {
 	if d.step(next); len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 {
 		t.Fatalf("a plan of another job: %v", d.got)
 	}
-	d.step(Joined{ID: next.Job, Job: k.Job()}, FetchedState{Job: next.Job, Copy: k.Copy()}, computed(2, 0, 4))
+	d.step(Joined{ID: next.Job, Job: k.Job()}, FetchedState{Job: next.Job, Snapshot: k.Snapshot()}, computed(2, 0, 4))
 	if len(partials(d.got))+len(asked[Compute](d.got)) > 0 {
 		t.Fatalf("before the old computation has ended: %v", d.got)
 	}

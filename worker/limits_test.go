@@ -13,15 +13,15 @@ import (
 func TestOneStateAtATime(t *testing.T) {
 	k, limits := leaderKeeper(0), Limits{OneState: true}
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 0), Joined{ID: testID, Job: k.Job(), Limits: limits}, FetchedState{Job: testID, Copy: k.Copy()})
+	d.step(planFor(1, 1, 0, 0), Joined{ID: testID, Job: k.Job(), Limits: limits}, FetchedState{Job: testID, Snapshot: k.Snapshot()})
 	k = leaderKeeper(3)
 	d.step(head(k), Tick{})
-	d.now += wire.RepairAfter + 1
+	d.now += wire.RepairDelay + 1
 	d.step(Tick{})
 	if len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 || len(asked[FetchState](d.got)) != 0 || d.m.keeper != nil {
 		t.Fatalf("three steps behind: %v", d.got)
 	}
-	d.step(Joined{ID: testID, Job: k.Job(), Limits: limits}, FetchedState{Job: testID, Copy: k.Copy()})
+	d.step(Joined{ID: testID, Job: k.Job(), Limits: limits}, FetchedState{Job: testID, Snapshot: k.Snapshot()})
 	if d.m.keeper.Chain() != k.Chain() {
 		t.Errorf("at step %d, want 3", d.m.keeper.Step())
 	}
@@ -43,7 +43,7 @@ func TestGradientsAheadAreLimited(t *testing.T) {
 		if len(d.m.early) != early+1 {
 			t.Errorf("with room for %d more, it keeps %d gradients", early, len(d.m.early))
 		}
-		if d.step(FetchedState{Job: testID, Copy: leaderKeeper(0).Copy()}); d.m.keeper.Step() != want {
+		if d.step(FetchedState{Job: testID, Snapshot: leaderKeeper(0).Snapshot()}); d.m.keeper.Step() != want {
 			t.Errorf("with room for %d more: at step %d, want %d", early, d.m.keeper.Step(), want)
 		}
 		if d.step(gradients[0]); early == 2 && d.m.keeper.Step() != 2 {

@@ -82,7 +82,7 @@ func (w *Worker) answered(answer *api.HeldResponse, err error) {
 // followLeader moves the connection to NATS to the leader's machine, so that no gradient crosses a
 // follower's link. That loses messages, so the worker does it only while it holds no state.
 func (w *Worker) followLeader(answer *api.HeldResponse) {
-	carrier, movable := w.cfg.Carrier.(interface{ Prefer(address string) })
+	carrier, movable := w.cfg.Transport.(interface{ Prefer(address string) })
 	if !movable || w.machine.keeper != nil || answer.LeaderAddress == "" {
 		return
 	}

@@ -20,7 +20,7 @@ const (
 	helloEvery  = 75 * time.Millisecond
 	locateAfter = time.Second // without a message from a leader
 	// locateIdle replaces locateAfter for an idle worker: every fourth Tick.
-	locateIdle = wire.IdleTickEvery * 7 / 2
+	locateIdle = wire.IdleTickInterval * 7 / 2
 	// waitEvery is the time between the Ticks of a worker that has no job, and is not idle yet.
 	waitEvery   = 100 * time.Millisecond
 	offerEvery  = 250 * time.Millisecond
@@ -41,13 +41,13 @@ type MachineConfig struct {
 	OwnSum      bool   // the leader need not send back a gradient that this worker computed in full
 	// Runner computes on whole states in parallel, for this machine only. Nil computes in the
 	// machine's goroutine.
-	Runner optim.Runner
-	Rules  Rules
+	Runner    optim.Runner
+	Mutations Mutations
 }
 
-// Rules switches off rules of the protocol, one for each field. Only the simulation in
+// Mutations switches off rules of the protocol, one for each field. Only the simulation in
 // ps/protocol does that, to show what each rule is for.
-type Rules struct {
+type Mutations struct {
 	DropResults  bool // results are dropped once they are sent
 	DropGradient bool // the gradient applied last is not kept for a new leader
 	SendEarly    bool // chunks are sent before they are computed
@@ -74,7 +74,7 @@ type Machine struct {
 	job      *state.Job    // nil until Joined
 	widest   int           // most micro-batches that are computed together
 	limits   Limits
-	keeper   *state.Keeper
+	keeper   *state.TrainState
 	joinedAt int           // the keeper's first step
 	early    []bus.Message // messages that arrived before the first state; at most maxEarly
 	problem  string
@@ -97,11 +97,11 @@ type Machine struct {
 	computeBegun time.Duration // when the running Compute began
 	computeTime  time.Duration // the total time of all finished Computes
 	results      results
-	requests     []*api.Want // the leader's requests for later steps; at most maxRequests
-	fetched      *state.Copy // a fetched state, to be installed once no Compute runs
+	requests     []*api.Want     // the leader's requests for later steps; at most maxRequests
+	fetched      *state.Snapshot // a fetched state, to be installed once no Compute runs
 	fetching     bool
 	refetch      bool // the local state is invalid: any fetched one replaces it
-	missing      wire.Missing
+	missing      wire.LossDetector
 	headStep     int
 	headSent     int    // gradients that the leader has sent
 	headStop     int    // see api.Head.StopStep
@@ -128,7 +128,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Tick:
 		m.links = ev
 		m.tick()
-	case Again:
+	case Continue:
 		m.again = false
 		m.updateAhead()
 	case Received:
@@ -166,13 +166,13 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	return m.out.Actions()
 }
 
-// TickEvery returns the time between the Ticks that the machine needs until its next Step.
-func (m *Machine) TickEvery() time.Duration {
+// TickInterval returns the time between the Ticks that the machine needs until its next Step.
+func (m *Machine) TickInterval() time.Duration {
 	switch {
 	case m.out.Job != "":
-		return wire.TickEvery
+		return wire.TickInterval
 	case m.idle:
-		return wire.IdleTickEvery
+		return wire.IdleTickInterval
 	}
 	return waitEvery
 }
@@ -186,7 +186,7 @@ func (m *Machine) tick() {
 	}
 	if m.out.Now-m.heardAt >= locateAfter && m.out.Now-m.askedAt >= askAfter {
 		m.askedAt = m.out.Now
-		m.out.Do(Locate{m.out.Job})
+		m.out.Add(Locate{m.out.Job})
 	}
 	if m.out.Now-m.helloAt >= helloEvery {
 		m.hello(false)
@@ -218,12 +218,12 @@ func (m *Machine) hello(leaving bool) {
 		h.Extraction = m.sharing.progress
 		h.Ready, h.Step, h.Idle = true, uint64(m.keeper.Step()), len(m.computing) == 0
 	}
-	m.out.Send(bus.Hello(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
+	m.out.Send(bus.HeartbeatSubject(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
 }
 
 func (m *Machine) received(msg bus.Message) {
 	if err := m.take(msg); err != nil {
-		m.out.Do(msg.Refuse(err))
+		m.out.Add(msg.Reject(err))
 	}
 }
 
@@ -233,7 +233,7 @@ func (m *Machine) take(msg bus.Message) error {
 		return m.planned(msg.Term, msg.Job, p)
 	}
 	if m.out.Job == "" || msg.Job != m.out.Job {
-		return bus.OtherJob
+		return bus.WrongJob
 	}
 	if g := msg.GetGauge(); g != nil {
 		return m.takeGauge(msg, g)
@@ -276,10 +276,10 @@ func (m *Machine) advance() {
 	if m.out.Job != "" && m.keeper == nil && !m.joining && m.out.Now >= m.retryAt {
 		m.joining = true
 		if m.job == nil {
-			m.out.Do(Join{m.out.Job})
+			m.out.Add(Join{m.out.Job})
 		} else {
 			m.listen() // so that no gradient after the state is missed
-			m.out.Do(FetchState{m.out.Job})
+			m.out.Add(FetchState{m.out.Job})
 		}
 	}
 	if m.fetched != nil {
@@ -313,7 +313,7 @@ func (m *Machine) compute() {
 	m.computing, m.computeBegun = nodes, m.out.Now
 	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, Share: m.plan.ranges, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differed()}
 	c.Answers, c.EvenShare = m.plan.answers && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShare
-	m.out.Do(c)
+	m.out.Add(c)
 }
 
 func (m *Machine) computed(ev Computed) {
@@ -329,15 +329,15 @@ func (m *Machine) computed(ev Computed) {
 // another worker has too. A request for a later step is kept until then, since it may
 // overtake the gradient.
 func (m *Machine) wanted(w *api.Want) error {
-	n := wire.Node(w)
+	n := wire.NodeFromProto(w)
 	t, all := m.keeper.Step(), m.job.Recipe.MicroBatches
 	switch {
 	case w.Low >= w.High || n.High > all || (w.Copy && (!n.Valid(all) || n.High-n.Low < m.job.Recipe.Unit())):
 		return fmt.Errorf("%v of %d micro-batches are wanted", n, all)
-	case w.Step > uint64(t) && w.Step <= uint64(t+state.MaxAhead) && len(m.requests) < maxRequests:
+	case w.Step > uint64(t) && w.Step <= uint64(t+state.MaxBufferedGradients) && len(m.requests) < maxRequests:
 		m.requests = append(m.requests, w)
 	case w.Step != uint64(t):
-		return bus.OtherStep
+		return bus.WrongStep
 	case w.Copy:
 		m.results.wantCopy(n)
 	default:

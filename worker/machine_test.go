@@ -40,17 +40,17 @@ func testJob() *state.Job {
 }
 
 // leaderKeeper is the leader's keeper, some steps into the job.
-func leaderKeeper(steps int) *state.Keeper {
+func leaderKeeper(steps int) *state.TrainState {
 	j := testJob()
 	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
-	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for range steps {
 		k.Apply(gradientOf(k))
 	}
 	return k
 }
 
-func gradientOf(k *state.Keeper) *state.Gradient {
+func gradientOf(k *state.TrainState) *state.Gradient {
 	data := make([]float32, k.GradientLen(k.Step()))
 	for i := range data {
 		data[i] = float32(i + k.Step())
@@ -71,7 +71,7 @@ func planFor(term, version uint64, low, high int) Received {
 	return from("r1", term, &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "r1", Low: uint32(low), High: uint32(high)}}}, nil)
 }
 
-func head(k *state.Keeper) Received {
+func head(k *state.TrainState) Received {
 	hash, chain := k.Job().Hash, k.Chain()
 	return from("r1", 1, &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r1", Step: uint64(k.Step()), Chain: chain[:]}}}, nil)
 }
@@ -107,12 +107,12 @@ func (d *driver) step(events ...Event) []Action {
 }
 
 // joined returns a driver whose machine has the leader's state and a plan.
-func joined(t *testing.T, k *state.Keeper, chunkFloats, low, high int) *driver {
+func joined(t *testing.T, k *state.TrainState, chunkFloats, low, high int) *driver {
 	t.Helper()
 	d := newDriver(t, chunkFloats)
 	d.step(planFor(1, 1, low, high))
 	d.step(Joined{ID: testID, Job: k.Job()})
-	d.step(FetchedState{Job: testID, Copy: k.Copy()})
+	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
 	return d
 }
 
@@ -148,7 +148,7 @@ func TestJoinAndCompute(t *testing.T) {
 	if got := asked[FetchState](d.step(Joined{ID: testID, Job: k.Job()})); len(got) != 1 {
 		t.Fatalf("joined: %v", d.got)
 	}
-	c := asked[Compute](d.step(FetchedState{Job: testID, Copy: k.Copy()}))
+	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}))
 	if len(c) != 1 || c[0].Step != 2 || !slices.Equal(c[0].Nodes, tree.Cover(0, 3)) {
 		t.Fatalf("with the state: %v", d.got)
 	}
@@ -170,13 +170,13 @@ func TestEarlyMessagesAreKept(t *testing.T) {
 	k := leaderKeeper(2)
 	d := newDriver(t, 0)
 	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Job: k.Job()})
-	fetched := k.Copy()
+	fetched := k.Snapshot()
 	for range 2 {
 		g := gradientOf(k)
 		d.step(broadcast(g)...)
 		k.Apply(g)
 	}
-	c := asked[Compute](d.step(FetchedState{Job: testID, Copy: fetched}))
+	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: fetched}))
 	if len(c) != 1 || c[0].Step != 4 || c[0].State.Digest() != k.State().Digest() {
 		t.Errorf("computes %v, want step 4", c)
 	}
@@ -255,20 +255,20 @@ func TestPartialsKeepTheWindow(t *testing.T) {
 	credit := func(low, high, chunks uint32) Received {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Low: low, High: high, Chunks: chunks}}}, nil)
 	}
-	if n := len(partials(d.step(computed(0, 0, 2), computed(0, 2, 3), Idle{}))); n != wire.Window {
-		t.Fatalf("%d chunks without credit, want %d", n, wire.Window)
+	if n := len(partials(d.step(computed(0, 0, 2), computed(0, 2, 3), Idle{}))); n != wire.WindowChunks {
+		t.Fatalf("%d chunks without credit, want %d", n, wire.WindowChunks)
 	}
 	if n := len(partials(d.step(credit(0, 2, 8), credit(0, 2, 8), credit(1, 2, 40)))); n != 8 {
 		t.Errorf("%d chunks after 8 were acknowledged, want 8", n)
 	}
 	want := from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Low: 2, High: 3}}}, nil)
 	p := partials(d.step(want))
-	if len(p) != wire.Window || p[0].Low != 2 {
+	if len(p) != wire.WindowChunks || p[0].Low != 2 {
 		t.Errorf("%d chunks after [2,3) was wanted: the credits of [0,2) hold it up", len(p))
 	}
 	p = partials(d.step(credit(2, 3, testFloats)))
-	if len(p) != testFloats-wire.Window || p[0].Low != 2 || p[0].Chunk != testFloats-1-wire.Window {
-		t.Errorf("%d chunks follow, want %d of [2,3)", len(p), testFloats-wire.Window)
+	if len(p) != testFloats-wire.WindowChunks || p[0].Low != 2 || p[0].Chunk != testFloats-1-wire.WindowChunks {
+		t.Errorf("%d chunks follow, want %d of [2,3)", len(p), testFloats-wire.WindowChunks)
 	}
 }
 
@@ -286,7 +286,7 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	}
 	rows := 0
 	for _, s := range asked[Send](d.step(behind[1])) {
-		if row := s.Message.ClosingRow(); row != nil && row.Step == 1 && s.Subject == bus.ReplicaIn("c", "r1") {
+		if row := s.Message.ClosingRow(); row != nil && row.Step == 1 && s.Subject == bus.ReplicaInbox("c", "r1") {
 			rows++
 		}
 	}
@@ -297,7 +297,7 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	if len(asked[FetchState](d.step(behind[0]))) != 1 {
 		t.Errorf("two steps behind: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Copy: leaderKeeper(0).Copy()})
+	d.step(FetchedState{Job: testID, Snapshot: leaderKeeper(0).Snapshot()})
 	if d.m.keeper.Step() != 0 {
 		t.Errorf("it stays at step %d", d.m.keeper.Step())
 	}
@@ -316,7 +316,7 @@ func TestRepair(t *testing.T) {
 		if len(asked[FetchGradient](d.got))+len(asked[FetchState](d.got)) != 0 {
 			t.Error("fetches at once")
 		}
-		d.now += wire.RepairAfter + 1
+		d.now += wire.RepairDelay + 1
 		d.step(Tick{})
 		if (len(asked[FetchState](d.got)) == 1) != c.state || (len(asked[FetchGradient](d.got)) == 1) == c.state {
 			t.Errorf("%d ahead: %v", c.ahead, d.got)
@@ -326,9 +326,9 @@ func TestRepair(t *testing.T) {
 			t.Error("fetches twice at a time")
 		}
 		if c.state {
-			d.step(FetchedState{Job: testID, Copy: k.Copy()})
+			d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
 		} else {
-			d.step(FetchedGradient{Job: testID, Gradient: k.Last()})
+			d.step(FetchedGradient{Job: testID, Gradient: k.LastGradient()})
 		}
 		if d.m.keeper.Step() != c.ahead || d.m.keeper.Chain() != k.Chain() {
 			t.Errorf("at step %d, want %d", d.m.keeper.Step(), c.ahead)
@@ -343,14 +343,14 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	k := leaderKeeper(1)
 	d.step(head(k), Tick{})
 	for i := range chunks - 1 {
-		low, high := state.Chunk(testFloats, chunks, i)
-		chunk := &api.Gradient{RecipeHash: k.Last().Row.RecipeHash, Chunk: uint32(i), Chunks: chunks}
-		d.now += wire.RepairAfter
-		if d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, k.Last().Data[low:high]), Tick{}); len(asked[FetchGradient](d.got)) != 0 {
+		low, high := state.ChunkRange(testFloats, chunks, i)
+		chunk := &api.Gradient{RecipeHash: k.LastGradient().Row.RecipeHash, Chunk: uint32(i), Chunks: chunks}
+		d.now += wire.RepairDelay
+		if d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, k.LastGradient().Data[low:high]), Tick{}); len(asked[FetchGradient](d.got)) != 0 {
 			t.Fatalf("fetches the gradient after chunk %d", i)
 		}
 	}
-	d.now += wire.RepairAfter + 1
+	d.now += wire.RepairDelay + 1
 	if len(asked[FetchGradient](d.step(Tick{}))) != 1 {
 		t.Error("does not fetch the gradient of which a chunk is missing")
 	}
@@ -360,7 +360,7 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 func TestGoneGradient(t *testing.T) {
 	d := joined(t, leaderKeeper(0), 0, 0, 0)
 	d.step(head(leaderKeeper(1)), Tick{})
-	d.now += wire.RepairAfter + 1
+	d.now += wire.RepairDelay + 1
 	d.step(Tick{})
 	if len(asked[FetchState](d.step(FetchedGradient{Job: testID, Err: errors.New("gone")}))) != 1 {
 		t.Errorf("got %v", d.got)
@@ -384,7 +384,7 @@ func TestFailedJoinIsTriedAgain(t *testing.T) {
 	if len(asked[FetchState](d.step(Tick{}))) != 1 {
 		t.Fatalf("the state is not tried again: %v", d.got)
 	}
-	if d.step(FetchedState{Job: testID, Copy: k.Copy()}); len(asked[Compute](d.got)) != 1 || d.m.problem != "" {
+	if d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}); len(asked[Compute](d.got)) != 1 || d.m.problem != "" {
 		t.Errorf("problem %q after it joined; %v", d.m.problem, d.got)
 	}
 }
@@ -397,7 +397,7 @@ func TestAnswersOfAnotherJobAreIgnored(t *testing.T) {
 	if len(asked[Drop](d.step(other))) != 1 || len(asked[Join](d.got)) != 1 {
 		t.Fatalf("another job: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Copy: leaderKeeper(1).Copy()}, Joined{ID: testID, Err: errors.New("late")},
+	d.step(FetchedState{Job: testID, Snapshot: leaderKeeper(1).Snapshot()}, Joined{ID: testID, Err: errors.New("late")},
 		FetchedGradient{Job: testID, Err: errors.New("late")})
 	if d.m.keeper != nil || d.m.problem != "" || !d.m.joining || len(asked[FetchState](d.got)) != 0 {
 		t.Errorf("keeper %v, problem %q, joining %v", d.m.keeper, d.m.problem, d.m.joining)
@@ -426,12 +426,12 @@ func TestDifferingStateIsReplaced(t *testing.T) {
 	if len(asked[FetchState](d.got)) != 1 || d.m.problem != "" {
 		t.Fatalf("the first time: %v, problem %q", d.got, d.m.problem)
 	}
-	d.step(FetchedState{Job: testID, Copy: k.Copy()})
+	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
 	spoil()
 	if d.m.problem == "" {
 		t.Error("the second time passes")
 	}
-	d.step(FetchedState{Job: testID, Copy: k.Copy()}, planFor(1, 2, 0, 4))
+	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}, planFor(1, 2, 0, 4))
 	if len(asked[Compute](d.got)) != 0 {
 		t.Error("it computes with a machine that errs")
 	}
@@ -476,7 +476,7 @@ func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 	if joins := asked[Join](d.step(planFor(1, 3, 0, 2))); len(joins) != 1 {
 		t.Fatalf("%d joins, want another one", len(joins))
 	}
-	d.step(Joined{ID: testID, Job: k.Job()}, FetchedState{Job: testID, Copy: k.Copy()})
+	d.step(Joined{ID: testID, Job: k.Job()}, FetchedState{Job: testID, Snapshot: k.Snapshot()})
 	d.step(Joined{ID: testID, Err: errors.New("no replica has it")})
 	d.now += helloEvery
 	var hellos []*api.Hello
@@ -494,17 +494,17 @@ func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 // than the leader's are not sent as results of the leader's, even for the same step.
 func TestResultsOfAnotherStateAreForgotten(t *testing.T) {
 	other := leaderKeeper(2)
-	strange := other.Copy()
+	strange := other.Snapshot()
 	strange.Chain[0]++
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Job: other.Job()}, FetchedState{Job: testID, Copy: strange})
+	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Job: other.Job()}, FetchedState{Job: testID, Snapshot: strange})
 	if sent := partials(d.step(computed(2, 0, 2), Idle{})); len(sent) != 1 {
 		t.Fatalf("%d partials, want one of the first state", len(sent))
 	}
 	if fetches := asked[FetchState](d.step(head(other))); len(fetches) != 1 {
 		t.Fatalf("%d states fetched, want the leader's", len(fetches))
 	}
-	d.step(FetchedState{Job: testID, Copy: other.Copy()})
+	d.step(FetchedState{Job: testID, Snapshot: other.Snapshot()})
 	if sent := partials(d.got); len(sent) != 0 {
 		t.Errorf("partials of the state before are sent again: %v", sent)
 	}

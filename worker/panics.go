@@ -26,7 +26,7 @@ func (m *Machine) panicked(ev Panicked) {
 	if count > 1 {
 		m.problem, m.ofPanic = cut(ev.Err.Error()), true
 		m.retryAt += rejoinAfter << min(count, maxRetryDoublings)
-		m.out.Do(logs.Event("cannot work on the job", zap.String("job", ev.Job), zap.Error(ev.Err)))
+		m.out.Add(logs.Event("cannot work on the job", zap.String("job", ev.Job), zap.Error(ev.Err)))
 	}
 	m.hello(false)
 }

@@ -25,10 +25,10 @@ func planOf(p *api.Plan) plan {
 		reserve: p.Reserve, alone: p.Alone, evenShare: int(p.EvenShare),
 	}
 	for _, r := range p.Ranges {
-		own.ranges = append(own.ranges, wire.Node(r))
+		own.ranges = append(own.ranges, wire.NodeFromProto(r))
 	}
 	if len(own.ranges) == 0 {
-		own.ranges = []tree.Node{wire.Node(p)}
+		own.ranges = []tree.Node{wire.NodeFromProto(p)}
 	}
 	return own
 }
@@ -61,7 +61,7 @@ func (m *Machine) alone() bool {
 func (m *Machine) listen() {
 	if deaf := m.reserved && m.plan.reserve || m.alone(); deaf != m.deaf {
 		m.deaf = deaf
-		m.out.Do(Listen{!deaf})
+		m.out.Add(Listen{!deaf})
 	}
 }
 

@@ -19,7 +19,7 @@ func (w *Worker) lost(subject string, err error) {
 
 // refused counts a rejected message. A gradient that a replica has confirmed would be fetched and
 // rejected forever.
-func (w *Worker) refused(m bus.Refused) {
+func (w *Worker) refused(m bus.Rejection) {
 	w.counts.metrics.RefusedMessage(m.Kind, string(m.Reason()))
 	w.cfg.Log.Debug("message refused", zap.String("kind", m.Kind), zap.String("from", m.From), zap.Error(m.Err))
 	if k := w.machine.keeper; m.From == "" && k != nil && w.machine.confirmed == k.Step()+1 {
@@ -29,7 +29,7 @@ func (w *Worker) refused(m bus.Refused) {
 
 // lastingRefusal returns why the worker should leave, or nil.
 func (w *Worker) lastingRefusal() error {
-	if err := bus.TakeRefusal(w.cfg.Carrier); err != nil && !errors.Is(err, bus.ErrDamaged) { // those are fetched
+	if err := bus.TakeRefusal(w.cfg.Transport); err != nil && !errors.Is(err, bus.ErrDamaged) { // those are fetched
 		w.refusals.Note(w.clock(), fmt.Errorf("the bus refuses it: %w", err))
 	}
 	return w.refusals.Lasting()

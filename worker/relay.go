@@ -30,11 +30,11 @@ type route struct {
 // peers returns the processes to which a plan's worker connects.
 func peers(cluster string, x *api.Exchange) (all []mesh.Peer) {
 	for _, id := range x.GetReplicas() {
-		all = append(all, mesh.Peer{Name: bus.ReplicaIn(cluster, id)})
+		all = append(all, mesh.Peer{Name: bus.ReplicaInbox(cluster, id)})
 	}
 	for _, w := range x.GetWorkers() {
 		if w.GetId() != "" {
-			all = append(all, mesh.Peer{Name: bus.WorkerIn(cluster, w.Id), Address: w.Address})
+			all = append(all, mesh.Peer{Name: bus.WorkerInbox(cluster, w.Id), Address: w.Address})
 		}
 	}
 	return all
@@ -54,7 +54,7 @@ func (m *Machine) reroute() {
 	r := &route{term: m.out.Term, version: m.plan.version, layout: x, peers: peers(m.cfg.Cluster, x)}
 	r.self = slices.IndexFunc(x.GetWorkers(), func(p *api.Peer) bool { return p.GetId() == m.cfg.Self })
 	if m.keeper != nil && len(x.GetWorkers()) < len(before.layout.GetWorkers()) {
-		m.missing.Broken(m.keeper.Step())
+		m.missing.NoteSenderLost(m.keeper.Step())
 	}
 	before.usedAt = m.out.Now
 	m.routes = slices.DeleteFunc(m.routes, func(old *route) bool {
@@ -89,7 +89,7 @@ func (m *Machine) connect() {
 	}
 	if !slices.Equal(all, m.peers) {
 		m.peers = all
-		m.out.Do(Connect{Peers: all})
+		m.out.Add(Connect{Peers: all})
 	}
 }
 
@@ -100,7 +100,7 @@ func hasPeer(all []mesh.Peer, name string) bool {
 // unreached returns the first peers of the current route to which there is no connection.
 func (m *Machine) unreached() (names []string) {
 	for _, p := range m.route().peers {
-		if len(names) < wire.MaxUnreached && slices.Contains(m.links.Unreached, p.Name) {
+		if len(names) < wire.MaxUnreachablePeers && slices.Contains(m.links.Unreached, p.Name) {
 			names = append(names, p.Name)
 		}
 	}
@@ -168,12 +168,12 @@ func (m *Machine) passOn(r *route, msg bus.Message, owner int, pass api.Pass, wo
 	var to []string
 	if replicas {
 		for _, id := range r.layout.Replicas {
-			to = append(to, bus.ReplicaIn(m.cfg.Cluster, id))
+			to = append(to, bus.ReplicaInbox(m.cfg.Cluster, id))
 		}
 	}
 	for _, i := range workers {
 		if id := wire.Name(r.layout, i); id != "" && i != r.self {
-			to = append(to, bus.WorkerIn(m.cfg.Cluster, id))
+			to = append(to, bus.WorkerInbox(m.cfg.Cluster, id))
 		}
 	}
 	if len(to) == 0 {
@@ -183,5 +183,5 @@ func (m *Machine) passOn(r *route, msg bus.Message, owner int, pass api.Pass, wo
 	own := &api.Part{RecipeHash: p.RecipeHash, Step: p.Step, Chain: p.Chain, Plan: p.Plan, First: p.First, Pass: pass, Owner: uint32(owner)}
 	msg.Envelope = &api.Envelope{Body: &api.Envelope_Part{Part: own}, Term: msg.Term, Job: msg.Job, From: m.cfg.Self, Bf16: msg.Bf16, Exact: msg.Exact}
 	msg.Buffer.Retain()
-	m.out.Do(SendDirect{Step: int(p.Step), To: to, Message: msg})
+	m.out.Add(SendDirect{Step: int(p.Step), To: to, Message: msg})
 }

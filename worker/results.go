@@ -37,7 +37,7 @@ type result struct {
 	leaves       []digest.Leaf // the digests of the last leaves of Data, from its end
 	missed       bool          // the leader has asked for it again
 	took         time.Duration // the time from the start of the Compute to this result
-	dropped      bool          // see Rules.DropResults
+	dropped      bool          // see Mutations.DropResults
 }
 
 // begin forgets the results of other steps.
@@ -83,14 +83,14 @@ func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []
 			run++
 		}
 		for _, n := range tree.CoverUpTo(open[0], open[0]+run*unit, widest) {
-			if state.Examples(seq, r.step, n.Low, n.High) > 0 {
+			if state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
 				nodes = append(nodes, n)
 			}
 		}
 		open = open[run:]
 	}
 	for _, n := range r.copies {
-		if n.High-n.Low <= widest && r.result(n) == nil && !slices.Contains(nodes, n) && state.Examples(seq, r.step, n.Low, n.High) > 0 {
+		if n.High-n.Low <= widest && r.result(n) == nil && !slices.Contains(nodes, n) && state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
 			nodes = append(nodes, n)
 		}
 	}
@@ -138,9 +138,9 @@ func (r *results) prioritise(are func(*result) bool) {
 
 // credit notes how many chunks of a result the leader has.
 func (r *results) credit(c *api.Credit) error {
-	d := r.result(wire.Node(c))
+	d := r.result(wire.NodeFromProto(c))
 	if d == nil || uint64(d.Step) != c.Step {
-		return bus.OtherStep
+		return bus.WrongStep
 	}
 	d.acknowledged = max(d.acknowledged, int(c.Chunks))
 	if c.Lost == d.attempt {
@@ -172,7 +172,7 @@ func (m *Machine) report() {
 		if d.hash(); d.From > 0 || d.dropped || d.reported == m.exchange.attempt && !d.missed {
 			continue
 		}
-		d.reported, d.missed, d.dropped = m.exchange.attempt, false, m.cfg.Rules.DropResults
+		d.reported, d.missed, d.dropped = m.exchange.attempt, false, m.cfg.Mutations.DropResults
 		leaves := slices.Clone(d.leaves)
 		slices.Reverse(leaves)
 		sum := digest.OfGradientLeaves(leaves, d.Sums)
@@ -199,14 +199,14 @@ func (m *Machine) sendToLeader() {
 			r.term, r.sent, r.acknowledged = m.out.Term, 0, 0
 			r.attempt++
 		}
-		chunks := max(1, state.Chunks(len(r.Data), m.cfg.ChunkFloats))
-		for ; r.sent < chunks && (r.final(chunks) || m.cfg.Rules.SendEarly); r.sent++ {
-			if r.sent >= r.acknowledged+wire.Window {
+		chunks := max(1, state.ChunkCount(len(r.Data), m.cfg.ChunkFloats))
+		for ; r.sent < chunks && (r.final(chunks) || m.cfg.Mutations.SendEarly); r.sent++ {
+			if r.sent >= r.acknowledged+wire.WindowChunks {
 				return
 			}
 			m.sendChunk(r, chunks)
 		}
-		r.dropped = m.cfg.Rules.DropResults && r.sent == chunks
+		r.dropped = m.cfg.Mutations.DropResults && r.sent == chunks
 	}
 }
 
@@ -216,10 +216,10 @@ func (m *Machine) probe() {
 	for _, d := range m.results.done {
 		switch {
 		case !d.missed || d.term != m.out.Term || d.sent == 0:
-		case len(d.Data) == 0 || m.cfg.Rules.NoProbe: // it is as short as a probe
+		case len(d.Data) == 0 || m.cfg.Mutations.NoProbe: // it is as short as a probe
 			d.term = 0
 		default:
-			m.out.Send(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
+			m.out.Send(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
 				Step: uint64(d.Step), Low: uint32(d.Node.Low), High: uint32(d.Node.High), Sent: uint32(d.sent), Attempt: d.attempt,
 			}}})
 		}
@@ -236,7 +236,7 @@ func (d *result) final(chunks int) bool {
 // loss and the counts.
 func (m *Machine) sendChunk(d *result, chunks int) {
 	i := chunks - 1 - d.sent
-	low, high := state.Chunk(len(d.Data), chunks, i)
+	low, high := state.ChunkRange(len(d.Data), chunks, i)
 	m.sendPartial(d, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, low, d.Data[low:high], d.Buffer)
 }
 
@@ -248,5 +248,5 @@ func (m *Machine) sendPartial(d *result, p *api.Partial, first int, data []float
 	p.DataNanos = uint64(min(d.Waited, d.took))
 	p.LossSum, p.Correct, p.Top5, p.Examples = d.Sums.Loss, uint32(d.Sums.Correct), uint32(d.Sums.Top5), uint32(d.Sums.Examples)
 	p.Answers = len(data) > 0 && m.keeper.Job().Sequence.At(d.Step).Evaluation
-	m.out.SendFloats(bus.ReplicaIn(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, first, data, buffer)
+	m.out.SendFloats(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, first, data, buffer)
 }

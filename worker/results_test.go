@@ -58,11 +58,11 @@ func TestCopies(t *testing.T) {
 	if len(c) != 1 || !slices.Equal(c[0].Nodes, []tree.Node{{Low: 0, High: 4}}) {
 		t.Fatalf("a copy of [0,4): %v", c)
 	}
-	if p := partials(d.step(computed(0, 0, 4))); len(p) != wire.Window || p[0].High != 4 {
-		t.Errorf("%d chunks of the copy, want %d of [0,4)", len(p), wire.Window)
+	if p := partials(d.step(computed(0, 0, 4))); len(p) != wire.WindowChunks || p[0].High != 4 {
+		t.Errorf("%d chunks of the copy, want %d of [0,4)", len(p), wire.WindowChunks)
 	}
 	lost := from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{High: 4, Lost: 1}}}, nil)
-	if p := partials(d.step(Idle{}, copied(0, 0, 4), lost)); len(p) != wire.Window || p[0].High != 4 {
+	if p := partials(d.step(Idle{}, copied(0, 0, 4), lost)); len(p) != wire.WindowChunks || p[0].High != 4 {
 		t.Errorf("%d chunks when it is wanted again and was lost", len(p))
 	}
 	for _, w := range []Received{copied(0, 1, 3), copied(0, 2, 2), copied(0, 0, 8)} {
@@ -80,7 +80,7 @@ func TestCopiesAreOfWholeUnits(t *testing.T) {
 	d := joined(t, k, 1, 0, 0)
 	for high, want := range map[uint32]int{1: 0, 2: 1} {
 		got := d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{High: high, Copy: true}}}, nil))
-		if len(asked[Compute](got)) != want || len(asked[bus.Refused](got)) != 1-want {
+		if len(asked[Compute](got)) != want || len(asked[bus.Rejection](got)) != 1-want {
 			t.Errorf("a copy of [0,%d) with units of 2: %v", high, got)
 		}
 	}

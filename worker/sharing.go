@@ -25,7 +25,7 @@ func (m *Machine) extract(t int, hasNodes bool) bool {
 		return false
 	}
 	m.computing, m.computeBegun = []tree.Node{{}}, m.out.Now
-	m.out.Do(x)
+	m.out.Add(x)
 	return true
 }
 

@@ -17,7 +17,7 @@ import (
 func (w *Worker) newPeer() *swarm.Peer {
 	return &swarm.Peer{
 		Dial: func(ctx context.Context, from swarm.Source) (net.Conn, error) {
-			return w.mesh.Call(ctx, mesh.Peer{Name: bus.WorkerIn(w.cfg.Cluster, from.Worker), Address: from.Address})
+			return w.mesh.Call(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.Cluster, from.Worker), Address: from.Address})
 		},
 		Other: w.readState,
 		Sent:  func(bytes int) { w.cfg.Metrics.PassedOn.Add(float64(bytes)) },
@@ -31,7 +31,7 @@ func (w *Worker) newPeer() *swarm.Peer {
 // swarms reports whether this worker fetches so many bytes through a swarm. On a bus within one
 // process they cross no link.
 func (w *Worker) swarms(bytes int64) bool {
-	return bytes >= swarm.MinBytes && bus.Copies(w.cfg.Carrier)
+	return bytes >= swarm.MinBytes && bus.Copies(w.cfg.Transport)
 }
 
 // wanted asks for the swarm of a job's state.

@@ -55,15 +55,15 @@ type Config struct {
 	Data func(ctx, life context.Context, r job.Recipe) (*core.Set, *core.Lazy, error)
 	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
 	// they audit each other. If it is nil, the worker has its own, with the default limit.
-	Features *compute.Kept
+	Features *compute.FeatureCache
 	// Scores, if not nil, gets the network's outputs in evaluations.
 	Scores *compute.Scores
 	// Memory is how many bytes this process may have; 0: what the system says. Beside is
 	// the number of workers in it where it coordinates too, and 0 where this worker has it
 	// to itself.
-	Memory  int64
-	Beside  int
-	Carrier bus.Carrier
+	Memory    int64
+	Beside    int
+	Transport bus.Transport
 	// Listen is the host:port for direct connections, over which workers all-reduce large
 	// gradients and pass states on. If it is empty, the leader sums them. Advertise is the host:port at which
 	// others reach it; empty: the listener's.
@@ -139,12 +139,12 @@ func New(cfg Config) (*Worker, error) {
 	cfg.Memory = cmp.Or(cfg.Memory, host.Memory())
 	cfg.DataMemory = cmp.Or(cfg.DataMemory, core.MaxResidentBytes)
 	if cfg.Features == nil {
-		cfg.Features = compute.NewKept(compute.DefaultKeptBytes)
+		cfg.Features = compute.NewFeatureCache(compute.DefaultFeatureCacheBytes)
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewWorker()
 	}
-	cfg.ChunkFloats = state.ChunkFloatsOn(cfg.Carrier, cfg.ChunkFloats)
+	cfg.ChunkFloats = state.ChunkFloatsOn(cfg.Transport, cfg.ChunkFloats)
 	w := &Worker{poolLock: newPoolLock(), turn: newTurn(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
 	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
 	var err error
@@ -152,17 +152,17 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	w.peer = w.newPeer()
-	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerIn(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Answer: w.peer.Answer, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
+	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Answer: w.peer.Answer, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Carrier, &cfg.Metrics.Process, w.mesh)
+	bus.Show(cfg.Transport, &cfg.Metrics.Process, w.mesh)
 	if cfg.Keys != nil {
 		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
 	w.machine = NewMachine(MachineConfig{
 		Memory:  uint64(cfg.Memory),
 		Cluster: cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()), OwnSum: bus.Copies(cfg.Carrier),
+		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()), OwnSum: bus.Copies(cfg.Transport),
 	})
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w, nil
@@ -247,8 +247,8 @@ func (w *Worker) Run(ctx context.Context) error {
 // listen subscribes to messages for this worker, and to hellos of others with its name.
 func (w *Worker) listen() (leave func(), err error) {
 	leave = func() {}
-	for _, subject := range []string{bus.WorkerIn(w.cfg.Cluster, w.cfg.ID), bus.Hello(w.cfg.Cluster, w.cfg.ID)} {
-		stop, err := w.cfg.Carrier.Subscribe(subject, w.receive)
+	for _, subject := range []string{bus.WorkerInbox(w.cfg.Cluster, w.cfg.ID), bus.HeartbeatSubject(w.cfg.Cluster, w.cfg.ID)} {
+		stop, err := w.cfg.Transport.Subscribe(subject, w.receive)
 		if err != nil {
 			return leave, err
 		}
@@ -262,7 +262,7 @@ func (w *Worker) listen() (leave func(), err error) {
 func (w *Worker) farewell(last *Send) {
 	e := proto.CloneOf(last.Message.Envelope)
 	e.GetHello().Leaving = true
-	_ = w.cfg.Carrier.Publish(last.Subject, bus.Message{Envelope: e}) // if it is lost, the worker is missed soon
+	_ = w.cfg.Transport.Publish(last.Subject, bus.Message{Envelope: e}) // if it is lost, the worker is missed soon
 }
 
 // killed reports whether the worker is to stop without a goodbye.
@@ -271,14 +271,14 @@ func killed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), Err
 // loop ticks as often as the machine needs it. It stops beats while there is no job. It returns
 // nil when ctx ends, or else a refusal that lasts.
 func (w *Worker) loop(ctx context.Context, beats *time.Ticker) error {
-	ticker := time.NewTicker(wire.TickEvery)
+	ticker := time.NewTicker(wire.TickInterval)
 	defer ticker.Stop()
 	w.locate("")
-	for every := wire.TickEvery; ; {
-		if needed := w.machine.TickEvery(); needed != every {
+	for every := wire.TickInterval; ; {
+		if needed := w.machine.TickInterval(); needed != every {
 			every = needed
 			ticker.Reset(every)
-			if beats.Stop(); every == wire.TickEvery {
+			if beats.Stop(); every == wire.TickInterval {
 				beats.Reset(helloEvery)
 			}
 		}
@@ -299,10 +299,10 @@ func (w *Worker) loop(ctx context.Context, beats *time.Ticker) error {
 				return err
 			}
 			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached(), Loading: w.meter.Loading()})
-			if w.gate.Asks() && time.Since(w.locating.at) >= askEvery {
+			if w.gate.NeedsClusterID() && time.Since(w.locating.at) >= askEvery {
 				w.locate("")
 			}
-			if every == wire.IdleTickEvery {
+			if every == wire.IdleTickInterval {
 				ticker.Reset(coalesce.Until(time.Now(), every))
 			}
 		}
@@ -323,7 +323,7 @@ func (w *Worker) beat(ctx context.Context, beats <-chan time.Time) {
 		}
 		busy, hello := w.busy.Load(), w.hello.Load()
 		if took := time.Since(w.started) - time.Duration(busy); busy != 0 && hello != nil && took > helloEvery && took < stuckAfter {
-			_ = w.cfg.Carrier.Publish(hello.Subject, hello.Message) // the next hello follows soon
+			_ = w.cfg.Transport.Publish(hello.Subject, hello.Message) // the next hello follows soon
 		}
 	}
 }
@@ -333,7 +333,7 @@ func (w *Worker) receive(m bus.Message) {
 		defer m.Buffer.Release()
 		switch err := w.gate.In(w.clock(), m); {
 		case err != nil:
-			w.refused(m.Refuse(err))
+			w.refused(m.Reject(err))
 		case m.GetHello() == nil:
 			w.step(Received{m})
 		}

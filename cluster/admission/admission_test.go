@@ -45,7 +45,7 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	must(t, err)
 	copied, err := keys.ImportIssuer(exported)
 	must(t, err)
-	if !token.Genuine(copied) || token.Genuine(testkeys.New(t).Issuer) || token.Role != keys.Worker || token.Uses != 3 {
+	if !token.Verify(copied) || token.Verify(testkeys.New(t).Issuer) || token.Role != keys.Worker || token.Uses != 3 {
 		t.Errorf("%+v is not genuine for its own authority alone", token)
 	}
 	for name, change := range map[string]func(*Token){
@@ -54,7 +54,7 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	} {
 		forged := token
 		change(&forged)
-		if parsed, err := ParseToken(forged.Text()); err != nil || parsed.Genuine(a.Issuer) {
+		if parsed, err := ParseToken(forged.Text()); err != nil || parsed.Verify(a.Issuer) {
 			t.Errorf("a token with another %s is genuine, or unreadable: %v", name, err)
 		}
 	}
@@ -70,7 +70,7 @@ func TestTheTextKeepsTheOrigin(t *testing.T) {
 		must(t, err)
 		read, err := ParseToken(made.Text())
 		must(t, err)
-		if read.Origin() != origin || !read.Genuine(a.Issuer) {
+		if read.Origin() != origin || !read.Verify(a.Issuer) {
 			t.Errorf("token %s has the origin %d, want %d", read.ID, read.Origin(), origin)
 		}
 	}

@@ -94,8 +94,8 @@ func (t Token) sign(issuer keys.Issuer) (*[secretBytes]byte, error) {
 	return (*[secretBytes]byte)(mac), err
 }
 
-// Genuine reports whether the issuer has made the token as it is.
-func (t Token) Genuine(issuer keys.Issuer) bool {
+// Verify reports whether the issuer has made the token as it is.
+func (t Token) Verify(issuer keys.Issuer) bool {
 	want, err := t.sign(issuer)
 	return err == nil && hmac.Equal(want[:], t.secret[:])
 }

@@ -26,10 +26,10 @@ import (
 	"strings"
 )
 
-// Carrier delivers messages to the subscribers of a subject, including the
+// Transport delivers messages to the subscribers of a subject, including the
 // sender's own subscriptions. The exception is NATS, which does not return
 // floats to their sender. Carrier is safe for concurrent use.
-type Carrier interface {
+type Transport interface {
 	// Publish sends m to all subscribers of subject. It neither waits for
 	// delivery nor blocks for long. After an error, the message is lost. Without
 	// an error, it may still be lost. The message, its envelope and its floats
@@ -67,21 +67,21 @@ type Stats struct {
 	SentBytes, ReceivedBytes uint64
 }
 
-// ReplicaIn is the subject on which a replica receives partials and
+// ReplicaInbox is the subject on which a replica receives partials and
 // acknowledgements.
-func ReplicaIn(cluster, replica string) string { return "cv." + cluster + ".r." + replica + ".in" }
+func ReplicaInbox(cluster, replica string) string { return "cv." + cluster + ".r." + replica + ".in" }
 
-// WorkerIn is the subject on which a worker receives plans and requests.
-func WorkerIn(cluster, worker string) string { return "cv." + cluster + ".w." + worker + ".in" }
+// WorkerInbox is the subject on which a worker receives plans and requests.
+func WorkerInbox(cluster, worker string) string { return "cv." + cluster + ".w." + worker + ".in" }
 
-// Gradients is the subject for a job's gradients, step rows and heads.
-func Gradients(cluster, job string) string { return "cv." + cluster + ".j." + job + ".g" }
+// GradientSubject is the subject for a job's gradients, step rows and heads.
+func GradientSubject(cluster, job string) string { return "cv." + cluster + ".j." + job + ".g" }
 
-// Hello is the subject on which a worker announces itself.
-func Hello(cluster, worker string) string { return "cv." + cluster + ".hello." + worker }
+// HeartbeatSubject is the subject on which a worker announces itself.
+func HeartbeatSubject(cluster, worker string) string { return "cv." + cluster + ".hello." + worker }
 
-// AllHellos is the pattern that matches Hello of every worker.
-func AllHellos(cluster string) string { return Hello(cluster, "*") }
+// AllHeartbeatSubjects is the pattern that matches Hello of every worker.
+func AllHeartbeatSubjects(cluster string) string { return HeartbeatSubject(cluster, "*") }
 
 // maxName is the maximum length of a name. Names are used in subjects, file
 // names and tables.

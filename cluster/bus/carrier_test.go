@@ -29,7 +29,7 @@ func wait[T any](t testing.TB, c <-chan T, what string) T {
 }
 
 // collect subscribes and returns what arrives.
-func collect(t testing.TB, c Carrier, subject string) <-chan Message {
+func collect(t testing.TB, c Transport, subject string) <-chan Message {
 	t.Helper()
 	got := make(chan Message, 1<<14)
 	if _, err := c.Subscribe(subject, func(m Message) { got <- m }); err != nil {
@@ -38,7 +38,7 @@ func collect(t testing.TB, c Carrier, subject string) <-chan Message {
 	return got
 }
 
-func publish(t testing.TB, c Carrier, subject string, m Message) {
+func publish(t testing.TB, c Transport, subject string, m Message) {
 	t.Helper()
 	if err := c.Publish(subject, m); err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func publish(t testing.TB, c Carrier, subject string, m Message) {
 
 // eachCarrier runs the suite's test on every carrier. A test gets two ends,
 // which in the local carrier are one.
-func eachCarrier(t *testing.T, test func(t *testing.T, a, b Carrier)) {
+func eachCarrier(t *testing.T, test func(t *testing.T, a, b Transport)) {
 	t.Run("local", func(t *testing.T) {
 		l := NewLocal()
 		defer closeCarrier(t, l)
@@ -63,7 +63,7 @@ func eachCarrier(t *testing.T, test func(t *testing.T, a, b Carrier)) {
 	})
 }
 
-func closeCarrier(t *testing.T, c Carrier) {
+func closeCarrier(t *testing.T, c Transport) {
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
@@ -71,11 +71,11 @@ func closeCarrier(t *testing.T, c Carrier) {
 
 func TestDelivers(t *testing.T) { eachCarrier(t, testDelivers) }
 
-func testDelivers(t *testing.T, a, b Carrier) {
-	got, own := collect(t, b, ReplicaIn("x", "c1")), collect(t, a, ReplicaIn("x", "c1"))
-	collect(t, b, ReplicaIn("x", "c2")) // must not take anything away
+func testDelivers(t *testing.T, a, b Transport) {
+	got, own := collect(t, b, ReplicaInbox("x", "c1")), collect(t, a, ReplicaInbox("x", "c1"))
+	collect(t, b, ReplicaInbox("x", "c2")) // must not take anything away
 	for _, m := range everyKind() {
-		publish(t, a, ReplicaIn("x", "c1"), m)
+		publish(t, a, ReplicaInbox("x", "c1"), m)
 		all := []<-chan Message{got, own}
 		if _, over := a.(*NATS); over && m.Bulk() {
 			all = all[:1]
@@ -93,11 +93,11 @@ func testDelivers(t *testing.T, a, b Carrier) {
 
 func TestWildcard(t *testing.T) { eachCarrier(t, testWildcard) }
 
-func testWildcard(t *testing.T, a, b Carrier) {
-	got := collect(t, b, AllHellos("x"))
-	publish(t, a, Hello("y", "w9"), plan(9))
+func testWildcard(t *testing.T, a, b Transport) {
+	got := collect(t, b, AllHeartbeatSubjects("x"))
+	publish(t, a, HeartbeatSubject("y", "w9"), plan(9))
 	for v := range uint64(3) {
-		publish(t, a, Hello("x", fmt.Sprintf("w%d", v)), plan(v))
+		publish(t, a, HeartbeatSubject("x", fmt.Sprintf("w%d", v)), plan(v))
 		if m := wait(t, got, "hello"); m.GetPlan().Version != v {
 			t.Errorf("received %v, want version %d", m, v)
 		}
@@ -109,7 +109,7 @@ func testWildcard(t *testing.T, a, b Carrier) {
 // once.
 func TestOrder(t *testing.T) { eachCarrier(t, testOrder) }
 
-func testOrder(t *testing.T, a, b Carrier) {
+func testOrder(t *testing.T, a, b Transport) {
 	const count = 400
 	want := 4 * count
 	if _, over := b.(*NATS); over {
@@ -123,7 +123,7 @@ func testOrder(t *testing.T, a, b Carrier) {
 	var inside atomic.Int32
 	done := make(chan struct{})
 	total := 0
-	_, err := b.Subscribe(Gradients("x", "j"), func(m Message) {
+	_, err := b.Subscribe(GradientSubject("x", "j"), func(m Message) {
 		defer inside.Add(-1)
 		if inside.Add(1) != 1 {
 			t.Error("two calls at once")
@@ -141,13 +141,13 @@ func testOrder(t *testing.T, a, b Carrier) {
 		t.Fatal(err)
 	}
 	var senders sync.WaitGroup
-	for i, c := range []Carrier{a, b} {
+	for i, c := range []Transport{a, b} {
 		senders.Go(func() {
 			from := fmt.Sprintf("c%d", i)
 			for k := range count {
 				p := plan(uint64(k))
 				p.From = from
-				if err := errors.Join(c.Publish(Gradients("x", "j"), chunk(from, uint32(k), 100+k)), c.Publish(Gradients("x", "j"), p)); err != nil {
+				if err := errors.Join(c.Publish(GradientSubject("x", "j"), chunk(from, uint32(k), 100+k)), c.Publish(GradientSubject("x", "j"), p)); err != nil {
 					t.Error(err)
 				}
 			}
@@ -159,20 +159,20 @@ func testOrder(t *testing.T, a, b Carrier) {
 
 func TestUnsubscribe(t *testing.T) { eachCarrier(t, testUnsubscribe) }
 
-func testUnsubscribe(t *testing.T, a, b Carrier) {
+func testUnsubscribe(t *testing.T, a, b Transport) {
 	calls := make(chan Message, 16)
-	unsubscribe, err := b.Subscribe(WorkerIn("x", "w1"), func(m Message) { calls <- m })
+	unsubscribe, err := b.Subscribe(WorkerInbox("x", "w1"), func(m Message) { calls <- m })
 	if err != nil {
 		t.Fatal(err)
 	}
-	stays := collect(t, b, WorkerIn("x", "w1"))
-	publish(t, a, WorkerIn("x", "w1"), plan(1))
+	stays := collect(t, b, WorkerInbox("x", "w1"))
+	publish(t, a, WorkerInbox("x", "w1"), plan(1))
 	wait(t, calls, "first message")
 	wait(t, stays, "first message of the other")
 	unsubscribe()
 	unsubscribe() // twice does no harm
 	for _, m := range []Message{plan(2), chunk("c1", 0, 1)} {
-		publish(t, a, WorkerIn("x", "w1"), m)
+		publish(t, a, WorkerInbox("x", "w1"), m)
 		wait(t, stays, "second message of the other")
 	}
 	if len(calls) != 0 {
@@ -182,17 +182,17 @@ func testUnsubscribe(t *testing.T, a, b Carrier) {
 
 func TestPublishRefuses(t *testing.T) { eachCarrier(t, testPublishRefuses) }
 
-func testPublishRefuses(t *testing.T, a, b Carrier) {
-	got := collect(t, b, Hello("x", "w1"))
+func testPublishRefuses(t *testing.T, a, b Transport) {
+	got := collect(t, b, HeartbeatSubject("x", "w1"))
 	for name, m := range badMessages() {
 		if _, local := a.(*Local); local && name == "longer than allowed" {
 			continue
 		}
-		if a.Publish(Hello("x", "w1"), m) == nil {
+		if a.Publish(HeartbeatSubject("x", "w1"), m) == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	for _, subject := range []string{"", "cv..in", "cv.a b", AllHellos("x"), "cv.>"} {
+	for _, subject := range []string{"", "cv..in", "cv.a b", AllHeartbeatSubjects("x"), "cv.>"} {
 		if a.Publish(subject, plan(1)) == nil {
 			t.Errorf("subject %q: no error", subject)
 		}
@@ -200,7 +200,7 @@ func testPublishRefuses(t *testing.T, a, b Carrier) {
 	if _, err := b.Subscribe("cv.>", func(Message) {}); err == nil {
 		t.Error("subscription to cv.>: no error")
 	}
-	publish(t, a, Hello("x", "w1"), plan(5))
+	publish(t, a, HeartbeatSubject("x", "w1"), plan(5))
 	if m := wait(t, got, "good message"); m.GetPlan().GetVersion() != 5 {
 		t.Errorf("received %v", m)
 	}
@@ -208,8 +208,8 @@ func testPublishRefuses(t *testing.T, a, b Carrier) {
 
 func TestClose(t *testing.T) { eachCarrier(t, testClose) }
 
-func testClose(t *testing.T, a, _ Carrier) {
-	unsubscribe, err := a.Subscribe(Hello("x", "w1"), func(Message) {})
+func testClose(t *testing.T, a, _ Transport) {
+	unsubscribe, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,10 +217,10 @@ func testClose(t *testing.T, a, _ Carrier) {
 		closeCarrier(t, a)
 	}
 	unsubscribe()
-	if err := a.Publish(Hello("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
+	if err := a.Publish(HeartbeatSubject("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
 		t.Errorf("publish on a closed carrier: %v", err)
 	}
-	if _, err := a.Subscribe(Hello("x", "w1"), func(Message) {}); !errors.Is(err, ErrClosed) {
+	if _, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {}); !errors.Is(err, ErrClosed) {
 		t.Errorf("subscribe on a closed carrier: %v", err)
 	}
 	if a.Connected() {
@@ -231,9 +231,9 @@ func testClose(t *testing.T, a, _ Carrier) {
 func TestLocalHandsOver(t *testing.T) {
 	l := NewLocal()
 	defer closeCarrier(t, l)
-	got := collect(t, l, Gradients("x", "j"))
+	got := collect(t, l, GradientSubject("x", "j"))
 	m := chunk("c1", 0, 10)
-	publish(t, l, Gradients("x", "j"), m)
+	publish(t, l, GradientSubject("x", "j"), m)
 	if r := wait(t, got, "message"); r.Envelope != m.Envelope || &r.Data[0] != &m.Data[0] {
 		t.Error("the message was copied")
 	}
@@ -263,7 +263,7 @@ func TestLocalCountsWhatItDrops(t *testing.T) {
 	close(leave)
 }
 
-func benchmarkCarrier(b *testing.B, from, to Carrier) {
+func benchmarkCarrier(b *testing.B, from, to Transport) {
 	m := chunk("c1", 0, 128<<10)
 	arrived := make(chan struct{}, 16)
 	if _, err := to.Subscribe("cv.x", func(Message) { arrived <- struct{}{} }); err != nil {

@@ -6,7 +6,7 @@ import "convoy/cluster/metrics"
 type Counter interface{ Stats() Stats }
 
 // Show adds the sum of a carrier's and other sources' counters to a process's metrics.
-func Show(c Carrier, m *metrics.Process, sources ...Counter) {
+func Show(c Transport, m *metrics.Process, sources ...Counter) {
 	if counter, ok := c.(Counter); ok {
 		sources = append([]Counter{counter}, sources...)
 	}

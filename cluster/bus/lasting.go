@@ -50,7 +50,7 @@ func (r *Refusals) Lasting() error {
 // TakeRefusal returns a refusal that Publish or Subscribe could not return, because it came later,
 // or nil. It returns each one once, but an ErrBroken at every call. An ErrDamaged is about floats that
 // have arrived, which anybody on the bus may have sent.
-func TakeRefusal(c Carrier) error {
+func TakeRefusal(c Transport) error {
 	if late, ok := c.(interface{ TakeRefusal() error }); ok {
 		return late.TakeRefusal()
 	}

@@ -20,7 +20,7 @@ type Local struct {
 	published, received, dropped atomic.Uint64
 }
 
-var _ Carrier = (*Local)(nil)
+var _ Transport = (*Local)(nil)
 
 // localSub is one subscription: a queue and the goroutine that reads it.
 type localSub struct {

@@ -209,7 +209,7 @@ func FuzzHead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if CheckName(m.From) != nil || m.Refuse(Duplicate).Kind == "" {
+		if CheckName(m.From) != nil || m.Reject(Duplicate).Kind == "" {
 			t.Fatalf("decoded %v", m)
 		}
 		if again, err := Decode(mustEncode(t, m)); err != nil || !sameMessage(again, m) {

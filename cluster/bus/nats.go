@@ -96,7 +96,7 @@ type NATS struct {
 	badFrame, badSend, denials, problems          seldom
 }
 
-var _ Carrier = (*NATS)(nil)
+var _ Transport = (*NATS)(nil)
 
 // Dial connects to one of the servers. If both connections are not established
 // within the time limit or before ctx ends, it returns an error that names the

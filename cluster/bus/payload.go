@@ -14,7 +14,7 @@ const (
 // FitChunk returns the number of floats in a chunk: size, or fewer if the
 // carrier's server accepts only smaller messages. Each message says how its
 // vector is divided, so the chunk size does not affect the result.
-func FitChunk(c Carrier, size int) int {
+func FitChunk(c Transport, size int) int {
 	limited, ok := c.(interface{ Payload() int })
 	if !ok {
 		return size
@@ -23,7 +23,7 @@ func FitChunk(c Carrier, size int) int {
 }
 
 // Copies reports whether a carrier's messages travel as bytes. Otherwise they cost nothing.
-func Copies(c Carrier) bool {
+func Copies(c Transport) bool {
 	_, ok := c.(interface{ Payload() int })
 	return ok
 }

@@ -21,8 +21,8 @@ func sentBy(role keys.Role, name string) string { return "." + string(role) + ".
 // id must have passed CheckName.
 func WorkerSubjects(id string) (publish, subscribe []string) {
 	own := sentBy(keys.Worker, id)
-	return []string{Hello("*", id) + own, ReplicaIn("*", "*") + own, ReplicaIn("*", "*") + own + bulkSuffix},
-		[]string{Hello("*", id) + ".>", WorkerIn("*", id) + ".>", Gradients("*", "*") + ".>"}
+	return []string{HeartbeatSubject("*", id) + own, ReplicaInbox("*", "*") + own, ReplicaInbox("*", "*") + own + bulkSuffix},
+		[]string{HeartbeatSubject("*", id) + ".>", WorkerInbox("*", id) + ".>", GradientSubject("*", "*") + ".>"}
 }
 
 // checkSender rejects a message that the sender in its subject may not send. subject has matched
@@ -42,21 +42,21 @@ func (m Message) checkSender(subject string) error {
 func (m Message) workersSend(subject string) bool {
 	switch m.Body.(type) {
 	case *api.Envelope_Hello:
-		return matches(Hello("*", m.From), subject)
+		return matches(HeartbeatSubject("*", m.From), subject)
 	case *api.Envelope_Partial, *api.Envelope_Probe, *api.Envelope_Credit, *api.Envelope_Gauge,
 		*api.Envelope_Gradient, *api.Envelope_Row: // a worker offers its last gradient to a new leader
-		return matches(ReplicaIn("*", "*"), subject)
+		return matches(ReplicaInbox("*", "*"), subject)
 	}
 	return false
 }
 
-// Holder returns the name in a ReplicaIn or WorkerIn, and reports whether a key may use it.
+// Holder returns the name in a ReplicaInbox or WorkerInbox, and reports whether a key may use it.
 func Holder(inbox string, key keys.Identity) (name string, allowed bool) {
 	_, name = cutLast(strings.TrimSuffix(inbox, ".in"))
-	if matches(ReplicaIn("*", "*"), inbox) {
+	if matches(ReplicaInbox("*", "*"), inbox) {
 		return name, key == keys.Identity{Role: keys.Coordinator, Name: name}
 	}
-	return name, key.Works(name) && matches(WorkerIn("*", "*"), inbox)
+	return name, key.Works(name) && matches(WorkerInbox("*", "*"), inbox)
 }
 
 func cutLast(subject string) (rest, token string) {

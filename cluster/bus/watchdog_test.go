@@ -64,7 +64,7 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 	bulk := n.bulk.socket.Load()
 	p.Set(func(string) proxy.Fate { return proxy.Hold })
 	for i := range uint32(32) {
-		publish(t, n, Gradients("x", "j"), chunk("c1", i, 128<<10))
+		publish(t, n, GradientSubject("x", "j"), chunk("c1", i, 128<<10))
 	}
 	if e := wait(t, events, "loss"); e.Message != down {
 		t.Fatalf("event %v of a frozen server", e.Message)

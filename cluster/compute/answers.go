@@ -6,13 +6,13 @@ import (
 	"convoy/internal/target"
 )
 
-// AnswersLen returns the number of floats in the answers of node n of step t: a row of the recipe's
+// PredictionsLen returns the number of floats in the answers of node n of step t: a row of the recipe's
 // measure.Form for each example. It is 0 for a training step, and for a blank one.
-func (c *Computer) AnswersLen(t int, n tree.Node) int {
+func (c *Computer) PredictionsLen(t int, n tree.Node) int {
 	if step := c.job.Sequence.At(t); !step.Evaluation || step.Blank {
 		return 0
 	}
-	return c.job.Recipe.Data.Answers().Row() * state.Examples(c.job.Sequence, t, n.Low, n.High)
+	return c.job.Recipe.Data.Answers().Row() * state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
 }
 
 // answers receives the scores of an evaluation's block.

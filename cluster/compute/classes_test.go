@@ -62,7 +62,7 @@ func TestRareClassesGiveOneResult(t *testing.T) {
 			change(&r)
 			run := func(r job.Recipe, threads, width int, kept int64) (all []float32) {
 				c, params := rareJob(t, r, threads)
-				c.Keep(NewKept(kept), kept)
+				c.UseFeatureCache(NewFeatureCache(kept), kept)
 				for step := range r.Sequence().Len() {
 					if at := r.Sequence().At(step); !at.Evaluation && at.Examples == r.Batch {
 						grad, loss := inNodes(c, params, step, tree.Node{Low: 0, High: 8}, width)
@@ -110,7 +110,7 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 			r := frozenRecipe()
 			r.Data.Target, r.Data.Test, r.Weights.Freeze, r.Evaluation.Flip = target, 45, frozen, frozen != nil
 			c, params := rareJob(t, r, 2)
-			c.Keep(NewKept(1<<20), 1<<20)
+			c.UseFeatureCache(NewFeatureCache(1<<20), 1<<20)
 			want := examined(t, c, params)
 			for epoch := range 2 {
 				step, got := (epoch+1)*r.Sequence().PerEpoch()-1, []float32{}
@@ -119,11 +119,11 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 					c.Schedule(step, []tree.Node{n})
 					whole := c.feed.schedule[0]
 					c.feed.schedule = slices.Replace(c.feed.schedule, 0, 1, block{step, n, 0, 3}, block{step, n, 3, whole.high})
-					answers := make([]float32, c.AnswersLen(step, n))
-					c.Node(params, step, n, answers, nil)
+					answers := make([]float32, c.PredictionsLen(step, n))
+					c.ComputeBlock(params, step, n, answers, nil)
 					got = append(got, answers...)
 				}
-				if !slices.Equal(got, want) || c.AnswersLen(step-1, tree.Node{Low: 0, High: 2}) != 0 {
+				if !slices.Equal(got, want) || c.PredictionsLen(step-1, tree.Node{Low: 0, High: 2}) != 0 {
 					t.Errorf("target %q, frozen %v, epoch %d: the answers are %v, want %v", target, frozen, epoch, got, want)
 				}
 			}

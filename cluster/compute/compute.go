@@ -136,7 +136,7 @@ func (c *Computer) GradientLen(t int, n tree.Node) int {
 	if c.job.Sequence.At(t).Evaluation {
 		return 0
 	}
-	return c.formAt(t).Len(state.Examples(c.job.Sequence, t, n.Low, n.High))
+	return c.formAt(t).Len(state.ExampleCount(c.job.Sequence, t, n.Low, n.High))
 }
 
 // Params returns the parameters of s with which step t computes.
@@ -147,7 +147,7 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 	return s.Params
 }
 
-// Node computes the schedule's next node. It writes the sum of its examples'
+// ComputeBlock computes the schedule's next node. It writes the sum of its examples'
 // gradients to grad, in the job's form and without dividing it. grad must have
 // length GradientLen. If final is not nil, Node calls it during the computation
 // with the index from which on grad is final. If the recipe rounds sums, that
@@ -155,12 +155,12 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 // replicas' changes instead, and does not call final.
 //
 // An evaluation writes its answers to grad, which is empty or has length
-// AnswersLen. It does not call final.
-func (c *Computer) Node(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+// PredictionsLen. It does not call final.
+func (c *Computer) ComputeBlock(params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	c.pass.StartAt(c.feed.cutAt(t))
 	switch {
 	case c.job.Sequence.At(t).Blank:
-		return digest.Sums{Examples: state.Examples(c.job.Sequence, t, n.Low, n.High)}
+		return digest.Sums{Examples: state.ExampleCount(c.job.Sequence, t, n.Low, n.High)}
 	case c.sleeps():
 		return c.simulated(t, n, grad, final)
 	case c.feed.onlyFetches && c.feed.cutAt(t).Operators == 0:

@@ -254,7 +254,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	left, right := root.Children()
 	computed := func(t int, n tree.Node) ([]float32, digest.Sums) {
 		grad := make([]float32, c.GradientLen(t, n))
-		return grad, c.Node(params, t, n, grad, nil)
+		return grad, c.ComputeBlock(params, t, n, grad, nil)
 	}
 	for step := range j.Sequence.Len() {
 		c.Schedule(step, []tree.Node{root})

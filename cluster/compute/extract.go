@@ -15,10 +15,10 @@ import (
 	"convoy/nn"
 )
 
-// A Shared is one split's features that the workers of a cluster compute once and share. They lie
+// A SharedFeatures is one split's features that the workers of a cluster compute once and share. They lie
 // in the Computer's feature cache. An example's values are those of all its versions, one after
 // the other. A Shared is valid during its stage, until Forget.
-type Shared struct {
+type SharedFeatures struct {
 	// Key is the digest of all that decides an image's features. It does not depend on the data
 	// set, on the layers that train, or on how they train.
 	Key              digest.Sum
@@ -35,14 +35,14 @@ func (c *Computer) Shares() bool {
 	return c.feed.store != nil && !c.sleeps() && slices.ContainsFunc(c.keepable, func(f models.Features) bool { return f.Shared })
 }
 
-// Shared returns the features that the stage of step t shares. params are those of a state of
+// SharedFeatures returns the features that the stage of step t shares. params are those of a state of
 // the stage. It returns none if the feature cache has no room for them.
-func (c *Computer) Shared(params []float32, t int) (all []*Shared) {
+func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeatures) {
 	c.enter(t)
 	stage, bytes := c.job.Recipe.StageAt(t).Index, int64(0)
 	for _, sh := range c.feed.store.shelves {
 		if sh.Shared && sh.holdsIn(stage) && sh.Cut == c.feed.cuts[stage].of(sh.Evaluation) {
-			all = append(all, &Shared{Split: splitOf(c.stepOf(sh)), Examples: sh.Examples, Floats: sh.Versions * sh.Cut.Shape.Len(), c: c, shelf: sh, t: t})
+			all = append(all, &SharedFeatures{Split: splitOf(c.stepOf(sh)), Examples: sh.Examples, Floats: sh.Versions * sh.Cut.Shape.Len(), c: c, shelf: sh, t: t})
 			bytes += sh.Bytes()
 		}
 	}
@@ -89,7 +89,7 @@ func (c *Computer) frozenDigest(params []float32) digest.Sum {
 }
 
 // views returns the views whose features an example has.
-func (s *Shared) views() nn.Views {
+func (s *SharedFeatures) views() nn.Views {
 	if r := s.c.job.Recipe; s.shelf.Evaluation && s.shelf.Versions > 1 {
 		return nn.Views{Flip: r.Evaluation.Flip, Shift: r.Evaluation.Shift}
 	}
@@ -97,10 +97,10 @@ func (s *Shared) views() nn.Views {
 }
 
 // MACs returns the multiply-adds for one example's features.
-func (s *Shared) MACs() int { return s.shelf.Cut.MACs * s.shelf.Versions }
+func (s *SharedFeatures) MACs() int { return s.shelf.Cut.MACs * s.shelf.Versions }
 
 // Put caches the features of an example, as far as there is room.
-func (s *Shared) Put(index int, label int32, values []float32) {
+func (s *SharedFeatures) Put(index int, label int32, values []float32) {
 	size := s.shelf.Cut.Shape.Len()
 	for v := range s.shelf.Versions {
 		s.c.feed.store.put(s.shelf, version{int32(index), int32(v)}, example{values[v*size:][:size], label}, nil)
@@ -108,7 +108,7 @@ func (s *Shared) Put(index int, label int32, values []float32) {
 }
 
 // Get returns the features of an example, or nil if they are not cached.
-func (s *Shared) Get(index int) (values []float32) {
+func (s *SharedFeatures) Get(index int) (values []float32) {
 	found, _ := s.c.feed.store.find(nil, s.shelf, version{index: int32(index)}, s.shelf.Versions)
 	for _, e := range found {
 		values = append(values, e.values...)
@@ -118,7 +118,7 @@ func (s *Shared) Get(index int) (values []float32) {
 
 // Extract computes and caches the features of some examples, and returns them. The result is
 // invalid if the Computer was abandoned, or the context of its set has ended.
-func (s *Shared) Extract(params []float32, indices []int) (values [][]float32) {
+func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]float32) {
 	if s.shelf.Teacher {
 		return s.answers(indices)
 	}
@@ -144,7 +144,7 @@ func (s *Shared) Extract(params []float32, indices []int) (values [][]float32) {
 }
 
 // batch returns one version of some examples in the memory of the Computer, and notes them in p.
-func (s *Shared) batch(p *prepared, indices []int, number int) nn.Batch {
+func (s *SharedFeatures) batch(p *prepared, indices []int, number int) nn.Batch {
 	c, f, size := s.c, s.c.feed, s.c.feed.inputs.Len()
 	p.versions = p.versions[:0]
 	for _, i := range indices {

@@ -22,7 +22,7 @@ func sharedRecipe() job.Recipe {
 	return r
 }
 
-func keepAlone(c *Computer) { c.Keep(NewKept(DefaultKeptBytes), 1<<20) }
+func keepAlone(c *Computer) { c.UseFeatureCache(NewFeatureCache(DefaultFeatureCacheBytes), 1<<20) }
 
 // TestExtract: features that another Computer has extracted give the same bits, and no step reads an image.
 func TestExtract(t *testing.T) {
@@ -42,7 +42,7 @@ func TestExtract(t *testing.T) {
 			steps := r.Sequence().Len()
 			want := newFrozenJob(t, r, fromImages).run(t, 0, steps)
 			helper, f := newFrozenJob(t, r, keepAlone), newFrozenJob(t, r, keepAlone)
-			for k, from := range helper.computers[0].Shared(helper.params, 0) {
+			for k, from := range helper.computers[0].SharedFeatures(helper.params, 0) {
 				indices := make([]int, from.Examples)
 				for i := range indices {
 					indices[i] = len(indices) - 1 - i
@@ -56,7 +56,7 @@ func TestExtract(t *testing.T) {
 						t.Fatalf("%s example %d is not cached", from.Split, indices[at])
 					}
 					for _, c := range f.computers {
-						c.Shared(f.params, 0)[k].Put(indices[at], labels[indices[at]], values)
+						c.SharedFeatures(f.params, 0)[k].Put(indices[at], labels[indices[at]], values)
 					}
 				}
 			}
@@ -77,7 +77,7 @@ func TestSharedKey(t *testing.T) {
 		change(&r)
 		f := newFrozenJob(t, r, keepAlone)
 		edit(f.params)
-		return f.computers[0].Shared(f.params, 0)[0].Key
+		return f.computers[0].SharedFeatures(f.params, 0)[0].Key
 	}
 	same, kept := func(*job.Recipe) {}, func([]float32) {}
 	plain := key(same, kept)
@@ -102,8 +102,8 @@ func TestSharedKey(t *testing.T) {
 }
 
 func TestNothingIsSharedWithoutRoom(t *testing.T) {
-	f := newFrozenJob(t, sharedRecipe(), func(c *Computer) { c.Keep(NewKept(DefaultKeptBytes), 1000) })
-	if shared := f.computers[0].Shared(f.params, 0); shared != nil {
+	f := newFrozenJob(t, sharedRecipe(), func(c *Computer) { c.UseFeatureCache(NewFeatureCache(DefaultFeatureCacheBytes), 1000) })
+	if shared := f.computers[0].SharedFeatures(f.params, 0); shared != nil {
 		t.Errorf("%d shelves in 1000 bytes", len(shared))
 	}
 }
@@ -155,10 +155,10 @@ func TestAnnounce(t *testing.T) {
 			if helped := (tree.Node{High: 1}); step == 1 {
 				clear(a.expected) // they are announced again, which a Loader ignores
 				computer.Schedule(step, []tree.Node{helped})
-				computer.Node(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
+				computer.ComputeBlock(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
 			}
 			computer.Schedule(step, []tree.Node{n})
-			computer.Node(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
+			computer.ComputeBlock(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
 			if upcoming := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && upcoming < c.upcoming {
 				t.Errorf("%+v: only %d examples are announced after the first step", c, upcoming)
 			}

@@ -8,10 +8,10 @@ import (
 	"convoy/nn"
 )
 
-// Keep makes the Computer use the feature cache k, which it shares with k's other Computers of
+// UseFeatureCache makes the Computer use the feature cache k, which it shares with k's other Computers of
 // the same recipe. It adds the given bytes to their memory. Call it before the first Schedule, and
 // Close at the end.
-func (c *Computer) Keep(k *Kept, bytes int64) {
+func (c *Computer) UseFeatureCache(k *FeatureCache, bytes int64) {
 	if len(c.keepable) > 0 && k.limit > 0 {
 		c.feed.store, c.offered = k.open(c.job.Hash, c.keepable, bytes), bytes
 	}

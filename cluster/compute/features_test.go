@@ -82,7 +82,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 			n := tree.Node{Low: i, High: i + 1}
 			c.Schedule(step, []tree.Node{n})
 			grad := make([]float32, c.GradientLen(step, n))
-			loss := c.Node(f.params, step, n, grad, nil).Loss
+			loss := c.ComputeBlock(f.params, step, n, grad, nil).Loss
 			all = append(append(all, grad...), float32(loss))
 		}
 		net, err := models.ForStage(f.net, f.job.Recipe.StageAt(step).Stage)
@@ -136,9 +136,9 @@ func TestKeptFeatures(t *testing.T) {
 			c.change(&r)
 			steps := r.Sequence().Len()
 			want := newFrozenJob(t, r, fromImages).run(t, 0, steps)
-			for _, limit := range []int64{0, 1000, DefaultKeptBytes} {
-				kept := NewKept(limit)
-				f := newFrozenJob(t, r, func(c *Computer) { c.Keep(kept, 1<<20) })
+			for _, limit := range []int64{0, 1000, DefaultFeatureCacheBytes} {
+				kept := NewFeatureCache(limit)
+				f := newFrozenJob(t, r, func(c *Computer) { c.UseFeatureCache(kept, 1<<20) })
 				if !slices.Equal(f.run(t, 0, steps), want) || kept.used > limit {
 					t.Errorf("other bits with %d of at most %d bytes", kept.used, limit)
 				}
@@ -146,7 +146,7 @@ func TestKeptFeatures(t *testing.T) {
 				if r.Augment.Mixup > 0 {
 					train -= train % frozenTrain // some are also read to be mixed in
 				}
-				if limit == DefaultKeptBytes && (train != c.train*frozenTrain || test != c.test*frozenTest) || limit == 0 && test != 6*frozenTest {
+				if limit == DefaultFeatureCacheBytes && (train != c.train*frozenTrain || test != c.test*frozenTest) || limit == 0 && test != 6*frozenTest {
 					t.Errorf("%d training and %d test examples were read with at most %d bytes", train, test, limit)
 				}
 			}
@@ -159,10 +159,10 @@ func TestKeptFeatures(t *testing.T) {
 func TestKeptMemory(t *testing.T) {
 	r := frozenRecipe()
 	r.Stages = []job.Stage{{Epochs: 3, Freeze: []string{nn.Backbone}}, {Epochs: 2, Freeze: []string{"0"}}, {}}
-	kept, epoch := NewKept(DefaultKeptBytes), r.Sequence().PerEpoch()
+	kept, epoch := NewFeatureCache(DefaultFeatureCacheBytes), r.Sequence().PerEpoch()
 	head, middle := models.Features{Cut: nn.Cut{Shape: nn.Shape{C: 4, H: 1, W: 1}}}, models.Features{Cut: nn.Cut{Shape: nn.Shape{C: 4, H: 3, W: 3}}}
 	const all, fit = frozenTrain + frozenTest, 4
-	f := newFrozenJob(t, r, func(c *Computer) { c.Keep(kept, (all*head.EachBytes()+fit*middle.EachBytes()+1)/2) })
+	f := newFrozenJob(t, r, func(c *Computer) { c.UseFeatureCache(kept, (all*head.EachBytes()+fit*middle.EachBytes()+1)/2) })
 	for _, want := range []struct {
 		first, end   int // epochs
 		reads, bytes int64
@@ -183,8 +183,8 @@ func TestKeptMemory(t *testing.T) {
 func TestForget(t *testing.T) {
 	r := frozenRecipe()
 	r.Weights.Freeze = []string{nn.Backbone}
-	kept, epoch := NewKept(DefaultKeptBytes), r.Sequence().PerEpoch()
-	f, healthy := newFrozenJob(t, r, func(c *Computer) { c.Keep(kept, 1<<20) }), newFrozenJob(t, r, fromImages)
+	kept, epoch := NewFeatureCache(DefaultFeatureCacheBytes), r.Sequence().PerEpoch()
+	f, healthy := newFrozenJob(t, r, func(c *Computer) { c.UseFeatureCache(kept, 1<<20) }), newFrozenJob(t, r, fromImages)
 	f.params[0]++
 	f.run(t, 0, epoch+1)
 	copy(f.params, healthy.params)

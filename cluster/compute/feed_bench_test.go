@@ -55,7 +55,7 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 	params := models.Zeros(net, j.Rule).Params
 	for t := 0; b.Loop(); t++ {
 		c.Schedule(t, []tree.Node{all})
-		c.Node(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
+		c.ComputeBlock(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
 		c.Rest(never)
 	}
 	c.Stop()

@@ -8,16 +8,16 @@ import (
 	"convoy/models"
 )
 
-// DefaultKeptBytes is the default size limit of a process's feature cache.
-const DefaultKeptBytes = 16 << 30
+// DefaultFeatureCacheBytes is the default size limit of a process's feature cache.
+const DefaultFeatureCacheBytes = 16 << 30
 
-// Kept is the feature cache. It holds the outputs of frozen first layers for the Computers of
+// FeatureCache is the feature cache. It holds the outputs of frozen first layers for the Computers of
 // one process, and never changes a result. When it is full it accepts no more and evicts
 // nothing: each epoch needs each example once, so eviction could not raise the hit rate.
 //
 // A worker discards its features if its state has differed from the record. Workers that audit
 // each other do not share a Kept.
-type Kept struct {
+type FeatureCache struct {
 	limit int64
 
 	lock   sync.Mutex
@@ -25,12 +25,14 @@ type Kept struct {
 	used   int64
 }
 
-// NewKept returns a Kept that takes at most limit bytes, and no more than its Computers offer.
-func NewKept(limit int64) *Kept { return &Kept{limit: limit, stores: map[digest.Sum]*store{}} }
+// NewFeatureCache returns a Kept that takes at most limit bytes, and no more than its Computers offer.
+func NewFeatureCache(limit int64) *FeatureCache {
+	return &FeatureCache{limit: limit, stores: map[digest.Sum]*store{}}
+}
 
 // A store has the features of one recipe. The lock of its Kept guards it.
 type store struct {
-	kept    *Kept
+	kept    *FeatureCache
 	recipe  digest.Sum
 	shelves []*shelf // by ascending cuts
 
@@ -54,7 +56,7 @@ type example struct {
 }
 
 // open returns the store of a recipe for one more user, who offers some memory.
-func (k *Kept) open(recipe digest.Sum, all []models.Features, bytes int64) *store {
+func (k *FeatureCache) open(recipe digest.Sum, all []models.Features, bytes int64) *store {
 	k.lock.Lock()
 	defer k.lock.Unlock()
 	s := k.stores[recipe]

@@ -55,7 +55,7 @@ func inNodes(c *Computer, params []float32, step int, n tree.Node, width int) (g
 	if n.High-n.Low == width {
 		grad = make([]float32, c.GradientLen(step, n))
 		c.Schedule(step, []tree.Node{n})
-		return grad, c.Node(params, step, n, grad, nil).Loss
+		return grad, c.ComputeBlock(params, step, n, grad, nil).Loss
 	}
 	left, right := n.Children()
 	a, x := inNodes(c, params, step, left, width)

@@ -45,7 +45,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 			for step := range 3 {
 				c.Schedule(step, nodes)
 				for _, n := range nodes {
-					loss += c.Node(params, step, n, make([]float32, c.GradientLen(step, n)), nil).Loss
+					loss += c.ComputeBlock(params, step, n, make([]float32, c.GradientLen(step, n)), nil).Loss
 				}
 				if step < 2 {
 					c.Rest(never)

@@ -17,7 +17,7 @@ import (
 func epochOf(t *testing.T, r job.Recipe, width int) (steps [][]float32) {
 	r.MicroBatches, r.Batch = 4, frozenTrain/2+2
 	c, params := rareJob(t, r, 5-width)
-	c.Keep(NewKept(1<<20), 1<<20)
+	c.UseFeatureCache(NewFeatureCache(1<<20), 1<<20)
 	for step := range r.Sequence().TrainingPerEpoch() {
 		grad, _ := inNodes(c, params, step, tree.Node{Low: 0, High: 4}, width)
 		steps = append(steps, grad)

@@ -12,7 +12,7 @@ import (
 // their changes are added in the tree, and rounded for the wire as gradients are. depth is the number
 // of right halves in use.
 func (c *Computer) round(params []float32, t int, n tree.Node, dst []float32, depth int) (sums digest.Sums) {
-	empty := func(n tree.Node) bool { return state.Examples(c.job.Sequence, t, n.Low, n.High) == 0 }
+	empty := func(n tree.Node) bool { return state.ExampleCount(c.job.Sequence, t, n.Low, n.High) == 0 }
 	if empty(n) || c.abandoned() {
 		return sums
 	}

@@ -89,11 +89,11 @@ optimizer: `
 		for _, tensor := range net.Tensors() {
 			copy(s.Params[tensor.Offset:], g.Initial[tensor.Name])
 		}
-		keeper, root := state.NewKeeper(c.job, s, 0, digest.Sum{}), tree.Node{High: 2}
+		keeper, root := state.NewTrainState(c.job, s, 0, digest.Sum{}), tree.Node{High: 2}
 		for step, round := range want.Rounds {
 			change := make([]float32, c.GradientLen(step, root))
 			c.Schedule(step, []tree.Node{root})
-			sums := c.Node(keeper.State().Params, step, root, change, nil)
+			sums := c.ComputeBlock(keeper.State().Params, step, root, change, nil)
 			row, _ := keeper.Mean(change, nil, sums)
 			keeper.Apply(&state.Gradient{Row: row, Data: change})
 			where := fmt.Sprintf("%s, round %d: ", want.Optimizer, step)

@@ -74,7 +74,7 @@ func testRounded(t *testing.T, threads int) {
 			if early {
 				final = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
 			}
-			sums := c.Node(params, step, n, grad, final)
+			sums := c.ComputeBlock(params, step, n, grad, final)
 			c.Stop()
 			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
 				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, n)
@@ -89,7 +89,7 @@ func testRounded(t *testing.T, threads int) {
 		plain.Recipe.Wire = job.WireFloat32
 		var sum func(step int, n tree.Node) ([]float32, digest.Sums)
 		sum = func(step int, n tree.Node) ([]float32, digest.Sums) {
-			if state.Examples(j.Sequence, step, n.Low, n.High) == 0 {
+			if state.ExampleCount(j.Sequence, step, n.Low, n.High) == 0 {
 				return nil, digest.Sums{}
 			}
 			if n.High-n.Low == unit {
@@ -114,7 +114,7 @@ func testRounded(t *testing.T, threads int) {
 		}
 		for step := range j.Sequence.TrainingPerEpoch() {
 			for _, n := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}, {Low: 1, High: 2}} {
-				if n.High-n.Low < unit || state.Examples(j.Sequence, step, n.Low, n.High) == 0 {
+				if n.High-n.Low < unit || state.ExampleCount(j.Sequence, step, n.Low, n.High) == 0 {
 					continue
 				}
 				got, sums := compute(j, step, n, true)
@@ -147,7 +147,7 @@ func TestSimulated(t *testing.T) {
 	grad := []float32{1, 2, 3}
 	n := tree.Node{Low: 2, High: 4}
 	c.Schedule(2, []tree.Node{n})
-	if sums := c.Node(nil, 2, n, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
+	if sums := c.ComputeBlock(nil, 2, n, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
 		t.Errorf("%+v and %v", sums, grad)
 	}
 	c.Rest(never)

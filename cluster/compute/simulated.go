@@ -31,7 +31,7 @@ func (c *Computer) Simulate(evenShare int, late time.Duration) {
 // correct. This measures what a cluster costs besides the arithmetic.
 func (c *Computer) simulated(t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
 	s, r := &c.simulation, c.job.Recipe
-	examples := state.Examples(c.job.Sequence, t, n.Low, n.High)
+	examples := state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
 	batches := max(1, c.job.Sequence.Batches(t))
 	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // full ones, in each batch
 	if c.job.Sequence.At(t).Evaluation {

@@ -69,7 +69,7 @@ func simulateNode(t *testing.T, late time.Duration, change func(*job.Recipe)) (m
 		grad := slices.Repeat([]float32{1}, c.GradientLen(0, n))
 		c.Simulate(0, late)
 		c.Schedule(0, []tree.Node{n})
-		sums := c.Node(nil, 0, n, grad, func(from int) {
+		sums := c.ComputeBlock(nil, 0, n, grad, func(from int) {
 			if moments = append(moments, time.Since(began)); slices.Contains(grad[from:], 1) {
 				t.Errorf("the gradient is not final from %d on", from)
 			}

@@ -96,7 +96,7 @@ func (c *Computer) atSpeed(t int, n tree.Node, grad []float32, final func(from i
 		b.Final = final
 		return digest.Sums(c.passAtSpeed(nil, b, grad))
 	}
-	examples := state.Examples(c.job.Sequence, t, n.Low, n.High)
+	examples := state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
 	for left := examples; left > 0 && !c.abandoned(); {
 		p := c.feed.take()
 		c.feed.ready(p, 0, len(p.labels))

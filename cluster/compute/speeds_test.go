@@ -35,8 +35,8 @@ func extractShared(_ *testing.T, f *frozenJob) {
 	}
 }
 
-func sharedOf(c *Computer, params []float32) []*Shared {
-	all := c.Shared(params, 0)
+func sharedOf(c *Computer, params []float32) []*SharedFeatures {
+	all := c.SharedFeatures(params, 0)
 	if answers := c.TeacherShared(); answers != nil {
 		all = append(all, answers)
 	}

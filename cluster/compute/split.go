@@ -6,7 +6,7 @@ import (
 )
 
 // StopAt says that the job stops early at state t, or with 0 that it does not: see
-// state.Keeper.StopAt. Call it before Schedule.
+// state.TrainState.StopAt. Call it before Schedule.
 func (c *Computer) StopAt(t int) {
 	if t != c.job.Sequence.Stop {
 		c.feed.stop() // it may have prepared a training step in the test's place

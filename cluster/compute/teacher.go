@@ -75,12 +75,12 @@ func (f *feed) teacherShelf() *shelf {
 
 // TeacherShared returns the teacher's answers if the workers of a cluster share them, and the
 // feature cache has room for them and lacks some. Otherwise it returns nil.
-func (c *Computer) TeacherShared() *Shared {
+func (c *Computer) TeacherShared() *SharedFeatures {
 	sh := c.feed.teacherShelf()
 	if sh == nil || !sh.Shared || !c.feed.store.holds(sh.Bytes()) || c.feed.store.full(sh) {
 		return nil
 	}
-	return &Shared{Key: c.tutor.key, Split: core.Train, Examples: sh.Examples, Floats: sh.Cut.Shape.Len(), c: c, shelf: sh}
+	return &SharedFeatures{Key: c.tutor.key, Split: core.Train, Examples: sh.Examples, Floats: sh.Cut.Shape.Len(), c: c, shelf: sh}
 }
 
 // Unfamiliar counts the unlabelled examples whose cached answers keep them out of training.
@@ -144,8 +144,8 @@ func (f *feed) study(p *prepared, compute bool) {
 	p.teaching = &nn.Teaching{Temperature: f.recipe.Teacher.Temperature, Lessons: lessons}
 }
 
-// answers is Shared.Extract for the shelf of models.TeacherAnswers.
-func (s *Shared) answers(indices []int) (values [][]float32) {
+// answers is SharedFeatures.Extract for the shelf of models.TeacherAnswers.
+func (s *SharedFeatures) answers(indices []int) (values [][]float32) {
 	s.c.ask(indices, func(_ int, e example) { values = append(values, e.values) })
 	return values
 }

@@ -1,9 +1,9 @@
 package state
 
-// UpdateAhead updates some parameters whose part of the gradient of step t has arrived, and
+// UpdateEarly updates some parameters whose part of the gradient of step t has arrived, and
 // reports whether it could update more. Apply then does only the rest. No row has confirmed
 // these parts, so the update is undone if the state is read or another vector is applied.
-func (k *Keeper) UpdateAhead() (more bool) {
+func (k *TrainState) UpdateEarly() (more bool) {
 	if !k.HasParts() || k.job.Recipe.BetweenStages(k.step) { // its slots could not be undone
 		return false
 	}
@@ -16,14 +16,14 @@ func (k *Keeper) UpdateAhead() (more bool) {
 	return k.optimizer.Ahead(k.state, k.vector(p.buffer.Floats), at, p.has)
 }
 
-// MultiplyAhead does as much of UpdateAhead as is possible without changing the state: it multiplies
+// MultiplyFactorsEarly does as much of UpdateEarly as is possible without changing the state: it multiplies
 // the factors of a gradient that will be clipped.
-func (k *Keeper) MultiplyAhead() {
-	for k.job.Rule.MaxNorm() != 0 && k.UpdateAhead() {
+func (k *TrainState) MultiplyFactorsEarly() {
+	for k.job.Rule.MaxNorm() != 0 && k.UpdateEarly() {
 	}
 }
 
-func (k *Keeper) undo() {
+func (k *TrainState) undo() {
 	k.optimizer.Undo()
 	k.ahead = nil
 }

@@ -15,25 +15,25 @@ import (
 const longFloats = 3*digest.LeafFloats + 5
 
 // longKeeper has a rule that does not clip, so it can update ahead.
-func longKeeper() *Keeper {
+func longKeeper() *TrainState {
 	recipe := testJob().Recipe
 	recipe.Optimizer.ClipNorm = 0
 	j := NewJob("job-1", recipe)
 	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{longFloats}}}, make([]float32, longFloats))
-	return NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	return NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 }
 
 // updateAhead updates all that it can, and reports whether the state has changed.
-func updateAhead(k *Keeper) bool {
+func updateAhead(k *TrainState) bool {
 	before := k.state.Digest()
 	for more := true; more; {
-		more = k.UpdateAhead()
+		more = k.UpdateEarly()
 	}
 	return k.state.Digest() != before
 }
 
 // applyBoth applies g to the leader, and what has arrived of it to k. The states must agree.
-func applyBoth(t *testing.T, leader, k *Keeper, g *Gradient) {
+func applyBoth(t *testing.T, leader, k *TrainState, g *Gradient) {
 	t.Helper()
 	got, err := withRow(k, g)
 	if got == nil {
@@ -55,12 +55,12 @@ func TestUpdateAheadChangesNoBit(t *testing.T) {
 		for k.Step() < k.Job().Sequence.Len() {
 			g, want := nextGradient(leader), leader.State().Digest()
 			for n, i := range r.Perm(min(pieces, len(g.Data))) {
-				first, end := Chunk(longFloats, pieces, i)
+				first, end := ChunkRange(longFloats, pieces, i)
 				addPart(t, k, g, first, end)
 				if r.IntN(2) == 0 && updateAhead(k) && n < pieces-1 {
 					early++
 				}
-				if read := r.IntN(8); read == 0 && k.State().Digest() != want || read == 1 && k.Copy().State.Digest() != want {
+				if read := r.IntN(8); read == 0 && k.State().Digest() != want || read == 1 && k.Snapshot().State.Digest() != want {
 					t.Fatalf("step %d: a reader sees the update", k.Step())
 				}
 			}
@@ -73,21 +73,21 @@ func TestUpdateAheadChangesNoBit(t *testing.T) {
 }
 
 func TestUpdateAheadByWrongPartsIsUndone(t *testing.T) {
-	for name, repair := range map[string]func(t *testing.T, leader, k *Keeper, g *Gradient){
-		"the row differs": func(t *testing.T, _, k *Keeper, g *Gradient) {
-			if _, err := withRow(k, g); !errors.Is(err, bus.Differs) {
+	for name, repair := range map[string]func(t *testing.T, leader, k *TrainState, g *Gradient){
+		"the row differs": func(t *testing.T, _, k *TrainState, g *Gradient) {
+			if _, err := withRow(k, g); !errors.Is(err, bus.DigestMismatch) {
 				t.Fatalf("error %v", err)
 			}
 			k.AddGradient(g)
 		},
-		"the leader sends the gradient": func(t *testing.T, _, k *Keeper, g *Gradient) { feed(t, k, g) },
-		"other parts arrive": func(t *testing.T, _, k *Keeper, g *Gradient) {
+		"the leader sends the gradient": func(t *testing.T, _, k *TrainState, g *Gradient) { feed(t, k, g) },
+		"other parts arrive": func(t *testing.T, _, k *TrainState, g *Gradient) {
 			k.DropParts()
 			addPart(t, k, g, 0, longFloats)
 			updateAhead(k)
 		},
-		"a state is fetched": func(_ *testing.T, leader, k *Keeper, g *Gradient) {
-			k.Adopt(leader.Copy().State, leader.Step(), leader.Chain(), nil)
+		"a state is fetched": func(_ *testing.T, leader, k *TrainState, g *Gradient) {
+			k.Restore(leader.Snapshot().State, leader.Step(), leader.Chain(), nil)
 			updateAhead(k)
 			k.AddGradient(g)
 		},

@@ -20,17 +20,17 @@ func TestAssemblyTakesAnyOrder(t *testing.T) {
 			want[i] = float32(i + 1)
 		}
 		order := append(rapid.Permutation(upTo(chunks)).Draw(t, "order"), 0, chunks-1)
-		a := NewAssembly(chunks)
+		a := NewReassembler(chunks)
 		seen := map[int]bool{}
 		for _, i := range order {
-			low, high := Chunk(n, chunks, i)
+			low, high := ChunkRange(n, chunks, i)
 			fresh, err := a.Add(n, chunks, i, want[low:high])
 			if err != nil || fresh == seen[i] {
 				t.Fatalf("chunk %d, seen before: %v: fresh %v, %v", i, seen[i], fresh, err)
 			}
 			seen[i] = true
-			if a.Count() != len(seen) || a.Complete() != (len(seen) == chunks) {
-				t.Fatalf("%d different chunks of %d: count %d, complete %v", len(seen), chunks, a.Count(), a.Complete())
+			if a.ReceivedChunks() != len(seen) || a.Complete() != (len(seen) == chunks) {
+				t.Fatalf("%d different chunks of %d: count %d, complete %v", len(seen), chunks, a.ReceivedChunks(), a.Complete())
 			}
 		}
 		if !slices.Equal(a.Data(), want) {
@@ -57,9 +57,9 @@ func TestAssemblyRefuses(t *testing.T) {
 		"an empty chunk":   {3, 0, 0},
 		"the wrong length": {3, 2, 3}, // the last of 11 floats has 4
 	} {
-		a := NewAssembly(3)
-		if fresh, err := a.Add(11, c.chunks, c.i, make([]float32, c.floats)); err == nil || fresh || a.Count() != 0 {
-			t.Errorf("%s: fresh %v, %v, count %d", name, fresh, err, a.Count())
+		a := NewReassembler(3)
+		if fresh, err := a.Add(11, c.chunks, c.i, make([]float32, c.floats)); err == nil || fresh || a.ReceivedChunks() != 0 {
+			t.Errorf("%s: fresh %v, %v, count %d", name, fresh, err, a.ReceivedChunks())
 		}
 	}
 }
@@ -69,9 +69,9 @@ func TestAssemblyRefuses(t *testing.T) {
 func TestAssemblyHoldsWhatItUses(t *testing.T) {
 	defer floats.Keep()()
 	for _, chunks := range []int{1, 2} {
-		a, message := NewAssembly(chunks), floats.GetBuffer(8)
+		a, message := NewReassembler(chunks), floats.GetBuffer(8)
 		for i := range chunks {
-			low, high := Chunk(8, chunks, i)
+			low, high := ChunkRange(8, chunks, i)
 			if _, err := a.Add(8, chunks, i, message.Floats[low:high]); err != nil {
 				t.Fatal(err)
 			}

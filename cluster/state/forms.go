@@ -29,16 +29,16 @@ func FormsOf(r job.Recipe, layout []gradient.Tensor) *Forms {
 	return f
 }
 
-// At returns the form of step t's gradient.
-func (f *Forms) At(t int) *gradient.Form {
+// ForStep returns the form of step t's gradient.
+func (f *Forms) ForStep(t int) *gradient.Form {
 	if len(f.stages) == 1 {
 		return f.stages[0]
 	}
 	return f.stages[f.recipe.StageAt(t).Index]
 }
 
-// Of returns the form of a stage's gradients.
-func (f *Forms) Of(stage int) *gradient.Form { return f.stages[stage] }
+// ForStage returns the form of a stage's gradients.
+func (f *Forms) ForStage(stage int) *gradient.Form { return f.stages[stage] }
 
 // Any reports whether one of the forms has a property.
 func (f *Forms) Any(has func(*gradient.Form) bool) bool { return slices.ContainsFunc(f.stages, has) }

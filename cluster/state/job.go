@@ -59,7 +59,7 @@ const ChunkFloats = 128 << 10
 
 // ChunkFloatsOn returns the size of a chunk on a carrier. wanted is 0 for the default. Inside a process
 // that is the whole vector: the receiver then shares its memory, while one thread would have to copy chunks.
-func ChunkFloatsOn(c bus.Carrier, wanted int) int {
+func ChunkFloatsOn(c bus.Transport, wanted int) int {
 	if _, local := c.(*bus.Local); local && wanted == 0 {
 		return wholeVector
 	}
@@ -77,12 +77,12 @@ func DirectChunkFloats(size int) int {
 	return size
 }
 
-// Chunks is the number of chunks for n floats, with at most size floats in each.
-func Chunks(n, size int) int { return (n + size - 1) / size }
+// ChunkCount is the number of chunks for n floats, with at most size floats in each.
+func ChunkCount(n, size int) int { return (n + size - 1) / size }
 
-// Chunk returns the range of chunk i of count over n floats. A message says the count, so
+// ChunkRange returns the range of chunk i of count over n floats. A message says the count, so
 // each sender can choose its own size.
-func Chunk(n, count, i int) (low, high int) { return Begin(n, count, i), Begin(n, count, i+1) }
+func ChunkRange(n, count, i int) (low, high int) { return Begin(n, count, i), Begin(n, count, i+1) }
 
 // Begin is where chunk i begins.
 func Begin(n, count, i int) int { return i * n / count }

@@ -15,9 +15,9 @@ import (
 	"convoy/optim"
 )
 
-// MaxAhead is how many gradients beyond the next one are buffered while a state or a lost
+// MaxBufferedGradients is how many gradients beyond the next one are buffered while a state or a lost
 // chunk is fetched. A process that is further behind fetches the state again.
-const MaxAhead = 8
+const MaxBufferedGradients = 8
 
 // ErrStateDiffers reports a row that continues another state than ours. One of the two
 // machines computes wrongly, or has the state of another run.
@@ -35,8 +35,8 @@ type Gradient struct {
 // Step is the gradient's step.
 func (g *Gradient) Step() int { return int(g.Row.Step) }
 
-// Keeper has state t of a job, and the gradients that lead to later states.
-type Keeper struct {
+// TrainState has state t of a job, and the gradients that lead to later states.
+type TrainState struct {
 	job       *Job
 	forms     *Forms
 	cuts      []int // the boundaries of the step's micro-batches; empty until they are needed
@@ -45,19 +45,19 @@ type Keeper struct {
 	step      int
 	chain     digest.Sum
 	digest    digest.Sum // the state's digest if it is due at this step; else zero
-	unhashed  bool       // see NewUnrecorded
+	unhashed  bool       // see NewTrainStateWithoutRows
 
 	incoming map[int]*incoming
-	window   int            // see LimitAhead
-	ahead    *floats.Buffer // the vector by which UpdateAhead has changed the state, or nil
+	window   int            // see LimitBufferedGradients
+	ahead    *floats.Buffer // the vector by which UpdateEarly has changed the state, or nil
 	last     *Gradient      // the gradient of step−1, kept for peers that missed it
 	rows     []*api.StepRow // the uncommitted rows before step, in order
 }
 
 type incoming struct {
 	row   *api.StepRow
-	data  *Assembly // from one sender
-	parts *parts    // from many
+	data  *Reassembler // from one sender
+	parts *parts       // from many
 }
 
 // whole returns the gradient's floats if all have arrived, else nil.
@@ -71,41 +71,43 @@ func (in *incoming) whole() ([]float32, *floats.Buffer) {
 	return nil, nil
 }
 
-// NewKeeper starts from a state: the initial one, a checkpoint, or one fetched from a
+// NewTrainState starts from a state: the initial one, a checkpoint, or one fetched from a
 // replica. The keeper owns it from then on.
-func NewKeeper(j *Job, s *optim.State, step int, chain digest.Sum) *Keeper {
+func NewTrainState(j *Job, s *optim.State, step int, chain digest.Sum) *TrainState {
 	k := newKeeper(j, s)
-	k.Adopt(s, step, chain, nil)
+	k.Restore(s, step, chain, nil)
 	return k
 }
 
-// NewUnrecorded starts from state 0 of a job whose rows are not kept. It never hashes the state.
-func NewUnrecorded(j *Job, s *optim.State) *Keeper {
+// NewTrainStateWithoutRows starts from state 0 of a job whose rows are not kept. It never hashes the state.
+func NewTrainStateWithoutRows(j *Job, s *optim.State) *TrainState {
 	k := newKeeper(j, s)
 	k.unhashed = true
-	k.Adopt(s, 0, digest.Sum{}, nil)
+	k.Restore(s, 0, digest.Sum{}, nil)
 	return k
 }
 
-func newKeeper(j *Job, s *optim.State) *Keeper {
-	return &Keeper{job: j, forms: FormsOf(j.Recipe, s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}, window: MaxAhead}
+func newKeeper(j *Job, s *optim.State) *TrainState {
+	return &TrainState{job: j, forms: FormsOf(j.Recipe, s.Tensors()), optimizer: optim.New(j.Rule, nil), incoming: map[int]*incoming{}, window: MaxBufferedGradients}
 }
 
-func (k *Keeper) digestDue() bool { return !k.unhashed && k.job.Sequence.DigestDue(k.step) }
+func (k *TrainState) digestDue() bool { return !k.unhashed && k.job.Sequence.DigestDue(k.step) }
 
-// Share divides the arithmetic on states and gradients among r's threads. The bits do not
+// UseThreads divides the arithmetic on states and gradients among r's threads. The bits do not
 // change. r must not be used elsewhere during a call of the keeper.
-func (k *Keeper) Share(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) }
+func (k *TrainState) UseThreads(r optim.Runner) { k.optimizer = optim.New(k.job.Rule, r) }
 
-// KeepProducts lets the keeper use the memory that optim.KeptFloats says. Call it after Share.
-func (k *Keeper) KeepProducts() { k.optimizer.KeepProducts() }
+// CacheFactorProducts lets the keeper use the memory that optim.KeptFloats says. Call it after Share.
+func (k *TrainState) CacheFactorProducts() { k.optimizer.KeepProducts() }
 
-// LimitAhead makes the keeper buffer fewer gradients beyond the next one than MaxAhead.
-func (k *Keeper) LimitAhead(gradients int) { k.window = min(gradients, MaxAhead) }
+// LimitBufferedGradients makes the keeper buffer fewer gradients beyond the next one than MaxBufferedGradients.
+func (k *TrainState) LimitBufferedGradients(gradients int) {
+	k.window = min(gradients, MaxBufferedGradients)
+}
 
-// Adopt replaces the state by a later one that was fetched. It keeps the gradients that have
+// Restore replaces the state by a later one that was fetched. It keeps the gradients that have
 // arrived since.
-func (k *Keeper) Adopt(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
+func (k *TrainState) Restore(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
 	k.undo()
 	if step < k.job.Sequence.Stop {
 		k.job = k.job.StoppedAt(0)
@@ -116,45 +118,45 @@ func (k *Keeper) Adopt(s *optim.State, step int, chain digest.Sum, rows []*api.S
 }
 
 // Job is the state's job.
-func (k *Keeper) Job() *Job { return k.job }
+func (k *TrainState) Job() *Job { return k.job }
 
 // Step is t, the number of steps that led to the state.
-func (k *Keeper) Step() int { return k.step }
+func (k *TrainState) Step() int { return k.step }
 
 // Chain is c(t).
-func (k *Keeper) Chain() digest.Sum { return k.chain }
+func (k *TrainState) Chain() digest.Sum { return k.chain }
 
 // Digest is the digest of the state if one is due, otherwise zero.
-func (k *Keeper) Digest() digest.Sum { return k.digest }
+func (k *TrainState) Digest() digest.Sum { return k.digest }
 
 // State is the state itself. The caller may only read it, and not during Apply or
-// UpdateAhead.
-func (k *Keeper) State() *optim.State {
+// UpdateEarly.
+func (k *TrainState) State() *optim.State {
 	k.undo()
 	return k.state
 }
 
-// Last is the gradient of step t−1, or nil.
-func (k *Keeper) Last() *Gradient { return k.last }
+// LastGradient is the gradient of step t−1, or nil.
+func (k *TrainState) LastGradient() *Gradient { return k.last }
 
-// Rows are the rows of the steps before t that are not committed, in order.
-func (k *Keeper) Rows() []*api.StepRow { return k.rows }
+// UncommittedRows are the rows of the steps before t that are not committed, in order.
+func (k *TrainState) UncommittedRows() []*api.StepRow { return k.rows }
 
-// Committed drops the rows of the steps before n.
-func (k *Keeper) Committed(n int) {
+// DropRowsBefore drops the rows of the steps before n.
+func (k *TrainState) DropRowsBefore(n int) {
 	for len(k.rows) > 0 && int(k.rows[0].Step) < n {
 		k.rows = k.rows[1:]
 	}
 }
 
 // Form is the form of the gradient of step t.
-func (k *Keeper) Form() *gradient.Form { return k.forms.At(k.step) }
+func (k *TrainState) Form() *gradient.Form { return k.forms.ForStep(k.step) }
 
 // Forms are the forms of all of the job's gradients.
-func (k *Keeper) Forms() *Forms { return k.forms }
+func (k *TrainState) Forms() *Forms { return k.forms }
 
 // vector is a gradient of the keeper's step. An evaluation has no data.
-func (k *Keeper) vector(data []float32) gradient.Vector {
+func (k *TrainState) vector(data []float32) gradient.Vector {
 	if len(data) == 0 {
 		return gradient.Vector{Form: k.Form()}
 	}
@@ -165,18 +167,18 @@ func (k *Keeper) vector(data []float32) gradient.Vector {
 }
 
 // GradientLen is the number of floats in the gradient of step t, 0 for an evaluation.
-func (k *Keeper) GradientLen(t int) int {
+func (k *TrainState) GradientLen(t int) int {
 	step := k.job.Sequence.At(t)
 	if step.Evaluation {
 		return 0
 	}
-	return k.forms.At(t).Len(step.Examples)
+	return k.forms.ForStep(t).Len(step.Examples)
 }
 
 // AddChunk adds a chunk from the stream, and the row that comes with the first one. It
 // returns how many of the step's chunks have arrived. It drops a chunk that is not needed
-// or malformed, with an error that may be a bus.Refusal.
-func (k *Keeper) AddChunk(c *api.Gradient, data []float32) (count int, err error) {
+// or malformed, with an error that may be a bus.RejectReason.
+func (k *TrainState) AddChunk(c *api.Gradient, data []float32) (count int, err error) {
 	if err := k.useless(c.RecipeHash, c.Step); err != nil {
 		return 0, err
 	}
@@ -185,7 +187,7 @@ func (k *Keeper) AddChunk(c *api.Gradient, data []float32) (count int, err error
 	}
 	in := k.at(int(c.Step))
 	if in.data == nil || in.data.Chunks() != int(c.Chunks) {
-		in.data = NewAssembly(int(c.Chunks)) // another sender has other chunks: begin again
+		in.data = NewReassembler(int(c.Chunks)) // another sender has other chunks: begin again
 	}
 	fresh, err := in.data.Add(k.GradientLen(int(c.Step)), int(c.Chunks), int(c.Chunk), data)
 	if err != nil {
@@ -197,19 +199,19 @@ func (k *Keeper) AddChunk(c *api.Gradient, data []float32) (count int, err error
 	if !fresh {
 		err = bus.Duplicate
 	}
-	return in.data.Count(), err
+	return in.data.ReceivedChunks(), err
 }
 
 // Retain retains the buffer of the chunk of gradient t that was added last, if the keeper
 // uses its memory.
-func (k *Keeper) Retain(t int, b *floats.Buffer) {
+func (k *TrainState) Retain(t int, b *floats.Buffer) {
 	if in := k.incoming[t]; in != nil && in.data != nil {
 		in.data.Retain(b)
 	}
 }
 
 // AddRow adds a row from the stream, or returns why it is not needed.
-func (k *Keeper) AddRow(r *api.StepRow) error {
+func (k *TrainState) AddRow(r *api.StepRow) error {
 	if err := k.useless(r.RecipeHash, r.Step); err != nil {
 		return err
 	}
@@ -218,32 +220,32 @@ func (k *Keeper) AddRow(r *api.StepRow) error {
 }
 
 // AddGradient adds a gradient that was fetched.
-func (k *Keeper) AddGradient(g *Gradient) {
+func (k *TrainState) AddGradient(g *Gradient) {
 	if k.AddRow(g.Row) != nil || len(g.Data) != k.GradientLen(g.Step()) {
 		return
 	}
-	whole := NewAssembly(1)
+	whole := NewReassembler(1)
 	if _, err := whole.Add(len(g.Data), 1, 0, g.Data); err == nil {
 		k.at(g.Step()).data = whole
 	}
 }
 
 // useless returns why a message about a recipe's step t is not needed, or nil.
-func (k *Keeper) useless(recipe []byte, t uint64) error {
+func (k *TrainState) useless(recipe []byte, t uint64) error {
 	switch {
 	case !bytes.Equal(recipe, k.job.Hash[:]):
-		return bus.OtherRecipe
+		return bus.WrongRecipe
 	case !k.wanted(t):
-		return bus.OtherStep
+		return bus.WrongStep
 	}
 	return nil
 }
 
-func (k *Keeper) wanted(t uint64) bool {
+func (k *TrainState) wanted(t uint64) bool {
 	return t >= uint64(k.step) && t <= uint64(k.step+k.window) && t < uint64(k.job.Sequence.Len())
 }
 
-func (k *Keeper) at(t int) *incoming {
+func (k *TrainState) at(t int) *incoming {
 	in := k.incoming[t]
 	if in == nil {
 		in = &incoming{}
@@ -252,10 +254,10 @@ func (k *Keeper) at(t int) *incoming {
 	return in
 }
 
-// Next returns the gradient of step t when all of it has arrived. Its chain and digests must
+// NextGradient returns the gradient of step t when all of it has arrived. Its chain and digests must
 // be those of our state and of the data. Otherwise Next drops it and returns an error, and
 // the gradient is fetched again.
-func (k *Keeper) Next() (*Gradient, error) {
+func (k *TrainState) NextGradient() (*Gradient, error) {
 	in := k.incoming[k.step]
 	if in == nil || in.row == nil {
 		return nil, nil
@@ -268,12 +270,12 @@ func (k *Keeper) Next() (*Gradient, error) {
 	}
 	if err := k.check(g); err != nil {
 		delete(k.incoming, k.step)
-		return nil, fmt.Errorf("gradient %d: %w: %w", k.step, bus.Differs, err)
+		return nil, fmt.Errorf("gradient %d: %w: %w", k.step, bus.DigestMismatch, err)
 	}
 	return g, nil
 }
 
-func (k *Keeper) check(g *Gradient) error {
+func (k *TrainState) check(g *Gradient) error {
 	r := g.Row
 	sum, clip := k.optimizer.Gradient(k.vector(g.Data), sumsOf(r))
 	next := digest.Next(k.chain, sum)
@@ -292,7 +294,7 @@ func (k *Keeper) check(g *Gradient) error {
 
 // checkRow checks the fields that no digest covers against the recipe and the gradient:
 // Apply uses them as they are.
-func (k *Keeper) checkRow(r *api.StepRow, clip float32, floats int) error {
+func (k *TrainState) checkRow(r *api.StepRow, clip float32, floats int) error {
 	m := uint32(k.job.Recipe.MicroBatches)
 	examples, lr := k.job.Sequence.At(k.step).Examples, k.job.Recipe.LearningRate(k.step)
 	switch {
@@ -308,11 +310,11 @@ func (k *Keeper) checkRow(r *api.StepRow, clip float32, floats int) error {
 			return fmt.Errorf("its row gives micro-batches [%d,%d) to worker %d of %d", s.Low, s.High, s.Worker, len(r.Workers))
 		}
 	}
-	return CheckMeasured(k.job.Recipe.Data.Answers(), k.job.Sequence.At(k.step), r.Measured)
+	return CheckMetrics(k.job.Recipe.Data.Answers(), k.job.Sequence.At(k.step), r.Measured)
 }
 
 // Apply takes state t to t+1 by a gradient that Next returned or the caller made.
-func (k *Keeper) Apply(g *Gradient) {
+func (k *TrainState) Apply(g *Gradient) {
 	if g.Step() != k.step {
 		panic(fmt.Sprintf("state: gradient %d applied to state %d", g.Step(), k.step))
 	}
@@ -345,7 +347,7 @@ func (k *Keeper) Apply(g *Gradient) {
 	k.forget()
 }
 
-func (k *Keeper) noteDigest() {
+func (k *TrainState) noteDigest() {
 	k.digest = digest.Sum{}
 	if k.digestDue() {
 		k.digest = k.optimizer.Digest(k.state)
@@ -353,13 +355,13 @@ func (k *Keeper) noteDigest() {
 }
 
 // forget drops what belongs to earlier steps.
-func (k *Keeper) forget() {
+func (k *TrainState) forget() {
 	k.cuts = k.cuts[:0]
 	maps.DeleteFunc(k.incoming, func(t int, _ *incoming) bool { return t < k.step })
 }
 
 // NewRow makes the row of a gradient from state t, or of an evaluation.
-func (k *Keeper) NewRow(data []float32, sums digest.Sums) *api.StepRow {
+func (k *TrainState) NewRow(data []float32, sums digest.Sums) *api.StepRow {
 	g, clip := k.optimizer.Gradient(k.vector(data), sums)
 	return k.row(g, clip, sums)
 }
@@ -367,17 +369,17 @@ func (k *Keeper) NewRow(data []float32, sums digest.Sums) *api.StepRow {
 // Mean writes the mean of the gradients from state t to mean, rounds it to the wire's format,
 // and makes its row. total writes the sum; nil: mean holds it. finite reports whether all
 // of it is finite.
-func (k *Keeper) Mean(mean []float32, total optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
+func (k *TrainState) Mean(mean []float32, total optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
 	g, clip, finite := k.optimizer.Mean(k.job.Recipe.BFloat16(), k.vector(mean), total, sums)
 	return k.row(g, clip, sums), finite
 }
 
 // MeanPart writes a part of Mean's result, before the rest of the sum has arrived.
-func (k *Keeper) MeanPart(part []float32, first int, total optim.Total) (finite bool) {
+func (k *TrainState) MeanPart(part []float32, first int, total optim.Total) (finite bool) {
 	return k.optimizer.MeanPart(k.job.Recipe.BFloat16(), k.Form(), part, first, total, k.job.Sequence.At(k.step).Examples)
 }
 
-func (k *Keeper) row(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {
+func (k *TrainState) row(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {
 	next := digest.Next(k.chain, sum)
 	row := &api.StepRow{
 		RecipeHash: k.job.Hash[:], Step: uint64(k.step),
@@ -395,8 +397,8 @@ func sumsOf(r *api.StepRow) digest.Sums {
 	return digest.Sums{Loss: r.LossSum, Correct: int(r.Correct), Top5: int(r.Top5), Examples: int(r.Examples)}
 }
 
-// Examples is the number of examples in micro-batches [low, high) of step t.
-func Examples(s job.Sequence, t, low, high int) int {
+// ExampleCount is the number of examples in micro-batches [low, high) of step t.
+func ExampleCount(s job.Sequence, t, low, high int) int {
 	first, _ := s.Positions(t, low)
 	_, last := s.Positions(t, high-1)
 	return last - first

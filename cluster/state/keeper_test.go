@@ -21,11 +21,11 @@ func TestKeeperFollows(t *testing.T) {
 	for leader.Step() < leader.Job().Sequence.Len() {
 		g := nextGradient(leader)
 		leader.Apply(g)
-		if early, err := k.Next(); early != nil || err != nil {
+		if early, err := k.NextGradient(); early != nil || err != nil {
 			t.Fatalf("step %d: Next before anything came: %v, %v", k.Step(), early, err)
 		}
 		feed(t, k, g)
-		got, err := k.Next()
+		got, err := k.NextGradient()
 		if err != nil || got == nil {
 			t.Fatalf("step %d: %v, %v", k.Step(), got, err)
 		}
@@ -33,8 +33,8 @@ func TestKeeperFollows(t *testing.T) {
 		if k.Chain() != leader.Chain() || k.State().Digest() != leader.State().Digest() || k.Digest() != leader.Digest() {
 			t.Fatalf("states %d differ", k.Step())
 		}
-		if k.Last() != got || len(k.Rows()) != k.Step() {
-			t.Fatalf("step %d: last %v, %d rows", k.Step(), k.Last(), len(k.Rows()))
+		if k.LastGradient() != got || len(k.UncommittedRows()) != k.Step() {
+			t.Fatalf("step %d: last %v, %d rows", k.Step(), k.LastGradient(), len(k.UncommittedRows()))
 		}
 	}
 	if k.Digest().IsZero() {
@@ -50,7 +50,7 @@ func TestEvaluationChangesNoState(t *testing.T) {
 	}
 	before, chain, sum := k.State().Digest(), k.Chain(), k.Digest()
 	feed(t, k, nextGradient(k))
-	g, err := k.Next()
+	g, err := k.NextGradient()
 	if err != nil || g == nil {
 		t.Fatal(g, err)
 	}
@@ -90,16 +90,16 @@ func TestNextRefuses(t *testing.T) {
 			c.change(bad)
 			before := k.State().Digest()
 			feed(t, k, bad)
-			if g, err := k.Next(); g != nil || err == nil || !strings.Contains(err.Error(), c.want) {
+			if g, err := k.NextGradient(); g != nil || err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("got %v, %v, want an error with %q", g, err, c.want)
 			} else if errors.Is(err, ErrStateDiffers) != slices.Contains([]string{"another state digest", "another chain", "no chain"}, name) {
 				t.Errorf("ErrStateDiffers: %v", err)
 			}
-			if g, err := k.Next(); g != nil || err != nil || k.State().Digest() != before {
+			if g, err := k.NextGradient(); g != nil || err != nil || k.State().Digest() != before {
 				t.Errorf("the bad gradient has left traces: %v, %v", g, err)
 			}
 			feed(t, k, good)
-			if g, err := k.Next(); g == nil || err != nil {
+			if g, err := k.NextGradient(); g == nil || err != nil {
 				t.Errorf("the good one is refused afterwards: %v, %v", g, err)
 			}
 		})
@@ -127,13 +127,13 @@ func TestAddChunkDrops(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(c *api.Gradient)
-		want   bus.Refusal
+		want   bus.RejectReason
 	}{
-		"another run": {func(c *api.Gradient) { c.RecipeHash = make([]byte, 32) }, bus.OtherRecipe},
-		"done":        {func(c *api.Gradient) { c.Step = 1 }, bus.OtherStep},
-		"far ahead":   {func(c *api.Gradient) { c.Step = 2 + MaxAhead + 1 }, bus.OtherStep},
-		"no such":     {func(c *api.Gradient) { c.Step = 10 }, bus.OtherStep},
-		"overflowing": {func(c *api.Gradient) { c.Step = math.MaxUint64 }, bus.OtherStep},
+		"another run": {func(c *api.Gradient) { c.RecipeHash = make([]byte, 32) }, bus.WrongRecipe},
+		"done":        {func(c *api.Gradient) { c.Step = 1 }, bus.WrongStep},
+		"far ahead":   {func(c *api.Gradient) { c.Step = 2 + MaxBufferedGradients + 1 }, bus.WrongStep},
+		"no such":     {func(c *api.Gradient) { c.Step = 10 }, bus.WrongStep},
+		"overflowing": {func(c *api.Gradient) { c.Step = math.MaxUint64 }, bus.WrongStep},
 	} {
 		if n, err := add(c.change); n != 0 || !errors.Is(err, c.want) {
 			t.Errorf("%s: %d, %v", name, n, err)
@@ -156,7 +156,7 @@ func TestAddChunkDrops(t *testing.T) {
 			t.Errorf("a good chunk for the %d. time: %d, %v", i+1, n, err)
 		}
 	}
-	if len(k.incoming) > MaxAhead+1 {
+	if len(k.incoming) > MaxBufferedGradients+1 {
 		t.Errorf("%d steps are buffered", len(k.incoming))
 	}
 }
@@ -176,7 +176,7 @@ func TestAnotherCutBeginsAnew(t *testing.T) {
 	if err := k.AddRow(g.Row); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := k.Next(); got == nil || err != nil {
+	if got, err := k.NextGradient(); got == nil || err != nil {
 		t.Error(got, err)
 	}
 }
@@ -190,11 +190,11 @@ func TestAddGradient(t *testing.T) {
 	old := proto.CloneOf(g.Row)
 	old.Step = 0
 	k.AddGradient(&Gradient{Row: old, Data: g.Data})
-	if got, err := k.Next(); got != nil || err != nil {
+	if got, err := k.NextGradient(); got != nil || err != nil {
 		t.Fatalf("a short or old gradient is taken: %v, %v", got, err)
 	}
 	k.AddGradient(g)
-	if got, err := k.Next(); got == nil || err != nil {
+	if got, err := k.NextGradient(); got == nil || err != nil {
 		t.Error(got, err)
 	}
 }
@@ -202,22 +202,22 @@ func TestAddGradient(t *testing.T) {
 // Adopt moves to a fetched state and keeps the gradients that came meanwhile.
 func TestAdoptKeepsWhatArrived(t *testing.T) {
 	leader, k := keeperAt(t, 2), keeperAt(t, 0)
-	leader.Committed(1)
-	fetched := leader.Copy()
+	leader.DropRowsBefore(1)
+	fetched := leader.Snapshot()
 	g := nextGradient(leader)
 	feed(t, k, g)
-	k.Adopt(fetched.State, fetched.Step, fetched.Chain, fetched.Rows)
-	if k.Step() != 2 || k.Chain() != leader.Chain() || k.Digest() != leader.Digest() || k.Last() != nil || len(k.Rows()) != 1 {
-		t.Fatalf("adopted step %d, last %v, %d rows", k.Step(), k.Last(), len(k.Rows()))
+	k.Restore(fetched.State, fetched.Step, fetched.Chain, fetched.Rows)
+	if k.Step() != 2 || k.Chain() != leader.Chain() || k.Digest() != leader.Digest() || k.LastGradient() != nil || len(k.UncommittedRows()) != 1 {
+		t.Fatalf("adopted step %d, last %v, %d rows", k.Step(), k.LastGradient(), len(k.UncommittedRows()))
 	}
-	got, err := k.Next()
+	got, err := k.NextGradient()
 	if got == nil || err != nil {
 		t.Fatal(got, err)
 	}
 	k.Apply(got)
 	leader.Apply(g)
-	if k.State().Digest() != leader.State().Digest() || len(k.Rows()) != 2 || k.Rows()[0].Step != 1 {
-		t.Errorf("after the gradient: rows %v", k.Rows())
+	if k.State().Digest() != leader.State().Digest() || len(k.UncommittedRows()) != 2 || k.UncommittedRows()[0].Step != 1 {
+		t.Errorf("after the gradient: rows %v", k.UncommittedRows())
 	}
 }
 
@@ -225,13 +225,13 @@ func TestAdoptKeepsWhatArrived(t *testing.T) {
 func TestCommitted(t *testing.T) {
 	k := keeperAt(t, 4)
 	for _, n := range []int{0, 1, 1, 3, 2, 9} {
-		k.Committed(n)
+		k.DropRowsBefore(n)
 		want := max(0, 4-n)
 		if n == 2 {
 			want = 1 // what is gone is gone
 		}
-		if len(k.Rows()) != want || (want > 0 && int(k.Rows()[0].Step) != 4-want) {
-			t.Errorf("committed %d: rows %v", n, k.Rows())
+		if len(k.UncommittedRows()) != want || (want > 0 && int(k.UncommittedRows()[0].Step) != 4-want) {
+			t.Errorf("committed %d: rows %v", n, k.UncommittedRows())
 		}
 	}
 }
@@ -264,14 +264,14 @@ func FuzzAddChunk(f *testing.F) {
 		hash := k.Job().Hash
 		_, _ = k.AddChunk(&api.Gradient{RecipeHash: hash[:], Step: step, Chunk: i, Chunks: chunks}, floats)
 		_ = k.AddRow(&api.StepRow{RecipeHash: hash[:], Step: step, Chain: data, ChainNext: data, GradientDigest: data, StateDigest: data})
-		if g, err := k.Next(); g != nil {
+		if g, err := k.NextGradient(); g != nil {
 			t.Fatalf("taken for a gradient: %v, %v", g, err)
 		}
 		feed(t, k, nextGradient(k))
-		g, err := k.Next()
+		g, err := k.NextGradient()
 		if g == nil || err != nil { // the bad chunk may have stood in for a good one: once more
 			feed(t, k, nextGradient(k))
-			g, err = k.Next()
+			g, err = k.NextGradient()
 		}
 		if g == nil || err != nil || k.State().Digest() != before {
 			t.Fatalf("the true gradient is not taken: %v, %v", g, err)
@@ -284,13 +284,13 @@ func TestExamples(t *testing.T) {
 	for step := range seq.Len() {
 		sum := 0
 		for m := range seq.MicroBatches {
-			sum += Examples(seq, step, m, m+1)
+			sum += ExampleCount(seq, step, m, m+1)
 		}
 		want := map[bool]int{true: 5, false: 10}[seq.At(step).Evaluation]
 		if step%5 == 3 {
 			want = 7 // the last, small batch
 		}
-		if all := Examples(seq, step, 0, seq.MicroBatches); sum != want || all != want {
+		if all := ExampleCount(seq, step, 0, seq.MicroBatches); sum != want || all != want {
 			t.Errorf("step %d: %d in micro-batches, %d in all, want %d", step, sum, all, want)
 		}
 	}

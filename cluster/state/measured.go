@@ -8,10 +8,10 @@ import (
 	"convoy/job"
 )
 
-// Measure returns the metrics of an evaluation's answers, or nil if the answers are not valid.
+// ComputeMetrics returns the metrics of an evaluation's answers, or nil if the answers are not valid.
 // thresholds are those of the last validation, which only the final test uses. For a multi-label
 // set it sorts the examples for each class, which can take seconds.
-func Measure(r *job.Recipe, step job.Step, answers, thresholds []float32) *api.Measured {
+func ComputeMetrics(r *job.Recipe, step job.Step, answers, thresholds []float32) *api.Measured {
 	switch form := r.Data.Answers(); {
 	case !form.Valid(answers):
 		return nil
@@ -24,9 +24,9 @@ func Measure(r *job.Recipe, step job.Step, answers, thresholds []float32) *api.M
 	}
 }
 
-// CheckMeasured returns an error unless m, which may be nil, can be that of a step. No digest of a
+// CheckMetrics returns an error unless m, which may be nil, can be that of a step. No digest of a
 // gradient covers it.
-func CheckMeasured(form measure.Form, step job.Step, m *api.Measured) error {
+func CheckMetrics(form measure.Form, step job.Step, m *api.Measured) error {
 	if m != nil && !step.Evaluation {
 		return errors.New("a training step has metrics")
 	}

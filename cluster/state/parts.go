@@ -50,7 +50,7 @@ func (p *parts) add(first int, data []float32) (fresh bool) {
 }
 
 // AddPart adds a part of a gradient from a worker, or returns why it is rejected.
-func (k *Keeper) AddPart(p *api.Part, data []float32) error {
+func (k *TrainState) AddPart(p *api.Part, data []float32) error {
 	if err := k.useless(p.RecipeHash, p.Step); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (k *Keeper) AddPart(p *api.Part, data []float32) error {
 	n := k.GradientLen(t)
 	switch {
 	case t == k.step && !bytes.Equal(p.Chain, k.chain[:]):
-		return bus.OtherChain
+		return bus.WrongChain
 	case len(data) == 0 || p.First > uint64(n) || len(data) > n-int(p.First):
 		return fmt.Errorf("%d floats at %d of gradient %d, which has %d", len(data), p.First, t, n)
 	}
@@ -76,16 +76,18 @@ func (k *Keeper) AddPart(p *api.Part, data []float32) error {
 }
 
 // HasParts reports whether workers have sent any part of the gradient of step t.
-func (k *Keeper) HasParts() bool {
+func (k *TrainState) HasParts() bool {
 	in := k.incoming[k.step]
 	return in != nil && in.parts != nil
 }
 
 // AwaitsParts reports whether some parts of the gradient of step t are here, and others are not.
-func (k *Keeper) AwaitsParts() bool { return k.HasParts() && len(k.incoming[k.step].parts.missing) > 0 }
+func (k *TrainState) AwaitsParts() bool {
+	return k.HasParts() && len(k.incoming[k.step].parts.missing) > 0
+}
 
 // AddSum makes all parts of the gradient of step t from the sum over all its micro-batches.
-func (k *Keeper) AddSum(sum []float32) {
+func (k *TrainState) AddSum(sum []float32) {
 	mean := floats.GetBuffer(len(sum))
 	k.MeanPart(mean.Floats, 0, func(dst []float32, first int) { copy(dst, sum[first:]) }) // the leader finds out whether it is finite
 	k.at(k.step).parts = &parts{buffer: mean}
@@ -93,7 +95,7 @@ func (k *Keeper) AddSum(sum []float32) {
 
 // TakeParts returns the gradient of step t without a row if workers have sent all its parts,
 // else nil. The keeper forgets them.
-func (k *Keeper) TakeParts() *Gradient {
+func (k *TrainState) TakeParts() *Gradient {
 	if !k.HasParts() || k.AwaitsParts() {
 		return nil
 	}
@@ -103,7 +105,7 @@ func (k *Keeper) TakeParts() *Gradient {
 }
 
 // DropParts forgets the parts of the gradient of step t.
-func (k *Keeper) DropParts() {
+func (k *TrainState) DropParts() {
 	if k.HasParts() {
 		k.incoming[k.step].parts = nil
 	}

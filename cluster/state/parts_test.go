@@ -11,7 +11,7 @@ import (
 )
 
 // addPart gives a keeper elements [first, end) of a gradient.
-func addPart(t *testing.T, k *Keeper, g *Gradient, first, end int) {
+func addPart(t *testing.T, k *TrainState, g *Gradient, first, end int) {
 	t.Helper()
 	p := &api.Part{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chain: g.Row.Chain, First: uint64(first)}
 	if err := k.AddPart(p, g.Data[first:end]); err != nil {
@@ -76,7 +76,7 @@ func TestPartsInAnyOrder(t *testing.T) {
 		t.Fatalf("with half of the parts: %v, %v", early, err)
 	}
 	addPart(t, k, g, 0, 5)
-	if got, err := k.Next(); got == nil || !slices.Equal(got.Data, g.Data) {
+	if got, err := k.NextGradient(); got == nil || !slices.Equal(got.Data, g.Data) {
 		t.Errorf("with all parts: %v, %v", got, err)
 	}
 }
@@ -86,15 +86,15 @@ func TestWrongPartIsNotApplied(t *testing.T) {
 	g := nextGradient(k)
 	g.Data[3]++
 	addPart(t, k, g, 0, testFloats)
-	if _, err := withRow(k, g); !errors.Is(err, bus.Differs) || k.HasParts() {
+	if _, err := withRow(k, g); !errors.Is(err, bus.DigestMismatch) || k.HasParts() {
 		t.Errorf("error %v; parts are left: %v", err, k.HasParts())
 	}
 }
 
 // withRow is Next after the row of g has arrived.
-func withRow(k *Keeper, g *Gradient) (*Gradient, error) {
+func withRow(k *TrainState, g *Gradient) (*Gradient, error) {
 	if err := k.AddRow(g.Row); err != nil {
 		return nil, err
 	}
-	return k.Next()
+	return k.NextGradient()
 }

@@ -24,7 +24,7 @@ var stagedLayout = []optim.Tensor{
 }
 
 // stagedKeeper is at the start of a job whose stages have 2, 1, 2 and 3 training steps.
-func stagedKeeper(clip float32) *Keeper {
+func stagedKeeper(clip float32) *TrainState {
 	f := job.FileOf(testJob().Recipe)
 	f.Input.Normalize = job.NormalizeAuto
 	f.Optimizer = job.Optimizer{Type: job.OptimizerAdamW, LR: 0.1, WeightDecay: 0.1, ClipNorm: clip, Average: job.Average{Decay: 0.5, Ramp: 1}}
@@ -43,7 +43,7 @@ func stagedKeeper(clip float32) *Keeper {
 		params[i] = float32(i%13) - 6
 	}
 	s := optim.StateFor(j.Recipe, stagedLayout, params)
-	return NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	return NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 }
 
 // Each stage does what a new optimizer does to a network with those layers frozen.
@@ -99,7 +99,7 @@ func TestStagedStatesTravel(t *testing.T) {
 			t.Errorf("state %d has %d bytes, want %d", step, got, want)
 		}
 		snapshots, digests = append(snapshots, s.Snapshot()), append(digests, s.Digest())
-		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
+		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
 		if err != nil {
 			t.Fatalf("state %d: %v", step, err)
 		}
@@ -110,7 +110,7 @@ func TestStagedStatesTravel(t *testing.T) {
 		if _, err := checkpoint.Load(path, loaded); err != nil {
 			t.Fatal(err)
 		}
-		other, g := NewKeeper(k.Job(), loaded, step, k.Chain()), nextGradient(k)
+		other, g := NewTrainState(k.Job(), loaded, step, k.Chain()), nextGradient(k)
 		other.Apply(g)
 		if k.Apply(g); other.State().Digest() != k.State().Digest() {
 			t.Fatalf("state %d continues differently after a transfer and a checkpoint", step)
@@ -132,10 +132,10 @@ func TestStagesUpdateAhead(t *testing.T) {
 			if err := k.AddPart(&api.Part{RecipeHash: k.Job().Hash[:], Step: uint64(k.Step()), Chain: chain[:]}, g.Data); err != nil {
 				t.Fatal(err)
 			}
-			if k.UpdateAhead(); k.State().Digest() != plain.State().Digest() {
+			if k.UpdateEarly(); k.State().Digest() != plain.State().Digest() {
 				t.Fatalf("the update of state %d was not undone", k.Step())
 			}
-			k.UpdateAhead()
+			k.UpdateEarly()
 			parts := k.TakeParts()
 			parts.Row = g.Row
 			k.Apply(parts)

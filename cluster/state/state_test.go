@@ -33,7 +33,7 @@ func testJob() *Job {
 }
 
 // keeperAt returns a keeper that has made the first steps itself.
-func keeperAt(t testing.TB, steps int) *Keeper {
+func keeperAt(t testing.TB, steps int) *TrainState {
 	t.Helper()
 	j := testJob()
 	params := make([]float32, testFloats)
@@ -41,7 +41,7 @@ func keeperAt(t testing.TB, steps int) *Keeper {
 		params[i] = float32(i)
 	}
 	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
-	k := NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	k := NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for range steps {
 		k.Apply(nextGradient(k))
 	}
@@ -49,7 +49,7 @@ func keeperAt(t testing.TB, steps int) *Keeper {
 }
 
 // nextGradient is the gradient of the keeper's step, in three chunks.
-func nextGradient(k *Keeper) *Gradient {
+func nextGradient(k *TrainState) *Gradient {
 	data := make([]float32, k.GradientLen(k.Step()))
 	for i := range data {
 		data[i] = float32(i+1) / float32(k.Step()+1)
@@ -65,12 +65,12 @@ const testChunks = 3
 
 // chunk is chunk i of a gradient as it comes off the stream.
 func chunk(g *Gradient, i int) (*api.Gradient, []float32) {
-	low, high := Chunk(len(g.Data), testChunks, i)
+	low, high := ChunkRange(len(g.Data), testChunks, i)
 	return &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: testChunks}, g.Data[low:high]
 }
 
 // feed gives a keeper a whole gradient off the stream.
-func feed(t testing.TB, k *Keeper, g *Gradient) {
+func feed(t testing.TB, k *TrainState, g *Gradient) {
 	t.Helper()
 	for i := range testChunks {
 		if len(g.Data) == 0 {

@@ -14,7 +14,7 @@ func (j *Job) StoppedAt(t int) *Job {
 // then the test instead of a training step, and Job says so. StopAt reports whether that is new.
 // It does nothing before the keeper has reached t: the steps up to there depend on the recipe's
 // number of epochs.
-func (k *Keeper) StopAt(t int) bool {
+func (k *TrainState) StopAt(t int) bool {
 	s := k.job.Sequence
 	if s.Val == 0 || s.Stop > 0 || t > k.step || !s.EndsEpoch(t) {
 		return false

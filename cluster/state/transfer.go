@@ -16,38 +16,38 @@ import (
 	"convoy/optim"
 )
 
-// Copy is a consistent copy of a job's state, to be sent to others.
-type Copy struct {
+// Snapshot is a consistent copy of a job's state, to be sent to others.
+type Snapshot struct {
 	State *optim.State
 	Step  int
 	Chain digest.Sum
 	Rows  []*api.StepRow // of the steps before Step that the sender has not seen committed
 }
 
-// Copy copies the state with its step, chain and rows.
-func (k *Keeper) Copy() *Copy { return k.Snapshot()() }
+// Snapshot copies the state with its step, chain and rows.
+func (k *TrainState) Snapshot() *Snapshot { return k.DeferredSnapshot()() }
 
-// Snapshot is Copy without waiting. The function that it returns copies the state, and may
+// DeferredSnapshot is Copy without waiting. The function that it returns copies the state, and may
 // run beside the keeper.
-func (k *Keeper) Snapshot() func() *Copy {
-	now, c := k.State().Snapshot(), &Copy{Step: k.step, Chain: k.chain, Rows: lists.Map(k.rows, proto.CloneOf)}
-	return func() *Copy {
+func (k *TrainState) DeferredSnapshot() func() *Snapshot {
+	now, c := k.State().Snapshot(), &Snapshot{Step: k.step, Chain: k.chain, Rows: lists.Map(k.rows, proto.CloneOf)}
+	return func() *Snapshot {
 		c.State = now.State()
 		return c
 	}
 }
 
 // StateBytes is the size of a copy's state.
-func (k *Keeper) StateBytes() int64 { return k.state.Bytes() }
+func (k *TrainState) StateBytes() int64 { return k.state.Bytes() }
 
-// Blank is an empty state of the job, to fetch another one into.
-func (k *Keeper) Blank() *optim.State { return k.state.Blank() }
+// NewEmptyState is an empty state of the job, to fetch another one into.
+func (k *TrainState) NewEmptyState() *optim.State { return k.state.Blank() }
 
 // pieceFloats is the size of a message of a transfer over gRPC: 1 MiB.
 const pieceFloats = 256 << 10
 
 // Send streams a copy to another process.
-func (c *Copy) Send(send func(*api.StatePiece) error) error {
+func (c *Snapshot) Send(send func(*api.StatePiece) error) error {
 	sum := c.State.Digest()
 	piece := &api.StatePiece{Step: uint64(c.Step), Chain: c.Chain[:], Digest: sum[:], Rows: c.Rows}
 	for i, v := range append([][]float32{c.State.Params}, c.State.Slots...) {
@@ -84,7 +84,7 @@ func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context,
 
 // FetchState reads a state from a replica into a blank state of its job, which it asks for
 // unless the replica refuses, and checks its digest. It gives up after a silence of stateSilence.
-func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, blank func() *optim.State) (*Copy, error) {
+func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, blank func() *optim.State) (*Snapshot, error) {
 	ctx, heard, stop := untilSilent(ctx, stateSilence)
 	defer stop()
 	stream, err := from.FetchState(ctx, req)
@@ -122,7 +122,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStat
 	if head.Step > maxSteps {
 		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", head.Step)
 	}
-	return &Copy{State: into, Step: int(head.Step), Chain: chain, Rows: head.Rows}, nil
+	return &Snapshot{State: into, Step: int(head.Step), Chain: chain, Rows: head.Rows}, nil
 }
 
 func place(vectors [][]float32, p *api.StatePiece) (int, error) {
@@ -159,7 +159,7 @@ const maxSteps = 1 << 41
 const maxFloats = 1 << 31
 
 // FetchGradient reads the gradient of one step from a replica that still has it. It gives up
-// after a silence of gradientSilence. Keeper.Next checks the digests.
+// after a silence of gradientSilence. TrainState.NextGradient checks the digests.
 func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, step int) (*Gradient, error) {
 	ctx, heard, stop := untilSilent(ctx, gradientSilence)
 	defer stop()

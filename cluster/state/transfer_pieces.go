@@ -18,18 +18,18 @@ import (
 // swarm.PieceBytes.
 
 // Name names the swarm of a job's state.
-func (c *Copy) Name(job string) string {
+func (c *Snapshot) Name(job string) string {
 	return fmt.Sprintf("state %s", digest.Of(fmt.Appendf(nil, "%q %d %x %d", job, c.Step, c.Chain[:], c.State.Bytes())))
 }
 
 // Pieces returns the number of the state's pieces.
-func (c *Copy) Pieces() int {
+func (c *Snapshot) Pieces() int {
 	size := int64(swarm.PieceBytes(c.State.Bytes()))
 	return int((c.State.Bytes() + size - 1) / size)
 }
 
 // parts yields the memory of a piece, which may lie in several vectors.
-func (c *Copy) parts(piece int) iter.Seq[[]byte] {
+func (c *Snapshot) parts(piece int) iter.Seq[[]byte] {
 	size := int64(swarm.PieceBytes(c.State.Bytes()))
 	return func(yield func([]byte) bool) {
 		low, high := int64(piece)*size, int64(piece+1)*size
@@ -45,7 +45,7 @@ func (c *Copy) parts(piece int) iter.Seq[[]byte] {
 }
 
 // Append is a swarm.Reader of the state.
-func (c *Copy) Append(buffer []byte, piece int) []byte {
+func (c *Snapshot) Append(buffer []byte, piece int) []byte {
 	for part := range c.parts(piece) {
 		buffer = append(buffer, part...)
 	}
@@ -54,16 +54,16 @@ func (c *Copy) Append(buffer []byte, piece int) []byte {
 
 // View returns the keeper's state without copying it, or nil while an update is under way. It is valid
 // until the next call of the keeper.
-func (k *Keeper) View() *Copy {
+func (k *TrainState) View() *Snapshot {
 	if k.ahead != nil {
 		return nil
 	}
-	return &Copy{State: k.state, Step: k.step, Chain: k.chain}
+	return &Snapshot{State: k.state, Step: k.step, Chain: k.chain}
 }
 
 // arriving is the swarm.Content of a state.
 type arriving struct {
-	Copy
+	Snapshot
 	blank   func() *optim.State
 	heard   func()
 	missing int64 // bytes
@@ -75,7 +75,7 @@ func (a *arriving) Begin(head *api.SwarmHead) error {
 	if !ok || head.Step > maxSteps {
 		return fmt.Errorf("the coordinator offers a state of step %d with a chain of %d bytes", head.Step, len(head.Chain))
 	}
-	a.Copy = Copy{State: a.blank(), Step: int(head.Step), Chain: chain}
+	a.Snapshot = Snapshot{State: a.blank(), Step: int(head.Step), Chain: chain}
 	if head.Bytes > uint64(a.State.Bytes()) {
 		a.State.Enter(a.Step) // a state with slots lies within a stage
 	}
@@ -100,7 +100,7 @@ func (a *arriving) Put(piece int, data []byte) error {
 }
 
 // FetchPieces is FetchState through a swarm. The state must not change before the loan has ended.
-func FetchPieces(ctx context.Context, peer *swarm.Peer, at grpc.ClientConnInterface, wanted *api.SwarmWanted, blank func() *optim.State) (*Copy, *swarm.Loan, error) {
+func FetchPieces(ctx context.Context, peer *swarm.Peer, at grpc.ClientConnInterface, wanted *api.SwarmWanted, blank func() *optim.State) (*Snapshot, *swarm.Loan, error) {
 	ctx, heard, stop := untilSilent(ctx, stateSilence)
 	defer stop()
 	into := &arriving{blank: blank, heard: heard}
@@ -112,5 +112,5 @@ func FetchPieces(ctx context.Context, peer *swarm.Peer, at grpc.ClientConnInterf
 		loan.End()
 		return nil, nil, fmt.Errorf("fetch the state: %d bytes are missing; it is fetched again", into.missing)
 	}
-	return &into.Copy, loan, nil
+	return &into.Snapshot, loan, nil
 }

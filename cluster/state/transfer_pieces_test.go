@@ -13,7 +13,7 @@ func TestPiecesMakeTheState(t *testing.T) {
 	blank := func() *optim.State {
 		return optim.StateOf(optim.SGD{Momentum: 1}, []optim.Tensor{{Dims: []int{params}}}, make([]float32, params))
 	}
-	from := &Copy{State: blank(), Step: 7}
+	from := &Snapshot{State: blank(), Step: 7}
 	for i := range params {
 		from.State.Params[i], from.State.Slots[0][i] = float32(i), float32(-i-1)
 	}

@@ -52,10 +52,10 @@ func (f *fakeReplica) FetchGradient(context.Context, *api.FetchGradientRequest, 
 }
 
 // sent are the pieces of a keeper's state, as they arrive.
-func sent(t *testing.T, k *Keeper) []*api.StatePiece {
+func sent(t *testing.T, k *TrainState) []*api.StatePiece {
 	t.Helper()
 	var pieces []*api.StatePiece
-	if err := k.Copy().Send(func(p *api.StatePiece) error { pieces = append(pieces, proto.CloneOf(p)); return nil }); err != nil {
+	if err := k.Snapshot().Send(func(p *api.StatePiece) error { pieces = append(pieces, proto.CloneOf(p)); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return pieces
@@ -63,8 +63,8 @@ func sent(t *testing.T, k *Keeper) []*api.StatePiece {
 
 func TestStateIsFetched(t *testing.T) {
 	k := keeperAt(t, 3)
-	k.Committed(1)
-	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
+	k.DropRowsBefore(1)
+	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestStateIsFetched(t *testing.T) {
 	}
 	c.State.Params[0]++
 	c.Rows[0].Step = 77
-	if k.State().Params[0] == c.State.Params[0] || k.Rows()[0].Step == 77 {
+	if k.State().Params[0] == c.State.Params[0] || k.UncommittedRows()[0].Step == 77 {
 		t.Error("the copy shares memory with the state")
 	}
 }
@@ -98,7 +98,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 		k := keeperAt(t, 3)
 		f := &fakeReplica{states: sent(t, k)}
 		c.change(f)
-		if got, err := FetchState(t.Context(), f, &api.FetchStateRequest{Job: "job-1"}, k.Blank); err == nil || !strings.Contains(err.Error(), c.want) {
+		if got, err := FetchState(t.Context(), f, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v, want an error with %q", name, got, err, c.want)
 		}
 	}
@@ -162,10 +162,10 @@ func TestStatesMayTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := keeperAt(t, 3)
 		pieces := fakeReplica{states: sent(t, k)}
-		if _, err := FetchState(t.Context(), &slowly{pieces, stateSilence - time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.Blank); err != nil {
+		if _, err := FetchState(t.Context(), &slowly{pieces, stateSilence - time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState); err != nil {
 			t.Errorf("a slow transfer is given up: %v", err)
 		}
-		_, err := FetchState(t.Context(), &slowly{pieces, stateSilence + time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.Blank)
+		_, err := FetchState(t.Context(), &slowly{pieces, stateSilence + time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
 		if err == nil || !strings.Contains(err.Error(), "nothing came for 1m0s") {
 			t.Errorf("a silent transfer ends with %v", err)
 		}

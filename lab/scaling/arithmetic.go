@@ -96,7 +96,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	for _, n := range workers {
 		// Wider nodes are more efficient, so the widest is timed that fits into length.
 		width, share := least, w.share(n)
-		for 2*width <= share && seconds(training[least]*float64(state.Examples(s.steps, 0, 0, 2*width))) <= length && w.afford(2*width) == nil {
+		for 2*width <= share && seconds(training[least]*float64(state.ExampleCount(s.steps, 0, 0, 2*width))) <= length && w.afford(2*width) == nil {
 			width *= 2
 		}
 		if _, known := training[width]; !known {
@@ -136,7 +136,7 @@ type stopwatch struct {
 
 // narrowest doubles the width of step t's first node until it has examples.
 func (s stopwatch) narrowest(t, width int) int {
-	for state.Examples(s.steps, t, 0, width) == 0 {
+	for state.ExampleCount(s.steps, t, 0, width) == 0 {
 		width *= 2
 	}
 	return width
@@ -157,10 +157,10 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 		}
 		took := s.clock(func() {
 			s.computer.Schedule(t, []tree.Node{node})
-			s.computer.Node(s.params, t, node, grad, nil)
+			s.computer.ComputeBlock(s.params, t, node, grad, nil)
 		})
 		if took > 0 { // a clock may be too coarse
-			fastest = min(fastest, took.Seconds()/float64(state.Examples(s.steps, t, 0, width)))
+			fastest = min(fastest, took.Seconds()/float64(state.ExampleCount(s.steps, t, 0, width)))
 		}
 	}
 	return fastest

@@ -74,7 +74,7 @@ func (p *Point) count(sequence job.Sequence, rows []*api.LedgerRow) {
 		}
 		computed := make([]int, len(row.GetWorkers())) // examples
 		for _, s := range row.GetShares() {
-			computed[s.GetWorker()] += state.Examples(sequence, int(row.GetStep()), int(s.GetLow()), int(s.GetHigh()))
+			computed[s.GetWorker()] += state.ExampleCount(sequence, int(row.GetStep()), int(s.GetLow()), int(s.GetHigh()))
 		}
 		largest := 0
 		for i, n := range computed {

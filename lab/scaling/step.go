@@ -104,7 +104,7 @@ func (s Step) sendThroughLeader(send func(from, to int, bytes float64)) {
 // process.
 func (s Step) sendAmongWorkers(send func(from, to int, bytes float64)) {
 	loads := s.loads()
-	parts := division.Parts(division.Weights(loads, s.replicas+s.workers-1), s.workers)
+	parts := division.OwnerFractions(division.OwnerWeights(loads, s.replicas+s.workers-1), s.workers)
 	for w, load := range loads {
 		sums, rows := s.partials(load)
 		for owner, part := range parts {
@@ -123,7 +123,7 @@ func (s Step) loads() []division.Load {
 		workers[w].ID = strconv.Itoa(w)
 	}
 	rows := (s.bytes(s.batch) - s.bytes(0)) / s.bytes(0)
-	for w, share := range (division.Batch{MicroBatches: s.microBatches, Unit: 1}).Evenly(workers) {
+	for w, share := range (division.Batch{MicroBatches: s.microBatches, Unit: 1}).EvenPlan(workers) {
 		loads[w] = division.Load{Nodes: len(share.Blocks), Rows: rows * float64(share.Len()) / float64(s.microBatches)}
 	}
 	return loads

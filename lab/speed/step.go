@@ -195,7 +195,7 @@ func stepFLOPs(net *nn.Net) int {
 // A stepper takes step after step on the same examples.
 type stepper struct {
 	pool   *threads.Pool
-	keeper *state.Keeper
+	keeper *state.TrainState
 	pass   *nn.Pass
 	batch  nn.Batch
 	grad   []float32
@@ -218,13 +218,13 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 	net.Init(seed, initial.Params)
 	s := &stepper{
 		pool:   (*threads.Pool)(pool),
-		keeper: state.NewKeeper(j, initial, steadyState, digest.Sum{}),
+		keeper: state.NewTrainState(j, initial, steadyState, digest.Sum{}),
 		pass:   net.NewPass(pool),
 		batch:  randomBatch(net, o.Batch, o.MicroBatches),
 	}
 	s.batch.Form = s.keeper.Form()
 	s.grad = make([]float32, s.keeper.GradientLen(steadyState))
-	s.keeper.Share(pool)
+	s.keeper.UseThreads(pool)
 	return s
 }
 
@@ -249,6 +249,6 @@ func (s *stepper) step() {
 	row, _ := s.keeper.Mean(s.grad, nil, digest.Sums(sums))
 	s.pool.Begin("update", "")
 	s.keeper.Apply(&state.Gradient{Row: row, Data: s.grad})
-	s.keeper.Committed(s.keeper.Step())
+	s.keeper.DropRowsBefore(s.keeper.Step())
 	s.loss = sums.Loss / float64(sums.Examples)
 }

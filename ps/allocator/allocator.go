@@ -18,10 +18,10 @@ import "slices"
 
 // Cluster is what there is to decide about.
 type Cluster struct {
-	Workers []Worker // those that are heard
-	Jobs    []Job    // all active ones, and at least the front of the queue
-	Room    int64    // bytes that each coordinator has for jobs
-	Rules   Rules
+	Workers       []Worker // those that are heard
+	Jobs          []Job    // all active ones, and at least the front of the queue
+	ReplicaMemory int64    // bytes that each coordinator has for jobs
+	Mutations     Mutations
 }
 
 // Worker is a worker and its job.
@@ -32,42 +32,42 @@ type Worker struct {
 	Unfit  bool   // for any job
 	Spare  bool   // its job gives it no blocks
 
-	Speed     float64 // of its computation, relative to the other workers; 0 means 1
-	Untimed   bool    // its Speed is a guess
-	Bandwidth float64 // bytes per second; 0 if unknown
+	Speed        float64 // of its computation, relative to the other workers; 0 means 1
+	SpeedIsGuess bool    // its Speed is a guess
+	Bandwidth    float64 // bytes per second; 0 if unknown
 }
 
 // Job is an active or queued job.
 type Job struct {
 	ID, Owner, Sweep string
 	Priority         int
-	Turn             Turn
+	QueuePosition    QueuePosition
 
 	Active  bool // it takes Memory
 	Leaving bool // it will soon free its Memory
 
-	Least int // with fewer workers it can do nothing
-	First int // workers that it gets together, if there are that many
-	Helps int // more workers do not make it faster; 0 if it has nothing to compute
-	Most  int // workers that it takes, as a reserve too; 0 means any number
-	// Arithmetic is the share of a step that more workers can shorten, 0 to 1.
-	Arithmetic float64
-	Traffic    float64 // bytes that a worker sends for each second of computation; 0 if unknown
-	Lasts      bool    // for long enough to exchange a worker for a better one
-	Compares   bool    // it knows only one worker's speed, and can afford to try an idle one
+	MinWorkers     int // with fewer workers it can do nothing
+	InitialWorkers int // workers that it gets together, if there are that many
+	UsefulWorkers  int // more workers do not make it faster; 0 if it has nothing to compute
+	MaxWorkers     int // workers that it takes, as a reserve too; 0 means any number
+	// ComputeFraction is the share of a step that more workers can shorten, 0 to 1.
+	ComputeFraction       float64
+	BytesPerComputeSecond float64 // bytes that a worker sends for each second of computation; 0 if unknown
+	LongRunning           bool    // for long enough to exchange a worker for a better one
+	WantsSecondWorker     bool    // it knows only one worker's speed, and can afford to try an idle one
 
-	Memory       int64    // bytes on each coordinator, at most Cluster.Room
-	WorkerMemory int64    // bytes
-	Unable       []string // workers that could not join it
+	Memory          int64    // bytes on each coordinator, at most Cluster.ReplicaMemory
+	WorkerMemory    int64    // bytes
+	ExcludedWorkers []string // workers that could not join it
 }
 
-// Turn is a place in the line: behind job number Behind, then by Lap, then by the job's own
+// QueuePosition is a place in the line: behind job number Behind, then by Lap, then by the job's own
 // number.
-type Turn struct{ Behind, Lap, Number uint64 }
+type QueuePosition struct{ Behind, Lap, Number uint64 }
 
-// Rules switches off rules, one for each field. Only the simulation in ps/protocol does that,
+// Mutations switches off rules, one for each field. Only the simulation in ps/protocol does that,
 // to show what each rule is for.
-type Rules struct {
+type Mutations struct {
 	NoPriority bool // priorities do not count
 	NoOwners   bool // owners do not count
 	NoPassing  bool // a job that cannot run blocks those behind it
@@ -79,25 +79,25 @@ type Rules struct {
 
 // Decision is what should change.
 type Decision struct {
-	Jobs         []string          // for each worker an active job, or ""
+	JobByWorker  []string          // for each worker an active job, or ""
 	Admit, Yield []string          // jobs
-	Waits        map[string]string // why jobs get no workers, for display
-	Line         []string          // the first jobs without workers, in the order in which they would get more
+	WaitReasons  map[string]string // why jobs get no workers, for display
+	QueueFront   []string          // the first jobs without workers, in the order in which they would get more
 }
 
 // Decide divides the workers and the memory among the jobs.
 func Decide(c Cluster) Decision {
 	s := newShares(c)
 	s.fill()
-	d := Decision{Jobs: s.assign(), Waits: s.waits()}
+	d := Decision{JobByWorker: s.assign(), WaitReasons: s.waits()}
 	d.Admit, d.Yield = s.admissions()
-	d.Line = s.upcoming()
+	d.QueueFront = s.upcoming()
 	return d
 }
 
-// Suits reports whether a worker is fit and large enough for the job.
-func (j *Job) Suits(w *Worker) bool { return !w.Unfit && !j.exceeds(w) }
+// CanUse reports whether a worker is fit and large enough for the job.
+func (j *Job) CanUse(w *Worker) bool { return !w.Unfit && !j.exceeds(w) }
 
-func (j *Job) takes(w *Worker) bool { return j.Suits(w) && !slices.Contains(j.Unable, w.ID) }
+func (j *Job) takes(w *Worker) bool { return j.CanUse(w) && !slices.Contains(j.ExcludedWorkers, w.ID) }
 
 func (j *Job) exceeds(w *Worker) bool { return w.Memory > 0 && w.Memory < j.WorkerMemory }

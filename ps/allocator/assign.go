@@ -7,7 +7,7 @@ func (s *shares) assign() []string {
 	m, count := newMatching(s.Workers), map[*claim]int{}
 	for _, spare := range []bool{false, true} {
 		for i, w := range s.Workers {
-			if j := s.byID[w.Job]; j != nil && w.Spare == spare && count[j] < j.gets && j.takes(&w) && !s.Rules.NoKeeping {
+			if j := s.byID[w.Job]; j != nil && w.Spare == spare && count[j] < j.gets && j.takes(&w) && !s.Mutations.NoKeeping {
 				m.seat(i, j)
 				count[j]++
 			}
@@ -36,7 +36,7 @@ func (s *shares) assign() []string {
 // reserve, or wait for the rest of a minimum, or try again to join and say why they cannot.
 func (s *shares) assignRest(m *matching, count map[*claim]int) {
 	offer := func(i int, j *claim) {
-		if m.jobs[i] != nil || j == nil || !j.Active || j.Most > 0 && count[j] >= j.Most {
+		if m.jobs[i] != nil || j == nil || !j.Active || j.MaxWorkers > 0 && count[j] >= j.MaxWorkers {
 			return
 		}
 		m.seat(i, j)
@@ -48,7 +48,7 @@ func (s *shares) assignRest(m *matching, count map[*claim]int) {
 		offer(i, s.byID[w.Job])
 	}
 	for _, j := range s.claims {
-		for i := 0; i < len(s.Workers) && m.free > 0 && j.Active && j.Helps > 0; i++ {
+		for i := 0; i < len(s.Workers) && m.free > 0 && j.Active && j.UsefulWorkers > 0; i++ {
 			offer(i, j)
 		}
 	}
@@ -57,7 +57,7 @@ func (s *shares) assignRest(m *matching, count map[*claim]int) {
 // admissions returns the chosen jobs that fit into memory, and the jobs that must leave it for
 // the other chosen ones. If no job can run, the first one gets ready for workers that may come.
 func (s *shares) admissions() (admit, yield []string) {
-	free, soon, idle := s.Room, s.Room-s.memory, len(s.chosen) == 0
+	free, soon, idle := s.ReplicaMemory, s.ReplicaMemory-s.memory, len(s.chosen) == 0
 	for _, j := range s.claims {
 		if j.Active {
 			free, idle = free-j.Memory, false
@@ -78,7 +78,7 @@ func (s *shares) admissions() (admit, yield []string) {
 		}
 	}
 	for _, j := range slices.Backward(s.claims) {
-		if soon < 0 && j.lingers() && !s.Rules.NoYield {
+		if soon < 0 && j.lingers() && !s.Mutations.NoYield {
 			yield, soon = append(yield, j.ID), soon+j.Memory
 		}
 	}

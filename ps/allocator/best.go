@@ -22,7 +22,7 @@ func (s *shares) preferBest(m *matching) {
 		var own, others []int
 		for i, has := range m.jobs {
 			switch w := &s.Workers[i]; {
-			case has == j && (w.Job != j.ID || j.Lasts):
+			case has == j && (w.Job != j.ID || j.LongRunning):
 				own = append(own, i)
 			case (has == nil || order(j, has) < 0) && j.takes(w):
 				others = append(others, i)
@@ -59,10 +59,10 @@ func (s *shares) costs(j *claim) []float64 {
 	}
 	costs := make([]float64, len(s.Workers))
 	for i, w := range s.Workers {
-		costs[i] = fastest/cmp.Or(w.Speed, 1) + cmp.Or(j.Traffic, usualTraffic)/cmp.Or(w.Bandwidth, widest)
+		costs[i] = fastest/cmp.Or(w.Speed, 1) + cmp.Or(j.BytesPerComputeSecond, usualTraffic)/cmp.Or(w.Bandwidth, widest)
 		if w.Job == j.ID {
 			costs[i] *= betterNew / betterKept
-		} else if j.Compares && w.Untimed && w.Job == "" {
+		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.Job == "" {
 			costs[i] /= betterKept * betterNew // so an equal one is tried
 		}
 	}

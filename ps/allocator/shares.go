@@ -38,10 +38,10 @@ func newShares(c Cluster) *shares {
 	s := &shares{Cluster: c, byID: map[string]*claim{}, seats: newMatching(c.Workers)}
 	owners, sweeps := map[string]*group{}, map[string]*group{}
 	for _, j := range c.Jobs {
-		if c.Rules.NoPriority {
+		if c.Mutations.NoPriority {
 			j.Priority = 0
 		}
-		if c.Rules.NoOwners {
+		if c.Mutations.NoOwners {
 			j.Owner = ""
 		}
 		if owners[j.Owner] == nil {
@@ -52,7 +52,7 @@ func newShares(c Cluster) *shares {
 			sweeps[j.Sweep] = &group{}
 		}
 		// A leaving job computes only steps that were lost. Others may wait for its memory.
-		own := &claim{Job: &j, owner: owners[j.Owner], sweep: sweeps[j.Sweep], closed: j.Helps == 0, urgent: j.Leaving && !c.Rules.NoUrgency}
+		own := &claim{Job: &j, owner: owners[j.Owner], sweep: sweeps[j.Sweep], closed: j.UsefulWorkers == 0, urgent: j.Leaving && !c.Mutations.NoUrgency}
 		s.claims, own.owner.claims, s.byID[j.ID] = append(s.claims, own), append(own.owner.claims, own), own
 	}
 	for _, w := range c.Workers {
@@ -69,13 +69,13 @@ func newShares(c Cluster) *shares {
 func (s *shares) lineUp() {
 	slices.SortFunc(s.claims, func(a, b *claim) int {
 		return cmp.Or(b.Priority-a.Priority,
-			cmp.Compare(a.Turn.Behind, b.Turn.Behind), cmp.Compare(a.Turn.Lap, b.Turn.Lap), cmp.Compare(a.Turn.Number, b.Turn.Number))
+			cmp.Compare(a.QueuePosition.Behind, b.QueuePosition.Behind), cmp.Compare(a.QueuePosition.Lap, b.QueuePosition.Lap), cmp.Compare(a.QueuePosition.Number, b.QueuePosition.Number))
 	})
-	found := s.Rules.NoClaim
+	found := s.Mutations.NoClaim
 	for i, j := range s.claims {
 		j.line = i
-		if !found && !j.closed && j.has < j.Least && s.able(j) >= j.Least {
-			found, j.due = true, j.Least > 1
+		if !found && !j.closed && j.has < j.MinWorkers && s.able(j) >= j.MinWorkers {
+			found, j.due = true, j.MinWorkers > 1
 		}
 	}
 }
@@ -104,8 +104,8 @@ func (s *shares) fill() {
 			n = 1
 		}
 		j.gets, j.owner.gets, j.sweep.gets = j.gets+n, j.owner.gets+n, j.sweep.gets+n
-		j.closed = n == 0 || j.gets >= j.Helps
-		if j.gets == 0 && s.Rules.NoPassing {
+		j.closed = n == 0 || j.gets >= j.UsefulWorkers
+		if j.gets == 0 && s.Mutations.NoPassing {
 			return
 		}
 	}
@@ -113,13 +113,13 @@ func (s *shares) fill() {
 
 // begin gives a job its memory and its first workers, or nothing. It returns their number.
 func (s *shares) begin(j *claim) (n int) {
-	if j.lacksMemory = s.memory+j.Memory > s.Room; j.lacksMemory {
+	if j.lacksMemory = s.memory+j.Memory > s.ReplicaMemory; j.lacksMemory {
 		return 0
 	}
-	for n < j.First && s.seats.add(j) {
+	for n < j.InitialWorkers && s.seats.add(j) {
 		n++
 	}
-	if n < j.Least {
+	if n < j.MinWorkers {
 		s.seats.remove(j)
 		return 0
 	}
@@ -160,12 +160,12 @@ func (j *claim) before(o *claim, ahead int) bool {
 	return j.line < o.line
 }
 
-func (j *claim) keeps() bool { return j.has > j.gets && j.has >= j.Least || j.due && j.gets == 0 }
+func (j *claim) keeps() bool { return j.has > j.gets && j.has >= j.MinWorkers || j.due && j.gets == 0 }
 
 // gain is the share of a step's time that one more worker saves at best (Amdahl, 1967).
 func (j *claim) gain() float64 {
 	if j.gets == 0 {
 		return 1
 	}
-	return j.Arithmetic / float64(j.gets+1)
+	return j.ComputeFraction / float64(j.gets+1)
 }

@@ -13,7 +13,7 @@ import (
 func (s *shares) waits() map[string]string {
 	all := map[string]string{}
 	for _, j := range s.claims {
-		if !j.Active || j.gets == 0 && j.Helps > 0 && len(s.chosen) > 0 {
+		if !j.Active || j.gets == 0 && j.UsefulWorkers > 0 && len(s.chosen) > 0 {
 			all[j.ID] = s.obstacle(j)
 		}
 	}
@@ -24,8 +24,8 @@ func (s *shares) obstacle(j *claim) string {
 	if j.gets > 0 {
 		return "starting"
 	}
-	if able := s.able(j); able < j.Least {
-		text := fmt.Sprintf("waiting for workers: it needs %d, and %d of %d can work on it", j.Least, able, len(s.Workers))
+	if able := s.able(j); able < j.MinWorkers {
+		text := fmt.Sprintf("waiting for workers: it needs %d, and %d of %d can work on it", j.MinWorkers, able, len(s.Workers))
 		if slices.ContainsFunc(s.Workers, func(w Worker) bool { return j.exceeds(&w) }) {
 			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemory))
 		}
@@ -57,13 +57,13 @@ func (s *shares) users(j *claim) string {
 	return text
 }
 
-const maxLine = 32 // jobs in Decision.Line
+const maxLine = 32 // jobs in Decision.QueueFront
 
 // upcoming gives an imagined worker to one waiting job after the other. That spoils the shares,
 // so it comes last.
 func (s *shares) upcoming() (line []string) {
 	for _, j := range s.claims {
-		j.closed = j.gets > 0 || j.Helps == 0
+		j.closed = j.gets > 0 || j.UsefulWorkers == 0
 	}
 	for j := s.next(); j != nil && len(line) < maxLine; j = s.next() {
 		line, j.closed = append(line, j.ID), true

@@ -19,8 +19,8 @@ import (
 const (
 	// slowBelow is the share of the usual bandwidth below which a link is slow.
 	slowBelow = 0.6
-	// VerySlow is the share below which busy cores are an unlikely cause, and probes take long.
-	VerySlow = 0.125
+	// VerySlowRatio is the share below which busy cores are an unlikely cause, and probes take long.
+	VerySlowRatio = 0.125
 	// Two measurements of one link differ by at most the factor noise.
 	noise = 1.3
 )
@@ -51,17 +51,17 @@ func (r Rates) String() string {
 
 // A Link is what a Scan has found of one machine.
 type Link struct {
-	Rates Rates
-	Usual Rates // of the fast links in that scan
-	// Tolerated is how many more seconds a byte may take than on a fast link without harm to the job. Small
+	Rates         Rates
+	FastLinkRates Rates // of the fast links in that scan
+	// ToleratedSecondsPerByte is how many more seconds a byte may take than on a fast link without harm to the job. Small
 	// differences between fast links mostly come from busy cores.
-	Tolerated float64
+	ToleratedSecondsPerByte float64
 }
 
 // SlowIn reports whether a direction is clearly slower than that of the fast links.
 func (l Link) SlowIn(d Direction) bool {
-	rate, usual := l.Rates[d], l.Usual[d]
-	harmful := rate < VerySlow*usual || 1/rate-1/usual > l.Tolerated
+	rate, usual := l.Rates[d], l.FastLinkRates[d]
+	harmful := rate < VerySlowRatio*usual || 1/rate-1/usual > l.ToleratedSecondsPerByte
 	return rate > 0 && rate < slowBelow*usual && harmful
 }
 
@@ -73,14 +73,14 @@ func (l Link) Rate(d Direction) float64 {
 	if l.SlowIn(d) {
 		return l.Rates[d]
 	}
-	return l.Usual[d]
+	return l.FastLinkRates[d]
 }
 
-// Or fills in what a scan has not found from an earlier result. The probes of a very slow link may never
+// WithFallback fills in what a scan has not found from an earlier result. The probes of a very slow link may never
 // arrive, and an unknown link would count as fast.
-func (l Link) Or(earlier Link) Link {
+func (l Link) WithFallback(earlier Link) Link {
 	for _, d := range directions {
-		l.Rates[d], l.Usual[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.Usual[d], earlier.Usual[d])
+		l.Rates[d], l.FastLinkRates[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
 	}
 	return l
 }
@@ -88,7 +88,7 @@ func (l Link) Or(earlier Link) Link {
 // Resembles reports whether noise explains the difference from another result.
 func (l Link) Resembles(o Link) bool {
 	for _, d := range directions {
-		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d), noise) || !near(l.Usual[d], o.Usual[d], noise) {
+		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d), noise) || !near(l.FastLinkRates[d], o.FastLinkRates[d], noise) {
 			return false
 		}
 	}

@@ -14,13 +14,13 @@ const (
 	agreeWithin = 1.1
 )
 
-// Leader is the index of the leader's machine among the hosts of a Scan.
-const Leader = 0
+// LeaderHost is the index of the leader's machine among the hosts of a Scan.
+const LeaderHost = 0
 
 // A Host is a machine.
 type Host struct {
-	Open   bool // others can dial it
-	Before Link // of the last scan, which one long probe can confirm
+	Dialable     bool // others can dial it
+	PreviousLink Link // of the last scan, which one long probe can confirm
 	// Idle says that its link was very slow and carries no gradients. Its probes come last, and need
 	// no quiet network.
 	Idle bool
@@ -77,14 +77,14 @@ func (s *Scan) connects(a, b int) bool {
 	if max(s.failures(a), s.failures(b)) >= 2*maxFailures {
 		return false
 	}
-	return a != b && (a == Leader || b == Leader || s.Direct(Probe{Hosts: [2]int{a, b}}))
+	return a != b && (a == LeaderHost || b == LeaderHost || s.Direct(Probe{Hosts: [2]int{a, b}}))
 }
 
 // Direct reports whether a probe takes a direct connection. Otherwise one of its hosts is the leader's, and
 // it takes the bus.
 func (s *Scan) Direct(p Probe) bool {
 	a, b := p.Hosts[Up], p.Hosts[Down]
-	return s.direct && (s.hosts[a].Open || s.hosts[b].Open) && max(s.failures(a), s.failures(b)) < maxFailures
+	return s.direct && (s.hosts[a].Dialable || s.hosts[b].Dialable) && max(s.failures(a), s.failures(b)) < maxFailures
 }
 
 // Add takes the result of a probe in bytes per second.
@@ -102,7 +102,7 @@ func (s *Scan) Fail(p Probe) {
 
 // failures returns how many probes of a worker's host have failed, or 0 if one has succeeded.
 func (s *Scan) failures(host int) int {
-	if host == Leader || s.rate(host, Up)+s.rate(host, Down) > 0 {
+	if host == LeaderHost || s.rate(host, Up)+s.rate(host, Down) > 0 {
 		return 0
 	}
 	return s.failed[host]
@@ -207,7 +207,7 @@ func (s *Scan) usualRate(d Direction) float64 {
 	var rates []float64
 	for host, samples := range s.samples {
 		for _, x := range samples[d] {
-			if host != Leader || s.direct {
+			if host != LeaderHost || s.direct {
 				rates = append(rates, x.rate)
 			}
 		}
@@ -222,7 +222,7 @@ func (s *Scan) usualRate(d Direction) float64 {
 
 // usualFor returns the rates with which a host is compared. The leader receives what workers send.
 func (s *Scan) usualFor(host int) Rates {
-	if host == Leader {
+	if host == LeaderHost {
 		return Rates{s.usual[Down], s.usual[Up]}
 	}
 	return s.usual
@@ -252,16 +252,16 @@ func (s *Scan) decided(host int, d Direction) bool {
 	if !slices.ContainsFunc(against, func(x sample) bool { return x.Long }) {
 		return s.fast(host, d)
 	}
-	if doubtful := rate > VerySlow*s.usualFor(host)[d]; doubtful && s.checks[host][d] < maxChecks {
+	if doubtful := rate > VerySlowRatio*s.usualFor(host)[d]; doubtful && s.checks[host][d] < maxChecks {
 		against = slices.DeleteFunc(against, func(x sample) bool { return agreeWithin*x.rate < rate })
 	}
-	before := s.hosts[host].Before
+	before := s.hosts[host].PreviousLink
 	return len(against) >= 2 || before.SlowIn(d) && near(before.Rates[d], rate, agreeWithin)
 }
 
 // Link returns the result for a host, once the scan is complete.
 func (s *Scan) Link(host int) Link {
-	l := Link{Usual: s.usualFor(host)}
+	l := Link{FastLinkRates: s.usualFor(host)}
 	for _, d := range directions {
 		if s.decided(host, d) {
 			l.Rates[d] = s.rate(host, d)

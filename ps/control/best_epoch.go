@@ -11,8 +11,8 @@ func Sequence(r *api.JobRecord, seq job.Sequence) job.Sequence {
 	return seq
 }
 
-// UnrecordedBest returns the best committed state if its checkpoint is not recorded, else 0.
-func UnrecordedBest(r *api.JobRecord) uint64 {
+// UnrecordedBestStep returns the best committed state if its checkpoint is not recorded, else 0.
+func UnrecordedBestStep(r *api.JobRecord) uint64 {
 	if best := r.Standing.GetBest().GetStep(); best != r.Best.GetStep() {
 		return best
 	}
@@ -21,7 +21,7 @@ func UnrecordedBest(r *api.JobRecord) uint64 {
 
 // MayBecomeBest reports whether the checkpoint of state t may yet be recorded as the best.
 func MayBecomeBest(r *api.JobRecord, t int) bool {
-	return r.Submit.CheckpointBest != "" && (uint64(t) > r.Committed || t > 0 && uint64(t) == UnrecordedBest(r))
+	return r.Submit.CheckpointBest != "" && (uint64(t) > r.Committed || t > 0 && uint64(t) == UnrecordedBestStep(r))
 }
 
 // KeptAsBest reports whether the checkpoint of state t stays when newer ones are recorded.
@@ -35,7 +35,7 @@ func (c *FSM) checkpoint(file *api.CheckpointRecord) {
 	if r == nil {
 		return
 	}
-	if file.Step > 0 && file.Step == UnrecordedBest(r) {
+	if file.Step > 0 && file.Step == UnrecordedBestStep(r) {
 		r.Best, r.BestCheckpoint = r.Standing.Best, file
 		c.jobs.put(r)
 	}

@@ -25,7 +25,7 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 		return nil
 	}
 	for i, row := range s.Rows {
-		if state.CheckMeasured(recipe.Data.Answers(), seq.At(int(s.First)+i), row.Measured) != nil {
+		if state.CheckMetrics(recipe.Data.Answers(), seq.At(int(s.First)+i), row.Measured) != nil {
 			return nil
 		}
 	}

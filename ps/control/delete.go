@@ -64,7 +64,7 @@ func (c *FSM) Deletable(r *api.JobRecord) bool {
 }
 
 func (c *FSM) deletable(r *api.JobRecord) bool {
-	return r != nil && (r.Phase.Ended() || c.Rules.DeleteRunning) && (!c.sweepNeeds(r) || c.Rules.DeleteTrials) && !c.foldIsNeeded(r)
+	return r != nil && (r.Phase.Ended() || c.Mutations.DeleteRunning) && (!c.sweepNeeds(r) || c.Mutations.DeleteTrials) && !c.foldIsNeeded(r)
 }
 
 // Kept reports whether a job has KeepTag.

@@ -26,7 +26,7 @@ func (c *FSM) end(id string, e *api.Ending, now int64) {
 // windUp ends a job once its state is saved. A job that is not running has saved it already.
 func (c *FSM) windUp(id string, e *api.Ending, now int64) {
 	switch r := c.running(id); {
-	case r == nil || c.state.Version < 3 || c.Rules.EndUnsaved:
+	case r == nil || c.state.Version < 3 || c.Mutations.EndUnsaved:
 		c.end(id, e, now)
 	case r.Ending == nil:
 		r.Ending = e

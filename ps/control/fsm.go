@@ -36,7 +36,7 @@ import (
 // FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change
 // the records that it returns, and it does not change them either: see table.
 type FSM struct {
-	Rules Rules
+	Mutations Mutations
 
 	applying sync.Mutex // held from an entry's change until watch has been told
 

@@ -4,17 +4,17 @@ import (
 	"convoy/api"
 )
 
-// Held reports whether a job has reached the step at which it waits for its sweep.
-func Held(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
+// WaitsAtRung reports whether a job has reached the step at which it waits for its sweep.
+func WaitsAtRung(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
 
-// Resting reports whether a running job is to take no more steps and leave the replicas'
+// PausePending reports whether a running job is to take no more steps and leave the replicas'
 // memory: because a user pauses it, because it yields, is held, or is ending.
-func Resting(r *api.JobRecord) bool {
-	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && (r.Yielding || Held(r) || r.Ending != nil)
+func PausePending(r *api.JobRecord) bool {
+	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && (r.Yielding || WaitsAtRung(r) || r.Ending != nil)
 }
 
 func admissible(r *api.JobRecord) bool {
-	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !Held(r) && !r.Trained
+	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !WaitsAtRung(r) && !r.Trained
 }
 
 // running returns a draft of a job whose steps are under way, or nil.
@@ -38,9 +38,9 @@ func (c *FSM) submit(s *api.JobSubmit, sweep *api.SweepPlan, now int64) {
 	}
 }
 
-// Memory returns how many of room bytes an active job takes on each replica. A job that does
+// ReplicaMemory returns how many of room bytes an active job takes on each replica. A job that does
 // not say, or needs more, takes all: it runs alone.
-func Memory(r *api.JobRecord, room uint64) uint64 {
+func ReplicaMemory(r *api.JobRecord, room uint64) uint64 {
 	if r.Submit.Needs == nil {
 		return room
 	}
@@ -53,9 +53,9 @@ func (c *FSM) admit(a *api.JobAdmit) {
 	if r == nil || !admissible(r) || r.Admissions != a.Admissions {
 		return
 	}
-	taken := Memory(r, a.Room)
+	taken := ReplicaMemory(r, a.Room)
 	for _, other := range c.jobs.active {
-		taken += Memory(other, a.Room)
+		taken += ReplicaMemory(other, a.Room)
 	}
 	if taken <= a.Room {
 		r.Admissions++
@@ -78,7 +78,7 @@ func deactivate(r *api.JobRecord, phase api.Phase) {
 
 func (c *FSM) yield(y *api.JobYield) {
 	r := c.jobs.draft(y.Job)
-	if !r.GetActive() || r.Admissions != y.Admissions || Resting(r) {
+	if !r.GetActive() || r.Admissions != y.Admissions || PausePending(r) {
 		return
 	}
 	if r.Start == nil {
@@ -137,7 +137,7 @@ func (c *FSM) pause(p *api.JobPause) {
 // holds a later step, that is committed, and the job stops there.
 func (c *FSM) paused(p *api.JobPaused) {
 	r := c.running(p.Job)
-	if r == nil || !Resting(r) || r.Committed != p.Step {
+	if r == nil || !PausePending(r) || r.Committed != p.Step {
 		return
 	}
 	r.RestStep = p.Step
@@ -153,7 +153,7 @@ func (c *FSM) paused(p *api.JobPaused) {
 // ending job waits for its JobEnd, because its best checkpoint may not be recorded yet.
 func settleRest(r *api.JobRecord) {
 	switch {
-	case !Resting(r) || r.Ending != nil || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
+	case !PausePending(r) || r.Ending != nil || r.RestStep != r.Committed || r.Checkpoint.GetStep() != r.Committed:
 	case r.Phase == api.Phase_PHASE_PAUSING:
 		deactivate(r, api.Phase_PHASE_PAUSED)
 	default:

@@ -45,7 +45,7 @@ func outcome(r *api.JobRecord) api.Outcome {
 		return api.Outcome_OUTCOME_CANCELLED
 	case r.Phase.Ended():
 		return api.Outcome_OUTCOME_FAILED
-	case Held(r) && !r.Active: // paused or not, its checkpoint is recorded
+	case WaitsAtRung(r) && !r.Active: // paused or not, its checkpoint is recorded
 		return api.Outcome_OUTCOME_WAITING
 	}
 	return api.Outcome_OUTCOME_PENDING
@@ -74,7 +74,7 @@ func sequenceOf(r *api.JobRecord) job.Sequence {
 
 // decide decides the next rung, or chooses the winner, if no trial is on its way.
 func (c *FSM) decide(s *api.SweepRecord, now int64) {
-	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Rules.DecideEarly {
+	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideEarly {
 		return
 	}
 	waiting := ranked(s, api.Outcome_OUTCOME_WAITING)
@@ -122,7 +122,7 @@ func nextRung(s *api.SweepRecord) *api.Rung {
 func (c *FSM) release(s *api.SweepRecord, t *api.Trial) {
 	r := c.jobs.draft(t.Job)
 	seq := sequenceOf(r)
-	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch()); r.HoldStep >= uint64(seq.ModelStep()) || Held(r) {
+	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch()); r.HoldStep >= uint64(seq.ModelStep()) || WaitsAtRung(r) {
 		r.HoldStep = 0
 	}
 	t.Outcome = api.Outcome_OUTCOME_PENDING

@@ -32,8 +32,8 @@ const (
 	FilesVersion = 8
 )
 
-// Has reports whether the log has reached a version.
-func (c *FSM) Has(version uint32) bool {
+// HasLogVersion reports whether the log has reached a version.
+func (c *FSM) HasLogVersion(version uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.state.Version, 1) >= version

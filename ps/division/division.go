@@ -25,15 +25,15 @@ const maxUnits, unitsEach = 128, 4
 
 // Worker is what a plan needs to know of a worker.
 type Worker struct {
-	ID     string
-	Each   float64 // seconds for a micro-batch, above 0
-	Widest int     // most micro-batches that it computes as one node; 0: all
-	// Adjacent says that it takes only one range of micro-batches, as earlier releases do.
-	Adjacent bool
+	ID                   string
+	SecondsPerMicroBatch float64 // seconds for a micro-batch, above 0
+	MaxBlockSize         int     // most micro-batches that it computes as one node; 0: all
+	// NeedsContiguousShare says that it takes only one range of micro-batches, as earlier releases do.
+	NeedsContiguousShare bool
 
-	Link  Link // zero in a direction that is as fast as the best link
-	Port  Port
-	Local bool // it runs on the leader's machine
+	Link         TransferSeconds // zero in a direction that is as fast as the best link
+	Reachability Reachability
+	OnLeaderHost bool // it runs on the leader's machine
 }
 
 // Share gives some blocks to a worker. They are in order.
@@ -53,8 +53,8 @@ func (s Share) Len() (n int) {
 // Plan has the shares of the workers that get any, in the order of the workers.
 type Plan []Share
 
-// Of returns the blocks of a worker.
-func (p Plan) Of(worker string) []tree.Node {
+// BlocksOf returns the blocks of a worker.
+func (p Plan) BlocksOf(worker string) []tree.Node {
 	for _, s := range p {
 		if s.Worker == worker {
 			return s.Blocks
@@ -63,8 +63,8 @@ func (p Plan) Of(worker string) []tree.Node {
 	return nil
 }
 
-// Nodes is the number of blocks in all shares.
-func (p Plan) Nodes() (n int) {
+// BlockCount is the number of blocks in all shares.
+func (p Plan) BlockCount() (n int) {
 	for _, s := range p {
 		n += len(s.Blocks)
 	}
@@ -102,20 +102,20 @@ func Ranges(blocks []tree.Node) (ranges []tree.Node) {
 
 // Batch is what is divided.
 type Batch struct {
-	MicroBatches int     // a power of two
-	Unit         int     // micro-batches of the smallest block
-	Node         float64 // seconds that a node takes to send
+	MicroBatches   int     // a power of two
+	Unit           int     // micro-batches of the smallest block
+	PartialSeconds float64 // seconds that a node takes to send
 
-	Best     Link    // the fastest link of a worker
-	Leader   Link    // the leader's link, like a Worker's
-	Rows     float64 // the size of the batch's rows of factors, relative to that of the sums
-	Replicas int     // coordinators that receive the gradient
+	FastLink    TransferSeconds // the fastest link of a worker
+	LeaderLink  TransferSeconds // the leader's link, like a Worker's
+	FactorRatio float64         // the size of the batch's rows of factors, relative to that of the sums
+	Replicas    int             // coordinators that receive the gradient
 }
 
-// Evenly is the plan for equally fast workers. Its largest share is as small as possible, and
+// EvenPlan is the plan for equally fast workers. Its largest share is as small as possible, and
 // within that limit the shares have the fewest blocks: five workers get 2, 2, 4, 4 and 4 of 16
 // micro-batches. If there are more workers than units, the last ones get nothing.
-func (b Batch) Evenly(workers []Worker) Plan {
+func (b Batch) EvenPlan(workers []Worker) Plan {
 	units := b.MicroBatches / b.Unit
 	workers = workers[:min(len(workers), units)]
 	counts := make([]int, len(workers))
@@ -143,20 +143,20 @@ func (b Batch) EvenShare(workers int) int {
 }
 
 func anyAdjacent(workers []Worker) bool {
-	return slices.ContainsFunc(workers, func(w Worker) bool { return w.Adjacent })
+	return slices.ContainsFunc(workers, func(w Worker) bool { return w.NeedsContiguousShare })
 }
 
-// Fastest returns the plan whose slowest worker is fastest, with the time to send its nodes, and
+// FastestPlan returns the plan whose slowest worker is fastest, with the time to send its nodes, and
 // among those the one with the most equal times. So a share is rounded to fewer blocks where
 // bytes cost more than balance gains. A worker that would slow down the others gets nothing.
-func (b Batch) Fastest(workers []Worker) Plan {
+func (b Batch) FastestPlan(workers []Worker) Plan {
 	unit := b.Unit
 	for b.MicroBatches/unit > maxUnits && b.MicroBatches/(2*unit) >= unitsEach*len(workers) {
 		unit *= 2
 	}
 	costs, limit := make([][]float64, len(workers)), b.atMost(workers, unit)
 	for i, w := range workers {
-		for n := 0; n <= b.MicroBatches && float64(w.Each*float64(n)) <= limit; n += unit {
+		for n := 0; n <= b.MicroBatches && float64(w.SecondsPerMicroBatch*float64(n)) <= limit; n += unit {
 			costs[i] = append(costs[i], b.seconds(w, n))
 		}
 	}
@@ -168,9 +168,9 @@ func (b Batch) Fastest(workers []Worker) Plan {
 	return layOut(workers, counts)
 }
 
-// Sampling returns a plan that gives the smallest share to some workers, which shows their speeds. The
+// SamplingPlan returns a plan that gives the smallest share to some workers, which shows their speeds. The
 // others, of which there must be one, divide the rest.
-func (b Batch) Sampling(workers []Worker, sampled func(Worker) bool) Plan {
+func (b Batch) SamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
 	counts, left := make([]int, len(workers)), b.MicroBatches
 	var others []int
 	for i, w := range workers {
@@ -194,10 +194,10 @@ func (b Batch) Sampling(workers []Worker, sampled func(Worker) bool) Plan {
 func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
 	rate := 0.0
 	for _, w := range workers {
-		rate += 1 / w.Each
+		rate += 1 / w.SecondsPerMicroBatch
 	}
 	for _, w := range workers {
-		share := int(float64(b.MicroBatches)/(w.Each*rate)) + unit
+		share := int(float64(b.MicroBatches)/(w.SecondsPerMicroBatch*rate)) + unit
 		for n := unit; n <= min(share, b.MicroBatches); n += unit {
 			seconds = max(seconds, b.seconds(w, n))
 		}
@@ -205,10 +205,10 @@ func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
 	return seconds
 }
 
-// Seconds is how long the slowest worker of a plan takes to compute and send its share.
-func (b Batch) Seconds(p Plan, workers []Worker) (slowest float64) {
+// StepSeconds is how long the slowest worker of a plan takes to compute and send its share.
+func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
 	for _, w := range workers {
-		own, nodes := Share{Blocks: p.Of(w.ID)}, 0
+		own, nodes := Share{Blocks: p.BlocksOf(w.ID)}, 0
 		for _, n := range own.Blocks {
 			nodes += w.nodes(n.High - n.Low)
 		}
@@ -222,16 +222,16 @@ func (b Batch) seconds(w Worker, n int) float64 { return b.secondsIn(w, n, w.nod
 
 // secondsIn is seconds for some number of nodes. The backward pass hides up to half of a slow link's delay.
 func (b Batch) secondsIn(w Worker, n, nodes int) float64 {
-	compute, delay := float64(w.Each*float64(n)), b.delay(w, nodes)
-	return max(compute+float64(delay/2), compute/3+delay) + float64(b.Node*float64(nodes))
+	compute, delay := float64(w.SecondsPerMicroBatch*float64(n)), b.delay(w, nodes)
+	return max(compute+float64(delay/2), compute/3+delay) + float64(b.PartialSeconds*float64(nodes))
 }
 
 // nodes is the fewest nodes that w sends for n micro-batches.
 func (w Worker) nodes(n int) int {
-	if w.Widest == 0 {
+	if w.MaxBlockSize == 0 {
 		return bits.OnesCount(uint(n))
 	}
-	return n/w.Widest + bits.OnesCount(uint(n%w.Widest))
+	return n/w.MaxBlockSize + bits.OnesCount(uint(n%w.MaxBlockSize))
 }
 
 // cheapest divides the units among the workers so that their joined costs are least, and each

@@ -6,16 +6,16 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// Mend returns a plan for the rest of a step that has begun under another one. Workers keep their
+// RepairPlan returns a plan for the rest of a step that has begun under another one. Workers keep their
 // blocks, so nothing that they have computed is lost. The micro-batches of workers that are gone go
 // to those that will be done with them first.
-func (b Batch) Mend(begun Plan, workers []Worker) Plan {
+func (b Batch) RepairPlan(begun Plan, workers []Worker) Plan {
 	if anyAdjacent(workers) {
-		return b.Evenly(workers)
+		return b.EvenPlan(workers)
 	}
 	p, counts := make(Plan, len(workers)), make([]int, len(workers))
 	for i, w := range workers {
-		p[i].Blocks = slices.Clone(begun.Of(w.ID))
+		p[i].Blocks = slices.Clone(begun.BlocksOf(w.ID))
 	}
 	var open []tree.Node
 	for _, s := range begun {
@@ -26,7 +26,7 @@ func (b Batch) Mend(begun Plan, workers []Worker) Plan {
 			open = append(open, tree.CoverUpTo(n.Low, n.High, b.Unit)...)
 		}
 	}
-	done := func(i int) float64 { return workers[i].Each * float64(p[i].Len()+(counts[i]+1)*b.Unit) }
+	done := func(i int) float64 { return workers[i].SecondsPerMicroBatch * float64(p[i].Len()+(counts[i]+1)*b.Unit) }
 	for range open {
 		first := 0
 		for i := range workers {

@@ -11,9 +11,9 @@ const wholeWeight = 1000
 // Load is what a worker has computed in a step, and how fast it can send that.
 type Load struct {
 	Nodes   int
-	Rows    float64 // the size of its rows of factors, relative to that of the sums
-	Slower  Link    // by how many times the best link's time its own link takes longer
-	Passive bool    // it cannot own chunks
+	Rows    float64         // the size of its rows of factors, relative to that of the sums
+	Slower  TransferSeconds // by how many times the best link's time its own link takes longer
+	Passive bool            // it cannot own chunks
 }
 
 // carried returns what the worker sends and receives as the owner of the part f, in sizes of the
@@ -27,13 +27,13 @@ func (s Load) carried(f, nodes, rows, receivers float64) (up, down float64) {
 	return up, float64((nodes-k)*f) + 1 - f + rows - s.Rows
 }
 
-// Weights returns how much of the sums each owner should add so that the busiest link takes
+// OwnerWeights returns how much of the sums each owner should add so that the busiest link takes
 // least time, or nil if equal parts do. receivers are the other processes that get the gradient. One
 // owner at least must not be passive.
 //
 // In sizes of the sums, an owner of the part f with k of all K nodes sends k(1−f) to the other
 // owners, and f and its rows to each receiver. It receives (K−k)f, and the rest of the gradient.
-func Weights(owners []Load, receivers int) []uint32 {
+func OwnerWeights(owners []Load, receivers int) []uint32 {
 	if !slices.ContainsFunc(owners, func(s Load) bool { return s != owners[0] }) {
 		return nil
 	}
@@ -80,8 +80,8 @@ func within(limit, base, slope float64) float64 {
 	return max(0, (limit-base)/slope)
 }
 
-// Parts returns the part of the sums that each of some owners adds. weights may be nil.
-func Parts(weights []uint32, owners int) []float64 {
+// OwnerFractions returns the part of the sums that each of some owners adds. weights may be nil.
+func OwnerFractions(weights []uint32, owners int) []float64 {
 	if weights == nil {
 		weights = slices.Repeat([]uint32{1}, owners)
 	}

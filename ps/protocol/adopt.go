@@ -37,7 +37,7 @@ func (a *adoption) reopen(ack *api.Ack) {
 func (l *leader) askHeld() {
 	if l.m.out.Now-l.adoption.askedAt >= retryAfter {
 		l.adoption.askedAt = l.m.out.Now
-		l.m.out.Do(AskHeld{Replicas: l.m.members.others()})
+		l.m.out.Add(QueryReplicaStatus{Replicas: l.m.members.others()})
 	}
 }
 
@@ -78,7 +78,7 @@ func (l *leader) adopt() bool {
 	}
 	a.done = true
 	if t, committed := l.m.keeper.Step(), int(l.m.record.Committed); t < committed {
-		l.m.out.Note(logs.Event("computing steps again", zap.Int("step", t)),
+		l.m.out.Log(logs.Event("computing steps again", zap.Int("step", t)),
 			"the state of step %d is lost: computing again from step %d", committed, t)
 	}
 	return true

@@ -43,7 +43,7 @@ func (l *leader) arrange(step int) {
 	}
 	if now := l.owners.String(); now != l.addedBy {
 		l.addedBy = now
-		l.m.out.Note(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, now)
+		l.m.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, now)
 	}
 	l.schedule.announce()
 }
@@ -71,18 +71,18 @@ func (l *leader) dropParts() {
 // expects reports whether a worker was asked for any of a node. One whose new plan came after the
 // gradient has computed its old block. If that result won, the exchange would begin again.
 func (l *leader) expects(worker string, n tree.Node) bool {
-	return slices.ContainsFunc(l.schedule.plan.assigned.Of(worker), n.Overlaps) || slices.Contains(l.checks.due(worker), n)
+	return slices.ContainsFunc(l.schedule.plan.assigned.BlocksOf(worker), n.Overlaps) || slices.Contains(l.checks.due(worker), n)
 }
 
 // part takes a part of the gradient, or returns why it is rejected.
 func (l *leader) part(msg bus.Message, p *api.Part) error {
 	switch {
 	case !l.collecting() || p.Step != uint64(l.collect.step):
-		return bus.OtherStep
+		return bus.WrongStep
 	case msg.Term != l.m.out.Term || p.Plan != l.schedule.plan.version:
-		return bus.OldTerm
+		return bus.StaleTerm
 	case !l.owners.owns(msg.From):
-		return bus.OtherSender
+		return bus.WrongSender
 	}
 	err := l.m.keeper.AddPart(p, msg.Data)
 	if err == nil {
@@ -138,14 +138,14 @@ func (l *leader) sources() (all []share) {
 // on any link: a connection has broken. After the second time the leader sums the
 // partials itself for a while.
 func (l *leader) retryIfStalled() {
-	if !l.live.still(wire.StalledAfter) || !l.live.passed(l.schedule.plan.at, wire.StalledAfter) || l.m.cfg.rules.noRetry {
+	if !l.live.still(wire.StallTimeout) || !l.live.passed(l.schedule.plan.at, wire.StallTimeout) || l.m.cfg.rules.noRetry {
 		return
 	}
 	if l.collect.stalled {
 		l.owners.giveUp()
 	}
 	l.collect.stalled = true
-	l.m.out.Note(logs.Event("chunks lost", zap.Int("step", l.collect.step)),
+	l.m.out.Log(logs.Event("chunks lost", zap.Int("step", l.collect.step)),
 		"step %d: chunks between workers were lost, and are sent again", l.collect.step)
 	l.rearrange()
 }
@@ -163,12 +163,12 @@ func (m *Machine) connect() {
 	workers := 0
 	for id := range sorted(m.workers) {
 		w := m.workers[id]
-		if w.Job != m.job.ID || w.standsBy() || m.out.Now-w.At >= connectedFor {
+		if w.Job != m.job.ID || w.standsBy() || m.out.Now-w.HeartbeatAt >= connectedFor {
 			continue
 		}
 		workers++
-		if w.Hello.Address != "" {
-			peers = append(peers, mesh.Peer{Name: bus.WorkerIn(m.cfg.Cluster, id), Address: w.Hello.Address})
+		if w.Heartbeat.Address != "" {
+			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
 	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(workers, f) }) {
@@ -179,6 +179,6 @@ func (m *Machine) connect() {
 	}
 	if !slices.Equal(peers, m.peers) {
 		m.peers = peers
-		m.out.Do(Connect{Peers: peers})
+		m.out.Add(Connect{Peers: peers})
 	}
 }

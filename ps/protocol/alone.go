@@ -13,20 +13,20 @@ import (
 // alone reports whether the plan gives a worker the whole sum as one node, and it can use that.
 func (s *scheduler) alone(id string) bool {
 	w, p := s.workers[id], s.plan.assigned
-	return w != nil && w.Hello.OwnSum && p.Nodes() == 1 && p[0].Worker == id && w.fits(p[0].Blocks[0]) && s.plan.exchange.GetOwners() == 0
+	return w != nil && w.Heartbeat.OwnSum && p.BlockCount() == 1 && p[0].Worker == id && w.fits(p[0].Blocks[0]) && s.plan.exchange.GetOwners() == 0
 }
 
 // takesRows reports whether a worker may have left the job's subject.
 func (s *scheduler) takesRows(id string) bool {
 	w := s.workers[id]
-	return w.Job == s.job.ID && w.Hello.Alone || s.alone(id) && s.collect != nil && s.collect.step > s.plan.step
+	return w.Job == s.job.ID && w.Heartbeat.Alone || s.alone(id) && s.collect != nil && s.collect.step > s.plan.step
 }
 
 // inboxes are those of the workers that take rows in place of gradients, in order.
 func (s *scheduler) inboxes() (subjects []string) {
 	for id := range s.workers {
 		if s.takesRows(id) {
-			subjects = append(subjects, bus.WorkerIn(s.out.Cluster, id))
+			subjects = append(subjects, bus.WorkerInbox(s.out.Cluster, id))
 		}
 	}
 	slices.Sort(subjects)

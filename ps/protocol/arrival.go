@@ -10,7 +10,7 @@ import (
 	"convoy/internal/lists"
 )
 
-// Arrival decides what a replica does that started without a log. It cannot tell the first
+// Bootstrap decides what a replica does that started without a log. It cannot tell the first
 // start of a cluster from the loss of its disk, so it asks the others, poll after poll.
 //
 // It founds a cluster only if all known peers answer, and none has seen an election.
@@ -21,52 +21,52 @@ import (
 // Otherwise it follows a leader once a committed configuration gives it no vote. A majority
 // without it has that entry, so nothing that it promised before counts any more. It then gets
 // its vote like any replica that joins (see Readiness).
-type Arrival struct {
-	Self     string
-	At       string // its addresses, as `cluster add` takes them
-	UID      string // of the cluster that its folder belongs to, "" if the folder does not say
-	Restored bool   // its folder has a backup, with which a new cluster begins
+type Bootstrap struct {
+	Self       string
+	Addresses  string // its addresses, as `cluster add` takes them
+	ClusterUID string // of the cluster that its folder belongs to, "" if the folder does not say
+	Restored   bool   // its folder has a backup, with which a new cluster begins
 
 	rules   rules
 	noVote  *api.HeldResponse // a leader's answer in the last poll, if it gave Self no vote
 	removed *api.Member       // its record, after Replace
 }
 
-// Peer is a coordinator that was asked in a poll.
-type Peer struct {
+// PolledPeer is a coordinator that was asked in a poll.
+type PolledPeer struct {
 	ID      string // "" if only its address is known
 	Address string
-	Answer  *api.HeldResponse // nil if it did not answer
+	Status  *api.HeldResponse // nil if it did not answer
 }
 
-// Course is what to do after a poll.
-type Course int
+// BootstrapAction is what to do after a poll.
+type BootstrapAction int
 
 const (
-	Wait    Course = iota // ask again later
-	Found                 // begin a new cluster
-	Confirm               // ask again, and have the leader confirmed by a majority
-	Follow                // take entries from Leader's term on, and vote only after Leader's applied entry
-	Replace               // have Leader remove and add Member: its release cannot take a vote away
-	Foreign               // Leader leads another cluster than that of the folder
+	BootstrapWait          BootstrapAction = iota // ask again later
+	BootstrapNewCluster                           // begin a new cluster
+	BootstrapConfirmLeader                        // ask again, and have the leader confirmed by a majority
+	BootstrapFollow                               // take entries from Leader's term on, and vote only after Leader's applied entry
+	BootstrapReplaceMember                        // have Leader remove and add Member: its release cannot take a vote away
+	BootstrapWrongCluster                         // Leader leads another cluster than that of the folder
 )
 
-// Decision is the result of a poll.
-type Decision struct {
-	Course Course
-	Leader *api.HeldResponse
-	Member *api.Member // this replica, as Leader has or had it
-	Why    string      // what it waits for, and what a user can do
+// BootstrapDecision is the result of a poll.
+type BootstrapDecision struct {
+	Action     BootstrapAction
+	Leader     *api.HeldResponse
+	Member     *api.Member // this replica, as Leader has or had it
+	WaitReason string      // what it waits for, and what a user can do
 }
 
-// ListenFor is how long a replica runs before it may found a cluster. In that time it is called
+// BootstrapListenTime is how long a replica runs before it may found a cluster. In that time it is called
 // by the leader or the candidates of a cluster whose members it was not told.
-const ListenFor = time.Second
+const BootstrapListenTime = time.Second
 
 // Decide takes the answers of a poll that began when the replica had been running for a time.
-func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) Decision {
+func (a *Bootstrap) Decide(running time.Duration, own api.LogState, peers []PolledPeer) BootstrapDecision {
 	if a.rules.foundAtOnce {
-		return Decision{Course: Found}
+		return BootstrapDecision{Action: BootstrapNewCluster}
 	}
 	before := a.noVote
 	a.noVote = nil
@@ -76,27 +76,27 @@ func (a *Arrival) Decide(running time.Duration, own api.LogState, peers []Peer) 
 	var silent, begun, foreign []string
 	for _, p := range peers {
 		switch {
-		case p.Answer == nil:
+		case p.Status == nil:
 			silent = append(silent, strings.TrimPrefix(p.ID+" at "+p.Address, " at "))
-		case a.hasBegun(p.Answer):
-			begun = append(begun, p.Answer.Replica)
-		case a.isForeign(p.Answer):
-			foreign = append(foreign, p.Answer.Replica)
+		case a.hasBegun(p.Status):
+			begun = append(begun, p.Status.Replica)
+		case a.isForeign(p.Status):
+			foreign = append(foreign, p.Status.Replica)
 		}
 	}
 	switch {
 	case own != api.LogState_LOG_STATE_EMPTY || len(begun) > 0:
-		return Decision{Why: withoutLeader(silent, len(peers))}
+		return BootstrapDecision{WaitReason: withoutLeader(silent, len(peers))}
 	case len(silent) > 0 && (!a.rules.foundByMajority || 2*len(silent) > len(peers)):
-		return Decision{Why: fmt.Sprintf("has no log, and waits for %s, which may have that of a cluster: start what is missing; "+
+		return BootstrapDecision{WaitReason: fmt.Sprintf("has no log, and waits for %s, which may have that of a cluster: start what is missing; "+
 			"a new cluster begins once all coordinators in --peers answer", strings.Join(silent, ", "))}
 	case 2*len(foreign) > len(peers):
-		return Decision{Why: fmt.Sprintf("has another backup or other --peers than %s: restore the same file into a new folder on each, "+
+		return BootstrapDecision{WaitReason: fmt.Sprintf("has another backup or other --peers than %s: restore the same file into a new folder on each, "+
 			"and start them with the same --peers", strings.Join(foreign, ", "))}
-	case running < ListenFor:
-		return Decision{Why: "has no log, and listens for a cluster before it begins one"}
+	case running < BootstrapListenTime:
+		return BootstrapDecision{WaitReason: "has no log, and listens for a cluster before it begins one"}
 	}
-	return Decision{Course: Found}
+	return BootstrapDecision{Action: BootstrapNewCluster}
 }
 
 func withoutLeader(silent []string, peers int) string {
@@ -113,9 +113,9 @@ func withoutLeader(silent []string, peers int) string {
 
 // leader returns the answer of the newest leader, or nil. One that lists this replica comes first,
 // because the others may have been recovered into a cluster of their own.
-func (a *Arrival) leader(peers []Peer) (best *api.HeldResponse) {
+func (a *Bootstrap) leader(peers []PolledPeer) (best *api.HeldResponse) {
 	for _, p := range peers {
-		h := p.Answer
+		h := p.Status
 		if h == nil || h.Leader != h.Replica {
 			continue
 		}
@@ -129,48 +129,48 @@ func (a *Arrival) leader(peers []Peer) (best *api.HeldResponse) {
 
 // withLeader needs two answers of one leader that give this replica no vote. The first may show
 // a configuration that is not committed. The entry that confirms the second commits it.
-func (a *Arrival) withLeader(leader, before *api.HeldResponse) Decision {
-	d := Decision{Leader: leader, Member: a.record(leader)}
+func (a *Bootstrap) withLeader(leader, before *api.HeldResponse) BootstrapDecision {
+	d := BootstrapDecision{Leader: leader, Member: a.record(leader)}
 	switch {
 	case a.isForeign(leader):
-		d.Course, d.Why = Foreign, fmt.Sprintf("has the folder of another cluster than the leader %s: start it with an empty folder", leader.Replica)
+		d.Action, d.WaitReason = BootstrapWrongCluster, fmt.Sprintf("has the folder of another cluster than the leader %s: start it with an empty folder", leader.Replica)
 	case d.Member == nil && a.removed != nil:
-		d.Course, d.Member, d.Why = Replace, a.removed, "has no log, and adds itself to the cluster again"
+		d.Action, d.Member, d.WaitReason = BootstrapReplaceMember, a.removed, "has no log, and adds itself to the cluster again"
 	case d.Member == nil:
-		d.Why = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", a.Self, a.At, leader.LeaderAddress)
+		d.WaitReason = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", a.Self, a.Addresses, leader.LeaderAddress)
 	case d.Member.Voter:
 		if leader.LogState == api.LogState_LOG_STATE_UNSPECIFIED {
-			d.Course, a.removed = Replace, d.Member
+			d.Action, a.removed = BootstrapReplaceMember, d.Member
 		}
-		d.Why = fmt.Sprintf("has no log, and waits until the leader %s has taken its vote away; if %s is not its address, "+
+		d.WaitReason = fmt.Sprintf("has no log, and waits until the leader %s has taken its vote away; if %s is not its address, "+
 			"give it another name, or remove and add it", leader.Replica, d.Member.Address)
 	case leader.Verified && before.GetReplica() == leader.Replica && before.GetTerm() == leader.Term:
-		d.Course = Follow
+		d.Action = BootstrapFollow
 	default:
-		d.Course, a.noVote, a.removed = Confirm, leader, nil
-		d.Why = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
+		d.Action, a.noVote, a.removed = BootstrapConfirmLeader, leader, nil
+		d.WaitReason = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
 	}
 	return d
 }
 
 // record returns this replica among the members of an answer, or nil.
-func (a *Arrival) record(h *api.HeldResponse) *api.Member {
+func (a *Bootstrap) record(h *api.HeldResponse) *api.Member {
 	return lists.Find(h.GetMembers(), func(m *api.Member) bool { return m.Id == a.Self })
 }
 
-func (a *Arrival) isForeign(h *api.HeldResponse) bool {
-	return a.UID != "" && h.Uid != "" && h.Uid != a.UID
+func (a *Bootstrap) isForeign(h *api.HeldResponse) bool {
+	return a.ClusterUID != "" && h.Uid != "" && h.Uid != a.ClusterUID
 }
 
 // hasBegun reports whether an answer may come from a cluster that has had an election. An earlier
 // release shows only its term: 1 before the first election, or 2 with a backup, and 0 while it
 // starts.
-func (a *Arrival) hasBegun(h *api.HeldResponse) bool {
+func (a *Bootstrap) hasBegun(h *api.HeldResponse) bool {
 	switch h.LogState {
 	case api.LogState_LOG_STATE_EMPTY, api.LogState_LOG_STATE_FOUNDED:
 		return false
 	case api.LogState_LOG_STATE_UNSPECIFIED:
-		return !(h.Term == 1 && h.Uid == "" || h.Term == 2 && a.Restored && h.Uid == a.UID)
+		return !(h.Term == 1 && h.Uid == "" || h.Term == 2 && a.Restored && h.Uid == a.ClusterUID)
 	}
 	return true
 }
@@ -178,18 +178,18 @@ func (a *Arrival) hasBegun(h *api.HeldResponse) bool {
 // foundersLimit is how long a founder waits for the others.
 const foundersLimit = 5 * time.Second
 
-// MayStand reports whether a replica that founded a cluster some time ago may stand for election.
+// MayCampaign reports whether a replica that founded a cluster some time ago may stand for election.
 // It waits for peers that are about to do the same: after an election they would have to join
 // without a vote.
-func (a *Arrival) MayStand(founded time.Duration, peers []Peer) bool {
-	elected := slices.ContainsFunc(peers, func(p Peer) bool { return p.Answer.GetLogState() == api.LogState_LOG_STATE_WHOLE })
-	return elected || founded >= foundersLimit || !slices.ContainsFunc(peers, func(p Peer) bool {
-		return p.Answer == nil || p.Answer.LogState == api.LogState_LOG_STATE_EMPTY && !a.isForeign(p.Answer)
+func (a *Bootstrap) MayCampaign(founded time.Duration, peers []PolledPeer) bool {
+	elected := slices.ContainsFunc(peers, func(p PolledPeer) bool { return p.Status.GetLogState() == api.LogState_LOG_STATE_WHOLE })
+	return elected || founded >= foundersLimit || !slices.ContainsFunc(peers, func(p PolledPeer) bool {
+		return p.Status == nil || p.Status.LogState == api.LogState_LOG_STATE_EMPTY && !a.isForeign(p.Status)
 	})
 }
 
-// Forgot reports whether an answer comes from a replica that must not have a vote, because it may
+// MayHaveLostLog reports whether an answer comes from a replica that must not have a vote, because it may
 // lack entries that it has acknowledged. h is nil without an answer.
-func Forgot(h *api.HeldResponse) bool {
+func MayHaveLostLog(h *api.HeldResponse) bool {
 	return h.GetLogState() == api.LogState_LOG_STATE_EMPTY || h.GetLogState() == api.LogState_LOG_STATE_PARTIAL
 }

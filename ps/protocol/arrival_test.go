@@ -16,13 +16,13 @@ const (
 	wholeLog = api.LogState_LOG_STATE_WHOLE
 )
 
-func peersWith(answers ...*api.HeldResponse) (peers []Peer) {
+func peersWith(answers ...*api.HeldResponse) (peers []PolledPeer) {
 	for i, h := range answers {
 		id := string(rune('b' + i))
 		if h != nil {
 			h.Replica = id
 		}
-		peers = append(peers, Peer{ID: id, Address: id + ":7070", Answer: h})
+		peers = append(peers, PolledPeer{ID: id, Address: id + ":7070", Status: h})
 	}
 	return peers
 }
@@ -50,24 +50,24 @@ func TestWhoFounds(t *testing.T) {
 		"it has another backup":         {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "v"}, {LogState: founded, Uid: "v"}}, "the same file"},
 		"its backup was restored again": {"u", emptyLog, []*held{{LogState: wholeLog, Uid: "u"}, {LogState: founded, Uid: "u"}}, "for a leader"},
 	} {
-		a := Arrival{Self: "a", UID: c.uid, Restored: c.uid != ""}
-		if d := a.Decide(ListenFor-1, c.own, peersWith(c.answers...)); d.Course != Wait {
+		a := Bootstrap{Self: "a", ClusterUID: c.uid, Restored: c.uid != ""}
+		if d := a.Decide(BootstrapListenTime-1, c.own, peersWith(c.answers...)); d.Action != BootstrapWait {
 			t.Errorf("%s: it does not listen first", name)
 		}
-		d := a.Decide(ListenFor, c.own, peersWith(c.answers...))
-		if (d.Course == Found) != (c.waits == "") || !strings.Contains(d.Why, c.waits) {
-			t.Errorf("%s: course %d, %q", name, d.Course, d.Why)
+		d := a.Decide(BootstrapListenTime, c.own, peersWith(c.answers...))
+		if (d.Action == BootstrapNewCluster) != (c.waits == "") || !strings.Contains(d.WaitReason, c.waits) {
+			t.Errorf("%s: course %d, %q", name, d.Action, d.WaitReason)
 		}
 	}
 }
 
 func TestFoundersWaitForEachOther(t *testing.T) {
-	a, done := Arrival{Self: "a"}, &api.HeldResponse{LogState: founded}
+	a, done := Bootstrap{Self: "a"}, &api.HeldResponse{LogState: founded}
 	for _, slow := range []*api.HeldResponse{nil, {LogState: emptyLog}} {
-		if a.MayStand(0, peersWith(done, slow)) || !a.MayStand(foundersLimit, peersWith(done, slow)) {
+		if a.MayCampaign(0, peersWith(done, slow)) || !a.MayCampaign(foundersLimit, peersWith(done, slow)) {
 			t.Errorf("it does not wait for %v, or for ever", slow)
 		}
-		if !a.MayStand(0, peersWith(&api.HeldResponse{LogState: wholeLog}, slow)) || !a.MayStand(0, peersWith(done)) {
+		if !a.MayCampaign(0, peersWith(&api.HeldResponse{LogState: wholeLog}, slow)) || !a.MayCampaign(0, peersWith(done)) {
 			t.Error("it waits after an election, or for nobody")
 		}
 	}
@@ -78,7 +78,7 @@ func TestWayBackIntoACluster(t *testing.T) {
 		term     uint64
 		record   *api.Member
 		verified bool
-		want     Course
+		want     BootstrapAction
 	}
 	voter, joining := &api.Member{Id: "a", Voter: true}, &api.Member{Id: "a"}
 	for name, c := range map[string]struct {
@@ -86,21 +86,21 @@ func TestWayBackIntoACluster(t *testing.T) {
 		uid    string
 		rounds []round
 	}{
-		"it was a voter":         {wholeLog, "", []round{{2, voter, true, Wait}, {2, joining, true, Confirm}, {2, joining, false, Confirm}, {2, joining, true, Follow}}},
-		"the leader changes":     {wholeLog, "u", []round{{2, joining, false, Confirm}, {3, joining, true, Confirm}, {3, joining, true, Follow}}},
-		"the change is undone":   {wholeLog, "", []round{{2, joining, false, Confirm}, {2, voter, true, Wait}, {2, joining, true, Confirm}}},
-		"it was removed":         {released, "", []round{{2, nil, true, Wait}}},
-		"an earlier release":     {released, "", []round{{2, voter, false, Replace}, {2, nil, false, Replace}, {2, joining, false, Confirm}, {2, nil, false, Wait}}},
-		"another cluster's disk": {wholeLog, "v", []round{{2, joining, true, Foreign}}},
+		"it was a voter":         {wholeLog, "", []round{{2, voter, true, BootstrapWait}, {2, joining, true, BootstrapConfirmLeader}, {2, joining, false, BootstrapConfirmLeader}, {2, joining, true, BootstrapFollow}}},
+		"the leader changes":     {wholeLog, "u", []round{{2, joining, false, BootstrapConfirmLeader}, {3, joining, true, BootstrapConfirmLeader}, {3, joining, true, BootstrapFollow}}},
+		"the change is undone":   {wholeLog, "", []round{{2, joining, false, BootstrapConfirmLeader}, {2, voter, true, BootstrapWait}, {2, joining, true, BootstrapConfirmLeader}}},
+		"it was removed":         {released, "", []round{{2, nil, true, BootstrapWait}}},
+		"an earlier release":     {released, "", []round{{2, voter, false, BootstrapReplaceMember}, {2, nil, false, BootstrapReplaceMember}, {2, joining, false, BootstrapConfirmLeader}, {2, nil, false, BootstrapWait}}},
+		"another cluster's disk": {wholeLog, "v", []round{{2, joining, true, BootstrapWrongCluster}}},
 	} {
-		a := Arrival{Self: "a", UID: c.uid}
+		a := Bootstrap{Self: "a", ClusterUID: c.uid}
 		for i, r := range c.rounds {
 			h := &api.HeldResponse{Leader: "b", Uid: "u", LogState: c.leader, Term: r.term, Verified: r.verified}
 			if r.record != nil {
 				h.Members = []*api.Member{r.record}
 			}
-			if d := a.Decide(ListenFor, emptyLog, peersWith(h, nil)); d.Course != r.want {
-				t.Errorf("%s: course %d in round %d, want %d", name, d.Course, i+1, r.want)
+			if d := a.Decide(BootstrapListenTime, emptyLog, peersWith(h, nil)); d.Action != r.want {
+				t.Errorf("%s: course %d in round %d, want %d", name, d.Action, i+1, r.want)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func (m *Machine) bestEpoch() (s *api.Standing, whole bool) {
 	if m.cfg.rules.lateBestEpoch {
 		return s, true
 	}
-	for _, row := range m.keeper.Rows() {
+	for _, row := range m.keeper.UncommittedRows() {
 		if row.Step == next {
 			s, next = ledger.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
 		}
@@ -73,7 +73,7 @@ func (m *Machine) bestOrLast() bool {
 // best returns a record of the best state's file if a later checkpoint was recorded first. One
 // copy is enough: replicas that passed over the state never write it, and fetch the file.
 func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
-	step := control.UnrecordedBest(r)
+	step := control.UnrecordedBestStep(r)
 	if step == 0 || step > r.Checkpoint.GetStep() || p.rules.newestOnly {
 		return nil
 	}
@@ -94,5 +94,5 @@ func (p *proposals) awaitsBest(r *api.JobRecord) bool {
 			written++
 		}
 	}
-	return control.UnrecordedBest(r) > 0 && written < p.members.majority() && !p.rules.hastyEnd
+	return control.UnrecordedBestStep(r) > 0 && written < p.members.majority() && !p.rules.hastyEnd
 }

@@ -55,12 +55,12 @@ func (b *bursts) start(probes []bandwidth.Probe) {
 
 // peer returns a host's process, with its inbox as the ID.
 func (b *bursts) peer(host int) *api.Peer {
-	if host == bandwidth.Leader {
-		return &api.Peer{Id: bus.ReplicaIn(b.m.cfg.Cluster, b.m.cfg.Self)}
+	if host == bandwidth.LeaderHost {
+		return &api.Peer{Id: bus.ReplicaInbox(b.m.cfg.Cluster, b.m.cfg.Self)}
 	}
-	p := &api.Peer{Id: bus.WorkerIn(b.m.cfg.Cluster, b.workers[host])}
+	p := &api.Peer{Id: bus.WorkerInbox(b.m.cfg.Cluster, b.workers[host])}
 	if w := b.m.workers[b.workers[host]]; w != nil {
-		p.Address = w.Hello.Address
+		p.Address = w.Heartbeat.Address
 	}
 	return p
 }
@@ -68,8 +68,8 @@ func (b *bursts) peer(host int) *api.Peer {
 // connect makes a host accept or open a direct connection with another one.
 func (b *bursts) connect(host, with int) {
 	other := b.peer(with)
-	if host != bandwidth.Leader {
-		b.m.out.SendGauge(b.peer(host).Id, &api.Gauge{Peer: other})
+	if host != bandwidth.LeaderHost {
+		b.m.out.SendBurstControl(b.peer(host).Id, &api.Gauge{Peer: other})
 		return
 	}
 	if peer := (mesh.Peer{Name: other.Id, Address: other.Address}); !slices.Contains(b.peers, peer) {
@@ -98,10 +98,10 @@ func (b *bursts) request(f *flow, messages int) {
 	if f.direct {
 		request.Peer = to
 	}
-	if from == bandwidth.Leader {
+	if from == bandwidth.LeaderHost {
 		b.m.out.SendBurst(to.Id, request)
 	} else {
-		b.m.out.SendGauge(b.peer(from).Id, request)
+		b.m.out.SendBurstControl(b.peer(from).Id, request)
 	}
 }
 
@@ -137,7 +137,7 @@ func (b *bursts) take(msg bus.Message, g *api.Gauge) {
 // first one may wait for up to a step behind the gradient that a slow link still receives.
 func (b *bursts) tick(step time.Duration) {
 	b.flows = slices.DeleteFunc(b.flows, func(f *flow) bool {
-		lost := slices.ContainsFunc(f.Hosts[:], func(host int) bool { return host != bandwidth.Leader && !b.m.hears(b.workers[host]) })
+		lost := slices.ContainsFunc(f.Hosts[:], func(host int) bool { return host != bandwidth.LeaderHost && !b.m.hears(b.workers[host]) })
 		waited := b.m.out.Now - f.sentAt
 		queued := f.burst == b.first && waited < burstLimit+step && !b.live.still(burstLimit/2)
 		overdue := waited > burstLimit && !queued

@@ -45,7 +45,7 @@ type part struct {
 
 // incoming is a result of which some chunks are here.
 type incoming struct {
-	*state.Assembly
+	*state.Reassembler
 	sums    digest.Sums          // set by chunk 0
 	at      [burst]time.Duration // ring buffer of the last chunks' arrival times
 	fastest time.Duration        // the shortest time of a burst; 0 while unknown
@@ -58,8 +58,8 @@ const burst = 4
 
 // arrived notes the time of a new chunk.
 func (in *incoming) arrived(now time.Duration) {
-	before := &in.at[in.Count()%burst]
-	if took := now - *before; in.Count() > burst && took > 0 && (in.fastest == 0 || took < in.fastest) {
+	before := &in.at[in.ReceivedChunks()%burst]
+	if took := now - *before; in.ReceivedChunks() > burst && took > 0 && (in.fastest == 0 || took < in.fastest) {
 		in.fastest = took
 	}
 	*before = now
@@ -68,7 +68,7 @@ func (in *incoming) arrived(now time.Duration) {
 func newCollection(seq job.Sequence, step int, form *gradient.Form) *collection {
 	before := make([]int, seq.MicroBatches+1)
 	for m := range seq.MicroBatches {
-		before[m+1] = before[m] + state.Examples(seq, step, m, m+1)
+		before[m+1] = before[m] + state.ExampleCount(seq, step, m, m+1)
 	}
 	return &collection{
 		seq: seq, step: step, form: form, before: before,
@@ -105,7 +105,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	have := c.nodes[n]
 	switch {
 	case c.allReduce != (len(p.Digest) == len(digest.Gradient{})):
-		return 0, false, bus.OldTerm
+		return 0, false, bus.StaleTerm
 	case !n.Valid(c.seq.MicroBatches):
 		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.seq.MicroBatches)
 	case n.High-n.Low < c.unit:
@@ -123,7 +123,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 	}
 	in := c.parts[key]
 	if in == nil || in.Chunks() != int(p.Chunks) {
-		in = &incoming{Assembly: state.NewAssembly(int(p.Chunks))}
+		in = &incoming{Reassembler: state.NewReassembler(int(p.Chunks))}
 	}
 	if fresh, err = in.Add(c.length(n, p), int(p.Chunks), int(p.Chunk), data); err != nil {
 		return 0, false, fmt.Errorf("node %v: %w", n, err)
@@ -153,7 +153,7 @@ func (c *collection) add(now time.Duration, worker string, p *api.Partial, data 
 			c.copies[key] = whole
 		}
 	}
-	return in.Count(), fresh, nil
+	return in.ReceivedChunks(), fresh, nil
 }
 
 // hold keeps the memory of a message that has a whole result.
@@ -196,8 +196,8 @@ func (c *collection) probe(key part, sent int) (count int) {
 	case in == nil:
 		return 0
 	}
-	in.again = in.again || in.Count() < sent
-	return in.Count()
+	in.again = in.again || in.ReceivedChunks() < sent
+	return in.ReceivedChunks()
 }
 
 // needs reports whether a worker's result of a node would be kept.
@@ -324,9 +324,9 @@ func (c *collection) partly(plan division.Plan) (root *node, from int) {
 	for _, a := range plan {
 		for _, n := range a.Blocks {
 			in := c.parts[part{a.Worker, n}]
-			if in != nil && in.From() <= c.form.Sums { // the rows of one node are elsewhere in the total
+			if in != nil && in.ContiguousFrom() <= c.form.Sums { // the rows of one node are elsewhere in the total
 				under[n] = &node{data: in.Data(), sums: digest.Sums{Examples: c.examples(n)}}
-				from = max(from, in.From())
+				from = max(from, in.ContiguousFrom())
 			}
 		}
 	}

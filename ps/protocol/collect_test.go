@@ -36,12 +36,12 @@ func leafOf(seq job.Sequence, step, i int, dst []float32) bool {
 	for k := range dst {
 		dst[k] = float32(math.Sqrt(float64(i*31+k*7+1))) - 3
 	}
-	return state.Examples(seq, step, i, i+1) > 0
+	return state.ExampleCount(seq, step, i, i+1) > 0
 }
 
 // partialOf is a node as a worker computes it.
 func partialOf(seq job.Sequence, step int, n tree.Node) ([]float32, digest.Sums) {
-	s := digest.Sums{Examples: state.Examples(seq, step, n.Low, n.High)}
+	s := digest.Sums{Examples: state.ExampleCount(seq, step, n.Low, n.High)}
 	s.Correct, s.Top5, s.Loss = s.Examples/3, s.Examples/2, nodeLoss(seq, step, n)
 	if seq.At(step).Evaluation {
 		return nil, s
@@ -62,7 +62,7 @@ func partialOf(seq job.Sequence, step int, n tree.Node) ([]float32, digest.Sums)
 // nodeLoss adds up losses in the order of the tree, as for the gradient.
 func nodeLoss(seq job.Sequence, step int, n tree.Node) float64 {
 	if n.Leaf() {
-		return float64(state.Examples(seq, step, n.Low, n.High)) * math.Sqrt(float64(n.Low+2))
+		return float64(state.ExampleCount(seq, step, n.Low, n.High)) * math.Sqrt(float64(n.Low+2))
 	}
 	a, b := n.Children()
 	return nodeLoss(seq, step, a) + nodeLoss(seq, step, b)
@@ -81,7 +81,7 @@ func pieces(seq job.Sequence, step int, n tree.Node, worker string, chunks int) 
 		chunks = 1
 	}
 	for i := range chunks {
-		low, high := state.Chunk(len(data), chunks, i)
+		low, high := state.ChunkRange(len(data), chunks, i)
 		p := &api.Partial{Low: uint32(n.Low), High: uint32(n.High), Chunk: uint32(i), Chunks: uint32(chunks)}
 		if i == 0 { // the others were sent before the sums were known
 			p.LossSum, p.Top5, p.Examples = s.Loss, 1, uint32(s.Examples)
@@ -99,7 +99,7 @@ func TestAnyCollectionGivesTheSameRoot(t *testing.T) {
 		m := seq.MicroBatches
 		var sent []piece
 		send := func(n tree.Node, worker string) {
-			if state.Examples(seq, step, n.Low, n.High) > 0 {
+			if state.ExampleCount(seq, step, n.Low, n.High) > 0 {
 				sent = append(sent, pieces(seq, step, n, worker, rapid.IntRange(1, collectForm.Sums).Draw(t, "chunks"))...)
 			}
 		}
@@ -133,7 +133,7 @@ func TestAnyCollectionGivesTheSameRoot(t *testing.T) {
 func checkMissing(t *rapid.T, c *collection) {
 	open := make([]bool, c.seq.MicroBatches)
 	for i := range open {
-		open[i] = state.Examples(c.seq, c.step, i, i+1) > 0
+		open[i] = state.ExampleCount(c.seq, c.step, i, i+1) > 0
 	}
 	for n := range c.nodes {
 		for i := n.Low; i < n.High; i++ {
@@ -143,7 +143,7 @@ func checkMissing(t *rapid.T, c *collection) {
 	named := make([]bool, len(open))
 	for _, n := range c.missing(c.root(), nil) {
 		for i := n.Low; i < n.High; i++ {
-			if state.Examples(c.seq, c.step, i, i+1) > 0 {
+			if state.ExampleCount(c.seq, c.step, i, i+1) > 0 {
 				if named[i] {
 					t.Fatalf("micro-batch %d is named twice", i)
 				}
@@ -197,7 +197,7 @@ func checkRoot(t *rapid.T, c *collection) {
 		}
 	}
 	for i, n := range seen {
-		if n > 1 || (n == 0 && state.Examples(c.seq, c.step, i, i+1) > 0) {
+		if n > 1 || (n == 0 && state.ExampleCount(c.seq, c.step, i, i+1) > 0) {
 			t.Fatalf("micro-batch %d is in %d shares", i, n)
 		}
 	}

@@ -236,7 +236,7 @@ func (x *crosscheck) suspect(evidence string) {
 func (x *crosscheck) differ(c *check, groups [][]string) {
 	if !c.differs {
 		c.differs, c.waits, c.must, c.since = true, true, true, x.out.Now
-		x.out.Note(logs.Event("workers disagree", zap.Int("step", x.collect.step)),
+		x.out.Log(logs.Event("workers disagree", zap.Int("step", x.collect.step)),
 			"step %d: %s: a third worker decides", x.collect.step, differing(c.node, groups))
 	}
 	most := slices.MaxFunc(groups, func(a, b []string) int { return len(a) - len(b) })

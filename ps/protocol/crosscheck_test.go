@@ -31,7 +31,7 @@ func (s *story) next() (actions []Action) {
 				}
 			}
 		}
-		actions = append(actions, s.pass(wire.TickEvery)...)
+		actions = append(actions, s.pass(wire.TickInterval)...)
 	}
 	s.t.Fatalf("step %d does not end: %q", step, s.notes)
 	return nil
@@ -52,7 +52,7 @@ func endOf(actions []Action) *api.Entry {
 func TestAuditsCompareEveryBlock(t *testing.T) {
 	s := newStory(t, 2, auditAll)
 	got := s.next()
-	s.pass(wire.TickEvery)
+	s.pass(wire.TickInterval)
 	s.expect("w1 computes w2's too", wants(got, "w1"), []string{"[2,4)*"})
 	s.expect("w2 computes w1's too", wants(got, "w2"), []string{"[0,2)*"})
 	s.sends("w1", 0, 2)
@@ -68,11 +68,11 @@ func TestAuditOfAllWaitsForASecondWorker(t *testing.T) {
 	s := newStory(t, 1, auditAll)
 	s.publishesNothing("nobody to compare with", s.sends("w1", 0, 4))
 	s.publishesNothing("nobody to compare with", s.pass(20*time.Second))
-	if _, waits := s.m.Planned(); !strings.Contains(waits, "waiting for a second worker to compute micro-batches [0,4) of step 0 too") {
+	if _, waits := s.m.PlanStatus(); !strings.Contains(waits, "waiting for a second worker to compute micro-batches [0,4) of step 0 too") {
 		t.Errorf("it waits: %q", waits)
 	}
 	s.workers = append(s.workers, "w2")
-	s.expect("w2 has come", wants(s.pass(2*wire.TickEvery), "w2"), []string{"[0,4)*"})
+	s.expect("w2 has come", wants(s.pass(2*wire.TickInterval), "w2"), []string{"[0,4)*"})
 	s.publishes(s.sends("w2", 0, 4))
 }
 
@@ -82,7 +82,7 @@ func TestAuditsOfSomeAreGivenUp(t *testing.T) {
 	s.pass(20 * time.Millisecond)
 	s.sends("w1", 0, 2)
 	s.publishesNothing("copies are asked for", s.sends("w2", 2, 4))
-	row := s.publishes(s.pass(quietAfter + 2*wire.TickEvery))
+	row := s.publishes(s.pass(quietAfter + 2*wire.TickInterval))
 	if row.Audited != 0 {
 		t.Errorf("%d audited", row.Audited)
 	}
@@ -155,7 +155,7 @@ func TestTheOddOneIsQuarantined(t *testing.T) {
 				}
 			}
 		}
-		got = append(got, s.pass(wire.TickEvery)...)
+		got = append(got, s.pass(wire.TickInterval)...)
 	}
 	if s.m.keeper.Chain() != chain {
 		t.Error("the step ends with another result than the true one")
@@ -180,7 +180,7 @@ func TestABackupCopyThatDiffers(t *testing.T) {
 	s.next()
 	s.pass(20 * time.Millisecond)
 	s.sends("w3", 2, 4)
-	s.pass(lateFloor + wire.TickEvery)
+	s.pass(lateFloor + wire.TickInterval)
 	s.sends("w3", 0, 1)
 	s.expect("w2 decides", wants(s.sendsWrong("w1", 0, 1), "w2"), []string{"[0,1)*"})
 	s.publishesNothing("w1 and w3 differ", s.sends("w2", 1, 2))
@@ -200,7 +200,7 @@ func TestUndecidedCopiesEndTheJob(t *testing.T) {
 	if e := endOf(two.pass(thirdTimeout - time.Second)); e != nil {
 		t.Errorf("ended too early: %v", e)
 	}
-	if _, waits := two.m.Planned(); !strings.Contains(waits, "w1 and w2 computed different sums of micro-batches [0,2): waiting for a third worker") {
+	if _, waits := two.m.PlanStatus(); !strings.Contains(waits, "w1 and w2 computed different sums of micro-batches [0,2): waiting for a third worker") {
 		t.Errorf("it waits: %q", waits)
 	}
 	e := endOf(two.pass(2 * time.Second))
@@ -231,7 +231,7 @@ func TestUndecidedCopiesEndTheJob(t *testing.T) {
 // inLogAs has the log say that step 0 was committed, with this chain.
 func (s *story) inLogAs(chain digest.Sum) {
 	s.m.record.Committed = 1
-	s.m.cfg.Recorded = func(int) (digest.Sum, bool) { return chain, true }
+	s.m.cfg.CommittedChain = func(int) (digest.Sum, bool) { return chain, true }
 }
 
 // trueChain is the chain after the machine's step.
@@ -249,7 +249,7 @@ func TestTheLogTellsWhoIsWrong(t *testing.T) {
 	s.sendsWrong("w1", 0, 2)
 	got := s.sends("w2", 2, 4)
 	s.publishesNothing("it differs from the log", got)
-	got = append(got, s.pass(wire.TickEvery)...)
+	got = append(got, s.pass(wire.TickInterval)...)
 	s.expect("w1 computes w2's", wants(got, "w1"), []string{"[2,4)*"})
 	s.expect("w2 computes w1's", wants(got, "w2"), []string{"[0,2)*"})
 	s.publishesNothing("half of it", s.sends("w1", 2, 4))
@@ -263,7 +263,7 @@ func TestTheLogTellsWhoIsWrong(t *testing.T) {
 }
 
 func (s *story) trueChainOf(r *api.StepRow) bool {
-	want, _ := s.m.cfg.Recorded(int(r.Step))
+	want, _ := s.m.cfg.CommittedChain(int(r.Step))
 	return string(want[:]) == string(r.ChainNext)
 }
 
@@ -273,7 +273,7 @@ func TestALogThatCannotBeReproduced(t *testing.T) {
 	s.inLogAs(digest.Of([]byte("another")))
 	s.sends("w1", 0, 2)
 	s.sends("w2", 2, 4)
-	s.pass(wire.TickEvery)
+	s.pass(wire.TickInterval)
 	s.sends("w2", 0, 2)
 	e := endOf(s.sends("w1", 2, 4))
 	if e.GetJobSuspect() == nil || !strings.Contains(e.GetJobSuspect().Evidence, "the log has") {
@@ -295,12 +295,12 @@ func TestALogThatCannotBeReproduced(t *testing.T) {
 func TestAGradientThatIsNotFinite(t *testing.T) {
 	s := newStory(t, 3, nil) // [0,1) [1,2) [2,4)
 	s.next()
-	s.pass(wire.TickEvery)
+	s.pass(wire.TickInterval)
 	bad := s.result("w1", tree.Node{Low: 0, High: 1}, false)
 	bad.Data[3] = float32(math.Inf(1))
 	s.step(bad)
 	s.sends("w2", 1, 2)
-	got := append(s.sends("w3", 2, 4), s.pass(wire.TickEvery)...)
+	got := append(s.sends("w3", 2, 4), s.pass(wire.TickInterval)...)
 	if e := endOf(got); e != nil {
 		t.Fatalf("the job ends at once: %v", e)
 	}
@@ -320,7 +320,7 @@ func TestAGradientThatIsNotFinite(t *testing.T) {
 	bad = alone.result("w1", tree.Node{Low: 0, High: 4}, false)
 	bad.Data[3] = float32(math.NaN())
 	alone.step(bad)
-	if e := endOf(alone.pass(2 * wire.TickEvery)); !strings.Contains(e.GetJobFailed().GetReason(), "diverged at step 0") {
+	if e := endOf(alone.pass(2 * wire.TickInterval)); !strings.Contains(e.GetJobFailed().GetReason(), "diverged at step 0") {
 		t.Errorf("a worker alone: %v", e)
 	}
 }

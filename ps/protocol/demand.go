@@ -22,7 +22,7 @@ const (
 
 // describe returns the workers and some jobs as the allocator sees them.
 func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Cluster {
-	c := allocator.Cluster{Room: d.room, Rules: d.cfg.rules.allocator}
+	c := allocator.Cluster{ReplicaMemory: d.room, Mutations: d.cfg.rules.allocator}
 	for id := range sorted(d.workers) {
 		if d.silent(id, replaceAfter) && !d.cfg.rules.countSilent {
 			continue
@@ -37,8 +37,8 @@ func (d *Dispatcher) describe(records map[string]*api.JobRecord) allocator.Clust
 	for id := range sorted(records) {
 		r := records[id]
 		j := demand(r, d.cfg.Machine(id))
-		j.Turn, j.Memory = d.queue.turn(r), int64(control.Memory(r, uint64(d.room)))
-		j.Unable = d.unable(r)
+		j.QueuePosition, j.Memory = d.queue.turn(r), int64(control.ReplicaMemory(r, uint64(d.room)))
+		j.ExcludedWorkers = d.unable(r)
 		c.Jobs = append(c.Jobs, j)
 	}
 	return c
@@ -49,8 +49,8 @@ func (d *Dispatcher) supply(id string) allocator.Worker {
 	w := d.workers[id]
 	_, quarantined := d.cfg.Quarantined.Has(id, w)
 	return allocator.Worker{
-		ID: id, Memory: int64(w.Hello.Memory), Unfit: quarantined || w.Hello.ArithmeticVersion != job.ArithmeticVersion,
-		Speed: d.cfg.Profiles.speed(d.out.Now, id, w), Untimed: !d.cfg.Profiles.timed(d.out.Now, id), Bandwidth: d.cfg.Profiles.bandwidth(d.out.Now, id),
+		ID: id, Memory: int64(w.Heartbeat.Memory), Unfit: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
+		Speed: d.cfg.Profiles.speed(d.out.Now, id, w), SpeedIsGuess: !d.cfg.Profiles.timed(d.out.Now, id), Bandwidth: d.cfg.Profiles.bandwidth(d.out.Now, id),
 	}
 }
 
@@ -63,33 +63,33 @@ func (d *Dispatcher) works(r *api.JobRecord) bool {
 func demand(r *api.JobRecord, m *Machine) allocator.Job {
 	s := r.Submit
 	j := allocator.Job{
-		ID: s.Job, Owner: s.Owner, Sweep: s.Sweep, Priority: int(s.Priority), Active: r.Active, Leaving: control.Resting(r),
-		Least: 1, First: leastKept(s), Helps: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), Arithmetic: 1, WorkerMemory: int64(s.Needs.GetWorker()),
+		ID: s.Job, Owner: s.Owner, Sweep: s.Sweep, Priority: int(s.Priority), Active: r.Active, Leaving: control.PausePending(r),
+		MinWorkers: 1, InitialWorkers: leastKept(s), UsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), ComputeFraction: 1, WorkerMemory: int64(s.Needs.GetWorker()),
 	}
 	if r.Committed == 0 {
-		j.Least = max(j.Least, int(s.WorkersMin))
+		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
 	}
 	if s.Audit >= 1 {
-		j.Least = max(j.Least, 2)
+		j.MinWorkers = max(j.MinWorkers, 2)
 	}
 	if s.WorkersMax > 0 {
-		j.Most = int(s.WorkersMax)
-		j.First, j.Helps = min(j.First, j.Most), min(j.Helps, j.Most)
+		j.MaxWorkers = int(s.WorkersMax)
+		j.InitialWorkers, j.UsefulWorkers = min(j.InitialWorkers, j.MaxWorkers), min(j.UsefulWorkers, j.MaxWorkers)
 	}
 	switch {
 	case m == nil || m.lead == nil || !m.lead.adoption.done:
 		if j.Leaving {
-			j.Helps = 0
+			j.UsefulWorkers = 0
 		}
 	case m.lead.resting() || !m.goesOn():
-		j.Leaving, j.Helps = true, 0
+		j.Leaving, j.UsefulWorkers = true, 0
 	default:
 		schedule := &m.lead.schedule
 		step := schedule.roles.Baseline()
-		j.Helps, j.Arithmetic = min(j.Helps, schedule.helps()), step.Share()
-		if step.Arithmetic > 0 {
-			j.Traffic, j.Lasts = schedule.bytesOfSums(m.keeper.Step())/step.Arithmetic.Seconds(), schedule.timeLeft() > exchangeFrom
-			j.Compares = schedule.compares()
+		j.UsefulWorkers, j.ComputeFraction = min(j.UsefulWorkers, schedule.helps()), step.ComputeFraction()
+		if step.Compute > 0 {
+			j.BytesPerComputeSecond, j.LongRunning = schedule.bytesOfSums(m.keeper.Step())/step.Compute.Seconds(), schedule.timeLeft() > exchangeFrom
+			j.WantsSecondWorker = schedule.compares()
 		}
 	}
 	return j

@@ -28,28 +28,28 @@ const (
 type (
 	// JobsChanged says that machines were added or removed.
 	JobsChanged struct{}
-	// Room is how many bytes each coordinator has for jobs; 0 if unknown.
-	Room struct{ Bytes int64 }
-	// Offline says that this replica has no connection to the bus, so the silence of workers
+	// ReplicaMemoryChanged is how many bytes each coordinator has for jobs; 0 if unknown.
+	ReplicaMemoryChanged struct{ Bytes int64 }
+	// BusDisconnected says that this replica has no connection to the bus, so the silence of workers
 	// means nothing. It comes before each such Tick.
-	Offline struct{}
+	BusDisconnected struct{}
 )
 
-// Tell gives an event to the machine of a job. A Dispatcher asks for it, and for Send and
+// DeliverToJob gives an event to the machine of a job. A Dispatcher asks for it, and for Send and
 // Propose. It needs no answer to Propose.
-type Tell struct {
+type DeliverToJob struct {
 	Job   string
 	Event Event
 }
 
 // DispatcherConfig sets up a Dispatcher. It shares Quarantined, Profiles and Plans with the machines.
 type DispatcherConfig struct {
-	Cluster, Self string
-	Quarantined   Quarantine
-	Profiles      *Profiles
-	Plans         *uint64
-	Log           *control.FSM
-	Machine       func(job string) *Machine // nil if the job does not run here
+	Cluster, Self   string
+	Quarantined     Quarantine
+	Profiles        *Profiles
+	LastPlanVersion *uint64
+	FSM             *control.FSM
+	Machine         func(job string) *Machine // nil if the job does not run here
 
 	rules rules
 }
@@ -92,7 +92,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
 		seats: map[string]*Machine{}, refusals: jobRefusals{}, proposed: map[admission]time.Duration{},
 		watches: map[string]*watch{}, endings: map[string]*ending{},
-		queue: queue{turns: map[string]allocator.Turn{}, noTurns: cfg.rules.noTurns},
+		queue: queue{turns: map[string]allocator.QueuePosition{}, noTurns: cfg.rules.noTurns},
 	}
 }
 
@@ -101,11 +101,11 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	d.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
-		active := d.cfg.Log.Active()
+		active := d.cfg.FSM.Active()
 		d.limitEndings(active)
 		d.judge(active)
 		d.tickedAt = now
-		if now-d.decidedAt >= decideEvery || d.leading && d.queue.outdated(d.cfg.Log, d.works) {
+		if now-d.decidedAt >= decideEvery || d.leading && d.queue.outdated(d.cfg.FSM, d.works) {
 			d.forget()
 			d.decide()
 		}
@@ -113,20 +113,20 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		d.hello(ev.Message)
 	case JobsChanged:
 		d.decide()
-	case Leading:
+	case BecameLeader:
 		d.leading, d.led, d.out.Term = true, true, ev.Term
 		d.decide()
-	case Following:
+	case BecameFollower:
 		d.leading, d.cluster, d.decision = false, allocator.Cluster{}, allocator.Decision{}
 		d.led = ev.Leader != ""
 		clear(d.watches)
-	case Offline:
+	case BusDisconnected:
 		for _, w := range d.watches {
 			if !d.cfg.rules.noOffline {
 				w.suspend()
 			}
 		}
-	case Room:
+	case ReplicaMemoryChanged:
 		if d.room = ev.Bytes; d.room <= 0 || d.room > anyRoom {
 			d.room = anyRoom
 		}
@@ -144,14 +144,14 @@ func (d *Dispatcher) JobOf(worker string) string {
 	return ""
 }
 
-// Line returns the first jobs that wait for workers, in their order. Do not change it.
-func (d *Dispatcher) Line() []string { return d.decision.Line }
+// QueueFront returns the first jobs that wait for workers, in their order. Do not change it.
+func (d *Dispatcher) QueueFront() []string { return d.decision.QueueFront }
 
-// Waits says why jobs have no workers. It leaves out those far back in the queue.
-func (d *Dispatcher) Waits() map[string]string {
-	waits := maps.Clone(d.decision.Waits)
+// WaitReasons says why jobs have no workers. It leaves out those far back in the queue.
+func (d *Dispatcher) WaitReasons() map[string]string {
+	waits := maps.Clone(d.decision.WaitReasons)
 	for job, why := range waits {
-		switch refusing, old := d.refusals.of(job, d.out.Now), d.tooOld(d.cfg.Log.Job(job)); {
+		switch refusing, old := d.refusals.of(job, d.out.Now), d.tooOld(d.cfg.FSM.Job(job)); {
 		case why == "":
 		case len(refusing) > 0:
 			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", refusing[0], d.refusals[job][refusing[0]].problem)
@@ -182,7 +182,7 @@ func (d *Dispatcher) hello(msg bus.Message) {
 	}
 	switch now := d.seats[id]; {
 	case now != nil && now == seat:
-		d.out.Do(Tell{now.job.ID, Received{msg}})
+		d.out.Add(DeliverToJob{now.job.ID, Received{msg}})
 	case now == nil && d.leading && msg.Job != "":
 		d.release(id, h)
 	}
@@ -190,9 +190,9 @@ func (d *Dispatcher) hello(msg bus.Message) {
 
 // release tells a worker that it has no job.
 func (d *Dispatcher) release(id string, h *api.Hello) {
-	*d.cfg.Plans++
-	d.out.Send(bus.WorkerIn(d.cfg.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{
-		Plan: &api.Plan{Version: *d.cfg.Plans, Leader: d.cfg.Self, Incarnation: h.Incarnation},
+	*d.cfg.LastPlanVersion++
+	d.out.Send(bus.WorkerInbox(d.cfg.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{
+		Plan: &api.Plan{Version: *d.cfg.LastPlanVersion, Leader: d.cfg.Self, Incarnation: h.Incarnation},
 	}})
 }
 
@@ -204,12 +204,12 @@ func (d *Dispatcher) move(id string, to *Machine) {
 	}
 	delete(d.seats, id)
 	if from != nil && !d.cfg.rules.noRevoke {
-		d.out.Do(Tell{from.job.ID, Revoked{id}})
+		d.out.Add(DeliverToJob{from.job.ID, WorkerRevoked{id}})
 	}
 	if w := d.workers[id]; to != nil {
 		d.seats[id] = to
-		d.out.Do(Tell{to.job.ID, Received{bus.Message{Envelope: &api.Envelope{
-			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Hello},
+		d.out.Add(DeliverToJob{to.job.ID, Received{bus.Message{Envelope: &api.Envelope{
+			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Heartbeat},
 		}}}})
 	}
 }
@@ -222,14 +222,14 @@ func (d *Dispatcher) forget() {
 			delete(d.workers, id)
 		}
 	}
-	d.refusals.forget(d.cfg.Log, d.workers, d.out.Now)
+	d.refusals.forget(d.cfg.FSM, d.workers, d.out.Now)
 	maps.DeleteFunc(d.proposed, func(_ admission, at time.Duration) bool { return d.out.Now-at > proposeAgain })
 }
 
 // silent reports whether a worker has not been heard for some time. Its job knows whether its
 // hellos only wait behind chunks.
 func (d *Dispatcher) silent(id string, limit time.Duration) bool {
-	return d.out.Now-d.workers[id].At > limit && !d.seats[id].hears(id)
+	return d.out.Now-d.workers[id].HeartbeatAt > limit && !d.seats[id].hears(id)
 }
 
 // decide asks the allocator if anything has changed, and carries out its decision. A silent
@@ -240,12 +240,12 @@ func (d *Dispatcher) decide() {
 	if !d.leading {
 		return
 	}
-	records := d.queue.front(d.cfg.Log, len(d.workers), d.works)
+	records := d.queue.front(d.cfg.FSM, len(d.workers), d.works)
 	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
 		d.cluster, d.decision = now, allocator.Decide(now)
 	}
 	for i, w := range d.cluster.Workers {
-		d.move(w.ID, d.cfg.Machine(d.decision.Jobs[i]))
+		d.move(w.ID, d.cfg.Machine(d.decision.JobByWorker[i]))
 	}
 	for _, id := range d.decision.Yield {
 		d.propose(records[id])
@@ -258,17 +258,17 @@ func (d *Dispatcher) decide() {
 // propose admits a queued job, or makes an active one yield.
 func (d *Dispatcher) propose(r *api.JobRecord) {
 	key := admission{r.Submit.Job, r.Admissions, r.Active}
-	if _, is := d.proposed[key]; is || !d.cfg.Log.Has(2) {
+	if _, is := d.proposed[key]; is || !d.cfg.FSM.HasLogVersion(2) {
 		return
 	}
 	d.proposed[key] = d.out.Now
 	if r.Active {
-		d.out.Do(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.count}}}})
+		d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.count}}}})
 		return
 	}
 	admit := &api.JobAdmit{Job: key.job, Admissions: key.count, Room: uint64(d.room)}
 	if d.cfg.rules.anyRoom {
 		admit.Room = anyRoom
 	}
-	d.out.Do(Propose{&api.Entry{Body: &api.Entry_JobAdmit{JobAdmit: admit}}})
+	d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobAdmit{JobAdmit: admit}}})
 }

@@ -26,7 +26,7 @@ func (f *fanout) sendPart(row *api.StepRow, n int, write func(dst []float32, low
 	}
 	data := f.queue[0].Data
 	for f.open > 1 {
-		low, high := state.Chunk(n, chunks, f.open-1)
+		low, high := state.ChunkRange(n, chunks, f.open-1)
 		if !write(data[low:high], low) {
 			break
 		}
@@ -39,7 +39,7 @@ func (f *fanout) sendPart(row *api.StepRow, n int, write func(dst []float32, low
 func (l *leader) publishPart() {
 	k := l.m.keeper
 	t, n := k.Step(), k.GradientLen(k.Step())
-	chunks := state.Chunks(n, l.m.cfg.ChunkFloats)
+	chunks := state.ChunkCount(n, l.m.cfg.ChunkFloats)
 	if chunks < 2 || l.collect.allReduce || t < int(l.m.record.Committed) || l.checks.any() || l.fan.sending() || !l.mayPublish() {
 		return
 	}

@@ -14,9 +14,9 @@ import (
 func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 	k := m.keeper
 	data, sums := toyjob.Partial(m.job, k.Step(), n, k.State().Params)
-	chain, chunks := k.Chain(), state.Chunks(len(data), 10)
+	chain, chunks := k.Chain(), state.ChunkCount(len(data), 10)
 	for i := chunks - 1; i >= 0; i-- {
-		low, high := state.Chunk(len(data), chunks, i)
+		low, high := state.ChunkRange(len(data), chunks, i)
 		p := &api.Partial{
 			RecipeHash: m.job.Hash[:], Step: uint64(k.Step()), Chain: chain[:],
 			Low: uint32(n.Low), High: uint32(n.High), Chunk: uint32(i), Chunks: uint32(chunks),
@@ -34,8 +34,8 @@ func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 // closes it.
 func TestPublishPart(t *testing.T) {
 	m := leadingOn(t, toyjob.Recipe(4), 10)
-	c := m.keeper.Copy()
-	follower := state.NewKeeper(m.job, c.State, c.Step, c.Chain)
+	c := m.keeper.Snapshot()
+	follower := state.NewTrainState(m.job, c.State, c.Step, c.Chain)
 	for i, ev := range underWay(m, "w1", tree.Node{Low: 0, High: 4}) {
 		rows := 0
 		for _, a := range m.Step(m.out.Now, ev) {
@@ -53,7 +53,7 @@ func TestPublishPart(t *testing.T) {
 			t.Errorf("%d rows after %d chunks of 4", rows, i+1)
 		}
 	}
-	if g, err := follower.Next(); g == nil || err != nil {
+	if g, err := follower.NextGradient(); g == nil || err != nil {
 		t.Errorf("the parts are no gradient: %v", err)
 	}
 }

@@ -21,7 +21,7 @@ type ending struct{ left time.Duration }
 
 // limitEndings ends the jobs whose time to save their states is over.
 func (d *Dispatcher) limitEndings(active []*api.JobRecord) {
-	maps.DeleteFunc(d.endings, func(id string, _ *ending) bool { return d.cfg.Log.Job(id).GetEnding() == nil })
+	maps.DeleteFunc(d.endings, func(id string, _ *ending) bool { return d.cfg.FSM.Job(id).GetEnding() == nil })
 	for _, r := range active {
 		id := r.Submit.Job
 		switch e := d.endings[id]; {
@@ -32,7 +32,7 @@ func (d *Dispatcher) limitEndings(active []*api.JobRecord) {
 			e.left -= min(d.out.Now-d.tickedAt, time.Second) // this process may have stood still
 		case d.leading:
 			e.left = proposeAgain
-			d.out.Do(Propose{endEntry(id)})
+			d.out.Add(Propose{endEntry(id)})
 		}
 	}
 }

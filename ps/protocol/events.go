@@ -15,33 +15,33 @@ type (
 	Event = any
 	// Tick advances time. Received is the total of bytes received over direct connections.
 	Tick struct{ Received uint64 }
-	// Again is the next event if a step asks for it. The shell first carries out the other
+	// Continue is the next event if a step asks for it. The shell first carries out the other
 	// actions: so a gradient leaves before it is applied here.
-	Again struct{}
+	Continue struct{}
 	// Received is a message from the bus.
 	Received struct{ bus.Message }
-	// Prepared brings the first state: the initial one or a checkpoint's.
-	Prepared struct{ Keeper *state.Keeper }
-	// Leading says that this replica leads, and has applied the whole log.
-	Leading struct{ Term uint64 }
-	// Following says that another replica leads, or none ("").
-	Following struct {
+	// StatePrepared brings the first state: the initial one or a checkpoint's.
+	StatePrepared struct{ TrainState *state.TrainState }
+	// BecameLeader says that this replica leads, and has applied the whole log.
+	BecameLeader struct{ Term uint64 }
+	// BecameFollower says that another replica leads, or none ("").
+	BecameFollower struct {
 		Term   uint64
 		Leader string
 	}
-	// Membership has the replicas that take part from now on.
-	Membership struct{ Voters, Joining []string }
-	// Revoked removes a worker from the job. Workers are added by their hellos.
-	Revoked struct{ Worker string }
-	// Recorded is the job as the log has it.
-	Recorded struct{ Job *api.JobRecord }
-	// Proposed answers a Propose: the entry has been applied, if only to change
+	// MembersChanged has the replicas that take part from now on.
+	MembersChanged struct{ Voters, Joining []string }
+	// WorkerRevoked removes a worker from the job. Workers are added by their hellos.
+	WorkerRevoked struct{ Worker string }
+	// JobRecordChanged is the job as the log has it.
+	JobRecordChanged struct{ Job *api.JobRecord }
+	// ProposalApplied answers a Propose: the entry has been applied, if only to change
 	// nothing.
-	Proposed struct{}
+	ProposalApplied struct{}
 	// ProposalFailed answers a Propose whose entry may not have been committed.
 	ProposalFailed struct{ Err error }
-	// Held answers AskHeld for one replica.
-	Held struct{ Response *api.HeldResponse }
+	// ReplicaStatusReceived answers QueryReplicaStatus for one replica.
+	ReplicaStatusReceived struct{ Response *api.HeldResponse }
 	// FetchedGradient answers FetchGradient.
 	FetchedGradient struct {
 		Gradient *state.Gradient
@@ -49,7 +49,7 @@ type (
 	}
 	// FetchedState answers FetchState.
 	FetchedState struct {
-		*state.Copy
+		*state.Snapshot
 		Err error
 	}
 	// CheckpointWritten answers WriteCheckpoint: the file is synced to disk. Before Prepared it
@@ -60,8 +60,8 @@ type (
 	}
 )
 
-// Receipt is an acknowledgement that came over gRPC, as the bus would have brought it.
-func Receipt(a *api.Ack) Received {
+// AckEvent is an acknowledgement that came over gRPC, as the bus would have brought it.
+func AckEvent(a *api.Ack) Received {
 	return Received{bus.Message{Envelope: &api.Envelope{
 		Job: a.Job, From: a.Replica, Term: a.Term, Body: &api.Envelope_Ack{Ack: a},
 	}}}
@@ -69,7 +69,7 @@ func Receipt(a *api.Ack) Received {
 
 // These are the actions that Machine.Step returns.
 type (
-	// Action is one of the types below, a Measure, or a bus.Refused: the message received, or
+	// Action is one of the types below, a Measure, or a bus.Rejection: the message received, or
 	// the gradient that it completed, was rejected.
 	Action = any
 	// Send publishes a message.
@@ -78,15 +78,15 @@ type (
 	SendDirect = wire.SendDirect
 	// Connect replaces the direct connections.
 	Connect = wire.Connect
-	// Acknowledge sends a receipt over gRPC, where NATS is silent.
-	Acknowledge struct {
+	// SendAckOverGRPC sends a receipt over gRPC, where NATS is silent.
+	SendAckOverGRPC struct {
 		To  string
 		Ack *api.Ack
 	}
 	// Propose appends an entry to the Raft log.
 	Propose struct{ Entry *api.Entry }
-	// AskHeld asks replicas how far they are.
-	AskHeld struct{ Replicas []string }
+	// QueryReplicaStatus asks replicas how far they are.
+	QueryReplicaStatus struct{ Replicas []string }
 	// FetchGradient gets a gradient that the bus lost.
 	FetchGradient struct {
 		From string
@@ -103,6 +103,6 @@ type (
 		Step  int
 		Chain digest.Sum
 	}
-	// Note is a line for the job's log.
-	Note = wire.Note
+	// JobLogLine is a line for the job's log.
+	JobLogLine = wire.JobLogLine
 )

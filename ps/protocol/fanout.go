@@ -83,7 +83,7 @@ func (f *fanout) giveUp() {
 func (f *fanout) begin() {
 	f.sent, f.movedAt = 0, f.out.Now
 	f.receivers = map[string]int{}
-	if len(f.queue) == 0 || f.queue[0].Row.Chunks <= wire.Window {
+	if len(f.queue) == 0 || f.queue[0].Row.Chunks <= wire.WindowChunks {
 		return // it fits into one window, so it needs no flow control
 	}
 	step := f.queue[0].Row.Step
@@ -91,7 +91,7 @@ func (f *fanout) begin() {
 		// One that has the gradient is not waited for, nor one that is too far behind for it.
 		// One that has stalled must catch up first: a link that is too slow would hold up every step.
 		stalled, hasStalled := f.stalled[l.id]
-		if l.has <= step && step-l.has < state.MaxAhead && !stalled && (!hasStalled || l.has == step) {
+		if l.has <= step && step-l.has < state.MaxBufferedGradients && !stalled && (!hasStalled || l.has == step) {
 			f.receivers[l.id] = 0
 		}
 	}
@@ -131,7 +131,7 @@ func (f *fanout) push() {
 				f.movedAt = f.out.Now // it waits for workers that compute, not for receivers
 				return
 			}
-			if f.sent >= f.slowest()+wire.Window {
+			if f.sent >= f.slowest()+wire.WindowChunks {
 				if f.out.Now-f.movedAt < stalledAfter || !f.live.still(stalledAfter/2) {
 					return
 				}
@@ -148,7 +148,7 @@ func (f *fanout) push() {
 	}
 }
 
-func (f *fanout) subject() string { return bus.Gradients(f.out.Cluster, f.out.Job) }
+func (f *fanout) subject() string { return bus.GradientSubject(f.out.Cluster, f.out.Job) }
 
 // slowest is the number of chunks that the slowest receiver has acknowledged, or all that were
 // sent if there is no receiver.
@@ -166,7 +166,7 @@ func (f *fanout) drop() {
 	least := f.slowest()
 	for id := range sorted(f.receivers) {
 		if f.receivers[id] == least {
-			f.out.Note(logs.Event("a receiver has stopped", zap.Int("step", f.queue[0].Step()), zap.String("peer", id)),
+			f.out.Log(logs.Event("a receiver has stopped", zap.Int("step", f.queue[0].Step()), zap.String("peer", id)),
 				"%s has stopped receiving gradient %d: no longer waiting for it", id, f.queue[0].Step())
 			delete(f.receivers, id)
 			if f.stalled == nil {

@@ -26,7 +26,7 @@ func toyGradient(m *Machine, chunks uint32) *state.Gradient {
 func fanning(t *testing.T) (m *Machine, sent int) {
 	t.Helper()
 	m = leading(t, 1)
-	m.out.Begin(wire.TickEvery)
+	m.out.Begin(wire.TickInterval)
 	m.lead.fan.start(toyGradient(m, toyjob.Floats))
 	return m, len(bodies[*api.Envelope_Gradient](m.out.Actions()))
 }
@@ -40,8 +40,8 @@ func credit(from string, chunks uint32) Received {
 // The fan-out keeps a window ahead of the slowest receiver, and ends with the row.
 func TestFanoutKeepsTheWindow(t *testing.T) {
 	m, sent := fanning(t)
-	if sent != wire.Window {
-		t.Fatalf("%d chunks before any credit, want %d", sent, wire.Window)
+	if sent != wire.WindowChunks {
+		t.Fatalf("%d chunks before any credit, want %d", sent, wire.WindowChunks)
 	}
 	for _, c := range []struct {
 		from   string
@@ -57,7 +57,7 @@ func TestFanoutKeepsTheWindow(t *testing.T) {
 		{"r3", 24, 8}, // w1 has 16
 		{"w1", 24, 8}, // and that was the last
 	} {
-		actions := m.Step(wire.TickEvery, credit(c.from, c.chunks))
+		actions := m.Step(wire.TickInterval, credit(c.from, c.chunks))
 		if got := len(bodies[*api.Envelope_Gradient](actions)); got != c.sent {
 			t.Errorf("%s has %d: %d chunks follow, want %d", c.from, c.chunks, got, c.sent)
 		}
@@ -71,12 +71,12 @@ func TestFanoutKeepsTheWindow(t *testing.T) {
 // chunks.
 func TestStalledReceiversAreLeftBehind(t *testing.T) {
 	m, _ := fanning(t)
-	m.Step(wire.TickEvery, credit("r2", 16))
-	m.Step(wire.TickEvery, credit("w1", 16))
-	if got := m.Step(wire.TickEvery+stalledAfter-time.Millisecond, Tick{}); len(bodies[*api.Envelope_Gradient](got)) != 0 {
+	m.Step(wire.TickInterval, credit("r2", 16))
+	m.Step(wire.TickInterval, credit("w1", 16))
+	if got := m.Step(wire.TickInterval+stalledAfter-time.Millisecond, Tick{}); len(bodies[*api.Envelope_Gradient](got)) != 0 {
 		t.Fatal("r3 is dropped too early")
 	}
-	got := m.Step(wire.TickEvery+stalledAfter, Tick{})
+	got := m.Step(wire.TickInterval+stalledAfter, Tick{})
 	if n := len(bodies[*api.Envelope_Gradient](got)); n != 16 {
 		t.Fatalf("%d chunks after r3 was dropped, want 16", n)
 	}
@@ -87,7 +87,7 @@ func TestStalledReceiversAreLeftBehind(t *testing.T) {
 		return m.lead.fan.receivers
 	}
 	for _, id := range []string{"r2", "r3"} {
-		m.Step(m.out.Now, Receipt(&api.Ack{Job: toyjob.ID, Replica: id}))
+		m.Step(m.out.Now, AckEvent(&api.Ack{Job: toyjob.ID, Replica: id}))
 	}
 	if _, waits := begin()["r3"]; waits {
 		t.Error("the next gradient waits for r3, which has not been heard of")

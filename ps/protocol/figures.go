@@ -13,8 +13,8 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// Figures are the newest figures of a run, from the steps applied last.
-type Figures struct {
+// TrainingMetrics are the newest figures of a run, from the steps applied last.
+type TrainingMetrics struct {
 	Epoch            int // of the last step, from 1
 	HasTrain         bool
 	TrainLoss        float64     // mean over the examples of the last training step
@@ -69,8 +69,8 @@ func (m *Machine) noteFigures(r *api.StepRow) {
 	fields := []zap.Field{zap.Int("step", m.keeper.Step()), zap.Int("epoch", f.Epoch), figure, loss}
 	results := fmt.Sprintf("%s %s, %s loss %.4f", split, words, split, scores.Loss)
 	if step.Final {
-		m.out.Note(logs.Event("model tested", fields...), "the model after epoch %d: %s", f.Epoch, results)
+		m.out.Log(logs.Event("model tested", fields...), "the model after epoch %d: %s", f.Epoch, results)
 	} else {
-		m.out.Note(logs.Event("epoch finished", fields...), "epoch %d of %d: %s", f.Epoch, m.job.Sequence.Epochs, results)
+		m.out.Log(logs.Event("epoch finished", fields...), "epoch %d of %d: %s", f.Epoch, m.job.Sequence.Epochs, results)
 	}
 }

@@ -16,12 +16,12 @@ import (
 // memory, before it is applied.
 func (m *Machine) follow() {
 	for {
-		g, err := m.keeper.Next()
+		g, err := m.keeper.NextGradient()
 		if err != nil {
-			m.out.Do(bus.Refused{Kind: "gradient", Err: err})
-			m.repair.missing.Found()
+			m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
+			m.repair.missing.Reset()
 			if errors.Is(err, state.ErrStateDiffers) {
-				m.out.Note(logs.Event("fetching the state", zap.Int("step", m.keeper.Step()), zap.Error(err)),
+				m.out.Log(logs.Event("fetching the state", zap.Int("step", m.keeper.Step()), zap.Error(err)),
 					"step %d: %v; fetching the state", m.keeper.Step(), err)
 				m.repair.differs = true
 			}
@@ -41,15 +41,15 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 	case h.Leader == m.cfg.Self:
 		return nil // the bus brings back this replica's own
 	case term < m.out.Term && !m.cfg.rules.noTerms:
-		return bus.OldTerm
+		return bus.StaleTerm
 	case !m.members.has(h.Leader):
-		return bus.OtherSender
+		return bus.WrongSender
 	case h.Step > uint64(m.job.Sequence.Len()):
-		return bus.OtherStep
+		return bus.WrongStep
 	}
-	m.headAt, m.headStep = m.out.Now, wire.Sent(h)
+	m.headAt, m.headStep = m.out.Now, wire.GradientsSent(h)
 	if h.Leader == m.leader {
-		m.headDelay.Add(m.out.Now, m.headClock.Waited(&m.out, h.UpNanos))
+		m.headDelay.Add(m.out.Now, m.headClock.Measure(&m.out, h.UpNanos))
 	}
 	m.cfg.Quarantined.learn(h.Quarantined)
 	m.acknowledge()
@@ -57,7 +57,7 @@ func (m *Machine) headed(term uint64, h *api.Head) error {
 }
 
 func (m *Machine) gradientChunk(msg bus.Message, c *api.Gradient) error {
-	count, err := m.out.Receive(m.keeper, &m.repair.missing, msg, m.lead == nil)
+	count, err := m.out.ReceiveChunk(m.keeper, &m.repair.missing, msg, m.lead == nil)
 	if count > 0 && msg.From == m.leader {
 		m.headAt = m.out.Now // heads wait behind chunks
 	}
@@ -80,9 +80,9 @@ func (m *Machine) apply(g *state.Gradient) {
 // proposes them if it leads next.
 func (m *Machine) forgetRows() {
 	if m.cfg.rules.dropRows && m.lead == nil {
-		m.keeper.Committed(m.keeper.Step())
+		m.keeper.DropRowsBefore(m.keeper.Step())
 	}
-	m.keeper.Committed(int(m.record.Committed))
+	m.keeper.DropRowsBefore(int(m.record.Committed))
 }
 
 func (m *Machine) acknowledge() {
@@ -109,11 +109,13 @@ func (m *Machine) acknowledgeReceived(received int) {
 		m.lead.acknowledged(a)
 	case m.leader == "":
 	case m.quiet():
-		m.out.Do(Acknowledge{To: m.leader, Ack: a})
+		m.out.Add(SendAckOverGRPC{To: m.leader, Ack: a})
 	default:
-		m.out.Send(bus.ReplicaIn(m.cfg.Cluster, m.leader), &api.Envelope{Body: &api.Envelope_Ack{Ack: a}})
+		m.out.Send(bus.ReplicaInbox(m.cfg.Cluster, m.leader), &api.Envelope{Body: &api.Envelope_Ack{Ack: a}})
 	}
 }
 
 // quiet reports whether the bus brings nothing from the leader.
-func (m *Machine) quiet() bool { return m.out.Now-m.headAt > quietAfter+m.headDelay.Margin(m.out.Now) }
+func (m *Machine) quiet() bool {
+	return m.out.Now-m.headAt > quietAfter+m.headDelay.TimeoutMargin(m.out.Now)
+}

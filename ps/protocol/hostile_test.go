@@ -23,7 +23,7 @@ func sent(from string, e *api.Envelope, data []float32) bus.Message {
 }
 
 // partialFrom is a worker's result of a node at the machine's step.
-func partialFrom(id string, k *state.Keeper, n tree.Node) bus.Message {
+func partialFrom(id string, k *state.TrainState, n tree.Node) bus.Message {
 	hash, chain := k.Job().Hash, k.Chain()
 	data, sums := toyjob.Partial(k.Job(), k.Step(), n, k.State().Params)
 	return sent(id, &api.Envelope{Body: &api.Envelope_Partial{Partial: &api.Partial{
@@ -35,64 +35,64 @@ func partialFrom(id string, k *state.Keeper, n tree.Node) bus.Message {
 // TestRefusals: a leader gives the reason why a message is of no use.
 func TestRefusals(t *testing.T) {
 	root := tree.Node{Low: 0, High: 4}
-	partial := func(change func(m *bus.Message, p *api.Partial)) func(*state.Keeper) bus.Message {
-		return func(k *state.Keeper) bus.Message {
+	partial := func(change func(m *bus.Message, p *api.Partial)) func(*state.TrainState) bus.Message {
+		return func(k *state.TrainState) bus.Message {
 			m := partialFrom("w1", k, root)
 			change(&m, m.GetPartial())
 			return m
 		}
 	}
-	hello := func(h *api.Hello) func(*state.Keeper) bus.Message {
-		return func(*state.Keeper) bus.Message {
+	hello := func(h *api.Hello) func(*state.TrainState) bus.Message {
+		return func(*state.TrainState) bus.Message {
 			return sent("w9", &api.Envelope{Body: &api.Envelope_Hello{Hello: h}}, nil)
 		}
 	}
-	ack := func(a *api.Ack) func(*state.Keeper) bus.Message {
-		return func(*state.Keeper) bus.Message { return Receipt(a).Message }
+	ack := func(a *api.Ack) func(*state.TrainState) bus.Message {
+		return func(*state.TrainState) bus.Message { return AckEvent(a).Message }
 	}
-	head := func(h *api.Head) func(*state.Keeper) bus.Message {
-		return func(*state.Keeper) bus.Message {
+	head := func(h *api.Head) func(*state.TrainState) bus.Message {
+		return func(*state.TrainState) bus.Message {
 			return sent(h.Leader, &api.Envelope{Body: &api.Envelope_Head{Head: h}}, nil)
 		}
 	}
 	for name, c := range map[string]struct {
-		message func(*state.Keeper) bus.Message
+		message func(*state.TrainState) bus.Message
 		want    error
 	}{
 		"fine":               {partial(func(*bus.Message, *api.Partial) {}), nil},
-		"another job":        {partial(func(m *bus.Message, _ *api.Partial) { m.Job = "other" }), bus.OtherJob},
-		"another recipe":     {partial(func(_ *bus.Message, p *api.Partial) { p.RecipeHash = nil }), bus.OtherRecipe},
-		"an earlier step":    {partial(func(_ *bus.Message, p *api.Partial) { p.Step += 1 << 32 }), bus.OtherStep},
-		"another state":      {partial(func(_ *bus.Message, p *api.Partial) { p.Chain = p.Chain[1:] }), bus.OtherChain},
-		"no worker":          {partial(func(m *bus.Message, _ *api.Partial) { m.From = "w2" }), bus.OtherSender},
+		"another job":        {partial(func(m *bus.Message, _ *api.Partial) { m.Job = "other" }), bus.WrongJob},
+		"another recipe":     {partial(func(_ *bus.Message, p *api.Partial) { p.RecipeHash = nil }), bus.WrongRecipe},
+		"an earlier step":    {partial(func(_ *bus.Message, p *api.Partial) { p.Step += 1 << 32 }), bus.WrongStep},
+		"another state":      {partial(func(_ *bus.Message, p *api.Partial) { p.Chain = p.Chain[1:] }), bus.WrongChain},
+		"no worker":          {partial(func(m *bus.Message, _ *api.Partial) { m.From = "w2" }), bus.WrongSender},
 		"no node":            {partial(func(_ *bus.Message, p *api.Partial) { p.Low = 1 }), bus.Malformed},
 		"too few floats":     {partial(func(m *bus.Message, _ *api.Partial) { m.Data = m.Data[1:] }), bus.Malformed},
-		"a long hello":       {hello(&api.Hello{Problem: string(make([]byte, wire.MaxProblem+1))}), bus.Malformed},
-		"no coordinator":     {ack(&api.Ack{Job: toyjob.ID, Replica: "r4"}), bus.OtherSender},
-		"a later term":       {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 2}), bus.OldTerm},
-		"a step that is not": {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Received: 1 << 63}), bus.OtherStep},
-		"a strange leader":   {head(&api.Head{Leader: "r4"}), bus.OtherSender},
-		"a plan": {func(*state.Keeper) bus.Message {
+		"a long hello":       {hello(&api.Hello{Problem: string(make([]byte, wire.MaxProblemBytes+1))}), bus.Malformed},
+		"no coordinator":     {ack(&api.Ack{Job: toyjob.ID, Replica: "r4"}), bus.WrongSender},
+		"a later term":       {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 2}), bus.StaleTerm},
+		"a step that is not": {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Received: 1 << 63}), bus.WrongStep},
+		"a strange leader":   {head(&api.Head{Leader: "r4"}), bus.WrongSender},
+		"a plan": {func(*state.TrainState) bus.Message {
 			return sent("r2", &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{}}}, nil)
 		}, bus.Unexpected},
 	} {
 		m := leading(t, 0)
-		got := refusals(m.Step(wire.TickEvery, Received{c.message(m.Keeper())}))
+		got := refusals(m.Step(wire.TickInterval, Received{c.message(m.TrainState())}))
 		if (c.want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != c.want)) {
 			t.Errorf("%s: refused as %v, want %v", name, got, c.want)
 		}
 	}
 	m := leading(t, 0)
-	twice := Received{partialFrom("w1", m.Keeper(), tree.Node{Low: 0, High: 2})}
-	m.Step(wire.TickEvery, twice)
-	if got := refusals(m.Step(wire.TickEvery, twice)); len(got) != 1 || !errors.Is(got[0].Err, bus.Duplicate) {
+	twice := Received{partialFrom("w1", m.TrainState(), tree.Node{Low: 0, High: 2})}
+	m.Step(wire.TickInterval, twice)
+	if got := refusals(m.Step(wire.TickInterval, twice)); len(got) != 1 || !errors.Is(got[0].Err, bus.Duplicate) {
 		t.Errorf("the same again: refused as %v", got)
 	}
 }
 
-func refusals(actions []Action) (all []bus.Refused) {
+func refusals(actions []Action) (all []bus.Rejection) {
 	for _, a := range actions {
-		if r, ok := a.(bus.Refused); ok {
+		if r, ok := a.(bus.Rejection); ok {
 			all = append(all, r)
 		}
 	}
@@ -104,7 +104,7 @@ func refusals(actions []Action) (all []bus.Refused) {
 func FuzzMachine(f *testing.F) {
 	recipe := toyjob.Recipe(4)
 	j := state.NewJob(toyjob.ID, recipe)
-	k := state.NewKeeper(j, toyjob.Initial(j), 0, simTruth(recipe, 0)[0].chain)
+	k := state.NewTrainState(j, toyjob.Initial(j), 0, simTruth(recipe, 0)[0].chain)
 	hash := j.Hash
 	whole := partialFrom("w1", k, tree.Node{Low: 0, High: 4})
 	sums := whole.GetPartial()
@@ -117,7 +117,7 @@ func FuzzMachine(f *testing.F) {
 	}
 	others := []bus.Message{
 		hello("w2", 0).Message,
-		Receipt(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 1, Received: 1, Applied: 1, CheckpointStep: 1, CheckpointSha256: hash[:]}).Message,
+		AckEvent(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 1, Received: 1, Applied: 1, CheckpointStep: 1, CheckpointSha256: hash[:]}).Message,
 		sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r2", Step: 1, Quarantined: []*api.Quarantined{{Worker: "w1"}}}}}, nil),
 		sent("r2", &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Chunks: 8}}}, nil),
 	}
@@ -130,11 +130,11 @@ func FuzzMachine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, leads bool) {
 		m := leading(t, 16)
 		if !leads {
-			m.Step(wire.TickEvery, Following{Term: 1, Leader: "r2"})
+			m.Step(wire.TickInterval, BecameFollower{Term: 1, Leader: "r2"})
 		}
 		now := time.Duration(0)
 		for _, msg := range wiretest.Messages(stream) {
-			now += 3 * wire.TickEvery
+			now += 3 * wire.TickInterval
 			settle(m, now, Received{msg})
 			settle(m, now, Tick{})
 		}
@@ -148,7 +148,7 @@ func settle(m *Machine, now time.Duration, ev Event) {
 		actions := m.Step(now, ev)
 		ev = nil
 		for _, a := range actions {
-			if _, again := a.(Again); again {
+			if _, again := a.(Continue); again {
 				ev = a
 			}
 		}
@@ -176,11 +176,11 @@ func checkBounds(t *testing.T, m *Machine) {
 // The number of quarantined workers that a follower learns of is bounded.
 func TestQuarantinesAreBounded(t *testing.T) {
 	m := leading(t, 0)
-	m.Step(wire.TickEvery, Following{Term: 1, Leader: "r2"})
+	m.Step(wire.TickInterval, BecameFollower{Term: 1, Leader: "r2"})
 	var all []*api.Quarantined
 	for i := range 2 * maxWorkers {
 		all = append(all, &api.Quarantined{Worker: time.Duration(i).String()})
 	}
-	m.Step(wire.TickEvery, Received{sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{Leader: "r2", Quarantined: all}}}, nil)})
+	m.Step(wire.TickInterval, Received{sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{Leader: "r2", Quarantined: all}}}, nil)})
 	checkBounds(t, m)
 }

@@ -54,7 +54,7 @@ type leader struct {
 
 func newLeader(m *Machine) *leader {
 	l := &leader{m: m, movedAt: m.out.Now, adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules)}
-	l.live = liveness{out: &m.out, silence: m.cfg.Silence, noQueues: m.cfg.rules.noQueues}
+	l.live = liveness{out: &m.out, silence: m.cfg.WorkerTimeout, noQueues: m.cfg.rules.noQueues}
 	l.fan = fanout{out: &m.out, listeners: l.listeners, live: &l.live}
 	l.log = proposals{
 		out: &m.out, job: m.job, members: &m.members, receipts: &l.receipts, rules: m.cfg.rules,
@@ -62,7 +62,7 @@ func newLeader(m *Machine) *leader {
 	}
 	l.schedule = scheduler{
 		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
-		live: &l.live, versions: m.cfg.Plans, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
+		live: &l.live, versions: m.cfg.LastPlanVersion, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
 		forms:      func() *state.Forms { return m.keeper.Forms() },
 		replicas:   func() int { return len(m.members.voters) + len(m.members.joining) },
 		reassigned: map[string]string{}, waited: map[string]time.Duration{}, noted: map[string]selection.Reason{},
@@ -76,7 +76,7 @@ func newLeader(m *Machine) *leader {
 		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
 	}
 	l.schedule.renumber()
-	m.out.Note(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
+	m.out.Log(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
 	return l
 }
 
@@ -163,9 +163,9 @@ func (l *leader) step() {
 		l.begin()
 	}
 	if l.ready == nil {
-		g, err := k.Next() // from a leader before this one, or from a worker that has it
+		g, err := k.NextGradient() // from a leader before this one, or from a worker that has it
 		if err != nil {
-			l.m.out.Do(bus.Refused{Kind: "gradient", Err: err})
+			l.m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
 		}
 		l.ready, l.allReduce = g, false
 	}
@@ -220,12 +220,12 @@ func (l *leader) finish() {
 		return
 	}
 	row := g.Row
-	row.Chunks = uint32(state.Chunks(len(g.Data), l.m.cfg.ChunkFloats))
+	row.Chunks = uint32(state.ChunkCount(len(g.Data), l.m.cfg.ChunkFloats))
 	setShares(row, shares)
 	row.Audited = l.checks.agreed()
 	if want, ok := l.inLog(k.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
 		if l.checks.doubt(true) {
-			l.m.out.Note(logs.Event("a step differs from the log", zap.Int("step", k.Step())),
+			l.m.out.Log(logs.Event("a step differs from the log", zap.Int("step", k.Step())),
 				"step %d, computed again by %s, differs from the log: other workers compute it too", k.Step(), strings.Join(row.Workers, ", "))
 		} else {
 			l.suspect(fmt.Sprintf("two workers' results give chain %x, the log has %s", row.ChainNext, want))
@@ -250,15 +250,15 @@ func (l *leader) add(total *node) *state.Gradient {
 
 // inLog is c(t+1) by the log, for a step that was committed before its state was lost.
 func (l *leader) inLog(t int) (digest.Sum, bool) {
-	if t >= int(l.m.record.Committed) || l.m.cfg.Recorded == nil {
+	if t >= int(l.m.record.Committed) || l.m.cfg.CommittedChain == nil {
 		return digest.Sum{}, false
 	}
-	return l.m.cfg.Recorded(t)
+	return l.m.cfg.CommittedChain(t)
 }
 
 // mean divides the root by the number of examples and makes a gradient of it. finite reports
 // whether the gradient and the loss are finite.
-func mean(k *state.Keeper, root *node) (g *state.Gradient, finite bool) {
+func mean(k *state.TrainState, root *node) (g *state.Gradient, finite bool) {
 	length := k.GradientLen(k.Step())
 	if length == 0 { // an evaluation's
 		return &state.Gradient{Row: k.NewRow(nil, root.sums)}, !nonFinite(root.sums.Loss)
@@ -297,7 +297,7 @@ func (l *leader) publish() {
 	}
 	l.log.published(t, int(l.m.record.Committed), l.took())
 	l.schedule.published()
-	l.m.out.Do(Again{})
+	l.m.out.Add(Continue{})
 }
 
 // listeners are the processes that take gradients now.
@@ -319,19 +319,19 @@ func (l *leader) partial(msg bus.Message, p *api.Partial) error {
 	if fresh {
 		l.movedAt = l.m.out.Now
 		l.live.moved(l.m.workers[worker])
-		l.schedule.received(worker, wire.Node(p), time.Duration(p.ComputeNanos))
+		l.schedule.received(worker, wire.NodeFromProto(p), time.Duration(p.ComputeNanos))
 		l.watch.waitedForData(worker, time.Duration(p.DataNanos))
 	} else {
 		err = bus.Duplicate
 	}
-	if !l.collect.allReduce && (!fresh || count%wire.CreditEvery == 0) { // a chunk comes twice if a credit was lost
+	if !l.collect.allReduce && (!fresh || count%wire.ChunksPerCredit == 0) { // a chunk comes twice if a credit was lost
 		l.sendCredit(worker, &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)})
 	}
 	return err
 }
 
 func (l *leader) sendCredit(worker string, c *api.Credit) {
-	l.m.out.Send(bus.WorkerIn(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
+	l.m.out.Send(bus.WorkerInbox(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
 }
 
 // refuse returns why a worker's result is rejected for the current step, or nil.
@@ -341,15 +341,15 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 	_, quarantined := l.m.cfg.Quarantined.Has(worker, w)
 	switch {
 	case !bytes.Equal(p.RecipeHash, l.m.job.Hash[:]):
-		return bus.OtherRecipe
+		return bus.WrongRecipe
 	case l.collect == nil || l.pending != nil || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
-		return bus.OtherStep
+		return bus.WrongStep
 	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // from the training step that the test replaces
-		return bus.OtherStep
+		return bus.WrongStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
-		return bus.OtherChain
+		return bus.WrongChain
 	case quarantined || w == nil || l.collect.allReduce && !inOrder(l.owners.senders, worker) || l.schedule.summed > 0 && l.schedule.standsBy(worker):
-		return bus.OtherSender
+		return bus.WrongSender
 	case l.collect.allReduce && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		return bus.Duplicate
 	}
@@ -372,7 +372,7 @@ func (l *leader) acknowledged(a *api.Ack) {
 
 // hello answers a worker's hello.
 func (l *leader) hello(id string) {
-	if w := l.m.workers[id]; w != nil && w.At == l.m.out.Now {
+	if w := l.m.workers[id]; w != nil && w.HeartbeatAt == l.m.out.Now {
 		l.live.hello(w)
 	}
 	if l.m.keeper == nil || !l.adoption.done || !l.m.running() {
@@ -404,7 +404,7 @@ func (l *leader) sendHead() {
 		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
 		StopStep: uint64(l.m.sequence().Stop),
 	}
-	for _, subject := range append(l.schedule.inboxes(), bus.Gradients(l.m.cfg.Cluster, l.m.job.ID)) {
+	for _, subject := range append(l.schedule.inboxes(), bus.GradientSubject(l.m.cfg.Cluster, l.m.job.ID)) {
 		l.m.out.Send(subject, &api.Envelope{Body: &api.Envelope_Head{Head: head}})
 	}
 }

@@ -25,8 +25,8 @@ func (l *links) host(id string) string {
 	if w.host != "" {
 		return w.host
 	}
-	switch at, err := netip.ParseAddrPort(w.Hello.Address); {
-	case !w.Hello.OwnSum, err == nil && (at.Addr().IsLoopback() || slices.Contains(l.own, at.Addr().Unmap())):
+	switch at, err := netip.ParseAddrPort(w.Heartbeat.Address); {
+	case !w.Heartbeat.OwnSum, err == nil && (at.Addr().IsLoopback() || slices.Contains(l.own, at.Addr().Unmap())):
 		w.host = leadersHost
 	case err == nil:
 		w.host = at.Addr().String()
@@ -46,20 +46,20 @@ func (l *links) leader() bandwidth.Link { return l.byHost[leadersHost] }
 
 // measured reports whether the bandwidth of the fast links is known.
 func (l *links) measured() bool {
-	return min(l.leader().Usual[bandwidth.Up], l.leader().Usual[bandwidth.Down]) > 0
+	return min(l.leader().FastLinkRates[bandwidth.Up], l.leader().FastLinkRates[bandwidth.Down]) > 0
 }
 
 // bestSeconds returns how long a worker's fast link takes for some bytes.
-func (l *links) bestSeconds(bytes float64) division.Link {
+func (l *links) bestSeconds(bytes float64) division.TransferSeconds {
 	if !l.measured() {
-		return division.Link{Up: bytes / wireSpeed, Down: bytes / wireSpeed}
+		return division.TransferSeconds{Up: bytes / wireSpeed, Down: bytes / wireSpeed}
 	}
-	leader := l.leader().Usual
-	return division.Link{Up: bytes / leader[bandwidth.Down], Down: bytes / leader[bandwidth.Up]}
+	leader := l.leader().FastLinkRates
+	return division.TransferSeconds{Up: bytes / leader[bandwidth.Down], Down: bytes / leader[bandwidth.Up]}
 }
 
 // slowSeconds returns how long a link takes for some bytes in its slow directions, and zero in the others.
-func slowSeconds(l bandwidth.Link, bytes float64) (seconds division.Link) {
+func slowSeconds(l bandwidth.Link, bytes float64) (seconds division.TransferSeconds) {
 	if l.SlowIn(bandwidth.Up) {
 		seconds.Up = bytes / l.Rates[bandwidth.Up]
 	}

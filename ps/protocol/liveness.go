@@ -12,9 +12,9 @@ import (
 // timeouts grow with the measured delay.
 type liveness struct {
 	out      *wire.Outbox
-	silence  time.Duration // the timeout for a silent worker, before the margin for queueing
-	delay    wire.Delay    // the measured queueing delay of hellos
-	noQueues bool          // see rules
+	silence  time.Duration  // the timeout for a silent worker, before the margin for queueing
+	delay    wire.PeakDelay // the measured queueing delay of hellos
+	noQueues bool           // see rules
 
 	movedAt       time.Duration // when a chunk last arrived, here or at a worker
 	begun, before time.Duration // when this step began, and the one before it
@@ -27,7 +27,7 @@ func (v *liveness) hello(w *Worker) {
 	if v.noQueues {
 		return
 	}
-	v.delay.Add(v.out.Now, w.clock.Waited(v.out, w.Hello.UpNanos))
+	v.delay.Add(v.out.Now, w.clock.Measure(v.out, w.Heartbeat.UpNanos))
 	if w.receiving {
 		v.movedAt = v.out.Now
 	}
@@ -45,7 +45,7 @@ func (v *liveness) moved(w *Worker) {
 // explain. A queue empties in every step, so a much longer delay was an outage.
 func (v *liveness) passed(since, limit time.Duration) bool {
 	step := max(v.begun-v.before, v.movedAt-v.begun)
-	margin := min(v.delay.Margin(v.out.Now), wire.StalledAfter+2*step)
+	margin := min(v.delay.TimeoutMargin(v.out.Now), wire.StallTimeout+2*step)
 	if margin < lateFloor { // every limit allows for a busy machine
 		margin = 0
 	}
@@ -57,13 +57,13 @@ func (v *liveness) still(limit time.Duration) bool { return v.noQueues || v.pass
 
 // unheard reports whether nothing has come from a worker for some time.
 func (v *liveness) unheard(w *Worker, limit time.Duration) bool {
-	return v.passed(max(w.At, w.heard), limit)
+	return v.passed(max(w.HeartbeatAt, w.heard), limit)
 }
 
 // gone reports whether a worker is silent although the links are idle, or was silent for a
 // whole step. It stays gone until it is heard again.
 func (v *liveness) gone(w *Worker) bool {
-	if v.unheard(w, v.silence) && (v.still(v.silence) || max(w.At, w.heard) < v.before) {
+	if v.unheard(w, v.silence) && (v.still(v.silence) || max(w.HeartbeatAt, w.heard) < v.before) {
 		w.gone = true
 	}
 	return w.gone

@@ -13,7 +13,7 @@ import (
 // Extraction returns the progress of the pass for frozen features that a step waits for, or nil.
 func (m *Machine) Extraction() (furthest *api.Extraction) {
 	for _, w := range m.workers {
-		x := w.Hello.Extraction
+		x := w.Heartbeat.Extraction
 		if m.lead == nil || w.Job != m.job.ID || w.gone || x == nil || x.Done >= x.Total {
 			continue
 		}
@@ -42,7 +42,7 @@ func extracts(before, now *api.Hello) bool {
 func (s *scheduler) waitingForData() string {
 	for id := range sorted(s.workers) {
 		w := s.workers[id]
-		l := w.Hello.Loading
+		l := w.Heartbeat.Loading
 		if w.Job != s.job.ID || w.gone || time.Duration(l.GetWaitingNanos()) < time.Second || !s.owesBlock(id) {
 			continue
 		}
@@ -57,7 +57,7 @@ func (s *scheduler) waitingForData() string {
 // downloading names a worker that downloads the whole data set before it can begin, or returns "".
 func (s *scheduler) downloading() string {
 	for id := range sorted(s.workers) {
-		if s.workers[id].Hello.Loading.GetOfBytes() > 0 {
+		if s.workers[id].Heartbeat.Loading.GetOfBytes() > 0 {
 			return fmt.Sprintf("; %s is downloading the data set", id)
 		}
 	}

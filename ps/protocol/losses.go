@@ -103,7 +103,7 @@ func (d *Dispatcher) countLosses(m *Machine, l *losses) (fresh *attempt) {
 	for id := range sorted(l.attempts) {
 		a, w := l.attempts[id], d.workers[id]
 		left := d.seats[id] != m
-		if !left && w.Hello.Incarnation == a.hello.Incarnation && !d.silent(id, lostAfter) {
+		if !left && w.Heartbeat.Incarnation == a.hello.Incarnation && !d.silent(id, lostAfter) {
 			continue
 		}
 		delete(l.attempts, id)
@@ -118,7 +118,7 @@ func (d *Dispatcher) countLosses(m *Machine, l *losses) (fresh *attempt) {
 	}
 	l.all = slices.DeleteFunc(l.all, func(loss *api.Loss) bool {
 		w := d.workers[loss.Worker]
-		return w != nil && w.Hello.Incarnation == loss.Incarnation && d.out.Now-w.At <= heardWithin && !d.cfg.rules.keepLosses
+		return w != nil && w.Heartbeat.Incarnation == loss.Incarnation && d.out.Now-w.HeartbeatAt <= heardWithin && !d.cfg.rules.keepLosses
 	})
 	return fresh
 }
@@ -127,22 +127,22 @@ func (d *Dispatcher) countLosses(m *Machine, l *losses) (fresh *attempt) {
 func (d *Dispatcher) followAttempts(m *Machine, l *losses) {
 	for id, seat := range d.seats {
 		w := d.workers[id]
-		if seat != m || d.out.Now-w.At > heardWithin {
+		if seat != m || d.out.Now-w.HeartbeatAt > heardWithin {
 			continue
 		}
 		a := l.attempts[id]
 		if a == nil {
-			a = &attempt{hello: w.Hello, began: w.At, busy: w.At}
+			a = &attempt{hello: w.Heartbeat, began: w.HeartbeatAt, busy: w.HeartbeatAt}
 			l.attempts[id] = a
 		}
-		a.holds = w.Job == m.job.ID && w.Hello.Ready
-		if (!a.holds || !w.Hello.Idle) && !w.standsBy() {
+		a.holds = w.Job == m.job.ID && w.Heartbeat.Ready
+		if (!a.holds || !w.Heartbeat.Idle) && !w.standsBy() {
 			if !a.isBusy() {
-				a.began = w.At
+				a.began = w.HeartbeatAt
 			}
-			a.busy = w.At
+			a.busy = w.HeartbeatAt
 		}
-		a.hello, a.heard = w.Hello, w.At
+		a.hello, a.heard = w.Heartbeat, w.HeartbeatAt
 	}
 }
 

@@ -35,14 +35,14 @@ type MachineConfig struct {
 	Voters      []string // replica ids that count towards the quorum
 	Joining     []string // replica ids that follow, and do not count yet
 	ChunkFloats int      // floats per chunk on the wire; 0 means state.ChunkFloats
-	// AllReduceFrom is the threshold for all-reduce, as the number of floats in a step's
+	// AllReduceMinFloats is the threshold for all-reduce, as the number of floats in a step's
 	// partials; 0 means 1.5 MB of them.
-	AllReduceFrom int
+	AllReduceMinFloats int
 	// GroupSize is the most partials that one relay of a large all-reduce adds; 0 means 32.
 	GroupSize int
-	// Silence is how long a worker may be silent before others get its blocks; 0 means
+	// WorkerTimeout is how long a worker may be silent before others get its blocks; 0 means
 	// 300 ms.
-	Silence time.Duration
+	WorkerTimeout time.Duration
 	// Quarantined are the workers that compute wrongly. The replica keeps them from one job
 	// to the next. Nil begins with none.
 	Quarantined Quarantine
@@ -50,29 +50,29 @@ type MachineConfig struct {
 	Profiles *Profiles
 	// Addresses are those of the replica's machine. Workers at them need no link.
 	Addresses []netip.Addr
-	// Plans is the version of the newest plan that this replica has made, for any job: a plan
+	// LastPlanVersion is the version of the newest plan that this replica has made, for any job: a plan
 	// is replaced by one with a higher version. Nil begins at 0.
-	Plans *uint64
-	// Recorded returns c(t+1) as the log has it. It is for steps that were committed and whose
+	LastPlanVersion *uint64
+	// CommittedChain returns c(t+1) as the log has it. It is for steps that were committed and whose
 	// state was then lost.
-	Recorded func(t int) (digest.Sum, bool)
+	CommittedChain func(t int) (digest.Sum, bool)
 
 	rules rules
 }
 
 func (c *MachineConfig) setDefaults() {
 	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.ChunkFloats)
-	c.AllReduceFrom = cmp.Or(c.AllReduceFrom, allReduceFrom)
+	c.AllReduceMinFloats = cmp.Or(c.AllReduceMinFloats, allReduceFrom)
 	c.GroupSize = cmp.Or(c.GroupSize, groupSize)
-	c.Silence = cmp.Or(c.Silence, 300*time.Millisecond)
+	c.WorkerTimeout = cmp.Or(c.WorkerTimeout, 300*time.Millisecond)
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
 	}
 	if c.Profiles == nil {
 		c.Profiles = new(Profiles)
 	}
-	if c.Plans == nil {
-		c.Plans = new(uint64)
+	if c.LastPlanVersion == nil {
+		c.LastPlanVersion = new(uint64)
 	}
 }
 
@@ -82,7 +82,7 @@ type Machine struct {
 	cfg    MachineConfig
 	job    *state.Job
 	record *api.JobRecord
-	keeper *state.Keeper // nil until Prepared
+	keeper *state.TrainState // nil until Prepared
 
 	out     wire.Outbox
 	members members
@@ -92,13 +92,13 @@ type Machine struct {
 
 	headAt    time.Duration // when the leader was last heard of on the bus
 	headStep  int           // the number of gradients that the leader reports as sent
-	headClock wire.Clock
-	headDelay wire.Delay
+	headClock wire.QueueDelayMeter
+	headDelay wire.PeakDelay
 	askedAt   time.Duration
 	repair    repair
 	saves     saves
 	workers   Workers
-	figures   Figures
+	figures   TrainingMetrics
 	peers     []mesh.Peer // workers with direct connections
 	bytesIn   uint64      // bytes received over direct connections, as of the last Tick
 }
@@ -119,31 +119,31 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	switch ev := ev.(type) {
 	case Tick:
 		m.tick(ev.Received)
-	case Again:
+	case Continue:
 	case Received:
 		m.received(ev.Message)
-	case Prepared:
-		m.keeper = ev.Keeper
-		m.keeper.KeepProducts()
-		m.out.Carry(m.keeper)
+	case StatePrepared:
+		m.keeper = ev.TrainState
+		m.keeper.CacheFactorProducts()
+		m.out.SetVectorFormat(m.keeper)
 		m.noteStop()
 		m.noteFigures(nil)
 		m.acknowledge()
-	case Leading:
+	case BecameLeader:
 		m.repair = repair{differs: m.repair.differs} // the former leader may never answer
 		m.out.Term, m.leader = ev.Term, m.cfg.Self
 		m.lead = newLeader(m)
 		m.acknowledge() // this replica's checkpoint counts too
-	case Following:
+	case BecameFollower:
 		if ev.Leader != "" && ev.Leader != m.cfg.Self {
 			m.before = ev.Leader
 		}
 		if ev.Term != m.out.Term || ev.Leader != m.leader {
 			m.repair = repair{differs: m.repair.differs}
 			m.out.Term, m.leader, m.lead = ev.Term, ev.Leader, nil
-			m.headAt, m.headStep, m.headClock = m.out.Now, 0, wire.Clock{}
+			m.headAt, m.headStep, m.headClock = m.out.Now, 0, wire.QueueDelayMeter{}
 		}
-	case Membership:
+	case MembersChanged:
 		m.members.joining = ev.Joining
 		if !m.cfg.rules.keepVoters {
 			m.members.voters = ev.Voters
@@ -151,11 +151,11 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if m.lead != nil {
 			m.lead.membersChanged()
 		}
-	case Revoked:
+	case WorkerRevoked:
 		delete(m.workers, ev.Worker)
-	case Recorded:
+	case JobRecordChanged:
 		m.recorded(ev.Job)
-	case Proposed:
+	case ProposalApplied:
 		if m.lead != nil {
 			m.lead.log.inFlight = false
 		}
@@ -163,11 +163,11 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if m.lead != nil {
 			m.lead.log.failed(ev.Err)
 		}
-	case Held:
+	case ReplicaStatusReceived:
 		m.held(ev.Response)
 	case FetchedGradient, FetchedState:
 		m.fetched(ev)
-	case Measured:
+	case MetricsComputed:
 		if m.lead != nil {
 			m.lead.measured(ev)
 		}
@@ -179,7 +179,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	}
 	m.advance()
 	if m.keeper != nil {
-		m.keeper.MultiplyAhead() // the factors come first, while workers compute the other layers
+		m.keeper.MultiplyFactorsEarly() // the factors come first, while workers compute the other layers
 	}
 	committed := m.record.Committed
 	if m.cfg.rules.eagerSaves {
@@ -189,13 +189,13 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	return m.out.Actions()
 }
 
-// Figures are the newest figures of the run.
-func (m *Machine) Figures() Figures { return m.figures }
+// TrainingMetrics are the newest figures of the run.
+func (m *Machine) TrainingMetrics() TrainingMetrics { return m.figures }
 
 // running reports whether steps are under way. Those of a pausing job are.
 func (m *Machine) running() bool { return m.record.Phase.Running() }
 
-func (m *Machine) pausing() bool { return control.Resting(m.record) }
+func (m *Machine) pausing() bool { return control.PausePending(m.record) }
 
 func (m *Machine) advance() {
 	switch {
@@ -224,7 +224,7 @@ func (m *Machine) tick(bytesIn uint64) {
 
 func (m *Machine) received(msg bus.Message) {
 	if err := m.take(msg); err != nil {
-		m.out.Do(msg.Refuse(err))
+		m.out.Add(msg.Reject(err))
 	}
 }
 
@@ -234,7 +234,7 @@ func (m *Machine) take(msg bus.Message) error {
 		return m.hello(msg)
 	}
 	if msg.Job != m.job.ID {
-		return bus.OtherJob
+		return bus.WrongJob
 	}
 	if m.keeper == nil {
 		return nil // it comes too early
@@ -257,24 +257,24 @@ func (m *Machine) take(msg bus.Message) error {
 		if m.lead != nil {
 			return m.lead.partial(msg, body.Partial)
 		}
-		return bus.OldTerm
+		return bus.StaleTerm
 	case *api.Envelope_Probe:
 		if m.lead != nil {
 			return m.lead.probed(msg.From, body.Probe)
 		}
-		return bus.OldTerm
+		return bus.StaleTerm
 	case *api.Envelope_Gauge:
 		if m.lead != nil {
 			m.lead.prober.bursts.take(msg, body.Gauge)
 			return nil
 		}
-		return bus.OldTerm
+		return bus.StaleTerm
 	case *api.Envelope_Credit:
 		if m.lead != nil {
 			m.lead.credit(msg.From, body.Credit)
 			return nil
 		}
-		return bus.OldTerm
+		return bus.StaleTerm
 	}
 	return bus.Unexpected
 }
@@ -297,11 +297,11 @@ func (m *Machine) acknowledged(a *api.Ack) error {
 	end := uint64(m.job.Sequence.Len())
 	switch {
 	case !m.members.has(a.Replica):
-		return bus.OtherSender
+		return bus.WrongSender
 	case m.lead == nil || a.Term > m.out.Term:
-		return bus.OldTerm
+		return bus.StaleTerm
 	case max(a.Received, a.Applied, a.CheckpointStep) > end:
-		return bus.OtherStep
+		return bus.WrongStep
 	}
 	m.lead.acknowledged(a)
 	return nil
@@ -317,7 +317,7 @@ func (m *Machine) recorded(r *api.JobRecord) {
 		if m.members.alone() {
 			where = "the disk"
 		}
-		m.out.Note(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
+		m.out.Log(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
 			"checkpoint at step %d is on %s", r.Checkpoint.Step, where)
 	}
 	begins := !m.running() && r.Phase.Running()
@@ -341,18 +341,18 @@ func (m *Machine) recorded(r *api.JobRecord) {
 func (m *Machine) notePhase(r *api.JobRecord) {
 	switch before := m.record.Phase; {
 	case r.Ending != nil && m.record.Ending == nil:
-		m.out.Note(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
+		m.out.Log(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
 	case r.Yielding && !m.record.Yielding:
-		m.out.Note(logs.Event("job yields", zap.Uint64("step", r.Committed)),
+		m.out.Log(logs.Event("job yields", zap.Uint64("step", r.Committed)),
 			"another job needs the coordinators' memory: saving the state and returning to the queue")
 	case r.Phase == before:
 	case r.Phase == api.Phase_PHASE_PAUSING:
-		m.out.Note(logs.Event("job pausing", zap.Uint64("step", r.Committed)),
+		m.out.Log(logs.Event("job pausing", zap.Uint64("step", r.Committed)),
 			"pausing after the %d committed steps and those already published", r.Committed)
 	case r.Phase == api.Phase_PHASE_RUNNING && before.Running():
-		m.out.Note(logs.Event("pause cancelled", zap.Uint64("step", r.Committed)), "the pause was cancelled: the job continues")
+		m.out.Log(logs.Event("pause cancelled", zap.Uint64("step", r.Committed)), "the pause was cancelled: the job continues")
 	case r.Phase == api.Phase_PHASE_RUNNING:
-		m.out.Note(logs.Event("job started", zap.Stringer("recipe_hash", m.job.Hash)),
+		m.out.Log(logs.Event("job started", zap.Stringer("recipe_hash", m.job.Hash)),
 			"started: recipe %s, initial state %x", m.job.Hash, r.Start.StateDigest)
 	}
 }

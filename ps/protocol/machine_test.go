@@ -36,17 +36,17 @@ func leadingOn(t *testing.T, r job.Recipe, chunkFloats int, changes ...func(*api
 		Cluster: simCluster, Self: "r1", Voters: []string{"r1", "r2", "r3"}, ChunkFloats: chunkFloats,
 	}, j, record)
 	s := toyjob.Initial(j)
-	m.Step(0, Prepared{state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
-	m.Step(0, Leading{Term: 1})
-	m.Step(0, Held{&api.HeldResponse{Replica: "r2", Ready: true}})
+	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+	m.Step(0, BecameLeader{Term: 1})
+	m.Step(0, ReplicaStatusReceived{&api.HeldResponse{Replica: "r2", Ready: true}})
 	if !m.lead.adoption.done {
 		t.Fatal("the leader waits for more than a majority")
 	}
 	for _, id := range []string{"r2", "r3"} {
-		m.Step(0, Receipt(&api.Ack{Job: toyjob.ID, Replica: id}))
+		m.Step(0, AckEvent(&api.Ack{Job: toyjob.ID, Replica: id}))
 	}
 	m.Step(0, hello("w1", 0))
-	m.Step(wire.TickEvery, Tick{})
+	m.Step(wire.TickInterval, Tick{})
 	return m
 }
 

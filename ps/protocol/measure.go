@@ -14,8 +14,8 @@ import (
 // the background, and the row waits for it. Neither the row's digest nor the result chain covers
 // answers.
 
-// Measure is an action: call Run in the background, and give its result to the machine.
-type Measure struct {
+// ComputeMetrics is an action: call Run in the background, and give its result to the machine.
+type ComputeMetrics struct {
 	row        *api.StepRow // only names the request
 	recipe     *job.Recipe
 	step       job.Step
@@ -24,19 +24,19 @@ type Measure struct {
 	thresholds []float32
 }
 
-// Measured answers Measure.
-type Measured struct {
+// MetricsComputed answers Measure.
+type MetricsComputed struct {
 	row    *api.StepRow
 	result *api.Measured // nil if the answers are not valid
 }
 
 // Run measures the answers and releases them.
-func (m Measure) Run() Measured {
+func (m ComputeMetrics) Run() MetricsComputed {
 	answers := slices.Concat(m.answers...)
 	for _, b := range m.buffers {
 		b.Release()
 	}
-	return Measured{m.row, state.Measure(m.recipe, m.step, answers, m.thresholds)}
+	return MetricsComputed{m.row, state.ComputeMetrics(m.recipe, m.step, answers, m.thresholds)}
 }
 
 // measuring is an evaluation's row that waits for its metrics. The zero value
@@ -76,17 +76,17 @@ func (l *leader) measure() {
 	if l.measuring.results == nil || step.Final && r.Committed < uint64(t) && !l.m.cfg.rules.noThresholds {
 		return
 	}
-	m := Measure{row: l.measuring.row, recipe: &l.m.job.Recipe, step: step, thresholds: r.Thresholds}
+	m := ComputeMetrics{row: l.measuring.row, recipe: &l.m.job.Recipe, step: step, thresholds: r.Thresholds}
 	for _, n := range l.measuring.results {
 		n.buffer.Retain()
 		m.answers, m.buffers = append(m.answers, n.data), append(m.buffers, n.buffer)
 	}
 	l.measuring.results = nil
-	l.m.out.Do(m)
+	l.m.out.Add(m)
 }
 
 // measured completes the ready row. Answers that are not valid count like a loss that is not finite.
-func (l *leader) measured(ev Measured) {
+func (l *leader) measured(ev MetricsComputed) {
 	if ev.row != l.measuring.row {
 		return
 	}

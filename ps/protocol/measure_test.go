@@ -15,9 +15,9 @@ import (
 func atEvaluation(t *testing.T) *story {
 	r := toyjob.Recipe(4)
 	toyjob.SeveralLabels(&r)
-	s := &story{t: t, m: leadingOn(t, r, 0), now: wire.TickEvery, workers: []string{"w1"}}
+	s := &story{t: t, m: leadingOn(t, r, 0), now: wire.TickInterval, workers: []string{"w1"}}
 	s.m.record.Measuring = api.Measuring_MEASURING_REQUIRED
-	for s.pass(wire.TickEvery); !s.m.sequence().At(s.m.keeper.Step()).Evaluation; {
+	for s.pass(wire.TickInterval); !s.m.sequence().At(s.m.keeper.Step()).Evaluation; {
 		s.publishes(s.sends("w1", 0, 4))
 	}
 	return s
@@ -35,11 +35,11 @@ func (s *story) answers(score float32) []Action {
 // measures carries out the Measure among actions.
 func (s *story) measures(actions []Action) []Action {
 	s.t.Helper()
-	i := slices.IndexFunc(actions, func(a Action) bool { _, is := a.(Measure); return is })
+	i := slices.IndexFunc(actions, func(a Action) bool { _, is := a.(ComputeMetrics); return is })
 	if i < 0 {
 		s.t.Fatalf("nothing is measured; notes %q", s.notes)
 	}
-	return s.step(actions[i].(Measure).Run())
+	return s.step(actions[i].(ComputeMetrics).Run())
 }
 
 func TestRowWaitsForMeasured(t *testing.T) {

@@ -18,14 +18,14 @@ func gradientOf(m *Machine) *state.Gradient {
 		data[i] /= float32(sums.Examples)
 	}
 	row := k.NewRow(data, sums)
-	row.Chunks = uint32(state.Chunks(len(data), m.cfg.ChunkFloats))
+	row.Chunks = uint32(state.ChunkCount(len(data), m.cfg.ChunkFloats))
 	setShares(row, []share{{"w1", root}})
 	return &state.Gradient{Row: row, Data: data}
 }
 
 // acked is a receipt for the first received gradients.
 func acked(id string, received int) Received {
-	return Receipt(&api.Ack{Job: toyjob.ID, Replica: id, Received: uint64(received)})
+	return AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: uint64(received)})
 }
 
 // committed is the end of the range of steps that actions propose, 0 for none.
@@ -60,17 +60,17 @@ func TestMajoritiesAreOfTheVotersNow(t *testing.T) {
 			m, now := leading(t, toyjob.Floats), second
 			m.keeper.AddGradient(gradientOf(m))
 			m.Step(now, Tick{})
-			m.Step(now, Again{})
+			m.Step(now, Continue{})
 			if m.keeper.Step() != 1 {
 				t.Fatal("the first step was not published")
 			}
 			m.keeper.AddGradient(gradientOf(m))
-			actions := m.Step(now, Membership{c.voters, c.joining})
+			actions := m.Step(now, MembersChanged{c.voters, c.joining})
 			for n := 0; ; n++ {
 				now += commitEvery
 				actions = append(actions, m.Step(now, Tick{})...)
 				for range 2 { // an action may ask for more
-					actions = append(actions, m.Step(now, Again{})...)
+					actions = append(actions, m.Step(now, Continue{})...)
 				}
 				if end, held := committed(actions), n >= c.enough; (end >= 1) != held || (m.keeper.Step() > 1) != held {
 					t.Errorf("after %d receipts of %v: proposed up to %d, at step %d; want a majority: %v", n, c.acks, end, m.keeper.Step(), held)
@@ -88,15 +88,15 @@ func TestMajoritiesAreOfTheVotersNow(t *testing.T) {
 // the state of the most advanced one.
 func TestAdoptionAsksTheVotersNow(t *testing.T) {
 	m := leading(t, toyjob.Floats)
-	m.Step(second, Leading{Term: 2})
-	m.Step(second, Membership{[]string{"r1", "r2", "r3", "r4"}, []string{"r5"}})
+	m.Step(second, BecameLeader{Term: 2})
+	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3", "r4"}, []string{"r5"}})
 	for _, id := range []string{"r5", "r2", "r9"} {
-		m.Step(second, Held{&api.HeldResponse{Replica: id, Ready: true}})
+		m.Step(second, ReplicaStatusReceived{&api.HeldResponse{Replica: id, Ready: true}})
 		if m.lead.adoption.done {
 			t.Fatalf("the leader goes on after %s has answered, with 2 of 4 voters", id)
 		}
 	}
-	m.Step(second, Membership{[]string{"r1", "r2", "r3"}, nil})
+	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3"}, nil})
 	if !m.lead.adoption.done {
 		t.Error("the leader waits although 2 of 3 voters have told what they hold")
 	}
@@ -108,13 +108,13 @@ func TestCheckpointsCountByTheVotersNow(t *testing.T) {
 	m := leading(t, toyjob.Floats)
 	m.record.Committed = 4
 	for _, id := range []string{"r2", "r3"} {
-		m.Step(second, Receipt(&api.Ack{Job: toyjob.ID, Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}}))
+		m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}}))
 	}
-	m.Step(second, Membership{[]string{"r1", "r2", "r4"}, nil})
+	m.Step(second, MembersChanged{[]string{"r1", "r2", "r4"}, nil})
 	if c := m.lead.log.checkpoint(m.record); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}
-	m.Step(second, Receipt(&api.Ack{Job: toyjob.ID, Replica: "r4", CheckpointStep: 4, CheckpointSha256: []byte{1}}))
+	m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: "r4", CheckpointStep: 4, CheckpointSha256: []byte{1}}))
 	if c := m.lead.log.checkpoint(m.record); c.GetStep() != 4 {
 		t.Errorf("the checkpoint of two of three voters is not recorded: %v", c)
 	}
@@ -127,8 +127,8 @@ func TestCheckpointsGoWithTheirReplica(t *testing.T) {
 	for _, id := range []string{"r1", "r2"} {
 		m.lead.log.noteCheckpoint(&api.Ack{Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}})
 	}
-	m.Step(second, Membership{[]string{"r1", "r3"}, nil})
-	m.Step(second, Membership{[]string{"r1", "r2", "r3"}, nil})
+	m.Step(second, MembersChanged{[]string{"r1", "r3"}, nil})
+	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3"}, nil})
 	if c := m.lead.log.checkpoint(m.record); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}

@@ -48,13 +48,13 @@ type owners struct {
 // worthAllReduce reports whether all-reduce pays for this number of workers and this form of
 // gradient.
 func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
-	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceFrom
+	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceMinFloats
 }
 
 // exchange returns the layout of the all-reduce for the current plan from a step on. If it has no
 // owners, the workers only try to connect. It is nil if they need not.
 func (o *owners) exchange(step int) *api.Exchange {
-	form, s := o.m.keeper.Forms().At(step), o.schedule
+	form, s := o.m.keeper.Forms().ForStep(step), o.schedule
 	o.why, o.senders = "", nil
 	audits := o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits
 	s.leaderSums = audits || !o.m.worthAllReduce(len(o.m.workers), form)
@@ -70,14 +70,14 @@ func (o *owners) exchange(step int) *api.Exchange {
 		return nil
 	}
 	members := slices.Concat(healthy, o.catchingUp(healthy))
-	relays := !slices.ContainsFunc(members, func(id string) bool { return !o.m.workers[id].Hello.Relays })
+	relays := !slices.ContainsFunc(members, func(id string) bool { return !o.m.workers[id].Heartbeat.Relays })
 	if o.why = o.obstacle(healthy, members, relays, step); o.why == "" && o.m.worthAllReduce(len(healthy), form) {
 		if x := o.layOut(healthy, members[len(healthy):], relays, step); x != nil {
 			o.senders = healthy
 			return x
 		}
 	}
-	if !slices.ContainsFunc(members, func(id string) bool { return o.m.workers[id].Hello.Address != "" }) {
+	if !slices.ContainsFunc(members, func(id string) bool { return o.m.workers[id].Heartbeat.Address != "" }) {
 		return nil
 	}
 	slices.SortStableFunc(members, func(a, b string) int { return int(s.reach.port(b) - s.reach.port(a)) })
@@ -88,20 +88,20 @@ func (o *owners) exchange(step int) *api.Exchange {
 func (o *owners) among(ids []string) *api.Exchange {
 	return &api.Exchange{
 		Replicas: slices.Concat(o.m.members.voters, o.m.members.joining),
-		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: o.m.workers[id].Hello.Address} }),
+		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: o.m.workers[id].Heartbeat.Address} }),
 	}
 }
 
 // layOut returns the all-reduce of the standing plan, or nil if one of its workers is not healthy.
 // relays says that all workers know how to pass parts on.
 func (o *owners) layOut(healthy, catchingUp []string, relays bool, step int) *api.Exchange {
-	shares, sums := o.planned(), o.m.keeper.Forms().At(step).Sums
+	shares, sums := o.planned(), o.m.keeper.Forms().ForStep(step).Sums
 	grouped := relays && len(healthy)+len(catchingUp) > 2*o.m.cfg.GroupSize
 	var able []string
 	var weights []uint32
 	if grouped {
 		if able = lists.Where(healthy, o.relays); len(able) == 0 {
-			able = lists.Where(healthy, func(id string) bool { return o.schedule.reach.port(id) == division.Open })
+			able = lists.Where(healthy, func(id string) bool { return o.schedule.reach.port(id) == division.Dialable })
 		}
 	} else {
 		able, weights = o.weigh(healthy, shares, len(catchingUp), relays, step)
@@ -123,7 +123,7 @@ func (o *owners) layOut(healthy, catchingUp []string, relays bool, step int) *ap
 func (o *owners) catchingUp(healthy []string) (ids []string) {
 	for id := range sorted(o.m.workers) {
 		w := o.m.workers[id]
-		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.Unfit() == "" && !o.schedule.live.gone(w) && !o.schedule.standsBy(id) {
+		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.UnfitReason() == "" && !o.schedule.live.gone(w) && !o.schedule.standsBy(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -134,9 +134,9 @@ func (o *owners) catchingUp(healthy []string) (ids []string) {
 // can take part if all know how to pass parts on.
 func (o *owners) obstacle(healthy, members []string, relays bool, step int) string {
 	r := &o.schedule.reach
-	opens := slices.ContainsFunc(healthy, func(id string) bool { return r.port(id) == division.Open })
+	opens := slices.ContainsFunc(healthy, func(id string) bool { return r.port(id) == division.Dialable })
 	for _, id := range members {
-		if port := r.port(id); port == division.CutOff || port == division.Closed && (!relays || !opens || o.schedule.roles.Central()) {
+		if port := r.port(id); port == division.Partitioned || port == division.OutboundOnly && (!relays || !opens || o.schedule.roles.PrefersLeaderSums()) {
 			return r.why(id)
 		}
 	}
@@ -179,12 +179,12 @@ func (o *owners) weigh(healthy []string, shares []share, others int, relays bool
 	workers := lists.Map(healthy, func(id string) division.Worker { return o.schedule.describe(id, step) })
 	o.excuseStragglers(workers)
 	loads := lists.Map(workers, func(w division.Worker) division.Load { return b.Load(w, nodes[w.ID], microBatches[w.ID]) })
-	all := division.Weights(loads, len(healthy)+others+b.Replicas-1)
+	all := division.OwnerWeights(loads, len(healthy)+others+b.Replicas-1)
 	if all == nil {
 		return healthy, nil
 	}
 	for i, w := range workers {
-		if !relays || w.Port == division.Open && (!w.SlowLink() || all[i] > slices.Max(all)/leastPart) {
+		if !relays || w.Reachability == division.Dialable && (!w.SlowLink() || all[i] > slices.Max(all)/leastPart) {
 			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
 	}
@@ -196,12 +196,12 @@ func (o *owners) excuseStragglers(workers []division.Worker) {
 	lags := func(w division.Worker) bool {
 		return inOrder(o.schedule.plan.sampled, w.ID) || o.m.workers[w.ID].speed.overtaken
 	}
-	if !slices.ContainsFunc(workers, func(w division.Worker) bool { return w.Port == division.Open && !lags(w) }) {
+	if !slices.ContainsFunc(workers, func(w division.Worker) bool { return w.Reachability == division.Dialable && !lags(w) }) {
 		return
 	}
 	for i, w := range workers {
 		if lags(w) {
-			workers[i].Port = division.Closed
+			workers[i].Reachability = division.OutboundOnly
 		}
 	}
 }
@@ -209,8 +209,8 @@ func (o *owners) excuseStragglers(workers []division.Worker) {
 // cut divides the sums into chunks, equally many for each owner.
 func (o *owners) cut(x *api.Exchange, sums int) {
 	owners := int(x.Owners)
-	chunks := owners * o.turns(int(slices.Max(division.Parts(x.Weights, owners))*float64(sums)))
-	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Hello.Ranges }) {
+	chunks := owners * o.turns(int(slices.Max(division.OwnerFractions(x.Weights, owners))*float64(sums)))
+	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Heartbeat.Ranges }) {
 		x.Weights, chunks = nil, min(sums, owners*o.turns(sums/owners))
 	}
 	x.Chunks = uint32(chunks)
@@ -255,15 +255,15 @@ func (o *owners) giveUp() {
 // lost reports whether an owner or a relay of the standing exchange can no longer add.
 func (o *owners) lost() bool {
 	return slices.ContainsFunc(addingPeers(o.schedule.plan.exchange), func(p *api.Peer) bool {
-		return !o.schedule.isHealthy(p.Id) || o.m.workers[p.Id].Hello.Address != p.Address
+		return !o.schedule.isHealthy(p.Id) || o.m.workers[p.Id].Heartbeat.Address != p.Address
 	})
 }
 
 // obstructed reports whether the standing all-reduce needs a connection that is missing.
 func (o *owners) obstructed() bool {
 	x, r := o.schedule.plan.exchange, &o.schedule.reach
-	return x.GetOwners() > 0 && (slices.ContainsFunc(addingPeers(x), func(p *api.Peer) bool { return r.port(p.Id) != division.Open }) ||
-		slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return r.port(p.Id) == division.CutOff }))
+	return x.GetOwners() > 0 && (slices.ContainsFunc(addingPeers(x), func(p *api.Peer) bool { return r.port(p.Id) != division.Dialable }) ||
+		slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return r.port(p.Id) == division.Partitioned }))
 }
 
 // owns reports whether a worker is an owner in the standing exchange.
@@ -275,7 +275,7 @@ func (o *owners) owns(id string) bool {
 // String describes how gradients are reduced, for display.
 func (o *owners) String() string {
 	x, r := o.schedule.plan.exchange, &o.schedule.reach
-	closed := lists.Where(o.senders, func(id string) bool { return r.port(id) == division.Closed })
+	closed := lists.Where(o.senders, func(id string) bool { return r.port(id) == division.OutboundOnly })
 	switch n := x.GetOwners(); {
 	case len(x.GetGroups()) > 0:
 		return fmt.Sprintf("added by %d workers, in groups", o.able)

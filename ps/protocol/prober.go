@@ -60,7 +60,7 @@ func (p *prober) messageFloats() int { return min(p.m.cfg.ChunkFloats, wire.Burs
 // covers reports whether a worker has a link to measure, and a release that times bursts.
 func (p *prober) covers(id string) bool {
 	s := p.schedule
-	return s.workers[id].Hello.TimesBursts && !s.links.local(id) && s.reach.port(id) != division.CutOff && s.isFit(id) &&
+	return s.workers[id].Heartbeat.TimesBursts && !s.links.local(id) && s.reach.port(id) != division.Partitioned && s.isFit(id) &&
 		p.m.keeper.Forms().Any(func(f *gradient.Form) bool { return f.Len(p.m.job.Recipe.Batch) >= p.messageFloats()/16 })
 }
 
@@ -74,7 +74,7 @@ func (p *prober) lacks(id string) bool {
 func (p *prober) due() bool {
 	now := p.m.out.Now
 	for id, w := range p.m.workers {
-		if w.loaded() && (p.lacks(id) || now >= max(p.expiresAt, p.budget.PaidAt()) && p.covers(id)) {
+		if w.loaded() && (p.lacks(id) || now >= max(p.expiresAt, p.budget.AvailableAt()) && p.covers(id)) {
 			return p.affordable()
 		}
 	}
@@ -82,11 +82,13 @@ func (p *prober) due() bool {
 }
 
 func (p *prober) affordable() bool {
-	return p.m.out.Now+overdraft/2 >= p.budget.PaidAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
+	return p.m.out.Now+overdraft/2 >= p.budget.AvailableAt() && (p.schedule.lastStep == 0 || p.schedule.timeLeft() > shortJob)
 }
 
 // continues reports whether a scan is under way, and has not overdrawn the budget by much.
-func (p *prober) continues() bool { return p.scan != nil && p.m.out.Now+overdraft >= p.budget.PaidAt() }
+func (p *prober) continues() bool {
+	return p.scan != nil && p.m.out.Now+overdraft >= p.budget.AvailableAt()
+}
 
 // unsettled reports whether the links are about to be measured.
 func (p *prober) unsettled() bool { return p.continues() && p.quiet || p.scan == nil && p.due() }
@@ -128,13 +130,13 @@ func (p *prober) tick() {
 // begin starts a scan, with one worker of each machine.
 func (p *prober) begin() {
 	s, direct := p.schedule, false
-	hosts, ids := []bandwidth.Host{bandwidth.Leader: {}}, []string{bandwidth.Leader: ""}
-	p.hosts = []string{bandwidth.Leader: leadersHost}
+	hosts, ids := []bandwidth.Host{bandwidth.LeaderHost: {}}, []string{bandwidth.LeaderHost: ""}
+	p.hosts = []string{bandwidth.LeaderHost: leadersHost}
 	for id := range sorted(s.workers) {
 		if host := s.links.host(id); s.workers[id].loaded() && p.covers(id) && !slices.Contains(p.hosts, host) {
-			link, open := s.links.of(id), s.reach.port(id) == division.Open
-			idle := s.standsBy(id) && slowerRate(link) < bandwidth.VerySlow*link.Usual[bandwidth.Up]
-			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Open: open, Idle: idle, Before: link}), append(ids, id), append(p.hosts, host)
+			link, open := s.links.of(id), s.reach.port(id) == division.Dialable
+			idle := s.standsBy(id) && slowerRate(link) < bandwidth.VerySlowRatio*link.FastLinkRates[bandwidth.Up]
+			hosts, ids, p.hosts = append(hosts, bandwidth.Host{Dialable: open, Idle: idle, PreviousLink: link}), append(ids, id), append(p.hosts, host)
 			direct = direct || open && !s.leaderSums
 		}
 	}
@@ -157,7 +159,7 @@ func (p *prober) next() {
 	found := map[string]bandwidth.Link{}
 	for i, host := range p.hosts {
 		link := p.scan.Link(i)
-		link.Tolerated = p.tolerated
+		link.ToleratedSecondsPerByte = p.tolerated
 		found[host] = link
 	}
 	p.scan, p.expiresAt, p.loss, p.bursts.peers = nil, p.m.out.Now+max(linksLast, linksLastSteps*p.schedule.lastStep), 0, nil
@@ -170,17 +172,17 @@ func (p *prober) store(found map[string]bandwidth.Link) {
 	for id := range s.workers {
 		host, before := s.links.host(id), s.links.of(id)
 		if before.Slow() {
-			found[host] = found[host].Or(before)
+			found[host] = found[host].WithFallback(before)
 		}
 		// Slow links are expensive to scan, and one that has just slowed down may soon recover.
 		if rate := slowerRate(found[host]); len(s.links.byHost) == 0 || rate > 0 && 2*rate < slowerRate(before) {
-			p.budget.Forgive(s.out.Now + linksLast)
+			p.budget.MakeAvailableBy(s.out.Now + linksLast)
 		}
 	}
 	if !maps.EqualFunc(found, s.links.byHost, bandwidth.Link.Resembles) {
 		for id := range sorted(s.workers) {
 			if link := found[s.links.host(id)]; link.Slow() && !link.Resembles(s.links.of(id)) {
-				s.out.Note(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.Rates, link.Usual)
+				s.out.Log(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.Rates, link.FastLinkRates)
 			}
 		}
 		s.links.byHost, s.plan.retuned = found, 0
@@ -189,13 +191,13 @@ func (p *prober) store(found map[string]bandwidth.Link) {
 }
 
 // stepped takes a typical training step, and notices if a link may have become slow.
-func (p *prober) stepped(step selection.Step) {
-	overhead := step.Took - step.Arithmetic
+func (p *prober) stepped(step selection.StepTiming) {
+	overhead := step.Total - step.Compute
 	if workers := p.schedule.plan.workers; !slices.Equal(workers, p.workers) {
 		p.workers, p.overhead, p.loss = workers, overhead, 0
 	}
 	more := overhead - p.overhead
-	if more.Seconds() < slowerBy*(step.Arithmetic+p.overhead).Seconds() {
+	if more.Seconds() < slowerBy*(step.Compute+p.overhead).Seconds() {
 		p.overhead, p.loss = p.overhead+more/8, 0
 	} else if p.loss += more; p.loss >= minLoss {
 		p.budget.Spend(p.m.out.Now, -p.loss, probeShare) // waiting for the budget would cost more

@@ -44,7 +44,7 @@ func (p *Profiles) speed(now time.Duration, id string, w *Worker) float64 {
 	if p.timed(now, id) {
 		return p.workers[id].speed
 	}
-	return float64(max(1, w.Hello.Threads))
+	return float64(max(1, w.Heartbeat.Threads))
 }
 
 func (p *Profiles) timed(now time.Duration, id string) bool {

@@ -54,7 +54,7 @@ func (s *scheduler) computingFor() time.Duration {
 func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
 	s.step.heard[id], s.step.arithmetic = s.out.Now, max(s.step.arithmetic, computed)
 	s.step.computed[id] = max(s.step.computed[id], computed)
-	a := division.Share{Worker: id, Blocks: s.plan.assigned.Of(id)}
+	a := division.Share{Worker: id, Blocks: s.plan.assigned.BlocksOf(id)}
 	if s.collect.of(id, n) != nil { // computed may include other nodes, so this is an upper bound
 		s.step.each = max(s.step.each, computed/time.Duration(s.collect.examples(n)))
 	}
@@ -154,5 +154,5 @@ func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) 
 
 // owesBlock reports whether a worker has not sent all that the plan gives it.
 func (s *scheduler) owesBlock(id string) bool {
-	return !s.step.done[id] && s.plan.assigned.Of(id) != nil
+	return !s.step.done[id] && s.plan.assigned.BlocksOf(id) != nil
 }

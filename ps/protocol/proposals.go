@@ -71,7 +71,7 @@ func (p *proposals) lag() time.Duration {
 // failed takes the answer to an entry that may not have reached the log.
 func (p *proposals) failed(err error) {
 	p.inFlight, p.retryAt = false, p.out.Now+retryAfter
-	p.out.Note(logs.Event("reading the log back", zap.Error(err)), "an entry may be missing from the log, reading it back: %v", err)
+	p.out.Log(logs.Event("reading the log back", zap.Error(err)), "an entry may be missing from the log, reading it back: %v", err)
 }
 
 // fail ends the job with a reason. Only the first end counts.
@@ -113,7 +113,7 @@ func (p *proposals) forgetOthers() {
 
 // propose appends the entry that is due, if any. k is the state kept here, r the job as the
 // log has it.
-func (p *proposals) propose(k *state.Keeper, r *api.JobRecord) {
+func (p *proposals) propose(k *state.TrainState, r *api.JobRecord) {
 	if p.inFlight || p.out.Now < p.retryAt {
 		return
 	}
@@ -140,11 +140,11 @@ func (p *proposals) propose(k *state.Keeper, r *api.JobRecord) {
 
 func (p *proposals) append(e *api.Entry) {
 	p.inFlight = true
-	p.out.Do(Propose{e})
+	p.out.Add(Propose{e})
 }
 
 // start begins the job once a majority has computed the same initial state.
-func (p *proposals) start(k *state.Keeper) {
+func (p *proposals) start(k *state.TrainState) {
 	if k.Step() != 0 {
 		return
 	}
@@ -165,9 +165,9 @@ func (p *proposals) start(k *state.Keeper) {
 
 // commit returns an entry for the steps that a quorum holds, or nil while it is
 // better to wait for more.
-func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
-	k.Committed(int(r.Committed))
-	rows, held := k.Rows(), p.receipts.held(k.Step())
+func (p *proposals) commit(k *state.TrainState, r *api.JobRecord) *api.StepCommit {
+	k.DropRowsBefore(int(r.Committed))
+	rows, held := k.UncommittedRows(), p.receipts.held(k.Step())
 	if p.rules.noMajority {
 		held = k.Step()
 	}
@@ -179,7 +179,7 @@ func (p *proposals) commit(k *state.Keeper, r *api.JobRecord) *api.StepCommit {
 		return nil
 	}
 	last := int(rows[n-1].Step)+1 >= k.Job().Sequence.ModelStep() || rows[n-1].Step+1 == r.HoldStep
-	if n < commitRows && p.lag() < commitEvery && len(p.times) > 0 && !last && !control.Resting(r) {
+	if n < commitRows && p.lag() < commitEvery && len(p.times) > 0 && !last && !control.PausePending(r) {
 		return nil
 	}
 	c := newCommit(p.job.ID, rows[:n])
@@ -275,7 +275,7 @@ func (p *proposals) checkpoint(r *api.JobRecord) *api.CheckpointRecord {
 }
 
 // finish ends the job once its last step is committed and its model is on disk.
-func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
+func (p *proposals) finish(k *state.TrainState, r *api.JobRecord) *api.JobFinished {
 	seq := control.Sequence(r, p.job.Sequence)
 	end, model := uint64(seq.Len()), seq.ModelStep()
 	if r.Committed < end || r.Checkpoint.GetStep() < uint64(model) || k.Step() < model || p.awaitsBest(r) {
@@ -287,9 +287,9 @@ func (p *proposals) finish(k *state.Keeper, r *api.JobRecord) *api.JobFinished {
 
 // rest names the step at which a pausing job rests: all published steps are committed. After
 // the last step there is nothing to pause.
-func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
+func (p *proposals) rest(k *state.TrainState, r *api.JobRecord) *api.JobPaused {
 	at := r.Committed
-	if !control.Resting(r) || uint64(k.Step()) != at || int(at) >= control.Sequence(r, p.job.Sequence).Len() || (at > 0 && r.RestStep == at) {
+	if !control.PausePending(r) || uint64(k.Step()) != at || int(at) >= control.Sequence(r, p.job.Sequence).Len() || (at > 0 && r.RestStep == at) {
 		return nil
 	}
 	d := k.Digest()
@@ -297,12 +297,12 @@ func (p *proposals) rest(k *state.Keeper, r *api.JobRecord) *api.JobPaused {
 }
 
 // saved reports whether an ending job has all its steps committed and on disk.
-func (p *proposals) saved(k *state.Keeper, r *api.JobRecord) bool {
+func (p *proposals) saved(k *state.TrainState, r *api.JobRecord) bool {
 	return r.Ending != nil && uint64(k.Step()) <= r.Committed && r.Checkpoint.GetStep() == r.Committed && !p.awaitsBest(r)
 }
 
 // waitingToRest says what a pausing or ending job waits for.
-func (p *proposals) waitingToRest(k *state.Keeper, r *api.JobRecord) string {
+func (p *proposals) waitingToRest(k *state.TrainState, r *api.JobRecord) string {
 	doing := "pausing"
 	if r.Ending != nil {
 		doing = "ending"

@@ -107,7 +107,7 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 		m.lead.log.times = append(m.lead.log.times, published{m.keeper.Step() - 1, now, 0})
 	}
 	ack := func(id string, n uint64) Received {
-		return Receipt(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n})
+		return AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n})
 	}
 	if c := proposed(ack("r2", 2)); c != nil {
 		t.Errorf("proposed at once: %v", c)
@@ -133,8 +133,8 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 	}
 	record := toyRecord(m.job.Recipe)
 	record.Committed = 3
-	if c := proposed(Recorded{record}); c != nil || len(m.keeper.Rows()) != 0 || m.lead.log.lag() != 0 {
-		t.Errorf("all is committed: %v, %d rows, lag %v", c, len(m.keeper.Rows()), m.lead.log.lag())
+	if c := proposed(JobRecordChanged{record}); c != nil || len(m.keeper.UncommittedRows()) != 0 || m.lead.log.lag() != 0 {
+		t.Errorf("all is committed: %v, %d rows, lag %v", c, len(m.keeper.UncommittedRows()), m.lead.log.lag())
 	}
 }
 
@@ -160,7 +160,7 @@ func TestStartNeedsAgreement(t *testing.T) {
 		var events []Event
 		for i, d := range [][]byte{own(m), digests[0], digests[1]} {
 			if d != nil {
-				events = append(events, Receipt(&api.Ack{Job: toyjob.ID, Replica: fmt.Sprint("r", i+1), Digest: d}))
+				events = append(events, AckEvent(&api.Ack{Job: toyjob.ID, Replica: fmt.Sprint("r", i+1), Digest: d}))
 			}
 		}
 		for _, ev := range append(events, Tick{}) {

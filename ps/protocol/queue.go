@@ -16,9 +16,9 @@ type queue struct {
 	depth   int              // jobs of one kind in queued
 	queued  []*api.JobRecord // those that could be next
 	working []*api.JobRecord // active jobs with steps to compute
-	end     allocator.Turn
-	turns   map[string]allocator.Turn // by owner
-	noTurns bool                      // see rules
+	end     allocator.QueuePosition
+	turns   map[string]allocator.QueuePosition // by owner
+	noTurns bool                               // see rules
 }
 
 // outdated reports whether the queue has changed since front, or a job has taken its last step.
@@ -33,7 +33,7 @@ func (q *queue) front(log *control.FSM, workers int, works func(*api.JobRecord) 
 		q.read(log.Queue())
 	}
 	before, all := q.working, map[string]*api.JobRecord{}
-	if log.Has(2) {
+	if log.HasLogVersion(2) {
 		for _, r := range q.queued {
 			all[r.Submit.Job] = r
 		}
@@ -69,7 +69,7 @@ func (q *queue) read(jobs []*api.JobRecord) {
 	q.queued = nil
 	for _, r := range jobs {
 		s := r.Submit
-		k := kind{s.Owner, s.Sweep, s.Priority, demand(r, nil).Least, s.Needs.GetCoordinator(), s.Needs.GetWorker()}
+		k := kind{s.Owner, s.Sweep, s.Priority, demand(r, nil).MinWorkers, s.Needs.GetCoordinator(), s.Needs.GetWorker()}
 		if seen[k]++; seen[k] <= q.depth {
 			q.queued = append(q.queued, r)
 		}
@@ -77,10 +77,10 @@ func (q *queue) read(jobs []*api.JobRecord) {
 	}
 }
 
-func (q *queue) turn(r *api.JobRecord) allocator.Turn {
+func (q *queue) turn(r *api.JobRecord) allocator.QueuePosition {
 	t := q.turns[r.Submit.Owner]
 	if t.Behind < r.Number {
-		t = allocator.Turn{Behind: r.Number}
+		t = allocator.QueuePosition{Behind: r.Number}
 	}
 	t.Number = r.Number
 	return t

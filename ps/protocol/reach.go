@@ -48,16 +48,16 @@ type verdict struct {
 }
 
 // port returns who can connect to a worker.
-func (r *reach) port(id string) division.Port {
+func (r *reach) port(id string) division.Reachability {
 	switch p := r.ports[id]; {
 	case p == nil:
-		return division.Open
+		return division.Dialable
 	case p.cutOff != "":
-		return division.CutOff
+		return division.Partitioned
 	case p.closed != "":
-		return division.Closed
+		return division.OutboundOnly
 	}
-	return division.Open
+	return division.Dialable
 }
 
 // why describes the connections that a worker lacks, or returns "".
@@ -72,16 +72,16 @@ func (r *reach) why(id string) string {
 func (r *reach) review(x *api.Exchange, place map[string]int) (changed bool) {
 	now := r.m.out.Now
 	maps.DeleteFunc(r.ports, func(id string, p *verdict) bool {
-		return r.m.workers[id] == nil || r.m.workers[id].Hello.Incarnation != p.incarnation
+		return r.m.workers[id] == nil || r.m.workers[id].Heartbeat.Incarnation != p.incarnation
 	})
 	var reporting []string
 	for id, w := range r.m.workers {
 		if r.ports[id] == nil {
-			r.ports[id] = &verdict{incarnation: w.Hello.Incarnation}
+			r.ports[id] = &verdict{incarnation: w.Heartbeat.Incarnation}
 		}
 		p := r.ports[id]
 		_, listed := place[id]
-		p.listed, p.reporting = since(p.listed, now, listed), since(p.reporting, now, listed && len(w.Hello.Unreached) > 0)
+		p.listed, p.reporting = since(p.listed, now, listed), since(p.reporting, now, listed && len(w.Heartbeat.Unreached) > 0)
 		if p.reporting > 0 && r.believes(p, x) {
 			reporting = append(reporting, id)
 		}
@@ -125,9 +125,9 @@ func (r *reach) knows(p *verdict) bool { return p.listed > 0 && r.m.out.Now-p.li
 // closed says why a coordinator has no connection to a worker, or returns "". In groups, a follower
 // must help itself: it would cost too much to let the leader add.
 func (r *reach) closed(id string, x *api.Exchange) string {
-	h, p, now := r.m.workers[id].Hello, r.ports[id], r.m.out.Now
+	h, p, now := r.m.workers[id].Heartbeat, r.ports[id], r.m.out.Now
 	lacks := func(replica string) bool {
-		return p.reporting > 0 && r.believes(p, x) && slices.Contains(h.Unreached, bus.ReplicaIn(r.m.cfg.Cluster, replica))
+		return p.reporting > 0 && r.believes(p, x) && slices.Contains(h.Unreached, bus.ReplicaInbox(r.m.cfg.Cluster, replica))
 	}
 	describe := func(replica string) string {
 		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", id, h.Address, replica, openPorts)
@@ -157,16 +157,16 @@ func (r *reach) closed(id string, x *api.Exchange) string {
 func (r *reach) cutOff(reporting []string) map[string]string {
 	byInbox, lacks, why := map[string]string{}, map[string][]string{}, map[string]string{}
 	for _, id := range reporting {
-		byInbox[bus.WorkerIn(r.m.cfg.Cluster, id)] = id
+		byInbox[bus.WorkerInbox(r.m.cfg.Cluster, id)] = id
 	}
 	for _, id := range reporting {
-		for _, inbox := range r.m.workers[id].Hello.Unreached {
+		for _, inbox := range r.m.workers[id].Heartbeat.Unreached {
 			other := byInbox[inbox]
 			if other == "" || other == id || r.ports[id].closed != "" && r.ports[other].closed != "" || slices.Contains(lacks[id], other) {
 				continue
 			}
-			theirs := r.m.workers[other].Hello.Unreached
-			if len(theirs) == wire.MaxUnreached || slices.Contains(theirs, bus.WorkerIn(r.m.cfg.Cluster, id)) {
+			theirs := r.m.workers[other].Heartbeat.Unreached
+			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(r.m.cfg.Cluster, id)) {
 				lacks[id], lacks[other] = append(lacks[id], other), append(lacks[other], id)
 			}
 		}
@@ -181,7 +181,7 @@ func (r *reach) cutOff(reporting []string) map[string]string {
 		})
 		other := lacks[worst][0]
 		why[worst] = fmt.Sprintf("%s (%s) and %s (%s) have no direct connection: %s",
-			worst, cmp.Or(r.m.workers[worst].Hello.Address, "no port"), other, cmp.Or(r.m.workers[other].Hello.Address, "no port"), openPorts)
+			worst, cmp.Or(r.m.workers[worst].Heartbeat.Address, "no port"), other, cmp.Or(r.m.workers[other].Heartbeat.Address, "no port"), openPorts)
 		for _, id := range lacks[worst] {
 			if lacks[id] = slices.DeleteFunc(lacks[id], func(o string) bool { return o == worst }); len(lacks[id]) == 0 {
 				delete(lacks, id)

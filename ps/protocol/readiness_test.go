@@ -8,7 +8,7 @@ import (
 )
 
 func TestReadiness(t *testing.T) {
-	want := Readiness{Applied: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
+	want := PromotionTarget{AppliedIndex: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
 	ready := func(change func(*api.HeldResponse)) *api.HeldResponse {
 		a := &api.HeldResponse{Applied: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
 		change(a)
@@ -19,14 +19,14 @@ func TestReadiness(t *testing.T) {
 		met    bool
 	}{
 		"all there":          {ready(func(*api.HeldResponse) {}), true},
-		"a few steps behind": {ready(func(a *api.HeldResponse) { a.Steps["j"] = 20 - state.MaxAhead }), true},
-		"far behind":         {ready(func(a *api.HeldResponse) { a.Steps["j"] = 19 - state.MaxAhead }), false},
+		"a few steps behind": {ready(func(a *api.HeldResponse) { a.Steps["j"] = 20 - state.MaxBufferedGradients }), true},
+		"far behind":         {ready(func(a *api.HeldResponse) { a.Steps["j"] = 19 - state.MaxBufferedGradients }), false},
 		"no state":           {ready(func(a *api.HeldResponse) { delete(a.Steps, "i") }), false},
 		"log behind":         {ready(func(a *api.HeldResponse) { a.Applied = 9 }), false},
 		"shards missing":     {ready(func(a *api.HeldResponse) { a.Lacks = "shards" }), false},
 		"no answer":          {nil, false},
 	} {
-		if got := want.Met(c.answer); got != c.met {
+		if got := want.ReachedBy(c.answer); got != c.met {
 			t.Errorf("%s: ready is %v, want %v", name, got, c.met)
 		}
 	}

@@ -49,7 +49,7 @@ func (all jobRefusals) forget(log *control.FSM, known Workers, now time.Duration
 
 // noteRefusal takes what a hello says of a job. before is the worker as it was known, or nil.
 func (d *Dispatcher) noteRefusal(worker, job string, h *api.Hello, before *Worker) {
-	if before == nil || before.Hello.Incarnation != h.Incarnation { // it may have been repaired
+	if before == nil || before.Heartbeat.Incarnation != h.Incarnation { // it may have been repaired
 		for _, workers := range d.refusals {
 			delete(workers, worker)
 		}

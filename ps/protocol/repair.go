@@ -12,7 +12,7 @@ import (
 // repair is what a replica fetches because the bus has lost it.
 type repair struct {
 	inFlight bool
-	missing  wire.Missing
+	missing  wire.LossDetector
 	gone     bool // the gradient is not available any more, so the state is needed
 	differs  bool // the state held is wrong: any fetched one replaces it
 }
@@ -22,7 +22,7 @@ type repair struct {
 func (m *Machine) askIfQuiet() {
 	if m.quiet() && m.out.Now-m.askedAt > retryAfter {
 		m.askedAt = m.out.Now
-		m.out.Do(AskHeld{Replicas: []string{m.leader}})
+		m.out.Add(QueryReplicaStatus{Replicas: []string{m.leader}})
 	}
 }
 
@@ -43,8 +43,8 @@ func (m *Machine) repairIfBehind() {
 	r, t := &m.repair, m.keeper.Step()
 	switch {
 	case r.inFlight || !m.running() || (m.headStep <= t && !r.differs):
-		r.missing.Found()
-	case r.missing.Late(m.out.Now, m.keeper, m.headStep, m.bytesIn):
+		r.missing.Reset()
+	case r.missing.ShouldFetch(m.out.Now, m.keeper, m.headStep, m.bytesIn):
 		m.fetch(m.leader, m.headStep)
 	}
 }
@@ -53,11 +53,11 @@ func (m *Machine) repairIfBehind() {
 func (m *Machine) fetch(from string, target int) {
 	r := &m.repair
 	r.inFlight = true
-	r.missing.Found()
+	r.missing.Reset()
 	if r.gone || r.differs || target != m.keeper.Step()+1 {
-		m.out.Do(FetchState{From: from})
+		m.out.Add(FetchState{From: from})
 	} else {
-		m.out.Do(FetchGradient{From: from, Step: m.keeper.Step()})
+		m.out.Add(FetchGradient{From: from, Step: m.keeper.Step()})
 	}
 }
 
@@ -75,7 +75,7 @@ func (m *Machine) fetched(ev Event) {
 		}
 	case FetchedState:
 		if ev.Err != nil {
-			m.out.Note(logs.Event("state not fetched, trying again", zap.Error(ev.Err)), "cannot fetch the state, trying again: %v", ev.Err)
+			m.out.Log(logs.Event("state not fetched, trying again", zap.Error(ev.Err)), "cannot fetch the state, trying again: %v", ev.Err)
 			return
 		}
 		m.repair.gone = false
@@ -86,8 +86,8 @@ func (m *Machine) fetched(ev Event) {
 }
 
 func (m *Machine) adopt(ev FetchedState) {
-	m.out.Note(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
-	m.keeper.Adopt(ev.State, ev.Step, ev.Chain, ev.Rows)
+	m.out.Log(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
+	m.keeper.Restore(ev.State, ev.Step, ev.Chain, ev.Rows)
 	m.forgetRows()
 	m.noteStop()
 	m.repair.differs = false
@@ -109,7 +109,7 @@ func (m *Machine) Gradient(t int) *state.Gradient {
 	if m.keeper == nil || m.cfg.rules.dropGradient {
 		return nil
 	}
-	if g := m.keeper.Last(); g != nil && g.Step() == t {
+	if g := m.keeper.LastGradient(); g != nil && g.Step() == t {
 		g.Buffer.Retain()
 		return g
 	}

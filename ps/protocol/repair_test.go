@@ -14,8 +14,8 @@ import (
 // A gradient that the bus is bringing is not fetched, however slow it is. A lost one is.
 func TestNoRepairOfWhatArrives(t *testing.T) {
 	m := leading(t, 1)
-	now := wire.TickEvery
-	m.Step(now, Following{Term: 2, Leader: "r2"})
+	now := wire.TickInterval
+	m.Step(now, BecameFollower{Term: 2, Leader: "r2"})
 	from := func(e *api.Envelope, data []float32) []Action {
 		e.Term, e.Job, e.From = 2, toyjob.ID, "r2"
 		return m.Step(now, Received{bus.Message{Envelope: e, Data: data}})
@@ -27,12 +27,12 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	}
 	for i := range chunks - 1 {
 		head()
-		low, high := state.Chunk(len(g.Data), chunks, i)
+		low, high := state.ChunkRange(len(g.Data), chunks, i)
 		from(&api.Envelope{Body: &api.Envelope_Gradient{Gradient: &api.Gradient{
 			RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: chunks,
 		}}}, g.Data[low:high])
-		for range wire.RepairAfter / wire.TickEvery {
-			now += wire.TickEvery
+		for range wire.RepairDelay / wire.TickInterval {
+			now += wire.TickInterval
 			if fetches := asked[FetchGradient](m.Step(now, Tick{})); len(fetches) != 0 {
 				t.Fatalf("fetches the gradient after chunk %d", i)
 			}
@@ -40,7 +40,7 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	}
 	head()
 	var fetches []FetchGradient
-	for end := now + time.Second; now < end; now += wire.TickEvery {
+	for end := now + time.Second; now < end; now += wire.TickInterval {
 		fetches = append(fetches, asked[FetchGradient](m.Step(now, Tick{}))...)
 	}
 	if len(fetches) != 1 || fetches[0].From != "r2" {

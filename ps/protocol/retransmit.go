@@ -31,14 +31,14 @@ type retry struct {
 func (s *scheduler) retransmit(copies func(worker string) []tree.Node) {
 	for id := range sorted(s.workers) {
 		w, before := s.workers[id], s.step.again[id]
-		if !w.Hello.Idle || int(w.Hello.Step) != s.collect.step || w.Term != s.out.Term || w.Hello.Plan != s.plan.version {
+		if !w.Heartbeat.Idle || int(w.Heartbeat.Step) != s.collect.step || w.Term != s.out.Term || w.Heartbeat.Plan != s.plan.version {
 			continue
 		}
 		since, wait := max(s.began(), s.step.heard[id], s.step.asked[id]), lateFloor
 		if before != nil && before.at >= since {
 			since, wait = before.at, before.wait
 		}
-		if w.At-since > wait && s.requestAgain(id, copies(id)) {
+		if w.HeartbeatAt-since > wait && s.requestAgain(id, copies(id)) {
 			s.step.again[id] = &retry{s.out.Now, min(2*wait, retryAtMost)}
 		}
 	}
@@ -51,7 +51,7 @@ func (s *scheduler) requestAgain(id string, copies []tree.Node) bool {
 		s.want(id, n, true)
 	}
 	owes := len(copies) > 0
-	for _, n := range s.missing(s.plan.assigned.Of(id)) {
+	for _, n := range s.missing(s.plan.assigned.BlocksOf(id)) {
 		if !slices.Contains(copies, n) {
 			s.want(id, n, false)
 			owes = true
@@ -63,7 +63,7 @@ func (s *scheduler) requestAgain(id string, copies []tree.Node) bool {
 // want asks a worker for a node: for what was lost or, with copied, for a result of its own
 // beside that of another worker.
 func (s *scheduler) want(id string, n tree.Node, copied bool) {
-	s.out.Send(bus.WorkerIn(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
+	s.out.Send(bus.WorkerInbox(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
 		Step: uint64(s.collect.step), Low: uint32(n.Low), High: uint32(n.High), Copy: copied,
 	}}})
 }
@@ -71,7 +71,7 @@ func (s *scheduler) want(id string, n tree.Node, copied bool) {
 // probed tells a worker whether the chunks before its probe have arrived.
 func (l *leader) probed(worker string, p *api.Probe) error {
 	if !l.collecting() || p.Step != uint64(l.collect.step) {
-		return bus.OtherStep
+		return bus.WrongStep
 	}
 	c := &api.Credit{Step: p.Step, Low: p.Low, High: p.High}
 	c.Chunks = uint32(l.collect.probe(part{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))

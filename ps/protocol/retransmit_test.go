@@ -17,13 +17,13 @@ import (
 func TestLostResultsAreAskedForAgain(t *testing.T) {
 	s := newStory(t, 2, nil)
 	s.sends("w2", 2, 4)
-	s.expect("one that computes", wants(s.pass(lateFloor+wire.TickEvery), "w1"), nil)
+	s.expect("one that computes", wants(s.pass(lateFloor+wire.TickInterval), "w1"), nil)
 	s.expect("it has sent it in vain", s.idles("w1"), []string{"[0,2)"})
 	s.expect("w2 owes nothing", s.idles("w2"), nil)
 	for wait := 2 * lateFloor; wait < 8*retryAtMost; wait *= 2 {
 		s.pass(min(wait, retryAtMost))
 		s.expect("too soon", s.idles("w1"), nil)
-		s.pass(wire.TickEvery)
+		s.pass(wire.TickInterval)
 		s.expect("lost again", s.idles("w1"), []string{"[0,2)"})
 	}
 	s.publishes(s.sends("w1", 0, 2))
@@ -38,7 +38,7 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	bring := func(i int) []Action {
 		e := proto.CloneOf(whole.Envelope)
 		e.GetPartial().Chunk, e.GetPartial().Chunks = uint32(i), chunks
-		low, high := state.Chunk(len(whole.Data), chunks, i)
+		low, high := state.ChunkRange(len(whole.Data), chunks, i)
 		return s.step(Received{bus.Message{Envelope: e, Data: whole.Data[low:high]}})
 	}
 	for i := range chunks - 1 {
@@ -47,6 +47,6 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	s.pass(time.Second)
 	s.expect("its last chunk was lost", s.idles("w1"), []string{"[0,2)"})
 	s.publishes(bring(chunks - 1))
-	s.pass(lateFloor + wire.TickEvery)
+	s.pass(lateFloor + wire.TickInterval)
 	s.expect("the next loss", s.idles("w1"), []string{"[0,2)"})
 }

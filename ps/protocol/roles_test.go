@@ -73,7 +73,7 @@ func TestWorkersBeyondTheBlocksStandBy(t *testing.T) {
 	} {
 		s := newStoryOf(t, twoBlocks(), 5, change)
 		s.expectRoles("before the first step", want)
-		if says := s.m.Scaling(); says != "more workers need more micro_batches (--plan-for)" {
+		if says := s.m.ScalingSummary(); says != "more workers need more micro_batches (--plan-for)" {
 			t.Errorf("the status says %q", says)
 		}
 	}
@@ -118,7 +118,7 @@ func TestATrivialStageTakesOneWorker(t *testing.T) {
 	}
 	s.takeSteps(40, computing(brief), overhead)
 	s.expectRoles("after 40 steps", "[w1] [w2 w3 w4]")
-	if says := s.m.Scaling(); !strings.HasPrefix(says, "1 worker is as fast as 2") {
+	if says := s.m.ScalingSummary(); !strings.HasPrefix(says, "1 worker is as fast as 2") {
 		t.Errorf("the status says %q", says)
 	}
 	left := func() int {

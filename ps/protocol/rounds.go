@@ -34,7 +34,7 @@ func (s *scheduler) gathering(ready int) (workers int) {
 		return 0
 	}
 	for id, w := range s.workers {
-		if s.isFit(id) && !w.Hello.Ready {
+		if s.isFit(id) && !w.Heartbeat.Ready {
 			workers++
 		}
 	}
@@ -49,7 +49,7 @@ func (s *scheduler) mend(ids []string, step int) {
 	}
 	workers, _ := s.rate(ids, step)
 	s.revise(step) // a new worker must be an owner before it can help
-	s.setPlan(ids, s.batch().Mend(s.plan.begun, workers), step)
+	s.setPlan(ids, s.batch().RepairPlan(s.plan.begun, workers), step)
 }
 
 // roundTakes is the longest that a worker may take for all of the step if that is a round, else 0.
@@ -64,22 +64,22 @@ func (s *scheduler) roundTakes(id string) time.Duration {
 // some time. It can help after that.
 func (s *scheduler) finishesRound(since time.Duration) bool {
 	for id, w := range s.workers {
-		if s.isFit(id) && w.Hello.Ready && !w.Hello.Idle && int(w.Hello.Step) < s.collect.step && s.out.Now-since < s.roundTakes(id) {
+		if s.isFit(id) && w.Heartbeat.Ready && !w.Heartbeat.Idle && int(w.Heartbeat.Step) < s.collect.step && s.out.Now-since < s.roundTakes(id) {
 			return true
 		}
 	}
 	return false
 }
 
-// Computing reports whether workers compute a round that is not overdue. It is false unless this
+// RoundInProgress reports whether workers compute a round that is not overdue. It is false unless this
 // replica leads.
-func (m *Machine) Computing() bool {
+func (m *Machine) RoundInProgress() bool {
 	if !m.awaitsWorkers() {
 		return false
 	}
 	s := &m.lead.schedule
 	return slices.ContainsFunc(s.plan.workers, func(id string) bool {
 		w := s.workers[id]
-		return s.isHealthy(id) && !w.Hello.Idle && m.out.Now-s.began() < s.roundTakes(id)
+		return s.isHealthy(id) && !w.Heartbeat.Idle && m.out.Now-s.began() < s.roundTakes(id)
 	})
 }

@@ -58,7 +58,7 @@ type rules struct {
 	foundByMajority bool // a majority of empty folders founds a cluster
 	foundAtOnce     bool // an empty folder founds a cluster, and so votes, whatever the others have
 
-	allocator allocator.Rules
+	allocator allocator.Mutations
 
 	// chunk sees each chunk of a gradient that a follower takes off the bus.
 	chunk func(*Machine, *api.Gradient, []float32)

@@ -26,7 +26,7 @@ type saves struct {
 // add takes a snapshot of the keeper's state, unless there is one already. If the disk is
 // slower than the steps, the newest state replaces the one before it. So the last state of a
 // job is always written, and so is state best, which is not replaced.
-func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
+func (s *saves) add(out *wire.Outbox, k *state.TrainState, best int) {
 	if s.has(k.Step()) {
 		return
 	}
@@ -40,7 +40,7 @@ func (s *saves) add(out *wire.Outbox, k *state.Keeper, best int) {
 
 // hold keeps the keeper's state as the best one until the next add. Nothing is written, and only
 // the parameters that change are copied.
-func (s *saves) hold(k *state.Keeper) {
+func (s *saves) hold(k *state.TrainState) {
 	if !s.has(k.Step()) && s.held.Step != k.Step() {
 		s.dropHeld()
 		s.held = snapshot(k)
@@ -61,7 +61,7 @@ func (s *saves) has(t int) bool {
 	return uint64(t) <= s.newest.CheckpointStep || n > 0 && s.waiting[n-1].Step >= t
 }
 
-func snapshot(k *state.Keeper) WriteCheckpoint {
+func snapshot(k *state.TrainState) WriteCheckpoint {
 	return WriteCheckpoint{State: k.State().Snapshot(), Step: k.Step(), Chain: k.Chain()}
 }
 
@@ -75,7 +75,7 @@ func (s *saves) queue(out *wire.Outbox, w WriteCheckpoint, best int) {
 		s.waiting = slices.Delete(s.waiting, i, i+1)
 	}
 	s.waiting = append(s.waiting, w)
-	out.Do(CopyState{w.State})
+	out.Add(CopyState{w.State})
 }
 
 // dropAfter forgets the states after t. None of them is being written: the log has not reached them.
@@ -90,7 +90,7 @@ func (s *saves) dropAfter(t int) {
 func (s *saves) write(out *wire.Outbox, committed uint64) {
 	if len(s.waiting) > 0 && !s.writing && uint64(s.waiting[0].Step) <= committed {
 		s.writing = true
-		out.Do(s.waiting[0])
+		out.Add(s.waiting[0])
 	}
 }
 
@@ -111,7 +111,7 @@ func (s *saves) written(c CheckpointWritten) {
 func (s *saves) best(r *api.JobRecord) *api.CheckpointRecord {
 	s.files = slices.DeleteFunc(s.files, func(c CheckpointWritten) bool { return !control.MayBecomeBest(r, c.Step) })
 	for _, c := range s.files {
-		if uint64(c.Step) == control.UnrecordedBest(r) {
+		if uint64(c.Step) == control.UnrecordedBestStep(r) {
 			return &api.CheckpointRecord{Step: uint64(c.Step), Sha256: c.SHA256[:]}
 		}
 	}

@@ -93,7 +93,7 @@ type plan struct {
 // isHealthy reports whether a worker follows the job and can compute.
 func (s *scheduler) isHealthy(id string) bool {
 	w := s.workers[id]
-	return s.isFit(id) && w.Hello.Ready && w.At-w.caughtUp <= max(behindAfter, 4*s.interval)
+	return s.isFit(id) && w.Heartbeat.Ready && w.HeartbeatAt-w.caughtUp <= max(behindAfter, 4*s.interval)
 }
 
 // isFit reports whether a worker is heard, has the job, and could compute it with a state.
@@ -103,13 +103,13 @@ func (s *scheduler) isFit(id string) bool {
 		return false
 	}
 	_, quarantined := s.quarantine.Has(id, w)
-	return w.Job == s.job.ID && w.Unfit() == "" && !w.tooOld(s.measuring) && !quarantined
+	return w.Job == s.job.ID && w.UnfitReason() == "" && !w.tooOld(s.measuring) && !quarantined
 }
 
 // eligible are the workers that may be given blocks and chunks, in order.
 func (s *scheduler) eligible() (ids []string) {
 	for id, w := range s.workers {
-		if s.roles.Computes(id) && s.isHealthy(id) && !w.Hello.Reserve {
+		if s.roles.Computes(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
 			ids = append(ids, id)
 		}
 	}
@@ -147,7 +147,7 @@ func (s *scheduler) replan(step, committed int) {
 	}
 	s.plan.admitted = s.out.Now
 	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.workers) {
-		s.out.Note(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
+		s.out.Log(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
 	if s.inRound(step) && len(s.plan.assigned) > 0 {
 		s.mend(ids, step)
@@ -169,10 +169,10 @@ func (s *scheduler) divide(ids []string, step int) {
 	workers, _ := s.rate(ids, step)
 	s.plan.begun, s.plan.sampled = nil, s.toSample(ids)
 	if len(s.plan.sampled) > 0 {
-		s.setPlan(ids, s.batchAt(step).Sampling(workers, func(w division.Worker) bool { return inOrder(s.plan.sampled, w.ID) }), step)
+		s.setPlan(ids, s.batchAt(step).SamplingPlan(workers, func(w division.Worker) bool { return inOrder(s.plan.sampled, w.ID) }), step)
 		return
 	}
-	s.setPlan(ids, s.faster(ids, s.batch().Evenly(workers), step), step)
+	s.setPlan(ids, s.faster(ids, s.batch().EvenPlan(workers), step), step)
 }
 
 func (s *scheduler) batch() division.Batch {
@@ -181,15 +181,15 @@ func (s *scheduler) batch() division.Batch {
 
 // batchAt is batch with the sizes and times of a step's gradient.
 func (s *scheduler) batchAt(step int) division.Batch {
-	b, form := s.batch(), s.forms().At(step)
-	b.Best, b.Replicas = s.links.bestSeconds(s.bytesOfSums(step)), s.replicas()
-	b.Leader = slowSeconds(s.links.leader(), s.bytesOfSums(step))
-	b.Rows = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
+	b, form := s.batch(), s.forms().ForStep(step)
+	b.FastLink, b.Replicas = s.links.bestSeconds(s.bytesOfSums(step)), s.replicas()
+	b.LeaderLink = slowSeconds(s.links.leader(), s.bytesOfSums(step))
+	b.FactorRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
 	if s.collect != nil {
-		b.Node = s.transferTimeOfSums()
+		b.PartialSeconds = s.transferTimeOfSums()
 	}
 	if s.links.measured() { // the transfers so far may have waited for a slow link
-		b.Node = min(b.Node, b.Best.Up)
+		b.PartialSeconds = min(b.PartialSeconds, b.FastLink.Up)
 	}
 	return b
 }
@@ -204,7 +204,7 @@ func (s *scheduler) unable() string {
 		case w.tooOld(s.measuring):
 			why = upgradeWorker
 		default:
-			why = w.Unfit()
+			why = w.UnfitReason()
 		}
 		if why != "" {
 			return fmt.Sprintf("; %s cannot work on it: %s", id, why)
@@ -222,7 +222,7 @@ func (s *scheduler) retune(next int) {
 	if next == s.job.Sequence.Len() {
 		return
 	}
-	if !s.enter(s.forms().At(next)) && !first && !s.evaluates() && s.step.arithmetic > 0 {
+	if !s.enter(s.forms().ForStep(next)) && !first && !s.evaluates() && s.step.arithmetic > 0 {
 		s.stepped(next)
 	}
 	if s.plan.begun != nil || len(s.plan.sampled)+len(s.toSample(s.eligible())) > 0 {
@@ -237,19 +237,19 @@ func (s *scheduler) retune(next int) {
 
 // stepped reports the training step that is being published. next is the step after it.
 func (s *scheduler) stepped(next int) {
-	step := selection.Step{Took: s.out.Now - s.publishedAt, Arithmetic: s.step.arithmetic, Workers: len(s.plan.assigned)}
+	step := selection.StepTiming{Total: s.out.Now - s.publishedAt, Compute: s.step.arithmetic, Workers: len(s.plan.assigned)}
 	if s.step.held {
-		step.Took = s.lastStep
+		step.Total = s.lastStep
 	}
 	whole := 10*s.collect.examples(s.collect.root()) >= 7*s.job.Sequence.At(0).Examples
-	typical := whole && !s.step.held && len(s.plan.sampled) == 0 && step.Took > 0
+	typical := whole && !s.step.held && len(s.plan.sampled) == 0 && step.Total > 0
 	if typical && s.publishedAt > s.plan.divided {
 		s.prober.stepped(step)
 	}
 	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
 	s.updateRoles(next)
-	if s.roles.Stepped(step, typical) {
-		s.out.Note(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))
+	if s.roles.ObserveStep(step, typical) {
+		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))
 	}
 }
 
@@ -276,7 +276,7 @@ func (s *scheduler) faster(ids []string, given division.Plan, step int) division
 		return given
 	}
 	b := s.batchAt(step)
-	if better := b.Fastest(workers); b.Seconds(better, workers) <= retuneGain*b.Seconds(given, workers) {
+	if better := b.FastestPlan(workers); b.StepSeconds(better, workers) <= retuneGain*b.StepSeconds(given, workers) {
 		return better
 	}
 	return given
@@ -291,7 +291,7 @@ func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 	s.revise(step)
 	s.noteReassigned(assigned)
 	s.plan.assigned, s.plan.divided = assigned, s.out.Now
-	s.out.Note(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
+	s.out.Log(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
 
@@ -319,7 +319,7 @@ func (s *scheduler) renumber() {
 // job.
 func (s *scheduler) outdated(id string) bool {
 	w := s.workers[id]
-	return w != nil && w.Term == s.out.Term && w.Hello.Plan > s.version && w.Hello.Plan <= *s.versions
+	return w != nil && w.Term == s.out.Term && w.Heartbeat.Plan > s.version && w.Heartbeat.Plan <= *s.versions
 }
 
 // announce sends a revised plan to all workers.
@@ -338,7 +338,7 @@ func (s *scheduler) noteReassigned(next division.Plan) {
 		clear(s.reassigned)
 	}
 	for _, old := range s.plan.assigned {
-		if next.Of(old.Worker) != nil {
+		if next.BlocksOf(old.Worker) != nil {
 			continue
 		}
 		var heirs []string
@@ -353,7 +353,7 @@ func (s *scheduler) noteReassigned(next division.Plan) {
 
 // reassignedTo says who has the micro-batches of a worker that is lost.
 func (s *scheduler) reassignedTo(id string) string {
-	if blocks := s.plan.assigned.Of(id); blocks != nil {
+	if blocks := s.plan.assigned.BlocksOf(id); blocks != nil {
 		return fmt.Sprintf("its micro-batches %s wait for another worker", spans(blocks))
 	}
 	return cmp.Or(s.reassigned[id], "it had no share of the job")
@@ -368,8 +368,8 @@ func spans(blocks []tree.Node) string {
 // listeners are the workers that take the job's gradients.
 func (s *scheduler) listeners() (all []listener) {
 	for id, w := range s.workers {
-		if w.Job == s.job.ID && w.Hello.Ready && !s.live.gone(w) && !s.standsBy(id) && !s.takesRows(id) {
-			all = append(all, listener{id, w.Hello.Step})
+		if w.Job == s.job.ID && w.Heartbeat.Ready && !s.live.gone(w) && !s.standsBy(id) && !s.takesRows(id) {
+			all = append(all, listener{id, w.Heartbeat.Step})
 		}
 	}
 	return all
@@ -378,7 +378,7 @@ func (s *scheduler) listeners() (all []listener) {
 // greet sends the plan to a worker whose hello shows that it does not know the job or the
 // plan.
 func (s *scheduler) greet(id string, step int) {
-	if w := s.workers[id]; w != nil && (w.Job != s.job.ID || (s.plan.version > 0 || w.Hello.Reserve) && (w.Hello.Plan != s.version || w.Term != s.out.Term)) {
+	if w := s.workers[id]; w != nil && (w.Job != s.job.ID || (s.plan.version > 0 || w.Heartbeat.Reserve) && (w.Heartbeat.Plan != s.version || w.Term != s.out.Term)) {
 		s.sendPlan(id, step)
 	}
 }
@@ -387,19 +387,19 @@ func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
 		Version: s.version, Leader: s.out.From, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
 		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
-		Ranges: wire.Blocks(division.Ranges(s.plan.assigned.Of(id))), Reserve: s.standsBy(id), Alone: s.alone(id),
+		Ranges: wire.BlocksToProto(division.Ranges(s.plan.assigned.BlocksOf(id))), Reserve: s.standsBy(id), Alone: s.alone(id),
 	}
 	if w := s.workers[id]; w != nil {
-		p.Incarnation = w.Hello.Incarnation
+		p.Incarnation = w.Heartbeat.Incarnation
 	}
 	if len(p.Ranges) > 0 {
 		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(int(s.submit.WorkersMin), len(s.plan.workers), len(s.plan.assigned))))
 	}
 	if i, takesPart := s.plan.place[id]; takesPart && !p.Reserve {
 		p.Exchange = s.plan.exchange
-		if s.workers[id] != nil && s.workers[id].Hello.Relays {
-			p.Exchange = wire.View(p.Exchange, i)
+		if s.workers[id] != nil && s.workers[id].Heartbeat.Relays {
+			p.Exchange = wire.ExchangeForWorker(p.Exchange, i)
 		}
 	}
-	s.out.Send(bus.WorkerIn(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
+	s.out.Send(bus.WorkerInbox(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

@@ -21,11 +21,11 @@ func TestWorkersAreCalled(t *testing.T) {
 	idle.Job = ""
 	m.Step(0, idle)
 	s := toyjob.Initial(j)
-	m.Step(0, Prepared{state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
-	m.Step(0, Leading{Term: 1})
+	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+	m.Step(0, BecameLeader{Term: 1})
 	begun := toyRecord(toyjob.Recipe(4))
 	begun.Start = &api.JobStart{}
-	if plans := bodies[*api.Envelope_Plan](m.Step(0, Recorded{begun})); len(plans) != 1 {
+	if plans := bodies[*api.Envelope_Plan](m.Step(0, JobRecordChanged{begun})); len(plans) != 1 {
 		t.Errorf("%d plans are sent as the job begins, want that of w1", len(plans))
 	}
 }
@@ -34,7 +34,7 @@ func TestWorkersAreCalled(t *testing.T) {
 // catch up gets nothing.
 func TestPlanFollowsTheWorkers(t *testing.T) {
 	m := leading(t, 0)
-	now := wire.TickEvery
+	now := wire.TickInterval
 	want := func(what string, workers ...string) {
 		t.Helper()
 		m.Step(now, Tick{})
@@ -72,12 +72,12 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 	m.Step(now, bad)
 	now += 310 * time.Millisecond
 	m.Step(now, Tick{})
-	if _, waits := m.Planned(); waits != "" {
+	if _, waits := m.PlanStatus(); waits != "" {
 		t.Errorf("a moment without workers is called %q", waits)
 	}
 	now += second
 	m.Step(now, Tick{})
-	if _, waits := m.Planned(); waits != "waiting for workers: 0 of 1 are ready; w2 cannot work on it: no data" {
+	if _, waits := m.PlanStatus(); waits != "waiting for workers: 0 of 1 are ready; w2 cannot work on it: no data" {
 		t.Errorf("with nobody ready the status says %q", waits)
 	}
 }
@@ -86,7 +86,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 	m := leading(t, 0)
 	m.keeper.Apply(toyGradient(m, 1))
-	now := wire.TickEvery
+	now := wire.TickInterval
 	for range 30 {
 		now += 100 * time.Millisecond
 		m.Step(now, hello("w1", 0))
@@ -115,7 +115,7 @@ func TestHellosAreAnswered(t *testing.T) {
 	}{{toyjob.ID, now, 1, 0}, {toyjob.ID, 0, 1, 1}, {toyjob.ID, now, 0, 1}, {"", 0, 0, 1}} {
 		h := hello("w1", 0)
 		h.Job, h.Term, h.GetHello().Plan = c.job, c.term, c.plan
-		if got := bodies[*api.Envelope_Plan](m.Step(wire.TickEvery, h)); len(got) != c.answers {
+		if got := bodies[*api.Envelope_Plan](m.Step(wire.TickInterval, h)); len(got) != c.answers {
 			t.Errorf("job %q, plan %d, term %d: %d answers, want %d", c.job, c.plan, c.term, len(got), c.answers)
 		}
 	}
@@ -127,7 +127,7 @@ func TestOnePlanAdmitsManyWorkers(t *testing.T) {
 	first := plan.version
 	for i := range 20 {
 		s.workers = append(s.workers, fmt.Sprint("x", i))
-		s.pass(wire.TickEvery)
+		s.pass(wire.TickInterval)
 	}
 	s.pass(admitWithin)
 	if plans := plan.version - first; len(plan.assigned) != 120 || plans > 3 {

@@ -47,7 +47,7 @@ var linkScenarios = map[string]scenario{
 	}, allReduceThroughout),
 	"addends overtake the row before them": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) {
-			rows := route{&sim.leader().process, owner, bus.Gradients(simCluster, toyjob.ID), true}
+			rows := route{&sim.leader().process, owner, bus.GradientSubject(simCluster, toyjob.ID), true}
 			sim.lastAt[rows] = sim.now + 200*time.Millisecond
 		})
 	}, func(sim *simulation) string { return sim.traffic.stalled }),
@@ -167,7 +167,7 @@ func (v *traffic) see(p *process, action any) {
 		if addend := a.Message.GetAddend(); addend != nil {
 			v.result(p, addend.Step, a.Message)
 		}
-	case Note:
+	case JobLogLine:
 		if strings.Contains(a.Text, "were lost") {
 			v.stalled = fmt.Sprintf("%v: stalled: %s", p.sim.now, a.Text)
 		}

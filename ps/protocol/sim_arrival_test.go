@@ -11,7 +11,7 @@ import (
 // simArrival is what package ps does for a replica that starts without a log, around the real
 // Arrival.
 type simArrival struct {
-	rule  Arrival
+	rule  Bootstrap
 	known map[string]bool // the replicas that it asks
 
 	// As the gate of package raftnode.
@@ -34,14 +34,14 @@ func (r *simReplica) logState() api.LogState {
 
 // arrive begins the rounds of a replica without a log.
 func (r *simReplica) arrive() {
-	r.arrival = simArrival{rule: Arrival{Self: r.id, rules: r.sim.scenario.rules}, known: map[string]bool{}}
+	r.arrival = simArrival{rule: Bootstrap{Self: r.id, rules: r.sim.scenario.rules}, known: map[string]bool{}}
 	if !r.raft.young {
 		return
 	}
 	for _, m := range slices.Concat(r.told, r.raft.members) {
 		r.arrival.known[m.id] = true
 	}
-	r.round(Decision{})
+	r.round(BootstrapDecision{})
 }
 
 // refuses reports whether a replica without a log refuses entries, and notes who sent them.
@@ -50,12 +50,12 @@ func (r *simReplica) refuses(term uint64, from *simReplica) bool {
 	return r.raft.young && (!r.arrival.follows || term < r.arrival.term)
 }
 
-func (r *simReplica) round(last Decision) {
+func (r *simReplica) round(last BootstrapDecision) {
 	sim, a, running := r.sim, &r.arrival, r.clock()
 	var confirmed *simReplica
 	var term uint64
 	pause := sim.between(50*time.Millisecond, 100*time.Millisecond)
-	if last.Course == Confirm { // as one call, which answers once the entry is applied
+	if last.Action == BootstrapConfirmLeader { // as one call, which answers once the entry is applied
 		l := sim.replica(last.Leader.Replica)
 		r.call(&l.process, time.Second, func() func() {
 			asked := l.role
@@ -68,14 +68,14 @@ func (r *simReplica) round(last Decision) {
 		}, func() {})
 	}
 	r.later(pause, func() {
-		r.askKnown(func(o *simReplica) bool { return o == confirmed && o.role.term == term }, func(peers []Peer) {
-			switch d := a.rule.Decide(running, r.logState(), peers); d.Course {
-			case Found:
+		r.askKnown(func(o *simReplica) bool { return o == confirmed && o.role.term == term }, func(peers []PolledPeer) {
+			switch d := a.rule.Decide(running, r.logState(), peers); d.Action {
+			case BootstrapNewCluster:
 				sim.trace("%v: %s founds a cluster", sim.now, r.id)
 				r.raft.young, a.founding = false, true
 				r.found()
 				r.awaitFounders(sim.now)
-			case Follow:
+			case BootstrapFollow:
 				sim.trace("%v: %s follows %s without a vote", sim.now, r.id, d.Leader.Replica)
 				a.follows, a.term, a.index = true, d.Leader.Term, d.Leader.Applied
 			default:
@@ -92,24 +92,24 @@ func (r *simReplica) found() {
 }
 
 func (r *simReplica) awaitFounders(since time.Duration) {
-	r.askKnown(func(*simReplica) bool { return false }, func(peers []Peer) {
-		if r.arrival.founding = !r.arrival.rule.MayStand(r.sim.now-since, peers); r.arrival.founding {
+	r.askKnown(func(*simReplica) bool { return false }, func(peers []PolledPeer) {
+		if r.arrival.founding = !r.arrival.rule.MayCampaign(r.sim.now-since, peers); r.arrival.founding {
 			r.later(r.sim.between(50*time.Millisecond, 100*time.Millisecond), func() { r.awaitFounders(since) })
 		}
 	})
 }
 
 // askKnown asks all known replicas. Those that it learns of meanwhile count as silent.
-func (r *simReplica) askKnown(verified func(*simReplica) bool, then func([]Peer)) {
+func (r *simReplica) askKnown(verified func(*simReplica) bool, then func([]PolledPeer)) {
 	known, answers, open := r.arrival.known, map[string]*api.HeldResponse{}, 1
 	done := func() {
 		if open--; open > 0 {
 			return
 		}
-		var peers []Peer
+		var peers []PolledPeer
 		for _, id := range slices.Sorted(maps.Keys(known)) {
 			if id != r.id {
-				peers = append(peers, Peer{ID: id, Answer: answers[id]})
+				peers = append(peers, PolledPeer{ID: id, Status: answers[id]})
 			}
 		}
 		then(peers)
@@ -148,7 +148,7 @@ func (r *simReplica) demoteForgetful() {
 		r.call(&o.process, time.Second, func() func() {
 			answer := o.about()
 			return func() {
-				if i := slices.Index(r.raft.members, m); i >= 0 && Forgot(answer) {
+				if i := slices.Index(r.raft.members, m); i >= 0 && MayHaveLostLog(answer) {
 					now := slices.Clone(r.raft.members)
 					if now[i].voter = false; r.couldElect(now) {
 						r.change(now)

@@ -55,7 +55,7 @@ func (v *invariants) seated(r *simReplica, worker string) {
 // rests: a leader that knows that the job is to be paused publishes no new gradient. One
 // that is published already may still be sent.
 func (v *invariants) rests(r *simShell, m bus.Message) {
-	record, k := r.machine.record, r.machine.Keeper()
+	record, k := r.machine.record, r.machine.TrainState()
 	if row := m.ClosingRow(); row != nil && (record.Phase == api.Phase_PHASE_PAUSING || record.Yielding || record.Ending != nil) && row.Step == uint64(k.Step()) && row.Step >= record.Committed {
 		v.sim.violated("pause: %s publishes step %d of a job that is pausing with %d committed", r.id, row.Step, record.Committed)
 	}

@@ -54,7 +54,7 @@ const stall = 8 * time.Second
 // state is I2. It is checked after every event of a replica; the large layer of toyjob.Wide
 // once for each state.
 func (v *invariants) state(r *simShell) {
-	k := r.machine.Keeper()
+	k := r.machine.TrainState()
 	if k == nil {
 		return
 	}
@@ -137,7 +137,7 @@ func (v *invariants) servedJob(j *simJob) {
 	}
 	holds := func(m simMember) bool {
 		r := v.sim.replica(m.id).shell(j.id)
-		return unbroken(m.id) && (r.machine == nil || (r.machine.Keeper() != nil && r.machine.Keeper().Step() >= head)) // without a machine the job has ended or rests
+		return unbroken(m.id) && (r.machine == nil || (r.machine.TrainState() != nil && r.machine.TrainState().Step() >= head)) // without a machine the job has ended or rests
 	}
 	if voters := j.voters[head-1]; majorityOf(voters, unbroken) && !slices.ContainsFunc(voters, holds) {
 		v.sim.violated("I4: a majority of %v has kept its memory, and none holds committed step %d", voters, head-1)
@@ -222,7 +222,7 @@ func (v *invariants) progress() {
 func (sim *simulation) String() string {
 	var b strings.Builder
 	for _, r := range sim.replicas {
-		fmt.Fprintf(&b, "%s: up %v, role %+v, waits %v\n", r.id, r.up, r.role, r.dispatcher.Waits())
+		fmt.Fprintf(&b, "%s: up %v, role %+v, waits %v\n", r.id, r.up, r.role, r.dispatcher.WaitReasons())
 		for _, s := range r.shells {
 			record := r.fsm.Job(s.job.id)
 			fmt.Fprintf(&b, "  %s: holds step %d, ready %v; the log: %v, %d committed, checkpoint %d",
@@ -259,10 +259,10 @@ func (v *invariants) memory(r *simShell) {
 	if v.looks++; v.looks%8 != 0 || m == nil || m.keeper == nil {
 		return
 	}
-	v.bound(r.id, "rows", len(m.keeper.Rows()), max(0, m.keeper.Step()-int(m.record.Committed)))
+	v.bound(r.id, "rows", len(m.keeper.UncommittedRows()), max(0, m.keeper.Step()-int(m.record.Committed)))
 	v.bound(r.id, "states for the disk", len(m.saves.waiting), savesWaiting+1)
 	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers))
-	v.bound(r.id, "gradients from the bus", length(m.keeper, "incoming"), state.MaxAhead+1)
+	v.bound(r.id, "gradients from the bus", length(m.keeper, "incoming"), state.MaxBufferedGradients+1)
 	if l := m.lead; l != nil {
 		v.bound(r.id, "gradients on their way", len(l.fan.queue), maxOnTheWay)
 		v.bound(r.id, "proposals", len(l.log.times), maxUncommitted+1)

@@ -34,7 +34,7 @@ func onlyEarlierAtFirst(sim *simulation) {
 	var look func()
 	look = func() {
 		l := sim.leader()
-		if l == nil || l.machineOf(sim.id) == nil || !l.machineOf(sim.id).Leads() || !strings.Contains(l.machineOf(sim.id).lead.waiting(), upgradeWorker) {
+		if l == nil || l.machineOf(sim.id) == nil || !l.machineOf(sim.id).IsLeader() || !strings.Contains(l.machineOf(sim.id).lead.waiting(), upgradeWorker) {
 			sim.after(decideEvery, look)
 			return
 		}

@@ -95,7 +95,7 @@ func (r *simReplica) noteMembers() {
 		r.members = now
 		voters, joining := r.sides()
 		for _, s := range r.shells {
-			s.step(Membership{voters, joining})
+			s.step(MembersChanged{voters, joining})
 		}
 	}
 }
@@ -130,9 +130,9 @@ func (r *simReplica) change(to []simMember) {
 
 // promoteReady gives a vote to the replicas that are ready for it.
 func (r *simReplica) promoteReady() {
-	want := Readiness{Applied: r.asked}
+	want := PromotionTarget{AppliedIndex: r.asked}
 	r.asked = uint64(r.raft.commit)
-	if !r.role.leading || want.Applied == 0 {
+	if !r.role.leading || want.AppliedIndex == 0 {
 		return
 	}
 	var all bool
@@ -146,7 +146,7 @@ func (r *simReplica) promoteReady() {
 			answer := to.about()
 			answer.Steps, _ = to.steps()
 			return func() {
-				if i := slices.Index(r.raft.members, simMember{id, false}); i >= 0 && want.Met(answer) {
+				if i := slices.Index(r.raft.members, simMember{id, false}); i >= 0 && want.ReachedBy(answer) {
 					now := slices.Clone(r.raft.members)
 					now[i].voter = true
 					r.change(now)

@@ -56,15 +56,15 @@ var mutations = map[string]mutation{
 	},
 	"results dropped when they are sent": {
 		"leader dies and is back with nothing before the election",
-		func(p *scenario) { p.workerRules = worker.Rules{DropResults: true} }, "I6: nothing has moved",
+		func(p *scenario) { p.workerRules = worker.Mutations{DropResults: true} }, "I6: nothing has moved",
 	},
 	"gradients dropped when they are applied": {
 		"leader dies with a gradient that workers alone hold",
-		func(p *scenario) { p.rules.dropGradient, p.workerRules = true, worker.Rules{DropGradient: true} }, "1 steps were done again",
+		func(p *scenario) { p.rules.dropGradient, p.workerRules = true, worker.Mutations{DropGradient: true} }, "1 steps were done again",
 	},
 	"messages of another cluster taken": {
 		"another cluster has the same name and NATS server",
-		func(p *scenario) { p.rules.anyCluster, p.workerRules = true, worker.Rules{AnyCluster: true} }, "I6: nothing has moved",
+		func(p *scenario) { p.rules.anyCluster, p.workerRules = true, worker.Mutations{AnyCluster: true} }, "I6: nothing has moved",
 	},
 	"proposals without a majority": {
 		"leader publishes while no replica hears it, and dies",
@@ -131,7 +131,7 @@ var mutations = map[string]mutation{
 		func(p *scenario) { p.rules.foundByMajority = true }, "I12: ",
 	},
 	"chunks sent before they are computed": {
-		"", func(p *scenario) { p.workerRules = worker.Rules{SendEarly: true} }, "I7: ",
+		"", func(p *scenario) { p.workerRules = worker.Mutations{SendEarly: true} }, "I7: ",
 	},
 	"rounded sums added up exactly": {
 		"", func(p *scenario) { p.rules.noRounding = true }, "I2: ",
@@ -148,7 +148,7 @@ func applyChunk(m *Machine, c *api.Gradient, data []float32) {
 	if int(c.Step) != k.Step() {
 		return
 	}
-	low, high := state.Chunk(k.GradientLen(k.Step()), int(c.Chunks), int(c.Chunk))
+	low, high := state.ChunkRange(k.GradientLen(k.Step()), int(c.Chunks), int(c.Chunk))
 	part := &optim.State{Layout: k.State().Layout, Params: k.State().Params[low:high]}
 	for _, v := range k.State().Slots {
 		part.Slots = append(part.Slots, v[low:high])

@@ -35,9 +35,9 @@ var errNotLeader = errors.New("this replica does not lead")
 
 func (l leadership) event() Event {
 	if l.leading {
-		return Leading{l.term}
+		return BecameLeader{l.term}
 	}
-	return Following{l.term, l.leader}
+	return BecameFollower{l.term, l.leader}
 }
 
 // simReplica is a replica's shell around the machines under test.
@@ -73,7 +73,7 @@ func newSimReplica(sim *simulation, id string) *simReplica {
 	for _, j := range sim.jobs {
 		r.shells = append(r.shells, &simShell{simReplica: r, job: j, disk: map[int]*simFile{}, written: map[int]bool{}})
 	}
-	r.raft.r, r.inbox, r.receives = r, bus.ReplicaIn(simCluster, id), r.received
+	r.raft.r, r.inbox, r.receives = r, bus.ReplicaInbox(simCluster, id), r.received
 	sim.byInbox[r.inbox] = &r.process
 	r.boot, r.die = r.start, func() {
 		for _, s := range r.shells {
@@ -87,18 +87,18 @@ func newSimReplica(sim *simulation, id string) *simReplica {
 func (r *simReplica) start() {
 	r.begin()
 	r.fsm = control.New(r.watch, func() error { return nil })
-	r.fsm.Rules = r.sim.scenario.logRules
+	r.fsm.Mutations = r.sim.scenario.logRules
 	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
 	r.connectedAt, r.handedAt, r.profiles = r.sim.now, 0, Profiles{}
 	for _, s := range r.shells {
 		s.rows, s.final, s.wanted, s.partBytes, s.memorySince = nil, nil, nil, 0, r.sim.now
 	}
 	r.dispatcher = NewDispatcher(DispatcherConfig{
-		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, Plans: &r.plans, Profiles: &r.profiles,
-		Log: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
+		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, LastPlanVersion: &r.plans, Profiles: &r.profiles,
+		FSM: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
 	})
-	r.dispatch(Room{r.sim.room})
-	r.every(max(wire.TickEvery, r.sim.scenario.tick), r.tick)
+	r.dispatch(ReplicaMemoryChanged{r.sim.room})
+	r.every(max(wire.TickInterval, r.sim.scenario.tick), r.tick)
 	r.changing, r.asked, r.leaderlessSince = false, 0, 0
 	r.raft.restart()
 	r.members = r.raft.members
@@ -220,7 +220,7 @@ func (r *simReplica) tick() {
 		}
 	}
 	if r.sim.natsDown || r.deaf {
-		r.dispatch(Offline{})
+		r.dispatch(BusDisconnected{})
 	}
 	r.dispatch(Tick{})
 	r.handOverIfCutOff()
@@ -231,7 +231,7 @@ func (r *simReplica) dispatch(ev Event) {
 		return
 	}
 	for _, a := range timed(r.load, r.dispatcher.Step, r.clock(), ev) {
-		if tell, is := a.(Tell); is {
+		if tell, is := a.(DeliverToJob); is {
 			r.shell(tell.Job).step(tell.Event)
 			continue
 		}
@@ -308,10 +308,10 @@ func (r *simReplica) steps() (held map[string]uint64, all bool) {
 	for _, s := range r.shells {
 		switch {
 		case s.machine == nil:
-		case s.machine.Keeper() == nil:
+		case s.machine.TrainState() == nil:
 			all = false
 		default:
-			held[s.job.id] = uint64(s.machine.Keeper().Step())
+			held[s.job.id] = uint64(s.machine.TrainState().Step())
 		}
 	}
 	return held, all

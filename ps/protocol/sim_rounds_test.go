@@ -62,18 +62,18 @@ func randomReserves(sim *simulation) {
 // simulated job has.
 func (sim *simulation) keepOnly(workers int) {
 	for job, s := range sim.schedulers() {
-		if len(s.eligible()) <= max(workers, s.roles.Min) {
+		if len(s.eligible()) <= max(workers, s.roles.MinWorkers) {
 			continue
 		}
 		for range 100 {
 			c := s.roles.Cluster
-			c.Min, c.StepsLeft, c.Probing = max(workers, c.Min), 1000, false
+			c.MinWorkers, c.StepsLeft, c.Probing = max(workers, c.MinWorkers), 1000, false
 			for i := range c.Workers {
-				c.Workers[i].Each = 1
+				c.Workers[i].SecondsPerMicroBatch = 1
 			}
 			s.roles.Update(c)
 			n := len(s.eligible())
-			s.roles.Stepped(selection.Step{Took: time.Duration(n) * time.Hour, Arithmetic: 1, Workers: n}, true)
+			s.roles.ObserveStep(selection.StepTiming{Total: time.Duration(n) * time.Hour, Compute: 1, Workers: n}, true)
 		}
 		sim.trace("%v: only %v compute %s", sim.now, s.eligible(), job)
 	}
@@ -127,8 +127,8 @@ func TestLongRounds(t *testing.T) {
 		return func(sim *simulation) { sim.after(time.Minute/2, func() { do(sim) }) }
 	}
 	underWay := func(sim *simulation) {
-		if m := sim.leader().shells[0].machine; !m.Computing() || m.lead.waiting() != "" {
-			sim.violated("computing: %v, and the status says %q", m.Computing(), m.lead.waiting())
+		if m := sim.leader().shells[0].machine; !m.RoundInProgress() || m.lead.waiting() != "" {
+			sim.violated("computing: %v, and the status says %q", m.RoundInProgress(), m.lead.waiting())
 		}
 	}
 	dies := at(func(sim *simulation) { sim.workers[2].crash(time.Hour) })

@@ -52,13 +52,13 @@ type scenario struct {
 	adders                                 adders        // 0: the leader in a calm scenario, else the seed decides
 	together                               bool          // the job waits for all workers
 	floatTime                              time.Duration // that a link takes for a float; 0: none
-	tick                                   time.Duration // between two Ticks; 0: wire.TickEvery
+	tick                                   time.Duration // between two Ticks; 0: wire.TickInterval
 	audit                                  float32
 	roundTime                              time.Duration // that one worker takes for a whole round; 0: the jobs have no rounds
 	drawsRounds                            bool          // the seed decides roundTime
 	rules                                  rules
-	logRules                               control.Rules
-	workerRules                            worker.Rules
+	logRules                               control.Mutations
+	workerRules                            worker.Mutations
 	jobs                                   func(*simulation)        // adds jobs to the first one
 	script                                 func(*simulation)        // plans the faults
 	demand                                 func(*simulation) string // more than the invariants; "" if it holds

@@ -68,7 +68,7 @@ func (r *simShell) refresh() (changed bool) {
 	case record != r.record:
 		r.record = record
 		r.prune()
-		r.step(Recorded{record})
+		r.step(JobRecordChanged{record})
 	}
 	return r.machine != before
 }
@@ -87,15 +87,15 @@ func (r *simShell) open(record *api.JobRecord) {
 	voters, joining := r.sides()
 	r.runner++
 	r.machine = NewMachine(MachineConfig{
-		Cluster: simCluster, Self: r.id, Voters: voters, Joining: joining, ChunkFloats: r.sim.chunk, Plans: &r.plans, Quarantined: r.quarantined,
+		Cluster: simCluster, Self: r.id, Voters: voters, Joining: joining, ChunkFloats: r.sim.chunk, LastPlanVersion: &r.plans, Quarantined: r.quarantined,
 		Profiles: &r.profiles,
-		Recorded: func(t int) (digest.Sum, bool) {
+		CommittedChain: func(t int) (digest.Sum, bool) {
 			if t >= len(r.rows) {
 				return digest.Sum{}, false
 			}
 			return digest.FromBytes(r.rows[t].Chain)
 		},
-		rules: r.sim.scenario.rules, GroupSize: r.sim.scenario.groupSize, AllReduceFrom: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
+		rules: r.sim.scenario.rules, GroupSize: r.sim.scenario.groupSize, AllReduceMinFloats: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
 	}, j, record)
 	r.begun, r.record, r.memorySince = false, record, r.sim.now
 	r.applyRole()
@@ -117,7 +117,7 @@ func (r *simShell) prepare() {
 		}
 		if at < 0 {
 			s := toyjob.Initial(j)
-			r.step(Prepared{state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+			r.step(StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
 			return
 		}
 		c := r.disk[at]
@@ -127,7 +127,7 @@ func (r *simShell) prepare() {
 				r.step(CheckpointWritten{Step: t, SHA256: f.state.Digest()})
 			}
 		}
-		r.step(Prepared{state.NewKeeper(j, c.state.Snapshot().State(), at, c.chain)})
+		r.step(StatePrepared{state.NewTrainState(j, c.state.Snapshot().State(), at, c.chain)})
 	})
 }
 
@@ -148,13 +148,13 @@ func (r *simShell) step(ev Event) {
 		ev = nil
 		r.sim.invariants.state(r)
 		for _, a := range actions {
-			if _, counted := a.(bus.Refused); counted {
+			if _, counted := a.(bus.Rejection); counted {
 				continue
 			}
 			if r.crashes(a) {
 				return
 			}
-			if _, again := a.(Again); again {
+			if _, again := a.(Continue); again {
 				ev = a
 			} else {
 				r.carryOut(a)
@@ -177,26 +177,26 @@ func (r *simShell) carryOut(a Action) {
 	case Connect:
 		r.wanted = a.Peers
 		r.reconnect()
-	case Note:
+	case JobLogLine:
 		sim.trace("%v: %s notes of %s: %s", sim.now, r.id, r.job.id, a.Text)
 	case Propose:
 		r.proposeOwn(a.Entry)
-	case Acknowledge:
+	case SendAckOverGRPC:
 		to := r.at(a.To)
-		r.call(&to.process, time.Second, func() func() { to.step(Receipt(a.Ack)); return func() {} }, func() {})
-	case AskHeld:
+		r.call(&to.process, time.Second, func() func() { to.step(AckEvent(a.Ack)); return func() {} }, func() {})
+	case QueryReplicaStatus:
 		for _, id := range a.Replicas {
 			to := r.at(id)
 			r.call(&to.process, time.Second, func() func() {
 				h := to.status()
-				return func() { r.step(Held{h}) }
+				return func() { r.step(ReplicaStatusReceived{h}) }
 			}, func() {})
 		}
 	case FetchGradient:
 		r.fetchGradient(a)
 	case FetchState:
 		r.fetchState(a)
-	case Measure:
+	case ComputeMetrics:
 		r.answer(sim.between(0, 30*time.Millisecond), func() { r.step(a.Run()) })
 	case CopyState: // WriteCheckpoint copies it
 	case WriteCheckpoint:
@@ -222,9 +222,9 @@ func (r *simShell) carryOut(a Action) {
 
 func (r *simShell) status() *api.HeldResponse {
 	h := r.about()
-	if r.machine != nil && r.machine.Keeper() != nil {
-		chain := r.machine.Keeper().Chain()
-		h.Ready, h.Step, h.Chain = true, uint64(r.machine.Keeper().Step()), chain[:]
+	if r.machine != nil && r.machine.TrainState() != nil {
+		chain := r.machine.TrainState().Chain()
+		h.Ready, h.Step, h.Chain = true, uint64(r.machine.TrainState().Step()), chain[:]
 	}
 	return h
 }
@@ -264,7 +264,7 @@ func (r *simShell) known(t int) *state.Gradient {
 
 func (r *simShell) fetchState(a FetchState) {
 	from, runner := r.at(a.From), r.runner
-	give := func(c *state.Copy, err error) func() {
+	give := func(c *state.Snapshot, err error) func() {
 		return func() {
 			if r.runner == runner {
 				if best := r.job.bestStep(); err == nil && int(r.status().Step) < best && best < c.Step {
@@ -275,10 +275,10 @@ func (r *simShell) fetchState(a FetchState) {
 		}
 	}
 	r.call(&from.process, 2*time.Minute, func() func() {
-		if from.machine == nil || from.machine.Keeper() == nil {
+		if from.machine == nil || from.machine.TrainState() == nil {
 			return give(nil, fmt.Errorf("%s has no state", from.id))
 		}
-		return give(from.machine.Keeper().Copy(), nil)
+		return give(from.machine.TrainState().Snapshot(), nil)
 	}, give(nil, fmt.Errorf("%s does not answer", a.From)))
 }
 
@@ -292,7 +292,7 @@ func (r *simShell) proposeOwn(e *api.Entry) {
 		case err != nil:
 			r.step(ProposalFailed{err})
 		default:
-			r.step(Proposed{})
+			r.step(ProposalApplied{})
 		}
 	})
 }

@@ -58,7 +58,7 @@ func simTruth(r job.Recipe, stop int) []truth {
 func computeTruth(r job.Recipe, stop int) []truth {
 	j := state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
-	k := state.NewKeeper(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State()), nil}}
 	var thresholds []float32
 	for t := range j.StoppedAt(stop).Sequence.Len() {

@@ -138,7 +138,7 @@ func (u unequal) why() *api.Timing {
 func (u unequal) expectAtMost(what string, got time.Duration, times float64, of time.Duration) {
 	u.t.Helper()
 	if got.Seconds() > times*of.Seconds() {
-		u.t.Errorf("%s a step takes %v, want at most %g times %v; %v compute, the sums are %s; %s", what, got, times, of, u.computing(), u.machine().Sums(), u.machine().Scaling())
+		u.t.Errorf("%s a step takes %v, want at most %g times %v; %v compute, the sums are %s; %s", what, got, times, of, u.computing(), u.machine().ReductionSummary(), u.machine().ScalingSummary())
 	}
 }
 
@@ -165,7 +165,7 @@ func TestOneMoreMachineNeverSlowsAJob(t *testing.T) {
 			before := u.settle(time.Minute)
 			u.add([]string{"a", "z"}[r.IntN(2)], kinds[0])
 			after := u.settle(2 * time.Minute)
-			t.Logf("%v to %v: %v compute of %v; %s", before, after, u.computing(), kinds, u.machine().Sums())
+			t.Logf("%v to %v: %v compute of %v; %s", before, after, u.computing(), kinds, u.machine().ReductionSummary())
 			u.expectAtMost("with one more machine", after, 1.1, before)
 		})
 	}
@@ -197,7 +197,7 @@ func TestASlowLinkIsNamed(t *testing.T) {
 	u.settle(30 * time.Second)
 	why := u.why()
 	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().lead.owners.owns("w4") {
-		t.Errorf("%s: %s; the sums are %s", why.Cause, why.Why, u.machine().Sums())
+		t.Errorf("%s: %s; the sums are %s", why.Cause, why.Why, u.machine().ReductionSummary())
 	}
 	for _, w := range why.Workers {
 		want := 32 / fastLink.Seconds()
@@ -241,7 +241,7 @@ func TestANewWorkerIsOnTrial(t *testing.T) {
 	before := u.settle(10 * time.Second)
 	u.add("w5", usualKind).latency = 150 * time.Millisecond
 	u.expectAtMost("with a distant worker", u.settle(30*time.Second), 1.1, before)
-	if says := u.machine().Scaling(); !strings.Contains(says, "w5 is a spare, because a step took") {
+	if says := u.machine().ScalingSummary(); !strings.Contains(says, "w5 is a spare, because a step took") {
 		t.Errorf("the status says %q", says)
 	}
 }
@@ -257,7 +257,7 @@ func TestAClosedPortAffectsOnlyItsWorker(t *testing.T) {
 				after := u.settle(10 * time.Second)
 				u.expectAtMost("with it", after, 1.05, before)
 				if computes := slices.Contains(u.computing(), id); u.traffic.toLeader > 0 || computes == (port == "isolated") {
-					t.Errorf("the leader was sent %d floats, and %v compute; the sums are %s", u.traffic.toLeader, u.computing(), u.machine().Sums())
+					t.Errorf("the leader was sent %d floats, and %v compute; the sums are %s", u.traffic.toLeader, u.computing(), u.machine().ReductionSummary())
 				}
 			})
 		}
@@ -272,7 +272,7 @@ func TestTheLeaderAddsForFewWorkers(t *testing.T) {
 	}
 	u.settle(20 * time.Second)
 	if ids := u.computing(); len(ids) != 4 {
-		t.Errorf("%v compute; the sums are %s", ids, u.machine().Sums())
+		t.Errorf("%v compute; the sums are %s", ids, u.machine().ReductionSummary())
 	}
 }
 

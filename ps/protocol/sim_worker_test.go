@@ -45,7 +45,7 @@ type simWorker struct {
 
 func newSimWorker(sim *simulation, id string) *simWorker {
 	k := &simWorker{process: process{sim: sim, id: id}}
-	k.inbox, k.receives = bus.WorkerIn(simCluster, id), k.received
+	k.inbox, k.receives = bus.WorkerInbox(simCluster, id), k.received
 	k.boot, k.die = k.start, func() { k.job = nil }
 	return k
 }
@@ -57,20 +57,20 @@ func (k *simWorker) start() {
 	if k.address = incarnation; k.portless {
 		k.address = ""
 	}
-	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Rules: k.sim.scenario.workerRules}
+	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Mutations: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
 		Cluster: simCluster, Self: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
-		Rules: k.sim.scenario.workerRules, Address: k.address, OwnSum: true,
+		Mutations: k.sim.scenario.workerRules, Address: k.address, OwnSum: true,
 	})
 	k.locate()
 	var tickedAt time.Duration
-	k.every(max(wire.TickEvery, k.sim.scenario.tick), func() {
-		if every := k.machine.TickEvery(); every > wire.TickEvery && k.clock()-tickedAt < every {
+	k.every(max(wire.TickInterval, k.sim.scenario.tick), func() {
+		if every := k.machine.TickInterval(); every > wire.TickInterval && k.clock()-tickedAt < every {
 			return
 		}
 		tickedAt = k.clock()
 		k.step(worker.Tick{Received: k.bytesIn, Unreached: k.unreached()})
-		if k.gate.Asks() {
+		if k.gate.NeedsClusterID() {
 			k.locate()
 		}
 	})
@@ -112,7 +112,7 @@ func (k *simWorker) locate() {
 
 func (k *simWorker) step(ev worker.Event) {
 	for _, a := range timed(k.load, k.machine.Step, k.clock(), ev) {
-		if _, counted := a.(bus.Refused); counted {
+		if _, counted := a.(bus.Rejection); counted {
 			continue
 		}
 		if k.crashes(a) {
@@ -142,9 +142,9 @@ func (k *simWorker) carryOut(a worker.Action) {
 		}
 	case worker.Connect:
 		k.connect(a.Peers)
-	case worker.Again:
+	case worker.Continue:
 		k.later(time.Millisecond, func() { k.step(a) })
-	case worker.Note:
+	case worker.JobLogLine:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Message)
 	case worker.Join:
 		if !k.suffers(a.Job, joining) {
@@ -202,10 +202,10 @@ func (k *simWorker) join(id string) {
 func (k *simWorker) fetchState(a worker.FetchState) {
 	k.ask(func(r *simReplica) func() {
 		m := r.machineOf(a.Job)
-		if m == nil || m.Keeper() == nil {
+		if m == nil || m.TrainState() == nil {
 			return nil
 		}
-		c := m.Keeper().Copy()
+		c := m.TrainState().Snapshot()
 		strange := false
 		if k.joinsOther && c.Step > 0 {
 			k.sim.trace("%v: %s joins at state %d of another history", k.sim.now, k.id, c.Step)
@@ -216,7 +216,7 @@ func (k *simWorker) fetchState(a worker.FetchState) {
 		}
 		return func() {
 			k.onOther = k.onOther || strange
-			k.step(worker.FetchedState{Job: a.Job, Copy: c})
+			k.step(worker.FetchedState{Job: a.Job, Snapshot: c})
 		}
 	}, func() { k.step(worker.FetchedState{Job: a.Job, Err: errNobody}) })
 }
@@ -286,7 +286,7 @@ func (k *simWorker) takes(j *state.Job, t int, n tree.Node) time.Duration {
 	}
 	takes := k.sim.between(time.Millisecond, 40*time.Millisecond)
 	if step := j.Sequence.At(t); j.Recipe.Local() && !step.Evaluation {
-		examples := state.Examples(j.Sequence, t, n.Low, n.High)
+		examples := state.ExampleCount(j.Sequence, t, n.Low, n.High)
 		k.computed += examples
 		whole := k.sim.scenario.roundTime * time.Duration(examples) / time.Duration(step.Examples)
 		takes += k.sim.between(whole*3/4, whole*5/4)

@@ -20,27 +20,29 @@ import (
 // This file tells users and the allocator about the workers' roles.
 
 // helps is how many workers make the job faster. Other jobs may take the rest.
-func (s *scheduler) helps() int { return cmp.Or(s.roles.Enough(), steptime.Units(s.job.Recipe)) }
+func (s *scheduler) helps() int {
+	return cmp.Or(s.roles.SufficientWorkers(), steptime.Units(s.job.Recipe))
+}
 
 // whySpare says why a worker is a spare, or returns "".
 func (s *scheduler) whySpare(id string) string {
 	switch state := s.roles.State(id); {
 	case state.Role != selection.Spare:
 		return ""
-	case state.Reason == selection.NoRoom && s.summed > 0 && s.summed < s.roles.Useful:
+	case state.Reason == selection.NotNeeded && s.summed > 0 && s.summed < s.roles.UsefulWorkers:
 		return "the leader sums the gradients of at most " + text.NumberOf(s.summed, "worker")
 	case state.Reason == selection.SlowFetch:
 		return "it took too long to download the model"
-	case state.Reason == selection.NoRoom:
-		return "the job has work for only " + text.NumberOf(min(s.roles.Useful, s.roles.Max), "worker")
-	case state.Reason == selection.CutOff:
+	case state.Reason == selection.NotNeeded:
+		return "the job has work for only " + text.NumberOf(min(s.roles.UsefulWorkers, s.roles.MaxWorkers), "worker")
+	case state.Reason == selection.Partitioned:
 		return s.reach.why(id)
 	case state.Reason == selection.SlowLink:
 		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.links.of(id).Rates)
 	case state.Reason == selection.SlowCores:
 		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.train)
-	case state.With > 0:
-		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.With.Seconds(), 1000*state.Without.Seconds())
+	case state.StepTimeWith > 0:
+		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.StepTimeWith.Seconds(), 1000*state.StepTimeWithout.Seconds())
 	}
 	return "its share would save less time than its gradients cost"
 }
@@ -48,10 +50,10 @@ func (s *scheduler) whySpare(id string) string {
 // retryAt returns when a spare is tried again. If its link or port is the reason, that is tried first.
 func (s *scheduler) retryAt(id string) time.Duration {
 	switch p := s.reach.ports[id]; s.roles.State(id).Reason {
-	case selection.CutOff:
+	case selection.Partitioned:
 		return p.cutAt + p.backOff
 	case selection.SlowLink:
-		return max(s.prober.expiresAt, s.prober.budget.PaidAt())
+		return max(s.prober.expiresAt, s.prober.budget.AvailableAt())
 	}
 	return s.roles.NextTrial(id)
 }
@@ -71,7 +73,7 @@ func (s *scheduler) describeRole(w *api.WorkerTiming) {
 // leftOut returns the spares for which the job would have work, in order.
 func (s *scheduler) leftOut() (ids []string) {
 	for id := range sorted(s.workers) {
-		if state := s.roles.State(id); state.Role == selection.Spare && state.Reason != selection.NoRoom {
+		if state := s.roles.State(id); state.Role == selection.Spare && state.Reason != selection.NotNeeded {
 			ids = append(ids, id)
 		}
 	}
@@ -96,7 +98,7 @@ func (s *scheduler) noteSpares() {
 	for _, id := range s.leftOut() {
 		if s.noted[id] == 0 {
 			s.noted[id] = s.roles.State(id).Reason
-			s.out.Note(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, s.whySpare(id))
+			s.out.Log(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, s.whySpare(id))
 		}
 	}
 }

@@ -47,8 +47,8 @@ func TestJobsTakeTheWorkersThatHelp(t *testing.T) {
 			t.Parallel()
 			s := newStory(t, 4, func(submit *api.JobSubmit) { submit.WorkersMin = c.least })
 			s.runFor(45*time.Second, c.overhead)
-			if n, _ := s.m.Planned(); n != c.workers || !strings.HasPrefix(s.m.Scaling(), c.says) {
-				t.Errorf("%d workers, %q; want %d, %q", n, s.m.Scaling(), c.workers, c.says)
+			if n, _ := s.m.PlanStatus(); n != c.workers || !strings.HasPrefix(s.m.ScalingSummary(), c.says) {
+				t.Errorf("%d workers, %q; want %d, %q", n, s.m.ScalingSummary(), c.workers, c.says)
 			}
 		})
 	}
@@ -59,16 +59,16 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)
 	for _, id := range s.workers[1:] {
-		s.step(Revoked{id})
+		s.step(WorkerRevoked{id})
 	}
 	s.workers = s.workers[:1]
 	s.pass(time.Second)
-	if got := demand(s.m.record, s.m).Helps; got != 1 {
+	if got := demand(s.m.record, s.m).UsefulWorkers; got != 1 {
 		t.Errorf("the job asks for %d workers, but one is as fast", got)
 	}
 	s.now += 5 * time.Minute
 	s.pass(time.Second)
-	if got := demand(s.m.record, s.m).Helps; got != 4 {
+	if got := demand(s.m.record, s.m).UsefulWorkers; got != 4 {
 		t.Errorf("much later it asks for %d workers, want 4", got)
 	}
 }

@@ -60,7 +60,7 @@ func (s *scheduler) queued(id string) bool {
 		return true
 	}
 	w := s.workers[id]
-	return w != nil && (w.Hello.Idle || int(w.Hello.Step) < s.collect.step) &&
+	return w != nil && (w.Heartbeat.Idle || int(w.Heartbeat.Step) < s.collect.step) &&
 		!s.live.unheard(w, lateFloor) && !s.live.still(max(behindAfter, s.interval))
 }
 
@@ -77,7 +77,7 @@ func (s *scheduler) helped(late lateNode, helper string) {
 	s.step.helped[late.worker] = true
 	if w := s.workers[late.worker]; w != nil && s.out.Now >= w.lateNoted {
 		w.lateNoted = s.out.Now + lateNotedAt
-		s.out.Note(logs.Event("worker late", zap.Int("step", s.collect.step), zap.String("worker", late.worker)),
+		s.out.Log(logs.Event("worker late", zap.Int("step", s.collect.step), zap.String("worker", late.worker)),
 			"step %d: %s is late with micro-batches %v after %v; %s computes them too",
 			s.collect.step, late.worker, late.Node, (s.out.Now - s.step.begun).Round(time.Millisecond), helper)
 	}

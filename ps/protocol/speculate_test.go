@@ -18,9 +18,9 @@ func TestLateBlocksAreComputedTwice(t *testing.T) {
 	s.sends("w2", 2, 4)
 	got := s.pass(lateFloor - 20*time.Millisecond)
 	s.expect("before the floor", wants(got, "w2"), nil)
-	got = s.pass(2 * wire.TickEvery)
+	got = s.pass(2 * wire.TickInterval)
 	s.expect("w2 helps out", wants(got, "w2"), []string{"[0,2)*"})
-	s.expect("once is enough", wants(s.pass(2*wire.TickEvery), "w2"), nil)
+	s.expect("once is enough", wants(s.pass(2*wire.TickInterval), "w2"), nil)
 	late := s.result("w1", tree.Node{Low: 0, High: 2}, false)
 	row := s.publishes(s.sends("w2", 0, 2))
 	if !slices.Equal(row.Workers, []string{"w2"}) || len(row.Shares) != 2 {
@@ -47,7 +47,7 @@ func TestHelpInVainTeachesPatience(t *testing.T) {
 		s.pass(20 * time.Millisecond)
 		begun := s.now - 20*time.Millisecond
 		s.sends("w2", 2, 4)
-		for len(wants(s.pass(wire.TickEvery), "w2")) == 0 {
+		for len(wants(s.pass(wire.TickInterval), "w2")) == 0 {
 			if s.now-begun > time.Second {
 				t.Fatalf("nobody helps: %q", s.notes)
 			}
@@ -72,7 +72,7 @@ func TestBothCopiesOfALateBlock(t *testing.T) {
 	s.next()
 	s.pass(20 * time.Millisecond)
 	s.sends("w3", 2, 4)
-	s.pass(lateFloor + wire.TickEvery)
+	s.pass(lateFloor + wire.TickInterval)
 	s.sends("w3", 0, 1)
 	s.sends("w1", 0, 1)
 	row := s.publishes(s.sends("w2", 1, 2))

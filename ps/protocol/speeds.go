@@ -142,7 +142,7 @@ func (s *scheduler) measure(a division.Share, computed time.Duration) {
 // untimed reports whether a worker's speed is unknown or has expired.
 func (s *scheduler) untimed(id string) bool {
 	speed := s.workers[id].speed
-	return speed.train == 0 || speed.at+2*s.lastStep < s.roles.RetriedAt()
+	return speed.train == 0 || speed.at+2*s.lastStep < s.roles.SpeedsExpiredAt()
 }
 
 // toSample returns the workers that get the smallest share until their speeds are known. They were spares,
@@ -153,8 +153,8 @@ func (s *scheduler) toSample(ids []string) []string {
 		if w.speed.train == 0 && w.speed.overtaken {
 			return true
 		}
-		expired := s.untimed(id) && w.joinedAt < s.roles.RetriedAt()
-		return expired && (s.plan.assigned.Of(id) == nil || inOrder(s.plan.sampled, id))
+		expired := s.untimed(id) && w.joinedAt < s.roles.SpeedsExpiredAt()
+		return expired && (s.plan.assigned.BlocksOf(id) == nil || inOrder(s.plan.sampled, id))
 	})
 	if len(sampled) == len(ids) {
 		return nil
@@ -167,7 +167,7 @@ func (s *scheduler) toSample(ids []string) []string {
 // Without any it is 0.
 func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
 	evaluation := s.evaluates()
-	if others := s.roles.Baseline().Arithmetic; others > 0 && !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
+	if others := s.roles.Baseline().Compute; others > 0 && !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
 		return others*6/5/lateFactor + time.Millisecond
 	}
 	each := 0.0
@@ -205,7 +205,7 @@ func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, kno
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
 	for _, id := range ids {
 		w := s.describe(id, step)
-		w.Each = cmp.Or(s.workers[id].speed.train, usual) * perBatch
+		w.SecondsPerMicroBatch = cmp.Or(s.workers[id].speed.train, usual) * perBatch
 		workers = append(workers, w)
 	}
 	return workers, len(measured) > 0
@@ -215,12 +215,12 @@ func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, kno
 func (s *scheduler) describe(id string, step int) division.Worker {
 	w := s.workers[id]
 	return division.Worker{
-		ID: id, Widest: int(w.Hello.Widest), Adjacent: !w.Hello.Ranges,
-		Link: slowSeconds(s.links.of(id), s.bytesOfSums(step)), Port: s.reach.port(id), Local: s.links.local(id),
+		ID: id, MaxBlockSize: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
+		Link: slowSeconds(s.links.of(id), s.bytesOfSums(step)), Reachability: s.reach.port(id), OnLeaderHost: s.links.local(id),
 	}
 }
 
 // bytesOfSums is the size on the wire of the sums of a step's gradient.
 func (s *scheduler) bytesOfSums(step int) float64 {
-	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.forms().At(step).Sums))
+	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.forms().ForStep(step).Sums))
 }

@@ -51,7 +51,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 		for _, n := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}} {
 			s.step(s.result("w2", n, false))
 		}
-		s.pass(wire.TickEvery)
+		s.pass(wire.TickInterval)
 		if s.now-from > 500*time.Millisecond {
 			t.Fatal("half a second after w1 was stopped the job stands")
 		}
@@ -66,7 +66,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 		t.Error("a zombie's partial moved the state")
 	}
 	s.workers = append(s.workers, stopped...)
-	s.pass(wire.TickEvery)
+	s.pass(wire.TickInterval)
 	if got := s.m.lead.schedule.plan.assigned.String(); !strings.Contains(got, "w1") {
 		t.Errorf("w1 is awake, the plan is %s", got)
 	}
@@ -76,8 +76,8 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 func TestANewStageIsMeasuredAgain(t *testing.T) {
 	r := toyjob.Recipe(4)
 	r.Epochs, r.Schedule.WarmupSteps, r.Stages = 200, 0, []job.Stage{{Epochs: 2}, {}}
-	s := &story{t: t, m: leadingOn(t, r, 0, func(*api.JobSubmit) {}), now: wire.TickEvery, workers: []string{"w1", "w2"}}
-	s.pass(wire.TickEvery)
+	s := &story{t: t, m: leadingOn(t, r, 0, func(*api.JobSubmit) {}), now: wire.TickInterval, workers: []string{"w1", "w2"}}
+	s.pass(wire.TickInterval)
 	s.next()
 	s.run(2*r.Sequence().PerEpoch()-1, 4*time.Millisecond)
 	before := s.m.lead.schedule.plan.version

@@ -11,14 +11,14 @@ import (
 	"convoy/ps/division"
 )
 
-// Keeper is the state kept, nil before Prepared.
-func (m *Machine) Keeper() *state.Keeper { return m.keeper }
+// TrainState is the state kept, nil before Prepared.
+func (m *Machine) TrainState() *state.TrainState { return m.keeper }
 
-// Leads reports whether this replica leads the job.
-func (m *Machine) Leads() bool { return m.lead != nil }
+// IsLeader reports whether this replica leads the job.
+func (m *Machine) IsLeader() bool { return m.lead != nil }
 
-// Planned is the number of workers in the standing plan, and why there is none.
-func (m *Machine) Planned() (workers int, waiting string) {
+// PlanStatus is the number of workers in the standing plan, and why there is none.
+func (m *Machine) PlanStatus() (workers int, waiting string) {
 	if m.lead == nil {
 		return 0, ""
 	}
@@ -37,7 +37,7 @@ func (m *Machine) Assigned(worker string) (ranges []tree.Node, waited time.Durat
 	if m.lead == nil {
 		return nil, 0
 	}
-	return division.Ranges(m.lead.schedule.plan.assigned.Of(worker)), m.lead.schedule.waited[worker]
+	return division.Ranges(m.lead.schedule.plan.assigned.BlocksOf(worker)), m.lead.schedule.waited[worker]
 }
 
 // ReassignedTo says who computes the micro-batches of a worker that is lost.
@@ -48,18 +48,18 @@ func (m *Machine) ReassignedTo(worker string) string {
 	return m.lead.schedule.reassignedTo(worker)
 }
 
-// Sums says whether the leader or an all-reduce sums the job's gradients. It is ""
+// ReductionSummary says whether the leader or an all-reduce sums the job's gradients. It is ""
 // unless this replica leads and has a plan.
-func (m *Machine) Sums() string {
+func (m *Machine) ReductionSummary() string {
 	if m.lead == nil || m.lead.schedule.plan.version == 0 {
 		return ""
 	}
 	return m.lead.addedBy
 }
 
-// Scaling says what a step costs and what more workers gain, "" unless this replica leads and
+// ScalingSummary says what a step costs and what more workers gain, "" unless this replica leads and
 // has measured it.
-func (m *Machine) Scaling() string {
+func (m *Machine) ScalingSummary() string {
 	if m.lead == nil {
 		return ""
 	}

@@ -16,7 +16,7 @@ func TestOnlyClustersWaitForAMajority(t *testing.T) {
 			for when := time.Duration(0); when < 20*time.Second; when += 50 * time.Millisecond {
 				sim.after(when, func() {
 					if l := sim.leader(); l != nil && len(l.shells) > 0 && l.shells[0].machine != nil {
-						_, waiting := l.shells[0].machine.Planned()
+						_, waiting := l.shells[0].machine.PlanStatus()
 						said[waiting] = true
 					}
 				})

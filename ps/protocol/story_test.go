@@ -40,11 +40,11 @@ func newStoryOf(t *testing.T, r job.Recipe, workers int, change func(*api.JobSub
 	if change == nil {
 		change = func(*api.JobSubmit) {}
 	}
-	s := &story{t: t, m: leadingOn(t, r, 0, change), now: wire.TickEvery}
+	s := &story{t: t, m: leadingOn(t, r, 0, change), now: wire.TickInterval}
 	for i := range workers {
 		s.workers = append(s.workers, fmt.Sprintf("w%d", i+1))
 	}
-	s.pass(wire.TickEvery)
+	s.pass(wire.TickInterval)
 	return s
 }
 
@@ -55,11 +55,11 @@ func (s *story) step(ev Event) (actions []Action) {
 		ev = nil
 		for _, a := range got {
 			switch a := a.(type) {
-			case Again:
+			case Continue:
 				ev = a
 			case Propose:
 				s.appended(a.Entry)
-			case Note:
+			case JobLogLine:
 				s.notes = append(s.notes, a.Text)
 			}
 		}
@@ -75,7 +75,7 @@ func (s *story) step(ev Event) (actions []Action) {
 func (s *story) receipts() (actions []Action) {
 	n := uint64(s.m.keeper.Step())
 	for _, id := range []string{"r2", "r3"} {
-		actions = append(actions, s.step(Receipt(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n}))...)
+		actions = append(actions, s.step(AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n}))...)
 	}
 	return actions
 }
@@ -94,7 +94,7 @@ func (s *story) appended(e *api.Entry) {
 // returns what the machine did.
 func (s *story) pass(d time.Duration) (actions []Action) {
 	for end := s.now + d; s.now < end; {
-		s.now += min(wire.TickEvery, end-s.now)
+		s.now += min(wire.TickInterval, end-s.now)
 		for _, id := range s.workers {
 			actions = append(actions, s.step(hello(id, uint64(s.m.keeper.Step())))...)
 		}
@@ -134,7 +134,7 @@ func wants(actions []Action, worker string) (all []string) {
 		step = max(step, w.Want.Step)
 	}
 	for _, a := range actions {
-		if s, ok := a.(Send); ok && s.Subject == bus.WorkerIn(simCluster, worker) && s.Message.GetWant() != nil && s.Message.GetWant().Step == step {
+		if s, ok := a.(Send); ok && s.Subject == bus.WorkerInbox(simCluster, worker) && s.Message.GetWant() != nil && s.Message.GetWant().Step == step {
 			w := s.Message.GetWant()
 			text := fmt.Sprintf("[%d,%d)", w.Low, w.High)
 			if w.Copy {

@@ -15,7 +15,7 @@ import (
 func (l *leader) quarantined(id, reason string) {
 	l.m.cfg.Quarantined.add(id, l.m.workers[id], reason)
 	l.collect.drop(id)
-	l.m.out.Note(logs.Event("worker quarantined", zap.Int("step", l.collect.step), zap.String("worker", id)),
+	l.m.out.Log(logs.Event("worker quarantined", zap.Int("step", l.collect.step), zap.String("worker", id)),
 		"step %d: %s is quarantined: %s. Test its machine's memory and processor and start it again; earlier steps used its results unchecked", l.collect.step, id, reason)
 	l.replan()
 }
@@ -31,7 +31,7 @@ func (l *leader) suspect(evidence string) {
 func (l *leader) notFinite() {
 	t := l.collect.step
 	if l.checks.doubt(false) {
-		l.m.out.Note(logs.Event("a step is not finite", zap.Int("step", t)),
+		l.m.out.Log(logs.Event("a step is not finite", zap.Int("step", t)),
 			"step %d: the gradient or the loss is not finite: other workers compute it too", t)
 		return
 	}

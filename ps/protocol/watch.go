@@ -80,13 +80,13 @@ func (d *Dispatcher) publishWatch(r *api.JobRecord, w *watch) {
 		return
 	case w.verdict != "":
 		e.Body = &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: w.verdict, Save: uint64(w.step) >= r.Committed}}
-	case !w.losses.recorded(r, w.step) && d.cfg.Log.Has(3):
+	case !w.losses.recorded(r, w.step) && d.cfg.FSM.HasLogVersion(3):
 		e.Body = &api.Entry_JobLosses{JobLosses: &api.JobLosses{Job: id, Step: uint64(w.step), Losses: slices.Clone(w.losses.all)}}
 	default:
 		return
 	}
 	w.proposedAt = d.out.Now
-	d.out.Do(Propose{e})
+	d.out.Add(Propose{e})
 }
 
 // judgePanics returns a verdict once every worker that can work on the job has panicked at its
@@ -119,7 +119,7 @@ func (d *Dispatcher) panicGrace(r *api.JobRecord, panicked []string) time.Durati
 func (d *Dispatcher) suited(r *api.JobRecord) (ids []string) {
 	j := demand(r, nil)
 	for id := range d.workers {
-		if w := d.supply(id); j.Suits(&w) {
+		if w := d.supply(id); j.CanUse(&w) {
 			ids = append(ids, id)
 		}
 	}

@@ -44,7 +44,7 @@ func (s *Selector) setOf(workers []Worker, central bool) set {
 }
 
 func (s *Selector) activeSet() set { return s.setOf(s.with(Active, Paused), s.central) }
-func (s *Selector) wantedSet() set { return s.setOf(s.with(Active, OnTrial), s.Central()) }
+func (s *Selector) wantedSet() set { return s.setOf(s.with(Active, OnTrial), s.PrefersLeaderSums()) }
 
 func (a set) equal(b set) bool {
 	return a.central == b.central && slices.EqualFunc(a.workers, b.workers, func(v, w Worker) bool { return v.ID == w.ID })
@@ -52,7 +52,7 @@ func (a set) equal(b set) bool {
 
 func (s *Selector) record(measured set, took time.Duration) {
 	s.results = slices.DeleteFunc(s.results, func(r result) bool { return r.equal(measured) || s.Now-r.at > resultsLast })
-	s.results = append(s.results, result{measured, took.Seconds(), s.baseline.Took.Seconds(), s.Now})
+	s.results = append(s.results, result{measured, took.Seconds(), s.baseline.Total.Seconds(), s.Now})
 }
 
 // resultOf returns a set's result, unless that is old, or the set's links or speeds have changed.
@@ -75,7 +75,7 @@ func (s *Selector) predict(c, active set) float64 {
 		return r.took
 	}
 	var below, above result
-	for _, r := range append(slices.Clip(s.results), result{set: active, took: s.baseline.Took.Seconds(), at: s.Now}) {
+	for _, r := range append(slices.Clip(s.results), result{set: active, took: s.baseline.Total.Seconds(), at: s.Now}) {
 		switch n := len(r.workers); {
 		case !s.current(r):
 		case n <= len(c.workers) && n >= len(below.workers):
@@ -99,20 +99,22 @@ func (s *Selector) predict(c, active set) float64 {
 // workers. The workers beside the leader need no link, and are considered by themselves too.
 func (s *Selector) candidates(active set) (all []set) {
 	workers := s.sortedBy(s.with(Active, Spare), func(w Worker) float64 {
-		if s.baseline.Share() < 1-promising { // such speeds are mostly noise
+		if s.baseline.ComputeFraction() < 1-promising { // such speeds are mostly noise
 			return 1
 		}
-		return w.Each
+		return w.SecondsPerMicroBatch
 	})
-	pools := [][]Worker{lists.Where(workers, func(w Worker) bool { return w.Local })}
+	pools := [][]Worker{lists.Where(workers, func(w Worker) bool { return w.OnLeaderHost })}
 	limits := lists.Map(workers, func(w Worker) float64 { return s.Batch.Slowness(w.Worker) })
 	for limit := math.Inf(1); limit > slices.Min(limits); {
-		pools = append(pools, lists.Where(workers, func(w Worker) bool { return s.Batch.Slowness(w.Worker) < limit && w.Port != division.CutOff }))
+		pools = append(pools, lists.Where(workers, func(w Worker) bool {
+			return s.Batch.Slowness(w.Worker) < limit && w.Reachability != division.Partitioned
+		}))
 		limit = slices.Max(lists.Where(limits, func(l float64) bool { return l < limit })) / muchSlower
 	}
 	for _, pool := range append(pools, s.ranked(workers)) {
 		all = append(all, s.prefixes(pool, false)...)
-		if slices.ContainsFunc(pool, func(w Worker) bool { return w.Port == division.Closed }) {
+		if slices.ContainsFunc(pool, func(w Worker) bool { return w.Reachability == division.OutboundOnly }) {
 			all = append(all, s.prefixes(pool, true)...)
 		}
 	}
@@ -121,9 +123,9 @@ func (s *Selector) candidates(active set) (all []set) {
 
 // prefixes returns sets of a pool's first workers. It skips a set if a smaller one is as good by all estimates.
 func (s *Selector) prefixes(pool []Worker, central bool) (all []set) {
-	largest := min(len(pool), s.Max, 2*s.Useful)
-	sizes := []int{s.Min, s.count(Active), largest}
-	for n := s.Min; n <= largest; n++ {
+	largest := min(len(pool), s.MaxWorkers, 2*s.UsefulWorkers)
+	sizes := []int{s.MinWorkers, s.count(Active), largest}
+	for n := s.MinWorkers; n <= largest; n++ {
 		if n > fewWorkers && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
 			continue
 		}
@@ -139,9 +141,9 @@ func (s *Selector) prefixes(pool []Worker, central bool) (all []set) {
 func (s *Selector) release(active set) bool {
 	busy := lists.Where(active.workers, func(w Worker) bool {
 		why := s.blame(w, active.workers)
-		return !w.Shareless || s.Audits && why != SlowLink && why != SlowCores
+		return !w.HasNoShare || s.Audits && why != SlowLink && why != SlowCores
 	})
-	if len(busy) == len(active.workers) || len(busy) < s.Min || s.setOf(busy, s.central).Seconds > asFast*active.Seconds {
+	if len(busy) == len(active.workers) || len(busy) < s.MinWorkers || s.setOf(busy, s.central).Seconds > asFast*active.Seconds {
 		return false
 	}
 	s.demote(lists.Where(active.workers, func(w Worker) bool { return !slices.Contains(busy, w) }), busy, 0)
@@ -151,12 +153,12 @@ func (s *Selector) release(active set) bool {
 
 // propose begins the next trial, if one is worth its cost.
 func (s *Selector) propose() {
-	steps := max(windowSteps, min(trivialSteps, int(windowTime/s.baseline.Took)))
+	steps := max(windowSteps, min(trivialSteps, int(windowTime/s.baseline.Total)))
 	if s.Probing || s.StepsLeft < 2*steps {
 		return
 	}
 	s.proposeAt = s.Now + windowTime/2
-	active, baseline := s.activeSet(), s.baseline.Took.Seconds()
+	active, baseline := s.activeSet(), s.baseline.Total.Seconds()
 	if s.release(active) {
 		active = s.activeSet()
 	}
@@ -175,9 +177,9 @@ func (s *Selector) propose() {
 	}
 	// A trial changes the workers twice, which disturbs a step each time.
 	cost := float64(max(0, cheapest/baseline-1)*max(windowSteps*baseline, windowTime.Seconds()/4)) + max(baseline/4, minTrialCost)
-	calm := s.Now >= s.budget.PaidAt()+budgetSpan/2 && s.Now+firstRetry < s.retryAt // the next retry needs its budget and a baseline
+	calm := s.Now >= s.budget.AvailableAt()+budgetSpan/2 && s.Now+firstRetry < s.retryAt // the next retry needs its budget and a baseline
 	switch {
-	case best.workers != nil && (changed*best.Seconds < active.Seconds || s.Now >= s.budget.PaidAt()):
+	case best.workers != nil && (changed*best.Seconds < active.Seconds || s.Now >= s.budget.AvailableAt()):
 		s.try(best, active, shortest)
 	case s.Now >= s.nextRetry():
 		s.retry(active)
@@ -188,7 +190,7 @@ func (s *Selector) propose() {
 }
 
 func (s *Selector) try(c, active set, predicted float64) {
-	baseline := s.baseline.Took.Seconds()
+	baseline := s.baseline.Total.Seconds()
 	t := trial{accepts: faster, central: c.central}
 	if 2*len(c.workers) <= len(active.workers) {
 		t.accepts = asFast
@@ -200,33 +202,33 @@ func (s *Selector) try(c, active set, predicted float64) {
 // mayBeFaster reports whether a spare was never timed, or was slower than it has been or than an active
 // worker is. The estimate can judge any other spare.
 func (s *Selector) mayBeFaster(w Worker) bool {
-	return w.Each > changed*w.Best || slices.ContainsFunc(s.with(Active, Paused), func(a Worker) bool { return w.Each > changed*a.Each })
+	return w.SecondsPerMicroBatch > changed*w.BestSecondsPerMicroBatch || slices.ContainsFunc(s.with(Active, Paused), func(a Worker) bool { return w.SecondsPerMicroBatch > changed*a.SecondsPerMicroBatch })
 }
 
 // retry lets the speeds and results expire, and tries spares together with the active workers. Spares whose
 // speed is not in doubt are tried seldom, and none is tried if its link takes longer than a step.
 func (s *Selector) retry(active set) {
-	s.retriedAt, s.retryAt = s.Now, s.Now+max(retryEvery, retrySteps*s.baseline.Took)
+	s.retriedAt, s.retryAt = s.Now, s.Now+max(retryEvery, retrySteps*s.baseline.Total)
 	if s.Now >= s.triedAllAt+resultsLast {
 		s.triedAllAt = s.Now
 	}
 	spares := lists.Where(s.with(Spare), func(w Worker) bool {
 		due := s.mayBeFaster(w) || s.triedAllAt == s.Now
-		return due && w.Port != division.CutOff && s.Batch.Takes(w.Worker, 0) < s.baseline.Took.Seconds()
+		return due && w.Reachability != division.Partitioned && s.Batch.Takes(w.Worker, 0) < s.baseline.Total.Seconds()
 	})
 	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.members[a.ID].triedAt, s.members[b.ID].triedAt) })
 	n := len(active.workers)
-	if spares = spares[:min(len(spares), max(fewWorkers, n), max(0, s.Max-n))]; len(spares) > 0 && s.baseline.Share() > 1-promising {
+	if spares = spares[:min(len(spares), max(fewWorkers, n), max(0, s.MaxWorkers-n))]; len(spares) > 0 && s.baseline.ComputeFraction() > 1-promising {
 		s.begin(slices.Concat(active.workers, spares), trial{accepts: faster, central: s.central, timesSpares: true})
 	}
 }
 
 // sparesCannotHelp reports whether the workers on trial have shown their speeds, and are not worth more steps.
 func (s *Selector) sparesCannotHelp() bool {
-	if slices.ContainsFunc(s.with(OnTrial), func(w Worker) bool { return w.Untimed }) {
+	if slices.ContainsFunc(s.with(OnTrial), func(w Worker) bool { return w.SpeedIsGuess }) {
 		return s.Now-s.changedAt > 2*s.fetchLimit()
 	}
 	s.trial.timesSpares = false
 	all, active := s.wantedSet(), s.activeSet()
-	return all.Arithmetic > faster*active.Arithmetic || all.Seconds > muchSlower*s.baseline.Took.Seconds() || len(all.Plan) < len(all.workers)
+	return all.Arithmetic > faster*active.Arithmetic || all.Seconds > muchSlower*s.baseline.Total.Seconds() || len(all.Plan) < len(all.workers)
 }

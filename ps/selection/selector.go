@@ -27,19 +27,19 @@ type Reason int
 
 // These are the reasons.
 const (
-	NoRoom    Reason = iota + 1 // the job cannot occupy more workers
-	CutOff                      // it lacks connections that an all-reduce needs
-	SlowLink                    // its link costs more than its share saves
-	SlowCores                   // it computes too slowly for a share
-	SlowFetch                   // it did not get the state in time
-	NoGain                      // steps were no shorter with it
+	NotNeeded   Reason = iota + 1 // the job cannot occupy more workers
+	Partitioned                   // it lacks connections that an all-reduce needs
+	SlowLink                      // its link costs more than its share saves
+	SlowCores                     // it computes too slowly for a share
+	SlowFetch                     // it did not get the state in time
+	NoGain                        // steps were no shorter with it
 )
 
 // State is a worker's role, and the reason of a spare.
 type State struct {
-	Role          Role
-	Reason        Reason
-	With, Without time.Duration // the steps that its last trial has compared, or 0
+	Role                          Role
+	Reason                        Reason
+	StepTimeWith, StepTimeWithout time.Duration // the steps that its last trial has compared, or 0
 }
 
 type member struct {
@@ -65,28 +65,28 @@ func (m *member) absent(step int) *member {
 // Worker is a worker of the job.
 type Worker struct {
 	division.Worker
-	Incarnation string
-	Present     bool    // it has loaded the job, and has the state or can fetch it
-	Ready       bool    // it has the state
-	Reached     int     // the step of its state; a worker without one can fetch the current one
-	Unprobed    bool    // its link will soon be measured
-	Best        float64 // its lowest Each so far; 0 if it was never measured
-	Untimed     bool    // its speed is a guess, or has expired
-	Shareless   bool    // the current plan gives it no micro-batches
+	Incarnation              string
+	Present                  bool    // it has loaded the job, and has the state or can fetch it
+	Ready                    bool    // it has the state
+	StateStep                int     // the step of its state; a worker without one can fetch the current one
+	AwaitsLinkProbe          bool    // its link will soon be measured
+	BestSecondsPerMicroBatch float64 // its lowest Each so far; 0 if it was never measured
+	SpeedIsGuess             bool    // its speed is a guess, or has expired
+	HasNoShare               bool    // the current plan gives it no micro-batches
 }
 
 // Cluster is what there is to choose from.
 type Cluster struct {
-	Now        time.Duration
-	Step       int
-	Workers    []Worker // sorted by ID
-	Batch      division.Batch
-	Min, Max   int  // workers that compute
-	Useful     int  // workers that the micro-batches and audits can occupy; more can only add chunks
-	Audits     bool // workers without a share check the others' results
-	LeaderSums bool // the job cannot all-reduce
-	StepsLeft  int  // in this stage
-	Probing    bool // the links are about to be measured
+	Now                    time.Duration
+	Step                   int
+	Workers                []Worker // sorted by ID
+	Batch                  division.Batch
+	MinWorkers, MaxWorkers int  // workers that compute
+	UsefulWorkers          int  // workers that the micro-batches and audits can occupy; more can only add chunks
+	Audits                 bool // workers without a share check the others' results
+	LeaderSums             bool // the job cannot all-reduce
+	StepsLeft              int  // in this stage
+	Probing                bool // the links are about to be measured
 }
 
 // A Selector has the roles of one job's workers. Its zero value is ready for use.
@@ -108,23 +108,23 @@ func (s *Selector) State(id string) State {
 // Computes reports whether a worker may be given micro-batches.
 func (s *Selector) Computes(id string) bool { return s.members[id] != nil && s.members[id].computes }
 
-// Central reports whether the leader should sum the gradients, although the workers could.
-func (s *Selector) Central() bool {
+// PrefersLeaderSums reports whether the leader should sum the gradients, although the workers could.
+func (s *Selector) PrefersLeaderSums() bool {
 	if s.trial != nil {
 		return s.trial.central
 	}
 	return s.central
 }
 
-// Idle returns the workers that need no state, the best first.
-func (s *Selector) Idle() []Worker {
+// IdleWorkers returns the workers that need no state, the best first.
+func (s *Selector) IdleWorkers() []Worker {
 	full := s.count(Active, OnTrial) >= s.room()
 	return s.ranked(lists.Where(s.Workers, func(w Worker) bool {
 		switch m := s.members[w.ID]; {
 		case m.computes || m.wanted():
 			return false
 		case m.Role == Joining:
-			return !w.Ready && (full || w.Unprobed || w.SlowLink())
+			return !w.Ready && (full || w.AwaitsLinkProbe || w.SlowLink())
 		case m.Role == Paused:
 			return !s.trial.keepsStates || !w.Usable()
 		}
@@ -132,7 +132,7 @@ func (s *Selector) Idle() []Worker {
 	}))
 }
 
-func (s *Selector) room() int { return min(s.Useful, s.Max) }
+func (s *Selector) room() int { return min(s.UsefulWorkers, s.MaxWorkers) }
 
 // with returns the present workers that have one of some roles.
 func (s *Selector) with(roles ...Role) []Worker {
@@ -152,14 +152,14 @@ func (s *Selector) count(roles ...Role) (n int) {
 func (s *Selector) Update(c Cluster) {
 	s.Cluster = c
 	lost := s.track()
-	if s.count(Active, OnTrial) > s.Max {
+	if s.count(Active, OnTrial) > s.MaxWorkers {
 		s.forget()
-		s.dismiss(s.ranked(s.with(Active))[s.Max:], NoRoom)
+		s.dismiss(s.ranked(s.with(Active))[s.MaxWorkers:], NotNeeded)
 	}
 	replaced := s.admit()
-	if lacking := min(s.Min, s.Max) - s.count(Active, OnTrial); lost > replaced || lacking > 0 {
+	if lacking := min(s.MinWorkers, s.MaxWorkers) - s.count(Active, OnTrial); lost > replaced || lacking > 0 {
 		for i, w := range s.ranked(s.with(Spare, Joining)) {
-			replaces := i < lost-replaced && w.Usable() && !w.Unprobed && s.count(Active) < s.room()
+			replaces := i < lost-replaced && w.Usable() && !w.AwaitsLinkProbe && s.count(Active) < s.room()
 			if i < lacking || replaces {
 				s.forget()
 				s.enlist(w, Active)
@@ -169,7 +169,7 @@ func (s *Selector) Update(c Cluster) {
 }
 
 // Usable reports whether a worker has a fast link, and the connections for an all-reduce.
-func (w Worker) Usable() bool { return !w.SlowLink() && w.Port != division.CutOff }
+func (w Worker) Usable() bool { return !w.SlowLink() && w.Reachability != division.Partitioned }
 
 // track adds and removes members, and returns the number of active workers that are lost.
 func (s *Selector) track() (lost int) {
@@ -183,10 +183,10 @@ func (s *Selector) track() (lost int) {
 		} else if !w.Present && (m.computes || m.wanted() || m.Role == Paused) {
 			m = m.absent(s.Step)
 		}
-		if w.Port == division.CutOff && !m.cutOff {
+		if w.Reachability == division.Partitioned && !m.cutOff {
 			cutOff = append(cutOff, w)
 		}
-		s.members[w.ID], m.cutOff = m, w.Port == division.CutOff
+		s.members[w.ID], m.cutOff = m, w.Reachability == division.Partitioned
 	}
 	disturbed := false
 	for id, m := range before {
@@ -201,13 +201,13 @@ func (s *Selector) track() (lost int) {
 		s.forget()
 	} else if disturbed {
 		if s.trial != nil && (s.count(Paused) > 0 || s.count(OnTrial) == 0) {
-			s.conclude(Step{}, false)
+			s.conclude(StepTiming{}, false)
 		}
 		s.hurry()
 	}
-	if len(cutOff) > 0 && len(lists.Where(s.with(Active, OnTrial), Worker.Usable)) >= max(2, s.Min) {
+	if len(cutOff) > 0 && len(lists.Where(s.with(Active, OnTrial), Worker.Usable)) >= max(2, s.MinWorkers) {
 		s.forget()
-		s.dismiss(cutOff, CutOff)
+		s.dismiss(cutOff, Partitioned)
 	}
 	return lost
 }
@@ -218,19 +218,19 @@ func (s *Selector) admit() (admitted int) {
 	free := s.room() - s.count(Active, OnTrial, Paused)
 	waiting := lists.Where(s.with(Joining, Spare), func(w Worker) bool {
 		switch s.members[w.ID].Reason {
-		case NoRoom:
+		case NotNeeded:
 			return free > 0
-		case SlowLink, CutOff:
+		case SlowLink, Partitioned:
 			return w.Usable()
 		}
-		return s.members[w.ID].Role == Joining && !w.Unprobed && w.Reached >= s.members[w.ID].returnsAt
+		return s.members[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.members[w.ID].returnsAt
 	})
 	for _, w := range s.ranked(waiting) {
 		switch {
 		case w.SlowLink() && !s.members[w.ID].returns:
 			s.dismiss([]Worker{w}, SlowLink)
 		case admitted >= free:
-			s.dismiss([]Worker{w}, NoRoom)
+			s.dismiss([]Worker{w}, NotNeeded)
 		default:
 			s.enlist(w, s.welcome())
 			admitted++
@@ -254,11 +254,11 @@ func (s *Selector) dismiss(workers []Worker, why Reason) {
 	}
 }
 
-// Recall makes spares active, because a worker hangs. Those with a bad link come only if that worker is alone.
-func (s *Selector) Recall() {
+// RecallSpares makes spares active, because a worker hangs. Those with a bad link come only if that worker is alone.
+func (s *Selector) RecallSpares() {
 	s.forget()
 	active, spares := s.count(Active), s.ranked(s.with(Spare, Joining))
-	for i, w := range spares[:min(len(spares), max(0, s.Max-active))] {
+	for i, w := range spares[:min(len(spares), max(0, s.MaxWorkers-active))] {
 		if w.Usable() || active+i == 1 {
 			s.enlist(w, Active)
 		}
@@ -270,7 +270,7 @@ func (s *Selector) Reset() {
 	s.forget()
 	s.measurements = measurements{}
 	for _, m := range s.members {
-		if m.Role == Spare && m.Reason != CutOff {
+		if m.Role == Spare && m.Reason != Partitioned {
 			m.State, m.computes = State{Role: Joining}, false
 		}
 	}

@@ -20,8 +20,8 @@ func (s *Selector) noteEnough() {
 	}
 }
 
-// Enough returns the number of workers that were as fast as more good ones, or 0.
-func (s *Selector) Enough() int {
+// SufficientWorkers returns the number of workers that were as fast as more good ones, or 0.
+func (s *Selector) SufficientWorkers() int {
 	if s.Now-s.enoughAt > enoughLasts {
 		return 0
 	}
@@ -29,23 +29,23 @@ func (s *Selector) Enough() int {
 }
 
 // Baseline returns the step of the active workers, which is zero until it is measured.
-func (s *Selector) Baseline() Step { return s.baseline }
+func (s *Selector) Baseline() StepTiming { return s.baseline }
 
 // Summary says what a step with some batch costs and what more workers gain, "" while neither is known.
 func (s *Selector) Summary(batch int) string {
 	const needsMore = "more workers need more micro_batches (--plan-for)"
-	step, rival, share := s.baseline, s.rival, s.baseline.Share()
-	if step.Took == 0 {
-		return text.If(s.count(Active, Spare) > s.Useful, needsMore)
+	step, rival, share := s.baseline, s.rival, s.baseline.ComputeFraction()
+	if step.Total == 0 {
+		return text.If(s.count(Active, Spare) > s.UsefulWorkers, needsMore)
 	}
-	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Took.Seconds(), 100*share)
-	gain := rival.Took.Seconds() / step.Took.Seconds()
-	switch fewer := s.Enough() > 0 && step.Workers < rival.Workers; {
+	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Total.Seconds(), 100*share)
+	gain := rival.Total.Seconds() / step.Total.Seconds()
+	switch fewer := s.SufficientWorkers() > 0 && step.Workers < rival.Workers; {
 	case fewer && step.trivial():
 		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", workersAre(step.Workers), rival.Workers, costs)
 	case fewer && gain > muchSlower:
 		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
-			workersAre(step.Workers), rival.Workers, 100*(1-rival.Share()), batch, costs)
+			workersAre(step.Workers), rival.Workers, 100*(1-rival.ComputeFraction()), batch, costs)
 	case fewer:
 		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", workersAre(step.Workers), rival.Workers, batch, costs)
 	case rival.Workers > 0 && rival.Workers < step.Workers:

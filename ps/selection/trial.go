@@ -41,56 +41,56 @@ func (b *Budget) Spend(now, cost time.Duration, share float64) {
 	b.fullAt = max(b.fullAt, now) + time.Duration(float64(cost)/share)
 }
 
-// PaidAt returns the time from which more may be spent.
-func (b *Budget) PaidAt() time.Duration { return b.fullAt - budgetSpan }
+// AvailableAt returns the time from which more may be spent.
+func (b *Budget) AvailableAt() time.Duration { return b.fullAt - budgetSpan }
 
-// Forgive lets more be spent from some time on, at the latest.
-func (b *Budget) Forgive(at time.Duration) { b.fullAt = min(b.fullAt, at+budgetSpan) }
+// MakeAvailableBy lets more be spent from some time on, at the latest.
+func (b *Budget) MakeAvailableBy(at time.Duration) { b.fullAt = min(b.fullAt, at+budgetSpan) }
 
-// A Step has the times of a training step.
-type Step struct {
-	Took, Arithmetic time.Duration // the whole step, and the slowest worker's computation
-	Workers          int           // that had micro-batches
+// A StepTiming has the times of a training step.
+type StepTiming struct {
+	Total, Compute time.Duration // the whole step, and the slowest worker's computation
+	Workers        int           // that had micro-batches
 }
 
-// Share is the part of the step that is arithmetic, 1 if that is not measured.
-func (s Step) Share() float64 {
-	if s.Took == 0 {
+// ComputeFraction is the part of the step that is arithmetic, 1 if that is not measured.
+func (s StepTiming) ComputeFraction() float64 {
+	if s.Total == 0 {
 		return 1
 	}
-	return min(1, s.Arithmetic.Seconds()/s.Took.Seconds())
+	return min(1, s.Compute.Seconds()/s.Total.Seconds())
 }
 
 // trivial reports whether the arithmetic of all workers together takes less than the rest of the step.
-func (s Step) trivial() bool { return time.Duration(s.Workers)*s.Arithmetic < s.Took-s.Arithmetic }
+func (s StepTiming) trivial() bool { return time.Duration(s.Workers)*s.Compute < s.Total-s.Compute }
 
 // A window has the steps of one measurement.
 type window struct {
-	steps []Step // sorted by their time
+	steps []StepTiming // sorted by their time
 	spent time.Duration
 }
 
 // add takes a step, and returns the mean so far. A pause counts as at most maxOutlier times the median.
 // The median itself would mislead, because long and short steps alternate on a slow link.
-func (w *window) add(step Step) (mean Step, full bool) {
-	at, _ := slices.BinarySearchFunc(w.steps, step, func(a, b Step) int { return cmp.Compare(a.Took, b.Took) })
-	w.steps, w.spent = slices.Insert(w.steps, at, step), w.spent+step.Took
+func (w *window) add(step StepTiming) (mean StepTiming, full bool) {
+	at, _ := slices.BinarySearchFunc(w.steps, step, func(a, b StepTiming) int { return cmp.Compare(a.Total, b.Total) })
+	w.steps, w.spent = slices.Insert(w.steps, at, step), w.spent+step.Total
 	n := len(w.steps)
 	mean = w.steps[(n-1)/2]
-	limit, sum := time.Duration(maxOutlier*float64(mean.Took)), time.Duration(0)
+	limit, sum := time.Duration(maxOutlier*float64(mean.Total)), time.Duration(0)
 	for _, step := range w.steps {
-		sum += min(step.Took, limit)
+		sum += min(step.Total, limit)
 	}
-	mean.Took = sum / time.Duration(n)
+	mean.Total = sum / time.Duration(n)
 	return mean, n >= windowSteps && w.spent >= windowTime || n >= 2 && w.spent >= longWindow || n >= trivialSteps && mean.trivial() || n == maxWindowSteps
 }
 
 // measurements is what a Selector knows of the steps of one stage.
 type measurements struct {
 	window    window
-	settled   bool // the first step of these workers is over
-	last      Step // the last measurement of the active workers
-	baseline  Step // the shorter of their last two, so that a busy moment does not count against them
+	settled   bool       // the first step of these workers is over
+	last      StepTiming // the last measurement of the active workers
+	baseline  StepTiming // the shorter of their last two, so that a busy moment does not count against them
 	trial     *trial
 	results   []result
 	changedAt time.Duration // when the wanted workers last changed
@@ -104,8 +104,8 @@ type measurements struct {
 	triedAllAt  time.Duration
 	exploredAt  time.Duration
 
-	rival    Step // of the most workers that have lost a trial, or else of the last ones
-	enough   int  // workers that were as fast as more, or 0
+	rival    StepTiming // of the most workers that have lost a trial, or else of the last ones
+	enough   int        // workers that were as fast as more, or 0
 	enoughAt time.Duration
 }
 
@@ -126,11 +126,11 @@ func (s *Selector) NextTrial(id string) time.Duration {
 }
 
 func (s *Selector) nextRetry() time.Duration {
-	return max(cmp.Or(s.retryAt, s.Now+firstRetry), s.budget.PaidAt())
+	return max(cmp.Or(s.retryAt, s.Now+firstRetry), s.budget.AvailableAt())
 }
 
-// RetriedAt returns the time before which the workers' speeds have expired.
-func (s *Selector) RetriedAt() time.Duration { return s.retriedAt }
+// SpeedsExpiredAt returns the time before which the workers' speeds have expired.
+func (s *Selector) SpeedsExpiredAt() time.Duration { return s.retriedAt }
 
 // forget ends a trial without a result, and keeps the workers of both sides. The active workers are about to change.
 func (s *Selector) forget() {
@@ -140,7 +140,7 @@ func (s *Selector) forget() {
 		}
 	}
 	s.hurry()
-	s.trial, s.last, s.baseline, s.rival, s.loss = nil, Step{}, Step{}, Step{}, 0
+	s.trial, s.last, s.baseline, s.rival, s.loss = nil, StepTiming{}, StepTiming{}, StepTiming{}, 0
 	s.restart()
 }
 
@@ -155,23 +155,23 @@ func (s *Selector) restart() { s.window, s.settled, s.changedAt = window{}, fals
 
 // welcome returns the role of a new worker. It is on trial if there is a step to compare with.
 func (s *Selector) welcome() Role {
-	if s.baseline.Took == 0 {
+	if s.baseline.Total == 0 {
 		s.forget()
 		return Active
 	}
 	if s.trial != nil && !s.trial.ofNewcomers {
-		s.conclude(Step{}, false)
+		s.conclude(StepTiming{}, false)
 	}
 	s.trial = &trial{accepts: asFast, central: s.central, ofNewcomers: true}
 	s.restart()
 	return OnTrial
 }
 
-// Stepped takes a training step, after an Update. A step is typical if it had a whole batch, and no
+// ObserveStep takes a training step, after an Update. A step is typical if it had a whole batch, and no
 // worker's speed was being sampled. Stepped reports whether a trial has ended with a measurement.
-func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
-	if (s.trial != nil || !s.settled) && s.baseline.Took > 0 {
-		s.loss += step.Took - s.baseline.Took
+func (s *Selector) ObserveStep(step StepTiming, typical bool) (decided bool) {
+	if (s.trial != nil || !s.settled) && s.baseline.Total > 0 {
+		s.loss += step.Total - s.baseline.Total
 	}
 	settled := s.settled
 	s.settled = true
@@ -179,7 +179,7 @@ func (s *Selector) Stepped(step Step, typical bool) (decided bool) {
 	case s.count(Active, OnTrial) == 0 || !s.switchOver():
 		return false
 	case t != nil && t.timesSpares && s.sparesCannotHelp():
-		s.conclude(Step{}, false)
+		s.conclude(StepTiming{}, false)
 		s.propose()
 	case !settled || !typical:
 	case t != nil:
@@ -208,7 +208,7 @@ func (s *Selector) switchOver() (steady bool) {
 			s.record(s.wantedSet(), s.Now-s.changedAt)
 			late = lists.Where(late, func(w Worker) bool { return s.members[w.ID].Role == OnTrial })
 			s.dismiss(late, SlowFetch)
-			s.conclude(Step{}, false)
+			s.conclude(StepTiming{}, false)
 			s.lateFetches++
 			return false
 		}
@@ -223,23 +223,23 @@ func (s *Selector) switchOver() (steady bool) {
 }
 
 func (s *Selector) fetchLimit() time.Duration {
-	return max(fetchTime, fetchSteps*s.baseline.Took) << min(s.lateFetches, 5)
+	return max(fetchTime, fetchSteps*s.baseline.Total) << min(s.lateFetches, 5)
 }
 
 // measured takes a measurement of the active workers.
-func (s *Selector) measured(mean Step) {
+func (s *Selector) measured(mean StepTiming) {
 	s.charge()
 	before, reliable := s.baseline, s.window.spent >= windowTime
 	s.window, s.baseline = window{}, mean
-	if s.last.Took < mean.Took && mean.Took.Seconds() < muchSlower*s.last.Took.Seconds() {
+	if s.last.Total < mean.Total && mean.Total.Seconds() < muchSlower*s.last.Total.Seconds() {
 		s.baseline = s.last
 	}
 	s.last = mean
 	if reliable {
-		now := s.baseline.Took.Seconds()
+		now := s.baseline.Total.Seconds()
 		s.results = slices.DeleteFunc(s.results, func(r result) bool { return differ(r.baseline, now) })
-		if now > muchSlower*before.Took.Seconds() { // the cluster has changed, which the last trials were not to blame for
-			s.budget.Forgive(s.Now)
+		if now > muchSlower*before.Total.Seconds() { // the cluster has changed, which the last trials were not to blame for
+			s.budget.MakeAvailableBy(s.Now)
 		}
 	}
 	if s.retryAt == 0 {
@@ -275,17 +275,17 @@ func (s *Selector) begin(workers []Worker, t trial) {
 }
 
 // judge takes a step of the trial, and reports whether that has ended.
-func (s *Selector) judge(step Step) bool {
+func (s *Selector) judge(step StepTiming) bool {
 	mean, full := s.window.add(step)
-	ratio := mean.Took.Seconds() / s.baseline.Took.Seconds()
-	shortest := s.window.steps[0].Took.Seconds()
-	if lost := shortest > changed*s.baseline.Took.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
+	ratio := mean.Total.Seconds() / s.baseline.Total.Seconds()
+	shortest := s.window.steps[0].Total.Seconds()
+	if lost := shortest > changed*s.baseline.Total.Seconds() && len(s.window.steps) >= 2 && s.window.spent >= windowTime/4; !full && !lost {
 		return false
 	}
-	tried, former, before := s.wantedSet(), s.activeSet(), s.baseline.Took
+	tried, former, before := s.wantedSet(), s.activeSet(), s.baseline.Total
 	accepted := ratio <= s.trial.accepts
 	s.conclude(mean, accepted)
-	s.record(tried, mean.Took)
+	s.record(tried, mean.Total)
 	s.record(former, before)
 	if accepted {
 		s.propose()
@@ -294,7 +294,7 @@ func (s *Selector) judge(step Step) bool {
 }
 
 // conclude ends the trial. measured is its step, or zero.
-func (s *Selector) conclude(measured Step, accepted bool) {
+func (s *Selector) conclude(measured StepTiming, accepted bool) {
 	s.charge()
 	winners, losers := s.with(Paused), s.with(OnTrial)
 	if accepted {
@@ -305,9 +305,9 @@ func (s *Selector) conclude(measured Step, accepted bool) {
 	for _, w := range winners {
 		s.members[w.ID].State = State{Role: Active}
 	}
-	s.demote(losers, s.with(Active), measured.Took)
+	s.demote(losers, s.with(Active), measured.Total)
 	s.trial = nil
-	if measured.Took > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
+	if measured.Total > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.rival.Workers || s.rival.Workers <= s.baseline.Workers) {
 		s.rival = measured
 	}
 	s.restart()
@@ -318,7 +318,7 @@ func (s *Selector) conclude(measured Step, accepted bool) {
 func (s *Selector) demote(losers, active []Worker, took time.Duration) {
 	if slices.ContainsFunc(losers, func(w Worker) bool { return s.blame(w, active) == NoGain }) {
 		for _, m := range s.members {
-			if m.Reason == NoRoom { // it must not take a loser's place
+			if m.Reason == NotNeeded { // it must not take a loser's place
 				m.Reason = NoGain
 			}
 		}
@@ -327,7 +327,7 @@ func (s *Selector) demote(losers, active []Worker, took time.Duration) {
 		m := s.members[w.ID]
 		m.Role, m.Reason, m.triedAt = Spare, s.blame(w, active), s.Now
 		if took > 0 {
-			m.With, m.Without = took, s.baseline.Took
+			m.StepTimeWith, m.StepTimeWithout = took, s.baseline.Total
 		}
 	}
 }
@@ -335,14 +335,14 @@ func (s *Selector) demote(losers, active []Worker, took time.Duration) {
 // blame returns why a worker has lost against the active ones.
 func (s *Selector) blame(w Worker, active []Worker) Reason {
 	switch {
-	case w.Port == division.CutOff:
-		return CutOff
+	case w.Reachability == division.Partitioned:
+		return Partitioned
 	case w.SlowLink():
 		return SlowLink
-	case !s.baseline.trivial() && !slices.ContainsFunc(active, func(a Worker) bool { return w.Each < slowerCores*a.Each }):
+	case !s.baseline.trivial() && !slices.ContainsFunc(active, func(a Worker) bool { return w.SecondsPerMicroBatch < slowerCores*a.SecondsPerMicroBatch }):
 		return SlowCores
 	case len(active) >= s.room():
-		return NoRoom
+		return NotNeeded
 	}
 	return NoGain
 }

@@ -28,8 +28,8 @@ var filler = sync.OnceValue(func() []float32 {
 	return data
 })
 
-// SendGauge sends a request or a result, which has no floats.
-func (o *Outbox) SendGauge(inbox string, g *api.Gauge) {
+// SendBurstControl sends a request or a result, which has no floats.
+func (o *Outbox) SendBurstControl(inbox string, g *api.Gauge) {
 	o.Send(inbox, &api.Envelope{Body: &api.Envelope_Gauge{Gauge: g}})
 }
 
@@ -43,9 +43,9 @@ func (o *Outbox) SendBurst(inbox string, request *api.Gauge) {
 		m := o.Message(&api.Envelope{Body: &api.Envelope_Gauge{Gauge: head}}, 0, nil, nil)
 		m.Data = filler()[:min(size, request.Floats-i*size)] // after Message, which would round them
 		if request.Peer == nil {
-			o.Do(Send{inbox, m})
+			o.Add(Send{inbox, m})
 		} else {
-			o.Do(SendDirect{int(request.Step), []string{request.Peer.Id}, m})
+			o.Add(SendDirect{int(request.Step), []string{request.Peer.Id}, m})
 		}
 	}
 }

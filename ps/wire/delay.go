@@ -10,20 +10,20 @@ const (
 	// drift is how many seconds two clocks need at least to drift apart by one.
 	drift = 1000
 	// pauseAfter is the time without any event after which a process has stood still.
-	pauseAfter = 10 * TickEvery
+	pauseAfter = 10 * TickInterval
 )
 
-// Clock measures how long one sender's messages wait in queues. The two clocks need not
+// QueueDelayMeter measures how long one sender's messages wait in queues. The two clocks need not
 // agree: the fastest message counts as one that did not wait (LEDBAT, RFC 6817).
-type Clock struct {
+type QueueDelayMeter struct {
 	sent   time.Duration // when the last message was sent, on the sender's clock; 0: there was none
 	at     time.Duration // when it arrived
 	offset time.Duration // between the clocks, with the time of the fastest message
 }
 
-// Waited returns how long a message has waited that arrives now, and was sent at nanos on
+// Measure returns how long a message has waited that arrives now, and was sent at nanos on
 // its sender's clock. Time in which this process stood still does not count.
-func (c *Clock) Waited(o *Outbox, nanos uint64) time.Duration {
+func (c *QueueDelayMeter) Measure(o *Outbox, nanos uint64) time.Duration {
 	sent := time.Duration(nanos)
 	if sent <= 0 || sent == c.sent { // a busy worker repeats its last hello
 		return 0
@@ -37,17 +37,17 @@ func (c *Clock) Waited(o *Outbox, nanos uint64) time.Duration {
 	return min(offset-c.offset, o.Now-o.awake)
 }
 
-// Delay is the longest time that messages have waited in queues lately.
-type Delay struct{ longest, at time.Duration }
+// PeakDelay is the longest time that messages have waited in queues lately.
+type PeakDelay struct{ longest, at time.Duration }
 
 // Add takes the time that one message has waited.
-func (d *Delay) Add(now, waited time.Duration) {
-	if 2*waited >= d.Margin(now) {
+func (d *PeakDelay) Add(now, waited time.Duration) {
+	if 2*waited >= d.TimeoutMargin(now) {
 		d.longest, d.at = waited, now
 	}
 }
 
-// Margin is what a timeout adds for queues: twice the delay.
-func (d *Delay) Margin(now time.Duration) time.Duration {
+// TimeoutMargin is what a timeout adds for queues: twice the delay.
+func (d *PeakDelay) TimeoutMargin(now time.Duration) time.Duration {
 	return 2 * d.longest >> (max(0, now-d.at) / delayLasts)
 }

@@ -11,10 +11,10 @@ import (
 // weights it may be empty.
 func Chunk(x *api.Exchange, sums, i int) (first, end int) {
 	if len(x.Weights) == 0 {
-		return state.Chunk(sums, int(x.Chunks), i)
+		return state.ChunkRange(sums, int(x.Chunks), i)
 	}
 	owners := len(x.Weights)
-	first, end = state.Chunk(sums, int(x.Chunks)/owners, i/owners) // one chunk of each owner
+	first, end = state.ChunkRange(sums, int(x.Chunks)/owners, i/owners) // one chunk of each owner
 	var before, all int64
 	for owner, w := range x.Weights {
 		all += int64(w)
@@ -26,8 +26,8 @@ func Chunk(x *api.Exchange, sums, i int) (first, end int) {
 	return at(before), at(before + int64(x.Weights[i%owners]))
 }
 
-// Blocks converts nodes for a message.
-func Blocks(nodes []tree.Node) []*api.Block {
+// BlocksToProto converts nodes for a message.
+func BlocksToProto(nodes []tree.Node) []*api.Block {
 	return lists.Map(nodes, func(n tree.Node) *api.Block { return &api.Block{Low: uint32(n.Low), High: uint32(n.High)} })
 }
 
@@ -37,5 +37,5 @@ type span interface {
 	GetHigh() uint32
 }
 
-// Node converts micro-batches from a message.
-func Node(s span) tree.Node { return tree.Node{Low: int(s.GetLow()), High: int(s.GetHigh())} }
+// NodeFromProto converts micro-batches from a message.
+func NodeFromProto(s span) tree.Node { return tree.Node{Low: int(s.GetLow()), High: int(s.GetHigh())} }

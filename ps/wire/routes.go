@@ -36,9 +36,9 @@ func Adder(x *api.Exchange, level, owner int) int {
 // Input returns the node of an input.
 func Input(x *api.Exchange, input int) tree.Node {
 	if input < len(x.Sources) {
-		return Node(x.Sources[input])
+		return NodeFromProto(x.Sources[input])
 	}
-	return Node(x.Groups[input-len(x.Sources)])
+	return NodeFromProto(x.Groups[input-len(x.Sources)])
 }
 
 // Sender returns the worker that sends an owner's chunks of an input.
@@ -57,9 +57,9 @@ func Name(x *api.Exchange, worker int) string {
 	return x.Workers[worker].GetId()
 }
 
-// View returns what a worker must know of an exchange. It names only the workers to which that one
+// ExchangeForWorker returns what a worker must know of an exchange. It names only the workers to which that one
 // needs a connection. Indexes stay as they are.
-func View(x *api.Exchange, worker int) *api.Exchange {
+func ExchangeForWorker(x *api.Exchange, worker int) *api.Exchange {
 	if x.Owners == 0 || len(x.Groups) == 0 && worker < int(x.Owners) {
 		return x
 	}

@@ -19,31 +19,31 @@ import (
 )
 
 const (
-	// Window is how many chunks a sender may be ahead of what its receiver has
+	// WindowChunks is how many chunks a sender may be ahead of what its receiver has
 	// acknowledged.
-	Window = 16
-	// CreditEvery is the number of chunks after which a receiver acknowledges them. It is
+	WindowChunks = 16
+	// ChunksPerCredit is the number of chunks after which a receiver acknowledges them. It is
 	// less than Window, so that chunks never stop.
-	CreditEvery = Window / 2
-	// TickEvery is the time between two Ticks of a machine.
-	TickEvery = 20 * time.Millisecond
-	// IdleTickEvery replaces TickEvery in a process without a job. An idle worker says hello
+	ChunksPerCredit = WindowChunks / 2
+	// TickInterval is the time between two Ticks of a machine.
+	TickInterval = 20 * time.Millisecond
+	// IdleTickInterval replaces TickInterval in a process without a job. An idle worker says hello
 	// at each Tick. It must stay below a second: after that, the leaders of all releases give
 	// a worker no job, and replicas conclude that they were suspended.
-	IdleTickEvery = coalesce.Period
-	// RepairAfter is how long a gradient may be missing behind a head that says it was
+	IdleTickInterval = coalesce.Period
+	// RepairDelay is how long a gradient may be missing behind a head that says it was
 	// sent. After that it is fetched over gRPC.
-	RepairAfter = 150 * time.Millisecond
-	// StalledAfter is how long direct connections may bring nothing before chunks count as
+	RepairDelay = 150 * time.Millisecond
+	// StallTimeout is how long direct connections may bring nothing before chunks count as
 	// lost. TCP takes 1.4 s to repair the loss of one packet three times in a row.
-	StalledAfter = 1500 * time.Millisecond
-	// MaxUnreached bounds the peers that a hello names.
-	MaxUnreached = 16
-	// MaxProblem bounds the text of a worker's problem, in bytes.
-	MaxProblem = 1024
+	StallTimeout = 1500 * time.Millisecond
+	// MaxUnreachablePeers bounds the peers that a hello names.
+	MaxUnreachablePeers = 16
+	// MaxProblemBytes bounds the text of a worker's problem, in bytes.
+	MaxProblemBytes = 1024
 )
 
-// Actions that both machines ask of their shells. bus.Refused is another one.
+// Actions that both machines ask of their shells. bus.Rejection is another one.
 type (
 	// Send publishes a message.
 	Send struct {
@@ -59,8 +59,8 @@ type (
 		To      []string
 		Message bus.Message
 	}
-	// Note is an event of a job.
-	Note struct {
+	// JobLogLine is an event of a job.
+	JobLogLine struct {
 		Line logs.Line // for the process's log
 		Text string    // for the job's log
 	}
@@ -79,8 +79,8 @@ type Outbox struct {
 	awake   time.Duration // since when the process has run without being suspended
 }
 
-// Carry sets the format of vectors to that of a keeper's job.
-func (o *Outbox) Carry(k *state.Keeper) {
+// SetVectorFormat sets the format of vectors to that of a keeper's job.
+func (o *Outbox) SetVectorFormat(k *state.TrainState) {
 	o.rounded = nil
 	if k.Job().Recipe.BFloat16() {
 		o.rounded = k.Forms()
@@ -98,12 +98,12 @@ func (o *Outbox) Begin(now time.Duration) {
 // Actions returns what the step asks for so far.
 func (o *Outbox) Actions() []any { return o.actions }
 
-// Do adds an action.
-func (o *Outbox) Do(action any) { o.actions = append(o.actions, action) }
+// Add adds an action.
+func (o *Outbox) Add(action any) { o.actions = append(o.actions, action) }
 
-// Note adds a Note.
-func (o *Outbox) Note(line logs.Line, format string, args ...any) {
-	o.Do(Note{line, fmt.Sprintf(format, args...)})
+// Log adds a Note.
+func (o *Outbox) Log(line logs.Line, format string, args ...any) {
+	o.Add(JobLogLine{line, fmt.Sprintf(format, args...)})
 }
 
 // Send sends a message without a vector.
@@ -111,7 +111,7 @@ func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e
 
 // SendFloats sends the elements of a vector from first on. buffer holds their memory, or is nil.
 func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []float32, buffer *floats.Buffer) {
-	o.Do(Send{subject, o.Message(e, first, data, buffer)})
+	o.Add(Send{subject, o.Message(e, first, data, buffer)})
 }
 
 // Message completes a message and retains its buffer.
@@ -119,7 +119,7 @@ func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *flo
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
 	e.Bf16 = len(data) > 0 && o.rounded != nil && !e.GetPartial().GetAnswers()
 	if end := first + len(data); e.Bf16 {
-		form := o.rounded.At(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
+		form := o.rounded.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
 		for s := form.Statistic(first, end); s.First < end; s = form.Statistic(s.End, end) {
 			e.Exact = append(e.Exact, &api.Exact{First: uint32(s.First - first), Values: slices.Clone(data[s.First-first : s.End-first])})
 		}
@@ -131,7 +131,7 @@ func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *flo
 // SendChunk sends chunk i of a gradient. Chunk 0 carries the row that closes it.
 func (o *Outbox) SendChunk(subject string, g *state.Gradient, i int) {
 	chunks := int(g.Row.Chunks)
-	low, high := state.Chunk(len(g.Data), chunks, i)
+	low, high := state.ChunkRange(len(g.Data), chunks, i)
 	chunk := &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: g.Row.Chunks}
 	if i == 0 {
 		chunk.Row = g.Row
@@ -144,17 +144,17 @@ func (o *Outbox) SendRow(subject string, row *api.StepRow) {
 	o.Send(subject, &api.Envelope{Body: &api.Envelope_Row{Row: row}})
 }
 
-// Receive gives a chunk of a gradient to the keeper, and returns how many chunks of that gradient
+// ReceiveChunk gives a chunk of a gradient to the keeper, and returns how many chunks of that gradient
 // are here: 0 if this one was rejected. With credits it acknowledges them to the sender.
-func (o *Outbox) Receive(k *state.Keeper, missing *Missing, msg bus.Message, credits bool) (count int, err error) {
+func (o *Outbox) ReceiveChunk(k *state.TrainState, missing *LossDetector, msg bus.Message, credits bool) (count int, err error) {
 	c := msg.GetGradient()
 	count, err = k.AddChunk(c, msg.Data)
 	k.Retain(int(c.Step), msg.Buffer)
 	if count > 0 && int(c.Step) == k.Step() {
-		missing.Found()
+		missing.Reset()
 	}
-	if credits && count > 0 && count%CreditEvery == 0 {
-		o.Send(bus.ReplicaIn(o.Cluster, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
+	if credits && count > 0 && count%ChunksPerCredit == 0 {
+		o.Send(bus.ReplicaInbox(o.Cluster, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
 			Credit: &api.Credit{Step: c.Step, Chunks: uint32(count)},
 		}})
 	}

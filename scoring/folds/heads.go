@@ -63,13 +63,13 @@ type Heads struct {
 }
 
 // A Fetch passes the features that are cached for a shelf to put.
-type Fetch func(ctx context.Context, shelf *compute.Shared, put func(example int, values []float32))
+type Fetch func(ctx context.Context, shelf *compute.SharedFeatures, put func(example int, values []float32))
 
 // A FeatureCache spares Heads the computation of some features.
 type FeatureCache struct {
 	Fetch Fetch
 	// Store receives the features that were missing, a few at a time. It may be nil.
-	Store func(shelf *compute.Shared, examples []int, values [][]float32)
+	Store func(shelf *compute.SharedFeatures, examples []int, values [][]float32)
 }
 
 // storedAtOnce is the number of examples in a call of FeatureCache.Store.
@@ -108,7 +108,7 @@ func (h *Heads) computer(ctx context.Context, j *state.Job, set *core.Set, pool 
 	if err == nil {
 		const unlimited = 1 << 50 // NewHeads has checked the memory
 		c.AbandonWhen(ctx.Done())
-		c.Keep(compute.NewKept(unlimited), unlimited)
+		c.UseFeatureCache(compute.NewFeatureCache(unlimited), unlimited)
 	}
 	return c, err
 }
@@ -119,7 +119,7 @@ func (h *Heads) gather(ctx context.Context, set *core.Set, cache FeatureCache, p
 		return err
 	}
 	defer c.Close()
-	shelf := lists.Find(c.Shared(h.initial.Params, 0), func(s *compute.Shared) bool { return s.Split == core.Train })
+	shelf := lists.Find(c.SharedFeatures(h.initial.Params, 0), func(s *compute.SharedFeatures) bool { return s.Split == core.Train })
 	if shelf == nil {
 		return errors.New("the job has no features of its training images")
 	}
@@ -167,7 +167,7 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	defer c.Close()
 	c.Preload(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
 	copy(h.params, h.initial.Params)
-	keeper := state.NewUnrecorded(j, optim.StateFor(r, h.initial.Layout, h.params))
+	keeper := state.NewTrainStateWithoutRows(j, optim.StateFor(r, h.initial.Layout, h.params))
 	if err := train(ctx, c, keeper, nil); err != nil {
 		return nil, err
 	}

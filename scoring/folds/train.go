@@ -30,7 +30,7 @@ func initialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, 
 }
 
 // train computes all training steps of a job. It calls stepped, unless that is nil, with the share that is done.
-func train(ctx context.Context, c *compute.Computer, k *state.Keeper, stepped func(share float64)) error {
+func train(ctx context.Context, c *compute.Computer, k *state.TrainState, stepped func(share float64)) error {
 	var grad []float32
 	root, steps := tree.Node{High: k.Job().Recipe.MicroBatches}, k.Job().Sequence.Len()
 	for t := 0; t < steps && ctx.Err() == nil; t++ {
@@ -40,14 +40,14 @@ func train(ctx context.Context, c *compute.Computer, k *state.Keeper, stepped fu
 		} else {
 			grad = floats.Grown(grad, length)
 			c.Schedule(t, []tree.Node{root})
-			row, finite := k.Mean(grad, nil, c.Node(k.State().Params, t, root, grad, nil))
+			row, finite := k.Mean(grad, nil, c.ComputeBlock(k.State().Params, t, root, grad, nil))
 			if !finite && ctx.Err() == nil {
 				return ErrDiverged
 			}
 			g.Row, g.Data = row, grad
 		}
 		k.Apply(g)
-		k.Committed(k.Step())
+		k.DropRowsBefore(k.Step())
 		if stepped != nil {
 			stepped(float64(t+1) / float64(steps))
 		}
@@ -81,7 +81,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	if err != nil {
 		return nil, err
 	}
-	keeper := state.NewUnrecorded(state.NewJob("", r), initial)
+	keeper := state.NewTrainStateWithoutRows(state.NewJob("", r), initial)
 	c, err := compute.New(ctx, keeper.Job(), net, set, nil, j.Pool)
 	if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ type Config struct {
 	DataMemory  int64    // bytes of shards that a worker holds, and keeps on disk; 0 means the default
 	Places      []string // that all processes may read
 	// Wrap puts something between a worker and its carrier; nil: nothing.
-	Wrap func(worker string, c bus.Carrier) bus.Carrier
+	Wrap func(worker string, c bus.Transport) bus.Transport
 }
 
 // Name is the name of every cluster.
@@ -191,16 +191,16 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 		cfg.Keys = c.Authority.Key(keys.Worker, id)
 		cfg.Replicas = c.keep(cfg.Keys).Connections
 	}
-	var own bus.Carrier
+	var own bus.Transport
 	if c.cfg.Replicas == 1 {
-		cfg.Carrier = c.Replicas["r1"].server.Carrier()
+		cfg.Transport = c.Replicas["r1"].server.Carrier()
 	} else {
 		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
-		own, cfg.Carrier, cfg.Listen = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
+		own, cfg.Transport, cfg.Listen = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
 	}
 	if c.cfg.Wrap != nil {
-		cfg.Carrier = c.cfg.Wrap(id, cfg.Carrier)
+		cfg.Transport = c.cfg.Wrap(id, cfg.Transport)
 	}
 	change(&cfg)
 	w, err := worker.New(cfg)

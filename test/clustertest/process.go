@@ -18,7 +18,7 @@ type Process struct {
 	Metrics *metrics.Process
 
 	kill    context.CancelCauseFunc
-	carrier bus.Carrier // a worker's own, to close; nil otherwise
+	carrier bus.Transport // a worker's own, to close; nil otherwise
 	server  *coordinator.Server
 }
 

@@ -52,8 +52,8 @@ func (s *sample) run(net *nn.Net, dir string) error {
 			return err
 		}
 	}
-	keeper := state.NewKeeper(state.NewJob("", r), initial, 0, digest.Sum{})
-	keeper.Share(pool)
+	keeper := state.NewTrainState(state.NewJob("", r), initial, 0, digest.Sum{})
+	keeper.UseThreads(pool)
 	if err := s.train(keeper, net, pool); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (s *sample) run(net *nn.Net, dir string) error {
 
 // train computes each step twice, and compares the bits: whole on one thread, and in halves on
 // the pool's threads.
-func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) error {
+func (s *sample) train(keeper *state.TrainState, net *nn.Net, pool *kernels.Pool) error {
 	j := keeper.Job()
 	alone, err := compute.New(context.Background(), j, net, s.set, nil, kernels.NewPool(1))
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) er
 		halves := []tree.Node{root}
 		if root.High > j.Recipe.Unit() {
 			left, right := root.Children()
-			halves = slices.DeleteFunc([]tree.Node{left, right}, func(n tree.Node) bool { return state.Examples(j.Sequence, t, n.Low, n.High) == 0 })
+			halves = slices.DeleteFunc([]tree.Node{left, right}, func(n tree.Node) bool { return state.ExampleCount(j.Sequence, t, n.Low, n.High) == 0 })
 		}
 		grad, sums := gradientOf(alone, keeper, root)
 		other, otherSums := gradientOf(shared, keeper, halves...)
@@ -114,7 +114,7 @@ func (s *sample) train(keeper *state.Keeper, net *nn.Net, pool *kernels.Pool) er
 
 // gradientOf computes one or two nodes of the keeper's step, and adds them. Like a worker, it
 // takes each part of a gradient as soon as that is final.
-func gradientOf(c *compute.Computer, keeper *state.Keeper, nodes ...tree.Node) (total []float32, sums digest.Sums) {
+func gradientOf(c *compute.Computer, keeper *state.TrainState, nodes ...tree.Node) (total []float32, sums digest.Sums) {
 	t, form := keeper.Step(), keeper.Form()
 	c.Schedule(t, nodes)
 	for _, n := range nodes {
@@ -125,7 +125,7 @@ func gradientOf(c *compute.Computer, keeper *state.Keeper, nodes ...tree.Node) (
 			copy(sent[from:end], grad[from:])
 			end = from
 		}
-		s := c.Node(c.Params(keeper.State(), t), t, n, grad, send)
+		s := c.ComputeBlock(c.Params(keeper.State(), t), t, n, grad, send)
 		send(0)
 		sums = digest.Sums{Loss: sums.Loss + s.Loss, Correct: sums.Correct + s.Correct, Top5: sums.Top5 + s.Top5, Examples: sums.Examples + s.Examples}
 		if len(total) == 0 {

@@ -19,23 +19,23 @@ import (
 // stopped is a carrier that a worker hangs on while it is stopped, as the whole
 // process does on SIGSTOP: what it would have sent goes out when it wakes.
 type stopped struct {
-	bus.Carrier
+	bus.Transport
 	gate sync.RWMutex
 }
 
 func (s *stopped) Publish(subject string, m bus.Message) error {
 	s.gate.RLock()
 	defer s.gate.RUnlock()
-	return s.Carrier.Publish(subject, m)
+	return s.Transport.Publish(subject, m)
 }
 
 // spoils is a carrier whose worker computes wrongly: a bit of its results is
 // flipped before they are sent.
-type spoils struct{ bus.Carrier }
+type spoils struct{ bus.Transport }
 
 func (s spoils) Publish(subject string, m bus.Message) error {
 	if m.GetPartial() == nil {
-		return s.Carrier.Publish(subject, m)
+		return s.Transport.Publish(subject, m)
 	}
 	e, data := proto.CloneOf(m.Envelope), slices.Clone(m.Data)
 	if len(data) > 0 {
@@ -43,7 +43,7 @@ func (s spoils) Publish(subject string, m bus.Message) error {
 	} else {
 		e.GetPartial().LossSum++
 	}
-	return s.Carrier.Publish(subject, bus.Message{Envelope: e, Data: data})
+	return s.Transport.Publish(subject, bus.Message{Envelope: e, Data: data})
 }
 
 // TestAStoppedWorkerIsPassedOver stops a worker: the job goes on without it, takes
@@ -53,11 +53,11 @@ func TestAStoppedWorkerIsPassedOver(t *testing.T) {
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
 	var w1 *stopped
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Wrap: func(id string, c bus.Carrier) bus.Carrier {
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, Wrap: func(id string, c bus.Transport) bus.Transport {
 		if id != "w1" {
 			return c
 		}
-		w1 = &stopped{Carrier: c}
+		w1 = &stopped{Transport: c}
 		return w1
 	}})
 	job := c.Submit(clustertest.FaultJob(), clustertest.Small())
@@ -82,7 +82,7 @@ func TestAWorkerThatComputesWrongly(t *testing.T) {
 	skip.Long(t, skip.Race)
 	t.Parallel()
 	want := clustertest.Alone(t, clustertest.FaultJob())
-	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Steady: true, Wrap: func(id string, c bus.Carrier) bus.Carrier {
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Steady: true, Wrap: func(id string, c bus.Transport) bus.Transport {
 		if id == "w2" {
 			return spoils{c}
 		}

@@ -24,7 +24,7 @@ import (
 
 // changing is a carrier that may change or refuse each partial.
 type changing struct {
-	bus.Carrier
+	bus.Transport
 	change func(*bus.Message) error
 }
 
@@ -35,7 +35,7 @@ func (c changing) Publish(subject string, m bus.Message) error {
 			return err
 		}
 	}
-	return c.Carrier.Publish(subject, m)
+	return c.Transport.Publish(subject, m)
 }
 
 func TestARefusedWorkerLeaves(t *testing.T) {
@@ -44,7 +44,7 @@ func TestARefusedWorkerLeaves(t *testing.T) {
 	refusal := errors.New("no partials")
 	c := clustertest.Start(t, clustertest.Config{})
 	refused := c.Workers[c.AddWorkerWith(func(cfg *worker.Config) {
-		cfg.Carrier = changing{cfg.Carrier, func(*bus.Message) error { return refusal }}
+		cfg.Transport = changing{cfg.Transport, func(*bus.Message) error { return refusal }}
 	})]
 	id := c.Submit(clustertest.Job(1, 1), clustertest.Small())
 	c.Eventually("the worker's end", func(context.Context) bool { return refused.HasEnded() })
@@ -62,7 +62,7 @@ func TestRejectedPartialsFailTheJob(t *testing.T) {
 	for name, replicas := range map[string]int{"one replica": 1, "three replicas": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := clustertest.Start(t, clustertest.Config{Replicas: replicas, Workers: 1, Wrap: func(_ string, c bus.Carrier) bus.Carrier {
+			c := clustertest.Start(t, clustertest.Config{Replicas: replicas, Workers: 1, Wrap: func(_ string, c bus.Transport) bus.Transport {
 				return changing{c, func(m *bus.Message) error { m.GetPartial().Examples++; return nil }}
 			}})
 			s := c.WaitEnd(c.Submit(clustertest.Job(1, 1), clustertest.Small()))
@@ -141,7 +141,7 @@ func firstEnd(t *testing.T, o *server.Options, payload int32) string {
 	running.Go(func() { ends <- s.Run(ctx) })
 	for _, id := range []string{"w1", "w2"} { // a single one needs no gradients
 		// The leader measures no link on loopback, so the first long message is a worker's.
-		w, err := worker.New(worker.Config{ID: id, Cluster: clustertest.Name, Carrier: carrier, Listen: "127.0.0.1:0", Replicas: cl.Connections, Log: zap.NewNop()})
+		w, err := worker.New(worker.Config{ID: id, Cluster: clustertest.Name, Transport: carrier, Listen: "127.0.0.1:0", Replicas: cl.Connections, Log: zap.NewNop()})
 		must(err, "set up a worker")
 		running.Go(func() { ends <- w.Run(ctx) })
 	}

@@ -73,7 +73,7 @@ func wantHolder(c *clustertest.Cluster, id, job string, step uint64) {
 		if i < 0 {
 			return false
 		}
-		if r := s.Replicas[i]; r.Stage != "voter" || r.Job != job || r.Step+state.MaxAhead < step {
+		if r := s.Replicas[i]; r.Stage != "voter" || r.Job != job || r.Step+state.MaxBufferedGradients < step {
 			c.T.Errorf("healthy, with %d steps committed: %v", step, r)
 		}
 		return true
@@ -86,7 +86,7 @@ func TestHealthWaitsForTheState(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Links: true})
 	job := c.Submit(clustertest.Job(1000, 1)+"checkpoint: {every: 100000}\n", clustertest.Small())
-	held := c.WaitFor(job, func(s *api.JobStatus) bool { return s.Committed > state.MaxAhead }).Committed
+	held := c.WaitFor(job, func(s *api.JobStatus) bool { return s.Committed > state.MaxBufferedGradients }).Committed
 	c.KillWorker("w1")
 	id := c.Follower()
 	c.Kill(id)
@@ -149,7 +149,7 @@ func TestEmptyFoldersWait(t *testing.T) {
 		lose(c, id)
 		c.Restart(id)
 	}
-	for since := time.Now(); time.Since(since) < protocol.ListenFor; {
+	for since := time.Now(); time.Since(since) < protocol.BootstrapListenTime; {
 		waitSaying(c, "r3", "waits for r1 at "+c.Members[0].Address+", which")
 	}
 	c.Restart("r1")

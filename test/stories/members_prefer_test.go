@@ -31,7 +31,7 @@ func TestAWorkerMovesToThePreferredCoordinator(t *testing.T) {
 		t.Cleanup(func() { must(carrier.Close(), "close the carrier") })
 		return carrier
 	}
-	worker, inbox := connect(bus.Options{Keys: authority.Key(keys.Worker, "w"), Worker: "w-1"}, addresses...), bus.WorkerIn(clustertest.Name, "w-1")
+	worker, inbox := connect(bus.Options{Keys: authority.Key(keys.Worker, "w"), Worker: "w-1"}, addresses...), bus.WorkerInbox(clustertest.Name, "w-1")
 	var last atomic.Uint64
 	_, err := worker.Subscribe(inbox, func(m bus.Message) { last.Store(m.Term) })
 	must(err, "subscribe")

@@ -88,7 +88,7 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 	carrier, err := bus.Dial(context.Background(), bus.Options{URLs: []string{elsewhere.ClientURL()}})
 	c.Must(err, "dial it")
 	t.Cleanup(func() { c.Must(carrier.Close(), "close") })
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Carrier = carrier })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Transport = carrier })
 	waitSign(c, "w2", "--nats")
 
 	c.AddWorkerWith(func(cfg *worker.Config) { // below a file there is no folder, for root neither

@@ -65,7 +65,7 @@ type barrier struct {
 }
 
 type behind struct {
-	bus.Carrier
+	bus.Transport
 	*barrier
 }
 
@@ -74,7 +74,7 @@ func (b behind) Publish(subject string, m bus.Message) error {
 		b.reached.Store(p.Step)
 		return nil
 	}
-	return b.Carrier.Publish(subject, m)
+	return b.Transport.Publish(subject, m)
 }
 
 // TestRoundsSurviveKills kills a worker and the leader within two rounds. Workers add the second
@@ -93,7 +93,7 @@ func TestRoundsSurviveKills(t *testing.T) {
 			t.Parallel()
 			var b barrier
 			b.step.Store(job.within[0])
-			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Wrap: func(_ string, c bus.Carrier) bus.Carrier { return behind{c, &b} }})
+			c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 4, Wrap: func(_ string, c bus.Transport) bus.Transport { return behind{c, &b} }})
 			id := submitRounds(c, clustertest.OnWorkers(4, job.file))
 			for i, next := range []uint64{job.within[1], 1000} {
 				c.WaitStep(id, int(b.step.Load()))
@@ -118,7 +118,7 @@ func TestPausedRoundsKeepTheirHash(t *testing.T) {
 	t.Parallel()
 	var b barrier
 	b.step.Store(2)
-	c := clustertest.Start(t, clustertest.Config{Workers: 2, Wrap: func(_ string, c bus.Carrier) bus.Carrier { return behind{c, &b} }})
+	c := clustertest.Start(t, clustertest.Config{Workers: 2, Wrap: func(_ string, c bus.Transport) bus.Transport { return behind{c, &b} }})
 	id := submitRounds(c, roundsJob)
 	c.WaitStep(id, 2)
 	c.Pause(id)

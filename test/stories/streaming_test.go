@@ -113,7 +113,7 @@ func (p *tap) counts() (bytes, features int64) {
 func plainDigest(t *testing.T, file string, set *data.Set) string {
 	c := clustertest.Start(t, clustertest.Config{})
 	c.AddWorkerWith(func(cfg *worker.Config) {
-		cfg.Features = compute.NewKept(0)
+		cfg.Features = compute.NewFeatureCache(0)
 		cfg.Data = func(context.Context, context.Context, job.Recipe) (*data.Set, *data.Lazy, error) {
 			return set, nil, nil
 		}
@@ -232,7 +232,7 @@ func TestQuarantineDropsFeatures(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	var wrong atomic.Bool
-	c := clustertest.Start(t, clustertest.Config{Wrap: func(id string, c bus.Carrier) bus.Carrier { return sometimes{c, &wrong, id == "w1"} }})
+	c := clustertest.Start(t, clustertest.Config{Wrap: func(id string, c bus.Transport) bus.Transport { return sometimes{c, &wrong, id == "w1"} }})
 	p, set := &tap{}, noiseSet(t, 0)
 	p.addWorkers(c, 1)
 	want := c.WaitDone(c.Submit(frozenJob, set)).Digest
@@ -248,14 +248,14 @@ func TestQuarantineDropsFeatures(t *testing.T) {
 
 // sometimes spoils the results of a faulty worker once it has gone wrong.
 type sometimes struct {
-	bus.Carrier
+	bus.Transport
 	wrong  *atomic.Bool
 	faulty bool
 }
 
 func (s sometimes) Publish(subject string, m bus.Message) error {
 	if s.faulty && s.wrong.Load() {
-		return spoils{s.Carrier}.Publish(subject, m)
+		return spoils{s.Transport}.Publish(subject, m)
 	}
-	return s.Carrier.Publish(subject, m)
+	return s.Transport.Publish(subject, m)
 }

@@ -91,14 +91,14 @@ func (t trial) featureCache(dir string) (folds.FeatureCache, error) {
 	images, err := imageDigests(t.Set)
 	done, folder := 0, features.OpenFolder(dir)
 	return folds.FeatureCache{
-		Fetch: func(_ context.Context, shelf *compute.Shared, put func(int, []float32)) {
+		Fetch: func(_ context.Context, shelf *compute.SharedFeatures, put func(int, []float32)) {
 			folder.Get(shelf.Key, shelf.Floats, images, func(example int, values []float32) {
 				put(example, values)
 				done++
 			})
 			t.report(done)
 		},
-		Store: func(shelf *compute.Shared, examples []int, values [][]float32) {
+		Store: func(shelf *compute.SharedFeatures, examples []int, values [][]float32) {
 			folder.Put(shelf.Key, lists.Map(examples, func(i int) digest.Sum { return images[i] }), values)
 			done += len(examples)
 			t.report(done)

@@ -19,7 +19,7 @@ func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) er
 	} else if err != nil {
 		return err
 	}
-	cfg.Carrier = carrier
+	cfg.Transport = carrier
 	if server.Host() != "" {
 		cfg.Listen = net.JoinHostPort(server.Host(), "0")
 	}

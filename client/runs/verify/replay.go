@@ -23,7 +23,7 @@ import (
 // applies their gradient as a replica does.
 type machine struct {
 	computer *compute.Computer
-	keeper   *state.Keeper
+	keeper   *state.TrainState
 	root     tree.Node
 	grad     []float32
 }
@@ -61,10 +61,10 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
 	computer.AbandonWhen(ctx.Done())         // a round can take minutes
 	// The cache is its own and starts empty, so it trusts no worker's features.
-	features := min(compute.DefaultKeptBytes, host.Memory()/16)
-	computer.Keep(compute.NewKept(features), features)
-	keeper := state.NewKeeper(j, from.state, from.step, chain)
-	keeper.Share(pool)
+	features := min(compute.DefaultFeatureCacheBytes, host.Memory()/16)
+	computer.UseFeatureCache(compute.NewFeatureCache(features), features)
+	keeper := state.NewTrainState(j, from.state, from.step, chain)
+	keeper.UseThreads(pool)
 	return &machine{
 		computer: computer, keeper: keeper,
 		root: tree.Node{Low: 0, High: j.Recipe.MicroBatches},
@@ -92,16 +92,16 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
 	out := m.grad
 	if length == 0 && measured {
-		out = make([]float32, m.computer.AnswersLen(t, m.root))
+		out = make([]float32, m.computer.PredictionsLen(t, m.root))
 	}
-	sums := m.computer.Node(m.computer.Params(m.keeper.State(), t), t, m.root, out, nil)
+	sums := m.computer.ComputeBlock(m.computer.Params(m.keeper.State(), t), t, m.root, out, nil)
 	if length > 0 {
 		row, _ := m.keeper.Mean(m.grad, nil, sums) // records only have finite gradients
 		return row
 	}
 	row := m.keeper.NewRow(nil, sums)
 	if measured { // answers that are not valid give an empty Measured, which differs from any record
-		row.Measured = cmp.Or(state.Measure(&j.Recipe, j.Sequence.At(t), out, thresholds), &api.Measured{})
+		row.Measured = cmp.Or(state.ComputeMetrics(&j.Recipe, j.Sequence.At(t), out, thresholds), &api.Measured{})
 	}
 	return row
 }
@@ -109,7 +109,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 // apply applies the step that compute has just computed.
 func (m *machine) apply(row *api.StepRow) {
 	m.keeper.Apply(&state.Gradient{Row: row, Data: m.grad})
-	m.keeper.Committed(m.keeper.Step()) // rows need no commit here
+	m.keeper.DropRowsBefore(m.keeper.Step()) // rows need no commit here
 }
 
 // ledgerRow converts a computed row to the ledger's form, without workers and times.

@@ -63,7 +63,7 @@ type Options struct {
 	// connections overlap. If Receive blocks, the sender's messages wait.
 	Receive func(bus.Message)
 	Log     *zap.Logger // nil means no log
-	// Keys, if not nil, turns TLS on. All names must then be a bus.ReplicaIn or bus.WorkerIn.
+	// Keys, if not nil, turns TLS on. All names must then be a bus.ReplicaInbox or bus.WorkerInbox.
 	Keys *keys.Ring
 	// Answer, if not nil, serves each connection that another process makes with Call.
 	Answer func(net.Conn)

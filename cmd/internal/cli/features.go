@@ -12,7 +12,7 @@ const FeatureMemory = "feature-memory"
 
 // FeatureMemoryFlag adds the limit of the features that a process keeps, in bytes.
 func FeatureMemoryFlag(flags *pflag.FlagSet, bytes *int64) {
-	*bytes = compute.DefaultKeptBytes
+	*bytes = compute.DefaultFeatureCacheBytes
 	flags.Var(MebibytesFlag(bytes), FeatureMemory, "maximum memory for the feature cache, which holds the outputs of frozen layers; reduced if training needs the memory; 0 disables it (variable "+variable(FeatureMemory)+")")
 	help.Performance.Add(flags, FeatureMemory)
 }

@@ -153,7 +153,7 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 		id := fmt.Sprintf("%s-task%d-%s", runs.ReplicaID, g.Task.Number, strings.ToLower(rand.Text()[:4]))
 		cfg := worker.Config{
 			ID: id, Cluster: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), Beside: workers,
-			Cache: g.cache.dir, CacheBytes: g.cache.limit, Store: g.cache, Features: compute.NewKept(g.FeatureMemory / int64(workers)),
+			Cache: g.cache.dir, CacheBytes: g.cache.limit, Store: g.cache, Features: compute.NewFeatureCache(g.FeatureMemory / int64(workers)),
 			Places: n.Places, Keys: g.ring, Replicas: cl.Connections, Log: g.log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return runWorker(ctx, cl, cfg) })
@@ -166,7 +166,7 @@ func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error 
 	if err != nil {
 		return err
 	}
-	cfg.Carrier, cfg.Listen = carrier, net.JoinHostPort(carrier.LocalHost(), "0")
+	cfg.Transport, cfg.Listen = carrier, net.JoinHostPort(carrier.LocalHost(), "0")
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)

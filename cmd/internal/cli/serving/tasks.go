@@ -103,7 +103,7 @@ func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coor
 	id := cfg.ID + "-worker"
 	return localworker.Work(ctx, server, worker.Config{
 		ID: id, Cluster: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Beside: 1,
-		Cache: cli.DefaultCache(), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewKept(w.features),
+		Cache: cli.DefaultCache(), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewFeatureCache(w.features),
 		Places: cfg.Places, Keys: cfg.Keys, Replicas: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),
 	})
 }

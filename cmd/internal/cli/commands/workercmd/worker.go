@@ -180,7 +180,7 @@ func (f options) run(ctx context.Context) error {
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
 			ID: f.id, Cluster: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
-			Features: compute.NewKept(f.features), Places: f.places, Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+			Features: compute.NewFeatureCache(f.features), Places: f.places, Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
 		})
 	})
 }
@@ -200,7 +200,7 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 	} else if err != nil {
 		return err
 	}
-	cfg.Carrier, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
+	cfg.Transport, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)
