@@ -29,23 +29,35 @@ func (l *leader) allReduces() bool {
 
 // arrange chooses the owners from a step on, and sends the plan if it has changed.
 func (l *leader) arrange(step int) {
-	x, summed := l.owners.exchange(step), 0
+	x, summed := l.chooseExchange(step), 0
 	if limit := int(l.m.record.Submit.Needs.GetSummed()); l.owners.why != "" && limit < len(l.m.workers) {
 		summed = limit
 	}
 	if summed != l.schedule.summed {
 		l.schedule.summed = summed
 		l.schedule.replan(step, 0)
-		x = l.owners.exchange(step)
+		x = l.chooseExchange(step)
 	}
 	if !proto.Equal(x, l.schedule.plan.exchange) {
 		l.schedule.setExchange(x, step)
 	}
-	if now := l.owners.String(); now != l.addedBy {
+	if now := l.owners.summary(l.schedule.plan.exchange); now != l.addedBy {
 		l.addedBy = now
 		l.m.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, now)
 	}
 	l.schedule.announce()
+}
+
+// chooseExchange returns the layout of the all-reduce for the scheduler's plan from a step on, or nil if
+// the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
+func (l *leader) chooseExchange(step int) *api.Exchange {
+	s, form := &l.schedule, l.m.keeper.Forms().ForStep(step)
+	s.leaderSums = l.owners.policy.audited || !l.owners.policy.worthAllReduce(len(l.m.workers), form)
+	return l.owners.exchange(reductionRequest{
+		step: step, committed: int(l.m.record.Committed), form: form,
+		assigned: s.plan.assigned, sampled: s.plan.sampled,
+		workersLimited: s.summed > 0, preferLeader: s.roles.PrefersLeaderSums(),
+	})
 }
 
 // rearrange chooses other owners within a step. The digests so far are dropped, because the
@@ -81,7 +93,7 @@ func (l *leader) part(msg bus.Message, p *api.Part) error {
 		return bus.WrongStep
 	case msg.Term != l.m.out.Term || p.Plan != l.schedule.plan.version:
 		return bus.StaleTerm
-	case !l.owners.owns(msg.From):
+	case !l.schedule.plan.owns(msg.From):
 		return bus.WrongSender
 	}
 	err := l.m.keeper.AddPart(p, msg.Data)
@@ -157,7 +169,8 @@ const connectedFor = 30 * time.Second
 // Replicas dial, so they need no port for it.
 func (m *Machine) connect() {
 	var peers []mesh.Peer
-	if m.keeper == nil || m.record.Submit.Audit > 0 && !m.cfg.rules.allReduceAudits {
+	policy := m.allReducePolicy()
+	if m.keeper == nil || policy.audited {
 		return
 	}
 	workers := 0
@@ -171,11 +184,11 @@ func (m *Machine) connect() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
-	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return m.worthAllReduce(workers, f) }) {
+	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
 	if m.lead != nil {
-		peers = append(peers, m.lead.prober.bursts.peers...)
+		peers = append(peers, m.lead.schedule.prober.bursts.peers...)
 	}
 	if !slices.Equal(peers, m.peers) {
 		m.peers = peers

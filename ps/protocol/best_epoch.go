@@ -77,8 +77,8 @@ func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
 	if step == 0 || step > r.Checkpoint.GetStep() || p.rules.newestOnly {
 		return nil
 	}
-	for id := range sorted(p.receipts.acks) {
-		if file := p.receipts.acks[id].Best; file.GetStep() == step && len(file.Sha256) == len(r.Checkpoint.Sha256) {
+	for id := range sorted(p.receipts.newest()) {
+		if file := p.receipts.newest()[id].Best; file.GetStep() == step && len(file.Sha256) == len(r.Checkpoint.Sha256) {
 			return &api.CheckpointRecord{Job: p.job.ID, Step: step, Sha256: file.Sha256}
 		}
 	}
@@ -90,7 +90,7 @@ func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
 func (p *proposals) awaitsBest(r *api.JobRecord) bool {
 	written := 0
 	for _, id := range p.members.voters {
-		if p.receipts.acks[id].GetCheckpointStep() >= r.Checkpoint.GetStep() {
+		if p.receipts.newest()[id].GetCheckpointStep() >= r.Checkpoint.GetStep() {
 			written++
 		}
 	}

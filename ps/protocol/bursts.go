@@ -18,16 +18,26 @@ const burstLimit, echoEvery = 1500 * time.Millisecond, 100 * time.Millisecond
 // bursts carries out the probes of a scan. They take the path of the job's gradients: direct
 // connections, or the bus.
 type bursts struct {
-	m      *Machine
-	live   *liveness
-	number uint64 // of the last burst
-	timer  wire.BurstTimer
+	out       *wire.Outbox
+	known     Workers
+	live      probeMonitor
+	step      func() int // returns the number of the job's current step, with which probes are stamped
+	reconnect func()     // makes the replica dial the workers in peers
+	number    uint64     // of the last burst
+	timer     wire.BurstTimer
 
 	scan    *bandwidth.Scan
 	workers []string // by host; "" stands for the leader
 	first   bandwidth.Burst
 	flows   []*flow
 	peers   []mesh.Peer // workers with which the leader has had direct probes
+}
+
+// probeMonitor is the part of the failure detector that bandwidth probes use.
+type probeMonitor interface {
+	gone(w *Worker) bool
+	moved(w *Worker)
+	trafficMonitor
 }
 
 // A flow is a probe that is under way.
@@ -47,7 +57,7 @@ func (b *bursts) running() bool { return len(b.flows) > 0 }
 
 func (b *bursts) start(probes []bandwidth.Probe) {
 	for _, p := range probes {
-		f := &flow{Probe: p, burst: b.first, direct: b.scan.Direct(p), sentAt: b.m.out.Now}
+		f := &flow{Probe: p, burst: b.first, direct: b.scan.Direct(p), sentAt: b.out.Now}
 		b.flows = append(b.flows, f)
 		b.send(f)
 	}
@@ -56,10 +66,10 @@ func (b *bursts) start(probes []bandwidth.Probe) {
 // peer returns a host's process, with its inbox as the ID.
 func (b *bursts) peer(host int) *api.Peer {
 	if host == bandwidth.LeaderHost {
-		return &api.Peer{Id: bus.ReplicaInbox(b.m.cfg.Cluster, b.m.cfg.Self)}
+		return &api.Peer{Id: bus.ReplicaInbox(b.out.Cluster, b.out.From)}
 	}
-	p := &api.Peer{Id: bus.WorkerInbox(b.m.cfg.Cluster, b.workers[host])}
-	if w := b.m.workers[b.workers[host]]; w != nil {
+	p := &api.Peer{Id: bus.WorkerInbox(b.out.Cluster, b.workers[host])}
+	if w := b.known[b.workers[host]]; w != nil {
 		p.Address = w.Heartbeat.Address
 	}
 	return p
@@ -69,12 +79,12 @@ func (b *bursts) peer(host int) *api.Peer {
 func (b *bursts) connect(host, with int) {
 	other := b.peer(with)
 	if host != bandwidth.LeaderHost {
-		b.m.out.SendBurstControl(b.peer(host).Id, &api.Gauge{Peer: other})
+		b.out.SendBurstControl(b.peer(host).Id, &api.Gauge{Peer: other})
 		return
 	}
 	if peer := (mesh.Peer{Name: other.Id, Address: other.Address}); !slices.Contains(b.peers, peer) {
 		b.peers = append(b.peers, peer)
-		b.m.connect()
+		b.reconnect()
 	}
 }
 
@@ -85,13 +95,13 @@ func (b *bursts) send(f *flow) {
 }
 
 func (b *bursts) request(f *flow, messages int) {
-	f.echoedAt = b.m.out.Now
+	f.echoedAt = b.out.Now
 	if f.direct && f.burst == b.first {
 		b.connect(f.Hosts[bandwidth.Down], f.Hosts[bandwidth.Up])
 		b.connect(f.Hosts[bandwidth.Up], f.Hosts[bandwidth.Down])
 	}
 	request := &api.Gauge{
-		Train: f.number, Last: true, Step: uint64(b.m.keeper.Step()),
+		Train: f.number, Last: true, Step: uint64(b.step()),
 		Floats: uint32(messages * f.burst.Floats), MessageFloats: uint32(f.burst.Floats),
 	}
 	from, to := f.Hosts[bandwidth.Up], b.peer(f.Hosts[bandwidth.Down])
@@ -99,9 +109,9 @@ func (b *bursts) request(f *flow, messages int) {
 		request.Peer = to
 	}
 	if from == bandwidth.LeaderHost {
-		b.m.out.SendBurst(to.Id, request)
+		b.out.SendBurst(to.Id, request)
 	} else {
-		b.m.out.SendBurstControl(b.peer(from).Id, request)
+		b.out.SendBurstControl(b.peer(from).Id, request)
 	}
 }
 
@@ -117,14 +127,14 @@ func (b *bursts) take(msg bus.Message, g *api.Gauge) {
 	}
 	b.live.moved(nil)
 	if g.Messages > 0 {
-		g = b.timer.Add(b.m.out.Now, msg)
+		g = b.timer.Add(b.out.Now, msg)
 	}
 	switch f, gap := b.flows[i], time.Duration(min(g.GetGapNanos(), uint64(burstLimit))); {
 	case g == nil:
 	case gap == 0:
 		b.send(f)
 	case f.burst.Grow(f.Probe, gap):
-		f.sentAt = b.m.out.Now
+		f.sentAt = b.out.Now
 		b.send(f)
 	default:
 		f.Long = f.Long || f.burst.Long(gap)
@@ -137,17 +147,26 @@ func (b *bursts) take(msg bus.Message, g *api.Gauge) {
 // first one may wait for up to a step behind the gradient that a slow link still receives.
 func (b *bursts) tick(step time.Duration) {
 	b.flows = slices.DeleteFunc(b.flows, func(f *flow) bool {
-		lost := slices.ContainsFunc(f.Hosts[:], func(host int) bool { return host != bandwidth.LeaderHost && !b.m.hears(b.workers[host]) })
-		waited := b.m.out.Now - f.sentAt
+		lost := slices.ContainsFunc(f.Hosts[:], b.isHostLost)
+		waited := b.out.Now - f.sentAt
 		queued := f.burst == b.first && waited < burstLimit+step && !b.live.still(burstLimit/2)
 		overdue := waited > burstLimit && !queued
 		if overdue && f.burst != b.first {
 			b.scan.Add(f.Probe, f.burst.Rate(burstLimit/time.Duration(f.burst.Messages)))
 		} else if lost || overdue {
 			b.scan.Fail(f.Probe)
-		} else if b.m.out.Now-f.echoedAt >= echoEvery {
+		} else if b.out.Now-f.echoedAt >= echoEvery {
 			b.request(f, 0)
 		}
 		return lost || overdue
 	})
+}
+
+// isHostLost reports whether the worker that stands for a host in the scan has left the job or failed.
+func (b *bursts) isHostLost(host int) bool {
+	if host == bandwidth.LeaderHost {
+		return false
+	}
+	w := b.known[b.workers[host]]
+	return w == nil || b.live.gone(w)
 }

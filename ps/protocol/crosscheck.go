@@ -12,6 +12,7 @@ import (
 	"convoy/internal/numeric/rng"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
+	"convoy/ps/division"
 	"convoy/ps/wire"
 )
 
@@ -23,8 +24,7 @@ const thirdTimeout = 10 * time.Second
 // doubt. It compares the results and finds out which worker computes wrongly.
 type crosscheck struct {
 	out        *wire.Outbox
-	schedule   *scheduler
-	verdicts   verdicts
+	schedule   blockRequester
 	auditShare float32 // the fraction of blocks to audit, 0 to 1
 	seed       uint64  // seeds the choice of audited blocks
 
@@ -32,6 +32,17 @@ type crosscheck struct {
 	checks  []*check
 	doubted bool // the step's outcome is in doubt, so other workers recompute all of it
 	ended   bool // a check has ended the job as suspect
+}
+
+// blockRequester is what redundant work needs of the scheduler: it finds workers for a block, asks them to
+// compute it, and knows their deadlines.
+type blockRequester interface {
+	eligible() []string
+	planned(n tree.Node) []request
+	helper(n tree.Node, idle bool, except func(id string) bool) string
+	request(id string, n tree.Node) request
+	inTime(r request) bool
+	finishesRound(since time.Duration) bool
 }
 
 // verdicts is what a cross-check leads to. The leader implements it.
@@ -50,14 +61,47 @@ type verdicts interface {
 type check struct {
 	node    tree.Node
 	asked   []request
-	waits   bool          // the step is not finished before a second worker agrees
-	must    bool          // the step waits even if no second worker is available
-	differs bool          // the results disagree, and the conflict is unresolved
+	urgency checkUrgency
+	outcome checkOutcome
 	since   time.Duration // when it began, or the results were found to differ
 	awaited time.Duration // the last time at which an answer was still expected
-	agreed  bool          // two workers have computed the same
-	over    bool          // agreed, or given up
 }
+
+// checkUrgency says how long a step waits for the second result of a block.
+type checkUrgency int
+
+const (
+	// checkOptional does not delay the step. It is for a straggler's block, where the first result wins.
+	checkOptional checkUrgency = iota
+	// checkBestEffort delays the step only while a second worker may still respond in time.
+	checkBestEffort
+	// checkRequired delays the step even if no second worker is available.
+	checkRequired
+)
+
+// waitingUrgency returns the urgency of a check for which the step waits.
+func waitingUrgency(required bool) checkUrgency {
+	if required {
+		return checkRequired
+	}
+	return checkBestEffort
+}
+
+// checkOutcome says what the comparison of a block's results has shown so far.
+type checkOutcome int
+
+const (
+	outcomePending   checkOutcome = iota // fewer than two results of the block have arrived
+	outcomeDisputed                      // the results differ, and a third worker must decide; the urgency is then checkRequired
+	outcomeAgreed                        // two workers have computed the same result
+	outcomeAbandoned                     // the leader has stopped waiting for a second result
+)
+
+// isClosed reports whether the check needs no further result.
+func (c *check) isClosed() bool { return c.outcome == outcomeAgreed || c.outcome == outcomeAbandoned }
+
+// delaysStep reports whether the step's gradient must wait for the check.
+func (c *check) delaysStep() bool { return c.urgency != checkOptional && !c.isClosed() }
 
 // asks reports whether a worker was asked for the node.
 func (c *check) asks(id string) bool {
@@ -66,9 +110,9 @@ func (c *check) asks(id string) bool {
 
 // begin goes on to the step that c collects, and begins to audit the blocks that the plan
 // gives out, so that workers can compute them from the start.
-func (x *crosscheck) begin(c *collection) {
+func (x *crosscheck) begin(c *collection, assigned division.Plan) {
 	x.collect, x.checks, x.doubted = c, nil, false
-	for _, a := range x.schedule.plan.assigned {
+	for _, a := range assigned {
 		for _, n := range a.Blocks {
 			if c.examples(n) > 0 && x.audited(n) {
 				x.audit(n)
@@ -83,7 +127,7 @@ func (x *crosscheck) any() bool { return len(x.checks) > 0 }
 // agreed is the number of nodes that two workers have computed alike.
 func (x *crosscheck) agreed() (n uint32) {
 	for _, c := range x.checks {
-		if c.agreed {
+		if c.outcome == outcomeAgreed {
 			n++
 		}
 	}
@@ -143,7 +187,7 @@ func (x *crosscheck) speculate(n tree.Node) (helper string) {
 // due are the nodes that a worker was asked for and has not sent.
 func (x *crosscheck) due(id string) (nodes []tree.Node) {
 	for _, c := range x.checks {
-		if !c.over && c.asks(id) && x.collect.of(id, c.node) == nil {
+		if !c.isClosed() && c.asks(id) && x.collect.of(id, c.node) == nil {
 			nodes = append(nodes, c.node)
 		}
 	}
@@ -161,10 +205,10 @@ func (x *crosscheck) audited(n tree.Node) bool {
 
 func (x *crosscheck) audit(n tree.Node) {
 	c := x.of(n)
-	if c.waits || c.over {
+	if c.urgency != checkOptional || c.isClosed() {
 		return
 	}
-	c.waits, c.must = true, x.auditShare >= 1
+	c.urgency = waitingUrgency(x.auditShare >= 1)
 	if id := x.helper(c, false); id != "" {
 		x.ask(c, id)
 	}
@@ -178,29 +222,29 @@ func (x *crosscheck) settled() bool {
 			x.audit(n)
 		}
 	}
-	return !slices.ContainsFunc(x.checks, func(c *check) bool { return c.waits && !c.over })
+	return !slices.ContainsFunc(x.checks, (*check).delaysStep)
 }
 
 // advance compares what has arrived, and asks workers that can help.
-func (x *crosscheck) advance() {
+func (x *crosscheck) advance(v verdicts) {
 	for _, c := range x.checks {
-		if c.over || x.ended {
+		if c.isClosed() || x.ended {
 			continue
 		}
 		groups := x.collect.votes(c.node)
 		switch {
 		case len(groups) > 1:
-			x.differ(c, groups)
+			x.differ(v, c, groups)
 		case len(groups) == 1 && len(groups[0]) > 1:
-			c.agreed, c.over = true, true
-		case c.waits:
-			x.await(c)
+			c.outcome = outcomeAgreed
+		case c.urgency != checkOptional:
+			x.await(v, c)
 		}
 	}
 }
 
 // await asks one more worker if none that was asked may still answer in time.
-func (x *crosscheck) await(c *check) {
+func (x *crosscheck) await(v verdicts, c *check) {
 	if x.answering(c) {
 		c.awaited = x.out.Now
 		return
@@ -214,60 +258,62 @@ func (x *crosscheck) await(c *check) {
 		return slices.Contains(eligible, r.worker) && x.collect.of(r.worker, c.node) == nil
 	})
 	switch {
-	case !c.must:
-		c.over = true // an audit holds up the step no longer than a second result takes
+	case c.urgency != checkRequired:
+		c.outcome = outcomeAbandoned // an audit holds up the step no longer than a second result takes
 	case slow: // retransmit asks for what was lost
 		c.awaited = x.out.Now
 	case x.out.Now-max(c.since, c.awaited) <= thirdTimeout:
 	case x.schedule.finishesRound(c.since):
-	case c.differs:
-		x.suspect(fmt.Sprintf("%s, and there was no third worker to decide", differing(c.node, x.collect.votes(c.node))))
+	case c.outcome == outcomeDisputed:
+		x.suspect(v, fmt.Sprintf("%s, and there was no third worker to decide", differing(c.node, x.collect.votes(c.node))))
 	case x.doubted:
-		x.suspect("computed again, the step differs from the log, and there was no second worker to check it")
+		x.suspect(v, "computed again, the step differs from the log, and there was no second worker to check it")
 	}
 }
 
-func (x *crosscheck) suspect(evidence string) {
+func (x *crosscheck) suspect(v verdicts, evidence string) {
 	x.ended = true
-	x.verdicts.suspect(evidence)
+	v.suspect(evidence)
 }
 
 // differ decides between results that differ: of three, the odd one is wrong.
-func (x *crosscheck) differ(c *check, groups [][]string) {
-	if !c.differs {
-		c.differs, c.waits, c.must, c.since = true, true, true, x.out.Now
+func (x *crosscheck) differ(v verdicts, c *check, groups [][]string) {
+	if c.outcome != outcomeDisputed {
+		c.outcome, c.urgency, c.since = outcomeDisputed, checkRequired, x.out.Now
 		x.out.Log(logs.Event("workers disagree", zap.Int("step", x.collect.step)),
 			"step %d: %s: a third worker decides", x.collect.step, differing(c.node, groups))
 	}
 	most := slices.MaxFunc(groups, func(a, b []string) int { return len(a) - len(b) })
 	switch {
 	case len(most) > 1:
-		x.decide(c, groups, most)
+		x.decide(v, c, groups, most)
 	case len(groups) > 2:
-		x.suspect(differing(c.node, groups) + ": no two agree")
+		x.suspect(v, differing(c.node, groups)+": no two agree")
 	default:
-		wrong := x.wrongByRecord(c.node, groups)
+		wrong := x.wrongByRecord(v, c.node, groups)
 		if wrong == "" {
-			x.await(c)
+			x.await(v, c)
 			return
 		}
-		x.verdicts.quarantined(wrong, fmt.Sprintf("its sum of micro-batches %v of step %d does not match the log, and that of another worker does", c.node, x.collect.step))
+		v.quarantined(wrong, fmt.Sprintf("its sum of micro-batches %v of step %d does not match the log, and that of another worker does", c.node, x.collect.step))
 		for _, c := range x.checks { // the log has confirmed all other results
-			c.over = true
+			if !c.isClosed() {
+				c.outcome = outcomeAbandoned
+			}
 		}
 	}
 }
 
 // decide takes the result that most workers agree on, and quarantines the other workers.
-func (x *crosscheck) decide(c *check, groups [][]string, most []string) {
+func (x *crosscheck) decide(v verdicts, c *check, groups [][]string, most []string) {
 	x.collect.choose(most[0], c.node)
-	c.agreed, c.over, c.differs = true, true, false
+	c.outcome = outcomeAgreed
 	for _, group := range groups {
 		if group[0] == most[0] {
 			continue
 		}
 		for _, id := range group {
-			x.verdicts.quarantined(id, fmt.Sprintf("its sum of micro-batches %v of step %d differs from that of %s", c.node, x.collect.step, strings.Join(most, " and ")))
+			v.quarantined(id, fmt.Sprintf("its sum of micro-batches %v of step %d differs from that of %s", c.node, x.collect.step, strings.Join(most, " and ")))
 		}
 	}
 }
@@ -275,10 +321,10 @@ func (x *crosscheck) decide(c *check, groups [][]string, most []string) {
 // wrongByRecord finds which of two workers is wrong if the step was committed before its
 // state was lost: without that one's result, the step gives what the log has. It returns ""
 // if the log does not tell: its chain does not cover answers.
-func (x *crosscheck) wrongByRecord(n tree.Node, groups [][]string) (wrong string) {
-	agreed := func(n tree.Node) bool { c := x.find(n); return c != nil && c.agreed }
+func (x *crosscheck) wrongByRecord(v verdicts, n tree.Node, groups [][]string) (wrong string) {
+	agreed := func(n tree.Node) bool { c := x.find(n); return c != nil && c.outcome == outcomeAgreed }
 	for _, group := range groups {
-		if root := x.collect.without(group[0], n, agreed); root == nil || !x.verdicts.recorded(root) {
+		if root := x.collect.without(group[0], n, agreed); root == nil || !v.recorded(root) {
 			continue
 		}
 		if wrong != "" {
@@ -297,21 +343,21 @@ func (x *crosscheck) doubt(must bool) bool {
 	}
 	x.doubted = true
 	for _, n := range x.collect.parted(x.collect.root(), nil) {
-		if c := x.of(n); !c.agreed {
-			c.waits, c.must, c.differs, c.over, c.since = true, must, false, false, x.out.Now
+		if c := x.of(n); c.outcome != outcomeAgreed {
+			c.outcome, c.urgency, c.since = outcomePending, waitingUrgency(must), x.out.Now
 		}
 	}
 	return true
 }
 
 // waiting says which check holds up the step for long, "" for none.
-func (x *crosscheck) waiting() string {
+func (x *crosscheck) waiting(inRound bool) string {
 	for _, c := range x.checks {
 		switch {
-		case c.over || !c.waits || x.out.Now-c.since < time.Second:
-		case c.differs:
+		case !c.delaysStep() || x.out.Now-c.since < time.Second:
+		case c.outcome == outcomeDisputed:
 			return differing(c.node, x.collect.votes(c.node)) + ": waiting for a third worker to decide"
-		case c.must && !(x.schedule.inRound(x.collect.step) && x.out.Now-c.awaited < time.Second):
+		case c.urgency == checkRequired && !(inRound && x.out.Now-c.awaited < time.Second):
 			return fmt.Sprintf("waiting for a second worker to compute micro-batches %v of step %d too", c.node, x.collect.step)
 		}
 	}

@@ -95,7 +95,7 @@ func TestLostResultsOfAGivenUpAudit(t *testing.T) {
 	s.next()
 	s.sends("w2", 2, 4)
 	s.pass(4 * quietAfter)
-	if c := s.m.lead.checks.find(tree.Node{Low: 0, High: 2}); c == nil || !c.over {
+	if c := s.m.lead.checks.find(tree.Node{Low: 0, High: 2}); c == nil || !c.isClosed() {
 		t.Fatal("the audit of [0,2) is not given up")
 	}
 	s.expect("its own is lost", s.idles("w1"), []string{"[0,2)"})

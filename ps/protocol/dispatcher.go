@@ -59,11 +59,10 @@ type DispatcherConfig struct {
 // them. Otherwise each worker's hello names its job, so a new leader finds the workers where
 // they are. Like Machine, it is a pure state machine.
 type Dispatcher struct {
-	cfg     DispatcherConfig
-	out     wire.Outbox
-	leading bool
-	led     bool // some replica is known to lead
-	room    int64
+	cfg  DispatcherConfig
+	out  wire.Outbox
+	role raftRole
+	room int64
 
 	workers  Workers
 	seats    map[string]*Machine // by worker: the machine of its job
@@ -78,6 +77,15 @@ type Dispatcher struct {
 	decision  allocator.Decision
 	proposed  map[admission]time.Duration
 }
+
+// raftRole is a replica's position in the Raft group, as far as the replica knows it.
+type raftRole int
+
+const (
+	roleLeaderless raftRole = iota // no replica is known to lead
+	roleFollower                   // another replica leads
+	roleLeader                     // this replica leads
+)
 
 // admission names a JobAdmit or JobYield.
 type admission struct {
@@ -105,7 +113,7 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		d.limitEndings(active)
 		d.judge(active)
 		d.tickedAt = now
-		if now-d.decidedAt >= decideEvery || d.leading && d.queue.outdated(d.cfg.FSM, d.works) {
+		if now-d.decidedAt >= decideEvery || d.role == roleLeader && d.queue.outdated(d.cfg.FSM, d.works) {
 			d.forget()
 			d.decide()
 		}
@@ -114,11 +122,14 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	case JobsChanged:
 		d.decide()
 	case BecameLeader:
-		d.leading, d.led, d.out.Term = true, true, ev.Term
+		d.role, d.out.Term = roleLeader, ev.Term
 		d.decide()
 	case BecameFollower:
-		d.leading, d.cluster, d.decision = false, allocator.Cluster{}, allocator.Decision{}
-		d.led = ev.Leader != ""
+		d.cluster, d.decision = allocator.Cluster{}, allocator.Decision{}
+		d.role = roleFollower
+		if ev.Leader == "" {
+			d.role = roleLeaderless
+		}
 		clear(d.watches)
 	case BusDisconnected:
 		for _, w := range d.watches {
@@ -174,7 +185,7 @@ func (d *Dispatcher) hello(msg bus.Message) {
 	}
 	d.noteRefusal(id, msg.Job, h, before)
 	seat := d.seats[id]
-	if (!d.leading || before == nil) && !d.cfg.rules.forgetSeats {
+	if (d.role != roleLeader || before == nil) && !d.cfg.rules.forgetSeats {
 		d.move(id, d.cfg.Machine(msg.Job))
 	}
 	if before == nil {
@@ -183,7 +194,7 @@ func (d *Dispatcher) hello(msg bus.Message) {
 	switch now := d.seats[id]; {
 	case now != nil && now == seat:
 		d.out.Add(DeliverToJob{now.job.ID, Received{msg}})
-	case now == nil && d.leading && msg.Job != "":
+	case now == nil && d.role == roleLeader && msg.Job != "":
 		d.release(id, h)
 	}
 }
@@ -237,7 +248,7 @@ func (d *Dispatcher) silent(id string, limit time.Duration) bool {
 func (d *Dispatcher) decide() {
 	d.decidedAt = d.out.Now
 	maps.DeleteFunc(d.seats, func(_ string, m *Machine) bool { return d.cfg.Machine(m.job.ID) != m })
-	if !d.leading {
+	if d.role != roleLeader {
 		return
 	}
 	records := d.queue.front(d.cfg.FSM, len(d.workers), d.works)

@@ -16,13 +16,13 @@ import (
 //
 // So the leader adds twice: chunk by chunk here, and from whole results for the row. The digest,
 // the check for finite values and the comparisons between workers use only whole results.
-func (f *fanout) sendPart(row *api.StepRow, n int, write func(dst []float32, low int) bool) {
+func (f *fanout) sendPart(row *api.StepRow, n int, to audience, write func(dst []float32, low int) bool) {
 	chunks := int(row.Chunks)
 	if !f.continues(row) {
 		f.giveUp()
 		buffer := floats.GetBuffer(n)
 		f.queue, f.open = []*state.Gradient{{Row: row, Data: buffer.Floats, Buffer: buffer}}, chunks
-		f.begin()
+		f.begin(to)
 	}
 	data := f.queue[0].Data
 	for f.open > 1 {
@@ -32,7 +32,7 @@ func (f *fanout) sendPart(row *api.StepRow, n int, write func(dst []float32, low
 		}
 		f.open--
 	}
-	f.push()
+	f.push(to)
 }
 
 // publishPart sends what is known of the step's gradient.
@@ -48,7 +48,7 @@ func (l *leader) publishPart() {
 		return
 	}
 	row := &api.StepRow{RecipeHash: l.m.job.Hash[:], Step: uint64(t), Chunks: uint32(chunks)}
-	l.fan.sendPart(row, n, func(dst []float32, low int) bool {
+	l.fan.sendPart(row, n, l, func(dst []float32, low int) bool {
 		return low >= from && k.MeanPart(dst, low, total.write)
 	})
 }

@@ -68,7 +68,7 @@ func TestPartIsGivenUp(t *testing.T) {
 	}
 	m.keeper.Apply(toyGradient(m, 4))
 	next := toyGradient(m, 4)
-	m.lead.fan.start(next)
+	m.lead.fan.start(next, m.lead)
 	if f := m.lead.fan; len(f.queue) != 0 || f.open != 0 {
 		t.Errorf("%d gradients are on their way, %d chunks open", len(f.queue), f.open)
 	}

@@ -25,12 +25,12 @@ func (d *Dispatcher) limitEndings(active []*api.JobRecord) {
 	for _, r := range active {
 		id := r.Submit.Job
 		switch e := d.endings[id]; {
-		case r.Ending == nil || !d.led || d.cfg.rules.endlessEnd:
+		case r.Ending == nil || d.role == roleLeaderless || d.cfg.rules.endlessEnd:
 		case e == nil:
 			d.endings[id] = &ending{endWithin + time.Duration(r.Submit.Needs.GetCoordinator()/endBytes)*time.Second}
 		case e.left > 0:
 			e.left -= min(d.out.Now-d.tickedAt, time.Second) // this process may have stood still
-		case d.leading:
+		case d.role == roleLeader:
 			e.left = proposeAgain
 			d.out.Add(Propose{endEntry(id)})
 		}

@@ -23,9 +23,8 @@ const maxOnTheWay = 2
 // stays at most one window of chunks ahead of the slowest receiver's acknowledgements. The
 // last chunk goes first, since it is known first.
 type fanout struct {
-	out       *wire.Outbox
-	listeners func() []listener // returns the current receivers of gradients
-	live      *liveness
+	out  *wire.Outbox
+	live trafficMonitor
 
 	queue     []*state.Gradient // gradients to send, oldest first; queue[0] is in progress
 	open      int               // leading chunks of queue[0] that are not computed yet
@@ -36,6 +35,12 @@ type fanout struct {
 	endedAt   time.Duration     // when the last gradient was sent
 }
 
+// audience lists the processes that currently subscribe to the job's gradients. The fanout asks for the
+// list each time that it begins to send a gradient.
+type audience interface {
+	listeners() []listener
+}
+
 // listener is a process that takes gradients, and how many it has.
 type listener struct {
 	id  string
@@ -43,7 +48,7 @@ type listener struct {
 }
 
 // start queues a gradient and sends what the window allows.
-func (f *fanout) start(g *state.Gradient) {
+func (f *fanout) start(g *state.Gradient, to audience) {
 	g.Buffer.Retain()
 	if f.continues(g.Row) {
 		f.queue[0].Buffer.Release()
@@ -52,10 +57,10 @@ func (f *fanout) start(g *state.Gradient) {
 		f.giveUp()
 		f.queue = append(f.queue, g)
 		if len(f.queue) == 1 {
-			f.begin()
+			f.begin(to)
 		}
 	}
-	f.push()
+	f.push(to)
 }
 
 // close sends the row of a gradient that the workers have distributed by all-reduce.
@@ -80,14 +85,14 @@ func (f *fanout) giveUp() {
 }
 
 // begin starts on the first gradient in the queue.
-func (f *fanout) begin() {
+func (f *fanout) begin(to audience) {
 	f.sent, f.movedAt = 0, f.out.Now
 	f.receivers = map[string]int{}
 	if len(f.queue) == 0 || f.queue[0].Row.Chunks <= wire.WindowChunks {
 		return // it fits into one window, so it needs no flow control
 	}
 	step := f.queue[0].Row.Step
-	for _, l := range f.listeners() {
+	for _, l := range to.listeners() {
 		// One that has the gradient is not waited for, nor one that is too far behind for it.
 		// One that has stalled must catch up first: a link that is too slow would hold up every step.
 		stalled, hasStalled := f.stalled[l.id]
@@ -122,7 +127,7 @@ func (f *fanout) full() bool { return len(f.queue) >= maxOnTheWay }
 
 // push sends the chunks that are known, as far as the window allows. The last one to be sent
 // carries the row that closes the gradient.
-func (f *fanout) push() {
+func (f *fanout) push(to audience) {
 	for len(f.queue) > 0 {
 		g := f.queue[0]
 		chunks := int(g.Row.Chunks)
@@ -144,7 +149,7 @@ func (f *fanout) push() {
 		}
 		g.Buffer.Release()
 		f.queue, f.endedAt = f.queue[1:], f.out.Now
-		f.begin()
+		f.begin(to)
 	}
 }
 
@@ -179,7 +184,7 @@ func (f *fanout) drop() {
 }
 
 // credit notes how many chunks a receiver has.
-func (f *fanout) credit(from string, c *api.Credit) {
+func (f *fanout) credit(from string, c *api.Credit, to audience) {
 	if f.stalled[from] {
 		f.stalled[from] = false
 	}
@@ -192,7 +197,7 @@ func (f *fanout) credit(from string, c *api.Credit) {
 		if f.slowest() > before {
 			f.movedAt = f.out.Now
 		}
-		f.push()
+		f.push(to)
 	}
 }
 

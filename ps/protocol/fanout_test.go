@@ -27,7 +27,7 @@ func fanning(t *testing.T) (m *Machine, sent int) {
 	t.Helper()
 	m = leading(t, 1)
 	m.out.Begin(wire.TickInterval)
-	m.lead.fan.start(toyGradient(m, toyjob.Floats))
+	m.lead.fan.start(toyGradient(m, toyjob.Floats), m.lead)
 	return m, len(bodies[*api.Envelope_Gradient](m.out.Actions()))
 }
 
@@ -83,7 +83,7 @@ func TestStalledReceiversAreLeftBehind(t *testing.T) {
 	begin := func() map[string]int {
 		m.out.Begin(m.out.Now)
 		m.lead.fan.queue = []*state.Gradient{toyGradient(m, toyjob.Floats)}
-		m.lead.fan.begin()
+		m.lead.fan.begin(m.lead)
 		return m.lead.fan.receivers
 	}
 	for _, id := range []string{"r2", "r3"} {
@@ -122,7 +122,7 @@ func TestFanoutWaitsForThoseOnly(t *testing.T) {
 		ack("r2", c.received)
 		m.out.Now += c.silent
 		m.lead.fan.queue = []*state.Gradient{toyGradient(m, toyjob.Floats)}
-		m.lead.fan.begin()
+		m.lead.fan.begin(m.lead)
 		if _, waits := m.lead.fan.receivers["r2"]; waits != c.waits {
 			t.Errorf("%s: waited for: %v", c.name, waits)
 		}

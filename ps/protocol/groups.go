@@ -18,7 +18,7 @@ const groupSize = 32
 // group divides the sources and workers of an exchange into groups. The first relays of its workers
 // may be relays.
 func (o *owners) group(x *api.Exchange, relays int) {
-	size, end := o.m.cfg.GroupSize, uint32(o.m.job.Recipe.MicroBatches)
+	size, end := o.groupSize, uint32(o.job.Recipe.MicroBatches)
 	x.Groups = nil
 	for _, n := range division.Groups(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.NodeFromProto(s) }), size) {
 		g := &api.Group{Low: uint32(n.Low), High: uint32(n.High)}
@@ -57,7 +57,7 @@ func (o *owners) group(x *api.Exchange, relays int) {
 
 // relays reports whether a worker has the port and the link to add and pass on others' chunks.
 func (o *owners) relays(id string) bool {
-	return o.schedule.reach.port(id) == division.Dialable && !o.schedule.links.of(id).Slow()
+	return o.reach.port(id) == division.Dialable && !o.pool.hasSlowLink(id)
 }
 
 // addingPeers returns the workers that add chunks in an exchange. One may come several times.

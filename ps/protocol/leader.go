@@ -36,48 +36,92 @@ type leader struct {
 	schedule scheduler
 	collect  *collection // partials of the current step; nil before the first, and stale until begin
 	owners   owners
-	prober   prober
 	checks   crosscheck
 	fan      fanout
 	log      proposals
 	watch    stopwatch
 	clock    workClock
 
-	ready     *state.Gradient // the current step's finished gradient, not yet published; else nil
-	measuring measuring       // holds back ready until its evaluation metrics are computed; else zero
-	allReduce bool            // ready came from an all-reduce, so only its row is published
-	addedBy   string          // the reduction method last reported in the job's log
-	pending   *state.Gradient // published but not yet applied here; the next advance applies it
-	headAt    time.Duration   // when the last head (the leader's heartbeat) was sent
-	movedAt   time.Duration   // when the step began, or a new chunk last arrived
+	phase       stepPhase
+	gradient    *state.Gradient // the current step's gradient; nil in phaseCollecting
+	predictions []*node         // the results from which metrics will be computed; nil except in phaseNeedsMetrics
+	allReduce   bool            // ready came from an all-reduce, so only its row is published
+	addedBy     string          // the reduction method last reported in the job's log
+	headAt      time.Duration   // when the last head (the leader's heartbeat) was sent
+	movedAt     time.Duration   // when the step began, or a new chunk last arrived
+}
+
+// stepPhase says how far the leader is with the current step. A step passes through the phases in
+// this order, and only an evaluation with per-example metrics enters the two phases for metrics.
+type stepPhase int
+
+const (
+	// phaseCollecting waits for the workers' results.
+	phaseCollecting stepPhase = iota
+	// phaseNeedsMetrics has all predictions of an evaluation, and has not yet asked for their metrics.
+	phaseNeedsMetrics
+	// phaseComputingMetrics waits for the event MetricsComputed. Invalid predictions lead back to
+	// phaseCollecting.
+	phaseComputingMetrics
+	// phaseReady has the complete gradient and its ledger row, and waits until it may publish them.
+	phaseReady
+	// phasePublished has sent the gradient. The next event applies it to this replica's state.
+	phasePublished
+)
+
+// awaitsMetrics reports whether the step's ledger row still lacks its evaluation metrics.
+func (p stepPhase) awaitsMetrics() bool { return p == phaseNeedsMetrics || p == phaseComputingMetrics }
+
+// hasUnpublishedGradient reports whether the step's gradient is complete, but has not been sent.
+func (p stepPhase) hasUnpublishedGradient() bool { return p.awaitsMetrics() || p == phaseReady }
+
+// setPhase enters a phase of the step with the gradient that belongs to it.
+func (l *leader) setPhase(phase stepPhase, g *state.Gradient) {
+	l.phase, l.gradient, l.predictions = phase, g, nil
 }
 
 func newLeader(m *Machine) *leader {
-	l := &leader{m: m, movedAt: m.out.Now, adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules)}
+	l := &leader{
+		m: m, movedAt: m.out.Now, addedBy: addedByLeader,
+		adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules),
+	}
 	l.live = liveness{out: &m.out, silence: m.cfg.WorkerTimeout, noQueues: m.cfg.rules.noQueues}
-	l.fan = fanout{out: &m.out, listeners: l.listeners, live: &l.live}
+	l.fan = fanout{out: &m.out, live: &l.live}
 	l.log = proposals{
 		out: &m.out, job: m.job, members: &m.members, receipts: &l.receipts, rules: m.cfg.rules,
 		checkpoints: map[uint64]map[string]string{},
 	}
 	l.schedule = scheduler{
-		out: &m.out, job: m.job, submit: m.record.Submit, workers: m.workers, quarantine: m.cfg.Quarantined,
-		live: &l.live, versions: m.cfg.LastPlanVersion, lastSent: l.fan.lastSent, measuring: m.record.Measuring,
-		forms:      func() *state.Forms { return m.keeper.Forms() },
-		replicas:   func() int { return len(m.members.voters) + len(m.members.joining) },
+		out: &m.out, job: m.job, submit: m.record.Submit, measuring: m.record.Measuring,
+		members: &m.members, workers: m.workers, quarantine: m.cfg.Quarantined,
+		profiles: m.cfg.Profiles, versions: m.cfg.LastPlanVersion,
+		live: &l.live, lastSent: l.fan.lastSent, forms: func() *state.Forms { return m.keeper.Forms() },
+		reach:      reach{out: &m.out, workers: m.workers, ports: map[string]*verdict{}},
+		prober:     l.newProber(),
 		reassigned: map[string]string{}, waited: map[string]time.Duration{}, noted: map[string]selection.Reason{},
-		prober: &l.prober, profiles: m.cfg.Profiles,
 	}
-	l.schedule.links = links{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, own: m.cfg.Addresses}
-	l.schedule.reach = reach{m: m, receipts: &l.receipts, live: &l.live, ports: map[string]*verdict{}}
-	l.prober = prober{m: m, schedule: &l.schedule, bursts: bursts{m: m, live: &l.live, number: uint64(m.out.Now)}}
-	l.owners, l.addedBy = owners{m: m, schedule: &l.schedule}, addedByLeader
-	l.checks = crosscheck{
-		out: &m.out, schedule: &l.schedule, verdicts: l, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed,
+	l.owners = owners{
+		out: &m.out, job: m.job, members: &m.members, workers: m.workers,
+		policy: m.allReducePolicy(), groupSize: m.cfg.GroupSize, chunkFloats: m.cfg.ChunkFloats,
+		pool: &l.schedule, reach: &l.schedule.reach,
 	}
+	l.checks = crosscheck{out: &m.out, schedule: &l.schedule, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed}
 	l.schedule.renumber()
 	m.out.Log(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
 	return l
+}
+
+func (l *leader) newProber() prober {
+	m := l.m
+	return prober{
+		out: &m.out, workers: m.workers, profiles: m.cfg.Profiles,
+		messageFloats: min(m.cfg.ChunkFloats, wire.BurstMessageFloats),
+		links:         links{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, own: m.cfg.Addresses},
+		bursts: bursts{
+			out: &m.out, known: m.workers, live: &l.live, number: uint64(m.out.Now),
+			step: func() int { return m.keeper.Step() }, reconnect: m.connect,
+		},
+	}
 }
 
 // membersChanged forgets the reports of replicas that have left the cluster. Steps published under
@@ -103,8 +147,8 @@ func (l *leader) tick() {
 		return
 	}
 	l.replan()
-	l.prober.tick()
-	l.fan.push()
+	l.schedule.tickProbes()
+	l.fan.push(l)
 	if !l.resting() && l.collecting() {
 		l.schedule.retransmit(l.checks.due)
 		l.speculate()
@@ -113,10 +157,16 @@ func (l *leader) tick() {
 
 // replan replaces the plan within a step if workers or their connections have come or gone.
 func (l *leader) replan() {
-	s, step := &l.schedule, l.m.keeper.Step()
-	broken := s.reach.review(s.plan.exchange, s.plan.place) && s.plan.version > 0
-	s.replan(step, int(l.m.record.Committed))
-	if s.plan.revised || l.owners.lost() || broken && l.owners.obstructed() {
+	s := &l.schedule
+	changed := s.reach.review(connectivityContext{
+		exchange: s.plan.exchange, place: s.plan.place, assigned: s.plan.assigned,
+		followers: l.receipts.listeners(l.m.out.Now), trafficStopped: l.live.still(stoppedAfter),
+	})
+	connectivityChanged := changed && s.plan.version > 0
+	s.replan(l.m.keeper.Step(), int(l.m.record.Committed))
+	lostReducer := func() bool { return l.owners.lost(s.plan.exchange) }
+	lostConnection := func() bool { return connectivityChanged && l.owners.obstructed(s.plan.exchange) }
+	if s.plan.revised || lostReducer() || lostConnection() {
 		l.rearrange()
 	}
 }
@@ -129,7 +179,7 @@ func (l *leader) resting() bool {
 
 // collecting reports whether the keeper's step needs results.
 func (l *leader) collecting() bool {
-	return l.collect != nil && l.ready == nil && l.collect.step == l.m.keeper.Step()
+	return l.collect != nil && !l.phase.hasUnpublishedGradient() && l.collect.step == l.m.keeper.Step()
 }
 
 func (l *leader) advance() {
@@ -144,9 +194,9 @@ func (l *leader) advance() {
 		l.sendHead() // replicas answer with their receipts
 		l.invite()
 	}
-	if l.pending != nil {
-		g := l.pending
-		l.pending = nil
+	if l.phase == phasePublished {
+		g := l.gradient
+		l.setPhase(phaseCollecting, nil)
 		l.m.apply(g)
 		l.m.acknowledge()
 	}
@@ -162,26 +212,39 @@ func (l *leader) step() {
 	if l.collect == nil || l.collect.step != k.Step() {
 		l.begin()
 	}
-	if l.ready == nil {
-		g, err := k.NextGradient() // from a leader before this one, or from a worker that has it
-		if err != nil {
-			l.m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
-		}
-		l.ready, l.allReduce = g, false
+	if l.phase == phaseCollecting {
+		l.takeExistingGradient()
 	}
-	if l.ready == nil && l.log.ending == nil {
-		l.checks.advance()
+	if l.phase == phaseCollecting && l.log.ending == nil {
+		l.checks.advance(l)
 	}
-	if l.ready == nil && l.log.ending == nil && l.collect.complete(l.collect.root()) && l.checks.settled() {
+	// A check can end the job, so the proposer is asked again.
+	wantsGradient := l.phase == phaseCollecting && l.log.ending == nil
+	if wantsGradient && l.collect.complete(l.collect.root()) && l.checks.settled() {
 		l.finish()
 	}
-	switch {
-	case l.ready == nil:
+	switch l.phase {
+	case phaseCollecting:
 		l.publishPart()
-	case l.measuring.row != nil:
+	case phaseNeedsMetrics:
 		l.measure()
-	case l.mayPublish() && !l.prober.holds():
-		l.publish()
+	case phaseReady:
+		if l.mayPublish() && !l.schedule.holdForProbes() {
+			l.publish()
+		}
+	}
+}
+
+// takeExistingGradient finishes the step without any results if its gradient has already arrived, from
+// the previous leader or from a worker that had received it.
+func (l *leader) takeExistingGradient() {
+	g, err := l.m.keeper.NextGradient()
+	if err != nil {
+		l.m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
+	}
+	if g != nil {
+		l.setPhase(phaseReady, g)
+		l.allReduce = false
 	}
 }
 
@@ -197,10 +260,11 @@ func (l *leader) begin() {
 		l.collect.speed = before.speed
 		before.release()
 	}
-	l.ready, l.movedAt = nil, l.m.out.Now
+	l.setPhase(phaseCollecting, nil)
+	l.movedAt = l.m.out.Now
 	l.live.begin()
 	l.schedule.begin(l.collect)
-	l.checks.begin(l.collect)
+	l.checks.begin(l.collect, l.schedule.plan.assigned)
 	if l.collect.seq.Stop > 0 {
 		l.sendHead() // workers have begun a training step
 	}
@@ -234,8 +298,9 @@ func (l *leader) finish() {
 	}
 	l.schedule.finished()
 	l.timeReady()
-	l.ready, l.allReduce = g, l.collect.allReduce
-	l.takeAnswers(row, total)
+	l.setPhase(phaseReady, g)
+	l.allReduce = l.collect.allReduce
+	l.takeAnswers(total)
 }
 
 // add returns the mean of the results, or nil if it is not finite.
@@ -280,8 +345,8 @@ func (l *leader) mayPublish() bool {
 }
 
 func (l *leader) publish() {
-	g, t := l.ready, l.m.keeper.Step()
-	l.ready, l.pending = nil, g
+	g, t := l.gradient, l.m.keeper.Step()
+	l.setPhase(phasePublished, g)
 	l.timeStep()
 	for _, inbox := range l.schedule.inboxes() {
 		l.m.out.SendRow(inbox, g.Row)
@@ -293,7 +358,7 @@ func (l *leader) publish() {
 	if l.allReduce {
 		l.fan.close(g.Row)
 	} else {
-		l.fan.start(g)
+		l.fan.start(g, l)
 	}
 	l.log.published(t, int(l.m.record.Committed), l.took())
 	l.schedule.published()
@@ -342,7 +407,7 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 	switch {
 	case !bytes.Equal(p.RecipeHash, l.m.job.Hash[:]):
 		return bus.WrongRecipe
-	case l.collect == nil || l.pending != nil || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
+	case l.collect == nil || l.phase == phasePublished || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
 		return bus.WrongStep
 	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // from the training step that the test replaces
 		return bus.WrongStep
@@ -359,13 +424,13 @@ func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
 // credit notes how many chunks of a gradient a receiver has.
 func (l *leader) credit(from string, c *api.Credit) {
 	l.live.moved(l.m.workers[from])
-	l.fan.credit(from, c)
+	l.fan.credit(from, c, l)
 }
 
 func (l *leader) acknowledged(a *api.Ack) {
 	l.receipts.add(l.m.out.Now, a)
 	l.log.noteCheckpoint(a)
-	if k := l.m.keeper; l.adoption.done && k != nil && l.pending == nil && int(a.Applied) > k.Step() && !l.m.cfg.rules.noAdoption {
+	if k := l.m.keeper; l.adoption.done && k != nil && l.phase != phasePublished && int(a.Applied) > k.Step() && !l.m.cfg.rules.noAdoption {
 		l.adoption.reopen(a) // it had not answered in time
 	}
 }

@@ -20,6 +20,19 @@ type liveness struct {
 	begun, before time.Duration // when this step began, and the one before it
 }
 
+// failureDetector is what other parts of the leader may ask of liveness.
+type failureDetector interface {
+	gone(w *Worker) bool
+	unheard(w *Worker, limit time.Duration) bool
+	passed(since, limit time.Duration) bool
+	trafficMonitor
+}
+
+// trafficMonitor reports whether gradient chunks still move on any of the job's links.
+type trafficMonitor interface {
+	still(limit time.Duration) bool
+}
+
 func (v *liveness) begin() { v.begun, v.before = v.out.Now, v.begun }
 
 // hello takes what a worker's last hello shows of the links.

@@ -265,7 +265,7 @@ func (m *Machine) take(msg bus.Message) error {
 		return bus.StaleTerm
 	case *api.Envelope_Gauge:
 		if m.lead != nil {
-			m.lead.prober.bursts.take(msg, body.Gauge)
+			m.lead.schedule.prober.bursts.take(msg, body.Gauge)
 			return nil
 		}
 		return bus.StaleTerm

@@ -39,19 +39,11 @@ func (m ComputeMetrics) Run() MetricsComputed {
 	return MetricsComputed{m.row, state.ComputeMetrics(m.recipe, m.step, answers, m.thresholds)}
 }
 
-// measuring is an evaluation's row that waits for its metrics. The zero value
-// means that no row waits.
-type measuring struct {
-	row     *api.StepRow
-	results []*node // nil once Measure is under way
-}
-
 // lacksAnswers reports whether a result of an evaluation is that of an earlier release.
 func lacksAnswers(result *node) bool { return len(result.data) == 0 }
 
 // expectAnswers tells the collection of a new step what its partials must have.
 func (l *leader) expectAnswers() {
-	l.measuring = measuring{}
 	if c, how := l.collect, l.m.record.Measuring; how != api.Measuring_MEASURING_NEVER && c.seq.At(c.step).Evaluation && !c.seq.At(c.step).Blank {
 		c.answerRow, c.needed = l.m.job.Recipe.Data.Answers().Row(), how == api.Measuring_MEASURING_REQUIRED
 	}
@@ -59,12 +51,12 @@ func (l *leader) expectAnswers() {
 
 // takeAnswers holds back the row until its metrics are computed, if all results in total
 // have answers.
-func (l *leader) takeAnswers(row *api.StepRow, total *node) {
+func (l *leader) takeAnswers(total *node) {
 	if l.collect.answerRow == 0 {
 		return
 	}
 	if results := total.results(); !slices.ContainsFunc(results, lacksAnswers) {
-		l.measuring = measuring{row, results}
+		l.phase, l.predictions = phaseNeedsMetrics, results
 	}
 }
 
@@ -73,27 +65,27 @@ func (l *leader) takeAnswers(row *api.StepRow, total *node) {
 func (l *leader) measure() {
 	r, t := l.m.record, l.collect.step
 	step := l.collect.seq.At(t)
-	if l.measuring.results == nil || step.Final && r.Committed < uint64(t) && !l.m.cfg.rules.noThresholds {
+	if step.Final && r.Committed < uint64(t) && !l.m.cfg.rules.noThresholds {
 		return
 	}
-	m := ComputeMetrics{row: l.measuring.row, recipe: &l.m.job.Recipe, step: step, thresholds: r.Thresholds}
-	for _, n := range l.measuring.results {
+	m := ComputeMetrics{row: l.gradient.Row, recipe: &l.m.job.Recipe, step: step, thresholds: r.Thresholds}
+	for _, n := range l.predictions {
 		n.buffer.Retain()
 		m.answers, m.buffers = append(m.answers, n.data), append(m.buffers, n.buffer)
 	}
-	l.measuring.results = nil
+	l.setPhase(phaseComputingMetrics, l.gradient)
 	l.m.out.Add(m)
 }
 
 // measured completes the ready row. Answers that are not valid count like a loss that is not finite.
 func (l *leader) measured(ev MetricsComputed) {
-	if ev.row != l.measuring.row {
+	if !l.phase.awaitsMetrics() || ev.row != l.gradient.Row {
 		return
 	}
-	l.measuring = measuring{}
+	l.setPhase(phaseReady, l.gradient)
 	ev.row.Measured = ev.result
 	if ev.result == nil {
-		l.ready = nil
+		l.setPhase(phaseCollecting, nil)
 		l.notFinite()
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/numeric/tree"
 	"convoy/internal/text"
 	"convoy/ps/division"
+	"convoy/ps/wire"
 )
 
 const (
@@ -33,8 +34,15 @@ const (
 // much more than two gradients, however many workers there are. Otherwise the leader sums
 // the partials, which needs only NATS and trusts no worker's additions.
 type owners struct {
-	m        *Machine
-	schedule *scheduler
+	out         *wire.Outbox
+	job         *state.Job
+	policy      allReducePolicy
+	groupSize   int // see MachineConfig.GroupSize
+	chunkFloats int // see MachineConfig.ChunkFloats
+	members     *members
+	workers     Workers
+	pool        workerPool
+	reach       reachability
 
 	senders []string // the workers whose results the all-reduce can add, in order
 	able    int      // its first workers, which can add
@@ -45,66 +53,104 @@ type owners struct {
 	why     string        // why all-reduce cannot be used; "" if it is used or not needed
 }
 
+// workerPool is what the planner of the all-reduce needs to know of the job's workers. The scheduler
+// implements it.
+type workerPool interface {
+	eligible() []string
+	catchingUp(eligible []string) []string
+	isHealthy(id string) bool
+	hasSlowLink(id string) bool
+	describe(id string, step int) division.Worker
+	batchAt(step int) division.Batch
+}
+
+// reachability reports which workers can make direct connections, and why the others cannot.
+type reachability interface {
+	port(id string) division.Reachability
+	why(id string) string
+}
+
+// reductionRequest describes the steps for which the leader needs the layout of an all-reduce.
+type reductionRequest struct {
+	step           int            // the first step to which the layout applies
+	committed      int            // the number of steps that Raft has committed
+	form           *gradient.Form // the layout of that step's gradient
+	assigned       division.Plan  // the workers' micro-batches
+	sampled        []string       // the sorted IDs of workers whose share only serves to measure their speed
+	workersLimited bool           // the job uses fewer workers than it has, because the leader sums their gradients
+	preferLeader   bool           // the selector has found that steps are faster if the leader sums the gradients
+}
+
+// allReducePolicy has the settings that decide whether a job should try all-reduce at all.
+type allReducePolicy struct {
+	batch     int  // the examples in one step
+	minFloats int  // see MachineConfig.AllReduceMinFloats
+	audited   bool // the job has audits, so the leader must see the partial gradients themselves
+}
+
+func (m *Machine) allReducePolicy() allReducePolicy {
+	audited := m.record.Submit.Audit > 0 && !m.cfg.rules.allReduceAudits
+	return allReducePolicy{batch: m.job.Recipe.Batch, minFloats: m.cfg.AllReduceMinFloats, audited: audited}
+}
+
 // worthAllReduce reports whether all-reduce pays for this number of workers and this form of
 // gradient.
-func (m *Machine) worthAllReduce(workers int, form *gradient.Form) bool {
-	return workers > 1 && form.Sums > 0 && workers*form.Len(m.job.Recipe.Batch) >= m.cfg.AllReduceMinFloats
+func (p allReducePolicy) worthAllReduce(workers int, form *gradient.Form) bool {
+	return workers > 1 && form.Sums > 0 && workers*form.Len(p.batch) >= p.minFloats
 }
 
 // exchange returns the layout of the all-reduce for the current plan from a step on. If it has no
 // owners, the workers only try to connect. It is nil if they need not.
-func (o *owners) exchange(step int) *api.Exchange {
-	form, s := o.m.keeper.Forms().ForStep(step), o.schedule
+func (o *owners) exchange(req reductionRequest) *api.Exchange {
 	o.why, o.senders = "", nil
-	audits := o.m.record.Submit.Audit > 0 && !o.m.cfg.rules.allReduceAudits
-	s.leaderSums = audits || !o.m.worthAllReduce(len(o.m.workers), form)
-	if !o.m.worthAllReduce(len(o.m.workers), form) {
+	if !o.policy.worthAllReduce(len(o.workers), req.form) {
 		return nil
 	}
-	healthy := s.eligible()
+	healthy := o.pool.eligible()
+	worthwhile := o.policy.worthAllReduce(len(healthy), req.form)
 	switch {
-	case s.summed == 0 && !o.m.worthAllReduce(len(healthy), form):
+	case !req.workersLimited && !worthwhile:
 		return nil
-	case audits:
+	case o.policy.audited:
 		o.why = "the job has audits, which trust no worker's additions"
 		return nil
 	}
-	members := slices.Concat(healthy, o.catchingUp(healthy))
-	relays := !slices.ContainsFunc(members, func(id string) bool { return !o.m.workers[id].Heartbeat.Relays })
-	if o.why = o.obstacle(healthy, members, relays, step); o.why == "" && o.m.worthAllReduce(len(healthy), form) {
-		if x := o.layOut(healthy, members[len(healthy):], relays, step); x != nil {
+	members := slices.Concat(healthy, o.pool.catchingUp(healthy))
+	relays := !slices.ContainsFunc(members, func(id string) bool { return !o.workers[id].Heartbeat.Relays })
+	if o.why = o.obstacle(req, healthy, members, relays); o.why == "" && worthwhile {
+		if x := o.layOut(req, healthy, members[len(healthy):], relays); x != nil {
 			o.senders = healthy
 			return x
 		}
 	}
-	if !slices.ContainsFunc(members, func(id string) bool { return o.m.workers[id].Heartbeat.Address != "" }) {
+	if !slices.ContainsFunc(members, func(id string) bool { return o.workers[id].Heartbeat.Address != "" }) {
 		return nil
 	}
-	slices.SortStableFunc(members, func(a, b string) int { return int(s.reach.port(b) - s.reach.port(a)) })
-	return o.among(members[:min(len(members), 2*o.m.cfg.GroupSize)])
+	slices.SortStableFunc(members, func(a, b string) int { return int(o.reach.port(b) - o.reach.port(a)) })
+	return o.among(members[:min(len(members), 2*o.groupSize)])
 }
 
 // among returns an exchange of some workers that has no owners yet.
 func (o *owners) among(ids []string) *api.Exchange {
 	return &api.Exchange{
-		Replicas: slices.Concat(o.m.members.voters, o.m.members.joining),
-		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: o.m.workers[id].Heartbeat.Address} }),
+		Replicas: slices.Concat(o.members.voters, o.members.joining),
+		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: o.workers[id].Heartbeat.Address} }),
 	}
 }
 
 // layOut returns the all-reduce of the standing plan, or nil if one of its workers is not healthy.
 // relays says that all workers know how to pass parts on.
-func (o *owners) layOut(healthy, catchingUp []string, relays bool, step int) *api.Exchange {
-	shares, sums := o.planned(), o.m.keeper.Forms().ForStep(step).Sums
-	grouped := relays && len(healthy)+len(catchingUp) > 2*o.m.cfg.GroupSize
+func (o *owners) layOut(req reductionRequest, healthy, catchingUp []string, relays bool) *api.Exchange {
+	shares, sums := o.planned(req.assigned), req.form.Sums
+	grouped := relays && len(healthy)+len(catchingUp) > 2*o.groupSize
 	var able []string
 	var weights []uint32
 	if grouped {
 		if able = lists.Where(healthy, o.relays); len(able) == 0 {
-			able = lists.Where(healthy, func(id string) bool { return o.schedule.reach.port(id) == division.Dialable })
+			able = lists.Where(healthy, func(id string) bool { return o.reach.port(id) == division.Dialable })
 		}
 	} else {
-		able, weights = o.weigh(healthy, shares, len(catchingUp), relays, step)
+		able, weights = o.weigh(req, healthy, shares, len(catchingUp), relays)
 	}
 	x := o.among(slices.Concat(able, lists.Where(healthy, func(id string) bool { return !inOrder(able, id) }), catchingUp))
 	if !setSources(x, shares) {
@@ -112,48 +158,38 @@ func (o *owners) layOut(healthy, catchingUp []string, relays bool, step int) *ap
 	}
 	x.Owners, x.Weights, o.able = uint32(len(able)), weights, len(able)
 	if grouped {
-		x.Owners = uint32(min(len(able), o.m.cfg.GroupSize, sums))
+		x.Owners = uint32(min(len(able), o.groupSize, sums))
 		o.group(x, o.able)
 	}
 	o.cut(x, sums)
 	return x
 }
 
-// catchingUp are the workers that own nothing yet, but need the gradients.
-func (o *owners) catchingUp(healthy []string) (ids []string) {
-	for id := range sorted(o.m.workers) {
-		w := o.m.workers[id]
-		if _, is := slices.BinarySearch(healthy, id); !is && w.Job == o.m.job.ID && w.UnfitReason() == "" && !o.schedule.live.gone(w) && !o.schedule.standsBy(id) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // obstacle says why some workers cannot all-reduce a step, or returns "". Workers with closed ports
 // can take part if all know how to pass parts on.
-func (o *owners) obstacle(healthy, members []string, relays bool, step int) string {
-	r := &o.schedule.reach
+func (o *owners) obstacle(req reductionRequest, healthy, members []string, relays bool) string {
+	r := o.reach
 	opens := slices.ContainsFunc(healthy, func(id string) bool { return r.port(id) == division.Dialable })
+	outboundOnlyAllowed := relays && opens && !req.preferLeader
 	for _, id := range members {
-		if port := r.port(id); port == division.Partitioned || port == division.OutboundOnly && (!relays || !opens || o.schedule.roles.PrefersLeaderSums()) {
+		if port := r.port(id); port == division.Partitioned || port == division.OutboundOnly && !outboundOnlyAllowed {
 			return r.why(id)
 		}
 	}
 	switch {
-	case o.m.out.Now < o.stalled:
+	case o.out.Now < o.stalled:
 		return "chunks between workers do not arrive: " + openPorts
-	case step < max(o.doubted, int(o.m.record.Committed)):
+	case req.step < max(o.doubted, req.committed):
 		return "it checks the results of this step"
 	}
 	return ""
 }
 
 // planned are the nodes that workers compute under the standing plan.
-func (o *owners) planned() (all []share) {
-	for _, a := range o.schedule.plan.assigned {
-		widest := o.m.job.Recipe.MicroBatches
-		for w := o.m.workers[a.Worker]; w != nil && !w.fits(tree.Node{High: widest}); {
+func (o *owners) planned(assigned division.Plan) (all []share) {
+	for _, a := range assigned {
+		widest := o.job.Recipe.MicroBatches
+		for w := o.workers[a.Worker]; w != nil && !w.fits(tree.Node{High: widest}); {
 			widest /= 2
 		}
 		for _, block := range a.Blocks {
@@ -169,15 +205,15 @@ func (o *owners) planned() (all []share) {
 // weigh returns the owners among the healthy workers, and the sizes of their chunks. An owner that
 // sends more nodes or has a slow link gets smaller ones, so that no link takes much longer than the
 // others. others is the number of further workers that receive the gradient.
-func (o *owners) weigh(healthy []string, shares []share, others int, relays bool, step int) (ids []string, weights []uint32) {
+func (o *owners) weigh(req reductionRequest, healthy []string, shares []share, others int, relays bool) (ids []string, weights []uint32) {
 	nodes, microBatches := map[string]int{}, map[string]int{}
 	for _, s := range shares {
 		nodes[s.worker]++
 		microBatches[s.worker] += s.node.High - s.node.Low
 	}
-	b := o.schedule.batchAt(step)
-	workers := lists.Map(healthy, func(id string) division.Worker { return o.schedule.describe(id, step) })
-	o.excuseStragglers(workers)
+	b := o.pool.batchAt(req.step)
+	workers := lists.Map(healthy, func(id string) division.Worker { return o.pool.describe(id, req.step) })
+	o.excuseStragglers(workers, req.sampled)
 	loads := lists.Map(workers, func(w division.Worker) division.Load { return b.Load(w, nodes[w.ID], microBatches[w.ID]) })
 	all := division.OwnerWeights(loads, len(healthy)+others+b.Replicas-1)
 	if all == nil {
@@ -192,9 +228,9 @@ func (o *owners) weigh(healthy []string, shares []share, others int, relays bool
 }
 
 // excuseStragglers keeps workers from owning chunks if they may still compute an earlier step.
-func (o *owners) excuseStragglers(workers []division.Worker) {
+func (o *owners) excuseStragglers(workers []division.Worker, sampled []string) {
 	lags := func(w division.Worker) bool {
-		return inOrder(o.schedule.plan.sampled, w.ID) || o.m.workers[w.ID].speed.overtaken
+		return inOrder(sampled, w.ID) || o.workers[w.ID].speed.overtaken
 	}
 	if !slices.ContainsFunc(workers, func(w division.Worker) bool { return w.Reachability == division.Dialable && !lags(w) }) {
 		return
@@ -210,7 +246,7 @@ func (o *owners) excuseStragglers(workers []division.Worker) {
 func (o *owners) cut(x *api.Exchange, sums int) {
 	owners := int(x.Owners)
 	chunks := owners * o.turns(int(slices.Max(division.OwnerFractions(x.Weights, owners))*float64(sums)))
-	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.m.workers[p.Id].Heartbeat.Ranges }) {
+	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !o.workers[p.Id].Heartbeat.Ranges }) {
 		x.Weights, chunks = nil, min(sums, owners*o.turns(sums/owners))
 	}
 	x.Chunks = uint32(chunks)
@@ -218,7 +254,7 @@ func (o *owners) cut(x *api.Exchange, sums int) {
 
 // turns is the number of chunks for an owner of some floats.
 func (o *owners) turns(floats int) int {
-	most := state.DirectChunkFloats(o.m.cfg.ChunkFloats)
+	most := state.DirectChunkFloats(o.chunkFloats)
 	return max((floats+most)/most, min(turns, floats/max(1, most/turns)))
 }
 
@@ -249,32 +285,26 @@ func places(x *api.Exchange) map[string]int {
 // giveUp suspends all-reduce for a while.
 func (o *owners) giveUp() {
 	o.backOff = min(max(centralFor, 2*o.backOff), centralAtMost)
-	o.stalled = o.m.out.Now + o.backOff
+	o.stalled = o.out.Now + o.backOff
 }
 
 // lost reports whether an owner or a relay of the standing exchange can no longer add.
-func (o *owners) lost() bool {
-	return slices.ContainsFunc(addingPeers(o.schedule.plan.exchange), func(p *api.Peer) bool {
-		return !o.schedule.isHealthy(p.Id) || o.m.workers[p.Id].Heartbeat.Address != p.Address
+func (o *owners) lost(x *api.Exchange) bool {
+	return slices.ContainsFunc(addingPeers(x), func(p *api.Peer) bool {
+		return !o.pool.isHealthy(p.Id) || o.workers[p.Id].Heartbeat.Address != p.Address
 	})
 }
 
 // obstructed reports whether the standing all-reduce needs a connection that is missing.
-func (o *owners) obstructed() bool {
-	x, r := o.schedule.plan.exchange, &o.schedule.reach
+func (o *owners) obstructed(x *api.Exchange) bool {
+	r := o.reach
 	return x.GetOwners() > 0 && (slices.ContainsFunc(addingPeers(x), func(p *api.Peer) bool { return r.port(p.Id) != division.Dialable }) ||
 		slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return r.port(p.Id) == division.Partitioned }))
 }
 
-// owns reports whether a worker is an owner in the standing exchange.
-func (o *owners) owns(id string) bool {
-	i, is := o.schedule.plan.place[id]
-	return is && i < int(o.schedule.plan.exchange.Owners)
-}
-
-// String describes how gradients are reduced, for display.
-func (o *owners) String() string {
-	x, r := o.schedule.plan.exchange, &o.schedule.reach
+// summary describes how gradients are reduced, for display.
+func (o *owners) summary(x *api.Exchange) string {
+	r := o.reach
 	closed := lists.Where(o.senders, func(id string) bool { return r.port(id) == division.OutboundOnly })
 	switch n := x.GetOwners(); {
 	case len(x.GetGroups()) > 0:

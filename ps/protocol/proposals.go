@@ -31,7 +31,7 @@ type proposals struct {
 	out      *wire.Outbox
 	job      *state.Job
 	members  *members
-	receipts *receipts
+	receipts quorumView
 	rules    rules
 
 	inFlight    bool
@@ -39,6 +39,15 @@ type proposals struct {
 	times       []published                  // publication times of the uncommitted steps, oldest first
 	checkpoints map[uint64]map[string]string // step → replica → SHA-256
 	ending      *api.Entry                   // the entry that ends the job as failed or suspect, or nil; set at most once
+}
+
+// quorumView is what the proposer needs to know of the replicas' acknowledgements.
+type quorumView interface {
+	held(own int) int
+	lacking(n int) []string
+	agreed(own digest.Sum) (ok bool, odd string)
+	complete() bool
+	newest() map[string]*api.Ack
 }
 
 // published is when a step's gradient went out.

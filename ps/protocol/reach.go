@@ -29,10 +29,18 @@ const (
 // the coordinators cannot dial is closed. If two workers that are not both closed have no
 // connection, one of them is cut off. A spare reports nothing, so its last verdict stays.
 type reach struct {
-	m        *Machine
-	receipts *receipts
-	live     *liveness
-	ports    map[string]*verdict
+	out     *wire.Outbox
+	workers Workers
+	ports   map[string]*verdict
+}
+
+// connectivityContext is the state of the job against which reach judges the workers' reports.
+type connectivityContext struct {
+	exchange       *api.Exchange  // the layout of the all-reduce in the current plan, or nil
+	place          map[string]int // by worker ID: the worker's index in exchange
+	assigned       division.Plan  // the workers' micro-batches in the current plan
+	followers      []listener     // the other replicas that have recently acknowledged
+	trafficStopped bool           // no chunk has moved on any link for stoppedAfter
 }
 
 // verdict is what is known of one worker's connections.
@@ -69,36 +77,36 @@ func (r *reach) why(id string) string {
 }
 
 // review reads the reports under the standing exchange, and reports whether a verdict has changed.
-func (r *reach) review(x *api.Exchange, place map[string]int) (changed bool) {
-	now := r.m.out.Now
+func (r *reach) review(job connectivityContext) (changed bool) {
+	now := r.out.Now
 	maps.DeleteFunc(r.ports, func(id string, p *verdict) bool {
-		return r.m.workers[id] == nil || r.m.workers[id].Heartbeat.Incarnation != p.incarnation
+		return r.workers[id] == nil || r.workers[id].Heartbeat.Incarnation != p.incarnation
 	})
 	var reporting []string
-	for id, w := range r.m.workers {
+	for id, w := range r.workers {
 		if r.ports[id] == nil {
 			r.ports[id] = &verdict{incarnation: w.Heartbeat.Incarnation}
 		}
 		p := r.ports[id]
-		_, listed := place[id]
+		_, listed := job.place[id]
 		p.listed, p.reporting = since(p.listed, now, listed), since(p.reporting, now, listed && len(w.Heartbeat.Unreached) > 0)
-		if p.reporting > 0 && r.believes(p, x) {
+		if p.reporting > 0 && r.believes(p, job) {
 			reporting = append(reporting, id)
 		}
-		if why := r.closed(id, x); why != "" || r.knows(p) {
+		if why := r.closed(id, job); why != "" || r.knows(p) {
 			changed = changed || (why == "") != (p.closed == "")
 			p.closed = why
 		}
 	}
 	slices.Sort(reporting)
-	cutOff := r.cutOff(reporting)
+	cutOff := r.cutOff(reporting, job.assigned)
 	for id, p := range r.ports {
 		switch why := cutOff[id]; {
 		case why != "" && p.cutOff == "":
 			p.cutOff, p.cutAt, p.backOff, changed = why, now, min(max(cutOffFor, 2*p.backOff), centralAtMost), true
 		case why != "":
 			p.cutAt = now
-		case p.cutOff != "" && (r.knows(p) && x.Owners == 0 || now-p.cutAt > p.backOff):
+		case p.cutOff != "" && (r.knows(p) && job.exchange.Owners == 0 || now-p.cutAt > p.backOff):
 			p.cutOff, changed = "", true
 		}
 	}
@@ -115,19 +123,19 @@ func since(before, now time.Duration, holds bool) time.Duration {
 
 // believes reports whether a worker's missing connections are more than slow to come, as they are
 // on a busy machine: the all-reduce has stopped, or they have been missing for long.
-func (r *reach) believes(p *verdict, x *api.Exchange) bool {
-	return x.GetOwners() == 0 || p.closed != "" || r.live.still(stoppedAfter) || r.m.out.Now-p.reporting > missingFor
+func (r *reach) believes(p *verdict, job connectivityContext) bool {
+	return job.exchange.GetOwners() == 0 || p.closed != "" || job.trafficStopped || r.out.Now-p.reporting > missingFor
 }
 
 // knows reports whether a worker has been in the exchange for long enough to report all that it lacks.
-func (r *reach) knows(p *verdict) bool { return p.listed > 0 && r.m.out.Now-p.listed > reportedAfter }
+func (r *reach) knows(p *verdict) bool { return p.listed > 0 && r.out.Now-p.listed > reportedAfter }
 
 // closed says why a coordinator has no connection to a worker, or returns "". In groups, a follower
 // must help itself: it would cost too much to let the leader add.
-func (r *reach) closed(id string, x *api.Exchange) string {
-	h, p, now := r.m.workers[id].Heartbeat, r.ports[id], r.m.out.Now
+func (r *reach) closed(id string, job connectivityContext) string {
+	h, p, now := r.workers[id].Heartbeat, r.ports[id], r.out.Now
 	lacks := func(replica string) bool {
-		return p.reporting > 0 && r.believes(p, x) && slices.Contains(h.Unreached, bus.ReplicaInbox(r.m.cfg.Cluster, replica))
+		return p.reporting > 0 && r.believes(p, job) && slices.Contains(h.Unreached, bus.ReplicaInbox(r.out.Cluster, replica))
 	}
 	describe := func(replica string) string {
 		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", id, h.Address, replica, openPorts)
@@ -135,10 +143,10 @@ func (r *reach) closed(id string, x *api.Exchange) string {
 	switch {
 	case h.Address == "":
 		return id + " accepts no direct connections"
-	case lacks(r.m.cfg.Self):
-		return describe(r.m.cfg.Self)
-	case len(h.Unreached) > 0 && len(x.GetGroups()) == 0:
-		for _, follower := range r.receipts.listeners(now) {
+	case lacks(r.out.From):
+		return describe(r.out.From)
+	case len(h.Unreached) > 0 && len(job.exchange.GetGroups()) == 0:
+		for _, follower := range job.followers {
 			if !lacks(follower.id) {
 				continue
 			}
@@ -154,34 +162,31 @@ func (r *reach) closed(id string, x *api.Exchange) string {
 
 // cutOff returns few workers without which the others have all connections, each with the reason.
 // Both ends must report a missing connection, so that both reports about coordinators are known.
-func (r *reach) cutOff(reporting []string) map[string]string {
+func (r *reach) cutOff(reporting []string, assigned division.Plan) map[string]string {
 	byInbox, lacks, why := map[string]string{}, map[string][]string{}, map[string]string{}
 	for _, id := range reporting {
-		byInbox[bus.WorkerInbox(r.m.cfg.Cluster, id)] = id
+		byInbox[bus.WorkerInbox(r.out.Cluster, id)] = id
 	}
 	for _, id := range reporting {
-		for _, inbox := range r.m.workers[id].Heartbeat.Unreached {
+		for _, inbox := range r.workers[id].Heartbeat.Unreached {
 			other := byInbox[inbox]
 			if other == "" || other == id || r.ports[id].closed != "" && r.ports[other].closed != "" || slices.Contains(lacks[id], other) {
 				continue
 			}
-			theirs := r.m.workers[other].Heartbeat.Unreached
-			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(r.m.cfg.Cluster, id)) {
+			theirs := r.workers[other].Heartbeat.Unreached
+			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(r.out.Cluster, id)) {
 				lacks[id], lacks[other] = append(lacks[id], other), append(lacks[other], id)
 			}
 		}
 	}
-	hasShare := func(id string) int {
-		ranges, _ := r.m.Assigned(id)
-		return min(1, len(ranges))
-	}
+	hasShare := func(id string) int { return min(1, len(assigned.BlocksOf(id))) }
 	for len(lacks) > 0 {
 		worst := slices.MaxFunc(slices.Collect(maps.Keys(lacks)), func(a, b string) int {
 			return cmp.Or(len(lacks[a])-len(lacks[b]), int(r.port(a)-r.port(b)), hasShare(b)-hasShare(a), cmp.Compare(a, b))
 		})
 		other := lacks[worst][0]
 		why[worst] = fmt.Sprintf("%s (%s) and %s (%s) have no direct connection: %s",
-			worst, cmp.Or(r.m.workers[worst].Heartbeat.Address, "no port"), other, cmp.Or(r.m.workers[other].Heartbeat.Address, "no port"), openPorts)
+			worst, cmp.Or(r.workers[worst].Heartbeat.Address, "no port"), other, cmp.Or(r.workers[other].Heartbeat.Address, "no port"), openPorts)
 		for _, id := range lacks[worst] {
 			if lacks[id] = slices.DeleteFunc(lacks[id], func(o string) bool { return o == worst }); len(lacks[id]) == 0 {
 				delete(lacks, id)

@@ -26,6 +26,9 @@ func newReceipts(m *members, r rules) receipts {
 
 func (r *receipts) add(now time.Duration, a *api.Ack) { r.acks[a.Replica], r.at[a.Replica] = a, now }
 
+// newest returns the last acknowledgement of each replica, by replica ID. Callers must not change the map.
+func (r *receipts) newest() map[string]*api.Ack { return r.acks }
+
 // forgetOthers drops the receipts of replicas without a vote: they may have lost their disks.
 func (r *receipts) forgetOthers() {
 	maps.DeleteFunc(r.acks, func(id string, _ *api.Ack) bool { return !r.members.votes(id) })

@@ -37,14 +37,14 @@ func leastKept(submit *api.JobSubmit) int {
 func (s *scheduler) updateRoles(step int) {
 	units, least := steptime.Units(s.job.Recipe), leastKept(s.submit)
 	c := selection.Cluster{
-		Now: s.out.Now, Step: step, Batch: s.batchAt(step), LeaderSums: s.leaderSums, Audits: s.submit.Audit > 0, Probing: s.prober.unsettled(),
+		Now: s.out.Now, Step: step, Batch: s.batchAt(step), LeaderSums: s.leaderSums, Audits: s.submit.Audit > 0, Probing: s.isProbePending(),
 		MinWorkers: least, MaxWorkers: min(cmp.Or(int(s.submit.WorkersMax), maxWorkers), cmp.Or(s.summed, maxWorkers)),
 		UsefulWorkers: max(least, units+int(math.Ceil(float64(s.submit.Audit)*float64(units)))),
 		StepsLeft:     s.job.Recipe.StageAt(step).End - s.job.Sequence.TrainingBefore(step),
 	}
 	started := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter
 	stepping := s.collect == nil || s.out.Now-s.step.begun < shortJob+lateFactor*s.lastStep
-	waits := stepping && !s.job.Recipe.Local() && (c.Probing || s.prober.affordable())
+	waits := stepping && !s.job.Recipe.Local() && (c.Probing || s.prober.affordable(s))
 	rated, _ := s.rate(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
 	for _, r := range rated {
@@ -55,7 +55,7 @@ func (s *scheduler) updateRoles(step int) {
 		}
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker: r, Incarnation: w.Heartbeat.Incarnation, Present: healthy || w.Heartbeat.Reserve && s.isFit(r.ID), Ready: healthy && !w.Heartbeat.Reserve,
-			AwaitsLinkProbe: waits && (started || w.Heartbeat.Reserve) && s.prober.lacks(r.ID), SpeedIsGuess: s.untimed(r.ID), BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.best / cmp.Or(w.speed.train, 1),
+			AwaitsLinkProbe: waits && (started || w.Heartbeat.Reserve) && s.prober.lacks(s, r.ID), SpeedIsGuess: s.untimed(r.ID), BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.best / cmp.Or(w.speed.train, 1),
 			StateStep: reached, HasNoShare: len(s.plan.sampled) == 0 && inOrder(s.plan.workers, r.ID) && s.plan.assigned.BlocksOf(r.ID) == nil,
 		})
 	}

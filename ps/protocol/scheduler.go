@@ -39,13 +39,12 @@ type scheduler struct {
 	measuring  api.Measuring
 	workers    Workers
 	quarantine Quarantine
-	live       *liveness
-	prober     *prober
+	live       failureDetector
+	members    *members
 	profiles   *Profiles
 	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
 	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
 	forms      func() *state.Forms
-	replicas   func() int // that receive the gradients
 
 	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
 	plan        plan
@@ -54,7 +53,7 @@ type scheduler struct {
 	leaderSums  bool                        // the job cannot all-reduce, whichever workers compute
 	summed      int                         // most workers that may compute, because the leader adds their gradients; 0: any
 	speeds      stageSpeeds
-	links       links
+	prober      prober
 	reach       reach
 	stage       *gradient.Form // that of the steps that are planned
 	opened      *gradient.Form // that of the step that was published last
@@ -90,6 +89,12 @@ type plan struct {
 	unready  time.Duration  // before the first plan: the last time at which no worker was ready
 }
 
+// owns reports whether a worker is an owner in the standing exchange.
+func (p *plan) owns(id string) bool {
+	i, is := p.place[id]
+	return is && i < int(p.exchange.Owners)
+}
+
 // isHealthy reports whether a worker follows the job and can compute.
 func (s *scheduler) isHealthy(id string) bool {
 	w := s.workers[id]
@@ -116,6 +121,22 @@ func (s *scheduler) eligible() (ids []string) {
 	slices.Sort(ids)
 	return ids
 }
+
+// catchingUp are the workers that own nothing yet, but need the gradients.
+func (s *scheduler) catchingUp(eligible []string) (ids []string) {
+	for id := range sorted(s.workers) {
+		w := s.workers[id]
+		if inOrder(eligible, id) || w.Job != s.job.ID || w.UnfitReason() != "" {
+			continue
+		}
+		if !s.live.gone(w) && !s.standsBy(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.of(id).Slow() }
 
 // inOrder reports whether a sorted list has a name.
 func inOrder(ids []string, id string) bool {
@@ -182,13 +203,13 @@ func (s *scheduler) batch() division.Batch {
 // batchAt is batch with the sizes and times of a step's gradient.
 func (s *scheduler) batchAt(step int) division.Batch {
 	b, form := s.batch(), s.forms().ForStep(step)
-	b.FastLink, b.Replicas = s.links.bestSeconds(s.bytesOfSums(step)), s.replicas()
-	b.LeaderLink = slowSeconds(s.links.leader(), s.bytesOfSums(step))
+	b.FastLink, b.Replicas = s.prober.links.bestSeconds(s.bytesOfSums(step)), len(s.members.voters)+len(s.members.joining)
+	b.LeaderLink = slowSeconds(s.prober.links.leader(), s.bytesOfSums(step))
 	b.FactorRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
 	if s.collect != nil {
 		b.PartialSeconds = s.transferTimeOfSums()
 	}
-	if s.links.measured() { // the transfers so far may have waited for a slow link
+	if s.prober.links.measured() { // the transfers so far may have waited for a slow link
 		b.PartialSeconds = min(b.PartialSeconds, b.FastLink.Up)
 	}
 	return b
@@ -244,7 +265,7 @@ func (s *scheduler) stepped(next int) {
 	whole := 10*s.collect.examples(s.collect.root()) >= 7*s.job.Sequence.At(0).Examples
 	typical := whole && !s.step.held && len(s.plan.sampled) == 0 && step.Total > 0
 	if typical && s.publishedAt > s.plan.divided {
-		s.prober.stepped(step)
+		s.prober.stepped(step, s.plan.workers)
 	}
 	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
 	s.updateRoles(next)

@@ -196,7 +196,7 @@ func TestASlowLinkIsNamed(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4).with(func(k *machineKind) { k.each /= 10 }))
 	u.settle(30 * time.Second)
 	why := u.why()
-	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().lead.owners.owns("w4") {
+	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().lead.schedule.plan.owns("w4") {
 		t.Errorf("%s: %s; the sums are %s", why.Cause, why.Why, u.machine().ReductionSummary())
 	}
 	for _, w := range why.Workers {
@@ -230,7 +230,7 @@ func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
 	for u.machine().MeasuresLinks() && u.now < time.Minute {
 		u.pass(100 * time.Millisecond)
 	}
-	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.links.of("w4").Slow() {
+	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.prober.links.of("w4").Slow() {
 		t.Errorf("after %v the leader is not done, or has missed the slow link", u.now)
 	}
 }
@@ -390,7 +390,7 @@ func TestWorkersReturnAfterTheLeadersSlowMinute(t *testing.T) {
 		slices.Repeat([]machineKind{usualKind.with(func(k *machineKind) { k.each *= 4 })}, 8)...)
 	before := u.settle(20 * time.Second)
 	u.slowCoordinators([]float64{25})
-	for began := u.now; u.machine().lead.schedule.links.bestSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
+	for began := u.now; u.machine().lead.schedule.prober.links.bestSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
 		u.pass(time.Second)
 	}
 	u.slowCoordinators([]float64{1})

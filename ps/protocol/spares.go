@@ -38,7 +38,7 @@ func (s *scheduler) whySpare(id string) string {
 	case state.Reason == selection.Partitioned:
 		return s.reach.why(id)
 	case state.Reason == selection.SlowLink:
-		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.links.of(id).Rates)
+		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.of(id).Rates)
 	case state.Reason == selection.SlowCores:
 		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.train)
 	case state.StepTimeWith > 0:
@@ -53,14 +53,14 @@ func (s *scheduler) retryAt(id string) time.Duration {
 	case selection.Partitioned:
 		return p.cutAt + p.backOff
 	case selection.SlowLink:
-		return max(s.prober.expiresAt, s.prober.budget.AvailableAt())
+		return s.prober.nextScanAt()
 	}
 	return s.roles.NextTrial(id)
 }
 
 // describeRole adds a worker's role and link.
 func (s *scheduler) describeRole(w *api.WorkerTiming) {
-	link := s.links.of(w.Worker)
+	link := s.prober.links.of(w.Worker)
 	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.Rates[bandwidth.Up], 8*link.Rates[bandwidth.Down], link.Slow()
 	if w.Role, w.Spare = string(s.roles.State(w.Worker).Role), s.whySpare(w.Worker); w.Spare == "" {
 		return

@@ -216,7 +216,7 @@ func (s *scheduler) describe(id string, step int) division.Worker {
 	w := s.workers[id]
 	return division.Worker{
 		ID: id, MaxBlockSize: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
-		Link: slowSeconds(s.links.of(id), s.bytesOfSums(step)), Reachability: s.reach.port(id), OnLeaderHost: s.links.local(id),
+		Link: slowSeconds(s.prober.links.of(id), s.bytesOfSums(step)), Reachability: s.reach.port(id), OnLeaderHost: s.prober.links.local(id),
 	}
 }
 

@@ -69,7 +69,7 @@ func (m *Machine) ScalingSummary() string {
 
 // MeasuresLinks reports whether this replica leads, and has yet to measure a link that the job needs.
 func (m *Machine) MeasuresLinks() bool {
-	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.prober.unsettled()
+	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.schedule.isProbePending()
 }
 
 // waitingForDisk is all that holds up the log of a replica that is alone.
@@ -89,16 +89,17 @@ func (l *leader) waiting() string {
 		return "asking the other coordinators what they hold"
 	case l.resting():
 		return l.log.waitingToRest(l.m.keeper, l.m.record)
-	case (!l.m.goesOn() || l.ready != nil && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
+	case (!l.m.goesOn() || l.phase.hasUnpublishedGradient() && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
 		if alone {
 			return "writing the last checkpoint"
 		}
 		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.lacksWorkers():
 		return l.schedule.plan.waiting + l.schedule.downloading()
-	case l.ready == nil:
-		return cmp.Or(l.checks.waiting(), l.schedule.waitingForData())
-	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.measuring.row != nil || l.prober.holding:
+	case !l.phase.hasUnpublishedGradient():
+		inRound := l.collect != nil && l.schedule.inRound(l.collect.step)
+		return cmp.Or(l.checks.waiting(inRound), l.schedule.waitingForData())
+	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.phase.awaitsMetrics() || l.schedule.prober.holding:
 		return ""
 	case alone:
 		return waitingForDisk

@@ -98,7 +98,7 @@ func (m *Machine) Timing() *api.Timing {
 		t.EnoughWorkers = uint32(enough)
 	}
 	t.Leader, t.LeaderSums = m.cfg.Self, m.lead.schedule.plan.exchange.GetOwners() == 0
-	if link := m.lead.schedule.links.leader(); link.Slow() {
+	if link := m.lead.schedule.prober.links.leader(); link.Slow() {
 		t.SlowLeaderBandwidth = 8 * slowerRate(link)
 	}
 	lasts := make([]int, len(w.assigned))
@@ -133,7 +133,7 @@ func (l *leader) linkBytes() uint64 {
 	remote, results := false, 0
 	for _, a := range l.watch.assigned {
 		if l.m.workers[a.Worker] != nil {
-			remote = remote || !l.schedule.links.local(a.Worker)
+			remote = remote || !l.schedule.prober.links.local(a.Worker)
 		}
 		results += len(a.Blocks)
 	}

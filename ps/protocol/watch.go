@@ -41,7 +41,7 @@ func (d *Dispatcher) judge(active []*api.JobRecord) {
 	maps.DeleteFunc(d.watches, func(id string, _ *watch) bool { return d.cfg.Machine(id) == nil })
 	for _, r := range active {
 		m := d.cfg.Machine(r.Submit.Job)
-		if !d.leading || m == nil || m.keeper == nil || d.cfg.rules.noVerdicts {
+		if d.role != roleLeader || m == nil || m.keeper == nil || d.cfg.rules.noVerdicts {
 			continue
 		}
 		w := d.watches[m.job.ID]
