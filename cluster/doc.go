@@ -1,38 +1,42 @@
-// Package cluster has no code. Its folders hold the parts that coordinators and workers are made of.
-// They are not public packages, and can change at any time. The smaller ones are tested here, in one
-// test program.
+// Package cluster has no code. Its subpackages are the components from which coordinators and workers
+// are built. They are not public packages, and can change at any time.
 //
-// Connections:
+// The tests of the smaller subpackages are in this folder, so that they share one test binary:
 //
-//   - bus carries gradients and plans, over NATS, TCP or memory.
-//   - rpc has what the users of the gRPC API share.
-//   - swarm lets workers pass states, features and teachers on.
-//   - port lets all protocols of a coordinator share one TCP port.
-//   - admission exchanges a newcomer's token for a key.
-//   - lineage says which cluster this is, also after a recovery or a restore.
+//	go test ./cluster
 //
-// A job:
+// Networking and membership:
 //
-//   - resolve completes a job file and checks that it can be trained.
-//   - compute loads the examples of a step, and computes its partial gradients.
-//   - state buffers, checks and applies gradients.
-//   - ledger stores a row for each committed step.
+//   - bus is the message transport for gradients and plans, over NATS, direct TCP or memory.
+//   - rpc has the shared code for gRPC connections and streams.
+//   - swarm distributes snapshots, cached features and teacher models from worker to worker.
+//   - port multiplexes all protocols of a coordinator on one TCP port.
+//   - admission exchanges an applicant's join token for a TLS certificate.
+//   - lineage creates and compares cluster IDs, which gain a generation at each recovery or restore.
 //
-// Data sets:
+// Training a job:
 //
-//   - shardstore gives shards from a coordinator's store or from a place.
-//   - place reads an imported set where it lies.
-//   - shardindex finds and checks single examples of a shard.
-//   - teacher computes the answers of the network that a job learns from.
-//   - features divides the pass through frozen layers among the workers, and stores its results.
-//   - shardpatch describes a shard by the images that its receiver has.
-//   - versions tells apart the sets that have one name.
+//   - resolve fills in the defaults of a job file, and checks that the job can be trained.
+//   - compute loads the examples of a step, and computes their partial gradients.
+//   - state holds a job's training state. It buffers, verifies and applies gradients.
+//   - ledger stores one record, a ledger row, for each committed step.
 //
-// Operation:
+// Datasets:
 //
-//   - steptime has the arithmetic that the estimates of time share.
-//   - pace estimates the time that a job has left.
-//   - bottleneck says what limits a job's speed.
-//   - metrics has the Prometheus metrics.
-//   - backup writes and reads a cluster's backup.
+//   - shardstore reads shards from a coordinator's local store, or else from a dataset location.
+//   - place reads an imported dataset directly from its location: a shared folder or an S3 prefix.
+//   - shardindex finds and verifies single examples within a shard.
+//   - teacher computes the teacher logits for knowledge distillation.
+//   - features divides feature extraction (the forward pass through frozen layers) among the workers,
+//     and stores the features.
+//   - shardpatch encodes a shard as a delta against the images that the receiver already stores.
+//   - versions sorts and describes the versions of a dataset that share one name.
+//
+// Operating a cluster:
+//
+//   - steptime has the cost model that the estimates of training time share.
+//   - pace estimates a job's remaining time.
+//   - bottleneck diagnoses which resource limits a job's throughput.
+//   - metrics defines the Prometheus metrics.
+//   - backup writes and reads the backup archive of a cluster.
 package cluster

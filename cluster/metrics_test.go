@@ -49,7 +49,7 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 			c.of.Key(time.Now)
 			c.of.Repaired(metrics.State, 2)
 			c.of.RefusedMessage("partial", "step")
-			c.of.Carrier(func() metrics.Carried { return metrics.Carried{SentBytes: 7} })
+			c.of.RegisterTransport(func() metrics.TransportStats { return metrics.TransportStats{SentBytes: 7} })
 			page := pageOf(c.of)
 			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
 			if len(shown) == 0 || !slices.Equal(shown, listed) {

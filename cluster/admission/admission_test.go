@@ -65,7 +65,7 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 
 func TestTheTextKeepsTheOrigin(t *testing.T) {
 	a := testkeys.New(t)
-	for _, origin := range []Origin{Offline, Recorded} {
+	for _, origin := range []TokenOrigin{Offline, Recorded} {
 		made, err := NewToken(a.Issuer, origin, keys.User, 60, 0)
 		must(t, err)
 		read, err := ParseToken(made.Text())
@@ -112,7 +112,7 @@ func FuzzDoor(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		d := &Server{Admit: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
-			if proto.Size(r) > requestBytes {
+			if proto.Size(r) > maxRequestBytes {
 				t.Errorf("a request of %d bytes", proto.Size(r))
 			}
 			_, _ = ParseToken(r.Token)
@@ -121,7 +121,7 @@ func FuzzDoor(f *testing.F) {
 			}
 			return &api.AdmitResponse{Refusal: "refused"}
 		}}
-		if d.answer(t.Context(), struct {
+		if d.handleRequest(t.Context(), struct {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(sent), io.Discard}, source) == nil {
@@ -140,7 +140,7 @@ func TestFailedAttemptsAreLimited(t *testing.T) {
 		try := func(from net.Addr, times int) int {
 			asked = 0
 			for range times {
-				_ = d.answer(t.Context(), bytes.NewBuffer([]byte{0}), from)
+				_ = d.handleRequest(t.Context(), bytes.NewBuffer([]byte{0}), from)
 			}
 			return asked
 		}
@@ -149,8 +149,8 @@ func TestFailedAttemptsAreLimited(t *testing.T) {
 		}
 		refusal = "wrong"
 		first, other := try(source, 100), try(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 2)}, 1)
-		time.Sleep(3 * attemptEvery)
-		if later := try(&net.TCPAddr{IP: source.IP, Port: 2}, 100); first != burst || other != 1 || later != 3 {
+		time.Sleep(3 * attemptRefillInterval)
+		if later := try(&net.TCPAddr{IP: source.IP, Port: 2}, 100); first != maxFailedAttemptBurst || other != 1 || later != 3 {
 			t.Errorf("%d attempts at first, %d from another source, and %d after three seconds", first, other, later)
 		}
 	})

@@ -20,109 +20,121 @@ import (
 	"convoy/keys"
 )
 
-// The exchange is one request and one answer, each a length and a protobuf message. It does not
-// use gRPC, so that a caller without a key reaches as little code as possible.
+// The join protocol is one request and one response, each a length-prefixed protobuf message. It does not
+// use gRPC, so that an unauthenticated caller can reach as little code as possible.
 const (
-	requestBytes  = 2 << 10
-	answerBytes   = 64 << 10
-	exchangeLimit = 10 * time.Second
-	dialLimit     = 3 * time.Second
+	// maxRequestBytes limits a join request. It fits a token and a certificate signing request, and keeps
+	// the memory that an unauthenticated caller can claim small.
+	maxRequestBytes = 2 << 10
+	// maxResponseBytes limits a join response, which holds certificates and the coordinators' addresses.
+	maxResponseBytes = 64 << 10
+	// exchangeTimeout limits the whole join exchange on both sides, so that a stalled peer cannot hold the
+	// connection open. It must leave the coordinator time to decide on the request.
+	exchangeTimeout = 10 * time.Second
+	// dialTimeout limits the TCP connection attempt, so that an applicant does not spend all of
+	// exchangeTimeout on an unreachable coordinator.
+	dialTimeout = 3 * time.Second
 )
 
-// Server answers newcomers at a coordinator's port.
+// Server is the coordinator's side of the join protocol. It reads applicants' requests, rate-limits failed
+// attempts, and leaves the decision to Admit. Serve may run concurrently for many connections.
 type Server struct {
 	Keys *keys.Ring
-	// Admit decides about a request. It puts a refusal into the answer.
+	// Admit decides whether an applicant gets a certificate. To reject the request, it sets the Refusal
+	// field of the response.
 	Admit func(context.Context, *api.AdmitRequest) *api.AdmitResponse
-	// Refused is told why a caller got no key.
+	// Refused is called with the applicant's address and the cause whenever a join attempt fails.
 	Refused func(from net.Addr, why error)
 
-	attempts limiter
+	attemptLimiter attemptLimiter
 }
 
-// Serve answers one connection of the protocol port.Join.
-func (d *Server) Serve(ctx context.Context, raw net.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
+// Serve handles one applicant's connection: it performs the TLS handshake, reads the join request and
+// writes the response. It is the handler for the protocol port.Join.
+func (s *Server) Serve(ctx context.Context, raw net.Conn) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	conn := tls.Server(raw, port.Join.Of(d.Keys.ApplicantsConfig()))
-	if err := d.answer(ctx, conn, raw.RemoteAddr()); err != nil {
-		d.Refused(raw.RemoteAddr(), err)
+	conn := tls.Server(raw, port.Join.Of(s.Keys.ApplicantsConfig()))
+	if err := s.handleRequest(ctx, conn, raw.RemoteAddr()); err != nil {
+		s.Refused(raw.RemoteAddr(), err)
 	}
 }
 
-func (d *Server) answer(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
+func (s *Server) handleRequest(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
 	request := &api.AdmitRequest{}
-	if err := (protodelim.UnmarshalOptions{MaxSize: requestBytes}).UnmarshalFrom(bufio.NewReader(conn), request); err != nil {
+	if err := (protodelim.UnmarshalOptions{MaxSize: maxRequestBytes}).UnmarshalFrom(bufio.NewReader(conn), request); err != nil {
 		return fmt.Errorf("read a newcomer's request: %w", err)
 	}
-	answer := &api.AdmitResponse{Refusal: "too many attempts from this address are under way or have failed", Retry: true}
-	if d.attempts.take(from) {
-		if answer = d.Admit(ctx, request); answer.Refusal == "" {
-			d.attempts.refund(from)
+	response := &api.AdmitResponse{Refusal: "too many attempts from this address are under way or have failed", Retry: true}
+	if s.attemptLimiter.allowAttempt(from) {
+		if response = s.Admit(ctx, request); response.Refusal == "" {
+			s.attemptLimiter.refundAttempt(from)
 		}
 	}
-	if _, err := protodelim.MarshalTo(conn, answer); err != nil || answer.Refusal == "" {
+	if _, err := protodelim.MarshalTo(conn, response); err != nil || response.Refusal == "" {
 		return err
 	}
-	return errors.New(answer.Refusal)
+	return errors.New(response.Refusal)
 }
 
-// Refusal is an error that another attempt would get too.
+// Refusal wraps an error of a join attempt that retrying at the same coordinator would not fix.
 type Refusal struct{ error }
 
-func (r Refusal) Unwrap() error { return r.error }
+func (e Refusal) Unwrap() error { return e.error }
 
-// ErrDenied marks a Refusal by the token's own cluster, which all its coordinators would repeat.
+// ErrDenied marks a permanent rejection of a join request by the cluster that the token belongs to. Trying
+// another coordinator is pointless, because all of them would reject the request.
 var ErrDenied = errors.New("denied")
 
-// Redeem sends a request to the coordinator at an address, and completes the applicant's key with
-// the answer. It also returns this machine's IP address on the way there. If the request's address
-// stands for all interfaces, the coordinator is told that IP address instead.
-func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (answer *api.AdmitResponse, local string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
+// Redeem sends a join request to the coordinator at address, and installs the returned certificate in the
+// applicant a. It also returns the local IP address of the connection. If request.Address has a wildcard
+// host such as 0.0.0.0, the coordinator is sent that local IP address instead.
+func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
-	raw, err := (&net.Dialer{Timeout: dialLimit}).DialContext(ctx, "tcp", address)
+	raw, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, "", err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	conn := tls.Client(raw, port.Join.Of(a.Config()))
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, "", explain(address, err)
+		return nil, "", explainHandshakeError(address, err)
 	}
-	local, _, _ = net.SplitHostPort(raw.LocalAddr().String()) // a socket's address has a port
+	localIP, _, _ = net.SplitHostPort(raw.LocalAddr().String()) // cannot fail, because a TCP address always has a port
 	if host, number, _ := net.SplitHostPort(request.Address); net.ParseIP(host).IsUnspecified() {
 		request = proto.CloneOf(request)
-		request.Address = net.JoinHostPort(local, number)
+		request.Address = net.JoinHostPort(localIP, number)
 	}
-	answer = &api.AdmitResponse{}
+	response = &api.AdmitResponse{}
 	if _, err = protodelim.MarshalTo(conn, request); err == nil {
-		err = protodelim.UnmarshalOptions{MaxSize: answerBytes}.UnmarshalFrom(bufio.NewReader(conn), answer)
+		err = protodelim.UnmarshalOptions{MaxSize: maxResponseBytes}.UnmarshalFrom(bufio.NewReader(conn), response)
 	}
 	switch {
 	case err != nil:
 		return nil, "", fmt.Errorf("%s does not answer: %w", address, err)
-	case answer.Retry:
-		return nil, "", fmt.Errorf("%s: %s", address, answer.Refusal)
-	case answer.Refusal != "":
-		return nil, "", Refusal{failure.Mark(errors.New(answer.Refusal), ErrDenied)}
+	case response.Retry:
+		return nil, "", fmt.Errorf("%s: %s", address, response.Refusal)
+	case response.Refusal != "":
+		return nil, "", Refusal{failure.Mark(errors.New(response.Refusal), ErrDenied)}
 	}
-	if err := a.Accept(answer.Certificate, answer.Renewer); err != nil {
+	if err := a.Accept(response.Certificate, response.Renewer); err != nil {
 		return nil, "", Refusal{failure.Mark(err, ErrDenied)}
 	}
-	return answer, local, nil
+	return response, localIP, nil
 }
 
-// explain says why a handshake has failed.
-func explain(address string, err error) error {
+// explainHandshakeError turns a failed TLS handshake with a coordinator into an error with advice for the
+// user. It wraps the errors that retrying cannot fix in admission.Refusal.
+func explainHandshakeError(address string, err error) error {
 	const unsent = "the token was not sent"
 	switch {
 	case errors.Is(err, keys.ErrOtherCluster):
 		return Refusal{fmt.Errorf("the server at %s belongs to another cluster than the token, so %s: check the address, or ask for a token of that cluster", address, unsent)}
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return Refusal{fmt.Errorf("the server at %s has no TLS, so %s: check the address; a cluster without keys takes no tokens", address, unsent)}
-	case strings.Contains(err.Error(), "no application protocol"): // the alert's type is not exported
+	case strings.Contains(err.Error(), "no application protocol"): // crypto/tls does not export its alert type, so compare the text
 		return Refusal{fmt.Errorf("the server at %s takes no tokens, so %s: check the port, or upgrade that coordinator", address, unsent)}
 	case errors.As(err, new(net.Error)), errors.Is(err, io.EOF), errors.Is(err, keys.ErrClock):
 		return fmt.Errorf("%s: %w", address, err)

@@ -6,40 +6,49 @@ import (
 	"strings"
 )
 
-// Origin says who made a token. The text of a token has no spare field, and released programs must
-// read it. So the first half of the ID is random, and the second half is a hash of the origin, that
-// half and the token's fields. About two in a million random IDs of earlier releases look marked.
-type Origin byte
+// TokenOrigin says whether a running cluster issued a join token, or whether the token was created offline.
+//
+// The origin is encoded in the token's ID, because the token format has no spare field and older releases
+// must still parse it. The first half of the ID is random. The second half is a hash of the origin, the
+// first half and the token's fields. About two in a million of the fully random IDs of older releases
+// match such a hash by chance.
+type TokenOrigin byte
 
 const (
-	// Unmarked tokens come from an earlier release, which did not say who made them.
-	Unmarked Origin = iota
-	// Offline tokens come from the authority's folder. No cluster knows them before their first use.
+	// Unmarked is the origin of tokens from an older release, which did not encode an origin in the ID.
+	Unmarked TokenOrigin = iota
+	// Offline is the origin of tokens that were created from the certificate authority's folder. No
+	// cluster knows such a token before its first use.
 	Offline
-	// Recorded tokens come from a running cluster, and are valid only where their record is.
+	// Recorded is the origin of tokens that a running cluster issued. Such a token is valid only in a
+	// cluster whose Raft log has a record of it.
 	Recorded
 )
 
-const randomLetters = idLetters / 2
+// randomIDLength is the number of random characters at the start of a token's ID. The remaining
+// characters are a hash that encodes the TokenOrigin.
+const randomIDLength = tokenIDLength / 2
 
-// Origin returns who made the token. Only a Genuine token's answer can be trusted.
-func (t Token) Origin() Origin {
-	for _, o := range []Origin{Recorded, Offline} {
-		if t.ID == t.markedID(t.ID[:randomLetters], o) {
+// Origin returns the origin that is encoded in the token's ID. The result can be trusted only if the token
+// has passed Token.Verify.
+func (t Token) Origin() TokenOrigin {
+	for _, o := range []TokenOrigin{Recorded, Offline} {
+		if t.ID == t.idWithOriginHash(t.ID[:randomIDLength], o) {
 			return o
 		}
 	}
 	return Unmarked
 }
 
-func (t Token) markedID(random string, o Origin) string {
-	sum := sha256.Sum256(append(append(t.fields(), byte(o)), random...))
-	return (random + encoding.EncodeToString(sum[:]))[:idLetters]
+func (t Token) idWithOriginHash(random string, o TokenOrigin) string {
+	sum := sha256.Sum256(append(append(t.encodeSignedFields(), byte(o)), random...))
+	return (random + tokenEncoding.EncodeToString(sum[:]))[:tokenIDLength]
 }
 
-// chooseID needs the other fields. It repeats if the marks of two origins happen to be equal.
-func (t *Token) chooseID(o Origin) {
+// chooseID picks a random token ID that encodes the origin o. The ID includes a hash of the token's other
+// fields, so those must be set first. chooseID retries if the hash happens to match another origin too.
+func (t *Token) chooseID(o TokenOrigin) {
 	for t.ID == "" || t.Origin() != o {
-		t.ID = t.markedID(strings.ToLower(rand.Text()[:randomLetters]), o)
+		t.ID = t.idWithOriginHash(strings.ToLower(rand.Text()[:randomIDLength]), o)
 	}
 }

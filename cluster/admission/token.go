@@ -1,10 +1,14 @@
-// Package admission lets a newcomer exchange a token for a key, in the manner of k3s and kubeadm.
+// Package admission lets an applicant (a new coordinator, worker or user) exchange a join token for a
+// TLS certificate, in the manner of k3s and kubeadm.
 //
-// A token pins the cluster's authority. So the newcomer checks the coordinator first, and only then
-// sends the token and a signing request. The token's secret is a MAC of its other fields under a
-// key that follows from the authority's. So a token can be made before its cluster exists, and no
-// secret of a token is stored anywhere. Its ID says whether a cluster or the authority's folder
-// made it: see Origin.
+// A token pins the cluster's certificate authority (CA). So the applicant first verifies the coordinator's
+// certificate, and only then sends the token and a certificate signing request. The token's secret is a
+// MAC of its other fields, under a key that is derived from the CA's key. So a token can be created before
+// its cluster exists, and no token secret is stored anywhere. The token's ID shows whether a running
+// cluster issued the token, or whether it was created offline from the CA's folder: see TokenOrigin.
+//
+// Begin with Token in token.go. exchange.go has the two sides of the join protocol, Server and
+// admission.Redeem. limiter.go rate-limits failed attempts.
 package admission
 
 import (
@@ -24,112 +28,128 @@ import (
 )
 
 const (
-	// DefaultValid is how long a token lasts unless its maker says otherwise.
+	// DefaultValid is the lifetime of a join token unless its creator chooses another. It leaves time to
+	// set up the hosts, and limits how long a leaked token is useful.
 	DefaultValid = 24 * time.Hour
-	// MaxUses is the highest limit of a token's uses.
-	MaxUses = math.MaxUint16
+	// MaxTokenUses is the highest use limit that a token can have, because the limit is stored in 16 bits.
+	MaxTokenUses = math.MaxUint16
 )
 
-// Token admits newcomers of one role. Its text is "cv1-", the ID, "-", and base32 of:
+// Token is a join token, which its holder can exchange for a certificate with one role. The token's text
+// is "cv1-", the ID, "-", and the base32 encoding of:
 //
-//	16 bytes  the pin
-//	 1 byte   the role, as an index of roles
-//	 4 bytes  the expiry in Unix seconds
-//	 2 bytes  the limit of uses
-//	16 bytes  the secret
-//	 1 byte   a checksum, which finds most typing errors
+//	16 bytes  the pin: a hash of the certificate of the cluster's certificate authority
+//	 1 byte   the role, as an index into tokenRoles
+//	 4 bytes  the expiry time in Unix seconds
+//	 2 bytes  the maximum number of uses
+//	16 bytes  the secret: a MAC of the ID and the fields above
+//	 1 byte   a checksum, which detects most typing errors
 type Token struct {
-	ID      string // public
+	ID      string // identifies the token; it is not secret and may be logged
 	Pin     keys.Pin
 	Role    keys.Role
 	Expires time.Time
-	Uses    uint16 // 0 means no limit
+	Uses    uint16 // how many times the token may be redeemed; 0 means no limit
 
-	secret *[secretBytes]byte // a pointer, so that formatting a Token never shows it
+	secret *[secretBytes]byte // the token's MAC; a pointer, so that printing a Token never reveals it
 }
 
+// These constants describe the text form of a Token. signedFieldBytes is the total size of the pin, the
+// role, the expiry time and the use limit.
 const (
-	prefix      = "cv1-"
-	idLetters   = 8
-	fieldBytes  = 23
-	secretBytes = 16
+	tokenPrefix      = "cv1-"
+	tokenIDLength    = 8
+	signedFieldBytes = 23
+	secretBytes      = 16
 )
 
 var (
-	roles    = []keys.Role{keys.Coordinator, keys.Worker, keys.User, keys.Admin}
-	encoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+	tokenRoles    = []keys.Role{keys.Coordinator, keys.Worker, keys.User, keys.Admin}
+	tokenEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 )
 
-// CheckTerms returns why no token can have these terms.
+// CheckTerms returns an error if a join token cannot have this role, lifetime or use limit.
 func CheckTerms(role keys.Role, validSeconds int64, uses int) error {
 	switch {
-	case !slices.Contains(roles, role):
+	case !slices.Contains(tokenRoles, role):
 		return fmt.Errorf("role %.40q: want worker, coordinator, user or admin", role)
 	case validSeconds < 1 || validSeconds > int64(keys.AuthorityLifetime/time.Second):
 		return fmt.Errorf("a token must be valid for 1s to %.0fd", keys.AuthorityLifetime.Hours()/24)
-	case uses < 0 || uses > MaxUses:
-		return fmt.Errorf("%d uses: want 1 to %d, or 0 for no limit", uses, MaxUses)
+	case uses < 0 || uses > MaxTokenUses:
+		return fmt.Errorf("%d uses: want 1 to %d, or 0 for no limit", uses, MaxTokenUses)
 	}
 	return nil
 }
 
-// NewToken makes a token. See CheckTerms.
-func NewToken(issuer keys.Issuer, origin Origin, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
+// NewToken creates a join token that issuer signs, and that expires validSeconds from now. It returns an
+// error if admission.CheckTerms rejects the role, the lifetime or the use limit.
+func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
 	if err := CheckTerms(role, validSeconds, uses); err != nil {
 		return Token{}, err
 	}
 	t = Token{Pin: issuer.Pin(), Role: role, Expires: time.Unix(time.Now().Unix()+validSeconds, 0), Uses: uint16(uses)}
 	t.chooseID(origin)
-	t.secret, err = t.sign(issuer)
+	t.secret, err = t.computeSecret(issuer)
 	return t, err
 }
 
-func (t Token) fields() []byte {
-	b := append(t.Pin[:], byte(slices.Index(roles, t.Role)))
+func (t Token) encodeSignedFields() []byte {
+	b := append(t.Pin[:], byte(slices.Index(tokenRoles, t.Role)))
 	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.Expires.Unix())), t.Uses)
 }
 
-func (t Token) sign(issuer keys.Issuer) (*[secretBytes]byte, error) {
-	mac, err := issuer.MAC(append([]byte(prefix+t.ID), t.fields()...))
+func (t Token) computeSecret(issuer keys.Issuer) (*[secretBytes]byte, error) {
+	mac, err := issuer.MAC(append([]byte(tokenPrefix+t.ID), t.encodeSignedFields()...))
 	return (*[secretBytes]byte)(mac), err
 }
 
-// Verify reports whether the issuer has made the token as it is.
+// Verify checks the token's MAC. It reports whether issuer created the token and no field was altered.
 func (t Token) Verify(issuer keys.Issuer) bool {
-	want, err := t.sign(issuer)
+	want, err := t.computeSecret(issuer)
 	return err == nil && hmac.Equal(want[:], t.secret[:])
 }
 
-// Text returns the token with its secret. Never log it.
+// Text returns the text form of the token, which includes its secret. Never log the result.
 func (t Token) Text() string {
-	b := append(t.fields(), t.secret[:]...)
-	return prefix + t.ID + "-" + encoding.EncodeToString(append(b, byte(crc32.ChecksumIEEE(append([]byte(t.ID), b...)))))
+	b := append(t.encodeSignedFields(), t.secret[:]...)
+	return tokenPrefix + t.ID + "-" + tokenEncoding.EncodeToString(append(b, byte(crc32.ChecksumIEEE(append([]byte(t.ID), b...)))))
 }
 
-// Record returns what the log keeps of the token.
+// Record returns the token's public fields, without the secret, for storage in the Raft log.
 func (t Token) Record() *api.TokenRecord {
 	return &api.TokenRecord{Id: t.ID, Role: string(t.Role), ExpiresUnix: t.Expires.Unix(), Uses: uint32(t.Uses)}
 }
 
-var errDamaged = errors.New("the token is incomplete or mistyped: copy it again, from cv1- to its end")
+var errMalformedToken = errors.New("the token is incomplete or mistyped: copy it again, from cv1- to its end")
 
-// ParseToken reads a token's text. No error repeats the text.
+// ParseToken parses the text form of a token and checks its checksum, but does not verify its MAC. Errors
+// never quote the text, because it contains the secret.
 func ParseToken(text string) (Token, error) {
 	text = strings.TrimSpace(text)
-	if !strings.HasPrefix(text, prefix) {
-		return Token{}, errors.New("this is not a token of this release: a token begins with " + prefix + " and comes from `coordinator token create`")
+	if !strings.HasPrefix(text, tokenPrefix) {
+		return Token{}, errors.New("this is not a token of this release: a token begins with " + tokenPrefix + " and comes from `coordinator token create`")
 	}
-	id, rest, _ := strings.Cut(text[len(prefix):], "-")
-	b, err := encoding.DecodeString(rest)
-	if _, bad := encoding.DecodeString(id); err != nil || bad != nil || len(id) != idLetters || strings.ContainsAny(id, "\r\n") || len(b) != fieldBytes+secretBytes+1 || int(b[16]) >= len(roles) {
-		return Token{}, errDamaged
+	id, rest, _ := strings.Cut(text[len(tokenPrefix):], "-")
+	b, err := tokenEncoding.DecodeString(rest)
+	if err != nil || !isValidTokenID(id) {
+		return Token{}, errMalformedToken
+	}
+	if len(b) != signedFieldBytes+secretBytes+1 || int(b[16]) >= len(tokenRoles) {
+		return Token{}, errMalformedToken
 	}
 	t := Token{
-		ID: id, Pin: keys.Pin(b), Role: roles[b[16]], Expires: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
-		Uses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[fieldBytes:]),
+		ID: id, Pin: keys.Pin(b), Role: tokenRoles[b[16]], Expires: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
+		Uses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[signedFieldBytes:]),
 	}
 	if t.Text() != text {
-		return Token{}, errDamaged
+		return Token{}, errMalformedToken
 	}
 	return t, nil
+}
+
+// isValidTokenID reports whether id consists of exactly tokenIDLength base32 characters. It checks for
+// line breaks separately, because the base32 decoder skips them.
+func isValidTokenID(id string) bool {
+	_, err := tokenEncoding.DecodeString(id)
+	return err == nil && len(id) == tokenIDLength && !strings.ContainsAny(id, "\r\n")
 }

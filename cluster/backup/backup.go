@@ -1,16 +1,21 @@
-// Package backup writes and reads the file of `coordinator cluster backup`, a tar archive:
+// Package backup writes and reads the file that `coordinator cluster backup` creates. The file is a tar
+// archive with these entries:
 //
-//	convoy-backup.json                     the Head
-//	jobs/ID/checkpoints/step-N.safetensors
-//	jobs/ID/rows-N                         an api.BackupRows: the ledger from step N on
-//	jobs/ID/events.log
-//	data/manifests/SHA, data/shards/SHA    without the shards of sets that lie at places
-//	data/names/SHA                         the file names of the set with that manifest
-//	state                                  an api.Control: the state of the log, without private keys
-//	SHA256SUMS                             of all entries before it, for sha256sum
+//	convoy-backup.json                     the header (backup.Head)
+//	jobs/ID/checkpoints/step-N.safetensors a job's checkpoint
+//	jobs/ID/rows-N                         an api.BackupRows: the job's ledger rows from step N on
+//	jobs/ID/events.log                     the job's event log
+//	data/manifests/SHA, data/shards/SHA    datasets; without the shards that stay in a shared folder or S3
+//	data/names/SHA                         the original file names of the dataset with that manifest
+//	state                                  an api.Control: the replicated state, without private keys
+//	SHA256SUMS                             checksums of all earlier entries, in the format of sha256sum
 //
-// The state comes after the files, so the cluster may change while they are copied.
-// Files that the state does not name are ignored.
+// The replicated state is written after the files, so the cluster may keep changing while the files are
+// copied. A restore ignores files that the state does not refer to.
+//
+// Begin with Writer in backup.go, and Read in read.go. The tests are in another folder:
+//
+//	go test ./test/stories -run 'Backup|Restore|TestRefusals'
 package backup
 
 import (
@@ -35,53 +40,60 @@ import (
 	"convoy/internal/formats/rundir"
 )
 
-// Format is the version of the file's layout.
+// Format is the newest version of the backup file format that this release can read and write.
 const Format = 3
 
-// Earlier versions.
+// These older versions of the backup format are still written if they suffice, so that older releases can
+// restore the backup.
 const (
-	withoutNames  = 1 // has no file names
-	withoutTokens = 2 // has no records of tokens and keys
+	formatWithoutFileNames = 1 // this format stores neither the datasets' original file names nor tokens
+	formatWithoutTokens    = 2 // this format has file names, but no records of join tokens and issued keys
 )
 
-// FormatFor returns the oldest version that can hold the sets and the tokens, which may be nil.
+// FormatFor returns the oldest backup format that can hold the given datasets and join-token records.
+// tokens may be nil.
 func FormatFor(store *core.Store, sets []digest.Sum, tokens *api.TokenState) int {
 	if tokens != nil {
 		return Format
 	}
 	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
-		return withoutTokens
+		return formatWithoutTokens
 	}
-	return withoutNames
+	return formatWithoutFileNames
 }
 
-// Head says where a backup is from.
+// Head is the first entry of a backup archive. It records the format version, and which cluster and
+// release wrote the backup at what time.
 type Head struct {
 	Format  int       `json:"format"`
 	Cluster string    `json:"cluster"`
 	Release string    `json:"release"`
 	Begun   time.Time `json:"begun"`
-	OnePort bool      `json:"one_port,omitempty"` // the cluster was founded with --init
+	OnePort bool      `json:"one_port,omitempty"` // the cluster was bootstrapped with --init, so its protocols share one port
 }
 
+// These constants name the entries of the backup archive (see the package comment), and give the format of
+// one line in SHA256SUMS.
 const (
-	headName      = "convoy-backup.json"
-	stateName     = "state"
-	sumsName      = "SHA256SUMS"
-	shardsName    = rundir.Data + "/shards/"
-	manifestsName = rundir.Data + "/manifests/"
-	namesName     = rundir.Data + "/names/"
-	rowsName      = "rows-"
-	sumsLine      = "%x  %s\n"
+	headerEntryName      = "convoy-backup.json"
+	stateEntryName       = "state"
+	checksumsEntryName   = "SHA256SUMS"
+	shardEntryPrefix     = rundir.Data + "/shards/"
+	manifestEntryPrefix  = rundir.Data + "/manifests/"
+	fileNamesEntryPrefix = rundir.Data + "/names/"
+	ledgerRowsFilePrefix = "rows-"
+	checksumLineFormat   = "%x  %s\n"
 )
 
-func checkpointName(job string, step uint64) string {
+func checkpointEntryName(job string, step uint64) string {
 	return filepath.ToSlash(rundir.CheckpointAt(rundir.Job("", job), int(step)))
 }
 
-func eventsName(job string) string { return filepath.ToSlash(rundir.Events(rundir.Job("", job))) }
+func eventLogEntryName(job string) string {
+	return filepath.ToSlash(rundir.Events(rundir.Job("", job)))
+}
 
-// Checkpoints returns those of a job that a backup has: the newest and the best.
+// Checkpoints returns the checkpoints of a job that a backup includes: the newest and the best.
 func Checkpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	if j.Checkpoint != nil {
 		all = append(all, j.Checkpoint)
@@ -92,7 +104,8 @@ func Checkpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	return all
 }
 
-// Sets returns the manifests of the sets that a backup has: all but the built-in one.
+// Sets returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
+// state except the built-in one.
 func Sets(state *api.Control) (all []digest.Sum) {
 	builtin := core.Digits().Manifest.Digest()
 	for _, b := range state.Manifests {
@@ -103,91 +116,99 @@ func Sets(state *api.Control) (all []digest.Sum) {
 	return all
 }
 
-// Writer writes a backup. After its first error it writes nothing, and Err returns that error.
+// Writer writes a backup archive entry by entry, and skips entries that it has already written. Errors are
+// sticky: after the first error it adds no more entries, and Err returns that error. A Writer is not safe
+// for concurrent use.
 type Writer struct {
-	out    *tar.Writer
-	head   Head
-	sums   []byte
-	has    map[string]bool     // by name
-	rows   map[string]uint64   // how many, by job
-	placed map[digest.Sum]bool // sets without their shards, which a later state may need
-	err    error
+	archive         *tar.Writer
+	header          Head
+	checksumLines   []byte
+	writtenEntries  map[string]bool   // the names of the archive entries that have been written
+	ledgerRowsByJob map[string]uint64 // the number of ledger rows that have been written, by job ID
+	// datasetsWithoutShards marks the datasets whose shards were left out because they stay in a shared
+	// folder or S3. If such a dataset is uploaded while the backup runs, Writer.Set adds its shards.
+	datasetsWithoutShards map[digest.Sum]bool
+	err                   error
 }
 
-// NewWriter begins a backup.
-func NewWriter(to io.Writer, head Head) *Writer {
-	w := &Writer{out: tar.NewWriter(to), head: head, has: map[string]bool{}, rows: map[string]uint64{}, placed: map[digest.Sum]bool{}}
-	text, err := json.Marshal(head)
-	w.fail(err)
-	w.addBytes(headName, append(text, '\n'))
+// NewWriter starts a backup archive on the writer to, and writes the header as its first entry.
+func NewWriter(to io.Writer, header Head) *Writer {
+	w := &Writer{archive: tar.NewWriter(to), header: header, writtenEntries: map[string]bool{}, ledgerRowsByJob: map[string]uint64{}, datasetsWithoutShards: map[digest.Sum]bool{}}
+	text, err := json.Marshal(header)
+	w.recordError(err)
+	w.addBytes(headerEntryName, append(text, '\n'))
 	return w
 }
 
-// Err returns the first error.
+// Err returns the first error that occurred while the archive was written, or nil.
 func (w *Writer) Err() error { return w.err }
 
-func (w *Writer) fail(err error) { w.err = cmp.Or(w.err, err) }
+func (w *Writer) recordError(err error) { w.err = cmp.Or(w.err, err) }
 
-func (w *Writer) add(name string, size int64, from io.Reader) {
-	if w.err != nil || w.has[name] {
+func (w *Writer) addEntry(name string, size int64, from io.Reader) {
+	if w.err != nil || w.writtenEntries[name] {
 		return
 	}
-	if w.err = w.out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.head.Begun.Truncate(time.Second)}); w.err != nil {
+	if w.err = w.archive.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.header.Begun.Truncate(time.Second)}); w.err != nil {
 		return
 	}
 	sum := sha256.New()
-	_, w.err = io.CopyN(io.MultiWriter(w.out, sum), from, size)
-	w.sums, w.has[name] = fmt.Appendf(w.sums, sumsLine, sum.Sum(nil), name), true
+	_, w.err = io.CopyN(io.MultiWriter(w.archive, sum), from, size)
+	w.checksumLines, w.writtenEntries[name] = fmt.Appendf(w.checksumLines, checksumLineFormat, sum.Sum(nil), name), true
 }
 
-func (w *Writer) addBytes(name string, b []byte) { w.add(name, int64(len(b)), bytes.NewReader(b)) }
+func (w *Writer) addBytes(name string, b []byte) { w.addEntry(name, int64(len(b)), bytes.NewReader(b)) }
 
 func (w *Writer) addMessage(name string, m proto.Message) {
 	b, err := proto.Marshal(m)
-	w.fail(err)
+	w.recordError(err)
 	w.addBytes(name, b)
 }
 
-// HasCheckpoint reports whether Checkpoint was called for this step.
-func (w *Writer) HasCheckpoint(job string, step uint64) bool { return w.has[checkpointName(job, step)] }
-
-// Checkpoint adds a checkpoint's file of size bytes.
-func (w *Writer) Checkpoint(job string, step uint64, size int64, from io.Reader) {
-	w.add(checkpointName(job, step), size, from)
+// HasCheckpoint reports whether the archive already contains the job's checkpoint of the given step.
+func (w *Writer) HasCheckpoint(job string, step uint64) bool {
+	return w.writtenEntries[checkpointEntryName(job, step)]
 }
 
-// NextRow is the first step of a job that Rows has not added.
-func (w *Writer) NextRow(job string) uint64 { return w.rows[job] }
+// Checkpoint adds a job's checkpoint file to the archive. It reads size bytes from the reader from.
+func (w *Writer) Checkpoint(job string, step uint64, size int64, from io.Reader) {
+	w.addEntry(checkpointEntryName(job, step), size, from)
+}
 
-// Rows adds rows from NextRow on. They must end with an entry of the log.
+// NextRow returns the first step of a job whose ledger row is not yet in the archive.
+func (w *Writer) NextRow(job string) uint64 { return w.ledgerRowsByJob[job] }
+
+// Rows adds consecutive ledger rows of a job to the archive. The rows must start at the step that
+// Writer.NextRow returns, and must end with the last row of a Raft log entry.
 func (w *Writer) Rows(j *api.JobRecord, rows []*api.LedgerRow) {
 	id := j.Submit.Job
-	w.addMessage(path.Join(rundir.Jobs, id, fmt.Sprint(rowsName, w.rows[id])), &api.BackupRows{Chain: j.Start.GetChain(), Rows: rows})
-	w.rows[id] += uint64(len(rows))
+	w.addMessage(path.Join(rundir.Jobs, id, fmt.Sprint(ledgerRowsFilePrefix, w.ledgerRowsByJob[id])), &api.BackupRows{Chain: j.Start.GetChain(), Rows: rows})
+	w.ledgerRowsByJob[id] += uint64(len(rows))
 }
 
-// Events adds a job's log.
+// Events adds a job's event log to the archive, as one JSON object on each line.
 func (w *Writer) Events(job string, lines []*api.LogLine) {
 	var text []byte
 	for _, l := range lines {
 		line, err := protojson.Marshal(l)
-		w.fail(err)
+		w.recordError(err)
 		text = append(append(text, line...), '\n')
 	}
-	w.addBytes(eventsName(job), text)
+	w.addBytes(eventLogEntryName(job), text)
 }
 
-// Set adds what it lacks of one of a state's sets. The error is the store's.
+// Set adds the manifest, shards and file names of the dataset with the manifest digest sum, unless the
+// archive already has them. It returns only errors from reading the store; Err reports write errors.
 func (w *Writer) Set(store *core.Store, state *api.Control, sum digest.Sum) error {
-	if w.has[manifestsName+sum.String()] && !w.placed[sum] {
+	if w.writtenEntries[manifestEntryPrefix+sum.String()] && !w.datasetsWithoutShards[sum] {
 		return nil
 	}
 	m, err := store.Manifest(sum)
 	if err != nil {
 		return err
 	}
-	for _, shard := range stored(state, sum, m.Shards) {
-		if name := shardsName + shard.SHA256; !w.has[name] && w.err == nil {
+	for _, shard := range includedShards(state, sum, m.Shards) {
+		if name := shardEntryPrefix + shard.SHA256; !w.writtenEntries[name] && w.err == nil {
 			b, err := store.Get(shard.Digest())
 			if err != nil {
 				return err
@@ -195,27 +216,30 @@ func (w *Writer) Set(store *core.Store, state *api.Control, sum digest.Sum) erro
 			w.addBytes(name, b)
 		}
 	}
-	// A set can be used without its file names, so a damaged list does not prevent a backup.
-	if names, _ := store.PackedNames(sum); w.head.Format > withoutNames && m.CheckNames(names) == nil {
-		w.addBytes(namesName+sum.String(), names)
+	// A dataset is usable without its original file names, so a damaged list of names is skipped and does
+	// not fail the backup.
+	if names, _ := store.PackedNames(sum); w.header.Format > formatWithoutFileNames && m.CheckNames(names) == nil {
+		w.addBytes(fileNamesEntryPrefix+sum.String(), names)
 	}
-	w.addBytes(manifestsName+sum.String(), m.Canonical())
-	w.placed[sum] = state.Sets[sum.String()].GetPlace() != ""
+	w.addBytes(manifestEntryPrefix+sum.String(), m.Canonical())
+	w.datasetsWithoutShards[sum] = state.Sets[sum.String()].GetPlace() != ""
 	return nil
 }
 
-// stored returns the shards of a set that a backup has: none if the set lies at a place.
-func stored(state *api.Control, sum digest.Sum, shards []core.Shard) []core.Shard {
+// includedShards returns the shards of a dataset that a backup includes. That is all of them, or none if
+// the cluster reads the dataset from a shared folder or S3.
+func includedShards(state *api.Control, sum digest.Sum, shards []core.Shard) []core.Shard {
 	if state.Sets[sum.String()].GetPlace() != "" {
 		return nil
 	}
 	return shards
 }
 
-// Finish ends the backup with a state whose files were all added.
+// Finish writes the cluster's replicated state and the checksums, and closes the archive. All files that
+// the state refers to must have been added before.
 func (w *Writer) Finish(state *api.Control) error {
-	w.addMessage(stateName, state)
-	w.addBytes(sumsName, w.sums)
-	w.fail(w.out.Close())
+	w.addMessage(stateEntryName, state)
+	w.addBytes(checksumsEntryName, w.checksumLines)
+	w.recordError(w.archive.Close())
 	return w.err
 }

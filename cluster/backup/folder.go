@@ -16,14 +16,15 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// folder is the data folder that a backup is unpacked into. Without dir it discards everything.
-type folder struct {
-	dir    string
-	job    string // whose ledger is open
-	ledger *ledger.Ledger
+// restoreFolder is the coordinator's data folder into which a backup is unpacked. If dir is "", the backup
+// is only being verified, and all data is discarded.
+type restoreFolder struct {
+	dir           string
+	openLedgerJob string // the ID of the job whose ledger file is open, or "" if none is open
+	ledger        *ledger.Ledger
 }
 
-func (f *folder) write(name string, from io.Reader) error {
+func (f *restoreFolder) writeFile(name string, from io.Reader) error {
 	if f.dir == "" {
 		_, err := io.Copy(io.Discard, from)
 		return err
@@ -40,11 +41,11 @@ func (f *folder) write(name string, from io.Reader) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-func (f *folder) append(job string, chain digest.Sum, rows []*api.LedgerRow) error {
+func (f *restoreFolder) appendLedgerRows(job string, chain digest.Sum, rows []*api.LedgerRow) error {
 	if f.dir == "" {
 		return nil
 	}
-	if f.job != job {
+	if f.openLedgerJob != job {
 		dir := rundir.Job(f.dir, job)
 		if err := errors.Join(f.closeLedger(), os.MkdirAll(dir, 0o700)); err != nil {
 			return err
@@ -53,21 +54,22 @@ func (f *folder) append(job string, chain digest.Sum, rows []*api.LedgerRow) err
 		if err != nil {
 			return err
 		}
-		f.job, f.ledger = job, opened
+		f.openLedgerJob, f.ledger = job, opened
 	}
 	return f.ledger.Append(rows...)
 }
 
-func (f *folder) closeLedger() error {
-	if f.job == "" {
+func (f *restoreFolder) closeLedger() error {
+	if f.openLedgerJob == "" {
 		return nil
 	}
-	f.job = ""
+	f.openLedgerJob = ""
 	return errors.Join(f.ledger.Sync(), f.ledger.Close())
 }
 
-// keep removes other jobs, checkpoints and sets than the given ones, and syncs the folders.
-func (f *folder) keep(jobs map[string]bool, files map[string]digest.Sum) error {
+// pruneAndSync removes the unpacked jobs, checkpoints and dataset files that are not listed in jobs and
+// files. It also syncs the remaining folders to disk.
+func (f *restoreFolder) pruneAndSync(jobs map[string]bool, files map[string]digest.Sum) error {
 	if f.dir == "" {
 		return nil
 	}

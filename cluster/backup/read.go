@@ -23,64 +23,71 @@ import (
 	"convoy/digest"
 )
 
-// Unusable says what is wrong with a backup's file, and what to do.
+// Unusable is the error for a backup file that cannot be restored. Its text says what is wrong with the
+// file, and what the user should do.
 type Unusable string
 
-func (u Unusable) Error() string { return string(u) }
+func (e Unusable) Error() string { return string(e) }
 
-// ErrNewer means that this release cannot read the file.
+// ErrNewer means that the backup has a newer format than this release can read.
 const ErrNewer Unusable = "a newer release wrote it: use that release"
 
+// These errors report a file that is not a backup at all, and a backup that ends too early.
 const (
-	errForeign Unusable = "it is not a backup of a cluster: name a file that `coordinator cluster backup` wrote, and uncompress it if it is compressed"
-	errCut     Unusable = "it is cut off: copy it again, or take another backup"
+	errNotABackup Unusable = "it is not a backup of a cluster: name a file that `coordinator cluster backup` wrote, and uncompress it if it is compressed"
+	errTruncated  Unusable = "it is cut off: copy it again, or take another backup"
 )
 
-// Limits of the entries that are read into memory, in bytes.
+// These limits apply to the archive entries that are read completely into memory. They keep a corrupt size
+// field from exhausting the memory.
 const (
-	maxHead  = 64 << 10
-	maxRows  = 256 << 20
-	maxState = 2<<30 - 1 // protobuf's limit
+	maxHeaderBytes      = 64 << 10
+	maxLedgerEntryBytes = 256 << 20
+	maxStateBytes       = 2<<30 - 1 // the maximum size of a protobuf message
 )
 
-// entryName matches the names between head and checksums. None leaves the folder.
-var entryName = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
+// validEntryName matches the names of all archive entries between the header and the checksums. No name
+// that it matches can escape the destination folder.
+var validEntryName = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
 
-// Contents is what a backup has besides files.
+// Contents is the metadata of a backup: its header and the cluster's replicated state.
 type Contents struct {
 	Head
 	State *api.Control
 }
 
-type reader struct {
+// archiveReader holds the state of one call of Read. It collects the digests, ledger positions and shard
+// lists of the entries, which verifyAndPrune finally compares with the cluster state in the backup.
+type archiveReader struct {
 	Contents
-	to     folder
-	files  map[string]digest.Sum     // by name
-	last   map[string]*api.LedgerRow // by job
-	shards map[string][]core.Shard   // by the name of their manifest
+	destination           restoreFolder
+	digestsByEntry        map[string]digest.Sum     // the SHA-256 of each entry read so far, by entry name
+	lastRowByJob          map[string]*api.LedgerRow // the last ledger row read so far, by job ID
+	shardsByManifestEntry map[string][]core.Shard   // each dataset's shards, by the entry name of its manifest
 }
 
-// Read checks a whole backup. Unless dir is "", it also writes the jobs and sets into that data
-// folder, durably. After an error the caller removes them. Faults of the file are Unusable.
+// Read verifies a complete backup archive and returns its metadata. Unless dir is "", it also unpacks the
+// jobs and datasets into that data folder and syncs them to disk. After an error, the caller must remove
+// the unpacked files. Errors that are caused by the backup file have the type backup.Unusable.
 func Read(ctx context.Context, from io.Reader, dir string) (Contents, error) {
-	r := &reader{to: folder{dir: dir}, files: map[string]digest.Sum{}, last: map[string]*api.LedgerRow{}, shards: map[string][]core.Shard{}}
-	err := errors.Join(r.entries(ctx, bufio.NewReaderSize(from, 1<<20)), r.to.closeLedger())
+	r := &archiveReader{destination: restoreFolder{dir: dir}, digestsByEntry: map[string]digest.Sum{}, lastRowByJob: map[string]*api.LedgerRow{}, shardsByManifestEntry: map[string][]core.Shard{}}
+	err := errors.Join(r.readEntries(ctx, bufio.NewReaderSize(from, 1<<20)), r.destination.closeLedger())
 	if err == nil {
-		err = r.complete()
+		err = r.verifyAndPrune()
 	}
 	switch {
 	case err == nil, ctx.Err() != nil, errors.As(err, new(Unusable)), errors.As(err, new(*fs.PathError)), errors.Is(err, ledger.ErrDisk):
 	case r.Format == 0:
-		err = errForeign
+		err = errNotABackup
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		err = errCut
+		err = errTruncated
 	default:
 		err = Unusable(fmt.Sprintf("it is damaged (%v): copy it again, or take another backup", err))
 	}
 	return r.Contents, err
 }
 
-func (r *reader) entries(ctx context.Context, from io.Reader) error {
+func (r *archiveReader) readEntries(ctx context.Context, from io.Reader) error {
 	in, sums := tar.NewReader(from), sha256.New()
 	for ctx.Err() == nil {
 		h, err := in.Next()
@@ -88,65 +95,66 @@ func (r *reader) entries(ctx context.Context, from io.Reader) error {
 			return err
 		}
 		sum := sha256.New()
-		if err := r.entry(h, io.TeeReader(in, sum)); err != nil {
+		if err := r.readEntry(h, io.TeeReader(in, sum)); err != nil {
 			return err
 		}
-		if h.Name == sumsName {
+		if h.Name == checksumsEntryName {
 			if !bytes.Equal(sum.Sum(nil), sums.Sum(nil)) {
 				return errors.New("its entries do not have their checksums")
 			}
-			return end(from, h.Size)
+			return checkTarTrailer(from, h.Size)
 		}
-		r.files[h.Name] = digest.Sum(sum.Sum(nil))
-		sums.Write(fmt.Appendf(nil, sumsLine, sum.Sum(nil), h.Name)) // a hash never fails
+		r.digestsByEntry[h.Name] = digest.Sum(sum.Sum(nil))
+		sums.Write(fmt.Appendf(nil, checksumLineFormat, sum.Sum(nil), h.Name)) // writing to a hash never fails
 	}
 	return ctx.Err()
 }
 
-// end reads the padding of the last entry, and tar's two empty blocks.
-func end(from io.Reader, lastSize int64) error {
+// checkTarTrailer reads the padding of the last entry and the two empty blocks that end a tar archive. It
+// returns an error if they are truncated, or if other data follows.
+func checkTarTrailer(from io.Reader, lastSize int64) error {
 	const block = 512
 	rest, err := io.ReadAll(io.LimitReader(from, 4*block))
 	switch {
 	case err != nil:
 		return err
 	case int64(len(rest)) < -lastSize&(block-1)+2*block:
-		return errCut
+		return errTruncated
 	case len(bytes.Trim(rest, "\x00")) > 0:
 		return errors.New("other bytes follow its checksums")
 	}
 	return nil
 }
 
-func (r *reader) entry(h *tar.Header, body io.Reader) error {
-	_, twice := r.files[h.Name]
+func (r *archiveReader) readEntry(h *tar.Header, body io.Reader) error {
+	_, twice := r.digestsByEntry[h.Name]
 	switch {
 	case r.Format == 0:
-		return r.head(h, body)
-	case h.Name == sumsName:
+		return r.readHeader(h, body)
+	case h.Name == checksumsEntryName:
 		_, err := io.Copy(io.Discard, body)
 		return err
-	case twice || h.Typeflag != tar.TypeReg || !entryName.MatchString(h.Name):
+	case twice || h.Typeflag != tar.TypeReg || !validEntryName.MatchString(h.Name):
 		return fmt.Errorf("the entry %.120q does not belong in a backup", h.Name)
-	case h.Name == stateName:
+	case h.Name == stateEntryName:
 		r.State = &api.Control{}
-		return parse(h, body, maxState, func(b []byte) error { return proto.Unmarshal(b, r.State) })
-	case strings.HasPrefix(path.Base(h.Name), rowsName):
-		return parse(h, body, maxRows, func(b []byte) error { return r.rows(path.Base(path.Dir(h.Name)), b) })
-	case strings.HasPrefix(h.Name, manifestsName):
-		return parse(h, body, core.MaxManifestBytes, func(b []byte) error {
+		return readAndParseEntry(h, body, maxStateBytes, func(b []byte) error { return proto.Unmarshal(b, r.State) })
+	case strings.HasPrefix(path.Base(h.Name), ledgerRowsFilePrefix):
+		return readAndParseEntry(h, body, maxLedgerEntryBytes, func(b []byte) error { return r.readLedgerRows(path.Base(path.Dir(h.Name)), b) })
+	case strings.HasPrefix(h.Name, manifestEntryPrefix):
+		return readAndParseEntry(h, body, core.MaxManifestBytes, func(b []byte) error {
 			m, err := core.ParseManifest(b)
 			if err != nil {
 				return fmt.Errorf("%s is not a manifest", h.Name)
 			}
-			r.shards[h.Name] = m.Shards
-			return r.to.write(h.Name, bytes.NewReader(b))
+			r.shardsByManifestEntry[h.Name] = m.Shards
+			return r.destination.writeFile(h.Name, bytes.NewReader(b))
 		})
 	}
-	return r.to.write(h.Name, body)
+	return r.destination.writeFile(h.Name, body)
 }
 
-func parse(h *tar.Header, body io.Reader, limit int64, take func([]byte) error) error {
+func readAndParseEntry(h *tar.Header, body io.Reader, limit int64, parse func([]byte) error) error {
 	if h.Size > limit {
 		return fmt.Errorf("%s has %d bytes, want at most %d", h.Name, h.Size, limit)
 	}
@@ -154,80 +162,83 @@ func parse(h *tar.Header, body io.Reader, limit int64, take func([]byte) error) 
 	if err != nil {
 		return err
 	}
-	return take(b)
+	return parse(b)
 }
 
-func (r *reader) head(h *tar.Header, body io.Reader) error {
-	if h.Name != headName {
-		return errForeign
+func (r *archiveReader) readHeader(h *tar.Header, body io.Reader) error {
+	if h.Name != headerEntryName {
+		return errNotABackup
 	}
-	r.Format = Format // from here on it is a backup, if a damaged one
-	err := parse(h, body, maxHead, func(b []byte) error { return json.Unmarshal(b, &r.Head) })
+	r.Format = Format // the file is a backup, so later errors report it as damaged rather than as another kind of file
+	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Head) })
 	if r.Format > Format {
 		return ErrNewer
 	}
 	return err
 }
 
-func (r *reader) rows(job string, b []byte) error {
+func (r *archiveReader) readLedgerRows(job string, b []byte) error {
 	var part api.BackupRows
 	if err := proto.Unmarshal(b, &part); err != nil {
 		return err
 	}
 	chain, ok := digest.FromBytes(part.Chain)
-	if !ok || len(part.Rows) == 0 || part.Rows[0].Step != r.nextRow(job) {
+	if !ok || len(part.Rows) == 0 || part.Rows[0].Step != r.nextLedgerStep(job) {
 		return fmt.Errorf("the ledger of job %s has a gap", job)
 	}
-	r.last[job] = part.Rows[len(part.Rows)-1]
-	return r.to.append(job, chain, part.Rows)
+	r.lastRowByJob[job] = part.Rows[len(part.Rows)-1]
+	return r.destination.appendLedgerRows(job, chain, part.Rows)
 }
 
-func (r *reader) nextRow(job string) uint64 {
-	if last := r.last[job]; last != nil {
+func (r *archiveReader) nextLedgerStep(job string) uint64 {
+	if last := r.lastRowByJob[job]; last != nil {
 		return last.Step + 1
 	}
 	return 0
 }
 
-// complete checks that the files are those that the state names, and drops the others.
-func (r *reader) complete() error {
+// verifyAndPrune checks that the archive had every ledger, checkpoint and dataset that the backup's cluster
+// state refers to, with the recorded digests. It then removes the unpacked files that the state does not
+// refer to.
+func (r *archiveReader) verifyAndPrune() error {
 	if r.State == nil {
 		return errors.New("it has no state")
 	}
 	jobs, needed := map[string]bool{}, map[string]digest.Sum{}
 	for _, j := range r.State.Jobs {
 		id := j.GetSubmit().GetJob()
-		if strings.ContainsAny(id, `/\`) || !entryName.MatchString(eventsName(id)) || jobs[id] {
+		if strings.ContainsAny(id, `/\`) || !validEntryName.MatchString(eventLogEntryName(id)) || jobs[id] {
 			return fmt.Errorf("%.90q is not the ID of one job", id)
 		}
-		if r.nextRow(id) != j.Committed || !bytes.Equal(r.last[id].GetRecordChain(), j.RecordChain) {
+		if r.nextLedgerStep(id) != j.Committed || !bytes.Equal(r.lastRowByJob[id].GetRecordChain(), j.RecordChain) {
 			return fmt.Errorf("the ledger of job %s does not end as recorded", id)
 		}
 		jobs[id] = true
 		for _, c := range Checkpoints(j) {
-			needed[checkpointName(id, c.Step)], _ = digest.FromBytes(c.Sha256)
+			needed[checkpointEntryName(id, c.Step)], _ = digest.FromBytes(c.Sha256)
 		}
 	}
 	for _, sum := range Sets(r.State) {
-		name := manifestsName + sum.String()
+		name := manifestEntryPrefix + sum.String()
 		needed[name] = sum
-		if names, has := r.files[namesName+sum.String()]; has {
-			needed[namesName+sum.String()] = names
+		if names, has := r.digestsByEntry[fileNamesEntryPrefix+sum.String()]; has {
+			needed[fileNamesEntryPrefix+sum.String()] = names
 		}
-		for _, shard := range stored(r.State, sum, r.shards[name]) {
-			needed[shardsName+shard.SHA256] = shard.Digest()
+		for _, shard := range includedShards(r.State, sum, r.shardsByManifestEntry[name]) {
+			needed[shardEntryPrefix+shard.SHA256] = shard.Digest()
 		}
 	}
 	for name, want := range needed {
-		if got, has := r.files[name]; !has || got != want {
+		if got, has := r.digestsByEntry[name]; !has || got != want {
 			return fmt.Errorf("%s is missing, or not as recorded", name)
 		}
 	}
-	return r.to.keep(jobs, needed)
+	return r.destination.pruneAndSync(jobs, needed)
 }
 
-// Begins reports whether a file begins as a backup does, in any format.
+// Begins reports whether a file starts with the header entry of a backup, in any format version. It does
+// not verify the rest of the file.
 func Begins(file io.Reader) bool {
 	first, err := tar.NewReader(file).Next()
-	return err == nil && first.Name == headName
+	return err == nil && first.Name == headerEntryName
 }

@@ -1,23 +1,3 @@
-// Package bus carries messages between replicas and workers.
-//
-// It defines the form of messages on the wire, the names of the subjects, and
-// two transports, called carriers. Local passes messages inside one process
-// without copying them. NATS sends them through a nats-server; package embedded
-// runs one inside the process.
-//
-// A message's head is protobuf and follows its floats; NATS headers are not used.
-// So there is one decoder to check, and the floats are used where they arrived.
-//
-// Delivery is at most once. A carrier may lose messages. It counts the losses
-// that it notices and never blocks its caller. The protocol above repairs
-// losses over gRPC. The package promises three things. A message arrives
-// complete and unchanged, or not at all. Messages of one kind (control, or
-// bulk) from one sender to one subject keep their order. Calls of one
-// subscription's function never overlap. There is no order between control
-// and bulk messages: a Plan may overtake a gradient or arrive after it.
-//
-// At-most-once delivery with separate repair follows NATS' core protocol and
-// the end-to-end argument (Saltzer, Reed and Clark, 1984).
 package bus
 
 import (
@@ -26,76 +6,79 @@ import (
 	"strings"
 )
 
-// Transport delivers messages to the subscribers of a subject, including the
-// sender's own subscriptions. The exception is NATS, which does not return
-// floats to their sender. Carrier is safe for concurrent use.
+// Transport is a publish/subscribe message transport with at-most-once delivery. It delivers each
+// message to all subscribers of the message's subject, including the sender's own subscriptions. As an
+// exception, the NATS transport does not echo bulk messages (see Message.Bulk) to their sender.
+// A Transport is safe for concurrent use.
 type Transport interface {
-	// Publish sends m to all subscribers of subject. It neither waits for
-	// delivery nor blocks for long. After an error, the message is lost. Without
-	// an error, it may still be lost. The message, its envelope and its floats
-	// must not change after the call.
+	// Publish sends m to all subscribers of subject. Publish neither waits for delivery nor blocks for
+	// long. An error means that the message is lost; without an error, the message may still be lost.
+	// The caller must not modify the message, its envelope or its floats after the call.
 	Publish(subject string, m Message) error
-	// Subscribe calls f for each message of subject, one at a time. If the
-	// carrier is connected, messages published at the same server after
-	// Subscribe returns will arrive. NATS servers with routes tell each other
-	// about subscriptions, so messages published at another server may be
-	// missed for some milliseconds. f must not block for long and must not call
-	// unsubscribe. After unsubscribe returns, f is not called again.
+	// Subscribe calls f for each message published to subject, one message at a time. f must not block
+	// for long, and must not call unsubscribe. After unsubscribe returns, f is not called again.
+	//
+	// If the transport is connected, the subscription receives messages that are published at the same
+	// server after Subscribe returns. Clustered NATS servers propagate subscriptions asynchronously, so
+	// messages published at another server may be missed for some milliseconds.
 	Subscribe(subject string, f func(Message)) (unsubscribe func(), err error)
-	// Connected reports whether the carrier can send messages.
+	// Connected reports whether the transport can currently send messages.
 	Connected() bool
-	// Close ends all subscriptions and the carrier's goroutines.
+	// Close ends all subscriptions and stops the transport's goroutines.
 	Close() error
 }
 
-// Publish returns these errors. In each case the message is lost. Any other error is a refusal,
-// which the message would get again: see Refusals.
+// Transport.Publish returns these errors when it loses a message because the transport is closed,
+// reconnecting or busy. Any other error is a rejection, which would recur if the same message were
+// published again. bus.Refusals tracks rejections.
 var (
 	ErrClosed       = errors.New("the carrier is closed")
 	ErrDisconnected = errors.New("not connected to NATS")
 	ErrFull         = errors.New("the queue to NATS is full")
 )
 
-// Stats holds counters since the carrier was created.
+// Stats holds a transport's cumulative message and byte counters.
 type Stats struct {
-	Published uint64 // messages that Publish accepted
-	Received  uint64 // messages passed to subscribers
-	Lost      uint64 // messages that Publish accepted but could not send
-	Dropped   uint64 // messages that arrived while the subscriber's queue was full
-	Malformed uint64 // messages that arrived damaged
-	// SentBytes and ReceivedBytes count frames. Local sends none.
+	Published uint64 // number of messages that Publish accepted for sending
+	Received  uint64 // number of messages that were delivered to subscribers
+	Lost      uint64 // number of messages that Publish accepted but the transport could not send
+	Dropped   uint64 // number of received messages discarded because a subscriber's queue was full
+	Malformed uint64 // number of received messages that were corrupt or invalid
+	// SentBytes and ReceivedBytes count the bytes of encoded messages. They stay 0 for the in-process
+	// transport, which does not encode messages.
 	SentBytes, ReceivedBytes uint64
 }
 
-// ReplicaInbox is the subject on which a replica receives partials and
+// ReplicaInbox returns the subject on which a parameter-server replica receives partial gradients and
 // acknowledgements.
 func ReplicaInbox(cluster, replica string) string { return "cv." + cluster + ".r." + replica + ".in" }
 
-// WorkerInbox is the subject on which a worker receives plans and requests.
+// WorkerInbox returns the subject on which a worker receives the leader's work plans and requests.
 func WorkerInbox(cluster, worker string) string { return "cv." + cluster + ".w." + worker + ".in" }
 
-// GradientSubject is the subject for a job's gradients, step rows and heads.
+// GradientSubject returns the subject on which the leader broadcasts a job's gradients, ledger rows and
+// leader heartbeats.
 func GradientSubject(cluster, job string) string { return "cv." + cluster + ".j." + job + ".g" }
 
-// HeartbeatSubject is the subject on which a worker announces itself.
+// HeartbeatSubject returns the subject on which a worker publishes its heartbeats.
 func HeartbeatSubject(cluster, worker string) string { return "cv." + cluster + ".hello." + worker }
 
-// AllHeartbeatSubjects is the pattern that matches Hello of every worker.
+// AllHeartbeatSubjects returns the wildcard pattern that matches the heartbeat subjects of all workers.
 func AllHeartbeatSubjects(cluster string) string { return HeartbeatSubject(cluster, "*") }
 
-// maxName is the maximum length of a name. Names are used in subjects, file
-// names and tables.
-const maxName = 64
+// maxNameLength limits the name of a cluster, replica, worker or job, in bytes. These names must fit
+// into NATS subjects, file names and printed tables.
+const maxNameLength = 64
 
-// CheckName returns an error unless name is valid for a cluster, a replica, a
-// worker or a job: 1 to 64 letters, digits, hyphens and underscores. Such a
-// name is a single token of a subject and not a wildcard.
+// CheckName returns an error unless name is a valid name for a cluster, replica, worker or job: 1 to 64
+// letters, digits, hyphens and underscores. A valid name is exactly one token of a NATS subject, and is
+// never a wildcard.
 func CheckName(name string) error {
 	if name == "" {
 		return errors.New("a name is empty: use letters, digits, - and _")
 	}
-	if len(name) > maxName {
-		return fmt.Errorf("name %q has %d characters: use at most %d", name, len(name), maxName)
+	if len(name) > maxNameLength {
+		return fmt.Errorf("name %q has %d characters: use at most %d", name, len(name), maxNameLength)
 	}
 	for _, r := range name {
 		if !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_", r) {
@@ -105,8 +88,9 @@ func CheckName(name string) error {
 	return nil
 }
 
-// checkSubject rejects subjects with unchecked names, since an empty token or a
-// space would corrupt NATS' protocol. Only subscriptions may have wildcards.
+// checkSubject returns an error unless every dot-separated token of subject is a valid name. An empty
+// token or a space would corrupt the NATS protocol. If wildcards is true, as it is for subscriptions,
+// the token "*" is allowed too.
 func checkSubject(subject string, wildcards bool) error {
 	for word := range strings.SplitSeq(subject, ".") {
 		if word == "*" && wildcards {
@@ -119,8 +103,9 @@ func checkSubject(subject string, wildcards bool) error {
 	return nil
 }
 
-// matches reports whether subject matches pattern, whose tokens may be "*".
-func matches(pattern, subject string) bool {
+// matchesPattern reports whether a subject matches a subscription pattern, in which the token "*"
+// matches any single token.
+func matchesPattern(pattern, subject string) bool {
 	for {
 		p, restP, moreP := strings.Cut(pattern, ".")
 		s, restS, moreS := strings.Cut(subject, ".")

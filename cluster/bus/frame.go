@@ -13,41 +13,42 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// Frame is a message on the wire. It has this form, with all numbers in
-// little-endian order:
+// Frame is the wire encoding of a Message. All numbers are little-endian:
 //
-//	8 bytes  checksum of the rest, so that no bit can change unnoticed
-//	4 bytes  length of the head
-//	         the floats; of bfloat16 only the upper halves
-//	         the head, an Envelope
+//	8 bytes  checksum of all following bytes, which detects corruption in transit
+//	4 bytes  length of the envelope
+//	         the float32 values, or only their upper 16 bits if they are sent as bfloat16
+//	         the envelope, an api.Envelope in protobuf encoding
 type Frame struct {
-	// Parts are the first 12 bytes, the floats and the head.
+	// Parts holds the frame as three slices, in wire order: the 12-byte prefix, the floats and the
+	// protobuf envelope.
 	Parts [3][]byte
-	// Buffer holds the memory of the floats, or is nil. Release it after the last use.
+	// Buffer is the reference-counted memory that holds the frame's floats, or nil. Release it after the
+	// last use of the frame.
 	Buffer *floats.Buffer
 }
 
-// Len returns the length of f in bytes.
+// Len returns the total length of the encoded frame in bytes.
 func (f Frame) Len() int { return len(f.Parts[0]) + len(f.Parts[1]) + len(f.Parts[2]) }
 
-// NewFrame encodes m, which must have passed Check. The frame shares the memory of
-// m.Data, unless that is sent as bfloat16. The caller keeps its reference to m.Buffer.
-// ReadFrame reads such a frame.
+// NewFrame encodes m as a frame for ReadFrame. m must have passed Message.Check. The frame shares the
+// memory of m.Data, unless the floats are packed as bfloat16. The frame holds its own buffer reference,
+// so the caller must still release m.Buffer.
 func NewFrame(m Message) (Frame, error) {
-	f, err := unsealed(m)
+	f, err := newFrameWithoutChecksum(m)
 	if err == nil {
-		binary.LittleEndian.PutUint64(f.Parts[0], checksum(f.Parts[1], f.Parts[2]))
+		binary.LittleEndian.PutUint64(f.Parts[0], frameChecksum(f.Parts[1], f.Parts[2]))
 	}
 	return f, err
 }
 
-// unsealed returns a frame without its checksum.
-func unsealed(m Message) (Frame, error) {
-	b, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, prefixBytes), m.Envelope)
+// newFrameWithoutChecksum encodes m as a frame whose checksum bytes are still zero.
+func newFrameWithoutChecksum(m Message) (Frame, error) {
+	b, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, framePrefixBytes), m.Envelope)
 	if err != nil {
 		return Frame{}, fmt.Errorf("encode message: %w", err)
 	}
-	prefix, data, head, buffer := b[:prefixBytes], floats.Bytes(m.Data), b[prefixBytes:], m.Buffer
+	prefix, data, envelope, buffer := b[:framePrefixBytes], floats.Bytes(m.Data), b[framePrefixBytes:], m.Buffer
 	if m.GetBf16() {
 		buffer = floats.GetBuffer((len(m.Data) + 1) / 2)
 		data = floats.Bytes(buffer.Floats)[:2*len(m.Data)]
@@ -55,25 +56,27 @@ func unsealed(m Message) (Frame, error) {
 	} else {
 		buffer.Retain()
 	}
-	binary.LittleEndian.PutUint32(prefix[sumBytes:], uint32(len(head)))
-	return Frame{Parts: [3][]byte{prefix, data, head}, Buffer: buffer}, nil
+	binary.LittleEndian.PutUint32(prefix[checksumBytes:], uint32(len(envelope)))
+	return Frame{Parts: [3][]byte{prefix, data, envelope}, Buffer: buffer}, nil
 }
 
-// checksum is the xxh3 of the head behind its length, plus the xxh3 of the floats if
-// there are any. One hash over scattered parts would copy the floats.
-func checksum(data, head []byte) uint64 {
-	b := binary.LittleEndian.AppendUint32(make([]byte, 0, 512), uint32(len(head)))
-	sum := digest.Bytes(append(b, head...))
+// frameChecksum returns the checksum that NewFrame writes and ReadFrame verifies. It is the xxh3 hash of
+// the length-prefixed envelope, plus the xxh3 hash of the floats if there are any. A single hash over
+// both slices would require a copy of the floats.
+func frameChecksum(data, envelope []byte) uint64 {
+	b := binary.LittleEndian.AppendUint32(make([]byte, 0, 512), uint32(len(envelope)))
+	sum := digest.Bytes(append(b, envelope...))
 	if len(data) > 0 {
 		sum += digest.Bytes(data)
 	}
 	return sum
 }
 
-// Encode appends m's Frame to b, for Decode. m must have passed Check. The checksum is one
-// xxh3 of the rest, which every release reads: a rolling upgrade depends on it.
+// Encode appends the frame of m to b, in the form that Decode reads. m must have passed Message.Check.
+// Unlike NewFrame, Encode uses a single xxh3 hash of all following bytes as the checksum. Every release
+// reads that checksum, so rolling upgrades depend on it staying the same.
 func Encode(b []byte, m Message) ([]byte, error) {
-	f, err := unsealed(m)
+	f, err := newFrameWithoutChecksum(m)
 	if err != nil {
 		return nil, err
 	}
@@ -82,27 +85,28 @@ func Encode(b []byte, m Message) ([]byte, error) {
 	for _, part := range f.Parts {
 		b = append(b, part...)
 	}
-	binary.LittleEndian.PutUint64(b[start:], digest.Bytes(b[start+sumBytes:]))
+	binary.LittleEndian.PutUint64(b[start:], digest.Bytes(b[start+checksumBytes:]))
 	return b, nil
 }
 
-// ErrDamaged marks the errors that are about a frame, not about its reader.
+// ErrDamaged marks errors that mean a received frame is corrupt or invalid, as opposed to I/O errors of
+// the connection.
 var ErrDamaged = errors.New("damaged message")
 
-// ReadFrame reads a frame of the given length into reused memory and decodes it. The
-// caller releases the message's Buffer.
+// ReadFrame reads a frame of the given length, as made by NewFrame, into a pooled buffer and decodes it.
+// The caller must release the returned message's Buffer.
 func ReadFrame(r io.Reader, length uint32) (Message, error) {
 	if length > MaxPayload {
 		return Message{}, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrDamaged, length, MaxPayload)
 	}
-	const start = 64 - prefixBytes // the floats begin at a cache line
+	const start = 64 - framePrefixBytes // this offset aligns the frame's floats to a 64-byte cache line
 	buffer := floats.GetBuffer((start + int(length) + 3) / 4)
 	defer buffer.Release()
 	frame := floats.Bytes(buffer.Floats)[start:][:length]
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return Message{}, err
 	}
-	m, err := decode(frame, checksum)
+	m, err := decodeFrame(frame, frameChecksum)
 	if err != nil {
 		return Message{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -113,29 +117,30 @@ func ReadFrame(r io.Reader, length uint32) (Message, error) {
 	return m, nil
 }
 
-// Decode reads a frame. The message may share the frame's memory, so do not use the frame
-// afterwards. bfloat16 is widened into a Buffer. The result passes Check.
+// Decode verifies and decodes a frame that Encode produced. The message may share the frame's memory, so
+// the caller must not reuse the frame afterwards. bfloat16 values are widened to float32 in a new
+// Message.Buffer. The returned message has passed Message.Check.
 func Decode(frame []byte) (Message, error) {
-	return decode(frame, func(_, _ []byte) uint64 { return digest.Bytes(frame[sumBytes:]) })
+	return decodeFrame(frame, func(_, _ []byte) uint64 { return digest.Bytes(frame[checksumBytes:]) })
 }
 
-func decode(frame []byte, sum func(data, head []byte) uint64) (Message, error) {
-	if len(frame) < prefixBytes || len(frame) > MaxPayload {
-		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), prefixBytes, MaxPayload)
+func decodeFrame(frame []byte, sum func(data, envelope []byte) uint64) (Message, error) {
+	if len(frame) < framePrefixBytes || len(frame) > MaxPayload {
+		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), framePrefixBytes, MaxPayload)
 	}
-	length, rest := binary.LittleEndian.Uint32(frame[sumBytes:]), frame[prefixBytes:]
+	length, rest := binary.LittleEndian.Uint32(frame[checksumBytes:]), frame[framePrefixBytes:]
 	if uint64(length) > uint64(len(rest)) {
 		return Message{}, fmt.Errorf("a head of %d bytes in a frame of %d", length, len(frame))
 	}
-	data, head := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
-	if got, want := sum(data, head), binary.LittleEndian.Uint64(frame); got != want {
+	data, envelope := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
+	if got, want := sum(data, envelope), binary.LittleEndian.Uint64(frame); got != want {
 		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
 	}
 	m := Message{Envelope: new(api.Envelope)}
-	if err := proto.Unmarshal(head, m.Envelope); err != nil {
+	if err := proto.Unmarshal(envelope, m.Envelope); err != nil {
 		return Message{}, fmt.Errorf("decode head: %w", err)
 	}
-	if err := m.setData(data); err != nil {
+	if err := m.decodeFloats(data); err != nil {
 		return Message{}, fmt.Errorf("before the head: %w", err)
 	}
 	if err := m.Check(); err != nil {
@@ -148,8 +153,9 @@ func decode(frame []byte, sum func(data, head []byte) uint64) (Message, error) {
 	return m, nil
 }
 
-// setData decodes the floats of a frame.
-func (m *Message) setData(b []byte) (err error) {
+// decodeFloats sets m.Data from the float bytes of a frame. It uses float32 values in place, and widens
+// bfloat16 values into a pooled buffer.
+func (m *Message) decodeFloats(b []byte) (err error) {
 	switch {
 	case !m.GetBf16() || len(b) == 0:
 		m.Data, err = floats.View(b)

@@ -12,48 +12,65 @@ import (
 	"go.uber.org/zap"
 )
 
-// link is one connection and the goroutine that writes to it. A write to a
-// socket blocks if the server has stopped reading, and Publish must not block.
-type link struct {
-	opts    Options
-	conn    *nats.Conn
-	up      atomic.Bool // conn's own IsConnected blocks during an attempt to connect
-	pinging atomic.Bool // a ping of the watchdog is unanswered
-	dialer  net.Dialer
-	socket  atomic.Pointer[socket] // the newest; nil before the first
-	refusal atomic.Pointer[error]  // why the last attempt to reconnect failed
-	denial  atomic.Pointer[error]  // the last failure that keys have caused
-	broken  atomic.Pointer[error]  // wraps ErrBroken; nil while conn and its subscriptions work
-	payload atomic.Int64           // the limit of the current server, in bytes
-	denials *seldom
-	queue   chan outgoing
-	quit    chan struct{} // closed to stop the goroutine
-	done    chan struct{} // closed by the goroutine when it ends
-	stop    sync.Once
+// natsLink is one of a NATS transport's two client connections, together with a send queue and the
+// goroutine that drains the queue. Publish only enqueues, because sending blocks when the server stops
+// reading, and Publish must not block.
+//
+// Publishers, the watchdog and the callbacks of nats.go all use a natsLink concurrently, so its mutable
+// fields are atomic.
+type natsLink struct {
+	opts Options
+	conn *nats.Conn
+	// connected mirrors conn.IsConnected, which cannot be used because it blocks during a connection
+	// attempt.
+	connected   atomic.Bool
+	pingPending atomic.Bool // true while the watchdog waits for the server's response to a ping
+	dialer      net.Dialer
+	socket      atomic.Pointer[socket] // the most recently dialled socket; nil before the first dial
 
-	failures  atomic.Int64           // of dialThrough
-	dialled   atomic.Pointer[string] // the address that it has reached last
-	preferred atomic.Pointer[string] // see NATS.Prefer
-	strangers sync.Map               // has the addresses at which dialThrough has met errDistrusted
+	lastReconnectErr atomic.Pointer[error] // the error of the most recent failed reconnection attempt
+	lastAuthErr      atomic.Pointer[error] // the most recent failure of TLS authentication
+	// fatalErr is set, and wraps bus.ErrBroken, when the server has permanently closed the connection
+	// or denied a subscription. It is cleared when the connection drops.
+	fatalErr atomic.Pointer[error]
+
+	maxPayloadBytes   atomic.Int64 // the message size limit of the currently connected server
+	authErrLogLimiter *logLimiter
+	sendQueue         chan queuedMessage
+	quit              chan struct{} // closed to tell the send loop to stop
+	done              chan struct{} // closed by the send loop when it has stopped
+	stopOnce          sync.Once
+
+	// The remaining fields are used only if coordinators relay the connection to NATS (Options.Through).
+
+	// failedHandshakes counts the failed TLS handshakes with relays. Each failure rotates the list of
+	// addresses by one, so that the next attempt begins with another coordinator.
+	failedHandshakes     atomic.Int64
+	lastDialledAddress   atomic.Pointer[string] // the coordinator that last accepted a TCP connection
+	preferredCoordinator atomic.Pointer[string] // the address to dial first, as set by NATS.Prefer
+	// untrustedAddresses is the set of addresses whose server could not prove that it is a coordinator
+	// of this cluster.
+	untrustedAddresses sync.Map
 }
 
-type outgoing struct {
+// queuedMessage is a published message that waits in a link's send queue.
+type queuedMessage struct {
 	subject string
 	message Message
 }
 
-// newLink starts to connect and returns immediately. first receives a value
-// after the first connection is established.
-func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
-	l := &link{
-		opts: n.opts, denials: &n.denials,
-		queue: make(chan outgoing, sendQueue),
-		quit:  make(chan struct{}),
-		done:  make(chan struct{}),
+// newLink creates a NATS client connection and starts its send loop. It returns without waiting for the
+// server. firstConnected receives a value when the connection is established for the first time.
+func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, error) {
+	l := &natsLink{
+		opts: n.opts, authErrLogLimiter: &n.authErrLogLimiter,
+		sendQueue: make(chan queuedMessage, maxSendQueueMessages),
+		quit:      make(chan struct{}),
+		done:      make(chan struct{}),
 	}
-	turn := func(up bool) {
-		l.up.Store(up)
-		n.changed()
+	setConnected := func(up bool) {
+		l.connected.Store(up)
+		n.logConnectionChange()
 	}
 	o := nats.GetDefaultOptions()
 	o.Servers = n.opts.URLs
@@ -61,71 +78,76 @@ func (n *NATS) newLink(kind string, first chan<- struct{}) (*link, error) {
 	if n.opts.Keys != nil {
 		o.User = n.opts.Worker
 	}
-	o.NoEcho = kind == bulkLink // the sender of floats has them already
+	o.NoEcho = kind == bulkLinkName // the sender of a gradient chunk does not need a copy of it
 	o.RetryOnFailedConnect = true
 	o.MaxReconnect = -1
 	o.ReconnectWait = reconnectWait
-	o.ReconnectJitter, o.ReconnectJitterTLS = reconnectMore, reconnectMore
-	o.ReconnectBufSize = -1 // old messages would only delay the protocol's repair
+	o.ReconnectJitter, o.ReconnectJitterTLS = maxReconnectJitter, maxReconnectJitter
+	o.ReconnectBufSize = -1 // buffer nothing while disconnected: stale messages would only delay retransmission
 	o.IgnoreAuthErrorAbort = true
-	o.IgnoreDiscoveredServers = true // use only configured addresses
+	o.IgnoreDiscoveredServers = true // connect only to the configured addresses, not to those that servers announce
 	o.SkipHostLookup = n.opts.Through != nil
-	o.Timeout = min(attemptTimeout, n.opts.Timeout)
+	o.Timeout = min(connectAttemptTimeout, n.opts.Timeout)
 	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
-	// Only the watchdog decides that a server is lost.
+	// Disable the ping and write timeouts of nats.go. Only this package's watchdog decides that a server
+	// is dead, because it can tell a dead server from a slow link.
 	o.PingInterval, o.MaxPingsOut, o.FlusherTimeout = pingInterval, math.MaxInt, 0
 	o.ConnectedCB = func(conn *nats.Conn) {
-		l.payload.Store(conn.MaxPayload())
-		turn(true)
-		first <- struct{}{}
+		l.maxPayloadBytes.Store(conn.MaxPayload())
+		setConnected(true)
+		firstConnected <- struct{}{}
 	}
 	o.ReconnectedCB = func(conn *nats.Conn) {
-		_ = l.flush(conn) // others' later messages then arrive; if conn has failed again, DisconnectedErrCB reports it
-		l.payload.Store(conn.MaxPayload())
-		turn(true)
+		// Wait until the server has restored the subscriptions, so that messages published from then on
+		// arrive. If the connection has failed again, DisconnectedErrCB reports the failure.
+		_ = l.flush(conn)
+		l.maxPayloadBytes.Store(conn.MaxPayload())
+		setConnected(true)
 	}
-	o.ReconnectErrCB = func(_ *nats.Conn, err error) { l.refusal.Store(&err) } // for each failed attempt
-	o.DisconnectedErrCB = func(*nats.Conn, error) { l.broken.Store(nil); turn(false) }
-	o.ClosedCB = func(conn *nats.Conn) { // nats.go does not reconnect after an error such as too long a message
-		if err := conn.LastError(); err != nil && n.open.Load() {
-			l.broken.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", Redact(err.Error()), ErrBroken)))
+	o.ReconnectErrCB = func(_ *nats.Conn, err error) { l.lastReconnectErr.Store(&err) } // nats.go calls this after each failed reconnection attempt
+	o.DisconnectedErrCB = func(*nats.Conn, error) { l.fatalErr.Store(nil); setConnected(false) }
+	o.ClosedCB = func(conn *nats.Conn) { // nats.go closes for good after a fatal error, such as an oversized message
+		if err := conn.LastError(); err != nil && n.logsConnectionChanges.Load() {
+			l.fatalErr.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", Redact(err.Error()), ErrBroken)))
 		}
 	}
 	o.AsyncErrorCB = func(_ *nats.Conn, sub *nats.Subscription, err error) {
-		n.noteRefusal(l, err)
-		n.failed(sub, err)
+		n.recordServerRejection(l, err)
+		n.handleAsyncError(sub, err)
 	}
 	conn, err := o.Connect()
 	if err != nil {
 		return nil, fmt.Errorf("connect to NATS at %s: %s", RedactList(n.opts.URLs), Redact(err.Error()))
 	}
 	l.conn = conn
-	go n.send(l)
+	go n.runSendLoop(l)
 	return l, nil
 }
 
-// send writes l's queue to the socket until l is closed. Then it writes what is
-// left in the queue.
-func (n *NATS) send(l *link) {
+// runSendLoop sends the messages in the link's send queue until the link is closed. It then tries to
+// send the messages that are still queued.
+func (n *NATS) runSendLoop(l *natsLink) {
 	defer close(l.done)
-	var frame []byte // reused, since the connection copies it
+	var frame []byte // one encoding buffer serves all messages, because nats.go copies the bytes
 	for {
 		select {
-		case o := <-l.queue:
-			frame = n.sendOne(l, frame, o)
+		case o := <-l.sendQueue:
+			frame = n.sendMessage(l, frame, o)
 		case <-l.quit:
-			n.drain(l, frame)
+			n.drainSendQueue(l, frame)
 			return
 		}
 	}
 }
 
-func (n *NATS) drain(l *link, frame []byte) {
+// drainSendQueue sends the messages that are still queued when the link closes, and waits until the
+// server has processed them. It stops taking messages from the queue after closeTimeout.
+func (n *NATS) drainSendQueue(l *natsLink, frame []byte) {
 	deadline := time.Now().Add(closeTimeout)
 	for time.Now().Before(deadline) {
 		select {
-		case o := <-l.queue:
-			frame = n.sendOne(l, frame, o)
+		case o := <-l.sendQueue:
+			frame = n.sendMessage(l, frame, o)
 		default:
 			if err := l.flush(l.conn); err != nil {
 				n.opts.Log.Warn("the last messages to NATS may be lost", zap.Error(err))
@@ -135,9 +157,9 @@ func (n *NATS) drain(l *link, frame []byte) {
 	}
 }
 
-// sendOne encodes a message into frame. It returns the memory for the next
-// message.
-func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
+// sendMessage encodes a queued message into the buffer frame and publishes it. A failure is counted and
+// logged. sendMessage returns the buffer, which may have grown, for reuse with the next message.
+func (n *NATS) sendMessage(l *natsLink, frame []byte, o queuedMessage) []byte {
 	l.socket.Load().awaitBacklog()
 	next, err := Encode(frame[:0], o.message)
 	o.message.Buffer.Release()
@@ -145,8 +167,8 @@ func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
 		frame, err = next, l.conn.Publish(o.subject, next)
 	}
 	if err != nil {
-		n.lost.Add(1)
-		if events, now := n.badSend.pass(); now {
+		n.lostMessages.Add(1)
+		if events, allowed := n.sendErrLogLimiter.allow(); allowed {
 			n.opts.Log.Warn("messages to NATS are lost", zap.Int("count", events), zap.String("subject", o.subject), zap.Error(err))
 		}
 		return frame
@@ -155,15 +177,14 @@ func (n *NATS) sendOne(l *link, frame []byte, o outgoing) []byte {
 	return frame
 }
 
-// flush waits until the server has processed all that was written, including
-// subscriptions, or until the connection is lost. Without a connection it returns
-// immediately, since nothing would answer.
-func (l *link) flush(conn *nats.Conn) error {
+// flush waits until the NATS server has processed all messages and subscriptions written so far, or
+// until the connection is lost. If the link is disconnected, flush returns nil immediately.
+func (l *natsLink) flush(conn *nats.Conn) error {
 	if !conn.IsConnected() {
 		return nil
 	}
 	s, answer := l.socket.Load(), make(chan error, 1)
-	go func() { answer <- conn.FlushTimeout(flushTimeout) }() // closing conn ends it
+	go func() { answer <- conn.FlushTimeout(flushTimeout) }() // this goroutine ends at the latest when conn is closed
 	select {
 	case err := <-answer:
 		return err
@@ -172,9 +193,10 @@ func (l *link) flush(conn *nats.Conn) error {
 	}
 }
 
-// close stops the goroutine and then closes the connection.
-func (l *link) close() {
-	l.stop.Do(func() { close(l.quit) })
+// close stops the link's send loop and then closes the NATS connection. If the send loop is still
+// blocked after closeTimeout, close aborts the socket to unblock it.
+func (l *natsLink) close() {
+	l.stopOnce.Do(func() { close(l.quit) })
 	for ended := false; !ended; {
 		select {
 		case <-l.done:
@@ -184,21 +206,24 @@ func (l *link) close() {
 		}
 	}
 	l.conn.Close()
-	l.up.Store(false)
+	l.connected.Store(false)
 }
 
-// natsSub is a subscription of the carrier. It has one NATS subscription on
-// each connection.
-type natsSub struct {
-	mu   sync.Mutex // held while f runs, so that calls from the two connections do not overlap
-	gone bool
-	subs [2]*nats.Subscription
-	once sync.Once
+// natsSubscription is one subscription of the NATS transport. It consists of two nats.go subscriptions:
+// one on the control connection and one on the bulk connection.
+type natsSubscription struct {
+	// mu guards unsubscribed. It is also held while the subscriber's callback runs, so that deliveries
+	// from the two connections never overlap.
+	mu                sync.Mutex
+	unsubscribed      bool
+	linkSubscriptions [2]*nats.Subscription
+	unsubscribeOnce   sync.Once
 }
 
-// dropped returns the number of messages that exceeded the client's queues.
-func (s *natsSub) dropped() (total uint64) {
-	for _, sub := range s.subs {
+// droppedMessages returns the number of messages that nats.go has discarded for this subscription
+// because its receive queues were full.
+func (s *natsSubscription) droppedMessages() (total uint64) {
+	for _, sub := range s.linkSubscriptions {
 		if d, err := sub.Dropped(); err == nil {
 			total += uint64(d)
 		}
@@ -206,65 +231,64 @@ func (s *natsSub) dropped() (total uint64) {
 	return total
 }
 
-// Subscribe subscribes on both connections and waits until the server has
-// processed it. Other servers of a NATS cluster learn of the subscription a
-// little later. Without a connection, it takes effect after the carrier
-// connects.
+// Subscribe implements Transport. It subscribes on the control and the bulk connection, and waits until
+// the server has processed both subscriptions. Other servers of a NATS cluster learn of the subscription
+// slightly later. If the transport is disconnected, the subscription takes effect on reconnection.
 func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
 	}
 	if n.opts.Keys != nil {
-		subject += anySender
+		subject += anySenderSuffix
 	}
 	s, err := n.subscribe(subject, f)
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range []*link{n.control, n.bulk} {
-		_ = l.flush(l.conn) // a broken connection repeats its subscriptions when it reconnects
+	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
+		_ = l.flush(l.conn) // a failure is harmless: nats.go resubscribes when it reconnects
 	}
 	return func() { n.unsubscribe(s) }, nil
 }
 
-func (n *NATS) subscribe(subject string, f func(Message)) (*natsSub, error) {
+func (n *NATS) subscribe(subject string, f func(Message)) (*natsSubscription, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
 		return nil, ErrClosed
 	}
-	s := new(natsSub)
+	s := new(natsSubscription)
 	var err error
-	s.subs[0], err = n.listen(n.control, subject, s, f, controlPendingMessages, controlPendingBytes)
+	s.linkSubscriptions[0], err = n.subscribeOnLink(n.controlLink, subject, s, f, maxPendingControlMessages, maxPendingControlBytes)
 	if err != nil {
 		return nil, err
 	}
-	s.subs[1], err = n.listen(n.bulk, subject+bulkSuffix, s, f, bulkPendingMessages, bulkPendingBytes)
+	s.linkSubscriptions[1], err = n.subscribeOnLink(n.bulkLink, subject+bulkSubjectSuffix, s, f, maxPendingBulkMessages, maxPendingBulkBytes)
 	if err != nil {
-		_ = s.subs[0].Unsubscribe() // the connection is closed anyway
+		_ = s.linkSubscriptions[0].Unsubscribe() // subscribing fails only on a closed connection, so this error adds nothing
 		return nil, err
 	}
-	n.subs[s] = struct{}{}
+	n.subscriptions[s] = struct{}{}
 	return s, nil
 }
 
-func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), messages, bytes int) (*nats.Subscription, error) {
+func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription, f func(Message), messages, bytes int) (*nats.Subscription, error) {
 	sub, err := l.conn.Subscribe(subject, func(raw *nats.Msg) {
-		m, err := n.decode(l, raw)
+		m, err := n.decodeAndCheckSender(l, raw)
 		if err != nil {
-			n.malformed.Add(1)
-			if l == n.bulk {
-				n.refusal.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrDamaged, err)))
+			n.malformedMessages.Add(1)
+			if l == n.bulkLink {
+				n.asyncRejection.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrDamaged, err)))
 			}
-			if events, now := n.badFrame.pass(); now {
+			if events, allowed := n.malformedLogLimiter.allow(); allowed {
 				n.opts.Log.Warn("dropped malformed messages", zap.Int("count", events), zap.String("subject", raw.Subject), zap.Error(err))
 			}
 			return
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.gone {
-			n.received.Add(1)
+		if !s.unsubscribed {
+			n.receivedMessages.Add(1)
 			n.receivedBytes.Add(uint64(len(raw.Data)))
 			f(m)
 		}
@@ -278,15 +302,16 @@ func (n *NATS) listen(l *link, subject string, s *natsSub, f func(Message), mess
 	return sub, nil
 }
 
-// decode also checks the sender, if the cluster has keys.
-func (n *NATS) decode(l *link, raw *nats.Msg) (Message, error) {
+// decodeAndCheckSender decodes a received NATS message. If the cluster uses TLS keys, it also checks that
+// the authenticated sender named in the subject may send this message.
+func (n *NATS) decodeAndCheckSender(l *natsLink, raw *nats.Msg) (Message, error) {
 	m, err := Decode(raw.Data)
 	if err != nil || n.opts.Keys == nil {
 		return m, err
 	}
 	subject := raw.Subject
-	if l == n.bulk {
-		subject, _ = cutLast(subject)
+	if l == n.bulkLink {
+		subject, _ = cutLastToken(subject)
 	}
 	if err := m.checkSender(subject); err != nil {
 		m.Buffer.Release()
@@ -295,22 +320,23 @@ func (n *NATS) decode(l *link, raw *nats.Msg) (Message, error) {
 	return m, nil
 }
 
-func (n *NATS) unsubscribe(s *natsSub) {
+func (n *NATS) unsubscribe(s *natsSubscription) {
 	n.mu.Lock()
-	delete(n.subs, s)
+	delete(n.subscriptions, s)
 	n.mu.Unlock()
-	n.retire(s)
+	n.endSubscription(s)
 }
 
-// retire ends s and waits for a running call of its function.
-func (n *NATS) retire(s *natsSub) {
-	s.once.Do(func() {
-		n.dropped.Add(s.dropped())
-		for _, sub := range s.subs {
-			_ = sub.Unsubscribe() // fails only on a closed connection, which has no subscriptions
+// endSubscription unsubscribes s on both connections, and waits until any running call of the
+// subscriber's callback has returned.
+func (n *NATS) endSubscription(s *natsSubscription) {
+	s.unsubscribeOnce.Do(func() {
+		n.droppedMessages.Add(s.droppedMessages())
+		for _, sub := range s.linkSubscriptions {
+			_ = sub.Unsubscribe() // Unsubscribe fails only on a closed connection, which has no subscriptions
 		}
 	})
 	s.mu.Lock()
-	s.gone = true
+	s.unsubscribed = true
 	s.mu.Unlock()
 }

@@ -5,37 +5,39 @@ import (
 	"sync/atomic"
 )
 
-// localQueue is the number of messages that can wait for one subscriber. Credit
-// allows 16 chunks for each receiver, and each step adds one plan, head and
-// row. So a healthy process stays far below the limit.
-const localQueue = 1 << 14
+// maxLocalQueueMessages is the capacity of each subscriber's queue in the in-process transport. Further
+// messages are dropped. Credit-based flow control allows 16 chunks in flight for each receiver, and each
+// step adds one plan, one leader heartbeat and one ledger row. So a healthy process stays far below the
+// limit.
+const maxLocalQueueMessages = 1 << 14
 
-// Local is the carrier inside one process. All subscribers receive the same
-// message; nothing is copied, so it may have any length.
+// Local is the in-process Transport. All subscribers receive the same Message without a copy, so there
+// is no size limit. Local is safe for concurrent use: mu guards subscriptions and closed.
 type Local struct {
-	mu     sync.RWMutex
-	subs   map[*localSub]struct{}
-	closed bool
+	mu            sync.RWMutex
+	subscriptions map[*localSubscription]struct{}
+	closed        bool
 
-	published, received, dropped atomic.Uint64
+	publishedMessages, receivedMessages, droppedMessages atomic.Uint64
 }
 
 var _ Transport = (*Local)(nil)
 
-// localSub is one subscription: a queue and the goroutine that reads it.
-type localSub struct {
-	pattern string
-	queue   chan Message
-	quit    chan struct{} // closed to stop the goroutine
-	done    chan struct{} // closed by the goroutine when it ends
-	stop    sync.Once
+// localSubscription is one subscription of the in-process transport. It has a message queue, and a
+// delivery goroutine that passes the queued messages to the subscriber's callback.
+type localSubscription struct {
+	subjectPattern string
+	queue          chan Message
+	quit           chan struct{} // closed to tell the delivery goroutine to stop
+	done           chan struct{} // closed by the delivery goroutine when it has stopped
+	stopOnce       sync.Once
 }
 
-// NewLocal returns a carrier without subscribers.
-func NewLocal() *Local { return &Local{subs: map[*localSub]struct{}{}} }
+// NewLocal returns an in-process transport without subscribers.
+func NewLocal() *Local { return &Local{subscriptions: map[*localSubscription]struct{}{}} }
 
-// Publish adds m to the queue of every subscriber of subject. If a queue is
-// full, that subscriber misses the message, and Stats counts it.
+// Publish adds m to the queue of every subscriber of subject. If a subscriber's queue is full, that
+// subscriber misses the message, and Stats.Dropped counts the loss.
 func (l *Local) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
@@ -48,24 +50,25 @@ func (l *Local) Publish(subject string, m Message) error {
 	if l.closed {
 		return ErrClosed
 	}
-	l.published.Add(1)
-	for s := range l.subs {
-		if !matches(s.pattern, subject) {
+	l.publishedMessages.Add(1)
+	for s := range l.subscriptions {
+		if !matchesPattern(s.subjectPattern, subject) {
 			continue
 		}
-		m.Buffer.Retain() // for the subscriber
+		m.Buffer.Retain() // each subscriber gets its own reference to the buffer
 		select {
 		case s.queue <- m:
 		default:
 			m.Buffer.Release()
-			l.dropped.Add(1)
+			l.droppedMessages.Add(1)
 		}
 	}
 	m.Buffer.Release()
 	return nil
 }
 
-// Subscribe starts a goroutine with its own queue, which calls f.
+// Subscribe implements Transport. Each subscription has its own queue, and its own goroutine that calls f
+// for each queued message.
 func (l *Local) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
@@ -75,18 +78,18 @@ func (l *Local) Subscribe(subject string, f func(Message)) (func(), error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
-	s := &localSub{
-		pattern: subject,
-		queue:   make(chan Message, localQueue),
-		quit:    make(chan struct{}),
-		done:    make(chan struct{}),
+	s := &localSubscription{
+		subjectPattern: subject,
+		queue:          make(chan Message, maxLocalQueueMessages),
+		quit:           make(chan struct{}),
+		done:           make(chan struct{}),
 	}
-	l.subs[s] = struct{}{}
-	go l.deliver(s, f)
+	l.subscriptions[s] = struct{}{}
+	go l.runDeliveryLoop(s, f)
 	return func() { l.unsubscribe(s) }, nil
 }
 
-func (l *Local) deliver(s *localSub, f func(Message)) {
+func (l *Local) runDeliveryLoop(s *localSubscription, f func(Message)) {
 	defer close(s.done)
 	for {
 		select {
@@ -94,49 +97,49 @@ func (l *Local) deliver(s *localSub, f func(Message)) {
 			return
 		case m := <-s.queue:
 			select {
-			case <-s.quit: // select chooses at random if both are ready
+			case <-s.quit: // check again, because select chooses at random when both channels are ready
 				return
 			default:
 			}
-			l.received.Add(1)
+			l.receivedMessages.Add(1)
 			f(m)
 		}
 	}
 }
 
-func (l *Local) unsubscribe(s *localSub) {
+func (l *Local) unsubscribe(s *localSubscription) {
 	l.mu.Lock()
-	delete(l.subs, s)
+	delete(l.subscriptions, s)
 	l.mu.Unlock()
-	s.end()
+	s.stopAndWait()
 }
 
-// end stops the goroutine and waits for it.
-func (s *localSub) end() {
-	s.stop.Do(func() { close(s.quit) })
+// stopAndWait stops the subscription's delivery goroutine, and waits until it has exited.
+func (s *localSubscription) stopAndWait() {
+	s.stopOnce.Do(func() { close(s.quit) })
 	<-s.done
 }
 
-// Connected returns true until Close.
+// Connected reports whether the in-process transport is still open.
 func (l *Local) Connected() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return !l.closed
 }
 
-// Close ends all subscriptions. Messages in their queues are lost.
+// Close ends all subscriptions. Messages that are still queued for subscribers are discarded.
 func (l *Local) Close() error {
 	l.mu.Lock()
-	subs := l.subs
-	l.subs, l.closed = nil, true
+	subs := l.subscriptions
+	l.subscriptions, l.closed = nil, true
 	l.mu.Unlock()
 	for s := range subs {
-		s.end()
+		s.stopAndWait()
 	}
 	return nil
 }
 
-// Stats returns the counters.
+// Stats returns the numbers of messages that the transport has published, delivered and dropped.
 func (l *Local) Stats() Stats {
-	return Stats{Published: l.published.Load(), Received: l.received.Load(), Dropped: l.dropped.Load()}
+	return Stats{Published: l.publishedMessages.Load(), Received: l.receivedMessages.Load(), Dropped: l.droppedMessages.Load()}
 }

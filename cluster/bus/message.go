@@ -10,40 +10,51 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// Message is an envelope and, for a chunk of a vector, floats. A message must not change after it
-// was published, because receivers in the same process share its memory.
+// Message is one message on the bus: a protobuf envelope and, if the message carries a chunk of a vector
+// such as a gradient, the chunk's floats. A message must not be modified after it is published, because
+// receivers in the same process share its memory.
 type Message struct {
 	*api.Envelope
 	Data []float32
-	// Buffer holds the memory of Data, or is nil. The carrier releases it after it has
-	// copied Data. If it hands Data over instead, the receiver releases it.
+	// Buffer is the reference-counted memory that holds Data, or nil. A transport that copies Data
+	// releases the buffer itself. If the transport passes Data on without a copy, the receiver must
+	// release the buffer.
 	Buffer *floats.Buffer
 }
 
-// MaxPayload is the maximum length of a frame in bytes. The nats-server must be
-// configured to accept it.
+// MaxPayload is the maximum length of an encoded message in bytes. The max_payload setting of the NATS
+// server should allow this length; with a lower setting, vectors are sent in smaller chunks.
 const MaxPayload = 2 << 20
 
-// A frame starts with the checksum of the rest and the length of the head. The
-// floats follow, so that they are aligned, and the head is last.
+// An encoded message starts with a fixed-size prefix: an 8-byte checksum and the 4-byte length of the
+// protobuf envelope. The floats come before the variable-length envelope, so that they are aligned.
 const (
-	sumBytes    = 8
-	prefixBytes = sumBytes + 4
+	checksumBytes    = 8
+	framePrefixBytes = checksumBytes + 4
 )
 
-// vector reports whether m is of a kind that carries floats.
-func (m Message) vector() bool {
-	return m.GetPartial() != nil || m.GetGradient() != nil || m.GetAddend() != nil || m.GetPart() != nil || m.GetGauge() != nil
+// carriesFloats reports whether m is of a kind that may have floats in Data: a chunk of a gradient, or a
+// message of a bandwidth probe.
+func (m Message) carriesFloats() bool {
+	if m.GetPartial() != nil || m.GetGradient() != nil {
+		return true
+	}
+	return m.GetAddend() != nil || m.GetPart() != nil || m.GetGauge() != nil
 }
 
-// Bulk reports whether m travels in order with the floats. Rows, heads and probes do: when
-// one arrives, floats that were sent before it and are still missing were lost.
+// Bulk reports whether m travels in the bulk stream, which keeps its order with the gradient chunks.
+// Besides the messages that carry floats, the stream has ledger rows, leader heartbeats and loss probes
+// (api.Probe). When one of those three arrives, any earlier chunk that is still missing is known to be
+// lost.
 func (m Message) Bulk() bool {
-	return m.vector() || m.GetRow() != nil || m.GetHead() != nil || m.GetProbe() != nil
+	if m.carriesFloats() {
+		return true
+	}
+	return m.GetRow() != nil || m.GetHead() != nil || m.GetProbe() != nil
 }
 
-// width returns the number of bytes for each float of m in a frame.
-func (m Message) width() int {
+// bytesPerFloat returns the encoded size of one of m's floats: 2 bytes for bfloat16, otherwise 4.
+func (m Message) bytesPerFloat() int {
 	if m.GetBf16() {
 		return 2
 	}
@@ -51,13 +62,18 @@ func (m Message) width() int {
 }
 
 func (m Message) frameBytes() int {
-	return prefixBytes + proto.Size(m.Envelope) + m.width()*len(m.Data)
+	return framePrefixBytes + proto.Size(m.Envelope) + m.bytesPerFloat()*len(m.Data)
 }
 
-// Check returns an error if m is not well formed: it has no body, the sender's
-// or the job's name is invalid, it has floats but its kind carries none, the
-// frame would exceed MaxPayload, or the head says bfloat16 and the floats have
-// more bits. Check does not check the meaning of fields.
+// Check returns an error if the message is malformed, which means one of the following:
+//
+//   - The envelope has no body.
+//   - The name of the sender or of the job is invalid.
+//   - The message has floats, although its kind carries none.
+//   - The envelope declares bfloat16, but the floats have not been rounded to bfloat16.
+//   - The encoded message would exceed MaxPayload.
+//
+// Check does not validate the meaning of the body's fields.
 func (m Message) Check() error {
 	if err := m.checkContent(); err != nil {
 		return err
@@ -68,7 +84,7 @@ func (m Message) Check() error {
 	return nil
 }
 
-// checkContent is Check for a message of any length.
+// checkContent runs all validations of Message.Check except the size limit.
 func (m Message) checkContent() error {
 	if m.Envelope == nil || m.Body == nil {
 		return errors.New("the message has no body")
@@ -81,11 +97,11 @@ func (m Message) checkContent() error {
 			return fmt.Errorf("job: %w", err)
 		}
 	}
-	if len(m.Data) > 0 && !m.vector() {
+	if len(m.Data) > 0 && !m.carriesFloats() {
 		return fmt.Errorf("%d floats follow a message of kind %T", len(m.Data), m.Body)
 	}
 	if m.Bf16 {
-		return m.checkRounded()
+		return m.checkBF16Floats()
 	}
 	if len(m.Exact) > 0 {
 		return errors.New("the head has exact floats, but no floats are rounded")
@@ -93,17 +109,18 @@ func (m Message) checkContent() error {
 	return nil
 }
 
-// checkRounded checks that the floats are bfloat16, except for those that the head has exactly.
-func (m Message) checkRounded() error {
-	at, rounded := 0, true
+// checkBF16Floats checks that all floats in m.Data are exactly representable as bfloat16. It exempts the
+// ranges that the envelope carries at full precision (api.Exact), which must be ascending and in bounds.
+func (m Message) checkBF16Floats() error {
+	next, rounded := 0, true
 	for _, e := range m.Exact {
-		if int64(e.First) < int64(at) || int64(e.First) > int64(len(m.Data)-len(e.Values)) {
-			return fmt.Errorf("%d exact floats from %d on: want them within [%d,%d)", len(e.Values), e.First, at, len(m.Data))
+		if int64(e.First) < int64(next) || int64(e.First) > int64(len(m.Data)-len(e.Values)) {
+			return fmt.Errorf("%d exact floats from %d on: want them within [%d,%d)", len(e.Values), e.First, next, len(m.Data))
 		}
-		rounded = rounded && floats.IsBF16(m.Data[at:e.First])
-		at = int(e.First) + len(e.Values)
+		rounded = rounded && floats.IsBF16(m.Data[next:e.First])
+		next = int(e.First) + len(e.Values)
 	}
-	if !rounded || !floats.IsBF16(m.Data[at:]) {
+	if !rounded || !floats.IsBF16(m.Data[next:]) {
 		return errors.New("floats that are not bfloat16 follow a head that says they are: round them first")
 	}
 	return nil

@@ -110,7 +110,7 @@ func TestEncodeAppends(t *testing.T) {
 	}
 }
 
-// badMessages do not pass Check, and no carrier may take them. Only Local takes any length.
+// badMessages do not pass Check, and no transport may accept them. Only Local accepts any length.
 func badMessages() map[string]Message {
 	finer := chunk("c1", 0, 4)
 	finer.Bf16 = true
@@ -148,27 +148,27 @@ func TestCheckRefuses(t *testing.T) {
 // Processes of different releases must read each other's messages.
 func TestChecksumOfAllReleases(t *testing.T) {
 	frame := mustEncode(t, chunk("c1", 0, 4))
-	if got, want := binary.LittleEndian.Uint64(frame), digest.Bytes(frame[sumBytes:]); got != want {
+	if got, want := binary.LittleEndian.Uint64(frame), digest.Bytes(frame[checksumBytes:]); got != want {
 		t.Errorf("checksum %x, want the xxh3 of the rest, %x", got, want)
 	}
 }
 
-// sealed sets the checksum of a frame whose other bytes were chosen.
-func sealed(frame []byte) []byte {
-	binary.LittleEndian.PutUint64(frame, digest.Bytes(frame[sumBytes:]))
+// withChecksum sets the checksum of a frame whose other bytes were chosen.
+func withChecksum(frame []byte) []byte {
+	binary.LittleEndian.PutUint64(frame, digest.Bytes(frame[checksumBytes:]))
 	return frame
 }
 
-// headed is the frame of a head without floats.
-func headed(head ...byte) []byte {
-	return sealed(append(binary.LittleEndian.AppendUint32(make([]byte, sumBytes), uint32(len(head))), head...))
+// envelopeFrame returns the frame of an encoded envelope without floats.
+func envelopeFrame(head ...byte) []byte {
+	return withChecksum(append(binary.LittleEndian.AppendUint32(make([]byte, checksumBytes), uint32(len(head))), head...))
 }
 
 func TestDecodeRefuses(t *testing.T) {
 	good := mustEncode(t, chunk("c1", 0, 4))
 	alter := func(f func([]byte) []byte) []byte { return f(bytes.Clone(good)) }
 	without := func(bytes int) []byte { // of the floats
-		return alter(func(b []byte) []byte { return append(b[:prefixBytes], b[prefixBytes+bytes:]...) })
+		return alter(func(b []byte) []byte { return append(b[:framePrefixBytes], b[framePrefixBytes+bytes:]...) })
 	}
 	tests := map[string]struct {
 		frame []byte
@@ -177,15 +177,15 @@ func TestDecodeRefuses(t *testing.T) {
 		"empty":             {nil, "a frame of 0 bytes"},
 		"eleven bytes":      {good[:11], "a frame of 11 bytes"},
 		"too long":          {make([]byte, MaxPayload+1), "a frame of"},
-		"head beyond frame": {alter(func(b []byte) []byte { binary.LittleEndian.PutUint32(b[sumBytes:], math.MaxUint32); return b }), "a head of"},
-		"head not proto":    {headed(0xff), "decode head"},
+		"head beyond frame": {alter(func(b []byte) []byte { binary.LittleEndian.PutUint32(b[checksumBytes:], math.MaxUint32); return b }), "a head of"},
+		"head not proto":    {envelopeFrame(0xff), "decode head"},
 		"head altered":      {alter(func(b []byte) []byte { b[len(b)-3] ^= 4; return b }), "checksum of a frame"},
-		"no body":           {headed(), "no body"},
-		"half a float":      {sealed(without(2)), "not a whole number"},
+		"no body":           {envelopeFrame(), "no body"},
+		"half a float":      {withChecksum(without(2)), "not a whole number"},
 		"a float short":     {without(4), "checksum of a frame"},
-		"a bit flipped":     {alter(func(b []byte) []byte { b[prefixBytes] ^= 1; return b }), "checksum of a frame"},
+		"a bit flipped":     {alter(func(b []byte) []byte { b[framePrefixBytes] ^= 1; return b }), "checksum of a frame"},
 		"floats after a plan": {
-			sealed(slices.Insert(mustEncode(t, plan(1)), prefixBytes, 0, 0, 0, 0)), "floats follow",
+			withChecksum(slices.Insert(mustEncode(t, plan(1)), framePrefixBytes, 0, 0, 0, 0)), "floats follow",
 		},
 	}
 	for name, test := range tests {
@@ -195,7 +195,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// FuzzHead: as FuzzDecode, with a head whose checksum is right whatever it says.
+// FuzzHead is like FuzzDecode, but gives each fuzzed envelope a correct checksum.
 func FuzzHead(f *testing.F) {
 	for _, m := range everyKind() {
 		head, err := proto.Marshal(m.Envelope)
@@ -205,7 +205,7 @@ func FuzzHead(f *testing.F) {
 		f.Add(head)
 	}
 	f.Fuzz(func(t *testing.T, head []byte) {
-		m, err := Decode(headed(head...))
+		m, err := Decode(envelopeFrame(head...))
 		if err != nil {
 			return
 		}
@@ -224,7 +224,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(frame)
 		f.Add(frame[:len(frame)/2])
 	}
-	f.Add(make([]byte, prefixBytes))
+	f.Add(make([]byte, framePrefixBytes))
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		m, err := Decode(frame)
 		if err != nil {
@@ -280,7 +280,7 @@ func TestMatches(t *testing.T) {
 		{"cv.a", "cv.ab", false},
 	}
 	for _, test := range tests {
-		if got := matches(test.pattern, test.subject); got != test.want {
+		if got := matchesPattern(test.pattern, test.subject); got != test.want {
 			t.Errorf("matches(%q, %q) = %v", test.pattern, test.subject, got)
 		}
 	}

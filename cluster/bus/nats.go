@@ -19,112 +19,143 @@ import (
 )
 
 const (
-	dialTimeout    = 10 * time.Second // limit for the first connection, unless set
-	attemptTimeout = 2 * time.Second  // limit for one attempt at one address
-	flushTimeout   = 5 * time.Minute  // limit for a round trip behind queued floats, while the server lives
-	closeTimeout   = 5 * time.Second  // limit for sending the queued messages in Close
-	pingInterval   = 30 * time.Second // between the pings of the NATS client; the watchdog sends its own
-	reconnectWait  = 50 * time.Millisecond
-	reconnectMore  = 200 * time.Millisecond // upper limit of the random part of the wait
-	logInterval    = 10 * time.Second       // between two log lines about the same kind of loss
+	// defaultDialTimeout is how long Dial waits for the first connection if Options.Timeout is 0. It
+	// allows several connection attempts, yet reports a wrong address soon.
+	defaultDialTimeout = 10 * time.Second
+	// connectAttemptTimeout limits one connection attempt to one address, so that an unresponsive server
+	// does not keep the client from trying the next one.
+	connectAttemptTimeout = 2 * time.Second
+	// flushTimeout limits a ping's round trip to the NATS server. It is long because a ping may wait
+	// behind queued gradients on a slow link. The watchdog detects a dead server much sooner.
+	flushTimeout = 5 * time.Minute
+	// closeTimeout limits how long Close tries to send queued messages, so that a stalled server cannot
+	// block the shutdown of the process.
+	closeTimeout = 5 * time.Second
+	// pingInterval is the time between the keep-alive pings of nats.go. They can be rare, because the
+	// watchdog sends its own pings to detect failures.
+	pingInterval = 30 * time.Second
+	// reconnectWait is the base delay between reconnection attempts. It is short because all messages
+	// are lost while the transport is disconnected.
+	reconnectWait = 50 * time.Millisecond
+	// maxReconnectJitter bounds the random delay that is added to reconnectWait, so that many clients do
+	// not reconnect at the same moment.
+	maxReconnectJitter = 200 * time.Millisecond
+	// lossLogInterval is the minimum time between two log lines about the same kind of failure, so that
+	// a stream of lost messages does not flood the log.
+	lossLogInterval = 10 * time.Second
 )
 
-// The pending limits say how much may wait for a subscriber's function before
-// the client drops messages. sendQueue is the number of messages that may wait
-// for the socket before Publish returns an error. A queued message keeps its
-// floats in memory, where the sender has them anyway.
+// These limits bound the received messages that may wait for one subscriber's callback, on the control
+// and the bulk connection. Beyond a limit, nats.go drops messages. Lower limits would lose messages
+// whenever a subscriber falls briefly behind; higher limits let a stuck subscriber use more memory.
 const (
-	controlPendingMessages = 1 << 16
-	controlPendingBytes    = 64 << 20
-	bulkPendingMessages    = 1 << 20
-	bulkPendingBytes       = 256 << 20
-	sendQueue              = 1 << 13
+	maxPendingControlMessages = 1 << 16
+	maxPendingControlBytes    = 64 << 20
+	maxPendingBulkMessages    = 1 << 20
+	maxPendingBulkBytes       = 256 << 20
 )
 
-// bulkSuffix ends the subjects for floats. NATS routes by subject, not by
-// connection, so each of the two connections needs its own subjects.
-const bulkSuffix = ".bulk"
+// maxSendQueueMessages is the capacity of each connection's send queue. When the queue is full, Publish
+// returns ErrFull. A long queue is cheap, because a queued message only refers to floats that the sender
+// holds in memory anyway.
+const maxSendQueueMessages = 1 << 13
 
-// These are the names of the two connections.
+// bulkSubjectSuffix is appended to the subject of each bulk message, such as a gradient chunk. NATS routes
+// by subject and not by connection, so the control and bulk connections need distinct subjects.
+const bulkSubjectSuffix = ".bulk"
+
+// These names identify a transport's control and bulk connections in the NATS server's monitoring.
 const (
-	controlLink = "control"
-	bulkLink    = "bulk"
+	controlLinkName = "control"
+	bulkLinkName    = "bulk"
 )
 
-// Options are the settings of Dial.
+// Options configures the NATS transport that Dial creates.
 type Options struct {
-	URLs    []string      // addresses of the servers, such as nats://host:4222; at least one
-	Name    string        // name of the two connections in the server's monitoring
-	Timeout time.Duration // limit for the first connection; 0 means 10 s
-	Log     *zap.Logger   // nil means no log
+	URLs    []string      // addresses of the NATS servers, such as nats://host:4222; at least one
+	Name    string        // client name that the NATS server's monitoring shows for both connections
+	Timeout time.Duration // how long Dial waits for the first connection; 0 means 10 s
+	Log     *zap.Logger   // receives connection changes and message losses; nil disables logging
 
-	// Keys, if not nil, demands TLS and a coordinator's key of the server, and binds each message
-	// to its sender. With a worker's key, Worker is its ID.
-	Keys   *keys.Ring
+	// Keys, if not nil, turns on mutual TLS. The server must then present a coordinator's certificate,
+	// and receivers verify the sender of each message.
+	Keys *keys.Ring
+	// Worker is the worker's ID, if Keys holds a worker's key. It is sent as the NATS user name.
 	Worker string
-	// Pipe, if not nil, connects to a server in this process, in place of TCP and TLS.
+	// Pipe, if not nil, connects to a NATS server in the same process, instead of using TCP and TLS.
 	Pipe func() (net.Conn, error)
-	// Through, if not nil, replaces URLs. It returns the addresses of coordinators, whose ports relay
-	// to NATS: at least one, and the preferred ones first. It needs Keys.
+	// Through, if not nil, replaces URLs: the transport then reaches NATS through a coordinator's port,
+	// which relays the connection. The function returns at least one coordinator address, in order of
+	// preference. Relaying requires Keys.
 	Through func() []string
 }
 
-// NATS is a carrier over a nats-server. It has two connections, so that a plan
-// or an acknowledgement never waits behind megabytes of floats: one for control
-// messages, and one for Partial and Gradient. Both reconnect without limit.
-// Messages sent in the meantime are lost, and Publish returns an error.
+// NATS is the Transport that sends messages through a NATS server. It is safe for concurrent use.
+//
+// The transport has two connections, so that a plan or an acknowledgement never waits behind megabytes
+// of gradients: a control connection, and a bulk connection (see Message.Bulk). Both connections
+// reconnect indefinitely. While a connection is down, Publish returns ErrDisconnected for its messages.
 type NATS struct {
-	opts    Options
-	control *link
-	bulk    *link
-	payload int    // see Payload
-	unwatch func() // stops the watchdog
+	opts            Options
+	controlLink     *natsLink
+	bulkLink        *natsLink
+	maxPayloadBytes int // the size limit for an encoded message; Dial sets it once
+	stopWatchdog    func()
 
-	mu     sync.Mutex
-	subs   map[*natsSub]struct{}
-	closed bool
+	mu            sync.Mutex // guards subscriptions and closed
+	subscriptions map[*natsSubscription]struct{}
+	closed        bool
 
-	open      atomic.Bool // true from the end of Dial to Close, while changes are logged
-	moving    atomic.Bool // Prefer has ended the connection
-	changeMu  sync.Mutex
-	connected bool // as last logged
+	// logsConnectionChanges is true from the end of a successful Dial until Close. Outside that period,
+	// connecting and disconnecting are expected, and are not reported.
+	logsConnectionChanges atomic.Bool
+	// switchingRelay is true after NATS.Prefer has deliberately closed a connection to switch to another
+	// coordinator. It suppresses the warning about a lost connection.
+	switchingRelay    atomic.Bool
+	connectionLogMu   sync.Mutex // guards loggedAsConnected
+	loggedAsConnected bool       // the connection state that logConnectionChange last reported
 
-	refusal atomic.Pointer[error] // see TakeRefusal
+	// asyncRejection holds a rejection that no call of Publish could return: a publish that the server
+	// denied, or a corrupt bulk message. NATS.TakeAsyncRejection returns and clears it.
+	asyncRejection atomic.Pointer[error]
 
-	published, received, lost, dropped, malformed atomic.Uint64
-	sentBytes, receivedBytes                      atomic.Uint64
-	badFrame, badSend, denials, problems          seldom
+	publishedMessages, receivedMessages              atomic.Uint64
+	lostMessages, droppedMessages, malformedMessages atomic.Uint64
+	sentBytes, receivedBytes                         atomic.Uint64
+
+	malformedLogLimiter, sendErrLogLimiter logLimiter
+	authErrLogLimiter, asyncErrLogLimiter  logLimiter
 }
 
 var _ Transport = (*NATS)(nil)
 
-// Dial connects to one of the servers. If both connections are not established
-// within the time limit or before ctx ends, it returns an error that names the
-// servers.
+// Dial connects to one of the configured NATS servers and returns the transport. If the control and bulk
+// connections are not both established within Options.Timeout and before ctx ends, Dial returns an error
+// that names the servers.
 func Dial(ctx context.Context, o Options) (*NATS, error) {
 	o.URLs = slices.Clone(o.URLs)
 	if o.Through != nil {
-		o.URLs = []string{throughURL}
+		o.URLs = []string{relayPlaceholderURL}
 	}
-	for i, u := range o.URLs { // allow spaces in a typed list
+	for i, u := range o.URLs { // a user may type spaces after the commas in a list of URLs
 		o.URLs[i] = strings.TrimSpace(u)
 	}
 	if err := checkURLs(o.URLs); err != nil {
 		return nil, err
 	}
-	o.Timeout = cmp.Or(o.Timeout, dialTimeout)
+	o.Timeout = cmp.Or(o.Timeout, defaultDialTimeout)
 	o.Log = cmp.Or(o.Log, zap.NewNop())
-	n := &NATS{opts: o, subs: map[*natsSub]struct{}{}}
+	n := &NATS{opts: o, subscriptions: map[*natsSubscription]struct{}{}}
 	up := make(chan struct{}, 2)
 	var err error
-	if n.control, err = n.newLink(controlLink, up); err != nil {
+	if n.controlLink, err = n.newLink(controlLinkName, up); err != nil {
 		return nil, err
 	}
-	if n.bulk, err = n.newLink(bulkLink, up); err != nil {
-		n.control.close()
+	if n.bulkLink, err = n.newLink(bulkLinkName, up); err != nil {
+		n.controlLink.close()
 		return nil, err
 	}
-	n.unwatch = watch(n.control, n.bulk)
+	n.stopWatchdog = startWatchdog(n.controlLink, n.bulkLink)
 	timer := time.NewTimer(o.Timeout)
 	defer timer.Stop()
 	for range 2 {
@@ -133,44 +164,46 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-timer.C:
-			err = n.unreached()
+			err = n.explainDialFailure()
 		}
 		if err != nil {
 			break
 		}
 	}
 	if err == nil {
-		err = n.checkPayload()
+		err = n.initPayloadLimit()
 	}
 	if err != nil {
-		n.hangUp()
+		n.closeLinks()
 		if o.Through != nil {
 			return nil, fmt.Errorf("connect to the cluster at %s: %w", strings.Join(o.Through(), ", "), err)
 		}
 		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactList(o.URLs), err)
 	}
-	n.open.Store(true)
-	n.changed()
+	n.logsConnectionChanges.Store(true)
+	n.logConnectionChange()
 	return n, nil
 }
 
-// lastError returns the reason why a connection is not established.
-func (n *NATS) lastError() error {
-	for _, l := range []*link{n.control, n.bulk} {
-		if l.up.Load() {
+// lastConnectError returns the most recent error of a connection that is not established, or a generic
+// error if none was recorded.
+func (n *NATS) lastConnectError() error {
+	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
+		if l.connected.Load() {
 			continue
 		}
 		if err := l.conn.LastError(); err != nil {
 			return err
 		}
-		if err := l.refusal.Load(); err != nil {
+		if err := l.lastReconnectErr.Load(); err != nil {
 			return *err
 		}
 	}
 	return errors.New("no answer")
 }
 
-// Publish adds m to the queue of the connection for its kind.
+// Publish implements Transport. It validates m and adds it to the send queue of the control connection or
+// of the bulk connection, depending on the message's kind.
 func (n *NATS) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
@@ -179,64 +212,64 @@ func (n *NATS) Publish(subject string, m Message) error {
 		return err
 	}
 	if n.opts.Keys != nil {
-		subject += sentBy(n.opts.Keys.Self().Role, m.From)
+		subject += senderSuffix(n.opts.Keys.Self().Role, m.From)
 	}
-	l := n.control
+	l := n.controlLink
 	if m.Bulk() {
-		l, subject = n.bulk, subject+bulkSuffix
+		l, subject = n.bulkLink, subject+bulkSubjectSuffix
 	}
 	select {
 	case <-l.quit:
 		return ErrClosed
 	default:
 	}
-	if !l.up.Load() {
+	if !l.connected.Load() {
 		return ErrDisconnected
 	}
-	if err := l.checkLength(m); err != nil {
+	if err := l.checkMessageSize(m); err != nil {
 		return err
 	}
 	select {
-	case l.queue <- outgoing{subject, m}:
-		n.published.Add(1)
+	case l.sendQueue <- queuedMessage{subject, m}:
+		n.publishedMessages.Add(1)
 		return nil
 	default:
 		return ErrFull
 	}
 }
 
-// Connected reports whether both connections are established.
+// Connected reports whether both the control and the bulk connection to NATS are established.
 func (n *NATS) Connected() bool {
-	return n.control.up.Load() && n.bulk.up.Load()
+	return n.controlLink.connected.Load() && n.bulkLink.connected.Load()
 }
 
-// LocalHost returns the local IP address of the control connection, or "" without one.
-// Other clients of the server can usually reach this process there.
+// LocalHost returns the local IP address of the control connection, or "" while it is disconnected.
+// Other clients of the same NATS server can usually reach this process at that address.
 func (n *NATS) LocalHost() string {
-	host, _, _ := net.SplitHostPort(n.control.conn.LocalAddr()) // "" after an error
+	host, _, _ := net.SplitHostPort(n.controlLink.conn.LocalAddr()) // host is "" if there is no local address to parse
 	return host
 }
 
-// Stats returns the counters. Dropped may be slightly out of date.
+// Stats returns the transport's message and byte counters. Stats.Dropped may be slightly out of date.
 func (n *NATS) Stats() Stats {
 	s := Stats{
-		Published: n.published.Load(),
-		Received:  n.received.Load(),
-		Lost:      n.lost.Load(),
-		Dropped:   n.dropped.Load(),
-		Malformed: n.malformed.Load(),
+		Published: n.publishedMessages.Load(),
+		Received:  n.receivedMessages.Load(),
+		Lost:      n.lostMessages.Load(),
+		Dropped:   n.droppedMessages.Load(),
+		Malformed: n.malformedMessages.Load(),
 		SentBytes: n.sentBytes.Load(), ReceivedBytes: n.receivedBytes.Load(),
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for sub := range n.subs {
-		s.Dropped += sub.dropped()
+	for sub := range n.subscriptions {
+		s.Dropped += sub.droppedMessages()
 	}
 	return s
 }
 
-// Close sends the queued messages, for at most about five seconds, and
-// closes both connections.
+// Close ends all subscriptions, tries for about five seconds to send the queued messages, and closes
+// both NATS connections.
 func (n *NATS) Close() error {
 	n.mu.Lock()
 	if n.closed {
@@ -244,70 +277,73 @@ func (n *NATS) Close() error {
 		return nil
 	}
 	n.closed = true
-	subs := n.subs
-	n.subs = nil
+	subs := n.subscriptions
+	n.subscriptions = nil
 	n.mu.Unlock()
-	n.open.Store(false)
+	n.logsConnectionChanges.Store(false)
 	for s := range subs {
-		n.retire(s)
+		n.endSubscription(s)
 	}
-	n.hangUp()
+	n.closeLinks()
 	return nil
 }
 
-func (n *NATS) hangUp() {
+func (n *NATS) closeLinks() {
 	var both sync.WaitGroup
-	both.Go(n.control.close)
-	both.Go(n.bulk.close)
+	both.Go(n.controlLink.close)
+	both.Go(n.bulkLink.close)
 	both.Wait()
-	n.unwatch()
+	n.stopWatchdog()
 }
 
-// changed writes a log line if Connected has changed.
-func (n *NATS) changed() {
-	if !n.open.Load() {
+// logConnectionChange logs that the transport has connected to NATS or has lost its connection, if the
+// state differs from the state that was last logged.
+func (n *NATS) logConnectionChange() {
+	if !n.logsConnectionChanges.Load() {
 		return
 	}
-	n.changeMu.Lock()
-	defer n.changeMu.Unlock()
-	now := n.Connected()
-	if now == n.connected {
+	n.connectionLogMu.Lock()
+	defer n.connectionLogMu.Unlock()
+	connected := n.Connected()
+	if connected == n.loggedAsConnected {
 		return
 	}
-	n.connected = now
-	if moving := n.moving.Swap(false); now {
-		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.control.conn.ConnectedUrl())))
-	} else if !moving {
+	n.loggedAsConnected = connected
+	if switching := n.switchingRelay.Swap(false); connected {
+		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.controlLink.conn.ConnectedUrl())))
+	} else if !switching {
 		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactList(n.opts.URLs)))
 	}
 }
 
-// failed receives the errors that nats.go cannot return to a caller.
-func (n *NATS) failed(sub *nats.Subscription, err error) {
+// handleAsyncError logs an error that nats.go reports through its callback, such as a slow subscriber.
+func (n *NATS) handleAsyncError(sub *nats.Subscription, err error) {
 	if sub == nil || !errors.Is(err, nats.ErrSlowConsumer) {
-		if events, now := n.problems.pass(); now { // each attempt to connect may have one
+		if events, allowed := n.asyncErrLogLimiter.allow(); allowed { // rate-limited, because every connection attempt may report an error
 			n.opts.Log.Warn("NATS reports a problem", zap.Int("count", events), zap.String("error", Redact(err.Error())))
 		}
 		return
 	}
-	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSuffix), anySender)
+	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSubjectSuffix), anySenderSuffix)
 	n.opts.Log.Warn("a subscriber is too slow, messages were dropped", zap.String("subject", subject))
 }
 
-// seldom allows one event in each logInterval and counts the others.
-type seldom struct {
-	mu     sync.Mutex
-	next   time.Time
-	missed int
+// logLimiter rate-limits one kind of log line to one line in each lossLogInterval, and counts the events
+// in between. It is safe for concurrent use.
+type logLimiter struct {
+	mu             sync.Mutex
+	nextLogAt      time.Time
+	unloggedEvents int
 }
 
-// pass reports whether to log now, and for how many events.
-func (s *seldom) pass() (events int, now bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.missed++
-	if t := time.Now(); t.After(s.next) {
-		events, s.missed, s.next = s.missed, 0, t.Add(logInterval)
+// allow records one event, and reports whether the caller may log it. If so, events is the number of
+// events since the previous log line, including this event.
+func (l *logLimiter) allow() (events int, allowed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unloggedEvents++
+	if t := time.Now(); t.After(l.nextLogAt) {
+		events, l.unloggedEvents, l.nextLogAt = l.unloggedEvents, 0, t.Add(lossLogInterval)
 		return events, true
 	}
 	return 0, false

@@ -78,7 +78,7 @@ func TestServerRestarts(t *testing.T) {
 	first := startServer(t, 0)
 	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, first.url, events)
-	defer closeCarrier(t, n)
+	defer closeTransport(t, n)
 	if e := wait(t, events, "first connection"); e.Message != up {
 		t.Fatalf("first event %v", e.Message)
 	}
@@ -111,7 +111,7 @@ func TestServerRestarts(t *testing.T) {
 		t.Fatalf("event %v after the server came back", e.Message)
 	}
 	other := dial(t, first.url, nil)
-	defer closeCarrier(t, other)
+	defer closeTransport(t, other)
 	for _, m := range []Message{plan(3), chunk("c1", 3, 5)} {
 		publish(t, other, GradientSubject("x", "j"), m)
 		if r := wait(t, got, "message after"); !sameMessage(r, m) {
@@ -130,7 +130,7 @@ func TestMalformedIsDropped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closeCarrier(t, n)
+	defer closeTransport(t, n)
 	got := collect(t, n, HeartbeatSubject("x", "w1"))
 	raw, err := nats.Connect(s.url)
 	if err != nil {
@@ -159,14 +159,14 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 	defer s.stop()
 	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, s.url, events)
-	defer closeCarrier(t, n)
+	defer closeTransport(t, n)
 	wait(t, events, "connection")
 	leave := make(chan struct{})
 	if _, err := n.Subscribe(HeartbeatSubject("x", "w1"), func(Message) { <-leave }); err != nil {
 		t.Fatal(err)
 	}
-	for sub := range n.subs {
-		if err := sub.subs[0].SetPendingLimits(2, -1); err != nil {
+	for sub := range n.subscriptions {
+		if err := sub.linkSubscriptions[0].SetPendingLimits(2, -1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -241,7 +241,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
-	closeCarrier(t, n)
+	closeTransport(t, n)
 	if n.Stats().Lost == 0 {
 		t.Error("queued messages that could not be sent are not counted as lost")
 	}

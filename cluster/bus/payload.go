@@ -3,44 +3,45 @@ package bus
 import "fmt"
 
 const (
-	// headBytes is the maximum size of a frame without its floats. The largest
-	// is the row of a step that many workers have computed.
-	headBytes = 16 << 10
-	// leastPayload is the smallest message limit with which a server can be
-	// used.
-	leastPayload = 2 * headBytes
+	// maxEnvelopeBytes is the space that is reserved in an encoded message for everything but the
+	// floats. The largest envelope is the ledger row of a step that many workers have computed.
+	maxEnvelopeBytes = 16 << 10
+	// minPayloadBytes is the smallest payload limit that Dial accepts from a NATS server. It leaves at
+	// least half of each message for floats.
+	minPayloadBytes = 2 * maxEnvelopeBytes
 )
 
-// FitChunk returns the number of floats in a chunk: size, or fewer if the
-// carrier's server accepts only smaller messages. Each message says how its
-// vector is divided, so the chunk size does not affect the result.
+// FitChunk returns the number of floats to send in each chunk of a vector. That is size, or fewer if the
+// transport's server limits messages to a smaller payload. Each message states how its vector is
+// divided, so the chunk size does not affect the training result.
 func FitChunk(c Transport, size int) int {
-	limited, ok := c.(interface{ Payload() int })
+	limited, ok := c.(interface{ MaxPayloadBytes() int })
 	if !ok {
 		return size
 	}
-	return min(size, (limited.Payload()-headBytes)/4)
+	return min(size, (limited.MaxPayloadBytes()-maxEnvelopeBytes)/4)
 }
 
-// Copies reports whether a carrier's messages travel as bytes. Otherwise they cost nothing.
+// Copies reports whether the transport serialises messages into bytes, as NATS does. The in-process
+// transport only passes pointers, so the size of its messages costs nothing.
 func Copies(c Transport) bool {
-	_, ok := c.(interface{ Payload() int })
+	_, ok := c.(interface{ MaxPayloadBytes() int })
 	return ok
 }
 
-// Payload returns the maximum length of a frame in bytes. Dial takes it from
-// the servers' limits.
-func (n *NATS) Payload() int { return n.payload }
+// MaxPayloadBytes returns the maximum length of an encoded message on this transport. Dial derives it
+// from the limits of the NATS servers to which it first connects.
+func (n *NATS) MaxPayloadBytes() int { return n.maxPayloadBytes }
 
-// checkPayload determines the maximum length of a frame and checks that it
-// suffices.
-func (n *NATS) checkPayload() error {
-	n.payload = int(min(n.control.conn.MaxPayload(), n.bulk.conn.MaxPayload(), MaxPayload))
-	if n.payload < leastPayload {
-		return fmt.Errorf("it takes messages of at most %d bytes: %s", n.payload, raisePayload)
+// initPayloadLimit sets the transport's message size limit to the lowest of both servers' limits and
+// MaxPayload. It returns an error if that limit is below minPayloadBytes.
+func (n *NATS) initPayloadLimit() error {
+	n.maxPayloadBytes = int(min(n.controlLink.conn.MaxPayload(), n.bulkLink.conn.MaxPayload(), MaxPayload))
+	if n.maxPayloadBytes < minPayloadBytes {
+		return fmt.Errorf("it takes messages of at most %d bytes: %s", n.maxPayloadBytes, raisePayloadAdvice)
 	}
 	return nil
 }
 
-// raisePayload is the remedy if a server's limit is too low.
-const raisePayload = "set `max_payload: 2MB` in the configuration of that nats-server and reload it"
+// raisePayloadAdvice is appended to errors about a NATS server whose message size limit is too low.
+const raisePayloadAdvice = "set `max_payload: 2MB` in the configuration of that nats-server and reload it"

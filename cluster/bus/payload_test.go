@@ -13,8 +13,8 @@ func TestSmallPayload(t *testing.T) {
 	s := startLimited(t, 0, 64<<10)
 	defer s.stop()
 	n, other := dial(t, s.url, nil), dial(t, s.url, nil)
-	defer closeCarrier(t, n)
-	defer closeCarrier(t, other)
+	defer closeTransport(t, n)
+	defer closeTransport(t, other)
 	got := collect(t, other, GradientSubject("x", "j"))
 	size := FitChunk(n, 128<<10)
 	if size < 8<<10 || 4*size >= 64<<10 {
@@ -35,7 +35,7 @@ func TestPayloadTooSmallForAnything(t *testing.T) {
 	defer s.stop()
 	n, err := Dial(context.Background(), Options{URLs: []string{s.url}, Timeout: patience.Limit})
 	if err == nil {
-		closeCarrier(t, n)
+		closeTransport(t, n)
 		t.Fatal("connected to a server that takes 4 kB")
 	}
 	if !strings.Contains(err.Error(), "max_payload") || !strings.Contains(err.Error(), "4096") {

@@ -8,13 +8,12 @@ import (
 	"strings"
 )
 
-// hidden replaces the user, password or token in a URL.
-const hidden = "***"
+// redactedPlaceholder replaces the user name, password or token when a URL is shown.
+const redactedPlaceholder = "***"
 
-// Redact hides the user, password or token in every URL of a text: all from the
-// scheme to the last @ of the word. Every text about NATS servers that people
-// read passes through it. url.URL's Redacted does not suffice, because it shows
-// a token, which is a user without a password.
+// Redact hides the credentials of every URL in text: everything between "://" and the URL's last "@".
+// All messages about NATS servers that users may read must pass through Redact. url.URL.Redacted is not
+// enough, because it hides only passwords, and a NATS token is a user name without a password.
 func Redact(text string) string {
 	const scheme = "://"
 	var b strings.Builder
@@ -29,25 +28,25 @@ func Redact(text string) string {
 		if end := strings.IndexAny(rest, " \t\r\n\""); end >= 0 {
 			word = end
 		}
-		if next := strings.Index(rest[:word], scheme); next >= 0 { // a list with commas
+		if next := strings.Index(rest[:word], scheme); next >= 0 { // the next URL of a comma-separated list starts here
 			word = next
 		}
 		if at := strings.LastIndexByte(rest[:word], '@'); at >= 0 {
-			b.WriteString(hidden)
+			b.WriteString(redactedPlaceholder)
 			rest = rest[at:]
 		}
 		text = rest
 	}
 }
 
-// RedactList returns a list of servers' addresses for display. It also hides
-// secrets in addresses without a scheme, which Redact would not find.
+// RedactList formats NATS server addresses for display, with their credentials hidden. Unlike Redact, it
+// also hides the credentials in addresses that have no scheme.
 func RedactList(urls []string) string {
 	shown := make([]string, len(urls))
 	for i, address := range urls {
 		scheme, server, _ := strings.Cut(withScheme(address), "://")
 		if at := strings.LastIndexByte(server, '@'); at >= 0 {
-			server = hidden + server[at:]
+			server = redactedPlaceholder + server[at:]
 		}
 		shown[i] = scheme + "://" + server
 	}
@@ -62,9 +61,9 @@ func withScheme(address string) string {
 	return "nats://" + address
 }
 
-// checkURLs returns an error if an address is not a valid URL. If any address
-// has a user, the error repeats none of the list: in an invalid URL it is
-// unclear where the secret ends.
+// checkURLs returns an error unless urls is a non-empty list of valid NATS server URLs. If any address
+// contains credentials, the error quotes none of the addresses, because it is unclear where the secret
+// ends in a malformed URL.
 func checkURLs(urls []string) error {
 	if len(urls) == 0 {
 		return errors.New("no address of a NATS server: give one such as nats://127.0.0.1:4222")
@@ -72,7 +71,7 @@ func checkURLs(urls []string) error {
 	for i, address := range urls {
 		u, err := url.Parse(withScheme(address))
 		switch {
-		case err == nil && u.Hostname() != "" && isPort(u.Port()):
+		case err == nil && u.Hostname() != "" && isValidPort(u.Port()):
 		case strings.Contains(strings.Join(urls, ""), "@"):
 			return fmt.Errorf("URL %d of %d for NATS cannot be read: want nats://user:password@host:port, where other characters than letters and digits in user and password are written as %%2C for a comma", i+1, len(urls))
 		default:
@@ -82,8 +81,9 @@ func checkURLs(urls []string) error {
 	return nil
 }
 
-// isPort reports whether a URL's port can be dialled. Without one, NATS uses its default.
-func isPort(text string) bool {
+// isValidPort reports whether text is a port number from 1 to 65535, or is empty. For an empty port,
+// nats.go uses the default port.
+func isValidPort(text string) bool {
 	n, err := strconv.ParseUint(text, 10, 16)
 	return text == "" || err == nil && n > 0
 }

@@ -41,7 +41,7 @@ func TestDialTellsNoSecret(t *testing.T) {
 	} {
 		n, err := Dial(context.Background(), Options{URLs: urls, Timeout: 50 * time.Millisecond})
 		if err == nil {
-			closeCarrier(t, n)
+			closeTransport(t, n)
 			t.Fatalf("%q: connected to a server that is not there", urls)
 		}
 		if strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), "more@") {

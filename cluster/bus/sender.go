@@ -8,58 +8,61 @@ import (
 	"convoy/keys"
 )
 
-// NATS does not tell a receiver who has sent a message. So in a cluster with keys, the sender
-// adds its role and name to the subject. The server lets a worker add only its own, and the
-// receiver compares them with the message.
+// NATS does not tell a subscriber who published a message. So in a cluster with TLS keys, the sender
+// appends its role and name to the subject. The NATS server's permissions let a worker append only its
+// own role and name, and the receiver compares them with the sender that the message claims.
 
-// anySender matches those two tokens.
-const anySender = ".*.*"
+// anySenderSuffix is appended to a subscription's subject. Its two wildcards match the role and the name
+// that every sender appends to the subject.
+const anySenderSuffix = ".*.*"
 
-func sentBy(role keys.Role, name string) string { return "." + string(role) + "." + name }
+func senderSuffix(role keys.Role, name string) string { return "." + string(role) + "." + name }
 
-// WorkerSubjects returns the patterns that a worker with a key may publish and subscribe to.
-// id must have passed CheckName.
+// WorkerSubjects returns the NATS subject patterns to which an authenticated worker may publish and
+// subscribe. The worker's ID must have passed CheckName.
 func WorkerSubjects(id string) (publish, subscribe []string) {
-	own := sentBy(keys.Worker, id)
-	return []string{HeartbeatSubject("*", id) + own, ReplicaInbox("*", "*") + own, ReplicaInbox("*", "*") + own + bulkSuffix},
+	own := senderSuffix(keys.Worker, id)
+	return []string{HeartbeatSubject("*", id) + own, ReplicaInbox("*", "*") + own, ReplicaInbox("*", "*") + own + bulkSubjectSuffix},
 		[]string{HeartbeatSubject("*", id) + ".>", WorkerInbox("*", id) + ".>", GradientSubject("*", "*") + ".>"}
 }
 
-// checkSender rejects a message that the sender in its subject may not send. subject has matched
-// a pattern that ends with anySender.
+// checkSender returns an error if the message claims another sender than the one authenticated by its
+// subject, or if that sender's role may not send this kind of message. subject must end with the
+// sender's role and name.
 func (m Message) checkSender(subject string) error {
-	rest, name := cutLast(subject)
-	rest, role := cutLast(rest)
+	rest, name := cutLastToken(subject)
+	rest, role := cutLastToken(rest)
 	if m.From != name {
 		return fmt.Errorf("%s %s calls itself %s: revoke its key", role, name, m.From)
 	}
-	if keys.Role(role) != keys.Coordinator && !m.workersSend(rest) {
-		return fmt.Errorf("%s %s has sent a message of kind %s, which workers do not send there: revoke its key", role, name, m.kind())
+	if keys.Role(role) != keys.Coordinator && !m.workerMaySendTo(rest) {
+		return fmt.Errorf("%s %s has sent a message of kind %s, which workers do not send there: revoke its key", role, name, m.kindName())
 	}
 	return nil
 }
 
-func (m Message) workersSend(subject string) bool {
+func (m Message) workerMaySendTo(subject string) bool {
 	switch m.Body.(type) {
 	case *api.Envelope_Hello:
-		return matches(HeartbeatSubject("*", m.From), subject)
+		return matchesPattern(HeartbeatSubject("*", m.From), subject)
 	case *api.Envelope_Partial, *api.Envelope_Probe, *api.Envelope_Credit, *api.Envelope_Gauge,
-		*api.Envelope_Gradient, *api.Envelope_Row: // a worker offers its last gradient to a new leader
-		return matches(ReplicaInbox("*", "*"), subject)
+		*api.Envelope_Gradient, *api.Envelope_Row: // a worker may offer its last gradient and ledger row to a new leader
+		return matchesPattern(ReplicaInbox("*", "*"), subject)
 	}
 	return false
 }
 
-// Holder returns the name in a ReplicaInbox or WorkerInbox, and reports whether a key may use it.
-func Holder(inbox string, key keys.Identity) (name string, allowed bool) {
-	_, name = cutLast(strings.TrimSuffix(inbox, ".in"))
-	if matches(ReplicaInbox("*", "*"), inbox) {
+// InboxOwner returns the name of the replica or worker that owns an inbox subject (see ReplicaInbox and
+// WorkerInbox). It also reports whether the holder of the given TLS identity may act as that owner.
+func InboxOwner(inbox string, key keys.Identity) (name string, allowed bool) {
+	_, name = cutLastToken(strings.TrimSuffix(inbox, ".in"))
+	if matchesPattern(ReplicaInbox("*", "*"), inbox) {
 		return name, key == keys.Identity{Role: keys.Coordinator, Name: name}
 	}
-	return name, key.Works(name) && matches(WorkerInbox("*", "*"), inbox)
+	return name, key.Works(name) && matchesPattern(WorkerInbox("*", "*"), inbox)
 }
 
-func cutLast(subject string) (rest, token string) {
+func cutLastToken(subject string) (rest, token string) {
 	i := strings.LastIndexByte(subject, '.')
 	return subject[:max(i, 0)], subject[i+1:]
 }

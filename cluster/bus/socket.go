@@ -9,31 +9,41 @@ import (
 	"convoy/keys"
 )
 
-// backlogPiece is the number of written bytes that count as progress.
-const backlogPiece = 128 << 10
+// backlogWriteBytes is the size of each write that drains a socket's backlog. Only a write of this full
+// size counts as progress for the watchdog. A much larger size would make a slow link look stalled.
+const backlogWriteBytes = 128 << 10
 
-// socket is a connection to a server. It records progress for the watchdog, and its
-// Write never blocks. nats.go holds its lock while it writes, and needs that
-// lock to read a pong. So a slow upload would otherwise stop the download too.
+// socket wraps the network connection to a NATS server. It records read and write progress for the
+// watchdog, and its Write never blocks.
+//
+// Write must not block because nats.go holds its connection lock while it writes, and needs the same lock
+// to process a pong. A slow upload would otherwise stop the download too.
 type socket struct {
 	net.Conn
-	server string          // host:port
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	knock  *keys.Ring // set if server is a coordinator's port, which waits for TLS
+	serverAddress string          // the NATS server's host:port
+	ctx           context.Context // cancelled when the socket is closed
+	cancel        context.CancelFunc
+	// relayKeys is set if serverAddress is a coordinator's port that relays to NATS. A liveness probe
+	// needs the keys, because that port responds only after a TLS ClientHello.
+	relayKeys *keys.Ring
 
-	heard         atomic.Bool // bytes have arrived since the watchdog's last tick
-	wrote         atomic.Bool // a piece of the backlog was written since then
-	answered      atomic.Bool // the server has answered a probe since then
-	silent, stuck int         // ticks; only the watchdog uses them
+	// The watchdog reads and clears these flags at each tick.
+	receivedSinceTick      atomic.Bool // bytes have arrived from the server since the last watchdog tick
+	wroteSinceTick         atomic.Bool // the write backlog has made progress since the last watchdog tick
+	probeAnsweredSinceTick atomic.Bool // the server has greeted a probe connection since the last tick
 
-	mu      sync.Mutex
-	backlog []byte
-	drained chan struct{} // closed when the backlog is written; nil without one
+	// Only the watchdog goroutine uses these two counters.
+	silentTicks  int // consecutive watchdog ticks without a byte from the server on any connection
+	stalledTicks int // consecutive watchdog ticks without read or write progress on this socket
+
+	mu             sync.Mutex    // guards backlog and backlogDrained
+	backlog        []byte        // bytes that Write has accepted but the kernel has not yet taken
+	backlogDrained chan struct{} // closed when the backlog has been written; nil if there is no backlog
 }
 
-// Dial opens the link's next socket. nats.go calls it for each attempt to connect.
-func (l *link) Dial(network, address string) (net.Conn, error) {
+// Dial implements nats.CustomDialer, which nats.go calls for each connection attempt. It opens a new
+// socket to the NATS server, and performs the TLS handshake if the cluster uses keys.
+func (l *natsLink) Dial(network, address string) (net.Conn, error) {
 	if l.opts.Pipe != nil {
 		conn, err := l.opts.Pipe()
 		if err != nil {
@@ -42,7 +52,7 @@ func (l *link) Dial(network, address string) (net.Conn, error) {
 		return l.newSocket(conn, address), nil
 	}
 	if l.opts.Through != nil {
-		return l.dialThrough()
+		return l.dialViaRelay()
 	}
 	conn, err := l.dialer.Dial(network, address)
 	if err != nil {
@@ -52,16 +62,17 @@ func (l *link) Dial(network, address string) (net.Conn, error) {
 	if l.opts.Keys == nil {
 		return s, nil
 	}
-	if conn, err = l.upgrade(s); err != nil {
+	if conn, err = l.upgradeToTLS(s); err != nil {
 		s.abort()
 	}
 	return conn, err
 }
 
-func (l *link) newSocket(conn net.Conn, server string) *socket {
-	s := &socket{Conn: conn, server: server}
+// newSocket wraps conn as the link's current socket, and closes the previous socket.
+func (l *natsLink) newSocket(conn net.Conn, server string) *socket {
+	s := &socket{Conn: conn, serverAddress: server}
 	if l.opts.Through != nil {
-		s.knock = l.opts.Keys
+		s.relayKeys = l.opts.Keys
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	l.socket.Swap(s).abort()
@@ -71,13 +82,13 @@ func (l *link) newSocket(conn net.Conn, server string) *socket {
 func (s *socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if n > 0 {
-		s.heard.Store(true)
+		s.receivedSinceTick.Store(true)
 	}
 	return n, err
 }
 
-// Write copies the bytes that the system does not take immediately to the backlog. To
-// bound that, call awaitBacklog before each message.
+// Write never blocks. It copies the bytes that the kernel does not accept immediately to a backlog, which
+// a background goroutine writes. To bound the backlog, call awaitBacklog before each message.
 func (s *socket) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,22 +96,22 @@ func (s *socket) Write(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	n := 0
-	if s.drained == nil {
-		if n = writeNow(s.Conn, b); n == len(b) {
+	if s.backlogDrained == nil {
+		if n = writeNonBlocking(s.Conn, b); n == len(b) {
 			return n, nil
 		}
-		s.drained = make(chan struct{})
-		go s.writeBacklog()
+		s.backlogDrained = make(chan struct{})
+		go s.drainBacklog()
 	}
 	s.backlog = append(s.backlog, b[n:]...)
 	return len(b), nil
 }
 
-func (s *socket) writeBacklog() {
+func (s *socket) drainBacklog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for done := 0; done < len(s.backlog); {
-		piece := s.backlog[done:min(len(s.backlog), done+backlogPiece)]
+		piece := s.backlog[done:min(len(s.backlog), done+backlogWriteBytes)]
 		s.mu.Unlock()
 		_, err := s.Conn.Write(piece)
 		s.mu.Lock()
@@ -109,21 +120,22 @@ func (s *socket) writeBacklog() {
 			break
 		}
 		done += len(piece)
-		if len(piece) == backlogPiece { // the system takes a ping even if nothing moves
-			s.wrote.Store(true)
+		if len(piece) == backlogWriteBytes { // small writes prove no progress: the kernel buffers a ping even on a dead link
+			s.wroteSinceTick.Store(true)
 		}
 	}
-	close(s.drained)
-	s.backlog, s.drained = s.backlog[:0], nil
+	close(s.backlogDrained)
+	s.backlog, s.backlogDrained = s.backlog[:0], nil
 }
 
-// awaitBacklog waits until the backlog is written or lost. s may be nil.
+// awaitBacklog blocks until the socket's write backlog has been sent, or discarded after a write error.
+// It does nothing if s is nil.
 func (s *socket) awaitBacklog() {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
-	drained := s.drained
+	drained := s.backlogDrained
 	s.mu.Unlock()
 	if drained != nil {
 		<-drained
@@ -135,9 +147,9 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// abort makes nats.go reconnect. s may be nil.
+// abort closes the socket, which makes nats.go reconnect. It does nothing if s is nil.
 func (s *socket) abort() {
 	if s != nil {
-		_ = s.Close() // it may be closed already
+		_ = s.Close() // the socket may already be closed, so the error is ignored
 	}
 }

@@ -4,5 +4,6 @@ package bus
 
 import "net"
 
-// writeNow writes nothing, because any write may wait on this system.
-func writeNow(net.Conn, []byte) int { return 0 }
+// writeNonBlocking writes nothing and returns 0, because non-blocking writes are implemented only for
+// Unix. The caller then writes all bytes from a background goroutine.
+func writeNonBlocking(net.Conn, []byte) int { return 0 }

@@ -7,9 +7,10 @@ import (
 	"syscall"
 )
 
-// writeNow writes as much of b as a TCP connection takes without waiting. It leaves
-// errors to the ordinary write of the rest.
-func writeNow(conn net.Conn, b []byte) (n int) {
+// writeNonBlocking writes as much of b as the kernel accepts without blocking, and returns the number of
+// bytes written. It returns 0 if conn is not a TCP connection. It ignores errors, because the blocking
+// write of the remaining bytes reports them.
+func writeNonBlocking(conn net.Conn, b []byte) (n int) {
 	tcp, is := conn.(*net.TCPConn)
 	if !is {
 		return 0

@@ -18,16 +18,19 @@ import (
 	"convoy/keys"
 )
 
-// errDistrusted says that a server has not shown a coordinator's key of this cluster.
-var errDistrusted = errors.New("check the server")
+// errUntrustedServer marks a TLS handshake in which the server did not present a valid coordinator
+// certificate of this cluster.
+var errUntrustedServer = errors.New("check the server")
 
-// SkipTLSHandshake tells nats.go that Dial has done the handshake.
-func (l *link) SkipTLSHandshake() bool { return l.opts.Keys != nil }
+// SkipTLSHandshake tells nats.go not to start TLS itself if the cluster uses keys, because natsLink.Dial
+// has already done the handshake.
+func (l *natsLink) SkipTLSHandshake() bool { return l.opts.Keys != nil }
 
-// upgrade reads the server's greeting, which NATS sends in plain text, and starts TLS. nats.go
-// could do that too, but would keep the connection after the server's key is revoked.
-func (l *link) upgrade(s *socket) (net.Conn, error) {
-	if err := s.SetReadDeadline(time.Now().Add(l.dialer.Timeout)); err != nil { // nats.go resets it
+// upgradeToTLS reads the NATS server's plain-text greeting (its INFO line), and then performs the TLS
+// handshake. nats.go could do both, but it would keep the connection open after the server's
+// certificate is revoked.
+func (l *natsLink) upgradeToTLS(s *socket) (net.Conn, error) {
+	if err := s.SetReadDeadline(time.Now().Add(l.dialer.Timeout)); err != nil { // nats.go clears this deadline after connecting
 		return nil, err
 	}
 	greeting, err := bufio.NewReader(s).ReadSlice('\n')
@@ -35,57 +38,62 @@ func (l *link) upgrade(s *socket) (net.Conn, error) {
 		return nil, fmt.Errorf("read the server's greeting: %w", err)
 	}
 	if !bytes.Contains(greeting, []byte(`"tls_required":true`)) {
-		return nil, l.deny(keys.ErrPlain)
+		return nil, l.recordAuthError(keys.ErrPlain)
 	}
-	return l.secure(s, s, tls.Client, func() []byte { return greeting })
+	return l.handshakeWithServer(s, s, tls.Client, func() []byte { return greeting })
 }
 
-// secure shakes hands over raw, which reads from s. greeting is called after that.
-func (l *link) secure(s *socket, raw net.Conn, side Side, greeting func() []byte) (net.Conn, error) {
-	conn, err := Secure(s.ctx, raw, side, l.opts.Keys, keys.Coordinator)
+// handshakeWithServer performs the TLS handshake over raw, which is the socket s or a wrapper of it. The
+// returned connection first replays the NATS greeting to nats.go. greeting is called only after the
+// handshake, because a relayed server's greeting arrives during the handshake.
+func (l *natsLink) handshakeWithServer(s *socket, raw net.Conn, side TLSSide, greeting func() []byte) (net.Conn, error) {
+	conn, err := HandshakeTLS(s.ctx, raw, side, l.opts.Keys, keys.Coordinator)
 	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil, err
 	} else if err != nil {
-		return nil, l.deny(fmt.Errorf("%w: %w", errDistrusted, err))
+		return nil, l.recordAuthError(fmt.Errorf("%w: %w", errUntrustedServer, err))
 	}
-	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // releases the watch over the server's key
-	return upgraded{conn, io.MultiReader(bytes.NewReader(greeting()), conn), l}, nil
+	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // closing also stops the revocation watch on the server's certificate
+	return greetingReplayConn{conn, io.MultiReader(bytes.NewReader(greeting()), conn), l}, nil
 }
 
-// upgraded repeats the greeting for nats.go.
-type upgraded struct {
+// greetingReplayConn is a TLS connection whose Read first returns the NATS server's greeting. The
+// greeting was consumed before the TLS handshake ended, but nats.go expects to read it.
+type greetingReplayConn struct {
 	net.Conn
-	in   io.Reader
-	link *link
+	reader io.Reader
+	link   *natsLink
 }
 
-func (u upgraded) Read(b []byte) (int, error) {
-	n, err := u.in.Read(b)
-	if errors.Is(err, errKeyRefused) {
-		err = u.link.deny(err)
+func (c greetingReplayConn) Read(b []byte) (int, error) {
+	n, err := c.reader.Read(b)
+	if errors.Is(err, errKeyRejected) {
+		err = c.link.recordAuthError(err)
 	}
 	return n, err
 }
 
-// deny records and returns an error that keys have caused. nats.go would retry without a word.
-func (l *link) deny(err error) error {
-	l.denial.Store(&err)
-	if _, now := l.denials.pass(); now {
+// recordAuthError stores, logs and returns a TLS authentication error. Without this log line, nats.go
+// would retry the connection silently.
+func (l *natsLink) recordAuthError(err error) error {
+	l.lastAuthErr.Store(&err)
+	if _, allowed := l.authErrLogLimiter.allow(); allowed {
 		l.opts.Log.Warn("no connection to NATS", zap.Error(err))
 	}
 	return err
 }
 
-// unreached explains why Dial has no connection.
-func (n *NATS) unreached() error {
-	for _, l := range []*link{n.control, n.bulk} {
-		if err := l.denial.Load(); err != nil && l.awaitsOthers(*err) {
-			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errAbsent, n.opts.Timeout, *err)
+// explainDialFailure returns the error for a Dial that has timed out, with advice for the user. The error
+// wraps errNoServer if retrying may help.
+func (n *NATS) explainDialFailure() error {
+	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
+		if err := l.lastAuthErr.Load(); err != nil && l.hasOtherRelaysToTry(*err) {
+			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errNoServer, n.opts.Timeout, *err)
 		} else if err != nil {
 			return *err
 		}
 	}
-	err := n.lastError()
+	err := n.lastConnectError()
 	if unknown, is := errors.AsType[*tls.CertificateVerificationError](err); is && slices.Contains(unknown.UnverifiedCertificates[0].DNSNames, "coordinator.convoy") {
 		return errors.New("the server needs a key: name this process's folder from `coordinator keys add` with --tls")
 	}
@@ -102,5 +110,5 @@ func (n *NATS) unreached() error {
 	if n.opts.Through != nil {
 		remedy = "start a coordinator there, and let its port through the firewall"
 	}
-	return fmt.Errorf("%w within %v (%s): %s", errAbsent, n.opts.Timeout, Redact(err.Error()), remedy)
+	return fmt.Errorf("%w within %v (%s): %s", errNoServer, n.opts.Timeout, Redact(err.Error()), remedy)
 }

@@ -9,40 +9,56 @@ import (
 	"convoy/internal/system/coalesce"
 )
 
-// The watchdog tells a lost server from a slow link. A late pong cannot do that, because
-// pings and pongs wait behind floats. Instead any byte from the server shows that it
-// lives: on this socket, on the carrier's other one, or on a probe, which is a new
-// connection that only waits for the greeting. Counting ticks, not time, keeps a process
-// that was suspended from blaming the server.
+// The watchdog is a goroutine that distinguishes a dead NATS server from a slow link. A ping timeout
+// cannot do that, because pings and pongs queue behind gradient chunks. Instead, any byte from the server
+// proves that the server is alive. The byte may arrive on either of the transport's two sockets, or on a
+// probe: a new connection that only waits for the server's greeting.
+//
+// The watchdog counts ticks instead of elapsed time, so that a process that was suspended does not
+// declare the server dead when it resumes.
 const (
-	watchInterval = coalesce.Period
-	pingTicks     = 1  // without a byte from the server, before it is pinged
-	probeTicks    = 2  // without a byte from the server, before probes start
-	silentTicks   = 4  // without a byte from the server, before it counts as lost
-	quietTicks    = 8  // without progress on one socket of a living server, before it is pinged
-	stuckTicks    = 80 // without progress on one socket of a living server
+	// watchdogTickInterval is the time between two liveness checks. It is the period on which the
+	// process's periodic timers are coalesced, so that an idle process wakes up rarely.
+	watchdogTickInterval = coalesce.Period
+	// silentTicksBeforePing is the number of ticks without a byte from the server after which the
+	// watchdog pings it. An idle server would otherwise look dead.
+	silentTicksBeforePing = 1
+	// silentTicksBeforeProbe is the number of ticks without a byte from the server after which the
+	// watchdog opens probe connections. It leaves one tick for the cheaper ping to be answered.
+	silentTicksBeforeProbe = 2
+	// maxSilentTicks is the number of ticks without a byte from the server after which the watchdog
+	// closes the socket. A lower limit leaves the probes too little time; a higher one delays failover.
+	maxSilentTicks = 4
+	// stalledTicksBeforePing is the number of ticks without progress on one socket of a live server
+	// after which the watchdog pings on that socket. An idle socket would otherwise look stalled.
+	stalledTicksBeforePing = 8
+	// maxStalledTicks is the number of ticks without progress on one socket after which the watchdog
+	// closes the socket, although the server is alive. The limit is high because congestion can starve a
+	// healthy connection for a long time.
+	maxStalledTicks = 80
 )
 
-// watch runs the watchdog over the links' sockets until stop is called.
-func watch(links ...*link) (stop func()) {
+// startWatchdog starts the goroutine that checks whether the links' NATS servers are alive, and closes
+// the sockets to dead servers. The returned function stops the goroutine and waits for it.
+func startWatchdog(links ...*natsLink) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for coalesce.Sleep(ctx, watchInterval) {
+		for coalesce.Sleep(ctx, watchdogTickInterval) {
 			var open []*socket
 			for _, l := range links {
 				if s := l.socket.Load(); s != nil && s.ctx.Err() == nil {
 					open = append(open, s)
 				}
 			}
-			for _, s := range judge(open) {
-				running.Go(func() { s.probe(ctx) })
+			for _, s := range checkSocketLiveness(open) {
+				running.Go(func() { s.probeServer(ctx) })
 			}
 			for _, l := range links {
-				if l.up.Load() && l.socket.Load().quiet() && !l.pinging.Swap(true) {
+				if l.connected.Load() && l.socket.Load().needsPing() && !l.pingPending.Swap(true) {
 					running.Go(func() {
-						defer l.pinging.Store(false)
-						_ = l.flush(l.conn) // the socket notes the answer
+						defer l.pingPending.Store(false)
+						_ = l.flush(l.conn) // the ping's result is not needed, because socket.Read records the pong
 					})
 				}
 			}
@@ -51,52 +67,63 @@ func watch(links ...*link) (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-// judge is one tick. It aborts lost sockets and returns those that need a probe.
-func judge(sockets []*socket) (doubtful []*socket) {
-	var living []string
+// checkSocketLiveness runs one watchdog tick. It updates each socket's silence and stall counters, and
+// closes the sockets that have reached a limit. It returns the sockets whose servers should be probed.
+func checkSocketLiveness(sockets []*socket) (toProbe []*socket) {
+	var liveServers []string
 	for _, s := range sockets {
-		heard := s.heard.Swap(false)
-		if s.answered.Swap(false) || heard {
-			living = append(living, s.server)
+		heard := s.receivedSinceTick.Swap(false)
+		if s.probeAnsweredSinceTick.Swap(false) || heard {
+			liveServers = append(liveServers, s.serverAddress)
 		}
-		s.stuck++
-		if s.wrote.Swap(false) || heard {
-			s.stuck = 0
+		s.stalledTicks++
+		if s.wroteSinceTick.Swap(false) || heard {
+			s.stalledTicks = 0
 		}
 	}
 	for _, s := range sockets {
-		s.silent++
-		if slices.Contains(living, s.server) {
-			s.silent = 0
+		s.silentTicks++
+		if slices.Contains(liveServers, s.serverAddress) {
+			s.silentTicks = 0
 		}
-		if s.silent >= silentTicks || s.stuck >= stuckTicks {
+		if s.silentTicks >= maxSilentTicks || s.stalledTicks >= maxStalledTicks {
 			s.abort()
-		} else if s.silent >= probeTicks {
-			doubtful = append(doubtful, s)
+		} else if s.silentTicks >= silentTicksBeforeProbe {
+			toProbe = append(toProbe, s)
 		}
 	}
-	return doubtful
+	return toProbe
 }
 
-// quiet reports whether the socket needs a ping, which makes an idle server speak.
-func (s *socket) quiet() bool { return s.silent >= pingTicks || s.stuck >= quietTicks }
+// needsPing reports whether the socket has been quiet for so long that the watchdog should ping the
+// server. The pong shows that an idle server is still alive.
+func (s *socket) needsPing() bool {
+	return s.silentTicks >= silentTicksBeforePing || s.stalledTicks >= stalledTicksBeforePing
+}
 
-// probe records whether the server greets a new connection. Connecting is not a proof: the
-// system accepts connections for a frozen process too.
-func (s *socket) probe(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+// probeServer opens a new connection to the NATS server, and records whether the server sends its
+// greeting. A successful connect alone proves nothing, because the kernel also accepts connections for a
+// frozen process.
+func (s *socket) probeServer(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, connectAttemptTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.server)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.serverAddress)
 	if err != nil {
 		return
 	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() }) // nothing depends on it
-	if s.knock != nil && knockAt(conn, s.knock) || s.knock == nil && greets(conn) {
-		s.answered.Store(true)
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // a close error does not affect the probe's result
+	var greeted bool
+	if s.relayKeys != nil {
+		greeted = relayedServerGreets(conn, s.relayKeys)
+	} else {
+		greeted = receivesGreeting(conn)
+	}
+	if greeted {
+		s.probeAnsweredSinceTick.Store(true)
 	}
 }
 
-func greets(conn net.Conn) bool {
+func receivesGreeting(conn net.Conn) bool {
 	n, _ := conn.Read(make([]byte, 1))
 	return n > 0
 }

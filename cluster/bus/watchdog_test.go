@@ -12,23 +12,23 @@ import (
 func TestJudge(t *testing.T) {
 	server := startServer(t, 0)
 	defer server.stop()
-	const never = 2 * stuckTicks
+	const never = 2 * maxStalledTicks
 	for name, c := range map[string]struct {
 		round func(s, other *socket)
 		probe bool
 		want  int // rounds until s is aborted
 	}{
-		"silence":              {round: func(_, _ *socket) {}, want: silentTicks},
-		"download":             {round: func(s, _ *socket) { s.heard.Store(true) }, want: never},
-		"upload":               {round: func(s, other *socket) { s.wrote.Store(true); other.heard.Store(true) }, want: never},
-		"upload with probes":   {round: func(s, _ *socket) { s.wrote.Store(true) }, probe: true, want: never},
-		"upload into silence":  {round: func(s, _ *socket) { s.wrote.Store(true) }, want: silentTicks},
-		"one socket is stuck":  {round: func(_, other *socket) { other.heard.Store(true) }, want: stuckTicks},
-		"another server lives": {round: func(_, other *socket) { other.server = "other"; other.heard.Store(true) }, want: silentTicks},
+		"silence":              {round: func(_, _ *socket) {}, want: maxSilentTicks},
+		"download":             {round: func(s, _ *socket) { s.receivedSinceTick.Store(true) }, want: never},
+		"upload":               {round: func(s, other *socket) { s.wroteSinceTick.Store(true); other.receivedSinceTick.Store(true) }, want: never},
+		"upload with probes":   {round: func(s, _ *socket) { s.wroteSinceTick.Store(true) }, probe: true, want: never},
+		"upload into silence":  {round: func(s, _ *socket) { s.wroteSinceTick.Store(true) }, want: maxSilentTicks},
+		"one socket is stuck":  {round: func(_, other *socket) { other.receivedSinceTick.Store(true) }, want: maxStalledTicks},
+		"another server lives": {round: func(_, other *socket) { other.serverAddress = "other"; other.receivedSinceTick.Store(true) }, want: maxSilentTicks},
 	} {
 		var both []*socket
 		for range 2 {
-			conn, err := new(link).Dial("tcp", strings.TrimPrefix(server.url, "nats://"))
+			conn, err := new(natsLink).Dial("tcp", strings.TrimPrefix(server.url, "nats://"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,8 +38,8 @@ func TestJudge(t *testing.T) {
 		rounds := 0
 		for ; rounds < never && both[0].ctx.Err() == nil; rounds++ {
 			c.round(both[0], both[1])
-			if doubtful := judge(both); c.probe && len(doubtful) > 0 {
-				doubtful[0].probe(t.Context())
+			if doubtful := checkSocketLiveness(both); c.probe && len(doubtful) > 0 {
+				doubtful[0].probeServer(t.Context())
 			}
 		}
 		if rounds != c.want {
@@ -59,9 +59,9 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 	defer func() { _ = p.Close() }()
 	events := make(chan observer.LoggedEntry, 16)
 	n := dial(t, p.Addr(), events)
-	defer closeCarrier(t, n)
+	defer closeTransport(t, n)
 	wait(t, events, "connection")
-	bulk := n.bulk.socket.Load()
+	bulk := n.bulkLink.socket.Load()
 	p.Set(func(string) proxy.Fate { return proxy.Hold })
 	for i := range uint32(32) {
 		publish(t, n, GradientSubject("x", "j"), chunk("c1", i, 128<<10))
@@ -78,13 +78,13 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 
 func TestOnlyQuietSocketsArePinged(t *testing.T) {
 	both := []*socket{{}, {}}
-	for round := 1; round <= quietTicks; round++ {
-		both[0].heard.Store(true)
-		if judge(both); both[0].quiet() || both[1].quiet() != (round == quietTicks) {
-			t.Errorf("round %d: pings on the used socket: %t, on the other: %t", round, both[0].quiet(), both[1].quiet())
+	for round := 1; round <= stalledTicksBeforePing; round++ {
+		both[0].receivedSinceTick.Store(true)
+		if checkSocketLiveness(both); both[0].needsPing() || both[1].needsPing() != (round == stalledTicksBeforePing) {
+			t.Errorf("round %d: pings on the used socket: %t, on the other: %t", round, both[0].needsPing(), both[1].needsPing())
 		}
 	}
-	if judge(both); !both[0].quiet() {
+	if checkSocketLiveness(both); !both[0].needsPing() {
 		t.Error("a silent server is not pinged")
 	}
 }

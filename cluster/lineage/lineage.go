@@ -1,15 +1,20 @@
-// Package lineage makes and compares the identities of clusters.
+// Package lineage creates and compares cluster IDs.
 //
-// A name and an authority do not identify a cluster: a founder that has lost its folder can found a
-// second one with both. So the first leader draws a random identity, the origin. A recovery or a
-// restore adds a later generation to it. The new cluster then keeps apart from what remains of the
-// old one, and logins and workers can still tell that it continues theirs.
+// A name and a certificate authority do not identify a cluster: a coordinator that has lost its data
+// folder can bootstrap a second cluster with the same name and authority. So the first leader draws a
+// random cluster ID, the origin. A disaster recovery or a restore from a backup adds a later generation
+// to the origin. The recovered cluster then stays separate from any surviving members of the old cluster,
+// while clients and workers can still recognise it as the old cluster's successor.
 //
-// An identity is ORIGIN or ORIGIN.GENERATION. Generations sort as text. Earlier releases compare
-// identities only as a whole.
+// A cluster ID has the form ORIGIN or ORIGIN.GENERATION. Later generations sort after earlier ones as
+// strings. Older releases compare cluster IDs only for equality.
 //
-// Coordinators mix only within one generation. Logins and workers follow to later generations, and
-// never back.
+// Coordinators work together only if they have the same generation. Logged-in clients and workers move on
+// to later generations, and never go back.
+//
+// The tests are in the parent folder:
+//
+//	go test ./cluster -run 'Generations|WithoutIdentity'
 package lineage
 
 import (
@@ -20,45 +25,53 @@ import (
 	"time"
 )
 
-// Header is the gRPC metadata with the identity of the cluster that a caller belongs to.
+// Header is the gRPC metadata key under which a caller sends the ID of the cluster that it belongs to.
 const Header = "convoy-cluster"
 
-// Refused is the reason in the error details of a call whose Header names another cluster.
+// Refused is the reason in the gRPC error details when a call is rejected because the caller's cluster ID
+// (see lineage.Header) is that of another cluster.
 const Refused = "OTHER_CLUSTER"
 
-// A generation has the Unix milliseconds of its beginning in hexadecimal digits, and then letters
-// that tell two of the same time apart.
-const timeDigits, saltLetters = 12, 10
+// The generation part of a cluster ID is its creation time in Unix milliseconds, as fixed-width
+// hexadecimal, followed by a random salt. The salt distinguishes generations that have the same time.
+const (
+	timestampHexDigits = 12
+	saltLength         = 10
+)
 
-// New returns the identity of a new cluster.
+// New returns a random ID for a newly bootstrapped cluster.
 func New() string { return rand.Text() }
 
-// Origin returns the identity that a cluster had before any recovery or restore.
+// Origin returns a cluster ID without its generation. That is the ID that the cluster had before any
+// recovery or restore.
 func Origin(uid string) string {
 	origin, _, _ := strings.Cut(uid, ".")
 	return origin
 }
 
-// Next returns the identity of a cluster that continues another one from now on. Of two that
-// continue the same one, the later counts.
+// Next returns the ID for a cluster that succeeds the cluster uid through a recovery or a restore. The new
+// generation has the current time, so of two successors of one cluster, the later one takes precedence.
 func Next(uid string) string { return NextAt(uid, time.Now(), rand.Text()) }
 
-// NextAt is Next for several coordinators that must derive the same identity. salt has at least 26
-// letters. The generation is later than that of uid, even if the clock is behind.
+// NextAt is lineage.Next with an explicit time and salt, so that several coordinators can derive the same
+// cluster ID. salt must have at least 26 characters. The new generation sorts after that of uid, even if
+// the clock is behind.
 func NextAt(uid string, at time.Time, salt string) string {
-	if uid == "" { // the first release has no identity
+	if uid == "" { // clusters of the first release have no ID, so the successor gets a new origin
 		return salt[:26]
 	}
 	origin, generation, _ := strings.Cut(uid, ".")
-	before, _ := strconv.ParseInt(generation[:min(len(generation), timeDigits)], 16, 64) // 0 for an origin
-	return fmt.Sprintf("%s.%0*x%s", origin, timeDigits, max(at.UnixMilli(), before+1), salt[:saltLetters])
+	before, _ := strconv.ParseInt(generation[:min(len(generation), timestampHexDigits)], 16, 64) // 0 if the cluster ID has no generation yet
+	return fmt.Sprintf("%s.%0*x%s", origin, timestampHexDigits, max(at.UnixMilli(), before+1), salt[:saltLength])
 }
 
-// Continues reports whether uid is the cluster earlier, or a later generation of it.
+// Continues reports whether the cluster ID uid equals the ID earlier, or is a later generation of the same
+// cluster.
 func Continues(uid, earlier string) bool { return Origin(uid) == Origin(earlier) && uid >= earlier }
 
-// Replaces reports whether uid is a later generation of earlier.
+// Replaces reports whether the cluster ID uid is a strictly later generation of the cluster with the ID
+// earlier.
 func Replaces(uid, earlier string) bool { return uid != earlier && Continues(uid, earlier) }
 
-// Differ reports whether both identities are known, and not the same.
+// Differ reports whether two cluster IDs are both known (not empty) and are different.
 func Differ(a, b string) bool { return a != "" && b != "" && a != b }

@@ -7,134 +7,140 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// Cluster is what only the leader shows, so that nothing is counted twice.
+// Cluster is a snapshot of the cluster-wide metrics. Only the leader exports them, so that a sum over all
+// coordinators counts nothing twice.
 type Cluster struct {
-	Jobs       []Job // those with series of their own
+	Jobs       []Job // the jobs that get per-job time series; their number is bounded
 	Phases     map[api.Phase]int
 	Workers    Workers
-	Voters     int
-	Webhook    bool
-	Unreported int
+	Voters     int  // the number of coordinators that vote in Raft, whether they are up or down
+	Webhook    bool // true if a webhook is configured to report finished jobs
+	Unreported int  // the number of finished jobs that the webhook has not yet reported
 }
 
-// Job is a job with series of its own.
+// Job is the status of one job from which the per-job Prometheus time series are exported.
 type Job struct {
 	*api.JobStatus
-	Displaced bool // other jobs have the workers that it needs
-	InRound   bool // workers compute a round that is not overdue
+	Displaced bool // the job is waiting because other jobs occupy the workers that it needs
+	InRound   bool // the job's workers are computing a round of local SGD that is not overdue
 }
 
-// Workers counts each worker in one state.
+// Workers holds the number of workers in each state; every worker counts in exactly one state. Unfit
+// workers have a problem that keeps them from training, and lost workers have recently disappeared.
 type Workers struct{ Busy, Idle, Quarantined, Unfit, Lost int }
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("convoy_"+name, help, labels, nil)
 }
 
-// jobLabel is not "job", which Prometheus sets itself.
+// jobLabel is the Prometheus label for a training job's ID. It is not "job", because Prometheus itself
+// sets that label to the name of the scrape job.
 const jobLabel = "job_id"
 
 var (
-	jobsByPhase    = describe("jobs", "Jobs that the cluster stores.", "phase")
-	workersByState = describe("workers", "Workers that the leader knows.", "state")
-	voters         = describe("voters", "Coordinators that vote, up or down.")
-	webhookPending = describe("webhook_pending", "Ends of jobs that wait for the webhook.")
+	jobsByPhase    = newDesc("jobs", "Jobs that the cluster stores.", "phase")
+	workersByState = newDesc("workers", "Workers that the leader knows.", "state")
+	raftVoters     = newDesc("voters", "Coordinators that vote, up or down.")
+	webhookPending = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
 
-	jobPhase        = describe("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
-	jobStep         = describe("job_step", "Steps done, with evaluations.", jobLabel)
-	jobSteps        = describe("job_steps", "Steps of the whole job.", jobLabel)
-	jobEpoch        = describe("job_epoch", "Epoch of the last step, from 1.", jobLabel)
-	jobEpochs       = describe("job_epochs", "Epochs of the whole job.", jobLabel)
-	jobTrainLoss    = describe("job_train_loss", "Loss of the last training step.", jobLabel)
-	jobTestLoss     = describe("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
-	jobTestAccuracy = describe("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
-	jobValLoss      = describe("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
-	jobValAccuracy  = describe("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
-	jobTestMetric   = describe("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobValMetric    = describe("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobSpeed        = describe("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
-	jobWorkers      = describe("job_workers", "Workers in the job's plan.", jobLabel)
-	jobInRound      = describe("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
-	jobDisplaced    = describe("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
+	jobPhase           = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
+	jobStepsDone       = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
+	jobStepsTotal      = newDesc("job_steps", "Steps of the whole job.", jobLabel)
+	jobCurrentEpoch    = newDesc("job_epoch", "Epoch of the last step, from 1.", jobLabel)
+	jobEpochsTotal     = newDesc("job_epochs", "Epochs of the whole job.", jobLabel)
+	jobTrainLoss       = newDesc("job_train_loss", "Loss of the last training step.", jobLabel)
+	jobTestLoss        = newDesc("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
+	jobTestAccuracy    = newDesc("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
+	jobValLoss         = newDesc("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
+	jobValAccuracy     = newDesc("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
+	jobTestMetric      = newDesc("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobValMetric       = newDesc("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobImagesPerSecond = newDesc("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
+	jobWorkers         = newDesc("job_workers", "Workers in the job's plan.", jobLabel)
+	jobInLocalSGDRound = newDesc("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
+	jobDisplaced       = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
 )
 
-// Cluster shows what now returns at each scrape, which is nil unless this coordinator leads.
-func (r *Replica) Cluster(now func() *Cluster) {
-	r.registry.MustRegister(atScrape(func(out gauges) {
-		if c := now(); c != nil {
-			c.show(out)
+// Cluster registers the cluster-wide metrics. snapshot is called at each Prometheus scrape, and must return
+// nil unless this coordinator is the leader.
+func (r *Replica) Cluster(snapshot func() *Cluster) {
+	r.registry.MustRegister(collectorFunc(func(out metricSink) {
+		if c := snapshot(); c != nil {
+			c.collect(out)
 		}
 	}))
 }
 
-func (c *Cluster) show(out gauges) {
+func (c *Cluster) collect(out metricSink) {
 	for number := range api.Phase_name {
 		if p := api.Phase(number); p != api.Phase_PHASE_UNSPECIFIED {
-			out.set(jobsByPhase, float64(c.Phases[p]), p.Name())
+			out.sendGauge(jobsByPhase, float64(c.Phases[p]), p.Name())
 		}
 	}
 	w := c.Workers
 	for state, n := range map[string]int{"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.Unfit, "lost": w.Lost} {
-		out.set(workersByState, float64(n), state)
+		out.sendGauge(workersByState, float64(n), state)
 	}
-	out.set(voters, float64(c.Voters))
+	out.sendGauge(raftVoters, float64(c.Voters))
 	if c.Webhook {
-		out.set(webhookPending, float64(c.Unreported))
+		out.sendGauge(webhookPending, float64(c.Unreported))
 	}
 	for _, j := range c.Jobs {
-		j.show(out)
+		j.collect(out)
 	}
 }
 
-func (j Job) show(out gauges) {
-	out.set(jobPhase, 1, j.Job, j.Phase.Name(), j.Sweep)
-	out.set(jobStep, float64(j.Step), j.Job)
-	out.set(jobSteps, float64(j.Steps), j.Job)
-	out.set(jobEpoch, float64(j.Epoch), j.Job)
-	out.set(jobEpochs, float64(j.Epochs), j.Job)
+func (j Job) collect(out metricSink) {
+	out.sendGauge(jobPhase, 1, j.Job, j.Phase.Name(), j.Sweep)
+	out.sendGauge(jobStepsDone, float64(j.Step), j.Job)
+	out.sendGauge(jobStepsTotal, float64(j.Steps), j.Job)
+	out.sendGauge(jobCurrentEpoch, float64(j.Epoch), j.Job)
+	out.sendGauge(jobEpochsTotal, float64(j.Epochs), j.Job)
 	if j.HasTrainLoss {
-		out.set(jobTrainLoss, j.TrainLoss, j.Job)
+		out.sendGauge(jobTrainLoss, j.TrainLoss, j.Job)
 	}
 	if j.HasTest {
-		out.set(jobTestLoss, j.TestLoss, j.Job)
+		out.sendGauge(jobTestLoss, j.TestLoss, j.Job)
 	}
 	if accuracy, ok := j.Test().Metric(measure.Accuracy); ok {
-		out.set(jobTestAccuracy, accuracy, j.Job)
+		out.sendGauge(jobTestAccuracy, accuracy, j.Job)
 	}
 	if v := j.Validation; v != nil {
-		out.set(jobValLoss, v.Loss, j.Job)
+		out.sendGauge(jobValLoss, v.Loss, j.Job)
 	}
 	if accuracy, ok := j.Validation.Metric(measure.Accuracy); ok {
-		out.set(jobValAccuracy, accuracy, j.Job)
+		out.sendGauge(jobValAccuracy, accuracy, j.Job)
 	}
 	for _, m := range j.TestMeasured.GetMetrics() {
-		out.set(jobTestMetric, m.Value, j.Job, m.Name)
+		out.sendGauge(jobTestMetric, m.Value, j.Job, m.Name)
 	}
 	for _, m := range j.Validation.GetMeasured().GetMetrics() {
-		out.set(jobValMetric, m.Value, j.Job, m.Name)
+		out.sendGauge(jobValMetric, m.Value, j.Job, m.Name)
 	}
-	if !j.Phase.Running() { // its mean speed would count in the cluster's sum
+	if !j.Phase.Running() { // the mean throughput of a job that is not running would inflate the cluster's total
 		return
 	}
-	out.set(jobSpeed, j.ImagesPerSecond, j.Job)
-	out.set(jobWorkers, float64(j.Workers), j.Job)
-	out.set(jobDisplaced, oneIf(j.Displaced), j.Job)
-	out.set(jobInRound, oneIf(j.InRound), j.Job)
+	out.sendGauge(jobImagesPerSecond, j.ImagesPerSecond, j.Job)
+	out.sendGauge(jobWorkers, float64(j.Workers), j.Job)
+	out.sendGauge(jobDisplaced, boolToFloat(j.Displaced), j.Job)
+	out.sendGauge(jobInLocalSGDRound, boolToFloat(j.InRound), j.Job)
 }
 
-// atScrape is a collector whose series come and go.
-type atScrape func(gauges)
+// collectorFunc adapts a function to prometheus.Collector. The function runs at each scrape. The collector
+// declares no descriptors in advance, so its time series may appear and disappear between scrapes.
+type collectorFunc func(metricSink)
 
-func (atScrape) Describe(chan<- *prometheus.Desc)       {}
-func (f atScrape) Collect(out chan<- prometheus.Metric) { f(out) }
+func (collectorFunc) Describe(chan<- *prometheus.Desc)       {}
+func (f collectorFunc) Collect(out chan<- prometheus.Metric) { f(out) }
 
-type gauges chan<- prometheus.Metric
+// metricSink is the channel to which a collector sends its samples during a Prometheus scrape.
+type metricSink chan<- prometheus.Metric
 
-func (out gauges) set(d *prometheus.Desc, value float64, labels ...string) {
+func (out metricSink) sendGauge(d *prometheus.Desc, value float64, labels ...string) {
 	out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-func oneIf(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

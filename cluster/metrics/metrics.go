@@ -1,9 +1,15 @@
-// Package metrics has the Prometheus metrics of coordinators, workers and model servers.
+// Package metrics defines the Prometheus metrics of coordinators (Replica), workers (Worker) and model
+// servers (ModelServer). Each of these types embeds Process, which owns the registry. Begin with
+// metrics.go; cluster.go has the cluster-wide metrics that only the leader exports.
 //
-// Metrics are always counted, even if no address serves them. The values of labels come from fixed
-// lists, or name a bounded number of jobs, so their cardinality is bounded. The names follow
-// Prometheus' conventions ("Metric and label naming"). docs/reference/metrics.md describes them. To
-// add a metric, add it here and there.
+// Metrics are always updated, even if no HTTP address serves them. Label values come from fixed lists, or
+// name a bounded number of jobs, so their cardinality is bounded. Metric names follow Prometheus'
+// conventions ("Metric and label naming").
+//
+// To add a metric, define it in this package and describe it in docs/reference/metrics.md. A test in the
+// parent folder checks that the two agree:
+//
+//	go test ./cluster -run TestMetricsPages
 package metrics
 
 import (
@@ -14,7 +20,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// The values of the label "what" of convoy_repairs_total.
+// These are the values of the label "what" of convoy_repairs_total. They name the kind of object that was
+// fetched again because it was lost or damaged.
 const (
 	Gradient   = "gradient"
 	State      = "state"
@@ -24,90 +31,98 @@ const (
 	Manifest   = "manifest"
 )
 
-// The values of the label "what" of convoy_sent_bytes_total, besides State.
+// These constants and metrics.State are the values of the label "what" of convoy_sent_bytes_total. They
+// name the kind of data that a coordinator has sent.
 const (
 	Features = "features"
 	Teacher  = "teacher"
 )
 
-// Process has the metrics that all processes share.
+// Process holds a process's Prometheus registry, and the metrics that every kind of process exports. It is
+// safe for concurrent use.
 type Process struct {
-	registry *prometheus.Registry
-	repairs  *prometheus.CounterVec
-	messages *prometheus.CounterVec
+	registry         *prometheus.Registry
+	repairs          *prometheus.CounterVec
+	rejectedMessages *prometheus.CounterVec
 }
 
 func newProcess() Process {
 	p := Process{
-		registry: prometheus.NewRegistry(),
-		repairs:  vector("convoy_repairs_total", "What was fetched because it was lost or damaged here.", "what"),
-		messages: vector("convoy_bus_refused_total", "Messages off the bus that were of no use.", "kind", "reason"),
+		registry:         prometheus.NewRegistry(),
+		repairs:          newCounterVec("convoy_repairs_total", "What was fetched because it was lost or damaged here.", "what"),
+		rejectedMessages: newCounterVec("convoy_bus_refused_total", "Messages off the bus that were of no use.", "kind", "reason"),
 	}
-	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.repairs, p.messages)
+	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.repairs, p.rejectedMessages)
 	return p
 }
 
-// Page returns the handler of /metrics.
+// Page returns the HTTP handler that serves the process's metrics at /metrics.
 func (p *Process) Page() http.Handler {
 	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 8})
 }
 
-func vector(name, help string, labels ...string) *prometheus.CounterVec {
+func newCounterVec(name, help string, labels ...string) *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 }
 
-func counter(name, help string) prometheus.Counter {
+func newCounter(name, help string) prometheus.Counter {
 	return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 }
 
-func gauge(name, help string) prometheus.Gauge {
+func newGauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 }
 
-// Repaired counts things that were fetched because they were lost or damaged.
+// Repaired counts n objects that were fetched again because they were lost or damaged. what is the kind of
+// object, such as metrics.Gradient.
 func (p *Process) Repaired(what string, n int) { p.repairs.WithLabelValues(what).Add(float64(n)) }
 
-// RefusedMessage counts a rejected message. kind and reason must come from fixed lists.
+// RefusedMessage counts a bus message that this process rejected. kind and reason must come from fixed
+// lists, because they become label values.
 func (p *Process) RefusedMessage(kind, reason string) {
-	p.messages.WithLabelValues(kind, reason).Inc()
+	p.rejectedMessages.WithLabelValues(kind, reason).Inc()
 }
 
-// Replica has a coordinator's metrics.
+// Replica holds the Prometheus metrics of a coordinator, which is one replica of the parameter server.
 type Replica struct {
 	Process
-	calls, sent *prometheus.CounterVec
+	rejectedCalls, sentBytes *prometheus.CounterVec
 
-	// Lag is the number of steps held here that are not committed, of the job with the most.
+	// Lag is the number of training steps that this replica holds but Raft has not yet committed, for the
+	// job with the most such steps.
 	Lag prometheus.Gauge
-	// Planned is the number of workers in the standing plans, on the leader.
+	// Planned is the number of workers that the leader's current work plans use.
 	Planned prometheus.Gauge
-	// Active and Queued count the jobs in memory, and those that wait to get there.
+	// Active and Queued count the jobs whose training state is in memory, and the jobs that wait for
+	// admission.
 	Active, Queued prometheus.Gauge
-	// Leads is 1 on the leader.
+	// Leads is 1 while this coordinator is the Raft leader, and 0 otherwise.
 	Leads prometheus.Gauge
-	// LeaderChanges counts the changes of the leader, from and to none included.
+	// LeaderChanges counts the changes of the Raft leader that this coordinator has seen, including
+	// changes from and to having no leader.
 	LeaderChanges prometheus.Counter
-	// CheckpointSeconds is how long checkpoints take to be durable.
+	// CheckpointSeconds measures how long a checkpoint takes to become durable.
 	CheckpointSeconds prometheus.Histogram
-	// Delivered and Abandoned count the ends of jobs that the webhook reported, and gave up.
+	// Delivered and Abandoned count the webhook notifications about finished jobs that this coordinator
+	// delivered, and those that it gave up on.
 	Delivered, Abandoned prometheus.Counter
 }
 
-// NewReplica returns a coordinator's metrics, all 0.
+// NewReplica returns a coordinator's metrics in a new registry, with all values at 0.
 func NewReplica() *Replica {
-	events := vector("convoy_webhook_events_total", "Ends of jobs for which the webhook was called here.", "result")
+	events := newCounterVec("convoy_webhook_events_total", "Ends of jobs for which the webhook was called here.", "result")
 	r := &Replica{
 		Process:       newProcess(),
 		Delivered:     events.WithLabelValues("delivered"),
 		Abandoned:     events.WithLabelValues("abandoned"),
-		calls:         vector("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
-		sent:          vector("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
-		Lag:           gauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
-		Planned:       gauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
-		Active:        gauge("convoy_jobs_active", "Jobs whose states are kept here."),
-		Queued:        gauge("convoy_jobs_queued", "Jobs that wait for their turn."),
-		Leads:         gauge("convoy_leader", "1 on the leader, else 0."),
-		LeaderChanges: counter("convoy_leader_changes_total", "Changes of the leader seen here."),
+		rejectedCalls: newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
+		sentBytes:     newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
+		Lag:           newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
+		Planned:       newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
+		Active:        newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
+		Queued:        newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
+		Leads:         newGauge("convoy_leader", "1 on the leader, else 0."),
+		LeaderChanges: newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
 		CheckpointSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
@@ -115,52 +130,56 @@ func NewReplica() *Replica {
 	for _, what := range []string{State, Features, Teacher} {
 		r.Sent(what, 0)
 	}
-	r.registry.MustRegister(events, r.calls, r.sent, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(events, r.rejectedCalls, r.sentBytes, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 
-// Refused counts a rejected call. method and reason must come from fixed lists.
-func (r *Replica) Refused(method, reason string) { r.calls.WithLabelValues(method, reason).Inc() }
+// Refused counts a gRPC call that this coordinator rejected. method and reason must come from fixed lists,
+// because they become label values.
+func (r *Replica) Refused(method, reason string) {
+	r.rejectedCalls.WithLabelValues(method, reason).Inc()
+}
 
-// Sent counts bytes that many processes need, and that this coordinator has sent.
-func (r *Replica) Sent(what string, bytes int) { r.sent.WithLabelValues(what).Add(float64(bytes)) }
+// Sent counts bytes that this coordinator has sent of data that many processes need. what is the kind of
+// data: a snapshot of the training state, cached features or a teacher model.
+func (r *Replica) Sent(what string, bytes int) { r.sentBytes.WithLabelValues(what).Add(float64(bytes)) }
 
-// Worker has a worker's metrics.
+// Worker holds the Prometheus metrics of a worker process.
 type Worker struct {
 	Process
-	// Steps counts the steps that the worker has computed something of.
+	// Steps counts the steps in which the worker computed at least one micro-batch.
 	Steps prometheus.Counter
-	// Images counts the examples that it has computed, of evaluations too.
+	// Images counts the examples that the worker has processed, in training and in evaluation.
 	Images prometheus.Counter
-	// Computing and Waiting are the seconds in which it had something to compute for
-	// its job, and had nothing.
+	// Computing and Waiting count the seconds that the worker spent in a job with work to do, and without
+	// work to do.
 	Computing, Waiting prometheus.Counter
-	// Joins counts the jobs that it has joined, the same one again included.
+	// Joins counts how often the worker has joined a job. Rejoining the same job counts again.
 	Joins prometheus.Counter
-	// DataBytes counts the examples and shards that it has downloaded.
+	// DataBytes counts the bytes of examples and shards that the worker has downloaded.
 	DataBytes prometheus.Counter
-	// Features counts the images that it has passed through frozen first layers.
+	// Features counts the images that the worker has passed through frozen layers or a teacher model.
 	Features prometheus.Counter
-	// PassedOn counts the bytes of pieces that it has sent to other workers, and WrongPieces the pieces
-	// of others that had another digest.
+	// PassedOn counts the bytes of snapshots, features and teacher models that the worker has uploaded to
+	// other workers. Worker.WrongPieces counts the pieces from other workers that failed the digest check.
 	PassedOn, WrongPieces prometheus.Counter
 }
 
-// NewWorker returns a worker's metrics, all 0.
+// NewWorker returns a worker's metrics in a new registry, with all values at 0.
 func NewWorker() *Worker {
-	seconds := vector("convoy_worker_seconds_total", "Time in a job.", "spent")
+	seconds := newCounterVec("convoy_worker_seconds_total", "Time in a job.", "spent")
 	w := &Worker{
 		Process:   newProcess(),
-		Steps:     counter("convoy_worker_steps_total", "Steps of which something was computed here."),
-		Images:    counter("convoy_worker_images_total", "Examples computed here."),
+		Steps:     newCounter("convoy_worker_steps_total", "Steps of which something was computed here."),
+		Images:    newCounter("convoy_worker_images_total", "Examples computed here."),
 		Computing: seconds.WithLabelValues("computing"),
 		Waiting:   seconds.WithLabelValues("waiting"),
-		Joins:     counter("convoy_worker_joins_total", "Jobs joined."),
-		DataBytes: counter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
-		Features:  counter("convoy_worker_features_total", "Images passed through frozen first layers or a teacher here."),
+		Joins:     newCounter("convoy_worker_joins_total", "Jobs joined."),
+		DataBytes: newCounter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
+		Features:  newCounter("convoy_worker_features_total", "Images passed through frozen first layers or a teacher here."),
 
-		PassedOn:    counter("convoy_worker_passed_on_bytes_total", "Bytes of states, features and teachers sent to other workers."),
-		WrongPieces: counter("convoy_worker_wrong_pieces_total", "Pieces from other workers that had a wrong digest."),
+		PassedOn:    newCounter("convoy_worker_passed_on_bytes_total", "Bytes of states, features and teachers sent to other workers."),
+		WrongPieces: newCounter("convoy_worker_wrong_pieces_total", "Pieces from other workers that had a wrong digest."),
 	}
 	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins, w.DataBytes, w.Features, w.PassedOn, w.WrongPieces)
 	return w

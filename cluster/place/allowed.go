@@ -13,47 +13,51 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// Flag is the flag of `serve` and `worker` that allows a place.
+// Flag is the name of the command-line flag with which an operator allows `serve` or `worker` to read a
+// dataset location.
 const Flag = "data-place"
 
-// maxName bounds the name of a place, in bytes. Messages that quote it must fit into a heartbeat.
-const maxName = 512
+// maxNameBytes limits the path or S3 address of a dataset location. Error messages that quote the location
+// must fit into a worker heartbeat.
+const maxNameBytes = 512
 
-// ErrOutside is wrapped by the error for a place, or a symbolic link, that leads out of the allowed
-// places. The error is the same whatever exists there.
+// ErrOutside is wrapped by the error for a dataset location or a symbolic link that leads outside the
+// locations that the operator has allowed. The error does not reveal whether anything exists there.
 var ErrOutside = errors.New("outside the places that the operator has allowed with `--" + Flag + "`")
 
-// Allowed is the places that a process may read, with all that is below them. It is safe for
-// concurrent use.
+// Allowed is the allowlist of folders and S3 prefixes from which a process may read datasets. Each entry
+// also allows everything below it. The allowlist is safe for concurrent use.
 type Allowed struct {
-	folders []string
-	buckets []objects.Address
-	s3      connection
+	folders    []string
+	s3Prefixes []objects.Address
+	s3         s3ClientCache
 }
 
-// Allow takes folders and addresses such as s3://bucket/prefix. They need not exist yet.
+// Allow returns an allowlist of the given dataset locations: folders, and addresses such as
+// s3://bucket/prefix. The locations need not exist yet.
 func Allow(places ...string) (*Allowed, error) {
 	a := &Allowed{}
 	for _, name := range places {
-		if err := a.add(name); err != nil {
+		if err := a.addLocation(name); err != nil {
 			return nil, err
 		}
 	}
-	// The widest folder comes first, so that a link may lead anywhere in it.
+	// Sort outer folders before their subfolders. Open uses the first folder that matches, so a symbolic
+	// link may then point anywhere within the outermost allowed folder.
 	slices.SortFunc(a.folders, func(x, y string) int { return len(x) - len(y) })
 	return a, nil
 }
 
-func (a *Allowed) add(name string) error {
+func (a *Allowed) addLocation(name string) error {
 	if objects.IsAddress(name) {
 		at, err := objects.Parse(name)
-		if err == nil && !plain(at.Key) {
+		if err == nil && !isCanonicalS3Key(at.Key) {
 			err = failure.Usagef("%s has an empty part, a backslash, . or ..: name a place without them", printable.Text(name))
 		}
-		a.buckets = append(a.buckets, at)
+		a.s3Prefixes = append(a.s3Prefixes, at)
 		return err
 	}
-	if name == "" || strings.Contains(name, "://") { // not shown, because a URL may hold a secret
+	if name == "" || strings.Contains(name, "://") { // the error omits the name, because a URL may contain a secret
 		return failure.Usagef("a place is a folder or s3://bucket/prefix; AWS_ENDPOINT_URL names an S3 server")
 	}
 	if _, err := filepath.Abs(name); err != nil {
@@ -63,19 +67,21 @@ func (a *Allowed) add(name string) error {
 	return nil
 }
 
-// plain reports whether no server or proxy could take a key for another one.
-func plain(key string) bool {
+// isCanonicalS3Key reports whether an S3 key has no backslash and no empty, "." or ".." element. A server
+// or proxy could normalise such a key into a key outside the allowed prefix.
+func isCanonicalS3Key(key string) bool {
 	odd := func(part string) bool { return part == "" || part == "." || part == ".." }
 	return key == "" || !strings.Contains(key, `\`) && !slices.ContainsFunc(strings.Split(key, "/"), odd)
 }
 
-// None reports whether no place is allowed.
-func (a *Allowed) None() bool { return len(a.folders)+len(a.buckets) == 0 }
+// None reports whether the allowlist is empty, so that the process may read no dataset location.
+func (a *Allowed) None() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
 
-// Open returns the place that a job names. It reads nothing.
+// Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutside
+// if the location is not allowed. Open performs no I/O.
 func (a *Allowed) Open(name string) (*Place, error) {
-	if len(name) > maxName || !printable.Is(name) {
-		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxName, ErrOutside)
+	if len(name) > maxNameBytes || !printable.Is(name) {
+		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxNameBytes, ErrOutside)
 	}
 	if objects.IsAddress(name) {
 		at, err := objects.Parse(name)
@@ -85,13 +91,13 @@ func (a *Allowed) Open(name string) (*Place, error) {
 		has := func(b objects.Address) bool {
 			return b.Bucket == at.Bucket && strings.HasPrefix(at.Prefix(), b.Prefix())
 		}
-		if plain(at.Key) && slices.ContainsFunc(a.buckets, has) {
-			return &Place{Name: at.String(), files: bucket{at, &a.s3}}, nil
+		if isCanonicalS3Key(at.Key) && slices.ContainsFunc(a.s3Prefixes, has) {
+			return &Place{Name: at.String(), files: s3Reader{at, &a.s3}}, nil
 		}
 	}
 	for _, root := range a.folders {
 		if below, err := filepath.Rel(root, name); err == nil && filepath.IsLocal(below) {
-			return &Place{Name: filepath.Join(root, below), files: folder{root, below}}, nil
+			return &Place{Name: filepath.Join(root, below), files: folderReader{root, below}}, nil
 		}
 	}
 	return nil, fmt.Errorf("%s is %w", name, ErrOutside)

@@ -16,31 +16,38 @@ import (
 	"convoy/internal/system/objects"
 )
 
-// files reads the files of a place. Their names have slashes.
-type files interface {
-	read(ctx context.Context, name string, limit int64) ([]byte, error)
+// fileReader reads the files at a dataset location, from a folder or from S3. File names are relative to
+// the location, and use forward slashes.
+type fileReader interface {
+	readFile(ctx context.Context, name string, limit int64) ([]byte, error)
 	readAt(ctx context.Context, name string, p []byte, offset int64) error
-	// path names a file in messages.
-	path(name string) string
+	// displayPath returns the full path or S3 address of a file, for error messages.
+	displayPath(name string) string
 }
 
-const remedy = "restore it, or give the data set again from another place"
+// restoreFileAdvice is appended to errors about a dataset file that is missing or was modified.
+const restoreFileAdvice = "restore it, or give the data set again from another place"
 
-var errMissing = errors.New("is missing")
+var errFileMissing = errors.New("is missing")
 
-func missing(path string) error { return fmt.Errorf("%s %w: %s", path, errMissing, remedy) }
-
-func changed(path string) error {
-	return fmt.Errorf("%s has changed since the import: %s", path, remedy)
+func missingFileError(path string) error {
+	return fmt.Errorf("%s %w: %s", path, errFileMissing, restoreFileAdvice)
 }
 
-// folder is a folder below an allowed one, which no symbolic link can leave.
-type folder struct{ root, below string }
+func changedFileError(path string) error {
+	return fmt.Errorf("%s has changed since the import: %s", path, restoreFileAdvice)
+}
 
-func (f folder) path(name string) string { return filepath.Join(f.root, f.below, name) }
+// folderReader is the fileReader for a dataset in the folder relativeDir below allowedRoot. It opens files
+// through os.Root, so no symbolic link can lead outside allowedRoot.
+type folderReader struct{ allowedRoot, relativeDir string }
 
-func (f folder) read(_ context.Context, name string, limit int64) (b []byte, err error) {
-	err = f.with(name, func(file *os.File, size int64) error {
+func (f folderReader) displayPath(name string) string {
+	return filepath.Join(f.allowedRoot, f.relativeDir, name)
+}
+
+func (f folderReader) readFile(_ context.Context, name string, limit int64) (b []byte, err error) {
+	err = f.withFile(name, func(file *os.File, size int64) error {
 		if size > limit {
 			return io.EOF
 		}
@@ -51,25 +58,26 @@ func (f folder) read(_ context.Context, name string, limit int64) (b []byte, err
 	return b, err
 }
 
-func (f folder) readAt(_ context.Context, name string, p []byte, offset int64) error {
-	return f.with(name, func(file *os.File, _ int64) error {
+func (f folderReader) readAt(_ context.Context, name string, p []byte, offset int64) error {
+	return f.withFile(name, func(file *os.File, _ int64) error {
 		_, err := file.ReadAt(p, offset)
 		return err
 	})
 }
 
-// with calls use with a regular file. io.EOF from use means that the file has the wrong size. Nothing
-// stays open, so the file system may be mounted again.
-func (f folder) with(name string, use func(file *os.File, size int64) error) (err error) {
-	defer func() { err = explain(f.path(name), err) }()
-	root, err := os.OpenRoot(f.root)
+// withFile opens the named regular file, calls use with it, and closes it again. If use returns io.EOF, the
+// file is reported as modified, because it has the wrong size. No descriptor stays open between reads, so
+// the file system can be remounted.
+func (f folderReader) withFile(name string, use func(file *os.File, size int64) error) (err error) {
+	defer func() { err = explainFileError(f.displayPath(name), err) }()
+	root, err := os.OpenRoot(f.allowedRoot)
 	if err != nil {
 		return err
 	}
-	file, err := root.OpenFile(filepath.Join(f.below, name), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait
-	_ = root.Close()                                                                            // only read
+	file, err := root.OpenFile(filepath.Join(f.relativeDir, name), os.O_RDONLY|syscall.O_NONBLOCK, 0) // without O_NONBLOCK, opening a named pipe would block
+	_ = root.Close()                                                                                  // the folder was only read, so a close error is harmless
 	if _, ofSystem := errors.AsType[syscall.Errno](err); err != nil && !ofSystem {
-		return ErrOutside // package os does not export its error for this
+		return ErrOutside // the path escapes the root; package os does not export that error
 	} else if err != nil {
 		return err
 	}
@@ -84,16 +92,16 @@ func (f folder) with(name string, use func(file *os.File, size int64) error) (er
 	return use(file, info.Size())
 }
 
-func explain(path string, err error) error {
+func explainFileError(path string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrOutside):
 		return fmt.Errorf("a symbolic link on the way to %s leads %w, or is absolute", path, ErrOutside)
 	case errors.Is(err, fs.ErrNotExist):
-		return missing(path)
+		return missingFileError(path)
 	case errors.Is(err, io.EOF):
-		return changed(path)
+		return changedFileError(path)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%s may not be read by this process's user: change its permissions", path)
 	}
@@ -103,84 +111,89 @@ func explain(path string, err error) error {
 	return fmt.Errorf("read %s: %w: check its file system", path, err)
 }
 
-// bucket is a folder of objects.
-type bucket struct {
-	at objects.Address
-	s3 *connection
+// s3Reader is the fileReader for a dataset that is stored under an S3 prefix.
+type s3Reader struct {
+	prefix objects.Address
+	s3     *s3ClientCache
 }
 
-func (b bucket) path(name string) string { return b.at.Join(name).String() }
+func (r s3Reader) displayPath(name string) string { return r.prefix.Join(name).String() }
 
-func (b bucket) read(ctx context.Context, name string, limit int64) (content []byte, err error) {
-	err = b.with(ctx, name, func(c *objects.Client) (err error) {
-		content, err = c.Read(ctx, b.at.Join(name), limit)
+func (r s3Reader) readFile(ctx context.Context, name string, limit int64) (content []byte, err error) {
+	err = r.withClient(ctx, name, func(c *objects.Client) (err error) {
+		content, err = c.Read(ctx, r.prefix.Join(name), limit)
 		return err
 	})
 	return content, err
 }
 
-func (b bucket) readAt(ctx context.Context, name string, p []byte, offset int64) error {
-	return b.with(ctx, name, func(c *objects.Client) error {
-		_, err := c.ReadAt(ctx, objects.Object{Address: b.at.Join(name)}, p, offset)
+func (r s3Reader) readAt(ctx context.Context, name string, p []byte, offset int64) error {
+	return r.withClient(ctx, name, func(c *objects.Client) error {
+		_, err := c.ReadAt(ctx, objects.Object{Address: r.prefix.Join(name)}, p, offset)
 		return err
 	})
 }
 
-func (b bucket) with(ctx context.Context, name string, use func(*objects.Client) error) error {
-	c, err := b.s3.client(ctx)
+func (r s3Reader) withClient(ctx context.Context, name string, use func(*objects.Client) error) error {
+	c, err := r.s3.client(ctx)
 	if err != nil {
 		return err
 	}
 	switch err = use(c); {
 	case errors.Is(err, objects.ErrNoObject):
-		return missing(b.path(name))
+		return missingFileError(r.displayPath(name))
 	case errors.Is(err, objects.ErrChanged):
-		return changed(b.path(name))
+		return changedFileError(r.displayPath(name))
 	case errors.Is(err, objects.ErrCredentials):
-		b.s3.rejected()
+		r.s3.onCredentialsRejected()
 		fallthrough
 	case errors.Is(err, objects.ErrNoBucket), errors.Is(err, objects.ErrUnreachable):
-		return ofPlace{err, strings.Replace(err.Error(), b.path(name), b.at.String(), 1)}
+		return locationWideError{err, strings.Replace(err.Error(), r.displayPath(name), r.prefix.String(), 1)}
 	}
 	return err
 }
 
-// ofPlace is an error that any object of a place would have. It names the place, so that all reads
-// give one message.
-type ofPlace struct {
-	err  error
-	text string
+// locationWideError is an S3 error that affects every object at a dataset location, such as rejected
+// credentials. Its message names the location instead of one object, so that all failed reads report the
+// same text.
+type locationWideError struct {
+	err     error
+	message string
 }
 
-func (e ofPlace) Error() string { return e.text }
-func (e ofPlace) Unwrap() error { return e.err }
+func (e locationWideError) Error() string { return e.message }
+func (e locationWideError) Unwrap() error { return e.err }
 
-// renewAfter is how long a client is used although its credentials are rejected.
-const renewAfter = 5 * time.Second
+// minS3ClientLifetime is how long an S3 client is kept even if its credentials are rejected. Without this
+// minimum, every failed read would load the credentials again. A longer time delays the use of corrected
+// credentials.
+const minS3ClientLifetime = 5 * time.Second
 
-// connection makes a client when one is needed. It makes another after its credentials were
-// rejected, so a corrected profile needs no restart.
-type connection struct {
-	lock sync.Mutex
-	made *objects.Client
-	at   time.Time
+// s3ClientCache creates an S3 client on first use, and shares it among all reads. It replaces the client
+// after S3 has rejected its credentials, so a corrected AWS profile takes effect without a restart. mu
+// guards the other fields.
+type s3ClientCache struct {
+	mu           sync.Mutex
+	cachedClient *objects.Client
+	createdAt    time.Time
 }
 
-func (c *connection) client(ctx context.Context) (_ *objects.Client, err error) {
-	c.lock.Lock()
-	defer c.lock.Unlock()
-	if c.made == nil {
-		// The callers try again, and meanwhile tell the user why they wait.
-		c.made, err = objects.New(ctx, objects.Config{Patience: time.Second, Stall: 10 * time.Second})
-		c.at = time.Now()
+func (c *s3ClientCache) client(ctx context.Context) (_ *objects.Client, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cachedClient == nil {
+		// The client gives up quickly, because the callers retry, and meanwhile tell the user why the job is
+		// waiting.
+		c.cachedClient, err = objects.New(ctx, objects.Config{Patience: time.Second, Stall: 10 * time.Second})
+		c.createdAt = time.Now()
 	}
-	return c.made, err
+	return c.cachedClient, err
 }
 
-func (c *connection) rejected() {
-	c.lock.Lock()
-	defer c.lock.Unlock()
-	if time.Since(c.at) > renewAfter {
-		c.made = nil
+func (c *s3ClientCache) onCredentialsRejected() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.createdAt) > minS3ClientLifetime {
+		c.cachedClient = nil
 	}
 }

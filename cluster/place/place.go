@@ -1,18 +1,25 @@
-// Package place reads a data set where it lies: in a shared folder or in S3. A place has the layout
-// of a data.Store, as an imported set and a coordinator's store have, with shards or with packs.
+// Package place reads an imported dataset directly from its location, a shared folder or an S3 prefix, so
+// that the dataset need not be uploaded to the cluster.
 //
-// A place is not trusted. A shard is compared with its digest in the manifest. A single image is
-// compared with the digest that a coordinator took from the checked shard (package shardindex); a
-// place's own indexes only say where to look. So a changed file can delay a job, but not change its
-// model.
+// A location has the layout of a data.Store, as an imported dataset and a coordinator's store do. Each
+// shard is stored either as one plain file, or as a pack index that points to images in pack files (see
+// package packs).
 //
-// A job is not trusted either. Each process reads only below the places that its operator allows, and
-// with the credentials of its own environment.
+// A location is not trusted. Each shard is verified against its digest in the dataset's manifest. A single
+// image is verified against the digest that a coordinator computed from the verified shard (see package
+// shardindex); the location's own pack indexes only say where to look. So a modified file can delay a job,
+// but cannot change the job's model.
 //
-// Coordinators index the checked shards as they are asked for, and keep only the indexes. An index
-// from the client or the import would spare them this one pass, but could give one digest two
-// models. Coordinators also serve such a set's shards and examples, so older workers and all
-// commands that read data need no access to the place.
+// A job is not trusted either. Each process reads only below the locations that its operator allows, and
+// uses only the credentials in its own environment.
+//
+// Coordinators index the verified shards on demand, and keep only the indexes. Accepting an index from the
+// client or the import would save this one pass over the data, but a wrong index could make one dataset
+// digest produce two different models. Coordinators also serve the shards and examples of such a dataset,
+// so older workers and the commands that read data need no access to the location.
+//
+// Begin with Allowed.Open in allowed.go, which returns a Place. place.go reads and verifies shards and
+// images, and files.go accesses folders and S3.
 package place
 
 import (
@@ -30,62 +37,80 @@ import (
 	"convoy/internal/system/objects"
 )
 
-// These are the folders of a store.
-const shardsIn, packsIn, indexesIn = "shards/", "packs/", "pack-index/"
+// These are the subfolders of a dataset location, for plain shard files, pack files and pack indexes.
+const (
+	shardsDir      = "shards/"
+	packsDir       = "packs/"
+	packIndexesDir = "pack-index/"
+)
 
-// Requests is how many reads should run at a time for one task, to hide their latency.
+// Requests is the number of reads from a dataset location that one task should run in parallel. Parallel
+// reads hide the latency of S3 and network file systems; more of them cost memory and connections.
 const Requests = 8
 
-// A Place is safe for concurrent use.
+// A Place reads and verifies the shards and images at one dataset location: a shared folder or an S3
+// prefix. It is safe for concurrent use.
 type Place struct {
-	Name string // without . and ..
+	Name string // the location's path or s3:// address, without "." and ".." elements
 
-	files  files
-	packed atomic.Bool // the last shard that was found is in packs
-	wrong  sync.Map    // a verdict for each shard that had other content
+	files              fileReader
+	lastShardWasPacked atomic.Bool // the last shard was found in pack files, so that layout is tried first
+	mismatchesByShard  sync.Map    // maps the digest of each shard that failed verification to a digestMismatch
 }
 
-// Lasting reports whether an error of this package will not pass by waiting.
-func Lasting(err error) bool {
-	return err != nil && !errors.Is(err, objects.ErrUnreachable) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
+// IsPermanentError reports whether an error from this package will persist if the read is retried. It
+// returns false for nil, for an unreachable S3 server, and for a cancelled or expired context.
+func IsPermanentError(err error) bool {
+	if err == nil {
+		return false
+	}
+	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+	return !errors.Is(err, objects.ErrUnreachable) && !interrupted
 }
 
-// A verdict keeps callers that try again from downloading a changed shard several times a second.
-type verdict struct {
-	err   error
-	at    time.Time
-	pause time.Duration
+// A digestMismatch caches the error for a shard that failed verification. Until retryDelay has passed,
+// reads return the cached error, so that retrying callers do not download the shard several times a second.
+type digestMismatch struct {
+	err        error
+	detectedAt time.Time
+	retryDelay time.Duration
 }
 
-const firstPause, longestPause = 250 * time.Millisecond, 15 * time.Second
+// A shard that fails verification is downloaded again with exponential back-off between these two delays.
+// The maximum keeps the wait short after a user has restored the file.
+const (
+	minMismatchRetryDelay = 250 * time.Millisecond
+	maxMismatchRetryDelay = 15 * time.Second
+)
 
-// Shard returns a checked shard.
+// Shard reads the shard with the digest sha from the dataset location, and verifies its content against
+// that digest.
 func (p *Place) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error) {
-	known, _ := p.wrong.Load(sha)
-	last, _ := known.(verdict)
-	if time.Since(last.at) < last.pause {
+	known, _ := p.mismatchesByShard.Load(sha)
+	last, _ := known.(digestMismatch)
+	if time.Since(last.detectedAt) < last.retryDelay {
 		return nil, last.err
 	}
-	var differs error
-	err = p.either(func() (err error) {
-		if b, err = p.files.read(ctx, shardsIn+sha.String(), packs.MaxBytes); err == nil && digest.Of(b) != sha {
-			differs = changed(p.files.path(shardsIn + sha.String()))
+	var mismatchErr error
+	err = p.readPlainOrPacked(func() (err error) {
+		if b, err = p.files.readFile(ctx, shardsDir+sha.String(), packs.MaxBytes); err == nil && digest.Of(b) != sha {
+			mismatchErr = changedFileError(p.files.displayPath(shardsDir + sha.String()))
 		}
 		return err
 	}, func() error {
-		x, err := p.index(ctx, sha)
+		x, err := p.readPackIndex(ctx, sha)
 		if err != nil {
 			return err
 		}
 		b = make([]byte, x.Size())
-		if err = p.readPacked(ctx, x, b, 0); err == nil && digest.Of(b) != sha {
-			differs = changed(p.files.path(culprit(x, b, sha)))
+		if err = p.readFromPacks(ctx, x, b, 0); err == nil && digest.Of(b) != sha {
+			mismatchErr = changedFileError(p.files.displayPath(findCorruptFile(x, b, sha)))
 		}
 		return err
 	})
-	if differs != nil {
-		err = differs
-		p.wrong.Store(sha, verdict{err, time.Now(), min(max(firstPause, 2*last.pause), longestPause)})
+	if mismatchErr != nil {
+		err = mismatchErr
+		p.mismatchesByShard.Store(sha, digestMismatch{err, time.Now(), min(max(minMismatchRetryDelay, 2*last.retryDelay), maxMismatchRetryDelay)})
 	}
 	if err != nil {
 		return nil, err
@@ -93,58 +118,61 @@ func (p *Place) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error)
 	return b, nil
 }
 
-// culprit returns the file that has made a shard from packs wrong.
-func culprit(x packs.Index, shard []byte, sha digest.Sum) string {
+// findCorruptFile returns the name of the file to blame when a shard that was assembled from pack files
+// has the wrong digest. That is the first pack file with a modified image, or else the pack index.
+func findCorruptFile(x packs.Index, shard []byte, sha digest.Sum) string {
 	rest := shard[len(x.Head):]
 	for _, e := range x.Examples {
 		if digest.Of(rest[:e.Size]) != e.Sum {
-			return packsIn + e.Pack.String()
+			return packsDir + e.Pack.String()
 		}
 		rest = rest[e.Size:]
 	}
-	return indexesIn + sha.String()
+	return packIndexesDir + sha.String()
 }
 
-// ReadAt fills b with the bytes of a shard from offset on. It cannot check them.
+// ReadAt fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
+// digest covers only the complete shard.
 func (p *Place) ReadAt(ctx context.Context, sha digest.Sum, b []byte, offset int64) error {
-	return p.either(func() error { return p.files.readAt(ctx, shardsIn+sha.String(), b, offset) }, func() error {
-		x, err := p.index(ctx, sha)
+	return p.readPlainOrPacked(func() error { return p.files.readAt(ctx, shardsDir+sha.String(), b, offset) }, func() error {
+		x, err := p.readPackIndex(ctx, sha)
 		if err != nil {
 			return err
 		}
-		return p.readPacked(ctx, x, b, offset)
+		return p.readFromPacks(ctx, x, b, offset)
 	})
 }
 
-// An Example is one of a shard's examples, as a coordinator's index has it.
+// An Example identifies one example's image within a shard, with the position and the digest that a
+// coordinator's trusted index records for the image.
 type Example struct {
 	Shard        digest.Sum
-	Number       int // counted from the shard's first
-	Offset, Size int // of its image in the shard
-	Sum          digest.Sum
+	Number       int        // the zero-based position of the example within its shard
+	Offset, Size int        // the byte range of the example's image within the shard
+	Sum          digest.Sum // the SHA-256 of the stored image
 }
 
-// Image returns the checked image of an example.
+// Image reads one example's image from the dataset location, and verifies it against the digest in e.
 func (p *Place) Image(ctx context.Context, e Example) ([]byte, error) {
 	image := make([]byte, e.Size)
 	read := func(name string, offset int64) error {
 		err := p.files.readAt(ctx, name, image, offset)
 		if err == nil && digest.Of(image) != e.Sum {
-			err = changed(p.files.path(name))
+			err = changedFileError(p.files.displayPath(name))
 		}
 		return err
 	}
-	err := p.either(func() error { return read(shardsIn+e.Shard.String(), int64(e.Offset)) }, func() error {
-		index, record := indexesIn+e.Shard.String(), make([]byte, packs.RecordBytes)
+	err := p.readPlainOrPacked(func() error { return read(shardsDir+e.Shard.String(), int64(e.Offset)) }, func() error {
+		index, record := packIndexesDir+e.Shard.String(), make([]byte, packs.RecordBytes)
 		if err := p.files.readAt(ctx, index, record, packs.RecordAt(e.Number)); err != nil {
 			return err
 		}
-		p.packed.Store(true)
+		p.lastShardWasPacked.Store(true)
 		packed := packs.ParseRecord(record)
 		if packed.Sum != e.Sum {
-			return changed(p.files.path(index))
+			return changedFileError(p.files.displayPath(index))
 		}
-		return read(packsIn+packed.Pack.String(), int64(packed.Offset))
+		return read(packsDir+packed.Pack.String(), int64(packed.Offset))
 	})
 	if err != nil {
 		return nil, err
@@ -152,43 +180,45 @@ func (p *Place) Image(ctx context.Context, e Example) ([]byte, error) {
 	return image, nil
 }
 
-// either reads a shard from its own file or from packs, and first as the last one was found. packed
-// sets p.packed once it has found the index.
-func (p *Place) either(own, packed func() error) error {
-	// S3 denies a missing object to those who may not list the bucket.
-	absent := func(err error) bool { return errors.Is(err, errMissing) || errors.Is(err, objects.ErrCredentials) }
-	if p.packed.Load() {
+// readPlainOrPacked reads a shard in whichever layout the location has: plain reads from the shard's own
+// file, and packed reads from pack files. It first tries the layout in which the previous shard was found.
+// packed must set p.lastShardWasPacked as soon as it has found the shard's pack index.
+func (p *Place) readPlainOrPacked(plain, packed func() error) error {
+	// A credentials error may also mean a missing file: S3 responds to a request for a missing object with
+	// "access denied" if the caller may not list the bucket.
+	absent := func(err error) bool { return errors.Is(err, errFileMissing) || errors.Is(err, objects.ErrCredentials) }
+	if p.lastShardWasPacked.Load() {
 		err := packed()
-		if absent(err) && own() == nil {
-			p.packed.Store(false)
+		if absent(err) && plain() == nil {
+			p.lastShardWasPacked.Store(false)
 			return nil
 		}
 		return err
 	}
-	err := own()
+	err := plain()
 	if absent(err) {
-		if other := packed(); p.packed.Load() || !absent(other) {
+		if other := packed(); p.lastShardWasPacked.Load() || !absent(other) {
 			return other
 		}
 	}
 	return err
 }
 
-func (p *Place) index(ctx context.Context, sha digest.Sum) (packs.Index, error) {
-	name := indexesIn + sha.String()
-	b, err := p.files.read(ctx, name, packs.MaxBytes)
+func (p *Place) readPackIndex(ctx context.Context, sha digest.Sum) (packs.Index, error) {
+	name := packIndexesDir + sha.String()
+	b, err := p.files.readFile(ctx, name, packs.MaxBytes)
 	if err != nil {
 		return packs.Index{}, err
 	}
-	p.packed.Store(true)
+	p.lastShardWasPacked.Store(true)
 	x, ok := packs.Parse(b)
 	if !ok {
-		return x, changed(p.files.path(name))
+		return x, changedFileError(p.files.displayPath(name))
 	}
 	return x, nil
 }
 
-func (p *Place) readPacked(ctx context.Context, x packs.Index, b []byte, offset int64) error {
+func (p *Place) readFromPacks(ctx context.Context, x packs.Index, b []byte, offset int64) error {
 	spans, err := x.Spans(b, offset)
 	if err != nil {
 		return fmt.Errorf("%d bytes from %d on are not in a shard of %s: %w", len(b), offset, p.Name, err)
@@ -196,7 +226,7 @@ func (p *Place) readPacked(ctx context.Context, x packs.Index, b []byte, offset 
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(Requests)
 	for _, s := range spans {
-		reads.Go(func() error { return p.files.readAt(ctx, packsIn+s.Pack.String(), s.Into, s.Offset) })
+		reads.Go(func() error { return p.files.readAt(ctx, packsDir+s.Pack.String(), s.Into, s.Offset) })
 	}
 	return reads.Wait()
 }

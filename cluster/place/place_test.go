@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 		root + "-private": false, root + "/../private": false, filepath.Dir(root): false, "data": false, "": false, root + "/a\nb": false,
 		"s3://b/data-private": false, "s3://b": false, "s3://b/data/../private": false, "s3://b/data//a": false, `s3://b/data/..\a`: false,
 		"s3://b2/data": false, "s3://whole/../b": false, "s3://id:secret@b/data": false, "https://b/data": false,
-		root + strings.Repeat("/a", maxName): false,
+		root + strings.Repeat("/a", maxNameBytes): false,
 	} {
 		_, err := a.Open(name)
 		if want != (err == nil) || !want && (!errors.Is(err, ErrOutside) || strings.Contains(err.Error(), "secret")) {
@@ -101,11 +101,11 @@ func TestCorrectedProfile(t *testing.T) {
 	p, err := a.Open("s3://sets/set")
 	must(t, err)
 	use("WRONG")
-	if _, err := p.Shard(t.Context(), sha); !Lasting(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
+	if _, err := p.Shard(t.Context(), sha); !IsPermanentError(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
 		t.Fatalf("with a wrong key: %v", err)
 	}
 	use(s3test.AccessKey)
-	a.s3.at = time.Time{}            // as after renewAfter
+	a.s3.createdAt = time.Time{}     // as after minS3ClientLifetime
 	_, _ = p.Shard(t.Context(), sha) // the old client's last attempt
 	_, err = p.Shard(t.Context(), sha)
 	must(t, err)

@@ -6,26 +6,26 @@ import (
 	"slices"
 )
 
-// Reachable returns the address at which other machines are most likely to reach a listener. It
-// replaces a host that means all interfaces with this machine's IP address, because in most home and
-// office networks a machine's name does not resolve.
+// Reachable returns the host:port at which other hosts are most likely to reach a listener. It replaces a
+// wildcard host, such as 0.0.0.0, with this host's IP address. It does not use the host name, because host
+// names do not resolve in most home and office networks.
 func Reachable(listening net.Addr) string {
-	host, number, _ := net.SplitHostPort(listening.String()) // a listener's address has a port
+	host, number, _ := net.SplitHostPort(listening.String()) // cannot fail, because a listener's address always has a port
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
-		host = ownIP()
+		host = defaultLocalIP()
 	}
 	return net.JoinHostPort(host, number)
 }
 
-// Toward returns this machine's IP address on the route to the first of some addresses that has one,
-// or else on the default route. It returns "" if only loopback has a route.
+// Toward returns the local IP address that this host would use to reach the first routable one of the given
+// addresses, or else the address on the default route. It returns "" if only loopback routes exist.
 func Toward(addresses []string) string {
-	// Connecting a UDP socket only looks up the route, and sends nothing. The last address is
-	// reserved for documentation (RFC 5737).
+	// Connecting a UDP socket only looks up the route, and sends no packet. The appended address is
+	// reserved for documentation (RFC 5737), so it selects the default route.
 	for _, address := range append(slices.Clip(addresses), "203.0.113.1:9") {
 		if conn, err := net.Dial("udp", address); err == nil {
 			ip := conn.LocalAddr().(*net.UDPAddr).IP
-			if hangUp(conn); !ip.IsLoopback() {
+			if closeQuietly(conn); !ip.IsLoopback() {
 				return ip.String()
 			}
 		}
@@ -33,14 +33,14 @@ func Toward(addresses []string) string {
 	return ""
 }
 
-// ownIP returns the address of the default route's interface, or else of the first interface that
-// is up, or else loopback.
-func ownIP() string {
+// defaultLocalIP returns this host's IP address on the default route. Without a default route, it returns
+// a global unicast address of an interface that is up, preferably IPv4, or else the loopback address.
+func defaultLocalIP() string {
 	if ip := Toward(nil); ip != "" {
 		return ip
 	}
 	best := "127.0.0.1"
-	interfaces, _ := net.Interfaces() // none after an error
+	interfaces, _ := net.Interfaces() // after an error the list is empty, and loopback is used
 	for _, i := range interfaces {
 		addresses, _ := i.Addrs()
 		for _, a := range addresses {
@@ -56,9 +56,10 @@ func ownIP() string {
 	return best
 }
 
-// IsOwn reports whether a host is an IP address of this machine, and not that of a NAT before it.
+// IsOwn reports whether host is the IP address of one of this host's network interfaces. It returns false
+// for the public address of a NAT in front of this host.
 func IsOwn(host string) bool {
-	addresses, _ := net.InterfaceAddrs() // none after an error
+	addresses, _ := net.InterfaceAddrs() // after an error the list is empty, and no address counts as local
 	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
 		n, is := a.(*net.IPNet)
 		return is && n.IP.Equal(net.ParseIP(host))

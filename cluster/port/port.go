@@ -1,9 +1,12 @@
-// Package port lets all protocols of a coordinator share one TCP port.
+// Package port multiplexes all protocols of a coordinator (gRPC, Raft, NATS and joining) on one TCP port.
 //
-// A caller names its protocol in the first message of TLS (ALPN, RFC 7301). The port only reads
-// that message, and passes on the connection with the message put back. So each protocol does its
-// own handshake and checks its own roles, exactly as it would on a port of its own.
-// Until then, package lobby limits the number of connections.
+// A client names its protocol in the TLS ClientHello (ALPN, RFC 7301). The port only reads the
+// ClientHello, and then passes the connection to the protocol's handler with those bytes put back. So each
+// protocol performs its own TLS handshake and checks its own roles, exactly as it would on a dedicated
+// port. Package lobby limits the number of connections that have not yet authenticated.
+//
+// Begin with Port in port.go. relay.go forwards connections to the NATS server, and host.go finds this
+// host's IP address.
 package port
 
 import (
@@ -19,59 +22,69 @@ import (
 	"convoy/internal/system/lobby"
 )
 
-// Protocol is an ALPN name.
+// Protocol is the ALPN name with which a TLS client selects a protocol on a coordinator's shared port.
 type Protocol string
 
-// The protocols of the port.
+// These are the protocols that share a coordinator's port.
 const (
-	GRPC  Protocol = "h2" // also gets all that no other protocol takes, and explains refusals
+	GRPC  Protocol = "h2" // the default for clients that name no known protocol; gRPC tells them why they are rejected
 	Raft  Protocol = "convoy-raft"
 	NATS  Protocol = "convoy-nats"
-	Route Protocol = "convoy-route" // between two NATS servers
-	Join  Protocol = "convoy-join"
+	Route Protocol = "convoy-route" // a route: a connection between two NATS servers
+	Join  Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
 )
 
-// Of names the protocol in a TLS configuration, and returns that.
+// Of sets p as the only ALPN protocol of the TLS configuration c, and returns c.
 func (p Protocol) Of(c *tls.Config) *tls.Config {
 	c.NextProtos = []string{string(p)}
 	return c
 }
 
 const (
-	helloLimit = 10 * time.Second
-	helloBytes = 32 << 10 // a ClientHello with a post-quantum key has about 2 kB
-	acceptRest = 50 * time.Millisecond
+	// clientHelloTimeout is how long a new connection may take to send its TLS ClientHello. It must allow
+	// for slow links, but keeps idle connections from holding file descriptors.
+	clientHelloTimeout = 10 * time.Second
+	// maxClientHelloBytes limits the bytes that are buffered for an unauthenticated connection. It is
+	// ample: a ClientHello with a post-quantum key share has about 2 kB.
+	maxClientHelloBytes = 32 << 10
+	// acceptRetryDelay is the pause after a failed Accept, which keeps the accept loop from spinning while
+	// the error lasts.
+	acceptRetryDelay = 50 * time.Millisecond
 )
 
-// Port divides the connections of a listener among protocols. Register them before Serve.
+// Port dispatches the connections of one TCP listener to protocol handlers, by the ALPN name in each TLS
+// ClientHello. Register all protocols before calling Serve, because no lock guards the handlers.
 type Port struct {
 	listener net.Listener
-	handlers map[Protocol]func(context.Context, *replayed)
+	handlers map[Protocol]func(context.Context, *replayConn)
 }
 
-// New returns a port that owns the listener.
+// New returns a Port without protocols. The Port takes ownership of l, and closes it when Serve's context
+// ends.
 func New(l net.Listener) *Port {
-	return &Port{l, map[Protocol]func(context.Context, *replayed){}}
+	return &Port{l, map[Protocol]func(context.Context, *replayConn){}}
 }
 
-// Handle calls serve in a goroutine for each connection of a protocol. The connection is closed
-// when serve returns, or when the port stops.
+// Handle registers serve as the handler of a protocol. serve runs in its own goroutine for each
+// connection. The connection is closed when serve returns, or when the port stops.
 func (p *Port) Handle(protocol Protocol, serve func(context.Context, net.Conn)) {
-	p.handlers[protocol] = func(ctx context.Context, conn *replayed) {
-		defer hangUp(conn)
-		defer context.AfterFunc(ctx, func() { hangUp(conn) })()
+	p.handlers[protocol] = func(ctx context.Context, conn *replayConn) {
+		defer closeQuietly(conn)
+		defer context.AfterFunc(ctx, func() { closeQuietly(conn) })()
 		serve(ctx, conn)
 	}
 }
 
-// Listen returns the connections of a protocol. Closing the result leaves the port open.
+// Listen registers a protocol, and returns a net.Listener that yields the connections of that protocol.
+// Closing this listener leaves the shared port open.
 func (p *Port) Listen(protocol Protocol) net.Listener {
-	l := &listener{addr: p.listener.Addr(), conns: make(chan net.Conn), closed: make(chan struct{})}
-	p.handlers[protocol] = l.deliver
+	l := &protocolListener{addr: p.listener.Addr(), pendingConns: make(chan net.Conn), closed: make(chan struct{})}
+	p.handlers[protocol] = l.deliverConn
 	return l
 }
 
-// Serve accepts connections until ctx ends. Then it closes the listener and waits for the handlers.
+// Serve accepts and dispatches connections until ctx ends. It then closes the TCP listener, and waits for
+// the running handlers.
 func (p *Port) Serve(ctx context.Context) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -80,109 +93,116 @@ func (p *Port) Serve(ctx context.Context) {
 		switch conn, err := p.listener.Accept(); {
 		case err == nil:
 			lobby.Enter(conn)
-			serving.Go(func() { p.dispatch(ctx, conn) })
+			serving.Go(func() { p.dispatchConn(ctx, conn) })
 		case errors.Is(err, net.ErrClosed):
 			return
-		default: // such as too many open files
-			time.Sleep(acceptRest)
+		default: // a temporary error, such as too many open files
+			time.Sleep(acceptRetryDelay)
 		}
 	}
 }
 
-func (p *Port) dispatch(ctx context.Context, raw net.Conn) {
-	stop := context.AfterFunc(ctx, func() { hangUp(raw) })
-	_ = raw.SetReadDeadline(time.Now().Add(helloLimit)) // a closed connection fails to read too
-	offered, seen := peek(raw)
+// dispatchConn reads a connection's TLS ClientHello, and runs the handler of the first offered protocol
+// that is registered. If there is no such protocol, it runs the gRPC handler.
+func (p *Port) dispatchConn(ctx context.Context, raw net.Conn) {
+	stop := context.AfterFunc(ctx, func() { closeQuietly(raw) })
+	_ = raw.SetReadDeadline(time.Now().Add(clientHelloTimeout)) // this fails only on a closed connection, which the next read detects
+	offered, seen := peekClientHello(raw)
 	_ = raw.SetReadDeadline(time.Time{})
 	serve := p.handlers[GRPC]
 	if i := slices.IndexFunc(offered, func(name string) bool { return p.handlers[Protocol(name)] != nil }); i >= 0 {
 		serve = p.handlers[Protocol(offered[i])]
 	}
 	if !stop() || len(seen) == 0 || serve == nil {
-		hangUp(raw)
+		closeQuietly(raw)
 		return
 	}
 	if len(offered) > 0 {
 		lobby.Spare(raw)
 	}
-	serve(ctx, &replayed{raw, seen})
+	serve(ctx, &replayConn{raw, seen})
 }
 
-var errPeeked = errors.New("the ClientHello is read")
+var errClientHelloRead = errors.New("the ClientHello is read")
 
-// peek returns the protocols that a ClientHello offers, and all bytes that it has read.
-func peek(conn net.Conn) (offered []string, seen []byte) {
-	r := &recorded{Conn: conn}
+// peekClientHello reads a TLS ClientHello from conn without responding. It returns the offered ALPN
+// protocols, and all bytes that it consumed, so that the caller can replay them.
+func peekClientHello(conn net.Conn) (offered []string, seen []byte) {
+	r := &recordingConn{Conn: conn}
 	_ = tls.Server(r, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		offered = hello.SupportedProtos
-		return nil, errPeeked
+		return nil, errClientHelloRead
 	}}).Handshake()
-	return offered, r.seen
+	return offered, r.bytesRead
 }
 
-// recorded keeps what is read, and drops what is written.
-type recorded struct {
+// recordingConn records the bytes that are read from a connection, and discards all writes. So crypto/tls
+// can parse a ClientHello without sending anything to the client.
+type recordingConn struct {
 	net.Conn
-	seen []byte
+	bytesRead []byte
 }
 
-func (r *recorded) Read(b []byte) (int, error) {
-	if len(r.seen) == helloBytes {
+func (r *recordingConn) Read(b []byte) (int, error) {
+	if len(r.bytesRead) == maxClientHelloBytes {
 		return 0, io.ErrUnexpectedEOF
 	}
-	n, err := r.Conn.Read(b[:min(len(b), helloBytes-len(r.seen))])
-	r.seen = append(r.seen, b[:n]...)
+	n, err := r.Conn.Read(b[:min(len(b), maxClientHelloBytes-len(r.bytesRead))])
+	r.bytesRead = append(r.bytesRead, b[:n]...)
 	return n, err
 }
 
-func (r *recorded) Write(b []byte) (int, error) { return len(b), nil }
+func (r *recordingConn) Write(b []byte) (int, error) { return len(b), nil }
 
-// replayed is a connection whose first bytes were read before.
-type replayed struct {
+// replayConn is a connection whose first bytes were already consumed to find its protocol. Read returns
+// those bytes again before it reads from the network.
+type replayConn struct {
 	net.Conn
-	seen []byte
+	bytesToReplay []byte
 }
 
-func (r *replayed) Read(b []byte) (int, error) {
-	if len(r.seen) == 0 {
+func (r *replayConn) Read(b []byte) (int, error) {
+	if len(r.bytesToReplay) == 0 {
 		return r.Conn.Read(b)
 	}
-	n := copy(b, r.seen)
-	r.seen = r.seen[n:]
+	n := copy(b, r.bytesToReplay)
+	r.bytesToReplay = r.bytesToReplay[n:]
 	return n, nil
 }
 
-type listener struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
+// protocolListener is the net.Listener that Port.Listen returns. Its Accept yields the connections that
+// the shared port has dispatched to one protocol.
+type protocolListener struct {
+	addr         net.Addr
+	pendingConns chan net.Conn
+	closed       chan struct{}
+	closeOnce    sync.Once
 }
 
-func (l *listener) deliver(ctx context.Context, conn *replayed) {
+func (l *protocolListener) deliverConn(ctx context.Context, conn *replayConn) {
 	select {
-	case l.conns <- conn:
+	case l.pendingConns <- conn:
 	case <-l.closed:
-		hangUp(conn)
+		closeQuietly(conn)
 	case <-ctx.Done():
-		hangUp(conn)
+		closeQuietly(conn)
 	}
 }
 
-func (l *listener) Accept() (net.Conn, error) {
+func (l *protocolListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-l.conns:
+	case conn := <-l.pendingConns:
 		return conn, nil
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
+func (l *protocolListener) Close() error {
+	l.closeOnce.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (l *listener) Addr() net.Addr { return l.addr }
+func (l *protocolListener) Addr() net.Addr { return l.addr }
 
-func hangUp(c net.Conn) { _ = c.Close() } // it may be closed already
+func closeQuietly(c net.Conn) { _ = c.Close() } // the connection may already be closed

@@ -38,11 +38,11 @@ func FuzzPeek(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		s := &scripted{in: bytes.NewReader(sent)}
-		offered, seen := peek(s)
-		if s.out.Len() > 0 || len(seen) > helloBytes || len(offered) > 0 && sent[0] != 22 {
+		offered, seen := peekClientHello(s)
+		if s.out.Len() > 0 || len(seen) > maxClientHelloBytes || len(offered) > 0 && sent[0] != 22 {
 			t.Fatalf("wrote %d bytes and read %d, and found %q", s.out.Len(), len(seen), offered)
 		}
-		if got, _ := io.ReadAll(&replayed{s, seen}); !bytes.Equal(got, sent) {
+		if got, _ := io.ReadAll(&replayConn{s, seen}); !bytes.Equal(got, sent) {
 			t.Fatalf("a handler reads %d bytes of %d", len(got), len(sent))
 		}
 	})
@@ -77,7 +77,7 @@ func TestEachProtocolGetsItsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { hangUp(silent) })
+	t.Cleanup(func() { closeQuietly(silent) })
 	for _, c := range []struct {
 		want string
 		sent []byte
@@ -99,6 +99,6 @@ func TestEachProtocolGetsItsConnections(t *testing.T) {
 		if _, failed := io.ReadFull(conn, got); errors.Join(err, failed) != nil || !slices.Equal(got, append([]byte(c.want), sent...)) {
 			t.Errorf("handler %q, want %q and all bytes: %v", got[:1], c.want, errors.Join(err, failed))
 		}
-		hangUp(conn)
+		closeQuietly(conn)
 	}
 }

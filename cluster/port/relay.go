@@ -11,86 +11,95 @@ import (
 	"convoy/internal/system/lobby"
 )
 
-// One read of a relay takes at most handshakeBytes until the caller has shown a key, and then
-// relayBytes.
-const handshakeBytes, relayBytes = 8 << 10, 128 << 10
+const (
+	// handshakeBufferBytes is the size of a relay's copy buffer during the TLS handshake. It is small, so
+	// that unauthenticated connections cost little memory.
+	handshakeBufferBytes = 8 << 10
+	// relayBufferBytes is the size of a relay's copy buffer after the TLS handshake. It is large, so that
+	// gradients are relayed with few system calls.
+	relayBufferBytes = 128 << 10
+)
 
-// Relay copies between each connection of a protocol and a server that has no way to take it over.
-// TLS passes through unopened.
+// Relay registers a TCP proxy for a protocol whose server cannot take over an accepted connection, such as
+// the NATS server. For each connection, the proxy calls dial and copies bytes in both directions. The
+// proxy does not terminate TLS.
 func (p *Port) Relay(protocol Protocol, dial func(context.Context) (net.Conn, error)) {
-	p.handlers[protocol] = func(ctx context.Context, near *replayed) {
-		far, err := dial(ctx)
+	p.handlers[protocol] = func(ctx context.Context, caller *replayConn) {
+		server, err := dial(ctx)
 		if err != nil {
-			hangUp(near) // the caller tries again, here or at another coordinator
+			closeQuietly(caller) // the client will retry, at this coordinator or at another
 			return
 		}
-		defer context.AfterFunc(ctx, func() { hangUp(near); hangUp(far) })()
-		var sent records
+		defer context.AfterFunc(ctx, func() { closeQuietly(caller); closeQuietly(server) })()
+		var sent tlsRecordScanner
 		var copying sync.WaitGroup
 		copying.Go(func() {
-			if first, err := pass(near.Conn, far, func([]byte) bool { return sent.encrypted.Load() }); err == nil {
-				lobby.Leave(near)
-				pour(near.Conn, far, first)
+			if first, err := copyUntil(caller.Conn, server, func([]byte) bool { return sent.sawEncryptedRecord.Load() }); err == nil {
+				lobby.Leave(caller)
+				copyAndClose(caller.Conn, server, first)
 			}
 		})
-		if first, err := pass(far, near, sent.scan); err == nil {
-			pour(far, near.Conn, append(first, near.seen...))
+		if first, err := copyUntil(server, caller, sent.scanForEncryptedRecord); err == nil {
+			copyAndClose(server, caller.Conn, append(first, caller.bytesToReplay...))
 		}
 		copying.Wait()
 	}
 }
 
-// pass copies until enough returns true for the bytes of a read, and returns those unwritten. After
-// an error it closes both sides.
-func pass(to, from net.Conn, enough func([]byte) bool) (rest []byte, err error) {
-	buffer := make([]byte, handshakeBytes)
+// copyUntil copies bytes between two connections until stop returns true for the bytes of a read. It
+// returns those last bytes without writing them. After an error, it closes both connections.
+func copyUntil(to, from net.Conn, stop func([]byte) bool) (rest []byte, err error) {
+	buffer := make([]byte, handshakeBufferBytes)
 	for err == nil {
 		var n int
-		if n, err = from.Read(buffer); n > 0 && enough(buffer[:n]) {
+		if n, err = from.Read(buffer); n > 0 && stop(buffer[:n]) {
 			return buffer[:n], nil
 		} else if n > 0 {
 			_, err = to.Write(buffer[:n])
 		}
 	}
-	hangUp(to)
-	hangUp(from)
+	closeQuietly(to)
+	closeQuietly(from)
 	return nil, err
 }
 
-// records follows the TLS records that a caller sends (RFC 8446, section 5). Its first encrypted one
-// begins its certificate. After that, the server sends nothing until it has accepted the key, or
-// else an alert before it hangs up.
-type records struct {
-	header    []byte // of the current record
-	left      int    // bytes of its content
-	encrypted atomic.Bool
+// tlsRecordScanner parses the headers of the TLS records that a client sends (RFC 8446, section 5), to
+// find the client's first encrypted record. That record begins the client's certificate. Afterwards the
+// server stays silent until it has accepted the certificate, or sends an alert and disconnects. So the
+// relay can tell when a client is authenticated without decrypting anything.
+type tlsRecordScanner struct {
+	recordHeader       []byte // the bytes of the current TLS record's header that have been read so far
+	remainingBytes     int    // how many bytes of the current TLS record's content are still to come
+	sawEncryptedRecord atomic.Bool
 }
 
-// scan reports whether a whole encrypted record has passed.
-func (r *records) scan(b []byte) bool {
+// scanForEncryptedRecord consumes the next bytes of the client's TLS stream, and reports whether they
+// complete an encrypted record.
+func (s *tlsRecordScanner) scanForEncryptedRecord(b []byte) bool {
 	const headerBytes, applicationData = 5, 23
 	for _, c := range b {
-		if len(r.header) == headerBytes {
-			r.left--
-		} else if r.header = append(r.header, c); len(r.header) == headerBytes {
-			r.left = int(binary.BigEndian.Uint16(r.header[3:]))
+		if len(s.recordHeader) == headerBytes {
+			s.remainingBytes--
+		} else if s.recordHeader = append(s.recordHeader, c); len(s.recordHeader) == headerBytes {
+			s.remainingBytes = int(binary.BigEndian.Uint16(s.recordHeader[3:]))
 		}
-		if len(r.header) < headerBytes || r.left > 0 {
+		if len(s.recordHeader) < headerBytes || s.remainingBytes > 0 {
 			continue
 		}
-		if r.header[0] == applicationData {
-			r.encrypted.Store(true)
+		if s.recordHeader[0] == applicationData {
+			s.sawEncryptedRecord.Store(true)
 			return true
 		}
-		r.header = r.header[:0]
+		s.recordHeader = s.recordHeader[:0]
 	}
 	return false
 }
 
-// pour writes first, and then all that it reads. At the end it closes both sides.
-func pour(to, from net.Conn, first []byte) {
-	defer hangUp(to)
-	defer hangUp(from)
+// copyAndClose writes the bytes in first to the connection to, and then copies everything that arrives on
+// the connection from. When the copy ends, it closes both connections.
+func copyAndClose(to, from net.Conn, first []byte) {
+	defer closeQuietly(to)
+	defer closeQuietly(from)
 	if len(first) > 0 {
 		if _, err := to.Write(first); err != nil {
 			return
@@ -98,9 +107,10 @@ func pour(to, from net.Conn, first []byte) {
 	}
 	_, toSocket := to.(*net.TCPConn)
 	if _, fromSocket := from.(*net.TCPConn); toSocket && fromSocket {
-		_, _ = io.Copy(to, from) // Linux copies within the kernel
+		_, _ = io.Copy(to, from) // between two TCP sockets, Linux copies inside the kernel (splice)
 		return
 	}
-	// A socket's own ReadFrom and WriteTo would take a small buffer.
-	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, relayBytes))
+	// The wrappers hide the connections' ReadFrom and WriteTo methods, which would ignore the large buffer
+	// and use a small one.
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, relayBufferBytes))
 }

@@ -53,7 +53,7 @@ func TestRelayedMembersAreNotDisplaced(t *testing.T) {
 	for range lobby.MostOfOne() + 1 {
 		conn, err := tls.Dial("tcp", l.Addr().String(), NATS.Of(ring.Config(keys.Coordinator)))
 		must(err)
-		defer hangUp(conn)
+		defer closeQuietly(conn)
 		echo(conn)
 		members = append(members, conn)
 	}
@@ -63,10 +63,10 @@ func TestRelayedMembersAreNotDisplaced(t *testing.T) {
 }
 
 func TestOnlyAWholeEncryptedRecordCounts(t *testing.T) {
-	var r records
+	var r tlsRecordScanner
 	sent := append(hello("h2"), 20, 3, 3, 0, 1, 23, 23, 3, 3, 0, 2, 0, 0)
 	for i := range sent {
-		if got := r.scan(sent[i : i+1]); got != (i == len(sent)-1) {
+		if got := r.scanForEncryptedRecord(sent[i : i+1]); got != (i == len(sent)-1) {
 			t.Fatalf("byte %d of %d: %v", i, len(sent), got)
 		}
 	}

@@ -1,5 +1,10 @@
-// Package rpc has the code that all users of the coordinators' gRPC API share: how they
-// connect, and how they send and read streams.
+// Package rpc has the code that clients and servers of the coordinators' gRPC API share. Connect
+// creates a client connection with the cluster's TLS, back-off and keep-alive settings. rpc.Each reads a
+// server stream, and SendFile streams a file.
+//
+// The package has no tests of its own. The tests of its users cover it:
+//
+//	go test ./client ./coordinator
 package rpc
 
 import (
@@ -20,13 +25,15 @@ import (
 	"convoy/keys"
 )
 
-// Connect returns a connection that dials at its first call. A nil dial means TCP.
+// Connect returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its first
+// call. If dial is nil, DialTCP is used.
 func Connect(address string, ring *keys.Ring, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if dial == nil {
 		dial = DialTCP
 	}
-	// With passthrough, every attempt to connect resolves the name. So a container that restarts
-	// at another address is found immediately. gRPC's own resolver waits half a minute.
+	// The passthrough resolver makes every connection attempt look up the host name again. So a container
+	// that restarts with another IP address is found immediately. gRPC's default DNS resolver would wait
+	// half a minute.
 	return grpc.NewClient("passthrough:///"+address, append(options,
 		grpc.WithTransportCredentials(ring.Credentials(nil)),
 		grpc.WithContextDialer(dial),
@@ -34,24 +41,27 @@ func Connect(address string, ring *keys.Ring, dial func(context.Context, string)
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 2 * time.Second,
 		}),
-		// A stream can be silent for long, so only pings find a coordinator that hangs.
+		// A healthy stream can be silent for a long time, so only keep-alive pings detect a hung
+		// coordinator.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))...)
 }
 
-// DialTCP connects directly. gRPC's own dialer would use the environment's proxy.
+// DialTCP opens a direct TCP connection. It replaces gRPC's default dialer, which would use the proxy that
+// the environment variables name.
 func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// Each passes a stream's messages to take, until it ends or either returns an error.
-func Each[T any](stream grpc.ServerStreamingClient[T], take func(*T) error) error {
+// Each calls handle for every message of a gRPC server stream. It returns nil at the end of the stream, or
+// the first error from the stream or from handle.
+func Each[T any](stream grpc.ServerStreamingClient[T], handle func(*T) error) error {
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err == nil {
-			err = take(m)
+			err = handle(m)
 		}
 		if err != nil {
 			return err
@@ -59,25 +69,28 @@ func Each[T any](stream grpc.ServerStreamingClient[T], take func(*T) error) erro
 	}
 }
 
-// PieceBytes is the size of a file's pieces.
+// PieceBytes is the maximum amount of file data in one message of a gRPC file stream. It is well below
+// gRPC's default message limit of 4 MB, and large enough to keep the overhead for each message small.
 const PieceBytes = 1 << 20
 
-// Pieces sends what is written to it.
+// Pieces is an io.Writer that sends the written bytes on a gRPC stream, as api.Piece messages of at most
+// rpc.PieceBytes each.
 type Pieces struct {
 	To        grpc.ServerStreamingServer[api.Piece]
-	FileBytes int64 // 0 if unknown
+	FileBytes int64 // the total size of the file, which every message repeats; 0 if unknown
 }
 
-func (p Pieces) Write(b []byte) (int, error) {
+func (w Pieces) Write(b []byte) (int, error) {
 	for piece := range slices.Chunk(b, PieceBytes) {
-		if err := p.To.Send(&api.Piece{Data: bytes.Clone(piece), FileBytes: p.FileBytes}); err != nil { // gRPC may read it later
+		if err := w.To.Send(&api.Piece{Data: bytes.Clone(piece), FileBytes: w.FileBytes}); err != nil { // the bytes are cloned because gRPC may read the message after Send returns
 			return 0, err
 		}
 	}
 	return len(b), nil
 }
 
-// SendFile sends a file in pieces, and also writes it to tee. Errors of the file are *fs.PathError.
+// SendFile streams the file f to a gRPC client, and also writes the file's bytes to tee. Errors from
+// reading the file have the type *fs.PathError.
 func SendFile(to grpc.ServerStreamingServer[api.Piece], f *os.File, tee io.Writer) error {
 	info, err := f.Stat()
 	if err == nil {

@@ -1,13 +1,17 @@
-// Package shardindex keeps the offset, label and digest of each example of a coordinator's shards.
-// With them single examples can be read and checked without reading their shards.
+// Package shardindex stores the offset, label and digest of each example in a coordinator's dataset
+// shards. With this index, a single example can be read and verified without reading its whole shard.
 //
-// The index of a shard is a file that is named like the shard. It is derived from the checked
-// shard, so it is not synced, and is made again if it is missing or damaged. It has a record for
-// each example. All numbers are little-endian.
+// Each shard has one index file, which is named after the shard's digest. The file is derived from the
+// verified shard, so it is not synced to disk, and is rebuilt if it is missing or damaged. The file has
+// one record for each example. All numbers are little-endian.
 //
 //	uint32    offset, size, label
 //	32 bytes  SHA-256 of the stored image
 //	uint32    CRC-32C of the shard's digest, the example's number and the rest of the record
+//
+// Begin with Index.Examples. The tests are in the parent folder:
+//
+//	go test ./cluster -run TestShardIndex
 package shardindex
 
 import (
@@ -25,43 +29,47 @@ import (
 	"convoy/digest"
 )
 
+// These constants give the byte offsets of the image digest and of the CRC within an index record, and the
+// size of a record.
 const (
-	sumAt       = 3 * 4
-	checkAt     = sumAt + len(digest.Sum{})
-	recordBytes = checkAt + 4
+	digestOffset   = 3 * 4
+	checksumOffset = digestOffset + len(digest.Sum{})
+	recordBytes    = checksumOffset + 4
 )
 
-// ErrNoExample is wrapped by the error for an example beyond the end of its shard.
+// ErrNoExample is wrapped by the error for an example number that is out of range for its shard.
 var ErrNoExample = errors.New("no such example")
 
-// An Index serves the shards of one store. It is safe for concurrent use.
+// An Index finds single examples within the shards of one store, and builds the index files on demand. It
+// is safe for concurrent use.
 type Index struct {
 	dir   string
 	store *shardstore.Store
-	// turns keep callers from reading the same shard at the same time, and bound their memory. A
-	// shard's first byte chooses one.
-	turns [16]chan struct{}
+	// buildLocks are striped locks that are held while a shard is read to build its index file. The first
+	// byte of the shard's digest selects the lock. So two callers never index the same shard at once, and
+	// at most 16 shards are in memory for indexing. The locks are channels so that waiting can be cancelled.
+	buildLocks [16]chan struct{}
 }
 
-// New returns the index that is kept in dir. The folder is created when it is first needed.
+// New returns an Index that keeps its files in dir. The folder is created when the first file is written.
 func New(dir string, store *shardstore.Store) *Index {
 	x := &Index{dir: dir, store: store}
-	for i := range x.turns {
-		x.turns[i] = make(chan struct{}, 1)
+	for i := range x.buildLocks {
+		x.buildLocks[i] = make(chan struct{}, 1)
 	}
 	return x
 }
 
-func (x *Index) path(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
+func (x *Index) indexFilePath(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
 
-// Has reports whether a shard has an index.
+// Has reports whether an index file exists for the shard. It does not verify the file.
 func (x *Index) Has(shard digest.Sum) bool {
-	_, err := os.Stat(x.path(shard))
+	_, err := os.Stat(x.indexFilePath(shard))
 	return err == nil
 }
 
-// Add indexes the checked content of a shard. If the file cannot be written, it still returns
-// the examples, and the next reader tries again.
+// Add writes the index file of a shard, whose content the caller must have verified, and returns the
+// shard's examples. A failure to write the file is not an error: the next lookup builds the file again.
 func (x *Index) Add(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
 	all, err := core.ExamplesIn(content)
 	if err != nil {
@@ -73,34 +81,35 @@ func (x *Index) Add(shard digest.Sum, content []byte) ([]core.StoredExample, err
 			file = binary.LittleEndian.AppendUint32(file, uint32(v))
 		}
 		file = append(file, e.Sum[:]...)
-		file = binary.LittleEndian.AppendUint32(file, checksum(shard, i, file[i*recordBytes:]))
+		file = binary.LittleEndian.AppendUint32(file, recordChecksum(shard, i, file[i*recordBytes:]))
 	}
 	if os.MkdirAll(x.dir, 0o755) == nil {
-		_ = os.WriteFile(x.path(shard), file, 0o644) // readers detect a part of it
+		_ = os.WriteFile(x.indexFilePath(shard), file, 0o644) // readers detect an incomplete file by its length and checksums
 	}
 	return all, nil
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func checksum(shard digest.Sum, i int, record []byte) uint32 {
-	return crc32.Update(crc32.Checksum(shard[:], castagnoli)+uint32(i), castagnoli, record[:checkAt])
+func recordChecksum(shard digest.Sum, i int, record []byte) uint32 {
+	return crc32.Update(crc32.Checksum(shard[:], castagnoli)+uint32(i), castagnoli, record[:checksumOffset])
 }
 
-// Examples returns some examples of a shard, counted from its first. If the shard is needed for
-// that and is missing or damaged, the error wraps core.ErrMissing.
-func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]core.StoredExample, error) {
-	if found, ok := x.read(shard, which); ok {
+// Examples returns the index records of the examples at the given positions within a shard. If the index
+// file is missing or damaged, Examples rebuilds it from the shard. If the shard is missing or damaged too,
+// the error wraps core.ErrMissing.
+func (x *Index) Examples(ctx context.Context, shard digest.Sum, indices []int) ([]core.StoredExample, error) {
+	if found, ok := x.readRecords(shard, indices); ok {
 		return found, nil
 	}
-	turn := x.turns[int(shard[0])%len(x.turns)]
+	lock := x.buildLocks[int(shard[0])%len(x.buildLocks)]
 	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
+	case lock <- struct{}{}:
+		defer func() { <-lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if found, ok := x.read(shard, which); ok {
+	if found, ok := x.readRecords(shard, indices); ok {
 		return found, nil
 	}
 	content, err := x.store.Shard(ctx, shard)
@@ -111,8 +120,8 @@ func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]
 	if err != nil {
 		return nil, err
 	}
-	found := make([]core.StoredExample, len(which))
-	for k, i := range which {
+	found := make([]core.StoredExample, len(indices))
+	for k, i := range indices {
 		if i < 0 || i >= len(all) {
 			return nil, fmt.Errorf("shard %.8s has %d examples: %w: %d", shard, len(all), ErrNoExample, i)
 		}
@@ -121,53 +130,55 @@ func (x *Index) Examples(ctx context.Context, shard digest.Sum, which []int) ([]
 	return found, nil
 }
 
-// All returns all examples of a shard that a manifest lists.
+// All returns the index records of all examples in the shard s.
 func (x *Index) All(ctx context.Context, s core.Shard) ([]core.StoredExample, error) {
-	which := make([]int, s.Count)
-	for i := range which {
-		which[i] = i
+	indices := make([]int, s.Count)
+	for i := range indices {
+		indices[i] = i
 	}
-	return x.Examples(ctx, s.Digest(), which)
+	return x.Examples(ctx, s.Digest(), indices)
 }
 
-// read reports false unless the file has intact records of these examples.
-func (x *Index) read(shard digest.Sum, which []int) (found []core.StoredExample, ok bool) {
-	f, err := os.Open(x.path(shard))
+// readRecords reads the records at the given positions from a shard's index file. ok is false if the file
+// is missing or too short, or if a record fails its checksum.
+func (x *Index) readRecords(shard digest.Sum, indices []int) (found []core.StoredExample, ok bool) {
+	f, err := os.Open(x.indexFilePath(shard))
 	if err != nil {
 		return nil, false
 	}
 	defer func() { ok = f.Close() == nil && ok }()
-	for len(which) > 0 {
-		n := 1 // adjacent records are read together
-		for n < len(which) && which[n] == which[0]+n {
+	for len(indices) > 0 {
+		n := 1 // consecutive records are fetched with a single read
+		for n < len(indices) && indices[n] == indices[0]+n {
 			n++
 		}
 		records := make([]byte, n*recordBytes)
-		if _, err := f.ReadAt(records, int64(which[0])*int64(recordBytes)); err != nil {
+		if _, err := f.ReadAt(records, int64(indices[0])*int64(recordBytes)); err != nil {
 			return nil, false
 		}
-		for k, i := range which[:n] {
+		for k, i := range indices[:n] {
 			record := records[k*recordBytes:]
 			number := func(at int) int { return int(binary.LittleEndian.Uint32(record[at:])) }
-			if uint32(number(checkAt)) != checksum(shard, i, record) {
+			if uint32(number(checksumOffset)) != recordChecksum(shard, i, record) {
 				return nil, false
 			}
-			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[sumAt:])})
+			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[digestOffset:])})
 		}
-		which = which[n:]
+		indices = indices[n:]
 	}
 	return found, true
 }
 
-// Tidy removes the indexes of shards that are neither in the store nor at a place.
+// Tidy deletes the index files of shards that are neither in the local store nor part of a dataset in a
+// shared folder or S3.
 func (x *Index) Tidy() error {
 	files, err := os.ReadDir(x.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, f := range files {
-		if shard, foreign := digest.Parse(f.Name()); foreign == nil && !x.store.Has(shard) && !x.store.Placed(shard) {
-			err = errors.Join(err, os.RemoveAll(x.path(shard)))
+		if shard, parseErr := digest.Parse(f.Name()); parseErr == nil && !x.store.Has(shard) && !x.store.Placed(shard) {
+			err = errors.Join(err, os.RemoveAll(x.indexFilePath(shard)))
 		}
 	}
 	return err

@@ -1,12 +1,18 @@
-// Package shardpatch describes a shard by the images that its receiver already stores.
+// Package shardpatch encodes a dataset shard as a delta against the images that the receiver already
+// stores, so that a new version of a dataset transfers only its new images.
 //
-// One new example changes nearly all shards of a set, but no other image. As in rsync (Tridgell and
-// Mackerras, 1996), the receiver lists short hashes of what it has, and the sender answers with
-// references and new bytes. The shard's SHA-256 then proves the result.
+// Adding one example changes nearly all shards of a dataset, although no other image changes. As in rsync
+// (Tridgell and Mackerras, 1996), the receiver lists short hashes of its images (shardpatch.List). The
+// sender responds with a patch of references and new bytes (Known.Patch). The receiver rebuilds the shard
+// (Apply), and verifies it against the shard's SHA-256.
 //
-// The shards themselves keep their form, because released programs and digests depend on their
-// bytes. So coordinators store each version of a set whole. A patch refers to parts of stored
-// shards by their digests, so it gives access to nothing that FetchShard does not.
+// The stored format of shards is unaffected, because released programs and digests depend on the exact
+// bytes. So coordinators store each version of a dataset in full. A patch refers to stored shards by their
+// digests, so it gives access to no data that the gRPC method FetchShard does not.
+//
+// The tests are in the parent folder:
+//
+//	go test ./cluster -run Patch
 package shardpatch
 
 import (
@@ -21,88 +27,99 @@ import (
 	"convoy/digest"
 )
 
-// ListedBytes is the most that an image adds to the result of List.
+// ListedBytes is the maximum number of bytes that one image adds to the encoded result of shardpatch.List.
 const ListedBytes = 12
 
-// maxPieces bounds the reads of files that one patch causes.
-const maxPieces = 1 << 16
+// maxPatchPieces limits the number of pieces in one patch. Each piece can cause a file read, so the limit
+// bounds the I/O that a sender can make the receiver do.
+const maxPatchPieces = 1 << 16
 
-func hashOf(e core.StoredExample) uint64 { return binary.LittleEndian.Uint64(e.Sum[:]) }
+func shortImageHash(e core.StoredExample) uint64 { return binary.LittleEndian.Uint64(e.Sum[:]) }
 
-// List describes all examples of a shard for a sender.
+// List returns the size and a short hash of every image in a shard. The receiver sends this list to the
+// sender, which can then refer to these images in patches. examples must not be empty.
 func List(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
 	list := &api.ShardImages{Sha256: shard[:], Offset: uint32(examples[0].Offset)}
 	for _, e := range examples {
-		list.Sizes, list.Hashes = append(list.Sizes, uint32(e.Size)), append(list.Hashes, hashOf(e))
+		list.Sizes, list.Hashes = append(list.Sizes, uint32(e.Size)), append(list.Hashes, shortImageHash(e))
 	}
 	return list
 }
 
-// Known is the images that a receiver has. The zero value has none. Once all are added, it is safe
-// for concurrent use.
+// Known is the sender's index of the images that the receiver already stores. The zero value is an empty
+// index. After the last call of Known.Add, the index is safe for concurrent use.
 type Known struct {
-	shards  [][]byte
-	extents map[uint64]extent
+	shardDigests  [][]byte
+	extentsByHash map[uint64]imageExtent
 }
 
-type extent struct{ shard, offset, size uint32 }
+// imageExtent is the byte range of an image within one of the receiver's shards. shardIndex is the position
+// of that shard in shardDigests.
+type imageExtent struct{ shardIndex, offset, size uint32 }
 
-// Add takes a result of List. Of equal images the first counts.
-func (k *Known) Add(list *api.ShardImages) {
-	if k.extents == nil {
-		k.extents = map[uint64]extent{}
+// Add indexes the images of one of the receiver's shards, as listed by shardpatch.List. If the same image
+// occurs several times, the first occurrence is used.
+func (r *Known) Add(list *api.ShardImages) {
+	if r.extentsByHash == nil {
+		r.extentsByHash = map[uint64]imageExtent{}
 	}
-	at := extent{shard: uint32(len(k.shards)), offset: list.GetOffset()}
-	k.shards = append(k.shards, list.GetSha256())
+	at := imageExtent{shardIndex: uint32(len(r.shardDigests)), offset: list.GetOffset()}
+	r.shardDigests = append(r.shardDigests, list.GetSha256())
 	for i := range min(len(list.GetSizes()), len(list.GetHashes())) {
 		at.offset, at.size = at.offset+at.size, list.Sizes[i]
-		if _, has := k.extents[list.Hashes[i]]; !has {
-			k.extents[list.Hashes[i]] = at
+		if _, has := r.extentsByHash[list.Hashes[i]]; !has {
+			r.extentsByHash[list.Hashes[i]] = at
 		}
 	}
 }
 
-// Patch describes a shard's content, and shares its memory. The patch has no bases if none of its
-// images is known.
-func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
+// Patch encodes a shard's content as references to the receiver's images and as literal bytes for the
+// rest. The patch shares the memory of content. If the receiver has none of the images, the patch has no
+// base shards and contains the whole content.
+func (r *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
 	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
 	var examples []core.StoredExample
-	if len(k.extents) > 0 {
-		examples, _ = core.ExamplesIn(content) // what has none is sent whole
+	if len(r.extentsByHash) > 0 {
+		examples, _ = core.ExamplesIn(content) // content that cannot be parsed into examples is sent in full
 	}
-	done := 0 // bytes in the pieces
+	coveredBytes := 0 // the length of the prefix of content that the patch's pieces cover so far
 	var last *api.PatchPiece
 	for _, e := range examples {
-		at, has := k.extents[hashOf(e)]
+		at, has := r.extentsByHash[shortImageHash(e)]
 		if !has || int(at.size) != e.Size {
 			continue
 		}
-		base, named := bases[at.shard]
+		base, named := bases[at.shardIndex]
 		if !named {
-			base, patch.Bases = uint32(len(patch.Bases)), append(patch.Bases, k.shards[at.shard])
-			bases[at.shard] = base
+			base, patch.Bases = uint32(len(patch.Bases)), append(patch.Bases, r.shardDigests[at.shardIndex])
+			bases[at.shardIndex] = base
 		}
-		if last == nil || done != e.Offset || last.Base != base || last.Offset+last.Length != at.offset {
-			last = &api.PatchPiece{Data: content[done:e.Offset], Base: base, Offset: at.offset}
+		// An image extends the previous piece if it directly follows that piece in both shards.
+		followsInContent := last != nil && coveredBytes == e.Offset
+		extendsLastPiece := followsInContent && last.Base == base && last.Offset+last.Length == at.offset
+		if !extendsLastPiece {
+			last = &api.PatchPiece{Data: content[coveredBytes:e.Offset], Base: base, Offset: at.offset}
 			patch.Pieces = append(patch.Pieces, last)
 		}
-		last.Length, done = last.Length+at.size, e.Offset+e.Size
+		last.Length, coveredBytes = last.Length+at.size, e.Offset+e.Size
 	}
-	patch.Pieces = append(patch.Pieces, &api.PatchPiece{Data: content[done:]})
+	patch.Pieces = append(patch.Pieces, &api.PatchPiece{Data: content[coveredBytes:]})
 	return patch
 }
 
-// Refused reports whether the answer to a patch asks for the whole shard. Earlier releases take no patches.
+// Refused reports whether the gRPC status code in response to a patch means that the sender should upload
+// the complete shard instead. That includes Unimplemented, because older releases do not accept patches.
 func Refused(code codes.Code) bool {
 	return code == codes.NotFound || code == codes.InvalidArgument || code == codes.Unimplemented
 }
 
-// ErrInvalid is wrapped by the error for a patch that no store can apply.
+// ErrInvalid is wrapped by the error for a malformed or oversized patch, which no receiver could apply.
 var ErrInvalid = errors.New("invalid patch")
 
-// Apply returns the checked shard that a patch describes, which may have at most limit bytes.
+// Apply rebuilds a shard from a patch and the base shards in store, and verifies the result against the
+// patch's SHA-256. It rejects a patch whose result would exceed limit bytes.
 func Apply(patch *api.Patch, store *core.Store, limit int) (digest.Sum, []byte, error) {
-	sha, size, err := check(patch, limit)
+	sha, size, err := validatePatch(patch, limit)
 	if err != nil {
 		return sha, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -124,14 +141,15 @@ func Apply(patch *api.Patch, store *core.Store, limit int) (digest.Sum, []byte, 
 	return sha, content, nil
 }
 
-// check returns the digest and the size of a patch's result.
-func check(patch *api.Patch, limit int) (sha digest.Sum, size int64, _ error) {
+// validatePatch checks a patch's structure and size limit without reading any shard. It returns the digest
+// and the size of the shard that the patch describes.
+func validatePatch(patch *api.Patch, limit int) (sha digest.Sum, size int64, _ error) {
 	sha, ok := digest.FromBytes(patch.GetSha256())
 	if !ok {
 		return sha, 0, fmt.Errorf("a digest of %d bytes, want %d", len(patch.GetSha256()), len(sha))
 	}
-	if n := len(patch.Pieces); n > maxPieces {
-		return sha, 0, fmt.Errorf("%d pieces, want at most %d", n, maxPieces)
+	if n := len(patch.Pieces); n > maxPatchPieces {
+		return sha, 0, fmt.Errorf("%d pieces, want at most %d", n, maxPatchPieces)
 	}
 	for i, p := range patch.Pieces {
 		if p.GetLength() > 0 && (int64(p.Base) >= int64(len(patch.Bases)) || len(patch.Bases[p.Base]) != len(sha)) {

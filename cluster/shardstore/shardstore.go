@@ -1,6 +1,14 @@
-// Package shardstore reads the shards of a coordinator's or a run's data sets: from its store, or
-// from the place where a set lies (see package place). For such a set the store has the manifest,
-// and the file places/DIGEST with the name of the place.
+// Package shardstore reads the dataset shards of a coordinator or of a local run. A shard comes from the
+// local content-addressed store or, for an external dataset, from the dataset's location: a shared folder
+// or an S3 prefix (see package place).
+//
+// For an external dataset, the local store holds only the manifest and the file places/DIGEST, which
+// contains the path or address of the location.
+//
+// Begin with Store.Shard. The tests are in other folders:
+//
+//	go test ./cluster -run TestShardIndex
+//	go test ./test/stories -run 'Place|TestChangedAndMovedSet|TestFaultsOfS3'
 package shardstore
 
 import (
@@ -22,43 +30,51 @@ import (
 	"convoy/internal/system/platform"
 )
 
-const placesDir = "places"
+// locationRecordsDir is the store's subfolder with one file for each external dataset. The file is named
+// after the manifest's digest, and contains the path or S3 address of the dataset.
+const locationRecordsDir = "places"
 
-// ErrPlace is wrapped by the errors of places.
+// ErrPlace marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
+// local store.
 var ErrPlace = errors.New("a place cannot be read")
 
-// A Store is safe for concurrent use.
+// A Store is a local shard store that falls back to external dataset locations (shared folders or S3) for
+// the shards that it does not hold. It is safe for concurrent use.
 type Store struct {
 	*core.Store
-	// Unreadable, if not nil, is told of each error of a place that will not pass by waiting.
+	// Unreadable, if not nil, is called for each error from reading a shared folder or S3 that a retry
+	// would not fix.
 	Unreadable func(error)
 
-	dir     string
-	allowed *place.Allowed
+	dir       string
+	allowlist *place.Allowed
 
-	lock  sync.Mutex
-	names map[digest.Sum]string // of the places, by manifest
-	sets  map[digest.Sum]*set   // those of names whose manifests have been read
+	mu                  sync.Mutex                      // guards the two maps
+	locationsByManifest map[digest.Sum]string           // the path or S3 address of each external dataset
+	datasetsByManifest  map[digest.Sum]*externalDataset // caches the external datasets whose manifests have been read
 }
 
-// A set lies at a place, unless that is not allowed.
-type set struct {
-	shards  map[digest.Sum]bool
-	at      *place.Place
-	outside error
+// An externalDataset is a dataset whose shards stay in a shared folder or S3. Exactly one of location and
+// notAllowedErr is set, depending on whether the operator allows this process to read the location.
+type externalDataset struct {
+	shardDigests  map[digest.Sum]bool
+	location      *place.Place
+	notAllowedErr error
 }
 
-// Open opens the store in dir, and creates missing folders.
+// Open opens the shard store in dir, and creates missing folders. The store reads external datasets only
+// from the locations in the allowlist.
 func Open(dir string, allowed *place.Allowed) (*Store, error) {
 	store, err := core.OpenStore(dir)
 	if err != nil {
 		return nil, err
 	}
 	names, err := Places(dir)
-	return &Store{Store: store, dir: dir, allowed: allowed, names: names, sets: map[digest.Sum]*set{}}, err
+	return &Store{Store: store, dir: dir, allowlist: allowed, locationsByManifest: names, datasetsByManifest: map[digest.Sum]*externalDataset{}}, err
 }
 
-// OpenOwn is Open for a folder that the user has named. It may read the places that the folder names.
+// OpenOwn opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
+// no allowlist: it allows all external dataset locations that are recorded in the folder.
 func OpenOwn(dir string) (*Store, error) {
 	names, err := Places(dir)
 	if err != nil {
@@ -66,120 +82,128 @@ func OpenOwn(dir string) (*Store, error) {
 	}
 	allowed, err := place.Allow(slices.Collect(maps.Values(names))...)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, placesDir), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, locationRecordsDir), err)
 	}
 	return Open(dir, allowed)
 }
 
-// Places returns the places of the sets of the store in dir, by manifest. dir need not exist.
+// Places returns the path or S3 address of each external dataset that is recorded in the store in dir, by
+// manifest digest. If dir does not exist, the result is empty.
 func Places(dir string) (map[digest.Sum]string, error) {
 	names := map[digest.Sum]string{}
-	entries, err := os.ReadDir(filepath.Join(dir, placesDir))
+	entries, err := os.ReadDir(filepath.Join(dir, locationRecordsDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return names, nil
 	}
 	for _, e := range entries {
-		if sum, foreign := digest.Parse(e.Name()); foreign == nil {
-			name, unread := os.ReadFile(filepath.Join(dir, placesDir, e.Name()))
-			names[sum], err = string(name), cmp.Or(err, unread)
+		if sum, parseErr := digest.Parse(e.Name()); parseErr == nil {
+			name, readErr := os.ReadFile(filepath.Join(dir, locationRecordsDir, e.Name()))
+			names[sum], err = string(name), cmp.Or(err, readErr)
 		}
 	}
 	return names, err
 }
 
-// SetPlace records where the set of a manifest lies; "" means in the store, or nowhere.
+// SetPlace records on disk that the dataset with the given manifest is in the shared folder or S3 prefix
+// name. An empty name deletes the record, for a dataset that is stored locally or has been deleted.
 func (s *Store) SetPlace(manifest digest.Sum, name string) error {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	if s.names[manifest] == name {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.locationsByManifest[manifest] == name {
 		return nil
 	}
-	path := filepath.Join(s.dir, placesDir, manifest.String())
+	path := filepath.Join(s.dir, locationRecordsDir, manifest.String())
 	if name == "" {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
-		delete(s.names, manifest)
+		delete(s.locationsByManifest, manifest)
 	} else {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), platform.WriteFile(path, []byte(name), 0o644)); err != nil {
 			return err
 		}
-		s.names[manifest] = name
+		s.locationsByManifest[manifest] = name
 	}
-	delete(s.sets, manifest)
+	delete(s.datasetsByManifest, manifest)
 	return nil
 }
 
-// holders returns the sets at places that have a shard.
-func (s *Store) holders(sha digest.Sum) (all []*set) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	for _, sum := range slices.SortedFunc(maps.Keys(s.names), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
-		if s.sets[sum] == nil {
+// externalDatasetsWithShard returns the datasets in shared folders or S3 whose manifests list the shard,
+// ordered by manifest digest. It reads and caches the manifests on first use.
+func (s *Store) externalDatasetsWithShard(sha digest.Sum) (all []*externalDataset) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, sum := range slices.SortedFunc(maps.Keys(s.locationsByManifest), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
+		if s.datasetsByManifest[sum] == nil {
 			m, err := s.Manifest(sum)
-			if err != nil { // it is being fetched
+			if err != nil { // the manifest has not been downloaded yet; a later call tries again
 				continue
 			}
-			one := &set{shards: map[digest.Sum]bool{}}
+			dataset := &externalDataset{shardDigests: map[digest.Sum]bool{}}
 			for _, shard := range m.Shards {
-				one.shards[shard.Digest()] = true
+				dataset.shardDigests[shard.Digest()] = true
 			}
-			one.at, one.outside = s.allowed.Open(s.names[sum])
-			s.sets[sum] = one
+			dataset.location, dataset.notAllowedErr = s.allowlist.Open(s.locationsByManifest[sum])
+			s.datasetsByManifest[sum] = dataset
 		}
-		if s.sets[sum].shards[sha] {
-			all = append(all, s.sets[sum])
+		if s.datasetsByManifest[sum].shardDigests[sha] {
+			all = append(all, s.datasetsByManifest[sum])
 		}
 	}
 	return all
 }
 
-// Placed reports whether a shard is read from a place.
-func (s *Store) Placed(sha digest.Sum) bool { return len(s.holders(sha)) > 0 && !s.Has(sha) }
+// Placed reports whether a shard must be read from a shared folder or S3, because an external dataset
+// contains the shard and the local store does not.
+func (s *Store) Placed(sha digest.Sum) bool {
+	return len(s.externalDatasetsWithShard(sha)) > 0 && !s.Has(sha)
+}
 
-// orPlace calls read with the places of a shard until it succeeds, if the store's error says that
-// the shard is missing.
-func (s *Store) orPlace(own error, sha digest.Sum, read func(*place.Place) error) error {
-	if !errors.Is(own, core.ErrMissing) {
-		return own
+// fallBackToLocations handles the error storeErr from reading a shard in the local store. If the shard is
+// missing locally, it calls read for each external location that has the shard, until a call succeeds. If
+// all calls fail, it returns the first error. In all other cases it returns storeErr.
+func (s *Store) fallBackToLocations(storeErr error, sha digest.Sum, read func(*place.Place) error) error {
+	if !errors.Is(storeErr, core.ErrMissing) {
+		return storeErr
 	}
 	var first error
-	for _, one := range s.holders(sha) {
-		err := one.outside
+	for _, dataset := range s.externalDatasetsWithShard(sha) {
+		err := dataset.notAllowedErr
 		if err == nil {
-			if err = read(one.at); err == nil {
+			if err = read(dataset.location); err == nil {
 				return nil
 			}
 		}
 		first = cmp.Or(first, err)
 	}
-	if place.Lasting(first) && s.Unreadable != nil {
+	if place.IsPermanentError(first) && s.Unreadable != nil {
 		s.Unreadable(first)
 	}
 	if first == nil {
-		return own
+		return storeErr
 	}
 	return failure.Mark(first, ErrPlace)
 }
 
-// Shard returns a checked shard. The error wraps core.ErrMissing if it is neither here nor of a
-// set at a place.
+// Shard returns the verified content of a shard, from the local store or from an external dataset. The
+// error wraps core.ErrMissing if neither has the shard.
 func (s *Store) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error) {
 	b, err = s.Get(sha)
-	err = s.orPlace(err, sha, func(p *place.Place) (err error) {
+	err = s.fallBackToLocations(err, sha, func(p *place.Place) (err error) {
 		b, err = p.Shard(ctx, sha)
 		return err
 	})
 	return b, err
 }
 
-// Part fills b with the bytes of a shard from offset on. It cannot check them.
+// Part fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
+// digest covers only the complete shard.
 func (s *Store) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) error {
-	return s.orPlace(s.ReadAt(sha, b, offset), sha, func(p *place.Place) error { return p.ReadAt(ctx, sha, b, offset) })
+	return s.fallBackToLocations(s.ReadAt(sha, b, offset), sha, func(p *place.Place) error { return p.ReadAt(ctx, sha, b, offset) })
 }
 
-// Image returns the checked image of an example. If the store's copy of it is damaged, the store
-// drops the shard.
+// Image returns one example's verified image, from the local store or from an external dataset. If the
+// local copy of the image is corrupt, the store deletes the whole shard.
 func (s *Store) Image(ctx context.Context, e place.Example) ([]byte, error) {
 	image := make([]byte, e.Size)
 	if s.ReadAt(e.Shard, image, int64(e.Offset)) == nil && digest.Of(image) == e.Sum {
@@ -189,7 +213,7 @@ func (s *Store) Image(ctx context.Context, e place.Example) ([]byte, error) {
 	if err == nil {
 		copy(image, content[e.Offset:])
 	}
-	err = s.orPlace(err, e.Shard, func(p *place.Place) (err error) {
+	err = s.fallBackToLocations(err, e.Shard, func(p *place.Place) (err error) {
 		image, err = p.Image(ctx, e)
 		return err
 	})

@@ -1,4 +1,9 @@
-// Package versions tells apart the data sets of a cluster that have one name.
+// Package versions sorts and describes the versions of a dataset: the datasets in a cluster that were
+// uploaded under the same name, and that their manifest digests distinguish.
+//
+// The test is in another folder:
+//
+//	go test ./test/stories -run TestVersionsOfASet
 package versions
 
 import (
@@ -13,21 +18,23 @@ import (
 	"convoy/internal/text"
 )
 
-// NewestFirst returns sets by their names, and those of one name from the last upload to the first.
+// NewestFirst returns the datasets sorted by name. Versions with the same name are sorted from the newest
+// upload to the oldest.
 func NewestFirst(sets []*api.SetUsage) []*api.SetUsage {
 	return slices.SortedFunc(slices.Values(sets), func(a, b *api.SetUsage) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.UploadedUnixNanos, a.UploadedUnixNanos), strings.Compare(a.Manifest, b.Manifest))
 	})
 }
 
-// Describe lists the first few of the sets among which a user must choose.
+// Describe formats the first few versions of a dataset, newest first, for a message that asks the user to
+// choose one. It shows each version's short digest, size and upload time.
 func Describe(sets []*api.SetUsage) string {
-	const few = 8
+	const maxListed = 8
 	return lists.First(lists.Map(NewestFirst(sets), func(s *api.SetUsage) string {
 		size := host.Bytes(s.Bytes)
-		if s.Examples > 0 { // not of weights, or from an earlier release
+		if s.Examples > 0 { // pretrained weights and uploads by older releases have no example count
 			size = text.NumberOf(int(s.Examples), "example")
 		}
 		return fmt.Sprintf("%s (%s%s)", text.Short(s.Manifest), size, text.If(s.UploadedUnixNanos != 0, ", uploaded "+text.Local(s.UploadedUnixNanos)))
-	}), few)
+	}), maxListed)
 }

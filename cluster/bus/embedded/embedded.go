@@ -1,11 +1,12 @@
-// Package embedded runs a nats-server inside the process, so that a cluster
-// needs no separate one. Each replica starts a server, and routes connect them
-// to one NATS cluster.
+// Package embedded runs a NATS server inside the process, so that a cluster needs no separate message
+// broker. Each coordinator starts one server. NATS routes (server-to-server connections) join these
+// servers into one NATS cluster.
 //
-// The package chooses the server's settings: messages of up to 2 MB, no signal
-// handlers, and warnings in the process's log. Start returns a server that
-// accepts connections, or an error that names the address. The server is
-// github.com/nats-io/nats-server, unchanged.
+// The server is github.com/nats-io/nats-server, unmodified. This package chooses its settings: messages
+// of up to 2 MB, no signal handlers, and warnings forwarded to the process's log.
+//
+// Begin with Start in embedded.go, which returns a Server that already accepts connections, or an error
+// that names the address. auth.go authenticates clients and routes by their TLS certificates.
 package embedded
 
 import (
@@ -30,95 +31,105 @@ import (
 )
 
 const (
+	// startTimeout is how long a new NATS server may take to accept connections before the start counts
+	// as failed. It is also the delay between attempts to restart the server.
 	startTimeout = 10 * time.Second
-	// maxPending is the number of bytes that the server keeps for a slow client
-	// before it disconnects the client. The client itself keeps the same
-	// number.
-	maxPending = 256 << 20
-	// clientStall is how long a client may take no byte before the server disconnects
-	// it. By default the server would do so whenever one write of many megabytes
-	// takes 10 s.
-	clientStall = time.Minute
-	routeStall  = 10 * time.Second // the same for another server
-	// routePings is the number of unanswered pings, 30 s apart, that end a route. A
-	// ping waits behind the route's messages, and maxPending takes 215 s at 10 Mbit/s.
-	routePings = 8
+	// maxPendingBytes is how much outgoing data the NATS server buffers for a slow client before it
+	// disconnects that client. It equals the client's own limit for pending bulk messages in package bus.
+	maxPendingBytes = 256 << 20
+	// clientStallTimeout is how long a client may accept no data at all before the NATS server
+	// disconnects it. With the default settings, the server would disconnect a client on a slow link
+	// whenever one write of many megabytes took 10 s.
+	clientStallTimeout = time.Minute
+	// routeStallTimeout is how long another NATS server may accept no data at all before its route is
+	// closed. It is shorter than the timeout for clients, because nothing else bounds a route's queue.
+	routeStallTimeout = 10 * time.Second
+	// maxUnansweredRoutePings is the number of unanswered pings, sent 30 s apart, after which a route to
+	// another NATS server is closed. A ping queues behind the route's messages, and sending
+	// maxPendingBytes takes 215 s at 10 Mbit/s, so a lower limit would close slow but healthy routes.
+	maxUnansweredRoutePings = 8
 )
 
-// Options are the settings of Start.
+// Options configures the embedded NATS server that Start runs.
 type Options struct {
-	Host        string      // address to listen on; "" means 127.0.0.1
-	Port        int         // port for clients; 0 or -1 means any free port
-	Name        string      // name of this server; "" lets the server choose
-	ClusterName string      // the same on all servers of a NATS cluster; "" means no cluster
-	ClusterPort int         // port for other servers; 0 or -1 means any free port
-	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server's own
-	Advertise   string      // host:port at which other servers reach the cluster port; "" means the port itself
-	Keys        *keys.Ring  // a coordinator's; nil admits every client, without TLS
-	Log         *zap.Logger // nil means no log
+	Host        string      // IP address or host name to listen on; "" means 127.0.0.1
+	Port        int         // TCP port for NATS clients; 0 or -1 picks a free port
+	Name        string      // name of this NATS server; "" lets the server generate one
+	ClusterName string      // name shared by all servers of a NATS cluster; "" runs a standalone server
+	ClusterPort int         // TCP port for routes from other NATS servers; 0 or -1 picks a free port
+	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server
+	Advertise   string      // host:port at which other servers reach ClusterPort; "" means the listening address
+	Keys        *keys.Ring  // the coordinator's TLS keys; nil disables TLS and accepts every client
+	Log         *zap.Logger // receives the NATS server's warnings and errors; nil disables logging
 }
 
-// Server is a running nats-server. It is an interface to hide the library's types: every package
-// that can reach them compiles their generic code again, which takes a second.
+// Server is a running embedded NATS server. It is an interface in order to hide the types of the
+// nats-server library. Every package that can reach those types compiles their generic code again,
+// which adds a second to the build.
 type Server interface {
-	// ClientURL returns the URL for clients that can reach Host.
+	// ClientURL returns the nats:// URL at which clients connect to this server.
 	ClientURL() string
-	// ClusterURL returns the URL that other servers use as a route, or "" without a cluster.
+	// ClusterURL returns the URL that other NATS servers use as a route to this server, or "" for a
+	// standalone server.
 	ClusterURL() string
-	// Pipe connects a client in this process. It needs no key, and may do everything.
+	// Pipe returns an in-memory connection for a NATS client in this process. Such a client needs no
+	// certificate, and has all permissions.
 	Pipe() (net.Conn, error)
-	// Shutdown disconnects all clients and returns after the server has ended.
+	// Shutdown disconnects all clients, and returns when the NATS server has stopped.
 	Shutdown()
 }
 
-// instance implements Server. A restart replaces its nats-server.
-type instance struct {
-	server   atomic.Pointer[server.Server]
-	guard    *guard // nil without keys
-	cancel   context.CancelFunc
-	watching sync.WaitGroup
+// restartableServer implements Server. It holds the current nats-server instance behind an atomic pointer,
+// because the routeWatcher goroutine replaces that instance when a route's certificate becomes invalid.
+type restartableServer struct {
+	server        atomic.Pointer[server.Server]
+	authenticator *keyAuthenticator // checks the certificates of clients and routes; nil without TLS
+	cancel        context.CancelFunc
+	routeWatcher  sync.WaitGroup
 }
 
-// Start starts a server, which runs until Shutdown.
+// Start starts an embedded NATS server, and returns once it accepts connections. The server runs until
+// Server.Shutdown is called.
 func Start(o Options) (Server, error) {
 	o.Log = cmp.Or(o.Log, zap.NewNop())
-	s := new(instance)
+	s := new(restartableServer)
 	if err := s.start(&o); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	if o.Keys != nil {
-		s.watching.Go(func() { s.endStaleRoutes(ctx, o) })
+		s.routeWatcher.Go(func() { s.restartOnStaleRoutes(ctx, o) })
 	}
 	return s, nil
 }
 
-// start starts a nats-server, and writes its ports into o.
-func (s *instance) start(o *Options) error {
+// start starts a new nats-server instance and waits until it accepts connections. It stores the actual
+// ports in o, so that a restart listens on the same ports.
+func (s *restartableServer) start(o *Options) error {
 	opts, err := serverOptions(*o)
 	if err != nil {
 		return err
 	}
-	// If a port is taken, the server would only log it and continue without the
-	// port.
+	// Check the ports first. If a port is in use, nats-server only logs the error and keeps running
+	// without that port.
 	for _, port := range []int{opts.Port, opts.Cluster.Port} {
-		if err := free(opts.Host, port); err != nil {
+		if err := checkPortFree(opts.Host, port); err != nil {
 			return err
 		}
 	}
 	if o.Keys != nil {
-		s.guard = newGuard(o.Keys, opts)
+		s.authenticator = newKeyAuthenticator(o.Keys, opts)
 	}
 	next, err := server.NewServer(opts)
 	if err != nil {
 		return fmt.Errorf("set up embedded NATS: %w", err)
 	}
-	if s.guard != nil {
-		s.guard.server = next
+	if s.authenticator != nil {
+		s.authenticator.server = next
 	}
 	s.server.Store(next)
-	next.SetLoggerV2(newLogger(o.Log), false, false, false)
+	next.SetLoggerV2(newServerLogger(o.Log), false, false, false)
 	next.Start()
 	if !next.ReadyForConnections(startTimeout) {
 		s.stop()
@@ -128,14 +139,15 @@ func (s *instance) start(o *Options) error {
 	return nil
 }
 
-// endStaleRoutes restarts the server when the certificate of a route is revoked or expires,
-// because nats-server has no call that closes a route. Clients and the other routes reconnect.
-func (s *instance) endStaleRoutes(ctx context.Context, o Options) {
+// restartOnStaleRoutes restarts the NATS server whenever the certificate of a connected NATS server is
+// revoked or expires. A restart is necessary because nats-server has no API for closing one route.
+// Clients and the remaining routes reconnect by themselves.
+func (s *restartableServer) restartOnStaleRoutes(ctx context.Context, o Options) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.guard.stale:
+		case <-s.authenticator.routeKeyInvalid:
 		}
 		o.Log.Info("restarting embedded NATS, because the certificate of a route is revoked or has expired")
 		s.stop()
@@ -148,18 +160,18 @@ func (s *instance) endStaleRoutes(ctx context.Context, o Options) {
 	}
 }
 
-// serverOptions checks o and converts it to the options of nats-server.
+// serverOptions validates the Options, and converts them to the options of the nats-server library.
 func serverOptions(o Options) (*server.Options, error) {
 	o.Host = cmp.Or(o.Host, "127.0.0.1")
-	// For port 0, nats-server would use its default port.
+	// Port 0 is translated to RANDOM_PORT, because nats-server would take 0 to mean its default port.
 	opts := &server.Options{
 		ServerName:             o.Name,
 		Host:                   o.Host,
 		Port:                   cmp.Or(o.Port, server.RANDOM_PORT),
 		MaxPayload:             bus.MaxPayload,
-		MaxPending:             maxPending,
-		ReconnectErrorReports:  server.DEFAULT_CONNECT_ERROR_REPORTS, // a removed coordinator stays a route
-		WriteDeadline:          clientStall,
+		MaxPending:             maxPendingBytes,
+		ReconnectErrorReports:  server.DEFAULT_CONNECT_ERROR_REPORTS, // log failed reconnections rarely: a removed coordinator remains a configured route
+		WriteDeadline:          clientStallTimeout,
 		WriteTimeout:           server.WriteTimeoutPolicyRetry,
 		NoSigs:                 true,
 		NoLog:                  true,
@@ -175,7 +187,7 @@ func serverOptions(o Options) (*server.Options, error) {
 	}
 	opts.Cluster = server.ClusterOpts{
 		Name: o.ClusterName, Host: o.Host, Port: cmp.Or(o.ClusterPort, server.RANDOM_PORT), Advertise: o.Advertise,
-		WriteDeadline: routeStall, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: routePings,
+		WriteDeadline: routeStallTimeout, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: maxUnansweredRoutePings,
 	}
 	for _, route := range o.Routes {
 		u, err := url.Parse(route)
@@ -187,9 +199,9 @@ func serverOptions(o Options) (*server.Options, error) {
 	return opts, nil
 }
 
-// free returns an error if the port is taken. 0 (no cluster) and -1 are always
-// free.
-func free(host string, port int) error {
+// checkPortFree returns an error if the process cannot listen on the TCP port. It skips 0 (no cluster
+// port) and -1 (any free port).
+func checkPortFree(host string, port int) error {
 	if port <= 0 {
 		return nil
 	}
@@ -201,29 +213,29 @@ func free(host string, port int) error {
 	return l.Close()
 }
 
-func (s *instance) ClientURL() string {
-	return strings.Replace(s.server.Load().ClientURL(), "tls://", "nats://", 1) // a key turns TLS on, not the URL
+func (s *restartableServer) ClientURL() string {
+	return strings.Replace(s.server.Load().ClientURL(), "tls://", "nats://", 1) // clients turn on TLS when they have keys, not by the URL's scheme
 }
 
-func (s *instance) ClusterURL() string {
+func (s *restartableServer) ClusterURL() string {
 	if a := s.server.Load().ClusterAddr(); a != nil {
 		return "nats://" + a.String()
 	}
 	return ""
 }
 
-func (s *instance) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
+func (s *restartableServer) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
 
-func (s *instance) Shutdown() {
+func (s *restartableServer) Shutdown() {
 	s.cancel()
-	s.watching.Wait()
+	s.routeWatcher.Wait()
 	s.stop()
 }
 
-func (s *instance) stop() {
+func (s *restartableServer) stop() {
 	s.server.Load().Shutdown()
 	s.server.Load().WaitForShutdown()
-	if s.guard != nil {
-		s.guard.release()
+	if s.authenticator != nil {
+		s.authenticator.stopKeyWatches()
 	}
 }

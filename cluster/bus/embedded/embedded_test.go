@@ -17,14 +17,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func start(t *testing.T, o Options) *instance {
+func start(t *testing.T, o Options) *restartableServer {
 	t.Helper()
 	s, err := Start(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Shutdown)
-	return s.(*instance)
+	return s.(*restartableServer)
 }
 
 func dial(t *testing.T, url string) *bus.NATS {
@@ -124,4 +124,4 @@ func TestStartRefuses(t *testing.T) {
 }
 
 // routes returns the number of connections to other servers. Two servers have several.
-func (s *instance) routes() int { return s.server.Load().NumRoutes() }
+func (s *restartableServer) routes() int { return s.server.Load().NumRoutes() }

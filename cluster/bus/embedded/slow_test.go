@@ -39,7 +39,7 @@ func (c *cable) carry(to, from net.Conn) {
 }
 
 // throttled returns the address of a proxy to s that is slow for d.
-func throttled(t *testing.T, s *instance, d time.Duration) string {
+func throttled(t *testing.T, s *restartableServer, d time.Duration) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

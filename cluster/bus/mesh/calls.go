@@ -9,44 +9,48 @@ import (
 	"convoy/internal/system/lobby"
 )
 
-// A call is a short connection to the port for peers that carries another protocol. It needs no
-// Connect. Its handshake is this line from each side, which earlier releases refuse.
+// callGreeting is the handshake line that both sides send to open a call. A call is a short-lived
+// connection to the mesh's port that carries another protocol, and works between processes that are not
+// each other's peers. Older releases reject this line.
 const callGreeting = "convoy call 1\n"
 
-// call is a connection after its handshake.
-type call struct {
+// callConn is a connection opened by Mesh.Call, after its handshake. It reads through the handshake's
+// buffered reader, so that bytes which are already buffered are not lost.
+type callConn struct {
 	net.Conn
-	in io.Reader
+	reader io.Reader
 }
 
-func (c call) Read(b []byte) (int, error) { return c.in.Read(b) }
+func (c callConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
-// Call connects to a process whose Options have an Answer. With keys, it checks the peer's name. ctx
-// limits only the handshake.
+// Call opens a separate connection to another process's mesh port, for use by another protocol. That
+// process serves the connection with its Options.Answer. With TLS, the certificate of the process must
+// match to.Name. ctx limits only dialling and the handshake.
 func (m *Mesh) Call(ctx context.Context, to Peer) (net.Conn, error) {
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", to.Address)
 	if err != nil {
 		return nil, err
 	}
 	s, err := m.handshake(ctx, tcp, tls.Client, func(s socket) error {
-		if err := s.checkName(to.Name); err != nil {
+		if err := s.checkPeerIdentity(to.Name); err != nil {
 			return err
 		}
-		if err := s.say(callGreeting); err != nil {
+		if err := s.writeLine(callGreeting); err != nil {
 			return err
 		}
-		return s.expect(callGreeting)
+		return s.expectLine(callGreeting)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return call{s.tcp, s.in}, nil
+	return callConn{s.netConn, s.reader}, nil
 }
 
-// answer serves a call, until Close at the latest. tcp is the connection below s.
-func (m *Mesh) answer(tcp net.Conn, s socket) {
+// serveCall passes an incoming call connection to Options.Answer. It closes the connection when the
+// handler returns or the mesh is closed. tcp is the raw TCP connection underneath s.
+func (m *Mesh) serveCall(tcp net.Conn, s socket) {
 	lobby.Leave(tcp)
 	defer s.close()
 	defer context.AfterFunc(m.ctx, s.close)()
-	m.opts.Answer(call{s.tcp, s.in})
+	m.opts.Answer(callConn{s.netConn, s.reader})
 }

@@ -15,190 +15,216 @@ import (
 	"convoy/internal/system/sleep"
 )
 
-const lengthBytes = 4
+// lengthPrefixBytes is the size of the little-endian length that precedes each frame on a connection.
+const lengthPrefixBytes = 4
 
-// A connection ends after quietBeats without a byte. On a congested link, TCP's back-off
-// can starve a healthy connection for longer. So it takes congestedBeats while other
-// frames crawl, or if the peer answers a probe: a new connection, which has no back-off.
-// Counting beats, not time, keeps a process that was suspended from blaming its peers.
+// These limits decide when a silent peer counts as dead. They count heartbeat ticks instead of elapsed
+// time, so that a process that was suspended does not declare its peers dead when it resumes.
 const (
-	probeBeats     = 2 // of silence before probes start
-	probesPerBeat  = 4
-	quietBeats     = 4
-	congestedBeats = 64
+	// silentTicksBeforeProbe is the number of ticks without a byte from the peer after which the peer is
+	// probed with new connections. It is below maxSilentTicks, so that a probe can succeed in time.
+	silentTicksBeforeProbe = 2
+	// probesPerTick is the number of probe connections that are spread over one tick. There are several,
+	// because a congested link may lose the packets of any single probe.
+	probesPerTick = 4
+	// maxSilentTicks is the number of ticks without a byte from the peer after which the connection is
+	// closed, if there is no sign of congestion. A higher limit delays the detection of a dead peer.
+	maxSilentTicks = 4
+	// maxSilentTicksIfCongested is the higher limit on silence that applies while other frames are
+	// arriving slowly, or after the peer has responded to a probe. On a congested link, TCP's
+	// retransmission back-off can starve a healthy connection for a long time. A probe gets through
+	// because a new connection has no back-off.
+	maxSilentTicksIfCongested = 64
 )
 
 var (
-	heartbeat [lengthBytes]byte
+	heartbeatFrame [lengthPrefixBytes]byte
 
-	errSilent   = errors.New("the peer is silent")
-	errReplaced = errors.New("the peer has connected again")
+	errPeerSilent   = errors.New("the peer is silent")
+	errConnReplaced = errors.New("the peer has connected again")
 )
 
-// conn is a connection after its handshake. It has no deadlines: only silence ends it.
-type conn struct {
+// peerConn is an established connection to a peer. One goroutine reads from it and another writes to it.
+// The connection has no I/O deadlines, so a slow transfer never times out. Instead, onHeartbeatTick closes
+// the connection when the peer has been silent for too long.
+type peerConn struct {
 	socket
-	peer *peer
-	end  context.CancelCauseFunc
-	done <-chan struct{} // closed by end
-	made time.Time
-	wake chan struct{}
+	peer           *peer
+	closeWithCause context.CancelCauseFunc
+	done           <-chan struct{} // closed when the connection ends or the peer is removed
+	connectedAt    time.Time
+	writerWakeup   chan struct{}
 
-	beatDue           atomic.Bool
-	heard             atomic.Bool // bytes have arrived since the last beat
-	delivering        atomic.Bool // Receive runs, so nothing can be heard
-	starved           atomic.Bool // the peer has answered a probe during this silence
-	silent, unexcused int         // beats of this silence; guarded by the mesh's lock
-	frameStart        time.Time   // of the frame that is being read
+	heartbeatDue      atomic.Bool // tells the write loop to send a heartbeat if it has no frames to send
+	receivedSinceTick atomic.Bool // bytes have arrived from the peer since the last heartbeat tick
+	// inMessageHandler is true while the read loop is inside Options.Receive. The connection is not read
+	// during that time, so the silence is not the peer's fault.
+	inMessageHandler atomic.Bool
+	// probeAnswered is true if the peer has responded to a probe connection during the current silence.
+	// The peer is then alive, and this connection is only starved by congestion.
+	probeAnswered atomic.Bool
+
+	// silentTicks counts the consecutive heartbeat ticks without a byte from the peer.
+	// unexplainedSilentTicks counts those of them that congestion does not explain. Mesh.mu guards both.
+	silentTicks, unexplainedSilentTicks int
+	// frameStartedAt is when the frame that is being read began to arrive. Only the read loop uses it.
+	frameStartedAt time.Time
 }
 
-// serve makes s the connection to p, and returns when it has ended.
-func (p *peer) serve(s socket) {
-	defer s.close() // which stops the reader and the writer
+// serveConn installs s as the connection to the peer, replacing any previous connection, and releases the
+// caller's handshake claim. It starts the read and write loops, and returns when the connection has ended.
+func (p *peer) serveConn(s socket) {
+	defer s.close() // closing the socket unblocks the read and write loops
 	m := p.mesh
 	ctx, end := context.WithCancelCause(p.ctx)
-	c := &conn{socket: s, peer: p, end: end, done: ctx.Done(), made: time.Now(), wake: make(chan struct{}, 1)}
-	c.heard.Store(true)
+	c := &peerConn{socket: s, peer: p, closeWithCause: end, done: ctx.Done(), connectedAt: time.Now(), writerWakeup: make(chan struct{}, 1)}
+	c.receivedSinceTick.Store(true)
 	m.mu.Lock()
 	if p.conn != nil {
-		p.conn.end(errReplaced)
+		p.conn.closeWithCause(errConnReplaced)
 	}
-	p.conn, p.claims = c, p.claims-1
+	p.conn, p.handshakeClaims = c, p.handshakeClaims-1
 	m.mu.Unlock()
 
-	m.running.Go(func() { end(c.read(ctx)) })
-	m.running.Go(func() { end(c.write(ctx)) })
+	m.goroutines.Go(func() { end(c.runReadLoop(ctx)) })
+	m.goroutines.Go(func() { end(c.runWriteLoop(ctx)) })
 	<-ctx.Done()
 
 	m.mu.Lock()
 	if p.conn == c {
-		p.conn, p.since = nil, time.Now()
+		p.conn, p.disconnectedAt = nil, time.Now()
 	}
 	m.mu.Unlock()
-	level, err := zap.DebugLevel, context.Cause(ctx) // peers hang up after every job
-	if errors.Is(err, errSilent) || errors.Is(err, errForged) || errors.Is(err, bus.ErrDamaged) {
+	level, err := zap.DebugLevel, context.Cause(ctx) // peers disconnect after every job, so a normal close is logged only at debug level
+	if errors.Is(err, errPeerSilent) || errors.Is(err, errForgedMessage) || errors.Is(err, bus.ErrDamaged) {
 		level = zap.WarnLevel
 	}
 	m.opts.Log.Log(level, "the connection to a peer has ended", zap.String("peer", p.Name), zap.Error(err))
 }
 
-// beat asks for a heartbeat, and ends c if the peer has been silent for too long.
-func (c *conn) beat(congested bool) {
+// onHeartbeatTick updates the connection's silence counters, and closes the connection if the peer has
+// been silent for too long. Otherwise it requests a heartbeat, and probes a peer that has been silent for
+// a while. The caller must hold Mesh.mu.
+func (c *peerConn) onHeartbeatTick(congested bool) {
 	switch {
-	case c.heard.Swap(false) || c.delivering.Load():
-		c.silent, c.unexcused = 0, 0
-		c.starved.Store(false)
-	case congested || c.starved.Load():
-		c.silent++
+	case c.receivedSinceTick.Swap(false) || c.inMessageHandler.Load():
+		c.silentTicks, c.unexplainedSilentTicks = 0, 0
+		c.probeAnswered.Store(false)
+	case congested || c.probeAnswered.Load():
+		c.silentTicks++
 	default:
-		c.silent++
-		c.unexcused++
+		c.silentTicks++
+		c.unexplainedSilentTicks++
 	}
-	if c.unexcused >= quietBeats || c.silent >= congestedBeats {
-		c.end(errSilent)
+	if c.unexplainedSilentTicks >= maxSilentTicks || c.silentTicks >= maxSilentTicksIfCongested {
+		c.closeWithCause(errPeerSilent)
 		return
 	}
-	if c.unexcused >= probeBeats && !congested && c.peer.Address != "" {
+	if c.unexplainedSilentTicks >= silentTicksBeforeProbe && !congested && c.peer.Address != "" {
 		m := c.peer.mesh
-		for i := range time.Duration(probesPerBeat) {
-			m.running.Go(func() { c.probe(i * m.timing.beat / probesPerBeat) })
+		for i := range time.Duration(probesPerTick) {
+			m.goroutines.Go(func() { c.probePeer(i * m.timeouts.heartbeatInterval / probesPerTick) })
 		}
 	}
-	c.beatDue.Store(true)
+	c.heartbeatDue.Store(true)
 	c.wakeWriter()
 }
 
-// probe exchanges greetings with the peer after a delay, unless it has shown life by then.
-func (c *conn) probe(delay time.Duration) {
-	if !sleep.For(c.peer.ctx, delay) || c.heard.Load() || c.starved.Load() {
+// probePeer checks, after a delay, whether a silent peer is alive, by exchanging greetings on a new
+// connection. It skips the probe if the peer has sent bytes or answered another probe by then.
+func (c *peerConn) probePeer(delay time.Duration) {
+	if !sleep.For(c.peer.ctx, delay) || c.receivedSinceTick.Load() || c.probeAnswered.Load() {
 		return
 	}
-	if s, err := c.peer.dial(farewell); err == nil {
+	if s, err := c.peer.dial(handshakeAbortLine); err == nil {
 		s.close()
-		c.starved.Store(true)
+		c.probeAnswered.Store(true)
 	}
 }
 
-func (c *conn) wakeWriter() {
+func (c *peerConn) wakeWriter() {
 	select {
-	case c.wake <- struct{}{}:
+	case c.writerWakeup <- struct{}{}:
 	default:
 	}
 }
 
-// read delivers messages. A damaged frame ends the connection, because its length may be
-// wrong too.
-func (c *conn) read(ctx context.Context) error {
+// runReadLoop reads frames from the peer and passes the messages to Options.Receive. A corrupt frame ends
+// the connection, because its length prefix may be wrong too, and the next frame could not be found.
+func (c *peerConn) runReadLoop(ctx context.Context) error {
 	m := c.peer.mesh
-	var length [lengthBytes]byte
+	var length [lengthPrefixBytes]byte
 	for ctx.Err() == nil {
-		if _, err := io.ReadFull(c.in, length[:]); err != nil {
+		if _, err := io.ReadFull(c.reader, length[:]); err != nil {
 			return err
 		}
-		c.heard.Store(true)
-		if length == heartbeat {
+		c.receivedSinceTick.Store(true)
+		if length == heartbeatFrame {
 			continue
 		}
-		c.frameStart = time.Now()
+		c.frameStartedAt = time.Now()
 		msg, err := bus.ReadFrame(c, binary.LittleEndian.Uint32(length[:]))
 		if err != nil {
 			if errors.Is(err, bus.ErrDamaged) {
-				m.malformed.Add(1)
+				m.malformedMessages.Add(1)
 			}
 			return err
 		}
-		if c.forged(msg) {
+		if c.isForged(msg) {
 			msg.Buffer.Release()
-			m.malformed.Add(1)
-			return errForged
+			m.malformedMessages.Add(1)
+			return errForgedMessage
 		}
-		c.delivering.Store(true)
-		m.received.Add(1)
+		c.inMessageHandler.Store(true)
+		m.receivedMessages.Add(1)
 		m.opts.Receive(msg)
-		c.delivering.Store(false)
+		c.inMessageHandler.Store(false)
 	}
 	return nil
 }
 
-// Read reads a part of a frame and records the progress.
-func (c *conn) Read(b []byte) (int, error) {
-	n, err := c.in.Read(b)
+// Read implements io.Reader for bus.ReadFrame. It counts the received bytes and marks the peer as alive,
+// so that a large frame on a slow link is not mistaken for silence.
+func (c *peerConn) Read(b []byte) (int, error) {
+	n, err := c.reader.Read(b)
 	if n > 0 {
-		c.heard.Store(true)
-		c.peer.mesh.moved(c.frameStart)
+		c.receivedSinceTick.Store(true)
+		c.peer.mesh.markCongestedIfSlow(c.frameStartedAt)
 		c.peer.receivedBytes.Add(uint64(n))
 		c.peer.mesh.receivedBytes.Add(uint64(n))
 	}
 	return n, err
 }
 
-// moved records progress of a transfer that began at start.
-func (m *Mesh) moved(start time.Time) {
-	if time.Since(start) > m.timing.crawl {
+// markCongestedIfSlow is called when a frame transfer that began at start makes progress. It marks the
+// network as congested if the transfer has taken longer than slowFrameThreshold.
+func (m *Mesh) markCongestedIfSlow(start time.Time) {
+	if time.Since(start) > m.timeouts.slowFrameThreshold {
 		m.congested.Store(true)
 	}
 }
 
-// write sends the peer's queue, and heartbeats while that is empty.
-func (c *conn) write(ctx context.Context) (err error) {
+// runWriteLoop sends the frames in the peer's send queue. While the queue is empty, it sends a heartbeat
+// at each tick.
+func (c *peerConn) runWriteLoop(ctx context.Context) (err error) {
 	m := c.peer.mesh
-	var batch []*outgoing
+	var batch []*queuedFrame
 	for err == nil {
 		clear(batch)
 		batch = batch[:0]
 		m.mu.Lock()
-		if ctx.Err() == nil { // otherwise the queue belongs to the next connection
-			batch = c.peer.pop(batch)
+		if ctx.Err() == nil { // a closed connection must leave the queued frames for the next connection
+			batch = c.peer.dequeueBatch(batch)
 		}
 		m.mu.Unlock()
-		switch due := c.beatDue.Swap(false); {
+		switch due := c.heartbeatDue.Swap(false); {
 		case len(batch) > 0:
 			err = c.writeBatch(batch)
 		case due:
-			_, err = c.tcp.Write(heartbeat[:])
+			_, err = c.netConn.Write(heartbeatFrame[:])
 		default:
 			select {
-			case <-c.wake:
+			case <-c.writerWakeup:
 			case <-ctx.Done():
 				return nil
 			}
@@ -207,12 +233,12 @@ func (c *conn) write(ctx context.Context) (err error) {
 	return err
 }
 
-// writeBatch writes frames and releases them.
-func (c *conn) writeBatch(batch []*outgoing) error {
+// writeBatch writes the length-prefixed frames with one vectored write, and releases their buffers.
+func (c *peerConn) writeBatch(batch []*queuedFrame) error {
 	m, start, size := c.peer.mesh, time.Now(), 0
 	parts := make(net.Buffers, 0, 4*len(batch))
 	for _, o := range batch {
-		parts = append(append(parts, o.length[:]), o.Parts[:]...)
+		parts = append(append(parts, o.lengthPrefix[:]), o.Parts[:]...)
 		size += o.Len()
 	}
 	err := c.writeParts(parts)
@@ -220,10 +246,10 @@ func (c *conn) writeBatch(batch []*outgoing) error {
 		o.Buffer.Release()
 	}
 	if err != nil {
-		m.lost.Add(uint64(len(batch)))
+		m.lostMessages.Add(uint64(len(batch)))
 		return err
 	}
-	m.moved(start)
+	m.markCongestedIfSlow(start)
 	m.sentBytes.Add(uint64(size))
 	return nil
 }

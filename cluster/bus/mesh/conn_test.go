@@ -18,7 +18,7 @@ import (
 )
 
 // listening returns mesh b, whose peer a the test plays.
-func listening(t *testing.T, times timing) node {
+func listening(t *testing.T, times timeouts) node {
 	b := start(t, "b", anyPort, times)
 	b.Connect(uid, []Peer{{Name: "a"}})
 	return b
@@ -32,15 +32,15 @@ func (n node) call(text string) socket {
 	s := socket{tcp, bufio.NewReader(tcp)}
 	n.t.Cleanup(s.close)
 	must(n.t, tcp.SetDeadline(time.Now().Add(patience.Limit)))
-	must(n.t, s.say(text))
+	must(n.t, s.writeLine(text))
 	return s
 }
 
 // join connects as a, and returns once n uses the connection.
 func (n node) join() socket {
 	n.t.Helper()
-	s := n.call(greeting(uid, "a", "b") + confirmation + onWire(n.t, 4))
-	must(n.t, s.expect(greeting(uid, "b", "a")))
+	s := n.call(formatGreeting(uid, "a", "b") + handshakeConfirmLine + onWire(n.t, 4))
+	must(n.t, s.expectLine(formatGreeting(uid, "b", "a")))
 	n.expect(4)
 	return s
 }
@@ -55,7 +55,7 @@ func onWire(t testing.TB, chunk int) string {
 // rest returns the bytes that arrive until the mesh hangs up.
 func rest(t *testing.T, s socket) []byte {
 	t.Helper()
-	b, err := io.ReadAll(s.in)
+	b, err := io.ReadAll(s.reader)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatal("the mesh kept the connection")
 	}
@@ -65,7 +65,7 @@ func rest(t *testing.T, s socket) []byte {
 func expectBytes(t *testing.T, s socket, want string) {
 	t.Helper()
 	got := make([]byte, len(want))
-	if _, err := io.ReadFull(s.in, got); err != nil || string(got) != want {
+	if _, err := io.ReadFull(s.reader, got); err != nil || string(got) != want {
 		t.Fatalf("read %.40q, %v; want %.40q", got, err, want)
 	}
 }
@@ -74,8 +74,8 @@ func expectBytes(t *testing.T, s socket, want string) {
 func survives(t *testing.T, n node, s socket, beats int) {
 	t.Helper()
 	for range beats {
-		n.beat()
-		expectBytes(t, s, string(heartbeat[:]))
+		n.tickHeartbeats()
+		expectBytes(t, s, string(heartbeatFrame[:]))
 	}
 }
 
@@ -83,21 +83,21 @@ func survives(t *testing.T, n node, s socket, beats int) {
 func (n node) feed(s socket, text string, counted int) {
 	n.t.Helper()
 	want := n.Stats().ReceivedBytes + uint64(counted)
-	must(n.t, s.say(text))
+	must(n.t, s.writeLine(text))
 	until(n.t, "the bytes are counted", func() bool { return n.Stats().ReceivedBytes == want })
 }
 
 func TestStrangersAreRefused(t *testing.T) {
 	times := timeless
-	times.hold = time.Millisecond
+	times.unknownPeerWait = time.Millisecond
 	b := listening(t, times)
 	a := b.join()
 	for _, text := range []string{
-		"GET / HTTP/1.1\r\n", strings.Repeat("x", readAhead),
-		strings.Replace(greeting(uid, "a", "b"), "mesh 1", "mesh 2", 1),
-		greeting("u2", "a", "b"), greeting(uid, "c", "b"), greeting(uid, "a", "c"),
+		"GET / HTTP/1.1\r\n", strings.Repeat("x", readBufferBytes),
+		strings.Replace(formatGreeting(uid, "a", "b"), "mesh 1", "mesh 2", 1),
+		formatGreeting("u2", "a", "b"), formatGreeting(uid, "c", "b"), formatGreeting(uid, "a", "c"),
 	} {
-		if answer := rest(t, b.call(text+confirmation)); len(answer) > 0 {
+		if answer := rest(t, b.call(text+handshakeConfirmLine)); len(answer) > 0 {
 			t.Errorf("%.60q was answered with %q", text, answer)
 		}
 	}
@@ -107,13 +107,13 @@ func TestStrangersAreRefused(t *testing.T) {
 func TestNewHandshakesDisplaceOldOnes(t *testing.T) {
 	b := listening(t, timeless)
 	a := b.join()
-	held := b.call(greeting(uid, "c", "b"))
+	held := b.call(formatGreeting(uid, "c", "b"))
 	for range lobby.MostOfOne() {
 		defer b.call("").close()
 	}
 	rest(t, b.call("\n")) // all before it are accepted
 	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
-	_ = held.say(confirmation) // the mesh may have hung up already
+	_ = held.writeLine(handshakeConfirmLine) // the mesh may have hung up already
 	rest(t, held)
 	survives(t, b, a, 1)
 }
@@ -121,8 +121,8 @@ func TestNewHandshakesDisplaceOldOnes(t *testing.T) {
 func TestAbandonedHandshakeLosesNothing(t *testing.T) {
 	b := listening(t, timeless)
 	b.Send(0, []string{"a"}, partial(1))
-	s := b.call(greeting(uid, "a", "b"))
-	must(t, s.expect(greeting(uid, "b", "a")))
+	s := b.call(formatGreeting(uid, "a", "b"))
+	must(t, s.expectLine(formatGreeting(uid, "b", "a")))
 	s.close()
 	expectBytes(t, b.join(), onWire(t, 1))
 }
@@ -143,7 +143,7 @@ func TestDamageEndsTheConnection(t *testing.T) {
 	flipped[100] ^= 1
 	for i, text := range []string{"\xff\xff\xff\xff", "\x01\x00\x00\x00x", string(flipped)} {
 		s := b.join()
-		must(t, s.say(text))
+		must(t, s.writeLine(text))
 		rest(t, s)
 		if got := b.Stats().Malformed; got != uint64(i+1) {
 			t.Errorf("%d malformed frames, want %d", got, i+1)
@@ -154,35 +154,35 @@ func TestDamageEndsTheConnection(t *testing.T) {
 func TestOnlySilenceEndsAConnection(t *testing.T) {
 	b := listening(t, timeless)
 	a, frame := b.join(), onWire(t, 4)
-	b.feed(a, string(heartbeat[:])+frame[:lengthBytes+1], 1)
-	for i := lengthBytes + 1; i < len(frame); i++ {
-		survives(t, b, a, quietBeats)
+	b.feed(a, string(heartbeatFrame[:])+frame[:lengthPrefixBytes+1], 1)
+	for i := lengthPrefixBytes + 1; i < len(frame); i++ {
+		survives(t, b, a, maxSilentTicks)
 		b.feed(a, frame[i:i+1], 1)
 	}
 	until(t, "Receive blocks", func() bool { return b.Stats().Received == 2 })
-	survives(t, b, a, 2*congestedBeats)
+	survives(t, b, a, 2*maxSilentTicksIfCongested)
 	b.expect(4)
 
-	b.feed(a, frame[:lengthBytes+1], 1)
-	survives(t, b, a, quietBeats)
-	b.beat()
+	b.feed(a, frame[:lengthPrefixBytes+1], 1)
+	survives(t, b, a, maxSilentTicks)
+	b.tickHeartbeats()
 	rest(t, a)
 }
 
 func TestCongestionExcusesSilence(t *testing.T) {
 	times := timeless
-	times.crawl = -1 // every frame is slow
+	times.slowFrameThreshold = -1 // every frame is slow
 	b := start(t, "b", anyPort, times)
 	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
-	a, begun := b.join(), onWire(t, 0)[:lengthBytes+1]
+	a, begun := b.join(), onWire(t, 0)[:lengthPrefixBytes+1]
 	b.feed(a, begun, 1)
-	c := b.call(greeting(uid, "c", "b") + confirmation)
+	c := b.call(formatGreeting(uid, "c", "b") + handshakeConfirmLine)
 	b.feed(c, begun, 1)
-	for range congestedBeats {
+	for range maxSilentTicksIfCongested {
 		survives(t, b, a, 1)
 		b.feed(c, "x", 1)
 	}
-	b.beat()
+	b.tickHeartbeats()
 	rest(t, a)
 }
 
@@ -196,15 +196,15 @@ func TestProbeExcusesSilence(t *testing.T) {
 	b.mu.Lock()
 	c := b.peers["a"].conn
 	b.mu.Unlock()
-	for i := range congestedBeats {
-		b.beat()
-		if i == probeBeats {
-			until(t, "a has answered the probe", c.starved.Load)
+	for i := range maxSilentTicksIfCongested {
+		b.tickHeartbeats()
+		if i == silentTicksBeforeProbe {
+			until(t, "a has answered the probe", c.probeAnswered.Load)
 		}
 	}
 	a.Send(0, []string{"b"}, partial(1))
 	b.expect(1)
-	if !c.heard.Load() {
+	if !c.receivedSinceTick.Load() {
 		t.Error("the message came over a new connection")
 	}
 }

@@ -19,51 +19,65 @@ import (
 	"convoy/internal/system/sleep"
 )
 
-// The handshake has three lines. The dialer greets. The listener greets once the dialer
-// is in its set. The dialer confirms, so that the listener never writes messages to a
-// connection that the dialer abandoned while it waited. A probe says farewell instead.
+// The mesh handshake consists of three text lines:
+//
+//  1. The dialler sends its greeting, which names the cluster and both processes.
+//  2. The listener sends its greeting, once the dialler is in its set of peers.
+//  3. The dialler sends handshakeConfirmLine. So the listener never writes messages to a connection that
+//     the dialler abandoned while it waited. A liveness probe sends handshakeAbortLine instead.
 const (
-	magic        = "convoy mesh 1 "
-	confirmation = "ok\n"
-	farewell     = "bye\n"
+	greetingPrefix       = "convoy mesh 1 "
+	handshakeConfirmLine = "ok\n"
+	handshakeAbortLine   = "bye\n"
 )
 
 const (
-	dialTimeout      = 4 * time.Second // the system repeats a lost SYN twice within it
+	// dialTimeout limits a TCP connection attempt to a peer. It gives the kernel time to retransmit a
+	// lost SYN twice.
+	dialTimeout = 4 * time.Second
+	// handshakeTimeout limits the TLS and mesh handshakes together, so that a stalled caller cannot hold
+	// a connection open. It must exceed timeouts.unknownPeerWait, which is spent inside the handshake.
 	handshakeTimeout = 10 * time.Second
-	firstBackoff     = 10 * time.Millisecond
-	maxBackoff       = 500 * time.Millisecond
-	readAhead        = 2048 // bytes; also the limit for a greeting
+	// minRedialBackoff is the first delay of the exponential back-off between dial attempts. It is short
+	// because a training step may be waiting for the connection.
+	minRedialBackoff = 10 * time.Millisecond
+	// maxRedialBackoff caps the delay between dial attempts, so that a peer that comes back is
+	// reconnected quickly.
+	maxRedialBackoff = 500 * time.Millisecond
+	// readBufferBytes is the size of a connection's read buffer, and so also the maximum length of a
+	// handshake line. It is small so that large frames bypass the buffer and are not copied twice.
+	readBufferBytes = 2048
 )
 
-func greeting(cluster, from, to string) string {
-	return fmt.Sprintf("%scluster %q from %q to %q\n", magic, cluster, from, to)
+func formatGreeting(cluster, from, to string) string {
+	return fmt.Sprintf("%scluster %q from %q to %q\n", greetingPrefix, cluster, from, to)
 }
 
-// socket is a TCP or TLS connection with its read buffer. Long reads bypass the buffer.
+// socket is a TCP or TLS connection together with its buffered reader. Reads that are larger than the
+// buffer bypass it.
 type socket struct {
-	tcp net.Conn
-	in  *bufio.Reader
+	netConn net.Conn
+	reader  *bufio.Reader
 }
 
-func (s socket) close() { _ = s.tcp.Close() } // nothing depends on the result
+func (s socket) close() { _ = s.netConn.Close() } // no caller could act on a close error
 
-func (s socket) say(line string) error {
-	_, err := io.WriteString(s.tcp, line)
+func (s socket) writeLine(line string) error {
+	_, err := io.WriteString(s.netConn, line)
 	return err
 }
 
-func (s socket) expect(want string) error {
-	line, err := s.in.ReadSlice('\n')
+func (s socket) expectLine(want string) error {
+	line, err := s.reader.ReadSlice('\n')
 	if err == nil && string(line) != want {
 		return fmt.Errorf("the answer is %.200q, want %q", line, want)
 	}
 	return err
 }
 
-// handshake runs one side's part. It closes tcp if that fails, takes too long or
-// outlasts ctx.
-func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part func(socket) error) (socket, error) {
+// handshake starts TLS on tcp if the mesh has keys, and then calls exchangeLines to run this side of the
+// text handshake. It closes tcp if the handshake fails, exceeds handshakeTimeout or outlasts ctx.
+func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.TLSSide, exchangeLines func(socket) error) (socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	s, err := m.newSocket(ctx, tcp, side)
@@ -71,7 +85,7 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part 
 		return socket{}, fmt.Errorf("handshake: %w", err)
 	}
 	stop := context.AfterFunc(ctx, s.close)
-	err = part(s)
+	err = exchangeLines(s)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -82,8 +96,10 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.Side, part 
 	return s, nil
 }
 
-// dial connects to p and ends the handshake with the line last.
-func (p *peer) dial(last string) (socket, error) {
+// dial connects to the peer and runs the dialler's side of the handshake. lastLine is handshakeConfirmLine
+// for a real connection, or handshakeAbortLine for a liveness probe. For a real connection, a successful
+// dial holds a handshake claim, which serveConn releases.
+func (p *peer) dial(lastLine string) (socket, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	tcp, err := dialer.DialContext(p.ctx, "tcp", p.Address)
 	if err != nil {
@@ -91,95 +107,98 @@ func (p *peer) dial(last string) (socket, error) {
 	}
 	claimed := false
 	s, err := p.mesh.handshake(p.ctx, tcp, tls.Client, func(s socket) error {
-		if err := s.checkName(p.Name); err != nil {
+		if err := s.checkPeerIdentity(p.Name); err != nil {
 			return err
 		}
-		if err := s.say(p.ours); err != nil {
+		if err := s.writeLine(p.greetingToSend); err != nil {
 			return err
 		}
-		if err := s.expect(p.theirs); err != nil {
+		if err := s.expectLine(p.expectedGreeting); err != nil {
 			return err
 		}
-		if claimed = last == confirmation && p.claim(time.Time{}); last == confirmation && !claimed {
-			return cmp.Or(s.say(farewell), errConnected)
+		if claimed = lastLine == handshakeConfirmLine && p.tryClaimHandshake(time.Time{}); lastLine == handshakeConfirmLine && !claimed {
+			return cmp.Or(s.writeLine(handshakeAbortLine), errAlreadyConnected)
 		}
-		return s.say(last)
+		return s.writeLine(lastLine)
 	})
 	if err != nil && claimed {
-		p.addClaims(-1)
+		p.addHandshakeClaims(-1)
 	}
 	return s, err
 }
 
-// accept admits connections until Close.
-func (m *Mesh) accept() {
+// runAcceptLoop accepts incoming connections until the mesh is closed, and handles each connection in its
+// own goroutine.
+func (m *Mesh) runAcceptLoop() {
 	for {
 		tcp, err := m.listener.Accept()
 		if err != nil {
-			if !sleep.For(m.ctx, maxBackoff) {
+			if !sleep.For(m.ctx, maxRedialBackoff) {
 				return
 			}
 			m.opts.Log.Warn("cannot accept connections from peers", zap.Error(err))
 			continue
 		}
 		lobby.Enter(tcp)
-		m.running.Go(func() { m.admit(m.ctx, tcp) })
+		m.goroutines.Go(func() { m.handleIncomingConn(m.ctx, tcp) })
 	}
 }
 
-// admit serves a connection if it comes from a peer. ctx limits only the handshake.
-func (m *Mesh) admit(ctx context.Context, tcp net.Conn) {
+// handleIncomingConn runs the listener's side of the handshake. It then serves the connection, either as a
+// peer's message connection or as a call (see Mesh.Call). ctx limits only the handshake.
+func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 	var p *peer
 	arrived, claimed := time.Now(), false
 	called := false
 	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
-		line, err := s.in.ReadSlice('\n')
+		line, err := s.reader.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
 		if called = string(line) == callGreeting && m.opts.Answer != nil; called {
-			return s.say(callGreeting)
+			return s.writeLine(callGreeting)
 		}
-		named, err := m.await(ctx, string(line))
+		named, err := m.awaitPeerWithGreeting(ctx, string(line))
 		if err != nil {
 			return err
 		}
-		if err := s.checkName(named.Name); err != nil {
+		if err := s.checkPeerIdentity(named.Name); err != nil {
 			return err
 		}
 		p = named
-		if !p.yields(ctx, arrived) {
-			return errConnected
+		if !p.claimForIncomingConn(ctx, arrived) {
+			return errAlreadyConnected
 		}
 		claimed = true
-		if err := s.say(p.ours); err != nil {
+		if err := s.writeLine(p.greetingToSend); err != nil {
 			return err
 		}
-		return s.expect(confirmation)
+		return s.expectLine(handshakeConfirmLine)
 	})
 	if err != nil && claimed {
-		p.addClaims(-1)
+		p.addHandshakeClaims(-1)
 	}
 	if err == nil && called {
-		m.answer(tcp, s)
+		m.serveCall(tcp, s)
 	} else if err == nil {
-		lobby.Leave(tcp) // without keys, the greeting counts
-		p.serve(s)
+		lobby.Leave(tcp) // without TLS, a valid greeting is enough to count the caller as authenticated
+		p.serveConn(s)
 	} else if p == nil && m.ctx.Err() == nil {
 		m.opts.Log.Info("refused a connection on the port for peers", zap.Stringer("from", tcp.RemoteAddr()), zap.Error(err))
 	}
 }
 
-// await returns the peer that greets with line. It waits for Connect to add the peer,
-// because two processes never learn of each other at the same moment.
-func (m *Mesh) await(ctx context.Context, line string) (*peer, error) {
-	if !strings.HasPrefix(line, magic) {
+// awaitPeerWithGreeting returns the peer whose expected greeting equals line. If there is no such peer, it
+// waits up to unknownPeerWait for Mesh.Connect to add one, because two processes never learn of each
+// other at the same moment.
+func (m *Mesh) awaitPeerWithGreeting(ctx context.Context, line string) (*peer, error) {
+	if !strings.HasPrefix(line, greetingPrefix) {
 		return nil, errors.New("the caller is another program or another version")
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.timing.hold)
+	ctx, cancel := context.WithTimeout(ctx, m.timeouts.unknownPeerWait)
 	defer cancel()
 	for {
-		p, added := m.find(line)
+		p, added := m.findPeerByGreeting(line)
 		if p != nil {
 			return p, nil
 		}
@@ -191,13 +210,13 @@ func (m *Mesh) await(ctx context.Context, line string) (*peer, error) {
 	}
 }
 
-func (m *Mesh) find(line string) (p *peer, added <-chan struct{}) {
+func (m *Mesh) findPeerByGreeting(line string) (p *peer, added <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
-		if p.theirs == line {
+		if p.expectedGreeting == line {
 			return p, nil
 		}
 	}
-	return nil, m.added
+	return nil, m.peerAdded
 }

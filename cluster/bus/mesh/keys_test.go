@@ -19,9 +19,9 @@ func greet(t *testing.T, n node, name string, key *keys.Ring) (socket, error) {
 	n.Connect(uid, []Peer{{Name: name}})
 	p := &peer{
 		Peer: Peer{n.opts.Name, n.Address()}, mesh: &Mesh{opts: Options{Keys: key}}, ctx: t.Context(),
-		ours: greeting(uid, name, n.opts.Name), theirs: greeting(uid, n.opts.Name, name),
+		greetingToSend: formatGreeting(uid, name, n.opts.Name), expectedGreeting: formatGreeting(uid, n.opts.Name, name),
 	}
-	s, err := p.dial(confirmation)
+	s, err := p.dial(handshakeConfirmLine)
 	if err == nil {
 		t.Cleanup(s.close)
 	}
@@ -64,9 +64,9 @@ func TestWhatEndsASecureConnection(t *testing.T) {
 			s, err := greet(t, n, bus.WorkerInbox("c", "w"), a.Key(keys.Worker, "w"))
 			must(t, err)
 			send := func(m bus.Message) {
-				o, err := encode(0, m)
+				o, err := newQueuedFrame(0, m)
 				must(t, err)
-				must(t, s.writeParts(append([][]byte{o.length[:]}, o.Parts[:]...)))
+				must(t, s.writeParts(append([][]byte{o.lengthPrefix[:]}, o.Parts[:]...)))
 			}
 			if send(part("w")); !slices.Equal((<-n.got).Data, part("w").Data) {
 				t.Error("the floats have changed")
@@ -76,8 +76,8 @@ func TestWhatEndsASecureConnection(t *testing.T) {
 			} else {
 				must(t, n.opts.Keys.Revoke(a.Revoked("w")...))
 			}
-			must(t, s.tcp.SetReadDeadline(time.Now().Add(patience.Limit)))
-			if _, err := io.Copy(io.Discard, s.in); os.IsTimeout(err) || n.Stats().Received != 1 {
+			must(t, s.netConn.SetReadDeadline(time.Now().Add(patience.Limit)))
+			if _, err := io.Copy(io.Discard, s.reader); os.IsTimeout(err) || n.Stats().Received != 1 {
 				t.Errorf("the connection ends with %v after %d messages, want 1", err, n.Stats().Received)
 			}
 		})

@@ -1,19 +1,3 @@
-// Package mesh sends messages directly between processes, over one TCP connection for
-// each pair. It carries the chunks of gradients, for which a broker costs too much.
-// A central broker's link would carry all chunks. A broker in each worker took 47 to 90 ms
-// of CPU time in a step of NiN, more than the worker's whole part in the all-reduce, and it
-// could not join an external NATS server.
-//
-// A process that does not listen dials. If both listen, the one with the lower name dials
-// first, and the other one if that fails, as it does behind a firewall or NAT.
-// After a handshake, both sides send each bus.Frame prefixed by its length: 4 bytes,
-// little-endian. A length of 0 is a heartbeat. Without keys, the handshake protects only
-// against mistakes. With keys, all of this runs inside TLS, and a peer can send only
-// addends, parts and the bursts of bandwidth probes, in a name that its key allows.
-//
-// A connection neither loses nor reorders messages. If it breaks, the messages in transit
-// are lost without notice, and the queued ones wait for the next connection. Send says
-// when queued messages are dropped. The protocol above repairs losses.
 package mesh
 
 import (
@@ -36,71 +20,97 @@ import (
 )
 
 const (
-	keptSteps   = 4                // see Send
-	logInterval = 10 * time.Second // between two log lines of one kind
+	// maxQueuedStepDistance is how many training steps a queued message may be away from the step of the
+	// latest Send before it is dropped. It bounds the memory that is held for a slow peer. A smaller
+	// distance would drop chunks that a slightly late peer still needs.
+	maxQueuedStepDistance = 4
+	// logInterval is the minimum time between two log lines with the same message, so that an
+	// unreachable peer does not flood the log.
+	logInterval = 10 * time.Second
 )
 
-// timing has the durations that tests change.
-type timing struct {
-	grace time.Duration // a peer without a connection for longer is unreached
-	hold  time.Duration // a connection from an unknown peer waits this long for Connect
-	yield time.Duration // of two that listen, the lower name may dial alone for this long
-	beat  time.Duration // between heartbeats
-	crawl time.Duration // a frame that takes longer shows that the link is congested
+// timeouts holds the mesh's durations. They are fields rather than constants so that tests can change
+// them. Open sets the production values.
+type timeouts struct {
+	// unreachableAfter is how long a peer may be disconnected before it counts as unreachable and its
+	// queued messages are dropped. It must leave time for an ordinary reconnection.
+	unreachableAfter time.Duration
+	// unknownPeerWait is how long an incoming connection from an unknown peer waits for Mesh.Connect to
+	// add that peer. It must cover the delay with which two processes learn of each other.
+	unknownPeerWait time.Duration
+	// firstDialerWindow is how long only the peer with the lower name dials, if both peers listen. A
+	// longer window delays the connection when a firewall blocks that direction.
+	firstDialerWindow time.Duration
+	// heartbeatInterval is the time between two heartbeat ticks. The limits on a peer's silence are
+	// counted in these ticks.
+	heartbeatInterval time.Duration
+	// slowFrameThreshold is the transfer time above which a frame shows that the network is congested.
+	// While the network is congested, silent peers are tolerated for longer.
+	slowFrameThreshold time.Duration
 }
 
-// Peer is another process.
+// Peer identifies another process with which this process exchanges messages directly.
 type Peer struct {
-	Name    string // its Options.Name
-	Address string // host:port; "" if it does not listen
+	Name    string // the name that the peer has in its own Options.Name
+	Address string // the host:port on which the peer listens, or "" if the peer only dials
 }
 
-// Options are the settings of Open.
+// Options configures the Mesh that Open creates.
 type Options struct {
-	Name   string // unique in the cluster
-	Listen string // host:port, where port 0 means any; "" means that the process only dials
-	// Receive gets each message and must release its Buffer. Calls for different
-	// connections overlap. If Receive blocks, the sender's messages wait.
+	Name   string // the name of this process, which must be unique in the cluster
+	Listen string // host:port for incoming connections (port 0 picks a free port); "" to only dial
+	// Receive is called for each received message, and must release the message's Buffer. Calls for
+	// different connections run concurrently. While a call blocks, its connection is not read, which
+	// applies backpressure to the sender.
 	Receive func(bus.Message)
-	Log     *zap.Logger // nil means no log
-	// Keys, if not nil, turns TLS on. All names must then be a bus.ReplicaInbox or bus.WorkerInbox.
+	Log     *zap.Logger // receives connection problems; nil disables logging
+	// Keys, if not nil, turns on mutual TLS. The name of every process must then be its inbox subject
+	// (bus.ReplicaInbox or bus.WorkerInbox), which is checked against its certificate.
 	Keys *keys.Ring
-	// Answer, if not nil, serves each connection that another process makes with Call.
+	// Answer, if not nil, serves each connection that another process opens with Mesh.Call. Such a
+	// connection shares the mesh's port but carries another protocol.
 	Answer func(net.Conn)
 }
 
-// Mesh has the connections of one process. It is safe for concurrent use.
+// Mesh holds one process's direct connections to its peers, with a send queue for each peer. It is safe
+// for concurrent use. Each connection has a reader and a writer goroutine, and one further goroutine
+// drives the heartbeats of all connections.
 type Mesh struct {
-	opts     Options
-	timing   timing
-	listener net.Listener    // nil if the process only dials
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
+	opts       Options
+	timeouts   timeouts
+	listener   net.Listener    // accepts connections from peers; nil if this process only dials
+	ctx        context.Context // cancelled when the mesh is closed
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
 
-	mu      sync.Mutex // never held during I/O
-	cluster string
-	peers   map[string]*peer
-	added   chan struct{} // closed and replaced when Connect adds a peer
-	step    int           // of the last Send
+	// mu guards the four fields below, and the connection and send queue of every peer. It is never held
+	// during I/O.
+	mu           sync.Mutex
+	clusterID    string
+	peers        map[string]*peer
+	peerAdded    chan struct{} // closed and replaced when Mesh.Connect adds a peer, to wake waiting handshakes
+	lastSendStep int           // the training step that was passed to the most recent Send
 
-	congested atomic.Bool // a slow frame has made progress since the last beat
+	// congested is true if a frame that is slower than slowFrameThreshold has made progress since the
+	// last heartbeat tick.
+	congested atomic.Bool
 
-	published, received, lost, malformed atomic.Uint64
-	sentBytes, receivedBytes             atomic.Uint64
+	publishedMessages, receivedMessages, lostMessages, malformedMessages atomic.Uint64
+	sentBytes, receivedBytes                                             atomic.Uint64
 }
 
-// Open returns a mesh without peers. Call Close to release it.
+// Open returns a mesh without peers, which listens for connections if Options.Listen is set. Call Close
+// to release the listener and the goroutines.
 func Open(o Options) (*Mesh, error) {
-	return open(o, timing{grace: time.Second, hold: 3 * time.Second, yield: 250 * time.Millisecond, beat: 2 * time.Second, crawl: time.Second})
+	return open(o, timeouts{unreachableAfter: time.Second, unknownPeerWait: 3 * time.Second, firstDialerWindow: 250 * time.Millisecond, heartbeatInterval: 2 * time.Second, slowFrameThreshold: time.Second})
 }
 
-func open(o Options, t timing) (*Mesh, error) {
+func open(o Options, t timeouts) (*Mesh, error) {
 	if o.Name == "" || o.Receive == nil {
 		return nil, errors.New("a mesh needs a name and a function that receives")
 	}
 	o.Log = logs.Seldom(cmp.Or(o.Log, zap.NewNop()), logInterval)
-	m := &Mesh{opts: o, timing: t, peers: map[string]*peer{}, added: make(chan struct{})}
+	m := &Mesh{opts: o, timeouts: t, peers: map[string]*peer{}, peerAdded: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if o.Listen != "" {
 		var err error
@@ -108,13 +118,13 @@ func open(o Options, t timing) (*Mesh, error) {
 			m.cancel()
 			return nil, fmt.Errorf("listen for peers on %s: %w: choose an address of this machine and a free port", o.Listen, err)
 		}
-		m.running.Go(m.accept)
+		m.goroutines.Go(m.runAcceptLoop)
 	}
-	m.running.Go(m.watch)
+	m.goroutines.Go(m.runHeartbeatLoop)
 	return m, nil
 }
 
-// Address returns the host and port on which m listens, or "".
+// Address returns the host:port on which the mesh listens for peers, or "" if it only dials.
 func (m *Mesh) Address() string {
 	if m.listener == nil {
 		return ""
@@ -122,8 +132,9 @@ func (m *Mesh) Address() string {
 	return m.listener.Addr().String()
 }
 
-// Connect replaces the set of peers and returns immediately. cluster is the cluster's
-// uid. Unchanged peers keep their connection and queue. m's own name is skipped.
+// Connect replaces the set of peers, and returns without waiting for connections. cluster is the cluster's
+// unique ID. Peers that have not changed keep their connection and send queue. An entry with this
+// process's own name is ignored.
 func (m *Mesh) Connect(cluster string, peers []Peer) {
 	wanted := make(map[string]Peer, len(peers))
 	for _, p := range peers {
@@ -133,13 +144,13 @@ func (m *Mesh) Connect(cluster string, peers []Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, p := range m.peers {
-		if now, ok := wanted[name]; !ok || now != p.Peer || cluster != m.cluster {
+		if now, ok := wanted[name]; !ok || now != p.Peer || cluster != m.clusterID {
 			p.cancel()
-			p.dropAll()
+			p.dropAllQueuedFrames()
 			delete(m.peers, name)
 		}
 	}
-	m.cluster = cluster
+	m.clusterID = cluster
 	if len(m.peers) == len(wanted) || m.ctx.Err() != nil {
 		return
 	}
@@ -148,49 +159,48 @@ func (m *Mesh) Connect(cluster string, peers []Peer) {
 			m.peers[name] = m.newPeer(p)
 		}
 	}
-	close(m.added)
-	m.added = make(chan struct{})
+	close(m.peerAdded)
+	m.peerAdded = make(chan struct{})
 }
 
-// Send queues msg for the named peers and never blocks. It takes over one reference to
-// msg.Buffer. The floats are not copied, so they must not change afterwards.
+// Send queues msg for each of the named peers, and never blocks. It takes over one reference to
+// msg.Buffer. The floats are not copied, so the caller must not modify them afterwards.
 //
-// Unknown names are skipped. Messages for unreached peers are dropped. So are all queued
-// messages more than 4 steps before or after step, which bounds the memory.
+// Unknown names are skipped, and messages for unreachable peers are dropped. To bound memory, Send also
+// drops all queued messages whose training step is more than maxQueuedStepDistance away from step.
 func (m *Mesh) Send(step int, to []string, msg bus.Message) {
 	defer msg.Buffer.Release()
 	if len(to) == 0 {
 		return
 	}
-	out, err := encode(step, msg)
+	out, err := newQueuedFrame(step, msg)
 	if err != nil {
-		m.lost.Add(uint64(len(to)))
+		m.lostMessages.Add(uint64(len(to)))
 		m.opts.Log.Error("a message to peers is malformed", zap.Error(err))
 		return
 	}
 	defer out.Buffer.Release()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if step != m.step {
-		m.step = step
+	if step != m.lastSendStep {
+		m.lastSendStep = step
 		for _, p := range m.peers {
-			p.drop(func(o *outgoing) bool { return max(o.step-step, step-o.step) > keptSteps })
+			p.dropQueuedFramesIf(func(o *queuedFrame) bool { return max(o.step-step, step-o.step) > maxQueuedStepDistance })
 		}
 	}
 	for _, name := range to {
 		if p := m.peers[name]; p != nil {
-			p.push(out)
+			p.enqueueFrame(out)
 		}
 	}
 }
 
-// Unreached returns the sorted names of the peers that have had no connection for more
-// than a second.
+// Unreached returns the sorted names of the peers that have been disconnected for more than a second.
 func (m *Mesh) Unreached() (names []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, p := range m.peers {
-		if p.unreached() {
+		if p.isUnreachable() {
 			names = append(names, name)
 		}
 	}
@@ -198,19 +208,19 @@ func (m *Mesh) Unreached() (names []string) {
 	return names
 }
 
-// Stats returns the counters. A message counts once for each receiver. ReceivedBytes
-// grows while a frame arrives, so it shows whether a slow link moves. Handshakes and
-// heartbeats do not count.
+// Stats returns the mesh's message and byte counters. A message counts once for each receiver.
+// ReceivedBytes grows while a frame is still arriving, so it shows whether a slow link makes progress.
+// Handshakes and heartbeats are not counted.
 func (m *Mesh) Stats() bus.Stats {
 	return bus.Stats{
-		Published: m.published.Load(), Received: m.received.Load(),
-		Lost: m.lost.Load(), Malformed: m.malformed.Load(),
+		Published: m.publishedMessages.Load(), Received: m.receivedMessages.Load(),
+		Lost: m.lostMessages.Load(), Malformed: m.malformedMessages.Load(),
 		SentBytes: m.sentBytes.Load(), ReceivedBytes: m.receivedBytes.Load(),
 	}
 }
 
-// ReceivedFrom is the part of Stats' ReceivedBytes that some peers have sent since Connect
-// added them.
+// ReceivedFrom returns the total number of message bytes received from the given peers since
+// Mesh.Connect added them.
 func (m *Mesh) ReceivedFrom(peers []Peer) (bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -222,10 +232,10 @@ func (m *Mesh) ReceivedFrom(peers []Peer) (bytes uint64) {
 	return bytes
 }
 
-// Close drops the queued messages and closes all connections. It waits for the mesh's
-// goroutines, including running calls of Receive.
+// Close drops the queued messages and closes all connections. It waits for the mesh's goroutines,
+// including running calls of Options.Receive.
 func (m *Mesh) Close() error {
-	defer m.running.Wait()
+	defer m.goroutines.Wait()
 	m.cancel()
 	m.Connect("", nil)
 	if m.listener != nil {
@@ -236,22 +246,24 @@ func (m *Mesh) Close() error {
 	return nil
 }
 
-// watch runs the heartbeats of all connections from one timer.
-func (m *Mesh) watch() {
-	for sleep.For(m.ctx, m.timing.beat) {
-		m.beat()
+// runHeartbeatLoop drives the heartbeats of all connections from one timer, until the mesh is closed.
+func (m *Mesh) runHeartbeatLoop() {
+	for sleep.For(m.ctx, m.timeouts.heartbeatInterval) {
+		m.tickHeartbeats()
 	}
 }
 
-func (m *Mesh) beat() {
+// tickHeartbeats runs one heartbeat tick on every connection, and drops the messages that are queued for
+// unreachable peers.
+func (m *Mesh) tickHeartbeats() {
 	congested := m.congested.Swap(false)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
 		if p.conn != nil {
-			p.conn.beat(congested)
-		} else if p.unreached() {
-			p.dropAll()
+			p.conn.onHeartbeatTick(congested)
+		} else if p.isUnreachable() {
+			p.dropAllQueuedFrames()
 		}
 	}
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // timeless lets nothing expire. Tests call beat themselves.
-var timeless = timing{grace: time.Hour, hold: time.Hour, yield: time.Hour, beat: time.Hour, crawl: time.Hour}
+var timeless = timeouts{unreachableAfter: time.Hour, unknownPeerWait: time.Hour, firstDialerWindow: time.Hour, heartbeatInterval: time.Hour, slowFrameThreshold: time.Hour}
 
 // node is a mesh whose Receive blocks until the test takes the message.
 type node struct {
@@ -32,12 +32,12 @@ type node struct {
 	got chan bus.Message
 }
 
-func start(t testing.TB, name, listen string, times timing) node {
+func start(t testing.TB, name, listen string, times timeouts) node {
 	t.Helper()
 	return startWith(t, nil, name, listen, times)
 }
 
-func startWith(t testing.TB, key *keys.Ring, name, listen string, times timing) node {
+func startWith(t testing.TB, key *keys.Ring, name, listen string, times timeouts) node {
 	t.Helper()
 	got, done := make(chan bus.Message), t.Context().Done()
 	m, err := open(Options{Name: name, Listen: listen, Keys: key, Receive: func(m bus.Message) {
@@ -142,7 +142,7 @@ func TestRecentStepsWaitForALatePeer(t *testing.T) {
 
 func TestUnreached(t *testing.T) {
 	times := timeless
-	times.grace = time.Millisecond
+	times.unreachableAfter = time.Millisecond
 	a, b, c := start(t, "a", anyPort, times), start(t, "b", anyPort, timeless), start(t, "c", "", timeless)
 	unreached := func(want ...string) {
 		t.Helper()

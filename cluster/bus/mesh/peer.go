@@ -10,19 +10,20 @@ import (
 	"convoy/cluster/bus"
 )
 
-// batchBytes is the size at which one write takes no further frames. Frames in a write
-// cannot be dropped, and keep their buffers until it ends.
-const batchBytes = 512 << 10
+// writeBatchBytes is the size at which a batch of frames for one write is full. Batching saves system
+// calls. But frames in a running write cannot be dropped as stale, and they hold their buffers until the
+// write ends, so the batch must stay small.
+const writeBatchBytes = 512 << 10
 
-// outgoing is an encoded message. All its receivers share it, and each holds one
-// reference to its Buffer.
-type outgoing struct {
+// queuedFrame is an encoded message that waits in the send queues of one or more peers. All these queues
+// share the frame, and each queue holds one reference to the frame's Buffer.
+type queuedFrame struct {
 	bus.Frame
-	length [lengthBytes]byte
-	step   int
+	lengthPrefix [lengthPrefixBytes]byte
+	step         int // the training step of the message; Send drops frames of distant steps
 }
 
-func encode(step int, m bus.Message) (*outgoing, error) {
+func newQueuedFrame(step int, m bus.Message) (*queuedFrame, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
@@ -30,74 +31,78 @@ func encode(step int, m bus.Message) (*outgoing, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &outgoing{Frame: frame, step: step}
-	binary.LittleEndian.PutUint32(o.length[:], uint32(frame.Len()))
+	o := &queuedFrame{Frame: frame, step: step}
+	binary.LittleEndian.PutUint32(o.lengthPrefix[:], uint32(frame.Len()))
 	return o, nil
 }
 
-// peer is a member of the set. It outlives its connections. The functions of this file
-// need the mesh's lock.
+// peer is the mesh's state for one remote process: its current connection and its send queue. A peer
+// outlives its connections, so queued frames survive a reconnection. Callers of the functions in this
+// file that read or change a peer must hold Mesh.mu.
 type peer struct {
 	Peer
-	mesh          *Mesh
-	ours, theirs  string          // the greetings
-	ctx           context.Context // ends when the peer leaves the set
-	cancel        context.CancelFunc
-	receivedBytes atomic.Uint64
+	mesh                             *Mesh
+	greetingToSend, expectedGreeting string          // the handshake lines to and from this peer
+	ctx                              context.Context // cancelled when the peer is removed or the mesh is closed
+	cancel                           context.CancelFunc
+	receivedBytes                    atomic.Uint64
 
-	// The mesh's lock guards these.
-	conn   *conn
-	since  time.Time // when conn became nil
-	claims int       // see claim
-	queue  []*outgoing
+	// Mesh.mu guards the following fields.
+	conn            *peerConn // the current connection; nil while the peer is disconnected
+	disconnectedAt  time.Time // when the last connection ended, or else when the peer was added
+	handshakeClaims int       // number of handshakes that are about to install a connection to this peer
+	sendQueue       []*queuedFrame
 }
 
 func (m *Mesh) newPeer(to Peer) *peer {
 	p := &peer{
-		Peer: to, mesh: m, since: time.Now(),
-		ours:   greeting(m.cluster, m.opts.Name, to.Name),
-		theirs: greeting(m.cluster, to.Name, m.opts.Name),
+		Peer: to, mesh: m, disconnectedAt: time.Now(),
+		greetingToSend:   formatGreeting(m.clusterID, m.opts.Name, to.Name),
+		expectedGreeting: formatGreeting(m.clusterID, to.Name, m.opts.Name),
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	if to.Address != "" {
-		m.running.Go(p.redial)
+		m.goroutines.Go(p.runDialLoop)
 	}
 	return p
 }
 
-func (p *peer) unreached() bool { return p.conn == nil && time.Since(p.since) > p.mesh.timing.grace }
+func (p *peer) isUnreachable() bool {
+	return p.conn == nil && time.Since(p.disconnectedAt) > p.mesh.timeouts.unreachableAfter
+}
 
-func (p *peer) push(o *outgoing) {
-	p.mesh.published.Add(1)
+func (p *peer) enqueueFrame(o *queuedFrame) {
+	p.mesh.publishedMessages.Add(1)
 	o.Buffer.Retain()
-	p.queue = append(p.queue, o)
+	p.sendQueue = append(p.sendQueue, o)
 	if p.conn != nil {
 		p.conn.wakeWriter()
-	} else if p.unreached() {
-		p.dropAll()
+	} else if p.isUnreachable() {
+		p.dropAllQueuedFrames()
 	}
 }
 
-// pop moves the frames for one write from the queue to batch.
-func (p *peer) pop(batch []*outgoing) []*outgoing {
+// dequeueBatch moves frames from the front of the peer's send queue to batch, until they total at least
+// writeBatchBytes or the queue is empty.
+func (p *peer) dequeueBatch(batch []*queuedFrame) []*queuedFrame {
 	n := 0
-	for size := 0; n < len(p.queue) && size < batchBytes; n++ {
-		size += p.queue[n].Len()
+	for size := 0; n < len(p.sendQueue) && size < writeBatchBytes; n++ {
+		size += p.sendQueue[n].Len()
 	}
-	batch = append(batch, p.queue[:n]...)
-	p.queue = slices.Delete(p.queue, 0, n)
+	batch = append(batch, p.sendQueue[:n]...)
+	p.sendQueue = slices.Delete(p.sendQueue, 0, n)
 	return batch
 }
 
-func (p *peer) drop(stale func(*outgoing) bool) {
-	p.queue = slices.DeleteFunc(p.queue, func(o *outgoing) bool {
+func (p *peer) dropQueuedFramesIf(stale func(*queuedFrame) bool) {
+	p.sendQueue = slices.DeleteFunc(p.sendQueue, func(o *queuedFrame) bool {
 		if !stale(o) {
 			return false
 		}
 		o.Buffer.Release()
-		p.mesh.lost.Add(1)
+		p.mesh.lostMessages.Add(1)
 		return true
 	})
 }
 
-func (p *peer) dropAll() { p.drop(func(*outgoing) bool { return true }) }
+func (p *peer) dropAllQueuedFrames() { p.dropQueuedFramesIf(func(*queuedFrame) bool { return true }) }

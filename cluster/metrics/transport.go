@@ -2,27 +2,27 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Carried has the counters of a message carrier since its start.
-type Carried struct {
-	SentMessages, SentBytes         uint64
-	ReceivedMessages, ReceivedBytes uint64
-	Lost, Dropped, Malformed        uint64
+// TransportStats holds the cumulative message and byte counters of a process's message transport.
+type TransportStats struct {
+	SentMessages, SentBytes                          uint64
+	ReceivedMessages, ReceivedBytes                  uint64
+	LostMessages, DroppedMessages, MalformedMessages uint64
 }
 
-// Carrier registers the counters of a carrier. now returns their current values.
-func (p *Process) Carrier(now func() Carried) {
-	p.registry.MustRegister(atScrape(func(out gauges) {
-		n := now()
+// RegisterTransport registers the message bus's metrics. currentStats is called at each Prometheus scrape.
+func (p *Process) RegisterTransport(currentStats func() TransportStats) {
+	p.registry.MustRegister(collectorFunc(func(out metricSink) {
+		n := currentStats()
 		count := func(d *prometheus.Desc, v uint64, labels ...string) {
 			out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
 		}
 		count(busMessages, n.SentMessages, "sent")
 		count(busMessages, n.ReceivedMessages, "received")
-		count(busMessages, n.Lost, "lost")
-		count(busMessages, n.Dropped, "dropped")
+		count(busMessages, n.LostMessages, "lost")
+		count(busMessages, n.DroppedMessages, "dropped")
 		count(busBytes, n.SentBytes, "sent")
 		count(busBytes, n.ReceivedBytes, "received")
-		count(busMalformed, n.Malformed)
+		count(busMalformed, n.MalformedMessages)
 	}))
 }
 

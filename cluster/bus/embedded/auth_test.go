@@ -42,8 +42,8 @@ func until(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// connect returns a client that follows none of the carrier's rules.
-func connect(t *testing.T, s *instance, key *keys.Ring, id string) (*nats.Conn, error) {
+// connect returns a plain NATS client that follows none of the transport's rules.
+func connect(t *testing.T, s *restartableServer, key *keys.Ring, id string) (*nats.Conn, error) {
 	config := &tls.Config{InsecureSkipVerify: true}
 	if key != nil {
 		config = key.Config(keys.Coordinator)
@@ -78,9 +78,9 @@ func TestKeysOfServers(t *testing.T) {
 }
 
 // routed starts two servers, of which the second dials the first.
-func routed(t *testing.T, first, second *keys.Ring, log *zap.Logger) [2]*instance {
+func routed(t *testing.T, first, second *keys.Ring, log *zap.Logger) [2]*restartableServer {
 	s := start(t, Options{Name: "a", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: first, Log: log})
-	return [2]*instance{s, start(t, Options{Name: "b", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
+	return [2]*restartableServer{s, start(t, Options{Name: "b", ClusterName: "c", Port: testports.Number(t), ClusterPort: testports.Number(t), Keys: second, Log: log, Routes: []string{s.ClusterURL()}})}
 }
 
 func TestKeysOfRoutes(t *testing.T) {

@@ -45,31 +45,31 @@ func publish(t testing.TB, c Transport, subject string, m Message) {
 	}
 }
 
-// eachCarrier runs the suite's test on every carrier. A test gets two ends,
-// which in the local carrier are one.
-func eachCarrier(t *testing.T, test func(t *testing.T, a, b Transport)) {
+// eachTransport runs a test on every kind of transport. The test gets two ends, which are the same
+// object for the in-process transport.
+func eachTransport(t *testing.T, test func(t *testing.T, a, b Transport)) {
 	t.Run("local", func(t *testing.T) {
 		l := NewLocal()
-		defer closeCarrier(t, l)
+		defer closeTransport(t, l)
 		test(t, l, l)
 	})
 	t.Run("nats", func(t *testing.T) {
 		server := startServer(t, 0)
 		defer server.stop()
 		a, b := dial(t, server.url, nil), dial(t, server.url, nil)
-		defer closeCarrier(t, a)
-		defer closeCarrier(t, b)
+		defer closeTransport(t, a)
+		defer closeTransport(t, b)
 		test(t, a, b)
 	})
 }
 
-func closeCarrier(t *testing.T, c Transport) {
+func closeTransport(t *testing.T, c Transport) {
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestDelivers(t *testing.T) { eachCarrier(t, testDelivers) }
+func TestDelivers(t *testing.T) { eachTransport(t, testDelivers) }
 
 func testDelivers(t *testing.T, a, b Transport) {
 	got, own := collect(t, b, ReplicaInbox("x", "c1")), collect(t, a, ReplicaInbox("x", "c1"))
@@ -91,7 +91,7 @@ func testDelivers(t *testing.T, a, b Transport) {
 	}
 }
 
-func TestWildcard(t *testing.T) { eachCarrier(t, testWildcard) }
+func TestWildcard(t *testing.T) { eachTransport(t, testWildcard) }
 
 func testWildcard(t *testing.T, a, b Transport) {
 	got := collect(t, b, AllHeartbeatSubjects("x"))
@@ -107,7 +107,7 @@ func testWildcard(t *testing.T, a, b Transport) {
 // TestOrder has two senders mix control messages and floats; each kind of each
 // sender has to arrive in order, and the function must not be called twice at
 // once.
-func TestOrder(t *testing.T) { eachCarrier(t, testOrder) }
+func TestOrder(t *testing.T) { eachTransport(t, testOrder) }
 
 func testOrder(t *testing.T, a, b Transport) {
 	const count = 400
@@ -157,7 +157,7 @@ func testOrder(t *testing.T, a, b Transport) {
 	senders.Wait()
 }
 
-func TestUnsubscribe(t *testing.T) { eachCarrier(t, testUnsubscribe) }
+func TestUnsubscribe(t *testing.T) { eachTransport(t, testUnsubscribe) }
 
 func testUnsubscribe(t *testing.T, a, b Transport) {
 	calls := make(chan Message, 16)
@@ -180,9 +180,9 @@ func testUnsubscribe(t *testing.T, a, b Transport) {
 	}
 }
 
-func TestPublishRefuses(t *testing.T) { eachCarrier(t, testPublishRefuses) }
+func TestPublishRefuses(t *testing.T) { eachTransport(t, testPublishRejects) }
 
-func testPublishRefuses(t *testing.T, a, b Transport) {
+func testPublishRejects(t *testing.T, a, b Transport) {
 	got := collect(t, b, HeartbeatSubject("x", "w1"))
 	for name, m := range badMessages() {
 		if _, local := a.(*Local); local && name == "longer than allowed" {
@@ -206,7 +206,7 @@ func testPublishRefuses(t *testing.T, a, b Transport) {
 	}
 }
 
-func TestClose(t *testing.T) { eachCarrier(t, testClose) }
+func TestClose(t *testing.T) { eachTransport(t, testClose) }
 
 func testClose(t *testing.T, a, _ Transport) {
 	unsubscribe, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {})
@@ -214,7 +214,7 @@ func testClose(t *testing.T, a, _ Transport) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		closeCarrier(t, a)
+		closeTransport(t, a)
 	}
 	unsubscribe()
 	if err := a.Publish(HeartbeatSubject("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
@@ -230,7 +230,7 @@ func testClose(t *testing.T, a, _ Transport) {
 
 func TestLocalHandsOver(t *testing.T) {
 	l := NewLocal()
-	defer closeCarrier(t, l)
+	defer closeTransport(t, l)
 	got := collect(t, l, GradientSubject("x", "j"))
 	m := chunk("c1", 0, 10)
 	publish(t, l, GradientSubject("x", "j"), m)
@@ -241,7 +241,7 @@ func TestLocalHandsOver(t *testing.T) {
 
 func TestLocalCountsWhatItDrops(t *testing.T) {
 	l := NewLocal()
-	defer closeCarrier(t, l)
+	defer closeTransport(t, l)
 	entered, leave := make(chan struct{}), make(chan struct{})
 	if _, err := l.Subscribe("cv.x", func(m Message) {
 		if m.GetPlan().Version == 0 {
@@ -254,16 +254,16 @@ func TestLocalCountsWhatItDrops(t *testing.T) {
 	publish(t, l, "cv.x", plan(0))
 	wait(t, entered, "first call")
 	const more = 3
-	for range localQueue + more {
+	for range maxLocalQueueMessages + more {
 		publish(t, l, "cv.x", plan(1))
 	}
-	if s := l.Stats(); s.Dropped != more || s.Published != localQueue+more+1 {
-		t.Errorf("%+v, want %d dropped of %d", s, more, localQueue+more+1)
+	if s := l.Stats(); s.Dropped != more || s.Published != maxLocalQueueMessages+more+1 {
+		t.Errorf("%+v, want %d dropped of %d", s, more, maxLocalQueueMessages+more+1)
 	}
 	close(leave)
 }
 
-func benchmarkCarrier(b *testing.B, from, to Transport) {
+func benchmarkTransport(b *testing.B, from, to Transport) {
 	m := chunk("c1", 0, 128<<10)
 	arrived := make(chan struct{}, 16)
 	if _, err := to.Subscribe("cv.x", func(Message) { arrived <- struct{}{} }); err != nil {
@@ -282,7 +282,7 @@ func benchmarkCarrier(b *testing.B, from, to Transport) {
 
 func BenchmarkChunkLocal(b *testing.B) {
 	l := NewLocal()
-	benchmarkCarrier(b, l, l)
+	benchmarkTransport(b, l, l)
 	_ = l.Close()
 }
 
@@ -290,7 +290,7 @@ func BenchmarkChunkNATS(b *testing.B) {
 	server := startServer(b, 0)
 	defer server.stop()
 	from, to := dial(b, server.url, nil), dial(b, server.url, nil)
-	benchmarkCarrier(b, from, to)
+	benchmarkTransport(b, from, to)
 	_, _ = from.Close(), to.Close()
 }
 

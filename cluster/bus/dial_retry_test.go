@@ -19,9 +19,9 @@ import (
 	"convoy/internal/test/testports"
 )
 
-// awaitAbsent calls Await for a port without a server. It returns once Await has logged that it
+// dialAbsentServer calls Await for a port without a server. It returns once Await has logged that it
 // waits.
-func awaitAbsent(ctx context.Context, t *testing.T, port int) <-chan error {
+func dialAbsentServer(ctx context.Context, t *testing.T, port int) <-chan error {
 	t.Helper()
 	core, lines := observer.New(zap.WarnLevel)
 	logged, ended := make(chan struct{}, 1), make(chan error, 1)
@@ -49,12 +49,12 @@ func awaitAbsent(ctx context.Context, t *testing.T, port int) <-chan error {
 	return ended
 }
 
-// With a real clock, a short attempt can time out before the refusal arrives.
+// With a real clock, a short attempt can time out before the rejection arrives.
 func TestAwaitLogsTheCause(t *testing.T) {
 	address := testports.Address(t)
 	synctest.Test(t, func(t *testing.T) {
 		core, lines := observer.New(zap.WarnLevel)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*firstWait)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*firstDialTimeout)
 		defer cancel()
 		refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
 		_, err := Await(ctx, Options{URLs: []string{address}, Pipe: refuse, Log: zap.New(core)})
@@ -71,7 +71,7 @@ func TestAwaitConnectsToALateServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
 	defer cancel()
 	port := testports.Number(t)
-	ended := awaitAbsent(ctx, t, port)
+	ended := dialAbsentServer(ctx, t, port)
 	defer startServer(t, port).stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
@@ -81,7 +81,7 @@ func TestAwaitConnectsToALateServer(t *testing.T) {
 func TestAwaitEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := awaitAbsent(ctx, t, testports.Number(t))
+	ended := dialAbsentServer(ctx, t, testports.Number(t))
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
@@ -93,7 +93,7 @@ func TestAwaitEndsIfTheServerRefuses(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
 	defer cancel()
 	port := testports.Number(t)
-	ended := awaitAbsent(ctx, t, port)
+	ended := dialAbsentServer(ctx, t, port)
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: port, NoSigs: true, NoLog: true, Username: "me", Password: "secret"})
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,30 @@
+package bus
+
+import "convoy/cluster/metrics"
+
+// StatsSource provides message counters. The transports and mesh.Mesh implement it.
+type StatsSource interface{ Stats() Stats }
+
+// Show registers the bus's Prometheus metrics with m. Each metric is the sum of the counters of the
+// transport c, if c has counters, and of the additional sources.
+func Show(c Transport, m *metrics.Process, sources ...StatsSource) {
+	if counter, ok := c.(StatsSource); ok {
+		sources = append([]StatsSource{counter}, sources...)
+	}
+	if len(sources) == 0 {
+		return
+	}
+	m.RegisterTransport(func() (sum metrics.TransportStats) {
+		for _, source := range sources {
+			s := source.Stats()
+			sum.SentMessages += s.Published
+			sum.SentBytes += s.SentBytes
+			sum.ReceivedMessages += s.Received
+			sum.ReceivedBytes += s.ReceivedBytes
+			sum.LostMessages += s.Lost
+			sum.DroppedMessages += s.Dropped
+			sum.MalformedMessages += s.Malformed
+		}
+		return sum
+	})
+}

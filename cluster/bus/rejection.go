@@ -1,0 +1,60 @@
+package bus
+
+import "errors"
+
+// RejectReason says why a receiver rejected a message that arrived intact. The reasons form a fixed
+// list, so that they can serve as a metric label.
+type RejectReason string
+
+// These are the reasons for rejecting a message. Some rejections also occur in a healthy cluster, because
+// a message may arrive late, be resent as a precaution, or come from a leader that was just replaced.
+const (
+	WrongCluster   RejectReason = "cluster"    // the message is from another cluster that has the same name
+	WrongJob       RejectReason = "job"        // the message is for a job other than the receiver's current job
+	WrongRecipe    RejectReason = "recipe"     // the message is for a job with the same name but other settings
+	WrongStep      RejectReason = "step"       // the message is for a step that is finished or too far ahead
+	WrongChain     RejectReason = "chain"      // the message was computed from another training state (its chain hash differs)
+	StaleTerm      RejectReason = "term"       // the message belongs to a deposed leader or a superseded plan
+	WrongSender    RejectReason = "sender"     // the sender does not take part in the job
+	Duplicate      RejectReason = "duplicate"  // the receiver already has this message
+	DigestMismatch RejectReason = "digest"     // the gradient does not match the digest in its ledger row
+	Malformed      RejectReason = "malformed"  // the message has impossible numbers, names or lengths
+	Unexpected     RejectReason = "unexpected" // the receiver does not handle this kind of message
+)
+
+// Error implements the error interface, so that a RejectReason can be returned as an error.
+func (r RejectReason) Error() string { return "refused: " + string(r) }
+
+// Rejection describes a message that its receiver rejected, for logs and metrics.
+type Rejection struct {
+	Kind string // the name of the message's kind in the protobuf envelope, such as "partial"
+	From string // the name of the process that sent the message
+	Err  error  // a RejectReason, or another error that describes how the message is malformed
+}
+
+// Reject returns a Rejection with m's kind and sender, and with err as the cause.
+func (m Message) Reject(err error) Rejection {
+	return Rejection{Kind: m.kindName(), From: m.From, Err: err}
+}
+
+func (m Message) kindName() string {
+	envelope := m.ProtoReflect()
+	return string(envelope.WhichOneof(envelope.Descriptor().Oneofs().ByName("body")).Name())
+}
+
+// CheckCluster returns WrongCluster unless the message carries the cluster ID uid. Two clusters may share
+// both a name and a NATS server, so the subject does not identify the cluster. While uid is "", because
+// the process has not yet learned its cluster ID, every message is rejected.
+func (m Message) CheckCluster(uid string) error {
+	if uid == "" || m.Cluster != uid {
+		return WrongCluster
+	}
+	return nil
+}
+
+// Reason returns the RejectReason that r.Err wraps, or Malformed if r.Err wraps none.
+func (r Rejection) Reason() RejectReason {
+	reason := Malformed
+	errors.As(r.Err, &reason)
+	return reason
+}
