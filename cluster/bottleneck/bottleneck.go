@@ -1,5 +1,10 @@
-// Package bottleneck finds a job's bottleneck from the times of its last steps. Each rule estimates the
-// largest fraction of a step that its remedy could save. The rule with the largest saving wins.
+// Package bottleneck finds what limits a job's speed, from the timings of its latest steps. Each diagnose
+// method checks one possible cause, and estimates the largest fraction of a step that its remedy could save.
+// Explain reports the cause with the largest saving; start reading there.
+//
+// The tests are in the parent folder:
+//
+//	go test ./cluster -run Bottleneck
 package bottleneck
 
 import (
@@ -16,7 +21,7 @@ import (
 	"convoy/job"
 )
 
-// The causes.
+// These are the possible causes of a bottleneck, as reported in api.Timing.Cause.
 const (
 	Arithmetic     = "arithmetic"
 	SlowWorker     = "slow_worker"
@@ -28,74 +33,89 @@ const (
 )
 
 const (
-	worthNaming = 0.15 // share of a step
-	slowFrom    = 1.8  // times what the usual worker takes for an example
-	muchSending = 0.4  // share of a step
-	// thinUpTo is in bits a second. Above it, the time goes to handling messages, not to the wire.
-	thinUpTo = 1.5e9
-	// thinFrom is in seconds. Shorter times count as latency, not as a lack of bandwidth.
-	thinFrom = 0.005
+	// minReportedSaving is the fraction of a step that a remedy must save for its cause to be reported. A
+	// lower value would blame normal overheads for a job that is limited by its arithmetic.
+	minReportedSaving = 0.15
+	// slowWorkerRatio is how many times the median time per example a worker must take to count as slow. A
+	// ratio near 1 would flag ordinary differences between hosts.
+	slowWorkerRatio = 1.8
+	// highCommunicationFraction is the fraction of a step from which communication counts as a bottleneck.
+	// Every distributed step communicates, so a much lower value would flag most jobs.
+	highCommunicationFraction = 0.4
+	// maxSlowLinkBandwidth is the highest bandwidth, in bits per second, at which a link counts as slow.
+	// Above it, the time goes to handling messages and not to the wire.
+	maxSlowLinkBandwidth = 1.5e9
+	// minSlowLinkSeconds is the shortest communication time per step that is blamed on low bandwidth.
+	// Shorter times count as latency.
+	minSlowLinkSeconds = 0.005
 
-	namedSpares = 8
+	// maxListedSpares keeps the explanation short. It limits the reasons listed for unused workers, and the
+	// worker names in each sentence.
+	maxListedSpares = 8
 )
 
+// A finding is one possible bottleneck, with the fraction of a step that its remedy could save and a message
+// for the user. The zero value means that the cause does not apply.
 type finding struct {
-	cause string
-	gain  float64
-	text  string
+	cause         string
+	savedFraction float64
+	message       string
 }
 
-// step is a Timing with the values derived from it.
-type step struct {
+// A stepProfile holds a job's measured step timings, and splits them into computation and communication.
+type stepProfile struct {
 	*api.Timing
-	recipe        job.Recipe
-	busy          int     // workers with blocks
-	compute, rest float64 // seconds of the worker that computes longest, and those of sending
+	recipe               job.Recipe
+	numActiveWorkers     int     // the number of workers that compute at least one micro-batch
+	computeSeconds       float64 // the longest time that any worker computes in a step
+	communicationSeconds float64 // the step's time apart from computing and waiting for coordinators
 }
 
-func stepOf(t *api.Timing, r job.Recipe) step {
-	s := step{Timing: t, recipe: r}
+func newStepProfile(t *api.Timing, r job.Recipe) stepProfile {
+	s := stepProfile{Timing: t, recipe: r}
 	for _, w := range t.Workers {
-		s.compute = max(s.compute, w.ComputeSeconds)
+		s.computeSeconds = max(s.computeSeconds, w.ComputeSeconds)
 		if w.MicroBatches > 0 {
-			s.busy++
+			s.numActiveWorkers++
 		}
 	}
-	s.rest = max(0, t.StepSeconds-s.compute-t.HoldSeconds)
+	s.communicationSeconds = max(0, t.StepSeconds-s.computeSeconds-t.HoldSeconds)
 	return s
 }
 
-// LinksLimit reports whether low bandwidth costs much of a step, and how many seconds. If the
-// leader has left workers idle, the seconds are a lower bound: the time that explains why twice as
-// many workers were no faster.
+// LinksLimit reports whether low bandwidth costs a large part of a step, and how many seconds it costs. If
+// the leader has left workers unused, the seconds are a lower bound: they include the communication time
+// that would explain why twice as many workers were no faster.
 func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
-	s := stepOf(t, r)
-	seconds = s.rest
-	if t.EnoughWorkers > 0 && s.busy > 0 {
+	s := newStepProfile(t, r)
+	seconds = s.communicationSeconds
+	if t.EnoughWorkers > 0 && s.numActiveWorkers > 0 {
 		largest := func(workers int) float64 { return float64(steptime.LargestShare(steptime.Units(r), workers)) }
-		seconds += s.compute - s.compute*largest(min(2*s.busy, len(t.Workers)))/largest(s.busy)
+		seconds += s.computeSeconds - s.computeSeconds*largest(min(2*s.numActiveWorkers, len(t.Workers)))/largest(s.numActiveWorkers)
 	}
-	return seconds, s.thin(seconds) && s.share(seconds) >= muchSending
+	return seconds, s.impliesSlowLink(seconds) && s.fractionOfStep(seconds) >= highCommunicationFraction
 }
 
-// Explain sets t's cause, gain and sentence.
+// Explain diagnoses the bottleneck of a job with the step timings t. It sets t.Cause, t.Gain (the fraction of
+// a step that the remedy could save) and t.Why (the explanation for the user).
 func Explain(t *api.Timing, r job.Recipe) {
-	s := stepOf(t, r)
-	best := slices.MaxFunc([]finding{s.data(), s.slowWorker(), s.thinWorker(), s.sending(), s.coordinators()}, func(a, b finding) int { return cmp.Compare(a.gain, b.gain) })
-	switch leader := s.slowLeader(); {
-	case leader.gain >= worthNaming:
+	s := newStepProfile(t, r)
+	best := slices.MaxFunc([]finding{s.diagnoseDataLoading(), s.diagnoseSlowWorker(), s.diagnoseSlowWorkerLink(), s.diagnoseCommunication(), s.diagnoseCoordinatorWait()}, func(a, b finding) int { return cmp.Compare(a.savedFraction, b.savedFraction) })
+	switch leader := s.diagnoseSlowLeaderLink(); {
+	case leader.savedFraction >= minReportedSaving:
 		best = leader
-	case best.gain >= worthNaming:
+	case best.savedFraction >= minReportedSaving:
 	case t.EnoughWorkers > 0:
-		best = s.tooMany()
+		best = s.diagnoseTooManyWorkers()
 	default:
-		best = s.arithmetic()
+		best = s.diagnoseComputeBound()
 	}
-	t.Cause, t.Gain, t.Why = best.cause, best.gain, best.text+s.spares()+s.waiting()
+	t.Cause, t.Gain, t.Why = best.cause, best.savedFraction, best.message+s.describeSpares()+s.describeWaitingWorkers()
 }
 
-// spares says why each spare waits, and when it is tried again. Spares with one reason share a sentence.
-func (s step) spares() (all string) {
+// describeSpares explains why the job does not use each spare worker, and when the leader tries that worker
+// again. Spares with the same reason share a sentence.
+func (s stepProfile) describeSpares() (all string) {
 	why := func(w *api.WorkerTiming) string {
 		if w.RetrySeconds == 0 {
 			return w.Spare + ". The job ends before the next try."
@@ -111,171 +131,177 @@ func (s step) spares() (all string) {
 		}
 		names[reason] = append(names[reason], w.Worker)
 	}
-	for _, reason := range reasons[:min(len(reasons), namedSpares)] {
-		all += fmt.Sprintf(" %s is a spare, because %s", eachOf(names[reason]), reason)
+	for _, reason := range reasons[:min(len(reasons), maxListedSpares)] {
+		all += fmt.Sprintf(" %s is a spare, because %s", formatWorkerNames(names[reason]), reason)
 	}
-	return all + text.If(len(reasons) > namedSpares, " `-o json` lists the other spares.")
+	return all + text.If(len(reasons) > maxListedSpares, " `-o json` lists the other spares.")
 }
 
-// waiting names the workers that have no share, although they are not spares.
-func (s step) waiting() (all string) {
+// describeWaitingWorkers explains why some workers have no micro-batches although they are not spares: they
+// are joining, about to be tried, or paused.
+func (s stepProfile) describeWaitingWorkers() (all string) {
 	for _, role := range [][2]string{
 		{"joining", "is not ready: it is silent, loads the job or the model, or waits until its link is measured"},
 		{"on_trial", "is about to be tried"},
 		{"paused", "pauses for a few steps, which show whether it helps"},
 	} {
 		if idle := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Role == role[0] && w.MicroBatches == 0 }); len(idle) > 0 {
-			all += fmt.Sprintf(" %s %s.", eachOf(lists.Map(idle, (*api.WorkerTiming).GetWorker)), role[1])
+			all += fmt.Sprintf(" %s %s.", formatWorkerNames(lists.Map(idle, (*api.WorkerTiming).GetWorker)), role[1])
 		}
 	}
 	return all
 }
 
-func eachOf(names []string) string {
-	return text.If(len(names) > 1, "Each of ") + lists.First(names, namedSpares)
+func formatWorkerNames(names []string) string {
+	return text.If(len(names) > 1, "Each of ") + lists.First(names, maxListedSpares)
 }
 
-func (s step) share(seconds float64) float64 { return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9)) }
-
-// part describes some seconds of a step.
-func (s step) part(seconds float64) string {
-	return fmt.Sprintf("%.0f %% of a step of %.1f ms", 100*s.share(seconds), 1000*s.StepSeconds)
+func (s stepProfile) fractionOfStep(seconds float64) float64 {
+	return min(1, max(0, seconds)/max(s.StepSeconds, 1e-9))
 }
 
-// slowWorker compares with the step that the slowest worker would allow at the usual speed.
-func (s step) slowWorker() finding {
+// formatFractionOfStep formats a duration as a percentage of the step time, such as "40 % of a step of 12.0 ms".
+func (s stepProfile) formatFractionOfStep(seconds float64) string {
+	return fmt.Sprintf("%.0f %% of a step of %.1f ms", 100*s.fractionOfStep(seconds), 1000*s.StepSeconds)
+}
+
+// diagnoseSlowWorker checks whether one worker computes much more slowly than the median. The saving is the
+// time that the step would gain if all workers had the median speed.
+func (s stepProfile) diagnoseSlowWorker() finding {
 	known := slices.DeleteFunc(slices.Clone(s.Workers), func(w *api.WorkerTiming) bool { return w.ExampleSeconds == 0 || w.Spare != "" && w.ThinLink })
 	if len(known) < 2 {
 		return finding{}
 	}
 	slices.SortFunc(known, func(a, b *api.WorkerTiming) int { return cmp.Compare(a.ExampleSeconds, b.ExampleSeconds) })
-	slow, usual, sharing := known[len(known)-1], known[(len(known)-1)/2].ExampleSeconds, s.busy
-	if slow.ExampleSeconds < slowFrom*usual || slow.DataSeconds > slow.ComputeSeconds/4 {
+	slow, usual, sharing := known[len(known)-1], known[(len(known)-1)/2].ExampleSeconds, s.numActiveWorkers
+	if slow.ExampleSeconds < slowWorkerRatio*usual || slow.DataSeconds > slow.ComputeSeconds/4 {
 		return finding{}
 	}
 	if slow.MicroBatches == 0 {
 		sharing++
 	}
-	gain := s.share(s.compute - usual*float64(s.recipe.Batch)/float64(sharing))
+	gain := s.fractionOfStep(s.computeSeconds - usual*float64(s.recipe.Batch)/float64(sharing))
 	return finding{SlowWorker, gain, fmt.Sprintf("%s takes %.1f times as long as the others for an example, and computes %d of %d micro-batches: "+
 		"stop other programs on its machine, check its --threads, or replace it, to save up to %s.",
-		slow.Worker, slow.ExampleSeconds/usual, slow.MicroBatches, s.recipe.MicroBatches, s.part(gain*s.StepSeconds))}
+		slow.Worker, slow.ExampleSeconds/usual, slow.MicroBatches, s.recipe.MicroBatches, s.formatFractionOfStep(gain*s.StepSeconds))}
 }
 
-// data finds the worker that waits longest for its examples.
-func (s step) data() (f finding) {
+// diagnoseDataLoading reports the worker that waits longest for its training examples.
+func (s stepProfile) diagnoseDataLoading() (f finding) {
 	for _, w := range s.Workers {
-		if gain := s.share(w.DataSeconds); gain > f.gain {
+		if gain := s.fractionOfStep(w.DataSeconds); gain > f.savedFraction {
 			f = finding{Data, gain, fmt.Sprintf("Waiting for examples takes %s, longest for %s: faster links or disks for the coordinators, "+
-				"more coordinators, or a larger --cache-size save up to that share.", s.part(w.DataSeconds), w.Worker)}
+				"more coordinators, or a larger --cache-size save up to that share.", s.formatFractionOfStep(w.DataSeconds), w.Worker)}
 		}
 	}
 	return f
 }
 
-// thinWorker finds the slowest link among those that are slower than the best one and carry gradients.
-func (s step) thinWorker() finding {
-	thin := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.ThinLink && w.MicroBatches > 0 })
-	if len(thin) == 0 {
+// diagnoseSlowWorkerLink reports the active worker with the lowest bandwidth, if its link is clearly slower
+// than the best worker's.
+func (s stepProfile) diagnoseSlowWorkerLink() finding {
+	slowLinks := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.ThinLink && w.MicroBatches > 0 })
+	if len(slowLinks) == 0 {
 		return finding{}
 	}
 	slowest := func(w *api.WorkerTiming) float64 { return min(w.SendBandwidth, w.ReceiveBandwidth) }
 	compare := func(a, b *api.WorkerTiming) int { return cmp.Compare(slowest(a), slowest(b)) }
-	w, best := slices.MinFunc(thin, compare), slices.MaxFunc(s.Workers, compare)
-	return finding{ThinLink, s.share(s.rest), fmt.Sprintf("The network takes %s, longest for %s, which sends %s and receives %s, while %s sends %s and receives %s: "+
-		"a faster link for %[2]s or a larger batch (--plan-for) saves up to that share.", s.part(s.rest), w.Worker,
+	w, best := slices.MinFunc(slowLinks, compare), slices.MaxFunc(s.Workers, compare)
+	return finding{ThinLink, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("The network takes %s, longest for %s, which sends %s and receives %s, while %s sends %s and receives %s: "+
+		"a faster link for %[2]s or a larger batch (--plan-for) saves up to that share.", s.formatFractionOfStep(s.communicationSeconds), w.Worker,
 		steptime.Rate(w.SendBandwidth), steptime.Rate(w.ReceiveBandwidth), best.Worker, steptime.Rate(best.SendBandwidth), steptime.Rate(best.ReceiveBandwidth))}
 }
 
-// slowLeader finds a leader whose link is slower than the workers'. It receives every gradient, so it can
-// also be the reason why workers are spares.
-func (s step) slowLeader() finding {
+// diagnoseSlowLeaderLink checks whether the leader's link is slower than the workers'. The leader receives
+// every gradient, so its link can also be the reason why the job leaves workers unused.
+func (s stepProfile) diagnoseSlowLeaderLink() finding {
 	if s.SlowLeaderBandwidth == 0 {
 		return finding{}
 	}
-	idle := 1 - float64(s.busy)/float64(min(len(s.Workers), steptime.Units(s.recipe)))
-	seconds := s.StepSeconds - s.compute + float64(idle*s.compute)
-	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
+	idle := 1 - float64(s.numActiveWorkers)/float64(min(len(s.Workers), steptime.Units(s.recipe)))
+	seconds := s.StepSeconds - s.computeSeconds + float64(idle*s.computeSeconds)
+	return finding{ThinLink, s.fractionOfStep(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
 		"give it a faster link and a free core, or let another coordinator lead if there is one (%s), to save up to %s.",
-		s.Leader, steptime.Rate(s.SlowLeaderBandwidth), steptime.Rate(s.measured()), transferLeader, s.part(seconds))}
+		s.Leader, steptime.Rate(s.SlowLeaderBandwidth), steptime.Rate(s.bestMeasuredBandwidth()), transferLeaderCommand, s.formatFractionOfStep(seconds))}
 }
 
-const transferLeader = "`coordinator cluster transfer-leader`"
+const transferLeaderCommand = "`coordinator cluster transfer-leader`"
 
-func (s step) sending() finding {
-	gain := s.share(s.rest)
+func (s stepProfile) diagnoseCommunication() finding {
+	gain := s.fractionOfStep(s.communicationSeconds)
 	switch {
-	case gain < muchSending:
+	case gain < highCommunicationFraction:
 		return finding{}
-	case s.thin(s.rest):
-		return s.thinLink(s.rest)
+	case s.impliesSlowLink(s.communicationSeconds):
+		return s.diagnoseLowBandwidth(s.communicationSeconds)
 	case len(s.Workers) > 1:
-		return s.tooMany()
+		return s.diagnoseTooManyWorkers()
 	}
-	return finding{ShortSteps, gain, fmt.Sprintf("Messages and updates take %s, because batch %d is small for this network: a larger batch saves up to that share.", s.part(s.rest), s.recipe.Batch)}
+	return finding{ShortSteps, gain, fmt.Sprintf("Messages and updates take %s, because batch %d is small for this network: a larger batch saves up to that share.", s.formatFractionOfStep(s.communicationSeconds), s.recipe.Batch)}
 }
 
-func (s step) thin(seconds float64) bool {
-	return s.LinkBytes > 0 && seconds >= thinFrom && steptime.Bandwidth(float64(s.LinkBytes), seconds) < thinUpTo
+func (s stepProfile) impliesSlowLink(seconds float64) bool {
+	return s.LinkBytes > 0 && seconds >= minSlowLinkSeconds && steptime.Bandwidth(float64(s.LinkBytes), seconds) < maxSlowLinkBandwidth
 }
 
-// measured is the bandwidth of the best link in its slower direction, or 0 if none was measured.
-func (s step) measured() (best float64) {
+// bestMeasuredBandwidth returns the bandwidth of the best worker's link in its slower direction, in bits per
+// second. It returns 0 if no link was measured.
+func (s stepProfile) bestMeasuredBandwidth() (best float64) {
 	for _, w := range s.Workers {
 		best = max(best, min(w.SendBandwidth, w.ReceiveBandwidth))
 	}
 	return best
 }
 
-func (s step) thinLink(seconds float64) finding {
+func (s stepProfile) diagnoseLowBandwidth(seconds float64) finding {
 	remedies := []string{"a faster link"}
 	if !s.recipe.BFloat16() {
 		remedies = append(remedies, "`wire: bf16`")
 	}
 	rate := fmt.Sprintf("an estimated %.0f Mbit/s", steptime.Bandwidth(float64(s.LinkBytes), seconds)/1e6)
-	if measured := s.measured(); measured > 0 {
+	if measured := s.bestMeasuredBandwidth(); measured > 0 {
 		rate = "up to " + steptime.Rate(measured)
 	}
-	return finding{ThinLink, s.share(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
-		s.part(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", ")) +
-		text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeader))}
+	return finding{ThinLink, s.fractionOfStep(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
+		s.formatFractionOfStep(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", ")) +
+		text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeaderCommand))}
 }
 
-func (s step) tooMany() finding {
+func (s stepProfile) diagnoseTooManyWorkers() finding {
 	all, enough := len(s.Workers), int(s.EnoughWorkers)
-	switch blocks := steptime.Units(s.recipe); {
-	case enough == 0 || s.share(s.rest) >= muchSending:
-	case enough == blocks:
-		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", blocks, all)}
-	case steptime.LargestShare(blocks, all) == steptime.LargestShare(blocks, enough):
+	switch units := steptime.Units(s.recipe); {
+	case enough == 0 || s.fractionOfStep(s.communicationSeconds) >= highCommunicationFraction:
+	case enough == units:
+		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", units, all)}
+	case steptime.LargestShare(units, all) == steptime.LargestShare(units, enough):
 		return finding{TooManyWorkers, 0, fmt.Sprintf("%d workers are no faster than %d, because they cannot share %d micro-batches evenly: add workers, or raise micro_batches, as `--plan-for %[1]d` does.", all, enough, s.recipe.MicroBatches)}
 	}
 	remedy := "fewer workers (workers.max)"
 	if enough > 0 {
 		remedy = fmt.Sprintf("`workers: {max: %d}`", enough)
 	}
-	return finding{TooManyWorkers, s.share(s.rest), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
-		all, s.recipe.Batch, s.part(s.rest), remedy)}
+	return finding{TooManyWorkers, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
+		all, s.recipe.Batch, s.formatFractionOfStep(s.communicationSeconds), remedy)}
 }
 
-func (s step) coordinators() finding {
+func (s stepProfile) diagnoseCoordinatorWait() finding {
 	whom, remedy := "the Raft log", "faster disks on the coordinators (see `coordinator doctor`)"
 	if s.HeldBy != "" {
 		whom, remedy = "coordinators ("+s.HeldBy+")", "faster links or free cores for them"
 	}
-	return finding{Coordinators, s.share(s.HoldSeconds), fmt.Sprintf("Waiting for %s takes %s: %s save up to that share.", whom, s.part(s.HoldSeconds), remedy)}
+	return finding{Coordinators, s.fractionOfStep(s.HoldSeconds), fmt.Sprintf("Waiting for %s takes %s: %s save up to that share.", whom, s.formatFractionOfStep(s.HoldSeconds), remedy)}
 }
 
-func (s step) arithmetic() finding {
+func (s stepProfile) diagnoseComputeBound() finding {
 	remedy := "twice as many workers or cores"
-	if 2*s.busy > steptime.Units(s.recipe) {
+	if 2*s.numActiveWorkers > steptime.Units(s.recipe) {
 		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
 	}
-	gain := s.share(s.compute / 2)
-	thin := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" && w.ThinLink })
-	if could := min(s.busy+len(thin), steptime.Units(s.recipe)); could > s.busy {
-		gain = s.share(s.compute * float64(could-s.busy) / float64(could))
-		return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s: faster links would let the spares share it, and save up to %.0f %%.", s.part(s.compute), 100*gain)}
+	gain := s.fractionOfStep(s.computeSeconds / 2)
+	slowLinkSpares := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" && w.ThinLink })
+	if could := min(s.numActiveWorkers+len(slowLinkSpares), steptime.Units(s.recipe)); could > s.numActiveWorkers {
+		gain = s.fractionOfStep(s.computeSeconds * float64(could-s.numActiveWorkers) / float64(could))
+		return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s: faster links would let the spares share it, and save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), 100*gain)}
 	}
-	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.part(s.compute), remedy, 100*gain)}
+	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), remedy, 100*gain)}
 }

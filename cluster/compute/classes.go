@@ -9,16 +9,16 @@ import (
 	"convoy/nn"
 )
 
-// prepareClasses prepares the targets, and the recipe's sampling by class and class weights. Only the
-// last two need the labels of all training examples.
-func (c *Computer) prepareClasses(ctx context.Context) error {
-	r, set := c.job.Recipe, c.feed.set
+// initTargets loads the table that maps labels to the targets of the loss. If the recipe samples by class
+// or weights its classes, initTargets also reads the labels of all training examples to count the classes.
+func (c *Computer) initTargets(ctx context.Context) error {
+	r, set := c.job.Recipe, c.loader.dataset
 	table, err := core.TargetsOf(ctx, set)
 	if err != nil {
 		return fmt.Errorf("read the targets: %w", err)
 	}
 	scales := r.OutputScales(set.Manifest.Scales)
-	c.answers.table, c.answers.decoder = table, target.Decoder{Kind: table.Kind, Scales: scales}
+	c.predictionWriter.targetTable, c.predictionWriter.decoder = table, target.Decoder{Kind: table.Kind, Scales: scales}
 	c.targets = nn.Targets{Sets: table.Sets, Numbers: table.Standardised(scales)}
 	if (r.SamplesClasses() || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
 		labels, err := set.Labels(ctx, core.Train)
@@ -26,8 +26,8 @@ func (c *Computer) prepareClasses(ctx context.Context) error {
 			return fmt.Errorf("count the examples of each class: %w", err)
 		}
 		labels = labels[:set.Manifest.Labelled()]
-		c.feed.order.sampler = core.NewSampler(&set.Manifest, r, labels)
-		c.targets.Weights = core.ClassWeights(set.Manifest, labels, r.ClassWeights, c.feed.order.sampler.Balance)
+		c.loader.orderCache.sampler = core.NewSampler(&set.Manifest, r, labels)
+		c.targets.Weights = core.ClassWeights(set.Manifest, labels, r.ClassWeights, c.loader.orderCache.sampler.Balance)
 	}
 	c.pass.SetTargets(c.targets)
 	return nil

@@ -48,7 +48,7 @@ func rareJob(t *testing.T, r job.Recipe, threads int) (*Computer, []float32) {
 }
 
 // Each remedy changes training, and gives the same bits for any division of a step, any number of
-// threads, and with kept features.
+// threads, and with cached features.
 func TestRareClassesGiveOneResult(t *testing.T) {
 	head := []string{nn.Backbone}
 	for name, change := range map[string]func(r *job.Recipe){
@@ -91,7 +91,7 @@ func TestRepeatedExamplesAreChangedDifferently(t *testing.T) {
 	c, _ := rareJob(t, r, 1)
 	all := tree.Node{Low: 0, High: r.MicroBatches}
 	c.Schedule(0, []tree.Node{all})
-	b, distinct := c.batch(0, all), map[string]bool{}
+	b, distinct := c.takeTrainingBatch(0, all), map[string]bool{}
 	b.Ready(0, frozenTrain)
 	for i, label := range b.Labels {
 		if label == 1 {
@@ -103,7 +103,7 @@ func TestRepeatedExamplesAreChangedDifferently(t *testing.T) {
 	}
 }
 
-// The answers of an evaluation's nodes are those of Examine, also from several blocks.
+// The predictions for an evaluation's blocks equal those of Examine, also with several loader batches.
 func TestEvaluationsGiveAnswers(t *testing.T) {
 	for _, target := range []string{"", job.TargetSeveral} {
 		for _, frozen := range [][]string{nil, {nn.Backbone}} {
@@ -117,8 +117,8 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 				for low := range 2 {
 					n := tree.Node{Low: low, High: low + 1}
 					c.Schedule(step, []tree.Node{n})
-					whole := c.feed.schedule[0]
-					c.feed.schedule = slices.Replace(c.feed.schedule, 0, 1, block{step, n, 0, 3}, block{step, n, 3, whole.high})
+					whole := c.loader.schedule[0]
+					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatch{step, n, 0, 3}, loaderBatch{step, n, 3, whole.high})
 					answers := make([]float32, c.PredictionsLen(step, n))
 					c.ComputeBlock(params, step, n, answers, nil)
 					got = append(got, answers...)
@@ -131,16 +131,16 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 	}
 }
 
-// examined returns the answers for all test examples.
+// examined returns the predictions for all test examples.
 func examined(t *testing.T, c *Computer, params []float32) []float32 {
-	r, set := c.job.Recipe, c.feed.set
+	r, set := c.job.Recipe, c.loader.dataset
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	form, viewer := r.Data.Answers(), net.NewPass(c.feed.pool).Viewer(r.Views(0))
+	form, viewer := r.Data.Answers(), net.NewPass(c.loader.pool).Viewer(r.Views(0))
 	answers, scores := make([]float32, r.Data.Test*form.Row()), make([]float32, 2)
-	for b := range c.feed.inputs.Tests(set, 1) {
+	for b := range c.loader.preparation.Tests(set, 1) {
 		b.Ready(0, 1)
 		viewer.Examine(params, b.Images, nil, nil, scores)
 		target.Decoder{Kind: r.Data.Kind()}.Put(answers[b.Step*form.Row():], target.Value{Classes: set.Manifest.ClassesOf(int(b.Labels[0]))}, scores)
@@ -149,8 +149,8 @@ func examined(t *testing.T, c *Computer, params []float32) []float32 {
 }
 
 func TestAnswersNeedNoMemory(t *testing.T) {
-	a := answers{rows: make([]float32, 2), labels: []int32{1}}
-	if n := allocs.Steady(func() { a.put(0, a.rows) }); n != 0 {
+	a := predictionWriter{predictions: make([]float32, 2), labels: []int32{1}}
+	if n := allocs.Steady(func() { a.writePrediction(0, a.predictions) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -48,41 +48,41 @@ func inputs(t *testing.T) *core.Preparation {
 	return p
 }
 
-// feeds are both ways of preparing: in the leader's turn, and beside the
-// arithmetic.
-func feeds(t *testing.T, test int, visit func(t *testing.T, f *feed)) {
+// forEachLoader runs visit with both kinds of data loader: one that prepares examples while the worker
+// waits for the leader, and one that prepares them in the background.
+func forEachLoader(t *testing.T, test int, visit func(t *testing.T, f *dataLoader)) {
 	for name, idle := range map[string]bool{"on the pool": false, "beside it": true} {
 		t.Run(name, func(t *testing.T) {
 			pool := kernels.NewPool(1)
 			defer pool.Close()
 			r := testJob().Recipe
 			r.Data.Test = test
-			f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: 37}, Train: indexed(37), Test: indexed(test)}, inputs(t), pool)
-			f.idle, f.upcoming = idle, f.now
+			f := newDataLoader(r, &core.Set{Manifest: core.Manifest{Train: 37}, Train: indexed(37), Test: indexed(test)}, inputs(t), pool)
+			f.hasIdleCores, f.nextBatch = idle, f.currentBatch
 			if idle {
-				f.upcoming = &prepared{}
+				f.nextBatch = &preparedBatch{}
 			}
 			visit(t, f)
 		})
 	}
 }
 
-// whole takes the next block and has all of it prepared.
-func whole(f *feed) *prepared {
-	p := f.take()
-	f.ready(p, 0, len(p.labels))
+// takePreparedBatch takes the next loader batch, and waits until all its examples are prepared.
+func takePreparedBatch(f *dataLoader) *preparedBatch {
+	p := f.takeBatch()
+	f.ensurePrepared(p, 0, len(p.labels))
 	return p
 }
 
-// TestBatchPlaces: each example of a node knows its place in the step's batch,
-// which its dropout follows from, whoever computes the node.
+// TestBatchPlaces: each example of a block knows its position in the step's batch, which seeds its
+// dropout, whichever worker computes the block.
 func TestBatchPlaces(t *testing.T) {
-	feeds(t, 3, func(t *testing.T, f *feed) {
+	forEachLoader(t, 3, func(t *testing.T, f *dataLoader) {
 		j := testJob()
-		c := &Computer{job: j, feed: f}
+		c := &Computer{job: j, loader: f}
 		batch := func(step int, n tree.Node) nn.Batch {
-			f.follow(step, []tree.Node{n}, 1)
-			b := c.batch(step, n)
+			f.setSchedule(step, []tree.Node{n}, 1)
+			b := c.takeTrainingBatch(step, n)
 			if b.Ready != nil {
 				b.Ready(b.First, b.First+len(b.Labels))
 			}
@@ -102,27 +102,27 @@ func TestBatchPlaces(t *testing.T) {
 					}
 				}
 			}
-			f.stop()
+			f.discardNextBatch()
 		}
 	})
 }
 
-// TestFeedFollowsTheSchedule: every block has the examples that it should, whatever
-// was prepared ahead, and an evaluation comes in blocks.
+// TestFeedFollowsTheSchedule: every loader batch has the right examples, whatever was prefetched, and an
+// evaluation is split into several batches.
 func TestFeedFollowsTheSchedule(t *testing.T) {
 	const tests, side = 10, 384 // 0.6 MB each as floats
-	feeds(t, tests, func(t *testing.T, f *feed) {
+	forEachLoader(t, tests, func(t *testing.T, f *dataLoader) {
 		var err error
-		f.inputs, err = core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
+		f.preparation, err = core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
 		evaluation := f.sequence.PerEpoch() - 1
 		all := tree.Node{Low: 0, High: 4}
-		f.follow(evaluation, []tree.Node{{Low: 0, High: 2}, {Low: 2, High: 4}}, 1)
+		f.setSchedule(evaluation, []tree.Node{{Low: 0, High: 2}, {Low: 2, High: 4}}, 1)
 		var sizes, seen []int
 		for range len(f.schedule) - 1 {
-			p := whole(f)
+			p := takePreparedBatch(f)
 			sizes = append(sizes, len(p.labels))
 			for k := range p.labels {
 				seen = append(seen, int(math.Round(float64(p.images[k*side*side]*255))))
@@ -134,15 +134,15 @@ func TestFeedFollowsTheSchedule(t *testing.T) {
 		if want := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}; !slices.Equal(seen, want) {
 			t.Errorf("examples %v, want %v", seen, want)
 		}
-		f.rest(never)
-		if f.upcoming.block != f.schedule[len(f.schedule)-1] || f.upcoming.step.Epoch != 1 {
-			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.upcoming.block)
+		f.prefetchNextBatch(neverStop)
+		if f.nextBatch.batch != f.schedule[len(f.schedule)-1] || f.nextBatch.step.Epoch != 1 {
+			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.nextBatch.batch)
 		}
-		f.follow(evaluation+1, []tree.Node{all}, 1) // another one than was ahead
-		if p := whole(f); len(p.labels) != 10 || p.first != 0 || p.images[0] != float32(p.order.At(0))/255 {
-			t.Errorf("%d examples from %d", len(p.labels), p.first)
+		f.setSchedule(evaluation+1, []tree.Node{all}, 1) // a different batch than the prefetched one
+		if p := takePreparedBatch(f); len(p.labels) != 10 || p.firstPosition != 0 || p.images[0] != float32(p.order.At(0))/255 {
+			t.Errorf("%d examples from %d", len(p.labels), p.firstPosition)
 		}
-		f.stop()
+		f.discardNextBatch()
 	})
 }
 
@@ -156,35 +156,35 @@ func (s patterns) Example(i int, pixels []byte) int {
 	return i % 2
 }
 
-// TestNodesSeeTheSameImages: whoever prepares a node's examples, ahead or not,
-// changes them to the same bits, and differently in the next epoch.
+// TestNodesSeeTheSameImages: a block's examples are augmented to the same bits whether or not they are
+// prefetched, and differently in the next epoch.
 func TestNodesSeeTheSameImages(t *testing.T) {
-	feeds(t, 3, func(t *testing.T, f *feed) {
-		f.set = &core.Set{Train: patterns{37}, Test: patterns{3}}
+	forEachLoader(t, 3, func(t *testing.T, f *dataLoader) {
+		f.dataset = &core.Set{Train: patterns{37}, Test: patterns{3}}
 		var err error
-		f.inputs, err = core.NewPreparation(core.Manifest{Channels: 3, Height: 8, Width: 8},
+		f.preparation, err = core.NewPreparation(core.Manifest{Channels: 3, Height: 8, Width: 8},
 			job.Input{Height: 11, Width: 9, Pad: 1, Normalize: job.NormalizeUnit},
 			job.Augment{Flip: true, Crop: 3, Brightness: 0.5, Contrast: 0.5, Saturation: 0.5}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &Computer{job: testJob(), feed: f}
+		c := &Computer{job: testJob(), loader: f}
 		images := map[int]map[int][]float32{} // by epoch and example
 		for _, nodes := range [][]tree.Node{{{Low: 0, High: 4}}, {{Low: 0, High: 2}, {Low: 2, High: 3}, {Low: 3, High: 4}}} {
 			for step := range f.sequence.Len() {
 				if f.sequence.At(step).Evaluation {
 					continue
 				}
-				f.follow(step, nodes, 1)
+				f.setSchedule(step, nodes, 1)
 				for _, n := range nodes {
-					c.batch(step, n)
-					f.ready(f.now, 0, len(f.now.labels))
-					for k, i := range f.now.indices {
-						image := f.now.images[k*f.inputs.Len():][:f.inputs.Len()]
-						seen := images[f.now.step.Epoch]
+					c.takeTrainingBatch(step, n)
+					f.ensurePrepared(f.currentBatch, 0, len(f.currentBatch.labels))
+					for k, i := range f.currentBatch.exampleIndices {
+						image := f.currentBatch.images[k*f.preparation.Len():][:f.preparation.Len()]
+						seen := images[f.currentBatch.step.Epoch]
 						if seen == nil {
 							seen = map[int][]float32{}
-							images[f.now.step.Epoch] = seen
+							images[f.currentBatch.step.Epoch] = seen
 						}
 						if seen[i] == nil {
 							seen[i] = slices.Clone(image)
@@ -193,7 +193,7 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 						}
 					}
 				}
-				f.rest(never)
+				f.prefetchNextBatch(neverStop)
 			}
 		}
 		for i, image := range images[0] {
@@ -204,7 +204,7 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 	})
 }
 
-// TestRestEnds: what was not prepared when there was enough is, once its turn comes.
+// TestRestEnds: examples that an interrupted prefetch has left out are prepared on demand.
 func TestRestEnds(t *testing.T) {
 	pool := kernels.NewPool(1)
 	defer pool.Close()
@@ -212,17 +212,17 @@ func TestRestEnds(t *testing.T) {
 	r.Batch = r.Data.Train // three tasks
 	all := []tree.Node{{Low: 0, High: r.MicroBatches}}
 	for tasks := range 4 {
-		f := newFeed(r, &core.Set{Manifest: core.Manifest{Train: r.Data.Train}, Train: indexed(r.Data.Train), Test: indexed(3)}, inputs(t), pool)
-		f.idle, f.upcoming = false, f.now
-		f.follow(0, all, 1)
+		f := newDataLoader(r, &core.Set{Manifest: core.Manifest{Train: r.Data.Train}, Train: indexed(r.Data.Train), Test: indexed(3)}, inputs(t), pool)
+		f.hasIdleCores, f.nextBatch = false, f.currentBatch
+		f.setSchedule(0, all, 1)
 		left := tasks
-		f.rest(func() bool { left--; return left < 0 })
-		for i := range f.upcoming.tasks {
-			if is := f.upcoming.tasks[i].Load() == done; is != (i < tasks) {
+		f.prefetchNextBatch(func() bool { left--; return left < 0 })
+		for i := range f.nextBatch.taskStates {
+			if is := f.nextBatch.taskStates[i].Load() == taskDone; is != (i < tasks) {
 				t.Errorf("task %d of %d is done: %t", i, tasks, is)
 			}
 		}
-		p := whole(f)
+		p := takePreparedBatch(f)
 		for k, got := range p.images {
 			if want := float32(p.order.At(k)) / 255; got != want {
 				t.Errorf("behind %d tasks example %d is %v, want %v", tasks, k, got, want)
@@ -231,8 +231,8 @@ func TestRestEnds(t *testing.T) {
 	}
 }
 
-// TestNodesMakeUpTheirParents: the nodes of a step, computed one after the other
-// or each for itself, add up to the bits of the whole step, and so do the sums of
+// TestNodesMakeUpTheirParents: the blocks of a step, computed one after the other
+// or separately, add up to the bits of the complete step, and so do the sums of
 // an evaluation, whatever was scheduled before.
 func TestNodesMakeUpTheirParents(t *testing.T) {
 	j := testJob()
@@ -259,7 +259,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	for step := range j.Sequence.Len() {
 		c.Schedule(step, []tree.Node{root})
 		whole, sums := computed(step, root)
-		c.Rest(never)
+		c.Rest(neverStop)
 		c.Schedule(step, []tree.Node{left, right})
 		a, first := computed(step, left)
 		b, second := computed(step, right)
@@ -277,7 +277,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	}
 }
 
-// TestNewRefuses: a set that cannot become the network's input is refused.
+// TestNewRefuses: New rejects a dataset that cannot become the network's input.
 func TestNewRefuses(t *testing.T) {
 	j := testJob()
 	j.Recipe.Input.Normalize = job.NormalizeSet

@@ -15,127 +15,134 @@ import (
 	"convoy/nn"
 )
 
-// A SharedFeatures is one split's features that the workers of a cluster compute once and share. They lie
-// in the Computer's feature cache. An example's values are those of all its versions, one after
-// the other. A Shared is valid during its stage, until Forget.
+// SharedFeatures gives access to the frozen layers' outputs for one dataset split, which the workers of a
+// cluster compute once and then exchange. The values are stored in the Computer's feature cache. An
+// example's values are the concatenated features of all its variants (mirror image or evaluation views).
+//
+// A SharedFeatures is valid until its training stage ends, or until Computer.Forget is called.
 type SharedFeatures struct {
-	// Key is the digest of all that decides an image's features. It does not depend on the data
-	// set, on the layers that train, or on how they train.
+	// Key is the hash of everything that determines an image's features, such as the frozen weights and the
+	// preprocessing. It does not depend on the dataset, on the trainable layers, or on how they train.
 	Key              digest.Sum
 	Split            string
 	Examples, Floats int
 
-	c     *Computer
-	shelf *shelf
-	t     int // a step of the stage
+	computer    *Computer
+	table       *featureTable
+	stepInStage int // any step of the training stage that uses these features
 }
 
-// Shares reports whether any stage of the job has features to share. Call it after Keep.
+// Shares reports whether any training stage of the job has features that the workers compute once and
+// exchange. Call it after UseFeatureCache.
 func (c *Computer) Shares() bool {
-	return c.feed.store != nil && !c.sleeps() && slices.ContainsFunc(c.keepable, func(f models.Features) bool { return f.Shared })
+	return c.loader.featureCache != nil && !c.simulatesWholeSteps() && slices.ContainsFunc(c.cacheableFeatures, func(f models.Features) bool { return f.Shared })
 }
 
-// SharedFeatures returns the features that the stage of step t shares. params are those of a state of
-// the stage. It returns none if the feature cache has no room for them.
+// SharedFeatures returns the features, one entry per split, that the workers exchange before the training
+// stage of step t. params may be the parameters of any step of that stage, because only the frozen ones
+// matter. The result is nil if the features do not fit into the feature cache.
 func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeatures) {
-	c.enter(t)
+	c.enterStage(t)
 	stage, bytes := c.job.Recipe.StageAt(t).Index, int64(0)
-	for _, sh := range c.feed.store.shelves {
-		if sh.Shared && sh.holdsIn(stage) && sh.Cut == c.feed.cuts[stage].of(sh.Evaluation) {
-			all = append(all, &SharedFeatures{Split: splitOf(c.stepOf(sh)), Examples: sh.Examples, Floats: sh.Versions * sh.Cut.Shape.Len(), c: c, shelf: sh, t: t})
-			bytes += sh.Bytes()
+	for _, table := range c.loader.featureCache.tables {
+		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.cutsByStage[stage].forStepKind(table.Evaluation) {
+			all = append(all, &SharedFeatures{Split: splitNameOf(c.stepKindFor(table)), Examples: table.Examples, Floats: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
+			bytes += table.Bytes()
 		}
 	}
-	if all == nil || !c.feed.store.holds(bytes) {
+	if all == nil || !c.loader.featureCache.canHold(bytes) {
 		return nil
 	}
-	frozen := c.frozenDigest(params)
+	frozen := c.frozenParamsDigest(params)
 	for _, s := range all {
-		s.Key = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.frontDigest, frozen, s.shelf.Cut, s.shelf.Evaluation, s.shelf.Versions, s.views()))
+		s.Key = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.featureConfigDigest, frozen, s.table.Cut, s.table.Evaluation, s.table.Versions, s.views()))
 	}
 	return all
 }
 
-// stepOf returns the kind of step that uses a shelf, before the first epoch.
-func (c *Computer) stepOf(sh *shelf) job.Step {
-	return job.Step{Evaluation: sh.Evaluation, Final: sh.Final, Validation: sh.Evaluation && !sh.Final && c.job.Recipe.Data.Val > 0, Epoch: -1}
+// stepKindFor returns a placeholder step that reads the same dataset split as a feature table. Its epoch is
+// −1, so every table counts as still needed.
+func (c *Computer) stepKindFor(table *featureTable) job.Step {
+	return job.Step{Evaluation: table.Evaluation, Final: table.Final, Validation: table.Evaluation && !table.Final && c.job.Recipe.Data.Val > 0, Epoch: -1}
 }
 
-// frontDigestOf returns the digest of a recipe's way from a stored image to its network's layers.
-func frontDigestOf(r job.Recipe, m core.Manifest, in job.Input) (digest.Sum, error) {
+// featureConfigDigestOf hashes the settings that determine an image's features apart from the weights: the
+// preprocessing, the network's architecture and the arithmetic.
+func featureConfigDigestOf(r job.Recipe, m core.Manifest, in job.Input) (digest.Sum, error) {
 	mean, deviation, err := core.InputMoments(m, in)
 	front := job.Recipe{
 		Model: r.Model, Auxiliary: r.Auxiliary, Layers: r.Layers, Input: in, Algorithm: r.Algorithm, Precision: r.Precision,
 		Data:              job.Data{Channels: r.Data.Channels, Height: r.Data.Height, Width: r.Data.Width, Photos: r.Data.Photos},
 		SimulateComputeMS: r.SimulateComputeMS, ArithmeticVersion: r.ArithmeticVersion,
 	}
-	fitted := text.If(core.EvaluatesOriginals(m, in), " fitted") // else the same bytes give their reduced photo
+	fitted := text.If(core.EvaluatesOriginals(m, in), " fitted") // evaluating the original or the downscaled photo gives different features
 	return digest.Of(fmt.Appendf(front.Canonical(), "%x %x%s", mean, deviation, fitted)), err
 }
 
-// frozenDigest returns the digest of the parameters that the current stage does not train. A
-// worker whose state is damaged thus shares with no other.
-func (c *Computer) frozenDigest(params []float32) digest.Sum {
+// frozenParamsDigest hashes the parameters that the current training stage does not train. The hash is part
+// of the feature key, so a worker with corrupted weights shares no features with healthy workers.
+func (c *Computer) frozenParamsDigest(params []float32) digest.Sum {
 	h := sha256.New()
 	for at := 0; at < len(params); {
-		span := c.form.Frozen(at, len(params))
+		span := c.gradientForm.Frozen(at, len(params))
 		at = span.End
 		if span.First < span.End {
-			h.Write(fmt.Append(nil, span)) // a hash never fails
+			h.Write(fmt.Append(nil, span)) // writing to a hash never fails
 			h.Write(floats.Bytes(params[span.First:span.End]))
 		}
 	}
 	return digest.Sum(h.Sum(nil))
 }
 
-// views returns the views whose features an example has.
+// views returns the test-time augmentations (flips and shifts) for which each example has features. The
+// zero value stands for the unchanged image only.
 func (s *SharedFeatures) views() nn.Views {
-	if r := s.c.job.Recipe; s.shelf.Evaluation && s.shelf.Versions > 1 {
+	if r := s.computer.job.Recipe; s.table.Evaluation && s.table.Versions > 1 {
 		return nn.Views{Flip: r.Evaluation.Flip, Shift: r.Evaluation.Shift}
 	}
 	return nn.Views{}
 }
 
-// MACs returns the multiply-adds for one example's features.
-func (s *SharedFeatures) MACs() int { return s.shelf.Cut.MACs * s.shelf.Versions }
+// MACs returns the multiply-adds needed to compute the features of all variants of one example.
+func (s *SharedFeatures) MACs() int { return s.table.Cut.MACs * s.table.Versions }
 
-// Put caches the features of an example, as far as there is room.
+// Put adds the features of an example to the feature cache. Features that do not fit are dropped.
 func (s *SharedFeatures) Put(index int, label int32, values []float32) {
-	size := s.shelf.Cut.Shape.Len()
-	for v := range s.shelf.Versions {
-		s.c.feed.store.put(s.shelf, version{int32(index), int32(v)}, example{values[v*size:][:size], label}, nil)
+	size := s.table.Cut.Shape.Len()
+	for v := range s.table.Versions {
+		s.computer.loader.featureCache.putVariant(s.table, variantKey{int32(index), int32(v)}, cachedExample{values[v*size:][:size], label}, nil)
 	}
 }
 
 // Get returns the features of an example, or nil if they are not cached.
 func (s *SharedFeatures) Get(index int) (values []float32) {
-	found, _ := s.c.feed.store.find(nil, s.shelf, version{index: int32(index)}, s.shelf.Versions)
+	found, _ := s.computer.loader.featureCache.appendVariants(nil, s.table, variantKey{exampleIndex: int32(index)}, s.table.Versions)
 	for _, e := range found {
-		values = append(values, e.values...)
+		values = append(values, e.features...)
 	}
 	return values
 }
 
-// Extract computes and caches the features of some examples, and returns them. The result is
-// invalid if the Computer was abandoned, or the context of its set has ended.
+// Extract runs the given examples through the frozen layers, or through the teacher, and caches and returns
+// their features. The result is invalid if the Computer was cancelled, or its dataset's context has ended.
 func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]float32) {
-	if s.shelf.Teacher {
-		return s.answers(indices)
+	if s.table.Teacher {
+		return s.extractTeacherLogits(indices)
 	}
-	c, views := s.c, s.views()
-	c.feed.piece = c.pass.Piece()
+	c, views := s.computer, s.views()
+	c.loader.evalPassExamples = c.pass.Piece()
 	for range indices {
 		values = append(values, make([]float32, s.Floats))
 	}
-	p := &prepared{block: block{step: s.t}, step: c.stepOf(s.shelf), lookup: lookup{shelf: s.shelf}}
-	cuts, keep := c.keeping(p, s.shelf.Cut)
-	for number := 0; number < s.shelf.Versions; number += views.Len() { // a mirror image is another input
-		for first, size := 0, c.feed.forwardBlock(); first < len(indices); first += size {
+	p := &preparedBatch{batch: loaderBatch{step: s.stepInStage}, step: c.stepKindFor(s.table), cacheLookup: cacheLookup{table: s.table}}
+	cuts, cacheFeatures := c.planFeatureCaching(p, s.table.Cut)
+	for variant := 0; variant < s.table.Versions; variant += views.Len() { // in training, the mirror image needs a separate forward pass
+		for first, size := 0, c.loader.forwardBatchSize(); first < len(indices); first += size {
 			failpoint.PassIn(c.job.ID, failpoint.Extract)
-			b := s.batch(p, indices[first:min(first+size, len(indices))], number)
-			c.forward(views, params, !p.step.Evaluation, b, cuts, func(at, k, view int, features []float32) {
-				if keep(at, k, view, example{features, b.Labels[k]}); at == len(cuts)-1 {
-					copy(values[first+k][(number+view)*len(features):], features)
+			b := s.inputBatch(p, indices[first:min(first+size, len(indices))], variant)
+			c.forwardFrozenLayers(views, params, !p.step.Evaluation, b, cuts, func(cutIndex, k, view int, features []float32) {
+				if cacheFeatures(cutIndex, k, view, cachedExample{features, b.Labels[k]}); cutIndex == len(cuts)-1 {
+					copy(values[first+k][(variant+view)*len(features):], features)
 				}
 			})
 		}
@@ -143,28 +150,29 @@ func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]fl
 	return values
 }
 
-// batch returns one version of some examples in the memory of the Computer, and notes them in p.
-func (s *SharedFeatures) batch(p *prepared, indices []int, number int) nn.Batch {
-	c, f, size := s.c, s.c.feed, s.c.feed.inputs.Len()
-	p.versions = p.versions[:0]
+// inputBatch returns a batch with one variant (original or mirror image) of the given examples, and records
+// their cache keys in p. The batch uses the Computer's buffers, and decodes images when Ready is called.
+func (s *SharedFeatures) inputBatch(p *preparedBatch, indices []int, variant int) nn.Batch {
+	c, dl, size := s.computer, s.computer.loader, s.computer.loader.preparation.Len()
+	p.missingKeys = p.missingKeys[:0]
 	for _, i := range indices {
-		p.versions = append(p.versions, version{int32(i), int32(number)})
+		p.missingKeys = append(p.missingKeys, variantKey{int32(i), int32(variant)})
 	}
-	c.features, c.labels = floats.Grown(c.features, len(indices)*size), floats.Grown(c.labels, len(indices))
-	return nn.Batch{Images: c.features, Labels: c.labels, Ready: func(low, high int) {
-		failpoint.PassIn(f.job, failpoint.Examples)
+	c.featureBuffer, c.labelBuffer = floats.Grown(c.featureBuffer, len(indices)*size), floats.Grown(c.labelBuffer, len(indices))
+	return nn.Batch{Images: c.featureBuffer, Labels: c.labelBuffer, Ready: func(low, high int) {
+		failpoint.PassIn(dl.jobID, failpoint.Examples)
 		for k := low; k < high; k++ {
-			one, image, label := indices[k:k+1], c.features[k*size:][:size], c.labels[k:k+1]
-			switch inputs, epoch := f.inputsAt(s.t), 0; {
-			case f.onlyFetches:
-				f.fetchInputs(p.step, one, label)
+			one, image, label := indices[k:k+1], c.featureBuffer[k*size:][:size], c.labelBuffer[k:k+1]
+			switch inputs, epoch := dl.preparationAt(s.stepInStage), 0; {
+			case dl.fetchOnly:
+				dl.fetchWithoutDecoding(p.step, one, label)
 			case p.step.Evaluation:
-				f.inputs.Evaluate(f.evaluated(p.step), one, image, label)
+				dl.preparation.Evaluate(dl.evaluationSplit(p.step), one, image, label)
 			default:
-				for inputs.Mirrors(epoch, one[0]) != (number == 1) { // the augmentation has nothing but flips
+				for inputs.Mirrors(epoch, one[0]) != (variant == 1) { // find an epoch that flips the image as wanted; flips are the only augmentation here
 					epoch++
 				}
-				inputs.Train(f.set.Train, epoch, one, image, label)
+				inputs.Train(dl.dataset.Train, epoch, one, image, label)
 			}
 		}
 	}}

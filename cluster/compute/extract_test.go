@@ -22,7 +22,9 @@ func sharedRecipe() job.Recipe {
 	return r
 }
 
-func keepAlone(c *Computer) { c.UseFeatureCache(NewFeatureCache(DefaultFeatureCacheBytes), 1<<20) }
+func usePrivateCache(c *Computer) {
+	c.UseFeatureCache(NewFeatureCache(DefaultFeatureCacheBytes), 1<<20)
+}
 
 // TestExtract: features that another Computer has extracted give the same bits, and no step reads an image.
 func TestExtract(t *testing.T) {
@@ -41,13 +43,13 @@ func TestExtract(t *testing.T) {
 			change(&r)
 			steps := r.Sequence().Len()
 			want := newFrozenJob(t, r, fromImages).run(t, 0, steps)
-			helper, f := newFrozenJob(t, r, keepAlone), newFrozenJob(t, r, keepAlone)
+			helper, f := newFrozenJob(t, r, usePrivateCache), newFrozenJob(t, r, usePrivateCache)
 			for k, from := range helper.computers[0].SharedFeatures(helper.params, 0) {
 				indices := make([]int, from.Examples)
 				for i := range indices {
 					indices[i] = len(indices) - 1 - i
 				}
-				labels, err := helper.computers[0].feed.set.Labels(t.Context(), from.Split)
+				labels, err := helper.computers[0].loader.dataset.Labels(t.Context(), from.Split)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -75,7 +77,7 @@ func TestSharedKey(t *testing.T) {
 	key := func(change func(*job.Recipe), edit func(params []float32)) digest.Sum {
 		r := sharedRecipe()
 		change(&r)
-		f := newFrozenJob(t, r, keepAlone)
+		f := newFrozenJob(t, r, usePrivateCache)
 		edit(f.params)
 		return f.computers[0].SharedFeatures(f.params, 0)[0].Key
 	}
@@ -146,7 +148,7 @@ func TestAnnounce(t *testing.T) {
 		r := frozenRecipe()
 		r.LocalSteps = c.localSteps
 		f := newFrozenJob(t, r, fromImages)
-		computer, set := f.computers[0], f.computers[0].feed.set
+		computer, set := f.computers[0], f.computers[0].loader.dataset
 		a := &announcements{t: t, window: c.window, expected: map[string][]int{}}
 		set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
 		computer.LoadWith(a)

@@ -8,217 +8,232 @@ import (
 	"convoy/nn"
 )
 
-// UseFeatureCache makes the Computer use the feature cache k, which it shares with k's other Computers of
-// the same recipe. It adds the given bytes to their memory. Call it before the first Schedule, and
-// Close at the end.
-func (c *Computer) UseFeatureCache(k *FeatureCache, bytes int64) {
-	if len(c.keepable) > 0 && k.limit > 0 {
-		c.feed.store, c.offered = k.open(c.job.Hash, c.keepable, bytes), bytes
+// UseFeatureCache makes the Computer cache the outputs of frozen layers in cache. All Computers that run the
+// same recipe on one cache share their features, and each adds quotaBytes to their common memory quota.
+// Call UseFeatureCache before the first Schedule, and call Close when the job ends.
+func (c *Computer) UseFeatureCache(cache *FeatureCache, quotaBytes int64) {
+	if len(c.cacheableFeatures) > 0 && cache.maxBytes > 0 {
+		c.loader.featureCache, c.cacheQuotaBytes = cache.acquire(c.job.Hash, c.cacheableFeatures, quotaBytes), quotaBytes
 	}
 }
 
-// Forget discards all that was computed from the parameters of frozen layers. Call it if a
-// state may have been damaged.
+// Forget discards everything that was derived from the frozen parameters: cached features, packed weights
+// and the local SGD replica. Call it if the worker's parameters may have been corrupted.
 func (c *Computer) Forget() {
 	c.Stop()
-	c.feed.now.block, c.replica = block{}, nil
+	c.loader.currentBatch.batch, c.localReplica = loaderBatch{}, nil
 	c.pass.HoldFrozen()
-	if s := c.feed.store; s != nil {
-		s.empty(func(*shelf) bool { return true })
+	if rc := c.loader.featureCache; rc != nil {
+		rc.clearTables(func(*featureTable) bool { return true })
 	}
 }
 
-// Close stops the Computer and frees the features that no other one uses.
+// Close stops the data loader, and withdraws the Computer's quota from the feature cache. Cached features
+// are freed as far as they exceed the quotas of the remaining Computers.
 func (c *Computer) Close() {
 	c.Stop()
-	if s := c.feed.store; s != nil {
-		s.close(c.offered)
-		c.feed.store = nil
+	if rc := c.loader.featureCache; rc != nil {
+		rc.release(c.cacheQuotaBytes)
+		c.loader.featureCache = nil
 	}
 }
 
-// lookup says which examples of a block are in the feature cache. Only the
-// others are prepared.
-type lookup struct {
-	shelf    *shelf    // nil if the block's examples are not cached
-	found    []example // all versions of each example that is cached
-	missing  []int     // places of the others in the block
-	versions []version // the first of each of those
+// A cacheLookup records which examples of a batch were found in the feature cache. The data loader decodes
+// only the missing examples.
+type cacheLookup struct {
+	table            *featureTable   // nil if the feature cache is not used for this batch
+	cachedVariants   []cachedExample // the features of the cache hits, in batch order, with one entry per view
+	missingPositions []int           // the positions in the batch of the cache misses
+	missingKeys      []variantKey    // the cache key of the first variant of each cache miss
 }
 
-// shelfOf returns the shelf for the examples of a step whose stage has the given cut, or nil.
-func (f *feed) shelfOf(t int, cut nn.Cut) *shelf {
-	step := f.sequence.At(t)
-	if f.store == nil || !step.Evaluation && !models.Repeats(f.recipe.AugmentAt(t)) {
+// featureTableFor returns the table that caches the features at the given cut for the split of step t. It
+// returns nil if there is none, or if random augmentation prevents caching.
+func (dl *dataLoader) featureTableFor(t int, cut nn.Cut) *featureTable {
+	step := dl.sequence.At(t)
+	if dl.featureCache == nil || !step.Evaluation && !models.Repeats(dl.recipe.AugmentAt(t)) {
 		return nil
 	}
-	stage := f.recipe.StageAt(t).Index
-	for _, sh := range f.store.shelves {
-		if sh.Cut == cut && sh.Evaluation == step.Evaluation && sh.Final == step.Final && sh.holdsIn(stage) {
-			return sh
+	stage := dl.recipe.StageAt(t).Index
+	for _, table := range dl.featureCache.tables {
+		sameSplit := table.Evaluation == step.Evaluation && table.Final == step.Final
+		if table.Cut == cut && sameSplit && table.coversStage(stage) {
+			return table
 		}
 	}
 	return nil
 }
 
-// holdsIn reports whether the shelf has features of the job's own network in a stage.
-func (sh *shelf) holdsIn(stage int) bool { return !sh.Teacher && sh.First <= stage && stage <= sh.Last }
+// coversStage reports whether the table's features are valid in the given training stage. It is false for a
+// table of teacher logits.
+func (ft *featureTable) coversStage(stage int) bool {
+	return !ft.Teacher && ft.First <= stage && stage <= ft.Last
+}
 
-// look finds the cached examples of a block, and returns how many are left to prepare.
-func (f *feed) look(p *prepared) int {
-	t, l, n := p.block.step, &p.lookup, p.block.high-p.block.low
-	clear(l.found)
-	*l = lookup{f.shelfOf(t, f.cutAt(t)), l.found[:0], l.missing[:0], l.versions[:0]}
-	if l.shelf == nil {
+// lookUpFeatures looks up each example of batch p in the feature cache, and records the hits and misses in
+// p. It returns the number of misses, which must be decoded.
+func (dl *dataLoader) lookUpFeatures(p *preparedBatch) int {
+	t, l, n := p.batch.step, &p.cacheLookup, p.batch.high-p.batch.low
+	clear(l.cachedVariants)
+	*l = cacheLookup{dl.featureTableFor(t, dl.cutAt(t)), l.cachedVariants[:0], l.missingPositions[:0], l.missingKeys[:0]}
+	if l.table == nil {
 		return n
 	}
-	views, inputs := f.viewsOf(t).Len(), f.inputsAt(t)
+	views, inputs := dl.viewsOf(t).Len(), dl.preparationAt(t)
 	for k := range n {
-		v, ok := version{index: int32(p.indexAt(k))}, false
-		if !p.step.Evaluation && inputs.Mirrors(p.epochAt(k), int(v.index)) {
-			v.number = 1
+		v, ok := variantKey{exampleIndex: int32(p.exampleIndexAt(k))}, false
+		if !p.step.Evaluation && inputs.Mirrors(p.augmentationEpochAt(k), int(v.exampleIndex)) {
+			v.variant = 1
 		}
-		if l.found, ok = f.store.find(l.found, l.shelf, v, views); !ok {
-			l.missing, l.versions = append(l.missing, k), append(l.versions, v)
+		if l.cachedVariants, ok = dl.featureCache.appendVariants(l.cachedVariants, l.table, v, views); !ok {
+			l.missingPositions, l.missingKeys = append(l.missingPositions, k), append(l.missingKeys, v)
 		}
 	}
-	return len(l.missing)
+	return len(l.missingPositions)
 }
 
-// position returns the position in the block of the k-th example that is prepared.
-func (l *lookup) position(k int) int {
-	if l.shelf == nil {
+// positionInBatch returns the position in the batch of the k-th example that the data loader decodes.
+// Cache hits are not decoded, so the position can be greater than k.
+func (l *cacheLookup) positionInBatch(k int) int {
+	if l.table == nil {
 		return k
 	}
-	return l.missing[k]
+	return l.missingPositions[k]
 }
 
-// viewsOf returns the views that step t takes of each example.
-func (f *feed) viewsOf(t int) nn.Views {
-	if f.sequence.At(t).Evaluation {
-		return f.recipe.Views(t)
+// viewsOf returns the test-time augmentations that step t applies to each example. Training steps have none.
+func (dl *dataLoader) viewsOf(t int) nn.Views {
+	if dl.sequence.At(t).Evaluation {
+		return dl.recipe.Views(t)
 	}
 	return nn.Views{}
 }
 
-// toFeatures replaces the prepared examples in b, which are of the block that was taken last, by
-// the features of all its examples. It does nothing if the step begins with the images.
-func (c *Computer) toFeatures(params []float32, b *nn.Batch) {
-	p := c.feed.now
-	cut := c.feed.cutAt(p.block.step)
-	if cut.Operators == 0 || b.Ready == nil { // or has no examples
+// replaceImagesWithFeatures replaces the images in b, the data loader's current batch, with the outputs of
+// the frozen layers. It copies cached features, and computes and caches the missing ones. It does nothing
+// if the step has no frozen first layers.
+func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
+	p := c.loader.currentBatch
+	cut := c.loader.cutAt(p.batch.step)
+	if cut.Operators == 0 || b.Ready == nil { // Ready is nil if the batch has no examples
 		return
 	}
-	views := c.feed.viewsOf(p.block.step)
-	n, size, count := p.block.high-p.block.low, cut.Shape.Len(), views.Len()
-	c.features, c.labels = floats.Grown(c.features, n*count*size), floats.Grown(c.labels, n)
-	set := func(position, view int, e example) {
-		copy(c.features[(position*count+view)*size:], e.values)
-		c.labels[position] = e.label
+	views := c.loader.viewsOf(p.batch.step)
+	n, size, count := p.batch.high-p.batch.low, cut.Shape.Len(), views.Len()
+	c.featureBuffer, c.labelBuffer = floats.Grown(c.featureBuffer, n*count*size), floats.Grown(c.labelBuffer, n)
+	set := func(position, view int, e cachedExample) {
+		copy(c.featureBuffer[(position*count+view)*size:], e.features)
+		c.labelBuffer[position] = e.label
 	}
-	found, missing := p.found, p.missing
+	found, missing := p.cachedVariants, p.missingPositions
 	for position := 0; len(found) > 0; position++ {
 		if len(missing) > 0 && missing[0] == position {
 			missing = missing[1:]
 			continue
 		}
 		for view, e := range found[:count] {
-			if p.teaching != nil {
-				e.label = int32(p.indexAt(position))
+			if p.teacherTargets != nil {
+				e.label = int32(p.exampleIndexAt(position))
 			}
 			set(position, view, e)
 		}
 		found = found[count:]
 	}
 	if len(b.Labels) > 0 {
-		cuts, keep := c.keeping(p, cut)
-		c.forward(views, params, !p.step.Evaluation, *b, cuts, func(at, k, view int, values []float32) {
-			e := example{values, p.labels[k]}
-			if keep(at, k, view, e); cuts[at] == cut {
-				set(p.position(k), view, e)
+		cuts, cacheFeatures := c.planFeatureCaching(p, cut)
+		c.forwardFrozenLayers(views, params, !p.step.Evaluation, *b, cuts, func(cutIndex, k, view int, values []float32) {
+			e := cachedExample{values, p.labels[k]}
+			if cacheFeatures(cutIndex, k, view, e); cuts[cutIndex] == cut {
+				set(p.positionInBatch(k), view, e)
 			}
 		})
 	}
-	b.Images, b.Labels, b.Ready = c.features, c.labels, nil
+	b.Images, b.Labels, b.Ready = c.featureBuffer, c.labelBuffer, nil
 }
 
-// forward passes a batch through the frozen layers: see nn.Viewer.Features.
-func (c *Computer) forward(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, see func(cut, example, view int, values []float32)) {
-	c.forwarded += len(b.Labels) * views.Len()
-	if c.feed.onlyFetches {
-		c.forwardAtSpeed(views, b, cuts, see)
+// forwardFrozenLayers runs a batch through the frozen layers, and calls visit with each example's features
+// at each of the cuts. See nn.Viewer.Features.
+func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, visit func(cut, example, view int, values []float32)) {
+	c.forwardedImages += len(b.Labels) * views.Len()
+	if c.loader.fetchOnly {
+		c.simulateFrozenForward(views, b, cuts, visit)
 	} else {
-		c.pass.Viewer(views).Features(params, training, b, cuts, see)
+		c.pass.Viewer(views).Features(params, training, b, cuts, visit)
 	}
 }
 
-// Forwarded returns how many images have passed through frozen first layers or the teacher since the last call.
+// Forwarded returns how many images have been run through frozen layers or the teacher since the last call,
+// and resets that count.
 func (c *Computer) Forwarded() (images int) {
-	images, c.forwarded = c.forwarded, 0
+	images, c.forwardedImages = c.forwardedImages, 0
 	return images
 }
 
-// keeping returns the cuts at which to take the features of a block's prepared examples, which end
-// with the stage's own, and a function that keeps them if a later epoch needs them. Earlier
-// cuts are those of later stages, and get the memory that this stage leaves.
-func (c *Computer) keeping(p *prepared, own nn.Cut) (cuts []nn.Cut, keep func(at, k, view int, e example)) {
-	if p.shelf == nil {
-		return []nn.Cut{own}, func(int, int, int, example) {}
+// planFeatureCaching decides which features of batch p to cache. It returns the cuts (points in the network)
+// at which to collect features, and a function that caches them if a later epoch needs them.
+//
+// The last cut is stageCut, at which the current training stage starts. Earlier cuts serve later stages,
+// which freeze fewer layers. Their features get only the memory that the current stage does not need.
+func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts []nn.Cut, cacheFeatures func(cutIndex, k, view int, e cachedExample)) {
+	if p.table == nil {
+		return []nn.Cut{stageCut}, func(int, int, int, cachedExample) {}
 	}
-	s, stage := c.feed.store, c.job.Recipe.StageAt(p.block.step).Index
-	var shelves, first []*shelf
-	for _, sh := range s.shelves {
+	rc, stage := c.loader.featureCache, c.job.Recipe.StageAt(p.batch.step).Index
+	var tables, priorityTables []*featureTable
+	for _, table := range rc.tables {
 		switch {
-		case !sh.holdsIn(stage):
-		case sh.Cut == c.feed.cuts[stage].of(sh.Evaluation) && sh.Epoch > p.step.Epoch:
-			first = append(first, sh)
-		case sh.Evaluation == p.step.Evaluation && sh.Final == p.step.Final && sh.Cut.Operators < own.Operators:
-			cuts, shelves = append(cuts, sh.Cut), append(shelves, sh)
+		case !table.coversStage(stage):
+		case table.Cut == c.loader.cutsByStage[stage].forStepKind(table.Evaluation) && table.Epoch > p.step.Epoch:
+			priorityTables = append(priorityTables, table)
+		case table.Evaluation == p.step.Evaluation && table.Final == p.step.Final && table.Cut.Operators < stageCut.Operators:
+			cuts, tables = append(cuts, table.Cut), append(tables, table)
 		}
 	}
-	cuts, shelves = append(cuts, own), append(shelves, p.shelf)
-	return cuts, func(at, k, view int, e example) {
-		sh, v := shelves[at], p.versions[k]
-		v.number += int32(view)
+	cuts, tables = append(cuts, stageCut), append(tables, p.table)
+	return cuts, func(cutIndex, k, view int, e cachedExample) {
+		table, v := tables[cutIndex], p.missingKeys[k]
+		v.variant += int32(view)
 		switch {
-		case sh.Epoch <= p.step.Epoch:
-		case slices.Contains(first, sh):
-			s.put(sh, v, e, nil)
+		case table.Epoch <= p.step.Epoch:
+		case slices.Contains(priorityTables, table):
+			rc.putVariant(table, v, e, nil)
 		default:
-			s.put(sh, v, e, first)
+			rc.putVariant(table, v, e, priorityTables)
 		}
 	}
 }
 
-// stageCuts are the cuts at which the steps of a stage begin.
+// stageCuts holds the points in the network at which the training steps and the evaluations of one training
+// stage start. The layers before a cut are frozen, so their outputs can be cached.
 type stageCuts struct{ training, evaluation nn.Cut }
 
-// prepareCuts finds the cuts of each stage, and the features that can be cached. It
-// follows prepareStages.
-func (c *Computer) prepareCuts(whole *nn.Net) (err error) {
+// initCuts finds where the frozen first layers end in each training stage, and which of their outputs can
+// be cached. Call it after initStages.
+func (c *Computer) initCuts(whole *nn.Net) (err error) {
 	stages := c.stages
 	if stages == nil {
-		stages = []stage{{net: whole}}
+		stages = []stageNetwork{{net: whole}}
 	}
 	for _, s := range stages {
-		c.feed.cuts = append(c.feed.cuts, stageCuts{models.CutOf(s.net, false), models.CutOf(s.net, true)})
+		c.loader.cutsByStage = append(c.loader.cutsByStage, stageCuts{models.CutOf(s.net, false), models.CutOf(s.net, true)})
 	}
 	c.pass.HoldFrozen()
-	c.keepable, err = models.FeaturesOf(whole, c.job.Recipe)
+	c.cacheableFeatures, err = models.FeaturesOf(whole, c.job.Recipe)
 	return err
 }
 
-func (c stageCuts) of(evaluation bool) nn.Cut {
+func (c stageCuts) forStepKind(evaluation bool) nn.Cut {
 	if evaluation {
 		return c.evaluation
 	}
 	return c.training
 }
 
-// cutAt returns the cut at which step t begins.
-func (f *feed) cutAt(t int) nn.Cut {
-	if f.cuts == nil {
+// cutAt returns the point in the network at which step t starts, behind the frozen first layers. The zero
+// Cut means that the step starts with the images.
+func (dl *dataLoader) cutAt(t int) nn.Cut {
+	if dl.cutsByStage == nil {
 		return nn.Cut{}
 	}
-	return f.cuts[f.recipe.StageAt(t).Index].of(f.sequence.At(t).Evaluation)
+	return dl.cutsByStage[dl.recipe.StageAt(t).Index].forStepKind(dl.sequence.At(t).Evaluation)
 }

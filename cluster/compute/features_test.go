@@ -67,7 +67,7 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.feed.idle, c.feed.upcoming = false, c.feed.now // so that no example is read in vain
+		c.loader.hasIdleCores, c.loader.nextBatch = false, c.loader.currentBatch // so that no example is read in vain
 		setUp(c)
 		t.Cleanup(c.Close)
 		f.computers[i] = c
@@ -99,9 +99,9 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 }
 
 // fromImages makes a Computer pass every example through all layers.
-func fromImages(c *Computer) { c.feed.cuts = nil }
+func fromImages(c *Computer) { c.loader.cutsByStage = nil }
 
-// TestKeptFeatures: keeping changes no bit, whatever its limit, and an example passes the frozen
+// TestKeptFeatures: the feature cache changes no bit, whatever its limit, and an example passes the frozen
 // layers once for all Computers.
 func TestKeptFeatures(t *testing.T) {
 	head, middle := []string{nn.Backbone}, []string{"0"}
@@ -139,8 +139,8 @@ func TestKeptFeatures(t *testing.T) {
 			for _, limit := range []int64{0, 1000, DefaultFeatureCacheBytes} {
 				kept := NewFeatureCache(limit)
 				f := newFrozenJob(t, r, func(c *Computer) { c.UseFeatureCache(kept, 1<<20) })
-				if !slices.Equal(f.run(t, 0, steps), want) || kept.used > limit {
-					t.Errorf("other bits with %d of at most %d bytes", kept.used, limit)
+				if !slices.Equal(f.run(t, 0, steps), want) || kept.usedBytes > limit {
+					t.Errorf("other bits with %d of at most %d bytes", kept.usedBytes, limit)
 				}
 				train, test := f.train.reads.Load(), f.test.reads.Load()
 				if r.Augment.Mixup > 0 {
@@ -173,13 +173,13 @@ func TestKeptMemory(t *testing.T) {
 		{5, 6, all, 0},
 	} {
 		f.run(t, want.first*epoch, want.end*epoch)
-		if reads := f.train.reads.Swap(0) + f.test.reads.Swap(0); reads != want.reads || kept.used != want.bytes {
-			t.Errorf("epochs %d to %d read %d examples and kept %d bytes, want %d and %d", want.first, want.end, reads, kept.used, want.reads, want.bytes)
+		if reads := f.train.reads.Swap(0) + f.test.reads.Swap(0); reads != want.reads || kept.usedBytes != want.bytes {
+			t.Errorf("epochs %d to %d read %d examples and kept %d bytes, want %d and %d", want.first, want.end, reads, kept.usedBytes, want.reads, want.bytes)
 		}
 	}
 }
 
-// TestForget: nothing remains of a damaged state, nor of a job that all have left.
+// TestForget: no cached features remain of a corrupted state, nor of a job whose Computers are all closed.
 func TestForget(t *testing.T) {
 	r := frozenRecipe()
 	r.Weights.Freeze = []string{nn.Backbone}
@@ -195,8 +195,8 @@ func TestForget(t *testing.T) {
 		t.Error("features of the damaged state were used")
 	}
 	for i, c := range f.computers {
-		if c.Close(); (kept.used == 0) != (i == 1) {
-			t.Errorf("%d bytes after %d Computers have closed", kept.used, i+1)
+		if c.Close(); (kept.usedBytes == 0) != (i == 1) {
+			t.Errorf("%d bytes after %d Computers have closed", kept.usedBytes, i+1)
 		}
 	}
 }

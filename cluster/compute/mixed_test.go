@@ -50,7 +50,7 @@ func TestMixedNodesAddUp(t *testing.T) {
 	}
 }
 
-// inNodes computes n in nodes of width micro-batches, and adds them up.
+// inNodes computes n in blocks of width micro-batches, and adds them up.
 func inNodes(c *Computer, params []float32, step int, n tree.Node, width int) (grad []float32, loss float64) {
 	if n.High-n.Low == width {
 		grad = make([]float32, c.GradientLen(step, n))

@@ -23,7 +23,7 @@ func (s broken) Example(i int, pixels []byte) int {
 	return s.indexed.Example(i, pixels)
 }
 
-// A panic reaches the caller of Node from whichever goroutine prepared the example, and the pool
+// A panic reaches the caller of ComputeBlock from whichever goroutine prepared the example, and the pool
 // then computes what a new one does.
 func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 	j, nodes := testJob(), []tree.Node{{Low: 0, High: 2}, {Low: 2, High: 4}}
@@ -36,9 +36,9 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 		params[i] = float32(i)
 	}
 	epoch := func(pool *kernels.Pool, idle bool, train core.Split) (loss float64, caught *panics.Error) {
-		c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: 37}, Train: train}, inputs(t), pool)
-		if c.feed.idle = idle; idle {
-			c.feed.upcoming = &prepared{}
+		c := newComputer(j, net, &core.Set{Manifest: core.Manifest{Train: 37}, Train: train}, inputs(t), pool)
+		if c.loader.hasIdleCores = idle; idle {
+			c.loader.nextBatch = &preparedBatch{}
 		}
 		defer c.Stop()
 		caught = panics.Catch(func() {
@@ -48,7 +48,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 					loss += c.ComputeBlock(params, step, n, make([]float32, c.GradientLen(step, n)), nil).Loss
 				}
 				if step < 2 {
-					c.Rest(never)
+					c.Rest(neverStop)
 				}
 			}
 		})

@@ -9,68 +9,79 @@ import (
 	"convoy/job"
 )
 
-// A Loader fetches examples before they are read.
-type Loader interface {
+// A Prefetcher streams single examples over the network. The data loader announces examples in advance, so
+// that they have arrived when it reads them.
+type Prefetcher interface {
 	core.Records
-	// Expect begins to fetch examples of a split, in this order.
+	// Expect starts fetching the given examples of a dataset split in the background, in this order.
 	Expect(split string, indices []int)
-	// Window is how many examples may be expected and unread at a time.
+	// Window returns the maximum number of examples that may be announced but not yet read.
 	Window() int
 }
 
-// LoadWith makes the Computer announce the examples that it will read. Call it before the first Schedule.
-func (c *Computer) LoadWith(l Loader) { c.feed.loader = l }
+// LoadWith makes the Computer announce to p the examples that it will read soon. Call it before the first
+// Schedule.
+func (c *Computer) LoadWith(p Prefetcher) { c.loader.prefetcher = p }
 
-// SetShare says which micro-batches the later steps will have. Other scheduled nodes help out in one
-// step, so nothing is fetched ahead for them. Without a call, all nodes stay.
-func (c *Computer) SetShare(ranges []tree.Node) { c.feed.share = ranges }
+// SetShare tells the data loader which ranges of micro-batches the worker also computes in later steps. Any
+// other scheduled block is backup work for a single step, so its later examples are not prefetched.
+// Without a call, the data loader assumes that the worker keeps all scheduled blocks.
+func (c *Computer) SetShare(ranges []tree.Node) { c.loader.assignedBlocks = ranges }
 
-func (f *feed) inShare(n tree.Node) bool {
-	return f.share == nil || slices.ContainsFunc(f.share, n.Overlaps)
+func (dl *dataLoader) isAssigned(n tree.Node) bool {
+	return dl.assignedBlocks == nil || slices.ContainsFunc(dl.assignedBlocks, n.Overlaps)
 }
 
-// Examples are announced up to prefetchSteps steps early, which hides a slow answer. Those of later
-// steps would be fetched in vain whenever the plan changes. Beyond the next block, mostPrefetched
-// examples are enough for that.
-const prefetchSteps, mostPrefetched = 4, 512
+const (
+	// maxPrefetchSteps is how many steps in advance examples are announced, which hides a slow response.
+	// Looking further ahead would waste more downloads whenever the leader reassigns the blocks.
+	maxPrefetchSteps = 4
+	// maxPrefetchExamples limits the announced examples, except that the first two batches may exceed it.
+	// This many examples are enough to hide a slow response.
+	maxPrefetchExamples = 512
+)
 
-// announce tells the loader the examples of the schedule's next block, and of those that follow it
-// if the plan stays.
-func (f *feed) announce() {
-	if f.loader == nil {
+// announceUpcomingExamples tells the prefetcher which examples the next batches need, assuming that the
+// worker keeps its blocks. It skips batches that were announced before, and examples with cached features.
+func (dl *dataLoader) announceUpcomingExamples() {
+	if dl.prefetcher == nil {
 		return
 	}
-	before, window, count := f.announced, f.loader.Window(), 0
-	f.announced = make(map[block]bool, len(before))
-	var p prepared
-	for b := range f.coming() {
+	before, window, count := dl.announcedBatches, dl.prefetcher.Window(), 0
+	dl.announcedBatches = make(map[loaderBatch]bool, len(before))
+	var p preparedBatch
+	for b := range dl.upcomingBatches() {
 		n := b.high - b.low
-		if count += n; len(f.announced) > 0 && count > window || len(f.announced) > 1 && count > mostPrefetched {
+		count += n
+		exceedsWindow := len(dl.announcedBatches) > 0 && count > window
+		exceedsLimit := len(dl.announcedBatches) > 1 && count > maxPrefetchExamples
+		if exceedsWindow || exceedsLimit {
 			return
 		}
-		f.announced[b] = true
+		dl.announcedBatches[b] = true
 		if before[b] {
 			continue
 		}
-		indices := make([]int, min(f.locate(&p, b, false), window))
+		indices := make([]int, min(dl.locateBatch(&p, b, false), window))
 		for k := range indices {
-			indices[k] = p.indexAt(p.position(k))
+			indices[k] = p.exampleIndexAt(p.positionInBatch(k))
 		}
-		f.loader.Expect(splitOf(p.step), indices)
+		dl.prefetcher.Expect(splitNameOf(p.step), indices)
 	}
 }
 
-// coming yields the blocks from the schedule's next one on, up to prefetchSteps after the schedule's step.
-func (f *feed) coming() iter.Seq[block] {
-	return func(yield func(block) bool) {
-		for _, b := range f.schedule[f.next:] {
-			if b.step == f.step && !yield(b) {
+// upcomingBatches yields the remaining batches of the scheduled step, and then the batches of the worker's
+// assigned blocks in the next maxPrefetchSteps steps.
+func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatch] {
+	return func(yield func(loaderBatch) bool) {
+		for _, b := range dl.schedule[dl.nextBatchIndex:] {
+			if b.step == dl.scheduledStep && !yield(b) {
 				return
 			}
 		}
-		nodes := slices.DeleteFunc(slices.Clone(f.nodes), func(n tree.Node) bool { return !f.inShare(n) })
-		for t := f.step + 1; t <= f.step+prefetchSteps && t < f.sequence.Len(); t++ {
-			for b := range f.blocks(t, nodes) {
+		blocks := slices.DeleteFunc(slices.Clone(dl.scheduledBlocks), func(n tree.Node) bool { return !dl.isAssigned(n) })
+		for t := dl.scheduledStep + 1; t <= dl.scheduledStep+maxPrefetchSteps && t < dl.sequence.Len(); t++ {
+			for b := range dl.batchesOf(t, blocks) {
 				if !yield(b) {
 					return
 				}
@@ -79,8 +90,8 @@ func (f *feed) coming() iter.Seq[block] {
 	}
 }
 
-// splitOf returns the name of the split that a step reads.
-func splitOf(step job.Step) string {
+// splitNameOf returns the name of the dataset split (training, validation or test) that a step reads.
+func splitNameOf(step job.Step) string {
 	switch {
 	case step.Validation:
 		return core.Val

@@ -1,12 +1,13 @@
 package compute
 
-// Preload caches the features of all training examples, as SharedFeatures.Get returns them, for a job whose
-// stages all use the same ones. The job then reads no training image. Call it after Keep.
-func (c *Computer) Preload(of func(example int) (label int32, values []float32)) {
-	for _, sh := range c.feed.store.shelves {
-		for i := 0; i < sh.Examples && !sh.Evaluation; i++ {
-			label, values := of(i)
-			(&SharedFeatures{c: c, shelf: sh}).Put(i, label, values)
+// Preload fills the feature cache with the features of all training examples, so that the job reads no
+// training image. featuresOf must return the values in the layout of SharedFeatures.Get. All training
+// stages of the job must use the same features. Call Preload after UseFeatureCache.
+func (c *Computer) Preload(featuresOf func(example int) (label int32, values []float32)) {
+	for _, table := range c.loader.featureCache.tables {
+		for i := 0; i < table.Examples && !table.Evaluation; i++ {
+			label, values := featuresOf(i)
+			(&SharedFeatures{computer: c, table: table}).Put(i, label, values)
 		}
 	}
 }

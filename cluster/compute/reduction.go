@@ -8,33 +8,35 @@ import (
 	"convoy/job"
 )
 
-// scaleOf returns nn.Batch.Scale for a block. It depends on the whole step, so all workers get the same.
-// The leader divides a gradient by the number of examples, which the scale cancels.
-func (c *Computer) scaleOf(p *prepared) float64 {
+// lossScaleOf returns the factor (nn.Batch.Scale) that implements the loss's reduction for batch p. The
+// leader always divides a gradient by the number of examples, so for a sum or a weighted mean the factor
+// cancels that division. The factor depends on the complete step, so all workers compute the same value.
+func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	criterion, examples := c.job.Recipe.Criterion, p.step.Examples
 	switch {
 	case p.step.Evaluation:
 	case criterion.Reduction == job.ReductionSum:
 		return float64(examples)
-	case c.weighedLabels != nil:
+	case c.lossWeightLabels != nil:
 		first, sum := c.job.Sequence.First(p.step.Index), 0.0
 		for i := range examples {
-			sum += float64(criterion.Weight[int(c.weighedLabels[p.order.At(first+i)])%len(criterion.Weight)])
+			sum += float64(criterion.Weight[int(c.lossWeightLabels[p.order.At(first+i)])%len(criterion.Weight)])
 		}
-		if sum > 0 { // otherwise PyTorch has a NaN
+		if sum > 0 { // PyTorch gives NaN if all class weights in the batch are zero
 			return float64(examples) / sum
 		}
 	}
 	return 1
 }
 
-// prepareReduction reads the labels of all training examples, if a step's loss is divided by their weights.
-func (c *Computer) prepareReduction(ctx context.Context) (err error) {
+// initLossReduction reads the labels of all training examples if the loss is a weighted mean. That mean
+// divides by the class weights of all examples in a step, including those of other workers.
+func (c *Computer) initLossReduction(ctx context.Context) (err error) {
 	r := c.job.Recipe
 	if r.Criterion.Reduction != job.ReductionWeighted || len(r.Criterion.Weight) == 0 || r.Simulated() > 0 {
 		return nil
 	}
-	if c.weighedLabels, err = c.feed.set.Labels(ctx, core.Train); err != nil {
+	if c.lossWeightLabels, err = c.loader.dataset.Labels(ctx, core.Train); err != nil {
 		return fmt.Errorf("read the labels: %w", err)
 	}
 	return nil

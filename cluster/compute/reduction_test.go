@@ -13,7 +13,7 @@ import (
 	"convoy/nn"
 )
 
-// epochOf returns the gradient of each step of an epoch, if 4 micro-batches are computed in nodes of a width.
+// epochOf returns the gradient of each step of an epoch, if 4 micro-batches are computed in blocks of a width.
 func epochOf(t *testing.T, r job.Recipe, width int) (steps [][]float32) {
 	r.MicroBatches, r.Batch = 4, frozenTrain/2+2
 	c, params := rareJob(t, r, 5-width)

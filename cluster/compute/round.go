@@ -8,79 +8,81 @@ import (
 	"convoy/optim"
 )
 
-// round does the work of Node if the recipe has local steps. Each micro-batch of n is a replica, and
-// their changes are added in the tree, and rounded for the wire as gradients are. depth is the number
-// of right halves in use.
-func (c *Computer) round(params []float32, t int, n tree.Node, dst []float32, depth int) (sums digest.Sums) {
-	empty := func(n tree.Node) bool { return state.ExampleCount(c.job.Sequence, t, n.Low, n.High) == 0 }
-	if empty(n) || c.abandoned() {
+// computeRound implements ComputeBlock for a round of local SGD. Each micro-batch of block n is a model
+// replica. The replicas' weight changes are summed into dst along the fixed summation tree, and rounded to
+// bfloat16 like gradients if the job asks for that. depth is the number of rightChildBuffers in use.
+func (c *Computer) computeRound(params []float32, t int, n tree.Node, dst []float32, depth int) (sums digest.Sums) {
+	isEmpty := func(n tree.Node) bool { return state.ExampleCount(c.job.Sequence, t, n.Low, n.High) == 0 }
+	if isEmpty(n) || c.isAbandoned() {
 		return sums
 	}
 	var second []float32
 	switch left, right := n.Children(); {
 	case n.Leaf():
-		sums = c.localSteps(params, t, n.Low, dst)
-	case empty(left):
-		sums = c.round(params, t, right, dst, depth)
-	case empty(right):
-		sums = c.round(params, t, left, dst, depth)
+		sums = c.runLocalSteps(params, t, n.Low, dst)
+	case isEmpty(left):
+		sums = c.computeRound(params, t, right, dst, depth)
+	case isEmpty(right):
+		sums = c.computeRound(params, t, left, dst, depth)
 	default:
-		sums, second = c.round(params, t, left, dst, depth), c.halfOf(depth, len(dst))
-		sums = added(sums, c.round(params, t, right, second, depth+1))
+		sums, second = c.computeRound(params, t, left, dst, depth), c.rightChildBuffer(depth, len(dst))
+		sums = addSums(sums, c.computeRound(params, t, right, second, depth+1))
 	}
 	bfloat16 := c.job.Recipe.BFloat16() && n.High-n.Low >= c.job.Recipe.Unit()
-	c.leaves(len(dst), func(leaf int) {
+	c.parallelForLeaves(len(dst), func(leaf int) {
 		part := digest.LeafAt(dst, leaf)
 		if second != nil {
 			tree.Add(part, digest.LeafAt(second, leaf))
 		}
 		if bfloat16 {
-			c.form.RoundBF16(part, leaf*digest.LeafFloats)
+			c.gradientForm.RoundBF16(part, leaf*digest.LeafFloats)
 		}
 	})
 	return sums
 }
 
-// localSteps takes the steps of replica m, whose blocks are the schedule's next, and writes its change to
-// dst. Until then dst holds the gradient of each step.
-func (c *Computer) localSteps(params []float32, t, m int, dst []float32) (sums digest.Sums) {
-	seq, r := c.job.Sequence, c.replicaAt(params, t)
+// runLocalSteps runs the local SGD steps of replica m, and writes the replica's total weight change to dst.
+// The replica's batches must be the next ones in the schedule. During the steps, dst holds the gradient.
+func (c *Computer) runLocalSteps(params []float32, t, m int, dst []float32) (sums digest.Sums) {
+	seq, r := c.job.Sequence, c.localReplicaAt(params, t)
 	begin, _ := seq.Positions(t, 0)
 	r.Begin(params)
-	for k := 0; k < seq.Batches(t) && !c.abandoned(); k++ {
+	for k := 0; k < seq.Batches(t) && !c.isAbandoned(); k++ {
 		low, high := seq.LocalPositions(t, m, k)
 		if low == high {
 			continue
 		}
-		c.cuts = append(c.cuts[:0], 0, high-low)
-		b := nn.Batch{Cuts: c.cuts, Seed: c.job.Recipe.Seed, Step: seq.Overall(t), First: low - begin, Form: c.form}
-		c.next(&b)
-		c.toFeatures(params, &b)
-		sums = added(sums, digest.Sums(c.pass.Gradient(r.Params(), b, dst)))
+		c.microBatchBounds = append(c.microBatchBounds[:0], 0, high-low)
+		b := nn.Batch{Cuts: c.microBatchBounds, Seed: c.job.Recipe.Seed, Step: seq.Overall(t), First: low - begin, Form: c.gradientForm}
+		c.takeNextInputs(&b)
+		c.replaceImagesWithFeatures(params, &b)
+		sums = addSums(sums, digest.Sums(c.pass.Gradient(r.Params(), b, dst)))
 		r.Step(dst, high-low, c.job.Recipe.LocalRate(t, k))
 	}
 	r.Change(dst, params, sums.Examples)
 	return sums
 }
 
-// replicaAt returns the replica for the stage of round t.
-func (c *Computer) replicaAt(params []float32, t int) *optim.Replica {
-	if c.replica == nil {
-		layout, err := c.job.Recipe.StageAt(t).Layout(c.layout)
+// localReplicaAt returns the model replica and inner optimizer for round t of local SGD. It creates them on
+// the first call in each training stage.
+func (c *Computer) localReplicaAt(params []float32, t int) *optim.Replica {
+	if c.localReplica == nil {
+		layout, err := c.job.Recipe.StageAt(t).Layout(c.paramLayout)
 		if err != nil {
-			panic("compute: " + err.Error()) // prepareStages refuses it
+			panic("compute: " + err.Error()) // unreachable, because initStages has rejected such a stage
 		}
-		c.replica = optim.NewReplica(c.job.Recipe, layout, params, c.feed.pool)
+		c.localReplica = optim.NewReplica(c.job.Recipe, layout, params, c.loader.pool)
 	}
-	return c.replica
+	return c.localReplica
 }
 
-// roundBlocks yields a block for each local step of a node's replicas, until yield returns false.
-func (f *feed) roundBlocks(t int, n tree.Node, yield func(block) bool) bool {
-	first, _ := f.positions(t, n)
+// yieldLocalStepBatches yields one loader batch for each local SGD step of each replica in block n. It
+// returns false if yield has returned false.
+func (dl *dataLoader) yieldLocalStepBatches(t int, n tree.Node, yield func(loaderBatch) bool) bool {
+	first, _ := dl.blockPositions(t, n)
 	for m := n.Low; m < n.High; m++ {
-		for k := range f.sequence.Batches(t) {
-			if low, high := f.sequence.LocalPositions(t, m, k); low < high && !yield(block{t, n, low - first, high - first}) {
+		for k := range dl.sequence.Batches(t) {
+			if low, high := dl.sequence.LocalPositions(t, m, k); low < high && !yield(loaderBatch{t, n, low - first, high - first}) {
 				return false
 			}
 		}
@@ -88,9 +90,9 @@ func (f *feed) roundBlocks(t int, n tree.Node, yield func(block) bool) bool {
 	return true
 }
 
-func (c *Computer) abandoned() bool {
+func (c *Computer) isAbandoned() bool {
 	select {
-	case <-c.done:
+	case <-c.abandonCh:
 		return true
 	default:
 		return false

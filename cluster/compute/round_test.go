@@ -81,7 +81,7 @@ optimizer: `
 	for _, want := range g.Cases {
 		net, c := roundsOf(t, lines+want.Optimizer, &g)
 		g.positions = make([]int, g.Len())
-		order := c.feed.order.of(0)
+		order := c.loader.orderCache.forEpoch(0)
 		for position := range g.positions {
 			g.positions[order.At(position)] = position
 		}

@@ -9,133 +9,139 @@ import (
 	"convoy/nn"
 )
 
-// rounded does the work of Node if the recipe rounds gradients for the wire. It
-// rounds the gradient of each unit of micro-batches, and each sum of two
-// rounded gradients. So a node's bits do not depend on whether its halves
-// travelled over the wire.
+// computeBlockBF16 implements ComputeBlock for a job that sends gradients as bfloat16. It rounds the
+// gradient of each unit, which is the smallest group of micro-batches that a worker may send
+// (job.Recipe.Unit). It also rounds each sum of two rounded gradients. So a block's partial gradient has
+// the same bits whether one worker computed both halves or the halves were sent over the network.
 //
-// The recipe says how many micro-batches a unit has. Rounding happens outside of
-// the kernels, which costs one pass over the weights for each unit. Statistics of
-// batch normalisation are not rounded: a chunk's head repeats them exactly.
-func (c *Computer) rounded(pass trainingPass, params []float32, t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
-	r := rounding{c: c, pass: pass, params: params, batch: c.batch(t, n), low: n.Low, grad: grad, final: final}
-	r.cuts = append(r.cuts, r.batch.Cuts...)
-	if r.empty(n) {
+// Rounding happens outside the kernels, which costs one pass over the gradient for each unit. The
+// statistics of batch normalisation are not rounded, because a chunk's header carries them exactly.
+func (c *Computer) computeBlockBF16(pass gradientFunc, params []float32, t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
+	r := bf16Reduction{computer: c, computeGradient: pass, params: params, batch: c.takeTrainingBatch(t, n), firstMicroBatch: n.Low, grad: grad, onFinal: onFinal}
+	r.microBatchBounds = append(r.microBatchBounds, r.batch.Cuts...)
+	if r.isEmpty(n) {
 		return digest.Sums{}
 	}
-	c.toFeatures(params, &r.batch)
-	return r.sum(n, grad, nil, 0)
+	c.replaceImagesWithFeatures(params, &r.batch)
+	return r.reduceBlock(n, grad, nil, 0)
 }
 
-// A trainingPass is nn.Pass.Gradient, or its simulation.
-type trainingPass func(params []float32, b nn.Batch, grad []float32) nn.Sums
+// A gradientFunc computes the gradient of a batch. It is nn.Pass.Gradient, or a simulation that sleeps.
+type gradientFunc func(params []float32, b nn.Batch, grad []float32) nn.Sums
 
-// rounding is the computation of one node.
-type rounding struct {
-	c      *Computer
-	pass   trainingPass
-	params []float32
-	batch  nn.Batch // all of the node's examples
-	low    int      // the node's first micro-batch
-	cuts   []int    // boundaries of the batch's micro-batches
-	grad   []float32
-	final  func(from int) // may be nil
+// A bf16Reduction holds the state of one call of computeBlockBF16, which sums the gradients of a block's
+// micro-batches along the summation tree and rounds each sum to bfloat16.
+type bf16Reduction struct {
+	computer         *Computer
+	computeGradient  gradientFunc
+	params           []float32
+	batch            nn.Batch // all examples of the block
+	firstMicroBatch  int      // the index of the block's first micro-batch
+	microBatchBounds []int    // the offsets in batch at which the micro-batches begin and end
+	grad             []float32
+	onFinal          func(from int) // reports that grad[from:] is final; may be nil
 }
 
-// examples returns the range of n's examples among those of the whole node.
-func (r *rounding) examples(n tree.Node) (low, high int) {
-	return r.cuts[n.Low-r.low], r.cuts[n.High-r.low]
+// exampleRange returns the range [low, high) that the examples of sub-block n occupy in the complete block.
+func (r *bf16Reduction) exampleRange(n tree.Node) (low, high int) {
+	return r.microBatchBounds[n.Low-r.firstMicroBatch], r.microBatchBounds[n.High-r.firstMicroBatch]
 }
 
-func (r *rounding) empty(n tree.Node) bool {
-	low, high := r.examples(n)
+func (r *bf16Reduction) isEmpty(n tree.Node) bool {
+	low, high := r.exampleRange(n)
 	return low == high
 }
 
-// sum computes the rounded sums of n, which has examples, in dst. lefts are the
-// left halves that wait only for n, the largest first. The last unit of n adds
-// them up, so that all levels of the tree take one pass over the memory. depth
-// is the number of right halves in use.
-func (r *rounding) sum(n tree.Node, dst []float32, lefts [][]float32, depth int) digest.Sums {
-	if n.High-n.Low == r.c.job.Recipe.Unit() {
-		return r.unit(n, dst, lefts)
+// reduceBlock computes the rounded partial gradient of sub-block n in dst. n must have examples.
+//
+// leftSiblings are the finished partial gradients that lack only n's contribution, the largest subtree
+// first. The last unit of n accumulates into all of them, so that all levels of the tree take one pass over
+// memory. depth is the number of rightChildBuffers in use.
+func (r *bf16Reduction) reduceBlock(n tree.Node, dst []float32, leftSiblings [][]float32, depth int) digest.Sums {
+	if n.High-n.Low == r.computer.job.Recipe.Unit() {
+		return r.computeUnit(n, dst, leftSiblings)
 	}
 	left, right := n.Children()
 	switch {
-	case r.empty(left):
-		return r.sum(right, dst, lefts, depth)
-	case r.empty(right):
-		return r.sum(left, dst, lefts, depth)
+	case r.isEmpty(left):
+		return r.reduceBlock(right, dst, leftSiblings, depth)
+	case r.isEmpty(right):
+		return r.reduceBlock(left, dst, leftSiblings, depth)
 	}
-	sums := r.sum(left, dst, nil, depth)
-	low, high := r.examples(right)
-	second := r.sum(right, r.c.halfOf(depth, r.c.form.Len(high-low)), append(lefts, dst), depth+1)
-	return added(sums, second)
+	sums := r.reduceBlock(left, dst, nil, depth)
+	low, high := r.exampleRange(right)
+	second := r.reduceBlock(right, r.computer.rightChildBuffer(depth, r.computer.gradientForm.Len(high-low)), append(leftSiblings, dst), depth+1)
+	return addSums(sums, second)
 }
 
-func added(a, b digest.Sums) digest.Sums {
+func addSums(a, b digest.Sums) digest.Sums {
 	return digest.Sums{Loss: a.Loss + b.Loss, Correct: a.Correct + b.Correct, Top5: a.Top5 + b.Top5, Examples: a.Examples + b.Examples}
 }
 
-// unit computes the gradient of one unit, the smallest that is rounded, and
-// joins it to those before it. The node's last unit does so layer by layer
-// during its backward pass, and reports what is final.
-func (r *rounding) unit(n tree.Node, dst []float32, lefts [][]float32) digest.Sums {
-	low, high := r.examples(n)
+// computeUnit computes the gradient of one unit, the smallest group of micro-batches that is rounded, and
+// accumulates it into leftSiblings. The block's last unit accumulates layer by layer during its backward
+// pass, and reports through onFinal which part of the gradient is final.
+func (r *bf16Reduction) computeUnit(n tree.Node, dst []float32, leftSiblings [][]float32) digest.Sums {
+	low, high := r.exampleRange(n)
 	b := r.batch.Slice(low, high)
-	b.Cuts = r.c.unitCuts[:0]
-	for _, cut := range r.cuts[n.Low-r.low : n.High-r.low+1] {
+	b.Cuts = r.computer.unitMicroBatchBounds[:0]
+	for _, cut := range r.microBatchBounds[n.Low-r.firstMicroBatch : n.High-r.firstMicroBatch+1] {
 		b.Cuts = append(b.Cuts, cut-low)
 	}
-	r.c.unitCuts = b.Cuts
-	dst = dst[:r.c.form.Len(high-low)]
-	joined := len(dst) // from here on
-	if r.final != nil && high == len(r.batch.Labels) {
+	r.computer.unitMicroBatchBounds = b.Cuts
+	dst = dst[:r.computer.gradientForm.Len(high-low)]
+	reducedFrom := len(dst) // dst[reducedFrom:] has been rounded and accumulated
+	if r.onFinal != nil && high == len(r.batch.Labels) {
 		b.Final = func(from int) {
-			if from < joined {
-				r.join(dst[:joined], from, lefts, low)
-				joined = from
-				r.final(from)
+			if from < reducedFrom {
+				r.roundAndAccumulate(dst[:reducedFrom], from, leftSiblings, low)
+				reducedFrom = from
+				r.onFinal(from)
 			}
 		}
 	}
-	sums := r.pass(r.params, b, dst)
-	r.join(dst[:joined], 0, lefts, low)
+	sums := r.computeGradient(r.params, b, dst)
+	r.roundAndAccumulate(dst[:reducedFrom], 0, leftSiblings, low)
 	return digest.Sums(sums)
 }
 
-// join rounds a unit's gradient v from an element on. It adds the sums to lefts,
-// and moves the rows behind those of the examples before the unit. Rows become
-// final all at once, so from is never among them.
-func (r *rounding) join(v []float32, from int, lefts [][]float32, before int) {
-	form := r.c.form
+// roundAndAccumulate rounds v[from:], the gradient of one unit, to bfloat16. It adds the dense part to each
+// of leftSiblings in turn, and rounds after each addition.
+//
+// The rest of v holds factors: the per-example inputs and output gradients of large linear layers. Factors
+// are not summed, but copied into the block's gradient behind those of the earlier examples. They become
+// final all at once, so from never lies inside them.
+func (r *bf16Reduction) roundAndAccumulate(v []float32, from int, leftSiblings [][]float32, examplesBefore int) {
+	form := r.computer.gradientForm
 	sums := v[from:min(len(v), form.Sums)]
-	r.c.leaves(len(sums), func(leaf int) {
+	r.computer.parallelForLeaves(len(sums), func(leaf int) {
 		right, first := digest.LeafAt(sums, leaf), from+leaf*digest.LeafFloats
 		form.RoundBF16(right, first)
-		for _, left := range slices.Backward(lefts) {
+		for _, left := range slices.Backward(leftSiblings) {
 			left = left[first:][:len(right)]
 			tree.Add(left, right)
 			form.RoundBF16(left, first)
 			right = left
 		}
 	})
-	rows := v[from+len(sums):]
-	r.c.leaves(len(rows), func(leaf int) {
-		part := digest.LeafAt(rows, leaf)
+	factors := v[from+len(sums):]
+	r.computer.parallelForLeaves(len(factors), func(leaf int) {
+		part := digest.LeafAt(factors, leaf)
 		floats.RoundBF16(part)
-		copy(r.grad[form.Len(before)+leaf*digest.LeafFloats:], part)
+		copy(r.grad[form.Len(examplesBefore)+leaf*digest.LeafFloats:], part)
 	})
 }
 
-// halfOf returns memory for the sum of a right half, while depth others are in use.
-func (c *Computer) halfOf(depth, n int) []float32 {
-	for len(c.halves) <= depth {
-		c.halves = append(c.halves, nil)
+// rightChildBuffer returns a reused buffer of n floats for the partial gradient of a right child in the
+// summation tree. depth is the number of such buffers that are already in use.
+func (c *Computer) rightChildBuffer(depth, n int) []float32 {
+	for len(c.rightChildBuffers) <= depth {
+		c.rightChildBuffers = append(c.rightChildBuffers, nil)
 	}
-	c.halves[depth] = floats.Grown(c.halves[depth], n)
-	return c.halves[depth]
+	c.rightChildBuffers[depth] = floats.Grown(c.rightChildBuffers[depth], n)
+	return c.rightChildBuffers[depth]
 }
 
-// leaves divides work on n floats among the pool's threads.
-func (c *Computer) leaves(n int, f func(leaf int)) { c.feed.pool.Run(digest.Leaves(n), f) }
+// parallelForLeaves splits a vector of n floats into leaves of digest.LeafFloats floats, and calls f for each
+// leaf on the thread pool.
+func (c *Computer) parallelForLeaves(n int, f func(leaf int)) { c.loader.pool.Run(digest.Leaves(n), f) }

@@ -39,9 +39,9 @@ func roundedJob(unit int) *state.Job {
 	})
 }
 
-// TestRounded: a node is the rounded sum of its halves, as a leader adds them up,
-// whoever computes which; and those of a unit are sums as they always were,
-// rounded once, as factors are. What Node reports as final keeps its bits.
+// TestRounded: a block's gradient is the rounded sum of its halves, as a leader adds them up, whichever
+// worker computes which half. A unit's sums and factors are rounded once. Elements that ComputeBlock
+// reports as final keep their bits.
 func TestRounded(t *testing.T) {
 	t.Run("one thread", func(t *testing.T) { testRounded(t, 1) })
 	t.Run("two threads", func(t *testing.T) { testRounded(t, 2) })
@@ -69,12 +69,12 @@ func testRounded(t *testing.T, threads int) {
 			}
 			grad := make([]float32, c.GradientLen(step, n))
 			c.Schedule(step, []tree.Node{n})
-			var final func(int)
+			var onFinal func(int)
 			var tails [][]float32
 			if early {
-				final = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
+				onFinal = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
 			}
-			sums := c.ComputeBlock(params, step, n, grad, final)
+			sums := c.ComputeBlock(params, step, n, grad, onFinal)
 			c.Stop()
 			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
 				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, n)
@@ -150,6 +150,6 @@ func TestSimulated(t *testing.T) {
 	if sums := c.ComputeBlock(nil, 2, n, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
 		t.Errorf("%+v and %v", sums, grad)
 	}
-	c.Rest(never)
+	c.Rest(neverStop)
 	c.Stop()
 }

@@ -5,84 +5,89 @@ import (
 	"sync"
 )
 
-// maxScores is the number of floats that Scores keeps of one split.
-const maxScores = 1 << 22
+// maxScoresPerSplit limits the floats that Scores keeps for one dataset split (16 MiB), so that one large
+// split cannot take all the memory. A larger split is not kept at all.
+const maxScoresPerSplit = 1 << 22
 
-// Scores keeps the network's outputs for each example of the newest evaluations, for the Computers of one
-// process. A step sends only what its metrics need, so without them a report would have to evaluate again.
-// It never changes a result.
+// Scores caches the network's outputs for each example of the latest evaluations, for the Computers of one
+// process. An evaluation step sends only the values that its metrics need, so without this cache the run's
+// report would have to evaluate the model again. Scores never changes a result, and is safe for concurrent use.
 type Scores struct {
-	lock   sync.Mutex
-	left   int // floats that it may still take
-	splits map[JobSplit]*splitScores
+	mu         sync.Mutex
+	freeFloats int // the remaining memory budget, in floats
+	splits     map[JobSplit]*splitScores
 }
 
 // JobSplit names the validation or the test split of a job.
 type JobSplit struct{ Job, Split string }
 
+// splitScores holds the network's outputs for the latest evaluation of one split, as [examples][outputs].
 type splitScores struct {
-	step   int
-	values []float32
-	has    []bool // for each example, whether its values are of that step
+	step            int
+	scores          []float32
+	isExampleScored []bool // for each example, whether its scores come from the evaluation at step
 }
 
 // NewScores returns a Scores that takes at most limit bytes. It skips the splits that do not fit.
 func NewScores(limit int64) *Scores {
-	return &Scores{left: int(limit / 4), splits: map[JobSplit]*splitScores{}}
+	return &Scores{freeFloats: int(limit / 4), splits: map[JobSplit]*splitScores{}}
 }
 
-// put keeps the scores of one of a split's examples, unless a later step has evaluated the split.
-func (s *Scores) put(of JobSplit, step, example, examples int, scores []float32) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	kept := s.splits[of]
-	if kept == nil {
+// putExample stores the network's outputs for one example of a split. It ignores them if a later step has
+// already evaluated the split, or if the split does not fit into memory.
+func (s *Scores) putExample(split JobSplit, step, example, examples int, scores []float32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	entry := s.splits[split]
+	if entry == nil {
 		size := examples * len(scores)
-		if size > min(maxScores, s.left) {
+		if size > min(maxScoresPerSplit, s.freeFloats) {
 			return
 		}
-		kept = &splitScores{values: make([]float32, size), has: make([]bool, examples)}
-		s.splits[of], s.left = kept, s.left-size
+		entry = &splitScores{scores: make([]float32, size), isExampleScored: make([]bool, examples)}
+		s.splits[split], s.freeFloats = entry, s.freeFloats-size
 	}
-	if step > kept.step {
-		kept.step = step
-		clear(kept.has)
+	if step > entry.step {
+		entry.step = step
+		clear(entry.isExampleScored)
 	}
-	if step == kept.step {
-		copy(kept.values[example*len(scores):], scores)
-		kept.has[example] = true
+	if step == entry.step {
+		copy(entry.scores[example*len(scores):], scores)
+		entry.isExampleScored[example] = true
 	}
 }
 
-// Complete returns the scores, as [examples][outputs], of the splits whose newest evaluation was computed
-// wholly in this process.
+// Complete returns the network's outputs, as [examples][outputs], for each split whose latest evaluation was
+// computed entirely in this process.
 func (s *Scores) Complete() map[JobSplit][]float32 {
-	s.lock.Lock()
-	defer s.lock.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	all := map[JobSplit][]float32{}
-	for of, kept := range s.splits {
-		if !slices.Contains(kept.has, false) {
-			all[of] = slices.Clone(kept.values)
+	for split, entry := range s.splits {
+		if !slices.Contains(entry.isExampleScored, false) {
+			all[split] = slices.Clone(entry.scores)
 		}
 	}
 	return all
 }
 
-// Record makes the Computer put the scores of its evaluations into s, which may be nil.
-func (c *Computer) Record(s *Scores) { c.scores = s }
+// Record makes the Computer store the network's outputs for each evaluated example in s. s may be nil.
+func (c *Computer) Record(s *Scores) { c.scoreCache = s }
 
-// recording returns the nn.Batch.Scored of a block of step t, which begins at an example of the split.
-func (c *Computer) recording(t, first int) func(example int, scores []float32) {
-	if c.scores == nil {
-		return c.scored
+// scoreCallback returns the nn.Batch.Scored callback for a batch of evaluation step t. The callback writes
+// each example's prediction, and stores its outputs in the score cache if there is one. first is the index
+// of the batch's first example in its split.
+func (c *Computer) scoreCallback(t, first int) func(example int, scores []float32) {
+	if c.scoreCache == nil {
+		return c.writePrediction
 	}
 	step := c.job.Sequence.At(t)
 	return func(example int, scores []float32) {
 		select {
-		case <-c.done: // the scores may be invalid
+		case <-c.abandonCh: // the computation was cancelled, so the scores may be invalid
 		default:
-			c.scores.put(JobSplit{c.job.ID, splitOf(step)}, t, first+example, step.Examples, scores)
+			c.scoreCache.putExample(JobSplit{c.job.ID, splitNameOf(step)}, t, first+example, step.Examples, scores)
 		}
-		c.scored(example, scores)
+		c.writePrediction(example, scores)
 	}
 }

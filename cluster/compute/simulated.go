@@ -10,79 +10,82 @@ import (
 
 // simulation is the state of a Computer that sleeps instead of computing.
 type simulation struct {
-	clock     clock
-	evenShare int               // see Simulate
-	scheduled int               // micro-batches that take the recipe's time
-	releases  map[int][]release // by stage
+	clock simulatedClock
+	// evenShareMicroBatches is the argument of the last Computer.Simulate call.
+	evenShareMicroBatches   int
+	microBatchesPerStepTime int                          // how many micro-batches take the job's simulated step time
+	readyPointsByStage      map[int][]gradientReadyPoint // when parts of the gradient become final, for each training stage
 }
 
-// Simulate sets up the next schedule of a job with simulated computation. The recipe's time is that of
-// evenShare micro-batches, so that a smaller share takes less. With 0 it is the time of any plan.
+// Simulate sets the timing of the next Schedule for a job with simulated computation. Computing evenShare
+// micro-batches takes the step time that the recipe specifies, and fewer micro-batches take proportionally
+// less. If evenShare is 0, the scheduled micro-batches take that time, however many they are.
 //
-// late is how long the caller has just waited for a core. A machine with cores of its own would have
-// begun that much earlier, so the sleep is that much shorter.
-func (c *Computer) Simulate(evenShare int, late time.Duration) {
-	c.simulation.evenShare, c.simulation.clock.late = evenShare, late
+// cpuWait is how long the caller has just waited for a core. A host with dedicated cores would have started
+// that much earlier, so the sleep is that much shorter.
+func (c *Computer) Simulate(evenShare int, cpuWait time.Duration) {
+	c.simulation.evenShareMicroBatches, c.simulation.clock.startDelay = evenShare, cpuWait
 }
 
-// simulated replaces Node if the recipe says so. It only sleeps: for the largest
-// even share of a full batch, as long as the recipe says, and for other numbers
-// of examples in proportion. The gradient is zeros, the loss is 0 and no example is
-// correct. This measures what a cluster costs besides the arithmetic.
-func (c *Computer) simulated(t int, n tree.Node, grad []float32, final func(from int)) digest.Sums {
+// simulateBlock replaces ComputeBlock if the job simulates its computation. It only sleeps, in proportion to
+// the block's number of examples. The recipe gives the time for one worker's even share of a full batch.
+// The gradient and the loss are zero, and no example counts as correct. Such a job measures the cluster's
+// overhead apart from the arithmetic.
+func (c *Computer) simulateBlock(t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	s, r := &c.simulation, c.job.Recipe
 	examples := state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
 	batches := max(1, c.job.Sequence.Batches(t))
-	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // full ones, in each batch
+	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // the block's size per batch, counted in full micro-batches
 	if c.job.Sequence.At(t).Evaluation {
-		microBatches = float64(n.High - n.Low) // it takes as long as a batch, whatever its size
+		microBatches = float64(n.High - n.Low) // a simulated evaluation takes as long as a training batch, whatever its size
 	}
-	each := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.scheduled, 1)))
-	defer s.clock.start(grad)()
+	batchTime := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.microBatchesPerStepTime, 1)))
+	defer s.clock.startComputation(grad)()
 	switch {
 	case r.Local() || c.job.Sequence.At(t).Evaluation:
-		for k := 0; k < batches && !c.abandoned(); k++ {
-			s.clock.sleep(each) // like a layer, it cannot be abandoned
+		for k := 0; k < batches && !c.isAbandoned(); k++ {
+			s.clock.sleep(batchTime) // a sleep cannot be cancelled, just as a real layer cannot
 		}
-	case r.BFloat16(): // only the last unit's pass makes sums final
-		last := each / time.Duration(max(1, (n.High-n.Low)/r.Unit()))
-		s.clock.sleep(each - last)
-		c.sleepThroughPass(last, examples, final)
+	case r.BFloat16(): // with bfloat16, the gradient becomes final only during the block's last micro-batches
+		last := batchTime / time.Duration(max(1, (n.High-n.Low)/r.Unit()))
+		s.clock.sleep(batchTime - last)
+		c.simulateTrainingPass(last, examples, onFinal)
 	default:
-		c.sleepThroughPass(each, examples, final)
+		c.simulateTrainingPass(batchTime, examples, onFinal)
 	}
 	return digest.Sums{Examples: examples}
 }
 
-// sleepThroughPass sleeps for a training pass that takes some time. It calls final, unless that is
-// nil, when a real pass would.
-func (c *Computer) sleepThroughPass(takes time.Duration, examples int, final func(from int)) {
+// simulateTrainingPass sleeps for passTime, in place of a forward and a backward pass. If onFinal is not nil,
+// it is called at the moments when a real backward pass would have finished more of the gradient.
+func (c *Computer) simulateTrainingPass(passTime time.Duration, examples int, onFinal func(from int)) {
 	var slept time.Duration
-	if final != nil {
-		for _, r := range c.releases() {
-			at := time.Duration(r.share * float64(takes))
+	if onFinal != nil {
+		for _, r := range c.stageReadyPoints() {
+			at := time.Duration(r.timeFraction * float64(passTime))
 			c.simulation.clock.sleep(at - slept)
-			if c.abandoned() {
+			if c.isAbandoned() {
 				return
 			}
 			slept = at
-			final(c.form.Final(r.first, examples))
+			onFinal(c.gradientForm.Final(r.firstFinalParam, examples))
 		}
 	}
-	c.simulation.clock.sleep(takes - slept)
+	c.simulation.clock.sleep(passTime - slept)
 }
 
-// releases returns those of the current stage's network.
-func (c *Computer) releases() []release {
+// stageReadyPoints returns the moments of a training pass at which parts of the gradient become final, for
+// the network of the current training stage. It caches the result.
+func (c *Computer) stageReadyPoints() []gradientReadyPoint {
 	s, net := &c.simulation, c.net
 	if c.stages != nil {
-		net = c.stages[c.stage].net
+		net = c.stages[c.stageIndex].net
 	}
-	if s.releases == nil {
-		s.releases = map[int][]release{}
+	if s.readyPointsByStage == nil {
+		s.readyPointsByStage = map[int][]gradientReadyPoint{}
 	}
-	if _, known := s.releases[c.stage]; !known {
-		s.releases[c.stage] = releasesOf(net)
+	if _, known := s.readyPointsByStage[c.stageIndex]; !known {
+		s.readyPointsByStage[c.stageIndex] = gradientReadyPointsOf(net)
 	}
-	return s.releases[c.stage]
+	return s.readyPointsByStage[c.stageIndex]
 }

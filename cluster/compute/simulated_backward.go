@@ -8,68 +8,72 @@ import (
 	"convoy/nn"
 )
 
-// A release is a moment of a training pass at which more of the gradient is final.
-type release struct {
-	share float64 // of the pass's time that is over, 0 to 1
-	first int     // the gradients of the parameters from here on are final
+// A gradientReadyPoint is a moment in a simulated training pass at which another layer's gradient is final.
+type gradientReadyPoint struct {
+	timeFraction    float64 // the fraction of the pass's time that has elapsed, from 0 to 1
+	firstFinalParam int     // the gradients of all parameters from this offset on are final
 }
 
-// With these costs, the moments for ResNets, NiN and MobileNet are within a tenth of a real pass.
+// These constants model the time of a training pass. For ResNets, NiN and MobileNet, they predict when each
+// layer's gradient is final to within a tenth of the time of a real pass.
 const (
-	// valueMACs is how many multiply-adds take as long as one value of a layer's output, which
-	// normalisations, activations and pooling read and write.
-	valueMACs = 32
-	// backwardCost is relative to the forward pass. Half of it is for the gradient of the input.
-	backwardCost = 1.75
+	// macsPerActivation is the cost of one element of a layer's output, in multiply-adds. It accounts for
+	// normalisation, activation functions and pooling, which read and write each element.
+	macsPerActivation = 32
+	// backwardToForwardRatio is the time of a layer's backward pass relative to its forward pass. Half of
+	// that time goes to the gradient of the layer's input.
+	backwardToForwardRatio = 1.75
 )
 
-// An operatorCost describes an operator of the network's outermost chain, with those inside it.
+// An operatorCost is the modelled cost of one top-level operator of the network, including the operators
+// nested in it, such as the layers of a residual block.
 type operatorCost struct {
-	forward float64 // in multiply-adds
-	first   int     // its first parameter that is trained, or -1
+	forwardMACs       float64 // the cost of the forward pass, in multiply-adds
+	firstTrainedParam int     // the offset of the operator's first trainable parameter, or -1 if it has none
 }
 
-// releasesOf returns the moments at which a real pass calls nn.Batch.Final, in order.
-func releasesOf(net *nn.Net) (releases []release) {
+// gradientReadyPointsOf estimates the moments of a training pass at which more of the gradient is final, in
+// chronological order. A real pass calls nn.Batch.Final at these moments.
+func gradientReadyPointsOf(net *nn.Net) (points []gradientReadyPoint) {
 	operators, spent := operatorCosts(net), 0.0
 	for _, o := range operators {
-		spent += o.forward
+		spent += o.forwardMACs
 	}
-	firstTrained := slices.IndexFunc(operators, func(o operatorCost) bool { return o.first >= 0 })
+	firstTrained := slices.IndexFunc(operators, func(o operatorCost) bool { return o.firstTrainedParam >= 0 })
 	if firstTrained < 0 {
 		return nil
 	}
 	for _, o := range slices.Backward(operators[firstTrained+1:]) {
-		spent += float64(backwardCost * o.forward)
-		if o.first >= 0 {
-			releases = append(releases, release{spent, o.first})
+		spent += float64(backwardToForwardRatio * o.forwardMACs)
+		if o.firstTrainedParam >= 0 {
+			points = append(points, gradientReadyPoint{spent, o.firstTrainedParam})
 		}
 	}
-	spent += float64(backwardCost / 2 * operators[firstTrained].forward)
-	for i := range releases {
-		releases[i].share /= spent
+	spent += float64(backwardToForwardRatio / 2 * operators[firstTrained].forwardMACs)
+	for i := range points {
+		points[i].timeFraction /= spent
 	}
-	return releases
+	return points
 }
 
 func operatorCosts(net *nn.Net) (operators []operatorCost) {
-	operatorOf := map[string]int{} // by the name of a layer
+	operatorOf := map[string]int{} // maps a layer's name to the index of its top-level operator
 	for _, o := range netplan.Of(net).Training {
 		if o.Depth == 0 {
-			operators = append(operators, operatorCost{first: -1})
+			operators = append(operators, operatorCost{firstTrainedParam: -1})
 		}
 		for _, layer := range o.Layers {
 			operatorOf[layer] = len(operators) - 1
 		}
 	}
 	for _, l := range net.Layers() {
-		operators[operatorOf[l.Name]].forward += float64(l.MACs + valueMACs*l.Out.Len())
+		operators[operatorOf[l.Name]].forwardMACs += float64(l.MACs + macsPerActivation*l.Out.Len())
 	}
 	for _, t := range slices.Backward(net.Tensors()) {
 		for name := t.Name; !t.Frozen && strings.Contains(name, "."); {
 			name = name[:strings.LastIndexByte(name, '.')]
 			if i, isLayer := operatorOf[name]; isLayer {
-				operators[i].first = t.Offset
+				operators[i].firstTrainedParam = t.Offset
 				break
 			}
 		}

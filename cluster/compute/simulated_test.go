@@ -33,11 +33,11 @@ func TestReleasesAreThoseOfARealPass(t *testing.T) {
 		b.Final = func(from int) { want = append(want, from) }
 		net.NewPass(pool).Gradient(make([]float32, net.NumParams()), b, make([]float32, net.NumParams()))
 
-		releases := releasesOf(net)
-		if got := lists.Map(releases, func(r release) int { return r.first }); !slices.Equal(got, want) {
+		releases := gradientReadyPointsOf(net)
+		if got := lists.Map(releases, func(r gradientReadyPoint) int { return r.firstFinalParam }); !slices.Equal(got, want) {
 			t.Errorf("%s: final from %v, but in a real pass from %v", name, got, want)
 		}
-		shares := lists.Map(releases, func(r release) float64 { return r.share })
+		shares := lists.Map(releases, func(r gradientReadyPoint) float64 { return r.timeFraction })
 		if !slices.IsSorted(shares) || shares[0] < 1.0/3 || shares[len(shares)-1] >= 1 {
 			t.Errorf("%s: releases at %v, want them in order within the backward pass", name, shares)
 		}
@@ -64,7 +64,7 @@ func simulateNode(t *testing.T, late time.Duration, change func(*job.Recipe)) (m
 			t.Fatal(err)
 		}
 		defer c.Stop()
-		c.simulation.clock.otherWork = nil // it reads a real clock
+		c.simulation.clock.realWorkPerCore = nil // it reads a real clock
 		n, began := tree.Node{Low: 0, High: 4}, time.Now()
 		grad := slices.Repeat([]float32{1}, c.GradientLen(0, n))
 		c.Simulate(0, late)
@@ -117,8 +117,8 @@ func TestOtherWorkLengthensASleep(t *testing.T) {
 	for work, want := range map[time.Duration]time.Duration{0: 4 * s, s: 5 * s, 9 * s: 8 * s} {
 		synctest.Test(t, func(t *testing.T) {
 			worked, began := time.Minute, time.Now()
-			c := clock{otherWork: func() time.Duration { return worked }}
-			defer c.start(nil)()
+			c := simulatedClock{realWorkPerCore: func() time.Duration { return worked }}
+			defer c.startComputation(nil)()
 			worked += work
 			if c.sleep(4 * s); time.Since(began) != want {
 				t.Errorf("4s beside %v of other work take %v, want %v", work, time.Since(began), want)

@@ -9,11 +9,11 @@ import (
 )
 
 // receiveShared gives the Computers of f all shared features as the leader would: zeros, as a
-// simulated machine extracts them, with the set's labels.
+// simulated host extracts them, with the dataset's labels.
 func receiveShared(t *testing.T, f *frozenJob) {
 	for _, c := range f.computers {
 		for _, shared := range sharedOf(c, f.params) {
-			labels, err := c.feed.set.Labels(t.Context(), shared.Split)
+			labels, err := c.loader.dataset.Labels(t.Context(), shared.Split)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,9 +64,9 @@ func TestSimulatedMachinesAgree(t *testing.T) {
 			r.Teacher = teacher
 			run := func(share func(*testing.T, *frozenJob)) []float32 {
 				f := newFrozenJob(t, r, func(c *Computer) {
-					keepAlone(c)
+					usePrivateCache(c)
 					if r.Taught() {
-						c.feed.ask = c.ask // a simulated teacher needs no file
+						c.loader.runTeacher = c.runTeacher // a simulated teacher needs no file
 					}
 				})
 				share(t, f)

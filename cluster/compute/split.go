@@ -5,23 +5,23 @@ import (
 	"convoy/job"
 )
 
-// StopAt says that the job stops early at state t, or with 0 that it does not: see
-// state.TrainState.StopAt. Call it before Schedule.
+// StopAt tells the Computer that early stopping ends the job's training before step t. If t is 0, the job
+// does not stop early. See state.TrainState.StopAt. Call StopAt before Schedule.
 func (c *Computer) StopAt(t int) {
 	if t != c.job.Sequence.Stop {
-		c.feed.stop() // it may have prepared a training step in the test's place
+		c.loader.discardNextBatch() // the data loader may have prefetched a training batch for the step that becomes the final test
 		c.job = c.job.StoppedAt(t)
-		c.feed.sequence = c.job.Sequence
+		c.loader.sequence = c.job.Sequence
 	}
 }
 
-// evaluated returns the examples of an evaluation.
-func (f *feed) evaluated(step job.Step) core.Split {
+// evaluationSplit returns the dataset split that an evaluation step reads.
+func (dl *dataLoader) evaluationSplit(step job.Step) core.Split {
 	switch {
 	case step.Validation:
-		return f.set.Val
-	case step.Blank: // the feed may prepare its example ahead
-		return f.set.Train
+		return dl.dataset.Val
+	case step.Blank: // a job without test examples evaluates nothing, but the data loader may still prefetch one example
+		return dl.dataset.Train
 	}
-	return f.set.Test
+	return dl.dataset.Test
 }

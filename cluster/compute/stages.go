@@ -8,23 +8,24 @@ import (
 	"convoy/nn"
 )
 
-// A stage is the network as it trains in a stage of the job, and the form of its gradients.
-type stage struct {
-	net  *nn.Net
-	form *gradient.Form
+// A stageNetwork is the network of one training stage, with that stage's layers frozen, and the wire layout
+// of its gradients.
+type stageNetwork struct {
+	net          *nn.Net
+	gradientForm *gradient.Form
 }
 
-// prepareStages builds the network and the augmentation of each of the job's stages.
-func (c *Computer) prepareStages(whole *nn.Net, in job.Input) error {
+// initStages builds the network and the augmentation pipeline for each training stage of the job.
+func (c *Computer) initStages(whole *nn.Net, in job.Input) error {
 	r := c.job.Recipe
 	for _, s := range r.Stages {
 		net, err := models.ForStage(whole, s)
 		if err != nil {
 			return err
 		}
-		c.stages, c.stage = append(c.stages, stage{net, r.Form(net.Layout())}), -1
-		if a := s.Augmentation(r.Augment); c.feed.augmented[a] == nil {
-			if c.feed.augmented[a], err = core.NewPreparation(c.feed.set.Manifest, in, a, r.Seed); err != nil {
+		c.stages, c.stageIndex = append(c.stages, stageNetwork{net, r.Form(net.Layout())}), -1
+		if a := s.Augmentation(r.Augment); c.loader.preparationByAugment[a] == nil {
+			if c.loader.preparationByAugment[a], err = core.NewPreparation(c.loader.dataset.Manifest, in, a, r.Seed); err != nil {
 				return err
 			}
 		}
@@ -32,30 +33,31 @@ func (c *Computer) prepareStages(whole *nn.Net, in job.Input) error {
 	return nil
 }
 
-// formAt returns the form of the gradient of step t.
-func (c *Computer) formAt(t int) *gradient.Form {
+// gradientFormAt returns the wire layout of the gradient of step t, which depends on the layers that the
+// step's training stage freezes.
+func (c *Computer) gradientFormAt(t int) *gradient.Form {
 	if c.stages == nil {
-		return c.form
+		return c.gradientForm
 	}
-	return c.stages[c.job.Recipe.StageAt(t).Index].form
+	return c.stages[c.job.Recipe.StageAt(t).Index].gradientForm
 }
 
-// enter changes to the network of step t's stage, and drops the buffers and features that only
-// earlier ones need.
-func (c *Computer) enter(t int) {
+// enterStage switches to the network of the training stage that contains step t. It frees the buffers and
+// cached features that only earlier stages need.
+func (c *Computer) enterStage(t int) {
 	i := c.job.Recipe.StageAt(t).Index
-	if i == c.stage {
+	if i == c.stageIndex {
 		return
 	}
-	c.stage, c.form, c.pass = i, c.stages[i].form, c.stages[i].net.NewPass(c.feed.pool)
-	c.replica = nil
-	c.pass.AbandonWhen(c.done)
+	c.stageIndex, c.gradientForm, c.pass = i, c.stages[i].gradientForm, c.stages[i].net.NewPass(c.loader.pool)
+	c.localReplica = nil
+	c.pass.AbandonWhen(c.abandonCh)
 	c.pass.SetTargets(c.targets)
 	c.pass.HoldFrozen()
-	if s := c.feed.store; s != nil {
-		s.empty(func(sh *shelf) bool { return sh.Last < i })
+	if rc := c.loader.featureCache; rc != nil {
+		rc.clearTables(func(table *featureTable) bool { return table.Last < i })
 	}
-	if c.limit > 0 {
-		c.pass.LimitEvaluation(c.limit)
+	if c.maxEvalExamples > 0 {
+		c.pass.LimitEvaluation(c.maxEvalExamples)
 	}
 }

@@ -12,140 +12,149 @@ import (
 	"convoy/nn"
 )
 
-// In a job with a teacher, the label of a prepared training example is its index, and a block's
-// lessons say what is known of it. The teacher's answers lie on a shelf of the feature cache. Those that
-// the cache lacks are computed when a block needs them.
+// This file implements knowledge distillation. In a job with a teacher, the data loader writes each training
+// example's index in place of its label. The loss uses that index to look up the example's nn.Lesson, which
+// holds the true label and the teacher's logits. The logits are kept in a table of the feature cache, and
+// missing logits are computed when a batch needs them.
 
-// tutor is the teacher of a Computer.
-type tutor struct {
-	key  digest.Sum
-	pass *teacher.Pass
+// A teacherRunner runs the teacher network in knowledge distillation. Its cacheKey identifies the teacher's
+// logits when workers exchange them.
+type teacherRunner struct {
+	cacheKey digest.Sum
+	pass     *teacher.Pass
 }
 
-// LearnFrom gives the Computer the blob that its recipe's teacher names. Call it before the first
-// Schedule, if the recipe has one.
+// LearnFrom loads the teacher network for knowledge distillation from blob, which holds the teacher's model
+// file. If the job has a teacher, call LearnFrom before the first Schedule.
 func (c *Computer) LearnFrom(blob *core.Blob) error {
 	r := c.job.Recipe
-	t, err := teacher.Open(blob, r.Teacher.Loaded, c.feed.set.Manifest)
+	t, err := teacher.Open(blob, r.Teacher.Loaded, c.loader.dataset.Manifest)
 	if err != nil {
 		return err
 	}
-	c.tutor = tutor{t.Key, t.NewPass(c.feed.pool)}
+	c.teacher = teacherRunner{t.CacheKey, t.NewPass(c.loader.pool)}
 	if r.Simulated() > 0 {
-		c.tutor.key = digest.Of(fmt.Append(nil, t.Key, " simulated"))
+		c.teacher.cacheKey = digest.Of(fmt.Append(nil, t.CacheKey, " simulated"))
 	}
-	c.feed.ask = c.ask
-	for _, inputs := range c.feed.augmented {
+	c.loader.runTeacher = c.runTeacher
+	for _, inputs := range c.loader.preparationByAugment {
 		core.NumberExamples(inputs)
 	}
 	return nil
 }
 
-// ask computes and caches the teacher's answers for some training examples.
-func (c *Computer) ask(indices []int, see func(index int, e example)) {
-	f, sh := c.feed, c.feed.teacherShelf()
-	keep := func(index int, label int32, a teacher.Answer) {
-		if sh != nil && !c.abandoned() && f.set.Err() == nil { // other Computers use the shelf too
-			f.store.put(sh, version{index: int32(index)}, example{a, label}, nil)
+// runTeacher computes the teacher's logits for the given training examples, caches them, and passes them
+// to visit.
+func (c *Computer) runTeacher(indices []int, visit func(index int, e cachedExample)) {
+	dl, table := c.loader, c.loader.teacherTable()
+	keep := func(index int, label int32, a teacher.Logits) {
+		if table != nil && !c.isAbandoned() && dl.dataset.Err() == nil { // cache only valid logits, because other Computers read the table too
+			dl.featureCache.putVariant(table, variantKey{exampleIndex: int32(index)}, cachedExample{a, label}, nil)
 		}
-		see(index, example{a, label})
+		visit(index, cachedExample{a, label})
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Extract)
-	c.forwarded += len(indices)
-	if !f.onlyFetches {
-		c.tutor.pass.Answer(f.set, indices, c.done, keep)
+	c.forwardedImages += len(indices)
+	if !dl.fetchOnly {
+		c.teacher.pass.ComputeLogits(dl.dataset, indices, c.abandonCh, keep)
 		return
 	}
 	for _, index := range indices {
-		keep(index, f.fetch(core.Train, index), make(teacher.Answer, c.job.Recipe.Data.Classes+1))
+		keep(index, dl.fetchExample(core.Train, index), make(teacher.Logits, c.job.Recipe.Data.Classes+1))
 	}
-	c.sleepFor(len(indices), failpoint.Speeds().Teacher)
+	c.sleepForImages(len(indices), failpoint.Speeds().Teacher)
 }
 
-// teacherShelf returns nil unless the teacher's answers are cached.
-func (f *feed) teacherShelf() *shelf {
-	if f.store == nil {
+// teacherTable returns the feature table that caches the teacher's logits, or nil if they are not cached.
+func (dl *dataLoader) teacherTable() *featureTable {
+	if dl.featureCache == nil {
 		return nil
 	}
-	if i := slices.IndexFunc(f.store.shelves, func(sh *shelf) bool { return sh.Teacher }); i >= 0 {
-		return f.store.shelves[i]
+	if i := slices.IndexFunc(dl.featureCache.tables, func(table *featureTable) bool { return table.Teacher }); i >= 0 {
+		return dl.featureCache.tables[i]
 	}
 	return nil
 }
 
-// TeacherShared returns the teacher's answers if the workers of a cluster share them, and the
-// feature cache has room for them and lacks some. Otherwise it returns nil.
+// TeacherShared returns the teacher's logits as features that the workers of a cluster compute once and
+// exchange. It returns nil if the logits are not shared, do not fit into the feature cache, or are all
+// cached already.
 func (c *Computer) TeacherShared() *SharedFeatures {
-	sh := c.feed.teacherShelf()
-	if sh == nil || !sh.Shared || !c.feed.store.holds(sh.Bytes()) || c.feed.store.full(sh) {
+	table := c.loader.teacherTable()
+	if table == nil || !table.Shared {
 		return nil
 	}
-	return &SharedFeatures{Key: c.tutor.key, Split: core.Train, Examples: sh.Examples, Floats: sh.Cut.Shape.Len(), c: c, shelf: sh}
+	if !c.loader.featureCache.canHold(table.Bytes()) || c.loader.featureCache.isTableComplete(table) {
+		return nil
+	}
+	return &SharedFeatures{Key: c.teacher.cacheKey, Split: core.Train, Examples: table.Examples, Floats: table.Cut.Shape.Len(), computer: c, table: table}
 }
 
-// Unfamiliar counts the unlabelled examples whose cached answers keep them out of training.
+// Unfamiliar counts the unlabelled examples that training skips because the teacher finds them out of
+// distribution. It counts only examples whose teacher logits are cached.
 func (c *Computer) Unfamiliar() (n int) {
 	d := c.job.Recipe.Data
 	for index := d.Labelled(); index < d.Train; index++ {
-		if e, ok := c.feed.cachedAnswer(index); ok && teacher.Answer(e.values).Unfamiliar() {
+		if e, ok := c.loader.cachedTeacherLogits(index); ok && teacher.Logits(e.features).IsOutOfDistribution() {
 			n++
 		}
 	}
 	return n
 }
 
-func (f *feed) cachedAnswer(index int) (e example, ok bool) {
-	sh := f.teacherShelf()
-	if sh == nil {
+func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedExample, ok bool) {
+	table := dl.teacherTable()
+	if table == nil {
 		return e, false
 	}
-	var room [1]example
-	found, ok := f.store.find(room[:0], sh, version{index: int32(index)}, 1)
+	var buf [1]cachedExample
+	found, ok := dl.featureCache.appendVariants(buf[:0], table, variantKey{exampleIndex: int32(index)}, 1)
 	if ok {
 		e = found[0]
 	}
 	return e, ok
 }
 
-// study gives a training block its lessons, and an order that skips unfamiliar examples. Unless
-// compute is true it uses only cached answers, so that the order is a guess.
-func (f *feed) study(p *prepared, compute bool) {
-	d, n := f.recipe.Data, p.block.high-p.block.low
+// attachTeacherTargets gives training batch p the teacher's logits for its examples, and an example order
+// that skips unlabelled out-of-distribution images. If compute is false, the teacher is not run and only
+// cached logits are used, so the order is only a guess that is good enough for prefetching.
+func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, compute bool) {
+	d, n := dl.recipe.Data, p.batch.high-p.batch.low
 	lessons, skipped, missing := make(map[int32]nn.Lesson, n), map[int]bool{}, map[int]bool{}
-	note := func(index int, e example) {
-		answer := teacher.Answer(e.values)
+	addLesson := func(index int, e cachedExample) {
+		logits := teacher.Logits(e.features)
 		if index >= d.Labelled() {
-			e.label, skipped[index] = nn.NoLabel, answer.Unfamiliar()
+			e.label, skipped[index] = nn.NoLabel, logits.IsOutOfDistribution()
 		}
-		lessons[int32(index)] = nn.Lesson{Label: e.label, Scores: answer.Scores()}
+		lessons[int32(index)] = nn.Lesson{Label: e.label, Scores: logits.ClassLogits()}
 	}
-	skips := func(index int) bool {
-		if e, ok := f.cachedAnswer(index); ok {
-			note(index, e)
+	isSkipped := func(index int) bool {
+		if e, ok := dl.cachedTeacherLogits(index); ok {
+			addLesson(index, e)
 		} else if _, known := lessons[int32(index)]; !known {
 			missing[index] = true
 		}
 		return skipped[index]
 	}
-	low, high := p.first, p.first+n
-	if f.inputsAt(p.block.step).Mixes() { // the partners of the first and the last example may lie outside
-		low, high = max(0, low-1), min(f.sequence.Train, high+1)
+	low, high := p.firstPosition, p.firstPosition+n
+	if dl.preparationAt(p.batch.step).Mixes() { // mixup may pair the first and the last example with neighbours outside the batch
+		low, high = max(0, low-1), min(dl.sequence.Train, high+1)
 	}
-	for order := core.Skipping(p.order, &f.set.Manifest, f.recipe.Seed, p.step.Epoch, skips); ; clear(missing) {
+	for order := core.Skipping(p.order, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, isSkipped); ; clear(missing) {
 		for position := low; position < high; position++ {
-			skips(order.At(position))
+			isSkipped(order.At(position))
 		}
 		if len(missing) == 0 || !compute {
 			break
 		}
-		f.ask(slices.Sorted(maps.Keys(missing)), note)
+		dl.runTeacher(slices.Sorted(maps.Keys(missing)), addLesson)
 	}
-	p.order = core.Skipping(p.order, &f.set.Manifest, f.recipe.Seed, p.step.Epoch, func(index int) bool { return skipped[index] })
-	p.teaching = &nn.Teaching{Temperature: f.recipe.Teacher.Temperature, Lessons: lessons}
+	p.order = core.Skipping(p.order, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, func(index int) bool { return skipped[index] })
+	p.teacherTargets = &nn.Teaching{Temperature: dl.recipe.Teacher.Temperature, Lessons: lessons}
 }
 
-// answers is SharedFeatures.Extract for the shelf of models.TeacherAnswers.
-func (s *SharedFeatures) answers(indices []int) (values [][]float32) {
-	s.c.ask(indices, func(_ int, e example) { values = append(values, e.values) })
+// extractTeacherLogits implements SharedFeatures.Extract for the table that holds the teacher's logits.
+func (s *SharedFeatures) extractTeacherLogits(indices []int) (values [][]float32) {
+	s.computer.runTeacher(indices, func(_ int, e cachedExample) { values = append(values, e.features) })
 	return values
 }

@@ -12,30 +12,30 @@ import (
 	"convoy/digest"
 )
 
-// Images is a set of images. To save memory it has only the first 8 bytes of their digests.
+// Images is a set of image hashes. To save memory, it keeps only the first 8 bytes of each hash.
 type Images map[[8]byte]struct{}
 
-// Add adds the image with a digest.
-func (all Images) Add(image digest.Sum) { all[[8]byte(image[:])] = struct{}{} }
+// Add adds an image's hash to the set.
+func (set Images) Add(image digest.Sum) { set[[8]byte(image[:])] = struct{}{} }
 
-// Bytes returns the size of the stored features.
+// Bytes returns the total size of the feature files on disk.
 func (c *Cache) Bytes() (n int64) {
-	for _, f := range store(c.o.Dir).files() {
+	for _, f := range diskStore(c.opts.Dir).listFiles() {
 		n += f.Size()
 	}
 	return n
 }
 
-// Collect removes the features of all images but the needed ones. It calls needed only if there
-// are features. Running passes begin again with what is left. If Collect is interrupted, the next
-// call completes its work.
+// Collect deletes the stored features of all images that are not in the set that needed returns. It calls
+// needed only if there are feature files. Running extraction passes restart from the remaining features.
+// If Collect is interrupted, the next call completes its work.
 func (c *Cache) Collect(needed func() (Images, error)) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	c.lock.Lock()
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
+	c.mu.Lock()
 	clear(c.passes)
-	c.lock.Unlock()
-	files := store(c.o.Dir).files()
+	c.mu.Unlock()
+	files := diskStore(c.opts.Dir).listFiles()
 	if len(files) == 0 {
 		return nil
 	}
@@ -44,59 +44,59 @@ func (c *Cache) Collect(needed func() (Images, error)) error {
 		return err
 	}
 	for _, f := range files {
-		if left, failed := f.compact(keep); failed != nil || left == 0 {
+		if keptBytes, failed := f.compact(keep); failed != nil || keptBytes == 0 {
 			err = errors.Join(err, f.remove())
 		} else {
-			_ = os.Chtimes(f.path, time.Time{}, f.ModTime()) // else it counts as used
+			_ = os.Chtimes(f.path, time.Time{}, f.ModTime()) // restore the modification time, or LRU eviction would see the file as recently used
 		}
 	}
 	return err
 }
 
-// compact moves the records of some images to the front of the file, cuts off the rest, and returns
-// the bytes that are left. It needs no free space. A record that a crash tears fails its checksum.
-func (f file) compact(keep Images) (left int64, err error) {
+// compact moves the records of the images in keep to the front of the file, truncates the file, and returns
+// its new size. It works in place, so it needs no free space. A record torn by a crash fails its checksum.
+func (f recordFile) compact(keep Images) (keptBytes int64, err error) {
 	records, err := os.OpenFile(f.path, os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, records.Close()) }()
-	size, err := firstRecordBytes(records)
+	size, err := detectRecordBytes(records)
 	if err != nil {
 		return 0, err
 	}
 	record := make([]byte, size)
-	for at := int64(0); at+size <= f.Size(); at += size {
-		if _, err := records.ReadAt(record[:idBytes], at); err != nil {
+	for offset := int64(0); offset+size <= f.Size(); offset += size {
+		if _, err := records.ReadAt(record[:imageDigestBytes], offset); err != nil {
 			return 0, err
 		}
 		if _, needed := keep[[8]byte(record)]; !needed {
 			continue
 		}
-		if at > left {
-			if _, err = records.ReadAt(record, at); err == nil {
-				_, err = records.WriteAt(record, left)
+		if offset > keptBytes {
+			if _, err = records.ReadAt(record, offset); err == nil {
+				_, err = records.WriteAt(record, keptBytes)
 			}
 			if err != nil {
 				return 0, err
 			}
 		}
-		left += size
+		keptBytes += size
 	}
-	return left, records.Truncate(left)
+	return keptBytes, records.Truncate(keptBytes)
 }
 
-// firstRecordBytes returns the size of a file's records, which the file does not state. The first one
-// ends with the first word that is the checksum of all before it.
-func firstRecordBytes(records io.Reader) (int64, error) {
-	head, err := io.ReadAll(io.LimitReader(records, int64(recordBytes(mostFloats))))
+// detectRecordBytes returns the size of a feature file's records, which the file does not state. The first
+// record ends with the first 32-bit word that equals the CRC of all bytes before it.
+func detectRecordBytes(records io.Reader) (int64, error) {
+	head, err := io.ReadAll(io.LimitReader(records, int64(recordBytes(maxFloatsPerExample))))
 	if err != nil {
 		return 0, err
 	}
 	var sum uint32
-	for from, end := 0, recordBytes(1)-checkBytes; end+checkBytes <= len(head); from, end = end, end+4 {
-		if sum = crc32.Update(sum, castagnoli, head[from:end]); sum == binary.LittleEndian.Uint32(head[end:]) {
-			return int64(end + checkBytes), nil
+	for from, end := 0, recordBytes(1)-checksumBytes; end+checksumBytes <= len(head); from, end = end, end+4 {
+		if sum = crc32.Update(sum, crc32cTable, head[from:end]); sum == binary.LittleEndian.Uint32(head[end:]) {
+			return int64(end + checksumBytes), nil
 		}
 	}
 	return 0, fs.ErrInvalid

@@ -1,18 +1,31 @@
-// Package features is the leader's part of an extraction: the pass in which the workers of a job
-// compute the outputs of its frozen first layers, each example once.
+// Package features is the leader's side of distributed feature extraction. If a job's first layers are
+// frozen, its workers compute the outputs of those layers (the features) before training, each example
+// once. This package divides the examples among the workers, and stores and distributes the features.
 //
-// Workers claim a few examples at a time, so fast ones do more, and the claims of a silent one go
-// to the others. Features are stored under the digests of what computed them and of the image.
-// So trials of a sweep, later jobs and later versions of a set find them. All of it is a cache
-// that only this process knows: after its loss the workers compute the same bits again.
+// Workers claim a few examples at a time, so fast workers do more. The claims of an unresponsive worker go
+// to the others. Features are stored under two hashes: a key that covers the frozen weights and the
+// preprocessing, and the hash of the image. So the trials of a sweep, later jobs and later versions of a
+// dataset reuse them. The store is only a local cache, of which neither the Raft log nor the ledger knows.
+// If it is lost, the workers compute the same bits again.
 //
-// Each epoch is shuffled completely, so a worker that trains needs all features. Several workers get
-// them through a swarm (spread.go), and a single one in the answers to its calls.
+// Each epoch is shuffled completely, so every worker that trains needs all features. Several workers
+// download them from each other through a swarm. A single worker receives them in the responses to its
+// requests.
 //
-// The key of a feature covers the frozen weights and the preprocessing, so neither the log nor the
-// chain needs to know of the cache. To the scheduler, an extraction is a long first step. A
-// teacher's pass comes before it, and is divided in the same way. A step computes the features that
-// it still lacks.
+// To the scheduler, a feature extraction is a long first step. In knowledge distillation, the teacher's
+// logits are computed before the features, and are divided in the same way. A training step computes any
+// features that the worker still lacks.
+//
+// # Files
+//
+// Start reading at Cache.Share in features.go.
+//
+//	features.go  Cache, which handles the workers' requests
+//	pass.go      extractionPass, which tracks the claims and deliveries of one extraction
+//	swarm.go     the peer-to-peer distribution of finished features
+//	store.go     the files on disk
+//	collect.go   garbage collection
+//	folder.go    direct access to the files, for a client that prepares a job
 package features
 
 import (
@@ -29,191 +42,207 @@ import (
 )
 
 const (
-	// mostFloats limits the features of one example, and mostShelves those of a pass.
-	mostFloats, mostShelves = 1 << 16, 8
-	// poll is how long a call waits if it has no result.
-	poll = 100 * time.Millisecond
-	// forgetAfter is how long a pass stays in memory without a call.
-	forgetAfter = time.Minute
+	// maxFloatsPerExample limits the features of one example, and so the size of a record on disk.
+	maxFloatsPerExample = 1 << 16
+	// maxTablesPerPass limits the feature tables in one request. A job needs one table for each dataset
+	// split, so the limit only stops invalid requests.
+	maxTablesPerPass = 8
+	// longPollTimeout is how long a request blocks if it has neither work nor features to return. A much
+	// shorter time would make idle workers spin, and a longer one would delay the takeover of expired claims.
+	longPollTimeout = 100 * time.Millisecond
+	// idlePassTimeout is how long an extraction pass stays in memory after its last request. A later
+	// request must rebuild the pass by scanning the stored features.
+	idlePassTimeout = time.Minute
 )
 
-// MaxBytes limits the features in one folder. ImageNet's from ResNet-50 take 11 GB.
+// MaxBytes limits the size of the stored features in one folder. It leaves space for ResNet-50's features
+// of ImageNet, which take 11 GB.
 const MaxBytes = 16 << 30
 
-// ErrInvalid is wrapped by the error for a request that no worker of this release makes.
+// ErrInvalid is wrapped by the errors for malformed requests, which no worker of this release sends.
 var ErrInvalid = errors.New("invalid request")
 
-// An Example is the digest of a stored image, and its label.
+// An Example identifies one example of a dataset by the hash of its stored image, and holds its label.
 type Example struct {
 	Image digest.Sum
 	Label int
 }
 
-// Options set up a Cache.
+// Options configures a Cache.
 type Options struct {
-	Dir   string // created when it is needed
-	Limit int64  // bytes
-	// Room returns an error if the disk has no room for so many more bytes.
+	Dir   string // the folder for the feature files; created on first use
+	Limit int64  // the maximum total size of the feature files
+	// Room returns an error if the disk lacks the space for this many more bytes.
 	Room func(bytes int64) error
-	// Examples lists a split of the data set with this manifest.
+	// Examples lists the examples of one split of the dataset whose manifest has the given hash.
 	Examples func(manifest digest.Sum, split string) ([]Example, error)
 }
 
-// A Cache has the stored features and the running passes. It is safe for concurrent use.
+// A Cache stores extracted features on the coordinator's disk, and coordinates the running extraction
+// passes. It is safe for concurrent use. The lock order is filesMu, activePass.mu, Cache.mu.
 type Cache struct {
-	o Options
+	opts Options
 
-	lock       sync.Mutex // never held during I/O
-	passes     map[digest.Sum]*running
-	distrusted map[string]string // the incarnation, by worker
-	undropped  map[string]bool   // workers whose files may still exist
+	mu                      sync.Mutex // guards the three maps below; never held during I/O
+	passes                  map[digest.Sum]*activePass
+	quarantinedIncarnations map[string]string // maps a quarantined worker's name to the ID of its process
+	workersToPurge          map[string]bool   // quarantined workers whose feature files may still be on disk
 
-	writing sync.RWMutex // held for reading during a call, and for writing while files are dropped
+	filesMu sync.RWMutex // read-locked while a request is handled, and write-locked while files are deleted
 }
 
-type running struct {
-	// The Cache's lock guards these.
-	usedAt  time.Time
-	offered offer
+// An activePass is an extraction pass that the Cache holds in memory, with the lock that serialises its
+// requests.
+type activePass struct {
+	// Cache.mu guards lastRequestAt and swarmOffer.
+	lastRequestAt time.Time
+	swarmOffer    swarmOffer
 
-	lock  sync.Mutex
-	*pass // nil before the first call
+	mu              sync.Mutex
+	*extractionPass // guarded by mu; nil until the first request has started the pass
 }
 
-// New returns a Cache.
+// New returns a Cache with no running passes. It does not access the disk.
 func New(o Options) *Cache {
-	return &Cache{o: o, passes: map[digest.Sum]*running{}, distrusted: map[string]string{}, undropped: map[string]bool{}}
+	return &Cache{opts: o, passes: map[digest.Sum]*activePass{}, quarantinedIncarnations: map[string]string{}, workersToPurge: map[string]bool{}}
 }
 
-// Distrust refuses the features of a worker's process from now on, and reports whether that is
-// news. No later call of Share returns anything that the worker has delivered. It does not wait for the disk.
-func (c *Cache) Distrust(worker, incarnation string) (news bool) {
-	c.lock.Lock()
-	defer c.lock.Unlock()
-	if was, known := c.distrusted[worker]; known && was == incarnation {
+// Distrust quarantines one process (incarnation) of a worker, and reports whether the process was not
+// quarantined before. The Cache rejects that process's requests, and no later call of Cache.Share returns
+// any feature that the worker has delivered. Distrust does not wait for the disk: Cache.Tidy deletes the files.
+func (c *Cache) Distrust(worker, incarnation string) (isNew bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if was, known := c.quarantinedIncarnations[worker]; known && was == incarnation {
 		return false
 	}
-	c.distrusted[worker], c.undropped[worker] = incarnation, true
+	c.quarantinedIncarnations[worker], c.workersToPurge[worker] = incarnation, true
 	return true
 }
 
-// Tidy removes the files of distrusted workers, and forgets passes that have ended.
+// Tidy drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
+// such a deletion, all passes restart from the remaining files.
 func (c *Cache) Tidy() error {
-	c.lock.Lock()
-	maps.DeleteFunc(c.passes, func(_ digest.Sum, r *running) bool { return time.Since(r.usedAt) > forgetAfter })
-	clean := len(c.undropped) == 0
-	c.lock.Unlock()
+	c.mu.Lock()
+	maps.DeleteFunc(c.passes, func(_ digest.Sum, r *activePass) bool { return time.Since(r.lastRequestAt) > idlePassTimeout })
+	clean := len(c.workersToPurge) == 0
+	c.mu.Unlock()
 	if clean {
 		return nil
 	}
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	c.lock.Lock()
-	workers := maps.Clone(c.undropped)
-	c.lock.Unlock()
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
+	c.mu.Lock()
+	workers := maps.Clone(c.workersToPurge)
+	c.mu.Unlock()
 	for worker := range workers {
-		if err := store(c.o.Dir).drop(worker); err != nil {
+		if err := diskStore(c.opts.Dir).removeWorkerFiles(worker); err != nil {
 			return fmt.Errorf("remove the features of %s, which is quarantined: %w", worker, err)
 		}
-		c.lock.Lock()
-		delete(c.undropped, worker)
+		c.mu.Lock()
+		delete(c.workersToPurge, worker)
 		clear(c.passes)
-		c.lock.Unlock()
+		c.mu.Unlock()
 	}
 	return nil
 }
 
-// Share answers a worker of a job with this data set. After an error the worker should go on by itself.
+// Share handles a worker's ShareFeatures request for the dataset with the given manifest hash. It stores the
+// delivered features, assigns further examples, and returns features that other workers have computed. If
+// the worker has nothing to do, Share blocks briefly. After an error the worker should continue on its own.
 func (c *Cache) Share(ctx context.Context, manifest digest.Sum, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
 	if err := c.Tidy(); err != nil {
 		return nil, err
 	}
-	reply, changed, err := c.step(manifest, req)
+	reply, changed, err := c.processRequest(manifest, req)
 	if err == nil && len(req.Held)+len(reply.Claimed)+len(reply.Features) == 0 && reply.Done < reply.Total {
 		select {
 		case <-changed:
-		case <-time.After(poll):
+		case <-time.After(longPollTimeout):
 		case <-ctx.Done():
 		}
 	}
 	return reply, err
 }
 
-// step is Share without waiting. changed is closed when it is worth calling again.
-func (c *Cache) step(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
-	c.writing.RLock()
-	defer c.writing.RUnlock()
-	r, err := c.passOf(manifest, req)
+// processRequest does the work of Cache.Share without blocking. The returned channel is closed when the next
+// features are delivered.
+func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
+	c.filesMu.RLock()
+	defer c.filesMu.RUnlock()
+	r, err := c.findOrCreatePass(manifest, req)
 	if err != nil {
 		return nil, nil, err
 	}
-	r.lock.Lock()
-	defer r.lock.Unlock()
-	if r.pass == nil {
-		if r.pass, err = c.begin(manifest, req.Shelves); err != nil {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.extractionPass == nil {
+		if r.extractionPass, err = c.startPass(manifest, req.Shelves); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := r.check(req); err != nil {
+	if err := r.validateRequest(req); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	reply = &api.ShareFeaturesResponse{Session: r.session, Total: uint32(len(r.examples))}
-	if req.Session == r.session {
+	reply = &api.ShareFeaturesResponse{Session: r.sessionID, Total: uint32(len(r.examples))}
+	if req.Session == r.sessionID {
 		reply.Cursor = req.Cursor
 	}
-	reply.Swarm = req.Download && req.Swarm && c.offersSwarm(r, req.Client)
-	if err = r.deliver(req, time.Now()); err == nil && req.Download && !reply.Swarm {
-		err = r.download(reply, req.Client)
+	reply.Swarm = req.Download && req.Swarm && c.maybeOfferSwarm(r, req.Client)
+	if err = r.storeDeliveries(req, time.Now()); err == nil && req.Download && !reply.Swarm {
+		err = r.fillDownload(reply, req.Client)
 	}
-	r.cut()
-	reply.Claimed, reply.Done = r.claim(req, time.Now()), uint32(r.done)
-	return reply, r.changed, err
+	r.publishPieces()
+	reply.Claimed, reply.Done = r.renewAndExtendClaim(req, time.Now()), uint32(r.numDone)
+	return reply, r.deliveredCh, err
 }
 
-// passOf finds a request's pass. Jobs with the same data set and shelves have the same one.
-func (c *Cache) passOf(manifest digest.Sum, req *api.ShareFeaturesRequest) (*running, error) {
-	if req.Client == 0 || len(req.Shelves) == 0 || len(req.Shelves) > mostShelves {
+// findOrCreatePass validates a request, and returns the extraction pass that it belongs to. Jobs with the
+// same dataset and the same feature tables share one pass.
+func (c *Cache) findOrCreatePass(manifest digest.Sum, req *api.ShareFeaturesRequest) (*activePass, error) {
+	if req.Client == 0 || len(req.Shelves) == 0 || len(req.Shelves) > maxTablesPerPass {
 		return nil, fmt.Errorf("%w: client %d has %d shelves", ErrInvalid, req.Client, len(req.Shelves))
 	}
 	name := manifest[:]
-	for _, sh := range req.Shelves {
-		if len(sh.Key) != idBytes || sh.Floats == 0 || sh.Floats > mostFloats {
-			return nil, fmt.Errorf("%w: a shelf has a key of %d bytes, and %d floats", ErrInvalid, len(sh.Key), sh.Floats)
+	for _, table := range req.Shelves {
+		if len(table.Key) != imageDigestBytes || table.Floats == 0 || table.Floats > maxFloatsPerExample {
+			return nil, fmt.Errorf("%w: a shelf has a key of %d bytes, and %d floats", ErrInvalid, len(table.Key), table.Floats)
 		}
-		name = fmt.Appendf(name, "%x %q %d ", sh.Key, sh.Split, sh.Floats)
+		name = fmt.Appendf(name, "%x %q %d ", table.Key, table.Split, table.Floats)
 	}
 	id := digest.Of(name)
-	c.lock.Lock()
-	defer c.lock.Unlock()
-	if incarnation, is := c.distrusted[req.Worker]; is && incarnation == req.Incarnation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if incarnation, is := c.quarantinedIncarnations[req.Worker]; is && incarnation == req.Incarnation {
 		return nil, fmt.Errorf("%s is quarantined", req.Worker)
 	}
 	if c.passes[id] == nil {
-		c.passes[id] = &running{}
+		c.passes[id] = &activePass{}
 	}
-	c.passes[id].usedAt = time.Now()
+	c.passes[id].lastRequestAt = time.Now()
 	return c.passes[id], nil
 }
 
-// begin returns a pass in which the stored features are done, and makes room for the others.
-func (c *Cache) begin(manifest digest.Sum, shelves []*api.FeatureShelf) (*pass, error) {
-	p := newPass(store(c.o.Dir))
-	var all, missing int64
-	for _, sh := range shelves {
-		examples, err := c.o.Examples(manifest, sh.Split)
+// startPass creates an extraction pass in which examples with stored features already count as done. It
+// evicts old feature files to make space for the missing features.
+func (c *Cache) startPass(manifest digest.Sum, tables []*api.FeatureShelf) (*extractionPass, error) {
+	p := newExtractionPass(diskStore(c.opts.Dir))
+	var totalBytes, missingBytes int64
+	for _, table := range tables {
+		examples, err := c.opts.Examples(manifest, table.Split)
 		if err != nil {
 			return nil, err
 		}
-		if all += int64(len(examples)) * int64(recordBytes(int(sh.Floats))); all > c.o.Limit {
-			return nil, fmt.Errorf("the features take more than the %s of the cache", host.Bytes(c.o.Limit))
+		if totalBytes += int64(len(examples)) * int64(recordBytes(int(table.Floats))); totalBytes > c.opts.Limit {
+			return nil, fmt.Errorf("the features take more than the %s of the cache", host.Bytes(c.opts.Limit))
 		}
-		missing += p.add(&shelf{digest.Sum(sh.Key), int(sh.Floats)}, examples)
+		missingBytes += p.addTable(&featureTable{digest.Sum(table.Key), int(table.Floats)}, examples)
 	}
-	p.bytes = all
-	if missing == 0 {
+	p.totalRecordBytes = totalBytes
+	if missingBytes == 0 {
 		return p, nil
 	}
-	if err := errors.Join(p.store.trim(c.o.Limit-missing), c.o.Room(missing)); err != nil {
+	if err := errors.Join(p.store.evictToLimit(c.opts.Limit-missingBytes), c.opts.Room(missingBytes)); err != nil {
 		return nil, err
 	}
 	return p, nil

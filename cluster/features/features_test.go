@@ -15,7 +15,7 @@ import (
 
 const examples = 40
 
-// cacheIn returns a cache in which set v has the images from v on.
+// cacheIn returns a cache in which dataset v has the images from v on.
 func cacheIn(dir string, limit int64) *Cache {
 	return New(Options{Dir: dir, Limit: limit, Room: func(int64) error { return nil }, Examples: func(set digest.Sum, _ string) (all []Example, _ error) {
 		for i := range examples {
@@ -40,7 +40,7 @@ func newWorker(t *testing.T, name string, set, key byte) *worker {
 	clients++
 	return &worker{t: t, set: set, has: map[uint32]bool{}, request: &api.ShareFeaturesRequest{
 		Worker: name, Incarnation: "1", Client: clients, Want: 4, Download: true,
-		Shelves: []*api.FeatureShelf{{Key: bytes.Repeat([]byte{key}, idBytes), Split: "train", Floats: 1}},
+		Shelves: []*api.FeatureShelf{{Key: bytes.Repeat([]byte{key}, imageDigestBytes), Split: "train", Floats: 1}},
 	}}
 }
 
@@ -109,7 +109,7 @@ func TestSilentWorker(t *testing.T) {
 			silent.turn(c)
 		}
 		expect(t, "the other", finish(c, newWorker(t, "b", 0, 0)), examples-4)
-		if took := time.Since(begun); took < leastPatience || took > 2*leastPatience {
+		if took := time.Since(begun); took < minClaimTimeout || took > 2*minClaimTimeout {
 			t.Errorf("its claims were taken after %v", took)
 		}
 	})
@@ -124,7 +124,7 @@ func TestLostResponseAndNewLeader(t *testing.T) {
 		}
 		begun := time.Now()
 		expect(t, "after a lost response", finish(c, w), examples)
-		if time.Since(begun) >= leastPatience {
+		if time.Since(begun) >= minClaimTimeout {
 			t.Error("the worker waited for its own claims")
 		}
 		expect(t, "under a new leader", finish(cacheIn(t.TempDir(), 1<<20), w), 2*examples)
@@ -136,9 +136,9 @@ func TestDamagedFiles(t *testing.T) {
 		dir := t.TempDir()
 		c := cacheIn(dir, 1<<20)
 		finish(c, newWorker(t, "a", 0, 0))
-		path := store(dir).files()[0].path
+		path := diskStore(dir).listFiles()[0].path
 		b, err := os.ReadFile(path)
-		b[idBytes]++
+		b[imageDigestBytes]++
 		if err := errors.Join(err, os.WriteFile(path, b[:len(b)-1], 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func TestLimit(t *testing.T) {
 	for key := range byte(4) {
 		finish(cacheIn(dir, 2*one), newWorker(t, "a", 0, key))
 	}
-	if n := len(store(dir).files()); n != 2 {
+	if n := len(diskStore(dir).listFiles()); n != 2 {
 		t.Errorf("%d passes are stored, want 2", n)
 	}
 	if _, err := cacheIn(dir, one-1).Share(t.Context(), digest.Sum{}, newWorker(t, "a", 0, 9).request); err == nil {
@@ -201,13 +201,13 @@ func TestCollect(t *testing.T) {
 		c := cacheIn(dir, 1<<20)
 		finish(c, newWorker(t, "a", 0, 0), newWorker(t, "b", 0, 0))
 		finish(c, newWorker(t, "a", 10, 0))
-		wide := store(dir).path(digest.Sum{1}, "a", 1)
+		wide := diskStore(dir).filePath(digest.Sum{1}, "a", 1)
 		for _, image := range []byte{0, 10, 1, 11} {
-			if _, err := write(wide, appendRecord(nil, digest.Sum{image}, make([]byte, 4*mostFloats))); err != nil {
+			if _, err := appendToFile(wide, appendRecord(nil, digest.Sum{image}, make([]byte, 4*maxFloatsPerExample))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := write(store(dir).path(digest.Sum{2}, "a", 1), []byte("a record that a crash has torn")); err != nil {
+		if _, err := appendToFile(diskStore(dir).filePath(digest.Sum{2}, "a", 1), []byte("a record that a crash has torn")); err != nil {
 			t.Fatal(err)
 		}
 		keep := func(first, n byte, want int) {
@@ -220,10 +220,10 @@ func TestCollect(t *testing.T) {
 				t.Errorf("%d bytes are left, want %d: %v", c.Bytes(), want, err)
 			}
 		}
-		keep(10, examples, examples*recordBytes(1)+2*recordBytes(mostFloats))
+		keep(10, examples, examples*recordBytes(1)+2*recordBytes(maxFloatsPerExample))
 		expect(t, "the set that stays", finish(c, newWorker(t, "c", 10, 0)), 0)
 		expect(t, "the deleted set", finish(c, newWorker(t, "c", 0, 0)), 10)
-		if found := store(dir).find(digest.Sum{1}, mostFloats, map[digest.Sum]bool{{10}: true, {11}: true}); len(found) != 2 {
+		if found := diskStore(dir).findRecords(digest.Sum{1}, maxFloatsPerExample, map[digest.Sum]bool{{10}: true, {11}: true}); len(found) != 2 {
 			t.Errorf("%d of 2 wide records are intact", len(found))
 		}
 		keep(0, 0, 0)

@@ -13,111 +13,124 @@ import (
 )
 
 const (
-	// A worker's claims go to others once it has been silent for leastPatience, and for
-	// patienceFactor times the longest that any delivery has taken.
-	leastPatience  = 2 * time.Second
-	patienceFactor = 3
-	// leastClaim is the size to which claims shrink near the end, so that all workers end together.
-	leastClaim = 4
-	// downloadBytes is about the most that one call downloads.
-	downloadBytes = 2 << 20
+	// minClaimTimeout is the shortest silence after which a worker's claimed examples go to other workers.
+	// A shorter timeout would repeat the work of healthy workers, and a longer one would delay the pass's end.
+	minClaimTimeout = 2 * time.Second
+	// claimTimeoutFactor scales the claim timeout for slow networks: a claim also lasts at least this many
+	// times as long as the slowest delivery so far has taken.
+	claimTimeoutFactor = 3
+	// minClaimExamples is the size to which claims shrink near the end of a pass. Small claims let all workers
+	// finish together, but each claim costs a request.
+	minClaimExamples = 4
+	// maxDownloadBytes limits the features in one response, which may exceed it by one example. Other
+	// requests of the pass wait while these features are read from disk.
+	maxDownloadBytes = 2 << 20
 )
 
-// A pass divides the examples of some shelves among workers, and collects their features.
-type pass struct {
-	store    store
-	session  uint64 // random, not 0
-	examples []example
-	finished []delivery // in their order; an example is in it again if its record was lost
-	done     int
-	open     int      // examples that are neither done nor claimed
-	queue    []uint32 // has all of those, the next one last
-	claims   map[uint64]*claim
-	longest  time.Duration // between a worker's call and its delivery
-	losses   int
-	changed  chan struct{} // closed at the next delivery
+// An extractionPass divides the examples of one feature extraction among workers, and collects their
+// features. Each example is unclaimed, claimed by one client, or done. A client is one worker's
+// participation in the pass, with a random ID. The lock of the enclosing activePass guards all fields.
+type extractionPass struct {
+	store           diskStore
+	sessionID       uint64 // random and never 0; a new ID tells workers that the pass has restarted
+	examples        []passExample
+	deliveryLog     []delivery // the finished examples in order of delivery; an example recurs if its record was lost
+	numDone         int
+	numUnclaimed    int      // the number of examples that are neither done nor claimed
+	unclaimedStack  []uint32 // all unclaimed examples, the next one last; may also hold stale entries
+	claimsByClient  map[uint64]*workClaim
+	maxDeliveryTime time.Duration // the longest time so far between a worker's request and its next delivery
+	numLostRecords  int
+	deliveredCh     chan struct{} // closed and replaced whenever new features are stored
 
-	bytes           int64   // of all records
-	downloaded      int64   // bytes in replies
-	firstDownloader uint64  // the first client that could use a swarm
-	spread          *spread // nil without a swarm
+	totalRecordBytes int64        // the size on disk of the records of all examples
+	downloadedBytes  int64        // the size of the features that responses have carried so far
+	firstSwarmClient uint64       // the first client that offered to download peer-to-peer, or 0
+	swarmSeeder      *swarmSeeder // nil unless the features are distributed peer-to-peer
 }
 
-type shelf struct {
-	key    digest.Sum
-	floats int
+// A featureTable describes the features of one dataset split. Its key is the hash of the frozen weights
+// and the preprocessing.
+type featureTable struct {
+	key              digest.Sum
+	floatsPerExample int
 }
 
-type example struct {
+// A passExample is the state of one example in an extraction pass.
+type passExample struct {
 	Example
-	*shelf
-	position        // zero until it is done
-	holder   uint64 // the client that has claimed it, or 0
+	*featureTable
+	recordLocation        // where the example's features are on disk; zero until they are stored
+	claimedBy      uint64 // the ID of the client that is computing the example, or 0
 }
 
-func (e *example) isOpen() bool { return e.path == "" && e.holder == 0 }
+func (e *passExample) isUnclaimed() bool { return e.path == "" && e.claimedBy == 0 }
 
+// A delivery records which client computed the features of an example.
 type delivery struct {
-	example uint32
-	client  uint64 // 0: an earlier pass
+	exampleIndex uint32
+	clientID     uint64 // 0 if the features were already on disk when the pass started
 }
 
-// A claim has the examples that a client works on.
-type claim struct {
-	examples []uint32
-	at       time.Time // of its last call
+// A workClaim is a client's lease on the examples whose features it is computing.
+type workClaim struct {
+	exampleIndices []uint32
+	renewedAt      time.Time // the time of the client's last request
 }
 
-// newPass returns a pass without examples.
-func newPass(s store) *pass {
-	return &pass{store: s, session: maphash.String(maphash.MakeSeed(), "") | 1, claims: map[uint64]*claim{}, changed: make(chan struct{})}
+// newExtractionPass returns a pass with a random session ID and no examples.
+func newExtractionPass(s diskStore) *extractionPass {
+	return &extractionPass{store: s, sessionID: maphash.String(maphash.MakeSeed(), "") | 1, claimsByClient: map[uint64]*workClaim{}, deliveredCh: make(chan struct{})}
 }
 
-// add adds a shelf's examples, and returns the bytes that those need which the store lacks.
-func (p *pass) add(sh *shelf, all []Example) (missing int64) {
+// addTable adds the examples of one feature table to the pass. Examples whose features are already on disk
+// count as done. It returns the disk space that the other examples will need.
+func (p *extractionPass) addTable(table *featureTable, all []Example) (missingBytes int64) {
 	wanted := make(map[digest.Sum]bool, len(all))
 	for _, e := range all {
 		wanted[e.Image] = true
 	}
-	found, first := p.store.find(sh.key, sh.floats, wanted), len(p.examples)
-	var open []uint32
+	found, first := p.store.findRecords(table.key, table.floatsPerExample, wanted), len(p.examples)
+	var unclaimed []uint32
 	for k, e := range all {
-		p.examples = append(p.examples, example{Example: e, shelf: sh, position: found[e.Image]})
-		if i := uint32(first + k); p.examples[i].isOpen() {
-			open = append(open, i)
+		p.examples = append(p.examples, passExample{Example: e, featureTable: table, recordLocation: found[e.Image]})
+		if i := uint32(first + k); p.examples[i].isUnclaimed() {
+			unclaimed = append(unclaimed, i)
 		} else {
-			p.finished, p.done = append(p.finished, delivery{example: i}), p.done+1
+			p.deliveryLog, p.numDone = append(p.deliveryLog, delivery{exampleIndex: i}), p.numDone+1
 		}
 	}
-	slices.Reverse(open)
-	p.queue, p.open = append(open, p.queue...), p.open+len(open)
-	return int64(len(open)) * int64(recordBytes(sh.floats))
+	slices.Reverse(unclaimed)
+	p.unclaimedStack, p.numUnclaimed = append(unclaimed, p.unclaimedStack...), p.numUnclaimed+len(unclaimed)
+	return int64(len(unclaimed)) * int64(recordBytes(table.floatsPerExample))
 }
 
-// check returns an error if a request does not fit the pass.
-func (p *pass) check(req *api.ShareFeaturesRequest) error {
+// validateRequest returns an error if a request names examples or a download cursor outside the pass, or
+// delivers features of the wrong size.
+func (p *extractionPass) validateRequest(req *api.ShareFeaturesRequest) error {
 	outside := func(i uint32) bool { return int(i) >= len(p.examples) }
 	for _, f := range req.Delivered {
-		if outside(f.Example) || len(f.Values) != 4*p.examples[f.Example].floats {
+		if outside(f.Example) || len(f.Values) != 4*p.examples[f.Example].floatsPerExample {
 			return fmt.Errorf("%d bytes of features for example %d of %d", len(f.Values), f.Example, len(p.examples))
 		}
 	}
-	if slices.ContainsFunc(req.Held, outside) || req.Session == p.session && int(req.Cursor) > len(p.finished) {
+	if slices.ContainsFunc(req.Held, outside) || req.Session == p.sessionID && int(req.Cursor) > len(p.deliveryLog) {
 		return errors.New("claims or a cursor beyond the examples")
 	}
 	return nil
 }
 
-// deliver stores the features of a request that are new.
-func (p *pass) deliver(req *api.ShareFeaturesRequest, now time.Time) error {
-	if c := p.claims[req.Client]; c != nil && len(req.Delivered) > 0 {
-		p.longest = max(p.longest, now.Sub(c.at))
+// storeDeliveries appends the features in a request to the worker's files, and marks their examples as done.
+// It ignores examples that are done already.
+func (p *extractionPass) storeDeliveries(req *api.ShareFeaturesRequest, now time.Time) error {
+	if c := p.claimsByClient[req.Client]; c != nil && len(req.Delivered) > 0 {
+		p.maxDeliveryTime = max(p.maxDeliveryTime, now.Sub(c.renewedAt))
 	}
 	for rest := req.Delivered; len(rest) > 0; {
-		sh := p.examples[rest[0].Example].shelf
+		table := p.examples[rest[0].Example].featureTable
 		var records []byte
 		var fresh []uint32
-		for ; len(rest) > 0 && p.examples[rest[0].Example].shelf == sh; rest = rest[1:] {
+		for ; len(rest) > 0 && p.examples[rest[0].Example].featureTable == table; rest = rest[1:] {
 			if f := rest[0]; p.examples[f.Example].path == "" && !slices.Contains(fresh, f.Example) {
 				records, fresh = appendRecord(records, p.examples[f.Example].Image, f.Values), append(fresh, f.Example)
 			}
@@ -125,96 +138,97 @@ func (p *pass) deliver(req *api.ShareFeaturesRequest, now time.Time) error {
 		if fresh == nil {
 			continue
 		}
-		path := p.store.path(sh.key, req.Worker, p.session)
-		offset, err := write(path, records)
+		path := p.store.filePath(table.key, req.Worker, p.sessionID)
+		offset, err := appendToFile(path, records)
 		if err != nil {
 			return err
 		}
 		for k, i := range fresh {
-			p.hold(i, req.Client)
-			p.examples[i].position, p.examples[i].holder = position{path, offset + int64(k*recordBytes(sh.floats))}, 0
-			p.finished, p.done = append(p.finished, delivery{i, req.Client}), p.done+1
+			p.tryClaimExample(i, req.Client)
+			p.examples[i].recordLocation, p.examples[i].claimedBy = recordLocation{path, offset + int64(k*recordBytes(table.floatsPerExample))}, 0
+			p.deliveryLog, p.numDone = append(p.deliveryLog, delivery{i, req.Client}), p.numDone+1
 		}
-		close(p.changed)
-		p.changed = make(chan struct{})
+		close(p.deliveredCh)
+		p.deliveredCh = make(chan struct{})
 	}
 	return nil
 }
 
-// hold gives an example to a client, and reports whether it was open.
-func (p *pass) hold(i uint32, client uint64) bool {
-	if !p.examples[i].isOpen() {
+// tryClaimExample assigns example i to a client, and reports whether the example was still unclaimed.
+func (p *extractionPass) tryClaimExample(i uint32, client uint64) bool {
+	if !p.examples[i].isUnclaimed() {
 		return false
 	}
-	p.examples[i].holder, p.open = client, p.open-1
+	p.examples[i].claimedBy, p.numUnclaimed = client, p.numUnclaimed-1
 	return true
 }
 
-func (p *pass) reopen(i uint32) {
-	p.examples[i].position, p.examples[i].holder = position{}, 0
-	p.queue, p.open = append(p.queue, i), p.open+1
+func (p *extractionPass) requeueExample(i uint32) {
+	p.examples[i].recordLocation, p.examples[i].claimedBy = recordLocation{}, 0
+	p.unclaimedStack, p.numUnclaimed = append(p.unclaimedStack, i), p.numUnclaimed+1
 }
 
-// release ends a client's claims.
-func (p *pass) release(client uint64) {
-	if c := p.claims[client]; c != nil {
-		for _, i := range slices.Backward(c.examples) {
-			if p.examples[i].holder == client {
-				p.reopen(i)
+// releaseClaim makes the unfinished examples of a client available to other clients.
+func (p *extractionPass) releaseClaim(client uint64) {
+	if c := p.claimsByClient[client]; c != nil {
+		for _, i := range slices.Backward(c.exampleIndices) {
+			if p.examples[i].claimedBy == client {
+				p.requeueExample(i)
 			}
 		}
-		delete(p.claims, client)
+		delete(p.claimsByClient, client)
 	}
 }
 
-// claim renews the claims that a client says it holds, and returns further ones. Others that it
-// had are from a lost response.
-func (p *pass) claim(req *api.ShareFeaturesRequest, now time.Time) (claimed []uint32) {
-	p.release(req.Client)
-	own := &claim{at: now}
+// renewAndExtendClaim renews a client's claim on the examples that its request lists as held, and returns
+// newly assigned examples. Claimed examples that the request does not list were assigned in a lost response,
+// and are released. If no example is unclaimed, the expired claims of other clients are released too.
+func (p *extractionPass) renewAndExtendClaim(req *api.ShareFeaturesRequest, now time.Time) (claimed []uint32) {
+	p.releaseClaim(req.Client)
+	claim := &workClaim{renewedAt: now}
 	for _, i := range req.Held {
-		if p.hold(i, req.Client) {
-			own.examples = append(own.examples, i)
+		if p.tryClaimExample(i, req.Client) {
+			claim.exampleIndices = append(claim.exampleIndices, i)
 		}
 	}
-	if p.open == 0 {
-		for _, client := range slices.Sorted(maps.Keys(p.claims)) {
-			if now.Sub(p.claims[client].at) > max(leastPatience, patienceFactor*p.longest) {
-				p.release(client)
+	if p.numUnclaimed == 0 {
+		for _, client := range slices.Sorted(maps.Keys(p.claimsByClient)) {
+			if now.Sub(p.claimsByClient[client].renewedAt) > max(minClaimTimeout, claimTimeoutFactor*p.maxDeliveryTime) {
+				p.releaseClaim(client)
 			}
 		}
 	}
-	p.claims[req.Client] = own
-	for n := min(int(req.Want), max(leastClaim, p.open/(2*len(p.claims)))); len(claimed) < n && len(p.queue) > 0; {
-		last := len(p.queue) - 1
-		if i := p.queue[last]; p.hold(i, req.Client) {
+	p.claimsByClient[req.Client] = claim
+	for n := min(int(req.Want), max(minClaimExamples, p.numUnclaimed/(2*len(p.claimsByClient)))); len(claimed) < n && len(p.unclaimedStack) > 0; {
+		last := len(p.unclaimedStack) - 1
+		if i := p.unclaimedStack[last]; p.tryClaimExample(i, req.Client) {
 			claimed = append(claimed, i)
 		}
-		p.queue = p.queue[:last]
+		p.unclaimedStack = p.unclaimedStack[:last]
 	}
-	own.examples = append(own.examples, claimed...)
+	claim.exampleIndices = append(claim.exampleIndices, claimed...)
 	return claimed
 }
 
-// download adds the features that others have finished since the reply's cursor. An example whose
-// record is lost is computed again.
-func (p *pass) download(reply *api.ShareFeaturesResponse, client uint64) error {
-	var from reader
+// fillDownload adds to reply the features that other clients have delivered since the reply's cursor, and
+// advances the cursor. If an example's record is missing or damaged on disk, the example is queued again.
+func (p *extractionPass) fillDownload(reply *api.ShareFeaturesResponse, client uint64) error {
+	var from recordReader
 	defer from.close()
-	for bytes := 0; int(reply.Cursor) < len(p.finished) && bytes < downloadBytes; reply.Cursor++ {
-		d := p.finished[reply.Cursor]
-		e := &p.examples[d.example]
-		if d.client == client || e.path == "" {
+	for bytes := 0; int(reply.Cursor) < len(p.deliveryLog) && bytes < maxDownloadBytes; reply.Cursor++ {
+		d := p.deliveryLog[reply.Cursor]
+		e := &p.examples[d.exampleIndex]
+		if d.clientID == client || e.path == "" {
 			continue
 		}
-		if values := from.read(e.position, e.Image, e.floats); values != nil {
-			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.example, Label: uint32(e.Label), Values: values}), bytes+len(values)
-			p.downloaded += int64(len(values))
-		} else if p.losses++; p.losses > len(p.examples) {
+		if values := from.readFeatures(e.recordLocation, e.Image, e.floatsPerExample); values != nil {
+			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.exampleIndex, Label: uint32(e.Label), Values: values}), bytes+len(values)
+			p.downloadedBytes += int64(len(values))
+		} else if p.numLostRecords++; p.numLostRecords > len(p.examples) {
 			return errors.New("the features that are written cannot be read back")
 		} else {
-			p.reopen(d.example)
-			p.done--
+			p.requeueExample(d.exampleIndex)
+			p.numDone--
 		}
 	}
 	return nil

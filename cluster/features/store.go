@@ -17,41 +17,45 @@ import (
 	"convoy/digest"
 )
 
-// A store is a folder with a folder for each shelf's key. That has a file for each worker and
-// pass, with records that are only appended:
+// A diskStore is the path of a folder with feature files. It has a subfolder for each feature table's key.
+// A subfolder has one append-only file for each worker and extraction pass, with records of this format:
 //
 //	32 bytes  SHA-256 of the example's stored image
-//	          its features
+//	          the example's features, as float32 values
 //	uint32    CRC-32C of both, little-endian
 //
-// Nothing is synced. Several processes may use one store, and any file may be removed at any time.
-type store string
+// Files are never synced. Several processes may use one store, and any file may be removed at any time.
+type diskStore string
 
-const idBytes, checkBytes = len(digest.Sum{}), 4
+// These are the sizes of the fields before and after the features in a record.
+const (
+	imageDigestBytes = len(digest.Sum{})
+	checksumBytes    = 4
+)
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var crc32cTable = crc32.MakeTable(crc32.Castagnoli)
 
-// A position is where a record is.
-type position struct {
+// A recordLocation is the file and the byte offset of one example's feature record.
+type recordLocation struct {
 	path   string
 	offset int64
 }
 
-// recordBytes returns the size of the records of features with so many floats.
-func recordBytes(floats int) int { return idBytes + 4*floats + checkBytes }
+// recordBytes returns the size on disk of one record with the given number of floats.
+func recordBytes(floats int) int { return imageDigestBytes + 4*floats + checksumBytes }
 
-// author begins the names of the files with a worker's features.
-func author(worker string) string { return digest.Of([]byte(worker)).String()[:16] + "-" }
+// workerFilePrefix returns the prefix of the names of all files that hold a worker's features.
+func workerFilePrefix(worker string) string { return digest.Of([]byte(worker)).String()[:16] + "-" }
 
-func (s store) path(key digest.Sum, worker string, session uint64) string {
-	return filepath.Join(string(s), key.String(), fmt.Sprintf("%s%016x", author(worker), session))
+func (s diskStore) filePath(key digest.Sum, worker string, session uint64) string {
+	return filepath.Join(string(s), key.String(), fmt.Sprintf("%s%016x", workerFilePrefix(worker), session))
 }
 
-// find returns the positions of the wanted images' records, as far as the store has them. The files
-// that have some count as used now.
-func (s store) find(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[digest.Sum]position {
-	found, dir, size := map[digest.Sum]position{}, filepath.Join(string(s), key.String()), recordBytes(floats)
-	files, _ := os.ReadDir(dir) // what cannot be read is computed again
+// findRecords scans the feature files under key, and returns the location of each wanted image's record. It
+// skips damaged records. For LRU eviction, it updates the modification time of each file with a match.
+func (s diskStore) findRecords(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[digest.Sum]recordLocation {
+	found, dir, size := map[digest.Sum]recordLocation{}, filepath.Join(string(s), key.String()), recordBytes(floats)
+	files, _ := os.ReadDir(dir) // features that cannot be read are computed again
 	for _, file := range files {
 		path, used := filepath.Join(dir, file.Name()), false
 		f, err := os.Open(path)
@@ -63,31 +67,32 @@ func (s store) find(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[
 			if _, err := io.ReadFull(records, record); err != nil {
 				break
 			}
-			if id := digest.Sum(record); wanted[id] && intact(record) {
-				found[id], used = position{path, offset}, true
+			if id := digest.Sum(record); wanted[id] && hasValidChecksum(record) {
+				found[id], used = recordLocation{path, offset}, true
 			}
 		}
 		if f.Close() == nil && used {
-			_ = os.Chtimes(path, time.Time{}, time.Now()) // else it is removed earlier
+			_ = os.Chtimes(path, time.Time{}, time.Now()) // after a failure, the file is merely evicted earlier
 		}
 	}
 	return found
 }
 
-func intact(record []byte) bool {
-	end := len(record) - checkBytes
-	return crc32.Checksum(record[:end], castagnoli) == binary.LittleEndian.Uint32(record[end:])
+func hasValidChecksum(record []byte) bool {
+	end := len(record) - checksumBytes
+	return crc32.Checksum(record[:end], crc32cTable) == binary.LittleEndian.Uint32(record[end:])
 }
 
-// appendRecord appends the record of an image's features.
+// appendRecord appends one record to a buffer: the image's hash, its features, and a checksum of both.
 func appendRecord(records []byte, id digest.Sum, values []byte) []byte {
 	first := len(records)
 	records = append(append(records, id[:]...), values...)
-	return binary.LittleEndian.AppendUint32(records, crc32.Checksum(records[first:], castagnoli))
+	return binary.LittleEndian.AppendUint32(records, crc32.Checksum(records[first:], crc32cTable))
 }
 
-// write adds records to a file that only the caller writes, and returns where they begin.
-func write(path string, records []byte) (offset int64, err error) {
+// appendToFile appends records to a file, and returns the offset of the first one. It creates the file if
+// necessary. The caller must be the file's only writer.
+func appendToFile(path string, records []byte) (offset int64, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return 0, err
 	}
@@ -101,11 +106,12 @@ func write(path string, records []byte) (offset int64, err error) {
 	return offset, errors.Join(err, f.Close())
 }
 
-// A reader keeps the file open that it has read last.
-type reader struct{ file *os.File }
+// A recordReader reads single feature records. It keeps the last file open, because consecutive records
+// usually lie in the same file.
+type recordReader struct{ file *os.File }
 
-// read returns an image's features, or nil if their record is gone or damaged.
-func (r *reader) read(at position, id digest.Sum, floats int) []byte {
+// readFeatures returns the features in an image's record, or nil if the record is missing or damaged.
+func (r *recordReader) readFeatures(at recordLocation, id digest.Sum, floats int) []byte {
 	if r.file == nil || r.file.Name() != at.path {
 		r.close()
 		if r.file, _ = os.Open(at.path); r.file == nil {
@@ -113,51 +119,51 @@ func (r *reader) read(at position, id digest.Sum, floats int) []byte {
 		}
 	}
 	record := make([]byte, recordBytes(floats))
-	if _, err := r.file.ReadAt(record, at.offset); err != nil || digest.Sum(record) != id || !intact(record) {
+	if _, err := r.file.ReadAt(record, at.offset); err != nil || digest.Sum(record) != id || !hasValidChecksum(record) {
 		return nil
 	}
-	return record[idBytes : len(record)-checkBytes]
+	return record[imageDigestBytes : len(record)-checksumBytes]
 }
 
-func (r *reader) close() {
+func (r *recordReader) close() {
 	if r.file != nil {
-		_ = r.file.Close() // it was only read
+		_ = r.file.Close() // the file was only read, so no data can be lost
 	}
 }
 
-type file struct {
+type recordFile struct {
 	path string
 	fs.FileInfo
 }
 
-// files lists the files of all shelves. It leaves out whatever else the folder has.
-func (s store) files() (all []file) {
-	shelves, _ := os.ReadDir(string(s)) // it may not exist yet
-	for _, shelf := range shelves {
-		if _, foreign := digest.Parse(shelf.Name()); foreign != nil {
+// listFiles returns the feature files of all tables. It ignores subfolders whose names are not table keys.
+func (s diskStore) listFiles() (all []recordFile) {
+	tableDirs, _ := os.ReadDir(string(s)) // the store's folder may not exist yet
+	for _, tableDir := range tableDirs {
+		if _, foreign := digest.Parse(tableDir.Name()); foreign != nil {
 			continue
 		}
-		dir := filepath.Join(string(s), shelf.Name())
-		entries, _ := os.ReadDir(dir) // another process may have removed it
+		dir := filepath.Join(string(s), tableDir.Name())
+		entries, _ := os.ReadDir(dir) // another process may have removed the subfolder
 		for _, e := range entries {
 			if info, err := e.Info(); err == nil {
-				all = append(all, file{filepath.Join(dir, e.Name()), info})
+				all = append(all, recordFile{filepath.Join(dir, e.Name()), info})
 			}
 		}
 	}
 	return all
 }
 
-func (f file) remove() error {
+func (f recordFile) remove() error {
 	err := os.RemoveAll(f.path)
-	_ = os.Remove(filepath.Dir(f.path)) // if it is empty
+	_ = os.Remove(filepath.Dir(f.path)) // removes the table's subfolder only if it is empty
 	return err
 }
 
-// trim removes the files that were used least recently, until the others have at most limit bytes.
-func (s store) trim(limit int64) (err error) {
-	files := s.files()
-	slices.SortFunc(files, func(a, b file) int { return b.ModTime().Compare(a.ModTime()) })
+// evictToLimit deletes the least recently used feature files, until the rest take at most limit bytes.
+func (s diskStore) evictToLimit(limit int64) (err error) {
+	files := s.listFiles()
+	slices.SortFunc(files, func(a, b recordFile) int { return b.ModTime().Compare(a.ModTime()) })
 	for _, f := range files {
 		if limit -= f.Size(); limit < 0 {
 			err = errors.Join(err, f.remove())
@@ -166,10 +172,10 @@ func (s store) trim(limit int64) (err error) {
 	return err
 }
 
-// drop removes all that a worker has delivered.
-func (s store) drop(worker string) (err error) {
-	for _, f := range s.files() {
-		if strings.HasPrefix(f.Name(), author(worker)) {
+// removeWorkerFiles deletes all feature files that hold a worker's deliveries.
+func (s diskStore) removeWorkerFiles(worker string) (err error) {
+	for _, f := range s.listFiles() {
+		if strings.HasPrefix(f.Name(), workerFilePrefix(worker)) {
 			err = errors.Join(err, f.remove())
 		}
 	}

@@ -13,10 +13,10 @@ import (
 	"convoy/job"
 )
 
-// FromCommit converts a committed entry to rows. unixNanos is the proposer's clock, recordChain
-// the result of RecordChain for the entry. Each row lists its workers in full, even if the
-// entry says "same as the previous row", so that it can be read by itself. Append rejects the
-// rows of an entry whose digests have the wrong length.
+// FromCommit converts a committed Raft entry to one ledger row for each of its steps. unixNanos is the
+// proposer's clock, and recordChain is the result of RecordChain for the entry. Each row lists its workers in
+// full, even if the entry says "same as the previous row", so that a row can be read alone. If the entry's
+// digests have the wrong length, Ledger.Append rejects the rows.
 func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChain []byte) []*api.LedgerRow {
 	rows := make([]*api.LedgerRow, len(c.Rows))
 	chain, _ := digest.FromBytes(c.ChainBefore)
@@ -28,7 +28,7 @@ func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChai
 		copy(g[:], r.GradientDigest)
 		chain = digest.Next(chain, g)
 		if len(r.Shares) > 0 {
-			workers, shares = named(c.Workers, r.Shares)
+			workers, shares = compactWorkerTable(c.Workers, r.Shares)
 		}
 		rows[i] = &api.LedgerRow{
 			Step: c.First + uint64(i), Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Blank: step.Blank, Epoch: uint32(step.Epoch) + 1,
@@ -40,62 +40,64 @@ func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChai
 	return rows
 }
 
-// named cuts an entry's table of workers down to those of one row, in the order
-// of their shares.
-func named(table []string, shares []*api.Share) (workers []string, renamed []*api.Share) {
+// compactWorkerTable reduces a Raft entry's table of worker names to the workers that computed one step, in
+// order of first use. It returns the step's micro-batch assignments with indices into the reduced table.
+func compactWorkerTable(table []string, shares []*api.Share) (workers []string, renamed []*api.Share) {
 	index := map[uint32]uint32{}
 	for _, s := range shares {
 		i, found := index[s.Worker]
 		if !found {
 			i = uint32(len(workers))
 			index[s.Worker] = i
-			workers = append(workers, nameOf(table, s.Worker))
+			workers = append(workers, workerName(table, s.Worker))
 		}
 		renamed = append(renamed, &api.Share{Worker: i, Low: s.Low, High: s.High})
 	}
 	return workers, renamed
 }
 
-// nameOf is the worker's name, empty where a share points outside the table.
-func nameOf(table []string, worker uint32) string {
+// workerName looks up a worker's name by its index in a table. It returns "" if the index is out of range.
+func workerName(table []string, worker uint32) string {
 	if int64(worker) < int64(len(table)) {
 		return table[worker]
 	}
 	return ""
 }
 
-// RecordChain returns the head of the record chain after an entry. It is the SHA-256 of the
-// previous head (nil before the first entry), the proposer's clock, and the entry's steps,
-// sums, digests, times, audits and shares with the names of the workers. It does not cover
-// the job's ID, so it can be recomputed from the rows. Nor does it cover Measured and TookUs, which
-// released clients do not know.
+// RecordChain returns the value of the record chain, the ledger's audit hash chain, after a Raft entry. The
+// value is the SHA-256 of the previous value (nil before the first entry), the proposer's clock, and the
+// entry's steps, sums, digests, times, audits and micro-batch assignments with the workers' names.
+//
+// The hash does not cover the job's ID, so it can be recomputed from the rows. Nor does it cover the
+// fields Measured and TookUs, which older clients do not know.
 func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
-	r := newRecord(prev, entry.First, entry.ChainBefore, unixNanos)
+	r := newRecordHasher(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share
 	for _, row := range entry.Rows {
 		if len(row.Shares) > 0 {
 			shares = row.Shares
 		}
-		r.add(row, entry.Workers, shares)
+		r.writeRow(row, entry.Workers, shares)
 	}
-	return r.head()
+	return r.sum()
 }
 
-// record computes one entry's head of the record chain, row by row.
-type record struct{ h hash.Hash }
+// A recordHasher hashes the rows of one Raft entry, to compute the next value of the record chain.
+type recordHasher struct{ h hash.Hash }
 
-func newRecord(prev []byte, first uint64, chainBefore []byte, unixNanos int64) *record {
-	r := &record{sha256.New()}
-	r.bytes([]byte("convoy record 2"))
-	r.bytes(prev)
-	r.uint(uint64(unixNanos))
-	r.uint(first)
-	r.bytes(chainBefore)
+func newRecordHasher(prev []byte, first uint64, chainBefore []byte, unixNanos int64) *recordHasher {
+	r := &recordHasher{sha256.New()}
+	r.writeBytes([]byte("convoy record 2"))
+	r.writeBytes(prev)
+	r.writeUint(uint64(unixNanos))
+	r.writeUint(first)
+	r.writeBytes(chainBefore)
 	return r
 }
 
-// figures are what the record covers of a row; both kinds of row have them.
-type figures interface {
+// hashedRow has the fields of a step that the record chain hashes. The rows of a Raft entry and the rows of
+// the ledger both implement it.
+type hashedRow interface {
 	GetGradientDigest() []byte
 	GetLossSum() float64
 	GetCorrect() uint32
@@ -106,100 +108,102 @@ type figures interface {
 	GetPublishedUs() uint32
 }
 
-func (r *record) add(row figures, workers []string, shares []*api.Share) {
-	r.bytes(row.GetGradientDigest())
-	r.uint(math.Float64bits(row.GetLossSum()))
-	r.uint(uint64(row.GetCorrect()))
-	r.uint(uint64(row.GetTop5()))
-	r.uint(uint64(row.GetExamples()))
-	r.bytes(row.GetStateDigest())
-	r.uint(uint64(len(shares)))
+func (r *recordHasher) writeRow(row hashedRow, workers []string, shares []*api.Share) {
+	r.writeBytes(row.GetGradientDigest())
+	r.writeUint(math.Float64bits(row.GetLossSum()))
+	r.writeUint(uint64(row.GetCorrect()))
+	r.writeUint(uint64(row.GetTop5()))
+	r.writeUint(uint64(row.GetExamples()))
+	r.writeBytes(row.GetStateDigest())
+	r.writeUint(uint64(len(shares)))
 	for _, s := range shares {
-		r.bytes([]byte(nameOf(workers, s.Worker)))
-		r.uint(uint64(s.Low))
-		r.uint(uint64(s.High))
+		r.writeBytes([]byte(workerName(workers, s.Worker)))
+		r.writeUint(uint64(s.Low))
+		r.writeUint(uint64(s.High))
 	}
-	r.named("audited", row.GetAudited())
-	r.named("published", row.GetPublishedUs())
+	r.writeOptionalField("audited", row.GetAudited())
+	r.writeOptionalField("published", row.GetPublishedUs())
 }
 
-// named adds a figure that most rows, or those of older releases, do not have.
-func (r *record) named(name string, n uint32) {
+// writeOptionalField hashes a named value only if it is not zero. So rows without the field, such as those
+// of older releases, keep their hash.
+func (r *recordHasher) writeOptionalField(name string, n uint32) {
 	if n > 0 {
-		r.bytes([]byte(name))
-		r.uint(uint64(n))
+		r.writeBytes([]byte(name))
+		r.writeUint(uint64(n))
 	}
 }
 
-func (r *record) head() []byte { return r.h.Sum(nil) }
+func (r *recordHasher) sum() []byte { return r.h.Sum(nil) }
 
-func (r *record) bytes(b []byte) {
-	r.uint(uint64(len(b)))
-	r.h.Write(b) // a hash never fails
+func (r *recordHasher) writeBytes(b []byte) {
+	r.writeUint(uint64(len(b)))
+	r.h.Write(b) // writing to a hash never fails
 }
 
-func (r *record) uint(u uint64) {
+func (r *recordHasher) writeUint(u uint64) {
 	r.h.Write(binary.LittleEndian.AppendUint64(nil, u))
 }
 
-// chains follows both chains along the rows. A row ends its entry where the
-// record computed so far is the one it names; rows that end in the middle of an
-// entry are fine, the entry is checked once the rest has come.
-type chains struct {
-	step   uint64     // the next row's
-	result digest.Sum // c(step)
-	head   []byte     // of the record chain, after the last whole entry
-	entry  *record    // of the entry under way, nil between entries
-	first  uint64     // its first step
-	name   []byte     // its record chain, as its rows say
+// A chainVerifier recomputes both hash chains along consecutive ledger rows. Every row of a Raft entry stores
+// the record chain's value after the complete entry. So an entry ends at the row where the computed hash
+// equals the stored one. If the rows stop within an entry, that entry is verified once the rest arrives.
+type chainVerifier struct {
+	nextStep         uint64        // the step that the next row must have
+	resultChain      digest.Sum    // the hash chain over the gradients of all steps before nextStep
+	recordChain      []byte        // the value of the record chain after the last complete Raft entry
+	entryHasher      *recordHasher // hashes the rows of the current Raft entry; nil between entries
+	entryFirstStep   uint64        // the first step of the current Raft entry
+	entryRecordChain []byte        // the record chain value that the current entry's rows store
 }
 
-// clone returns a copy that moves on without c.
-func (c *chains) clone() chains {
-	n := *c
-	if c.entry != nil {
-		h, err := c.entry.h.(hash.Cloner).Clone()
+// clone returns a deep copy of the verifier, which can check further rows without affecting the original.
+func (v *chainVerifier) clone() chainVerifier {
+	n := *v
+	if v.entryHasher != nil {
+		h, err := v.entryHasher.h.(hash.Cloner).Clone()
 		if err != nil {
-			panic(err) // SHA-256 can be cloned
+			panic(err) // unreachable, because SHA-256 supports cloning
 		}
-		n.entry = &record{h}
+		n.entryHasher = &recordHasher{h}
 	}
 	return n
 }
 
-// next checks one row and moves on; after an error c must not be used.
-func (c *chains) next(r *api.LedgerRow) error {
+// verifyRow checks that a row continues both hash chains, and advances the verifier past it. After an error
+// the verifier must not be used.
+func (v *chainVerifier) verifyRow(r *api.LedgerRow) error {
 	g := r.GradientDigest
 	switch {
-	case r.Step != c.step:
-		return fmt.Errorf("row of step %d where step %d is due", r.Step, c.step)
+	case r.Step != v.nextStep:
+		return fmt.Errorf("row of step %d where step %d is due", r.Step, v.nextStep)
 	case len(g) != len(digest.Gradient{}):
 		return fmt.Errorf("step %d: a gradient's digest of %d bytes", r.Step, len(g))
 	case len(r.StateDigest) != 0 && len(r.StateDigest) != len(digest.Sum{}):
 		return fmt.Errorf("step %d: a state's digest of %d bytes", r.Step, len(r.StateDigest))
 	}
-	after := digest.Next(c.result, digest.Gradient(g))
+	after := digest.Next(v.resultChain, digest.Gradient(g))
 	if !bytes.Equal(after[:], r.Chain) {
 		return &BrokenError{
-			r.Step, "chain", clip(r.Chain), after[:],
-			fmt.Sprintf("step %d: the row says chain %x, its gradient gives %s: the row is of another run or was altered", r.Step, clip(r.Chain), after),
+			r.Step, "chain", truncateDigest(r.Chain), after[:],
+			fmt.Sprintf("step %d: the row says chain %x, its gradient gives %s: the row is of another run or was altered", r.Step, truncateDigest(r.Chain), after),
 		}
 	}
-	if c.entry == nil {
-		c.entry, c.first, c.name = newRecord(c.head, r.Step, c.result[:], r.UnixNanos), r.Step, r.RecordChain
+	if v.entryHasher == nil {
+		v.entryHasher, v.entryFirstStep, v.entryRecordChain = newRecordHasher(v.recordChain, r.Step, v.resultChain[:], r.UnixNanos), r.Step, r.RecordChain
 	}
-	if !bytes.Equal(c.name, r.RecordChain) {
+	if !bytes.Equal(v.entryRecordChain, r.RecordChain) {
 		return &BrokenError{
-			c.first, "record_chain", clip(c.name), c.entry.head(),
-			fmt.Sprintf("steps %d to %d: the rows do not give the record chain %x that they name: one of them was altered", c.first, r.Step-1, clip(c.name)),
+			v.entryFirstStep, "record_chain", truncateDigest(v.entryRecordChain), v.entryHasher.sum(),
+			fmt.Sprintf("steps %d to %d: the rows do not give the record chain %x that they name: one of them was altered", v.entryFirstStep, r.Step-1, truncateDigest(v.entryRecordChain)),
 		}
 	}
-	c.entry.add(r, r.Workers, r.Shares)
-	if bytes.Equal(c.entry.head(), r.RecordChain) {
-		c.head, c.entry = r.RecordChain, nil
+	v.entryHasher.writeRow(r, r.Workers, r.Shares)
+	if bytes.Equal(v.entryHasher.sum(), r.RecordChain) {
+		v.recordChain, v.entryHasher = r.RecordChain, nil
 	}
-	c.step, c.result = c.step+1, after
+	v.nextStep, v.resultChain = v.nextStep+1, after
 	return nil
 }
 
-func clip(b []byte) []byte { return b[:min(len(b), len(digest.Sum{}))] }
+func truncateDigest(b []byte) []byte { return b[:min(len(b), len(digest.Sum{}))] }

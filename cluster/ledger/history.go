@@ -10,26 +10,27 @@ import (
 	"convoy/job"
 )
 
-// Epoch has the results of one epoch: of its training steps, each with the parameters
-// before its update, and of the evaluation after them.
+// Epoch holds the metrics of one epoch. The training metrics are averages over its steps, each measured
+// before that step's update. The other metrics come from the evaluation at the end of the epoch.
 type Epoch struct {
-	Epoch         int     // from 1
-	Stage         int     // index of the stage of its last training step
-	LearningRate  float32 // of its last training step
-	TrainLoss     float64 // mean over the training examples
-	TrainAccuracy float64 // 0 to 1
-	// Validation is nil without validation examples. With them, Test is nil but for the last
-	// epoch of a job that ran to its end. Both are nil if the job has no test examples.
+	Epoch         int     // the epoch's number, counted from 1
+	Stage         int     // the index of the training stage that contains the epoch's last training step
+	LearningRate  float32 // the learning rate of the epoch's last training step
+	TrainLoss     float64 // the mean loss over the epoch's training examples
+	TrainAccuracy float64 // the fraction of correctly classified training examples, from 0 to 1
+	// Validation is nil if the job has no validation examples. If it has some, Test is set only for the
+	// last epoch of a finished job. Both are nil if the job has no test examples.
 	Validation, Test *api.Scores
-	// Took is the time of the epoch's steps and of its evaluation, as a Stopwatch measures it.
+	// Took is the duration of the epoch's training steps and evaluation, without interruptions of the job.
 	Took time.Duration
 }
 
-// Deciding returns the figures by which epochs are compared.
+// Deciding returns the metrics by which epochs are compared: the validation metrics if there are any, and
+// otherwise the test metrics.
 func (e Epoch) Deciding() *api.Scores { return cmp.Or(e.Validation, e.Test) }
 
-// History sums up a job's rows by epoch. The rows must start with step 0. It leaves out an
-// epoch without an evaluation.
+// History aggregates a job's ledger rows into the metrics of each epoch. The rows must start with step 0. An
+// epoch that has not been evaluated yet is left out.
 func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, error) {
 	var history []Epoch
 	tally := Tally{Recipe: &r}
@@ -51,37 +52,39 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 	return history, nil
 }
 
-// A Tally sums up rows by epoch in fixed memory. The zero value is ready for step 0.
+// A Tally aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The zero value
+// is ready for the row of step 0.
 type Tally struct {
-	// Recipe is needed only if the job may have stages, or rounds, which count as their local steps.
+	// Recipe may be nil if the job has neither training stages nor local SGD. With local SGD, it lets each
+	// round count as its number of local steps.
 	Recipe        *job.Recipe
-	TrainingSteps int           // of all epochs
-	Took          time.Duration // of all steps
+	TrainingSteps int           // the number of training steps in all rows so far
+	Took          time.Duration // the total duration of all steps so far
 
-	watch  Stopwatch
-	before time.Duration // Took at the start of the current epoch
-	train  totals        // of the current epoch
+	stopwatch            Stopwatch
+	stepTimeAtEpochStart time.Duration  // the total duration of the steps before the current epoch
+	epochTotals          trainingTotals // the loss and accuracy sums of the current epoch's training steps
 }
 
-// Add takes the next row. If that is an epoch's evaluation, it returns the epoch that has ended,
-// without its learning rate.
-func (t *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
+// Add accumulates the next ledger row. If the row is the evaluation that ends an epoch, Add returns that
+// epoch's metrics, with LearningRate unset.
+func (a *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
 	stage, batches := 0, 1
-	if r, step := t.Recipe, int(row.GetStep()); r != nil {
+	if r, step := a.Recipe, int(row.GetStep()); r != nil {
 		stage, batches = r.StageAt(step).Index, r.Sequence().Batches(step)
 	}
-	took, _ := t.watch.Time(row, stage)
-	t.Took += took
+	took, _ := a.stopwatch.MeasureStep(row, stage)
+	a.Took += took
 	if row.GetFinal() {
 		return e, false
 	}
 	if !row.GetEvaluation() {
-		t.TrainingSteps += batches
-		t.train.add(row)
+		a.TrainingSteps += batches
+		a.epochTotals.addRow(row)
 		return e, false
 	}
-	e = t.train.epoch(row, stage)
-	e.Took, t.before, t.train = t.Took-t.before, t.Took, totals{}
+	e = a.epochTotals.epochResult(row, stage)
+	e.Took, a.stepTimeAtEpochStart, a.epochTotals = a.Took-a.stepTimeAtEpochStart, a.Took, trainingTotals{}
 	return e, true
 }
 
@@ -90,22 +93,22 @@ func MeanLoss(row *api.LedgerRow) float64 {
 	return row.GetLossSum() / float64(max(1, row.GetExamples()))
 }
 
-// totals adds rows up.
-type totals struct {
-	lossSum           float64
-	correct, examples uint64
+// trainingTotals accumulates the loss, the correct predictions and the examples of several training steps.
+type trainingTotals struct {
+	lossSum                 float64
+	numCorrect, numExamples uint64
 }
 
-func (t *totals) add(r *api.LedgerRow) {
+func (t *trainingTotals) addRow(r *api.LedgerRow) {
 	t.lossSum += r.GetLossSum()
-	t.correct += uint64(r.GetCorrect())
-	t.examples += uint64(r.GetExamples())
+	t.numCorrect += uint64(r.GetCorrect())
+	t.numExamples += uint64(r.GetExamples())
 }
 
-// epoch returns the figures of the epoch with these training steps and an evaluation.
-func (t *totals) epoch(evaluation *api.LedgerRow, stage int) Epoch {
-	n := float64(max(1, t.examples))
-	e := Epoch{Epoch: int(evaluation.GetEpoch()), Stage: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.correct) / n}
+// epochResult combines the accumulated training totals with the row of an epoch's evaluation.
+func (t *trainingTotals) epochResult(evaluation *api.LedgerRow, stage int) Epoch {
+	n := float64(max(1, t.numExamples))
+	e := Epoch{Epoch: int(evaluation.GetEpoch()), Stage: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.numCorrect) / n}
 	if evaluation.GetValidation() {
 		e.Validation = api.ScoresOf(evaluation)
 	} else if !evaluation.GetBlank() {

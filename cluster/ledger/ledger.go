@@ -18,17 +18,17 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// The file begins with magic, c(0) and the xxh3 of both. A record is the length
-// of its row (4 bytes), the row's xxh3 (8 bytes) and the row as protobuf; all
-// numbers are little-endian.
+// A ledger file starts with a header: fileMagic, the initial value of the result chain, and the xxh3 checksum
+// of both. Each following record has the length of its row (4 bytes), the row's xxh3 checksum (8 bytes) and
+// the row as protobuf. All numbers are little-endian.
 const (
-	magic      = "convoy ledger 1\n"
-	headerSize = len(magic) + len(digest.Sum{}) + 8
-	prefixSize = 4 + 8
-	maxRow     = 1 << 20 // bytes
+	fileMagic        = "convoy ledger 1\n"
+	headerSize       = len(fileMagic) + len(digest.Sum{}) + 8
+	recordPrefixSize = 4 + 8
+	maxRowBytes      = 1 << 20 // a longer length prefix counts as damage, so it cannot cause a huge allocation
 )
 
-// file is the part of *os.File that a ledger uses. Tests replace it by a failing disk.
+// file is the subset of *os.File that a Ledger uses. Tests substitute a disk that fails.
 type file interface {
 	io.ReaderAt
 	io.WriterAt
@@ -37,34 +37,36 @@ type file interface {
 	Sync() error
 }
 
-// ErrDamaged means that the file was changed or damaged. A crash cannot be the reason.
+// ErrDamaged means that the ledger file was modified or corrupted in a way that a crash cannot explain.
 var ErrDamaged = errors.New("the file is damaged; move it away, and its rows are fetched from the other replicas")
 
-// ErrDisk means that the disk is full or broken. Rows that were appended before are still
-// there.
+// ErrDisk means that a write failed because the disk is full or broken. Rows that were appended earlier are
+// still in the ledger.
 var ErrDisk = errors.New("free or repair the disk, and start again")
 
-// Ledger is an open ledger.
+// A Ledger is the open, append-only file with one row for each committed step of a job. It is safe for
+// concurrent use. Its rows start at step 0, have no gaps, and continue both hash chains.
 type Ledger struct {
-	path   string
-	chain0 digest.Sum
-	torn   int64
+	path         string
+	initialChain digest.Sum
+	tornBytes    int64
 
-	mu   sync.Mutex
-	file file
-	ends []int64 // ends[i] is the offset of row i; the last one is the end of the file
-	tail chains  // the chains that the next row must continue
-	bad  error   // set after a write that may have damaged the file; no row is written after it
+	mu           sync.Mutex // guards the fields below, and serialises writes to the file
+	file         file
+	rowOffsets   []int64       // the file offset of each row, followed by the offset of the end of the file
+	tailVerifier chainVerifier // the state of the hash chains after the last row
+	fatalErr     error         // set by Close, or by a write that may have damaged the file; blocks further writes
 }
 
-// Open opens the ledger at path for the run whose chain starts with chain0 = c(0), and
-// creates it if necessary. If chain0 is zero it opens any existing ledger. Open removes a
-// torn tail (see Torn). If rows do not fit the chains, it returns an error and changes
-// nothing.
+// Open opens the ledger at path, and creates it if necessary. chain0 is the initial value of the job's result
+// chain, which must match the file's header. If chain0 is zero, Open accepts any existing ledger.
+//
+// Open truncates a record that a crash has left incomplete (see Ledger.Torn). If the rows do not match their
+// hash chains, Open returns an error and changes nothing.
 func Open(path string, chain0 digest.Sum) (*Ledger, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) && !chain0.IsZero() {
-		if err := create(path, chain0); err != nil {
+		if err := createEmptyLedger(path, chain0); err != nil {
 			return nil, fmt.Errorf("create ledger %s: %w; %w", path, err, ErrDisk)
 		}
 		f, err = os.OpenFile(path, os.O_RDWR, 0)
@@ -76,17 +78,17 @@ func Open(path string, chain0 digest.Sum) (*Ledger, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open ledger: %w", err), f.Close())
 	}
-	l, err := open(failpoint.File{File: f}, path, info.Size(), chain0)
+	l, err := loadLedger(failpoint.File{File: f}, path, info.Size(), chain0)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return l, nil
 }
 
-// create syncs an empty ledger before it gets its name, so that a ledger always has a complete
-// header.
-func create(path string, chain0 digest.Sum) error {
-	header := append([]byte(magic), chain0[:]...)
+// createEmptyLedger writes and syncs the header under a temporary name, and then renames the file. So a
+// ledger file always has a complete header.
+func createEmptyLedger(path string, chain0 digest.Sum) error {
+	header := append([]byte(fileMagic), chain0[:]...)
 	header = binary.LittleEndian.AppendUint64(header, xxh3.Hash(header))
 	return failpoint.Replacement{Suffix: ".tmp", Mode: 0o600}.Write(path, func(f io.Writer) error {
 		_, err := f.Write(header)
@@ -94,186 +96,189 @@ func create(path string, chain0 digest.Sum) error {
 	})
 }
 
-func open(f file, path string, size int64, chain0 digest.Sum) (*Ledger, error) {
+func loadLedger(f file, path string, size int64, chain0 digest.Sum) (*Ledger, error) {
 	first, err := readHeader(f, path)
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{path: path, file: f, chain0: first}
-	if !chain0.IsZero() && chain0 != l.chain0 {
-		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.chain0, chain0)
+	l := &Ledger{path: path, file: f, initialChain: first}
+	if !chain0.IsZero() && chain0 != l.initialChain {
+		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.initialChain, chain0)
 	}
-	l.ends, l.tail = []int64{int64(headerSize)}, chains{result: l.chain0}
-	if err := l.scan(size); err != nil {
+	l.rowOffsets, l.tailVerifier = []int64{int64(headerSize)}, chainVerifier{resultChain: l.initialChain}
+	if err := l.scanAndRepair(size); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
-// readHeader checks the file's header and returns c(0).
+// readHeader validates the header of a ledger file, and returns the initial value of the result chain.
 func readHeader(f io.ReaderAt, path string) (chain0 digest.Sum, err error) {
 	header := make([]byte, headerSize)
 	if _, err := f.ReadAt(header, 0); err != nil && !errors.Is(err, io.EOF) {
 		return chain0, fmt.Errorf("read ledger %s: %w", path, err)
 	}
 	body := header[:headerSize-8]
-	if !bytes.HasPrefix(header, []byte(magic)) || xxh3.Hash(body) != binary.LittleEndian.Uint64(header[len(body):]) {
+	if !bytes.HasPrefix(header, []byte(fileMagic)) || xxh3.Hash(body) != binary.LittleEndian.Uint64(header[len(body):]) {
 		return chain0, fmt.Errorf("%s is not a ledger of this version of convoy: %w", path, ErrDamaged)
 	}
-	copy(chain0[:], body[len(magic):])
+	copy(chain0[:], body[len(fileMagic):])
 	return chain0, nil
 }
 
-// scan reads all rows and removes a torn tail.
-func (l *Ledger) scan(size int64) error {
+// scanAndRepair reads and verifies all rows, and records their offsets. It truncates a torn write at the end
+// of the file. Any other damage is an error.
+func (l *Ledger) scanAndRepair(size int64) error {
 	in := io.NewSectionReader(l.file, 0, size)
 	for {
-		at := l.ends[len(l.ends)-1]
-		row, end, err := readRow(in, at, size)
+		offset := l.rowOffsets[len(l.rowOffsets)-1]
+		row, end, err := readRow(in, offset, size)
 		switch {
-		case errors.Is(err, errTorn) && size == at:
+		case errors.Is(err, errIncompleteRecord) && size == offset:
 			return nil
-		case errors.Is(err, errTorn) && !followed(in, at, size):
-			l.torn = size - at
-			if err := errors.Join(l.file.Truncate(at), l.file.Sync()); err != nil {
+		case errors.Is(err, errIncompleteRecord) && !isFollowedByValidRecord(in, offset, size):
+			l.tornBytes = size - offset
+			if err := errors.Join(l.file.Truncate(offset), l.file.Sync()); err != nil {
 				return fmt.Errorf("cut the torn tail of ledger %s: %w; %w", l.path, err, ErrDisk)
 			}
 			return nil
-		case errors.Is(err, errTorn):
-			err = fmt.Errorf("step %d: the row does not have the checksum it was written with, and whole rows follow", l.tail.step)
+		case errors.Is(err, errIncompleteRecord):
+			err = fmt.Errorf("step %d: the row does not have the checksum it was written with, and whole rows follow", l.tailVerifier.nextStep)
 		case err == nil:
-			err = l.tail.next(row)
+			err = l.tailVerifier.verifyRow(row)
 		}
 		if err != nil {
 			return fmt.Errorf("ledger %s: %w: %w", l.path, err, ErrDamaged)
 		}
-		l.ends = append(l.ends, end)
+		l.rowOffsets = append(l.rowOffsets, end)
 	}
 }
 
-// errTorn means that there is no complete record: the end of the file, or a torn tail.
-var errTorn = errors.New("no whole record")
+// errIncompleteRecord means that no complete record with a valid checksum starts at an offset. This is
+// expected at the end of the file, and after a torn write.
+var errIncompleteRecord = errors.New("no whole record")
 
-// followed reports whether a complete record follows the incomplete one at an offset. Rows are
-// written in order, so a crash cannot be the reason then.
-func followed(in io.ReaderAt, at, size int64) bool {
+// isFollowedByValidRecord reports whether a valid record follows the damaged record at offset. Rows are
+// written in order, so in that case the damage is corruption and not a torn write.
+func isFollowedByValidRecord(in io.ReaderAt, offset, size int64) bool {
 	var length [4]byte
-	if size-at < prefixSize {
+	if size-offset < recordPrefixSize {
 		return false
 	}
-	if _, err := in.ReadAt(length[:], at); err != nil {
+	if _, err := in.ReadAt(length[:], offset); err != nil {
 		return false
 	}
-	_, _, err := readRow(in, at+prefixSize+int64(binary.LittleEndian.Uint32(length[:])), size)
+	_, _, err := readRow(in, offset+recordPrefixSize+int64(binary.LittleEndian.Uint32(length[:])), size)
 	return err == nil
 }
 
-// readRow reads the record at an offset of a file that is size bytes long.
-func readRow(in io.ReaderAt, at, size int64) (row *api.LedgerRow, end int64, err error) {
-	if size-at < prefixSize {
-		return nil, 0, errTorn
+// readRow reads the record at offset in a file of size bytes, and verifies its checksum. It returns the row
+// and the offset of the next record.
+func readRow(in io.ReaderAt, offset, size int64) (row *api.LedgerRow, end int64, err error) {
+	if size-offset < recordPrefixSize {
+		return nil, 0, errIncompleteRecord
 	}
-	var prefix [prefixSize]byte
-	if _, err := in.ReadAt(prefix[:], at); err != nil {
+	var prefix [recordPrefixSize]byte
+	if _, err := in.ReadAt(prefix[:], offset); err != nil {
 		return nil, 0, err
 	}
 	n := int64(binary.LittleEndian.Uint32(prefix[:]))
-	if n == 0 || n > maxRow || n > size-at-prefixSize {
-		return nil, 0, errTorn
+	if n == 0 || n > maxRowBytes || n > size-offset-recordPrefixSize {
+		return nil, 0, errIncompleteRecord
 	}
 	body := make([]byte, n)
-	if _, err := in.ReadAt(body, at+prefixSize); err != nil {
+	if _, err := in.ReadAt(body, offset+recordPrefixSize); err != nil {
 		return nil, 0, err
 	}
 	if xxh3.Hash(body) != binary.LittleEndian.Uint64(prefix[4:]) {
-		return nil, 0, errTorn
+		return nil, 0, errIncompleteRecord
 	}
 	row = new(api.LedgerRow)
 	if err := proto.Unmarshal(body, row); err != nil {
-		return nil, 0, fmt.Errorf("row at byte %d: %w", at, err)
+		return nil, 0, fmt.Errorf("row at byte %d: %w", offset, err)
 	}
-	return row, at + prefixSize + n, nil
+	return row, offset + recordPrefixSize + n, nil
 }
 
-// Torn returns how many bytes Open removed from the end of the file, 0 after a clean stop. The
-// caller should log it and append the rows from Next on again.
-func (l *Ledger) Torn() int64 { return l.torn }
+// Torn returns how many bytes of a torn write Open has truncated, which is 0 after a clean shutdown. The
+// caller should log the number, and append the rows from Ledger.Next on again.
+func (l *Ledger) Torn() int64 { return l.tornBytes }
 
-// Chain0 returns c(0), the start of the result chain.
-func (l *Ledger) Chain0() digest.Sum { return l.chain0 }
+// Chain0 returns the initial value of the result chain, the hash chain over the job's gradients.
+func (l *Ledger) Chain0() digest.Sum { return l.initialChain }
 
-// Next returns the step after the last row, which is the number of rows.
+// Next returns the step that the next appended row must have. It equals the number of rows.
 func (l *Ledger) Next() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.tail.step
+	return l.tailVerifier.nextStep
 }
 
-// Append adds rows. The first must not be after Next. Rows that the ledger already has are
-// skipped if they are equal. After an error no row has been added, and the error names the
-// step. Rows are durable after Sync.
+// Append adds consecutive rows to the ledger. The first row's step must not be greater than Ledger.Next.
+// Rows that the ledger already has must equal the stored ones, and are skipped. If Append returns an error,
+// it has added no row. The rows are durable only after Sync.
 func (l *Ledger) Append(rows ...*api.LedgerRow) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bad != nil {
-		return l.bad
+	if l.fatalErr != nil {
+		return l.fatalErr
 	}
-	tail := l.tail.clone()
-	at := l.ends[len(l.ends)-1]
-	ends := []int64{}
+	tail := l.tailVerifier.clone()
+	offset := l.rowOffsets[len(l.rowOffsets)-1]
+	offsets := []int64{}
 	var records []byte
 	for _, r := range rows {
 		body, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
 		if err != nil {
 			return fmt.Errorf("ledger %s: step %d: %w", l.path, r.Step, err)
 		}
-		if r.Step < l.tail.step {
-			if err := l.same(r); err != nil {
+		if r.Step < l.tailVerifier.nextStep {
+			if err := l.checkMatchesStoredRow(r); err != nil {
 				return fmt.Errorf("ledger %s: %w", l.path, err)
 			}
 			continue
 		}
-		if err := tail.next(r); err != nil {
+		if err := tail.verifyRow(r); err != nil {
 			return fmt.Errorf("ledger %s: %w", l.path, err)
 		}
-		if len(body) > maxRow {
-			return fmt.Errorf("ledger %s: the row of step %d has %d bytes: at most %d", l.path, r.Step, len(body), maxRow)
+		if len(body) > maxRowBytes {
+			return fmt.Errorf("ledger %s: the row of step %d has %d bytes: at most %d", l.path, r.Step, len(body), maxRowBytes)
 		}
 		records = binary.LittleEndian.AppendUint32(records, uint32(len(body)))
 		records = binary.LittleEndian.AppendUint64(records, xxh3.Hash(body))
 		records = append(records, body...)
-		ends = append(ends, at+int64(len(records)))
+		offsets = append(offsets, offset+int64(len(records)))
 	}
-	if _, err := l.file.WriteAt(records, at); err != nil {
+	if _, err := l.file.WriteAt(records, offset); err != nil {
 		err = fmt.Errorf("append to ledger %s: %w", l.path, err)
-		if cut := l.file.Truncate(at); cut != nil {
-			l.bad = fmt.Errorf("%w, nor could the torn row be cut off: %w; %w", err, cut, ErrDisk)
-			return l.bad
+		if cut := l.file.Truncate(offset); cut != nil {
+			l.fatalErr = fmt.Errorf("%w, nor could the torn row be cut off: %w; %w", err, cut, ErrDisk)
+			return l.fatalErr
 		}
 		return fmt.Errorf("%w; %w", err, ErrDisk)
 	}
-	l.ends, l.tail = append(l.ends, ends...), tail
+	l.rowOffsets, l.tailVerifier = append(l.rowOffsets, offsets...), tail
 	return nil
 }
 
-// same compares a row with the stored one of its step.
-func (l *Ledger) same(r *api.LedgerRow) error {
-	held, err := l.row(l.ends, r.Step)
+// checkMatchesStoredRow returns an error unless r equals the row that the ledger already has for r's step.
+func (l *Ledger) checkMatchesStoredRow(r *api.LedgerRow) error {
+	stored, err := l.readRowAt(l.rowOffsets, r.Step)
 	if err != nil {
 		return err
 	}
-	if !proto.Equal(held, r) {
+	if !proto.Equal(stored, r) {
 		return fmt.Errorf("step %d: the ledger has another row for this step (gradient %x, now %x): this replica and the sender have different logs",
-			r.Step, clip(held.GradientDigest), clip(r.GradientDigest))
+			r.Step, truncateDigest(stored.GradientDigest), truncateDigest(r.GradientDigest))
 	}
 	return nil
 }
 
-// row reads the stored row of a step.
-func (l *Ledger) row(ends []int64, step uint64) (*api.LedgerRow, error) {
-	row, end, err := readRow(l.file, ends[step], ends[step+1])
-	if err == nil && end != ends[step+1] {
-		err = errTorn
+// readRowAt reads the stored row of a step. offsets is Ledger.rowOffsets, or a snapshot of it.
+func (l *Ledger) readRowAt(offsets []int64, step uint64) (*api.LedgerRow, error) {
+	row, end, err := readRow(l.file, offsets[step], offsets[step+1])
+	if err == nil && end != offsets[step+1] {
+		err = errIncompleteRecord
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ledger %s: read the row of step %d: %w: %w", l.path, step, err, ErrDamaged)
@@ -281,24 +286,24 @@ func (l *Ledger) row(ends []int64, step uint64) (*api.LedgerRow, error) {
 	return row, nil
 }
 
-// Rows returns the rows from a step to the last one at the start of the loop. It checks the
-// chains again, and ends after an error.
+// Rows iterates over the rows from the given step up to the last row that exists when the iteration starts.
+// It verifies the hash chains again, and stops after yielding an error.
 func (l *Ledger) Rows(from uint64) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		l.mu.Lock()
-		ends := l.ends[:len(l.ends):len(l.ends)]
+		offsets := l.rowOffsets[:len(l.rowOffsets):len(l.rowOffsets)]
 		l.mu.Unlock()
-		rows := uint64(len(ends) - 1)
+		rows := uint64(len(offsets) - 1)
 		if from >= rows {
 			return
 		}
-		at, err := l.before(ends, from)
-		for err == nil && at.step < rows {
+		verifier, err := l.verifierBeforeEntry(offsets, from)
+		for err == nil && verifier.nextStep < rows {
 			var row *api.LedgerRow
-			if row, err = l.row(ends, at.step); err != nil {
+			if row, err = l.readRowAt(offsets, verifier.nextStep); err != nil {
 				break
 			}
-			if err = at.next(row); err != nil {
+			if err = verifier.verifyRow(row); err != nil {
 				err = fmt.Errorf("ledger %s: %w: %w", l.path, err, ErrDamaged)
 				break
 			}
@@ -312,36 +317,37 @@ func (l *Ledger) Rows(from uint64) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
-// before returns the chains before the entry that has step.
-func (l *Ledger) before(ends []int64, step uint64) (chains, error) {
-	row, err := l.row(ends, step)
+// verifierBeforeEntry returns the state of the hash chains at the start of the Raft entry that committed step.
+// It finds that start by reading backwards while the rows store the same record chain value.
+func (l *Ledger) verifierBeforeEntry(offsets []int64, step uint64) (chainVerifier, error) {
+	row, err := l.readRowAt(offsets, step)
 	if err != nil {
-		return chains{}, err
+		return chainVerifier{}, err
 	}
-	for name := row.RecordChain; step > 0; step-- {
-		row, err = l.row(ends, step-1)
+	for recordChain := row.RecordChain; step > 0; step-- {
+		row, err = l.readRowAt(offsets, step-1)
 		if err != nil {
-			return chains{}, err
+			return chainVerifier{}, err
 		}
-		if !bytes.Equal(row.RecordChain, name) {
+		if !bytes.Equal(row.RecordChain, recordChain) {
 			result, _ := digest.FromBytes(row.Chain)
-			return chains{step: step, result: result, head: row.RecordChain}, nil
+			return chainVerifier{nextStep: step, resultChain: result, recordChain: row.RecordChain}, nil
 		}
 	}
-	return chains{result: l.chain0}, nil
+	return chainVerifier{resultChain: l.initialChain}, nil
 }
 
-// Sync makes the appended rows durable. After an error the ledger accepts no more rows,
-// since the system may have dropped data that it could not write.
+// Sync makes the appended rows durable. After a failed Sync the ledger accepts no more rows, because the
+// operating system may have dropped data that it could not write.
 func (l *Ledger) Sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bad != nil {
-		return l.bad
+	if l.fatalErr != nil {
+		return l.fatalErr
 	}
 	if err := l.file.Sync(); err != nil {
-		l.bad = fmt.Errorf("sync ledger %s: %w; %w", l.path, err, ErrDisk)
-		return l.bad
+		l.fatalErr = fmt.Errorf("sync ledger %s: %w; %w", l.path, err, ErrDisk)
+		return l.fatalErr
 	}
 	return nil
 }
@@ -350,8 +356,8 @@ func (l *Ledger) Sync() error {
 func (l *Ledger) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bad == nil {
-		l.bad = fmt.Errorf("ledger %s: %w", l.path, os.ErrClosed)
+	if l.fatalErr == nil {
+		l.fatalErr = fmt.Errorf("ledger %s: %w", l.path, os.ErrClosed)
 	}
 	return l.file.Close()
 }

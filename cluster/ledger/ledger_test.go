@@ -112,11 +112,11 @@ func TestRowsReadBack(t *testing.T) {
 	defer shut(t, again)
 	check(t, again, 0, rows)
 	if again.Torn() != 0 || again.Chain0() != start || !bytes.Equal(rows[len(rows)-1].Chain, chainOf(again)) {
-		t.Errorf("torn %d, begins with %s, ends with %s", again.Torn(), again.Chain0(), again.tail.result)
+		t.Errorf("torn %d, begins with %s, ends with %s", again.Torn(), again.Chain0(), again.tailVerifier.resultChain)
 	}
 }
 
-func chainOf(l *Ledger) []byte { c := l.tail.result; return c[:] }
+func chainOf(l *Ledger) []byte { c := l.tailVerifier.resultChain; return c[:] }
 
 func TestRowsAreWhole(t *testing.T) {
 	rows := run()
@@ -146,7 +146,7 @@ func TestTornAtEveryByte(t *testing.T) {
 	for zeros, stride := range map[int]int{0: 1, 100: 7} { // a file system may leave zeros where data was to come
 		held := 0
 		for size := headerSize; size <= len(content); size += stride {
-			for held < len(rows) && int64(size) >= whole.ends[held+1] {
+			for held < len(rows) && int64(size) >= whole.rowOffsets[held+1] {
 				held++
 			}
 			if err := os.WriteFile(path, append(bytes.Clone(content[:size]), make([]byte, zeros)...), 0o600); err != nil {
@@ -156,7 +156,7 @@ func TestTornAtEveryByte(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%d of %d bytes: %v", size, len(content), err)
 			}
-			if want := int64(size+zeros) - whole.ends[held]; l.Torn() > want || l.Torn() < want-100 {
+			if want := int64(size+zeros) - whole.rowOffsets[held]; l.Torn() > want || l.Torn() < want-100 {
 				t.Errorf("%d of %d bytes: cut off %d, want %d", size, len(content), l.Torn(), want)
 			}
 			if l.Next() < uint64(held) {
@@ -233,7 +233,7 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 	// A row that is damaged before others, wherever: nothing is cut, for no crash does that.
-	for at := l.ends[1] + prefixSize; at < l.ends[2]; at++ {
+	for at := l.rowOffsets[1] + recordPrefixSize; at < l.rowOffsets[2]; at++ {
 		b := bytes.Clone(content)
 		b[at] ^= 0x10
 		if err := os.WriteFile(path+"4", b, 0o600); err != nil {
@@ -247,7 +247,7 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 	// Two whole records in the wrong order are no crash's doing: nothing is cut.
-	a, b, c := l.ends[1], l.ends[2], l.ends[3]
+	a, b, c := l.rowOffsets[1], l.rowOffsets[2], l.rowOffsets[3]
 	swapped := append(append(append(bytes.Clone(content[:a]), content[b:c]...), content[a:b]...), content[c:]...)
 	if err := os.WriteFile(path+"3", swapped, 0o600); err != nil {
 		t.Fatal(err)
@@ -322,7 +322,7 @@ func TestSyncThatFailsIsFinal(t *testing.T) {
 	}
 }
 
-// The head names every record there is: it may not change between releases.
+// The record chain identifies every stored ledger, so its value must not change between releases.
 func TestRecordChainGolden(t *testing.T) {
 	rows := run()
 	const want = "6846c5ded88bac40b123b0403f9043a1fee0ac290fe0b4195449e0ffc50c92b1"
@@ -331,8 +331,8 @@ func TestRecordChainGolden(t *testing.T) {
 	}
 }
 
-// FuzzRows: rows as another replica may send them are refused, or stand in the
-// ledger as they came; and whoever shows rows can show them.
+// FuzzRows: arbitrary rows from another replica are either rejected or stored unchanged, and stored rows
+// can be displayed.
 func FuzzRows(f *testing.F) {
 	encode := func(rows ...*api.LedgerRow) (b []byte) {
 		for _, r := range rows {

@@ -10,9 +10,9 @@ import (
 	"convoy/api"
 )
 
-// Read returns the rows of the ledger at path without changing the file. Another process may
-// append meanwhile, so the rows end before the first incomplete one. Read checks the chains,
-// and ends after an error.
+// Read iterates over the rows of the ledger at path without modifying the file. Another process may be
+// appending, so an incomplete record ends the iteration without an error. Read verifies the hash chains, and
+// stops after yielding an error.
 func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		f, err := os.Open(path)
@@ -37,7 +37,7 @@ func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
-// Is reports whether a file begins like a ledger.
+// Is reports whether the file at path starts with a valid ledger header.
 func Is(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -47,8 +47,8 @@ func Is(path string) bool {
 	return errors.Join(err, f.Close()) == nil
 }
 
-// readRows calls take with each complete row of a file.
-func readRows(f *os.File, path string, take func(*api.LedgerRow) error) error {
+// readRows verifies each complete row of a ledger file, and passes it to visit.
+func readRows(f *os.File, path string, visit func(*api.LedgerRow) error) error {
 	chain0, err := readHeader(f, path)
 	if err != nil {
 		return err
@@ -59,21 +59,21 @@ func readRows(f *os.File, path string, take func(*api.LedgerRow) error) error {
 	}
 	size := info.Size()
 	in := io.NewSectionReader(f, 0, size)
-	tail := chains{result: chain0}
-	for at := int64(headerSize); ; {
-		row, end, err := readRow(in, at, size)
-		if errors.Is(err, errTorn) {
+	tail := chainVerifier{resultChain: chain0}
+	for offset := int64(headerSize); ; {
+		row, end, err := readRow(in, offset, size)
+		if errors.Is(err, errIncompleteRecord) {
 			return nil
 		}
 		if err == nil {
-			err = tail.next(row)
+			err = tail.verifyRow(row)
 		}
 		if err != nil {
 			return fmt.Errorf("ledger %s: %w", path, err)
 		}
-		if err := take(row); err != nil {
+		if err := visit(row); err != nil {
 			return err
 		}
-		at = end
+		offset = end
 	}
 }

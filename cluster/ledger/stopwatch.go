@@ -7,43 +7,44 @@ import (
 	"convoy/api"
 )
 
-// A Stopwatch tells the time of a job's steps from the breaks between them. The zero value is ready
-// for any step.
+// A Stopwatch reads ledger rows in order, and separates the time that a job spent on its steps from the time
+// that it was interrupted. The zero value can start at any step.
 //
-// The leader measures each step. Rows of earlier releases have only the moment at which their step
-// ended. For these, the first step has no time, and neither has a step that seems to hold a break.
+// The leader records each step's duration in its row. Rows of older releases have only the time at which the
+// step ended. For such rows, the first step and any step that seems to include an interruption count as 0.
 type Stopwatch struct {
-	done                 int64 // when the last step ended, in Unix nanoseconds
-	stage                int
-	training, evaluation time.Duration // for an example, in the stage's last step of that kind
+	lastStepEndNanos                        int64 // when the previous step ended, in Unix nanoseconds
+	stageIndex                              int
+	trainTimePerExample, evalTimePerExample time.Duration // measured in the stage's latest training step and evaluation
 }
 
-// An unmeasured step holds a break if it took longer than minBreak and, for each example, more than
-// breakFactor times as long as the steps before it in its stage.
+// A step without a recorded duration is assumed to include an interruption if it exceeds both thresholds:
+// it took longer than minInterruption, and its time per example is more than interruptionSlowdownFactor times
+// that of the stage's previous step. Lower thresholds would mistake slow steps for interruptions.
 const (
-	minBreak    = 3 * time.Second
-	breakFactor = 10
+	minInterruption            = 3 * time.Second
+	interruptionSlowdownFactor = 10
 )
 
-// Time takes the next row and the index of its stage. It returns how long the job worked on the
-// step, and how long it stood still since the step before.
-func (w *Stopwatch) Time(row *api.LedgerRow, stage int) (took, idle time.Duration) {
-	at := row.DoneUnixNanos()
-	gap := time.Duration(max(0, at-cmp.Or(w.done, at))) // a clock may be set back
-	if stage != w.stage {
-		*w = Stopwatch{stage: stage}
+// MeasureStep takes the next ledger row and the index of its training stage. It returns how long the job
+// worked on the step, and how long the job was idle since the previous step.
+func (w *Stopwatch) MeasureStep(row *api.LedgerRow, stage int) (took, idle time.Duration) {
+	endNanos := row.DoneUnixNanos()
+	gap := time.Duration(max(0, endNanos-cmp.Or(w.lastStepEndNanos, endNanos))) // the wall clock may have been set back
+	if stage != w.stageIndex {
+		*w = Stopwatch{stageIndex: stage}
 	}
-	w.done = at
+	w.lastStepEndNanos = endNanos
 	if took = time.Duration(row.GetTookUs()) * time.Microsecond; took > 0 {
 		return took, max(0, gap-took)
 	}
-	each, usual := gap/time.Duration(max(1, row.GetExamples())), w.training
+	perExample, usual := gap/time.Duration(max(1, row.GetExamples())), w.trainTimePerExample
 	if row.GetEvaluation() {
-		usual, w.evaluation = max(usual, w.evaluation), each
+		usual, w.evalTimePerExample = max(usual, w.evalTimePerExample), perExample
 	} else {
-		w.training = each
+		w.trainTimePerExample = perExample
 	}
-	if usual > 0 && gap > minBreak && each > breakFactor*usual {
+	if usual > 0 && gap > minInterruption && perExample > interruptionSlowdownFactor*usual {
 		return 0, gap
 	}
 	return gap, 0

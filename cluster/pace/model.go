@@ -8,152 +8,169 @@ import (
 	"convoy/job"
 )
 
-// Steps of one kind are equally fast for their work.
-type kind struct {
-	stage      int
-	evaluation bool
-	warm       bool // the feature cache has their examples
+// A stepKind groups the steps that are assumed to compute equally many multiply-adds per second.
+type stepKind struct {
+	stageIndex   int
+	isEvaluation bool
+	isCacheWarm  bool // the feature cache holds the frozen layers' outputs for the steps' examples
 }
 
-// A load is the work of some steps of one kind.
-type load struct {
-	kind
-	work float64
+// A workload is the number of multiply-adds in one or more steps of the same kind.
+type workload struct {
+	stepKind
+	macs float64
 }
 
-// A model counts the work of a job's steps. It numbers training steps and epochs from the beginning of
-// the whole training, as job.StageSpan does.
-type model struct {
-	recipe  job.Recipe
-	seq     job.Sequence
-	per     int // training steps in an epoch
-	stages  []job.StageSpan
-	costs   []steptime.Cost
-	caches  int // each of which gets only its worker's examples
-	emptied int // the training step before which they were last empty
+// A workModel predicts the work of a job's steps in multiply-adds, allowing for frozen layers and the feature
+// cache. Like job.StageSpan, it counts training steps and epochs from the start of the complete training,
+// including any earlier job that this one continues.
+type workModel struct {
+	recipe                job.Recipe
+	seq                   job.Sequence
+	trainingStepsPerEpoch int
+	stages                []job.StageSpan
+	costsByStage          []steptime.Cost
+	numFeatureCaches      int // the number of separate feature caches; each sees only its worker's examples
+	cachesEmptyAtStep     int // the training step at whose start the feature caches were last empty
 }
 
-func newModel(r job.Recipe, costs []steptime.Cost) model {
+func newWorkModel(r job.Recipe, costs []steptime.Cost) workModel {
 	seq := r.Sequence()
-	m := model{recipe: r, seq: seq, per: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costs: costs, caches: 1}
-	if len(costs) == 0 { // a backward pass takes two forward passes
-		m.costs = slices.Repeat([]steptime.Cost{{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, len(m.stages))
+	m := workModel{recipe: r, seq: seq, trainingStepsPerEpoch: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costsByStage: costs, numFeatureCaches: 1}
+	if len(costs) == 0 { // without costs, assume that a backward pass takes as long as two forward passes
+		m.costsByStage = slices.Repeat([]steptime.Cost{{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, len(m.stages))
 	}
 	return m
 }
 
-// step returns the work of step t, which is not the final test.
-func (m model) step(t int) load {
+// stepWork returns the work of step t, including any feature extraction that the step waits for. t must not
+// be the job's final test.
+func (m workModel) stepWork(t int) workload {
 	s, n := m.recipe.StageAt(t), m.seq.TrainingBefore(t)
 	if step := m.seq.At(t); step.Evaluation {
-		return m.evaluations(s, step.Epoch, step.Epoch+1)
+		return m.evaluationWork(s, step.Epoch, step.Epoch+1)
 	}
-	l := m.training(s, n, n+1)
-	if first := m.extraction(s); n == s.First && first.work > 0 {
-		return load{first.kind, first.work + l.work}
+	l := m.trainingWork(s, n, n+1)
+	if first := m.extractionWork(s); n == s.First && first.macs > 0 {
+		return workload{first.stepKind, first.macs + l.macs}
 	}
 	return l
 }
 
-// extraction returns the work before a stage's first step.
-func (m model) extraction(s job.StageSpan) load {
-	return load{kind{stage: s.Index}, m.costs[s.Index].Teacher + m.costs[s.Index].Extraction}
+// extractionWork returns the work of computing teacher logits and frozen layers' features before the first
+// step of a training stage.
+func (m workModel) extractionWork(s job.StageSpan) workload {
+	return workload{stepKind{stageIndex: s.Index}, m.costsByStage[s.Index].Teacher + m.costsByStage[s.Index].Extraction}
 }
 
-// pass returns the work of the teacher's pass or else of the frozen layers' pass, which together are a
-// stage's extraction. It also returns the work of the pass before that one.
-func (m model) pass(s job.StageSpan, teacher bool) (work, before float64) {
-	c := m.costs[s.Index]
+// extractionPassWork returns the work of one of the two passes before a training stage: the teacher's pass
+// if teacher is true, and otherwise the feature extraction. The teacher's pass runs first, so for the
+// feature extraction, before is the work of the teacher's pass.
+func (m workModel) extractionPassWork(s job.StageSpan, teacher bool) (work, before float64) {
+	c := m.costsByStage[s.Index]
 	if teacher {
 		return c.Teacher, 0
 	}
 	return c.Extraction, c.Teacher
 }
 
-// from returns the work of step t and all later ones. It takes equal epochs together.
-func (m model) from(t int) (all []load) {
+// workFromStep returns the work of step t and all later steps. Epochs with equal work are merged into one
+// entry, so the result stays short.
+func (m workModel) workFromStep(t int) (all []workload) {
 	if t >= m.seq.Len() {
 		return nil
 	}
 	for _, s := range m.stages {
 		if s.First >= m.seq.TrainingBefore(t) {
-			all = append(all, m.extraction(s))
+			all = append(all, m.extractionWork(s))
 		}
 		for n := max(s.First, m.seq.TrainingBefore(t)); n < s.End; {
 			end := s.End
-			if m.costs[s.Index].Training.Frozen > 0 && m.missing(s, n) > 0 {
-				end = min(end, (n/m.per+1)*m.per)
+			if m.costsByStage[s.Index].Training.Frozen > 0 && m.cacheMissRate(s, n) > 0 {
+				end = min(end, (n/m.trainingStepsPerEpoch+1)*m.trainingStepsPerEpoch)
 			}
-			all, n = append(all, m.training(s, n, end)), end
+			all, n = append(all, m.trainingWork(s, n, end)), end
 		}
-		// The first evaluation may fill the cache, and the last one may have more views.
-		epoch, after := max(s.First/m.per, m.seq.Before+t/m.seq.PerEpoch()), s.End/m.per
+		// Evaluations form three groups: the first may fill the feature cache, and the last may use more
+		// test-time augmentations than those in between.
+		epoch, after := max(s.First/m.trainingStepsPerEpoch, m.seq.Before+t/m.seq.PerEpoch()), s.End/m.trainingStepsPerEpoch
 		for _, end := range []int{epoch + 1, after - 1, after} {
 			if epoch < end && end <= after {
-				all, epoch = append(all, m.evaluations(s, epoch, end)), end
+				all, epoch = append(all, m.evaluationWork(s, epoch, end)), end
 			}
 		}
 	}
 	if m.seq.Val > 0 {
 		last := len(m.stages) - 1
-		pass, views := m.costs[last].Evaluation, m.recipe.Views(m.seq.ModelStep()).Len()
+		pass, views := m.costsByStage[last].Evaluation, m.recipe.Views(m.seq.ModelStep()).Len()
 		if pass.Shared {
 			pass.Frozen = 0
 		}
-		all = append(all, load{kind{last, true, pass.Shared}, float64(m.seq.Test*views) * (pass.Always + pass.Frozen)})
+		all = append(all, workload{stepKind{last, true, pass.Shared}, float64(m.seq.Test*views) * (pass.Always + pass.Frozen)})
 	}
 	return all
 }
 
-// training returns the work of training steps [first, end), which miss the cache equally often.
-func (m model) training(s job.StageSpan, first, end int) load {
-	before := func(n int) int64 { return int64(n/m.per)*int64(m.seq.Trained()) + int64(m.seq.First(n%m.per)) }
+// trainingWork returns the work of training steps [first, end), which must have the same miss rate in the
+// feature cache.
+func (m workModel) trainingWork(s job.StageSpan, first, end int) workload {
+	before := func(n int) int64 {
+		return int64(n/m.trainingStepsPerEpoch)*int64(m.seq.Trained()) + int64(m.seq.First(n%m.trainingStepsPerEpoch))
+	}
 	examples := float64(before(end) - before(first))
-	c, missing, updates := m.costs[s.Index], m.missing(s, first), end-first
-	if m.recipe.Local() { // each replica has its optimizer
+	c, missing, updates := m.costsByStage[s.Index], m.cacheMissRate(s, first), end-first
+	if m.recipe.Local() { // in local SGD, each replica also runs its own optimizer for each batch
 		_, batches := m.recipe.BatchesOf(job.StageSpan{First: first, End: end})
 		updates += batches * m.seq.MicroBatches
 	}
 	each := c.Training.Always + float64(missing*c.Training.Frozen)
-	return load{kind{stage: s.Index, warm: missing == 0}, float64(examples*each) + float64(float64(updates)*c.Update)}
+	return workload{stepKind{stageIndex: s.Index, isCacheWarm: missing == 0}, float64(examples*each) + float64(float64(updates)*c.Update)}
 }
 
-// missing returns the share of training step n's examples that their worker's cache lacks. An epoch
-// gives each example to one of the caches, in one of its mirror images.
-func (m model) missing(s job.StageSpan, n int) float64 {
+// cacheMissRate returns the expected fraction of training step n's examples that miss their worker's feature
+// cache. Each epoch gives an example to one random worker. With random flips, that worker caches only one of
+// the example's two mirror images.
+func (m workModel) cacheMissRate(s job.StageSpan, n int) float64 {
 	const negligible = 0.01
-	pass := m.costs[s.Index].Training
+	pass := m.costsByStage[s.Index].Training
 	if pass.Shared {
 		return 0
 	}
-	since := m.filling(pass)
-	epochs := n/m.per - since/m.per
+	since := m.cacheFillStartStep(pass)
+	epochs := n/m.trainingStepsPerEpoch - since/m.trainingStepsPerEpoch
 	if pass.Frozen == 0 || epochs <= 0 {
 		return 1
 	}
-	hit := 1 / float64(m.caches)
+	hit := 1 / float64(m.numFeatureCaches)
 	if s.Augmentation(m.recipe.Augment).Flip {
 		hit /= 2
 	}
-	first := 1 - float64(since%m.per)/float64(m.per) // the part of an epoch with which they began to fill
+	first := 1 - float64(since%m.trainingStepsPerEpoch)/float64(m.trainingStepsPerEpoch) // the fraction of the first epoch during which the caches were filling
 	if share := (1 - float64(first*hit)) * fmath.Power(1-hit, epochs-1); share > negligible {
 		return share
 	}
 	return 0
 }
 
-// filling returns the training step since which the caches collect the features of a pass.
-func (m model) filling(p steptime.Pass) int { return max(m.stages[p.Since].First, m.emptied) }
+// cacheFillStartStep returns the training step from which the feature caches have been collecting the
+// features that p describes.
+func (m workModel) cacheFillStartStep(p steptime.Pass) int {
+	return max(m.stages[p.CacheFillStage].First, m.cachesEmptyAtStep)
+}
 
-// evaluations returns the work of the evaluations of epochs [first, end), which are alike. A worker
-// evaluates the same examples each time.
-func (m model) evaluations(s job.StageSpan, first, end int) load {
-	pass, t := m.costs[s.Index].Evaluation, steptime.StepOf(m.seq, (first+1)*m.per)-1
+// evaluationWork returns the work of the evaluations after epochs [first, end), which must all cost the same.
+// A worker evaluates the same examples each time, so one evaluation fills its feature cache.
+func (m workModel) evaluationWork(s job.StageSpan, first, end int) workload {
+	pass, t := m.costsByStage[s.Index].Evaluation, steptime.StepOf(m.seq, (first+1)*m.trainingStepsPerEpoch)-1
 	views := m.recipe.Views(t)
-	warm := pass.Shared || pass.Frozen > 0 && first > m.filling(pass)/m.per && views == m.recipe.Views(t-m.seq.PerEpoch())
+	warm := pass.Shared
+	if !warm && pass.Frozen > 0 {
+		filledEarlier := first > m.cacheFillStartStep(pass)/m.trainingStepsPerEpoch
+		warm = filledEarlier && views == m.recipe.Views(t-m.seq.PerEpoch())
+	}
 	each := pass.Always
 	if !warm {
 		each += pass.Frozen
 	}
-	return load{kind{s.Index, true, warm}, float64(end-first) * float64(m.seq.At(t).Examples*views.Len()) * each}
+	return workload{stepKind{s.Index, true, warm}, float64(end-first) * float64(m.seq.At(t).Examples*views.Len()) * each}
 }

@@ -1,10 +1,15 @@
-// Package pace estimates the time that a job has left, from the rows of its ledger. Coordinators and
-// readers of a run's folder put the estimate into the job's status, from which all views take it.
+// Package pace estimates a job's remaining time from the rows of its ledger. Coordinators and readers of a
+// run's folder put the estimate into the job's status, from which all front ends take it.
 //
-// Steps differ by orders of magnitude: a head trains on cached features in microseconds, and the next
-// stage trains all layers. So a model counts the work of each step, and measurements turn work into
-// time, separately for each kind of step. A kind that has not run yet gets the speed of the others.
-// Progress bars show the counted work itself; see Work.
+// The cost of steps differs by orders of magnitude: a classifier head trains on cached features in
+// microseconds, and the next stage trains all layers. So a workModel (model.go) counts the multiply-adds of
+// each step, and a pace.Pace (pace.go) measures the throughput separately for each kind of step. A kind that
+// has not run yet is assumed to have the throughput of the others. Progress bars show the counted work
+// itself, which pace.Work (work.go) computes.
+//
+// Start reading at pace.go. The tests are in the parent folder:
+//
+//	go test ./cluster -run 'TimeLeft|WorkDone'
 package pace
 
 import (
@@ -19,115 +24,129 @@ import (
 	"convoy/job"
 )
 
-// Least is the least time to measure before there is an estimate.
+// Least is how much step time must be measured before the remaining time is estimated. An earlier estimate
+// would mostly reflect the job's start-up.
 const Least = time.Second
 
-// A Pace follows one job.
+// A Pace estimates the remaining time of one job from the durations of its finished steps. It is not safe for
+// concurrent use.
 type Pace struct {
-	model
-	shared bool // all workers use one feature cache
-	watch  ledger.Stopwatch
-	next   int // the first step that is not done
-	took   time.Duration
-	rates  map[kind]rate
-	usual  rate // of all steps that are not warm
-	broken bool // the job has stood still since its last training step
+	workModel
+	sharesFeatureCache bool // all workers run in one process and use one feature cache
+	stopwatch          ledger.Stopwatch
+	nextStep           int // the first step that has not finished
+	measuredTime       time.Duration
+	throughputByKind   map[stepKind]throughputAverage
+	fallbackThroughput throughputAverage // averages all steps with a cold feature cache; used for kinds not yet measured
+	wasInterrupted     bool              // the job has been idle since its last training step
 }
 
-// New returns the Pace of a job before its first step. costs has an element for each stage, or none if
-// all layers train all the time. oneProcess says that the workers share their feature cache.
+// New returns an estimator for a job that has not started. costs has one element for each training stage, or
+// is empty if all layers train throughout. oneProcess says that the workers share one feature cache.
 func New(r job.Recipe, costs []steptime.Cost, oneProcess bool) *Pace {
-	return &Pace{model: newModel(r, costs), shared: oneProcess, rates: map[kind]rate{}}
+	return &Pace{workModel: newWorkModel(r, costs), sharesFeatureCache: oneProcess, throughputByKind: map[stepKind]throughputAverage{}}
 }
 
-// shortestBreak is more than the times of a row may disagree by.
-const shortestBreak = 100 * time.Millisecond
+// minInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
+// can result from imprecise timestamps in the ledger rows.
+const minInterruption = 100 * time.Millisecond
 
-// Add takes the row of a later step.
-func (p *Pace) Add(row *api.LedgerRow) {
-	if row.Step < uint64(p.next) || row.Step >= uint64(p.seq.Len()) {
+// Add updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
+// newer than the last one.
+func (e *Pace) Add(row *api.LedgerRow) {
+	if row.Step < uint64(e.nextStep) || row.Step >= uint64(e.seq.Len()) {
 		return
 	}
 	t := int(row.Step)
-	took, idle := p.watch.Time(row, p.recipe.StageAt(t).Index)
-	p.next, p.took, p.broken = t+1, p.took+took, p.broken || idle > shortestBreak
-	if row.Final { // it may have stopped early
-		p.next = p.seq.Len()
+	took, idle := e.stopwatch.MeasureStep(row, e.recipe.StageAt(t).Index)
+	e.nextStep, e.measuredTime, e.wasInterrupted = t+1, e.measuredTime+took, e.wasInterrupted || idle > minInterruption
+	if row.Final { // after early stopping, the final test comes before the planned last step
+		e.nextStep = e.seq.Len()
 	}
 	if took == 0 || row.Final {
 		return
 	}
 	if !row.Evaluation {
-		p.noteCaches(row, took)
+		e.updateCacheModel(row, took)
 	}
-	l := p.step(t)
-	p.rates[l.kind] = p.rates[l.kind].with(l.work, took)
-	if !l.warm {
-		p.usual = p.usual.with(l.work, took)
+	l := e.stepWork(t)
+	e.throughputByKind[l.stepKind] = e.throughputByKind[l.stepKind].withSample(l.macs, took)
+	if !l.isCacheWarm {
+		e.fallbackThroughput = e.fallbackThroughput.withSample(l.macs, took)
 	}
 }
 
-// noteCaches learns from a training step how many feature caches there are, and whether a break has
-// emptied them. A pause does, and a new leader does not, so the step's time has to tell.
-func (p *Pace) noteCaches(row *api.LedgerRow, took time.Duration) {
-	if !p.shared {
-		p.caches = max(1, len(row.Workers))
+// updateCacheModel infers from a training step how many feature caches there are, and whether an interruption
+// has emptied them. Pausing a job empties the caches and a change of leader does not. The row does not say
+// which happened, so the step's duration decides.
+func (e *Pace) updateCacheModel(row *api.LedgerRow, took time.Duration) {
+	if !e.sharesFeatureCache {
+		e.numFeatureCaches = max(1, len(row.Workers))
 	}
-	if p.broken {
-		empty := p.model
-		empty.emptied = p.seq.TrainingBefore(int(row.Step))
-		if took.Seconds() > p.seconds(empty.step(int(row.Step)))/4 {
-			p.model = empty
+	if e.wasInterrupted {
+		empty := e.workModel
+		empty.cachesEmptyAtStep = e.seq.TrainingBefore(int(row.Step))
+		if took.Seconds() > e.estimateSeconds(empty.stepWork(int(row.Step)))/4 {
+			e.workModel = empty
 		}
 	}
-	p.broken = false
+	e.wasInterrupted = false
 }
 
-// Left returns the time to the end of the job's last step, 0 if it is not known. A job may stop early.
-func (p *Pace) Left() time.Duration {
-	if p.took < Least {
+// Left returns the estimated time until the job's last step ends, or 0 if there is no estimate yet. It does
+// not anticipate early stopping.
+func (e *Pace) Left() time.Duration {
+	if e.measuredTime < Least {
 		return 0
 	}
 	var seconds float64
-	for _, l := range p.from(p.next) {
-		seconds += p.seconds(l)
+	for _, l := range e.workFromStep(e.nextStep) {
+		seconds += e.estimateSeconds(l)
 	}
 	return time.Duration(min(seconds, 1e9) * float64(time.Second))
 }
 
-// LeftDuring is Left while the next step waits for its extraction, which has gone from one share
-// of its work to another in some time. teacher says that it is the pass of the job's teacher.
-func (p *Pace) LeftDuring(teacher bool, from, to float64, took time.Duration) time.Duration {
-	work, before := p.pass(p.recipe.StageAt(p.next), teacher)
+// LeftDuring returns the job's estimated remaining time while its next step waits for a feature extraction.
+// The extraction's finished fraction has risen from from to to within the duration took. teacher says that
+// the running pass computes the teacher's logits.
+func (e *Pace) LeftDuring(teacher bool, from, to float64, took time.Duration) time.Duration {
+	work, before := e.extractionPassWork(e.recipe.StageAt(e.nextStep), teacher)
 	if to <= from || work == 0 || took < Least {
-		return p.Left()
+		return e.Left()
 	}
-	during := *p
-	during.usual, during.took = rate{work: (to - from) * work, seconds: took.Seconds()}, took
+	during := *e
+	during.fallbackThroughput, during.measuredTime = throughputAverage{macs: (to - from) * work, seconds: took.Seconds()}, took
 	return max(0, during.Left()-time.Duration((before/work+to)/(to-from)*float64(took)))
 }
 
-func (p *Pace) seconds(l load) float64 {
-	if r := cmp.Or(p.rates[l.kind], p.usual); r.work > 0 {
-		return l.work * r.seconds / r.work
+func (e *Pace) estimateSeconds(l workload) float64 {
+	if r := cmp.Or(e.throughputByKind[l.stepKind], e.fallbackThroughput); r.macs > 0 {
+		return l.macs * r.seconds / r.macs
 	}
 	return 0
 }
 
-// A rate has the sums of some steps, in which older ones count less.
-type rate struct {
-	work, seconds float64
-	steps         int
+// A throughputAverage is an exponentially weighted average of throughput. It keeps decayed sums of the steps'
+// multiply-adds and of their seconds.
+type throughputAverage struct {
+	macs, seconds float64
+	numSamples    int
 }
 
-// A step's weight halves in halfLife, but not faster than in halfSteps steps.
-const halfLife, halfSteps = 10 * time.Second, 3.0
+const (
+	// sampleHalfLife is the step time after which a measurement's weight in the throughput average has
+	// halved. A shorter time makes the estimate jumpy, and a longer one makes it slow to follow changes.
+	sampleHalfLife = 10 * time.Second
+	// minHalfLifeSteps is the half-life of the throughput average, counted in steps, if steps are very long.
+	// Without it, a single long step would displace all earlier measurements.
+	minHalfLifeSteps = 3.0
+)
 
-// with returns the rate after one more step.
-func (r rate) with(work float64, took time.Duration) rate {
-	kept := fmath.Exp(-math.Ln2 * min(took.Seconds()/halfLife.Seconds(), 1/halfSteps))
-	if r.steps == 1 { // the first step also allocates memory
-		kept = 0
+// withSample returns the average after one more step, which did work multiply-adds in the duration took.
+func (a throughputAverage) withSample(work float64, took time.Duration) throughputAverage {
+	decay := fmath.Exp(-math.Ln2 * min(took.Seconds()/sampleHalfLife.Seconds(), 1/minHalfLifeSteps))
+	if a.numSamples == 1 { // discard the first sample, because the first step also allocates memory
+		decay = 0
 	}
-	return rate{float64(kept*r.work) + work, float64(kept*r.seconds) + took.Seconds(), r.steps + 1}
+	return throughputAverage{float64(decay*a.macs) + work, float64(decay*a.seconds) + took.Seconds(), a.numSamples + 1}
 }

@@ -15,10 +15,11 @@ import (
 	"convoy/optim"
 )
 
-// This file has the checks that a job can be trained. Their errors begin with the position in the job file.
+// This file checks that a job can be trained. The errors begin with the position in the job file.
 
-// checkStored returns an error unless a data set is stored as the job needs it.
-func checkStored(f job.File, m core.Manifest, d job.Data) error {
+// checkStoredDataset returns an error unless the stored dataset fits into memory, and has the validation split
+// and the folds that the job asks for. It also rejects a job whose model the client should have chosen.
+func checkStoredDataset(f job.File, m core.Manifest, d job.Data) error {
 	if err := m.TooLarge(f.Data.Window, core.MaxResidentBytes); err != nil {
 		return f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}
@@ -28,7 +29,10 @@ func checkStored(f job.File, m core.Manifest, d job.Data) error {
 	if f.Model == "" {
 		return f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
 	}
-	if v := f.Data.Validation; v > 0 && v != d.ValShare || v == job.ValidationNone && m.Val > 0 {
+	v := f.Data.Validation
+	shareDiffers := v > 0 && v != d.ValShare
+	hasUnwantedSplit := v == job.ValidationNone && m.Val > 0
+	if shareDiffers || hasUnwantedSplit {
 		return f.Errorf("data.validation", "data set %q is stored with other splits than data.validation %v: submit the job with `coordinator job submit`, which divides it", m.Name, v)
 	}
 	if f.Data.Folds != m.Folds || m.Folds > 0 && m.FoldOf == nil {
@@ -37,7 +41,7 @@ func checkStored(f job.File, m core.Manifest, d job.Data) error {
 	return nil
 }
 
-// checkKeys checks the keys of a job, whose recipe is r, against each other and against the data set.
+// checkKeys checks the settings of job f, whose recipe is r, against each other and against the dataset.
 func checkKeys(f job.File, r job.Recipe) error {
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return err
@@ -48,7 +52,8 @@ func checkKeys(f job.File, r job.Recipe) error {
 	return nil
 }
 
-// networkError gives an error of building a job's network its position. err may be nil.
+// networkError prefixes an error from building the network with the position of the responsible key in the
+// job file. It returns nil if err is nil.
 func networkError(f job.File, err error) error {
 	switch {
 	case err == nil:
@@ -59,10 +64,11 @@ func networkError(f job.File, err error) error {
 	return f.Errorf(f.ModelKey(), "%w", err)
 }
 
-// checkInput returns an error unless a job's batches can be prepared for its network.
+// checkInput returns an error if the batch size is impossibly large, or if the dataset's images cannot be
+// preprocessed for the network.
 func checkInput(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
-	if most := largestBatch(net); r.Batch > most {
-		return f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, most)
+	if limit := maxBatchSize(net); r.Batch > limit {
+		return f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, limit)
 	}
 	input, err := models.InputOf(r)
 	if err == nil {
@@ -74,8 +80,8 @@ func checkInput(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
 	return nil
 }
 
-// largestBatch keeps the estimates of a job's memory within an int64.
-func largestBatch(net *nn.Net) int {
+// maxBatchSize returns the largest batch size for which estimates of the job's memory cannot overflow an int64.
+func maxBatchSize(net *nn.Net) int {
 	values := net.Input().Len()
 	for _, l := range net.Layers() {
 		values += l.Out.Len()
@@ -83,8 +89,8 @@ func largestBatch(net *nn.Net) int {
 	return 1 << 54 / values
 }
 
-// Model checks only the part of f that needs no data set: that its model exists. Call
-// it before reading a data set, which can take minutes.
+// Model checks that the model named in job file f exists, and returns it. It needs no dataset, so call it
+// before reading a dataset, which can take minutes.
 func Model(f job.File) (models.Model, error) {
 	if f.Model == jobfacts.AutoModel {
 		return models.Model{}, f.Errorf("model.name", "model auto is chosen only when a job is trained or submitted: name a network, such as the one that `coordinator train FOLDER --dry-run` shows")
@@ -99,11 +105,12 @@ func Model(f job.File) (models.Model, error) {
 	return m, nil
 }
 
-// Whitens reports whether a network's first layer takes its weights from the training images.
+// Whitens reports whether the network starts with a whitening layer, whose weights are computed from the
+// training images.
 func Whitens(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
 
-// Loaded checks that the client has loaded the weights that a resolved job needs. A
-// coordinator cannot load them: it reads no paths that clients name.
+// Loaded checks that the client has loaded the pretrained weights, the teacher and the whitening kernels that
+// a resolved job needs. A coordinator cannot load them, because it never reads paths that clients name.
 func Loaded(f job.File, r job.Recipe) error {
 	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
 	switch {

@@ -9,23 +9,25 @@ import (
 	"convoy/job"
 )
 
-// spellingOf returns the classes that a job names, as a data set with these classes writes them.
-func spellingOf(f job.File, classes []string) (*job.Spelling, error) {
-	weights, err := forClasses(f.ClassWeights, classes)
+// canonicalClassNames returns the job's class weights and positive class, with the class names spelled exactly
+// as in the dataset.
+func canonicalClassNames(f job.File, classes []string) (*job.Spelling, error) {
+	weights, err := canonicalClassWeights(f.ClassWeights, classes)
 	if err != nil {
 		return nil, f.Errorf("class_weights", "%w", err)
 	}
-	positive, err := positiveAmong(f.Positive, classes)
+	positive, err := canonicalPositiveClass(f.Positive, classes)
 	if err != nil {
 		return nil, f.Errorf("positive", "%w", err)
 	}
 	return &job.Spelling{ClassWeights: weights, Positive: positive}, nil
 }
 
-// forClasses spells the names in w as the data set does, because workers look them up exactly.
-func forClasses(w job.ClassWeights, classes []string) (job.ClassWeights, error) {
+// canonicalClassWeights returns w keyed by the dataset's exact class names, because workers look up the
+// weights by exact match.
+func canonicalClassWeights(w job.ClassWeights, classes []string) (job.ClassWeights, error) {
 	if len(w.InOrder) > 0 {
-		return named(w.InOrder, classes)
+		return classWeightsByName(w.InOrder, classes)
 	}
 	if len(w.ByName) == 0 {
 		return w, nil
@@ -45,8 +47,8 @@ func forClasses(w job.ClassWeights, classes []string) (job.ClassWeights, error) 
 	return w, w.CheckNames(classes)
 }
 
-// named gives a list of weights the names of their classes.
-func named(weights []float32, classes []string) (w job.ClassWeights, _ error) {
+// classWeightsByName converts a list of weights in class order to a map from class name to weight.
+func classWeightsByName(weights []float32, classes []string) (w job.ClassWeights, _ error) {
 	if len(weights) != len(classes) {
 		return w, fmt.Errorf("class_weights lists %d weights, but the data set has %d classes: give one for each", len(weights), len(classes))
 	}
@@ -57,8 +59,9 @@ func named(weights []float32, classes []string) (w job.ClassWeights, _ error) {
 	return w, nil
 }
 
-// positiveAmong spells the positive class as the data set does. File.Fits refuses other than two classes.
-func positiveAmong(name string, classes []string) (string, error) {
+// canonicalPositiveClass returns the name of a binary task's positive class as the dataset spells it. For any
+// other number of classes it returns name unchanged, and job.File.Fits rejects the job later.
+func canonicalPositiveClass(name string, classes []string) (string, error) {
 	if name == "" || len(classes) != 2 {
 		return name, nil
 	}

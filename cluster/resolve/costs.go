@@ -8,14 +8,15 @@ import (
 	"convoy/optim"
 )
 
-// These are rough equivalents in multiply-adds. They matter only until a stage's steps are measured.
+// These constants convert overheads to the multiply-adds that take roughly as long. They need not be exact,
+// because a running job's estimate relies on them only until a stage's steps have been measured.
 const (
-	parameterMACs = 600 // to sum, check and apply the gradient of one parameter
-	stepMACs      = 2e7 // for the messages of a step
+	updateMACsPerParameter = 600 // the cost of summing, checking and applying the gradient of one parameter
+	messagingMACsPerStep   = 2e7 // the cost of sending and handling the messages of one step
 )
 
-// Costs returns the work of each of a recipe's stages, for pace.New. It returns nil if all layers
-// train all the time without a teacher, or if this release cannot build the network.
+// Costs returns the work of each training stage of a recipe, as pace.New needs it. It returns nil if all
+// layers train throughout and there is no teacher, or if this release cannot build the network.
 func Costs(r job.Recipe) (costs []steptime.Cost) {
 	if len(r.Stages)+len(r.Weights.Freeze) == 0 && !r.Taught() || r.Data.Manifest == "" {
 		return nil
@@ -34,14 +35,15 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 		if err != nil {
 			return nil
 		}
-		c := uncached(net, r)
+		c := costWithoutFeatureCache(net, r)
 		for i, f := range features {
 			pass := &c.Training
 			if f.Evaluation {
 				pass = &c.Evaluation
 			}
 			repeats := f.Evaluation || models.Repeats(s.Augmentation(r.Augment))
-			if !repeats || s.Index < f.First || f.Last < s.Index || f.Cut != models.CutOf(net, f.Evaluation) {
+			coversStage := f.First <= s.Index && s.Index <= f.Last
+			if !repeats || !coversStage || f.Cut != models.CutOf(net, f.Evaluation) {
 				continue
 			}
 			saved := float64(f.Cut.MACs)
@@ -49,7 +51,7 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 				c.Extraction, extracted[i] = c.Extraction+float64(saved*float64(f.Examples*f.Versions)), true
 			}
 			if !f.Final {
-				*pass = steptime.Pass{Always: pass.Always - saved, Frozen: saved, Since: f.First, Shared: f.Shared}
+				*pass = steptime.Pass{Always: pass.Always - saved, Frozen: saved, CacheFillStage: f.First, Shared: f.Shared}
 			}
 		}
 		costs = append(costs, c)
@@ -58,15 +60,15 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 	return costs
 }
 
-// uncached returns the cost of a network without the feature cache. The backward pass ends at the first
-// layer that trains.
-func uncached(net *nn.Net, r job.Recipe) steptime.Cost {
+// costWithoutFeatureCache returns the work of a training stage if no features are cached. The backward pass
+// costs twice the forward pass, and stops at the first trainable layer.
+func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.Cost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
-	c := steptime.Cost{Training: steptime.Pass{Always: forward + backward}, Evaluation: steptime.Pass{Always: forward}, Update: stepMACs}
-	c.Update += matrixMACs(optim.RuleFor(r), net.Layout())
+	c := steptime.Cost{Training: steptime.Pass{Always: forward + backward}, Evaluation: steptime.Pass{Always: forward}, Update: messagingMACsPerStep}
+	c.Update += muonUpdateMACs(optim.RuleFor(r), net.Layout())
 	for _, t := range net.Layout() {
 		if !t.Frozen {
-			c.Update += float64(parameterMACs * int64(t.Len()))
+			c.Update += float64(updateMACsPerParameter * int64(t.Len()))
 		}
 	}
 	return c

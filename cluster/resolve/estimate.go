@@ -7,27 +7,31 @@ import (
 	"convoy/models"
 )
 
-// These describe the machines of an estimate. They are constants and not measurements, because a
-// plan decides a job's bits.
+// These constants describe the hardware that an Estimate assumes. They are not measured, because the estimate
+// chooses hyperparameters for plan_for, and a job must train the same model on every host.
 const (
-	coreMACs  = 5e10  // multiply-adds in a second, as a direct convolution counts them
-	bandwidth = 1e9   // of a link, in bits per second
-	latency   = 0.005 // seconds for the messages of a step
+	assumedMACsPerCoreSecond  = 5e10  // multiply-adds per second and core, counted as for a direct convolution
+	assumedLinkBandwidth      = 1e9   // the bandwidth of each link, in bits per second
+	assumedStepLatencySeconds = 0.005 // the total message latency in one step
 )
 
-// An Estimate is the work of a whole job, from which its time on some machines follows.
+// An Estimate holds the computation and communication of a complete job. Its methods predict the job's time
+// on a given number of hosts.
 type Estimate struct {
-	layout []gradient.Tensor // in the last stage
-	units  int               // the most workers that can share a step
-	// These are multiply-adds: for the feature cache, for the micro-batches of all steps, and for
-	// the updates, which each machine repeats.
-	features, shared, repeated float64
-	trained                    float64 // the part of shared in the layers that gradients reach
-	steps, values              float64 // training steps, and the values that they send over one link
-	rounded                    bool    // to bfloat16
+	lastStageLayout   []gradient.Tensor // the parameter tensors as the last training stage uses them
+	maxWorkersPerStep int               // the number of indivisible groups of micro-batches in a step
+
+	featureMACs      float64 // the multiply-adds that fill the feature cache, including the teacher's logits
+	dataParallelMACs float64 // the multiply-adds of all steps' micro-batches, which the hosts divide
+	updateMACs       float64 // the multiply-adds of all optimizer updates, which every host repeats
+	trainedLayerMACs float64 // the part of dataParallelMACs spent on training the layers that get gradients
+
+	trainingSteps float64
+	floatsPerLink float64 // the gradient elements that the complete job sends over one link
+	usesBFloat16  bool    // gradients are sent as bfloat16 instead of float32
 }
 
-// EstimateOf returns the estimate for a resolved recipe.
+// EstimateOf counts the computation and communication of a resolved recipe.
 func EstimateOf(r job.Recipe) (Estimate, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
@@ -35,21 +39,21 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 	}
 	costs := Costs(r)
 	if costs == nil {
-		costs = []steptime.Cost{uncached(net, r)}
+		costs = []steptime.Cost{costWithoutFeatureCache(net, r)}
 	}
-	e, seq := Estimate{units: steptime.Units(r), rounded: r.BFloat16()}, r.Sequence()
-	e.features = costs[0].Teacher
+	e, seq := Estimate{maxWorkersPerStep: steptime.Units(r), usesBFloat16: r.BFloat16()}, r.Sequence()
+	e.featureMACs = costs[0].Teacher
 	evaluated := float64(seq.At(seq.PerEpoch() - 1).Examples)
 	for i, s := range steptime.Stages(r) {
-		if e.layout, err = s.Layout(net.Layout()); err != nil {
+		if e.lastStageLayout, err = s.Layout(net.Layout()); err != nil {
 			return Estimate{}, err
 		}
 		c, steps := costs[i], float64(s.End-s.First)
 		epochs := steps / float64(seq.TrainingPerEpoch())
 		pass := func(p steptime.Pass, examples float64) {
-			e.shared += float64(epochs * examples * p.Always)
-			if p.Since == i {
-				e.features += float64(examples * p.Frozen)
+			e.dataParallelMACs += float64(epochs * examples * p.Always)
+			if p.CacheFillStage == i {
+				e.featureMACs += float64(examples * p.Frozen)
 			}
 		}
 		pass(c.Training, float64(seq.Trained()))
@@ -58,38 +62,39 @@ func EstimateOf(r job.Recipe) (Estimate, error) {
 		if err != nil {
 			return Estimate{}, err
 		}
-		e.trained += float64(epochs * float64(seq.Trained()) * float64(3*int64(stage.MACs()-stage.Cut(false).MACs)))
-		e.repeated += float64(steps * c.Update)
-		form := r.Form(e.layout) // a link carries the sums twice: as parts and as their total
-		e.steps, e.values = e.steps+steps, e.values+float64(steps*float64(form.Sums+form.Len(r.Batch)))
+		e.trainedLayerMACs += float64(epochs * float64(seq.Trained()) * float64(3*int64(stage.MACs()-stage.Cut(false).MACs)))
+		e.updateMACs += float64(steps * c.Update)
+		form := r.Form(e.lastStageLayout) // a link carries the dense gradient twice: as a partial gradient and as the sum
+		e.trainingSteps, e.floatsPerLink = e.trainingSteps+steps, e.floatsPerLink+float64(steps*float64(form.Sums+form.Len(r.Batch)))
 	}
 	return e, nil
 }
 
-// Arithmetic returns the seconds in which the busiest of some equal machines computes.
+// Arithmetic returns the seconds that the busiest host computes during the job, given the number of equal hosts
+// and the cores of each.
 func (e Estimate) Arithmetic(machines, cores int) float64 {
-	busiest := float64(steptime.LargestShare(e.units, machines)) / float64(e.units)
-	return (e.features/float64(machines) + float64(e.shared*busiest) + e.repeated) / (coreMACs * float64(cores))
+	busiest := float64(steptime.LargestShare(e.maxWorkersPerStep, machines)) / float64(e.maxWorkersPerStep)
+	return (e.featureMACs/float64(machines) + float64(e.dataParallelMACs*busiest) + e.updateMACs) / (assumedMACsPerCoreSecond * float64(cores))
 }
 
-// MACs returns the multiply-adds of the job's passes, which its workers divide among themselves.
-func (e Estimate) MACs() float64 { return e.features + e.shared }
+// MACs returns the multiply-adds of all forward and backward passes of the job, without the optimizer updates.
+func (e Estimate) MACs() float64 { return e.featureMACs + e.dataParallelMACs }
 
-// TrainedShare returns the share of the job's multiply-adds in the passes and layers that gradients
-// reach. The rest is in frozen first layers and in evaluations.
-func (e Estimate) TrainedShare() float64 { return e.trained / e.MACs() }
+// TrainedShare returns the fraction of the job's multiply-adds that is spent on training the layers that get
+// gradients. The rest is spent in frozen first layers and in evaluations.
+func (e Estimate) TrainedShare() float64 { return e.trainedLayerMACs / e.MACs() }
 
-// Exchange returns the seconds in which two or more machines send gradients, on links of 1 Gbit/s.
-// It counts no overlap with the backward pass.
+// Exchange returns the seconds that two or more hosts spend exchanging gradients during the job, on links of
+// 1 Gbit/s. It assumes no overlap with the backward pass.
 func (e Estimate) Exchange() float64 {
-	bytes := e.values * float64(steptime.FloatBytes(e.rounded))
-	return float64(e.steps*latency) + steptime.LinkSeconds(bytes, bandwidth)
+	bytes := e.floatsPerLink * float64(steptime.FloatBytes(e.usesBFloat16))
+	return float64(e.trainingSteps*assumedStepLatencySeconds) + steptime.LinkSeconds(bytes, assumedLinkBandwidth)
 }
 
-// seconds returns the job's time on some of the machines that a plan assumes.
-func (e Estimate) seconds(machines int) float64 {
+// totalSeconds returns the job's estimated time for computation and communication on the given number of hosts.
+func (e Estimate) totalSeconds(machines int) float64 {
 	if machines == 1 {
-		return e.Arithmetic(1, planCores)
+		return e.Arithmetic(1, assumedCoresPerMachine)
 	}
-	return float64(e.Arithmetic(machines, planCores)) + e.Exchange()
+	return float64(e.Arithmetic(machines, assumedCoresPerMachine)) + e.Exchange()
 }

@@ -11,33 +11,33 @@ import (
 	"convoy/job"
 )
 
-// DefaultsNotes says which defaults the typed keys of a complete job have changed, and has the cautions about its
-// last batch.
+// DefaultsNotes returns notes for the user on the defaults that changed because of keys in the job file. It
+// adds any cautions about the last batch of an epoch. The job must be completely resolved.
 func (r Resolution) DefaultsNotes() notice.List {
 	return append(r.File.Explain(!r.InSweep), r.Recipe.Cautions(r.Net.Layout())...)
 }
 
-// PlanNotes says what plan_for has changed in a complete job, and how many machines pay. It returns nothing
-// for a job without a plan.
+// PlanNotes returns notes for the user on the settings that plan_for has changed, and on how many hosts speed
+// the job up. It returns nil if the job does not set plan_for.
 func (r Resolution) PlanNotes() notice.List {
 	if r.plan == nil {
 		return nil
 	}
-	f, usual, best := r.File, r.plan.usual, r.plan.best
-	keys := changed(usual.file, best.file)
+	f, baseline, best := r.File, r.plan.baseline, r.plan.fastest
+	keys := changedSettings(baseline.file, best.file)
 	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(jobfacts.Describe(keys, !r.InSweep), "nothing"))
 	if f.PlanFor == 1 {
 		return notice.List{changes}
 	}
-	machines := best.paying(f.PlanFor)
-	gain := fmt.Sprintf("%d machines are about %.1f times as fast as one without a plan", machines, usual.seconds(1)/best.seconds(machines))
-	switch limit := usual.limit(best); {
+	machines := best.usefulMachines(f.PlanFor)
+	gain := fmt.Sprintf("%d machines are about %.1f times as fast as one without a plan", machines, baseline.totalSeconds(1)/best.totalSeconds(machines))
+	switch limit := baseline.scalingLimitReason(best); {
 	case machines == 1:
 		gain = "a second machine does not pay: " + limit + "; train on one"
 	case 4*machines <= 3*f.PlanFor:
 		gain += ", and more do not pay: " + limit
 	}
-	estimate := notice.Notef("plan_estimate", "estimated for machines with %d cores and links of 1 Gbit/s, %s", planCores, gain)
+	estimate := notice.Notef("plan_estimate", "estimated for machines with %d cores and links of 1 Gbit/s, %s", assumedCoresPerMachine, gain)
 	if keys == nil {
 		changes.Text += "; " + estimate.Text
 		return notice.List{changes}
@@ -45,8 +45,8 @@ func (r Resolution) PlanNotes() notice.List {
 	return notice.List{changes, estimate}
 }
 
-// changed returns the values in which two jobs differ.
-func changed(usual, planned job.File) (all []jobfacts.Change) {
+// changedSettings lists the keys whose values differ between two job files, with both values.
+func changedSettings(usual, planned job.File) (all []jobfacts.Change) {
 	was := usual.Values()
 	for i, v := range planned.Values() {
 		if v.Value != was[i].Value {
@@ -56,21 +56,22 @@ func changed(usual, planned job.File) (all []jobfacts.Change) {
 	return all
 }
 
-// paying returns the fewest machines that are about as fast as a number of them.
-func (c candidate) paying(most int) int {
+// usefulMachines returns the smallest number of hosts on which the job is almost as fast as on maxMachines.
+func (c planCandidate) usefulMachines(maxMachines int) int {
 	machines := 1
-	for c.seconds(machines) > worthwhile*c.seconds(most) {
+	for c.totalSeconds(machines) > minSpeedup*c.totalSeconds(maxMachines) {
 		machines++
 	}
 	return machines
 }
 
-// limit says why the plan for the usual job c has no larger batch than best.
-func (c candidate) limit(best candidate) string {
-	switch reason := c.keepsBatch(); {
+// scalingLimitReason explains to the user why more hosts would not help: why the baseline job c was not given
+// a larger batch than best has.
+func (c planCandidate) scalingLimitReason(best planCandidate) string {
+	switch reason := c.fixedBatchReason(); {
 	case reason != "":
 		return "they need a larger batch, but " + reason
-	case c.bears(2 * best.file.Batch):
+	case c.toleratesBatch(2 * best.file.Batch):
 		return "exchanging gradients would take the time that they save"
 	case c.file.Gives("epochs"):
 		return fmt.Sprintf("%d examples and %d epochs are too few for a larger batch", c.recipe.Data.Train, c.file.Epochs)
@@ -78,7 +79,8 @@ func (c candidate) limit(best candidate) string {
 	return fmt.Sprintf("%d examples are too few for a larger batch", c.recipe.Data.Train)
 }
 
-// EffortNotes names the main choices of the effort of a complete job. It returns nothing for a job without one.
+// EffortNotes returns a note for the user on the main settings that the job's effort level has chosen, such as
+// the epochs and mirroring. It returns nil if the job sets no effort.
 func (r Resolution) EffortNotes() notice.List {
 	f := r.File
 	if f.Effort == 0 {
@@ -101,7 +103,7 @@ func (r Resolution) EffortNotes() notice.List {
 	default:
 		what += "; images are not mirrored, because left and right differ in " + s.Directed
 	}
-	if r.Facts.Choice != nil { // its effort may be lower than the one that the user has typed
+	if r.Facts.Choice != nil { // the automatic choice of the model may have lowered the effort that the user asked for
 		return notice.List{notice.Notef("effort", "the chosen recipe has %s", what)}
 	}
 	return notice.List{notice.Notef("effort", "effort %d: %s", f.Effort, what)}

@@ -10,48 +10,67 @@ import (
 	"convoy/job"
 )
 
-// This file finds the fastest settings for plan_for. It knows which larger batches reach the usual accuracy, and
-// in how many epochs. An Estimate then compares them. The learning rates follow the batch by
-// the rules of package job. docs/reference/studies.md has the experiments.
+// This file implements the job key plan_for, which tunes a job's settings for a given number of hosts. The
+// search knows which larger batches still reach the baseline's accuracy, and in how many epochs. An Estimate
+// then compares their times. The rules of package job scale the learning rates with the batch.
+// docs/reference/studies.md has the experiments.
 const (
-	planCores = 4 // of each machine
-	// worthwhile is the least speed-up that is worth another model, or more machines.
-	worthwhile = 1.1
+	// assumedCoresPerMachine is the number of cores that plan_for assumes for each host. It is fixed, so that
+	// the chosen settings do not depend on the host that resolves the job.
+	assumedCoresPerMachine = 4
+	// minSpeedup is the smallest speed-up that justifies more hosts, or settings that change the trained model.
+	minSpeedup = 1.1
 
-	largestPlannedBatch = 8192
-	// A job with a larger batch keeps leastSteps. From scratch it keeps longSteps, unless it may
-	// take more epochs.
-	leastSteps, longSteps = 100, 600
-	warmupShare           = 5 // of this many steps from scratch, one warms up
-	// With Muon, a job needs about as many examples as with small batches, and extraSteps more steps. A
-	// plan may round its epochs down to tolerated of that, which costs about as much as another seed.
-	extraSteps, tolerated = 40, 0.88
+	// maxPlannedBatch is the largest batch size that plan_for tries.
+	maxPlannedBatch = 8192
+	// minPlannedSteps is the number of training steps that a job must keep when plan_for enlarges its batch.
+	// With too few updates, the job would lose accuracy.
+	minPlannedSteps = 100
+	// minStepsFromScratch replaces minPlannedSteps for a job that trains from scratch for a fixed number of
+	// epochs, and so cannot make up for a larger batch with more epochs.
+	minStepsFromScratch = 600
+	// totalToWarmupStepsRatio sets the learning rate warm-up of a job that trains from scratch with an enlarged
+	// batch: the first fifth of its steps.
+	totalToWarmupStepsRatio = 5
 
-	// A micro-batch has at least fewExamples, or normalisedExamples if batch normalisation
-	// measures it. A worker's memory must hold it, so it does not grow beyond mostExamples.
-	fewExamples, normalisedExamples, mostExamples = 4, 16, 32
-	mostMicroBatches                              = 1024
+	// muonExtraSteps models large batches with the Muon optimizer: a job needs about as many examples as with
+	// small batches, plus this many steps.
+	muonExtraSteps = 40
+	// minMuonEpochFraction is the fraction of the epochs predicted for Muon to which plan_for may round down.
+	// That costs about as much accuracy as the variation between seeds.
+	minMuonEpochFraction = 0.88
+
+	// minMicroBatchSize is the smallest number of examples in a micro-batch that plan_for chooses.
+	minMicroBatchSize = 4
+	// minBatchNormMicroBatchSize replaces minMicroBatchSize for a network with batch normalisation, which
+	// estimates its statistics from each micro-batch.
+	minBatchNormMicroBatchSize = 16
+	// maxMicroBatchSize limits how far micro-batches grow with the batch, because each must fit into a
+	// worker's memory.
+	maxMicroBatchSize = 32
+	// maxMicroBatches limits how far plan_for splits a step to balance it among the hosts.
+	maxMicroBatches = 1024
 )
 
-// LargestTuningBatch returns the largest batch with which fine-tuning on this many examples needs no
-// further epochs of all layers. Larger sets bear larger batches, and an epoch keeps eight steps.
+// LargestTuningBatch returns the largest batch size at which fine-tuning on this many examples needs no extra
+// epochs. The limit grows with the square root of the dataset's size, and an epoch keeps at least eight steps.
 func LargestTuningBatch(examples int) int {
-	batch := largestPlannedBatch
+	batch := maxPlannedBatch
 	for batch > 1 && (batch*batch/20 > examples || 7*batch >= examples) {
 		batch /= 2
 	}
 	return batch
 }
 
-// A candidate is a complete job.
-type candidate struct {
+// A planCandidate is a completely resolved job with one choice of settings, and the estimate of its time.
+type planCandidate struct {
 	file   job.File
 	recipe job.Recipe
 	Estimate
 }
 
-// candidateWith resolves a copy of r with a plan, which is a list of KEY=VALUE.
-func (r Resolution) candidateWith(plan ...string) (c candidate, err error) {
+// candidateWith resolves a copy of r with the given KEY=VALUE settings, and estimates the resulting job's time.
+func (r Resolution) candidateWith(plan ...string) (c planCandidate, err error) {
 	r.Facts.Plan, r.Facts.Network = plan, nil
 	r.Facts.Pending |= jobfacts.NeedNetwork
 	if err := r.Resolve(); err != nil {
@@ -62,17 +81,17 @@ func (r Resolution) candidateWith(plan ...string) (c candidate, err error) {
 	return c, err
 }
 
-// A planSearch has the job without a plan, and the one that is fastest on the planned machines. They
-// are the same if no other job beats the usual one, whether that runs on one machine or on all.
-type planSearch struct{ usual, best candidate }
+// A planSearch is the result of tuning a job for plan_for: the job with its default settings, and the fastest
+// job on the planned hosts. The two are equal if no other settings beat the defaults on one host or on all.
+type planSearch struct{ baseline, fastest planCandidate }
 
-// searchPlan gathers the settings with which the machines of plan_for are fastest.
+// searchPlan is the Gatherer that finds the settings with which the job is fastest on plan_for's hosts.
 func (r *Resolution) searchPlan() error {
-	usual, err := r.candidateWith()
+	baseline, err := r.candidateWith()
 	if err != nil {
 		return err
 	}
-	plan, best := r.fastestPlan(usual), usual
+	plan, best := r.fastestPlan(baseline), baseline
 	if plan != nil {
 		if best, err = r.candidateWith(plan...); err != nil {
 			return err
@@ -80,46 +99,47 @@ func (r *Resolution) searchPlan() error {
 	}
 	r.Facts.Plan = plan
 	if r.plan == nil || plan != nil {
-		r.plan = &planSearch{usual, best}
+		r.plan = &planSearch{baseline, best}
 	}
 	return nil
 }
 
-// fastestPlan returns nil if no plan saves enough time to justify a model that differs from the usual one.
-func (r *Resolution) fastestPlan(usual candidate) (plan []string) {
+// fastestPlan tries doubling batch sizes, and returns the fastest settings as KEY=VALUE strings. It returns nil
+// if no settings save enough time to justify a model that differs from the baseline's.
+func (r *Resolution) fastestPlan(baseline planCandidate) (plan []string) {
 	machines := r.File.PlanFor
 	if machines == 1 {
 		return nil
 	}
-	least := min(usual.seconds(1), usual.seconds(machines))
-	for batch := usual.file.Batch; batch == usual.file.Batch || usual.bears(batch); batch *= 2 {
-		larger := usual.withBatch(batch)
+	bestSeconds := min(baseline.totalSeconds(1), baseline.totalSeconds(machines))
+	for batch := baseline.file.Batch; batch == baseline.file.Batch || baseline.toleratesBatch(batch); batch *= 2 {
+		larger := baseline.settingsForBatch(batch)
 		c, err := r.candidateWith(larger...)
-		if err != nil { // a typed key contradicts the batch, as a long warm-up may
+		if err != nil { // a key in the job file conflicts with this batch size, as a long warm-up can
 			break
 		}
 		for _, v := range c.variants() {
-			if seconds := v.seconds(machines); worthwhile*seconds <= least {
-				plan, least = slices.Concat(larger, v.settings), seconds
+			if seconds := v.totalSeconds(machines); minSpeedup*seconds <= bestSeconds {
+				plan, bestSeconds = slices.Concat(larger, v.settings), seconds
 			}
 		}
 	}
 	return plan
 }
 
-// fineTunes reports whether the job has the learning rate of fine-tuning's defaults.
-func (c candidate) fineTunes() bool {
-	return c.file.Origin("optimizer.lr") == job.OriginWeights && !c.hasMuonRates()
+// isFineTuning reports whether the job uses the default learning rate for fine-tuning pretrained weights.
+func (c planCandidate) isFineTuning() bool {
+	return c.file.Origin("optimizer.lr") == job.OriginWeights && !c.usesMuonDefaults()
 }
 
-// hasMuonRates reports whether the job trains from scratch with Muon, whose defaults follow the batch
-// for every network.
-func (c candidate) hasMuonRates() bool {
+// usesMuonDefaults reports whether the job trains from scratch with the Muon optimizer. Muon's default learning
+// rates scale with the batch size for every network.
+func (c planCandidate) usesMuonDefaults() bool {
 	return c.recipe.Optimizer.Type == job.OptimizerMuon && (c.file.Weights.From == "" || c.file.Weights.Partial)
 }
 
-// keepsBatch returns why a plan cannot change the batch, or "".
-func (c candidate) keepsBatch() string {
+// fixedBatchReason explains why plan_for must not change the job's batch size. It returns "" if it may.
+func (c planCandidate) fixedBatchReason() string {
 	for _, key := range []string{"batch", "optimizer.lr", "stages"} {
 		if c.file.Gives(key) {
 			return "the job sets " + key
@@ -129,38 +149,38 @@ func (c candidate) keepsBatch() string {
 	switch {
 	case c.recipe.Local():
 		return "the job has local steps"
-	case c.hasMuonRates():
-	case !c.fineTunes() && (c.file.Origin("optimizer.lr") != job.OriginModel || rates.Rate(1) == rates.Rate(largestPlannedBatch)):
+	case c.usesMuonDefaults():
+	case !c.isFineTuning() && (c.file.Origin("optimizer.lr") != job.OriginModel || rates.Rate(1) == rates.Rate(maxPlannedBatch)):
 		return "no learning rates are known for other batches of this model and optimizer, as they are with --effort"
 	}
 	return ""
 }
 
-// bears reports whether the usual job c may take a larger batch.
-func (c candidate) bears(batch int) bool {
-	if c.keepsBatch() != "" || batch > largestPlannedBatch {
+// toleratesBatch reports whether the baseline job c is expected to keep its accuracy with a larger batch size.
+func (c planCandidate) toleratesBatch(batch int) bool {
+	if c.fixedBatchReason() != "" || batch > maxPlannedBatch {
 		return false
 	}
 	fixed := c.file.Gives("epochs")
-	switch _, steps := c.length(batch); {
-	case c.fineTunes():
-		return batch <= LargestTuningBatch(c.recipe.Data.Train) && (!fixed || steps >= leastSteps)
-	case fixed && c.hasMuonRates():
+	switch _, steps := c.trainingLength(batch); {
+	case c.isFineTuning():
+		return batch <= LargestTuningBatch(c.recipe.Data.Train) && (!fixed || steps >= minPlannedSteps)
+	case fixed && c.usesMuonDefaults():
 		return c.muonEpochs(batch) == c.file.Epochs
 	case fixed:
-		return steps >= longSteps
+		return steps >= minStepsFromScratch
 	default:
-		return steps >= leastSteps && batch <= c.recipe.Data.Train/8
+		return steps >= minPlannedSteps && batch <= c.recipe.Data.Train/8
 	}
 }
 
-// length returns the epochs and steps of the usual job c with a larger batch. With SGD from scratch, the
-// epochs grow with the square root of the batch.
-func (c candidate) length(batch int) (epochs, steps int) {
+// trainingLength returns the epochs and steps that the baseline job c needs with a larger batch size. For SGD
+// from scratch, the epochs grow with the square root of the batch size.
+func (c planCandidate) trainingLength(batch int) (epochs, steps int) {
 	seq := c.recipe.Sequence()
 	switch {
-	case c.fineTunes(), c.file.Gives("epochs"):
-	case c.hasMuonRates():
+	case c.isFineTuning(), c.file.Gives("epochs"):
+	case c.usesMuonDefaults():
 		seq.Epochs = c.muonEpochs(batch)
 	default:
 		seq.Epochs = int(math.Ceil(float64(seq.Epochs) * math.Sqrt(float64(batch/seq.Batch))))
@@ -169,61 +189,63 @@ func (c candidate) length(batch int) (epochs, steps int) {
 	return seq.Epochs, seq.Epochs * seq.BatchesPerEpoch()
 }
 
-// muonEpochs returns the epochs in which the usual job c reaches its accuracy with a larger batch.
-func (c candidate) muonEpochs(batch int) int {
-	needed := float64(c.file.Epochs) + float64(extraSteps*(batch-c.file.Batch))/float64(c.recipe.Data.Train)
-	return max(c.file.Epochs, int(math.Ceil(tolerated*needed)))
+// muonEpochs returns the epochs that the baseline job c needs with the Muon optimizer to keep its accuracy at
+// a larger batch size.
+func (c planCandidate) muonEpochs(batch int) int {
+	needed := float64(c.file.Epochs) + float64(muonExtraSteps*(batch-c.file.Batch))/float64(c.recipe.Data.Train)
+	return max(c.file.Epochs, int(math.Ceil(minMuonEpochFraction*needed)))
 }
 
-// withBatch returns the settings that give the usual job c a batch.
-func (c candidate) withBatch(batch int) []string {
+// settingsForBatch returns the KEY=VALUE settings that adapt the baseline job c to a batch size: the batch, the
+// micro-batches and, unless the job fine-tunes, the epochs and the warm-up.
+func (c planCandidate) settingsForBatch(batch int) []string {
 	if batch == c.file.Batch {
 		return nil
 	}
 	settings := []string{
 		fmt.Sprint("batch=", batch),
-		fmt.Sprint("micro_batches=", max(job.MicroBatchesOf(batch, c.leastExamples()), batch/mostExamples, c.file.MicroBatches)),
+		fmt.Sprint("micro_batches=", max(job.MicroBatchesOf(batch, c.minExamplesPerMicroBatch()), batch/maxMicroBatchSize, c.file.MicroBatches)),
 	}
-	if epochs, steps := c.length(batch); !c.fineTunes() {
+	if epochs, steps := c.trainingLength(batch); !c.isFineTuning() {
 		settings = append(settings, fmt.Sprint("epochs=", epochs))
-		if !c.file.Gives("schedule.warmup_epochs") && !c.hasMuonRates() {
-			settings = append(settings, fmt.Sprint("schedule.warmup_steps=", steps/warmupShare))
+		if !c.file.Gives("schedule.warmup_epochs") && !c.usesMuonDefaults() {
+			settings = append(settings, fmt.Sprint("schedule.warmup_steps=", steps/totalToWarmupStepsRatio))
 		}
 	}
 	return settings
 }
 
-func (c candidate) leastExamples() int {
-	if slices.ContainsFunc(c.layout, gradient.Tensor.OfBatches) {
-		return normalisedExamples
+func (c planCandidate) minExamplesPerMicroBatch() int {
+	if slices.ContainsFunc(c.lastStageLayout, gradient.Tensor.OfBatches) {
+		return minBatchNormMicroBatchSize
 	}
-	return fewExamples
+	return minMicroBatchSize
 }
 
-// A variant has further settings, which cost no accuracy.
-type variant struct {
+// A planVariant is a candidate job with additional settings that can save time and cost no accuracy.
+type planVariant struct {
 	settings []string
 	Estimate
 }
 
-// variants returns the job itself, and with micro-batches that the planned machines share better,
-// and each of them with rounded gradients.
-func (c candidate) variants() (all []variant) {
+// variants returns the job unchanged, and with more micro-batches if those divide more evenly among the planned
+// hosts. Unless the job sets its wire format, it also returns each of these with bfloat16 gradients.
+func (c planCandidate) variants() (all []planVariant) {
 	f, unit := c.file, c.recipe.Unit()
-	all = []variant{{nil, c.Estimate}}
+	all = []planVariant{{nil, c.Estimate}}
 	n := f.MicroBatches
-	for n < mostMicroBatches && 2*n*c.leastExamples() <= f.Batch && job.Uneven(n/unit, f.PlanFor) != "" {
+	for n < maxMicroBatches && 2*n*c.minExamplesPerMicroBatch() <= f.Batch && job.Uneven(n/unit, f.PlanFor) != "" {
 		n *= 2
 	}
 	if n > f.MicroBatches && !f.Gives("micro_batches") {
-		all = append(all, variant{[]string{fmt.Sprint("micro_batches=", n)}, c.Estimate})
-		all[1].units = n / unit
+		all = append(all, planVariant{[]string{fmt.Sprint("micro_batches=", n)}, c.Estimate})
+		all[1].maxWorkersPerStep = n / unit
 	}
 	if f.Gives("wire.format") {
 		return all
 	}
 	for _, v := range all {
-		v.settings, v.rounded = append(v.settings, "wire.format="+job.WireBFloat16), true
+		v.settings, v.usesBFloat16 = append(v.settings, "wire.format="+job.WireBFloat16), true
 		all = append(all, v)
 	}
 	return all

@@ -11,32 +11,32 @@ import (
 	"convoy/nn/zoo"
 )
 
-// A Precedent is a job that has been trained. Its facts let similar jobs be resolved without reading their
-// images or their weights, for example to check advice before it is given.
+// A Precedent is a job that has already been trained. Its facts let similar jobs be resolved without reading
+// their images or weights, for example to validate suggested flags before they are shown to the user.
 type Precedent struct {
-	// File is the resolved job. If it was parsed from the run's job file, it has no facts about the weights.
+	// File is the resolved job. If it was parsed from a run's job file, it has no facts about the weights.
 	File     job.File
 	Manifest core.Manifest
-	// Weights is model.weights as the user has typed it, or the address for which model.pretrained stands.
+	// Weights is the key model.weights as the user wrote it, or the address that model.pretrained refers to.
 	Weights string
 }
 
-// errUnknownWeights is the error of a job whose weights would have to be read.
+// errUnknownWeights means that a job cannot be resolved without reading its pretrained weights.
 var errUnknownWeights = errors.New("nothing is known about the job's weights")
 
-// Recipe resolves and checks another job on the precedent's data set. The result shows what a flag changes, but
-// it is not the exact recipe of that job, which may store its images in another way.
+// Recipe resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
+// is not the exact recipe of the other job, which might store its images differently.
 func (p Precedent) Recipe(typed job.File) (_ job.Recipe, err error) {
 	r, known := Start(typed), p.File.Facts()
 	if known.FindsWeights && typed.Weights.From == p.Weights {
 		r.Facts = known
 		r.Facts.Plan, r.Facts.Network = nil, nil
-	} else if r.Facts.Published, err = presumedConfig(typed); err != nil {
+	} else if r.Facts.Published, err = presumedPretrainedConfig(typed); err != nil {
 		return job.Recipe{}, err
 	}
 	r.Facts.Images, r.Facts.Symmetry, r.Facts.MirroredClasses = known.Images, known.Symmetry, known.MirroredClasses
 	r.Facts.Splits = &job.OpenedSet{Source: p.File.Data, Data: p.Manifest.ForRecipe()}
-	if typed.Teacher.From != "" { // no default depends on which teacher it is
+	if typed.Teacher.From != "" { // no default depends on which teacher the job has, so a placeholder is enough
 		r.Facts.Teacher = &job.Teacher{From: typed.Teacher.From, Loaded: job.LoadedTeacher{Manifest: p.Manifest.Digest().String(), Bytes: 1}}
 	}
 	r.SetData(p.Manifest)
@@ -44,9 +44,9 @@ func (p Precedent) Recipe(typed job.File) (_ job.Recipe, err error) {
 	return r.Recipe, err
 }
 
-// presumedConfig stands in for the config.json of a model's pinned weights, which may not be downloaded yet.
-// It returns nil for a job without weights.
-func presumedConfig(f job.File) (*jobfacts.Published, error) {
+// presumedPretrainedConfig returns a substitute for the config.json of a model's built-in pretrained weights,
+// which may not have been downloaded yet. It returns nil for a job without pretrained weights.
+func presumedPretrainedConfig(f job.File) (*jobfacts.Published, error) {
 	if f.Weights.From == "" {
 		return nil, nil
 	}

@@ -1,23 +1,30 @@
-// Package resolve drives job.Resolve: it gathers each fact that the resolver asks for, calls it again, and
-// checks that the complete job can be trained.
+// Package resolve completes a job file with its defaults, and checks that the job can be trained.
 //
-// `train`, `job submit`, sweeps, folds and the coordinator all use this one driver, so they get the same
-// job and reject the same files with the same messages. The coordinator resolves a submitted job again,
-// because clients in other languages do not. The driver itself gathers the facts that follow from a
-// manifest: the spelling of the classes, the built network and the plan. Its callers add those that need
-// weights or images.
+// The pure function job.Resolve chooses the defaults from facts about the dataset, the network and the
+// pretrained weights. It stops at the first fact that it lacks. This package is its driver: it gathers that
+// fact and calls job.Resolve again. Start reading at Resolution.Resolve in resolve.go.
+//
+// `train`, `job submit`, sweeps, folds and the coordinator all use this driver, so they get the same job and
+// reject the same files with the same messages. The coordinator resolves a submitted job again, because
+// clients in other languages do not resolve it. The driver itself gathers the facts that follow from the
+// dataset's manifest: the class names, the network, and the settings for plan_for. Its callers add the facts
+// that need weights or images.
 //
 // # Files
 //
 //	resolve.go    the driver
 //	check.go      the checks of a complete job
-//	classes.go    how the data set writes the classes that a job names
-//	network.go    what building the network shows
-//	plan.go       the search for the settings that plan_for chooses
-//	estimate.go   the estimate of a job's time, by which that search compares them
-//	explain.go    the notes on the defaults and on the plan
-//	precedent.go  other jobs, resolved with the facts of a trained one
-//	costs.go      the work of each stage, from which progress bars and estimates follow
+//	classes.go    matching the class names in a job to those of the dataset
+//	network.go    building the network, and the facts about it
+//	plan.go       the search for the fastest settings on the number of hosts in the job key plan_for
+//	estimate.go   the estimate of a job's time, by which that search compares settings
+//	explain.go    the notes that explain the defaults and the chosen settings to the user
+//	precedent.go  resolving other jobs with the facts of a trained job
+//	costs.go      the work of each training stage, for progress bars and time estimates
+//
+// The tests are in the parent folder:
+//
+//	go test ./cluster -run 'Resolve|Plan|Effort|Costs|ClassWeights|Default|Muon'
 package resolve
 
 import (
@@ -29,37 +36,39 @@ import (
 	"convoy/nn"
 )
 
-// A Resolution is a job as the user has typed it, the facts that are known about it, and the result of
-// resolving the two. To complete the job, add facts or gatherers, and call Resolve. A copy of a Resolution is
-// independent of the original, so callers can try a fact on one.
+// A Resolution completes one job file with its defaults. It holds the file as the user wrote it, the facts
+// known about its dataset and weights, and the latest result. To complete the job, add facts or Gatherers and
+// call Resolve. A copy of a Resolution is independent of the original, so callers can try a fact on a copy.
 type Resolution struct {
 	Facts job.Facts
-	// InSweep says that the job is a trial of a sweep. Its notes then leave out the values, which differ between trials.
+	// InSweep says that the job is a trial of a hyperparameter sweep. The notes for the user then leave out
+	// the chosen values, which differ between trials.
 	InSweep bool
 
-	// File and Trace are the last result of job.Resolve.
+	// File is the job with the defaults chosen so far, and Trace says which rule set each key.
 	File  job.File
 	Trace jobfacts.Trace
-	// Recipe and Net are set once the job has been resolved and checked for a data set.
+	// Recipe and Net are set once the job has been resolved and checked against a dataset.
 	Recipe job.Recipe
 	Net    *nn.Net
 
-	typed     job.File
+	userFile  job.File
 	gatherers map[jobfacts.Need]Gatherer
-	manifest  *core.Manifest // nil until SetData
-	built     job.Recipe     // the checked recipe that Net was built for
-	plan      *planSearch    // nil unless the job has asked for a plan
+	manifest  *core.Manifest // the dataset's manifest; nil until SetData is called
+	netRecipe job.Recipe     // the validated recipe from which Net was built
+	plan      *planSearch    // nil unless the job sets plan_for, the number of hosts to tune it for
 }
 
-// A Gatherer stores a fact in r.Facts. r.File is the job as far as it could be resolved without that fact.
+// A Gatherer looks up one fact that the defaults depend on, and stores it in r.Facts. When it is called,
+// r.File is the job as far as it could be resolved without that fact.
 type Gatherer func(r *Resolution) error
 
-// Start returns the resolution of a job about which nothing is known yet.
-func Start(typed job.File) Resolution { return Resolution{File: typed, typed: typed} }
+// Start returns a Resolution for a job file as the user wrote it, with no facts yet.
+func Start(typed job.File) Resolution { return Resolution{File: typed, userFile: typed} }
 
-// Job resolves a job for a data set that is known by its manifest, and returns the recipe. It builds the
-// network, so that a job that cannot be trained is rejected here and not on a worker. Errors
-// begin with the position in the job file.
+// Job fills in the defaults of job file f for the dataset with manifest m, and returns the complete file and
+// its recipe. It builds the network, so that a job that cannot be trained is rejected here and not on a
+// worker. Errors begin with the position in the job file.
 func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	r := Start(f)
 	r.SetData(m)
@@ -67,19 +76,20 @@ func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	return r.File, r.Recipe, err
 }
 
-// Unchecked resolves a job that will not be trained, for data that is only described. It builds no network.
+// Unchecked fills in the defaults of a job that will not be trained, from a mere description of its dataset.
+// It builds no network and validates nothing.
 func Unchecked(f job.File, d job.Data) job.File {
-	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d}) // only the facts about weights and plans can cause errors
+	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d}) // only facts about weights or plan_for can cause errors, and there are none
 	return resolved
 }
 
-// BeforeImages resolves a job as far as it is when its images are read, without reading them.
+// BeforeImages fills in the defaults that are chosen before a job's images are read. It reads no images.
 func BeforeImages(f job.File) job.File {
-	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages}) // only facts can cause errors
+	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages}) // only facts can cause errors, and there are none
 	return resolved
 }
 
-// Offer makes a fact pending. Resolve calls gather if a rule needs that fact.
+// Offer registers a function that can look up a fact. Resolve calls gather only if a default needs that fact.
 func (r *Resolution) Offer(fact jobfacts.Need, gather Gatherer) {
 	gatherers := map[jobfacts.Need]Gatherer{}
 	maps.Copy(gatherers, r.gatherers)
@@ -88,20 +98,21 @@ func (r *Resolution) Offer(fact jobfacts.Need, gather Gatherer) {
 	r.Facts.Pending |= fact
 }
 
-// SetData names the data set that the job trains on. From then on, Resolve chooses the defaults of training,
-// and checks the job.
+// SetData sets the dataset that the job trains on. After this call, Resolve also chooses the training
+// defaults and validates the job.
 func (r *Resolution) SetData(m core.Manifest) {
 	r.manifest = &m
-	r.Offer(jobfacts.NeedTrainable, (*Resolution).tryTraining)
-	r.Offer(jobfacts.NeedData, (*Resolution).describeData)
+	r.Offer(jobfacts.NeedTrainable, (*Resolution).gatherTrainability)
+	r.Offer(jobfacts.NeedData, (*Resolution).gatherDataFacts)
 	r.Offer(jobfacts.NeedPlan, (*Resolution).searchPlan)
-	r.Offer(jobfacts.NeedNetwork, (*Resolution).describeNetwork)
+	r.Offer(jobfacts.NeedNetwork, (*Resolution).gatherNetworkFacts)
 }
 
-// Resolve resolves the typed job with the facts, after it has gathered those that the rules need.
+// Resolve fills in the job's defaults. It calls job.Resolve repeatedly, and gathers each missing fact that
+// the rules ask for. If SetData has been called, Resolve also checks that the job can be trained.
 func (r *Resolution) Resolve() (err error) {
 	for {
-		if r.File, r.Trace, err = job.Resolve(r.typed, r.Facts); err != nil {
+		if r.File, r.Trace, err = job.Resolve(r.userFile, r.Facts); err != nil {
 			return err
 		}
 		need := r.Trace.Needs
@@ -112,20 +123,21 @@ func (r *Resolution) Resolve() (err error) {
 		if err := r.gatherers[need](r); err != nil {
 			return err
 		}
-		if need == jobfacts.NeedMeasures && len(r.Facts.Plan) == 0 { // they change the job's length, so a plan may pay after all
+		if need == jobfacts.NeedMeasures && len(r.Facts.Plan) == 0 { // measurements can change the job's length, so search the plan_for settings again
 			r.Facts.Pending |= jobfacts.NeedPlan
 		}
 	}
 	if r.manifest == nil {
 		return nil
 	}
-	return r.check()
+	return r.checkTrainable()
 }
 
-// check sets the recipe of a complete job, and returns an error if the job cannot be trained.
-func (r *Resolution) check() error {
+// checkTrainable builds the recipe and the network of a complete job. It returns an error if the job cannot
+// be trained.
+func (r *Resolution) checkTrainable() error {
 	r.Recipe = r.File.Recipe(*r.Facts.Data)
-	if err := r.build(); err != nil {
+	if err := r.buildNetwork(); err != nil {
 		return err
 	}
 	if err := checkInput(r.File, r.Recipe, r.Net, *r.manifest); err != nil {
@@ -135,20 +147,20 @@ func (r *Resolution) check() error {
 	return nil
 }
 
-// describeData gathers the facts that the manifest has.
-func (r *Resolution) describeData() (err error) {
+// gatherDataFacts is the Gatherer for the facts in the dataset's manifest, such as its size and class names.
+func (r *Resolution) gatherDataFacts() (err error) {
 	d := r.manifest.ForRecipe()
-	if err := checkStored(r.File, *r.manifest, d); err != nil {
+	if err := checkStoredDataset(r.File, *r.manifest, d); err != nil {
 		return err
 	}
 	r.Facts.Data = &d
-	r.Facts.Spelling, err = spellingOf(r.File, r.manifest.NamesOfClasses())
+	r.Facts.Spelling, err = canonicalClassNames(r.File, r.manifest.NamesOfClasses())
 	return err
 }
 
-// tryTraining finds out whether the job can be trained with the settings that it has inherited so far. The
-// resolver asks this once for each group of settings.
-func (r *Resolution) tryTraining() error {
+// gatherTrainability is the Gatherer that tests whether the job can be trained with the settings that it has
+// inherited so far from an earlier model. job.Resolve asks for this once for each group of inherited settings.
+func (r *Resolution) gatherTrainability() error {
 	_, _, err := Job(r.File, *r.manifest)
 	answers := map[string]bool{r.Trace.InheritedGroup: err == nil}
 	maps.Copy(answers, r.Facts.Trainable)

@@ -1,18 +1,20 @@
-// Package steptime has the arithmetic that all estimates of a step's time share: the work of a
-// stage, how equal workers divide a step, and how long a link carries it. It builds no network,
-// because the parameter server imports it.
+// Package steptime has the formulas that all estimates of a step's time share: the work of a training stage
+// (work.go), how equally fast workers divide a step, and how long a link needs for a transfer (steptime.go).
+// It builds no neural network, because the parameter server imports it.
 //
 // The estimates differ in what they know:
 //
-//   - resolve.Estimate knows only the recipe. It assumes fixed machines, because plan_for chooses a
-//     job's bits by it.
-//   - Package pace measures the speed of a running job, and scales it by the work that is left.
-//   - Package bottleneck divides a measured step among its causes. Package advice scales those
-//     parts for other settings.
-//   - Package division compares teams of workers by their measured speeds and links.
-//   - `coordinator bench` knows a cluster's layout, and counts the bytes on each link.
+//   - resolve.Estimate knows only the recipe. It assumes fixed hardware, because the job key plan_for uses
+//     it to choose settings that change the trained model.
+//   - Package pace measures the throughput of a running job, and applies it to the remaining work.
+//   - Package bottleneck splits a measured step into computing, communicating and waiting. Package advice
+//     scales these times to other settings.
+//   - Package division compares sets of workers by their measured speeds and bandwidths.
+//   - `coordinator bench` knows a cluster's topology, and counts the bytes on each link.
 //
-// A change of these results can change what plan_for chooses.
+// Changing a formula here can change the settings that plan_for chooses. The tests are in the parent folder:
+//
+//	go test ./cluster -run 'StepTime|LargestShare|LastRound'
 package steptime
 
 import (
@@ -21,14 +23,14 @@ import (
 	"convoy/job"
 )
 
-// Units returns the number of parts of a step that cannot be divided. It is the most workers that
-// can share the step.
+// Units returns the number of indivisible groups of micro-batches in a step. Each worker computes whole
+// groups, so this is also the maximum number of workers that can share a step.
 func Units(r job.Recipe) int { return r.MicroBatches / r.Unit() }
 
-// LargestShare returns the most units that one of some equally fast workers computes.
+// LargestShare returns how many units of work the busiest worker gets if the units are divided evenly.
 func LargestShare(units, workers int) int { return (units + workers - 1) / workers }
 
-// Batches returns the mean number of batches in a training step. It is 1 without local steps.
+// Batches returns the mean number of batches in a training step. It is 1 unless the job uses local SGD.
 func Batches(r job.Recipe) float64 {
 	s := r.Sequence()
 	return float64(s.BatchesPerEpoch()) / float64(s.TrainingPerEpoch())
@@ -42,13 +44,13 @@ func FloatBytes(bfloat16 bool) int {
 	return 4
 }
 
-// LinkSeconds returns the time in which a link carries some bytes. bandwidth is in bits per second.
+// LinkSeconds returns how long a link needs to transfer the given bytes. bandwidth is in bits per second.
 func LinkSeconds(bytes, bandwidth float64) float64 { return 8 * bytes / bandwidth }
 
-// Bandwidth returns the bits per second of a link that carries some bytes in that time.
+// Bandwidth returns the bandwidth, in bits per second, that transfers the given bytes in the given seconds.
 func Bandwidth(bytes, seconds float64) float64 { return 8 * bytes / seconds }
 
-// Rate describes a bandwidth in bits per second for people.
+// Rate formats a bandwidth, given in bits per second, as text such as "940 Mbit/s".
 func Rate(bandwidth float64) string {
 	if bandwidth < 100e6 {
 		return fmt.Sprintf("%.3g Mbit/s", bandwidth/1e6)

@@ -2,23 +2,24 @@ package steptime
 
 import "convoy/job"
 
-// Cost is the work of a stage, in multiply-adds or what takes as long. resolve.Costs counts it.
+// Cost is the work of one training stage, in multiply-adds. Other work is converted to the multiply-adds that
+// would take equally long. resolve.Costs computes it.
 type Cost struct {
 	Training, Evaluation Pass
-	Update               float64 // one step of the optimizer
-	Extraction           float64 // before the first step: the frozen work of all shared passes
-	Teacher              float64 // before that, in the first stage: the pass of the job's teacher
+	Update               float64 // the work of one optimizer step
+	Extraction           float64 // the work of extracting shared features before the stage's first step
+	Teacher              float64 // the work of computing the teacher's logits; 0 except in the first stage
 }
 
-// Pass is the work for one example.
+// Pass is the work, in multiply-adds, of training on or evaluating one example.
 type Pass struct {
-	Always float64
-	Frozen float64 // which the feature cache saves once it has the example
-	Since  int     // index of the stage in which the cache begins to fill
-	Shared bool    // an extraction fills it
+	Always         float64 // the work that no feature cache can save
+	Frozen         float64 // the work in frozen layers, which a hit in the feature cache saves
+	CacheFillStage int     // the index of the training stage in which the feature cache starts to fill
+	Shared         bool    // a cluster-wide feature extraction fills the cache before the stage starts
 }
 
-// Stages returns the stages of a job in their order. There is at least one.
+// Stages returns the training stages of a job in order. A job without explicit stages has one.
 func Stages(r job.Recipe) []job.StageSpan {
 	all := []job.StageSpan{r.StageAt(0)}
 	for len(all) < len(r.Stages) {
@@ -27,7 +28,7 @@ func Stages(r job.Recipe) []job.StageSpan {
 	return all
 }
 
-// StepOf returns the step that is training step n.
+// StepOf converts n, which counts only training steps, to the job's step number, which also counts evaluations.
 func StepOf(seq job.Sequence, n int) int {
 	per := seq.TrainingPerEpoch()
 	return (n/per-seq.Before)*seq.PerEpoch() + n%per

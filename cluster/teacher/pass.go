@@ -12,64 +12,66 @@ import (
 	"convoy/nn/onepass"
 )
 
-// perThread is how many images a pass holds at a time for each thread.
-const perThread = 4
+// imagesPerThread is the batch size of a teacher's forward pass, for each thread. A larger batch takes more
+// memory, and with a smaller one the threads wait for each other more often.
+const imagesPerThread = 4
 
-// A Pass computes a Teacher's answers on a pool. It serves one caller at a time.
+// A Pass runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
 type Pass struct {
-	of   *Teacher
-	pool *kernels.Pool
-	run  onepass.Run // made by the first call, since cached answers need no packed weights
-	work sync.Pool   // of *work
+	teacher      *Teacher
+	pool         *kernels.Pool
+	inferenceRun onepass.Run // created on first use, so that no weights are packed if all logits are cached
+	scratchPool  sync.Pool   // holds *imageScratch values
 
-	images, outputs, features []float32
+	inputBuffer, outputBuffer, embeddingBuffer []float32
 }
 
-// work is the memory for preparing one image.
-type work struct {
-	photo  core.Photo
-	steps  prepare.Work
-	fitted prepare.Fitted
+// imageScratch holds the reusable buffers for decoding and resizing one image.
+type imageScratch struct {
+	photo         core.Photo
+	resizeBuffers prepare.Work
+	resizedImage  prepare.Fitted
 }
 
 // NewPass returns a Pass that needs exclusive use of pool during its calls.
 func (t *Teacher) NewPass(pool *kernels.Pool) *Pass {
-	return &Pass{of: t, pool: pool, work: sync.Pool{New: func() any { return new(work) }}}
+	return &Pass{teacher: t, pool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}
 }
 
-// Answer passes the answer and the stored label of some training examples to see, in their order. The
-// answers are invalid once done is closed.
-func (p *Pass) Answer(set *core.Set, indices []int, done <-chan struct{}, see func(index int, label int32, a Answer)) {
-	t, size := p.of, p.of.files.Len()
-	if p.run.Run == nil {
-		p.run = t.net.NewRun(p.pool)
+// ComputeLogits runs the teacher on the given training examples. It calls visit with each example's stored
+// label and logits, in the order of indices. The logits are invalid once done is closed.
+func (p *Pass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{}, visit func(index int, label int32, a Logits)) {
+	t, size := p.teacher, p.teacher.preprocessing.Len()
+	if p.inferenceRun.Run == nil {
+		p.inferenceRun = t.net.NewRun(p.pool)
 	}
-	p.run.AbandonWhen(done)
-	for some := range slices.Chunk(indices, perThread*p.pool.Threads()) {
-		n, width := len(some), 0
+	p.inferenceRun.AbandonWhen(done)
+	for batch := range slices.Chunk(indices, imagesPerThread*p.pool.Threads()) {
+		n, width := len(batch), 0
 		labels := make([]int32, n)
-		p.images, p.outputs = floats.Grown(p.images, n*size), floats.Grown(p.outputs, n*t.outputs)
-		p.pool.Run(n, func(k int) { labels[k] = p.prepare(set, some[k], p.images[k*size:][:size]) })
-		if summary := t.card.Calibration.Summary; summary == nil {
-			p.run.Scores(p.images, p.outputs)
+		p.inputBuffer, p.outputBuffer = floats.Grown(p.inputBuffer, n*size), floats.Grown(p.outputBuffer, n*t.numOutputs)
+		p.pool.Run(n, func(k int) { labels[k] = p.prepareInput(set, batch[k], p.inputBuffer[k*size:][:size]) })
+		if summary := t.modelCard.Calibration.Summary; summary == nil {
+			p.inferenceRun.Scores(p.inputBuffer, p.outputBuffer)
 		} else {
 			width = summary.Features
-			p.features = floats.Grown(p.features, n*width)
-			p.run.Both(p.images, p.outputs, p.features)
+			p.embeddingBuffer = floats.Grown(p.embeddingBuffer, n*width)
+			p.inferenceRun.Both(p.inputBuffer, p.outputBuffer, p.embeddingBuffer)
 		}
-		for k, index := range some {
-			see(index, labels[k], t.answer(p.outputs[k*t.outputs:][:t.outputs], p.features[k*width:][:width]))
+		for k, index := range batch {
+			visit(index, labels[k], t.calibratedLogits(p.outputBuffer[k*t.numOutputs:][:t.numOutputs], p.embeddingBuffer[k*width:][:width]))
 		}
 	}
 }
 
-// prepare writes the teacher's input for a training example, and returns its label.
-func (p *Pass) prepare(set *core.Set, index int, input []float32) int32 {
-	w := p.work.Get().(*work)
-	defer p.work.Put(w)
+// prepareInput decodes a training example, preprocesses it as the teacher's model card specifies, and writes
+// the result to input. It returns the example's label.
+func (p *Pass) prepareInput(set *core.Set, index int, input []float32) int32 {
+	w := p.scratchPool.Get().(*imageScratch)
+	defer p.scratchPool.Put(w)
 	label := core.ReadImage(set, set.Train, index, &w.photo)
 	image := imagefile.Image{Header: imagefile.Header{Height: w.photo.Height, Width: w.photo.Width}, Channels: set.Manifest.Channels, Pixels: w.photo.Pixels}
-	p.of.files.Decoded(&w.steps, &w.fitted, &image)
-	p.of.files.Floats(&w.steps, input, w.fitted.Pixels)
+	p.teacher.preprocessing.Decoded(&w.resizeBuffers, &w.resizedImage, &image)
+	p.teacher.preprocessing.Floats(&w.resizeBuffers, input, w.resizedImage.Pixels)
 	return int32(label)
 }

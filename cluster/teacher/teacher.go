@@ -1,13 +1,17 @@
-// Package teacher computes the answers of a job's teacher for the job's own examples.
+// Package teacher computes the logits of a teacher network for knowledge distillation.
 //
-// A teacher travels as a blob that holds its model file, with the card and the calibration. Its
-// answer is a pure function of that file and of a stored image. So workers divide its pass and
-// share the results, as they do with the features of frozen layers.
+// A teacher's model file, which includes its model card and calibration, is stored and transferred as a blob,
+// in the same way as a dataset. The teacher's logits are a pure function of that file and of a stored image.
+// So the workers divide the training examples among themselves and exchange the logits, as they do with the
+// features of frozen layers.
 //
-// So a student is one ordinary job, whose recipe names that blob. Package compute gives the answers
-// to a block, and nn/loss_taught.go has the loss.
+// Training a student is therefore an ordinary job whose recipe names the teacher's blob. Package compute
+// attaches the logits to each batch, and package nn has the distillation loss.
 //
-// It is not a public package, and can change at any time.
+// Start reading at Open in teacher.go, and at Pass.ComputeLogits in pass.go. The package is not public, and
+// can change at any time. It is tested through the training of students:
+//
+//	go test ./train -run 'Student|Teacher'
 package teacher
 
 import (
@@ -31,19 +35,20 @@ import (
 	"convoy/nn/onepass"
 )
 
-// A Teacher is a trained network that answers for the examples of one data set. It is immutable.
+// A Teacher is a trained network that provides soft targets for the examples of one dataset. It is immutable.
 type Teacher struct {
-	// Key is the digest of all that decides the answer for a stored image.
-	Key digest.Sum
+	// CacheKey is the hash of everything that determines the teacher's logits for a stored image.
+	CacheKey digest.Sum
 
-	net     onepass.Inference
-	outputs int
-	card    *card.Card
-	files   *prepare.Files
-	classes []int32 // the teacher's output for each class of the set
+	net           onepass.Inference
+	numOutputs    int
+	modelCard     *card.Card
+	preprocessing *prepare.Files
+	outputByClass []int32 // for each class of the dataset, the index of the teacher's output
 }
 
-// Pack returns the blob of a safetensors export, and its description in a recipe.
+// Pack wraps a teacher's safetensors file in a blob, so that the cluster can store and transfer it. It also
+// returns the reference to that blob that goes into the student's recipe.
 func Pack(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeacher, error) {
 	blob, err := core.NewBlob(file)
 	if err != nil {
@@ -52,7 +57,8 @@ func Pack(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeach
 	return blob, job.LoadedTeacher{Manifest: blob.Manifest().Digest().String(), Bytes: len(file), MMACs: views.Len()*net.MACs()/1e6 + 1}, nil
 }
 
-// Unpack reads the model in a blob from Pack.
+// Unpack reads the teacher's model from a blob that teacher.Pack has created. It returns an error if the
+// model card does not specify the preprocessing.
 func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error) {
 	var file []byte
 	if err := blob.Read(1, loaded.Bytes, func(_, _ int, page []byte) { file = append(file, page...) }); err != nil {
@@ -68,17 +74,18 @@ func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error)
 	return m, nil
 }
 
-// Open returns the teacher in a blob from Pack, for the examples of a set.
+// Open loads the teacher from a blob that teacher.Pack has created, and maps its outputs to the classes of
+// the dataset with the manifest set.
 func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teacher, error) {
 	m, err := Unpack(blob, loaded)
 	if err != nil {
 		return nil, err
 	}
-	t := &Teacher{card: m.Card, outputs: m.Net.Classes()}
-	if t.classes, err = Match(m.Card, set); err != nil {
+	t := &Teacher{modelCard: m.Card, numOutputs: m.Net.Classes()}
+	if t.outputByClass, err = Match(m.Card, set); err != nil {
 		return nil, err
 	}
-	if t.files, err = prepare.ForFiles(m.Card.Input, prepare.Options{}); err != nil {
+	if t.preprocessing, err = prepare.ForFiles(m.Card.Input, prepare.Options{}); err != nil {
 		return nil, fmt.Errorf("the teacher: %w", err)
 	}
 	t.net = onepass.New(m.Net, m.Params, nn.Views(m.Card.Input.Views))
@@ -88,15 +95,15 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teache
 		}
 	}
 	shape := []int{set.Channels, set.Height, set.Width}
-	if set.HasPhotos() { // they have their own sizes, so students of any size share the answers
+	if set.HasPhotos() { // photos keep their own sizes, so students with any input size can share the logits
 		shape = shape[:1]
 	}
-	t.Key = digest.Of(fmt.Appendf(nil, "teacher %s %v %v %d", loaded.Manifest, t.classes, shape, job.ArithmeticVersion))
+	t.CacheKey = digest.Of(fmt.Appendf(nil, "teacher %s %v %v %d", loaded.Manifest, t.outputByClass, shape, job.ArithmeticVersion))
 	return t, nil
 }
 
-// Match returns the teacher's output for each class of a set, or says why it cannot teach that set. It
-// may know more classes.
+// Match returns, for each class of a dataset, the index of the teacher's output with the same class name. It
+// returns an error if the teacher cannot teach this dataset. The teacher may know additional classes.
 func Match(c *card.Card, set core.Manifest) ([]int32, error) {
 	if err := set.Kind().Refuse(target.Probabilities, "a teacher"); err != nil {
 		return nil, err
@@ -116,28 +123,30 @@ func Match(c *card.Card, set core.Manifest) ([]int32, error) {
 	return classes, nil
 }
 
-// An Answer has the calibrated logit of each class of the set. Its last value is 1 if the teacher
-// finds the image unfamiliar, and 0 otherwise.
-type Answer []float32
+// Logits holds the teacher's temperature-scaled logit for each class of the dataset, followed by one flag.
+// The flag is 1 if the teacher finds the image out of distribution, and 0 otherwise.
+type Logits []float32
 
-// Scores returns the logits.
-func (a Answer) Scores() []float32 { return a[:len(a)-1] }
+// ClassLogits returns the logit of each class, without the trailing out-of-distribution flag.
+func (l Logits) ClassLogits() []float32 { return l[:len(l)-1] }
 
-// Unfamiliar reports whether the image is probably of none of the classes.
-func (a Answer) Unfamiliar() bool { return a[len(a)-1] != 0 }
+// IsOutOfDistribution reports whether the image probably belongs to none of the teacher's classes.
+func (l Logits) IsOutOfDistribution() bool { return l[len(l)-1] != 0 }
 
-// answer returns the Answer for an image with these outputs and features.
-func (t *Teacher) answer(outputs, features []float32) Answer {
-	c, a := t.card.Calibration, make(Answer, len(t.classes)+1)
-	for class, output := range t.classes {
+// calibratedLogits selects the teacher's outputs for the dataset's classes, and divides them by the
+// calibration temperature. It flags the image as out of distribution if its embedding (features) is too far
+// from the calibration data, or if a logit is not finite.
+func (t *Teacher) calibratedLogits(outputs, features []float32) Logits {
+	c, a := t.modelCard.Calibration, make(Logits, len(t.outputByClass)+1)
+	for class, output := range t.outputByClass {
 		a[class] = outputs[output] / float32(cmp.Or(c.Temperature, 1))
 	}
 	if c.Summary != nil && !(c.Summary.Distance(features) <= c.MaxDistance) {
-		a[len(t.classes)] = 1
+		a[len(t.outputByClass)] = 1
 	}
 	if slices.ContainsFunc(a, func(v float32) bool { return math.IsNaN(float64(v)) || math.IsInf(float64(v), 0) }) {
-		clear(a) // one such image must not end the job
-		a[len(t.classes)] = 1
+		clear(a) // a single image with non-finite logits must not end the job
+		a[len(t.outputByClass)] = 1
 	}
 	return a
 }

@@ -13,7 +13,7 @@ import (
 
 // BenchmarkFeed is a step of LeNet of 256 images on one thread: of 56×56 as they
 // are, which is little but arithmetic, and of 28×28, changed and resized to 56×56,
-// in the leader's turn and beside the arithmetic on another core.
+// prepared while the worker waits for the leader, and in the background on another core.
 func BenchmarkFeed(b *testing.B) {
 	large := job.Input{Height: 56, Width: 56, Normalize: job.NormalizeUnit}
 	changes := job.Augment{Shift: 2, Brightness: 0.2, Contrast: 0.2}
@@ -47,16 +47,16 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	j := state.NewJob("bench", r)
-	c := assemble(j, net, &core.Set{Manifest: core.Manifest{Train: d.Train}, Train: still{}, Test: still{}}, prepared, pool)
+	c := newComputer(j, net, &core.Set{Manifest: core.Manifest{Train: d.Train}, Train: still{}, Test: still{}}, prepared, pool)
 	if !beside {
-		c.feed.idle, c.feed.upcoming = false, c.feed.now
+		c.loader.hasIdleCores, c.loader.nextBatch = false, c.loader.currentBatch
 	}
 	all := tree.Node{Low: 0, High: 8}
 	params := models.Zeros(net, j.Rule).Params
 	for t := 0; b.Loop(); t++ {
 		c.Schedule(t, []tree.Node{all})
 		c.ComputeBlock(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
-		c.Rest(never)
+		c.Rest(neverStop)
 	}
 	c.Stop()
 }

@@ -17,7 +17,7 @@ func TestSwarmOrDownload(t *testing.T) {
 		t.Helper()
 		reply, err := c.Share(t.Context(), digest.Sum{}, &api.ShareFeaturesRequest{
 			Worker: "w", Client: client, Download: true, Swarm: swarm, Delivered: delivered,
-			Shelves: []*api.FeatureShelf{{Key: make([]byte, idBytes), Split: "train", Floats: 16 << 10}},
+			Shelves: []*api.FeatureShelf{{Key: make([]byte, imageDigestBytes), Split: "train", Floats: 16 << 10}},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -53,7 +53,7 @@ func TestSwarmOrDownload(t *testing.T) {
 func TestFewFeaturesForManyWorkers(t *testing.T) {
 	const floats, workers = 1 << 10, 64
 	c, sent := cacheIn(t.TempDir(), 1<<30), 0
-	req := &api.ShareFeaturesRequest{Worker: "w", Download: true, Swarm: true, Shelves: []*api.FeatureShelf{{Key: make([]byte, idBytes), Split: "train", Floats: floats}}}
+	req := &api.ShareFeaturesRequest{Worker: "w", Download: true, Swarm: true, Shelves: []*api.FeatureShelf{{Key: make([]byte, imageDigestBytes), Split: "train", Floats: floats}}}
 	for i := range uint32(examples) {
 		req.Delivered = append(req.Delivered, &api.Feature{Example: i, Values: make([]byte, 4*floats)})
 	}

@@ -1,0 +1,166 @@
+package compute
+
+import (
+	"slices"
+	"sync"
+
+	"convoy/digest"
+	"convoy/models"
+)
+
+// DefaultFeatureCacheBytes is the default size limit of a process's feature cache.
+const DefaultFeatureCacheBytes = 16 << 30
+
+// A FeatureCache holds the outputs of frozen first layers in memory, for the Computers of one process. It
+// never changes a result. A full cache rejects new features and evicts nothing: each epoch reads each
+// example once, so eviction could not raise the hit rate. A FeatureCache is safe for concurrent use.
+//
+// A worker discards its cached features if its parameters have diverged from the ledger. Workers that
+// check each other's results must not share a FeatureCache, or they would repeat each other's errors.
+type FeatureCache struct {
+	maxBytes int64
+
+	mu             sync.Mutex                  // guards the fields below, and the contents of every recipeCache
+	cachesByRecipe map[digest.Sum]*recipeCache // keyed by the hash of the job's recipe
+	usedBytes      int64
+}
+
+// NewFeatureCache returns an empty cache. It holds at most limit bytes, and no more than the sum of the
+// quotas that its Computers pass to Computer.UseFeatureCache.
+func NewFeatureCache(limit int64) *FeatureCache {
+	return &FeatureCache{maxBytes: limit, cachesByRecipe: map[digest.Sum]*recipeCache{}}
+}
+
+// A recipeCache is the part of a FeatureCache that holds the features of one recipe (job configuration).
+// All Computers that run the recipe share it. The lock of the parent FeatureCache guards the counters and
+// the tables' contents. The list of tables never changes.
+type recipeCache struct {
+	parent     *FeatureCache
+	recipeHash digest.Sum
+	tables     []*featureTable // sorted by the depth of their cuts in the network, shallowest first
+
+	refCount              int
+	quotaBytes, usedBytes int64 // the sum of the Computers' quotas, and the memory that the tables use
+}
+
+// A featureTable holds the cached features of one dataset split at one cut (point in the network).
+type featureTable struct {
+	models.Features
+	examples map[variantKey]cachedExample
+}
+
+// A variantKey identifies one variant of an example in a feature table. Variant 0 is the unchanged image.
+// Higher numbers are its mirror image in training, or its test-time augmentations in an evaluation.
+type variantKey struct{ exampleIndex, variant int32 }
+
+// A cachedExample holds the features and the label of one variant of an example. Once cached, the features
+// are never modified.
+type cachedExample struct {
+	features []float32
+	label    int32
+}
+
+// acquire returns the cache of a recipe, and creates it if necessary. It increments the cache's reference
+// count and adds quotaBytes to its memory quota.
+func (c *FeatureCache) acquire(recipe digest.Sum, all []models.Features, quotaBytes int64) *recipeCache {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	rc := c.cachesByRecipe[recipe]
+	if rc == nil {
+		rc = &recipeCache{parent: c, recipeHash: recipe}
+		for _, f := range all {
+			rc.tables = append(rc.tables, &featureTable{f, map[variantKey]cachedExample{}})
+		}
+		slices.SortStableFunc(rc.tables, func(a, b *featureTable) int { return a.Cut.Operators - b.Cut.Operators })
+		c.cachesByRecipe[recipe] = rc
+	}
+	rc.refCount, rc.quotaBytes = rc.refCount+1, rc.quotaBytes+quotaBytes
+	return rc
+}
+
+// release undoes one acquire. It evicts features until they fit into the reduced quota. The last release
+// removes the recipe from the FeatureCache.
+func (rc *recipeCache) release(quotaBytes int64) {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	if rc.refCount, rc.quotaBytes = rc.refCount-1, rc.quotaBytes-quotaBytes; rc.refCount == 0 {
+		delete(rc.parent.cachesByRecipe, rc.recipeHash)
+	}
+	for _, table := range rc.tables {
+		for v := range table.examples {
+			if rc.usedBytes <= rc.quotaBytes {
+				return
+			}
+			delete(table.examples, v)
+			rc.addUsedBytes(-table.EachBytes())
+		}
+	}
+}
+
+// canHold reports whether the recipe's quota and the cache's total limit allow the recipe's features to
+// grow to the given total size.
+func (rc *recipeCache) canHold(bytes int64) bool {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	return bytes <= min(rc.quotaBytes, rc.parent.maxBytes-rc.parent.usedBytes+rc.usedBytes)
+}
+
+// isTableComplete reports whether a feature table holds all variants of all its examples.
+func (rc *recipeCache) isTableComplete(table *featureTable) bool {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	return table.usedBytes() == table.Bytes()
+}
+
+func (rc *recipeCache) addUsedBytes(bytes int64) {
+	rc.usedBytes, rc.parent.usedBytes = rc.usedBytes+bytes, rc.parent.usedBytes+bytes
+}
+
+// clearTables frees the features of each table for which shouldClear returns true.
+func (rc *recipeCache) clearTables(shouldClear func(*featureTable) bool) {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	for _, table := range rc.tables {
+		if shouldClear(table) {
+			rc.addUsedBytes(-table.usedBytes())
+			table.examples = map[variantKey]cachedExample{}
+		}
+	}
+}
+
+func (ft *featureTable) usedBytes() int64 { return int64(len(ft.examples)) * ft.EachBytes() }
+
+// appendVariants appends count consecutive variants of one cached example to found. If any variant is
+// missing, it appends nothing and returns false.
+func (rc *recipeCache) appendVariants(found []cachedExample, table *featureTable, first variantKey, count int) (_ []cachedExample, ok bool) {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	before := len(found)
+	for n := range int32(count) {
+		e, ok := table.examples[variantKey{first.exampleIndex, first.variant + n}]
+		if !ok {
+			return found[:before], false
+		}
+		found = append(found, e)
+	}
+	return found, true
+}
+
+// putVariant adds a copy of one variant's features to a table. It drops the features if the cache would then
+// lack the memory to fill priorityTables completely.
+func (rc *recipeCache) putVariant(table *featureTable, v variantKey, e cachedExample, priorityTables []*featureTable) {
+	rc.parent.mu.Lock()
+	defer rc.parent.mu.Unlock()
+	need := table.EachBytes()
+	for _, other := range priorityTables {
+		need += other.Bytes() - other.usedBytes()
+	}
+	if _, isCached := table.examples[v]; isCached || int(v.variant) >= table.Versions {
+		return
+	}
+	if rc.usedBytes+need > rc.quotaBytes || rc.parent.usedBytes+need > rc.parent.maxBytes {
+		return
+	}
+	table.examples[v] = cachedExample{slices.Clone(e.features), e.label}
+	rc.addUsedBytes(table.EachBytes())
+}

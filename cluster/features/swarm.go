@@ -1,0 +1,160 @@
+package features
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/cluster/swarm"
+	"convoy/digest"
+)
+
+const (
+	// targetPieceCount is the number of swarm pieces (units of peer-to-peer transfer) for a very large pass.
+	// The pieces grow instead of their number, so that the leader has fewer transfers to schedule.
+	targetPieceCount = 512
+	// maxEnlargedPieceBytes limits how far swarm pieces grow to meet targetPieceCount. A piece travels in one
+	// message.
+	maxEnlargedPieceBytes = 3 << 20
+	// maxPiecesPerRequest limits how many swarm pieces one request reads from disk and hashes. Without it, a
+	// request would block the pass for long if an earlier pass has left many features.
+	maxPiecesPerRequest = 32
+)
+
+var errRecordLost = errors.New("a record of features is lost")
+
+// A swarmSeeder groups the finished examples of a running extraction pass into pieces, and publishes them in
+// a swarm, from which workers download them peer-to-peer. The lock of the activePass guards it.
+type swarmSeeder struct {
+	swarm      *swarm.Swarm
+	pieceBytes int
+	pieceEnds  []int // for each piece, the index in deliveryLog after its last example
+	sealed     bool  // no more pieces follow, because all examples are published or readErr is set
+	readErr    error // set if a record is lost; workers then download from the leader, which requeues the example
+}
+
+// A swarmOffer pairs the peer-to-peer download of a pass's features with the pass's session ID, by which
+// workers ask for it.
+type swarmOffer struct {
+	sessionID uint64
+	swarm     *swarm.Swarm
+}
+
+// Swarm returns the peer-to-peer download of the extraction pass with the given session ID, or nil if that
+// pass has none.
+func (c *Cache) Swarm(session uint64) *swarm.Swarm {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.passes {
+		if r.swarmOffer.sessionID == session {
+			return r.swarmOffer.swarm
+		}
+	}
+	return nil
+}
+
+// maybeOfferSwarm reports whether a client should download the features peer-to-peer, and creates the swarm
+// if needed. A swarm needs at least two clients. For a small pass, it is created only once direct downloads
+// have added up to enough bytes. The caller holds a.mu.
+func (c *Cache) maybeOfferSwarm(r *activePass, client uint64) bool {
+	if r.firstSwarmClient == 0 {
+		r.firstSwarmClient = client
+	}
+	if r.swarmSeeder == nil && r.firstSwarmClient != client && r.totalRecordBytes+r.downloadedBytes >= swarm.MinBytes {
+		r.swarmSeeder = &swarmSeeder{
+			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", r.sessionID)}, r.readPiece),
+			pieceBytes: max(swarm.PieceBytes(r.totalRecordBytes), int(min(r.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
+		}
+		c.mu.Lock()
+		r.swarmOffer = swarmOffer{r.sessionID, r.swarmSeeder.swarm}
+		c.mu.Unlock()
+	}
+	return r.swarmSeeder != nil && r.swarmSeeder.readErr == nil
+}
+
+// publishPieces adds each completed piece of features to the swarm. Once all examples are done, it adds the
+// last, shorter piece and seals the swarm.
+func (p *extractionPass) publishPieces() {
+	s := p.swarmSeeder
+	for n := 0; s != nil && !s.sealed && n < maxPiecesPerRequest; n++ {
+		end, bytes := s.pieceStart(len(s.pieceEnds)), 0
+		for ; end < len(p.deliveryLog) && bytes < s.pieceBytes; end++ {
+			bytes += 4 * p.examples[p.deliveryLog[end].exampleIndex].floatsPerExample
+		}
+		last := end == len(p.deliveryLog) && p.numDone == len(p.examples)
+		if bytes < s.pieceBytes && !last {
+			return
+		}
+		s.pieceEnds = append(s.pieceEnds, end)
+		piece, err := encodePiece(p.pieceExamples(len(s.pieceEnds) - 1))
+		if err != nil {
+			s.sealWithError(err)
+			return
+		}
+		if s.swarm.Add(digest.Of(piece), len(piece)); last {
+			s.sealed = true
+			s.swarm.Seal(nil)
+		}
+	}
+}
+
+// pieceStart returns the index in the pass's deliveryLog of a swarm piece's first example.
+func (s *swarmSeeder) pieceStart(piece int) int {
+	if piece == 0 {
+		return 0
+	}
+	return s.pieceEnds[piece-1]
+}
+
+func (s *swarmSeeder) sealWithError(err error) {
+	s.sealed, s.readErr = true, err
+	s.swarm.Seal(status.Error(codes.DataLoss, err.Error()))
+}
+
+// An indexedExample is a copy of an example's state, together with its index in the extraction pass.
+type indexedExample struct {
+	passExample
+	indexInPass uint32
+}
+
+// pieceExamples returns a copy of the examples in a swarm piece, which the caller may use without the lock.
+func (p *extractionPass) pieceExamples(piece int) (all []indexedExample) {
+	for _, d := range p.deliveryLog[p.swarmSeeder.pieceStart(piece):p.swarmSeeder.pieceEnds[piece]] {
+		all = append(all, indexedExample{p.examples[d.exampleIndex], d.exampleIndex})
+	}
+	return all
+}
+
+// readPiece reads the features of a swarm piece from disk. It does not hold the pass's lock during the read.
+// If a record is lost, it seals the swarm with an error.
+func (a *activePass) readPiece(piece int) ([]byte, error) {
+	a.mu.Lock()
+	examples := a.pieceExamples(piece)
+	a.mu.Unlock()
+	data, err := encodePiece(examples)
+	if err != nil {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.swarmSeeder.sealWithError(err)
+	}
+	return data, err
+}
+
+// encodePiece reads the features of the given examples from disk, and marshals them as an api.FeaturePiece.
+func encodePiece(examples []indexedExample) ([]byte, error) {
+	var from recordReader
+	defer from.close()
+	piece := &api.FeaturePiece{}
+	for _, e := range examples {
+		values := from.readFeatures(e.recordLocation, e.Image, e.floatsPerExample)
+		if values == nil {
+			return nil, errRecordLost
+		}
+		piece.Features = append(piece.Features, &api.Feature{Example: e.indexInPass, Label: uint32(e.Label), Values: values})
+	}
+	return proto.Marshal(piece)
+}
