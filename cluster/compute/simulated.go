@@ -11,7 +11,7 @@ import (
 // simulation is the state of a Computer that sleeps instead of computing.
 type simulation struct {
 	clock simulatedClock
-	// evenShareMicroBatches is the argument of the last Computer.Simulate call.
+	// evenShareMicroBatches is one worker's share of a step if the step is divided evenly, or 0 if unknown.
 	evenShareMicroBatches   int
 	microBatchesPerStepTime int                          // how many micro-batches take the job's simulated step time
 	readyPointsByStage      map[int][]gradientReadyPoint // when parts of the gradient become final, for each training stage

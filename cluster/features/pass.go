@@ -16,7 +16,7 @@ const (
 	// minClaimTimeout is the shortest silence after which a worker's claimed examples go to other workers.
 	// A shorter timeout would repeat the work of healthy workers, and a longer one would delay the pass's end.
 	minClaimTimeout = 2 * time.Second
-	// claimTimeoutFactor scales the claim timeout for slow networks: a claim also lasts at least this many
+	// claimTimeoutFactor extends the claim timeout for slow workers: a claim also lasts at least this many
 	// times as long as the slowest delivery so far has taken.
 	claimTimeoutFactor = 3
 	// minClaimExamples is the size to which claims shrink near the end of a pass. Small claims let all workers

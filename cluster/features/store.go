@@ -131,6 +131,7 @@ func (r *recordReader) close() {
 	}
 }
 
+// A recordFile is one feature file on disk, with its size and modification time.
 type recordFile struct {
 	path string
 	fs.FileInfo

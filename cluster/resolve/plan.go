@@ -40,7 +40,7 @@ const (
 	// That costs about as much accuracy as the variation between seeds.
 	minMuonEpochFraction = 0.88
 
-	// minMicroBatchSize is the smallest number of examples in a micro-batch that plan_for chooses.
+	// minMicroBatchSize is the smallest micro-batch, in examples, when a job is tuned for several hosts.
 	minMicroBatchSize = 4
 	// minBatchNormMicroBatchSize replaces minMicroBatchSize for a network with batch normalisation, which
 	// estimates its statistics from each micro-batch.

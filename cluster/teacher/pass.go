@@ -21,7 +21,7 @@ type Pass struct {
 	teacher      *Teacher
 	pool         *kernels.Pool
 	inferenceRun onepass.Run // created on first use, so that no weights are packed if all logits are cached
-	scratchPool  sync.Pool   // holds *imageScratch values
+	scratchPool  sync.Pool   // reusable buffers (*imageScratch) for the threads that decode images
 
 	inputBuffer, outputBuffer, embeddingBuffer []float32
 }
