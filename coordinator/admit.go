@@ -15,35 +15,40 @@ import (
 	"convoy/ps/control"
 )
 
-// askLeaderToAdmit passes on a newcomer's request, by way of this coordinator's own forwarder.
-func (s *links) askLeaderToAdmit(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
-	conn, err := s.conns.to(s.Addr())
-	var answer *api.AdmitResponse
+// forwardAdmitRequest sends the request of an applicant, a process that wants a TLS key for its join
+// token, to the leader. It calls this coordinator's own gRPC API, which forwards the call.
+func (e *netEndpoints) forwardAdmitRequest(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
+	conn, err := e.peerConns.getConn(e.Addr())
+	var resp *api.AdmitResponse
 	if err == nil {
-		answer, err = api.NewTokensClient(conn).Admit(ctx, req)
+		resp, err = api.NewTokensClient(conn).Admit(ctx, req)
 	}
 	if err != nil {
-		// A cluster that starts may get its authority in a moment.
+		// Other errors are worth a retry: a cluster that is starting may get its certificate authority
+		// soon.
 		final := slices.Contains([]codes.Code{codes.PermissionDenied, codes.InvalidArgument, codes.AlreadyExists}, status.Code(err))
 		return &api.AdmitResponse{Refusal: status.Convert(err).Message(), Retry: !final}
 	}
-	return answer
+	return resp
 }
 
-// Admit issues a key for a token. A repeated request gets the same key, and is not another use.
+// Admit issues a TLS certificate to an applicant that presents a valid join token. A repeated request
+// gets the same certificate, and does not count as another use of the token.
 func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.AdmitResponse, error) {
 	t, err := admission.ParseToken(req.GetToken())
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
 	request, err := keys.ParseRequest(req.GetSigningRequest())
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	for ctx.Err() == nil { // the log drops a use if another one comes first
-		state, issuer, err := s.issuer()
+	s.keyNamesMu.Lock()
+	defer s.keyNamesMu.Unlock()
+	// The FSM ignores a TokenUse entry if another key was issued first, so loop until the key is
+	// recorded.
+	for ctx.Err() == nil {
+		state, issuer, err := s.tokenStateAndIssuer()
 		if err != nil {
 			return nil, err
 		}
@@ -52,19 +57,19 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 			return nil, err
 		}
 		if issued != nil {
-			return s.issue(issuer, issued, request)
+			return s.issueCertificate(issuer, issued, request)
 		}
-		if req.NeedsRoutes && !s.links.hasRoutes {
+		if req.NeedsRoutes && !s.endpoints.acceptsNATSRoutes {
 			return nil, status.Error(codes.InvalidArgument, "this cluster has no embedded NATS servers with routes: give the new coordinator the --nats of the others")
 		}
-		name, err := s.chooseName(ctx, state, t, req)
+		name, err := s.chooseKeyName(ctx, state, t, req)
 		if err != nil {
 			return nil, err
 		}
-		key := &api.KeyRecord{Name: name.text, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.claim == unclaimed && s.replica.FSM().HasLogVersion(control.PeopleVersion)}
-		if name.claim == replacing {
-			if err := s.evict(ctx, name.text); err != nil {
+		key := &api.KeyRecord{Name: name.name, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
+		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.origin == nameUnused && s.replica.FSM().HasLogVersion(control.PeopleVersion)}
+		if name.origin == nameOfReplacedCoordinator {
+			if err := s.revokeCredentialsByName(ctx, name.name); err != nil {
 				return nil, err
 			}
 		}
@@ -75,49 +80,52 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 	return nil, status.FromContextError(ctx.Err()).Err()
 }
 
-// checkToken returns why a token admits no key. issued is the applicant's key from an earlier
-// request, or nil. lost is FSM.TokenRecordsLost.
-func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, issued *api.KeyRecord, lost bool) error {
+// checkToken returns a PermissionDenied error if the join token t does not entitle the applicant to a
+// key. issued is the key that an earlier request of the applicant got, or nil. recordsLost is true if
+// the cluster was restored from a backup without token records.
+func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, issued *api.KeyRecord, recordsLost bool) error {
 	known, used := control.Token(state, t.ID)
-	newToken := fmt.Sprintf("ask an admin for a new one from `coordinator token create --role %s`", t.Role)
+	advice := fmt.Sprintf("ask an admin for a new one from `coordinator token create --role %s`", t.Role)
 	if known.GetName() != "" {
-		newToken = fmt.Sprintf("get a new one from `coordinator token create --name %s`, as that person or as an admin", known.Name)
+		advice = fmt.Sprintf("get a new one from `coordinator token create --name %s`, as that person or as an admin", known.Name)
 	}
-	var why string
+	var reason string
 	switch {
 	case !t.Verify(issuer):
-		why = "is wrong: copy it again, or " + newToken
+		reason = "is wrong: copy it again, or " + advice
 	case known.GetRevoked():
-		why = "is revoked: " + newToken
+		reason = "is revoked: " + advice
 	case time.Now().After(t.Expires):
-		why = fmt.Sprintf("expired at %s UTC: %s", t.Expires.UTC().Format(time.DateTime), newToken)
+		reason = fmt.Sprintf("expired at %s UTC: %s", t.Expires.UTC().Format(time.DateTime), advice)
 	case known == nil && t.Origin() == admission.Recorded:
-		why = "was made by another cluster with the same authority, or after the backup that this cluster was restored from: check the address, or " + newToken
-	case known == nil && t.Origin() == admission.Unmarked && lost:
-		why = "may have been revoked or used up, because this cluster was restored from a backup without the records of its tokens: " + newToken
+		reason = "was made by another cluster with the same authority, or after the backup that this cluster was restored from: check the address, or " + advice
+	case known == nil && t.Origin() == admission.Unmarked && recordsLost:
+		reason = "may have been revoked or used up, because this cluster was restored from a backup without the records of its tokens: " + advice
 	case issued != nil && issued.Role != string(t.Role):
-		why = "is for another role than the key that was sent with it: use an empty folder"
+		reason = "is for another role than the key that was sent with it: use an empty folder"
 	case t.Uses > 0 && used >= uint32(t.Uses) && issued.GetToken() != t.ID:
-		why = fmt.Sprintf("is used up (%d of %d uses): %s", used, t.Uses, newToken)
+		reason = fmt.Sprintf("is used up (%d of %d uses): %s", used, t.Uses, advice)
 	default:
 		return nil
 	}
-	return status.Errorf(codes.PermissionDenied, "token %s %s", t.ID, why)
+	return status.Errorf(codes.PermissionDenied, "token %s %s", t.ID, reason)
 }
 
-func (s *tokenService) issue(issuer keys.Issuer, k *api.KeyRecord, request keys.Request) (_ *api.AdmitResponse, err error) {
+// issueCertificate signs the certificate for a key that the Raft log has recorded. The response also
+// lists the coordinators' addresses.
+func (s *tokenService) issueCertificate(issuer keys.Issuer, k *api.KeyRecord, request keys.Request) (_ *api.AdmitResponse, err error) {
 	if s.cfg.Keys.Revoked(k.Serial) {
 		return nil, status.Errorf(codes.PermissionDenied, "the key of %s is revoked: remove its folder, and join again", k.Name)
 	}
-	id, answer := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster, Uid: s.replica.UID()}
-	if answer.Certificate, answer.Renewer, err = s.cfg.Keys.Issue(issuer, id, request); err != nil {
+	id, resp := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster, Uid: s.replica.UID()}
+	if resp.Certificate, resp.Renewer, err = s.cfg.Keys.Issue(issuer, id, request); err != nil {
 		return nil, err
 	}
 	for _, m := range s.members() {
-		if reachableAddress(m.Address) == nil {
-			answer.Addresses = append(answer.Addresses, m.Address)
+		if checkDialableAddress(m.Address) == nil {
+			resp.Addresses = append(resp.Addresses, m.Address)
 		}
 	}
-	s.audit(id, "Admit", "token "+k.Token, nil)
-	return answer, nil
+	s.writeAuditLog(id, "Admit", "token "+k.Token, nil)
+	return resp, nil
 }

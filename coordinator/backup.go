@@ -26,79 +26,92 @@ import (
 )
 
 const (
-	backupAttempts = 20
-	attemptPause   = 100 * time.Millisecond
-	rowsInPart     = 1024
+	// maxBackupAttempts limits how often a backup starts again from a newer FSM state because a file
+	// was missing. Running jobs delete old checkpoints, so one attempt is not enough. The limit ends a
+	// backup whose file is lost for good.
+	maxBackupAttempts = 20
+	// backupRetryDelay is the wait between two attempts of a backup. It gives the FSM time to record
+	// the checkpoint that replaces a deleted file.
+	backupRetryDelay = 100 * time.Millisecond
+	// ledgerRowsPerBackupPart is how many ledger rows a backup collects in memory before it writes
+	// them. A part can be longer, because it ends only where the rows' RecordChain hash changes.
+	ledgerRowsPerBackupPart = 1024
 )
 
-// operationsService answers an operator's calls about this coordinator.
+// operationsService implements the gRPC service api.Operations: backups, and the host report for
+// `coordinator doctor`.
 type operationsService struct {
 	api.UnimplementedOperationsServer
-	*node
-	shards *shardService
-	links  *links
+	*serviceBase
+	shards    *shardService
+	endpoints *netEndpoints
 }
 
-// Backup copies the files that a state of the log names, and then that state. It locks nothing.
-// If a file has gone meanwhile, it takes the newer state and copies what that adds.
+// Backup streams a backup of the cluster. It takes a snapshot of the FSM, copies the files that the
+// snapshot refers to, and writes the snapshot last. Backup takes no locks. If a file has been deleted
+// in the meantime, Backup takes a newer snapshot and copies the additional files.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	format := backup.FormatFor(s.shards.store.Store, s.shards.committedSets(), s.replica.FSM().Tokens())
+	format := backup.FormatFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().Tokens())
 	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
-	c := copier{s, backup.NewWriter(out, head)}
-	if err := out.Flush(); err != nil { // the client waits only briefly for the first piece
+	c := backupCopier{s, backup.NewWriter(out, head)}
+	// Send the header immediately, because the client's timeout for the first message is short.
+	if err := out.Flush(); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
 		state, at := s.replica.FSM().State(), time.Now()
-		dropIssuer(state.Tokens)
+		stripIssuerKeys(state.Tokens)
 		missing := c.copyFiles(ctx, state)
 		switch {
-		case c.to.Err() != nil:
-			return c.to.Err()
+		case c.writer.Err() != nil:
+			return c.writer.Err()
 		case missing == nil:
-			c.copyLogs(ctx, state.Jobs, at)
-			return cmp.Or(c.to.Finish(state), out.Flush())
-		case attempt == backupAttempts:
+			c.copyEventLogs(ctx, state.Jobs, at)
+			return cmp.Or(c.writer.Finish(state), out.Flush())
+		case attempt == maxBackupAttempts:
 			return status.Errorf(codes.FailedPrecondition, "the backup lacks %v: start the coordinators that are down and try again, or delete it if it is lost", missing)
 		}
-		if err := s.pause(ctx, attemptPause); err != nil {
+		if err := s.sleep(ctx, backupRetryDelay); err != nil {
 			return err
 		}
 	}
 }
 
-// dropIssuer replaces the authority's private keys with its pin. tokens may be nil.
-func dropIssuer(tokens *api.TokenState) {
+// stripIssuerKeys removes the certificate authority's private keys from the token state, so that a
+// backup holds no secrets of the authority. Only its pin (fingerprint) remains. tokens may be nil.
+func stripIssuerKeys(tokens *api.TokenState) {
 	if tokens == nil {
 		return
 	}
-	if issuer, err := keys.ImportIssuer(tokens.Issuer); err == nil { // a restored cluster may still lack it
+	// The import fails in a restored cluster that has not got its certificate authority back yet.
+	if issuer, err := keys.ImportIssuer(tokens.Issuer); err == nil {
 		pin := issuer.Pin()
 		tokens.Pin = pin[:]
 	}
 	tokens.Issuer = nil
 }
 
-// copier fills a backup.
-type copier struct {
+// backupCopier copies checkpoints, ledgers, datasets and event logs into one backup.
+type backupCopier struct {
 	*operationsService
-	to *backup.Writer
+	writer *backup.Writer
 }
 
-// copyFiles copies all that it can, and returns the first thing that is missing.
-func (c copier) copyFiles(ctx context.Context, state *api.Control) (missing error) {
+// copyFiles copies the checkpoints, ledgers and datasets that the FSM snapshot refers to. It continues
+// after a missing file, and returns an error that names the first one.
+func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missing error) {
 	missing = c.copyCheckpoints(ctx, slices.DeleteFunc(slices.Clone(state.Jobs), func(j *api.JobRecord) bool { return !j.Active })...)
 	for _, j := range state.Jobs {
-		if err := cmp.Or(ctx.Err(), c.to.Err()); err != nil {
+		if err := cmp.Or(ctx.Err(), c.writer.Err()); err != nil {
 			return err
 		}
-		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyRows(j))
+		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyLedger(j))
 	}
 	for _, sum := range backup.Sets(state) {
-		err := c.to.Set(c.shards.store.Store, state, sum)
+		err := c.writer.Set(c.shards.store.Store, state, sum)
 		if err != nil && c.replica.FSM().Sets()[sum].Present {
-			err = cmp.Or(c.shards.completeSet(ctx, sum), c.to.Set(c.shards.store.Store, state, sum))
+			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.Set(c.shards.store.Store, state, sum))
 		}
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("data set %.8s (%w)", sum, err))
@@ -107,12 +120,13 @@ func (c copier) copyFiles(ctx context.Context, state *api.Control) (missing erro
 	return missing
 }
 
-// copyCheckpoints opens all files before it copies one, because running jobs soon remove them.
-func (c copier) copyCheckpoints(ctx context.Context, jobs ...*api.JobRecord) (missing error) {
+// copyCheckpoints copies the jobs' checkpoint files that the backup does not have yet. It opens all
+// files before it copies any, because a running job soon deletes its old checkpoints.
+func (c backupCopier) copyCheckpoints(ctx context.Context, jobs ...*api.JobRecord) (missing error) {
 	files := map[*api.CheckpointRecord]*os.File{}
 	for _, j := range jobs {
 		for _, record := range backup.Checkpoints(j) {
-			if !c.to.HasCheckpoint(record.Job, record.Step) {
+			if !c.writer.HasCheckpoint(record.Job, record.Step) {
 				files[record] = c.openCheckpoint(record)
 			}
 		}
@@ -128,64 +142,67 @@ func (c copier) copyCheckpoints(ctx context.Context, jobs ...*api.JobRecord) (mi
 	return missing
 }
 
-// openCheckpoint returns nil if the file cannot be opened.
-func (c copier) openCheckpoint(record *api.CheckpointRecord) *os.File {
+// openCheckpoint opens the local file of a recorded checkpoint. It returns nil if that fails.
+func (c backupCopier) openCheckpoint(record *api.CheckpointRecord) *os.File {
 	f, _ := os.Open(rundir.CheckpointAt(rundir.Job(c.cfg.Dir, record.Job), int(record.Step)))
 	return f
 }
 
-// copyCheckpoint closes f, and reports whether it was the recorded file.
-func (c copier) copyCheckpoint(record *api.CheckpointRecord, f *os.File) bool {
+// copyCheckpoint adds the checkpoint file f to the backup if its SHA-256 matches the record, and
+// reports whether it did. It closes f, which may be nil.
+func (c backupCopier) copyCheckpoint(record *api.CheckpointRecord, f *os.File) bool {
 	if f == nil {
 		return false
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // a read-only file loses nothing if Close fails
 	sum := sha256.New()
 	size, err := io.Copy(sum, f)
 	if err != nil || !bytes.Equal(sum.Sum(nil), record.Sha256) {
 		return false
 	}
-	c.to.Checkpoint(record.Job, record.Step, size, io.NewSectionReader(f, 0, size))
+	c.writer.Checkpoint(record.Job, record.Step, size, io.NewSectionReader(f, 0, size))
 	return true
 }
 
-func (c copier) copyRows(j *api.JobRecord) error {
+func (c backupCopier) copyLedger(j *api.JobRecord) error {
 	id := j.Submit.Job
-	if c.to.NextRow(id) == j.Committed {
+	if c.writer.NextRow(id) == j.Committed {
 		return nil
 	}
 	var part []*api.LedgerRow
-	why := errors.New("it ends early")
-	for row, err := range c.replica.Rows(id, c.to.NextRow(id)) {
+	cause := errors.New("it ends early")
+	for row, err := range c.replica.Rows(id, c.writer.NextRow(id)) {
 		if err != nil {
-			why = err
+			cause = err
 			break
 		}
-		if n := len(part); n >= rowsInPart && !bytes.Equal(row.RecordChain, part[n-1].RecordChain) {
-			c.to.Rows(j, part)
+		if n := len(part); n >= ledgerRowsPerBackupPart && !bytes.Equal(row.RecordChain, part[n-1].RecordChain) {
+			c.writer.Rows(j, part)
 			part = nil
 		}
 		part = append(part, row)
 		if row.Step+1 == j.Committed {
-			c.to.Rows(j, part)
+			c.writer.Rows(j, part)
 			return nil
 		}
 	}
-	return fmt.Errorf("the ledger of job %s (%w)", id, why)
+	return fmt.Errorf("the ledger of job %s (%w)", id, cause)
 }
 
-// copyLogs copies the lines that all coordinators wrote up to a time. It stops asking one that hangs.
-func (c copier) copyLogs(ctx context.Context, jobs []*api.JobRecord, until time.Time) {
+// copyEventLogs copies the jobs' event logs from all coordinators into the backup. For a job that has
+// not ended, it leaves out the lines written after until. A coordinator that times out is not asked for
+// the remaining jobs.
+func (c backupCopier) copyEventLogs(ctx context.Context, jobs []*api.JobRecord, until time.Time) {
 	members := slices.Clone(c.members())
 	for _, j := range jobs {
 		var lines []*api.LogLine
 		members = slices.DeleteFunc(members, func(m raftnode.Member) bool {
-			one, cancel := context.WithTimeout(ctx, askLimit)
+			callCtx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 			defer cancel()
-			lines = append(lines, c.logOf(one, m, j.Submit.Job)...)
-			return one.Err() != nil
+			lines = append(lines, c.fetchMemberLog(callCtx, m, j.Submit.Job)...)
+			return callCtx.Err() != nil
 		})
 		lines = slices.DeleteFunc(lines, func(l *api.LogLine) bool { return !j.Phase.Ended() && l.UnixNanos > until.UnixNano() })
-		c.to.Events(j.Submit.Job, merged(lines))
+		c.writer.Events(j.Submit.Job, sortAndDedupLogLines(lines))
 	}
 }

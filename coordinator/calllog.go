@@ -11,25 +11,26 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// callFields has our names for the fields of the logging interceptor.
-var callFields = map[string]string{"grpc.method": "call", "grpc.code": "result", "grpc.error": "error", "peer.address": "from"}
+// logFieldNames maps the field names of the gRPC logging interceptor to the names in Convoy's log.
+// Fields that are not listed are dropped.
+var logFieldNames = map[string]string{"grpc.method": "call", "grpc.code": "result", "grpc.error": "error", "peer.address": "from"}
 
-// logCall writes a line of the logging interceptor to the log.
-func (s *guard) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
-	at := zap.DebugLevel
-	if level >= logging.LevelError { // callLevel has no others
-		at = zap.ErrorLevel
+// logCall writes a message of the gRPC logging interceptor to the coordinator's zap logger.
+func (c *callInterceptor) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
+	zapLevel := zap.DebugLevel
+	if level >= logging.LevelError { // logLevelForCode returns only LevelError or LevelDebug
+		zapLevel = zap.ErrorLevel
 	}
-	if line := s.log.Check(at, msg); line != nil {
+	if line := c.log.Check(zapLevel, msg); line != nil {
 		line.Write(logs.Foreign(fields, func(key string, value any) (zap.Field, bool) {
-			return zap.String(callFields[key], fmt.Sprint(value)), callFields[key] != ""
+			return zap.String(logFieldNames[key], fmt.Sprint(value)), logFieldNames[key] != ""
 		})...)
 	}
 }
 
-// callLevel is the level at which the end of a call is logged. Only faults of this
-// coordinator are errors, not those of a client or of an election.
-func callLevel(code codes.Code) logging.Level {
+// logLevelForCode returns the log level for a gRPC call that ended with a status code. Only faults of
+// this coordinator are logged as errors. Failures that a client or an election causes are not.
+func logLevelForCode(code codes.Code) logging.Level {
 	switch code {
 	case codes.Internal, codes.DataLoss, codes.Unknown:
 		return logging.LevelError

@@ -11,54 +11,56 @@ import (
 	"convoy/internal/lists"
 )
 
-// Cancel also cancels the folds that have not ended with their job. Those are of an earlier release, or
-// the log has an earlier version.
+// Cancel cancels a job. For a cross-validation, the FSM normally cancels the fold jobs together with
+// the main job. It does not if an older release submitted them, or if the Raft log has an older
+// version, so Cancel also cancels each fold job that has not ended.
 func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobStatus, error) {
-	j, err := s.job(req.GetJob())
+	j, err := s.jobStatus(req.GetJob())
 	if err != nil {
 		return nil, err
 	}
-	log := s.replica.FSM()
-	for _, id := range slices.Concat([]string{j.Job}, idsOf(log.Folds(j.Job))) {
-		if r := log.Job(id); r == nil || r.Phase.Ended() {
+	fsm := s.replica.FSM()
+	for _, id := range slices.Concat([]string{j.Job}, jobIDs(fsm.Folds(j.Job))) {
+		if r := fsm.Job(id); r == nil || r.Phase.Ended() {
 			continue
 		}
 		entry := &api.Entry{Body: &api.Entry_JobCancel{JobCancel: &api.JobCancel{Job: id}}}
-		if err := s.cancel(ctx, entry, req.GetPatient(), id); err != nil {
+		if err := s.proposeCancel(ctx, entry, req.GetPatient(), id); err != nil {
 			return nil, err
 		}
 	}
-	return s.job(j.Job)
+	return s.jobStatus(j.Job)
 }
 
-func idsOf(jobs []*api.JobRecord) []string {
+func jobIDs(jobs []*api.JobRecord) []string {
 	return lists.Map(jobs, func(r *api.JobRecord) string { return r.Submit.Job })
 }
 
 func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {
-	r, err := s.sweep(req.GetSweep())
+	r, err := s.findSweep(req.GetSweep())
 	if err != nil || r.Ended {
 		return r, err
 	}
 	trials := lists.Map(r.Trials, (*api.Trial).GetJob)
 	entry := &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: r.Sweep}}}
-	if err := s.cancel(ctx, entry, req.GetPatient(), trials...); err != nil {
+	if err := s.proposeCancel(ctx, entry, req.GetPatient(), trials...); err != nil {
 		return nil, err
 	}
-	return s.sweep(r.Sweep)
+	return s.findSweep(r.Sweep)
 }
 
-// cancel writes an entry that cancels jobs, and waits while they save their states. A caller
-// that is not patient counts on their end, so near its deadline they end unsaved.
-func (s *jobService) cancel(ctx context.Context, e *api.Entry, patient bool, jobs ...string) error {
+// proposeCancel proposes a Raft entry that cancels jobs, and waits while the jobs save their final
+// checkpoints. Some jobs may still be saving near the call's deadline. If patient is true, the client
+// will ask again, so those jobs continue. Otherwise proposeCancel ends them without a checkpoint.
+func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, patient bool, jobs ...string) error {
 	if err := s.propose(ctx, e); err != nil {
 		return err
 	}
-	ending, err := s.awaitEnds(ctx, jobs...)
+	terminating, err := s.waitForTermination(ctx, jobs...)
 	if err != nil || patient {
 		return err
 	}
-	for _, id := range ending {
+	for _, id := range terminating {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobEnd{JobEnd: &api.JobEnd{Job: id}}}); err != nil {
 			return err
 		}
@@ -66,12 +68,13 @@ func (s *jobService) cancel(ctx context.Context, e *api.Entry, patient bool, job
 	return nil
 }
 
-// awaitEnds waits while any of the jobs is ending. It leaves a quarter of the call's time for
-// the answer, and returns the jobs that are still ending then.
-func (s *jobService) awaitEnds(ctx context.Context, jobs ...string) (ending []string, err error) {
-	var late <-chan time.Time
+// waitForTermination waits until none of the jobs is terminating. It waits for at most three quarters
+// of the time to the call's deadline, so that the response can still arrive. It returns the jobs that
+// are still terminating then.
+func (s *jobService) waitForTermination(ctx context.Context, jobs ...string) (terminating []string, err error) {
+	var timeout <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok {
-		late = time.After(time.Until(deadline) * 3 / 4)
+		timeout = time.After(time.Until(deadline) * 3 / 4)
 	}
 	for {
 		changed := s.replica.Changed()
@@ -84,7 +87,7 @@ func (s *jobService) awaitEnds(ctx context.Context, jobs ...string) (ending []st
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-timeout:
 			return jobs, nil
 		case <-ctx.Done():
 			return nil, status.FromContextError(ctx.Err()).Err()

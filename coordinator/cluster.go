@@ -24,38 +24,45 @@ func (s *jobService) AddReplica(ctx context.Context, req *api.AddReplicaRequest)
 		return nil, status.Errorf(codes.InvalidArgument, "coordinator's name: %v", err)
 	}
 	for _, address := range []string{req.GetAddress(), req.GetRaftAddress()} {
-		if err := reachableAddress(address); err != nil {
+		if err := checkDialableAddress(address); err != nil {
 			return nil, err
 		}
 	}
 	err := s.replica.AddMember(ctx, raftnode.Member{ID: req.GetId(), Address: req.GetAddress(), RaftAddress: req.GetRaftAddress()})
-	return s.changed(ctx, err)
+	return s.membershipChangeResponse(ctx, err)
 }
 
-// reachableAddress refuses what others could not dial.
-func reachableAddress(address string) error {
+// checkDialableAddress returns an InvalidArgument error unless address is a host:port that other hosts
+// could dial. It rejects wildcard hosts such as 0.0.0.0.
+func checkDialableAddress(address string) error {
 	host, port, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
-	if n, bad := strconv.Atoi(port); err != nil || bad != nil || n < 1 || n > 65535 || host == "" || (ip != nil && ip.IsUnspecified()) || len(address) > 255 {
+	portNumber, portErr := strconv.Atoi(port)
+	wellFormed := err == nil && len(address) <= 255
+	validPort := portErr == nil && portNumber >= 1 && portNumber <= 65535
+	validHost := host != "" && (ip == nil || !ip.IsUnspecified())
+	if !wellFormed || !validPort || !validHost {
 		return status.Errorf(codes.InvalidArgument, "other computers cannot reach %q: want host:port, such as 10.0.0.4:7070", address)
 	}
 	return nil
 }
 
 func (s *jobService) RemoveReplica(ctx context.Context, req *api.RemoveReplicaRequest) (*api.ClusterStatus, error) {
-	return s.changed(ctx, s.replica.RemoveMember(ctx, req.GetId()))
+	return s.membershipChangeResponse(ctx, s.replica.RemoveMember(ctx, req.GetId()))
 }
 
 func (s *jobService) TransferLeader(ctx context.Context, req *api.TransferLeaderRequest) (*api.ClusterStatus, error) {
-	if req.GetFrom() != "" && req.GetFrom() != s.cfg.ID { // done before, and asked again by the forwarder
+	// If From names another coordinator, leadership has already moved and this call is a retry.
+	if req.GetFrom() != "" && req.GetFrom() != s.cfg.ID {
 		return s.replica.Status(ctx), nil
 	}
-	return s.changed(ctx, s.replica.TransferLeadership(ctx, req.GetId()))
+	return s.membershipChangeResponse(ctx, s.replica.TransferLeadership(ctx, req.GetId()))
 }
 
-// changed answers a call that has changed the cluster, or tells the forwarder to
-// ask the next leader.
-func (s *jobService) changed(ctx context.Context, err error) (*api.ClusterStatus, error) {
+// membershipChangeResponse turns the result of a membership change or a leadership transfer into a gRPC
+// response. It returns the cluster's status on success. If this replica is not the leader, it returns
+// errLeaderMoved, so that the call is retried at the next leader.
+func (s *jobService) membershipChangeResponse(ctx context.Context, err error) (*api.ClusterStatus, error) {
 	switch {
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return nil, errLeaderMoved
@@ -65,12 +72,13 @@ func (s *jobService) changed(ctx context.Context, err error) (*api.ClusterStatus
 	return s.replica.Status(ctx), nil
 }
 
-// watchVoters says what the number of voters means, at start and when it changes.
-func (s *jobService) watchVoters(ctx context.Context) {
-	told := 0
-	for range changes(ctx, s.replica.Changed) {
-		if n := s.voters(); n != told {
-			told = n
+// logFaultTolerance logs how many coordinator failures the cluster can survive. It does so at the start
+// and whenever the number of Raft voters changes, until ctx ends.
+func (s *jobService) logFaultTolerance(ctx context.Context) {
+	loggedVoters := 0
+	for range watchChanges(ctx, s.replica.Changed) {
+		if n := s.voterCount(); n != loggedVoters {
+			loggedVoters = n
 			switch n {
 			case 1:
 				s.log.Warn("one coordinator votes: what is committed is as durable as its disk; three survive the loss of any one")
@@ -79,7 +87,10 @@ func (s *jobService) watchVoters(ctx context.Context) {
 			default:
 				s.log.Info("coordinators vote", zap.Int("voters", n), zap.Int("may_be_lost", max(n-1, 0)/2))
 			}
-			if n > 1 && len(s.cfg.Members) < 2 && len(s.cfg.Join) == 0 && !s.cfg.OnePort { // with OnePort, its key is lost with its folder
+			// With OnePort the warning does not apply: a coordinator that loses its data folder also
+			// loses its TLS key.
+			hasNoConfiguredPeers := len(s.cfg.Members) < 2 && len(s.cfg.Join) == 0
+			if n > 1 && hasNoConfiguredPeers && !s.cfg.OnePort {
 				s.log.Warn("the command line names no other coordinator: after the loss of its folder, this one begins a second cluster unless the others run",
 					zap.String("advice", "give it all coordinators in --peers, or --join"))
 			}

@@ -28,94 +28,119 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// Config sets up a Server.
+// Config holds the settings of a coordinator Server.
 type Config struct {
-	ID      string // "" means "r1"
-	Cluster string // "" means "convoy"
+	ID      string // the coordinator's Raft node ID; "" means "r1"
+	Cluster string // the cluster's name; "" means "convoy"
 	Release string // this program's version, for display
-	Dir     string // the run folder; no other process can use it at the same time
+	Dir     string // the data folder, which Open locks against other processes
 
-	// InProcess makes a cluster of one coordinator that opens no socket. gRPC and messages
-	// stay in memory, and Listen, RaftListen, Members and NATS are not used. With OnePort it
-	// serves Listener after all, so that workers of other machines can join.
+	// InProcess makes a single-coordinator cluster that opens no socket, for local training. gRPC calls
+	// and bus messages stay in memory, and Listen, RaftListen, Members and NATS are ignored. If OnePort
+	// is set too, the coordinator does serve on Listener, so that workers on other hosts can join.
 	InProcess bool
-	// Replicated lets other coordinators join one that has InProcess and OnePort. Without Join, such
-	// a coordinator always begins as the only member: its folder is all that outlasts the others.
+	// Replicated lets other coordinators join a coordinator that has InProcess and OnePort. Unless Join
+	// is set, that coordinator always starts as the only Raft member, because the data folders of the
+	// other coordinators do not outlast the run.
 	Replicated bool
-	// OnePort puts Raft and the routes of embedded NATS on the port of the API, where every
-	// coordinator with Keys serves workers and newcomers. It needs Keys. With Join, a coordinator
-	// with an empty folder adds itself to the cluster.
+	// OnePort multiplexes Raft and the routes between embedded NATS servers onto the gRPC API's port.
+	// Every coordinator with Keys already serves workers and token applicants on that port. OnePort
+	// requires Keys. If Join is set too, a coordinator with an empty data folder adds itself to the
+	// cluster.
 	OnePort bool
 
 	Listen   string       // TCP address of the gRPC API; "127.0.0.1:0" takes any free port
-	Listener net.Listener // already open, instead of Listen
-	// Advertise is the host:port where others reach the API. "" means the address that
-	// Members has for this coordinator, or else that of the listener. If that listens on all
-	// interfaces, the host is the machine's name.
+	Listener net.Listener // an open listener for the gRPC API; it overrides Listen
+	// Advertise is the host:port at which other processes reach the gRPC API. "" means this
+	// coordinator's address in Members, or else the listener's address. If the listener is bound to all
+	// interfaces, the host name is advertised.
 	Advertise string
 
-	RaftListen   string            // TCP address of Raft; "" means that no other coordinator can join
-	RaftListener net.Listener      // already open, instead of RaftListen
-	Members      []raftnode.Member // that a cluster begins with, the same list for each; this coordinator may be missing
-	// Join has gRPC addresses of an existing cluster. This coordinator then begins no cluster
-	// with Members, but waits until an operator adds it there.
+	RaftListen   string       // TCP address of Raft; "" means that no other coordinator can join
+	RaftListener net.Listener // an open listener for Raft; it overrides RaftListen
+	// Members lists the initial Raft members of a new cluster. All coordinators must get the same list,
+	// except that each may omit itself.
+	Members []raftnode.Member
+	// Join lists gRPC addresses of an existing cluster. If it is set, this coordinator does not
+	// bootstrap a new cluster from Members, but waits until an operator adds it to the existing
+	// cluster.
 	Join []string
-	// Rejoins says that the cluster at Join has this coordinator as a member. It then waits for that
-	// cluster without a time limit, even with an empty folder.
+	// Rejoins says that this coordinator is already a member of the cluster at Join. The coordinator
+	// then waits for that cluster without a timeout, even if its data folder is empty.
 	Rejoins     bool
-	Election    time.Duration // how long a follower waits for a leader; 0 means the default of raftnode
-	ChunkFloats int           // floats of a chunk on the wire; 0 means the default of ps
+	Election    time.Duration // Raft's election timeout; 0 means the default of raftnode
+	ChunkFloats int           // floats of a gradient in one bus message; 0 means the default of ps
 
 	NATS     []string          // URLs of NATS servers
-	Embedded *embedded.Options // run a NATS server in this process, instead of NATS
+	Embedded *embedded.Options // if set, a NATS server runs in this process, and NATS is ignored
 
-	Keys *keys.Ring // this coordinator's key; nil disables TLS and access control
+	Keys *keys.Ring // this coordinator's TLS key; nil disables TLS and access control
 
-	Page *api.WebPage // that this process serves, for the cluster's status; nil means none
+	Page *api.WebPage // this process's web UI, which the cluster's status lists; nil means none
 
-	LeaderWait time.Duration // how long a call waits for a leader; 0 means 5 s
-	Log        *zap.Logger   // nil means no log
+	LeaderWait time.Duration // how long a gRPC call waits for a Raft leader; 0 means 5 s
+	Log        *zap.Logger   // nil disables logging
 
-	Metrics *metrics.Replica // nil means none
-	Webhook Webhook          // nil means none
+	Metrics *metrics.Replica // receives the Prometheus metrics; nil means that none are exported
+	Webhook Webhook          // is called when a job ends; nil disables the notifications
 
-	MinFree int64 // bytes of the disk that new jobs and data must leave free; 0 means the default of package disk
-	Reserve bool  // keep a file that is released when the disk is full
+	// MinFree is how many bytes of the disk must remain free after new jobs and uploads. 0 means the
+	// default of package disk.
+	MinFree int64
+	// Reserve keeps a ballast file on the disk. If the disk is full, Open deletes the file so that the
+	// coordinator can start.
+	Reserve bool
 
-	// FeatureCache is the folder for the outputs of frozen layers; "" means one in Dir. Several
-	// processes may share it.
+	// FeatureCache is the folder that caches the outputs of frozen layers; "" means a subfolder of Dir.
+	// Several processes may share the folder.
 	FeatureCache string
 
-	// Places has the folders and s3://bucket/prefix addresses below which this coordinator may read
-	// data sets where they lie, instead of storing them. All coordinators should have the same.
+	// Places lists the shared folders and s3://bucket/prefix locations from which this coordinator may
+	// read datasets directly, instead of storing copies. All coordinators should have the same list.
 	Places []string
-	// Unreadable, if not nil, is told each time that a set cannot be read at its place, unless waiting
-	// may help. Its jobs wait either way.
+	// Unreadable, if not nil, is called whenever reading a dataset from its shared folder or S3
+	// location fails with an error that is not temporary. The jobs on that dataset wait in either case.
 	Unreadable func(error)
 
-	allowed     *place.Allowed                                                               // Places
-	named       bool                                                                         // Advertise was configured
-	seed        []byte                                                                       // the state from a backup, or nil
-	pool        optim.Runner                                                                 // shares out the replica's arithmetic
-	lacks       func() string                                                                // what the replica lacks besides ps's own files
-	fetch       func(ctx context.Context, manifest digest.Sum) error                         // see ps.Config
-	quarantined func(worker, incarnation string)                                             // see ps.Config
-	carrier     bus.Transport                                                                // replaces the configured one
-	dial        func(ctx context.Context, address string) (net.Conn, error)                  // replaces TCP
-	open        func(cfg Config, raftListener net.Listener, p *connections) (replica, error) // nil opens a *ps.Replica
+	// allowed is the parsed form of Places: the locations from which datasets may be read.
+	allowed *place.Allowed
+	// named is true if the advertised address was configured, and not derived from the listener.
+	named bool
+	// seed is the initial FSM state of a cluster that is restored from a backup, or nil.
+	seed []byte
+	// pool is the thread pool for the replica's arithmetic on parameters and gradients.
+	pool optim.Runner
+	// lacks describes the dataset shards that this coordinator still needs before its replica may vote.
+	// It returns "" if nothing is missing.
+	lacks func() string
+	// fetch copies the missing shards of a dataset or of stored weights from other coordinators.
+	fetch func(ctx context.Context, manifest digest.Sum) error
+	// quarantined is called when a worker is excluded for computing wrong results.
+	quarantined func(worker, incarnation string)
+	// carrier is the message transport. Open creates it, unless a test has supplied one.
+	carrier bus.Transport
+	// dial connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
+	dial func(ctx context.Context, address string) (net.Conn, error)
+	// open lets tests supply a fake replica. If it is nil, Open creates a *ps.Replica.
+	open func(cfg Config, raftListener net.Listener, p *connPool) (replica, error)
 }
 
 const (
-	defaultID         = "r1"
-	defaultCluster    = "convoy"
+	defaultCoordinatorID = "r1"
+	defaultClusterName   = "convoy"
+	// defaultLeaderWait is how long a gRPC call waits for a leader by default. It should outlast an
+	// election. A longer wait delays the error when the cluster has no quorum.
 	defaultLeaderWait = 5 * time.Second
 	inProcessAddress  = "in-process"
-	inProcessBuffer   = 1 << 20 // bytes
+	// inProcessBufferBytes is the buffer size of an in-memory gRPC connection. A smaller buffer makes
+	// the sender of a shard block more often, and a larger one costs memory for each connection.
+	inProcessBufferBytes = 1 << 20
 )
 
-// checked fills in defaults and returns an error for settings that cannot work.
-func (c Config) checked() (Config, error) {
-	c.ID, c.Cluster = cmp.Or(c.ID, defaultID), cmp.Or(c.Cluster, defaultCluster)
+// validateAndFillDefaults returns a copy of the configuration with the defaults filled in, or an error
+// if the settings are invalid.
+func (c Config) validateAndFillDefaults() (Config, error) {
+	c.ID, c.Cluster = cmp.Or(c.ID, defaultCoordinatorID), cmp.Or(c.Cluster, defaultClusterName)
 	c.LeaderWait = cmp.Or(c.LeaderWait, defaultLeaderWait)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
 	if c.Metrics == nil {
@@ -146,10 +171,12 @@ func (c Config) checked() (Config, error) {
 	}
 	c.Members = slices.Clone(c.Members)
 	single := !slices.ContainsFunc(c.Members, func(p raftnode.Member) bool { return p.ID != c.ID })
+	hasPeers := !single || len(c.Join) > 0
+	hasRaftAddress := c.RaftListen != "" || c.RaftListener != nil || c.OnePort
 	switch {
 	case c.Listener == nil && c.Listen == "":
 		return c, errors.New("no address to listen on: give one such as :7070")
-	case (!single || len(c.Join) > 0) && c.RaftListen == "" && c.RaftListener == nil && !c.OnePort:
+	case hasPeers && !hasRaftAddress:
 		return c, errors.New("no address for Raft, which a cluster of several coordinators needs: give one such as :7071")
 	case c.carrier == nil && c.Embedded == nil && len(c.NATS) == 0:
 		return c, errors.New("no NATS server: give its URL, such as nats://127.0.0.1:4222, or run an embedded one")
@@ -175,36 +202,38 @@ func (c Config) checked() (Config, error) {
 	return c, nil
 }
 
-// alone reports whether this coordinator has no address that its log could give to others.
-func (c Config) alone() bool { return c.InProcess && !c.Replicated }
+// isStandalone reports whether this is an in-process coordinator that no other coordinator can join.
+// Its Raft log then records no network address for it.
+func (c Config) isStandalone() bool { return c.InProcess && !c.Replicated }
 
-// Listen opens a listener for Config.Listener.
-func Listen(address string) (net.Listener, error) { return listen("gRPC API", address) }
+// Listen opens a TCP listener for the gRPC API, which the caller can pass as Config.Listener.
+func Listen(address string) (net.Listener, error) { return listenTCP("gRPC API", address) }
 
-// listen opens a TCP listener.
-func listen(what, address string) (net.Listener, error) {
+// listenTCP opens a TCP listener. purpose names the listener in error messages.
+func listenTCP(purpose, address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if platform.InUse(err) {
-		_, port, _ := net.SplitHostPort(address) // it was good enough to listen on
-		return nil, fmt.Errorf("%s: port %s of %s is in use: stop the process that has it or choose another port", what, port, address)
+		_, port, _ := net.SplitHostPort(address) // the address is well formed, since only its port was in use
+		return nil, fmt.Errorf("%s: port %s of %s is in use: stop the process that has it or choose another port", purpose, port, address)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: listen on %s: %w: give a host:port of this machine", what, address, err)
+		return nil, fmt.Errorf("%s: listen on %s: %w: give a host:port of this machine", purpose, address, err)
 	}
 	return l, nil
 }
 
-// openListeners opens the configured listeners, and sets the address that others use. raft
-// is nil for a single coordinator.
-func (c *Config) openListeners() (calls, raft net.Listener, err error) {
-	if c.alone() && c.OnePort {
-		own := c.Listener.Addr().String()
-		c.Advertise = inProcessAddress // the run's log keeps one address, shared or not
-		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, own) }
+// openListeners opens the listeners for gRPC and Raft, and sets the advertised address. raft is nil if
+// no separate Raft address is configured.
+func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
+	if c.isStandalone() && c.OnePort {
+		selfAddress := c.Listener.Addr().String()
+		// The Raft log of a local run records the same address whether or not remote workers may join.
+		c.Advertise = inProcessAddress
+		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, selfAddress) }
 		return c.Listener, nil, nil
 	}
-	if c.alone() {
-		memory := bufconn.Listen(inProcessBuffer)
+	if c.isStandalone() {
+		memory := bufconn.Listen(inProcessBufferBytes)
 		c.Advertise = inProcessAddress
 		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }
 		return memory, nil, nil
@@ -212,26 +241,27 @@ func (c *Config) openListeners() (calls, raft net.Listener, err error) {
 	if c.dial == nil {
 		c.dial = rpc.DialTCP
 	}
-	if calls = c.Listener; calls == nil {
-		if calls, err = Listen(c.Listen); err != nil {
+	if grpcListener = c.Listener; grpcListener == nil {
+		if grpcListener, err = Listen(c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}
 	if raft = c.RaftListener; raft == nil && c.RaftListen != "" {
-		if raft, err = listen("Raft", c.RaftListen); err != nil {
-			return nil, nil, errors.Join(err, calls.Close())
+		if raft, err = listenTCP("Raft", c.RaftListen); err != nil {
+			return nil, nil, errors.Join(err, grpcListener.Close())
 		}
 	}
 	if c.OnePort {
-		c.Advertise = cmp.Or(c.Advertise, port.Reachable(calls.Addr()))
+		c.Advertise = cmp.Or(c.Advertise, port.Reachable(grpcListener.Addr()))
 		c.Members, c.named = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
 	}
-	c.Advertise = cmp.Or(c.Advertise, reachable(calls.Addr().String()))
-	return calls, raft, nil
+	c.Advertise = cmp.Or(c.Advertise, replaceWildcardHost(grpcListener.Addr().String()))
+	return grpcListener, raft, nil
 }
 
-// reachable replaces a host that means all interfaces with the machine's name.
-func reachable(address string) string {
+// replaceWildcardHost returns address with a wildcard host, such as 0.0.0.0 or "", replaced by the host
+// name.
+func replaceWildcardHost(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return address

@@ -17,62 +17,64 @@ import (
 	"convoy/keys"
 )
 
-// maxMessage limits a gRPC message in bytes. The longest one has a manifest.
-const maxMessage = core.MaxManifestBytes + 1<<20
+// maxMessageBytes limits the size of a gRPC message. The largest message carries a dataset's manifest,
+// so the limit is the largest manifest plus 1 MiB for the other fields.
+const maxMessageBytes = core.MaxManifestBytes + 1<<20
 
-// connections keeps one connection to each coordinator.
-type connections struct {
-	dial func(ctx context.Context, address string) (net.Conn, error)
-	keys *keys.Ring
-	uid  func() string // of the cluster; nil means none
+// connPool caches one gRPC client connection for each coordinator address. It is safe for concurrent
+// use.
+type connPool struct {
+	dial       func(ctx context.Context, address string) (net.Conn, error)
+	keyRing    *keys.Ring
+	clusterUID func() string // returns the cluster's unique ID for call headers; may be nil
 
-	mu     sync.Mutex
-	conns  map[string]*grpc.ClientConn
-	closed bool
+	mu             sync.Mutex // guards connsByAddress and closed
+	connsByAddress map[string]*grpc.ClientConn
+	closed         bool
 }
 
-// to returns the connection to an address. The first call dials it, and returns the error if
-// that fails.
-func (p *connections) to(address string) (grpc.ClientConnInterface, error) {
+// getConn returns the cached gRPC connection to an address. It creates the connection on first use.
+func (p *connPool) getConn(address string) (grpc.ClientConnInterface, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, fmt.Errorf("connect to %s: this coordinator stops", address)
 	}
-	if c, ok := p.conns[address]; ok {
+	if c, ok := p.connsByAddress[address]; ok {
 		return c, nil
 	}
-	c, err := rpc.Connect(address, p.keys, p.dial, grpc.WithPerRPCCredentials(p),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)))
+	c, err := rpc.Connect(address, p.keyRing, p.dial, grpc.WithPerRPCCredentials(p),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
-	if p.conns == nil {
-		p.conns = make(map[string]*grpc.ClientConn)
+	if p.connsByAddress == nil {
+		p.connsByAddress = make(map[string]*grpc.ClientConn)
 	}
-	p.conns[address] = c
+	p.connsByAddress[address] = c
 	return c, nil
 }
 
-// GetRequestMetadata names the cluster in a call, so that no other one at a member's address takes its
-// data. Held asks who is there.
-func (p *connections) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
-	if call, _ := credentials.RequestInfoFromContext(ctx); p.uid == nil || call.Method == api.Replicas_Held_FullMethodName || p.uid() == "" {
+// GetRequestMetadata adds the cluster's unique ID to each outgoing call. If a member's address has
+// passed to a coordinator of another cluster, that coordinator then rejects the call and its data. The
+// Held RPC carries no ID, because callers use it to find out which cluster runs at an address.
+func (p *connPool) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	if call, _ := credentials.RequestInfoFromContext(ctx); p.clusterUID == nil || call.Method == api.Replicas_Held_FullMethodName || p.clusterUID() == "" {
 		return nil, nil
 	}
-	return map[string]string{lineage.Header: p.uid()}, nil
+	return map[string]string{lineage.Header: p.clusterUID()}, nil
 }
 
-func (p *connections) RequireTransportSecurity() bool { return false }
+func (p *connPool) RequireTransportSecurity() bool { return false }
 
-func (p *connections) close() error {
+func (p *connPool) close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
 	var errs []error
-	for _, c := range p.conns {
+	for _, c := range p.connsByAddress {
 		errs = append(errs, c.Close())
 	}
-	p.conns = nil
+	p.connsByAddress = nil
 	return errors.Join(errs...)
 }

@@ -20,36 +20,37 @@ import (
 )
 
 func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequest) (*api.Deletion, error) {
-	if n := len(req.GetJobs()); n > mostListed {
-		return nil, status.Errorf(codes.InvalidArgument, "%d jobs in one call: want at most %d", n, mostListed)
+	if n := len(req.GetJobs()); n > maxJobsOrDatasetsPerCall {
+		return nil, status.Errorf(codes.InvalidArgument, "%d jobs in one call: want at most %d", n, maxJobsOrDatasetsPerCall)
 	}
-	log, reply := s.replica.FSM(), &api.Deletion{}
+	fsm, reply := s.replica.FSM(), &api.Deletion{}
 	var ids []string
 	for _, name := range req.GetJobs() {
-		if log.Deleted(name) {
+		if fsm.Deleted(name) {
 			continue
 		}
-		r, err := jobToDelete(log, name, req.GetDryRun())
-		denied := mayManage(ctx, "job "+r.GetSubmit().GetJob(), r.GetSubmit().GetOwner())
-		whole := log.FoldOf(r.GetSubmit().GetJob())
+		r, err := findJobToDelete(fsm, name, req.GetDryRun())
+		denied := checkCallerOwns(ctx, "job "+r.GetSubmit().GetJob(), r.GetSubmit().GetOwner())
+		parent := fsm.FoldOf(r.GetSubmit().GetJob())
 		switch {
 		case err != nil:
 			return nil, err
-		case req.GetSkipProtected() && (!log.Deletable(r) || control.Kept(r) || control.Kept(whole) || denied != nil):
+		case req.GetSkipProtected() && (isProtectedFromDeletion(fsm, r, parent) || denied != nil):
 			continue
 		case denied != nil:
 			return nil, denied
 		case !r.Phase.Ended():
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s has not ended: wait for it, or stop it with `coordinator job cancel %[1]s`", r.Submit.Job)
-		case !log.Deletable(r) && whole != nil:
-			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a fold of job %s, which has not ended: wait for it, or stop it with `coordinator job cancel %[2]s`", r.Submit.Job, whole.Submit.Job)
-		case !log.Deletable(r):
+		case !fsm.Deletable(r) && parent != nil:
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a fold of job %s, which has not ended: wait for it, or stop it with `coordinator job cancel %[2]s`", r.Submit.Job, parent.Submit.Job)
+		case !fsm.Deletable(r):
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a trial of sweep %s, which has not ended: wait for it, or stop it with `coordinator job sweep cancel %[2]s`", r.Submit.Job, r.Submit.Sweep)
 		}
-		for _, r := range append(log.Folds(r.Submit.Job), r) { // its folds go with it
-			if id := r.Submit.Job; log.Deletable(r) && !slices.Contains(ids, id) {
-				j := storedJob{JobRecord: r, bytes: s.sizes.of(s.cfg.Dir, r)}
-				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.usage()), reply.Bytes+j.bytes
+		// Deleting a cross-validation also deletes the jobs of its folds.
+		for _, r := range append(fsm.Folds(r.Submit.Job), r) {
+			if id := r.Submit.Job; fsm.Deletable(r) && !slices.Contains(ids, id) {
+				j := storedJob{JobRecord: r, diskBytes: s.jobSizes.diskBytes(s.cfg.Dir, r)}
+				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.usage()), reply.Bytes+j.diskBytes
 			}
 		}
 	}
@@ -59,30 +60,39 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 	return reply, s.deleteJobs(ctx, ids, nil)
 }
 
-// jobToDelete accepts no beginning of an ID: repeating a command must not delete another job.
-func jobToDelete(log *control.FSM, name string, byName bool) (*api.JobRecord, error) {
-	if r := log.Job(name); r != nil {
+// isProtectedFromDeletion reports whether a bulk deletion must skip a job: the job or its sweep or
+// cross-validation has not ended, or the job or its parent has the tag "keep". parent is the
+// cross-validation of which the job is a fold, or nil.
+func isProtectedFromDeletion(fsm *control.FSM, r, parent *api.JobRecord) bool {
+	return !fsm.Deletable(r) || control.Kept(r) || control.Kept(parent)
+}
+
+// findJobToDelete finds a job by its full ID or, if byName is true, by a unique name. It accepts no
+// prefix of an ID, because repeating the command could then delete a different job.
+func findJobToDelete(fsm *control.FSM, name string, byName bool) (*api.JobRecord, error) {
+	if r := fsm.Job(name); r != nil {
 		return r, nil
 	}
-	if log.Sweep(name) != nil {
+	if fsm.Sweep(name) != nil {
 		return nil, status.Errorf(codes.NotFound, "%s is a sweep: delete its trials with `coordinator job delete --where sweep=%[1]s`", name)
 	}
-	var called []*api.JobRecord
-	for _, r := range log.Jobs() {
+	var named []*api.JobRecord
+	for _, r := range fsm.Jobs() {
 		if byName && r.Submit.Name == name {
-			called = append(called, r)
+			named = append(named, r)
 		}
 	}
-	switch len(called) {
+	switch len(named) {
 	case 0:
 		return nil, status.Errorf(codes.NotFound, "there is no job %.80q: deleting needs the whole id or name; `coordinator job list` shows them", name)
 	case 1:
-		return called[0], nil
+		return named[0], nil
 	}
-	return nil, status.Errorf(codes.NotFound, "%d jobs have the name %q, such as %s and %s: give their ids, or choose them with --where", len(called), name, called[0].Submit.Job, called[1].Submit.Job)
+	return nil, status.Errorf(codes.NotFound, "%d jobs have the name %q, such as %s and %s: give their ids, or choose them with --where", len(named), name, named[0].Submit.Job, named[1].Submit.Job)
 }
 
-// deleteJobs writes a deletion to the log. policy is nil if a user asked for it.
+// deleteJobs proposes a Raft entry that deletes jobs. policy is the retention policy that selected the
+// jobs, or nil if a user asked for the deletion.
 func (s *storageService) deleteJobs(ctx context.Context, ids []string, policy *api.Retention) error {
 	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: ids, Policy: policy}}}); err != nil {
 		return err
@@ -97,12 +107,13 @@ func (s *storageService) deleteJobs(ctx context.Context, ids []string, policy *a
 	return nil
 }
 
-// freeID returns the ID for a request's job. If another job has or had the usual one, it tries
-// others in a fixed order, so that every retry arrives at the same.
-func (s *jobService) freeID(name, requestID string) string {
-	log, id := s.replica.FSM(), job.ID(name, requestID)
+// unusedJobID derives a job's ID from its name and request ID. If that ID belongs to another job, even
+// a deleted one, unusedJobID tries alternatives in a fixed order. So every retry of a request gets the
+// same ID.
+func (s *jobService) unusedJobID(name, requestID string) string {
+	fsm, id := s.replica.FSM(), job.ID(name, requestID)
 	for n := 1; ; n++ {
-		if r := log.Job(id); r == nil && !log.Deleted(id) || r.GetSubmit().GetRequestId() == requestID {
+		if r := fsm.Job(id); r == nil && !fsm.Deleted(id) || r.GetSubmit().GetRequestId() == requestID {
 			return id
 		}
 		id = job.ID(name, fmt.Sprint(requestID, " ", n))
@@ -113,14 +124,15 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 	if !req.GetDryRun() {
 		sum, err := digest.Parse(req.GetSet())
 		if err != nil {
-			return nil, invalid(err)
+			return nil, invalidArgument(err)
 		}
-		if s.replica.FSM().Sets()[sum].Deletions != req.GetDeletions() { // a retry
+		// If the dataset's deletion count has changed, it is already deleted and this call is a retry.
+		if s.replica.FSM().Sets()[sum].Deletions != req.GetDeletions() {
 			return &api.Deletion{}, nil
 		}
 	}
-	v := s.inventory()
-	set, err := v.setToDelete(req.GetSet())
+	v := s.buildInventory()
+	set, err := v.findDatasetToDelete(req.GetSet())
 	if err != nil {
 		return nil, err
 	}
@@ -131,53 +143,60 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 		set.Deletions = req.GetDeletions()
 	}
 	reply := &api.Deletion{}
-	for _, going := range append(v.foldCopies(set.Manifest), set) { // the copies first, so that a retry finds them
+	// Delete the folds' copies before the original dataset, so that a retry can still find them.
+	for _, dataset := range append(v.unusedFoldDatasets(set.Manifest), set) {
 		if !req.GetDryRun() {
-			if err := s.deleteSet(ctx, going, nil); err != nil {
+			if err := s.deleteDataset(ctx, dataset, nil); err != nil {
 				return nil, err
 			}
 		}
-		reply.Sets, reply.Bytes = append(reply.Sets, going), reply.Bytes+going.OwnBytes
+		reply.Sets, reply.Bytes = append(reply.Sets, dataset), reply.Bytes+dataset.OwnBytes
 	}
 	return reply, nil
 }
 
-// foldCopies returns the copies of a data set that the folds of its jobs have trained on, unless a job
-// still needs them.
-func (v *inventory) foldCopies(manifest string) (copies []*api.SetUsage) {
+// unusedFoldDatasets returns the per-fold copies that cross-validations have made of a dataset. It
+// leaves out the copies that a job still needs.
+func (v *storageInventory) unusedFoldDatasets(manifest string) (copies []*api.SetUsage) {
 	for _, j := range v.jobs {
-		set, stored := v.sets[j.DataSet]
-		if stored && j.foldOf.GetDataSet() == manifest && set.NeededBy == "" && !slices.Contains(copies, set.SetUsage) {
+		set, stored := v.datasetsByDigest[j.DataSet]
+		isFoldCopy := stored && j.crossValidationJob.GetDataSet() == manifest
+		if isFoldCopy && set.NeededBy == "" && !slices.Contains(copies, set.SetUsage) {
 			copies = append(copies, set.SetUsage)
 		}
 	}
 	return copies
 }
 
-// setToDelete finds a data set or a blob. Blobs have no names of their own. But earlier releases
-// listed them under one, so that is accepted if no data set has it.
-func (v *inventory) setToDelete(name string) (*api.SetUsage, error) {
-	const leastDigits = 8
-	fits := slices.DeleteFunc(v.largestSets(), func(s storedSet) bool {
-		return (name == "" || s.Name != name) && (len(name) < leastDigits || !strings.HasPrefix(s.Manifest, name))
+// findDatasetToDelete finds a dataset or a blob (stored weights) by its name, or by a prefix of its
+// manifest's digest. Blobs have no individual names, but older releases listed them under a name. So a
+// blob matches only if no dataset does.
+func (v *storageInventory) findDatasetToDelete(name string) (*api.SetUsage, error) {
+	const minDigestPrefixLen = 8
+	matches := slices.DeleteFunc(v.datasetsLargestFirst(), func(s storedDataset) bool {
+		matchesName := name != "" && s.Name == name
+		matchesDigest := len(name) >= minDigestPrefixLen && strings.HasPrefix(s.Manifest, name)
+		return !matchesName && !matchesDigest
 	})
-	if sets := slices.DeleteFunc(slices.Clone(fits), storedSet.IsBlob); len(sets) > 0 {
-		fits = sets
+	if sets := slices.DeleteFunc(slices.Clone(matches), storedDataset.IsBlob); len(sets) > 0 {
+		matches = sets
 	}
 	switch {
-	case len(fits) == 1:
-		return fits[0].SetUsage, nil
-	case len(fits) > 1:
-		choices := versions.Describe(lists.Map(fits, func(s storedSet) *api.SetUsage { return s.SetUsage }))
-		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(fits), choices)
+	case len(matches) == 1:
+		return matches[0].SetUsage, nil
+	case len(matches) > 1:
+		choices := versions.Describe(lists.Map(matches, func(s storedDataset) *api.SetUsage { return s.SetUsage }))
+		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(matches), choices)
 	case core.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
 	}
-	return nil, status.Errorf(codes.NotFound, "there is no data set %.80q: give a name or at least %d digits of a manifest from `coordinator data list`", name, leastDigits)
+	return nil, status.Errorf(codes.NotFound, "there is no data set %.80q: give a name or at least %d digits of a manifest from `coordinator data list`", name, minDigestPrefixLen)
 }
 
-// deleteSet is deleteJobs for a set.
-func (s *storageService) deleteSet(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
+// deleteDataset proposes a Raft entry that deletes a dataset. policy is the retention policy that
+// selected the dataset, or nil if a user asked for the deletion. It fails if a new job needs the
+// dataset.
+func (s *storageService) deleteDataset(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
 	sum, err := digest.Parse(set.Manifest)
 	if err == nil {
 		err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataDelete{DataDelete: &api.DataDelete{Manifest: set.Manifest, Deletions: set.Deletions, Policy: policy}}})

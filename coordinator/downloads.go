@@ -16,66 +16,74 @@ import (
 )
 
 const (
-	// maxDownloads is how many answers with shards or images may be in memory: two for each worker
-	// that the estimate of a job's memory counts.
-	maxDownloads = 2 * leastSummed
-	// downloadLimit is how long an answer counts at most, so that stalled receivers block nobody.
-	downloadLimit = 10 * time.Second
+	// maxConcurrentDownloads limits how many responses with shards or images are in memory at a time.
+	// It allows two for each of the baseLeaderFanIn workers that a job's memory estimate counts.
+	maxConcurrentDownloads = 2 * baseLeaderFanIn
+	// downloadSlotTimeout is the longest time that one response occupies a download slot. Without it,
+	// stalled receivers would block all other downloads. A much shorter time would free the slots of
+	// responses that are still in memory.
+	downloadSlotTimeout = 10 * time.Second
 )
 
-// downloads bounds the memory of data that is on its way to workers, however many ask. gRPC keeps
-// an answer until the link has taken it, long after its handler has returned. Only the answer's
-// buffer learns when that is, so downloads is a codec too.
-type downloads struct {
+// downloadLimiter bounds the memory of the shard and image responses that are being sent to workers,
+// however many workers ask. Each response occupies a slot of a semaphore. gRPC holds a response until
+// the network has taken it, long after the handler has returned, and signals that only by freeing the
+// encoded buffer. So downloadLimiter is both an interceptor, which acquires the slot, and a codec,
+// whose buffer releases the slot.
+type downloadLimiter struct {
 	encoding.CodecV2
-	turns chan struct{}
+	slots chan struct{}
 }
 
-func newDownloads(most int) downloads {
-	return downloads{encoding.GetCodecV2(protocodec.Name), make(chan struct{}, most)}
+func newDownloadLimiter(maxSlots int) downloadLimiter {
+	return downloadLimiter{encoding.GetCodecV2(protocodec.Name), make(chan struct{}, maxSlots)}
 }
 
-// download is an answer that has a turn. As the pool of its own buffer, it ends the turn.
-type download struct {
+// limitedResponse is a gRPC response that occupies a download slot. It acts as the pool of its own
+// encoded buffer, so it can release the slot when gRPC frees that buffer.
+type limitedResponse struct {
 	mem.NopBufferPool
-	answer proto.Message
-	end    func()
+	response    proto.Message
+	releaseSlot func()
 }
 
-// Put ends the turn.
-func (d download) Put(*[]byte) { d.end() }
+// Put releases the download slot. gRPC calls Put when it has finished with the response's buffer.
+func (r limitedResponse) Put(*[]byte) { r.releaseSlot() }
 
-// limit lets a call for data wait for a turn.
-func (d downloads) limit(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+// interceptUnary makes a request for a shard or for images wait for a download slot. Other requests
+// pass straight through.
+func (d downloadLimiter) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	_, shard := req.(*api.FetchShardRequest)
 	if examples, _ := req.(*api.FetchExamplesRequest); !shard && !examples.GetImages() {
 		return handler(ctx, req)
 	}
 	select {
-	case d.turns <- struct{}{}:
+	case d.slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	release := sync.OnceFunc(func() { <-d.turns })
-	timer := time.AfterFunc(downloadLimit, release)
-	end := func() { timer.Stop(); release() }
-	answer, err := handler(ctx, req)
+	release := sync.OnceFunc(func() { <-d.slots })
+	timer := time.AfterFunc(downloadSlotTimeout, release)
+	releaseSlot := func() { timer.Stop(); release() }
+	resp, err := handler(ctx, req)
 	if err != nil {
-		end()
+		releaseSlot()
 		return nil, err
 	}
-	return download{answer: answer.(proto.Message), end: end}, nil
+	return limitedResponse{response: resp.(proto.Message), releaseSlot: releaseSlot}, nil
 }
 
-// Marshal encodes a message or a download.
-func (d downloads) Marshal(v any) (mem.BufferSlice, error) {
-	own, is := v.(download)
-	if !is {
+// Marshal encodes a protobuf message. For a limitedResponse, it returns a buffer that releases the
+// download slot when gRPC frees it.
+func (d downloadLimiter) Marshal(v any) (mem.BufferSlice, error) {
+	limited, ok := v.(limitedResponse)
+	if !ok {
 		return d.CodecV2.Marshal(v)
 	}
-	b, err := proto.Marshal(own.answer)
-	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC does not give a small buffer back
-		own.end()
+	b, err := proto.Marshal(limited.response)
+	// gRPC never returns a small buffer to its pool, so the slot must be released here.
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) {
+		limited.releaseSlot()
 	}
-	return mem.BufferSlice{mem.NewBuffer(&b, own)}, err
+	return mem.BufferSlice{mem.NewBuffer(&b, limited)}, err
 }

@@ -22,11 +22,11 @@ func (imageServer) FetchExamples(_ context.Context, req *api.FetchExamplesReques
 	return &api.FetchExamplesResponse{Images: [][]byte{make([]byte, req.Shards[0].Examples[0])}}, nil
 }
 
-// An answer keeps its turn until it is sent, or until its receiver has gone.
+// A response occupies its download slot until it is sent, or until its receiver has gone.
 func TestDownloadsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, listener := newDownloads(2), bufconn.Listen(1<<10)
-		server := grpc.NewServer(grpc.ForceServerCodecV2(d), grpc.UnaryInterceptor(d.limit))
+		d, listener := newDownloadLimiter(2), bufconn.Listen(1<<10)
+		server := grpc.NewServer(grpc.ForceServerCodecV2(d), grpc.UnaryInterceptor(d.interceptUnary))
 		api.RegisterExamplesServer(server, imageServer{})
 		go func() { _ = server.Serve(listener) }() // it ends with Stop
 		defer server.Stop()
@@ -41,8 +41,8 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		}
 		expect := func(what string, turns int) {
 			t.Helper()
-			if synctest.Wait(); len(d.turns) != turns {
-				t.Errorf("%s, %d turns are taken, want %d", what, len(d.turns), turns)
+			if synctest.Wait(); len(d.slots) != turns {
+				t.Errorf("%s, %d turns are taken, want %d", what, len(d.slots), turns)
 			}
 		}
 		for _, bytes := range []uint32{10, 1 << 20, 1 << 20, 1 << 20} {
@@ -65,7 +65,7 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		leave()
 		expect("after they have gone", 0)
 		stall(t.Context())
-		time.Sleep(2 * downloadLimit)
+		time.Sleep(2 * downloadSlotTimeout)
 		expect("after the limit", 0)
 	})
 }

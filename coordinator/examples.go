@@ -16,10 +16,12 @@ import (
 	"convoy/internal/lists"
 )
 
-// mostExamples limits a call of FetchExamples.
-const mostExamples = 1 << 16
+// maxExamplesPerRequest limits the examples in one FetchExamples call. It bounds the size of a response
+// that has only labels and digests; images have a separate limit in bytes.
+const maxExamplesPerRequest = 1 << 16
 
-// exampleService streams single examples of this coordinator's shards to workers.
+// exampleService implements the gRPC service api.Examples. It lets workers fetch individual training
+// examples instead of complete shards.
 type exampleService struct {
 	api.UnimplementedExamplesServer
 	shards *shardService
@@ -29,14 +31,14 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 	shards, count := make([]digest.Sum, len(req.GetShards())), 0
 	for k, wanted := range req.GetShards() {
 		var err error
-		if shards[k], err = sumOf(wanted.GetSha256()); err != nil {
+		if shards[k], err = parseDigest(wanted.GetSha256()); err != nil {
 			return nil, err
 		}
-		if count += len(wanted.GetExamples()); count > mostExamples {
-			return nil, status.Errorf(codes.InvalidArgument, "more than %d examples: ask for fewer at a time", mostExamples)
+		if count += len(wanted.GetExamples()); count > maxExamplesPerRequest {
+			return nil, status.Errorf(codes.InvalidArgument, "more than %d examples: ask for fewer at a time", maxExamplesPerRequest)
 		}
 	}
-	ctx, cancel := inTime(ctx)
+	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 	parts := make([]*api.FetchExamplesResponse, len(shards))
 	var bytes atomic.Int64
@@ -44,7 +46,7 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 	reads.SetLimit(place.Requests)
 	for k, shard := range shards {
 		reads.Go(func() (err error) {
-			parts[k], err = s.ofShard(ctx, req, shard, req.Shards[k].GetExamples(), &bytes)
+			parts[k], err = s.readShardExamples(ctx, req, shard, req.Shards[k].GetExamples(), &bytes)
 			return err
 		})
 	}
@@ -59,13 +61,14 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 	return reply, nil
 }
 
-// ofShard answers the part of a request that concerns one shard. bytes counts the images of all parts.
-func (s *exampleService) ofShard(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, which []uint32, bytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
-	found, err := s.shards.index.Examples(ctx, shard, lists.Map(which, func(i uint32) int { return int(i) }))
+// readShardExamples reads the requested examples of one shard. bytes is a counter that all shards of
+// the request share, and that limits the total size of the images.
+func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, indices []uint32, bytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
+	found, err := s.shards.index.Examples(ctx, shard, lists.Map(indices, func(i uint32) int { return int(i) }))
 	if errors.Is(err, shardindex.ErrNoExample) {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	} else if err != nil {
-		return nil, s.shards.missing(err)
+		return nil, s.shards.handleReadError(err)
 	}
 	reply := &api.FetchExamplesResponse{}
 	for k, e := range found {
@@ -79,12 +82,12 @@ func (s *exampleService) ofShard(ctx context.Context, req *api.FetchExamplesRequ
 		if !req.GetImages() {
 			continue
 		}
-		if bytes.Add(int64(e.Size)) > maxShard {
-			return nil, status.Errorf(codes.InvalidArgument, "examples of more than %d bytes: ask for fewer at a time", maxShard)
+		if bytes.Add(int64(e.Size)) > maxShardBytes {
+			return nil, status.Errorf(codes.InvalidArgument, "examples of more than %d bytes: ask for fewer at a time", maxShardBytes)
 		}
-		image, err := s.shards.store.Image(ctx, place.Example{Shard: shard, Number: int(which[k]), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+		image, err := s.shards.store.Image(ctx, place.Example{Shard: shard, Number: int(indices[k]), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
 		if err != nil {
-			return nil, s.shards.missing(err)
+			return nil, s.shards.handleReadError(err)
 		}
 		reply.Images = append(reply.Images, image)
 	}

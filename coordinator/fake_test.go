@@ -45,7 +45,7 @@ type fakeGroup struct {
 
 // fake is one replica's view of the group.
 type fake struct {
-	room []ps.Room
+	memory []ps.Room
 	api.UnimplementedReplicasServer
 	group *fakeGroup
 	id    string
@@ -197,7 +197,7 @@ func (f *fake) Changed() <-chan struct{} {
 	return f.group.changed
 }
 
-func (f *fake) Room(context.Context) []ps.Room { return f.room }
+func (f *fake) Room(context.Context) []ps.Room { return f.memory }
 
 func (f *fake) Members() []raftnode.Member {
 	if f.group == nil {
@@ -232,7 +232,7 @@ func (f *fake) RemoveMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// TransferLeadership hands over to id, or to the first other member.
+// TransferLeadership makes id the leader, or else the first other member.
 func (f *fake) TransferLeadership(_ context.Context, id string) error {
 	for _, m := range f.Members() {
 		if id == "" && m.ID != f.id {
@@ -243,7 +243,7 @@ func (f *fake) TransferLeadership(_ context.Context, id string) error {
 	return nil
 }
 
-// Status names the replica that answers, so that a test sees which did.
+// Status names the replica that responds, so that a test sees which did.
 func (f *fake) Status(context.Context) *api.ClusterStatus {
 	leader, _, _ := f.Leader()
 	return &api.ClusterStatus{Cluster: "answered by " + f.id, Leader: leader}
@@ -334,7 +334,7 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 		ID: id, Dir: c.t.TempDir(), Listener: c.network.listen(id), Members: all, LeaderWait: wait,
 		RaftListener: bufconn.Listen(1), // the fakes have no Raft
 		carrier:      bus.NewLocal(), dial: c.network.dial,
-		open: func(Config, net.Listener, *connections) (replica, error) { return f, nil },
+		open: func(Config, net.Listener, *connPool) (replica, error) { return f, nil },
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -355,8 +355,8 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 // conn connects a client to one replica.
 func (c *cluster) conn(id string) grpc.ClientConnInterface {
 	c.t.Helper()
-	p := &connections{dial: c.network.dial}
-	conn, err := p.to(id)
+	p := &connPool{dial: c.network.dial}
+	conn, err := p.getConn(id)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -378,7 +378,7 @@ func (c *cluster) ctx() context.Context {
 
 const digitsJob = "model: lenet-relu\ndata: digits\n"
 
-// submit hands in a job through the replica and returns its id.
+// submit submits a job through the replica and returns its id.
 func (c *cluster) submit(id string) string {
 	c.t.Helper()
 	reply, err := c.jobs(id).Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-01", JobFile: []byte(digitsJob)})

@@ -25,25 +25,31 @@ import (
 	"convoy/internal/system/disk"
 )
 
-// featureService divides the frozen layers' pass among a job's workers, and keeps the results.
-type featureService struct {
+// featureCacheService implements the gRPC service api.Features. Features are the outputs of a network's
+// frozen layers. The service divides their extraction among a job's workers, and caches the results. It
+// is safe for concurrent use.
+type featureCacheService struct {
 	api.UnimplementedFeaturesServer
-	shards *shardService
-	cache  *features.Cache
-	news   chan struct{} // a worker was quarantined, or the sets have changed
+	shards          *shardService
+	cache           *features.Cache
+	cleanupRequests chan struct{} // signalled when a worker is quarantined or the datasets change
 
-	collected uint64 // the deletions of all sets when features were last collected; tidy owns it
+	// deletionsAtLastGC is the cluster's total count of dataset deletions at the last garbage
+	// collection of the feature cache. Only the goroutine of runCacheCleanup uses it.
+	deletionsAtLastGC uint64
 }
 
-func openFeatures(shards *shardService) *featureService {
-	s, n := &featureService{shards: shards, news: make(chan struct{}, 1)}, shards.node
+func openFeatureCacheService(shards *shardService) *featureCacheService {
+	s, n := &featureCacheService{shards: shards, cleanupRequests: make(chan struct{}, 1)}, shards.serviceBase
 	dir := cmp.Or(n.cfg.FeatureCache, filepath.Join(n.cfg.Dir, rundir.Features))
-	if n.cfg.FeatureCache != "" && os.MkdirAll(dir, 0o700) != nil { // workers should share their pass all the same
+	// If the configured cache folder is unusable, fall back to the data folder, so that the workers can
+	// still share the feature extraction.
+	if n.cfg.FeatureCache != "" && os.MkdirAll(dir, 0o700) != nil {
 		dir = filepath.Join(n.cfg.Dir, rundir.Features)
 	}
-	s.cache = features.New(features.Options{Dir: dir, Limit: features.MaxBytes, Examples: s.examples, Room: func(bytes int64) error {
-		if d := n.space(); n.cfg.FeatureCache == "" && short(d, bytes) {
-			return errors.New(shortage(d))
+	s.cache = features.New(features.Options{Dir: dir, Limit: features.MaxBytes, Examples: s.listExamples, Room: func(bytes int64) error {
+		if d := n.measureDisk(); n.cfg.FeatureCache == "" && isLowOnSpace(d, bytes) {
+			return errors.New(lowSpaceMessage(d))
 		}
 		return disk.Room(dir, bytes)
 	}})
@@ -51,8 +57,8 @@ func openFeatures(shards *shardService) *featureService {
 	return s
 }
 
-func (s *featureService) ShareFeatures(ctx context.Context, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
-	if who := caller(ctx); who.Role != "" && !who.Works(req.Worker) {
+func (s *featureCacheService) ShareFeatures(ctx context.Context, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
+	if who := callerIdentity(ctx); who.Role != "" && !who.Works(req.Worker) {
 		return nil, status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, req.Worker)
 	}
 	record := s.shards.replica.FSM().Job(req.Job)
@@ -61,14 +67,14 @@ func (s *featureService) ShareFeatures(ctx context.Context, req *api.ShareFeatur
 	case err != nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "there is no job %.80q with a stored data set", req.Job)
 	case req.Unfamiliar > 0:
-		return &api.ShareFeaturesResponse{}, s.noteUnfamiliar(ctx, record, req.Unfamiliar)
+		return &api.ShareFeaturesResponse{}, s.recordExamplesExcludedByTeacher(ctx, record, req.Unfamiliar)
 	case record.Submit.Audit > 0:
 		return nil, status.Error(codes.FailedPrecondition, "a job with audits trusts no other worker's features")
 	}
 	reply, err := s.cache.Share(ctx, manifest, req)
 	switch {
 	case errors.Is(err, features.ErrInvalid):
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	case err != nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s: %v", s.shards.cfg.ID, err)
 	}
@@ -80,12 +86,15 @@ func (s *featureService) ShareFeatures(ctx context.Context, req *api.ShareFeatur
 	return reply, nil
 }
 
-// examples is features.Options.Examples. It fetches the shards that this coordinator lacks.
-func (s *featureService) examples(manifest digest.Sum, split string) (all []features.Example, err error) {
-	if s.shards.deletedSet(manifest) { // a late worker must not bring its features back
+// listExamples returns the image digest and the label of each example in one split of a dataset. It
+// first fetches the shards that are missing on this coordinator.
+func (s *featureCacheService) listExamples(manifest digest.Sum, split string) (all []features.Example, err error) {
+	// A worker that lags behind must not put the features of a deleted dataset back into the cache.
+	if s.shards.isDatasetDeleted(manifest) {
 		return nil, fmt.Errorf("data set %.12s is deleted", manifest)
 	}
-	if err := s.shards.completeSet(context.Background(), manifest); err != nil { // each fetch has a limit
+	// The context needs no deadline, because each fetch from a peer has its own timeout.
+	if err := s.shards.fetchMissingData(context.Background(), manifest); err != nil {
 		return nil, err
 	}
 	m, err := s.shards.store.Manifest(manifest)
@@ -108,50 +117,52 @@ func (s *featureService) examples(manifest digest.Sum, split string) (all []feat
 	return all, reads.Wait()
 }
 
-// quarantined is ps.Config.Quarantined.
-func (s *featureService) quarantined(worker, incarnation string) {
+// onWorkerQuarantined marks the cached features of a quarantined worker as untrusted, and schedules
+// their removal. The replica calls it, so it must not block.
+func (s *featureCacheService) onWorkerQuarantined(worker, incarnation string) {
 	if s.cache.Distrust(worker, incarnation) {
-		s.wake()
+		s.requestCleanup()
 	}
 }
 
-// wake makes tidy look again.
-func (s *featureService) wake() {
+// requestCleanup wakes the goroutine that cleans up the feature cache. It never blocks.
+func (s *featureCacheService) requestCleanup() {
 	select {
-	case s.news <- struct{}{}:
-	default: // it will look
+	case s.cleanupRequests <- struct{}{}:
+	default: // a cleanup is already pending
 	}
 }
 
-// tidyEvery is the longest pause of tidy. It is also how long a collection waits for the replica to
-// catch up: until then its log and its store may lack sets that need features.
-const tidyEvery = time.Minute
+// featureCleanupInterval is the longest time between two cleanups of the feature cache. It also limits
+// how long a garbage collection waits for the replica to catch up. A lagging replica may not know all
+// datasets yet, and would drop features that are still needed.
+const featureCleanupInterval = time.Minute
 
-// tidy removes the features of deleted sets and of quarantined workers, and frees the memory of ended
-// passes, until ctx ends.
-func (s *featureService) tidy(ctx context.Context) {
-	pause, woken := tidyEvery, time.Time{}
+// runCacheCleanup removes the cached features of deleted datasets and of quarantined workers, and frees
+// the memory of feature extractions that have ended. It returns when ctx ends.
+func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
+	pause, waitingSince := featureCleanupInterval, time.Time{}
 	for {
 		select {
-		case <-s.news:
+		case <-s.cleanupRequests:
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
 		err := s.cache.Tidy()
-		if pause == tidyEvery {
-			woken = time.Now()
+		if pause == featureCleanupInterval {
+			waitingSince = time.Now()
 		}
-		pause = tidyEvery
-		switch deletions := s.deletions(); {
-		case deletions == s.collected:
-		case s.shards.replica.Unready() != "" && time.Since(woken) < tidyEvery:
-			pause = fetchPause
+		pause = featureCleanupInterval
+		switch deletions := s.countDatasetDeletions(); {
+		case deletions == s.deletionsAtLastGC:
+		case s.shards.replica.Unready() != "" && time.Since(waitingSince) < featureCleanupInterval:
+			pause = minShardAntiEntropyInterval
 		default:
-			failed := s.cache.Collect(func() (features.Images, error) { return s.storedImages(ctx) })
+			failed := s.cache.Collect(func() (features.Images, error) { return s.listStoredImages(ctx) })
 			err = errors.Join(err, failed)
 			if failed == nil {
-				s.collected = deletions
+				s.deletionsAtLastGC = deletions
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -160,9 +171,10 @@ func (s *featureService) tidy(ctx context.Context) {
 	}
 }
 
-// deletions counts how often the cluster has deleted a set. It is 0 for a run, whose features may
-// be in the user's cache among those of other runs.
-func (s *featureService) deletions() (n uint64) {
+// countDatasetDeletions returns how many dataset deletions the cluster has committed. A change of that
+// count triggers the feature cache's garbage collection. The count is always 0 for a local run and for
+// a configured cache folder, because such a cache may also hold the features of other runs.
+func (s *featureCacheService) countDatasetDeletions() (n uint64) {
 	if s.shards.cfg.InProcess || s.shards.cfg.FeatureCache != "" {
 		return 0
 	}
@@ -172,12 +184,13 @@ func (s *featureService) deletions() (n uint64) {
 	return n
 }
 
-// storedImages lists the images of the cluster's sets. It leaves out what it cannot read here, so that
-// a damaged set cannot keep the features of a deleted one. It reads nothing at a place: a pass would
-// have indexed those shards.
-func (s *featureService) storedImages(ctx context.Context) (features.Images, error) {
+// listStoredImages returns the digests of the images in all committed datasets. Garbage collection
+// keeps only the features of these images. Unreadable shards are skipped, so that one damaged dataset
+// cannot block the collection. Shards in a shared folder or in S3 are not read: if features had been
+// extracted from such a shard, its index would be on this disk.
+func (s *featureCacheService) listStoredImages(ctx context.Context) (features.Images, error) {
 	images := features.Images{}
-	for _, sum := range s.shards.committedSets() {
+	for _, sum := range s.shards.committedDatasets() {
 		m, err := s.shards.store.Manifest(sum)
 		if err != nil || m.IsBlob() {
 			continue
@@ -186,7 +199,7 @@ func (s *featureService) storedImages(ctx context.Context) (features.Images, err
 			if !s.shards.index.Has(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
 				continue
 			}
-			examples, _ := s.shards.index.All(ctx, shard) // none after an error
+			examples, _ := s.shards.index.All(ctx, shard) // an unreadable shard contributes no examples
 			for _, e := range examples {
 				images.Add(e.Sum)
 			}

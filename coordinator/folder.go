@@ -14,21 +14,23 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// Other users of the machine may not read data sets, checkpoints and logs. The folder of
-// `coordinator train` stays readable, so that its user can share the model, the result
-// and plots, which need the names of the classes in data/manifests.
+// Other users of the host must not read datasets, checkpoints and logs. A coordinator's data folder,
+// whose usual entries are knownDataFolderEntries, is private as a whole. In the folder of `coordinator
+// train` only privateRunSubfolders are private, so that the user can share the model, the result and
+// the plots. The plots need the class names in data/manifests, which therefore stays readable.
 var (
-	ownEntries  = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, rundir.Key, rundir.Authority, keys.RevokedFile, keys.SiteFile, "lost+found"}
-	runsPrivate = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
+	knownDataFolderEntries = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, rundir.Key, rundir.Authority, keys.RevokedFile, keys.SiteFile, "lost+found"}
+	privateRunSubfolders   = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
 )
 
-// closeFolder keeps other users out of the run folder, whatever the umask.
-func (c Config) closeFolder() error {
+// restrictFolderPermissions denies other users of the host access to the data folder, whatever the
+// umask. For a local run, it restricts only the private subfolders.
+func (c Config) restrictFolderPermissions() error {
 	if !c.InProcess {
-		return host.Private(c.Dir, ownEntries...)
+		return host.Private(c.Dir, knownDataFolderEntries...)
 	}
-	private := runsPrivate
-	if rundir.Exists(filepath.Join(c.Dir, rundir.Cache)) { // only runs of earlier releases have one
+	private := privateRunSubfolders
+	if rundir.Exists(filepath.Join(c.Dir, rundir.Cache)) { // only the runs of older releases have a cache subfolder
 		private = append(slices.Clip(private), rundir.Cache)
 	}
 	for _, name := range private {
@@ -39,17 +41,18 @@ func (c Config) closeFolder() error {
 	return nil
 }
 
-// forgetTasks removes the replicas of an allocation that has ended from the log of its run. Their
-// folders are gone. A step that only they had is computed again, with the same result.
-func (c Config) forgetTasks() error {
+// resetDistributedRunMembers makes this coordinator the only Raft member when a distributed run is
+// resumed. The other replicas ran in a scheduler allocation that has ended, and their data folders are
+// gone. A step that only those replicas held is computed again, with the same result.
+func (c Config) resetDistributedRunMembers() error {
 	if !c.InProcess || len(c.Join) > 0 || !rundir.IsDistributed(c.Dir) {
 		return nil
 	}
 	return ps.Isolate(c.Dir, raftnode.Member{ID: c.ID, Address: inProcessAddress, Voter: true})
 }
 
-// Remains opens the data folder of a stopped coordinator and calls do with what it has of
-// its cluster. It locks the folder for that time.
+// Remains opens the data folder of a stopped coordinator, and calls do with the cluster identity and
+// the Raft state that the folder holds. The folder is locked until do returns.
 func Remains(dir string, do func(*ps.Remains) error) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)

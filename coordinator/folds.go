@@ -27,76 +27,91 @@ import (
 )
 
 const (
-	heldOutPiece = 1 << 20                // bytes of an answer
-	heldOutPoll  = 200 * time.Millisecond // how long a call waits for the result
-	storeAgain   = time.Second            // after a majority could not store a result
+	// maxHeldOutResponseBytes limits the part of the predictions file that one HeldOut response
+	// carries. It keeps the response well below gRPC's message limit.
+	maxHeldOutResponseBytes = 1 << 20
+	// heldOutPollInterval is how long a HeldOut call waits for the predictions before it returns only
+	// the progress. It sets the rate at which a client polls.
+	heldOutPollInterval = 200 * time.Millisecond
+	// foldResultRetryDelay is the wait after a quorum failed to store a cross-validation's result. It
+	// keeps the retries from spinning while coordinators are down.
+	foldResultRetryDelay = time.Second
 )
 
-// foldService evaluates the folds of cross-validations while this coordinator leads, one job at a time. A
-// majority stores the held-out predictions as a blob, and the log records their figures. The file in the
-// job's folder is a cache of that blob. Before control.FoldsVersion it is the only copy.
-type foldService struct {
+// crossValidationService implements the gRPC service api.Folds. On the leader, it computes the held-out
+// predictions of each finished cross-validation, one job at a time, in the goroutine of runEvaluations.
+//
+// A quorum stores the predictions as a content-addressed blob, and the Raft log records their metrics.
+// The predictions file in the job's folder is a cache of that blob. If the Raft log's version is older
+// than control.FoldsVersion, the file is the only copy.
+type crossValidationService struct {
 	api.UnimplementedFoldsServer
 	jobs     *jobService
-	features *featureService
-	wake     chan struct{}
+	features *featureCacheService
+	wakeup   chan struct{}
 
-	lock sync.Mutex
-	open map[string]*evaluation // by job: those that wait or run, and failures that no call has seen
+	mu sync.Mutex // guards evaluationsByJob
+	// evaluationsByJob holds the evaluations that are queued or running, and the failed evaluations
+	// whose error no client has received yet.
+	evaluationsByJob map[string]*foldEvaluation
 }
 
-// An evaluation brings one job's file into its folder.
-type evaluation struct {
-	job    string
-	record *api.JobRecord
-	folds  atomic.Uint32 // that are done
-	ended  chan struct{}
-	err    error // set before ended is closed
+// A foldEvaluation is the task of loading or computing the held-out predictions of one cross-validation
+// job, and of writing them to the job's folder.
+type foldEvaluation struct {
+	jobID     string
+	jobRecord *api.JobRecord
+	foldsDone atomic.Uint32 // how many folds have been evaluated so far
+	done      chan struct{}
+	err       error // the evaluation's error; read it only after done is closed
 }
 
-func (e *evaluation) hasEnded() bool {
+func (e *foldEvaluation) isDone() bool {
 	select {
-	case <-e.ended:
+	case <-e.done:
 		return true
 	default:
 		return false
 	}
 }
 
-func newFoldService(jobs *jobService, features *featureService) *foldService {
-	return &foldService{jobs: jobs, features: features, wake: make(chan struct{}, 1), open: map[string]*evaluation{}}
+func newCrossValidationService(jobs *jobService, features *featureCacheService) *crossValidationService {
+	return &crossValidationService{jobs: jobs, features: features, wakeup: make(chan struct{}, 1), evaluationsByJob: map[string]*foldEvaluation{}}
 }
 
-func (s *foldService) path(id string) string { return rundir.HeldOutIn(rundir.Job(s.jobs.cfg.Dir, id)) }
+func (s *crossValidationService) predictionsPath(id string) string {
+	return rundir.HeldOutIn(rundir.Job(s.jobs.cfg.Dir, id))
+}
 
-func (s *foldService) HeldOut(ctx context.Context, req *api.HeldOutRequest) (*api.HeldOutResponse, error) {
-	j, err := s.jobs.job(req.GetJob())
+func (s *crossValidationService) HeldOut(ctx context.Context, req *api.HeldOutRequest) (*api.HeldOutResponse, error) {
+	j, err := s.jobs.jobStatus(req.GetJob())
 	if err != nil {
 		return nil, err
 	}
 	record := s.jobs.replica.FSM().Job(j.Job)
-	if !s.hasModel(record) {
+	if !s.hasTrainedFinalModel(record) {
 		return nil, status.Errorf(codes.FailedPrecondition, "job %s is not a finished cross-validation: submit it with --folds, and wait for its end", j.Job)
 	}
-	if reply, err := readPiece(s.path(j.Job), req.GetOffset()); !errors.Is(err, fs.ErrNotExist) {
+	if reply, err := readPredictionsAt(s.predictionsPath(j.Job), req.GetOffset()); !errors.Is(err, fs.ErrNotExist) {
 		return reply, err
 	}
-	if !s.foldsEnded(j.Job) {
-		sleep.For(ctx, heldOutPoll)
+	if !s.allFoldJobsEnded(j.Job) {
+		sleep.For(ctx, heldOutPollInterval)
 		return &api.HeldOutResponse{}, nil
 	}
-	e := s.ask(record)
+	e := s.getOrQueueEvaluation(record)
 	select {
-	case <-e.ended:
-		s.forget(e) // after an error, the next call tries again
-		return &api.HeldOutResponse{Done: e.folds.Load()}, e.err
-	case <-time.After(heldOutPoll):
-		return &api.HeldOutResponse{Done: e.folds.Load()}, nil
+	case <-e.done:
+		s.dropEvaluation(e) // if the evaluation failed, the next call starts a new one
+		return &api.HeldOutResponse{Done: e.foldsDone.Load()}, e.err
+	case <-time.After(heldOutPollInterval):
+		return &api.HeldOutResponse{Done: e.foldsDone.Load()}, nil
 	}
 }
 
-// hasModel reports whether a job is a cross-validation whose final model is trained, and that was not cancelled.
-func (s *foldService) hasModel(r *api.JobRecord) bool {
+// hasTrainedFinalModel reports whether a job is a cross-validation that has trained its final model,
+// and was not cancelled.
+func (s *crossValidationService) hasTrainedFinalModel(r *api.JobRecord) bool {
 	if waits := r.GetTrained() && !r.Phase.Ended(); !waits && r.GetPhase() != api.Phase_PHASE_FINISHED {
 		return false
 	}
@@ -104,63 +119,66 @@ func (s *foldService) hasModel(r *api.JobRecord) bool {
 	return err == nil && recipe.CrossValidates()
 }
 
-func (s *foldService) foldsEnded(id string) bool {
+func (s *crossValidationService) allFoldJobsEnded(id string) bool {
 	return !slices.ContainsFunc(s.jobs.replica.FSM().Folds(id), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
 }
 
-func readPiece(path string, offset uint64) (*api.HeldOutResponse, error) {
+func readPredictionsAt(path string, offset uint64) (*api.HeldOutResponse, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	size, err := f.Seek(0, io.SeekEnd)
-	content, failed := io.ReadAll(io.NewSectionReader(f, int64(min(offset, uint64(size))), heldOutPiece))
+	content, failed := io.ReadAll(io.NewSectionReader(f, int64(min(offset, uint64(size))), maxHeldOutResponseBytes))
 	return &api.HeldOutResponse{Size: uint64(size), Content: content}, errors.Join(err, failed, f.Close())
 }
 
-// ask returns a job's open evaluation, or a new one that run will carry out.
-func (s *foldService) ask(r *api.JobRecord) *evaluation {
-	s.lock.Lock()
-	defer s.lock.Unlock()
+// getOrQueueEvaluation returns the pending evaluation of a job's folds. If there is none, it queues a
+// new evaluation for runEvaluations.
+func (s *crossValidationService) getOrQueueEvaluation(r *api.JobRecord) *foldEvaluation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	id := r.Submit.Job
-	if s.open[id] == nil {
-		s.open[id] = &evaluation{job: id, record: r, ended: make(chan struct{})}
+	if s.evaluationsByJob[id] == nil {
+		s.evaluationsByJob[id] = &foldEvaluation{jobID: id, jobRecord: r, done: make(chan struct{})}
 		select {
-		case s.wake <- struct{}{}:
+		case s.wakeup <- struct{}{}:
 		default:
 		}
 	}
-	return s.open[id]
+	return s.evaluationsByJob[id]
 }
 
-func (s *foldService) forget(e *evaluation) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	if s.open[e.job] == e {
-		delete(s.open, e.job)
+func (s *crossValidationService) dropEvaluation(e *foldEvaluation) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.evaluationsByJob[e.jobID] == e {
+		delete(s.evaluationsByJob, e.jobID)
 	}
 }
 
-// next returns the evaluation to carry out, or nil. Callers come first, and then the newest job, so that
-// nobody waits for the jobs of an earlier release.
-func (s *foldService) next() *evaluation {
-	s.lock.Lock()
-	for _, e := range s.open {
-		if !e.hasEnded() {
-			s.lock.Unlock()
+// nextEvaluation returns the evaluation to run next, or nil. Evaluations that clients have requested
+// come first. The other unevaluated jobs follow newest first, so that a recent job does not wait behind
+// a backlog that an older release has left.
+func (s *crossValidationService) nextEvaluation() *foldEvaluation {
+	s.mu.Lock()
+	for _, e := range s.evaluationsByJob {
+		if !e.isDone() {
+			s.mu.Unlock()
 			return e
 		}
 	}
-	s.lock.Unlock()
-	if log := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && log.HasLogVersion(control.FoldsVersion) {
-		for _, r := range slices.Backward(log.Unevaluated()) {
-			if !s.foldsEnded(r.Submit.Job) {
+	s.mu.Unlock()
+	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.HasLogVersion(control.FoldsVersion) {
+		for _, r := range slices.Backward(fsm.Unevaluated()) {
+			if !s.allFoldJobsEnded(r.Submit.Job) {
 				continue
 			}
-			e := s.ask(r)
-			if e.hasEnded() { // the log could not take its failure
-				s.forget(e)
-				e = s.ask(r)
+			e := s.getOrQueueEvaluation(r)
+			// An earlier evaluation failed, and its failure did not reach the Raft log. Start again.
+			if e.isDone() {
+				s.dropEvaluation(e)
+				e = s.getOrQueueEvaluation(r)
 			}
 			return e
 		}
@@ -168,62 +186,68 @@ func (s *foldService) next() *evaluation {
 	return nil
 }
 
-// run carries out evaluations until ctx ends.
-func (s *foldService) run(ctx context.Context) {
+// runEvaluations evaluates the folds of cross-validations, one job at a time, until ctx ends.
+func (s *crossValidationService) runEvaluations(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.jobs.replica.Changed()
-		e := s.next()
+		e := s.nextEvaluation()
 		if e == nil {
 			select {
 			case <-changed:
-			case <-s.wake:
+			case <-s.wakeup:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		err := s.evaluate(ctx, e)
+		err := s.evaluateAndCommit(ctx, e)
 		if e.err == nil || errors.Is(e.err, errLeaderMoved) {
-			s.forget(e)
+			s.dropEvaluation(e)
 		}
-		close(e.ended)
+		close(e.done)
 		if err != nil && ctx.Err() == nil {
-			s.jobs.seldom.Warn("the result of the folds is not stored yet, trying again", zap.String("job", e.job), zap.Error(err))
-			sleep.For(ctx, storeAgain)
+			s.jobs.rateLimitedLog.Warn("the result of the folds is not stored yet, trying again", zap.String("job", e.jobID), zap.Error(err))
+			sleep.For(ctx, foldResultRetryDelay)
 		}
 	}
 }
 
-// evaluate sets e.err if the job has no result, and records either in the log. It returns an error if that
-// must be tried again. It stops if the leadership or the job ends.
-func (s *foldService) evaluate(ctx context.Context, e *evaluation) error {
-	log := s.jobs.replica.FSM()
-	ctx, stop := s.jobs.while(ctx, func() bool {
-		r := log.Job(e.job)
-		return s.jobs.replica.IsLeader() && r != nil && (!r.Phase.Ended() || r.Phase == api.Phase_PHASE_FINISHED)
+// evaluateAndCommit obtains a job's held-out predictions, and records the result or the failure in the
+// Raft log. It sets e.err if the predictions cannot be obtained. It returns an error only if the
+// recording failed and must be retried. It stops early if this coordinator loses leadership, or if the
+// job is deleted or ends without success.
+func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *foldEvaluation) error {
+	fsm := s.jobs.replica.FSM()
+	ctx, stop := s.jobs.contextWhile(ctx, func() bool {
+		r := fsm.Job(e.jobID)
+		if !s.jobs.replica.IsLeader() || r == nil {
+			return false
+		}
+		return !r.Phase.Ended() || r.Phase == api.Phase_PHASE_FINISHED
 	})
 	defer stop()
-	stored := log.Job(e.job).GetCrossValidation()
-	content, err := s.content(ctx, e, stored)
+	stored := fsm.Job(e.jobID).GetCrossValidation()
+	content, err := s.loadOrComputePredictions(ctx, e, stored)
 	switch {
 	case ctx.Err() != nil:
 		e.err = errLeaderMoved
 		return nil
 	case err != nil:
-		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.job, err)
+		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.jobID, err)
 	}
 	switch {
-	case stored.GetManifest() != "" || !log.HasLogVersion(control.FoldsVersion):
+	case stored.GetManifest() != "" || !fsm.HasLogVersion(control.FoldsVersion):
 		return nil
 	case err != nil:
-		return s.recordProblem(ctx, e.job, err)
+		return s.proposeFailure(ctx, e.jobID, err)
 	}
-	return s.store(ctx, e.job, content)
+	return s.replicatePredictions(ctx, e.jobID, content)
 }
 
-// content returns a job's predictions: from its folder, from the stored result, or by computing them. It
-// leaves them in the folder.
-func (s *foldService) content(ctx context.Context, e *evaluation, stored *api.CrossValidation) ([]byte, error) {
-	path := s.path(e.job)
+// loadOrComputePredictions returns a job's held-out predictions. It reads the file in the job's folder
+// if that is intact. Otherwise it loads the replicated copy or computes the predictions, and writes the
+// file.
+func (s *crossValidationService) loadOrComputePredictions(ctx context.Context, e *foldEvaluation, stored *api.CrossValidation) ([]byte, error) {
+	path := s.predictionsPath(e.jobID)
 	content, err := os.ReadFile(path)
 	if err == nil {
 		if _, damaged := folds.Parse(content); damaged == nil {
@@ -231,9 +255,9 @@ func (s *foldService) content(ctx context.Context, e *evaluation, stored *api.Cr
 		}
 	}
 	if stored.GetManifest() != "" {
-		content, err = s.load(ctx, stored)
+		content, err = s.loadStoredPredictions(ctx, stored)
 	} else {
-		content, err = s.compute(ctx, e)
+		content, err = s.computePredictionsJSON(ctx, e)
 	}
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(path), 0o755)
@@ -244,8 +268,8 @@ func (s *foldService) content(ctx context.Context, e *evaluation, stored *api.Cr
 	return content, platform.WriteFile(path, content, 0o644)
 }
 
-func (s *foldService) load(ctx context.Context, stored *api.CrossValidation) (content []byte, _ error) {
-	blob, err := s.blob(ctx, stored.Manifest)
+func (s *crossValidationService) loadStoredPredictions(ctx context.Context, stored *api.CrossValidation) (content []byte, _ error) {
+	blob, err := s.openBlob(ctx, stored.Manifest)
 	if err != nil {
 		return nil, err
 	}
@@ -253,11 +277,12 @@ func (s *foldService) load(ctx context.Context, stored *api.CrossValidation) (co
 	return content, err
 }
 
-// store brings a job's predictions to a majority, and records them with their figures.
-func (s *foldService) store(ctx context.Context, id string, content []byte) error {
+// replicatePredictions stores a job's held-out predictions on a quorum of the coordinators, and records
+// their digest and metrics in the Raft log.
+func (s *crossValidationService) replicatePredictions(ctx context.Context, id string, content []byte) error {
 	h, err := folds.Parse(content)
 	if err != nil {
-		return s.recordProblem(ctx, id, err)
+		return s.proposeFailure(ctx, id, err)
 	}
 	blob, err := core.NewBlob(content)
 	if err != nil {
@@ -266,23 +291,24 @@ func (s *foldService) store(ctx context.Context, id string, content []byte) erro
 	m, result := blob.Manifest(), h.Pooled()
 	result.Manifest, result.Bytes = m.Digest().String(), uint64(len(content))
 	deletions := s.jobs.replica.FSM().Sets()[m.Digest()].Deletions
-	if err := s.jobs.shards.keepManifest(m, deletions); err != nil { // it protects the shards that follow
+	// Store the manifest first, because it protects its shards from garbage collection.
+	if err := s.jobs.shards.pinAndStoreManifest(m, deletions); err != nil {
 		return err
 	}
 	if err := s.jobs.shards.store.PutBlob(blob); err != nil {
 		return err
 	}
-	commit, err := s.jobs.spread(ctx, m, deletions)
+	commit, err := s.jobs.replicateDataset(ctx, m, deletions)
 	if err != nil {
 		return err
 	}
-	return s.record(ctx, &api.JobCrossValidated{Job: id, Result: result, Predictions: commit})
+	return s.proposeResult(ctx, &api.JobCrossValidated{Job: id, Result: result, Predictions: commit})
 }
 
-func (s *foldService) recordProblem(ctx context.Context, id string, problem error) error {
-	return s.record(ctx, &api.JobCrossValidated{Job: id, Result: &api.CrossValidation{Problem: strings.ToValidUTF8(problem.Error(), "?")}})
+func (s *crossValidationService) proposeFailure(ctx context.Context, id string, problem error) error {
+	return s.proposeResult(ctx, &api.JobCrossValidated{Job: id, Result: &api.CrossValidation{Problem: strings.ToValidUTF8(problem.Error(), "?")}})
 }
 
-func (s *foldService) record(ctx context.Context, e *api.JobCrossValidated) error {
+func (s *crossValidationService) proposeResult(ctx context.Context, e *api.JobCrossValidated) error {
 	return s.jobs.propose(ctx, &api.Entry{Body: &api.Entry_JobCrossValidated{JobCrossValidated: e}})
 }

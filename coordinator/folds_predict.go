@@ -20,28 +20,30 @@ import (
 	"convoy/scoring/folds"
 )
 
-// compute returns the content of a job's held-out.json.
-func (s *foldService) compute(ctx context.Context, p *evaluation) (_ []byte, err error) {
+// computePredictionsJSON computes a cross-validation's held-out predictions, and returns them as the
+// content of the file held-out.json.
+func (s *crossValidationService) computePredictionsJSON(ctx context.Context, e *foldEvaluation) (_ []byte, err error) {
 	defer func() {
-		if cause := recover(); cause != nil { // as on a worker, one job must not end the process
+		if cause := recover(); cause != nil { // a panic in one job must not crash the coordinator
 			err = fmt.Errorf("panic: %v", cause)
 		}
 	}()
 	cores := threads.Cores()
-	if !s.jobs.cfg.InProcess { // other jobs need their leader
+	if !s.jobs.cfg.InProcess { // leave half of the cores to the leader's work for other jobs
 		cores = max(1, cores/2)
 	}
 	pool := kernels.NewPool(cores)
 	defer pool.Close()
-	h, err := s.predict(ctx, p, pool)
+	h, err := s.predictHeldOut(ctx, e, pool)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(h)
 }
 
-// checkFolds returns an error if the job of a fold has not finished.
-func (s *foldService) checkFolds(id string, r job.Recipe) error {
+// checkFoldJobsFinished returns an error unless the training jobs of all folds of a cross-validation
+// exist and have finished successfully.
+func (s *crossValidationService) checkFoldJobsFinished(id string, r job.Recipe) error {
 	for fold := range r.Data.Folds {
 		switch j := s.jobs.replica.FSM().Job(job.FoldID(id, fold)); {
 		case j == nil:
@@ -53,39 +55,39 @@ func (s *foldService) checkFolds(id string, r job.Recipe) error {
 	return nil
 }
 
-func (s *foldService) predict(ctx context.Context, p *evaluation, pool *kernels.Pool) (*folds.HeldOut, error) {
-	r, err := s.jobs.replica.FSM().Recipe(p.record)
+func (s *crossValidationService) predictHeldOut(ctx context.Context, e *foldEvaluation, pool *kernels.Pool) (*folds.HeldOut, error) {
+	r, err := s.jobs.replica.FSM().Recipe(e.jobRecord)
 	if err == nil && folds.NeedJobs(r) {
-		err = s.checkFolds(p.job, r)
+		err = s.checkFoldJobsFinished(e.jobID, r)
 	}
 	if err != nil {
 		return nil, err
 	}
-	shards, done := s.jobs.shards, func() { p.folds.Add(1) }
-	m, err := s.manifest(ctx, r.Data.Manifest)
+	shards, done := s.jobs.shards, func() { e.foldsDone.Add(1) }
+	m, err := s.fetchDatasetManifest(ctx, r.Data.Manifest)
 	if err != nil {
 		return nil, err
 	}
-	set, err := scoring.InOrder(m, func(sha digest.Sum) ([]byte, error) { return shards.shard(ctx, sha) }, func() ([]byte, error) { return nil, nil })
+	set, err := scoring.InOrder(m, func(sha digest.Sum) ([]byte, error) { return shards.readOrFetchShard(ctx, sha) }, func() ([]byte, error) { return nil, nil })
 	if err != nil {
 		return nil, err
 	}
 	if folds.NeedJobs(r) {
 		files := folds.Files{Set: set, Pool: pool, Folds: make([]string, m.Folds)}
-		files.Final, err = s.model(ctx, p.job)
+		files.Final, err = s.waitForModelFile(ctx, e.jobID)
 		for fold := 0; fold < m.Folds && err == nil; fold++ {
-			files.Folds[fold], err = s.model(ctx, job.FoldID(p.job, fold))
+			files.Folds[fold], err = s.waitForModelFile(ctx, job.FoldID(e.jobID, fold))
 		}
 		if err != nil {
 			return nil, err
 		}
 		return folds.Predict(ctx, set, files, done)
 	}
-	weights, err := s.blob(ctx, r.Stored().Manifest)
+	weights, err := s.openBlob(ctx, r.Stored().Manifest)
 	if err != nil {
 		return nil, err
 	}
-	heads, err := folds.NewHeads(ctx, r, set, weights, folds.FeatureCache{Fetch: s.cached(p.job, m.Digest())}, pool)
+	heads, err := folds.NewHeads(ctx, r, set, weights, folds.FeatureCache{Fetch: s.cachedFeatureFetcher(e.jobID, m.Digest())}, pool)
 	if err != nil {
 		return nil, err
 	}
@@ -93,53 +95,59 @@ func (s *foldService) predict(ctx context.Context, p *evaluation, pool *kernels.
 	return folds.Predict(ctx, set, heads, done)
 }
 
-// manifest returns that of a set or a blob, after fetching what this coordinator lacks of it.
-func (s *foldService) manifest(ctx context.Context, name string) (core.Manifest, error) {
+// fetchDatasetManifest returns the manifest with the hexadecimal digest name. It first fetches the
+// manifest and its shards from other coordinators, if they are missing here.
+func (s *crossValidationService) fetchDatasetManifest(ctx context.Context, name string) (core.Manifest, error) {
 	sum, err := digest.Parse(name)
 	if err != nil {
 		return core.Manifest{}, err
 	}
-	if s.jobs.shards.deletedSet(sum) {
+	if s.jobs.shards.isDatasetDeleted(sum) {
 		return core.Manifest{}, errors.New("its data set or its pretrained weights were deleted: train again")
 	}
-	if err := s.jobs.shards.completeSet(ctx, sum); err != nil {
+	if err := s.jobs.shards.fetchMissingData(ctx, sum); err != nil {
 		return core.Manifest{}, err
 	}
 	return s.jobs.shards.store.Manifest(sum)
 }
 
-// blob opens a stored blob, after fetching what this coordinator lacks of it.
-func (s *foldService) blob(ctx context.Context, name string) (*core.Blob, error) {
-	m, err := s.manifest(ctx, name)
+// openBlob opens the blob (stored weights or predictions) whose manifest has the digest name. It first
+// fetches the shards that are missing on this coordinator.
+func (s *crossValidationService) openBlob(ctx context.Context, name string) (*core.Blob, error) {
+	m, err := s.fetchDatasetManifest(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	return core.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return s.jobs.shards.shard(ctx, sha) })
+	return core.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return s.jobs.shards.readOrFetchShard(ctx, sha) })
 }
 
-// model returns the path of a trained job's model. It waits while the replica fetches the file.
-func (s *foldService) model(ctx context.Context, id string) (string, error) {
+// waitForModelFile returns the path of a trained job's last checkpoint. It waits for up to a minute
+// while the replica fetches the file from other coordinators.
+func (s *crossValidationService) waitForModelFile(ctx context.Context, id string) (string, error) {
 	for began := time.Now(); ; {
 		if path, _, here := s.jobs.replica.Checkpoint(id); here {
 			return path, nil
 		}
-		if len(s.jobs.others()) == 0 || time.Since(began) > time.Minute || !sleep.For(ctx, time.Second) {
+		if len(s.jobs.otherMembers()) == 0 || time.Since(began) > time.Minute || !sleep.For(ctx, time.Second) {
 			return "", fmt.Errorf("coordinator %s does not have the model of job %s: start the other coordinators and ask again, or train again", s.jobs.cfg.ID, id)
 		}
 	}
 }
 
-// cached reads the features that workers have delivered, as a worker that claims no examples does.
-func (s *foldService) cached(id string, manifest digest.Sum) folds.Fetch {
-	return func(ctx context.Context, shelf *compute.SharedFeatures, put func(int, []float32)) {
-		if s.jobs.replica.FSM().Job(id).GetSubmit().GetAudit() > 0 { // it trusts no other job's features
+// cachedFeatureFetcher returns a function that reads a job's features (the outputs of frozen layers)
+// from this coordinator's cache. The function acts like a worker that only downloads features and
+// extracts none.
+func (s *crossValidationService) cachedFeatureFetcher(id string, manifest digest.Sum) folds.Fetch {
+	return func(ctx context.Context, table *compute.SharedFeatures, put func(int, []float32)) {
+		// A job with audits does not trust the cached features, which other jobs may have computed.
+		if s.jobs.replica.FSM().Job(id).GetSubmit().GetAudit() > 0 {
 			return
 		}
-		const noWorker = 2 // the clients of workers are odd
-		req := &api.ShareFeaturesRequest{Client: noWorker, Download: true, Shelves: []*api.FeatureShelf{{Key: shelf.Key[:], Split: shelf.Split, Floats: uint32(shelf.Floats)}}}
+		const nonWorkerClientID = 2 // workers use odd client IDs, so an even ID cannot collide
+		req := &api.ShareFeaturesRequest{Client: nonWorkerClientID, Download: true, Shelves: []*api.FeatureShelf{{Key: table.Key[:], Split: table.Split, Floats: uint32(table.Floats)}}}
 		for {
 			reply, err := s.features.cache.Share(ctx, manifest, req)
-			if err != nil || len(reply.Features) == 0 { // what is missing is computed again
+			if err != nil || len(reply.Features) == 0 { // the caller recomputes the features that are missing
 				return
 			}
 			for _, f := range reply.Features {

@@ -12,9 +12,10 @@ import (
 	"convoy/scoring/folds"
 )
 
-// submitFolds submits the jobs that train the folds of the job id. They enter the log before it, so a
-// job that exists has all its folds. A repeated call submits only those that are missing.
-func (s *jobService) submitFolds(ctx context.Context, req *api.SubmitRequest, id string, r job.Recipe) error {
+// submitFoldJobs submits the jobs that train the folds of the cross-validation job id. The fold jobs
+// enter the Raft log before the main job, so a main job that exists has all its folds. A repeated call
+// submits only the fold jobs that are missing.
+func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest, id string, r job.Recipe) error {
 	want := 0
 	if folds.NeedJobs(r) {
 		want = r.Data.Folds
@@ -22,26 +23,27 @@ func (s *jobService) submitFolds(ctx context.Context, req *api.SubmitRequest, id
 	if len(req.GetFolds()) != want {
 		return status.Errorf(codes.InvalidArgument, "the job came with the jobs of %d folds, and needs %d: submit it with `coordinator job submit`", len(req.GetFolds()), want)
 	}
-	trials := make([]trial, want)
+	foldJobs := make([]validatedJob, want)
 	for fold, given := range req.GetFolds() {
-		given.RequestId, given.Owner = fmt.Sprintf("%s/%d", req.GetRequestId(), fold+1), req.GetOwner() // no other request can have this ID
-		t, err := s.checkJob(ctx, given)
+		// A client's request ID cannot contain a slash, so the fold's request ID is unique.
+		given.RequestId, given.Owner = fmt.Sprintf("%s/%d", req.GetRequestId(), fold+1), req.GetOwner()
+		t, err := s.validateJob(ctx, given)
 		if err != nil {
 			return status.Errorf(status.Code(err), "fold %d: %s", fold+1, status.Convert(err).Message())
 		}
-		t.submit.Job, trials[fold] = job.FoldID(id, fold), t
+		t.submitEntry.Job, foldJobs[fold] = job.FoldID(id, fold), t
 	}
-	if err := s.commitTrials(ctx, trials); err != nil {
+	if err := s.commitJobInputs(ctx, foldJobs); err != nil {
 		return err
 	}
-	for _, t := range trials {
-		if s.submitted(t.submit.RequestId) != nil {
+	for _, t := range foldJobs {
+		if s.findJobByRequestID(t.submitEntry.RequestId) != nil {
 			continue
 		}
-		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: t.submit}}); err != nil {
+		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: t.submitEntry}}); err != nil {
 			return err
 		}
-		if s.submitted(t.submit.RequestId) == nil { // its data was deleted meanwhile
+		if s.findJobByRequestID(t.submitEntry.RequestId) == nil { // the FSM ignored the entry: the dataset was deleted meanwhile
 			return status.Errorf(codes.Aborted, "job %s was not accepted: submit it again", id)
 		}
 	}

@@ -21,31 +21,33 @@ import (
 	"convoy/keys"
 )
 
-// Metadata of calls between coordinators. A call with hopKey was forwarded by a coordinator
-// that takes the receiver for the leader. It is not forwarded again, so calls cannot go
-// round in circles. A call with localKey is for the receiver itself.
+// These gRPC metadata keys mark calls between coordinators. forwardedHeader marks a call that a
+// coordinator has forwarded to the presumed leader. Such a call is never forwarded again, which
+// prevents forwarding loops. noForwardHeader marks a call that the receiver must handle itself, even as
+// a follower.
 const (
-	hopKey   = "convoy-hop"
-	localKey = "convoy-local"
+	forwardedHeader = "convoy-hop"
+	noForwardHeader = "convoy-local"
 )
 
-// retryPause is how long a coordinator waits for a new leader before it tries the one that
-// it knows again.
-const retryPause = 50 * time.Millisecond
+// leaderRetryDelay is how long a coordinator waits for a change of leader before it retries the leader
+// that it knows. A change of leader ends the wait early, so the delay only paces the retries.
+const leaderRetryDelay = 50 * time.Millisecond
 
-// leaderCalls are the calls that the leader answers.
+// leaderMethods lists the gRPC methods that the Raft leader handles. A follower forwards them.
 //
-// With leaderless, any coordinator answers if it finds no leader. The answer of Cluster says
-// that there is none, and that of Model says which step it has. With fresh, a majority first
-// confirms the leader, which makes the call linearizable. Without, the answer may come from a
-// leader that does not know yet that another one was elected.
+// If leaderless is set, a coordinator that finds no leader handles the call itself. The response of
+// Cluster then says that there is no leader, and the response of Model says which step its checkpoint
+// has. If fresh is set, a quorum first confirms the leadership, which makes the call linearizable.
+// Otherwise a deposed leader may respond before it learns of its successor.
 //
-// The forwarder may make a call twice, so each must allow that. Submit has a request id. A
-// second Cancel finds the job cancelled, and a second Pause or Resume finds another turn. A
-// second Label, AddReplica or RemoveReplica finds nothing to do, like a second PutNames or PlaceSet.
-// TransferLeader says from whom. A second deletion finds a tombstone, and a second Admit its key.
-// A second CreateToken leaves a token whose secret reaches no caller. The others change nothing twice.
-var leaderCalls = map[string]struct{ leaderless, fresh bool }{
+// A call may be retried after it has taken effect, so each method must tolerate that. Submit has a
+// request ID. A second Cancel finds the job cancelled. A second Pause or Resume finds that the job's
+// count of pauses and resumes has changed. A second Label, AddReplica, RemoveReplica, PutNames or
+// PlaceSet finds nothing to do. TransferLeader names the old leader. A second deletion finds a
+// tombstone, and a second Admit finds the key that it has issued. A second CreateToken leaves an extra
+// token whose secret no caller receives. The other methods are idempotent.
+var leaderMethods = map[string]struct{ leaderless, fresh bool }{
 	api.Jobs_Submit_FullMethodName:       {fresh: true},
 	api.Jobs_List_FullMethodName:         {fresh: true},
 	api.Jobs_Status_FullMethodName:       {fresh: true},
@@ -96,9 +98,10 @@ var leaderCalls = map[string]struct{ leaderless, fresh bool }{
 	api.Storage_Retain_FullMethodName:     {fresh: true},
 }
 
-// forwarder makes calls at the leader.
-type forwarder struct {
-	id      string
+// leaderForwarder is the gRPC interceptor that routes the calls in leaderMethods to the Raft leader,
+// and retries them across elections. It has no mutable state, so it is safe for concurrent use.
+type leaderForwarder struct {
+	selfID  string
 	replica interface {
 		Leader() (id, address string, term uint64)
 		IsLeader() bool
@@ -106,24 +109,25 @@ type forwarder struct {
 		Fresh(ctx context.Context) error
 		Changed() <-chan struct{}
 	}
-	conn     func(address string) (grpc.ClientConnInterface, error)
-	wait     time.Duration   // how long a call waits for a leader
-	stopping <-chan struct{} // closed when this coordinator stops
+	getConn           func(address string) (grpc.ClientConnInterface, error)
+	leaderWaitTimeout time.Duration   // how long a call waits for a Raft leader
+	stopping          <-chan struct{} // closed when this coordinator stops
 }
 
-// errLeaderMoved ends a call at a replica that has lost the leadership.
+// errLeaderMoved is the error of a handler whose replica has lost the Raft leadership. It makes
+// leaderForwarder retry the call at the next leader.
 var errLeaderMoved = errors.New("leadership has moved")
 
-func (f *forwarder) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if _, ok := leaderCalls[info.FullMethod]; !ok || marked(ctx, localKey) {
+func (f *leaderForwarder) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if _, ok := leaderMethods[info.FullMethod]; !ok || hasHeader(ctx, noForwardHeader) {
 		return handler(ctx, req)
 	}
 	var reply any
-	err := f.atLeader(ctx, info.FullMethod, &notes{}, func(ctx context.Context) (err error) {
+	err := f.callAtLeader(ctx, info.FullMethod, &streamProgress{}, func(ctx context.Context) (err error) {
 		reply, err = handler(ctx, req)
 		return err
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, out, err := messages(info.FullMethod)
+		_, out, err := newRequestAndResponse(info.FullMethod)
 		if err != nil {
 			return err
 		}
@@ -136,79 +140,80 @@ func (f *forwarder) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	return reply, nil
 }
 
-func (f *forwarder) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+func (f *leaderForwarder) interceptStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	ctx := ss.Context()
-	if _, ok := leaderCalls[info.FullMethod]; !ok || marked(ctx, localKey) {
+	if _, ok := leaderMethods[info.FullMethod]; !ok || hasHeader(ctx, noForwardHeader) {
 		return handler(srv, ss)
 	}
-	req, _, err := messages(info.FullMethod)
+	req, _, err := newRequestAndResponse(info.FullMethod)
 	if err != nil {
 		return err
 	}
 	if err := ss.RecvMsg(req); err != nil {
 		return err
 	}
-	notes := notesFor(req)
-	return f.atLeader(ctx, info.FullMethod, notes, func(context.Context) error {
-		return handler(srv, &begun{ServerStream: ss, req: req, notes: notes})
+	progress := newStreamProgress(req)
+	return f.callAtLeader(ctx, info.FullMethod, progress, func(context.Context) error {
+		return handler(srv, &resumableStream{ServerStream: ss, bufferedRequest: req, progress: progress})
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return relay(ctx, conn, info.FullMethod, req, &begun{ServerStream: ss, notes: notes})
+		return relayStream(ctx, conn, info.FullMethod, req, &resumableStream{ServerStream: ss, progress: progress})
 	})
 }
 
-// atLeader makes a call at the leader: with local if that is this replica, else with
-// remote. It tries again while leadership moves or the leader does not answer. It gives up
-// after f.wait without progress, or at the call's own deadline.
-func (f *forwarder) atLeader(ctx context.Context, method string, n *notes,
+// callAtLeader runs a call at the Raft leader. It uses local if this replica is the leader, and remote
+// otherwise. It retries while the leadership moves or the leader is unreachable. It gives up after
+// leaderWaitTimeout without progress, or shortly before the call's deadline.
+func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progress *streamProgress,
 	local func(context.Context) error, remote func(context.Context, grpc.ClientConnInterface) error,
 ) error {
-	forwarded := marked(ctx, hopKey)
-	leaderless := leaderCalls[method].leaderless && !forwarded
-	wait := f.wait
+	forwarded := hasHeader(ctx, forwardedHeader)
+	leaderless := leaderMethods[method].leaderless && !forwarded
+	wait := f.leaderWaitTimeout
 	if leaderless {
 		wait = min(wait, time.Second)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)*9/10) // the rest is for the answer
+		wait = min(wait, time.Until(deadline)*9/10) // leave a tenth of the time for the response
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for {
 		changed := f.replica.Changed()
 		id, address, _ := f.replica.Leader()
-		before := n.sent
+		before := progress.messagesSent
 		err := errLeaderMoved
+		hasRemoteLeader := id != "" && id != f.selfID && address != ""
 		switch {
 		case f.replica.IsLeader():
-			if !leaderCalls[method].fresh || f.replica.Fresh(ctx) == nil {
+			if !leaderMethods[method].fresh || f.replica.Fresh(ctx) == nil {
 				err = local(ctx)
 			}
-		case !forwarded && id != "" && id != f.id && address != "":
-			err = f.remote(ctx, id, address, remote)
+		case !forwarded && hasRemoteLeader:
+			err = f.callRemoteLeader(ctx, id, address, remote)
 		}
 		switch {
-		case !movedOn(err):
+		case !isRetryable(err):
 			return err
 		case ctx.Err() != nil:
 			return status.FromContextError(ctx.Err()).Err()
 		case forwarded:
-			return f.notLeader("coordinator %s does not lead: ask it again without %s", f.id, hopKey)
-		case !n.again():
-			return f.notLeader("coordinator %s lost the leader in the middle of the answer: ask again", f.id)
-		case n.sent > before:
+			return f.notLeaderError("coordinator %s does not lead: ask it again without %s", f.selfID, forwardedHeader)
+		case !progress.prepareResume():
+			return f.notLeaderError("coordinator %s lost the leader in the middle of the answer: ask again", f.selfID)
+		case progress.messagesSent > before:
 			timer.Reset(wait)
 		}
 		select {
 		case <-changed:
-		case <-time.After(retryPause):
+		case <-time.After(leaderRetryDelay):
 		case <-ctx.Done():
 		case <-f.stopping:
-			return f.notLeader("coordinator %s stops: ask another one", f.id)
+			return f.notLeaderError("coordinator %s stops: ask another one", f.selfID)
 		case <-timer.C:
 			if leaderless {
 				return local(ctx)
 			}
-			return f.noLeader(id, address, wait, err)
+			return f.leaderTimeoutError(id, address, wait, err)
 		}
 		if ctx.Err() != nil {
 			return status.FromContextError(ctx.Err()).Err()
@@ -216,22 +221,23 @@ func (f *forwarder) atLeader(ctx context.Context, method string, n *notes,
 	}
 }
 
-// remote makes the call at the leader and ends it when another one leads.
-func (f *forwarder) remote(ctx context.Context, id, address string, call func(context.Context, grpc.ClientConnInterface) error) error {
-	conn, err := f.conn(address)
+// callRemoteLeader forwards a call to the leader at address. It cancels the call, and returns
+// errLeaderMoved, as soon as a different coordinator becomes the leader.
+func (f *leaderForwarder) callRemoteLeader(ctx context.Context, id, address string, call func(context.Context, grpc.ClientConnInterface) error) error {
+	conn, err := f.getConn(address)
 	if err != nil {
-		return f.notLeader("%v", err)
+		return f.notLeaderError("%v", err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for range changes(ctx, f.replica.Changed) {
+		for range watchChanges(ctx, f.replica.Changed) {
 			if leader, _, _ := f.replica.Leader(); leader != "" && leader != id {
 				cancel(errLeaderMoved)
 			}
 		}
 	})
-	err = call(metadata.AppendToOutgoingContext(ctx, hopKey, "1", keys.CallerHeader, caller(ctx).String()), conn)
+	err = call(metadata.AppendToOutgoingContext(ctx, forwardedHeader, "1", keys.CallerHeader, callerIdentity(ctx).String()), conn)
 	if err != nil && errors.Is(context.Cause(ctx), errLeaderMoved) {
 		err = errLeaderMoved
 	}
@@ -240,14 +246,15 @@ func (f *forwarder) remote(ctx context.Context, id, address string, call func(co
 	return err
 }
 
-// movedOn reports whether a call that ended with err may succeed at another coordinator or
-// later. Handlers use the code Unavailable only for that.
-func movedOn(err error) bool {
+// isRetryable reports whether a call that failed with err may succeed later or at another coordinator.
+// Handlers use the gRPC code Unavailable only for such failures.
+func isRetryable(err error) bool {
 	return errors.Is(err, errLeaderMoved) || status.Code(err) == codes.Unavailable
 }
 
-// notLeader returns an error that makes clients ask again, here or at another coordinator.
-func (f *forwarder) notLeader(format string, args ...any) error {
+// notLeaderError returns an Unavailable error with the reason NOT_LEADER, which makes clients retry at
+// this or another coordinator.
+func (f *leaderForwarder) notLeaderError(format string, args ...any) error {
 	s := status.Newf(codes.Unavailable, format, args...)
 	if detailed, err := s.WithDetails(&errdetails.ErrorInfo{Reason: "NOT_LEADER", Domain: "convoy"}); err == nil {
 		s = detailed
@@ -255,22 +262,23 @@ func (f *forwarder) notLeader(format string, args ...any) error {
 	return s.Err()
 }
 
-func (f *forwarder) noLeader(id, address string, wait time.Duration, err error) error {
+func (f *leaderForwarder) leaderTimeoutError(id, address string, wait time.Duration, err error) error {
 	if why := f.replica.Unready(); id == "" && why != "" {
-		return f.notLeader("coordinator %s %s", f.id, why)
+		return f.notLeaderError("coordinator %s %s", f.selfID, why)
 	}
 	if id == "" || errors.Is(err, errLeaderMoved) {
-		return f.notLeader("coordinator %s has known no leader for %v: a majority of the coordinators must run and reach each other; start those that are missing and ask again", f.id, wait.Round(time.Millisecond))
+		return f.notLeaderError("coordinator %s has known no leader for %v: a majority of the coordinators must run and reach each other; start those that are missing and ask again", f.selfID, wait.Round(time.Millisecond))
 	}
-	return f.notLeader("coordinator %s could not reach the leader %s at %s for %v: %s: start it or wait until another leads, and ask again", f.id, id, address, wait.Round(time.Millisecond), status.Convert(err).Message())
+	return f.notLeaderError("coordinator %s could not reach the leader %s at %s for %v: %s: start it or wait until another leads, and ask again", f.selfID, id, address, wait.Round(time.Millisecond), status.Convert(err).Message())
 }
 
-func marked(ctx context.Context, key string) bool {
+func hasHeader(ctx context.Context, key string) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, key)) > 0
 }
 
-// messages returns an empty request and an empty reply of a method.
-func messages(fullMethod string) (req, reply proto.Message, err error) {
+// newRequestAndResponse returns an empty request message and an empty response message for a gRPC
+// method.
+func newRequestAndResponse(fullMethod string) (req, reply proto.Message, err error) {
 	name := protoreflect.FullName(strings.ReplaceAll(strings.TrimPrefix(fullMethod, "/"), "/", "."))
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(name)
 	if err != nil {

@@ -128,7 +128,7 @@ func TestNoLeaderBeforeTheDeadline(t *testing.T) { synctest.Test(t, testNoLeader
 func testNoLeaderBeforeTheDeadline(t *testing.T) {
 	c := startClusterWaiting(t, 2, time.Hour)
 	c.group.lead("")
-	ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second) // a tenth of it is for the answer
+	ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second) // a tenth of it is for the response
 	defer cancel()
 	_, err := c.jobs("r1").List(ctx, &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
@@ -157,7 +157,7 @@ func testCallsDoNotGoInCircles(t *testing.T) {
 	_, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
 
-	ctx := metadata.AppendToOutgoingContext(c.ctx(), hopKey, "1")
+	ctx := metadata.AppendToOutgoingContext(c.ctx(), forwardedHeader, "1")
 	_, err = c.jobs("r1").List(ctx, &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
 	if text := status.Convert(err).Message(); !strings.Contains(text, "coordinator r1 does not lead") {
@@ -231,7 +231,7 @@ func testWatchIsPaced(t *testing.T) {
 			break
 		}
 	}
-	if most := 2 + int(time.Since(begin)/watchPause); n > most {
+	if most := 2 + int(time.Since(begin)/minWatchInterval); n > most {
 		t.Errorf("%d statuses in %v, want at most %d", n, time.Since(begin), most)
 	}
 }
@@ -276,35 +276,35 @@ func TestRowsGoOnAtTheNextLeader(t *testing.T) {
 }
 
 func TestNotesDropWhatTheClientHas(t *testing.T) {
-	n := notesFor(&api.LogsRequest{})
+	n := newStreamProgress(&api.LogsRequest{})
 	line := func(replica string, nanos int64) *api.LogLine {
 		return &api.LogLine{Replica: replica, UnixNanos: nanos}
 	}
 	for _, l := range []*api.LogLine{line("r1", 5), line("r1", 5), line("r2", 9)} {
-		if !n.take(l) {
+		if !n.recordIfUnsent(l) {
 			t.Errorf("%v is dropped before the leader moved", l)
 		}
 	}
-	if !n.again() {
+	if !n.prepareResume() {
 		t.Fatal("logs cannot go on")
 	}
 	for _, c := range []struct {
 		line *api.LogLine
 		want bool
 	}{{line("r1", 5), false}, {line("r1", 6), true}, {line("r2", 9), false}, {line("r3", 1), true}} {
-		if got := n.take(c.line); got != c.want {
+		if got := n.recordIfUnsent(c.line); got != c.want {
 			t.Errorf("%v is taken: %t, want %t", c.line, got, c.want)
 		}
 	}
 }
 
 func TestModelIsNotResumed(t *testing.T) {
-	n := notesFor(&api.JobRequest{})
-	if !n.again() {
+	n := newStreamProgress(&api.JobRequest{})
+	if !n.prepareResume() {
 		t.Error("a call that sent nothing cannot go on")
 	}
-	n.take(&api.Piece{})
-	if n.again() {
+	n.recordIfUnsent(&api.Piece{})
+	if n.prepareResume() {
 		t.Error("a file is taken up in the middle")
 	}
 }

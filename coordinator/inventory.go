@@ -20,78 +20,84 @@ import (
 	"convoy/ps/control"
 )
 
-// mostListed limits the jobs or sets in an answer, and the jobs in one JobDelete.
-const mostListed = 1000
+// maxJobsOrDatasetsPerCall limits the jobs or datasets in one storage response, and the jobs that one
+// Raft entry deletes. It keeps both messages small when a cluster has very many jobs.
+const maxJobsOrDatasetsPerCall = 1000
 
-// storageService answers the calls of api.Storage.
+// storageService implements the gRPC service api.Storage: disk usage, the deletion of jobs and
+// datasets, and the retention policy.
 type storageService struct {
 	api.UnimplementedStorageServer
-	*node
-	shards  *shardService
-	sizes   jobSizes
-	changes sync.Map // an *api.SetChange for each pair of manifests that compare has counted
+	*serviceBase
+	shards           *shardService
+	jobSizes         jobSizeCache
+	versionDiffCache sync.Map // maps a pair of manifest digests to their *api.SetChange
 }
 
 // storedJob is a job with its size on this coordinator's disk.
 type storedJob struct {
 	*api.JobRecord
-	bytes     int64
-	protected bool           // from retention
-	foldOf    *api.JobRecord // the job whose fold it trains, or nil
+	diskBytes           int64
+	exemptFromRetention bool           // the retention policy must not delete the job
+	crossValidationJob  *api.JobRecord // the cross-validation of which this job is a fold, or nil
 }
 
 func (j storedJob) usage() *api.JobUsage {
-	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.bytes, Blob: j.StartSet}
+	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.diskBytes, Blob: j.StartSet}
 }
 
-// storedSet is a committed blob, or a data set that is not built in.
-type storedSet struct {
+// storedDataset is the disk usage of one committed dataset or blob (stored weights). The built-in
+// dataset has none.
+type storedDataset struct {
 	*api.SetUsage
-	committed time.Time
-	files     map[string]int64 // bytes of its shards, by digest, and of its file names
+	committedAt time.Time
+	bytesByFile map[string]int64 // the size of each shard, by digest, and of the list of file names
 }
 
-// inventory is what a cluster stores.
-type inventory struct {
-	jobs     []storedJob // their bytes are 0 until they are measured
-	sets     map[string]storedSet
-	holders  map[string]int // number of sets, by file
-	setBytes int64
-	blobs    uint32 // how many of the sets
+// storageInventory is a snapshot of the jobs and datasets that a cluster stores, with their sizes. Each
+// caller builds its own inventory, so it needs no lock.
+type storageInventory struct {
+	jobs             []storedJob // each job's diskBytes is 0 until measureJobSizes sets it
+	datasetsByDigest map[string]storedDataset
+	refCountByFile   map[string]int // how many datasets share each file
+	datasetBytes     int64
+	blobCount        uint32 // how many entries of datasetsByDigest are stored weights, not datasets
 }
 
-func (s *storageService) inventory() *inventory {
-	log := s.replica.FSM()
-	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
-	records, results := log.Jobs(), map[string]bool{} // a result is a part of its job
+func (s *storageService) buildInventory() *storageInventory {
+	fsm := s.replica.FSM()
+	v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
+	// The stored predictions of a cross-validation count as part of its job, and not as a dataset.
+	records, results := fsm.Jobs(), map[string]bool{}
 	for _, r := range records {
 		results[r.CrossValidation.GetManifest()] = true
 	}
-	for sum, set := range log.Sets() {
-		if set.Present && !s.shards.builtin(sum) && !results[sum.String()] {
-			m, _ := s.shards.store.Manifest(sum) // one that is still being fetched has no name, kind or bytes
-			v.addSet(sum.String(), set, m)
-			v.addFile(v.sets[sum.String()], "names of "+sum.String(), s.shards.store.NamesBytes(sum))
+	for sum, set := range fsm.Sets() {
+		if set.Present && !s.shards.isBuiltinDataset(sum) && !results[sum.String()] {
+			// A dataset whose manifest has not been fetched yet is listed without name, kind or size.
+			m, _ := s.shards.store.Manifest(sum)
+			v.addDataset(sum.String(), set, m)
+			v.addFile(v.datasetsByDigest[sum.String()], "names of "+sum.String(), s.shards.store.NamesBytes(sum))
 		}
 	}
-	for _, set := range v.sets {
-		set.OwnBytes = v.own(set)
+	for _, set := range v.datasetsByDigest {
+		set.OwnBytes = v.exclusiveBytes(set)
 	}
-	v.linkVersions()
+	v.linkDatasetVersions()
 	v.jobs = make([]storedJob, 0, len(records))
 	for _, r := range records {
-		v.addJob(r, log.Deletable(r), log.FoldOf(r.Submit.Job))
+		v.addJob(r, fsm.Deletable(r), fsm.FoldOf(r.Submit.Job))
 	}
 	return v
 }
 
-func (v *inventory) addSet(manifest string, set control.Set, m core.Manifest) {
-	stored := storedSet{
-		SetUsage:  &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UploadedUnixNanos: set.Committed, UsedUnixNanos: max(set.Committed, set.Used)},
-		committed: time.Unix(0, set.Committed), files: map[string]int64{},
+func (v *storageInventory) addDataset(manifest string, set control.Set, m core.Manifest) {
+	stored := storedDataset{
+		SetUsage:    &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UploadedUnixNanos: set.Committed, UsedUnixNanos: max(set.Committed, set.Used)},
+		committedAt: time.Unix(0, set.Committed), bytesByFile: map[string]int64{},
 	}
 	if m.IsBlob() {
-		stored.Kind, v.blobs = api.SetKind_SET_KIND_BLOB, v.blobs+1
+		stored.Kind, v.blobCount = api.SetKind_SET_KIND_BLOB, v.blobCount+1
 	} else if m.Name != "" {
 		stored.Kind, stored.Target = api.SetKind_SET_KIND_DATA, m.Target
 		stored.SeveralLabels = m.Target == job.TargetSeveral
@@ -105,25 +111,26 @@ func (v *inventory) addSet(manifest string, set control.Set, m core.Manifest) {
 			v.addFile(stored, shard.SHA256, int64(shard.Bytes))
 		}
 	}
-	v.sets[manifest] = stored
+	v.datasetsByDigest[manifest] = stored
 }
 
-// addFile counts one of a set's files, which other sets may have too.
-func (v *inventory) addFile(set storedSet, name string, bytes int64) {
-	if _, counted := set.files[name]; counted {
+// addFile adds a file's size to a dataset. A file that several datasets share counts only once in the
+// inventory's total.
+func (v *storageInventory) addFile(set storedDataset, name string, bytes int64) {
+	if _, counted := set.bytesByFile[name]; counted {
 		return
 	}
-	set.files[name] = bytes
+	set.bytesByFile[name] = bytes
 	set.Bytes += bytes
-	if v.holders[name]++; v.holders[name] == 1 {
-		v.setBytes += bytes
+	if v.refCountByFile[name]++; v.refCountByFile[name] == 1 {
+		v.datasetBytes += bytes
 	}
 }
 
-func (v *inventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobRecord) {
-	v.jobs = append(v.jobs, storedJob{JobRecord: r, protected: !deletable || control.Kept(r), foldOf: foldOf})
+func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobRecord) {
+	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.Kept(r), crossValidationJob: foldOf})
 	for _, name := range control.SetsOf(r) {
-		if set, ok := v.sets[name]; ok {
+		if set, ok := v.datasetsByDigest[name]; ok {
 			set.Jobs++
 			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
 			if !deletable && (set.NeededBy == "" || !r.Phase.Ended()) {
@@ -133,94 +140,99 @@ func (v *inventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobReco
 	}
 }
 
-// own returns the bytes that deleting a set frees.
-func (v *inventory) own(set storedSet) (bytes int64) {
-	for name, n := range set.files {
-		if v.holders[name] == 1 {
+// exclusiveBytes returns the size of the files that only this dataset uses. Deleting the dataset frees
+// that many bytes.
+func (v *storageInventory) exclusiveBytes(set storedDataset) (bytes int64) {
+	for name, n := range set.bytesByFile {
+		if v.refCountByFile[name] == 1 {
 			bytes += n
 		}
 	}
 	return bytes
 }
 
-func (v *inventory) jobBytes() (n int64) {
+func (v *storageInventory) totalJobBytes() (n int64) {
 	for _, j := range v.jobs {
-		n += j.bytes
+		n += j.diskBytes
 	}
 	return n
 }
 
-func (v *inventory) largestJobs() []storedJob {
+func (v *storageInventory) jobsLargestFirst() []storedJob {
 	return slices.SortedFunc(slices.Values(v.jobs), func(a, b storedJob) int {
-		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.Number, b.Number))
+		return cmp.Or(cmp.Compare(b.diskBytes, a.diskBytes), cmp.Compare(a.Number, b.Number))
 	})
 }
 
-func (v *inventory) largestSets() []storedSet {
-	return slices.SortedFunc(maps.Values(v.sets), func(a, b storedSet) int {
+func (v *storageInventory) datasetsLargestFirst() []storedDataset {
+	return slices.SortedFunc(maps.Values(v.datasetsByDigest), func(a, b storedDataset) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Manifest, b.Manifest))
 	})
 }
 
-// jobSizes remembers the sizes of folders that no longer change.
-type jobSizes struct {
-	mu    sync.Mutex
-	bytes map[uint64]int64 // by the job's number
+// jobSizeCache caches the disk usage of the ended jobs whose folders have stopped changing. mu guards
+// the map.
+type jobSizeCache struct {
+	mu               sync.Mutex
+	bytesByJobNumber map[uint64]int64
 }
 
-// settledAfter is how long after its end a job's last files may still be written.
-const settledAfter = 10 * time.Second
+// jobFolderSettleTime is how long after a job's end its last files may still be written. The folder's
+// size is cached only after this time, because an earlier measurement could miss those files.
+const jobFolderSettleTime = 10 * time.Second
 
-// measure sets the bytes of jobs. If ctx ends, the next call continues.
-func (s *storageService) measure(ctx context.Context, jobs []storedJob) error {
+// measureJobSizes sets diskBytes for each job. It stops with an error if ctx ends. The sizes of ended
+// jobs stay cached, so the next call gets further.
+func (s *storageService) measureJobSizes(ctx context.Context, jobs []storedJob) error {
 	for i, j := range jobs {
 		if err := ctx.Err(); err != nil {
 			return status.FromContextError(err).Err()
 		}
-		jobs[i].bytes = s.sizes.of(s.cfg.Dir, j.JobRecord)
+		jobs[i].diskBytes = s.jobSizes.diskBytes(s.cfg.Dir, j.JobRecord)
 	}
 	return nil
 }
 
-func (z *jobSizes) of(dir string, j *api.JobRecord) int64 {
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	n, known := z.bytes[j.Number]
+func (c *jobSizeCache) diskBytes(dir string, j *api.JobRecord) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n, known := c.bytesByJobNumber[j.Number]
 	if known {
 		return n
 	}
 	dir = rundir.Job(dir, j.Submit.Job)
-	settled := j.Phase.Ended() && time.Since(time.Unix(0, j.EndedUnixNanos)) > settledAfter
-	for _, file := range []*api.CheckpointRecord{j.Checkpoint, j.BestCheckpoint} { // they may yet be fetched
+	settled := j.Phase.Ended() && time.Since(time.Unix(0, j.EndedUnixNanos)) > jobFolderSettleTime
+	// Do not cache the size while a recorded checkpoint has yet to be fetched from another coordinator.
+	for _, file := range []*api.CheckpointRecord{j.Checkpoint, j.BestCheckpoint} {
 		settled = settled && (file == nil || disk.Size(rundir.CheckpointAt(dir, int(file.Step))) > 0)
 	}
 	n = disk.Size(dir) + int64(j.CrossValidation.GetBytes())
 	if settled {
-		z.bytes[j.Number] = n
+		c.bytesByJobNumber[j.Number] = n
 	}
 	return n
 }
 
 func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api.UsageResponse, error) {
-	v := s.inventory()
-	reply := &api.UsageResponse{Disks: s.shards.disks(ctx)}
+	v := s.buildInventory()
+	reply := &api.UsageResponse{Disks: s.shards.queryAllDisks(ctx)}
 	if req.GetSets() {
-		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.sets)), v.blobs, v.setBytes
-		reply.Sets = lists.Map(usagePage(v.largestSets(), req), func(set storedSet) *api.SetUsage { return set.SetUsage })
+		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.datasetsByDigest)), v.blobCount, v.datasetBytes
+		reply.Sets = lists.Map(usagePage(v.datasetsLargestFirst(), req), func(set storedDataset) *api.SetUsage { return set.SetUsage })
 		if req.GetCompare() {
-			s.compare(ctx, reply.Sets)
+			s.fillVersionDiffs(ctx, reply.Sets)
 		}
 		return reply, nil
 	}
-	if err := s.measure(ctx, v.jobs); err != nil {
+	if err := s.measureJobSizes(ctx, v.jobs); err != nil {
 		return nil, err
 	}
-	reply.Count, reply.Bytes = uint32(len(v.jobs)), v.jobBytes()
-	reply.Jobs = lists.Map(usagePage(v.largestJobs(), req), storedJob.usage)
+	reply.Count, reply.Bytes = uint32(len(v.jobs)), v.totalJobBytes()
+	reply.Jobs = lists.Map(usagePage(v.jobsLargestFirst(), req), storedJob.usage)
 	return reply, nil
 }
 
 func usagePage[T any](all []T, req *api.UsageRequest) []T {
 	all = all[min(uint32(len(all)), req.GetOffset()):]
-	return all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), mostListed), mostListed)]
+	return all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), maxJobsOrDatasetsPerCall), maxJobsOrDatasetsPerCall)]
 }

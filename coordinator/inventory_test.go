@@ -8,7 +8,7 @@ import (
 	"convoy/ps/control"
 )
 
-// A data set may have the name and the shape of a blob's manifest.
+// A dataset may have the name and the shape of a blob's manifest.
 func TestDataSetThatResemblesABlob(t *testing.T) {
 	blob, err := core.NewBlob([]byte("weights"))
 	if err != nil {
@@ -16,19 +16,19 @@ func TestDataSetThatResemblesABlob(t *testing.T) {
 	}
 	weights, images := blob.Manifest(), blob.Manifest()
 	images.Classes = 2
-	v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+	v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
 	finds := func(name string, want core.Manifest, kind api.SetKind) {
 		t.Helper()
-		if set, err := v.setToDelete(name); err != nil || set.Manifest != want.Digest().String() || set.Kind != kind {
+		if set, err := v.findDatasetToDelete(name); err != nil || set.Manifest != want.Digest().String() || set.Kind != kind {
 			t.Errorf("%q is %v, %v: want %.12s of kind %v", name, set, err, want.Digest(), kind)
 		}
 	}
-	v.addSet(weights.Digest().String(), control.Set{}, weights)
+	v.addDataset(weights.Digest().String(), control.Set{}, weights)
 	finds(core.BlobName, weights, api.SetKind_SET_KIND_BLOB)
-	v.addSet(images.Digest().String(), control.Set{}, images)
+	v.addDataset(images.Digest().String(), control.Set{}, images)
 	finds(core.BlobName, images, api.SetKind_SET_KIND_DATA)
 	finds(weights.Digest().String()[:8], weights, api.SetKind_SET_KIND_BLOB)
-	if v.blobs != 1 {
-		t.Errorf("%d blobs, want 1", v.blobs)
+	if v.blobCount != 1 {
+		t.Errorf("%d blobs, want 1", v.blobCount)
 	}
 }

@@ -85,7 +85,7 @@ func TestSubmitWritesWhatWasResolved(t *testing.T) {
 	}
 }
 
-// squares is a tiny data set of the given side.
+// squares is a tiny dataset of the given side.
 type squares struct{ side, n int }
 
 func (s squares) Len() int { return s.n }

@@ -19,79 +19,86 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// joinLimit is how long the cluster to join may take to answer.
-const joinLimit = 10 * time.Second
+// joinTimeout limits how long a starting coordinator tries to reach the cluster that it should join. It
+// allows for an election in that cluster, and still reports a wrong address soon.
+const joinTimeout = 10 * time.Second
 
-// joiner decides whether a coordinator founds, joins or continues a cluster.
-type joiner struct {
-	*node
-	listener net.Listener // of gRPC
+// clusterJoiner checks at startup whether a coordinator may bootstrap a new cluster, join an existing
+// cluster, or continue as a member.
+type clusterJoiner struct {
+	*serviceBase
+	grpcListener net.Listener
 }
 
-// prepareFolder returns an error if the data folder belongs to another coordinator or, with
-// Join, to another cluster.
-func (s *joiner) prepareFolder(raft net.Listener) error {
-	folder, err := ps.ReadIdentity(s.cfg.Dir)
+// checkFolderAndJoin returns an error if the data folder belongs to another coordinator. If Config.Join
+// is set, it also checks that the folder fits the cluster at those addresses, and records that
+// cluster's identity in a new folder.
+func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
+	folder, err := ps.ReadIdentity(j.cfg.Dir)
 	if err != nil {
 		return err
 	}
-	if folder.Replica != "" && folder.Replica != s.cfg.ID {
-		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", s.cfg.Dir, folder.Replica, folder.Cluster, s.cfg.ID)
+	if folder.Replica != "" && folder.Replica != j.cfg.ID {
+		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", j.cfg.Dir, folder.Replica, folder.Cluster, j.cfg.ID)
 	}
-	if len(s.cfg.Join) == 0 || s.cfg.Rejoins || s.cfg.OnePort && folder.UID != "" { // its key has tied the folder to one cluster
+	// With OnePort, the folder's TLS key already ties the folder to one cluster.
+	boundByKey := j.cfg.OnePort && folder.UID != ""
+	if len(j.cfg.Join) == 0 || j.cfg.Rejoins || boundByKey {
 		return nil
 	}
-	cluster, err := s.askCluster(clusterStatus)
+	cluster, err := j.callJoinAddresses(getClusterStatus)
 	switch {
 	case err != nil && folder.UID != "":
-		s.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
+		j.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
 		return nil
 	case err != nil:
 		return err
 	}
-	if err := s.mayJoin(cluster, folder, raft); err != nil {
+	if err := j.checkCanJoin(cluster, folder, raft); err != nil {
 		return err
 	}
 	if folder.UID != "" {
 		return nil
 	}
-	if s.cfg.OnePort {
-		if err := s.addSelf(raft); err != nil {
+	if j.cfg.OnePort {
+		if err := j.addSelfAsMember(raft); err != nil {
 			return err
 		}
 	}
-	return ps.WriteIdentity(s.cfg.Dir, ps.Identity{Replica: s.cfg.ID, Cluster: cluster.Cluster, UID: cluster.Uid})
+	return ps.WriteIdentity(j.cfg.Dir, ps.Identity{Replica: j.cfg.ID, Cluster: cluster.Cluster, UID: cluster.Uid})
 }
 
-// addSelf makes this coordinator a member. The answer has all that joined before it.
-func (s *joiner) addSelf(raft net.Listener) error {
-	self := s.cfg.self(raft)
-	cluster, err := s.askCluster(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
+// addSelfAsMember asks the cluster to add this coordinator as a Raft member. It appends the addresses
+// of all existing members to Config.Join.
+func (j *clusterJoiner) addSelfAsMember(raft net.Listener) error {
+	self := j.cfg.selfMember(raft)
+	cluster, err := j.callJoinAddresses(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
 		return c.AddReplica(ctx, &api.AddReplicaRequest{Id: self.ID, Address: self.Address, RaftAddress: self.RaftAddress})
 	})
 	for _, r := range cluster.GetReplicas() {
-		if r.Id != self.ID && !slices.Contains(s.cfg.Join, r.Address) {
-			s.cfg.Join = append(slices.Clip(s.cfg.Join), r.Address)
+		if r.Id != self.ID && !slices.Contains(j.cfg.Join, r.Address) {
+			j.cfg.Join = append(slices.Clip(j.cfg.Join), r.Address)
 		}
 	}
 	return err
 }
 
-// clusterCall is a call that returns the status of a cluster.
-type clusterCall func(context.Context, api.JobsClient) (*api.ClusterStatus, error)
+// clusterStatusCall is a gRPC call that returns the status of a cluster.
+type clusterStatusCall func(context.Context, api.JobsClient) (*api.ClusterStatus, error)
 
-func clusterStatus(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
+func getClusterStatus(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
 	return c.Cluster(ctx, &api.ClusterRequest{})
 }
 
-// askCluster makes a call at the cluster to join.
-func (s *joiner) askCluster(call clusterCall) (*api.ClusterStatus, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
+// callJoinAddresses tries a call at each address in Config.Join, until the call succeeds, fails for
+// good, or joinTimeout has passed.
+func (j *clusterJoiner) callJoinAddresses(call clusterStatusCall) (*api.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	for pause := time.Tick(200 * time.Millisecond); ; {
 		var errs []error
-		for _, address := range s.cfg.Join {
-			cluster, err := s.askClusterAt(ctx, address, call)
+		for _, address := range j.cfg.Join {
+			cluster, err := j.callJoinAddress(ctx, address, call)
 			switch status.Code(err) {
 			case codes.OK:
 				return cluster, nil
@@ -108,12 +115,12 @@ func (s *joiner) askCluster(call clusterCall) (*api.ClusterStatus, error) {
 	}
 }
 
-func (s *joiner) askClusterAt(ctx context.Context, address string, call clusterCall) (*api.ClusterStatus, error) {
-	conn, err := s.conns.to(address)
+func (j *clusterJoiner) callJoinAddress(ctx context.Context, address string, call clusterStatusCall) (*api.ClusterStatus, error) {
+	conn, err := j.peerConns.getConn(address)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinLimit/3)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout/3)
 	defer cancel()
 	cluster, err := call(ctx, api.NewJobsClient(conn))
 	if err == nil && cluster.Uid == "" {
@@ -122,12 +129,13 @@ func (s *joiner) askClusterAt(ctx context.Context, address string, call clusterC
 	return cluster, err
 }
 
-// mayJoin returns an error if this process or its folder does not fit the cluster. If the
-// cluster has other host names for this coordinator's addresses, it takes those.
-func (s *joiner) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft net.Listener) error {
-	switch dir := s.cfg.Dir; {
-	case cluster.Cluster != s.cfg.Cluster:
-		return fmt.Errorf("the cluster at %s is named %s, but this coordinator has --cluster %s: use the same name", strings.Join(s.cfg.Join, ","), cluster.Cluster, s.cfg.Cluster)
+// checkCanJoin returns an error if this process or its data folder is incompatible with the cluster. If
+// the cluster already lists this coordinator under other host names, checkCanJoin copies those
+// addresses into the configuration.
+func (j *clusterJoiner) checkCanJoin(cluster *api.ClusterStatus, folder ps.Identity, raft net.Listener) error {
+	switch dir := j.cfg.Dir; {
+	case cluster.Cluster != j.cfg.Cluster:
+		return fmt.Errorf("the cluster at %s is named %s, but this coordinator has --cluster %s: use the same name", strings.Join(j.cfg.Join, ","), cluster.Cluster, j.cfg.Cluster)
 	case cluster.ArithmeticVersion != job.ArithmeticVersion:
 		return fmt.Errorf("the cluster has arithmetic version %d, this coordinator %d: run the same release everywhere", cluster.ArithmeticVersion, job.ArithmeticVersion)
 	case folder.UID != "" && folder.UID != cluster.Uid:
@@ -136,39 +144,41 @@ func (s *joiner) mayJoin(cluster *api.ClusterStatus, folder ps.Identity, raft ne
 		return fmt.Errorf("data folder %s has the log of a cluster that cannot be joined: use an empty folder", dir)
 	}
 	for _, r := range cluster.Replicas {
-		if r.Id == s.cfg.ID {
-			return s.isListed(r, raft)
+		if r.Id == j.cfg.ID {
+			return j.checkAndUseListedAddresses(r, raft)
 		}
 	}
-	if self := s.cfg.self(raft); !s.cfg.OnePort {
-		s.log.Warn("this coordinator waits to be added to the cluster",
-			zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, s.cfg.Join[0])))
+	if self := j.cfg.selfMember(raft); !j.cfg.OnePort {
+		j.log.Warn("this coordinator waits to be added to the cluster",
+			zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, j.cfg.Join[0])))
 	}
 	return nil
 }
 
-// isListed returns an error if the member that the cluster has under this name is another
-// process.
-func (s *joiner) isListed(listed *api.ReplicaStatus, raft net.Listener) error {
-	self := s.cfg.self(raft)
-	raftNamed := len(s.cfg.Members) > 0 && s.cfg.Members[0].RaftAddress != ""
+// checkAndUseListedAddresses returns an error if the member that the cluster lists under this
+// coordinator's ID is a different process. Otherwise it copies the member's addresses into the
+// configuration.
+func (j *clusterJoiner) checkAndUseListedAddresses(listed *api.ReplicaStatus, raft net.Listener) error {
+	self := j.cfg.selfMember(raft)
+	raftNamed := len(j.cfg.Members) > 0 && j.cfg.Members[0].RaftAddress != ""
 	switch {
-	case !sameAddress(listed.Address, self.Address, s.cfg.named, s.listener) || !sameAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raft):
+	case !matchesOwnAddress(listed.Address, self.Address, j.cfg.named, j.grpcListener) || !matchesOwnAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raft):
 		return fmt.Errorf("the cluster has a coordinator %s at %s/%s, this one is at %s/%s: give this one another name, or remove that one first with `coordinator cluster remove %s`",
 			self.ID, listed.Address, listed.RaftAddress, self.Address, self.RaftAddress, self.ID)
 	case listed.Reachable:
 		return fmt.Errorf("coordinator %s runs already, at %s: give this one another name", self.ID, listed.Address)
 	}
-	s.cfg.Advertise = listed.Address
-	s.cfg.Members = []raftnode.Member{{ID: self.ID, Address: listed.Address, RaftAddress: listed.RaftAddress}}
+	j.cfg.Advertise = listed.Address
+	j.cfg.Members = []raftnode.Member{{ID: self.ID, Address: listed.Address, RaftAddress: listed.RaftAddress}}
 	return nil
 }
 
-// sameAddress reports whether a listed address may be this process's own. If own was given,
-// the two must be equal. Otherwise the port must be that of the listener, and so must the
-// host, unless it listens on all interfaces.
-func sameAddress(listed, own string, given bool, l net.Listener) bool {
-	if listed == own || given {
+// matchesOwnAddress reports whether the address that the cluster lists for a member can belong to this
+// process. If this process's address, own, was configured, the two must be equal. Otherwise the listed
+// port must be the listener's port. The hosts must match too, unless the listener is bound to all
+// interfaces.
+func matchesOwnAddress(listed, own string, configured bool, l net.Listener) bool {
+	if listed == own || configured {
 		return listed == own
 	}
 	host, port, err := net.SplitHostPort(l.Addr().String())

@@ -24,7 +24,7 @@ func TestWhoMayJoin(t *testing.T) {
 		cluster func(*api.ClusterStatus)
 		folder  ps.Identity
 		log     bool     // whether the folder has a Raft log
-		refused []string // what the refusal says; nil for none
+		refused []string // parts of the expected error message; nil if the process may join
 	}{
 		"not added yet":             {},
 		"added":                     {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("joining", false, "h") }},
@@ -47,7 +47,7 @@ func TestWhoMayJoin(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s := &joiner{node: &node{log: zap.NewNop(), cfg: Config{
+			s := &clusterJoiner{serviceBase: &serviceBase{log: zap.NewNop(), cfg: Config{
 				ID: "d", Cluster: "convoy", Dir: dir, Advertise: "h:7070", named: true, Join: []string{"h:1"},
 				Members: []raftnode.Member{{ID: "d", Address: "h:7070", RaftAddress: "h:7071"}},
 			}}}
@@ -55,7 +55,7 @@ func TestWhoMayJoin(t *testing.T) {
 			if c.cluster != nil {
 				c.cluster(cluster)
 			}
-			err := s.mayJoin(cluster, c.folder, nil)
+			err := s.checkCanJoin(cluster, c.folder, nil)
 			if c.refused != nil {
 				wantError(t, err, c.refused...)
 			} else if err != nil {
@@ -94,7 +94,7 @@ func TestSameAddress(t *testing.T) {
 		{"h:" + port, "g:" + port, false, all, true},
 		{"h:1", "g:" + port, false, all, false},
 	} {
-		if got := sameAddress(c.listed, c.own, c.given, c.l); got != c.same {
+		if got := matchesOwnAddress(c.listed, c.own, c.given, c.l); got != c.same {
 			t.Errorf("listed %s, own %s (given: %v), listening on %s: the same is %v", c.listed, c.own, c.given, c.l.Addr(), got)
 		}
 	}

@@ -17,21 +17,24 @@ import (
 	"convoy/keys"
 )
 
-// keysEvery is how often a coordinator looks at its key's folder, and renews the key if that is due.
-const keysEvery = 6 * coalesce.Period
+// keyRefreshInterval is how often a coordinator rereads its TLS key's folder, and renews the key if
+// that is due. It is a multiple of coalesce.Period, so that the check causes no extra wake-up in an
+// idle process.
+const keyRefreshInterval = 6 * coalesce.Period
 
-// keyService answers the calls of api.Keys.
+// keyService implements the gRPC service api.Keys, which renews and revokes TLS keys. It also keeps
+// this coordinator's own key current.
 type keyService struct {
 	api.UnimplementedKeysServer
-	*node
+	*serviceBase
 	tokens *tokenService
 }
 
-var errNoKeys = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
+var errTLSDisabled = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
 
 func (s *keyService) Refresh(ctx context.Context, req *api.RefreshRequest) (reply *api.RefreshResponse, err error) {
 	if s.cfg.Keys == nil {
-		return nil, errNoKeys
+		return nil, errTLSDisabled
 	}
 	reply = &api.RefreshResponse{Revocations: s.cfg.Keys.Revocations()}
 	if req.GetRenew() {
@@ -44,35 +47,37 @@ func (s *keyService) Refresh(ctx context.Context, req *api.RefreshRequest) (repl
 
 func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.RevokeResponse, error) {
 	if s.cfg.Keys == nil {
-		return nil, errNoKeys
+		return nil, errTLSDisabled
 	}
 	serials, err := s.cfg.Keys.Listed(req.GetList())
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
 	if slices.ContainsFunc(s.replica.FSM().Revocations(), func(known []byte) bool { return bytes.Equal(known, req.List) }) {
 		return &api.RevokeResponse{}, nil
 	}
-	s.tokens.naming.Lock()
-	defer s.tokens.naming.Unlock()
-	if err := s.tokens.endDerived(ctx, serials); err != nil {
+	s.tokens.keyNamesMu.Lock()
+	defer s.tokens.keyNamesMu.Unlock()
+	if err := s.tokens.revokeDerivedCredentials(ctx, serials); err != nil {
 		return nil, err
 	}
-	return &api.RevokeResponse{}, s.revoke(ctx, req.List)
+	return &api.RevokeResponse{}, s.proposeRevocationList(ctx, req.List)
 }
 
-// revoke adds a checked list of revoked keys to the log.
-func (s *node) revoke(ctx context.Context, list []byte) error {
+// proposeRevocationList adds a list of revoked TLS keys to the Raft log. The caller must have verified
+// the list.
+func (s *serviceBase) proposeRevocationList(ctx context.Context, list []byte) error {
 	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_KeysRevoke{KeysRevoke: &api.KeysRevoke{List: list}}}); err != nil {
 		return err
 	}
-	_ = s.replica.Fresh(ctx) // followers learn of a commit with the next entry
+	_ = s.replica.Fresh(ctx) // another Raft round tells the followers that the revocation is committed
 	return nil
 }
 
-// openKeys makes sure that the key is this coordinator's. The data folder has a copy of the log's
-// revocations, because they must hold before Raft has said what is committed.
-func (s *keyService) openKeys() error {
+// checkOwnKey returns an error unless the configured TLS key is valid and belongs to this coordinator.
+// It first loads the data folder's copy of the revocation lists, because revocations must apply before
+// Raft has replayed its log.
+func (s *keyService) checkOwnKey() error {
 	ring := s.cfg.Keys
 	if ring == nil {
 		return nil
@@ -83,24 +88,25 @@ func (s *keyService) openKeys() error {
 	if err := ring.LoadRevocations(s.cfg.Dir); err != nil {
 		return fmt.Errorf("%w: remove that file; the log has its lists too", err)
 	}
-	s.refreshKey()
+	s.refreshTLSKey()
 	return ring.Valid(keys.Coordinator)
 }
 
-func (s *keyService) refreshKey() {
+func (s *keyService) refreshTLSKey() {
 	if err := s.cfg.Keys.Refresh(); err != nil {
-		s.seldom.Warn("refresh the key", zap.Error(err))
+		s.rateLimitedLog.Warn("refresh the key", zap.Error(err))
 	}
 }
 
-// tendKeys applies the log's revocations and renews the key, until ctx ends or the key is revoked.
-func (s *keyService) tendKeys(ctx context.Context) error {
-	next := coalesce.After(keysEvery)
+// runKeyMaintenance applies the key revocations in the Raft log, and renews this coordinator's TLS key.
+// It returns when ctx ends, or with an error when that key is revoked.
+func (s *keyService) runKeyMaintenance(ctx context.Context) error {
+	next := coalesce.After(keyRefreshInterval)
 	for applied := 0; ; {
 		changed := s.replica.Changed()
 		if lists := s.replica.FSM().Revocations(); len(lists) > applied {
 			for _, list := range lists[applied:] {
-				_ = s.cfg.Keys.Revoke(list) // the log may have lists of an earlier authority
+				_ = s.cfg.Keys.Revoke(list) // it fails for a list of a previous certificate authority
 			}
 			applied = len(lists)
 			if err := s.cfg.Keys.SaveRevocations(s.cfg.Dir); err != nil {
@@ -113,15 +119,15 @@ func (s *keyService) tendKeys(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-next:
-			next = coalesce.After(keysEvery)
-			s.refreshKey()
+			next = coalesce.After(keyRefreshInterval)
+			s.refreshTLSKey()
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (s *node) refusedKey(from net.Addr, err error) {
+func (s *serviceBase) onKeyRejected(from net.Addr, err error) {
 	s.cfg.Metrics.Refused("unknown", "key")
-	s.seldom.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
+	s.rateLimitedLog.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
 }

@@ -16,70 +16,75 @@ import (
 	"convoy/cluster/lineage"
 )
 
-// aboutItself are the calls that a coordinator answers before it knows its cluster.
-var aboutItself = []string{
+// methodsAllowedBeforeJoin lists the gRPC methods that a coordinator serves before it knows its
+// cluster's unique ID. They concern only the coordinator itself.
+var methodsAllowedBeforeJoin = []string{
 	api.Replicas_Held_FullMethodName, api.Operations_Machine_FullMethodName, api.Keys_Refresh_FullMethodName, grpc_health_v1.Health_Check_FullMethodName,
 }
 
-// uid returns the cluster's identity, "" before the replica is open or knows it.
-func (s *node) uid() string {
+// clusterUID returns the cluster's unique ID. It returns "" until the replica is open and has learned
+// the ID.
+func (s *serviceBase) clusterUID() string {
 	if s.replica == nil {
 		return ""
 	}
 	return s.replica.UID()
 }
 
-// checkCluster refuses a caller that belongs to another cluster. The code makes it try its other
-// addresses. A run has an authority of its own, so its key is enough.
-func (s *node) checkCluster(ctx context.Context, method string) error {
-	named := metadata.ValueFromIncomingContext(ctx, lineage.Header)
-	if len(named) == 0 || s.cfg.InProcess {
+// checkCallerClusterUID rejects a call whose header carries the unique ID of another cluster. The error
+// has the code Unavailable, so the client tries its other addresses. A local run skips the check: it
+// has its own certificate authority, so a valid TLS key already identifies the cluster.
+func (s *serviceBase) checkCallerClusterUID(ctx context.Context, method string) error {
+	header := metadata.ValueFromIncomingContext(ctx, lineage.Header)
+	if len(header) == 0 || s.cfg.InProcess {
 		return nil
 	}
-	why := "belongs to another cluster than this key, although their authority is the same: if it replaces that cluster, join it with a new token"
-	switch uid := s.uid(); {
-	case lineage.Continues(uid, named[0]), uid == "" && slices.Contains(aboutItself, method):
+	reason := "belongs to another cluster than this key, although their authority is the same: if it replaces that cluster, join it with a new token"
+	switch uid := s.clusterUID(); {
+	case lineage.Continues(uid, header[0]), uid == "" && slices.Contains(methodsAllowedBeforeJoin, method):
 		return nil
 	case uid == "":
 		return status.Errorf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, s.replica.Unready())
-	case lineage.Continues(named[0], uid):
-		why = "belongs to this key's cluster as it was before a recovery or a restore: stop it; if that was undone, use `coordinator login` with its address, or a new token"
+	case lineage.Continues(header[0], uid):
+		reason = "belongs to this key's cluster as it was before a recovery or a restore: stop it; if that was undone, use `coordinator login` with its address, or a new token"
 	}
-	refusal := status.Newf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, why)
-	if detailed, err := refusal.WithDetails(&errdetails.ErrorInfo{Reason: lineage.Refused, Domain: "convoy"}); err == nil {
-		refusal = detailed
+	rejection := status.Newf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, reason)
+	if detailed, err := rejection.WithDetails(&errdetails.ErrorInfo{Reason: lineage.Refused, Domain: "convoy"}); err == nil {
+		rejection = detailed
 	}
-	return refusal.Err()
+	return rejection.Err()
 }
 
-func (s *node) ownClusterUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if err := s.checkCluster(ctx, info.FullMethod); err != nil {
+func (s *serviceBase) checkClusterUIDUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if err := s.checkCallerClusterUID(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	return handler(ctx, req)
 }
 
-func (s *node) ownClusterStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if err := s.checkCluster(ss.Context(), info.FullMethod); err != nil {
+func (s *serviceBase) checkClusterUIDStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	if err := s.checkCallerClusterUID(ss.Context(), info.FullMethod); err != nil {
 		return err
 	}
 	return handler(srv, ss)
 }
 
-// FollowMembers calls changed with the cluster's identity and its members' addresses, at first and
-// after each change, until ctx ends. It says nothing while this coordinator catches up.
+// FollowMembers calls changed with the cluster's unique ID and the members' gRPC addresses, once at the
+// start and again after each change, until ctx ends. It makes no calls while this coordinator is
+// catching up.
 func (s *Server) FollowMembers(ctx context.Context, changed func(uid string, addresses []string)) {
-	var told []string
-	for range changes(ctx, s.replica.Changed) {
-		now := []string{s.replica.UID()}
+	var reported []string
+	for range watchChanges(ctx, s.replica.Changed) {
+		current := []string{s.replica.UID()}
 		for _, m := range s.members() {
-			if strings.Contains(m.Address, ":") { // one whose address another has taken has none
-				now = append(now, m.Address)
+			// Skip a member that has no host:port because another member has taken over its address.
+			if strings.Contains(m.Address, ":") {
+				current = append(current, m.Address)
 			}
 		}
-		if now[0] != "" && !slices.Equal(now, told) && s.replica.Unready() == "" {
-			told = now
-			changed(now[0], slices.Clone(now[1:]))
+		if current[0] != "" && !slices.Equal(current, reported) && s.replica.Unready() == "" {
+			reported = current
+			changed(current[0], slices.Clone(current[1:]))
 		}
 	}
 }

@@ -14,23 +14,26 @@ import (
 	"convoy/job/query"
 )
 
-// Bytes of one answer to List. Coordinators and clients of earlier releases take 8 MiB.
+// These constants limit the size of one List response, with and without paging. Both stay below 8 MiB,
+// the largest message that the coordinators and clients of older releases accept.
 const (
-	pageBytes = 2 << 20
-	listBytes = 7 << 20
+	maxJobPageBytes     = 2 << 20
+	maxUnpagedListBytes = 7 << 20
 )
 
-// pageJobs is the most jobs on one page of a query.
-const pageJobs = 2000
+// maxJobsPerPage is the default and the largest page size of a job query. A page also ends at
+// maxJobPageBytes.
+const maxJobsPerPage = 2000
 
-// List answers however many jobs there are and however long their files.
+// List returns the statuses of jobs. It pages or truncates the list, so that the response fits into a
+// gRPC message however many jobs there are.
 func (s *jobService) List(_ context.Context, req *api.ListRequest) (*api.ListResponse, error) {
 	records := s.replica.Jobs()
 	switch {
 	case req.GetQuery() != nil:
-		return s.search(records, req.GetQuery(), req.GetPageToken())
+		return s.queryJobs(records, req.GetQuery(), req.GetPageToken())
 	case !req.GetPaged():
-		return &api.ListResponse{Jobs: s.shortened(records)}, nil
+		return &api.ListResponse{Jobs: s.truncatedJobList(records)}, nil
 	case req.GetAfter() != "":
 		i := slices.IndexFunc(records, func(r *api.JobRecord) bool { return r.Submit.Job == req.GetAfter() })
 		if i < 0 {
@@ -38,34 +41,35 @@ func (s *jobService) List(_ context.Context, req *api.ListRequest) (*api.ListRes
 		}
 		records = records[i+1:]
 	}
-	jobs := s.onePage(records)
+	jobs := s.fillJobPage(records)
 	return &api.ListResponse{Jobs: jobs, More: len(jobs) < len(records)}, nil
 }
 
-// search returns one page of a query.
-func (s *jobService) search(records []*api.JobRecord, asked *api.JobQuery, token string) (*api.ListResponse, error) {
+// queryJobs filters and sorts the jobs by a client's query, and returns one page of the result.
+func (s *jobService) queryJobs(records []*api.JobRecord, asked *api.JobQuery, token string) (*api.ListResponse, error) {
 	q, err := query.Parse(asked.GetWhere(), asked.GetSort(), time.Now())
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
 	if asked.GetWithoutFolds() {
-		log := s.replica.FSM()
-		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return log.FoldOf(r.Submit.Job) != nil })
+		fsm := s.replica.FSM()
+		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return fsm.FoldOf(r.Submit.Job) != nil })
 	}
-	page, err := q.Page(records, s.replica.StatusOf, token, int(min(cmp.Or(asked.GetPageSize(), pageJobs), pageJobs)))
+	page, err := q.Page(records, s.replica.StatusOf, token, int(min(cmp.Or(asked.GetPageSize(), maxJobsPerPage), maxJobsPerPage)))
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
-	jobs := s.onePage(page.Records)
+	jobs := s.fillJobPage(page.Records)
 	return &api.ListResponse{Jobs: jobs, Queried: true, NextPageToken: page.TokenAfter(len(jobs)), Total: uint64(page.Total)}, nil
 }
 
-// onePage returns the statuses of the first records, as many as fit into a page.
-func (s *jobService) onePage(records []*api.JobRecord) (jobs []*api.JobStatus) {
+// fillJobPage returns the statuses of as many leading records as fit into maxJobPageBytes. The first
+// record is always included.
+func (s *jobService) fillJobPage(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	size := 0
 	for i, r := range records {
 		j := s.replica.StatusOf(r)
-		if size += proto.Size(j); size > pageBytes && i > 0 {
+		if size += proto.Size(j); size > maxJobPageBytes && i > 0 {
 			break
 		}
 		jobs = append(jobs, j)
@@ -73,18 +77,19 @@ func (s *jobService) onePage(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	return jobs
 }
 
-// shortened leaves recipe and job file out of the oldest jobs, and then the jobs
-// themselves, so that the rest has at most listBytes.
-func (s *jobService) shortened(records []*api.JobRecord) (jobs []*api.JobStatus) {
-	size, bare := 0, false
+// truncatedJobList returns the job statuses for a client that does not page, in at most
+// maxUnpagedListBytes. To fit, it first omits the training configuration (recipe and job file) of the
+// oldest jobs, and then omits the oldest jobs altogether.
+func (s *jobService) truncatedJobList(records []*api.JobRecord) (jobs []*api.JobStatus) {
+	size, stripped := 0, false
 	for _, r := range slices.Backward(records) {
 		j := s.replica.StatusOf(r)
-		own := proto.Size(j) + 8 // with what frames it in the answer
-		if bare = bare || size+own > listBytes*3/4; bare {
+		jobBytes := proto.Size(j) + 8 // 8 bytes cover the protobuf tag and length
+		if stripped = stripped || size+jobBytes > maxUnpagedListBytes*3/4; stripped {
 			j.Recipe, j.JobFile = "", ""
-			own = proto.Size(j) + 8
+			jobBytes = proto.Size(j) + 8
 		}
-		if size += own; size > listBytes {
+		if size += jobBytes; size > maxUnpagedListBytes {
 			break
 		}
 		jobs = append(jobs, j)

@@ -29,10 +29,10 @@ func (f full) StatusOf(r *api.JobRecord) *api.JobStatus {
 	return &api.JobStatus{Job: r.Submit.Job, JobFile: strings.Repeat("a", f.files[r.Number-1]), Recipe: "{}"}
 }
 
-// TestListOfManyJobs: whatever jobs there are, a list has them all, each answer is one
-// that a client takes, and the newest are whole for a client that does not ask for more.
+// TestListOfManyJobs: the pages list all jobs, each response is small enough for a client, and the
+// newest jobs are complete for a client that does not page.
 func TestListOfManyJobs(t *testing.T) {
-	const most = 8 << 20 // what coordinators and clients of earlier releases take
+	const most = 8 << 20 // what coordinators and clients of older releases accept
 	for name, c := range map[string]struct{ jobs, file int }{
 		"none":                 {0, 0},
 		"one with a long file": {1, 64 << 10},
@@ -44,7 +44,7 @@ func TestListOfManyJobs(t *testing.T) {
 			for i := range replica.files {
 				replica.files[i] = c.file
 			}
-			s := &jobService{node: &node{replica: replica}}
+			s := &jobService{serviceBase: &serviceBase{replica: replica}}
 			request, seen := &api.ListRequest{Paged: true}, 0
 			for more := true; more; {
 				page, err := s.List(context.Background(), request)
@@ -71,11 +71,11 @@ func TestListOfManyJobs(t *testing.T) {
 }
 
 func TestListOfAQueryInPages(t *testing.T) {
-	s := &jobService{node: &node{replica: full{files: slices.Repeat([]int{64 << 10}, 200)}}}
+	s := &jobService{serviceBase: &serviceBase{replica: full{files: slices.Repeat([]int{64 << 10}, 200)}}}
 	request, next := &api.ListRequest{Query: &api.JobQuery{Where: []string{"job!=job-199"}, Sort: []string{"-submitted"}}}, 198
 	for more := true; more; more = request.PageToken != "" {
 		page, err := s.List(t.Context(), request)
-		if err != nil || !page.Queried || proto.Size(page) > listBytes {
+		if err != nil || !page.Queried || proto.Size(page) > maxUnpagedListBytes {
 			t.Fatalf("%v, an answer of %d bytes", err, proto.Size(page))
 		}
 		for _, j := range page.Jobs {

@@ -22,54 +22,66 @@ import (
 	"convoy/internal/system/disk"
 )
 
-// A new version of a set travels as patches: from the client, to the other coordinators, and to one
-// that fetches it later. Whenever a patch fails, the whole shard follows.
+// A new version of a dataset is transferred as patches. A patch describes a shard by its new images,
+// and by references to images in shards that the receiver already has. Clients upload patches, and
+// coordinators replicate and fetch them. If a patch cannot be applied, the complete shard is sent
+// instead.
 
-// mostBases limits the sets in which images are looked for.
-const mostBases = 3
+// maxPatchBaseDatasets limits how many stored datasets are searched for the images of a new dataset.
+// Each further dataset lengthens the list of image hashes that must be read and sent.
+const maxPatchBaseDatasets = 3
 
-// basesFor returns the sets here that may have images of m, the likeliest first. The list of their
-// images takes at most 1 % of the bytes that are missing, so sets of tiny images have none.
-func (s *shardService) basesFor(ctx context.Context, m core.Manifest, missing int64) (bases []core.Manifest) {
-	if m.IsBlob() || missing == 0 {
+// choosePatchBases returns the local datasets that probably share images with the dataset m, so that
+// patches can refer to those images. Datasets with the same name come first, and newer before older.
+// The list of their image hashes may take at most 1 % of missingBytes, so a dataset of tiny images gets
+// no bases.
+func (s *shardService) choosePatchBases(ctx context.Context, m core.Manifest, missingBytes int64) (bases []core.Manifest) {
+	if m.IsBlob() || missingBytes == 0 {
 		return nil
 	}
 	type candidate struct {
 		core.Manifest
-		otherName int
-		committed int64
+		nameMismatch   int // 0 if the dataset has the same name as m, else 1; the first sort key
+		committedNanos int64
 	}
 	var all []candidate
-	own, readable := m.Digest(), s.readableSets(ctx)
+	selfDigest, readable := m.Digest(), s.datasetReadFilter(ctx)
 	for sum, set := range s.replica.FSM().Sets() {
-		if !set.Present || sum == own || !readable(sum.String()) {
+		if !set.Present || sum == selfDigest || !readable(sum.String()) {
 			continue
 		}
 		base, err := s.store.Manifest(sum)
-		if err != nil || base.IsBlob() || base.Photos.Side != m.Photos.Side || !m.HasPhotos() && base.ImageBytes() != m.ImageBytes() {
+		if err != nil || base.IsBlob() || !hasSameImageSize(base, m) {
 			continue
 		}
-		c := candidate{Manifest: base, committed: set.Committed}
+		c := candidate{Manifest: base, committedNanos: set.Committed}
 		if base.Name != m.Name {
-			c.otherName = 1
+			c.nameMismatch = 1
 		}
 		all = append(all, c)
 	}
 	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.otherName, b.otherName), cmp.Compare(b.committed, a.committed))
+		return cmp.Or(cmp.Compare(a.nameMismatch, b.nameMismatch), cmp.Compare(b.committedNanos, a.committedNanos))
 	})
-	room := missing / 100
+	budget := missingBytes / 100
 	for _, c := range all {
 		listed := int64(c.Train+c.Val+c.Test) * shardpatch.ListedBytes
-		if len(bases) < mostBases && listed <= room && len(s.store.Lacking(c.Manifest)) < len(c.Shards) {
-			bases, room = append(bases, c.Manifest), room-listed
+		if len(bases) < maxPatchBaseDatasets && listed <= budget && len(s.store.Lacking(c.Manifest)) < len(c.Shards) {
+			bases, budget = append(bases, c.Manifest), budget-listed
 		}
 	}
 	return bases
 }
 
-// listImages passes the images of these sets to take, shard by shard. It leaves out what is missing here.
-func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, take func(*api.ShardImages) error) error {
+// hasSameImageSize reports whether two datasets store their images at the same size. Only then can
+// they have images in common.
+func hasSameImageSize(base, m core.Manifest) bool {
+	return base.Photos.Side == m.Photos.Side && (m.HasPhotos() || base.ImageBytes() == m.ImageBytes())
+}
+
+// listImages calls yield with the image hashes of each shard of the datasets. It skips the shards that
+// are missing or unreadable on this coordinator.
+func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, yield func(*api.ShardImages) error) error {
 	for _, m := range sets {
 		for _, shard := range m.Shards {
 			if err := ctx.Err(); err != nil {
@@ -82,7 +94,7 @@ func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, tak
 			if err != nil {
 				continue
 			}
-			if err := take(shardpatch.List(shard.Digest(), examples)); err != nil {
+			if err := yield(shardpatch.List(shard.Digest(), examples)); err != nil {
 				return err
 			}
 		}
@@ -90,10 +102,11 @@ func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, tak
 	return nil
 }
 
-// known returns the images of these sets.
-func (s *shardService) known(ctx context.Context, sets []core.Manifest) *shardpatch.Known {
+// indexKnownImages returns an index of the images in the datasets, from which patches can be built.
+func (s *shardService) indexKnownImages(ctx context.Context, sets []core.Manifest) *shardpatch.Known {
 	known := &shardpatch.Known{}
-	_ = s.listImages(ctx, sets, func(list *api.ShardImages) error { // a part of them only makes patches longer
+	// The error is ignored, because an incomplete index only makes the patches larger.
+	_ = s.listImages(ctx, sets, func(list *api.ShardImages) error {
 		known.Add(list)
 		return nil
 	})
@@ -106,12 +119,13 @@ func (s *shardService) KnownImages(req *api.KnownImagesRequest, stream grpc.Serv
 		return err
 	}
 	ctx := stream.Context()
-	return s.listImages(ctx, s.basesFor(ctx, m, min(req.GetMissingBytes(), m.Bytes())), stream.Send)
+	return s.listImages(ctx, s.choosePatchBases(ctx, m, min(req.GetMissingBytes(), m.Bytes())), stream.Send)
 }
 
-// assemble returns the shard that a patch describes.
-func (s *shardService) assemble(patch *api.Patch) (*api.PutShardRequest, error) {
-	sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShard)
+// applyPatch reconstructs a complete shard from a patch and from the local shards that the patch refers
+// to.
+func (s *shardService) applyPatch(patch *api.Patch) (*api.PutShardRequest, error) {
+	sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShardBytes)
 	if errors.Is(err, shardpatch.ErrInvalid) {
 		return nil, status.Errorf(codes.InvalidArgument, "%v: send the whole shard", err)
 	} else if err != nil {
@@ -121,45 +135,47 @@ func (s *shardService) assemble(patch *api.Patch) (*api.PutShardRequest, error) 
 }
 
 func (s *shardService) PutPatch(ctx context.Context, patch *api.Patch) (*api.PutPatchResponse, error) {
-	whole, err := s.assemble(patch)
+	shard, err := s.applyPatch(patch)
 	if err != nil {
 		return nil, err
 	}
-	return &api.PutPatchResponse{}, s.putOnMajority(ctx, patch, whole)
+	return &api.PutPatchResponse{}, s.putShardOnQuorum(ctx, patch, shard)
 }
 
 func (s *shardService) StorePatch(ctx context.Context, patch *api.Patch) (*api.PutPatchResponse, error) {
-	whole, err := s.assemble(patch)
+	shard, err := s.applyPatch(patch)
 	if err == nil {
-		_, err = s.StoreShard(ctx, whole)
+		_, err = s.StoreShard(ctx, shard)
 	}
 	return &api.PutPatchResponse{}, err
 }
 
-// putOnMajority stores a shard on a majority of the coordinators. patch may be nil.
-func (s *shardService) putOnMajority(ctx context.Context, patch *api.Patch, whole *api.PutShardRequest) error {
-	return s.onMajority(ctx, storeLimit, "the shard is stored", "start the coordinators that are missing and send it again",
-		func(ctx context.Context, c storeClient) error { return c.store(ctx, patch, whole) })
+// putShardOnQuorum stores a shard on a quorum of the coordinators. If patch is not nil, it tries to
+// send the patch instead of the complete shard.
+func (s *shardService) putShardOnQuorum(ctx context.Context, patch *api.Patch, shard *api.PutShardRequest) error {
+	return s.callQuorum(ctx, quorumWriteTimeout, "the shard is stored", "start the coordinators that are missing and send it again",
+		func(ctx context.Context, c peerStoreClient) error { return c.sendPatchOrShard(ctx, patch, shard) })
 }
 
-// store sends a shard's patch if that has bases, and the whole shard if it must.
-func (c storeClient) store(ctx context.Context, patch *api.Patch, whole *api.PutShardRequest) error {
+// sendPatchOrShard stores a shard on one coordinator. It sends the patch if the patch refers to
+// existing shards. It sends the complete shard otherwise, or if the coordinator rejects the patch.
+func (c peerStoreClient) sendPatchOrShard(ctx context.Context, patch *api.Patch, shard *api.PutShardRequest) error {
 	if len(patch.GetBases()) > 0 {
 		if _, err := c.StorePatch(ctx, patch); !shardpatch.Refused(status.Code(err)) {
 			return err
 		}
 	}
-	_, err := c.StoreShard(ctx, whole)
+	_, err := c.StoreShard(ctx, shard)
 	return err
 }
 
 func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.ServerStreamingServer[api.Patch]) error {
-	if n := len(req.GetManifests()); n > mostBases {
-		return status.Errorf(codes.InvalidArgument, "%d sets to draw on: want at most %d", n, mostBases)
+	if n := len(req.GetManifests()); n > maxPatchBaseDatasets {
+		return status.Errorf(codes.InvalidArgument, "%d sets to draw on: want at most %d", n, maxPatchBaseDatasets)
 	}
 	var bases []core.Manifest
 	for _, b := range req.GetManifests() {
-		sum, err := sumOf(b)
+		sum, err := parseDigest(b)
 		if err != nil {
 			return err
 		}
@@ -167,14 +183,14 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 			bases = append(bases, m)
 		}
 	}
-	known := s.known(stream.Context(), bases)
+	known := s.indexKnownImages(stream.Context(), bases)
 	for _, b := range req.GetShards() {
-		sum, err := sumOf(b)
+		sum, err := parseDigest(b)
 		if err != nil {
 			return err
 		}
 		content, err := s.store.Get(sum)
-		if err != nil { // the caller asks another coordinator
+		if err != nil { // skip the shard; the client fetches it from another coordinator
 			continue
 		}
 		if err := stream.Send(known.Patch(sum, content)); err != nil {
@@ -184,31 +200,32 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 	return nil
 }
 
-// fetchPatches gets as many of a set's missing shards as it can by patches, and returns the others.
-func (s *shardService) fetchPatches(ctx context.Context, m core.Manifest) (lacking []core.Shard) {
-	lacking = s.store.Lacking(m)
-	bases := s.basesFor(ctx, m, core.Manifest{Shards: lacking}.Bytes())
-	for _, other := range s.others() {
-		if len(bases) == 0 || len(lacking) == 0 {
+// fetchShardsAsPatches fetches as many of a dataset's missing shards as it can as patches from other
+// coordinators. It returns the shards that are still missing.
+func (s *shardService) fetchShardsAsPatches(ctx context.Context, m core.Manifest) (missing []core.Shard) {
+	missing = s.store.Lacking(m)
+	bases := s.choosePatchBases(ctx, m, core.Manifest{Shards: missing}.Bytes())
+	for _, other := range s.otherMembers() {
+		if len(bases) == 0 || len(missing) == 0 {
 			break
 		}
-		c, err := s.shardsAt(other)
+		c, err := s.storeClientFor(other)
 		if err == nil {
-			err = s.fetchPatchesFrom(ctx, c, lacking, bases)
+			err = s.fetchPatchesFrom(ctx, c, missing, bases)
 		}
 		if err != nil {
 			s.log.Debug("shards not fetched as patches", zap.String("from", other.ID), zap.Error(err))
 		}
-		lacking = s.store.Lacking(m)
+		missing = s.store.Lacking(m)
 	}
-	return lacking
+	return missing
 }
 
-func (s *shardService) fetchPatchesFrom(ctx context.Context, c storeClient, shards []core.Shard, bases []core.Manifest) error {
+func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, shards []core.Shard, bases []core.Manifest) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(askLimit, cancel)
-	defer silence.Stop()
+	idleTimer := time.AfterFunc(peerCallTimeout, cancel)
+	defer idleTimer.Stop()
 	patches, err := c.FetchPatches(ctx, &api.FetchPatchesRequest{Shards: digestsOf(shards), Manifests: digestsOf(bases)})
 	if err != nil {
 		return err
@@ -220,17 +237,18 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c storeClient, shar
 		} else if err != nil {
 			return err
 		}
-		sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShard)
-		if err == nil { // otherwise a base is missing here, which the next patch may not need
+		sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShardBytes)
+		// A patch fails if a shard that it refers to is missing here. The next patch may still apply.
+		if err == nil {
 			if err := disk.Room(s.cfg.Dir, int64(len(content))); err != nil {
 				return err
 			}
-			if err := s.keepShard(sum, content); err != nil {
+			if err := s.storeAndIndexShard(sum, content); err != nil {
 				return err
 			}
 			s.cfg.Metrics.Repaired(metrics.Shard, 1)
 		}
-		silence.Reset(askLimit)
+		idleTimer.Reset(peerCallTimeout)
 	}
 }
 

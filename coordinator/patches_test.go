@@ -49,7 +49,7 @@ func (s noise) Example(i int, pixels []byte) int {
 	return i % 2
 }
 
-// version returns a set that has this many more images at its start, so that all shards differ.
+// version returns a dataset that has this many more images at its start, so that all shards differ.
 func version(t *testing.T, side, more int) *core.Set {
 	t.Helper()
 	set, err := core.ImportInShards(core.Manifest{Name: "mnist", Classes: 2, Channels: 1, Height: side, Width: side}, noise{100 - more, 200 + more}, noise{1000 - more, 20}, 40*side*side)
@@ -59,8 +59,8 @@ func version(t *testing.T, side, more int) *core.Set {
 	return set
 }
 
-// upload submits a job with a set, and waits until all coordinators have it. It returns the traffic of
-// all connections as a share of the set.
+// upload submits a job with a dataset, and waits until all coordinators have it. It returns the traffic
+// of all connections as a share of the dataset.
 func (c *cluster) upload(id string, set *core.Set) float64 {
 	c.t.Helper()
 	before := c.network.bytes.Load()
@@ -71,7 +71,7 @@ func (c *cluster) upload(id string, set *core.Set) float64 {
 	if err != nil || cl.Close() != nil {
 		c.t.Fatal(err)
 	}
-	time.Sleep(3 * fetchPause) // of synctest's clock
+	time.Sleep(3 * minShardAntiEntropyInterval) // of synctest's clock
 	for id, s := range c.servers {
 		if len(s.shards.store.Lacking(set.Manifest)) > 0 {
 			c.t.Fatalf("%s lacks shards", id)
@@ -116,13 +116,13 @@ func testPatchesReachThoseThatMissedTheUpload(t *testing.T) {
 	}
 	for id, move := range map[string]func() error{
 		"r2": func() error {
-			to, err := r1.shardsAt(c.group.members[1])
+			to, err := r1.storeClientFor(c.group.members[1])
 			if err != nil {
 				return err
 			}
 			return r1.sendShards(c.ctx(), to, grown.Manifest, digestsOf(grown.Manifest.Shards))
 		},
-		"r3": func() error { return c.servers["r3"].shards.completeSet(c.ctx(), grown.Manifest.Digest()) },
+		"r3": func() error { return c.servers["r3"].shards.fetchMissingData(c.ctx(), grown.Manifest.Digest()) },
 	} {
 		before := c.network.bytes.Load()
 		if err := move(); err != nil || len(c.servers[id].shards.store.Lacking(grown.Manifest)) > 0 {
@@ -164,18 +164,18 @@ func testTinyImagesTravelInWholeShards(t *testing.T) {
 	c := startCluster(t, 1)
 	c.upload("r1", version(t, 28, 0))
 	grown := version(t, 28, 1).Manifest
-	if bases := c.servers["r1"].shards.basesFor(c.ctx(), grown, grown.Bytes()); len(bases) > 0 {
+	if bases := c.servers["r1"].shards.choosePatchBases(c.ctx(), grown, grown.Bytes()); len(bases) > 0 {
 		t.Errorf("%d sets are searched for images of 784 bytes", len(bases))
 	}
 }
 
-// released is a coordinator that takes no patches.
-type released struct {
+// olderReleaseConn is a coordinator that takes no patches.
+type olderReleaseConn struct {
 	grpc.ClientConnInterface
 	calls *[]string
 }
 
-func (r released) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
+func (r olderReleaseConn) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
 	if *r.calls = append(*r.calls, method); method == api.Patches_StorePatch_FullMethodName {
 		return status.Error(codes.Unimplemented, "unknown service")
 	}
@@ -184,9 +184,9 @@ func (r released) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.C
 
 func TestAReleasedCoordinatorGetsTheWholeShard(t *testing.T) {
 	var calls []string
-	conn := released{calls: &calls}
-	to := storeClient{ShardsClient: api.NewShardsClient(conn), PatchesClient: api.NewPatchesClient(conn)}
-	err := to.store(t.Context(), &api.Patch{Bases: [][]byte{nil}}, &api.PutShardRequest{})
+	conn := olderReleaseConn{calls: &calls}
+	to := peerStoreClient{ShardsClient: api.NewShardsClient(conn), PatchesClient: api.NewPatchesClient(conn)}
+	err := to.sendPatchOrShard(t.Context(), &api.Patch{Bases: [][]byte{nil}}, &api.PutShardRequest{})
 	if err != nil || len(calls) != 2 || calls[1] != api.Shards_StoreShard_FullMethodName {
 		t.Errorf("calls %v, %v", calls, err)
 	}

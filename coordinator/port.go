@@ -13,47 +13,49 @@ import (
 	"convoy/cluster/rpc"
 )
 
-// sharePort lets a coordinator with keys serve all protocols at the address of its API. It returns
-// the listener for Raft.
-func (s *links) sharePort(raft net.Listener) net.Listener {
-	s.port = port.New(s.listener)
-	s.listener = s.port.Listen(port.GRPC)
-	s.port.Handle(port.Join, (&admission.Server{Keys: s.cfg.Keys, Admit: s.askLeaderToAdmit, Refused: s.refusedKey}).Serve)
-	s.port.Relay(port.NATS, s.dialNATS)
-	s.port.Relay(port.Route, s.dialRoute)
-	if s.cfg.OnePort && !s.cfg.alone() {
-		return s.port.Listen(port.Raft)
+// multiplexPort serves gRPC, token admission, NATS and NATS routes on the gRPC API's port. It needs TLS
+// keys. It returns the listener for Raft: with Config.OnePort a listener on the same port, and
+// otherwise raft itself.
+func (e *netEndpoints) multiplexPort(raft net.Listener) net.Listener {
+	e.portMux = port.New(e.grpcListener)
+	e.grpcListener = e.portMux.Listen(port.GRPC)
+	e.portMux.Handle(port.Join, (&admission.Server{Keys: e.cfg.Keys, Admit: e.forwardAdmitRequest, Refused: e.onKeyRejected}).Serve)
+	e.portMux.Relay(port.NATS, e.dialNATS)
+	e.portMux.Relay(port.Route, e.dialNATSRoute)
+	if e.cfg.OnePort && !e.cfg.isStandalone() {
+		return e.portMux.Listen(port.Raft)
 	}
 	return raft
 }
 
-// dialNATS connects to this coordinator's NATS server. A relayed connection begins with TLS, so the
-// server checks its key even in a pipe.
-func (s *links) dialNATS(ctx context.Context) (conn net.Conn, err error) {
-	if s.nats != nil {
-		return s.nats.Pipe()
+// dialNATS connects to this coordinator's NATS server, to relay a client's connection. The relayed
+// connection begins with a TLS handshake, so the NATS server checks the client's key even over an
+// in-memory pipe.
+func (e *netEndpoints) dialNATS(ctx context.Context) (conn net.Conn, err error) {
+	if e.embeddedNATS != nil {
+		return e.embeddedNATS.Pipe()
 	}
 	err = errors.New("no NATS server")
-	for _, text := range s.cfg.NATS {
-		if conn, err = dialURL(ctx, text); err == nil {
+	for _, text := range e.cfg.NATS {
+		if conn, err = dialNATSURL(ctx, text); err == nil {
 			break
 		}
 	}
 	return conn, err
 }
 
-func (s *links) dialRoute(ctx context.Context) (net.Conn, error) {
-	if !s.hasRoutes {
+func (e *netEndpoints) dialNATSRoute(ctx context.Context) (net.Conn, error) {
+	if !e.acceptsNATSRoutes {
 		return nil, errors.New("no embedded NATS server that takes routes")
 	}
-	address := s.nats.ClusterURL()
+	address := e.embeddedNATS.ClusterURL()
 	if address == "" {
 		return nil, errors.New("the embedded NATS server restarts")
 	}
-	return dialURL(ctx, address)
+	return dialNATSURL(ctx, address)
 }
 
-func dialURL(ctx context.Context, text string) (net.Conn, error) {
+func dialNATSURL(ctx context.Context, text string) (net.Conn, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil {
 		return nil, err
@@ -61,14 +63,15 @@ func dialURL(ctx context.Context, text string) (net.Conn, error) {
 	if u.Port() == "" {
 		u.Host += ":4222"
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinLimit/5)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout/5)
 	defer cancel()
 	return rpc.DialTCP(ctx, u.Host)
 }
 
-// routes returns the URLs of the other coordinators' NATS servers, behind their ports. Each
-// coordinator knows all that joined before it, so each pair has a route.
-func (c Config) routes() (urls []string) {
+// natsRouteURLs returns the route URLs of the other coordinators' embedded NATS servers, which share
+// those coordinators' gRPC ports. Each coordinator knows all members that joined before it, so the
+// routes form a full mesh.
+func (c Config) natsRouteURLs() (urls []string) {
 	for _, address := range c.Join {
 		if route := "nats://" + address; address != c.Advertise && !slices.Contains(urls, route) {
 			urls = append(urls, route)

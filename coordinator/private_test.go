@@ -12,7 +12,7 @@ import (
 	"convoy/cluster/bus"
 )
 
-// A coordinator's folder is closed, also one that an earlier release left open. A
+// A coordinator's folder is closed, also one that an older release left open. A
 // run's folder stays open, but not what only the program reads there.
 func TestFolderIsPrivate(t *testing.T) {
 	for _, c := range []struct {
@@ -25,7 +25,7 @@ func TestFolderIsPrivate(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.cfg.Dir = filepath.Join(t.TempDir(), "run")
-			if !c.cfg.InProcess { // it refuses a folder that has jobs and no log
+			if !c.cfg.InProcess { // Open rejects a folder that has jobs and no log
 				openAndStop(t, c.cfg)
 			}
 			jobs := filepath.Join(c.cfg.Dir, "jobs")

@@ -20,8 +20,8 @@ func TestJobsOutliveARestart(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		stopped := make(chan error, 1)
 		go func() { stopped <- s.Run(ctx) }()
-		p := &connections{dial: s.Dial}
-		conn, err := p.to("any")
+		p := &connPool{dial: s.Dial}
+		conn, err := p.getConn("any")
 		if err != nil {
 			t.Fatal(err)
 		}

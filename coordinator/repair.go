@@ -18,76 +18,82 @@ import (
 	"convoy/ps/control"
 )
 
-// fetchPause is the shortest pause between two looks of completeShards.
-const fetchPause = time.Second
+// minShardAntiEntropyInterval is the shortest time between two checks for missing shards. It keeps
+// frequent FSM changes and failing fetches from causing a busy loop.
+const minShardAntiEntropyInterval = time.Second
 
-// shardsLook is what completeShards lacked of the data sets that the log had.
-type shardsLook struct {
-	sets  map[digest.Sum]control.Set
-	lacks string
+// antiEntropyResult is the outcome of one check for missing shards: the datasets that the FSM listed at
+// that time, and a description of the missing shards, or "".
+type antiEntropyResult struct {
+	checkedDatasets map[digest.Sum]control.Set
+	missingSummary  string
 }
 
-// lackingShards says which data set is incomplete here, "" for none.
-func (s *shardService) lackingShards() string {
-	if look := s.looked.Load(); look != nil && maps.Equal(look.sets, s.replica.FSM().Sets()) {
-		return look.lacks
+// missingDataSummary describes the dataset shards that this coordinator is missing, or returns "" if it
+// has all of them. If the datasets have changed since the last check, it reports that a check is
+// pending.
+func (s *shardService) missingDataSummary() string {
+	if result := s.lastAntiEntropy.Load(); result != nil && maps.Equal(result.checkedDatasets, s.replica.FSM().Sets()) {
+		return result.missingSummary
 	}
 	return "a check of its data sets"
 }
 
-// recheckShards makes completeShards look at the data sets again.
-func (s *shardService) recheckShards() {
+// triggerAntiEntropy asks runShardAntiEntropy to check for missing shards again. It never blocks.
+func (s *shardService) triggerAntiEntropy() {
 	select {
-	case s.recheck <- struct{}{}:
-	default: // it will look
+	case s.antiEntropyTrigger <- struct{}{}:
+	default: // a check is already pending
 	}
 }
 
-// completeShards copies shards of committed data sets that are missing here from other
-// coordinators, until ctx ends. A majority has them; with this, all do. It also reads each
-// data set once, to find damaged shards before a worker needs them. Later damage is found
-// when a shard is read. And it removes the files of deleted sets.
-func (s *shardService) completeShards(ctx context.Context) error {
-	told := "" // the problem that was logged last
-	read := map[digest.Sum]bool{}
-	var tidied map[digest.Sum]control.Set // the sets when files were last removed
-	for pause := time.Duration(0); s.pause(ctx, pause) == nil; pause = fetchPause {
+// runShardAntiEntropy fetches the missing shards of committed datasets from other coordinators, until
+// ctx ends. A commit needs only a quorum, and this loop brings the shards to all coordinators. It
+// verifies the digests of each dataset's shards once, to find corruption before a worker needs them.
+// Later corruption is found when a shard is read. The loop also removes the files of deleted datasets.
+func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
+	loggedError := "" // the last error that was logged, to avoid repeating it
+	verified := map[digest.Sum]bool{}
+	var cleaned map[digest.Sum]control.Set // the FSM's datasets when deleted files were last removed
+	for pause := time.Duration(0); s.sleep(ctx, pause) == nil; pause = minShardAntiEntropyInterval {
 		changed := s.replica.Changed()
-		complete, lacks := true, ""
+		complete, missing := true, ""
 		sets := s.replica.FSM().Sets()
-		if !maps.Equal(sets, tidied) {
-			err := errors.Join(s.notePlaces(), s.removeDeleted(sets))
-			s.features.wake()
+		if !maps.Equal(sets, cleaned) {
+			err := errors.Join(s.syncDatasetLocations(), s.removeDeletedDatasets(sets))
+			s.features.requestCleanup()
 			if complete = err == nil; complete {
-				tidied = sets
-			} else if told != err.Error() {
-				told = err.Error()
+				cleaned = sets
+			} else if loggedError != err.Error() {
+				loggedError = err.Error()
 				s.log.Warn("files of a deleted data set not removed, trying again", zap.Error(err))
 			}
 		}
 		for _, sum := range slices.SortedFunc(maps.Keys(sets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
-			if !sets[sum].Present || s.builtin(sum) {
+			if !sets[sum].Present || s.isBuiltinDataset(sum) {
 				continue
 			}
-			err := s.completeSet(ctx, sum)
-			if err == nil && !read[sum] { // the manifest may just have arrived
-				read[sum] = s.readThrough(ctx, sum)
-				err = s.completeSet(ctx, sum)
+			err := s.fetchMissingData(ctx, sum)
+			// Verify after the first fetch, which may have brought the manifest. Then fetch the corrupt
+			// shards again.
+			if err == nil && !verified[sum] {
+				verified[sum] = s.verifyShardDigests(ctx, sum)
+				err = s.fetchMissingData(ctx, sum)
 			}
 			if err != nil {
-				complete, lacks = false, fmt.Sprintf("shards of data set %.8s", sum)
-				if told == err.Error() {
+				complete, missing = false, fmt.Sprintf("shards of data set %.8s", sum)
+				if loggedError == err.Error() {
 					continue
 				}
-				told = err.Error()
+				loggedError = err.Error()
 				s.log.Warn("data set is not complete here yet, trying again", zap.String("manifest", sum.String()), zap.Error(err))
 			}
 		}
-		s.looked.Store(&shardsLook{sets, lacks})
+		s.lastAntiEntropy.Store(&antiEntropyResult{sets, missing})
 		if complete {
 			select {
 			case <-changed:
-			case <-s.recheck:
+			case <-s.antiEntropyTrigger:
 			case <-ctx.Done():
 			}
 		}
@@ -95,9 +101,9 @@ func (s *shardService) completeShards(ctx context.Context) error {
 	return nil
 }
 
-// readThrough compares the shards of a data set with their digests. The store then drops
-// those that are damaged. It returns false if the manifest is missing.
-func (s *shardService) readThrough(ctx context.Context, sum digest.Sum) bool {
+// verifyShardDigests reads each local shard of a dataset, which makes the store check its digest and
+// drop it if it is corrupt. It returns false if the manifest is missing, or if ctx ends first.
+func (s *shardService) verifyShardDigests(ctx context.Context, sum digest.Sum) bool {
 	m, err := s.store.Manifest(sum)
 	if err != nil {
 		return false
@@ -116,23 +122,24 @@ func (s *shardService) readThrough(ctx context.Context, sum digest.Sum) bool {
 	return true
 }
 
-// completeSet fetches a manifest and, unless the set lies at a place, the shards that are missing.
-func (s *shardService) completeSet(ctx context.Context, sum digest.Sum) error {
+// fetchMissingData fetches a dataset's manifest and shards from other coordinators, if they are missing
+// here. For a dataset that is read from a shared folder or S3, it fetches only the manifest.
+func (s *shardService) fetchMissingData(ctx context.Context, sum digest.Sum) error {
 	m, err := s.store.Manifest(sum)
 	if errors.Is(err, core.ErrMissing) {
 		if m, err = s.fetchManifest(ctx, sum); err == nil {
 			err = s.store.PutManifest(m)
 		}
 	}
-	if err != nil || s.placed(sum) {
+	if err != nil || s.isReadInPlace(sum) {
 		return err
 	}
-	return s.fetchShards(ctx, m)
+	return s.fetchMissingShards(ctx, m)
 }
 
-// fetchShards copies the shards of m that are missing here from other coordinators.
-func (s *shardService) fetchShards(ctx context.Context, m core.Manifest) error {
-	for _, shard := range s.fetchPatches(ctx, m) {
+// fetchMissingShards copies the shards of the dataset m that are missing here from other coordinators.
+func (s *shardService) fetchMissingShards(ctx context.Context, m core.Manifest) error {
+	for _, shard := range s.fetchShardsAsPatches(ctx, m) {
 		if err := disk.Room(s.cfg.Dir, int64(shard.Bytes)); err != nil {
 			return err
 		}
@@ -143,17 +150,17 @@ func (s *shardService) fetchShards(ctx context.Context, m core.Manifest) error {
 	return nil
 }
 
-// sendShards copies some shards of m to another coordinator.
-func (s *shardService) sendShards(ctx context.Context, to storeClient, m core.Manifest, sums [][]byte) error {
-	known := s.known(ctx, s.basesFor(ctx, m, m.Bytes()*int64(len(sums))/int64(len(m.Shards))))
+// sendShards sends the shards of the dataset m that have the digests sums to another coordinator.
+func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m core.Manifest, sums [][]byte) error {
+	known := s.indexKnownImages(ctx, s.choosePatchBases(ctx, m, m.Bytes()*int64(len(sums))/int64(len(m.Shards))))
 	for _, sum := range sums {
-		sha, err := sumOf(sum)
+		sha, err := parseDigest(sum)
 		if err != nil {
 			return err
 		}
 		b, err := s.store.Get(sha)
 		if err == nil {
-			err = to.store(ctx, known.Patch(sha, b), &api.PutShardRequest{Sha256: sum, Data: b})
+			err = to.sendPatchOrShard(ctx, known.Patch(sha, b), &api.PutShardRequest{Sha256: sum, Data: b})
 		}
 		if err != nil {
 			return err
@@ -163,7 +170,7 @@ func (s *shardService) sendShards(ctx context.Context, to storeClient, m core.Ma
 }
 
 func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m core.Manifest, err error) {
-	err = s.fromOthers(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c storeClient) error {
+	err = s.fetchFromAnyPeer(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c peerStoreClient) error {
 		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
 		if err != nil {
 			return err
@@ -179,9 +186,10 @@ func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m cor
 	return m, err
 }
 
-// shard returns a shard from this coordinator's store or its place. It fetches one that is missing or
-// damaged in the store.
-func (s *shardService) shard(ctx context.Context, sum digest.Sum) ([]byte, error) {
+// readOrFetchShard returns a shard from the local store, or from the shared folder or S3 prefix of its
+// dataset. If a locally stored shard is missing or corrupt, it fetches the shard from another
+// coordinator.
+func (s *shardService) readOrFetchShard(ctx context.Context, sum digest.Sum) ([]byte, error) {
 	if b, err := s.store.Shard(ctx, sum); err == nil || s.store.Placed(sum) {
 		return b, err
 	}
@@ -192,12 +200,12 @@ func (s *shardService) shard(ctx context.Context, sum digest.Sum) ([]byte, error
 }
 
 func (s *shardService) fetchShard(ctx context.Context, sum digest.Sum) error {
-	return s.fromOthers(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c storeClient) error {
+	return s.fetchFromAnyPeer(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c peerStoreClient) error {
 		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})
 		if err != nil {
 			return err
 		}
-		if err := s.keepShard(sum, reply.GetData()); err != nil {
+		if err := s.storeAndIndexShard(sum, reply.GetData()); err != nil {
 			return err
 		}
 		s.cfg.Metrics.Repaired(metrics.Shard, 1)
@@ -205,13 +213,13 @@ func (s *shardService) fetchShard(ctx context.Context, sum digest.Sum) error {
 	})
 }
 
-// fromOthers calls fetch for the other coordinators, one after the other, until it succeeds.
-func (s *shardService) fromOthers(ctx context.Context, what string, fetch func(context.Context, storeClient) error) error {
+// fetchFromAnyPeer calls fetch with each of the other coordinators in turn, until one call succeeds.
+func (s *shardService) fetchFromAnyPeer(ctx context.Context, what string, fetch func(context.Context, peerStoreClient) error) error {
 	errs := []error{errors.New("no other coordinator has it")}
-	for _, m := range s.others() {
-		c, err := s.shardsAt(m)
+	for _, m := range s.otherMembers() {
+		c, err := s.storeClientFor(m)
 		if err == nil {
-			callCtx, cancel := context.WithTimeout(ctx, askLimit)
+			callCtx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 			err = fetch(callCtx, c)
 			cancel()
 		}

@@ -15,56 +15,62 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// replica is what this package uses of *ps.Replica.
+// replica is the part of *ps.Replica, the Raft-replicated parameter server, that this package uses.
+// Tests replace it with a fake.
 type replica interface {
 	api.ReplicasServer
 
-	// Run owns the replica's goroutines and returns after them.
+	// Run starts the replica's goroutines, and returns after all of them have ended.
 	Run(ctx context.Context) error
-	// Leader returns empty strings while no leader is known.
+	// Leader returns the Raft leader's ID and gRPC address, and the term. The strings are empty while
+	// no leader is known.
 	Leader() (id, address string, term uint64)
 	IsLeader() bool
-	// UID returns the cluster's identity, "" while it is unknown.
+	// UID returns the cluster's unique ID, or "" while the replica does not know it.
 	UID() string
-	// Unready says why the replica could not stand in for one that stops, "" if it could.
+	// Unready returns the reason why this replica could not yet take over from a replica that stops. It
+	// returns "" if the replica is ready.
 	Unready() string
-	// Fresh returns nil once a majority has confirmed, after the call, that this
-	// replica leads.
+	// Fresh returns nil once a quorum has confirmed that this replica is still the leader. The
+	// confirmation starts after the call, so a read of the FSM that follows is linearizable.
 	Fresh(ctx context.Context) error
-	// Propose returns once e is applied here; only the leader may call it.
+	// Propose appends e to the Raft log, and returns once this replica has applied it. Only the leader
+	// may call Propose.
 	Propose(ctx context.Context, e *api.Entry) error
-	// FSM returns what Raft holds, as applied here.
+	// FSM returns Raft's state machine, with the entries that this replica has applied.
 	FSM() *control.FSM
 	Job(id string) (*api.JobStatus, bool)
 	Jobs() []*api.JobRecord
 	StatusOf(*api.JobRecord) *api.JobStatus
-	// Changed is closed at the next change of any job or of leadership.
+	// Changed returns a channel that is closed at the next change of any job or of the leadership.
 	Changed() <-chan struct{}
 	Status(ctx context.Context) *api.ClusterStatus
-	// Members lists the cluster's replicas by id. The list is empty until this one has
-	// been added to a cluster.
+	// Members lists the cluster's replicas, sorted by ID. The list is empty until this replica has been
+	// added to a cluster.
 	Members() []raftnode.Member
-	// Room lists the memory of the coordinators and workers that answer.
+	// Room returns the memory limit of each coordinator and worker that responds.
 	Room(ctx context.Context) []ps.Room
-	// The next three return raftnode.ErrNotLeader at other replicas than the leader. Their
+	// AddMember, RemoveMember and TransferLeadership return raftnode.ErrNotLeader on a follower. Their
 	// other errors are gRPC statuses.
 	AddMember(ctx context.Context, m raftnode.Member) error
 	RemoveMember(ctx context.Context, id string) error
 	TransferLeadership(ctx context.Context, id string) error
 	Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
-	// StateSwarm returns the swarm of a job's current state, which lasts until ctx ends.
+	// StateSwarm returns the swarm through which workers download a job's current training state from
+	// each other. The swarm stays valid until ctx ends.
 	StateSwarm(ctx context.Context, job string) (*swarm.Swarm, error)
-	// Checkpoint returns the newest recorded checkpoint whose file is here.
+	// Checkpoint returns a job's newest committed checkpoint whose file is on this replica's disk.
 	Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
-	// RepairCheckpoint fetches a recorded checkpoint from another replica.
+	// RepairCheckpoint fetches the file of a committed checkpoint from another replica.
 	RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error
-	// BestCheckpoint is Checkpoint for the best one.
+	// BestCheckpoint returns the committed checkpoint of a job's best epoch, if its file is on this
+	// replica's disk.
 	BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 }
 
-// changes yields immediately, and after each change of a replica until ctx ends. It misses no
-// change that happens during the loop's body.
-func changes(ctx context.Context, changed func() <-chan struct{}) func(func() bool) {
+// watchChanges returns an iterator that yields once immediately, and again whenever the channel from
+// changed is closed, until ctx ends. It does not miss a change that happens while the loop's body runs.
+func watchChanges(ctx context.Context, changed func() <-chan struct{}) func(func() bool) {
 	return func(yield func() bool) {
 		for next := changed(); yield(); next = changed() {
 			select {
@@ -76,9 +82,9 @@ func changes(ctx context.Context, changed func() <-chan struct{}) func(func() bo
 	}
 }
 
-// openReplica opens the parameter server's replica in the run folder.
-func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica, error) {
-	members := []raftnode.Member{cfg.self(raftListener)}
+// openReplica opens the parameter server's replica in the data folder.
+func openReplica(cfg Config, raftListener net.Listener, p *connPool) (replica, error) {
+	members := []raftnode.Member{cfg.selfMember(raftListener)}
 	for _, m := range cfg.Members {
 		if m.ID != cfg.ID {
 			members = append(members, m)
@@ -96,13 +102,13 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 		Quarantined: cfg.quarantined,
 		Lacks:       cfg.lacks,
 		Fetch:       cfg.fetch,
-		Dial:        p.to,
+		Dial:        p.getConn,
 		Initial:     models.Initial,
 		Complete:    models.Complete,
 		Zeros:       models.ZerosFor,
 		Input:       models.InputOf,
 		Costs:       resolve.Costs,
-		Fits:        cfg.fits,
+		Fits:        cfg.checkCoordinatorMemory,
 		Memory:      host.Memory(),
 		IdleMemory:  models.ProcessBytes,
 		OneJob:      cfg.InProcess,
@@ -111,8 +117,9 @@ func openReplica(cfg Config, raftListener net.Listener, p *connections) (replica
 	})
 }
 
-// self is the record that the other coordinators get of this one.
-func (c Config) self(raftListener net.Listener) raftnode.Member {
+// selfMember returns this coordinator's Raft member record: its ID, and its advertised gRPC and Raft
+// addresses.
+func (c Config) selfMember(raftListener net.Listener) raftnode.Member {
 	self := raftnode.Member{ID: c.ID, Address: c.Advertise}
 	for _, m := range c.Members {
 		if m.ID == c.ID {
@@ -120,7 +127,7 @@ func (c Config) self(raftListener net.Listener) raftnode.Member {
 		}
 	}
 	if self.RaftAddress == "" && raftListener != nil {
-		self.RaftAddress = reachable(raftListener.Addr().String())
+		self.RaftAddress = replaceWildcardHost(raftListener.Addr().String())
 	}
 	return self
 }

@@ -26,10 +26,10 @@ import (
 	"convoy/ps/control"
 )
 
-// A restored folder has no log, because the members are known only when it is started. Until
-// then the state is in the file rundir.Restored.
+// A data folder that was restored from a backup has no Raft log yet, because the new cluster's members
+// are known only when the coordinator starts. Until then, the file rundir.Restored holds the FSM state.
 
-// CheckBackup reads a whole backup, and writes nothing.
+// CheckBackup reads and validates a complete backup, and writes nothing to disk.
 func CheckBackup(ctx context.Context, from io.Reader) (backup.Contents, error) {
 	return readBackup(ctx, from, "")
 }
@@ -42,14 +42,14 @@ func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Content
 	return c, err
 }
 
-// LacksTokens reports whether a backup comes from a release that had tokens, and left their records
-// out. Such a backup does not say whether its cluster had any.
+// LacksTokens reports whether a backup comes from an older release that supported join tokens, but
+// omitted their records from backups. Such a backup does not say whether its cluster had any tokens.
 func LacksTokens(c backup.Contents) bool {
 	return c.State.Tokens == nil && c.State.Version >= control.TokensVersion && c.State.Version < control.PeopleVersion
 }
 
-// Restore makes an empty folder the data folder of a new cluster's coordinator. After an error
-// the folder is empty again.
+// Restore unpacks a backup into the empty folder dir, which becomes the data folder of a new cluster's
+// coordinator. After an error the folder is empty again.
 func Restore(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Contents, err error) {
 	lock := filepath.Join(dir, rundir.Lock)
 	_, noFolder := os.Stat(dir)
@@ -66,31 +66,32 @@ func Restore(ctx context.Context, from io.Reader, dir string, keepRetention bool
 			err = errors.Join(err, os.Remove(dir))
 		}
 	}()
-	if err := makeEmpty(dir); err != nil {
+	if err := clearUnfinishedRestore(dir); err != nil {
 		return c, err
 	}
-	if c, err = unpack(ctx, from, dir, keepRetention); err != nil {
-		err = errors.Join(err, makeEmpty(dir))
+	if c, err = unpackBackup(ctx, from, dir, keepRetention); err != nil {
+		err = errors.Join(err, clearUnfinishedRestore(dir))
 	}
 	return c, err
 }
 
-// makeEmpty removes what an unfinished restore left, and refuses a folder with anything else.
-func makeEmpty(dir string) error {
+// clearUnfinishedRestore removes the files that an interrupted restore has left in dir. It returns an
+// error if the folder contains anything else.
+func clearUnfinishedRestore(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	var left []string
+	var leftovers []string
 	if rundir.Exists(filepath.Join(dir, rundir.Restoring)) {
-		left = []string{rundir.Jobs, rundir.Data, rundir.Restoring}
+		leftovers = []string{rundir.Jobs, rundir.Data, rundir.Restoring}
 	}
 	for _, e := range entries {
-		if name := e.Name(); name != rundir.Lock && name != "lost+found" && !slices.Contains(left, name) {
+		if name := e.Name(); name != rundir.Lock && name != "lost+found" && !slices.Contains(leftovers, name) {
 			return fmt.Errorf("folder %s is not empty, it has %q: give --store a new or empty folder", dir, name)
 		}
 	}
-	for _, name := range left {
+	for _, name := range leftovers {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return err
 		}
@@ -98,8 +99,8 @@ func makeEmpty(dir string) error {
 	return nil
 }
 
-func unpack(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Contents, err error) {
-	if err := (Config{Dir: dir}).closeFolder(); err != nil {
+func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Contents, err error) {
+	if err := (Config{Dir: dir}).restrictFolderPermissions(); err != nil {
 		return c, err
 	}
 	f, err := os.OpenFile(filepath.Join(dir, rundir.Restoring), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -129,9 +130,10 @@ func unpack(ctx context.Context, from io.Reader, dir string, keepRetention bool)
 	return c, errors.Join(robustio.Rename(f.Name(), filepath.Join(dir, rundir.Restored)), platform.SyncFolder(dir))
 }
 
-// openRestored returns the state that the log of a restored folder begins with, or nil. It begins
-// a new generation of the backup's cluster. Coordinators with the same backup and peers derive the same one.
-func (c Config) openRestored() ([]byte, error) {
+// loadRestoredState returns the initial FSM state of a data folder that was restored from a backup, or
+// nil for any other folder. The state gets a new cluster UID, which is a later generation of the
+// backup's UID. Coordinators with the same backup and the same peers derive the same UID.
+func (c Config) loadRestoredState() ([]byte, error) {
 	if rundir.Exists(filepath.Join(c.Dir, rundir.Restoring)) {
 		return nil, fmt.Errorf("the restore into %s did not finish: run `coordinator cluster restore` again", c.Dir)
 	}
@@ -147,17 +149,18 @@ func (c Config) openRestored() ([]byte, error) {
 	id, err := ps.ReadIdentity(c.Dir)
 	if err == nil && id.UID == "" {
 		id = ps.Identity{Replica: c.ID, Cluster: c.Cluster}
-		if id.UID, err = c.restoredUID(state); err == nil {
+		if id.UID, err = c.deriveRestoredClusterUID(state); err == nil {
 			err = ps.WriteIdentity(c.Dir, id)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return proto.MarshalOptions{}.MarshalAppend(state, &api.Control{Uid: id.UID}) // the later value counts
+	// Appending overrides the backup's UID, because the last value of a protobuf field wins.
+	return proto.MarshalOptions{}.MarshalAppend(state, &api.Control{Uid: id.UID})
 }
 
-func (c Config) restoredUID(state []byte) (string, error) {
+func (c Config) deriveRestoredClusterUID(state []byte) (string, error) {
 	var before api.Control
 	if err := proto.Unmarshal(state, &before); err != nil {
 		return "", fmt.Errorf("the restored state in %s is damaged (%w): restore the backup again, into an empty folder", c.Dir, err)
@@ -173,41 +176,43 @@ func (c Config) restoredUID(state []byte) (string, error) {
 	return lineage.NextAt(before.Uid, time.Time{}, digest.Of(fmt.Append(nil, digest.Of(state), peers)).String()), nil
 }
 
-// confirmRestored waits for a leader, and fails if that began with another state. Raft cannot
-// tell, since it compares only the numbers of entries.
-func (s *joiner) confirmRestored(ctx context.Context) error {
-	own, err := ps.ReadIdentity(s.cfg.Dir)
-	for err == nil && s.pause(ctx, retryPause) == nil {
-		switch leader, uid := s.leadersCluster(ctx); uid {
+// confirmLeaderHasSameBackup waits for a leader, and returns an error if the leader was restored from a
+// different backup than this coordinator. Raft cannot detect that, because it compares only the indexes
+// and terms of entries.
+func (j *clusterJoiner) confirmLeaderHasSameBackup(ctx context.Context) error {
+	identity, err := ps.ReadIdentity(j.cfg.Dir)
+	for err == nil && j.sleep(ctx, leaderRetryDelay) == nil {
+		switch leader, uid := j.fetchLeaderClusterUID(ctx); uid {
 		case "":
-		case own.UID:
-			if s.cfg.Keys == nil && s.replica.FSM().Tokens() != nil {
-				s.log.Warn("the backup is from a cluster with tokens, but this one has no keys: it takes no logins, and everybody may use all jobs",
-					zap.String("advice", "restart it with --init --id "+s.cfg.ID+", and with --authority to keep the logins"))
+		case identity.UID:
+			if j.cfg.Keys == nil && j.replica.FSM().Tokens() != nil {
+				j.log.Warn("the backup is from a cluster with tokens, but this one has no keys: it takes no logins, and everybody may use all jobs",
+					zap.String("advice", "restart it with --init --id "+j.cfg.ID+", and with --authority to keep the logins"))
 			}
-			return os.Remove(filepath.Join(s.cfg.Dir, rundir.Restored))
+			return os.Remove(filepath.Join(j.cfg.Dir, rundir.Restored))
 		default:
-			return ps.OtherBackup(leader, s.cfg.Dir)
+			return ps.OtherBackup(leader, j.cfg.Dir)
 		}
 	}
 	return err
 }
 
-// leadersCluster returns no uid while the leader is unknown or does not answer.
-func (s *joiner) leadersCluster(ctx context.Context) (leader, uid string) {
-	leader, address, _ := s.replica.Leader()
-	if leader == s.cfg.ID {
-		return leader, s.replica.UID()
+// fetchLeaderClusterUID returns the leader's ID, and the cluster UID that the leader reports. uid is ""
+// if the leader is unknown or does not respond.
+func (j *clusterJoiner) fetchLeaderClusterUID(ctx context.Context) (leader, uid string) {
+	leader, address, _ := j.replica.Leader()
+	if leader == j.cfg.ID {
+		return leader, j.replica.UID()
 	}
 	if address == "" {
 		return "", ""
 	}
-	conn, err := s.conns.to(address)
+	conn, err := j.peerConns.getConn(address)
 	if err != nil {
 		return "", ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	answer, _ := api.NewReplicasClient(conn).Held(ctx, &api.HeldRequest{})
-	return leader, answer.GetUid()
+	resp, _ := api.NewReplicasClient(conn).Held(ctx, &api.HeldRequest{})
+	return leader, resp.GetUid()
 }

@@ -17,10 +17,13 @@ import (
 )
 
 const (
-	retainEvery = 30 * time.Second
-	// retainGrace protects a job that has just ended, whose user may be fetching its model, and
-	// a set that has just arrived, whose job is about to follow.
-	retainGrace = time.Minute
+	// retentionInterval is how often the leader applies the retention policy. Each pass lists all jobs
+	// and datasets. A longer interval lets the disk exceed the policy's limits for longer.
+	retentionInterval = 30 * time.Second
+	// retentionGracePeriod is how long retention spares a job after its end, and a dataset after its
+	// upload. The job's user may still be downloading the model, and the dataset's job is about to be
+	// submitted.
+	retentionGracePeriod = time.Minute
 )
 
 func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*api.RetainResponse, error) {
@@ -28,18 +31,19 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 	if min(policy.MaxAgeSeconds, policy.MaxJobs, policy.MaxBytes) < 0 {
 		return nil, status.Error(codes.InvalidArgument, "a limit of retention is negative: want 0 for no limit, or more")
 	}
-	// The answer includes what only the grace protects, since that ends within a minute.
-	jobs, sets, err := s.due(ctx, policy, 0)
+	// Ignore the grace period in this preview, because the jobs and datasets that it spares are deleted
+	// a minute later anyway.
+	jobs, sets, err := s.selectForDeletion(ctx, policy, 0)
 	if err == nil {
-		err = s.measure(ctx, jobs)
+		err = s.measureJobSizes(ctx, jobs)
 	}
 	if err != nil {
 		return nil, err
 	}
-	due := &api.Deletion{Sets: sets, MoreJobs: uint32(max(len(jobs)-mostListed, 0))}
+	due := &api.Deletion{Sets: sets, MoreJobs: uint32(max(len(jobs)-maxJobsOrDatasetsPerCall, 0))}
 	for i, j := range jobs {
-		due.Bytes += j.bytes
-		if i < mostListed {
+		due.Bytes += j.diskBytes
+		if i < maxJobsOrDatasetsPerCall {
 			due.Jobs = append(due.Jobs, j.usage())
 		}
 	}
@@ -55,117 +59,126 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 	return &api.RetainResponse{Policy: policy, Due: due}, nil
 }
 
-// retain deletes what the policy says.
-func (s *storageService) retain(ctx context.Context, grace time.Duration) error {
+// applyRetention deletes the jobs and datasets that exceed the limits of the cluster's retention
+// policy.
+func (s *storageService) applyRetention(ctx context.Context, grace time.Duration) error {
 	policy := s.replica.FSM().Retention()
-	jobs, sets, err := s.due(ctx, policy, grace)
+	jobs, sets, err := s.selectForDeletion(ctx, policy, grace)
 	if err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(jobs, mostListed) {
+	for batch := range slices.Chunk(jobs, maxJobsOrDatasetsPerCall) {
 		ids := lists.Map(batch, func(j storedJob) string { return j.Submit.Job })
 		if err := s.deleteJobs(ctx, ids, policy); err != nil {
 			return err
 		}
 	}
 	for _, set := range sets {
-		if err := s.deleteSet(ctx, set, policy); err != nil {
+		if err := s.deleteDataset(ctx, set, policy); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *storageService) due(ctx context.Context, p *api.Retention, grace time.Duration) ([]storedJob, []*api.SetUsage, error) {
+func (s *storageService) selectForDeletion(ctx context.Context, p *api.Retention, grace time.Duration) ([]storedJob, []*api.SetUsage, error) {
 	if proto.Size(p) == 0 {
 		return nil, nil, nil
 	}
-	pass := &retentionPass{inventory: s.inventory(), policy: p, now: time.Now(), grace: grace}
+	pass := &retentionPass{storageInventory: s.buildInventory(), policy: p, now: time.Now(), gracePeriod: grace}
 	if p.MaxBytes > 0 {
-		if err := s.measure(ctx, pass.jobs); err != nil {
+		if err := s.measureJobSizes(ctx, pass.jobs); err != nil {
 			return nil, nil, err
 		}
 	}
-	pass.choose()
-	return pass.dueJobs, pass.dueSets, nil
+	pass.selectJobsAndDatasets()
+	return pass.jobsToDelete, pass.datasetsToDelete, nil
 }
 
-// retentionPass chooses what goes, and takes it out of its inventory.
+// retentionPass selects the jobs and datasets that a retention policy deletes. It simulates each
+// deletion in its own copy of the inventory, and deletes nothing itself.
 type retentionPass struct {
-	*inventory
-	policy *api.Retention
-	now    time.Time
-	grace  time.Duration
+	*storageInventory
+	policy      *api.Retention
+	now         time.Time
+	gracePeriod time.Duration
 
-	folds   map[string][]storedJob // by their job; they go with it, and do not count as jobs
-	bytes   int64                  // that remain
-	dueJobs []storedJob
-	dueSets []*api.SetUsage
+	// foldJobsByParent lists the fold jobs of each cross-validation. They are deleted with their parent
+	// job, and do not count towards the policy's limit of jobs.
+	foldJobsByParent map[string][]storedJob
+	remainingBytes   int64 // the disk usage after the deletions selected so far
+	jobsToDelete     []storedJob
+	datasetsToDelete []*api.SetUsage
 }
 
-// choose goes through jobs and sets by their last use, so a set comes after all its jobs.
-func (p *retentionPass) choose() {
-	p.bytes = p.jobBytes() + p.setBytes
-	p.folds = map[string][]storedJob{}
+// selectJobsAndDatasets selects what to delete, least recently used first. In that order a dataset
+// comes after all jobs that used it.
+func (p *retentionPass) selectJobsAndDatasets() {
+	p.remainingBytes = p.totalJobBytes() + p.datasetBytes
+	p.foldJobsByParent = map[string][]storedJob{}
 	for _, j := range p.jobs {
-		if id := j.foldOf.GetSubmit().GetJob(); id != "" && !j.protected {
-			p.folds[id] = append(p.folds[id], j)
+		if id := j.crossValidationJob.GetSubmit().GetJob(); id != "" && !j.exemptFromRetention {
+			p.foldJobsByParent[id] = append(p.foldJobsByParent[id], j)
 		}
 	}
-	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.protected || j.foldOf != nil })
+	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.exemptFromRetention || j.crossValidationJob != nil })
 	slices.SortStableFunc(p.jobs, func(a, b storedJob) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
-	sets := p.largestSets()
-	slices.SortStableFunc(sets, func(a, b storedSet) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
+	sets := p.datasetsLargestFirst()
+	slices.SortStableFunc(sets, func(a, b storedDataset) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
 	for i, j := range p.jobs {
 		for ; len(sets) > 0 && sets[0].UsedUnixNanos < j.EndedUnixNanos; sets = sets[1:] {
-			p.considerSet(sets[0])
+			p.markDatasetIfExpired(sets[0])
 		}
 		surplus := p.policy.MaxJobs > 0 && int64(len(p.jobs)-i) > p.policy.MaxJobs
-		if (surplus || p.exceeds(j.EndedUnixNanos)) && p.now.Sub(time.Unix(0, j.EndedUnixNanos)) >= p.grace {
-			p.takeJob(j)
+		if (surplus || p.exceedsSizeOrAge(j.EndedUnixNanos)) && p.now.Sub(time.Unix(0, j.EndedUnixNanos)) >= p.gracePeriod {
+			p.markJobForDeletion(j)
 		}
 	}
 	for _, set := range sets {
-		p.considerSet(set)
+		p.markDatasetIfExpired(set)
 	}
 }
 
-// exceeds reports whether something that was last used then is beyond the limit of age or size.
-func (p *retentionPass) exceeds(used int64) bool {
-	return p.policy.MaxBytes > 0 && p.bytes > p.policy.MaxBytes ||
-		p.policy.MaxAgeSeconds > 0 && p.now.Sub(time.Unix(0, used)).Seconds() > float64(p.policy.MaxAgeSeconds)
+// exceedsSizeOrAge reports whether the remaining disk usage exceeds the policy's size limit, or a job
+// or dataset that was last used at lastUsedNanos exceeds its age limit.
+func (p *retentionPass) exceedsSizeOrAge(lastUsedNanos int64) bool {
+	tooLarge := p.policy.MaxBytes > 0 && p.remainingBytes > p.policy.MaxBytes
+	tooOld := p.policy.MaxAgeSeconds > 0 && p.now.Sub(time.Unix(0, lastUsedNanos)).Seconds() > float64(p.policy.MaxAgeSeconds)
+	return tooLarge || tooOld
 }
 
-func (p *retentionPass) takeJob(j storedJob) {
-	for _, fold := range p.folds[j.Submit.Job] {
-		p.takeJob(fold)
+func (p *retentionPass) markJobForDeletion(j storedJob) {
+	for _, fold := range p.foldJobsByParent[j.Submit.Job] {
+		p.markJobForDeletion(fold)
 	}
-	p.dueJobs, p.bytes = append(p.dueJobs, j), p.bytes-j.bytes
-	if set, ok := p.sets[j.DataSet]; ok {
-		if set.Jobs--; set.Jobs == 0 && j.foldOf != nil {
-			p.takeSet(set)
+	p.jobsToDelete, p.remainingBytes = append(p.jobsToDelete, j), p.remainingBytes-j.diskBytes
+	if set, ok := p.datasetsByDigest[j.DataSet]; ok {
+		if set.Jobs--; set.Jobs == 0 && j.crossValidationJob != nil {
+			p.markDatasetForDeletion(set)
 		}
 	}
 	for _, name := range control.BlobsOf(j.JobRecord) {
-		if blob, ok := p.sets[name]; ok {
+		if blob, ok := p.datasetsByDigest[name]; ok {
 			if blob.Jobs--; blob.Jobs == 0 {
-				p.takeSet(blob)
+				p.markDatasetForDeletion(blob)
 			}
 		}
 	}
 }
 
-func (p *retentionPass) considerSet(set storedSet) {
-	if _, left := p.sets[set.Manifest]; left && set.Jobs == 0 && p.exceeds(set.UsedUnixNanos) && p.now.Sub(set.committed) >= p.grace {
-		p.takeSet(set)
+func (p *retentionPass) markDatasetIfExpired(set storedDataset) {
+	_, remains := p.datasetsByDigest[set.Manifest]
+	isUnused := remains && set.Jobs == 0
+	if isUnused && p.exceedsSizeOrAge(set.UsedUnixNanos) && p.now.Sub(set.committedAt) >= p.gracePeriod {
+		p.markDatasetForDeletion(set)
 	}
 }
 
-func (p *retentionPass) takeSet(set storedSet) {
-	set.OwnBytes = p.own(set)
-	p.dueSets, p.bytes = append(p.dueSets, set.SetUsage), p.bytes-set.OwnBytes
-	delete(p.sets, set.Manifest)
-	for name := range set.files {
-		p.holders[name]--
+func (p *retentionPass) markDatasetForDeletion(set storedDataset) {
+	set.OwnBytes = p.exclusiveBytes(set)
+	p.datasetsToDelete, p.remainingBytes = append(p.datasetsToDelete, set.SetUsage), p.remainingBytes-set.OwnBytes
+	delete(p.datasetsByDigest, set.Manifest)
+	for name := range set.bytesByFile {
+		p.refCountByFile[name]--
 	}
 }

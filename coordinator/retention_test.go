@@ -22,9 +22,9 @@ func TestRetentionChooses(t *testing.T) {
 		{MaxAgeSeconds: 801}: "", {MaxAgeSeconds: 799}: "bX", {MaxAgeSeconds: 1}: "bcX",
 		{MaxBytes: 1250}: "", {MaxBytes: 1240}: "b", {MaxBytes: 1140}: "bX", {MaxBytes: 1139}: "bcX", {MaxBytes: 1}: "bcX",
 	} {
-		v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
 		for _, name := range []string{"X", "Y"} {
-			v.addSet(name, control.Set{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
+			v.addDataset(name, control.Set{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
 		}
 		for i, r := range []*api.JobRecord{
 			{DataSet: "Y", EndedUnixNanos: second(100), Tags: []string{"keep"}},
@@ -35,15 +35,15 @@ func TestRetentionChooses(t *testing.T) {
 		} {
 			r.Submit = &api.JobSubmit{Job: "abcde"[i : i+1]}
 			v.addJob(r, r.EndedUnixNanos > 0, nil)
-			v.jobs[i].bytes = 10
+			v.jobs[i].diskBytes = 10
 		}
-		pass := &retentionPass{inventory: v, policy: policy, now: time.Unix(1000, 0), grace: time.Minute}
-		pass.choose()
+		pass := &retentionPass{storageInventory: v, policy: policy, now: time.Unix(1000, 0), gracePeriod: time.Minute}
+		pass.selectJobsAndDatasets()
 		got := ""
-		for _, j := range pass.dueJobs {
+		for _, j := range pass.jobsToDelete {
 			got += j.Submit.Job
 		}
-		for _, set := range pass.dueSets {
+		for _, set := range pass.datasetsToDelete {
 			got += set.Manifest
 		}
 		if got != want {
@@ -59,22 +59,22 @@ func TestRetentionTakesACrossValidationWhole(t *testing.T) {
 		tags    []string
 		want    string
 	}{{2, nil, ""}, {1, nil, " a-fold1 a-fold2 a copy1 copy2"}, {1, []string{control.KeepTag}, ""}} {
-		v := &inventory{sets: map[string]storedSet{}, holders: map[string]int{}}
+		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
 		a := &api.JobRecord{Submit: &api.JobSubmit{Job: "a"}, EndedUnixNanos: 3, Tags: c.tags}
 		for fold := range 2 {
 			set := fmt.Sprint("copy", fold+1)
-			v.addSet(set, control.Set{}, core.Manifest{})
+			v.addDataset(set, control.Set{}, core.Manifest{})
 			v.addJob(&api.JobRecord{Submit: &api.JobSubmit{Job: job.FoldID("a", fold)}, DataSet: set, EndedUnixNanos: 1}, true, a)
 		}
 		v.addJob(a, true, nil)
 		v.addJob(&api.JobRecord{Submit: &api.JobSubmit{Job: "b"}, EndedUnixNanos: 4}, true, nil)
-		pass := &retentionPass{inventory: v, policy: &api.Retention{MaxJobs: c.maxJobs}, now: time.Unix(1000, 0)}
-		pass.choose()
+		pass := &retentionPass{storageInventory: v, policy: &api.Retention{MaxJobs: c.maxJobs}, now: time.Unix(1000, 0)}
+		pass.selectJobsAndDatasets()
 		got := ""
-		for _, j := range pass.dueJobs {
+		for _, j := range pass.jobsToDelete {
 			got += " " + j.Submit.Job
 		}
-		for _, set := range pass.dueSets {
+		for _, set := range pass.datasetsToDelete {
 			got += " " + set.Manifest
 		}
 		if got != c.want {
@@ -106,7 +106,7 @@ func TestNextLeaderRetains(t *testing.T) {
 			t.Fatalf("%v, %v: want %s due", reply, err, older)
 		}
 		c.group.lead("r2")
-		if err := c.servers["r2"].storage.retain(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
+		if err := c.servers["r2"].storage.applyRetention(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
 			t.Errorf("dry run %t: %v, %d jobs left", dry, err, len(c.group.fsm.Jobs()))
 		}
 	}
@@ -130,7 +130,7 @@ func TestCollidingIDs(t *testing.T) {
 func TestFullDisksRefuseJobs(t *testing.T) {
 	c := startCluster(t, 1)
 	old := c.cancelled("request-of-a-test-01")
-	c.servers["r1"].space = func() *api.DiskSpace { return &api.DiskSpace{Free: 1, MinFree: 2} }
+	c.servers["r1"].measureDisk = func() *api.DiskSpace { return &api.DiskSpace{Free: 1, MinFree: 2} }
 	_, err := c.jobs("r1").Submit(c.ctx(), &api.SubmitRequest{RequestId: "request-of-a-test-02", JobFile: []byte(digitsJob)})
 	wantCode(t, err, codes.ResourceExhausted)
 	if !strings.Contains(fmt.Sprint(err), "job delete "+old) {

@@ -9,93 +9,95 @@ import (
 	"convoy/keys"
 )
 
-// permit says who may make a call in a cluster with keys. Coordinators may make all, since they
-// forward them.
-type permit struct {
-	roles  []keys.Role
-	own    bool // users only for their own job, sweep or data set
-	logged bool // with the caller's name
+// methodPolicy says who may call a gRPC method in a cluster with TLS keys. Coordinators may call every
+// method, because they forward the calls of others.
+type methodPolicy struct {
+	allowedRoles []keys.Role
+	ownerOnly    bool // a user may call it only for that user's own job, sweep or dataset
+	audited      bool // each call is written to the audit log, with the caller's name
 }
 
 var (
-	everybody = []keys.Role{keys.Worker, keys.User, keys.Admin}
-	people    = []keys.Role{keys.User, keys.Admin}
-	admins    = []keys.Role{keys.Admin}
-	machines  = []keys.Role{keys.Worker}
+	clientRoles = []keys.Role{keys.Worker, keys.User, keys.Admin}
+	humanRoles  = []keys.Role{keys.User, keys.Admin}
+	adminRoles  = []keys.Role{keys.Admin}
+	workerRoles = []keys.Role{keys.Worker}
 )
 
-// permits has all calls. One that is missing here is refused.
-var permits = map[string]permit{
-	api.Jobs_Status_FullMethodName:             {roles: everybody},
-	api.Operations_Machine_FullMethodName:      {roles: everybody},
-	api.Replicas_Held_FullMethodName:           {roles: everybody},
-	api.Keys_Refresh_FullMethodName:            {roles: everybody},
-	grpc_health_v1.Health_Check_FullMethodName: {roles: everybody},
-	grpc_health_v1.Health_Watch_FullMethodName: {roles: everybody},
-	grpc_health_v1.Health_List_FullMethodName:  {roles: everybody},
+// methodPolicies has the access policy of every gRPC method. Calls of a method that is not listed are
+// rejected.
+var methodPolicies = map[string]methodPolicy{
+	api.Jobs_Status_FullMethodName:             {allowedRoles: clientRoles},
+	api.Operations_Machine_FullMethodName:      {allowedRoles: clientRoles},
+	api.Replicas_Held_FullMethodName:           {allowedRoles: clientRoles},
+	api.Keys_Refresh_FullMethodName:            {allowedRoles: clientRoles},
+	grpc_health_v1.Health_Check_FullMethodName: {allowedRoles: clientRoles},
+	grpc_health_v1.Health_Watch_FullMethodName: {allowedRoles: clientRoles},
+	grpc_health_v1.Health_List_FullMethodName:  {allowedRoles: clientRoles},
 
-	api.Jobs_List_FullMethodName:              {roles: people},
-	api.Jobs_Watch_FullMethodName:             {roles: people},
-	api.Jobs_Logs_FullMethodName:              {roles: people},
-	api.Jobs_Rows_FullMethodName:              {roles: people},
-	api.Experiments_Sweep_FullMethodName:      {roles: people},
-	api.Experiments_WatchSweep_FullMethodName: {roles: people},
-	api.Experiments_ListSweeps_FullMethodName: {roles: people},
-	api.Jobs_Cluster_FullMethodName:           {roles: people},
-	api.Jobs_MissingShards_FullMethodName:     {roles: people},
-	api.Jobs_PutShard_FullMethodName:          {roles: people},
-	api.Patches_KnownImages_FullMethodName:    {roles: people},
-	api.Patches_PutPatch_FullMethodName:       {roles: people},
-	api.Storage_Usage_FullMethodName:          {roles: people},
+	api.Jobs_List_FullMethodName:              {allowedRoles: humanRoles},
+	api.Jobs_Watch_FullMethodName:             {allowedRoles: humanRoles},
+	api.Jobs_Logs_FullMethodName:              {allowedRoles: humanRoles},
+	api.Jobs_Rows_FullMethodName:              {allowedRoles: humanRoles},
+	api.Experiments_Sweep_FullMethodName:      {allowedRoles: humanRoles},
+	api.Experiments_WatchSweep_FullMethodName: {allowedRoles: humanRoles},
+	api.Experiments_ListSweeps_FullMethodName: {allowedRoles: humanRoles},
+	api.Jobs_Cluster_FullMethodName:           {allowedRoles: humanRoles},
+	api.Jobs_MissingShards_FullMethodName:     {allowedRoles: humanRoles},
+	api.Jobs_PutShard_FullMethodName:          {allowedRoles: humanRoles},
+	api.Patches_KnownImages_FullMethodName:    {allowedRoles: humanRoles},
+	api.Patches_PutPatch_FullMethodName:       {allowedRoles: humanRoles},
+	api.Storage_Usage_FullMethodName:          {allowedRoles: humanRoles},
 
-	grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName:      {roles: people},
-	grpc_reflection_v1alpha.ServerReflection_ServerReflectionInfo_FullMethodName: {roles: people},
+	grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName:      {allowedRoles: humanRoles},
+	grpc_reflection_v1alpha.ServerReflection_ServerReflectionInfo_FullMethodName: {allowedRoles: humanRoles},
 
-	api.Jobs_Submit_FullMethodName:             {roles: people, logged: true},
-	api.Experiments_SubmitSweep_FullMethodName: {roles: people, logged: true},
-	api.Places_PlaceSet_FullMethodName:         {roles: people, logged: true},
+	api.Jobs_Submit_FullMethodName:             {allowedRoles: humanRoles, audited: true},
+	api.Experiments_SubmitSweep_FullMethodName: {allowedRoles: humanRoles, audited: true},
+	api.Places_PlaceSet_FullMethodName:         {allowedRoles: humanRoles, audited: true},
 
-	api.Jobs_Cancel_FullMethodName:              {roles: people, own: true, logged: true},
-	api.Jobs_Pause_FullMethodName:               {roles: people, own: true, logged: true},
-	api.Jobs_Resume_FullMethodName:              {roles: people, own: true, logged: true},
-	api.Experiments_Label_FullMethodName:        {roles: people, own: true, logged: true},
-	api.Jobs_Model_FullMethodName:               {roles: people, own: true, logged: true},
-	api.Experiments_CancelSweep_FullMethodName:  {roles: people, own: true, logged: true},
-	api.Storage_DeleteJobs_FullMethodName:       {roles: people, own: true, logged: true},
-	api.Replicas_FetchCheckpoint_FullMethodName: {roles: people, own: true, logged: true},
+	api.Jobs_Cancel_FullMethodName:              {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Jobs_Pause_FullMethodName:               {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Jobs_Resume_FullMethodName:              {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Experiments_Label_FullMethodName:        {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Jobs_Model_FullMethodName:               {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Experiments_CancelSweep_FullMethodName:  {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Storage_DeleteJobs_FullMethodName:       {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Replicas_FetchCheckpoint_FullMethodName: {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 
-	api.FileNames_PutNames_FullMethodName:   {roles: people, own: true},
-	api.FileNames_FetchNames_FullMethodName: {roles: people, own: true},
+	api.FileNames_PutNames_FullMethodName:   {allowedRoles: humanRoles, ownerOnly: true},
+	api.FileNames_FetchNames_FullMethodName: {allowedRoles: humanRoles, ownerOnly: true},
 
-	api.Folds_HeldOut_FullMethodName: {roles: people, own: true},
+	api.Folds_HeldOut_FullMethodName: {allowedRoles: humanRoles, ownerOnly: true},
 
-	// Users may see the policy that deletes their jobs, but not change it.
-	api.Storage_Retain_FullMethodName: {roles: people, own: true, logged: true},
+	// Users may read the retention policy that deletes their jobs, but may not change it.
+	api.Storage_Retain_FullMethodName: {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 
-	api.Operations_Backup_FullMethodName:   {roles: admins, logged: true},
-	api.Jobs_AddReplica_FullMethodName:     {roles: admins, logged: true},
-	api.Jobs_RemoveReplica_FullMethodName:  {roles: admins, logged: true},
-	api.Jobs_TransferLeader_FullMethodName: {roles: admins, logged: true},
-	api.Storage_DeleteData_FullMethodName:  {roles: admins, logged: true},
-	api.Keys_Revoke_FullMethodName:         {roles: admins, logged: true},
+	api.Operations_Backup_FullMethodName:   {allowedRoles: adminRoles, audited: true},
+	api.Jobs_AddReplica_FullMethodName:     {allowedRoles: adminRoles, audited: true},
+	api.Jobs_RemoveReplica_FullMethodName:  {allowedRoles: adminRoles, audited: true},
+	api.Jobs_TransferLeader_FullMethodName: {allowedRoles: adminRoles, audited: true},
+	api.Storage_DeleteData_FullMethodName:  {allowedRoles: adminRoles, audited: true},
+	api.Keys_Revoke_FullMethodName:         {allowedRoles: adminRoles, audited: true},
 
-	// Users may make tokens only for themselves, which the handler checks.
-	api.People_CreatePersonalToken_FullMethodName: {roles: people, logged: true},
+	// Users may create join tokens only for themselves. The handler checks that.
+	api.People_CreatePersonalToken_FullMethodName: {allowedRoles: humanRoles, audited: true},
 
-	api.Tokens_EnableTokens_FullMethodName: {roles: admins, logged: true},
-	api.Tokens_CreateToken_FullMethodName:  {roles: admins, logged: true},
-	api.Tokens_Evict_FullMethodName:        {roles: admins, logged: true},
-	api.Tokens_ListTokens_FullMethodName:   {roles: admins},
-	// These two may have a token's secret, so their handlers write the audit log.
-	api.Tokens_RevokeTokens_FullMethodName: {roles: admins},
+	api.Tokens_EnableTokens_FullMethodName: {allowedRoles: adminRoles, audited: true},
+	api.Tokens_CreateToken_FullMethodName:  {allowedRoles: adminRoles, audited: true},
+	api.Tokens_Evict_FullMethodName:        {allowedRoles: adminRoles, audited: true},
+	api.Tokens_ListTokens_FullMethodName:   {allowedRoles: adminRoles},
+	// The requests of RevokeTokens and Admit can contain a token's secret, so their handlers write the
+	// audit log themselves.
+	api.Tokens_RevokeTokens_FullMethodName: {allowedRoles: adminRoles},
 	api.Tokens_Admit_FullMethodName:        {},
 
-	api.Replicas_FetchGradient_FullMethodName: {roles: machines},
-	api.Examples_FetchExamples_FullMethodName: {roles: machines},
-	api.Places_FindSet_FullMethodName:         {roles: machines},
-	api.Features_ShareFeatures_FullMethodName: {roles: machines},
-	api.Swarms_JoinSwarm_FullMethodName:       {roles: machines},
-	api.Replicas_FetchState_FullMethodName:    {roles: machines},
+	api.Replicas_FetchGradient_FullMethodName: {allowedRoles: workerRoles},
+	api.Examples_FetchExamples_FullMethodName: {allowedRoles: workerRoles},
+	api.Places_FindSet_FullMethodName:         {allowedRoles: workerRoles},
+	api.Features_ShareFeatures_FullMethodName: {allowedRoles: workerRoles},
+	api.Swarms_JoinSwarm_FullMethodName:       {allowedRoles: workerRoles},
+	api.Replicas_FetchState_FullMethodName:    {allowedRoles: workerRoles},
 
 	api.Replicas_Acknowledge_FullMethodName: {},
 	api.Replicas_FetchRows_FullMethodName:   {},
@@ -109,7 +111,8 @@ var permits = map[string]permit{
 	api.Disks_Space_FullMethodName:          {},
 	api.Disks_Collect_FullMethodName:        {},
 
-	// Only a set's manifest has the digests that name its shards.
-	api.Shards_FetchManifest_FullMethodName: {roles: everybody, own: true},
-	api.Shards_FetchShard_FullMethodName:    {roles: everybody},
+	// FetchShard needs no ownership check: a caller can learn a shard's digest only from the dataset's
+	// manifest, and FetchManifest checks the owner.
+	api.Shards_FetchManifest_FullMethodName: {allowedRoles: clientRoles, ownerOnly: true},
+	api.Shards_FetchShard_FullMethodName:    {allowedRoles: clientRoles},
 }

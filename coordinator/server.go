@@ -29,121 +29,124 @@ import (
 	"convoy/ps"
 )
 
-// stopLimit is how long calls under way may take when the server stops.
-const stopLimit = 3 * time.Second
+// gracefulStopTimeout is how long calls in progress may continue when the server shuts down. It lets
+// short calls finish, and keeps a long download from delaying the shutdown.
+const gracefulStopTimeout = 3 * time.Second
 
-// Server is a coordinator: a replica with its services. It opens, runs and stops them.
+// Server is a coordinator: a replica of the parameter server, together with the gRPC services around
+// it. Open creates these parts, and Run runs and stops them. Run owns all background goroutines.
 type Server struct {
-	*node
-	*links
-	shards   *shardService
-	features *featureService
-	folds    *foldService
-	storage  *storageService
-	jobs     *jobService
-	keys     *keyService
-	joiner   *joiner
-	grpc     *grpc.Server
-	health   *health.Server
+	*serviceBase
+	*netEndpoints
+	shards          *shardService
+	features        *featureCacheService
+	crossValidation *crossValidationService
+	storage         *storageService
+	jobs            *jobService
+	keys            *keyService
+	joiner          *clusterJoiner
+	grpc            *grpc.Server
+	health          *health.Server
 }
 
-// Open locks the run folder, opens the listeners, connects to NATS and opens the replica.
-// After Open succeeds, call Run. Run releases everything that Open acquired.
+// Open locks the data folder, opens the listeners, connects to NATS and opens the replica. After Open
+// succeeds, call Run. Run releases everything that Open acquired.
 func Open(cfg Config) (_ *Server, err error) {
-	cfg, err = cfg.checked()
+	cfg, err = cfg.validateAndFillDefaults()
 	if err != nil {
 		return nil, err
 	}
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
-	n := &node{cfg: cfg, log: cfg.Log, seldom: logs.Seldom(cfg.Log, 10*time.Second), space: cfg.space, stopping: make(chan struct{})}
-	s := &Server{node: n, links: &links{node: n}}
-	s.keys = &keyService{node: n, tokens: &tokenService{node: n, links: s.links}}
+	n := &serviceBase{cfg: cfg, log: cfg.Log, rateLimitedLog: logs.Seldom(cfg.Log, 10*time.Second), measureDisk: cfg.measureDisk, stopping: make(chan struct{})}
+	s := &Server{serviceBase: n, netEndpoints: &netEndpoints{serviceBase: n}}
+	s.keys = &keyService{serviceBase: n, tokens: &tokenService{serviceBase: n, endpoints: s.netEndpoints}}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.releaseAll())
+			err = errors.Join(err, s.releaseResources())
 		}
 	}()
-	if cfg.Reserve && disk.Release(cfg.reservePath()) {
+	if cfg.Reserve && disk.Release(cfg.reserveFilePath()) {
 		s.log.Warn("the disk is full, so its reserve is released", zap.String("advice", disk.Advice))
 	}
 	unlock, err := rundir.LockFolder(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	s.release = append(s.release, unlock)
-	if err := cfg.closeFolder(); err != nil {
+	s.cleanupFuncs = append(s.cleanupFuncs, unlock)
+	if err := cfg.restrictFolderPermissions(); err != nil {
 		return nil, err
 	}
-	if err := cfg.forgetTasks(); err != nil {
+	if err := cfg.resetDistributedRunMembers(); err != nil {
 		return nil, err
 	}
-	if err := s.keys.openKeys(); err != nil {
+	if err := s.keys.checkOwnKey(); err != nil {
 		return nil, err
 	}
-	if s.shards, err = openShards(n); err != nil {
+	if s.shards, err = openShardService(n); err != nil {
 		return nil, err
 	}
-	s.features = openFeatures(s.shards)
-	s.storage = &storageService{node: n, shards: s.shards, sizes: jobSizes{bytes: map[uint64]int64{}}}
-	s.jobs = &jobService{node: n, shards: s.shards, storage: s.storage}
-	s.folds = newFoldService(s.jobs, s.features)
+	s.features = openFeatureCacheService(s.shards)
+	s.storage = &storageService{serviceBase: n, shards: s.shards, jobSizes: jobSizeCache{bytesByJobNumber: map[uint64]int64{}}}
+	s.jobs = &jobService{serviceBase: n, shards: s.shards, storage: s.storage}
+	s.crossValidation = newCrossValidationService(s.jobs, s.features)
 	raft, err := s.openListeners()
 	if err != nil {
 		return nil, err
 	}
-	s.conns = &connections{dial: s.cfg.dial, keys: s.cfg.Keys, uid: s.uid}
-	s.release = append(s.release, s.conns.close)
-	if s.cfg.seed, err = s.cfg.openRestored(); err != nil {
+	s.peerConns = &connPool{dial: s.cfg.dial, keyRing: s.cfg.Keys, clusterUID: s.clusterUID}
+	s.cleanupFuncs = append(s.cleanupFuncs, s.peerConns.close)
+	if s.cfg.seed, err = s.cfg.loadRestoredState(); err != nil {
 		return nil, err
 	}
-	s.joiner = &joiner{n, s.listener}
-	if err := s.joiner.prepareFolder(raft); err != nil {
+	s.joiner = &clusterJoiner{n, s.grpcListener}
+	if err := s.joiner.checkFolderAndJoin(raft); err != nil {
 		return nil, err
 	}
-	if err := s.openCarrier(); err != nil {
+	if err := s.openTransport(); err != nil {
 		return nil, err
 	}
-	s.cfg.lacks, s.cfg.fetch, s.cfg.quarantined = s.shards.lackingShards, s.shards.completeSet, s.features.quarantined
+	s.cfg.lacks, s.cfg.fetch, s.cfg.quarantined = s.shards.missingDataSummary, s.shards.fetchMissingData, s.features.onWorkerQuarantined
 	open := s.cfg.open
 	if open == nil {
-		// Only a real replica gets a pool. Its threads poll the clock, so a test's fake clock would stop.
+		// Only a real replica gets a thread pool. The pool's threads spin on the clock, which would
+		// stop the fake clock of a test.
 		pool := kernels.NewPool(threads.Cores())
-		s.release = append(s.release, func() error { pool.Close(); return nil })
+		s.cleanupFuncs = append(s.cleanupFuncs, func() error { pool.Close(); return nil })
 		s.cfg.pool = pool
 		open = openReplica
 	}
-	if s.replica, err = open(s.cfg, raft, s.conns); err != nil {
+	if s.replica, err = open(s.cfg, raft, s.peerConns); err != nil {
 		return nil, fmt.Errorf("coordinator %s: %w", s.cfg.ID, err)
 	}
-	s.newGRPC()
-	cfg.Metrics.Disk(cfg.space)
+	s.initGRPCServer()
+	cfg.Metrics.Disk(cfg.measureDisk)
 	if cfg.Keys != nil {
 		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
 	return s, nil
 }
 
-func (s *Server) newGRPC() {
-	f := &forwarder{id: s.cfg.ID, replica: s.replica, conn: s.conns.to, wait: s.cfg.LeaderWait, stopping: s.stopping}
-	g := &guard{s.node}
-	calls := logging.LoggerFunc(g.logCall)
-	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(callLevel)}
-	panics := recovery.WithRecoveryHandlerContext(g.recovered)
-	data := newDownloads(maxDownloads)
+func (s *Server) initGRPCServer() {
+	f := &leaderForwarder{selfID: s.cfg.ID, replica: s.replica, getConn: s.peerConns.getConn, leaderWaitTimeout: s.cfg.LeaderWait, stopping: s.stopping}
+	interceptor := &callInterceptor{s.serviceBase}
+	calls := logging.LoggerFunc(interceptor.logCall)
+	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(logLevelForCode)}
+	panics := recovery.WithRecoveryHandlerContext(interceptor.handlePanic)
+	limiter := newDownloadLimiter(maxConcurrentDownloads)
 	s.grpc = grpc.NewServer(
-		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
+		grpc.MaxRecvMsgSize(maxMessageBytes), grpc.MaxSendMsgSize(maxMessageBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		grpc.Creds(s.cfg.Keys.Credentials(s.refusedKey)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(g.admit),
-		grpc.StatsHandler(refusals{s.cfg.Metrics}), grpc.ForceServerCodecV2(data),
-		grpc.ChainUnaryInterceptor(data.limit,
-			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.ownClusterUnary, f.unary, g.guardUnary),
+		grpc.Creds(s.cfg.Keys.Credentials(s.onKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.authorizeRole),
+		grpc.StatsHandler(rejectionCounter{s.cfg.Metrics}), grpc.ForceServerCodecV2(limiter),
+		grpc.ChainUnaryInterceptor(limiter.interceptUnary,
+			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.checkClusterUIDUnary, f.interceptUnary, interceptor.authorizeUnary),
 		grpc.ChainStreamInterceptor(
-			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), s.ownClusterStream, f.stream, g.guardStream),
+			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), s.checkClusterUIDStream, f.interceptStream, interceptor.authorizeStream),
 	)
 	api.RegisterJobsServer(s.grpc, s.jobs)
 	api.RegisterExperimentsServer(s.grpc, s.jobs)
-	api.RegisterOperationsServer(s.grpc, &operationsService{node: s.node, shards: s.shards, links: s.links})
+	api.RegisterOperationsServer(s.grpc, &operationsService{serviceBase: s.serviceBase, shards: s.shards, endpoints: s.netEndpoints})
 	api.RegisterDisksServer(s.grpc, s.shards)
 	api.RegisterReplicasServer(s.grpc, s.replica)
 	api.RegisterStorageServer(s.grpc, s.storage)
@@ -152,10 +155,10 @@ func (s *Server) newGRPC() {
 	api.RegisterPeopleServer(s.grpc, s.keys.tokens)
 	api.RegisterShardsServer(s.grpc, s.shards)
 	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
-	api.RegisterPlacesServer(s.grpc, placeService{jobService: s.jobs})
+	api.RegisterPlacesServer(s.grpc, datasetLocationService{jobService: s.jobs})
 	api.RegisterFeaturesServer(s.grpc, s.features)
-	api.RegisterSwarmsServer(s.grpc, newSwarmService(s.node, s.features))
-	api.RegisterFoldsServer(s.grpc, s.folds)
+	api.RegisterSwarmsServer(s.grpc, newSwarmService(s.serviceBase, s.features))
+	api.RegisterFoldsServer(s.grpc, s.crossValidation)
 	api.RegisterFileNamesServer(s.grpc, s.shards)
 	api.RegisterPatchesServer(s.grpc, s.shards)
 	s.health = health.NewServer()
@@ -164,15 +167,16 @@ func (s *Server) newGRPC() {
 	reflection.Register(s.grpc)
 }
 
-// Run serves until ctx ends or a part fails. Call it once. It returns after all its
-// goroutines have ended, and releases the run folder. If the context's cause is
-// ps.ErrKilled, it stops as a crash would: it hands nothing over and waits for no call.
+// Run serves until ctx ends or a component fails. Call it once. It returns after all its goroutines
+// have ended, and unlocks the data folder. If the context's cause is ps.ErrKilled, Run simulates a
+// crash: it does not transfer leadership, and does not wait for calls in progress.
 func (s *Server) Run(ctx context.Context) error {
-	if s.port != nil { // it outlasts the replica, which needs Raft and NATS to hand over
+	// The multiplexed port must outlive the replica, which needs Raft and NATS to transfer leadership.
+	if s.portMux != nil {
 		open, shut := context.WithCancel(context.Background())
 		var serving sync.WaitGroup
-		serving.Go(func() { s.port.Serve(open) })
-		s.release = append(s.release, func() error { shut(); serving.Wait(); return nil })
+		serving.Go(func() { s.portMux.Serve(open) })
+		s.cleanupFuncs = append(s.cleanupFuncs, func() error { shut(); serving.Wait(); return nil })
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -185,77 +189,77 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	group.Go(func() error {
-		if err := s.grpc.Serve(s.listener); err != nil && ctx.Err() == nil {
+		if err := s.grpc.Serve(s.grpcListener); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("coordinator %s: serve gRPC: %w", s.cfg.ID, err)
 		}
 		return nil
 	})
-	group.Go(func() error { return s.shards.completeShards(ctx) })
-	group.Go(func() error { s.features.tidy(ctx); return nil })
-	group.Go(func() error { s.folds.run(ctx); return nil })
+	group.Go(func() error { return s.shards.runShardAntiEntropy(ctx) })
+	group.Go(func() error { s.features.runCacheCleanup(ctx); return nil })
+	group.Go(func() error { s.crossValidation.runEvaluations(ctx); return nil })
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if s.cfg.Keys != nil {
-		group.Go(func() error { return s.keys.tendKeys(ctx) })
+		group.Go(func() error { return s.keys.runKeyMaintenance(ctx) })
 	}
 	if s.cfg.seed != nil {
-		group.Go(func() error { return s.joiner.confirmRestored(ctx) })
+		group.Go(func() error { return s.joiner.confirmLeaderHasSameBackup(ctx) })
 	}
 	if !s.cfg.InProcess {
-		group.Go(func() error { s.jobs.watchVoters(ctx); return nil })
-		group.Go(func() error { s.storage.watchSpace(ctx); return nil })
-		group.Go(func() error { s.shards.completeNames(ctx); return nil })
-		group.Go(func() error { s.storage.cleanUp(ctx); return nil })
-		group.Go(func() error { s.jobs.reportEnds(ctx); return nil })
+		group.Go(func() error { s.jobs.logFaultTolerance(ctx); return nil })
+		group.Go(func() error { s.storage.monitorDiskSpace(ctx); return nil })
+		group.Go(func() error { s.shards.runFileNamesAntiEntropy(ctx); return nil })
+		group.Go(func() error { s.storage.runGarbageCollector(ctx); return nil })
+		group.Go(func() error { s.jobs.runWebhookNotifier(ctx); return nil })
 	}
 	group.Go(func() error {
 		<-ctx.Done()
-		s.stop(!errors.Is(context.Cause(ctx), ps.ErrKilled))
+		s.stopGRPCServer(!errors.Is(context.Cause(ctx), ps.ErrKilled))
 		return nil
 	})
 	s.log.Info("serving", zap.String("address", s.Addr()), zap.String("path", s.cfg.Dir))
 	err := group.Wait()
-	if _, absent := os.Stat(s.cfg.reservePath()); platform.Full(err) && absent == nil {
+	if _, absent := os.Stat(s.cfg.reserveFilePath()); platform.Full(err) && absent == nil {
 		err = fmt.Errorf("%w; it has a reserve and can start on the full disk; then %s", err, disk.Advice)
 	}
-	return errors.Join(err, s.releaseAll())
+	return errors.Join(err, s.releaseResources())
 }
 
-// watchHealth reports the coordinator as serving while its replica is ready. Calls about jobs
-// need only a leader.
+// watchHealth updates the gRPC health service until ctx ends. The coordinator as a whole is healthy
+// while its replica is ready. The Jobs service is healthy whenever a leader is known.
 func (s *Server) watchHealth(ctx context.Context) {
-	for range changes(ctx, s.replica.Changed) {
+	for range watchChanges(ctx, s.replica.Changed) {
 		leader, _, _ := s.replica.Leader()
-		s.health.SetServingStatus("", serving(s.replica.Unready() == ""))
-		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, serving(leader != ""))
+		s.health.SetServingStatus("", servingStatus(s.replica.Unready() == ""))
+		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, servingStatus(leader != ""))
 	}
 }
 
-func serving(is bool) grpc_health_v1.HealthCheckResponse_ServingStatus {
-	if is {
+func servingStatus(isServing bool) grpc_health_v1.HealthCheckResponse_ServingStatus {
+	if isServing {
 		return grpc_health_v1.HealthCheckResponse_SERVING
 	}
 	return grpc_health_v1.HealthCheckResponse_NOT_SERVING
 }
 
-// stop ends the gRPC server. If it ends gracefully, waiting calls continue at another
-// coordinator, and the others may take until stopLimit.
-func (s *Server) stop(gracefully bool) {
+// stopGRPCServer shuts the gRPC server down. In a graceful stop, calls that are waiting tell their
+// clients to retry at another coordinator, and other calls get gracefulStopTimeout to finish.
+func (s *Server) stopGRPCServer(gracefully bool) {
 	s.health.Shutdown()
 	close(s.stopping)
 	if !gracefully {
 		s.grpc.Stop()
 		return
 	}
-	late := time.AfterFunc(stopLimit, s.grpc.Stop)
+	late := time.AfterFunc(gracefulStopTimeout, s.grpc.Stop)
 	defer late.Stop()
 	s.grpc.GracefulStop()
 }
 
-func (s *Server) releaseAll() error {
+func (s *Server) releaseResources() error {
 	var errs []error
-	for _, release := range slices.Backward(s.release) {
+	for _, release := range slices.Backward(s.cleanupFuncs) {
 		errs = append(errs, release())
 	}
-	s.release = nil
+	s.cleanupFuncs = nil
 	return errors.Join(errs...)
 }

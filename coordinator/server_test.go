@@ -36,7 +36,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 }
 
 func openFake(cfg Config) (*Server, error) {
-	cfg.open = func(Config, net.Listener, *connections) (replica, error) {
+	cfg.open = func(Config, net.Listener, *connPool) (replica, error) {
 		return &fake{id: cfg.ID, group: &fakeGroup{fsm: newFSM(), leader: "r1", control: &api.Control{}, changed: make(chan struct{})}}, nil
 	}
 	if cfg.ID == "" {
@@ -117,7 +117,7 @@ func TestConfigIsChecked(t *testing.T) {
 		{"peer", Config{Dir: "d", Listen: ":0", RaftListen: ":0", NATS: []string{"x"}, Members: []raftnode.Member{{ID: "r2"}}}, "lacks an address"},
 		{"twice", Config{Dir: "d", Listen: ":0", RaftListen: ":0", NATS: []string{"x"}, Members: append(several, several[1])}, "listed twice"},
 	} {
-		_, err := tt.cfg.checked()
+		_, err := tt.cfg.validateAndFillDefaults()
 		t.Run(tt.name, func(t *testing.T) { wantError(t, err, tt.want) })
 	}
 }
@@ -130,7 +130,7 @@ func TestReachable(t *testing.T) {
 	for address, want := range map[string]string{
 		"10.0.0.1:7070": "10.0.0.1:7070", "name:1": "name:1", "[::]:7070": host + ":7070", "0.0.0.0:7": host + ":7", ":7": host + ":7",
 	} {
-		if got := reachable(address); got != want {
+		if got := replaceWildcardHost(address); got != want {
 			t.Errorf("%s: %s, want %s", address, got, want)
 		}
 	}
@@ -145,8 +145,8 @@ func TestInProcess(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	p := &connections{dial: s.Dial}
-	conn, err := p.to("any:1")
+	p := &connPool{dial: s.Dial}
+	conn, err := p.getConn("any:1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,8 +212,8 @@ func testStopSendsWatchersAway(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	p := &connections{dial: s.Dial}
-	conn, err := p.to("any")
+	p := &connPool{dial: s.Dial}
+	conn, err := p.getConn("any")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +232,7 @@ func testStopSendsWatchersAway(t *testing.T) {
 	if err := errors.Join(p.close(), <-ended); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begin); took >= stopLimit {
+	if took := time.Since(begin); took >= gracefulStopTimeout {
 		t.Errorf("stopping took %v: it waited for the call", took)
 	}
 }

@@ -24,74 +24,81 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// maxShard limits a shard in bytes, so that it fits into a message.
-const maxShard = maxMessage - 64<<10
+// maxShardBytes limits the size of a shard, so that the shard fits into one gRPC message with 64 KiB
+// left for the other fields.
+const maxShardBytes = maxMessageBytes - 64<<10
 
-// shardService serves the data sets on this coordinator's disk, and keeps them complete.
+// shardService stores and serves the datasets on this coordinator's disk, and fetches missing shards
+// from other coordinators. It implements the gRPC services api.Shards, api.Disks, api.FileNames and
+// api.Patches. It is safe for concurrent use.
 type shardService struct {
 	api.UnimplementedShardsServer
 	api.UnimplementedDisksServer
 	api.UnimplementedFileNamesServer
 	api.UnimplementedPatchesServer
-	*node
-	store    *shardstore.Store
-	index    *shardindex.Index
-	features *featureService
-	digits   digest.Sum                 // of the built-in data set's manifest
-	recheck  chan struct{}              // something is to be fetched: see recheckShards
-	looked   atomic.Pointer[shardsLook] // nil until completeShards has looked
-	removing sync.RWMutex               // held for reading while a manifest is stored
-	noting   sync.Mutex                 // see notePlaces
+	*serviceBase
+	store                 *shardstore.Store
+	index                 *shardindex.Index
+	features              *featureCacheService
+	builtinManifestDigest digest.Sum                        // identifies the built-in digits dataset
+	antiEntropyTrigger    chan struct{}                     // wakes runShardAntiEntropy to fetch missing shards
+	lastAntiEntropy       atomic.Pointer[antiEntropyResult] // the last check for missing shards; nil before the first
+	// fileRemovalMu keeps garbage collection apart from writes. Removing files takes the write lock.
+	// Storing a manifest or a list of file names takes the read lock.
+	fileRemovalMu  sync.RWMutex
+	locationSyncMu sync.Mutex // serialises the calls of syncDatasetLocations
 }
 
-// openShards removes what a crash left in the store, so the caller must have locked the folder.
-func openShards(n *node) (*shardService, error) {
+// openShardService opens the shard store, and removes the incomplete files that a crash has left in it.
+// The caller must have locked the data folder.
+func openShardService(n *serviceBase) (*shardService, error) {
 	store, err := shardstore.Open(filepath.Join(n.cfg.Dir, rundir.Data), n.cfg.allowed)
 	if err != nil {
 		return nil, err
 	}
 	store.Unreadable = n.cfg.Unreadable
 	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
-	return &shardService{node: n, store: store, index: index, digits: core.Digits().Manifest.Digest(), recheck: make(chan struct{}, 1)}, store.Sweep()
+	return &shardService{serviceBase: n, store: store, index: index, builtinManifestDigest: core.Digits().Manifest.Digest(), antiEntropyTrigger: make(chan struct{}, 1)}, store.Sweep()
 }
 
-// builtin reports whether every process generates the data of a manifest.
-func (s *shardService) builtin(sum digest.Sum) bool { return sum == s.digits }
+// isBuiltinDataset reports whether a manifest digest is that of the built-in dataset. Every process
+// generates that dataset itself, so it is never stored.
+func (s *shardService) isBuiltinDataset(sum digest.Sum) bool { return sum == s.builtinManifestDigest }
 
 func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
-	sum, err := sumOf(req.GetDigest())
+	sum, err := parseDigest(req.GetDigest())
 	if err != nil {
 		return nil, err
 	}
 	m, err := s.store.Manifest(sum)
-	if err != nil && s.deletedSet(sum) {
+	if err != nil && s.isDatasetDeleted(sum) {
 		return nil, status.Errorf(codes.NotFound, "data set %.12s was deleted from the cluster: a job that is submitted with it uploads it again", sum)
 	}
 	if err != nil {
-		return nil, s.missing(err)
+		return nil, s.handleReadError(err)
 	}
 	return &api.FetchManifestResponse{Manifest: m.Canonical()}, nil
 }
 
 func (s *shardService) FetchShard(ctx context.Context, req *api.FetchShardRequest) (*api.FetchShardResponse, error) {
-	sum, err := sumOf(req.GetSha256())
+	sum, err := parseDigest(req.GetSha256())
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := inTime(ctx)
+	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 	var b []byte
 	switch n := req.GetLength(); {
 	case n == 0:
 		b, err = s.store.Shard(ctx, sum)
-	case n > maxShard:
-		return nil, status.Errorf(codes.InvalidArgument, "%d bytes of shard %.8s: want at most %d", n, sum, maxShard)
+	case n > maxShardBytes:
+		return nil, status.Errorf(codes.InvalidArgument, "%d bytes of shard %.8s: want at most %d", n, sum, maxShardBytes)
 	default:
 		b = make([]byte, n)
 		err = s.store.Part(ctx, sum, b, int64(req.GetOffset()))
 	}
 	if err != nil {
-		return nil, s.missing(err)
+		return nil, s.handleReadError(err)
 	}
 	return &api.FetchShardResponse{Data: b}, nil
 }
@@ -101,8 +108,8 @@ func (s *shardService) StoreManifest(_ context.Context, req *api.StoreManifestRe
 	if err != nil {
 		return nil, err
 	}
-	if err := s.keepManifest(m, req.GetDeletions()); err != nil {
-		return nil, s.unwritable(err)
+	if err := s.pinAndStoreManifest(m, req.GetDeletions()); err != nil {
+		return nil, s.writeErrorStatus(err)
 	}
 	return &api.PutShardResponse{}, nil
 }
@@ -112,21 +119,24 @@ func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if d := s.space(); short(d, int64(len(req.GetData()))) && !s.store.Has(sum) {
-		return nil, status.Errorf(codes.ResourceExhausted, "%s: %s", shortage(d), disk.Advice)
+	if d := s.measureDisk(); isLowOnSpace(d, int64(len(req.GetData()))) && !s.store.Has(sum) {
+		return nil, status.Errorf(codes.ResourceExhausted, "%s: %s", lowSpaceMessage(d), disk.Advice)
 	}
-	if err := s.keepShard(sum, req.GetData()); err != nil {
-		return nil, s.unwritable(err)
+	if err := s.storeAndIndexShard(sum, req.GetData()); err != nil {
+		return nil, s.writeErrorStatus(err)
 	}
 	return &api.PutShardResponse{}, nil
 }
 
-// keepShard stores a shard. It indexes it too, so that no job's first step waits for that, unless
-// all workers are in this process and read the shards themselves.
-func (s *shardService) keepShard(sum digest.Sum, content []byte) error {
+// storeAndIndexShard writes a shard to the local store. It also indexes the shard's examples, so that a
+// job's first step does not wait for the index. It skips the index if all workers run in this process,
+// because those workers read the shards directly.
+func (s *shardService) storeAndIndexShard(sum digest.Sum, content []byte) error {
 	err := s.store.Put(sum, content)
 	if err == nil && (!s.cfg.InProcess || s.cfg.OnePort) {
-		_, _ = s.index.Add(sum, content) // a blob's manifest is stored as a shard, and has no examples
+		// The error is ignored: the manifest of stored weights is uploaded as a shard too, and has no
+		// examples.
+		_, _ = s.index.Add(sum, content)
 	}
 	return err
 }
@@ -147,9 +157,11 @@ func (s *shardService) Lacking(_ context.Context, req *api.MissingShardsRequest)
 	return reply, nil
 }
 
-func (s *shardService) missing(err error) error {
+// handleReadError converts an error of the shard store into a gRPC status. If data is missing, it also
+// triggers a check that fetches the data from other coordinators.
+func (s *shardService) handleReadError(err error) error {
 	if errors.Is(err, core.ErrMissing) {
-		s.recheckShards()
+		s.triggerAntiEntropy()
 		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
 	}
 	switch {
@@ -157,17 +169,19 @@ func (s *shardService) missing(err error) error {
 		return status.FromContextError(err).Err()
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
-	case errors.Is(err, shardstore.ErrPlace): // it names no coordinator, so the answers of all read as one
+		// The message names no coordinator, so that a client sees the errors of all coordinators as the
+		// same.
+	case errors.Is(err, shardstore.ErrPlace):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)
 }
 
-func (s *shardService) unwritable(err error) error {
-	return causeOf(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.cfg.ID, err))
+func (s *shardService) writeErrorStatus(err error) error {
+	return writeErrorCause(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.cfg.ID, err))
 }
 
-func sumOf(b []byte) (digest.Sum, error) {
+func parseDigest(b []byte) (digest.Sum, error) {
 	sum, ok := digest.FromBytes(b)
 	if !ok {
 		return digest.Sum{}, status.Errorf(codes.InvalidArgument, "a digest of %d bytes: want %d, a SHA-256", len(b), len(sum))
@@ -175,14 +189,15 @@ func sumOf(b []byte) (digest.Sum, error) {
 	return sum, nil
 }
 
-// checkShard returns an error if a shard is too long or does not have its digest.
+// checkShard returns an uploaded shard's digest. It returns an error if the shard is empty or too
+// large, or if its content does not match the digest.
 func checkShard(req *api.PutShardRequest) (digest.Sum, error) {
-	sum, err := sumOf(req.GetSha256())
+	sum, err := parseDigest(req.GetSha256())
 	if err != nil {
 		return digest.Sum{}, err
 	}
-	if n := len(req.GetData()); n == 0 || n > maxShard {
-		return digest.Sum{}, status.Errorf(codes.InvalidArgument, "shard %.8s has %d bytes: want 1 to %d; import the data set again", sum, n, maxShard)
+	if n := len(req.GetData()); n == 0 || n > maxShardBytes {
+		return digest.Sum{}, status.Errorf(codes.InvalidArgument, "shard %.8s has %d bytes: want 1 to %d; import the data set again", sum, n, maxShardBytes)
 	}
 	if got := digest.Of(req.GetData()); got != sum {
 		return digest.Sum{}, status.Errorf(codes.InvalidArgument, "shard %.8s has content of digest %.8s: it was damaged on the way, send it again", sum, got)
@@ -193,23 +208,24 @@ func checkShard(req *api.PutShardRequest) (digest.Sum, error) {
 func parseManifest(b []byte) (core.Manifest, error) {
 	m, err := core.ParseManifest(b)
 	if err != nil {
-		return core.Manifest{}, invalid(err)
+		return core.Manifest{}, invalidArgument(err)
 	}
 	for _, shard := range m.Shards {
-		if shard.Bytes > maxShard && !m.Builtin() {
-			return core.Manifest{}, status.Errorf(codes.InvalidArgument, "manifest of %q: a shard of %d bytes, at most %d travel in one message: import the data set with smaller shards", m.Name, shard.Bytes, maxShard)
+		if shard.Bytes > maxShardBytes && !m.Builtin() {
+			return core.Manifest{}, status.Errorf(codes.InvalidArgument, "manifest of %q: a shard of %d bytes, at most %d travel in one message: import the data set with smaller shards", m.Name, shard.Bytes, maxShardBytes)
 		}
 	}
 	return m, nil
 }
 
-// localConn is a connection to this coordinator's shardService, for its unary calls.
-type localConn struct {
+// loopbackConn is a gRPC client connection that calls this coordinator's own shardService directly,
+// without the network. It supports only unary calls.
+type loopbackConn struct {
 	grpc.ClientConnInterface
 	service *shardService
 }
 
-func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ ...grpc.CallOption) error {
+func (l loopbackConn) Invoke(ctx context.Context, method string, req, reply any, _ ...grpc.CallOption) error {
 	methods := slices.Concat(api.Shards_ServiceDesc.Methods, api.Disks_ServiceDesc.Methods, api.FileNames_ServiceDesc.Methods, api.Patches_ServiceDesc.Methods)
 	i := slices.IndexFunc(methods, func(m grpc.MethodDesc) bool { return m.MethodName == path.Base(method) })
 	out, err := methods[i].Handler(l.service, ctx, func(in any) error {
@@ -222,24 +238,26 @@ func (l localConn) Invoke(ctx context.Context, method string, req, reply any, _ 
 	return err
 }
 
-// storeClient reaches a coordinator's shards, file names and disk.
-type storeClient struct {
+// peerStoreClient is the gRPC client for one coordinator's storage: its shards, patches, file names and
+// disk.
+type peerStoreClient struct {
 	api.ShardsClient
 	api.DisksClient
 	api.FileNamesClient
 	api.PatchesClient
 }
 
-// shardsAt returns the store of a coordinator, which may be this one.
-func (s *shardService) shardsAt(m raftnode.Member) (_ storeClient, err error) {
-	var conn grpc.ClientConnInterface = localConn{service: s}
+// storeClientFor returns a client for the storage of the member m, which may be this coordinator.
+func (s *shardService) storeClientFor(m raftnode.Member) (_ peerStoreClient, err error) {
+	var conn grpc.ClientConnInterface = loopbackConn{service: s}
 	if m.ID != s.cfg.ID {
-		conn, err = s.conns.to(m.Address)
+		conn, err = s.peerConns.getConn(m.Address)
 	}
-	return storeClient{api.NewShardsClient(conn), api.NewDisksClient(conn), api.NewFileNamesClient(conn), api.NewPatchesClient(conn)}, err
+	return peerStoreClient{api.NewShardsClient(conn), api.NewDisksClient(conn), api.NewFileNamesClient(conn), api.NewPatchesClient(conn)}, err
 }
 
-// invalid is the answer to a request that can never succeed.
-func invalid(err error) error {
+// invalidArgument converts err into a gRPC InvalidArgument error, which tells the client that a retry
+// cannot succeed.
+func invalidArgument(err error) error {
 	return status.Error(codes.InvalidArgument, status.Convert(err).Message())
 }

@@ -74,7 +74,7 @@ func TestDataGoesToAMajorityThenToAll(t *testing.T) {
 			if err := c.ctx().Err(); err != nil {
 				t.Fatalf("%s lacks %d shards: %v", id, len(s.shards.store.Lacking(set.Manifest)), err)
 			}
-			if err := s.pause(c.ctx(), retryPause); err != nil {
+			if err := s.sleep(c.ctx(), leaderRetryDelay); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -152,7 +152,7 @@ func TestShardsAreChecked(t *testing.T) {
 		{"no digest", &api.PutShardRequest{Data: []byte("shard")}},
 		{"empty", &api.PutShardRequest{Sha256: sum[:]}},
 		{"other content", &api.PutShardRequest{Sha256: sum[:], Data: []byte("shart")}},
-		{"too long", &api.PutShardRequest{Sha256: sum[:], Data: make([]byte, maxShard+1)}},
+		{"too long", &api.PutShardRequest{Sha256: sum[:], Data: make([]byte, maxShardBytes+1)}},
 	} {
 		_, err := shards.StoreShard(c.ctx(), tt.req)
 		wantCode(t, err, codes.InvalidArgument)
@@ -208,7 +208,7 @@ func TestTheLongestManifest(t *testing.T) {
 		t.Errorf("submit: %.300v, want that the shards are missing", err)
 	}
 	sum := digest.Of(manifest)
-	back, err := api.NewShardsClient(c.conn("r1")).FetchManifest(c.ctx(), &api.FetchManifestRequest{Digest: sum[:]}, grpc.MaxCallRecvMsgSize(maxMessage))
+	back, err := api.NewShardsClient(c.conn("r1")).FetchManifest(c.ctx(), &api.FetchManifestRequest{Digest: sum[:]}, grpc.MaxCallRecvMsgSize(maxMessageBytes))
 	if err != nil || digest.Of(back.GetManifest()) != sum {
 		t.Errorf("fetch: %.300v, %d bytes", err, len(back.GetManifest()))
 	}

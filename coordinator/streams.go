@@ -26,22 +26,29 @@ import (
 )
 
 const (
-	watchPause = 100 * time.Millisecond // between two statuses of a Watch
-	logsPause  = 300 * time.Millisecond // between two reads of all logs
-	logsLimit  = 2 * time.Second        // for one coordinator's log
+	// minWatchInterval is the shortest time between two updates of a Watch stream. A job changes with
+	// every step, so without it a fast job would flood its watchers.
+	minWatchInterval = 100 * time.Millisecond
+	// logPollInterval is the time between two reads of a job's event logs for a client that follows
+	// them. Each read fetches the complete log from every coordinator.
+	logPollInterval = 300 * time.Millisecond
+	// logFetchTimeout limits the wait for one coordinator's event log, so that a coordinator that hangs
+	// does not hold back the lines of the others for long.
+	logFetchTimeout = 2 * time.Second
 )
 
-// Watch sends a job's status after every change until the job has ended. If leadership
-// moves, the forwarder continues at the next leader.
+// Watch streams a job's status after every change, until the job has ended. If the leadership moves,
+// the stream resumes at the next leader.
 func (s *jobService) Watch(req *api.JobRequest, ss grpc.ServerStreamingServer[api.JobStatus]) error {
-	return watch(s.node, ss, func() (*api.JobStatus, bool, error) {
-		j, err := s.job(req.GetJob())
+	return streamChanges(s.serviceBase, ss, func() (*api.JobStatus, bool, error) {
+		j, err := s.jobStatus(req.GetJob())
 		return j, j.GetPhase().Ended(), err
 	})
 }
 
-// watch sends what read returns whenever that has changed, until it has ended.
-func watch[M proto.Message](s *node, ss grpc.ServerStream, read func() (m M, ended bool, err error)) error {
+// streamChanges calls read after each change of the replica, and sends the message if it differs from
+// the last message sent. It returns when read reports that the job or sweep has ended.
+func streamChanges[M proto.Message](s *serviceBase, ss grpc.ServerStream, read func() (m M, ended bool, err error)) error {
 	var last proto.Message
 	for {
 		changed := s.replica.Changed()
@@ -61,7 +68,7 @@ func watch[M proto.Message](s *node, ss grpc.ServerStream, read func() (m M, end
 		if ended {
 			return nil
 		}
-		if err := s.pause(ss.Context(), watchPause); err != nil {
+		if err := s.sleep(ss.Context(), minWatchInterval); err != nil {
 			return err
 		}
 		select {
@@ -74,9 +81,9 @@ func watch[M proto.Message](s *node, ss grpc.ServerStream, read func() (m M, end
 	}
 }
 
-// Rows sends the rows of a job's ledger.
+// Rows streams the rows of a job's ledger, which has one record for each step.
 func (s *jobService) Rows(req *api.RowsRequest, ss grpc.ServerStreamingServer[api.LedgerRow]) error {
-	if _, err := s.job(req.GetJob()); err != nil {
+	if _, err := s.jobStatus(req.GetJob()); err != nil {
 		return err
 	}
 	for row, err := range s.replica.Rows(req.GetJob(), req.GetFrom()) {
@@ -90,16 +97,16 @@ func (s *jobService) Rows(req *api.RowsRequest, ss grpc.ServerStreamingServer[ap
 	return nil
 }
 
-// Logs merges the events of a job from all coordinators that answer. With follow, it reads
-// them again and again. Lines are in order only within each read.
+// Logs streams a job's event log, merged from all coordinators that respond. With Follow, it polls for
+// new lines until the job has ended. Lines are sorted by time only within each poll.
 func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[api.LogLine]) error {
-	sent := map[string]int{} // lines by replica
+	sent := map[string]int{} // how many log lines of each replica have been sent
 	for {
-		j, err := s.job(req.GetJob())
+		j, err := s.jobStatus(req.GetJob())
 		if err != nil {
 			return err
 		}
-		for _, line := range s.logLines(ss.Context(), req.GetJob(), sent) {
+		for _, line := range s.fetchNewLogLines(ss.Context(), req.GetJob(), sent) {
 			if err := ss.Send(line); err != nil {
 				return err
 			}
@@ -107,7 +114,7 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 		if !req.GetFollow() || j.GetPhase().Ended() {
 			return nil
 		}
-		if err := s.pause(ss.Context(), logsPause); err != nil {
+		if err := s.sleep(ss.Context(), logPollInterval); err != nil {
 			return err
 		}
 		if !s.replica.IsLeader() {
@@ -116,16 +123,16 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 	}
 }
 
-// logLines returns the new lines of all coordinators that answer, in order of time. sent has
-// the number of lines that each one has delivered before, and is updated.
-func (s *jobService) logLines(ctx context.Context, job string, sent map[string]int) []*api.LogLine {
-	ctx, cancel := context.WithTimeout(ctx, logsLimit)
+// fetchNewLogLines returns a job's new event log lines from all coordinators that respond, sorted by
+// time. sent counts the lines that each coordinator has delivered so far, and is updated.
+func (s *jobService) fetchNewLogLines(ctx context.Context, job string, sent map[string]int) []*api.LogLine {
+	ctx, cancel := context.WithTimeout(ctx, logFetchTimeout)
 	defer cancel()
 	all := s.members()
 	found := make([][]*api.LogLine, len(all))
 	var calls sync.WaitGroup
 	for i, m := range all {
-		calls.Go(func() { found[i] = s.logOf(ctx, m, job) })
+		calls.Go(func() { found[i] = s.fetchMemberLog(ctx, m, job) })
 	}
 	calls.Wait()
 	var lines []*api.LogLine
@@ -135,11 +142,12 @@ func (s *jobService) logLines(ctx context.Context, job string, sent map[string]i
 			sent[m.ID] = len(found[i])
 		}
 	}
-	return merged(lines)
+	return sortAndDedupLogLines(lines)
 }
 
-// merged sorts lines by time and drops copies: all restored coordinators have the same old lines.
-func merged(lines []*api.LogLine) []*api.LogLine {
+// sortAndDedupLogLines sorts log lines by time, and drops duplicates. Duplicates occur because all
+// coordinators that were restored from one backup have the same old lines.
+func sortAndDedupLogLines(lines []*api.LogLine) []*api.LogLine {
 	seen := map[[3]any]bool{}
 	lines = slices.DeleteFunc(lines, func(l *api.LogLine) (copied bool) {
 		key := [3]any{l.UnixNanos, l.Replica, l.Text}
@@ -152,13 +160,13 @@ func merged(lines []*api.LogLine) []*api.LogLine {
 	return lines
 }
 
-// logOf returns the lines that one coordinator wrote. It ignores errors, because a log is
-// useful without the lines of a coordinator that is down.
-func (s *node) logOf(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
-	req, c := &api.JobRequest{Job: job}, &collector{ctx: ctx}
+// fetchMemberLog returns the lines that one coordinator has written to a job's event log. It ignores
+// errors, because the merged log is useful even without the lines of a coordinator that is down.
+func (s *serviceBase) fetchMemberLog(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
+	req, c := &api.JobRequest{Job: job}, &logLineCollector{ctx: ctx}
 	if m.ID == s.cfg.ID {
 		_ = s.replica.FetchLog(req, c)
-	} else if conn, err := s.conns.to(m.Address); err == nil {
+	} else if conn, err := s.peerConns.getConn(m.Address); err == nil {
 		if stream, err := api.NewReplicasClient(conn).FetchLog(ctx, req); err == nil {
 			_ = rpc.Each(stream, c.Send)
 		}
@@ -166,24 +174,25 @@ func (s *node) logOf(ctx context.Context, m raftnode.Member, job string) []*api.
 	return c.lines
 }
 
-// collector is a stream of FetchLog that keeps the lines.
-type collector struct {
+// logLineCollector is an in-memory server stream for the FetchLog RPC. It collects the log lines in a
+// slice.
+type logLineCollector struct {
 	grpc.ServerStream
 	ctx   context.Context
 	lines []*api.LogLine
 }
 
-func (c *collector) Context() context.Context { return c.ctx }
+func (c *logLineCollector) Context() context.Context { return c.ctx }
 
-func (c *collector) Send(line *api.LogLine) error {
+func (c *logLineCollector) Send(line *api.LogLine) error {
 	c.lines = append(c.lines, line)
 	return nil
 }
 
-// Model sends the newest or best checkpoint, from this disk or from another coordinator. It
-// compares the file with the recorded digest on the way.
+// Model streams a job's newest or best checkpoint, from the local disk or from another coordinator. It
+// verifies the file's SHA-256 against the Raft log's record while it sends the file.
 func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
-	j, err := s.job(req.GetJob())
+	j, err := s.jobStatus(req.GetJob())
 	if err != nil {
 		return err
 	}
@@ -193,34 +202,35 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 	}
 	step, sum := j.Checkpoint(req.GetBest())
 	path, record, here := find(j.GetJob())
-	if here && (record.GetStep() >= step || marked(ss.Context(), localKey)) {
-		return s.sendFile(path, record.GetSha256(), ss)
+	if here && (record.GetStep() >= step || hasHeader(ss.Context(), noForwardHeader)) {
+		return s.sendCheckpointFile(path, record.GetSha256(), ss)
 	}
 	if sum == "" && !here {
 		return status.Errorf(codes.FailedPrecondition, "%s", j.NoCheckpoint())
 	}
-	if marked(ss.Context(), localKey) {
+	if hasHeader(ss.Context(), noForwardHeader) {
 		return status.Errorf(codes.NotFound, "coordinator %s has no checkpoint of job %s", s.cfg.ID, j.GetJob())
 	}
-	for _, m := range s.others() {
-		if sent, err := s.modelFrom(m, req, sum, ss); sent {
+	for _, m := range s.otherMembers() {
+		if sent, err := s.relayCheckpointFrom(m, req, sum, ss); sent {
 			return err
 		}
 	}
-	if here { // an older one is better than none
-		return s.sendFile(path, record.GetSha256(), ss)
+	if here { // fall back to the older checkpoint on the local disk
+		return s.sendCheckpointFile(path, record.GetSha256(), ss)
 	}
 	return status.Errorf(codes.FailedPrecondition, "no reachable coordinator has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), step)
 }
 
-// modelFrom sends another coordinator's file. If sent is true, the client has got a part of
-// it, and no other file can follow.
-func (s *jobService) modelFrom(m raftnode.Member, req *api.JobRequest, want string, ss grpc.ServerStreamingServer[api.Piece]) (sent bool, err error) {
-	conn, err := s.conns.to(m.Address)
+// relayCheckpointFrom streams a checkpoint from the coordinator m to the client, and checks that its
+// SHA-256 is want. If sent is true, the client has received part of the file, so the caller cannot try
+// another source.
+func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest, want string, ss grpc.ServerStreamingServer[api.Piece]) (sent bool, err error) {
+	conn, err := s.peerConns.getConn(m.Address)
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ss.Context(), localKey, "1"))
+	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ss.Context(), noForwardHeader, "1"))
 	defer cancel()
 	stream, err := api.NewJobsClient(conn).Model(ctx, req)
 	if err != nil {
@@ -229,7 +239,7 @@ func (s *jobService) modelFrom(m raftnode.Member, req *api.JobRequest, want stri
 	sum := sha256.New()
 	err = rpc.Each(stream, func(piece *api.Piece) error {
 		sent = true
-		sum.Write(piece.GetData()) // a hash never fails
+		sum.Write(piece.GetData()) // writing to a hash never fails
 		return ss.Send(piece)
 	})
 	if err == nil && hex.EncodeToString(sum.Sum(nil)) != want {
@@ -238,8 +248,9 @@ func (s *jobService) modelFrom(m raftnode.Member, req *api.JobRequest, want stri
 	return sent, err
 }
 
-// sendFile streams a checkpoint's file and checks its SHA-256.
-func (s *jobService) sendFile(path string, want []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
+// sendCheckpointFile streams a local checkpoint file, and returns a DataLoss error if its SHA-256 is
+// not want.
+func (s *jobService) sendCheckpointFile(path string, want []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
 	sum := sha256.New()
 	f, err := os.Open(path)
 	if err == nil {

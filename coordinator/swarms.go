@@ -17,29 +17,34 @@ import (
 )
 
 const (
-	// maxAddress limits the bytes of a worker's address.
-	maxAddress = 260
-	// forgetTeacher is the time without a newcomer after which a teacher's swarm has no sources left.
-	forgetTeacher = time.Minute
+	// maxWorkerAddressBytes limits the length of the host:port that a worker announces to its peers. It
+	// is enough for the longest DNS name and a port.
+	maxWorkerAddressBytes = 260
+	// teacherSwarmIdleTimeout is how long the swarm that distributes a teacher model is cached after
+	// the last worker joined it. By then no worker is left in the swarm to serve the model to others.
+	teacherSwarmIdleTimeout = time.Minute
 )
 
-// swarmService lets workers pass on states, features and teachers.
+// swarmService implements the gRPC service api.Swarms. In a swarm, workers download data from each
+// other, as in BitTorrent, which relieves the coordinator's network link. There are swarms for training
+// states, cached features and teacher models.
 type swarmService struct {
 	api.UnimplementedSwarmsServer
-	*node
-	features *featureService
+	*serviceBase
+	features *featureCacheService
 
-	lock     sync.Mutex
-	teachers map[digest.Sum]teacherSwarm // by manifest
+	mu            sync.Mutex                  // guards teacherSwarms
+	teacherSwarms map[digest.Sum]teacherSwarm // keyed by the digest of the teacher model's manifest
 }
 
+// teacherSwarm is the cached swarm in which workers download one teacher model from each other.
 type teacherSwarm struct {
 	*swarm.Swarm
-	joinedAt time.Time
+	lastJoinedAt time.Time
 }
 
-func newSwarmService(n *node, features *featureService) *swarmService {
-	return &swarmService{node: n, features: features, teachers: map[digest.Sum]teacherSwarm{}}
+func newSwarmService(n *serviceBase, features *featureCacheService) *swarmService {
+	return &swarmService{serviceBase: n, features: features, teacherSwarms: map[digest.Sum]teacherSwarm{}}
 }
 
 func (s *swarmService) JoinSwarm(stream swarm.Stream) error {
@@ -48,10 +53,10 @@ func (s *swarmService) JoinSwarm(stream swarm.Stream) error {
 		return err
 	}
 	wanted := first.GetWanted()
-	if bus.CheckName(wanted.GetWorker()) != nil || len(wanted.Address) > maxAddress {
+	if bus.CheckName(wanted.GetWorker()) != nil || len(wanted.Address) > maxWorkerAddressBytes {
 		return status.Error(codes.InvalidArgument, "the first request must name a worker, with its address or none")
 	}
-	if who := caller(stream.Context()); who.Role != "" && !who.Works(wanted.Worker) {
+	if who := callerIdentity(stream.Context()); who.Role != "" && !who.Works(wanted.Worker) {
 		return status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, wanted.Worker)
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
@@ -63,18 +68,19 @@ func (s *swarmService) JoinSwarm(stream swarm.Stream) error {
 		case <-ctx.Done():
 		}
 	}()
-	found, what, err := s.find(ctx, wanted)
+	found, metricLabel, err := s.findSwarm(ctx, wanted)
 	if err != nil {
 		return err
 	}
-	return found.Serve(ctx, stream, swarm.Source{Worker: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.Sent(what, bytes) })
+	return found.Serve(ctx, stream, swarm.Source{Worker: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.Sent(metricLabel, bytes) })
 }
 
-// find returns a swarm that lasts until ctx ends, and its label in the metrics.
-func (s *swarmService) find(ctx context.Context, wanted *api.SwarmWanted) (found *swarm.Swarm, what string, err error) {
+// findSwarm returns the swarm that a worker asks to join, and the label under which the metrics count
+// its traffic. The swarm stays valid until ctx ends.
+func (s *swarmService) findSwarm(ctx context.Context, wanted *api.SwarmWanted) (found *swarm.Swarm, metricLabel string, err error) {
 	switch {
 	case wanted.Teacher:
-		found, err = s.teacher(wanted.Job)
+		found, err = s.getOrCreateTeacherSwarm(wanted.Job)
 		return found, metrics.Teacher, err
 	case wanted.Features != 0:
 		if found = s.features.cache.Swarm(wanted.Features); found == nil {
@@ -86,29 +92,30 @@ func (s *swarmService) find(ctx context.Context, wanted *api.SwarmWanted) (found
 	return found, metrics.State, err
 }
 
-// teacher returns the swarm of a job's teacher. Its pieces are the shards in this coordinator's store.
-func (s *swarmService) teacher(job string) (*swarm.Swarm, error) {
-	lacking := status.Errorf(codes.FailedPrecondition, "coordinator %s has no teacher of job %.80q: ask another one", s.cfg.ID, job)
+// getOrCreateTeacherSwarm returns the swarm in which workers download a job's teacher model from each
+// other. The pieces that they exchange are the model's shards in this coordinator's store.
+func (s *swarmService) getOrCreateTeacherSwarm(job string) (*swarm.Swarm, error) {
+	errNoTeacher := status.Errorf(codes.FailedPrecondition, "coordinator %s has no teacher of job %.80q: ask another one", s.cfg.ID, job)
 	record, store := s.replica.FSM().Job(job), s.features.shards.store
 	if record == nil {
-		return nil, lacking
+		return nil, errNoTeacher
 	}
 	r, err := s.replica.FSM().Recipe(record)
 	if err != nil || !r.Taught() {
-		return nil, lacking
+		return nil, errNoTeacher
 	}
 	sum, err := digest.Parse(r.Teacher.Loaded.Manifest)
 	if err != nil {
-		return nil, lacking
+		return nil, errNoTeacher
 	}
 	m, err := store.Manifest(sum)
 	if err != nil {
-		return nil, lacking
+		return nil, errNoTeacher
 	}
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	maps.DeleteFunc(s.teachers, func(_ digest.Sum, t teacherSwarm) bool { return time.Since(t.joinedAt) > forgetTeacher })
-	found := s.teachers[sum].Swarm
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.teacherSwarms, func(_ digest.Sum, t teacherSwarm) bool { return time.Since(t.lastJoinedAt) > teacherSwarmIdleTimeout })
+	found := s.teacherSwarms[sum].Swarm
 	if found == nil {
 		found = swarm.New(&api.SwarmHead{Name: "blob " + sum.String()}, func(piece int) ([]byte, error) { return store.Get(m.Shards[piece].Digest()) })
 		for _, shard := range m.Shards {
@@ -116,6 +123,6 @@ func (s *swarmService) teacher(job string) (*swarm.Swarm, error) {
 		}
 		found.Seal(nil)
 	}
-	s.teachers[sum] = teacherSwarm{found, time.Now()}
+	s.teacherSwarms[sum] = teacherSwarm{found, time.Now()}
 	return found, nil
 }

@@ -19,14 +19,15 @@ import (
 	"convoy/job"
 )
 
-// SubmitSweep is Submit for all trials of a sweep. It checks all of them before it writes any.
+// SubmitSweep submits all trials of a hyperparameter sweep as jobs. It validates every trial before it
+// writes any. Like Submit, it is idempotent for one request ID.
 func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepRequest) (*api.SweepRecord, error) {
-	req.Owner = s.owner(ctx, req.Owner)
+	req.Owner = s.resolveJobOwner(ctx, req.Owner)
 	if err := checkRequestID(req.GetRequestId()); err != nil {
 		return nil, err
 	}
 	if err := checkSweep(req); err != nil {
-		return nil, invalid(err)
+		return nil, invalidArgument(err)
 	}
 	id := job.SweepID(req.Plan.Name, req.RequestId)
 	if s.replica.FSM().Sweep(id) == nil {
@@ -44,20 +45,22 @@ func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepReques
 	return record, nil
 }
 
-// checkSweep checks everything but the job files.
+// checkSweep validates a sweep's name, metric, rungs and list of trials. It does not check the trials'
+// job files.
 func checkSweep(req *api.SubmitSweepRequest) error {
 	plan := req.GetPlan()
 	if n := len(req.GetTrials()); n < 1 || n > job.MaxTrials {
 		return fmt.Errorf("the sweep has %d trials: want 1 to %d", n, job.MaxTrials)
 	}
-	if name := plan.GetName(); name == "" || len(name) > maxOwner || !printable.Is(name) {
-		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwner)
+	if name := plan.GetName(); name == "" || len(name) > maxOwnerNameBytes || !printable.Is(name) {
+		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwnerNameBytes)
 	}
 	if !slices.Contains(target.MetricNames(), plan.GetMetric()) {
 		return fmt.Errorf("the sweep's metric %.80q: want one of %s", plan.GetMetric(), strings.Join(target.MetricNames(), ", "))
 	}
 	for i, r := range plan.Rungs {
-		if r.GetKeep() == 0 || r.GetEpochs() == 0 || i > 0 && r.Epochs <= plan.Rungs[i-1].Epochs {
+		isEmpty := r.GetKeep() == 0 || r.GetEpochs() == 0
+		if isEmpty || i > 0 && r.Epochs <= plan.Rungs[i-1].Epochs {
 			return fmt.Errorf("rung %d keeps %d trials after %d epochs: want at least 1 trial, and more epochs than before", i+1, r.GetKeep(), r.GetEpochs())
 		}
 	}
@@ -69,27 +72,28 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 	return nil
 }
 
-// trial is a checked job, by itself or of a sweep.
-type trial struct {
-	submit   *api.JobSubmit
-	recipe   job.Recipe
-	manifest core.Manifest
+// validatedJob is a job that has passed validation, but is not in the Raft log yet. It can be a single
+// job, a fold of a cross-validation, or a trial of a sweep.
+type validatedJob struct {
+	submitEntry *api.JobSubmit
+	recipe      job.Recipe
+	manifest    core.Manifest
 }
 
 func (s *jobService) submitSweep(ctx context.Context, id string, req *api.SubmitSweepRequest) error {
-	trials, err := s.checkTrials(ctx, id, req)
+	trials, err := s.validateTrials(ctx, id, req)
 	if err != nil {
 		return err
 	}
-	parts, err := sweepParts(id, req, trials)
+	parts, err := splitSweepIntoEntries(id, req, trials)
 	if err != nil {
 		return err
 	}
-	if err := s.commitTrials(ctx, trials); err != nil {
+	if err := s.commitJobInputs(ctx, trials); err != nil {
 		return err
 	}
-	s.oneSweep.Lock()
-	defer s.oneSweep.Unlock()
+	s.sweepSubmitMu.Lock()
+	defer s.sweepSubmitMu.Unlock()
 	for _, p := range parts {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_SweepPart{SweepPart: p}}); err != nil {
 			return err
@@ -99,45 +103,45 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 	return nil
 }
 
-// commitTrials commits what the trials train on and start from, each once, and gives them the boxes
-// of their figures.
-func (s *jobService) commitTrials(ctx context.Context, trials []trial) (err error) {
+// commitJobInputs commits the datasets, initial weights and teacher models of the jobs, each only once.
+// It also sets each job's FigureBox, the size of the object in MNIST-like images, for the model card.
+func (s *jobService) commitJobInputs(ctx context.Context, jobs []validatedJob) (err error) {
 	stored, boxes := map[string]bool{}, map[string]uint32{}
-	for _, t := range trials {
+	for _, t := range jobs {
 		if key := fmt.Sprint(t.recipe.Stored(), t.recipe.LoadedFor(), t.recipe.Teacher.Loaded); !stored[key] {
 			stored[key] = true
-			if err := s.commitData(ctx, t.manifest); err != nil {
+			if err := s.ensureDatasetCommitted(ctx, t.manifest); err != nil {
 				return err
 			}
-			if err := s.commitStart(ctx, t.recipe); err != nil {
+			if err := s.commitInitialState(ctx, t.recipe); err != nil {
 				return err
 			}
-			if err := s.commitTeacher(ctx, t.recipe, t.manifest); err != nil {
+			if err := s.commitTeacherModel(ctx, t.recipe, t.manifest); err != nil {
 				return err
 			}
 		}
 		set := t.recipe.Data.Manifest
 		if _, known := boxes[set]; !known {
-			if boxes[set], err = s.shards.figureBox(ctx, t.manifest); err != nil {
+			if boxes[set], err = s.shards.measureCentredObjectSize(ctx, t.manifest); err != nil {
 				return err
 			}
 		}
-		t.submit.Card.FigureBox = boxes[set]
+		t.submitEntry.Card.FigureBox = boxes[set]
 	}
 	return nil
 }
 
-// checkTrials checks each trial as Submit checks a job. It reads each manifest once, and asks
-// the cluster once about its memory.
-func (s *jobService) checkTrials(ctx context.Context, id string, req *api.SubmitSweepRequest) ([]trial, error) {
-	manifests, room := map[uint32]core.Manifest{}, s.room(ctx)
-	check := func(given *api.TrialRequest) (t trial, err error) {
+// validateTrials validates each trial of a sweep as Submit validates a job. It parses each manifest
+// only once, and queries the cluster's memory only once.
+func (s *jobService) validateTrials(ctx context.Context, id string, req *api.SubmitSweepRequest) ([]validatedJob, error) {
+	manifests, memory := map[uint32]core.Manifest{}, s.snapshotClusterMemory(ctx)
+	check := func(given *api.TrialRequest) (t validatedJob, err error) {
 		file, err := job.Parse(given.GetJobFile(), "job file")
 		if err = cmp.Or(err, file.CheckTrial()); err != nil {
 			return t, err
 		}
 		if t.manifest = manifests[given.Manifest]; t.manifest.Name == "" || t.manifest.Name != file.Data.Name {
-			if t.manifest, err = manifestOf(file, req.Manifests[given.Manifest]); err != nil {
+			if t.manifest, err = resolveManifest(file, req.Manifests[given.Manifest]); err != nil {
 				return t, err
 			}
 			manifests[given.Manifest] = t.manifest
@@ -148,14 +152,14 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 		if err := t.recipe.Data.CheckMetric(req.Plan.Metric); err != nil {
 			return t, fmt.Errorf("the sweep's metric %w", err)
 		}
-		entry, err := s.submitEntry(ctx, "", req.Owner, file, t.recipe, given)
+		entry, err := s.buildSubmitEntry(ctx, "", req.Owner, file, t.recipe, given)
 		if err != nil {
 			return t, err
 		}
-		t.submit = entry.GetJobSubmit()
-		return t, room.admit(t.submit, t.recipe, len(req.Trials))
+		t.submitEntry = entry.GetJobSubmit()
+		return t, memory.checkAndRecordJobNeeds(t.submitEntry, t.recipe, len(req.Trials))
 	}
-	trials := make([]trial, len(req.Trials))
+	trials := make([]validatedJob, len(req.Trials))
 	for i, given := range req.Trials {
 		t, err := check(given)
 		if ctx.Err() != nil {
@@ -164,29 +168,31 @@ func (s *jobService) checkTrials(ctx context.Context, id string, req *api.Submit
 		if err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "trial %d: %s", i+1, status.Convert(err).Message())
 		}
-		// No request for a single job can have this ID.
-		t.submit.Job, t.submit.RequestId = job.TrialID(id, i+1, len(trials)), fmt.Sprintf("%s/%d", req.RequestId, i+1)
+		// A client's request ID cannot contain a slash, so the trial's request ID is unique.
+		t.submitEntry.Job, t.submitEntry.RequestId = job.TrialID(id, i+1, len(trials)), fmt.Sprintf("%s/%d", req.RequestId, i+1)
 		trials[i] = t
 	}
 	return trials, nil
 }
 
-// sweepParts divides a sweep into entries of the log.
-func sweepParts(id string, req *api.SubmitSweepRequest, trials []trial) (parts []*api.SweepPart, err error) {
-	const framing = 32 // bytes, more than a figure's box and the tags and lengths around a trial or a part take
+// splitSweepIntoEntries divides a sweep's trials into parts that each fit into one Raft entry.
+func splitSweepIntoEntries(id string, req *api.SubmitSweepRequest, trials []validatedJob) (parts []*api.SweepPart, err error) {
+	// framingBytes is an upper bound for the protobuf tags and lengths around a trial or a part, plus
+	// the FigureBox field that is set later.
+	const framingBytes = 32
 	var part *api.SweepPart
 	size := 0
 	for i, t := range trials {
 		row := &api.Trial{Values: req.Trials[i].Values}
-		own := proto.Size(t.submit) + proto.Size(row) + framing
-		if part == nil || size+own > maxEntry {
+		trialBytes := proto.Size(t.submitEntry) + proto.Size(row) + framingBytes
+		if part == nil || size+trialBytes > maxRaftEntryBytes {
 			part = &api.SweepPart{First: uint32(i), Sweep: &api.SweepRecord{Sweep: id, RequestId: req.RequestId, Owner: req.Owner, Plan: req.Plan}}
-			parts, size = append(parts, part), proto.Size(part)+framing
+			parts, size = append(parts, part), proto.Size(part)+framingBytes
 		}
-		if size += own; size > maxEntry {
-			return nil, status.Errorf(codes.InvalidArgument, "trial %d takes %d bytes of the log, at most %d: shorten model.layers", i+1, size, maxEntry)
+		if size += trialBytes; size > maxRaftEntryBytes {
+			return nil, status.Errorf(codes.InvalidArgument, "trial %d takes %d bytes of the log, at most %d: shorten model.layers", i+1, size, maxRaftEntryBytes)
 		}
-		part.Jobs, part.Sweep.Trials, part.Last = append(part.Jobs, t.submit), append(part.Sweep.Trials, row), i == len(trials)-1
+		part.Jobs, part.Sweep.Trials, part.Last = append(part.Jobs, t.submitEntry), append(part.Sweep.Trials, row), i == len(trials)-1
 	}
 	return parts, nil
 }

@@ -13,36 +13,37 @@ import (
 	"convoy/job/query"
 )
 
-// sweepsInPage is the most sweeps in one answer to ListSweeps.
-const sweepsInPage = 100
+// maxSweepsPerPage limits the sweeps in one ListSweeps response, so that the response stays small
+// however many sweeps a cluster has.
+const maxSweepsPerPage = 100
 
 func (s *jobService) Sweep(_ context.Context, req *api.SweepRequest) (*api.SweepRecord, error) {
-	return s.sweep(req.GetSweep())
+	return s.findSweep(req.GetSweep())
 }
 
-// sweep finds a sweep by its ID, or by a name or the beginning of an ID that no other one has.
-func (s *node) sweep(name string) (*api.SweepRecord, error) {
+// findSweep finds a sweep by its ID, by a unique name, or by a unique prefix of its ID.
+func (s *serviceBase) findSweep(name string) (*api.SweepRecord, error) {
 	if r := s.replica.FSM().Sweep(name); r != nil {
 		return r, nil
 	}
-	fits := slices.DeleteFunc(s.replica.FSM().Sweeps(), func(r *api.SweepRecord) bool {
+	matches := slices.DeleteFunc(s.replica.FSM().Sweeps(), func(r *api.SweepRecord) bool {
 		return name == "" || r.Plan.GetName() != name && !strings.HasPrefix(r.Sweep, name)
 	})
-	switch len(fits) {
+	switch len(matches) {
 	case 0:
 		return nil, status.Errorf(codes.NotFound, "there is no sweep %.80q: `coordinator job sweep list` shows the sweeps", name)
 	case 1:
-		return fits[0], nil
+		return matches[0], nil
 	}
-	return nil, status.Errorf(codes.NotFound, "%q matches %d sweeps, of which %s is the newest: type more of the id", name, len(fits), fits[len(fits)-1].Sweep)
+	return nil, status.Errorf(codes.NotFound, "%q matches %d sweeps, of which %s is the newest: type more of the id", name, len(matches), matches[len(matches)-1].Sweep)
 }
 
-// WatchSweep is Watch for a sweep.
+// WatchSweep streams a sweep's record after every change, until the sweep has ended.
 func (s *jobService) WatchSweep(req *api.SweepRequest, ss grpc.ServerStreamingServer[api.SweepRecord]) error {
 	name := req.GetSweep()
-	return watch(s.node, ss, func() (*api.SweepRecord, bool, error) {
-		r, err := s.sweep(name)
-		name = r.GetSweep() // a later sweep may get the same name
+	return streamChanges(s.serviceBase, ss, func() (*api.SweepRecord, bool, error) {
+		r, err := s.findSweep(name)
+		name = r.GetSweep() // continue by ID, because a later sweep may get the same name
 		return r, r.GetEnded(), err
 	})
 }
@@ -53,7 +54,7 @@ func (s *jobService) ListSweeps(_ context.Context, req *api.ListSweepsRequest) (
 		if req.GetBefore() > 0 && r.Number >= req.GetBefore() {
 			continue
 		}
-		if page.More = len(page.Sweeps) == sweepsInPage; page.More {
+		if page.More = len(page.Sweeps) == maxSweepsPerPage; page.More {
 			break
 		}
 		page.Sweeps = append(page.Sweeps, query.Summary(r))

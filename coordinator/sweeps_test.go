@@ -41,10 +41,10 @@ func TestAWrongSweepWritesNothing(t *testing.T) {
 
 func TestSweepPartsFitTheLog(t *testing.T) {
 	const n = 1000
-	parts, err := sweepParts("s", sweepRequest(n), slices.Repeat([]trial{{submit: &api.JobSubmit{JobFile: make([]byte, 1500)}}}, n))
+	parts, err := splitSweepIntoEntries("s", sweepRequest(n), slices.Repeat([]validatedJob{{submitEntry: &api.JobSubmit{JobFile: make([]byte, 1500)}}}, n))
 	next := 0
 	for _, p := range parts {
-		if size := proto.Size(p); size > maxEntry || int(p.First) != next || p.Last != (next+len(p.Jobs) == n) {
+		if size := proto.Size(p); size > maxRaftEntryBytes || int(p.First) != next || p.Last != (next+len(p.Jobs) == n) {
 			t.Errorf("after %d trials: %d bytes, first %d, last %t", next, size, p.First, p.Last)
 		}
 		next += len(p.Jobs)
@@ -57,14 +57,14 @@ func TestSweepPartsFitTheLog(t *testing.T) {
 func TestSweepsComeInPages(t *testing.T) {
 	c := startCluster(t, 1)
 	jobs := api.NewExperimentsClient(c.conn("r1"))
-	for i := range sweepsInPage + 5 {
+	for i := range maxSweepsPerPage + 5 {
 		req := sweepRequest(1)
 		req.RequestId += fmt.Sprint(i)
 		if _, err := jobs.SubmitSweep(c.ctx(), req); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for before, want := range map[uint64]int{0: sweepsInPage, 6: 5} {
+	for before, want := range map[uint64]int{0: maxSweepsPerPage, 6: 5} {
 		page, err := jobs.ListSweeps(c.ctx(), &api.ListSweepsRequest{Before: before})
 		if len(page.GetSweeps()) != want || page.GetMore() != (before == 0) {
 			t.Errorf("before %d: %d sweeps, more %t, %v", before, len(page.GetSweeps()), page.GetMore(), err)

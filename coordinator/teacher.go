@@ -12,8 +12,9 @@ import (
 	"convoy/job"
 )
 
-// commitTeacher is commitStart for the teacher of a job on a set.
-func (s *jobService) commitTeacher(ctx context.Context, r job.Recipe, set core.Manifest) error {
+// commitTeacherModel commits the teacher model of a distillation job, and checks that the teacher fits
+// the job's dataset. It does nothing for a job without a teacher.
+func (s *jobService) commitTeacherModel(ctx context.Context, r job.Recipe, set core.Manifest) error {
 	if !r.Taught() {
 		return nil
 	}
@@ -22,13 +23,15 @@ func (s *jobService) commitTeacher(ctx context.Context, r job.Recipe, set core.M
 		return err
 	}
 	if _, err := teacher.Open(blob, r.Teacher.Loaded, set); err != nil {
-		return invalid(err)
+		return invalidArgument(err)
 	}
 	return nil
 }
 
-// noteUnfamiliar records the count of a worker that has all answers of a job's teacher.
-func (s *featureService) noteUnfamiliar(ctx context.Context, record *api.JobRecord, examples uint32) error {
+// recordExamplesExcludedByTeacher records in the Raft log how many unlabelled examples a job's teacher
+// model excludes from training as unfamiliar. A worker reports that count once it has the teacher's
+// logits for all examples.
+func (s *featureCacheService) recordExamplesExcludedByTeacher(ctx context.Context, record *api.JobRecord, examples uint32) error {
 	r, err := s.shards.replica.FSM().Recipe(record)
 	switch {
 	case examples <= record.Unfamiliar:

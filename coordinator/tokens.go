@@ -19,42 +19,45 @@ import (
 	"convoy/ps/control"
 )
 
-// tokenService answers the calls of api.Tokens.
+// tokenService implements the gRPC services api.Tokens and api.People. It creates and revokes join
+// tokens, and issues TLS keys in exchange for them.
 type tokenService struct {
 	api.UnimplementedTokensServer
 	api.UnimplementedPeopleServer
-	*node
-	links *links
-	// naming lets one call at a time give out or revoke names. Otherwise a person could make a
-	// token, or use one, in the middle of their eviction.
-	naming sync.Mutex
+	*serviceBase
+	endpoints *netEndpoints
+	// keyNamesMu serialises the calls that assign or revoke the names of TLS keys. Without it, a person
+	// could create or use a token in the middle of being evicted.
+	keyNamesMu sync.Mutex
 }
 
-var errNoTokens = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
+var errTokensDisabled = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
 
-// issuer returns the log's tokens, and the authority that signs for them.
-func (s *tokenService) issuer() (*api.TokenState, keys.Issuer, error) {
+// tokenStateAndIssuer returns the FSM's records of join tokens and keys, and the certificate authority
+// that signs them. It returns an error if the cluster has not enabled tokens.
+func (s *tokenService) tokenStateAndIssuer() (*api.TokenState, keys.Issuer, error) {
 	if s.cfg.Keys == nil {
-		return nil, keys.Issuer{}, errNoKeys
+		return nil, keys.Issuer{}, errTLSDisabled
 	}
 	state := s.replica.FSM().Tokens()
 	issuer, err := keys.ImportIssuer(state.GetIssuer())
-	if err != nil || issuer.Pin() != s.cfg.Keys.Pin() { // the log may have an earlier authority
-		return nil, keys.Issuer{}, errNoTokens
+	// The Raft log may hold a previous certificate authority, which must not be used.
+	if err != nil || issuer.Pin() != s.cfg.Keys.Pin() {
+		return nil, keys.Issuer{}, errTokensDisabled
 	}
 	return state, issuer, nil
 }
 
 func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) (*api.TokenList, error) {
 	if s.cfg.Keys == nil {
-		return nil, errNoKeys
+		return nil, errTLSDisabled
 	}
 	pin := s.cfg.Keys.Pin()
 	if issuer, err := keys.ImportIssuer(req.GetIssuer()); err != nil || issuer.Pin() != pin {
 		return nil, status.Error(codes.InvalidArgument, "this is not the cluster's authority: name the folder that its keys were made in")
 	}
 	req.Pin = pin[:]
-	state, _, err := s.issuer()
+	state, _, err := s.tokenStateAndIssuer()
 	if err != nil {
 		if err := platform.CheckSecrets(s.cfg.Dir); err != nil {
 			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s would keep the authority's key in its store: %v", s.cfg.ID, err)
@@ -69,30 +72,33 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 }
 
 func (s *tokenService) CreateToken(ctx context.Context, req *api.CreateTokenRequest) (*api.CreateTokenResponse, error) {
-	return s.create(ctx, keys.Role(req.GetRole()), req, "")
+	return s.issueToken(ctx, keys.Role(req.GetRole()), req, "")
 }
 
-// create makes and records a token with the validity and uses of terms. With a name it is personal.
-func (s *tokenService) create(ctx context.Context, role keys.Role, terms *api.CreateTokenRequest, name string) (*api.CreateTokenResponse, error) {
+// issueToken creates a join token with the lifetime and the number of uses in terms, and records it in
+// the Raft log. If name is not empty, the token is personal: it issues keys only for that name.
+func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *api.CreateTokenRequest, name string) (*api.CreateTokenResponse, error) {
 	for {
-		_, issuer, err := s.issuer()
+		_, issuer, err := s.tokenStateAndIssuer()
 		if err != nil {
 			return nil, err
 		}
 		t, err := admission.NewToken(issuer, admission.Recorded, role, terms.GetValidSeconds(), int(terms.GetUses()))
 		if err != nil {
-			return nil, invalid(err)
+			return nil, invalidArgument(err)
 		}
 		record := t.Record()
 		record.Name = name
-		if known, _ := control.Token(s.replica.FSM().Tokens(), t.ID); known == nil { // tokens of one second and equal terms have only a million IDs
+		// Try again if the ID is taken. Tokens with equal terms that are created in the same second
+		// share only a million possible IDs.
+		if known, _ := control.Token(s.replica.FSM().Tokens(), t.ID); known == nil {
 			return &api.CreateTokenResponse{Token: t.Text()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
 		}
 	}
 }
 
 func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api.TokenList, error) {
-	state, _, err := s.issuer()
+	state, _, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil, err
 	}
@@ -105,10 +111,11 @@ func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api
 	return list, nil
 }
 
-// RevokeTokens checks all tokens before it revokes one. The log does not have a token that was made
-// offline and never used, so that needs its whole text.
+// RevokeTokens revokes join tokens by their IDs or their full texts. It looks up all tokens before it
+// revokes any. A token that was created offline and never used is not in the Raft log, so it needs its
+// full text.
 func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRequest) (*api.TokenList, error) {
-	state, issuer, err := s.issuer()
+	state, issuer, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +145,9 @@ func (s *tokenService) revokeTokens(ctx context.Context, records []*api.TokenRec
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: t}}); err != nil {
 			return err
 		}
-		s.audit(caller(ctx), "RevokeTokens", t.Id, nil) // logChange would write a whole token
+		// Audit only the token's ID. auditCall would log the request, which can contain the token's
+		// secret.
+		s.writeAuditLog(callerIdentity(ctx), "RevokeTokens", t.Id, nil)
 	}
 	return nil
 }

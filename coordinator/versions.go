@@ -11,10 +11,11 @@ import (
 	"convoy/internal/lists"
 )
 
-// linkVersions gives each data set the one of its name that was uploaded before it.
-func (v *inventory) linkVersions() {
+// linkDatasetVersions sets each dataset's Previous field to its previous version: the dataset of the
+// same name that was uploaded just before it.
+func (v *storageInventory) linkDatasetVersions() {
 	var all []*api.SetUsage
-	for _, set := range v.sets {
+	for _, set := range v.datasetsByDigest {
 		if set.Kind == api.SetKind_SET_KIND_DATA {
 			all = append(all, set.SetUsage)
 		}
@@ -27,32 +28,35 @@ func (v *inventory) linkVersions() {
 	}
 }
 
-// compareLimit is how long one call compares versions. Shards that an earlier release stored must
-// be indexed first, and the next call continues that.
-const compareLimit = 3 * time.Second
+// versionDiffTimeout limits how long one Usage call spends comparing the versions of datasets. Shards
+// that an older release stored must be indexed first, which can be slow. The next call continues that
+// indexing.
+const versionDiffTimeout = 3 * time.Second
 
-// compare sets the changes of sets since their previous versions. A count could tell a user
-// whether another's set has an image, so the caller must be allowed to read both.
-func (s *storageService) compare(ctx context.Context, sets []*api.SetUsage) {
-	ctx, cancel := context.WithTimeout(ctx, compareLimit)
+// fillVersionDiffs sets, for each dataset, how many images were added and removed since its previous
+// version. The caller must be allowed to read both versions, because the counts could reveal whether
+// another user's dataset contains an image.
+func (s *storageService) fillVersionDiffs(ctx context.Context, sets []*api.SetUsage) {
+	ctx, cancel := context.WithTimeout(ctx, versionDiffTimeout)
 	defer cancel()
-	readable := s.readableSets(ctx)
+	readable := s.datasetReadFilter(ctx)
 	for _, set := range sets {
 		if set.Previous == "" || !readable(set.Manifest) || !readable(set.Previous) {
 			continue
 		}
 		pair := [2]string{set.Previous, set.Manifest}
-		if known, has := s.changes.Load(pair); has {
+		if known, has := s.versionDiffCache.Load(pair); has {
 			set.Change = known.(*api.SetChange)
-		} else if set.Change = s.shards.change(ctx, set.Previous, set.Manifest); set.Change != nil {
-			s.changes.Store(pair, set.Change)
+		} else if set.Change = s.shards.diffDatasets(ctx, set.Previous, set.Manifest); set.Change != nil {
+			s.versionDiffCache.Store(pair, set.Change)
 		}
 	}
 }
 
-// change compares the images of two sets. It returns nil unless it has seen them all.
-func (s *shardService) change(ctx context.Context, before, after string) *api.SetChange {
-	surplus := map[uint64]int32{} // by the image's hash
+// diffDatasets counts the images that were added and removed between two datasets. It returns nil if it
+// cannot read all their shards.
+func (s *shardService) diffDatasets(ctx context.Context, before, after string) *api.SetChange {
+	surplus := map[uint64]int32{} // for each image hash, its count in after minus its count in before
 	count := func(manifest string, sign int32) bool {
 		sum, err := digest.Parse(manifest)
 		m, missing := s.store.Manifest(sum)

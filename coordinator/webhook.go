@@ -10,27 +10,30 @@ import (
 	"convoy/api"
 )
 
-// Webhook reports a job's end. It makes its own retries: after an error the report is given up,
-// unless ctx has ended.
+// Webhook notifies an external service that a job has ended. It must do its own retries. If it returns
+// an error, the notification is abandoned, unless ctx has ended.
 type Webhook func(ctx context.Context, job *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) error
 
-// reportEnds calls the webhook for each end that the log has as unreported, while this coordinator
-// leads. The log learns of a call after it, so a crash can repeat a call but not lose it.
-func (s *jobService) reportEnds(ctx context.Context) {
-	on, called := s.cfg.Webhook != nil, ""
+// runWebhookNotifier calls the webhook for each ended job that the FSM lists as unreported, while this
+// coordinator is the leader. It records a delivery in the Raft log only after the call, so delivery is
+// at least once: a crash can repeat a notification, but cannot lose it.
+func (s *jobService) runWebhookNotifier(ctx context.Context) {
+	enabled, lastNotified := s.cfg.Webhook != nil, ""
 	for ctx.Err() == nil {
 		changed := s.replica.Changed()
 		var entry api.Entry
-		switch due := s.replica.FSM().Reports(); {
+		due := s.replica.FSM().Reports()
+		hasUnreportedJob := enabled && due.Next != nil
+		switch {
 		case !s.replica.IsLeader() || !s.replica.FSM().HasLogVersion(2):
-		case due.On != on:
-			if !on {
-				s.seldom.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")
+		case due.On != enabled:
+			if !enabled {
+				s.rateLimitedLog.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")
 			}
-			entry.Body = &api.Entry_WebhookSwitch{WebhookSwitch: &api.WebhookSwitch{On: on}}
-		case on && due.Next != nil && (due.Next.Submit.Job == called || s.reportEnd(ctx, due.Next)):
-			called = due.Next.Submit.Job
-			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: called}}
+			entry.Body = &api.Entry_WebhookSwitch{WebhookSwitch: &api.WebhookSwitch{On: enabled}}
+		case hasUnreportedJob && (due.Next.Submit.Job == lastNotified || s.notifyJobEnded(ctx, due.Next)):
+			lastNotified = due.Next.Submit.Job
+			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: lastNotified}}
 		}
 		if entry.Body == nil {
 			select {
@@ -38,14 +41,15 @@ func (s *jobService) reportEnds(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		} else if s.replica.Propose(ctx, &entry) != nil {
-			_ = s.pause(ctx, time.Second) // the next turn sees who leads
+			_ = s.sleep(ctx, time.Second) // back off; the next iteration checks the leadership again
 		}
 	}
 }
 
-// reportEnd returns false if leadership ended before the report was delivered or given up.
-func (s *jobService) reportEnd(ctx context.Context, r *api.JobRecord) bool {
-	ctx, stop := s.while(ctx, s.replica.IsLeader)
+// notifyJobEnded calls the webhook for one ended job. It returns false if this coordinator lost the
+// leadership before the notification was delivered or abandoned.
+func (s *jobService) notifyJobEnded(ctx context.Context, r *api.JobRecord) bool {
+	ctx, stop := s.contextWhile(ctx, s.replica.IsLeader)
 	defer stop()
 	switch err := s.cfg.Webhook(ctx, s.replica.StatusOf(r), s.replica.Rows(r.Submit.Job, 0)); {
 	case err == nil:

@@ -26,11 +26,11 @@ func TestAdmissionByMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(submit *api.JobSubmit, coordinator int64, workers ...int64) error {
-		r := room{log: zap.NewNop(), coordinators: []ps.Room{{ID: "a", Memory: 1 << 40}, {ID: "b", Memory: coordinator}, {ID: "c"}}}
+		r := memorySnapshot{log: zap.NewNop(), coordinators: []ps.Room{{ID: "a", Memory: 1 << 40}, {ID: "b", Memory: coordinator}, {ID: "c"}}}
 		for _, memory := range workers {
 			r.workers = append(r.workers, ps.Room{ID: "w", Worker: true, Memory: memory})
 		}
-		return r.admit(submit, recipe, 1)
+		return r.checkAndRecordJobNeeds(submit, recipe, 1)
 	}
 	wantError(t, admit(&api.JobSubmit{}, need.CoordinatorFor(1)-1), "on coordinator b")
 	wantError(t, admit(&api.JobSubmit{WorkersMin: 3}, need.CoordinatorFor(2)), "on coordinator b")
@@ -55,7 +55,7 @@ func TestAdmissionByMemory(t *testing.T) {
 	}
 }
 
-// What a coordinator reserves for ResNet-18 does not grow beyond the workers whose gradients it adds.
+// What a coordinator reserves for ResNet-18 does not grow beyond the workers whose gradients it sums.
 func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
 	file, err := job.Parse([]byte("model: resnet18\ndata: digits\ninput: {resize: 224}\nbatch: 4096\nmicro_batches: 1024\n"), "job.yaml")
 	if err != nil {
@@ -66,19 +66,19 @@ func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(workers int, memory int64) *api.JobSubmit {
-		r := room{log: zap.NewNop(), limitsSums: true, coordinators: []ps.Room{{ID: "a", Memory: memory}}, workers: make([]ps.Room, workers)}
+		r := memorySnapshot{log: zap.NewNop(), supportsFanInLimit: true, coordinators: []ps.Room{{ID: "a", Memory: memory}}, workers: make([]ps.Room, workers)}
 		submit := &api.JobSubmit{}
-		if err := r.admit(submit, recipe, 1); err != nil {
+		if err := r.checkAndRecordJobNeeds(submit, recipe, 1); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("%d workers, %d bytes: %v", workers, memory, submit.Needs)
 		return submit
 	}
-	few, many, small := admit(leastSummed, 32e9), admit(1000, 32e9), admit(1000, 4e9)
-	if many.WorkersMax != 0 || many.Needs.Summed != leastSummed || many.Needs.Coordinator != few.Needs.Coordinator || many.Needs.Coordinator > 32e9*4/5 {
+	few, many, small := admit(baseLeaderFanIn, 32e9), admit(1000, 32e9), admit(1000, 4e9)
+	if many.WorkersMax != 0 || many.Needs.Summed != baseLeaderFanIn || many.Needs.Coordinator != few.Needs.Coordinator || many.Needs.Coordinator > 32e9*4/5 {
 		t.Errorf("with 32 GB: %v", many)
 	}
-	if small.WorkersMax != 0 || small.Needs.Summed >= leastSummed || small.Needs.Coordinator > 4e9 {
+	if small.WorkersMax != 0 || small.Needs.Summed >= baseLeaderFanIn || small.Needs.Coordinator > 4e9 {
 		t.Errorf("with 4 GB: %v", small)
 	}
 }

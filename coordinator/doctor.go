@@ -10,19 +10,19 @@ import (
 	"convoy/api"
 )
 
-// Machine answers `coordinator doctor`.
+// Machine reports this host's disk space, clock and NATS addresses, for `coordinator doctor`.
 func (s *operationsService) Machine(context.Context, *api.MachineRequest) (*api.MachineResponse, error) {
-	m := &api.MachineResponse{Disk: s.cfg.space()}
-	if s.links.nats == nil {
+	m := &api.MachineResponse{Disk: s.cfg.measureDisk()}
+	if s.endpoints.embeddedNATS == nil {
 		m.Nats = s.cfg.NATSAddresses()
 	} else {
-		m.Nats, m.Route = []string{s.cfg.natsAddress(s.links.nats.ClientURL())}, s.cfg.natsAddress(s.links.nats.ClusterURL())
+		m.Nats, m.Route = []string{s.cfg.natsAddress(s.endpoints.embeddedNATS.ClientURL())}, s.cfg.natsAddress(s.endpoints.embeddedNATS.ClusterURL())
 	}
 	m.UnixNanos = time.Now().UnixNano()
 	return m, nil
 }
 
-// NATSAddresses returns the host:port of each server in NATS, without passwords.
+// NATSAddresses returns the host:port of each URL in Config.NATS, without any password.
 func (c Config) NATSAddresses() (all []string) {
 	for _, server := range c.NATS {
 		if address := c.natsAddress(server); address != "" {
@@ -32,7 +32,8 @@ func (c Config) NATSAddresses() (all []string) {
 	return all
 }
 
-// natsAddress returns "" for a text that is not a URL.
+// natsAddress returns the host:port of a NATS URL, or "" if server is not a URL. It replaces a wildcard
+// host with the coordinator's advertised host.
 func (c Config) natsAddress(server string) string {
 	u, err := url.Parse(server)
 	if err != nil || u.Host == "" {

@@ -18,7 +18,7 @@ import (
 	"convoy/internal/test/patience"
 )
 
-// raw sends bytes as they are, and takes no notice of the answer.
+// raw sends bytes as they are, and ignores the response.
 type raw struct{}
 
 func (raw) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
@@ -26,12 +26,12 @@ func (raw) Unmarshal([]byte, any) error   { return nil }
 func (raw) Name() string                  { return "proto" }
 func (c *cluster) call(method string, b []byte) error {
 	var answer []byte
-	return c.conn("r1").Invoke(c.ctx(), method, b, &answer, grpc.ForceCodec(raw{}), grpc.MaxCallSendMsgSize(2*maxMessage))
+	return c.conn("r1").Invoke(c.ctx(), method, b, &answer, grpc.ForceCodec(raw{}), grpc.MaxCallSendMsgSize(2*maxMessageBytes))
 }
 
-// TestHostileCallsAreRefusedAndCounted: garbage in every call, calls that are too
-// long, and calls that there are not. The coordinator answers afterwards, and has
-// counted them by names of its own.
+// TestHostileCallsAreRefusedAndCounted sends garbage to every method, oversized messages, and calls
+// of unknown methods. The coordinator must still respond afterwards, and must have counted the
+// rejections under its own method names.
 func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 	c := startCluster(t, 1)
 	garbage := []byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x7f}
@@ -55,7 +55,7 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 			}
 		}
 	}
-	if err := c.call(api.Jobs_Status_FullMethodName, make([]byte, maxMessage+1)); err == nil {
+	if err := c.call(api.Jobs_Status_FullMethodName, make([]byte, maxMessageBytes+1)); err == nil {
 		t.Error("a call that is too long is taken")
 	}
 	if err := c.call("/convoy.v1.Jobs/Nothing-of-the-kind", nil); err == nil {
@@ -91,7 +91,7 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 }
 
 // FuzzCalls: no call, whatever its content, makes a handler panic or keeps it from
-// answering.
+// responding.
 func FuzzCalls(f *testing.F) {
 	var methods []string
 	for _, service := range []grpc.ServiceDesc{api.Jobs_ServiceDesc, api.Replicas_ServiceDesc, api.Shards_ServiceDesc, api.Experiments_ServiceDesc, api.Disks_ServiceDesc} {

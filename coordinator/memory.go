@@ -1,0 +1,140 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/cluster/steptime"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/models"
+	"convoy/ps"
+	"convoy/ps/control"
+)
+
+// CheckMemory returns an error if this host has too little memory to run a job's coordinator and all
+// its workers in one process. `coordinator train` calls it before it writes anything.
+func CheckMemory(r job.Recipe, workers int) error {
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return err
+	}
+	return models.Fits("this machine", need.Together(workers), host.Memory())
+}
+
+// checkCoordinatorMemory returns an error if the coordinator id, which has memory bytes, has too little
+// memory for a job. It returns nil if the job's network cannot be built, because Submit rejects such a
+// job.
+func (c Config) checkCoordinatorMemory(r job.Recipe, id string, memory int64) error {
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return nil
+	}
+	if c.InProcess {
+		return models.Fits("this machine", need.Together(1), memory)
+	}
+	return models.Fits("coordinator "+id, need.Coordinator, memory)
+}
+
+// If the workers cannot all-reduce, the leader sums their gradients itself. Its fan-in, the number of
+// workers whose gradients it sums, must be limited: its network link could not carry more, and its
+// memory would grow with each worker. The limit is the larger of the two that these constants give.
+const (
+	// baseLeaderFanIn is the number of workers whose gradients the leader may sum for a model of any
+	// size, if the coordinators have the memory.
+	baseLeaderFanIn = 32
+	// leaderFanInBudgetBytes lets the leader sum the gradients of more workers for a small model: as
+	// many as fit into this much memory.
+	leaderFanInBudgetBytes = 1 << 30
+)
+
+// memorySnapshot holds the memory limits of a cluster's coordinators and workers at one moment. A
+// submitted job is checked against it.
+type memorySnapshot struct {
+	coordinators, workers []ps.Room
+	inProcess             bool
+	supportsFanInLimit    bool // all coordinators can limit how many workers' gradients the leader sums
+	log                   *zap.Logger
+}
+
+func (s *jobService) snapshotClusterMemory(ctx context.Context) memorySnapshot {
+	snapshot := memorySnapshot{inProcess: s.cfg.InProcess, supportsFanInLimit: s.replica.FSM().HasLogVersion(control.SummedVersion), log: s.log}
+	for _, p := range s.replica.Room(ctx) {
+		if p.Worker {
+			snapshot.workers = append(snapshot.workers, p)
+		} else {
+			snapshot.coordinators = append(snapshot.coordinators, p)
+		}
+	}
+	return snapshot
+}
+
+// checkAndRecordJobNeeds returns an error if a coordinator, or too many of the connected workers, have
+// too little memory for a job. It records the job's memory needs in submit. It also limits the number
+// of workers whose gradients the leader sums, so that their gradients fit into every coordinator. For a
+// job with audits, that limit caps the job's total number of workers. jobs is the number of jobs that
+// are submitted together and share the workers.
+func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
+	need, err := models.NeedWithCheckpoints(recipe, int(submit.CheckpointEvery))
+	if err != nil {
+		return invalidArgument(err)
+	}
+	minWorkers := max(1, int(submit.WorkersMin))
+	if submit.Audit >= 1 {
+		minWorkers = max(minWorkers, 2)
+	}
+	var fanIn uint32
+	limit := &submit.WorkersMax
+	if m.supportsFanInLimit && submit.Audit == 0 && !m.inProcess {
+		fanIn, limit = uint32(max(baseLeaderFanIn, leaderFanInBudgetBytes/max(1, need.EachWorker))), &fanIn
+		minWorkers = min(minWorkers, int(fanIn))
+	}
+	for _, c := range m.coordinators {
+		who, bytes := "coordinator "+c.ID, need.CoordinatorFor(minWorkers)
+		if m.inProcess {
+			who, bytes = "this machine", need.Together(1)
+		}
+		if err := models.Fits(who, bytes, c.Memory); err != nil {
+			return invalidArgument(err)
+		}
+		if maxWorkers := uint32(need.MostWorkers(c.Memory)); !m.inProcess && maxWorkers > 0 && maxWorkers < cmp.Or(*limit, math.MaxUint32) {
+			*limit = maxWorkers
+			m.log.Warn("a coordinator's memory limits the workers whose gradients it can add", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", maxWorkers))
+		}
+	}
+	expected := max(minWorkers, min(len(m.workers)/jobs, int(cmp.Or(submit.WorkersMax, math.MaxInt32)), int(cmp.Or(fanIn, math.MaxInt32))))
+	reservedBytes := need.CoordinatorFor(expected)
+	if m.inProcess { // the dataset's memory is reserved once for all jobs, not for each
+		reservedBytes = need.Together(1) - need.Data
+	}
+	submit.Needs = &api.Needs{
+		Coordinator: uint64(reservedBytes - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.Units(recipe)), Summed: fanIn,
+	}
+	return m.checkWorkerMemory(need.Worker, int(submit.WorkersMin))
+}
+
+// checkWorkerMemory returns an error if too few of the connected workers have need bytes of memory. It
+// returns nil if no worker is connected, because suitable workers may join later.
+func (m memorySnapshot) checkWorkerMemory(need int64, minWorkers int) error {
+	if m.inProcess {
+		return nil
+	}
+	var memoryErr error
+	fit := 0
+	for _, w := range m.workers {
+		if err := models.Fits("worker "+w.ID, need, w.Memory); err != nil {
+			memoryErr = err
+		} else {
+			fit++
+		}
+	}
+	if memoryErr != nil && fit < min(max(minWorkers, 1), len(m.workers)) {
+		return invalidArgument(fmt.Errorf("%w; %d of %d workers have enough memory", memoryErr, fit, len(m.workers)))
+	}
+	return nil
+}
