@@ -11,15 +11,15 @@ import (
 // pixel, and rounds both the product and the sum. y may be x.
 func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Maps) {
 	const op = "AffineForward"
-	x.check(op, "x", pixels, c)
-	y.check(op, "y", pixels, c)
+	x.checkSize(op, "x", pixels, c)
+	y.checkSize(op, "y", pixels, c)
 	tensor.Length(op, "scale", len(scale), c)
 	tensor.Length(op, "shift", len(shift), c)
-	batch := max(1, threads.TaskFloats/max(c, 1))
-	j := affineJobs.Of(p.inner().Caller())
-	j.affineCall = affineCall{c: c, x: x, y: y, scale: scale, shift: shift, pixels: batch, all: pixels}
-	p.inner().Run((pixels+batch-1)/batch, (*affineForward)(j))
-	j.affineCall = affineCall{}
+	pixelsPerTask := max(1, threads.TaskFloats/max(c, 1))
+	j := affineJobs.Of(p.threadPool().Caller())
+	j.affineArgs = affineArgs{channels: c, x: x, y: y, scale: scale, shift: shift, pixelsPerTask: pixelsPerTask, totalPixels: pixels}
+	p.threadPool().Run((pixels+pixelsPerTask-1)/pixelsPerTask, (*affineForwardJob)(j))
+	j.affineArgs = affineArgs{}
 }
 
 // AffineBackward computes the gradients of x, scale and shift from gy, the
@@ -36,20 +36,20 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []int, gx Maps, gscale, gshift []float32) {
 	const op = "AffineBackward"
 	n := tensor.LastCut(op, cuts)
-	x.check(op, "x", n*pixels, c)
-	gy.check(op, "gy", n*pixels, c)
-	gx.check(op, "gx", n*pixels, c)
+	x.checkSize(op, "x", n*pixels, c)
+	gy.checkSize(op, "gy", n*pixels, c)
+	gx.checkSize(op, "gx", n*pixels, c)
 	tensor.Length(op, "scale", len(scale), c)
 	tensor.Length(op, "gscale", len(gscale), c)
 	tensor.Length(op, "gshift", len(gshift), c)
-	j := affineJobs.Of(p.inner().Caller())
-	j.sums = floats.Grown(j.sums, 2*c*n)
-	j.affineCall = affineCall{c: c, x: x, g: gy, y: gx, scale: scale, pixels: pixels, all: n * pixels}
-	p.inner().Run(n, (*affineBackward)(j))
-	j.affineCall = affineCall{}
-	sums := j.totals.Sum(cuts, 2*c, func(low, high int, total []float64) {
+	j := affineJobs.Of(p.threadPool().Caller())
+	j.perExampleSums = floats.Grown(j.perExampleSums, 2*c*n)
+	j.affineArgs = affineArgs{channels: c, x: x, gy: gy, y: gx, scale: scale, pixelsPerTask: pixels, totalPixels: n * pixels}
+	p.threadPool().Run(n, (*affineBackwardJob)(j))
+	j.affineArgs = affineArgs{}
+	sums := j.treeSum.Sum(cuts, 2*c, func(low, high int, total []float64) {
 		for n := low; n < high; n++ {
-			for i, v := range tensor.Plane(j.sums, n, 2*c) {
+			for i, v := range tensor.Plane(j.perExampleSums, n, 2*c) {
 				total[i] += v
 			}
 		}
@@ -58,43 +58,47 @@ func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []
 	copy(gshift, sums[c:])
 }
 
-// affineJob is the job of AffineForward and AffineBackward. A task is some
-// pixels forward, and one example backward. sums has the sums for scale, then
-// those for shift, of each example. Its memory is reused from call to call.
+// An affineJob is the thread pool job behind AffineForward and AffineBackward. A forward task handles a
+// range of pixels, and a backward task handles one example. Each pool has one affineJob, whose buffers
+// are reused from call to call.
 type affineJob struct {
-	affineCall
-	sums   []float64
-	totals split.ExampleSums
+	affineArgs
+	perExampleSums []float64 // for each example, the channels' gradients of scale and then of shift
+	treeSum        split.ExampleSums
 }
 
 var affineJobs = threads.NewLocal[affineJob]()
 
-type affineCall struct {
-	c            int
-	x, g, y      Maps
-	scale, shift []float32
-	pixels, all  int // pixels per task, and in the whole call
+// affineArgs holds the arguments of the running AffineForward or AffineBackward call. In the backward
+// pass, y receives the input gradient gx.
+type affineArgs struct {
+	channels                   int
+	x, gy, y                   Maps
+	scale, shift               []float32
+	pixelsPerTask, totalPixels int
 }
 
-type affineForward affineJob
+// An affineForwardJob is an affineJob whose tasks compute AffineForward.
+type affineForwardJob affineJob
 
-func (j *affineForward) Do(_ *threads.Thread, task int) {
-	for q := task * j.pixels; q < min((task+1)*j.pixels, j.all); q++ {
-		x, y := j.x.V[q*j.x.Pitch:][:j.c], j.y.V[q*j.y.Pitch:][:j.c]
+func (j *affineForwardJob) Do(_ *threads.Thread, task int) {
+	for q := task * j.pixelsPerTask; q < min((task+1)*j.pixelsPerTask, j.totalPixels); q++ {
+		x, y := j.x.V[q*j.x.Pitch:][:j.channels], j.y.V[q*j.y.Pitch:][:j.channels]
 		for i, s := range j.scale {
 			y[i] = float32(s*x[i]) + j.shift[i]
 		}
 	}
 }
 
-type affineBackward affineJob
+// An affineBackwardJob is an affineJob whose tasks compute AffineBackward.
+type affineBackwardJob affineJob
 
-func (j *affineBackward) Do(_ *threads.Thread, n int) {
-	sums := j.sums[2*j.c*n:][:2*j.c]
+func (j *affineBackwardJob) Do(_ *threads.Thread, n int) {
+	sums := j.perExampleSums[2*j.channels*n:][:2*j.channels]
 	clear(sums)
-	products, plain := sums[:j.c], sums[j.c:]
-	for q := n * j.pixels; q < (n+1)*j.pixels; q++ {
-		x, g, gx := j.x.V[q*j.x.Pitch:][:j.c], j.g.V[q*j.g.Pitch:][:j.c], j.y.V[q*j.y.Pitch:][:j.c]
+	products, plain := sums[:j.channels], sums[j.channels:]
+	for q := n * j.pixelsPerTask; q < (n+1)*j.pixelsPerTask; q++ {
+		x, g, gx := j.x.V[q*j.x.Pitch:][:j.channels], j.gy.V[q*j.gy.Pitch:][:j.channels], j.y.V[q*j.y.Pitch:][:j.channels]
 		for i, s := range j.scale {
 			v := g[i]
 			products[i] += float64(float64(v) * float64(x[i]))

@@ -13,78 +13,86 @@ import (
 	"convoy/kernels/internal/winograd"
 )
 
-// A Convolution is the plan of one convolution layer. It holds the algorithm, which is chosen
-// once from the geometry of one example, the packed weights, and working memory that grows to
-// the largest batch seen. It serves one caller at a time. Until it computes, a plan takes little
-// time and memory, however large the layer: jobs are checked by planning their networks.
+// A Convolution is the execution plan of one convolution layer, like a primitive of oneDNN. It holds the
+// algorithm, the packed weights, and scratch memory that grows to the largest batch seen. The algorithm
+// is chosen once, from the shape of one example. A Convolution is not safe for concurrent use.
 //
-// All algorithms read and write maps in NHWC order and weights in PyTorch's order
-// [O][C / Groups][KH][KW]. x has a pitch of C unless the kernel is 1×1. y, gy and gx may be
-// windows of wider maps. The package of each algorithm says how it rounds sums.
+// Creating a Convolution takes little time and memory, however large the layer is. This matters because
+// Convoy validates a job by planning its network.
+//
+// All algorithms read and write feature maps in NHWC order, and weights in PyTorch's order
+// [O][C / Groups][KH][KW]. The input x must be dense (a Pitch of C) unless the kernel is 1×1. y, gy and
+// gx may be channel windows of wider maps. The package of each algorithm documents its summation order.
 type Convolution struct {
-	s         Conv
-	mixed     bool
-	algorithm algorithm
-	activator *norm.Activator // from ForwardFused's first need on
+	shape          Conv
+	mixedPrecision bool
+	algorithm      algorithm
+	activator      *norm.Activator // applies activations that the algorithm cannot fuse; created on first use
 }
 
-// An algorithm computes the three directions of a convolution. Its caller has checked all lengths.
+// An algorithm implements the three passes of a convolution: forward, backward-data and
+// backward-weights. Convolution validates all lengths before it calls the algorithm, and documents the
+// methods that have no comment here.
 type algorithm interface {
 	Name() string
 	Bytes(cuts []int) int
 	Multiplications() (forward, backwardData, backwardWeights int)
 	Integers() (forward, backwardData, backwardWeights bool)
-	// Strips reports whether the algorithm takes inputs that are not stored, and reports to sinks.
-	// One that does reports all outputs of forward.
+	// Strips reports whether the algorithm can compute its input lazily, strip by strip, and notifies the
+	// listener of an output sink. Such an algorithm reports every output strip of the forward pass.
 	Strips() bool
-	// Fuses reports whether forward can have the shortcut and the high of e.
+	// Fuses reports whether Forward can apply the residual addition (Shortcut) and the upper clamp (High)
+	// of the epilogue e.
 	Fuses(e tensor.Epilogue) bool
 
 	Compact()
 	Pack(p *threads.Pool, w []float32, backward bool)
-	Share(from any) // an algorithm of the same type and shape
+	Share(from any) // reuses the packed weights of from, an algorithm of the same type and shape
 
 	Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink)
-	// Backward is backward-weights, unless gw is nil, and backward-data, unless gx is empty. It is one
-	// call so that both can use a strip of gy that is loaded once. With strips, gx overlaps no input.
+	// Backward computes the weight gradient unless gw is nil, and the input gradient unless gx is empty.
+	// Both passes are one call, so that they can share each strip of gy that is loaded. If an input is
+	// computed lazily, gx must not overlap any input.
 	Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool)
 }
 
-// NewConvolution plans the convolution s, and panics if s.Check returns an error. direct rules
-// out the algorithms that transform their operands.
+// NewConvolution plans the convolution s, and panics if s.Check returns an error. If direct is true, it
+// does not choose an algorithm that transforms its operands, such as Winograd's.
 func NewConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, false) }
 
-// NewMixedConvolution is NewConvolution in mixed precision. Each direction rounds its operands to
-// 16-bit integers if the geometry of one example has enough channels for that to pay. All arguments and
-// results stay in float32. Their relative error is about 0.03 %, or 0.1 % with Winograd's algorithm.
+// NewMixedConvolution is like NewConvolution, but uses mixed precision. The forward pass and each
+// backward pass quantise their operands to 16-bit integers if the layer has enough channels to gain
+// speed. All arguments and results stay in float32. The relative error of the results is about 0.03 %,
+// or 0.1 % with Winograd's algorithm.
 func NewMixedConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, true) }
 
 func newConvolution(s Conv, onlyDirect, mixed bool) *Convolution {
-	must(s.Check())
+	panicOnError(s.Check())
 	if s.Dilated() {
-		return &Convolution{s: s, mixed: mixed, algorithm: newDilated(s, onlyDirect, mixed)}
+		return &Convolution{shape: s, mixedPrecision: mixed, algorithm: newDilatedConvolution(s, onlyDirect, mixed)}
 	}
-	return &Convolution{s: s, mixed: mixed, algorithm: chooseAlgorithm(s.inner(), onlyDirect, mixed)}
+	return &Convolution{shape: s, mixedPrecision: mixed, algorithm: chooseAlgorithm(s.toInternal(), onlyDirect, mixed)}
 }
 
-// chooseAlgorithm looks only at the geometry of one example, because all machines must make
-// the same choice, for every batch size.
+// chooseAlgorithm selects the convolution algorithm from the shape of one example only. Algorithms round
+// differently, so every host must make the same choice for every batch size.
 func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	switch {
 	case s.Depthwise():
 		return depthwise.New(s)
-	case s.GroupCount() > 1 && interleaved.GroupsPay(s) && directInFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
+	case s.GroupCount() > 1 && interleaved.GroupsPay(s) && isDirectFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
 		return interleaved.NewGroups(s)
 	case s.GroupCount() > 1:
-		return newGroups(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
+		return newPerGroupConvolution(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
 	case !onlyDirect && winograd.Pays(s):
 		return winograd.New(s, mixed)
 	}
 	return direct.New(s, mixed)
 }
 
-// directInFloat32 reports whether an algorithm for one group has the bits of package interleaved.
-func directInFloat32(a algorithm) bool {
+// isDirectFloat32 reports whether a is the direct convolution without integer quantisation. Only then
+// does package interleaved, which computes several groups at once, give bit-identical results.
+func isDirectFloat32(a algorithm) bool {
 	d, ok := a.(*direct.Plan)
 	return ok && !d.Rounds()
 }
@@ -97,22 +105,23 @@ func (c *Convolution) Algorithm() string {
 	return c.algorithm.Name()
 }
 
-// Integers reports which directions multiply 16-bit integers.
+// Integers reports which of the convolution's three passes quantise their operands to 16-bit integers.
 func (c *Convolution) Integers() (forward, backwardData, backwardWeights bool) {
 	return c.algorithm.Integers()
 }
 
-// Direct reports whether the plan uses direct convolution, and runs neither group by group nor in phases.
+// Direct reports whether the plan computes the whole layer with one direct convolution. It is false for
+// Winograd's algorithm, for dilated convolutions, and for groups that are computed one by one.
 func (c *Convolution) Direct() bool { return c.algorithm.Strips() }
 
-// Multiplications returns how many multiply-adds the plan's algorithm needs for one example in
-// each direction. Those of transforms do not count, and those with zeros do.
+// Multiplications returns how many multiply-adds the chosen algorithm needs for one example in each of
+// the three passes. The count excludes Winograd's transforms, and includes multiplications by zero.
 func (c *Convolution) Multiplications() (forward, backwardData, backwardWeights int) {
 	return c.algorithm.Multiplications()
 }
 
-// Bytes returns how many bytes of memory the plan holds for micro-batches with the boundaries
-// cuts.
+// Bytes returns how many bytes of memory the plan holds for a batch. cuts lists the index of the first
+// example of each micro-batch, followed by the number of examples.
 func (c *Convolution) Bytes(cuts []int) int {
 	tensor.LastCut("Convolution.Bytes", cuts)
 	return c.algorithm.Bytes(cuts)
@@ -121,15 +130,15 @@ func (c *Convolution) Bytes(cuts []int) int {
 // Pack copies the weights [O][C / Groups][KH][KW] into the plan for Forward and, if backward is
 // set, for BackwardData.
 func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
-	tensor.Length("Convolution.Pack", "w", len(w), c.s.Weights())
-	c.algorithm.Pack(p.inner(), w, backward)
+	tensor.Length("Convolution.Pack", "w", len(w), c.shape.Weights())
+	c.algorithm.Pack(p.threadPool(), w, backward)
 }
 
-// Share takes the place of Pack: c reads the packed weights of another plan of the same convolution.
-// Both may then compute at the same time. Do not pack c, and call Share again after each Pack of from.
+// Share makes c use the packed weights of from, another plan of the same convolution. Call it instead of
+// Pack, and call it again after each Pack of from. Both plans may then compute concurrently.
 func (c *Convolution) Share(from *Convolution) {
-	if c.s != from.s || c.mixed != from.mixed {
-		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.s, from.s))
+	if c.shape != from.shape || c.mixedPrecision != from.mixedPrecision {
+		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.shape, from.shape))
 	}
 	c.algorithm.Share(from.algorithm)
 }
@@ -138,64 +147,66 @@ func (c *Convolution) Share(from *Convolution) {
 //
 //	y[oh][ow][o] = b[o] + Σ x[oh·StrideH+kh−PadH][ow·StrideW+kw−PadW][c] · w[o][c][kh][kw]
 //
-// with the weights of the last Pack. x is zero outside of the image. With relu, y is max(0,
-// y). b is [O], or nil for no bias. Each group is a convolution of its own: in all three
-// directions, o and c count within the group.
+// with the weights of the last Pack. x is zero outside of the image. With relu, y is max(0, y). b is [O],
+// or nil for no bias. Each group is a separate convolution: in the formulas of all three passes, o and c
+// count within the group.
 func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
 	const op = "Convolution.Forward"
-	c.forward(op, p, n, Source{Maps: x}, c.plain(op, p, b, relu), strips.Sink{Maps: y.inner()})
+	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, relu), strips.Sink{Maps: y.toInternal()})
 }
 
-// Fuses reports whether ForwardFused can apply an activation.
+// Fuses reports whether ForwardFused can apply the activation a with this plan's algorithm.
 func (c *Convolution) Fuses(a FusedActivation) bool {
-	low, high, clamps := a.inner().Clamp()
+	low, high, clamps := a.toInternal().Clamp()
 	return c.algorithm.Strips() || clamps && c.algorithm.Fuses(tensor.Epilogue{Low: low, High: high})
 }
 
-// ForwardFused computes y = activation(Forward + z) while the sums are in the cache. The result
-// is bit-identical to Forward without relu, followed by a Channelwise of scale 1. z is empty if
-// there is no sum, and must not overlap y. It panics unless the plan Fuses the activation.
+// ForwardFused computes y = activation(convolution + z) while the convolution's output is in the cache.
+// z is the residual input, or empty if there is none, and must not overlap y. The result is bit-identical
+// to Forward without relu, followed by a Channelwise of scale 1. ForwardFused panics unless Fuses(a) is
+// true.
 func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedActivation, z, y Maps) {
 	const op = "Convolution.ForwardFused"
 	if z.V != nil {
-		z.check(op, "z", n*c.s.OutH()*c.s.OutW(), c.s.O)
+		z.checkSize(op, "z", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
 	}
 	if !c.Fuses(a) {
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.Algorithm(), a))
 	}
-	low, high, clamps := a.inner().Clamp()
-	if e := (tensor.Epilogue{Shortcut: z.inner(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
-		e.Bias = padBias(op, p, c.s.O, b, true)
-		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.inner()})
+	low, high, clamps := a.toInternal().Clamp()
+	if e := (tensor.Epilogue{Shortcut: z.toInternal(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
+		e.Bias = padBias(op, p, c.shape.O, b, true)
+		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.toInternal()})
 		return
 	}
 	if c.activator == nil {
-		c.activator = norm.NewActivator(c.s.O)
+		c.activator = norm.NewActivator(c.shape.O)
 	}
 	defer c.activator.Forget()
-	c.forward(op, p, n, Source{Maps: x}, c.plain(op, p, b, false), c.activator.Sink(a.inner(), z.inner(), y.inner()))
+	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, false), c.activator.Sink(a.toInternal(), z.toInternal(), y.toInternal()))
 }
 
-// forward is all forward passes. They differ in their epilogue, and in what x and y do with strips.
+// forward checks the arguments and runs the forward pass for all exported variants of Forward. The
+// variants differ in the epilogue e, and in the layers that are fused into the input x and the output y.
 func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epilogue, y strips.Sink) {
 	c.checkInput(op, n, x)
-	y.Check(op, "y", n*c.s.OutH()*c.s.OutW(), c.s.O)
-	c.algorithm.Forward(p.inner(), n, x.inner(), e, y)
+	y.Check(op, "y", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
+	c.algorithm.Forward(p.threadPool(), n, x.toStripInput(), e, y)
 }
 
-// plain returns the epilogue of Forward.
-func (c *Convolution) plain(op string, p *Pool, b []float32, relu bool) tensor.Epilogue {
-	return tensor.Epilogue{Bias: padBias(op, p, c.s.O, b, false), Low: tensor.LowOf(relu)}
+// biasReLUEpilogue returns the epilogue that adds the bias b, and applies a ReLU if relu is true.
+func (c *Convolution) biasReLUEpilogue(op string, p *Pool, b []float32, relu bool) tensor.Epilogue {
+	return tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, false), Low: tensor.LowOf(relu)}
 }
 
-// biases is the memory for the padded bias of a call.
-var biases = threads.NewLocal[[]float32]()
+// paddedBiasBuffers holds, for each thread pool, the buffer into which padBias copies a layer's bias.
+var paddedBiasBuffers = threads.NewLocal[[]float32]()
 
-func padBias(op string, p *Pool, outputs int, b []float32, positive bool) []float32 {
+func padBias(op string, p *Pool, outputs int, b []float32, positiveZeros bool) []float32 {
 	if b != nil {
 		tensor.Length(op, "b", len(b), outputs)
 	}
-	return tensor.PadBias(biases.Of(p.inner().Caller()), outputs, b, positive)
+	return tensor.PadBias(paddedBiasBuffers.Of(p.threadPool().Caller()), outputs, b, positiveZeros)
 }
 
 // BackwardData computes, for each of n examples, the gradient of the input from gy, the
@@ -207,52 +218,51 @@ func padBias(op string, p *Pool, outputs int, b []float32, positive bool) []floa
 // iw+PadW−kw have integer solutions. gy is zero outside of the output. With add, the sum is
 // added to gx.
 func (c *Convolution) BackwardData(p *Pool, n int, gy, gx Maps, add bool) {
-	c.checkData("Convolution.BackwardData", n, gy, gx)
-	c.algorithm.Backward(p.inner(), n, strips.Input{}, strips.Input{Maps: gy.inner()}, nil, nil, nil, strips.Sink{Maps: gx.inner()}, add)
+	c.checkBackwardDataArgs("Convolution.BackwardData", n, gy, gx)
+	c.algorithm.Backward(p.threadPool(), n, strips.Input{}, strips.Input{Maps: gy.toInternal()}, nil, nil, nil, strips.Sink{Maps: gx.toInternal()}, add)
 }
 
-func (c *Convolution) checkData(op string, n int, gy, gx Maps) {
-	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
-	gx.check(op, "gx", n*c.s.H*c.s.W, c.s.C)
+func (c *Convolution) checkBackwardDataArgs(op string, n int, gy, gx Maps) {
+	gy.checkSize(op, "gy", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
+	gx.checkSize(op, "gx", n*c.shape.H*c.shape.W, c.shape.C)
 }
 
-// BackwardWeights computes the gradients of the weights and the bias, summed over all
-// examples. Micro-batch m has the examples from cuts[m] to cuts[m+1]. For each micro-batch,
-// the sums are
+// BackwardWeights computes the gradients of the weights and the bias, summed over all examples.
+// Micro-batch m has the examples from cuts[m] up to cuts[m+1]. For each micro-batch, the sums are
 //
 //	gw[o][c][kh][kw] = Σ gy[oh][ow][o] · x[oh·StrideH+kh−PadH][ow·StrideW+kw−PadW][c]
 //	gb[o]            = Σ gy[oh][ow][o]
 //
-// Then the micro-batches are added as tree.Sum does, without those that are empty (cuts[m] ==
-// cuts[m+1]). len(cuts) is one more than a power of two, and there is at least one example. gb
-// is nil if there is no bias.
+// The sums of the non-empty micro-batches are then added in the fixed binary tree of tree.Sum. The
+// number of micro-batches, len(cuts)−1, must be a power of two, and there must be at least one example.
+// gb is nil if there is no bias.
 func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
 	const op = "Convolution.BackwardWeights"
 	n := tensor.LastCut(op, cuts)
-	c.checkWeights(op, n, Source{Maps: x}, gy, gw, gb)
-	c.algorithm.Backward(p.inner(), n, strips.Input{Maps: x.inner()}, strips.Input{Maps: gy.inner()}, cuts, gw, gb, strips.Sink{}, false)
+	c.checkBackwardWeightsArgs(op, n, Source{Maps: x}, gy, gw, gb)
+	c.algorithm.Backward(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, strips.Input{Maps: gy.toInternal()}, cuts, gw, gb, strips.Sink{}, false)
 }
 
-func (c *Convolution) checkWeights(op string, n int, x Source, gy Maps, gw, gb []float32) {
+func (c *Convolution) checkBackwardWeightsArgs(op string, n int, x Source, gy Maps, gw, gb []float32) {
 	c.checkInput(op, n, x)
-	gy.check(op, "gy", n*c.s.OutH()*c.s.OutW(), c.s.O)
-	c.checkGradients(op, gw, gb)
+	gy.checkSize(op, "gy", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
+	c.checkGradientLengths(op, gw, gb)
 }
 
-func (c *Convolution) checkGradients(op string, gw, gb []float32) {
-	tensor.Length(op, "gw", len(gw), c.s.Weights())
+func (c *Convolution) checkGradientLengths(op string, gw, gb []float32) {
+	tensor.Length(op, "gw", len(gw), c.shape.Weights())
 	if gb != nil {
-		tensor.Length(op, "gb", len(gb), c.s.O)
+		tensor.Length(op, "gb", len(gb), c.shape.O)
 	}
 }
 
 func (c *Convolution) checkInput(op string, n int, x Source) {
-	x.check(op, "x", n*c.s.H*c.s.W, c.s.C)
+	x.checkSize(op, "x", n*c.shape.H*c.shape.W, c.shape.C)
 	if !x.Stored() && !c.algorithm.Strips() {
 		panic("kernels: " + op + ": the algorithm " + c.Algorithm() + " needs an x that is stored")
 	}
-	if c.s.KH*c.s.KW > 1 && x.Stored() && x.Pitch != c.s.C {
+	if c.shape.KH*c.shape.KW > 1 && x.Stored() && x.Pitch != c.shape.C {
 		panic(fmt.Sprintf("kernels: %s: x has a pitch of %d, want only its %d channels under a kernel of %d×%d",
-			op, x.Pitch, c.s.C, c.s.KH, c.s.KW))
+			op, x.Pitch, c.shape.C, c.shape.KH, c.shape.KW))
 	}
 }

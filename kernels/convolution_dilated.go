@@ -10,125 +10,133 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// dilated computes a dilated convolution by space-to-batch. Pixels that lie a dilation apart form a
-// smaller image, a phase, in which the kernel's taps are neighbours. Each phase is one example of an
-// undilated convolution, which can take any other algorithm and rounds as that does.
-type dilated struct {
-	algorithm // of the phases
-	s         Conv
-	in, out   remap.Map // from x and y to their phases
-	x, y      []float32 // the phases, or their gradients
-	cuts      []int
+// A dilatedConvolution computes a dilated convolution by space-to-batch. The pixels that lie one dilation
+// apart form a sub-image, called a phase, in which the kernel's taps are adjacent. Each phase becomes one
+// example of an undilated convolution. That convolution may use any other algorithm, which then
+// determines the rounding.
+type dilatedConvolution struct {
+	algorithm                     // the undilated convolution that runs on the sub-images
+	shape                         Conv
+	inputToPhases, outputToPhases remap.Map // space-to-batch copies for the layer's input and output
+	inputPhases, outputPhases     []float32 // the sub-images of the input and output, or their gradients
+	phaseCutsBuffer               []int
 }
 
-// phases are the phases along one axis. Output o belongs to phase o mod period. All phases have the
-// size of the first, so the others may end with an output that is not used, and whose gradient is zero.
-type phases struct {
-	period, count     int
-	size, stride, pad int // of the undilated convolution
-	outputs           int // of a phase
+// dilationPhases describes, along one axis, how space-to-batch splits a dilated convolution into
+// sub-images (phases). Output position o belongs to phase o mod outputPeriod. All phases have the size of
+// the first phase. So a later phase may end with an unused output, whose gradient is zero.
+type dilationPhases struct {
+	outputPeriod, numPhases int
+	inputSize, stride, pad  int // geometry of the undilated convolution that runs on each sub-image
+	outputSize              int // output positions of each sub-image
 }
 
-func (a convAxis) phases() (p phases) {
+func (a convAxis) dilationPhases() (p dilationPhases) {
 	gcd := a.stride
 	for rest := a.dilation; rest > 0; {
 		gcd, rest = rest, gcd%rest
 	}
-	p.period, p.stride = a.dilation/gcd, a.stride/gcd
-	p.count, p.outputs = min(p.period, a.outputs()), (a.outputs()+p.period-1)/p.period
-	padded := (p.outputs-1)*p.stride + a.kernel
-	// The zeros that all phases have at both ends are left to the convolution, which skips their gradient.
-	leading := (a.pad - (p.count-1)*a.stride + a.dilation - 1) / a.dilation
-	trailing := padded - (a.pad+a.size+a.dilation-1)/a.dilation
+	p.outputPeriod, p.stride = a.dilation/gcd, a.stride/gcd
+	p.numPhases, p.outputSize = min(p.outputPeriod, a.outputSize()), (a.outputSize()+p.outputPeriod-1)/p.outputPeriod
+	padded := (p.outputSize-1)*p.stride + a.kernelSize
+	// Zero padding that all sub-images have at both ends is not copied. It becomes the padding of the
+	// undilated convolution, which computes no gradient for it.
+	leading := (a.pad - (p.numPhases-1)*a.stride + a.dilation - 1) / a.dilation
+	trailing := padded - (a.pad+a.inputSize+a.dilation-1)/a.dilation
 	p.pad = max(0, min(leading, trailing, (padded-1)/2))
-	p.size = padded - 2*p.pad
+	p.inputSize = padded - 2*p.pad
 	return p
 }
 
-// copies returns where the phases lie in the input and in the output.
-func (a convAxis) copies() (in, out remap.Axis) {
-	p := a.phases()
-	in = remap.Axis{Source: a.size, Size: p.size, Step: a.dilation}
-	out = remap.Axis{Source: a.outputs(), Size: p.outputs, Step: p.period}
-	for i := range p.count {
-		in.Copies = append(in.Copies, in.Inside(i*a.stride-a.pad+p.pad*a.dilation))
-		out.Copies = append(out.Copies, out.Inside(i))
+// phaseRemapAxes returns, for one axis, the positions of the input and of the output that each
+// space-to-batch sub-image (phase) is copied from.
+func (a convAxis) phaseRemapAxes() (in, out remap.Axis) {
+	p := a.dilationPhases()
+	in = remap.Axis{SourceSize: a.inputSize, CopySize: p.inputSize, SourceStep: a.dilation}
+	out = remap.Axis{SourceSize: a.outputSize(), CopySize: p.outputSize, SourceStep: p.outputPeriod}
+	for i := range p.numPhases {
+		in.RunsByCopy = append(in.RunsByCopy, in.ClippedRun(i*a.stride-a.pad+p.pad*a.dilation))
+		out.RunsByCopy = append(out.RunsByCopy, out.ClippedRun(i))
 	}
 	return in, out
 }
 
-// checkPhases returns an error if the phases of one example are too large.
-func (s Conv) checkPhases() error {
+// checkDilationPhaseSizes returns an error if the space-to-batch copies of one example's input or output
+// would exceed maxExampleValues.
+func (s Conv) checkDilationPhaseSizes() error {
 	const remedy = "take smaller images, fewer channels or a smaller dilation"
-	v, h := s.rows().phases(), s.columns().phases()
+	v, h := s.verticalAxis().dilationPhases(), s.horizontalAxis().dilationPhases()
 	return cmp.Or(
-		within(maxValues, "its input in phases", remedy, s.C, v.count*(v.size+2*v.pad), h.count*(h.size+2*h.pad)),
-		within(maxValues, "its output in phases", remedy, s.O, v.count*v.outputs, h.count*h.outputs))
+		checkSizeLimit(maxExampleValues, "its input in phases", remedy, s.C, v.numPhases*(v.inputSize+2*v.pad), h.numPhases*(h.inputSize+2*h.pad)),
+		checkSizeLimit(maxExampleValues, "its output in phases", remedy, s.O, v.numPhases*v.outputSize, h.numPhases*h.outputSize))
 }
 
-func newDilated(s Conv, onlyDirect, mixed bool) *dilated {
-	phase, v, h := s.inner(), s.rows().phases(), s.columns().phases()
-	phase.H, phase.StrideH, phase.PadH = v.size, v.stride, v.pad
-	phase.W, phase.StrideW, phase.PadW = h.size, h.stride, h.pad
-	d := &dilated{algorithm: chooseAlgorithm(phase, onlyDirect, mixed), s: s, in: remap.Map{C: s.C}, out: remap.Map{C: s.O}}
-	d.in.Rows, d.out.Rows = s.rows().copies()
-	d.in.Columns, d.out.Columns = s.columns().copies()
+func newDilatedConvolution(s Conv, onlyDirect, mixed bool) *dilatedConvolution {
+	phase, v, h := s.toInternal(), s.verticalAxis().dilationPhases(), s.horizontalAxis().dilationPhases()
+	phase.H, phase.StrideH, phase.PadH = v.inputSize, v.stride, v.pad
+	phase.W, phase.StrideW, phase.PadW = h.inputSize, h.stride, h.pad
+	d := &dilatedConvolution{algorithm: chooseAlgorithm(phase, onlyDirect, mixed), shape: s, inputToPhases: remap.Map{C: s.C}, outputToPhases: remap.Map{C: s.O}}
+	d.inputToPhases.Rows, d.outputToPhases.Rows = s.verticalAxis().phaseRemapAxes()
+	d.inputToPhases.Columns, d.outputToPhases.Columns = s.horizontalAxis().phaseRemapAxes()
 	return d
 }
 
-func (*dilated) Strips() bool               { return false }
-func (*dilated) Fuses(tensor.Epilogue) bool { return false }
-func (d *dilated) Share(from any)           { d.algorithm.Share(from.(*dilated).algorithm) }
+func (*dilatedConvolution) Strips() bool               { return false }
+func (*dilatedConvolution) Fuses(tensor.Epilogue) bool { return false }
+func (d *dilatedConvolution) Share(from any)           { d.algorithm.Share(from.(*dilatedConvolution).algorithm) }
 
-func (d *dilated) Multiplications() (int, int, int) {
+func (d *dilatedConvolution) Multiplications() (int, int, int) {
 	forward, data, weights := d.algorithm.Multiplications()
-	return d.in.Copies() * forward, d.in.Copies() * data, d.in.Copies() * weights
+	return d.inputToPhases.NumCopies() * forward, d.inputToPhases.NumCopies() * data, d.inputToPhases.NumCopies() * weights
 }
 
-func (d *dilated) Bytes(cuts []int) int {
-	return d.algorithm.Bytes(d.phaseCuts(cuts)) + 4*cuts[len(cuts)-1]*(d.in.Floats()+d.out.Floats())
+func (d *dilatedConvolution) Bytes(cuts []int) int {
+	return d.algorithm.Bytes(d.phaseCuts(cuts)) + 4*cuts[len(cuts)-1]*(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample())
 }
 
-// phaseCuts returns the boundaries of the micro-batches, counted in phases.
-func (d *dilated) phaseCuts(cuts []int) []int {
-	d.cuts = d.cuts[:0]
+// phaseCuts converts micro-batch boundaries from examples to space-to-batch sub-images (phases). The
+// result is valid until the next call.
+func (d *dilatedConvolution) phaseCuts(cuts []int) []int {
+	d.phaseCutsBuffer = d.phaseCutsBuffer[:0]
 	for _, cut := range cuts {
-		d.cuts = append(d.cuts, cut*d.in.Copies())
+		d.phaseCutsBuffer = append(d.phaseCutsBuffer, cut*d.inputToPhases.NumCopies())
 	}
-	return d.cuts
+	return d.phaseCutsBuffer
 }
 
-// buffers returns room for the phases of n examples.
-func (d *dilated) buffers(n int) (x, y tensor.Maps) {
-	d.x, d.y = floats.GrownAligned(d.x, n*d.in.Floats()), floats.GrownAligned(d.y, n*d.out.Floats())
-	return tensor.Maps{V: d.x, Pitch: d.s.C}, tensor.Maps{V: d.y, Pitch: d.s.O}
+// phaseBuffers returns scratch memory for the space-to-batch copies of n examples' input and output.
+func (d *dilatedConvolution) phaseBuffers(n int) (x, y tensor.Maps) {
+	d.inputPhases, d.outputPhases = floats.GrownAligned(d.inputPhases, n*d.inputToPhases.FloatsPerExample()), floats.GrownAligned(d.outputPhases, n*d.outputToPhases.FloatsPerExample())
+	return tensor.Maps{V: d.inputPhases, Pitch: d.shape.C}, tensor.Maps{V: d.outputPhases, Pitch: d.shape.O}
 }
 
-// forwardFloats is about how many values of phases Forward holds at a time. So they stay in the cache,
-// and the larger batches of evaluations need little more memory than training.
-const forwardFloats = 1 << 20
+// maxForwardPhaseFloats limits the space-to-batch copies that a dilated forward pass holds at a time,
+// unless one example needs more. The limit keeps the copies in the cache, and keeps the larger batches of
+// evaluations from needing much more memory than training. A lower limit means more, smaller passes.
+const maxForwardPhaseFloats = 1 << 20
 
-func (d *dilated) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	atOnce := max(1, forwardFloats/(d.in.Floats()+d.out.Floats()))
-	for first := 0; first < n; first += atOnce {
-		count := min(atOnce, n-first)
-		in, out := d.buffers(count)
-		d.in.Gather(p, count, x.Maps.From(first*d.s.H*d.s.W), in)
-		d.algorithm.Forward(p, count*d.in.Copies(), strips.Input{Maps: in}, e, strips.Sink{Maps: out})
-		d.out.Scatter(p, count, out, y.Maps.From(first*d.s.OutH()*d.s.OutW()), false)
+func (d *dilatedConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	examplesPerPass := max(1, maxForwardPhaseFloats/(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample()))
+	for first := 0; first < n; first += examplesPerPass {
+		count := min(examplesPerPass, n-first)
+		in, out := d.phaseBuffers(count)
+		d.inputToPhases.Gather(p, count, x.Maps.From(first*d.shape.H*d.shape.W), in)
+		d.algorithm.Forward(p, count*d.inputToPhases.NumCopies(), strips.Input{Maps: in}, e, strips.Sink{Maps: out})
+		d.outputToPhases.Scatter(p, count, out, y.Maps.From(first*d.shape.OutH()*d.shape.OutW()), false)
 	}
 }
 
-// Backward computes its directions one after the other, so that x and gx can share a buffer.
-func (d *dilated) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	in, out := d.buffers(n)
-	d.out.Gather(p, n, gy.Maps, out)
+// Backward computes the weight gradient before the input gradient, so that the space-to-batch copies of
+// x and of gx can share one buffer.
+func (d *dilatedConvolution) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
+	in, out := d.phaseBuffers(n)
+	d.outputToPhases.Gather(p, n, gy.Maps, out)
 	if gw != nil {
-		d.in.Gather(p, n, x.Maps, in)
-		d.algorithm.Backward(p, n*d.in.Copies(), strips.Input{Maps: in}, strips.Input{Maps: out}, d.phaseCuts(cuts), gw, gb, strips.Sink{}, false)
+		d.inputToPhases.Gather(p, n, x.Maps, in)
+		d.algorithm.Backward(p, n*d.inputToPhases.NumCopies(), strips.Input{Maps: in}, strips.Input{Maps: out}, d.phaseCuts(cuts), gw, gb, strips.Sink{}, false)
 	}
 	if gx.V != nil {
-		d.algorithm.Backward(p, n*d.in.Copies(), strips.Input{}, strips.Input{Maps: out}, nil, nil, nil, strips.Sink{Maps: in}, false)
-		d.in.Scatter(p, n, in, gx.Maps, add)
+		d.algorithm.Backward(p, n*d.inputToPhases.NumCopies(), strips.Input{}, strips.Input{Maps: out}, nil, nil, nil, strips.Sink{Maps: in}, false)
+		d.inputToPhases.Scatter(p, n, in, gx.Maps, add)
 	}
 }

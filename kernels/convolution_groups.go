@@ -7,140 +7,146 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// separateGroups computes each group as a convolution of its own, between windows of the channels
-// of x and of y, with its own rows of the weights. It serves the groups that package interleaved does not:
-// wide ones, and those that take Winograd's algorithm or integers.
-type separateGroups struct {
-	s      tensor.Conv // the shape of one group
-	count  int
-	choose func(s tensor.Conv) algorithm
-	groups []algorithm // only the first, until all is called
-	call   groupCall
+// A perGroupConvolution computes a grouped convolution as one independent convolution for each group.
+// Each group uses a channel window of x and of y, and its own rows of the weights. It handles the cases
+// that package interleaved does not: wide groups, and groups that use Winograd's algorithm or integers.
+type perGroupConvolution struct {
+	groupShape      tensor.Conv
+	numGroups       int
+	chooseAlgorithm func(s tensor.Conv) algorithm
+	groupAlgorithms []algorithm // has only the first group's algorithm until planAllGroups runs
+	currentCall     groupedConvArgs
 }
 
-// A groupCall is the arguments of a call for all groups, and what computes one group.
-type groupCall struct {
-	compute  func(g *separateGroups, p *threads.Pool, group int)
-	runs     split.Partition // divides the groups among tasks
-	n        int
-	x, y, gx tensor.Maps // y is gy in Backward
-	e        tensor.Epilogue
-	cuts     []int
-	w, gb    []float32 // w is gw in Backward
-	backward bool      // of Pack
+// groupedConvArgs holds the arguments of the running call of a grouped convolution, and the function that
+// executes the call for one group.
+type groupedConvArgs struct {
+	computeGroup          func(g *perGroupConvolution, p *threads.Pool, group int)
+	groupPartition        split.Partition // assigns a range of convolution groups to each task
+	numExamples           int
+	x, yOrGy, gx          tensor.Maps // the input; the output, or in Backward its gradient; the input gradient
+	epilogue              tensor.Epilogue
+	cuts                  []int
+	weightsOrGradient, gb []float32 // the weights in Pack, or their gradient in Backward; the bias gradient
+	packForBackward       bool      // Pack must also pack the weights for the backward-data pass
 }
 
-// newGroups plans s, which has several groups. choose returns the algorithm for one group.
-func newGroups(s tensor.Conv, choose func(s tensor.Conv) algorithm) algorithm {
-	return &separateGroups{s: s.Group(), count: s.Groups, choose: choose, groups: []algorithm{choose(s.Group())}}
+// newPerGroupConvolution plans the grouped convolution s. choose returns the algorithm for one group.
+func newPerGroupConvolution(s tensor.Conv, choose func(s tensor.Conv) algorithm) algorithm {
+	return &perGroupConvolution{groupShape: s.Group(), numGroups: s.Groups, chooseAlgorithm: choose, groupAlgorithms: []algorithm{choose(s.Group())}}
 }
 
-// all returns the algorithm of each group.
-func (g *separateGroups) all() []algorithm {
-	for len(g.groups) < g.count {
-		g.groups = append(g.groups, g.choose(g.s))
+// planAllGroups returns the algorithm of each convolution group, and first creates the missing ones.
+func (g *perGroupConvolution) planAllGroups() []algorithm {
+	for len(g.groupAlgorithms) < g.numGroups {
+		g.groupAlgorithms = append(g.groupAlgorithms, g.chooseAlgorithm(g.groupShape))
 	}
-	return g.groups
+	return g.groupAlgorithms
 }
 
-func (g *separateGroups) Name() string { return g.groups[0].Name() }
+func (g *perGroupConvolution) Name() string { return g.groupAlgorithms[0].Name() }
 
-func (g *separateGroups) Integers() (bool, bool, bool) { return g.groups[0].Integers() }
+func (g *perGroupConvolution) Integers() (bool, bool, bool) { return g.groupAlgorithms[0].Integers() }
 
-// run computes all groups. Threads take different groups if that keeps them busy, and else share each.
-func (g *separateGroups) run(p *threads.Pool, call groupCall) {
-	g.call = call
-	n, threads := len(g.all()), p.Threads()
+// runAllGroups executes a call for every convolution group. If the groups divide well among the threads,
+// each thread takes whole groups. Otherwise the groups run one after another, each on all threads.
+func (g *perGroupConvolution) runAllGroups(p *threads.Pool, call groupedConvArgs) {
+	g.currentCall = call
+	n, threads := len(g.planAllGroups()), p.Threads()
 	if threads > 1 && n >= 4 && split.Balanced(n, threads) {
-		g.call.runs = split.Partition{N: n, Parts: min(n, threads)}
-		p.Run(g.call.runs.Parts, g)
+		g.currentCall.groupPartition = split.Partition{N: n, Parts: min(n, threads)}
+		p.Run(g.currentCall.groupPartition.Parts, g)
 	} else {
 		for i := range n {
-			call.compute(g, p, i)
+			call.computeGroup(g, p, i)
 		}
 	}
-	g.call = groupCall{}
+	g.currentCall = groupedConvArgs{}
 }
 
-// Do computes successive groups.
-func (g *separateGroups) Do(th *threads.Thread, task int) {
-	for i := g.call.runs.From(task); i < g.call.runs.From(task+1); i++ {
-		g.call.compute(g, th.Alone(), i)
+// Do computes one task's range of convolution groups on the calling thread.
+func (g *perGroupConvolution) Do(th *threads.Thread, task int) {
+	for i := g.currentCall.groupPartition.From(task); i < g.currentCall.groupPartition.From(task+1); i++ {
+		g.currentCall.computeGroup(g, th.Alone(), i)
 	}
 }
 
-func (g *separateGroups) Pack(p *threads.Pool, w []float32, backward bool) {
-	g.run(p, groupCall{compute: (*separateGroups).pack, w: w, backward: backward})
+func (g *perGroupConvolution) Pack(p *threads.Pool, w []float32, backward bool) {
+	g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).packGroup, weightsOrGradient: w, packForBackward: backward})
 }
 
-func (g *separateGroups) pack(p *threads.Pool, i int) {
-	g.groups[i].Pack(p, tensor.Plane(g.call.w, i, g.s.Weights()), g.call.backward)
+func (g *perGroupConvolution) packGroup(p *threads.Pool, i int) {
+	g.groupAlgorithms[i].Pack(p, tensor.Plane(g.currentCall.weightsOrGradient, i, g.groupShape.Weights()), g.currentCall.packForBackward)
 }
 
-func (g *separateGroups) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if n > 0 { // empty maps have no windows
-		g.run(p, groupCall{compute: (*separateGroups).forward, n: n, x: x.Maps, y: y.Maps, e: e})
+func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	if n > 0 { // Maps.Window would panic on the empty maps of an empty batch
+		g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).forwardGroup, numExamples: n, x: x.Maps, yOrGy: y.Maps, epilogue: e})
 	}
 }
 
-func (g *separateGroups) forward(p *threads.Pool, i int) {
-	c, e := &g.call, g.call.e
+func (g *perGroupConvolution) forwardGroup(p *threads.Pool, i int) {
+	c, e := &g.currentCall, g.currentCall.epilogue
 	if e.Bias != nil {
-		e.Bias = e.Bias[i*g.s.O:]
+		e.Bias = e.Bias[i*g.groupShape.O:]
 	}
 	if e.Shortcut.V != nil {
-		e.Shortcut = e.Shortcut.Window(i * g.s.O)
+		e.Shortcut = e.Shortcut.Window(i * g.groupShape.O)
 	}
-	g.groups[i].Forward(p, c.n, strips.Input{Maps: c.x.Window(i * g.s.C)}, e, strips.Sink{Maps: c.y.Window(i * g.s.O)})
+	g.groupAlgorithms[i].Forward(p, c.numExamples, strips.Input{Maps: c.x.Window(i * g.groupShape.C)}, e, strips.Sink{Maps: c.yOrGy.Window(i * g.groupShape.O)})
 }
 
-func (g *separateGroups) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
+func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
 	if n > 0 {
-		g.run(p, groupCall{
-			compute: (*separateGroups).backward, n: n, x: x.Maps, y: gy.Maps, gx: gx.Maps,
-			e: tensor.Epilogue{Add: add}, cuts: cuts, w: gw, gb: gb,
+		g.runAllGroups(p, groupedConvArgs{
+			computeGroup: (*perGroupConvolution).backwardGroup, numExamples: n, x: x.Maps, yOrGy: gy.Maps, gx: gx.Maps,
+			epilogue: tensor.Epilogue{Add: add}, cuts: cuts, weightsOrGradient: gw, gb: gb,
 		})
 	}
 }
 
-func (g *separateGroups) backward(p *threads.Pool, i int) {
-	c := g.call
-	if c.w != nil {
-		c.x, c.w = c.x.Window(i*g.s.C), tensor.Plane(c.w, i, g.s.Weights())
+func (g *perGroupConvolution) backwardGroup(p *threads.Pool, i int) {
+	c := g.currentCall
+	if c.weightsOrGradient != nil {
+		c.x, c.weightsOrGradient = c.x.Window(i*g.groupShape.C), tensor.Plane(c.weightsOrGradient, i, g.groupShape.Weights())
 	}
 	if c.gb != nil {
-		c.gb = tensor.Plane(c.gb, i, g.s.O)
+		c.gb = tensor.Plane(c.gb, i, g.groupShape.O)
 	}
 	if c.gx.V != nil {
-		c.gx = c.gx.Window(i * g.s.C)
+		c.gx = c.gx.Window(i * g.groupShape.C)
 	}
-	gy := strips.Input{Maps: c.y.Window(i * g.s.O)}
-	g.groups[i].Backward(p, c.n, strips.Input{Maps: c.x}, gy, c.cuts, c.w, c.gb, strips.Sink{Maps: c.gx}, c.e.Add)
+	gy := strips.Input{Maps: c.yOrGy.Window(i * g.groupShape.O)}
+	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.cuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Add)
 }
 
-func (*separateGroups) Strips() bool { return false }
+func (*perGroupConvolution) Strips() bool { return false }
 
-// Fuses always asks for a shortcut too, because without strips no sink can add it.
-func (g *separateGroups) Fuses(e tensor.Epilogue) bool {
+// Fuses reports whether the groups' algorithm can apply the epilogue e together with a residual addition.
+// It always requires the residual addition, because this type reports no output strips, so the caller
+// could not add the residual afterwards.
+func (g *perGroupConvolution) Fuses(e tensor.Epilogue) bool {
 	e.Shortcut.V = []float32{}
-	return g.groups[0].Fuses(e)
+	return g.groupAlgorithms[0].Fuses(e)
 }
 
-func (g *separateGroups) Compact() {
-	for _, a := range g.all() {
+func (g *perGroupConvolution) Compact() {
+	for _, a := range g.planAllGroups() {
 		a.Compact()
 	}
 }
 
-func (g *separateGroups) Share(from any) {
-	for i, a := range g.all() {
-		a.Share(from.(*separateGroups).all()[i])
+func (g *perGroupConvolution) Share(from any) {
+	for i, a := range g.planAllGroups() {
+		a.Share(from.(*perGroupConvolution).planAllGroups()[i])
 	}
 }
 
-func (g *separateGroups) Multiplications() (int, int, int) {
-	forward, data, weights := g.groups[0].Multiplications()
-	return g.count * forward, g.count * data, g.count * weights
+func (g *perGroupConvolution) Multiplications() (int, int, int) {
+	forward, data, weights := g.groupAlgorithms[0].Multiplications()
+	return g.numGroups * forward, g.numGroups * data, g.numGroups * weights
 }
 
-func (g *separateGroups) Bytes(cuts []int) int { return g.count * g.groups[0].Bytes(cuts) }
+func (g *perGroupConvolution) Bytes(cuts []int) int {
+	return g.numGroups * g.groupAlgorithms[0].Bytes(cuts)
+}

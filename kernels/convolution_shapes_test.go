@@ -58,8 +58,8 @@ func TestLargeGroups(t *testing.T) {
 		t.Run(name(s), func(t *testing.T) {
 			skip.Case(t, i < 2)
 			kerneltest.EachAssembly(t, func(t *testing.T) {
-				separate := newGroups(s.inner(), func(s tensor.Conv) algorithm { return direct.New(s, false) })
-				want := allDirections(newPool(t, 2), &Convolution{s: s, algorithm: separate})
+				separate := newPerGroupConvolution(s.toInternal(), func(s tensor.Conv) algorithm { return direct.New(s, false) })
+				want := allDirections(newPool(t, 2), &Convolution{shape: s, algorithm: separate})
 				for _, threads := range []int{1, 3, 16} {
 					c := NewConvolution(s, true)
 					if _, ok := c.algorithm.(*interleaved.Groups); !ok {
@@ -75,7 +75,7 @@ func TestLargeGroups(t *testing.T) {
 // allDirections returns all results of a plan for fixed operands.
 func allDirections(p *Pool, c *Convolution) []float32 {
 	const n = 5
-	z, s := kerneltest.Noise(1), c.s
+	z, s := kerneltest.Noise(1), c.shape
 	x, y, gx := Maps{z.Floats(n * s.In()), s.C}, Maps{kerneltest.Stale(n * s.Out()), s.O}, Maps{z.Floats(n * s.In()), s.C}
 	gw, gb := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
 	c.Pack(p, z.Floats(s.Weights()), true)
@@ -91,7 +91,7 @@ func TestFewOutputs(t *testing.T) {
 		{C: 1, H: 9, W: 131, O: 2, KH: 7, KW: 11, StrideH: 1, StrideW: 2, PadW: 4},
 	} {
 		kerneltest.EachImpl(t, func(t *testing.T) {
-			if interleaved.NewBands(s.inner(), false, 100) == nil || interleaved.NewBands(s.inner(), true, 100) == nil {
+			if interleaved.NewBands(s.toInternal(), false, 100) == nil || interleaved.NewBands(s.toInternal(), true, 100) == nil {
 				t.Errorf("%+v has no bands", s)
 			}
 		})
@@ -141,7 +141,7 @@ func withOneNaN(values ...[]float32) []float32 {
 
 // oneGroup returns the convolution of one of the groups of s.
 func oneGroup(s Conv) Conv {
-	g := s.inner().Group()
+	g := s.toInternal().Group()
 	s.C, s.O, s.Groups = g.C, g.O, g.Groups
 	return s
 }

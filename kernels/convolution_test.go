@@ -15,7 +15,7 @@ import (
 
 // convs are shapes with every kind of edge: one pixel, kernels as large as the
 // image, strides above the kernel, padding above it, rows of pixels and of taps
-// that fill no tile, sums longer than a piece, groups down to one channel each.
+// that fill no tile, sums longer than a K block, groups down to one channel each.
 var convs = []Conv{
 	{C: 1, H: 1, W: 1, O: 1, KH: 1, KW: 1, StrideH: 1, StrideW: 1},
 	{C: 1, H: 12, W: 28, O: 6, KH: 5, KW: 5, StrideH: 1, StrideW: 1, PadH: 2, PadW: 2},
@@ -267,7 +267,7 @@ type convolutionReference struct {
 // channels.
 func (r convolutionReference) inGroups() convolutionReference {
 	each := func(s Conv, f func(g Conv, i int)) {
-		for i := range s.inner().GroupCount() {
+		for i := range s.toInternal().GroupCount() {
 			f(oneGroup(s), i)
 		}
 	}
@@ -396,7 +396,7 @@ func TestConvolutionOfNothing(t *testing.T) {
 	}
 }
 
-// Many threads take different pieces of a sum, or share Winograd's transforms, in several waves.
+// Many threads take different K blocks of a sum, or share Winograd's transforms, in several passes.
 func TestWeightGradientsOnManyThreads(t *testing.T) {
 	skip.Under(t, skip.Emulation, "tasks are the same everywhere")
 	if Implementation() == "generic" {
@@ -431,7 +431,7 @@ func checkManyThreads(t *testing.T, s Conv) {
 		want := gradients(1, NewConvolution(s, false))
 		for _, threads := range []int{2, 7, 16, 64} {
 			kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
-			if winograd.Pays(s.inner()) {
+			if winograd.Pays(s.toInternal()) {
 				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
 			}
 		}

@@ -5,23 +5,23 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// SGD is one step of stochastic gradient descent.
+// SGD holds the hyperparameters of one step of stochastic gradient descent.
 //
 // Deprecated: call Descend from a Rule.
 type SGD struct {
 	LR, Momentum, Decay float32
 	Nesterov            bool
-	Scale               float32 // multiplies the gradient
+	Scale               float32 // multiplies the gradient before the update
 }
 
-// Update calls Descend with the settings of s.
+// Update applies one SGD step with the momentum settings of s to the parameters in b.
 func (s SGD) Update(b *Block) { Descend(b, s.Momentum, s.Nesterov) }
 
 func (s SGD) scalars() Scalars { return Scalars{Scale: s.Scale, LR: s.LR, Decay: s.Decay} }
 
-// slots returns the optimizer's slots: the velocity, or none without momentum. op is the
-// caller's name for a panic.
-func (s SGD) slots(op string, params, velocity []float32) [][]float32 {
+// optimizerSlots returns the per-parameter state of SGD: the velocity, or nil without momentum. op names
+// the calling operation in the panic for a velocity of the wrong length.
+func (s SGD) optimizerSlots(op string, params, velocity []float32) [][]float32 {
 	if s.Momentum == 0 {
 		return nil
 	}
@@ -29,14 +29,14 @@ func (s SGD) slots(op string, params, velocity []float32) [][]float32 {
 	return [][]float32{velocity}
 }
 
-// Update applies one step of s to params and velocity. The goroutines of p share the work. If
-// p is nil, the caller's goroutine does it all.
+// Update applies one SGD step to params and velocity. The goroutines of p share the work. If p is nil,
+// the caller's goroutine does all of it.
 //
 // Deprecated: use Apply.
 func Update(p *Pool, s SGD, params, velocity, grad []float32) {
 	const op = "Update"
 	tensor.Length(op, "grad", len(grad), len(params))
-	slots := s.slots(op, params, velocity)
+	slots := s.optimizerSlots(op, params, velocity)
 	if p == nil {
 		Apply(s, s.scalars(), params, slots, 0, grad)
 		return
@@ -47,15 +47,15 @@ func Update(p *Pool, s SGD, params, velocity, grad []float32) {
 	})
 }
 
-// Update applies one step of s with this gradient to a window of the layer's parameters, which
-// begins with parameter first, and to the same window of the velocity.
+// Update applies one SGD step with the gradient f to a range of the layer's parameters. params and
+// velocity hold that range, which begins at index first of the layer's parameters.
 //
 // Deprecated: use Apply.
 func (f *LinearFactors) Update(s SGD, params, velocity []float32, first int) {
-	f.Apply(s, s.scalars(), params, s.slots("LinearFactors.Update", params, velocity), 0, len(params), first)
+	f.Apply(s, s.scalars(), params, s.optimizerSlots("LinearFactors.Update", params, velocity), 0, len(params), first)
 }
 
-// These are the former names of fused activations.
+// Curve and CurveKind are the former names of FusedActivation and FusedKind.
 //
 // Deprecated: use FusedActivation and FusedKind.
 type (
@@ -63,6 +63,8 @@ type (
 	CurveKind = FusedKind
 )
 
+// These constants are the former names of the fused activation functions.
+//
 // Deprecated: use FusedIdentity and the other values of FusedKind.
 const (
 	CurveIdentity = FusedIdentity

@@ -61,8 +61,8 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 	w[0] = float32(math.Inf(1)) // shows whether the zeros around the image count
 	y0, gx0 := maps(z.Floats, out, s.C, int(seed%4)), maps(z.Floats, in, s.C, int(seed%5))
 	x2, gy2, gw, gb := x.clone(), gy.clone(), kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
-	x.Fill(nil, x2.inner(), strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
-	gy.Fill(nil, gy2.inner(), strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
+	x.Fill(nil, x2.toInternal(), strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
+	gy.Fill(nil, gy2.toInternal(), strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
 	y, gx := doubling{Maps: y0.clone()}, doubling{Maps: gx0.clone()}
 	reference := convolutionReference{nil, referenceForward, referenceBackwardData, referenceBackwardWeights}.inGroups()
 	reference.forward(s, n, x2, w, b, false, y.Maps)
@@ -83,7 +83,7 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 		got := &doubling{Maps: y0.clone()}
 		got.begun = func() {
 			for _, q := range samples {
-				same(t, "a sample", got.inner().From(q).V[:s.C], plain.inner().From(q).V[:s.C])
+				same(t, "a sample", got.toInternal().From(q).V[:s.C], plain.toInternal().From(q).V[:s.C])
 			}
 		}
 		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.Sink{Samples: samples, Listener: got}})
@@ -121,7 +121,7 @@ func TestDepthwiseStrips(t *testing.T) {
 		depthwiseConv(2, 9, 15, 7, 2, 3),
 		depthwiseConv(2, 19, 16, 3, 1, 0), // more steps than rows of gy
 		depthwiseConv(2, 3, 3, 2, 3, 4),   // fewer, and pixels that nothing reaches
-		depthwiseConv(2, 2, 260, 3, 1, 1), // pieces within a row
+		depthwiseConv(2, 2, 260, 3, 1, 1), // K blocks within a row
 	} {
 		checkDepthwiseStrips(t, s, 1+i%3, uint32(i), []int{1, 3, 16, 2}[i%4])
 	}
@@ -139,7 +139,7 @@ func TestDepthwiseByChance(t *testing.T) {
 	}
 }
 
-// These have several blocks of channels, strips in a piece, and waves of pieces.
+// These have several blocks of channels, strips in a K block, and several passes over the K blocks.
 func TestLargeDepthwise(t *testing.T) {
 	skip.Long(t)
 	skip.Under(t, skip.Emulation, "jobs are the same everywhere")

@@ -1,32 +1,45 @@
-// Package kernels computes the layers of convolutional networks on float32: convolution and
-// fully connected layers in all three directions (forward, backward-data and
-// backward-weights), attention, pooling, activations, normalisation, dropout, the losses and
-// the optimizer's update. Feature maps are NHWC (Maps). At the front of a network with few
-// channels, the lanes of the vectors hold 16 images (Lanes). Weights and their gradients are
-// in PyTorch's order.
+// Package kernels computes the layers of convolutional networks in float32. It has convolutions and fully
+// connected layers with all three passes (forward, backward-data and backward-weights), attention,
+// pooling, activations, normalisation, dropout, the losses and the optimizers' updates.
 //
-// The kernels are deterministic. The same arguments give bit-identical results on
-// every CPU and for any number of goroutines:
+// Start with Maps (maps.go), which are feature maps in NHWC order, Pool (pool.go), which is the thread
+// pool, and Convolution (convolution.go). Weights and their gradients are in PyTorch's order. The first
+// layers of a network with few channels instead put 16 images into the lanes of each SIMD vector (Lanes).
 //
-//   - Goroutines split outputs, and the lanes of a vector hold different outputs. Goroutines
-//     split a sum only into its K blocks (see below), which are then added in the same order.
-//   - The order of a sum follows from the geometry of one example. A sum is an FMA chain
-//     that starts at +0 and is cut after at most 256 products. These K blocks, which the
-//     code also calls pieces, are added in order. One uncut chain has several times the
-//     rounding error (Higham, "Accuracy and Stability of Numerical Algorithms", 2002,
-//     chapter 4).
-//   - Each micro-batch has its own sum of the weights' gradients. The micro-batches are
-//     added in the fixed tree of package tree.
-//   - The algorithm of a layer (Convolution.Algorithm) also follows from the geometry of
-//     one example. So does which directions of NewMixedConvolution multiply integers. Sums of
-//     integers are exact, so their order does not matter.
+// # Conventions
+//
+//   - A plan is an object that computes one layer, like a primitive of oneDNN. It holds the chosen
+//     algorithm, packed weights and scratch memory.
+//   - x, y, w and b are the input, output, weights and bias. gx, gy, gw and gb are their gradients. z is
+//     a residual input.
+//   - cuts are the boundaries of a batch's micro-batches: micro-batch m has the examples from cuts[m] up
+//     to cuts[m+1].
+//   - A pitch is a stride in floats. A channel window is a range of the channels of wider feature maps.
+//
+// # Determinism
+//
+// The same arguments give bit-identical results on every CPU and for any number of goroutines:
+//
+//   - Goroutines divide the outputs among themselves, and the lanes of a vector hold different outputs.
+//     Goroutines split a sum only into its K blocks (see below), which are then added in a fixed order.
+//   - The order of a sum depends only on the shape of one example. A sum is cut into K blocks of at most
+//     256 products. Each K block is a chain of fused multiply-adds (FMA) that starts at +0, and the K
+//     blocks are added in order. One uncut chain would have several times the rounding error (Higham,
+//     "Accuracy and Stability of Numerical Algorithms", 2002, chapter 4).
+//   - Each micro-batch has its own sum of the weight gradients. The micro-batches are added in the fixed
+//     binary tree of package tree.
+//   - The algorithm of a layer (Convolution.Algorithm) also depends only on the shape of one example. So
+//     does the choice of the passes that NewMixedConvolution computes in integers. Sums of integers are
+//     exact, so their order does not matter.
 //
 // The inner loops are assembly for AVX-512, AVX2 and NEON. A generic version in Go with an exact
 // FMA is the reference for all of them. CONVOY_KERNELS selects an implementation by name, and the
 // build tag purego leaves the assembly out.
 //
-// The doc comment of an operation is the loop that it computes. Lengths that do not fit are a
-// programmer's error: the functions panic with a message that has the numbers.
+// The doc comment of an operation gives the loop that it computes. An argument of the wrong length is a
+// programming error: the functions panic with a message that states the lengths.
+//
+// # Internal packages
 //
 // This package has the API and chooses the algorithms, which are packages below internal:
 //
@@ -34,28 +47,30 @@
 //	interleaved  narrow groups, depth multipliers and few outputs, several in each vector
 //	depthwise    convolutions with a group for each channel
 //	winograd     F(4×4,3×3) and F(2×2,5×5)
-//	lanes        16 images in the lanes of the vectors
+//	lanes        convolutions with 16 images in the lanes of each vector
 //	linear       fully connected layers
 //	attention    scaled dot-product attention
 //	norm         normalisations and gates, with their residual sums and activations
 //	pooling      max and average pooling, also adaptive
-//	remap        padding and cropping; the phases of dilated convolutions
+//	remap        padding and cropping; space-to-batch for dilated convolutions
 //	elementwise  activations, dropout, copies and the optimizers' updates
 //
-// They are built on these:
+// The algorithms are built on these packages:
 //
 //	gemm         the micro-kernels of matrix multiplication, their packing and prefetching
 //	matrix       products of small matrices on one thread
-//	integer      how their operands are rounded to 16-bit integers, for mixed precision
-//	strips       how a convolution runs its neighbours' passes on strips that are in the cache
-//	split        how outputs are divided among tasks, and sums into K blocks
+//	integer      quantisation of GEMM operands to 16-bit integers, for mixed precision
+//	strips       fusion of a convolution with its neighbouring layers, on strips of pixels in the cache
+//	split        division of outputs among tasks, and of sums into K blocks
 //	tensor       feature maps and shapes
 //	isa          the choice of an instruction set
 //	gen, simd    the generator of the assembly, and its output
 //
-// A dilated convolution runs one of these algorithms on the phases of the image
-// (convolution_dilated.go). A vision transformer's tokens are maps of one row, so its fully
-// connected layers are 1×1 convolutions.
+// A dilated convolution runs one of these algorithms after space-to-batch (convolution_dilated.go). A
+// vision transformer's tokens are feature maps of one row, so its fully connected layers are 1×1
+// convolutions.
+//
+// Most tests of the internal packages are in this package. Run all of them with go test ./kernels/...
 package kernels
 
 //go:generate go run -tags generator ./internal/gen

@@ -10,188 +10,198 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file has the plumbing with which package nn fuses neighbouring layers. It has the bits of the
-// plain operations, which other programs should call instead.
+// This file has the API with which package nn fuses neighbouring layers. The fused operations are
+// bit-identical to the separate operations, which other programs should call instead.
 
-// A Source is maps that a convolution reads. They are stored, or a formula computes each strip
-// from stored maps when it is loaded. Source{Maps: m} is m itself.
+// A Source is the input of a convolution. Its values are either stored in memory, or computed lazily from
+// other feature maps, one strip of pixels at a time. Source{Maps: m} stands for the stored maps m.
 //
 // Deprecated: only package nn needs it.
 type Source struct {
-	Maps // the values, or the formula's operand, which has the same shape
-	rest strips.Input
+	Maps       // the stored values, or the same-shaped maps from which they are computed
+	stripInput strips.Input
 }
 
-// Stored reports whether x.Maps has the values.
-func (x *Source) Stored() bool { return x.rest.Stored() }
+// Stored reports whether x.Maps holds the input values themselves, so that nothing is computed lazily.
+func (x *Source) Stored() bool { return x.stripInput.Stored() }
 
 func sourceOf(x strips.Input) Source { return Source{Maps(x.Maps), x} }
 
-func (x Source) inner() strips.Input {
-	x.rest.Maps = tensor.Maps(x.Maps)
-	return x.rest
+func (x Source) toStripInput() strips.Input {
+	x.stripInput.Maps = tensor.Maps(x.Maps)
+	return x.stripInput
 }
 
-// A Sink is maps that a convolution writes, and perhaps a listener that works on finished strips
-// while they are in the cache. Sink{Maps: m} has no listener.
+// A Sink is the output of a convolution. It may have a listener, which processes each finished strip of
+// pixels while the strip is still in the cache. Sink{Maps: m} has no listener.
 //
 // Deprecated: only package nn needs it.
 type Sink struct {
 	Maps
-	rest strips.Sink
+	stripSink strips.Sink
 }
 
 func sinkOf(y strips.Sink) Sink { return Sink{Maps(y.Maps), y} }
 
-func (y Sink) inner() strips.Sink {
-	y.rest.Maps = tensor.Maps(y.Maps)
-	return y.rest
+func (y Sink) toStripSink() strips.Sink {
+	y.stripSink.Maps = tensor.Maps(y.Maps)
+	return y.stripSink
 }
 
-// Strips reports whether the plan takes sources that are not stored, and reports to sinks.
+// Strips reports whether the convolution supports fusion by strips of pixels: it accepts a lazily
+// computed Source, and reports finished output strips to the listener of a Sink.
 //
 // Deprecated: only package nn needs it.
 func (c *Convolution) Strips() bool { return c.algorithm.Strips() }
 
-// ForwardStrips is Forward from a source to a sink. x must be stored unless the plan takes Strips.
+// ForwardStrips is like Forward, but reads from a Source and writes to a Sink, which can fuse the
+// neighbouring layers. x must be stored in memory unless Strips returns true.
 //
 // Deprecated: only package nn needs it.
 func (c *Convolution) ForwardStrips(p *Pool, n int, x Source, b []float32, relu bool, y Sink) {
 	const op = "Convolution.ForwardStrips"
-	c.forward(op, p, n, x, c.plain(op, p, b, relu), y.inner())
+	c.forward(op, p, n, x, c.biasReLUEpilogue(op, p, b, relu), y.toStripSink())
 }
 
-// BackwardStrips is BackwardWeights, unless gw is nil, and then BackwardData, unless gx is empty.
-// x must be stored unless the plan takes Strips.
+// BackwardStrips computes BackwardWeights, unless gw is nil, and then BackwardData, unless gx is empty.
+// Its sources and its sink can fuse the neighbouring layers. x must be stored unless Strips returns
+// true.
 //
 // Deprecated: only package nn needs it.
 func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool) {
 	const op = "Convolution.BackwardStrips"
-	n, g := tensor.LastCut(op, cuts), gy.inner()
+	n, g := tensor.LastCut(op, cuts), gy.toStripInput()
 	if gw != nil {
-		c.checkWeights(op, n, x, gy.Maps, gw, gb)
+		c.checkBackwardWeightsArgs(op, n, x, gy.Maps, gw, gb)
 	}
 	if gx.V != nil {
-		c.checkData(op, n, gy.Maps, gx.Maps)
+		c.checkBackwardDataArgs(op, n, gy.Maps, gx.Maps)
 	}
-	if !g.Stored() && (!c.Strips() || overlap(gy.V, gx.V)) {
-		g = strips.Input{Maps: g.Store.Store(p.inner())}
+	if !g.Stored() && (!c.Strips() || slicesOverlap(gy.V, gx.V)) {
+		g = strips.Input{Maps: g.Store.Store(p.threadPool())}
 	}
-	c.algorithm.Backward(p.inner(), n, x.inner(), g, cuts, gw, gb, gx.inner(), add)
+	c.algorithm.Backward(p.threadPool(), n, x.toStripInput(), g, cuts, gw, gb, gx.toStripSink(), add)
 }
 
-// overlap reports whether two slices share memory.
-func overlap(a, b []float32) bool {
+// slicesOverlap reports whether two slices share memory.
+func slicesOverlap(a, b []float32) bool {
 	first, second := uintptr(unsafe.Pointer(unsafe.SliceData(a))), uintptr(unsafe.Pointer(unsafe.SliceData(b)))
 	return first < second+uintptr(4*len(b)) && second < first+uintptr(4*len(a))
 }
 
-// Compact prepares c for calls of Forward with few examples and weights that do not change. It may
-// then keep smaller weights, or ones that suit inputs with many zeros. The results do not change.
-// Call it before Pack.
+// Compact prepares the convolution for inference: calls of Forward with few examples and constant
+// weights. The plan may then pack the weights in a smaller layout, or in a layout that suits inputs with
+// many zeros. The results do not change. Call Compact before Pack.
 //
 // Deprecated: only package nn needs it.
 func (c *Convolution) Compact() { c.algorithm.Compact() }
 
-// Fix prepares l for calls of Forward with few examples and weights that do not change. Pack then
-// packs even weights that exceed the cache, so that the kernel vectorises over outputs: a single
-// example cannot fill a vector. The results do not change. Call it before Pack or Share.
+// Fix prepares the layer for inference: calls of Forward with few examples and constant weights. Pack
+// then also packs weights that exceed the cache. So the micro-kernel can vectorise over the outputs,
+// because a single example cannot fill a vector. The results do not change. Call Fix before Pack or
+// Share.
 //
 // Deprecated: only package nn needs it.
-func (l *FullyConnected) Fix() { l.plan.Fix() }
+func (l *FullyConnected) Fix() { l.plan.PrepareForInference() }
 
-// Output is Forward without a sum, but it does not store y. The source is valid while x and the
-// constants are, until the next Output.
+// Output returns the result of Channelwise.Forward, without a residual input, as a Source that a
+// convolution computes lazily. The Source is valid until x or the channels' constants change, or until
+// the next call of Output.
 //
 // Deprecated: only package nn needs it.
 func (w *Channelwise) Output(pixels int, c FusedActivation, x Maps) Source {
-	return sourceOf(w.plan.Output(pixels, c.inner(), x.inner()))
+	return sourceOf(w.plan.Output(pixels, c.toInternal(), x.toInternal()))
 }
 
-// Output is Forward without a sum, but it does not store y. The source is valid while x is, until a
-// call with other factors.
+// Output returns the result of Gate.Forward, without a residual input, as a Source that a convolution
+// computes lazily. The Source is valid until x changes, or until the gate is called with other factors.
 //
 // Deprecated: only package nn needs it.
 func (g *Gate) Output(factors []float32, a FusedActivation, x Maps) Source {
-	return sourceOf(g.plan.Output(factors, a.inner(), x.inner()))
+	return sourceOf(g.plan.Output(factors, a.toInternal(), x.toInternal()))
 }
 
-// OutputGradient returns gy as the sink of the operation after the gate. The next call must be a
-// BackwardFactors with the same arguments and without a sum. That call does only the work that
-// the sink has not done.
+// OutputGradient wraps the gate's output gradient gy in a Sink. The following layer writes gy through the
+// Sink, which starts the gate's backward pass on each finished strip. The next call on the gate must be
+// BackwardFactors, with the same arguments and no residual input. That call does only the remaining work.
 //
 // Deprecated: only package nn needs it.
 func (g *Gate) OutputGradient(factors []float32, a FusedActivation, x, gy Maps) Sink {
-	return sinkOf(g.plan.OutputGradient(factors, a.inner(), x.inner(), gy.inner()))
+	return sinkOf(g.plan.OutputGradient(factors, a.toInternal(), x.toInternal(), gy.toInternal()))
 }
 
-// Input returns x as the sink of the convolution before the normalisation. The next call must be
-// a Forward or Output with the same cuts and x. That call sums only the values that the sink has
-// not summed.
+// Input wraps the normalisation's input x in a Sink. The preceding convolution writes x through the Sink,
+// which accumulates the mean and variance on each finished strip. The next call on the normalisation must
+// be Forward or Output, with the same cuts and x. That call sums only the remaining values.
 //
 // Deprecated: only package nn needs it.
-func (n *Normalisation) Input(cuts []int, x Maps) Sink { return sinkOf(n.plan.Input(cuts, x.inner())) }
+func (n *Normalisation) Input(cuts []int, x Maps) Sink {
+	return sinkOf(n.plan.Input(cuts, x.toInternal()))
+}
 
-// Output is Forward without a sum, but it does not store y. The source is valid while x is, until
-// the next Input, Forward or Output.
+// Output returns the result of Normalisation.Forward, without a residual input, as a Source that a
+// convolution computes lazily. The Source is valid until x changes, or until the next call of Input,
+// Forward or Output.
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x Maps) Source {
-	return sourceOf(n.plan.Output(p.inner(), cuts, scale, shift, c.inner(), x.inner()))
+	return sourceOf(n.plan.Output(p.threadPool(), cuts, scale, shift, c.toInternal(), x.toInternal()))
 }
 
-// OutputGradient follows a Forward without a sum or an Output, with the same c and x. It returns
-// gy as the sink of the operation after the normalisation. The next call must be a Backward or
-// InputGradient with the same arguments. That call does only the work that the sink has not
-// done.
+// OutputGradient wraps the normalisation's output gradient gy in a Sink. The following layer writes gy
+// through the Sink, which starts the normalisation's backward pass on each finished strip.
+//
+// Call it after Output, or after Forward without a residual input, with the same c and x. The next call
+// must be Backward or InputGradient with the same arguments. That call does only the remaining work.
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) OutputGradient(c FusedActivation, x, gy Maps) Sink {
-	return sinkOf(n.plan.OutputGradient(c.inner(), x.inner(), gy.inner()))
+	return sinkOf(n.plan.OutputGradient(c.toInternal(), x.toInternal(), gy.toInternal()))
 }
 
-// InputGradient is Backward without add, but it does not store the gradient of x. The source is
-// valid while x and gy are. A convolution that is better served by stored maps stores it in gx.
+// InputGradient is like Backward with add set to false, but returns the gradient of x as a Source that a
+// convolution computes lazily. The Source is valid until x or gy changes. A convolution that works better
+// with stored maps stores the gradient in gx.
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) InputGradient(p *Pool, c FusedActivation, x, z, gy, gx Maps) Source {
-	return sourceOf(n.plan.InputGradient(p.inner(), c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner()))
+	return sourceOf(n.plan.InputGradient(p.threadPool(), c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal()))
 }
 
-// MeasureChannels does the summing pass of several batch normalisations for channels
-// [first, end) of x. Each of the plans will normalise some first channels of x, at least end of
-// them, as the layers of a dense block do. Call it for successive channels from 0 on, with the
-// same cuts. Once a plan has all its channels, its next Forward does not measure.
+// MeasureChannels computes the batch statistics of the channels [first, end) of x once, for several
+// batch normalisations. Each of the plans must normalise a prefix of x's channels that has at least end
+// channels, as the layers of a DenseNet block do. Call it for successive channel ranges from 0 on, with
+// the same cuts. Once a plan has the statistics of all its channels, its next Forward does not compute
+// them.
 //
 // Deprecated: only package nn needs it.
 func MeasureChannels(p *Pool, plans []*Normalisation, cuts []int, x Maps, first, end int) {
-	norm.MeasureChannels(p.inner(), plans, func(n *Normalisation) *norm.Normalisation { return n.plan }, cuts, x.inner(), first, end)
+	norm.MeasureChannels(p.threadPool(), plans, func(n *Normalisation) *norm.Normalisation { return n.plan }, cuts, x.toInternal(), first, end)
 }
 
-// A PooledConvolution is the plan of a convolution and the max pooling after it, as in the stem of
-// a ResNet. It computes a few rows of the convolution at a time, and pools them while they are in
-// the cache. It is bit-identical to Convolution.Forward and MaxPoolForward, and serves one caller
-// at a time.
+// A PooledConvolution fuses a convolution with the max pooling after it, as in the stem of a ResNet. It
+// computes a few output rows of the convolution at a time, and pools them while they are in the cache. It
+// is bit-identical to Convolution.Forward followed by MaxPoolForward. It is not safe for concurrent use.
 //
 // Deprecated: only package nn needs it.
 type PooledConvolution struct {
-	conv *Convolution
-	s    Pool2D
-	plan *direct.PooledConvolution
+	conv      *Convolution
+	poolShape Pool2D
+	plan      *direct.PooledConvolution
 }
 
-// NewPooledConvolution plans the pooling s of c's output, with the weights that c has at each call.
-// It returns nil if that gains nothing, because the output stays in the cache anyway, or if c's
-// algorithm cannot compute single rows.
+// NewPooledConvolution fuses the convolution c with the max pooling s. Each call uses the weights that c
+// has packed at that time. It returns nil if fusion gains nothing, because c's output stays in the cache
+// anyway, or if c's algorithm cannot compute single rows.
 //
 // Deprecated: only package nn needs it.
 func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
-	must(s.Check())
-	if s.C != c.s.O || s.H != c.s.OutH() || s.W != c.s.OutW() {
-		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.s))
+	panicOnError(s.Check())
+	if s.C != c.shape.O || s.H != c.shape.OutH() || s.W != c.shape.OutW() {
+		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.shape))
 	}
-	if d, ok := c.algorithm.(*direct.Plan); ok && d.PoolingPays(s.inner()) {
-		return &PooledConvolution{c, s, direct.NewPooledConvolution(d, s.inner())}
+	if d, ok := c.algorithm.(*direct.Plan); ok && d.PoolingPays(s.toInternal()) {
+		return &PooledConvolution{c, s, direct.NewPooledConvolution(d, s.toInternal())}
 	}
 	return nil
 }
@@ -202,29 +212,31 @@ func (q *PooledConvolution) Forward(p *Pool, n int, x Maps, b []float32, relu bo
 	q.ForwardArg(p, n, x, b, relu, y, nil)
 }
 
-// ForwardArg is Forward that also writes the arg of MaxPoolForward, unless that is nil.
+// ForwardArg is like Forward, but also writes the positions of the maxima to arg, as MaxPoolForward does.
+// arg may be nil.
 func (q *PooledConvolution) ForwardArg(p *Pool, n int, x Maps, b []float32, relu bool, y Maps, arg []uint8) {
 	const op = "PooledConvolution.Forward"
-	q.check(op, n, x, y, arg)
-	q.plan.Forward(p.inner(), n, x.inner(), q.conv.plain(op, p, b, relu), y.inner(), arg)
+	q.checkArgs(op, n, x, y, arg)
+	q.plan.Forward(p.threadPool(), n, x.toInternal(), q.conv.biasReLUEpilogue(op, p, b, relu), y.toInternal(), arg)
 }
 
-// Trains reports whether the plan has BackwardWeights.
+// Trains reports whether the fused convolution and pooling support BackwardWeights.
 func (q *PooledConvolution) Trains() bool { return q.plan.Trains() }
 
-// BackwardWeights is MaxPoolBackward and Convolution.BackwardWeights, without storing the gradient between them.
+// BackwardWeights computes MaxPoolBackward followed by Convolution.BackwardWeights. It does not store the
+// intermediate gradient of the convolution's output.
 func (q *PooledConvolution) BackwardWeights(p *Pool, x, gy Maps, arg []uint8, cuts []int, gw, gb []float32) {
 	const op = "PooledConvolution.BackwardWeights"
-	q.check(op, tensor.LastCut(op, cuts), x, gy, arg)
-	q.conv.checkGradients(op, gw, gb)
-	q.plan.BackwardWeights(p.inner(), x.inner(), gy.inner(), arg, cuts, gw, gb)
+	q.checkArgs(op, tensor.LastCut(op, cuts), x, gy, arg)
+	q.conv.checkGradientLengths(op, gw, gb)
+	q.plan.BackwardWeights(p.threadPool(), x.toInternal(), gy.toInternal(), arg, cuts, gw, gb)
 }
 
-func (q *PooledConvolution) check(op string, n int, x, y Maps, arg []uint8) {
+func (q *PooledConvolution) checkArgs(op string, n int, x, y Maps, arg []uint8) {
 	q.conv.checkInput(op, n, Source{Maps: x})
-	y.check(op, "y", n*q.s.OutH()*q.s.OutW(), q.s.C)
+	y.checkSize(op, "y", n*q.poolShape.OutH()*q.poolShape.OutW(), q.poolShape.C)
 	if arg != nil {
-		tensor.Length(op, "arg", len(arg), n*q.s.ArgBytes())
+		tensor.Length(op, "arg", len(arg), n*q.poolShape.ArgBytes())
 	}
 }
 
@@ -236,31 +248,33 @@ type Stage struct {
 	Activation FusedActivation
 }
 
-// An InvertedResidual is the plan of a block as in Sandler et al., "MobileNetV2: inverted
-// residuals and linear bottlenecks", 2018, for the forward pass with fixed weights. Its stages are
+// An InvertedResidual computes the forward pass of an inverted residual block with constant weights
+// (Sandler et al., "MobileNetV2: inverted residuals and linear bottlenecks", 2018). Its stages are
 //
-//   - an expansion, which may be missing: a convolution without groups, usually of 1×1,
-//   - a depthwise convolution of 3×3 or 5×5, with a stride of 1 or 2 and the padding that keeps
-//     the size, which may be TensorFlow's uneven one,
-//   - a projection of 1×1, to which a shortcut may be added before its activation. It may be
-//     missing behind an expansion, as before squeeze-and-excitation.
+//   - an optional expansion: a convolution without groups, usually 1×1,
+//   - a 3×3 or 5×5 depthwise convolution with a stride of 1 or 2 and "same" padding, which may be
+//     TensorFlow's asymmetric padding,
+//   - a 1×1 projection, to which a residual input may be added before the activation. A block with an
+//     expansion may omit the projection, for example before squeeze-and-excitation.
 //
-// It computes strips of rows, so that the expanded maps stay in the cache. Each stage is
-// bit-identical to a direct Convolution, followed by a Channelwise of scale 1 if it has a sum or
-// an activation other than ReLU. After Pack, callers with different pools may share the plan.
+// It computes a few rows at a time, so that the expanded feature maps stay in the cache. Each stage is
+// bit-identical to a direct Convolution. If the stage has a residual input or an activation other than
+// ReLU, that Convolution is followed by a Channelwise of scale 1. After Pack, callers with different
+// pools may use the same InvertedResidual concurrently.
 //
 // Deprecated: only package nn needs it.
 type InvertedResidual struct{ plan *direct.InvertedResidual }
 
-// NewInvertedResidual plans two or three stages, or returns nil if they do not form such a block.
-// sums says that there is a shortcut.
+// NewInvertedResidual plans two or three stages, or returns nil if they do not form an inverted residual
+// block. sums is true if the block adds a residual input.
 //
 // Deprecated: only package nn needs it.
 func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 	return newInvertedResidual(stages, sums, false)
 }
 
-// NewMixedInvertedResidual is NewInvertedResidual with the bits of NewMixedConvolution.
+// NewMixedInvertedResidual is like NewInvertedResidual, but uses mixed precision. Its stages are
+// bit-identical to those of NewMixedConvolution.
 //
 // Deprecated: only package nn needs it.
 func NewMixedInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
@@ -270,11 +284,11 @@ func NewMixedInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 	var inner []direct.Stage
 	for _, s := range stages {
-		must(s.Check())
+		panicOnError(s.Check())
 		if s.Dilated() {
 			return nil
 		}
-		inner = append(inner, direct.Stage{Conv: s.inner(), Activation: s.Activation.inner(), Mixed: mixed})
+		inner = append(inner, direct.Stage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), Mixed: mixed})
 	}
 	if plan := direct.NewInvertedResidual(inner, sums); plan != nil {
 		return &InvertedResidual{plan}
@@ -285,11 +299,11 @@ func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 // Pack copies the weights [O][C / Groups][KH][KW] and the bias [O] of a stage into the plan. Call
 // it once for each stage.
 func (r *InvertedResidual) Pack(p *Pool, stage int, w, b []float32) {
-	r.plan.Pack(p.inner(), stage, w, b)
+	r.plan.Pack(p.threadPool(), stage, w, b)
 }
 
-// Forward computes y from x for n examples. z is the shortcut, if the block has one. All maps may be
-// windows, and y must not overlap the others.
+// Forward computes the block's output y from its input x for n examples. z is the residual input, if the
+// block has one. All maps may be channel windows of wider maps. y must not overlap x or z.
 func (r *InvertedResidual) Forward(p *Pool, n int, x, z, y Maps) {
-	r.plan.Forward(p.inner(), n, x.inner(), z.inner(), y.inner())
+	r.plan.Forward(p.threadPool(), n, x.toInternal(), z.toInternal(), y.toInternal())
 }

@@ -51,7 +51,7 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 
 // TestGate has one result for all implementations, numbers of threads and pitches.
 func TestGate(t *testing.T) {
-	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, split.Piece + 3}} { // the last has several pieces
+	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, split.Piece + 3}} { // the last has several K blocks
 		first, want := gateResults(newPool(t, 1), s[0], s[1], 0)
 		for i, v := range first {
 			if !(math.Abs(float64(v)-want[i]) <= 1e-5*(1+math.Abs(want[i]))) {

@@ -103,7 +103,7 @@ func TestConvolutionIsSumOverChannels(t *testing.T) {
 // whose weights between groups are 0.
 func TestGroupsAreConvolutionsSideBySide(t *testing.T) {
 	for i, s := range convs {
-		if s.inner().GroupCount() == 1 {
+		if s.toInternal().GroupCount() == 1 {
 			continue
 		}
 		t.Run(name(s), func(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// Variable is the environment variable that selects an implementation by name.
+// Variable is the name of the environment variable that selects the kernels' instruction set.
 const Variable = isa.Variable
 
-// CheckVariable returns an error if Variable names no implementation that this machine has. The
-// kernels then use the fastest one.
+// CheckVariable returns an error if CONVOY_KERNELS names an instruction set that this CPU lacks, or an
+// unknown one. In that case the kernels use the fastest available instruction set.
 func CheckVariable() error {
 	_, err := isa.Choose(os.Getenv(Variable))
 	return err
@@ -24,20 +24,21 @@ func CheckVariable() error {
 // neon or generic.
 func Implementation() string { return isa.Active.String() }
 
-// peakLoops are loops that use no memory. Each takes the number
-// of its repetitions.
+// peakLoops holds the micro-benchmarks that measure a core's peak arithmetic throughput and its clock.
+// They work only on registers. The argument of each loop is its number of repetitions.
 type peakLoops struct {
-	fma            func(n *uintptr) // products into independent sums
-	flops          int              // floating-point operations per repetition of fma
-	integers, vnni func(n *uintptr) // twice as many products of 16-bit integers; vnni only with AVX-512
-	clock          func(n *uintptr) // additions that each need the one before
-	cycles         int              // cycles per repetition of clock, or 0 if clock is nil
+	fma            func(n *uintptr) // runs independent chains of fused multiply-adds
+	flops          int              // floating-point operations in one repetition of the FMA benchmark loop
+	integers, vnni func(n *uintptr) // do twice as many multiply-adds as fma, on 16-bit integers; vnni needs AVX-512
+	clock          func(n *uintptr) // runs a chain of dependent additions, to measure the clock frequency
+	cycles         int              // CPU cycles in one repetition of the clock loop, or 0 if there is none
 }
 
 var peaks = isa.Table[peakLoops]{isa.Generic: {fma: genericPeakFMA, integers: genericPeakIntegers, flops: 2 * 4}}
 
-// genericPeakSum keeps the compiler from removing the sums.
-var genericPeakSum atomic.Bool
+// benchmarkSink receives the results of the generic peak benchmarks, so that the compiler cannot remove
+// their loops as dead code.
+var benchmarkSink atomic.Bool
 
 func genericPeakFMA(n *uintptr) {
 	x, sums := float32(0.5), [4]float32{1, 2, 3, 4}
@@ -46,7 +47,7 @@ func genericPeakFMA(n *uintptr) {
 			sums[i] = isa.FMA(s, x, x)
 		}
 	}
-	genericPeakSum.Store(sums[0] > 0)
+	benchmarkSink.Store(sums[0] > 0)
 }
 
 func genericPeakIntegers(n *uintptr) {
@@ -56,27 +57,26 @@ func genericPeakIntegers(n *uintptr) {
 			sums[i] += int32(int16(s))*int32(int16(*n)) + int32(int16(s>>16))*int32(int16(*n>>16))
 		}
 	}
-	genericPeakSum.Store(sums[0] > 0)
+	benchmarkSink.Store(sums[0] > 0)
 }
 
-// Peak measures, in about the time d, the peak throughput of the implementation
-// in use. gflops is how many billion floating-point operations per second the
-// given number of threads do together with all operands in registers. gigahertz
-// is the clock while all are busy, or 0 if the implementation has no loop to
-// measure it. Each is the best of a few measurements, because the result is an
-// upper bound.
+// Peak measures the peak throughput of the active instruction set, and takes about the duration d.
+// gflops is the total GFLOP/s of the given number of threads, with all operands in registers. gigahertz
+// is the clock frequency while all threads are busy, or 0 if the implementation cannot measure it. Each
+// result is the best of a few measurements, because it serves as an upper bound.
 func Peak(threads int, d time.Duration) (gflops, gigahertz float64) {
 	p := NewPool(threads)
 	defer p.Close()
 	loops := peaks.Active()
-	gflops = p.rate(d/2, loops.fma) * float64(loops.flops) / 1e9
+	gflops = p.repetitionsPerSecond(d/2, loops.fma) * float64(loops.flops) / 1e9
 	if loops.clock != nil {
-		gigahertz = p.rate(d/2, loops.clock) * float64(loops.cycles) / float64(threads) / 1e9
+		gigahertz = p.repetitionsPerSecond(d/2, loops.clock) * float64(loops.cycles) / float64(threads) / 1e9
 	}
 	return gflops, gigahertz
 }
 
-// IntegerPeak is Peak for the products of 16-bit integers, in billions of operations per second.
+// IntegerPeak is like Peak, but measures multiply-adds of 16-bit integers. It returns billions of
+// operations per second.
 func IntegerPeak(threads int, d time.Duration) float64 {
 	p := NewPool(threads)
 	defer p.Close()
@@ -85,12 +85,13 @@ func IntegerPeak(threads int, d time.Duration) float64 {
 	if loops.vnni != nil && cpu.X86.HasAVX512VNNI {
 		loop = loops.vnni
 	}
-	return p.rate(d, loop) * float64(2*loops.flops) / 1e9
+	return p.repetitionsPerSecond(d, loop) * float64(2*loops.flops) / 1e9
 }
 
-// rate returns how many repetitions of f all threads do per second.
-func (p *Pool) rate(d time.Duration, f func(n *uintptr)) float64 {
-	const measurements, calls = 5, 16 // a call is some microseconds long
+// repetitionsPerSecond runs the benchmark loop f on all threads for about the duration d. It returns the
+// loop's total repetitions per second in the best of several measurements.
+func (p *Pool) repetitionsPerSecond(d time.Duration, f func(n *uintptr)) float64 {
+	const measurements, calls = 5, 16 // each call of the benchmark loop takes a few microseconds
 	repetitions := uintptr(1000)
 	run := func(int) {
 		for range calls {

@@ -12,17 +12,17 @@ import (
 
 // IntegersPay reports whether this processor multiplies 16-bit integers faster than float32, with the
 // implementation in use. That holds for AVX2, and for AVX-512 with VNNI.
-func IntegersPay() bool { return gemm.IntegersFaster() }
+func IntegersPay() bool { return gemm.IntegersAreFaster() }
 
-// An IntegerConvolution is the plan of the forward pass of a 1×1 convolution in 16-bit integers. It
-// rounds the channels of each pixel, and the weights of each output, to multiples of 1/32700 of their
-// Euclidean length. With some hundred channels that is about as exact as float16. A pixel with
-// an infinity or a NaN gives NaN. A plan serves one caller at a time.
+// An IntegerConvolution computes the forward pass of a 1×1 convolution in 16-bit integers. It quantises
+// each pixel's vector of channels, and each output's vector of weights, to multiples of 1/32700 of the
+// vector's Euclidean norm. With a few hundred channels, that is about as accurate as float16. A pixel
+// that contains an infinity or a NaN gives NaN. An IntegerConvolution is not safe for concurrent use.
 //
 // Deprecated: only package nn needs it.
 type IntegerConvolution struct {
-	s    Conv
-	plan *direct.Correlation
+	shape Conv
+	plan  *direct.Correlation
 }
 
 // NewIntegerConvolution plans s. It returns nil unless s is a 1×1 convolution without stride, padding
@@ -30,37 +30,38 @@ type IntegerConvolution struct {
 //
 // Deprecated: only package nn needs it.
 func NewIntegerConvolution(s Conv) *IntegerConvolution {
-	must(s.Check())
+	panicOnError(s.Check())
 	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxDepth || s.C%16 != 0 || s.O%32 != 0 {
 		return nil
 	}
-	return &IntegerConvolution{s, direct.NewInteger(s.inner())}
+	return &IntegerConvolution{s, direct.NewInteger(s.toInternal())}
 }
 
 // Bytes returns how many bytes of memory the plan holds.
 func (c *IntegerConvolution) Bytes() int { return 4 * c.plan.Floats() }
 
-// Pack rounds the weights [O][C], and copies them into the plan.
+// Pack quantises the weights [O][C] to 16-bit integers, and copies them into the plan.
 func (c *IntegerConvolution) Pack(p *Pool, w []float32) {
-	tensor.Length("IntegerConvolution.Pack", "w", len(w), c.s.Weights())
-	c.plan.Pack(p.inner(), w)
+	tensor.Length("IntegerConvolution.Pack", "w", len(w), c.shape.Weights())
+	c.plan.Pack(p.threadPool(), w)
 }
 
-// Share is to an IntegerConvolution what Convolution.Share is to a Convolution.
+// Share makes c use the packed weights of from, another plan of the same convolution. See
+// Convolution.Share.
 func (c *IntegerConvolution) Share(from *IntegerConvolution) {
-	if c.s != from.s {
-		panic(fmt.Sprintf("kernels: IntegerConvolution.Share: %+v cannot use the weights of %+v", c.s, from.s))
+	if c.shape != from.shape {
+		panic(fmt.Sprintf("kernels: IntegerConvolution.Share: %+v cannot use the weights of %+v", c.shape, from.shape))
 	}
 	c.plan.Share(from.plan)
 }
 
 // Forward computes y[o] = b[o] + Σ x[c]·w[o][c] for each pixel of n examples. b is [O], or nil for no
-// bias. Both maps may be windows.
+// bias. x and y may be channel windows of wider maps.
 func (c *IntegerConvolution) Forward(p *Pool, n int, x Maps, b []float32, y Maps) {
 	const op = "IntegerConvolution.Forward"
-	pixels := n * c.s.H * c.s.W
-	x.check(op, "x", pixels, c.s.C)
-	y.check(op, "y", pixels, c.s.O)
-	e := tensor.Epilogue{Bias: padBias(op, p, c.s.O, b, true), Low: tensor.NoLow}
-	c.plan.Run(p.inner(), n, strips.Input{Maps: x.inner()}, e, strips.Sink{Maps: y.inner()})
+	pixels := n * c.shape.H * c.shape.W
+	x.checkSize(op, "x", pixels, c.shape.C)
+	y.checkSize(op, "y", pixels, c.shape.O)
+	e := tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, true), Low: tensor.NoLow}
+	c.plan.Run(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, e, strips.Sink{Maps: y.toInternal()})
 }

@@ -22,7 +22,7 @@ func layerNormResults(p *Pool, c, pixels, gap int, cuts []int, x, g []float32) [
 	n.Backward(p, pixels, cuts, scale, in, gy, gy, results[:c], results[c:])
 	for _, m := range []Maps{y, gy} {
 		for q := range all {
-			results = append(results, m.inner().From(q).V[:c]...)
+			results = append(results, m.toInternal().From(q).V[:c]...)
 		}
 	}
 	return results

@@ -12,293 +12,307 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A FullyConnected is the plan of a fully connected layer. It holds working memory that grows
-// to the largest batch seen, and serves one caller at a time. The weights [O][I] take up to
-// 400 MB, so each direction reads or writes them once, in place. Only small weights are packed
-// as a whole. Examples are rows: x is [N][I], y [N][O].
+// A FullyConnected is the execution plan of a fully connected layer. It holds scratch memory that grows
+// to the largest batch seen, and is not safe for concurrent use. The weights [O][I] take up to 400 MB,
+// so each pass reads or writes them once, in place. Only small weight matrices are packed completely.
+// Each example is a row: x is [N][I], and y is [N][O].
 //
-// Each direction is a GEMM with K blocks of 256 products, counted from the first. Forward
-// sums over i, BackwardData over o, and BackwardWeights over the examples of a micro-batch. A
-// block is one FMA chain from +0. The blocks are added in order to the bias, or else to the
-// first of them.
+// Each pass is a GEMM whose sums are cut into K blocks of 256 products, counted from the first product.
+// Forward sums over i, BackwardData over o, and BackwardWeights over the examples of a micro-batch. A K
+// block is one FMA chain from +0. The K blocks are added in order to the bias, or to the first K block if
+// there is no bias.
 type FullyConnected struct{ plan *linear.Plan }
 
 // NewFullyConnected plans the layer s, and panics if s.Check returns an error.
 func NewFullyConnected(s Linear) *FullyConnected {
-	must(s.Check())
+	panicOnError(s.Check())
 	return &FullyConnected{linear.New(linear.Shape(s))}
 }
 
 // Bytes returns how many bytes of memory the plan holds for n examples.
 func (l *FullyConnected) Bytes(n int) int { return l.plan.Bytes(n) }
 
-// Pack prepares the weights w for Forward, which also takes them as an argument. It packs them
-// if they are small. Call it again whenever w changes.
-func (l *FullyConnected) Pack(p *Pool, w []float32) { l.plan.Pack(p.inner(), w) }
+// Pack prepares the weights w for Forward, which also takes w as an argument. It packs the weights into
+// GEMM panels only if they are small. Call Pack again whenever w changes.
+func (l *FullyConnected) Pack(p *Pool, w []float32) { l.plan.Pack(p.threadPool(), w) }
 
-// Share is to a FullyConnected what Convolution.Share is to a Convolution.
+// Share makes l use the packed weights of from, another plan of the same layer. See Convolution.Share.
 func (l *FullyConnected) Share(from *FullyConnected) { l.plan.Share(from.plan) }
 
-// Forward computes y[n][o] = b[o] + Σ w[o][i]·x[n][i] for n examples. w must be that of the
-// last Pack. With relu, y is max(0, y). b is [O], or nil for no bias.
+// Forward computes y[n][o] = b[o] + Σ w[o][i]·x[n][i] for n examples. w must be the weights of the last
+// Pack. With relu, y is max(0, y). b is [O], or nil for no bias.
 func (l *FullyConnected) Forward(p *Pool, n int, x, w, b []float32, relu bool, y []float32) {
-	l.plan.Forward(p.inner(), n, x, w, b, relu, y)
+	l.plan.Forward(p.threadPool(), n, x, w, b, relu, y)
 }
 
 // BackwardData computes gx[n][i] = Σ gy[n][o]·w[o][i] for n examples.
 func (l *FullyConnected) BackwardData(p *Pool, n int, gy, w, gx []float32) {
-	l.plan.BackwardData(p.inner(), n, gy, w, gx)
+	l.plan.BackwardData(p.threadPool(), n, gy, w, gx)
 }
 
-// BackwardWeights computes gw[o][i] = Σ gy[n][o]·x[n][i] and gb[o] = Σ gy[n][o] over the
-// examples of each micro-batch, from cuts[m] to cuts[m+1]. Then it adds the micro-batches as
-// tree.Sum does, without those that are empty (cuts[m] == cuts[m+1]). len(cuts) is one more
-// than a power of two, and there is at least one example. gb is nil if there is no bias.
+// BackwardWeights computes gw[o][i] = Σ gy[n][o]·x[n][i] and gb[o] = Σ gy[n][o] over the examples of
+// each micro-batch m, from cuts[m] up to cuts[m+1]. Then it adds the non-empty micro-batches in the
+// fixed binary tree of tree.Sum. The number of micro-batches, len(cuts)−1, must be a power of two, and
+// there must be at least one example. gb is nil if there is no bias.
 func (l *FullyConnected) BackwardWeights(p *Pool, x, gy []float32, cuts []int, gw, gb []float32) {
-	l.plan.BackwardWeights(p.inner(), x, gy, cuts, gw, gb)
+	l.plan.BackwardWeights(p.threadPool(), x, gy, cuts, gw, gb)
 }
 
-// A LinearFactors is the gradient of a fully connected layer, given by its factors: the
-// layer's inputs x and output gradients gy. It is computed block by block where it is used,
-// and never stored as a whole:
+// A LinearFactors is the gradient of a fully connected layer in factored form. It holds the layer's
+// inputs x and output gradients gy, whose outer products sum to the gradient. Write and Apply compute
+// the gradient block by block, so the complete gradient is never stored:
 //
 //	g[o·I+i] = Σ gy[n][o]·x[n][i] / N    the weights [O][I]
-//	g[O·I+o] = Σ gy[n][o] / N            the bias behind them
+//	g[O·I+o] = Σ gy[n][o] / N            the bias, which follows the weights
 //
-// over N examples, with the same bits as FullyConnected.BackwardWeights. After Set, several
-// goroutines may call Write and Apply.
+// The sums are over N examples, and are bit-identical to those of FullyConnected.BackwardWeights. After
+// Set, several goroutines may call Write and Apply concurrently.
 type LinearFactors struct {
-	s      Linear
-	gemm   *gemm.Kernels
-	n      int
-	rows   []float32 // x and gy of example n begin at n·pitch
-	pitch  int
-	panel  int       // columns of x that stay in a first-level cache for many rows of weights
-	packed []float32 // x in panels [⌈I/panel⌉][n][panel], and what a vector reads beyond them
-	tile   int       // rows of weights that are summed at a time
-	ones   []float32
-	leaves []gemm.TreeLeaf
-	stack  int // floats
+	shape           Linear
+	gemm            *gemm.Kernels
+	numExamples     int
+	factorRows      []float32 // one row for each example: the layer's input x, then its output gradient gy
+	factorRowStride int
+	panelWidth      int       // columns of x in a packed panel, which stays in L1 for many weight rows
+	packedInputs    []float32 // x as [⌈I/panelWidth⌉][example][panelWidth], plus one vector of slack
+	tileRows        int       // rows of the weight gradient that one micro-kernel call computes
+	biasInputs      []float32 // a 1 for each example, so that the bias gradient is a GEMM too
+	leaves          []gemm.TreeLeaf
+	treeStackFloats int
 }
 
-// NewLinearFactors returns the gradient of the layer s. Call Set before using it.
+// NewLinearFactors returns an empty factored gradient for the layer s. Call Set before using it.
 func NewLinearFactors(s Linear) *LinearFactors {
-	must(s.Check())
-	return &LinearFactors{s: s, gemm: gemm.Active()}
+	panicOnError(s.Check())
+	return &LinearFactors{shape: s, gemm: gemm.Active()}
 }
 
-// Set sets the factors: rows has x, then gy, of each example, pitch floats apart. cuts are
-// those of BackwardWeights. rows must not change until the next Set.
+// Set sets the factors of the gradient. rows has one row for each example, pitch floats apart: the input
+// x, followed by the output gradient gy. cuts are the boundaries of the micro-batches. The caller must
+// not change rows until the next Set.
 func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	const op = "LinearFactors.Set"
-	f.n = tensor.LastCut(op, cuts)
-	tensor.AtLeast(op, "rows", len(rows), (f.n-1)*pitch+f.s.I+f.s.O)
-	f.rows, f.pitch, f.panel = rows, pitch, max(32, min(panelFloats/f.n, 128)&^15)
-	f.tile = f.gemm.TreeRows()
-	if f.n >= manyExamples {
-		f.tile = f.gemm.Rows
+	f.numExamples = tensor.LastCut(op, cuts)
+	tensor.CheckMinLength(op, "rows", len(rows), (f.numExamples-1)*pitch+f.shape.I+f.shape.O)
+	f.factorRows, f.factorRowStride, f.panelWidth = rows, pitch, max(32, min(targetPanelFloats/f.numExamples, 128)&^15)
+	f.tileRows = f.gemm.TreeTileRows()
+	if f.numExamples >= minExamplesForLargeTiles {
+		f.tileRows = f.gemm.Rows
 	}
 	f.leaves = gemm.TreeLeaves(f.leaves, cuts)
-	f.stack = gemm.TreeStack(cuts, f.gemm)
-	f.ones = floats.GrownAligned(f.ones, f.n)
-	for i := range f.ones {
-		f.ones[i] = 1
+	f.treeStackFloats = gemm.TreeStackFloats(cuts, f.gemm)
+	f.biasInputs = floats.GrownAligned(f.biasInputs, f.numExamples)
+	for i := range f.biasInputs {
+		f.biasInputs[i] = 1
 	}
-	panels := (f.s.I + f.panel - 1) / f.panel
-	f.packed = floats.GrownAligned(f.packed, panels*f.n*f.panel+tensor.VectorGroup)
+	panels := (f.shape.I + f.panelWidth - 1) / f.panelWidth
+	f.packedInputs = floats.GrownAligned(f.packedInputs, panels*f.numExamples*f.panelWidth+tensor.VectorGroup)
 	for i := range panels {
-		for n := range f.n {
-			x := rows[n*pitch:][:f.s.I]
-			copy(f.packed[(i*f.n+n)*f.panel:][:f.panel], x[i*f.panel:])
+		for n := range f.numExamples {
+			x := rows[n*pitch:][:f.shape.I]
+			copy(f.packedInputs[(i*f.numExamples+n)*f.panelWidth:][:f.panelWidth], x[i*f.panelWidth:])
 		}
 	}
 }
 
 const (
-	panelFloats = 4 << 10 // half of a first-level cache
-	// With this many examples the arithmetic takes longer than the memory of the parameters, and
-	// the largest tiles are the fastest. Panels have 32 columns then.
-	manyExamples = panelFloats / 32
-	// A block of sums, and what it updates, stay in a second-level cache.
-	blockTiles   = 12
-	blockColumns = 512
-	blockPitch   = blockColumns + tensor.VectorGroup // a vector may reach beyond the last column
+	// targetPanelFloats is the target size of one packed panel of a layer's inputs: half of an L1 cache.
+	// A much larger panel would be evicted between the tiles that reuse it.
+	targetPanelFloats = 4 << 10
+	// minExamplesForLargeTiles is the batch size from which a factored gradient uses the largest GEMM
+	// tiles. With so many examples, the arithmetic takes longer than loading the parameters. The packed
+	// panels then have 32 columns.
+	minExamplesForLargeTiles = targetPanelFloats / 32
+	// A factored gradient is expanded in blocks of up to tilesPerGradientBlock tiles of rows, and
+	// gradientBlockColumns columns. Such a block, and the parameters that it updates, fit the L2 cache.
+	tilesPerGradientBlock = 12
+	gradientBlockColumns  = 512
+	gradientBlockStride   = gradientBlockColumns + tensor.VectorGroup // leaves room for a vector store past the last column
 )
 
-// Write writes the gradient's elements from first on into dst.
+// Write computes len(dst) elements of the gradient, beginning at index first, and stores them in dst.
 func (f *LinearFactors) Write(dst []float32, first int) {
-	w := f.window(first)
-	w.gradient = dst
-	w.compute(first, first+len(dst))
-	w.release()
+	e := f.acquireExpander(first)
+	e.gradientDst = dst
+	e.expandRange(first, first+len(dst))
+	e.release()
 }
 
-// Apply updates n elements of params and of each slot, from element first on, with the
-// gradient's elements from at on.
+// Apply runs the optimizer r on n elements of params and of each optimizer slot, beginning at index
+// first. It computes the matching n elements of the gradient, beginning at index at, without storing
+// them.
 func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]float32, first, n, at int) {
-	w := f.window(at)
-	w.rule = r
-	w.update = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.s.I, GradPitch: blockPitch}
-	w.update.check("LinearFactors.Apply", first+n)
-	w.offset, w.end = first-at, first+n
-	if w.shift = w.n&(w.n-1) == 0 && s.Scale == 1; w.shift {
-		w.update.Scale = 1 / float32(w.n) // exact, as the division is
+	e := f.acquireExpander(at)
+	e.rule = r
+	e.updateBlock = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.shape.I, GradPitch: gradientBlockStride}
+	e.updateBlock.checkLengths("LinearFactors.Apply", first+n)
+	e.gradientToParamOffset, e.paramEndIndex = first-at, first+n
+	if e.scaleIncludesDivision = e.numExamples&(e.numExamples-1) == 0 && s.Scale == 1; e.scaleIncludesDivision {
+		e.updateBlock.Scale = 1 / float32(e.numExamples) // the batch size is a power of two, so this equals a division
 	}
-	w.compute(at, at+n)
-	w.release()
+	e.expandRange(at, at+n)
+	e.release()
 }
 
-// A factorsWindow computes some elements of a gradient, and writes them or updates
-// parameters with them. It works on blocks that stay in the cache.
-type factorsWindow struct {
+// A gradientExpander computes a range of a factored gradient (LinearFactors), in blocks that stay in the
+// cache. It either stores each block, or updates the parameters with it. One call of Write or Apply owns
+// the expander, and takes it from expanderPool.
+type gradientExpander struct {
 	*LinearFactors
-	first    int       // place of gradient's first element
-	gradient []float32 // to write; nil: update with rule
-	rule     Rule
-	update   Block
-	offset   int  // from an element's place in the gradient to its parameter's
-	end      int  // of the parameters to update
-	shift    bool // the update divides by the number of examples
+	firstGradientIndex    int       // index, in the layer's gradient, of gradientDst[0]
+	gradientDst           []float32 // receives the gradient; nil if rule updates the parameters instead
+	rule                  Rule
+	updateBlock           Block
+	gradientToParamOffset int  // added to a gradient index, it gives the index in updateBlock.Params
+	paramEndIndex         int  // index after the last parameter to update
+	scaleIncludesDivision bool // updateBlock.Scale already divides by the number of examples
 
-	gy, block, waiting []float32 // some outputs of all examples, a block's sums, and the stack of their trees
-	tree               gemm.TreeTile
-	args               elementwise.Rows
+	gy, blockSums, treeStack []float32 // packed output gradients; one block of the gradient; the tree sum's stack
+	tree                     gemm.TreeTile
+	loopArgs                 elementwise.Rows
 }
 
-var freeWindows = sync.Pool{New: func() any { return new(factorsWindow) }}
+var expanderPool = sync.Pool{New: func() any { return new(gradientExpander) }}
 
-func (f *LinearFactors) window(first int) *factorsWindow {
-	w := freeWindows.Get().(*factorsWindow)
-	w.LinearFactors, w.first = f, first
-	w.block = floats.GrownAligned(w.block, blockTiles*f.gemm.Rows*blockPitch)
-	w.waiting = floats.GrownAligned(w.waiting, f.stack)
-	return w
+func (f *LinearFactors) acquireExpander(first int) *gradientExpander {
+	e := expanderPool.Get().(*gradientExpander)
+	e.LinearFactors, e.firstGradientIndex = f, first
+	e.blockSums = floats.GrownAligned(e.blockSums, tilesPerGradientBlock*f.gemm.Rows*gradientBlockStride)
+	e.treeStack = floats.GrownAligned(e.treeStack, f.treeStackFloats)
+	return e
 }
 
-func (w *factorsWindow) release() {
-	*w = factorsWindow{gy: w.gy, block: w.block, waiting: w.waiting}
-	freeWindows.Put(w)
+func (e *gradientExpander) release() {
+	*e = gradientExpander{gy: e.gy, blockSums: e.blockSums, treeStack: e.treeStack}
+	expanderPool.Put(e)
 }
 
-// compute handles elements [low, high): weights, then biases.
-func (w *factorsWindow) compute(low, high int) {
-	weights := w.s.Weights()
+// expandRange computes the gradient elements [low, high), and stores or applies them. The weights come
+// first in the gradient, and the biases follow.
+func (e *gradientExpander) expandRange(low, high int) {
+	weights := e.shape.Weights()
 	if low < min(high, weights) {
-		w.weights(low, min(high, weights))
+		e.expandWeights(low, min(high, weights))
 	}
-	w.biases(max(low, weights)-weights, high-weights)
+	e.expandBiases(max(low, weights)-weights, high-weights)
 }
 
-// weights handles the weights [low, high). It sums the first and the last row whole, with the
-// others: separately, each would read all of x for one row of sums.
-func (w *factorsWindow) weights(low, high int) {
-	in := w.s.I
-	blocks := split.Even((high-1)/in+1-low/in, blockTiles*w.gemm.TreeRows())
+// expandWeights computes the weight gradients [low, high), and stores or applies them. If the range
+// starts or ends within a row, it still computes that complete row together with the others. A separate
+// pass would read all inputs x for only one row.
+func (e *gradientExpander) expandWeights(low, high int) {
+	in := e.shape.I
+	blocks := split.Even((high-1)/in+1-low/in, tilesPerGradientBlock*e.gemm.TreeTileRows())
 	for i := range blocks.Parts {
 		o, rows := blocks.Part(i)
 		o += low / in
-		w.gather(o, rows)
-		for column := 0; column < in; column += blockColumns {
-			width := min(blockColumns, in-column)
-			w.sums(o, rows, column, width)
-			w.useWithin(low, high, o*in+column, rows, width)
+		e.packOutputGradients(o, rows)
+		for column := 0; column < in; column += gradientBlockColumns {
+			width := min(gradientBlockColumns, in-column)
+			e.computeBlock(o, rows, column, width)
+			e.emitBlockWithin(low, high, o*in+column, rows, width)
 		}
 	}
 }
 
-// useWithin uses those elements of the block that are in [low, high). at is the place of the
-// block's first element.
-func (w *factorsWindow) useWithin(low, high, at, rows, width int) {
+// emitBlockWithin stores or applies those elements of the computed gradient block whose indices are in
+// [low, high). at is the index of the block's first element in the layer's gradient.
+func (e *gradientExpander) emitBlockWithin(low, high, at, rows, width int) {
 	for r := 0; r < rows; {
-		row := at + r*w.s.I
+		row := at + r*e.shape.I
 		first, end, count := max(row, low), min(row+width, high), 1
 		if end-first == width {
-			count = min(rows-r, (high-end)/w.s.I+1)
+			count = min(rows-r, (high-end)/e.shape.I+1)
 		}
 		if first < end {
-			w.use(w.block[r*blockPitch+first-row:], first, count, end-first)
+			e.writeOrApply(e.blockSums[r*gradientBlockStride+first-row:], first, count, end-first)
 		}
 		r += count
 	}
 }
 
-// gather makes the output gradients of each tile contiguous.
-func (w *factorsWindow) gather(o, rows int) {
-	w.gy = floats.GrownAligned(w.gy, w.n*rows)
-	tiles := split.Even(rows, w.tile)
+// packOutputGradients copies the output gradients of some output features, beginning with feature o, to
+// e.gy. Each GEMM tile's part becomes contiguous, as [example][tile row].
+func (e *gradientExpander) packOutputGradients(o, rows int) {
+	e.gy = floats.GrownAligned(e.gy, e.numExamples*rows)
+	tiles := split.Even(rows, e.tileRows)
 	for q := range tiles.Parts {
 		r, n := tiles.Part(q)
-		gemm.GatherColumns(w.gy[w.n*r:], n, w.rows[w.s.I+o+r:], w.pitch, w.n)
+		gemm.GatherColumns(e.gy[e.numExamples*r:], n, e.factorRows[e.shape.I+o+r:], e.factorRowStride, e.numExamples)
 	}
 }
 
-// sums computes a block, panel by panel of x. Each tile prefetches a share of the next panel.
-func (w *factorsWindow) sums(o, rows, column, width int) {
-	tiles := split.Even(rows, w.tile)
-	share := (4*w.panel + tiles.Parts - 1) / tiles.Parts // bytes for each example
+// computeBlock computes a block of the weight gradient into blockSums, one packed panel of the inputs at
+// a time. Each tile prefetches a share of the next panel.
+func (e *gradientExpander) computeBlock(o, rows, column, width int) {
+	tiles := split.Even(rows, e.tileRows)
+	share := (4*e.panelWidth + tiles.Parts - 1) / tiles.Parts // bytes of the next panel that one tile prefetches per example
 	for end := column + width; column < end; {
-		i := column % w.panel
-		n := min(w.panel-i, end-column)
-		x := w.packed[(column-i)*w.n+i:]
+		i := column % e.panelWidth
+		n := min(e.panelWidth-i, end-column)
+		x := e.packedInputs[(column-i)*e.numExamples+i:]
 		for q := range tiles.Parts {
 			r, count := tiles.Part(q)
-			w.tree.Next, w.tree.NextStep = uintptr(w.n*(4*w.panel+q*share)), uintptr(share)
-			w.sum((o+r)*w.s.I+column, w.gy[w.n*r:], count, x, w.panel, w.block[r*blockPitch+width-(end-column):], n)
+			e.tree.Next, e.tree.NextStep = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
+			e.computeTile((o+r)*e.shape.I+column, e.gy[e.numExamples*r:], count, x, e.panelWidth, e.blockSums[r*gradientBlockStride+width-(end-column):], n)
 		}
 		column += n
 	}
 }
 
-// biases handles the biases of outputs [low, high), as a row whose inputs are all 1.
-func (w *factorsWindow) biases(low, high int) {
+// expandBiases computes the bias gradients of the outputs [low, high), and stores or applies them. It
+// treats the biases as one more row of weights, whose inputs are all 1.
+func (e *gradientExpander) expandBiases(low, high int) {
 	for low < high {
-		w.gy = floats.GrownAligned(w.gy, w.n*blockColumns)
-		width := min(high-low, blockColumns)
-		for n := range w.n {
-			copy(w.gy[n*blockColumns:][:width], w.rows[n*w.pitch+w.s.I+low:])
+		e.gy = floats.GrownAligned(e.gy, e.numExamples*gradientBlockColumns)
+		width := min(high-low, gradientBlockColumns)
+		for n := range e.numExamples {
+			copy(e.gy[n*gradientBlockColumns:][:width], e.factorRows[n*e.factorRowStride+e.shape.I+low:])
 		}
-		at := w.s.Weights() + low
-		w.sum(at, w.ones, 1, w.gy, blockColumns, w.block, width)
-		w.use(w.block, at, 1, width)
+		at := e.shape.Weights() + low
+		e.computeTile(at, e.biasInputs, 1, e.gy, gradientBlockColumns, e.blockSums, width)
+		e.writeOrApply(e.blockSums, at, 1, width)
 		low += width
 	}
 }
 
-// sum computes a tile, whose first element is at, from a, [n][rows], and b, whose rows are
-// pitch apart. It also writes up to the next multiple of a vector behind the last column.
-func (w *factorsWindow) sum(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
-	w.tree = gemm.TreeTile{
+// computeTile computes the GEMM tile c = aᵀ·b of the gradient. at is the gradient index of the tile's
+// first element. a is [example][rows], and the rows of b are pitch floats apart. The micro-kernel also
+// writes past the last column of c, up to the end of a vector.
+func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
+	e.tree = gemm.TreeTile{
 		A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * rows),
 		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * pitch),
-		C: unsafe.Pointer(&c[0]), CRow: 4 * blockPitch,
-		Leaves: unsafe.Pointer(&w.leaves[0]), Count: uintptr(len(w.leaves)), Stack: unsafe.Pointer(&w.waiting[0]),
-		Next: w.tree.Next, NextStep: w.tree.NextStep,
+		C: unsafe.Pointer(&c[0]), CRow: 4 * gradientBlockStride,
+		Leaves: unsafe.Pointer(&e.leaves[0]), Count: uintptr(len(e.leaves)), Stack: unsafe.Pointer(&e.treeStack[0]),
+		Next: e.tree.Next, NextStep: e.tree.NextStep,
 	}
-	// A row that is summed whole may reach beyond the parameters.
-	if first := at + w.offset; w.rule != nil && first >= 0 && first+width <= w.end {
-		w.tree.AheadRow = uintptr(4 * w.s.I)
-		w.tree.Ahead[0] = unsafe.Pointer(&w.update.Params[first])
-		if len(w.update.Slots) > 0 {
-			w.tree.Ahead[1] = unsafe.Pointer(&w.update.Slots[0][first])
+	// Prefetch the parameters that the tile will update. A row that is computed completely may extend
+	// past the parameters of this call, and is then not prefetched.
+	if first := at + e.gradientToParamOffset; e.rule != nil && first >= 0 && first+width <= e.paramEndIndex {
+		e.tree.AheadRow = uintptr(4 * e.shape.I)
+		e.tree.Ahead[0] = unsafe.Pointer(&e.updateBlock.Params[first])
+		if len(e.updateBlock.Slots) > 0 {
+			e.tree.Ahead[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
 		}
 	}
-	w.gemm.Tree(&w.tree, rows, (width+tensor.VectorGroup-1)&^(tensor.VectorGroup-1))
+	e.gemm.RunTreeTile(&e.tree, rows, (width+tensor.VectorGroup-1)&^(tensor.VectorGroup-1))
 }
 
-// use divides a part of the block by the number of examples, and writes it or updates with it.
-// at is the place of its first element.
-func (w *factorsWindow) use(sums []float32, at, count, width int) {
-	r, block := &w.args, unsafe.Pointer(&sums[0])
-	*r = elementwise.Rows{X: block, XRow: 4 * blockPitch, Y: block, YRow: 4 * blockPitch, Rows: uintptr(count), N: uintptr(width)}
-	r.S[0] = float32(w.n)
-	if w.rule == nil {
-		r.Y, r.YRow = unsafe.Pointer(&w.gradient[at-w.first]), uintptr(4*w.s.I)
+// writeOrApply divides count rows of gradient sums by the number of examples. It then stores them in
+// gradientDst, or updates the parameters with them. at is the gradient index of the first sum.
+func (e *gradientExpander) writeOrApply(sums []float32, at, count, width int) {
+	r, block := &e.loopArgs, unsafe.Pointer(&sums[0])
+	*r = elementwise.Rows{X: block, XRow: 4 * gradientBlockStride, Y: block, YRow: 4 * gradientBlockStride, Rows: uintptr(count), N: uintptr(width)}
+	r.S[0] = float32(e.numExamples)
+	if e.rule == nil {
+		r.Y, r.YRow = unsafe.Pointer(&e.gradientDst[at-e.firstGradientIndex]), uintptr(4*e.shape.I)
 	}
-	if !w.shift {
+	if !e.scaleIncludesDivision {
 		r.Apply(elementwise.OpDivide)
 	}
-	if w.rule != nil {
-		w.update.Rows, w.update.Len, w.update.First, w.update.Grad = count, width, at+w.offset, sums
-		w.rule.Update(&w.update)
+	if e.rule != nil {
+		e.updateBlock.Rows, e.updateBlock.Len, e.updateBlock.First, e.updateBlock.Grad = count, width, at+e.gradientToParamOffset, sums
+		e.rule.Update(&e.updateBlock)
 	}
 }

@@ -22,7 +22,7 @@ import (
 // and is rounded to float32. gx is [N][classes], or nil if it is not needed. It
 // may be logits.
 func SoftmaxCrossEntropy(p *Pool, classes int, logits []float32, labels []int32, losses []float64, gx []float32) (hits Hits) {
-	return p.losses("SoftmaxCrossEntropy", lossJob{f: crossEntropy}, classes, logits, labels, losses, gx)
+	return p.runLossJob("SoftmaxCrossEntropy", lossJob{lossFunc: crossEntropy}, classes, logits, labels, losses, gx)
 }
 
 // SmoothedCrossEntropy returns SoftmaxCrossEntropy for smoothed labels (Szegedy et al.,
@@ -32,21 +32,20 @@ func SoftmaxCrossEntropy(p *Pool, classes int, logits []float32, labels []int32,
 //
 // so losses[n] = log(S) − Σ t[j]·z[j] and gx[n][j] = exp(z[j])/S − t[j].
 func SmoothedCrossEntropy(smoothing float32) func(p *Pool, classes int, logits []float32, labels []int32, losses []float64, gx []float32) Hits {
-	job := lossJob{f: smoothed(smoothing).crossEntropy}
+	job := lossJob{lossFunc: labelSmoothing(smoothing).crossEntropy}
 	return func(p *Pool, classes int, logits []float32, labels []int32, losses []float64, gx []float32) Hits {
-		return p.losses("SmoothedCrossEntropy", job, classes, logits, labels, losses, gx)
+		return p.runLossJob("SmoothedCrossEntropy", job, classes, logits, labels, losses, gx)
 	}
 }
 
-// An exampleLoss returns the loss of one example with the outputs x. If gx is
-// not nil, it writes the gradient of the loss there. gx may be x. scratch is as
-// long as x.
-type exampleLoss func(x []float32, label int, scratch []float64, gx []float32) (loss float64)
+// An exampleLossFunc returns the loss of one example from the network's outputs x. If gx is not nil, it
+// writes the gradient of the loss to gx, which may be the same memory as x. scratch is as long as x.
+type exampleLossFunc func(x []float32, label int, scratch []float64, gx []float32) (loss float64)
 
-// losses runs j, of which the caller has set f and least, or binary, on all examples. The
-// predicted class is that of the greatest output, or of the least, and the
-// first of equal ones.
-func (p *Pool) losses(op string, j lossJob, classes int, x []float32, labels []int32, losses []float64, gx []float32) (hits Hits) {
+// runLossJob checks the arguments, and computes the losses and gradients of all examples on the pool. The
+// caller has set either j.lossFunc and j.lowestWins, or j.binaryTargets. The predicted class has the
+// greatest output, or the smallest with lowestWins. Ties go to the first class.
+func (p *Pool) runLossJob(op string, j lossJob, classes int, x []float32, labels []int32, losses []float64, gx []float32) (hits Hits) {
 	if classes < 1 {
 		panic(fmt.Sprintf("kernels: %s: %d classes", op, classes))
 	}
@@ -57,68 +56,71 @@ func (p *Pool) losses(op string, j lossJob, classes int, x []float32, labels []i
 		tensor.Length(op, "gx", len(gx), len(x))
 	}
 	limit := classes
-	if j.binary.Sets != nil {
-		limit = len(j.binary.Sets)
+	if j.binaryTargets.Sets != nil {
+		limit = len(j.binaryTargets.Sets)
 	}
 	for i, l := range labels {
 		if l < 0 || int(l) >= limit {
 			panic(fmt.Sprintf("kernels: %s: label %d of example %d is not below %d", op, l, i, limit))
 		}
 	}
-	p.inner().Reserve(2 * classes)
-	j.classes, j.batch = classes, max(1, lossOutputs/classes)
+	p.threadPool().Reserve(2 * classes)
+	j.classes, j.examplesPerTask = classes, max(1, lossOutputsPerTask/classes)
 	j.x, j.gx, j.labels, j.losses = x, gx, labels, losses
-	tasks, kept := (n+j.batch-1)/j.batch, lossJobs.Of(p.inner().Caller())
-	j.hits = floats.Grown(kept.hits, tasks)
-	*kept = j
-	p.inner().Run(tasks, kept)
-	for _, h := range j.hits {
+	tasks, job := (n+j.examplesPerTask-1)/j.examplesPerTask, lossJobs.Of(p.threadPool().Caller())
+	j.hitsByTask = floats.Grown(job.hitsByTask, tasks)
+	*job = j
+	p.threadPool().Run(tasks, job)
+	for _, h := range j.hitsByTask {
 		hits.Add(h)
 	}
-	*kept = lossJob{hits: j.hits}
+	*job = lossJob{hitsByTask: j.hitsByTask}
 	return hits
 }
 
-// lossOutputs is about how many outputs a task of a loss has.
-const lossOutputs = 512
+// lossOutputsPerTask is about how many network outputs one thread pool task of a loss handles. Much
+// smaller tasks would cost more to schedule than to compute. Much larger tasks would leave threads idle.
+const lossOutputsPerTask = 512
 
-// lossJob is the job of the losses.
+// A lossJob is the thread pool job that computes a loss function for a batch. Each task handles a range
+// of examples.
 type lossJob struct {
-	f      exampleLoss
-	least  bool          // the predicted class has the least output
-	binary BinaryTargets // takes the place of f if that is nil
+	lossFunc      exampleLossFunc
+	lowestWins    bool          // the predicted class is the one with the smallest output
+	binaryTargets BinaryTargets // the targets of binary cross-entropy, used if lossFunc is nil
 
-	classes int
-	batch   int // examples of a task
-	x, gx   []float32
-	labels  []int32
-	losses  []float64
-	hits    []Hits // one for each task
+	classes         int
+	examplesPerTask int
+	x, gx           []float32
+	labels          []int32
+	losses          []float64
+	hitsByTask      []Hits
 }
 
 var lossJobs = threads.NewLocal[lossJob]()
 
 func (j *lossJob) Do(th *threads.Thread, task int) {
-	scratch := doubles(th.Space(2 * j.classes))
+	scratch := reinterpretAsFloat64(th.Space(2 * j.classes))
 	var hits Hits
-	for i := task * j.batch; i < min((task+1)*j.batch, len(j.labels)); i++ {
+	for i := task * j.examplesPerTask; i < min((task+1)*j.examplesPerTask, len(j.labels)); i++ {
 		x, label := tensor.Plane(j.x, i, j.classes), int(j.labels[i])
 		var gx []float32
 		if j.gx != nil {
 			gx = tensor.Plane(j.gx, i, j.classes)
 		}
-		if j.f == nil {
-			j.losses[i] = j.binary.loss(x, label, gx, &hits)
+		if j.lossFunc == nil {
+			j.losses[i] = j.binaryTargets.exampleLoss(x, label, gx, &hits)
 			continue
 		}
-		hits.count(x, label, j.least)
-		j.losses[i] = j.f(x, label, scratch, gx)
+		hits.countExample(x, label, j.lowestWins)
+		j.losses[i] = j.lossFunc(x, label, scratch, gx)
 	}
-	j.hits[task] = hits
+	j.hitsByTask[task] = hits
 }
 
-// exponentials writes exp(x[j] − top) to exps, where top is the greatest of x, and adds them up.
-func exponentials(x []float32, exps []float64) (top, sum float64) {
+// shiftedExponentials writes exp(x[j] − top) to exps, where top is the maximum of x. It returns top and
+// the sum of the exponentials, which is the denominator of the softmax.
+func shiftedExponentials(x []float32, exps []float64) (top, sum float64) {
 	greatest := x[0]
 	for _, v := range x {
 		if v > greatest {
@@ -135,7 +137,7 @@ func exponentials(x []float32, exps []float64) (top, sum float64) {
 }
 
 func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
-	top, sum := exponentials(x, exps)
+	top, sum := shiftedExponentials(x, exps)
 	at := float64(x[label])
 	if gx != nil {
 		for j, e := range exps[:len(gx)] {
@@ -146,11 +148,11 @@ func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 
 	return fmath.Log(sum) - (at - top)
 }
 
-// smoothed is the share of the target that is spread over all classes.
-type smoothed float64
+// labelSmoothing is the share of the target probability that is spread evenly over all classes.
+type labelSmoothing float64
 
-func (s smoothed) crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
-	top, sum := exponentials(x, exps)
+func (s labelSmoothing) crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
+	top, sum := shiftedExponentials(x, exps)
 	loss, spread := fmath.Log(sum), float64(s)/float64(len(x))
 	for j, v := range x {
 		target := spread
@@ -165,33 +167,32 @@ func (s smoothed) crossEntropy(x []float32, label int, exps []float64, gx []floa
 	return loss
 }
 
-// doubles returns the memory of v, whose length is even, as float64.
-func doubles(v []float32) []float64 {
+// reinterpretAsFloat64 returns the memory of v, whose length is even, as float64.
+func reinterpretAsFloat64(v []float32) []float64 {
 	return unsafe.Slice((*float64)(unsafe.Pointer(unsafe.SliceData(v))), len(v)/2)
 }
 
-// Hits counts examples by the rank of their label's output. The best output is
-// the greatest, or the least with losses whose outputs are penalties. Top1 ≤
-// Top5.
+// Hits counts the top-1 and top-5 correct examples, so Top1 ≤ Top5. The best output is the greatest one,
+// or the smallest one for losses whose outputs are penalties.
 type Hits struct {
-	Top1 int // the label's output is the best, and the first of equal ones
-	Top5 int // fewer than 5 outputs are better than the label's
+	Top1 int // examples whose label has the best output; ties go to the first class
+	Top5 int // examples in which fewer than 5 outputs are better than the label's
 }
 
-// Add adds the counts of other.
+// Add adds the top-1 and top-5 counts of other to h.
 func (h *Hits) Add(other Hits) {
 	h.Top1 += other.Top1
 	h.Top5 += other.Top5
 }
 
-// count counts one example with the outputs x.
-func (h *Hits) count(x []float32, label int, least bool) {
+// countExample updates the top-1 and top-5 counts for one example, whose network outputs are x.
+func (h *Hits) countExample(x []float32, label int, lowestWins bool) {
 	best, better := 0, 0
 	for i, v := range x {
-		if beats(v, x[best], least) {
+		if isBetterOutput(v, x[best], lowestWins) {
 			best = i
 		}
-		if beats(v, x[label], least) {
+		if isBetterOutput(v, x[label], lowestWins) {
 			better++
 		}
 	}
@@ -203,14 +204,18 @@ func (h *Hits) count(x []float32, label int, least bool) {
 	}
 }
 
-// beats reports whether output v is better than w.
-func beats(v, w float32, least bool) bool { return least && v < w || !least && v > w }
+// isBetterOutput reports whether the network output v ranks above w: v is greater, or with lowestWins
+// smaller.
+func isBetterOutput(v, w float32, lowestWins bool) bool {
+	return lowestWins && v < w || !lowestWins && v > w
+}
 
-// BinaryTargets turn an example's label into a target for each class.
+// BinaryTargets describes how BinaryCrossEntropy turns an example's label into a target for each class.
 type BinaryTargets struct {
-	// Sets has the classes of each label, in ascending order. If it is nil, a label is its only class.
+	// Sets[label] lists the positive classes of a multi-label example, in ascending order. If Sets is
+	// nil, the label itself is the only positive class.
 	Sets [][]int32
-	// Positive has a weight for each class, like pos_weight in PyTorch. nil means 1.
+	// Positive weights the positive term of each class's loss, like pos_weight in PyTorch. nil means 1.
 	Positive []float32
 	// Smoothing moves the targets towards ½, as label_smoothing in Keras.
 	Smoothing float32
@@ -228,11 +233,13 @@ func BinaryCrossEntropy(p *Pool, classes int, logits []float32, labels []int32, 
 	if t.Positive != nil {
 		tensor.Length("BinaryCrossEntropy", "positive weights", len(t.Positive), classes)
 	}
-	return p.losses("BinaryCrossEntropy", lossJob{binary: t}, classes, logits, labels, losses, gx)
+	return p.runLossJob("BinaryCrossEntropy", lossJob{binaryTargets: t}, classes, logits, labels, losses, gx)
 }
 
-// loss is an exampleLoss that also counts the example.
-func (t *BinaryTargets) loss(x []float32, label int, gx []float32, hits *Hits) (loss float64) {
+// exampleLoss returns the binary cross-entropy of one example with the logits x, and writes the gradient
+// to gx unless gx is nil. If the example's classes are all predicted correctly, it counts the example in
+// hits.
+func (t *BinaryTargets) exampleLoss(x []float32, label int, gx []float32, hits *Hits) (loss float64) {
 	set := []int32{int32(label)}
 	if t.Sets != nil {
 		set = t.Sets[label]
@@ -276,7 +283,7 @@ func (t *BinaryTargets) loss(x []float32, label int, gx []float32, hits *Hits) (
 // It computes in float64, over j in order. gy is then rounded to float32. The
 // arguments and the result are as in SoftmaxCrossEntropy.
 func SquaredDistance(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.losses("SquaredDistance", lossJob{f: squaredDistance}, classes, y, labels, losses, gy)
+	return p.runLossJob("SquaredDistance", lossJob{lossFunc: squaredDistance}, classes, y, labels, losses, gy)
 }
 
 func squaredDistance(y []float32, label int, _ []float64, gy []float32) (loss float64) {
@@ -293,21 +300,21 @@ func squaredDistance(y []float32, label int, _ []float64, gy []float32) (loss fl
 	return loss
 }
 
-// The outputs of these losses are penalties: the smaller, the likelier the class. They are
-// from LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to document
-// recognition", 1998, section II.C. The predicted class has the least penalty, and is the
-// first of equal ones. Everything else is as in SoftmaxCrossEntropy.
+// The following losses treat the network's outputs as penalties: the smaller the output, the likelier
+// the class. They are from LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
+// document recognition", 1998, section II.C. The predicted class has the smallest penalty, and ties go
+// to the first class. The arguments and results are otherwise those of SoftmaxCrossEntropy.
 
-// RightPenalty computes, for each example n of penalties y [N][classes], the penalty of its
-// label l (equation 8):
+// RightPenalty computes LeNet-5's simplest loss (equation 8 of LeCun et al., 1998): the penalty of the
+// correct class. For each example n with the label l and the penalties y [N][classes], it computes
 //
 //	losses[n] = y[l]
 //	gy[n][j]  = 1 if j = l, else 0
 func RightPenalty(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.losses("RightPenalty", lossJob{f: rightPenalty, least: true}, classes, y, labels, losses, gy)
+	return p.runLossJob("RightPenalty", lossJob{lossFunc: labelPenalty, lowestWins: true}, classes, y, labels, losses, gy)
 }
 
-func rightPenalty(y []float32, label int, _ []float64, gy []float32) float64 {
+func labelPenalty(y []float32, label int, _ []float64, gy []float32) float64 {
 	loss := float64(y[label])
 	if gy != nil {
 		clear(gy)
@@ -316,33 +323,34 @@ func rightPenalty(y []float32, label int, _ []float64, gy []float32) float64 {
 	return loss
 }
 
-// RubbishPenalty is the constant j of equation 9 (DiscriminativePenalty): the penalty of an
-// image that shows no class at all. The paper calls it a positive constant and gives no
-// number. A competing penalty far above it is not pushed up any further, and the right one is
-// pulled down until it is well below. The codes of two digits are 40 to 200 apart.
+// RubbishPenalty is the penalty of the "rubbish" class in DiscriminativePenalty, for an image that shows
+// no class at all. It is the constant j in equation 9 of LeCun et al., 1998, who only say that it is
+// positive. Training does not raise a wrong class's penalty that is already far above it, and lowers the
+// correct class's penalty until that is well below it. For scale: LeNet-5's target codes of two digits
+// have a squared distance of 40 to 200.
 const RubbishPenalty = 1
 
-// DiscriminativePenalty computes the maximum a posteriori criterion (equation 9) for each
-// example n of penalties y [N][classes] with the label l:
+// DiscriminativePenalty computes LeNet-5's maximum a posteriori loss (equation 9 of LeCun et al., 1998).
+// For each example n with the label l and the penalties y [N][classes], it computes
 //
 //	losses[n] = y[l] + log(S)
 //	gy[n][j]  = (1 if j = l, else 0) − exp(−y[j])/S
 //
-// where S = exp(−RubbishPenalty) + Σ exp(−y[j]) over all classes, including l. It computes in
-// float64, with exponents relative to the least penalty, and sums over j in order. gy is then
-// rounded to float32.
+// where S = exp(−RubbishPenalty) + Σ exp(−y[j]) over all classes, including l. It computes in float64,
+// with exponents relative to the smallest penalty, and sums over j in order. gy is then rounded to
+// float32.
 func DiscriminativePenalty(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.losses("DiscriminativePenalty", lossJob{f: discriminativePenalty, least: true}, classes, y, labels, losses, gy)
+	return p.runLossJob("DiscriminativePenalty", lossJob{lossFunc: discriminativePenalty, lowestWins: true}, classes, y, labels, losses, gy)
 }
 
 func discriminativePenalty(y []float32, label int, exps []float64, gy []float32) float64 {
-	least := float32(RubbishPenalty)
+	minPenalty := float32(RubbishPenalty)
 	for _, v := range y {
-		if v < least {
-			least = v
+		if v < minPenalty {
+			minPenalty = v
 		}
 	}
-	low, at := float64(least), float64(y[label])
+	low, at := float64(minPenalty), float64(y[label])
 	sum := fmath.Exp(low - RubbishPenalty)
 	for j, v := range y {
 		e := fmath.Exp(low - float64(v))

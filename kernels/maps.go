@@ -6,62 +6,62 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is
-// V[p·Pitch+c], where p counts the pixels of all examples in row-major order. Pitch, the
-// stride between pixels, is the number of channels, or more if the maps are a window of the
-// channels of other maps, as in a branch of an inception block.
+// Maps are the feature maps of some examples in NHWC order. Channel c of pixel p is V[p·Pitch+c], where p
+// counts the pixels of all examples in row-major order. Pitch is the stride between pixels, in floats. It
+// equals the number of channels, unless the maps are a channel window: a range of the channels of wider
+// maps, as in a branch of an Inception block.
 type Maps struct {
 	V     []float32
 	Pitch int
 }
 
-// Window returns the maps from channel first on, with the pitch of m.
-func (m Maps) Window(first int) Maps { return Maps(m.inner().Window(first)) }
+// Window returns a view of m that begins at channel first. The view shares m's memory and pixel stride.
+func (m Maps) Window(first int) Maps { return Maps(m.toInternal().Window(first)) }
 
-func (m Maps) inner() tensor.Maps { return tensor.Maps(m) }
+func (m Maps) toInternal() tensor.Maps { return tensor.Maps(m) }
 
-func (m Maps) check(op, name string, pixels, c int) { m.inner().Check(op, name, pixels, c) }
+func (m Maps) checkSize(op, name string, pixels, c int) { m.toInternal().Check(op, name, pixels, c) }
 
-// Floats returns n zeros, aligned to the size of a cache line and of the widest vectors.
+// Floats allocates n zeros, aligned to the size of a cache line and of the widest SIMD vectors.
 func Floats(n int) []float32 { return floats.Aligned(n) }
 
 // AddMaps computes sum += x for c channels of each pixel.
 func AddMaps(p *Pool, pixels, c int, x, sum Maps) {
 	const op = "AddMaps"
-	x.check(op, "x", pixels, c)
-	sum.check(op, "sum", pixels, c)
-	elementwise.AddMaps(p.inner(), pixels, c, x.inner(), sum.inner())
+	x.checkSize(op, "x", pixels, c)
+	sum.checkSize(op, "sum", pixels, c)
+	elementwise.AddMaps(p.threadPool(), pixels, c, x.toInternal(), sum.toInternal())
 }
 
 // MultiplyMaps computes y = x·factors for c channels of each pixel. y may be x.
 func MultiplyMaps(p *Pool, pixels, c int, x, factors, y Maps) {
 	const op = "MultiplyMaps"
-	x.check(op, "x", pixels, c)
-	factors.check(op, "factors", pixels, c)
-	y.check(op, "y", pixels, c)
-	elementwise.Run(p.inner(), elementwise.OpMultiply, pixels, c, x.inner(), factors.inner(), y.inner())
+	x.checkSize(op, "x", pixels, c)
+	factors.checkSize(op, "factors", pixels, c)
+	y.checkSize(op, "y", pixels, c)
+	elementwise.Run(p.threadPool(), elementwise.OpMultiply, pixels, c, x.toInternal(), factors.toInternal(), y.toInternal())
 }
 
 // CopyMaps copies c channels of each pixel of x to y.
 func CopyMaps(p *Pool, pixels, c int, x, y Maps) {
 	const op = "CopyMaps"
-	x.check(op, "x", pixels, c)
-	y.check(op, "y", pixels, c)
-	elementwise.CopyMaps(p.inner(), pixels, c, x.inner(), y.inner())
+	x.checkSize(op, "x", pixels, c)
+	y.checkSize(op, "y", pixels, c)
+	elementwise.CopyMaps(p.threadPool(), pixels, c, x.toInternal(), y.toInternal())
 }
 
-// NCHWToMaps copies x, [N][C][H][W] with n examples and H·W pixels, to y.
+// NCHWToMaps converts n examples from NCHW order in x to NHWC order in y. pixels is H·W.
 func NCHWToMaps(p *Pool, n, c, pixels int, x []float32, y Maps) {
 	const op = "NCHWToMaps"
 	tensor.Length(op, "x", len(x), n*c*pixels)
-	y.check(op, "y", n*pixels, c)
-	elementwise.Transpose(p.inner(), n, c, pixels, x, y.inner(), true)
+	y.checkSize(op, "y", n*pixels, c)
+	elementwise.Transpose(p.threadPool(), n, c, pixels, x, y.toInternal(), true)
 }
 
-// MapsToNCHW copies x to y, [N][C][H][W] with n examples and H·W pixels.
+// MapsToNCHW converts n examples from NHWC order in x to NCHW order in y. pixels is H·W.
 func MapsToNCHW(p *Pool, n, c, pixels int, x Maps, y []float32) {
 	const op = "MapsToNCHW"
-	x.check(op, "x", n*pixels, c)
+	x.checkSize(op, "x", n*pixels, c)
 	tensor.Length(op, "y", len(y), n*c*pixels)
-	elementwise.Transpose(p.inner(), n, c, pixels, y, x.inner(), false)
+	elementwise.Transpose(p.threadPool(), n, c, pixels, y, x.toInternal(), false)
 }

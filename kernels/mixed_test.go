@@ -82,7 +82,7 @@ func withoutBias(s Conv) Conv {
 	return s
 }
 
-// The shapes have tiles of every height, narrow last panels, odd numbers of pixels, several pieces and
+// The shapes have tiles of every height, narrow last panels, odd numbers of pixels, several K blocks and
 // blocks, and Winograd's tiles over the edges.
 var mixedConvs = []struct {
 	s      Conv

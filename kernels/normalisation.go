@@ -8,23 +8,24 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Norm describes a normalisation of examples with C channels and Pixels pixels.
+// Norm describes a batch or group normalisation of examples with C channels and Pixels pixels.
 type Norm struct {
 	C, Pixels int
-	// Groups is 0 for batch normalisation, which measures each channel over a micro-batch.
-	// Otherwise it divides the channels, and each group is measured over one example.
+	// Groups is 0 for batch normalisation, which computes the statistics of each channel over a
+	// micro-batch. Otherwise it is the number of groups of a group normalisation, and must divide C.
 	Groups  int
 	Epsilon float32 // added to the variance
 }
 
-// A Normalisation is the plan of a batch or group normalisation, with the sum and the
-// activation that follow it:
+// A Normalisation computes a batch or group normalisation, fused with the addition of a residual input z
+// and with the activation that follows:
 //
 //	y = activation((x − mean) · scale[c] / √(variance + Epsilon) + shift[c] + z)
 //
-// Each direction passes twice over a unit, which is a micro-batch or an example: once for the
-// sums and once for the result. Pieces of at most 256 terms are summed in float32, and added
-// in float64 in their order. A plan serves one caller at a time.
+// The statistics are those of a micro-batch, or of one example for group normalisation. The forward and
+// the backward pass each read that data twice: once for the sums, and once for the result. Blocks of at
+// most 256 terms are summed in float32, and the blocks are added in order in float64. A Normalisation is
+// not safe for concurrent use.
 type Normalisation struct{ plan *norm.Normalisation }
 
 // NewNormalisation plans the normalisation s.
@@ -35,42 +36,47 @@ func NewNormalisation(s Norm) *Normalisation {
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
 func (n *Normalisation) Bytes(cuts []int) int { return n.plan.Bytes(cuts) }
 
-// Forward computes y for the micro-batches with the boundaries cuts. scale is [C], or nil for
-// ones. z is empty if there is no sum. All maps may be windows.
+// Forward computes the normalised and activated output y. cuts are the boundaries of the micro-batches.
+// scale is [C], or nil for ones. z is the residual input, or empty if there is none. All maps may be
+// channel windows of wider maps.
 func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x, z, y Maps) {
-	n.plan.Forward(p.inner(), cuts, scale, shift, c.inner(), x.inner(), z.inner(), y.inner())
+	n.plan.Forward(p.threadPool(), cuts, scale, shift, c.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
 }
 
-// Backward follows a Forward with the same c, x and z. It replaces gy by the gradient of
-// z, and writes the gradient of x to gx unless gx is empty. With add it adds the latter to gx.
-// gx may be gy.
+// Backward computes the normalisation's backward pass, after a Forward with the same c, x and z. It
+// overwrites the output gradient gy with the gradient of the residual input z. Unless gx is empty, it
+// writes the gradient of x to gx, or with add it adds the gradient to gx. gx may be the same memory as
+// gy.
 func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	n.plan.Backward(p.inner(), c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
+	n.plan.Backward(p.threadPool(), c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
-// BackwardGiven is Backward for a batch normalisation with frozen running statistics, which forward
-// has applied. The gradient of x then depends on no sum, so it passes only once over the maps.
+// BackwardGiven is like Backward, but for a batch normalisation with frozen running statistics. forward
+// is the Channelwise that has applied these statistics. The gradient of x then depends on no sum over
+// the batch, so BackwardGiven reads the feature maps only once.
 func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	n.plan.BackwardGiven(p.inner(), cuts, forward.plan, variance, c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
+	n.plan.BackwardGiven(p.threadPool(), cuts, forward.plan, variance, c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
-// Gradients follows Backward or BackwardGiven. It writes the gradients of scale and shift, with the micro-batches
-// added as tree.Sum does. gscale may be nil.
+// Gradients writes the gradients of scale and shift. Call it after Backward or BackwardGiven. It adds the
+// micro-batches in the fixed tree of tree.Sum. gscale may be nil.
 func (n *Normalisation) Gradients(gscale, gshift []float32) { n.plan.Gradients(gscale, gshift) }
 
-// Statistics follows the Forward of a batch normalisation. It multiplies the mean and the
-// unbiased variance of each micro-batch by its number of examples, and adds the micro-batches
-// as tree.Sum does. A single value has no variance: it counts with the assumed one.
+// Statistics writes the sums from which the caller updates a batch normalisation's running statistics.
+// Call it after Forward. It multiplies the mean and the unbiased variance of each micro-batch by the
+// number of its examples, and adds the micro-batches in the fixed tree of tree.Sum. A micro-batch with a
+// single value for each channel has no variance, so it contributes the variance in assumed.
 func (n *Normalisation) Statistics(assumed, mean, variance []float32) {
 	n.plan.Statistics(assumed, mean, variance)
 }
 
-// Channelwise is the plan of a function of each value with constants for each channel:
+// A Channelwise applies a per-channel affine transform, adds a residual input z, and applies an
+// activation:
 //
 //	y = activation(FMA(x − mean[c], scale[c], shift[c]) + z)
 //
-// It computes activations, residual sums, and normalisation by known statistics. It serves
-// one caller at a time.
+// It serves for activations, residual additions, and normalisation with known statistics. It is not safe
+// for concurrent use.
 type Channelwise struct{ plan *norm.Channelwise }
 
 // NewChannelwise returns the plan for c channels, with mean and shift 0 and the same scale for
@@ -79,33 +85,37 @@ func NewChannelwise(c int, scale float32) *Channelwise {
 	return &Channelwise{norm.NewChannelwise(c, scale)}
 }
 
-// Set copies the constants of the channels into the plan.
+// Set copies the mean, scale and shift of each channel into the plan.
 func (w *Channelwise) Set(mean, scale, shift []float32) { w.plan.Set(mean, scale, shift) }
 
-// Forward computes y. z is empty if there is no sum. All maps may be windows, and y may be x.
+// Forward computes y = activation(affine(x) + z). z is the residual input, or empty if there is none. All
+// maps may be channel windows of wider maps. y may be the same memory as x.
 func (w *Channelwise) Forward(p *Pool, pixels int, c FusedActivation, x, z, y Maps) {
-	w.plan.Forward(p.inner(), pixels, c.inner(), x.inner(), z.inner(), y.inner())
+	w.plan.Forward(p.threadPool(), pixels, c.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
 }
 
-// Backward replaces gy by the gradient of z, and writes the gradient of x to gx unless gx is
-// empty. With add it adds the latter to gx. gx may be gy.
+// Backward overwrites the output gradient gy with the gradient of the residual input z. Unless gx is
+// empty, it writes the gradient of x to gx, or with add it adds the gradient to gx. gx may be the same
+// memory as gy.
 func (w *Channelwise) Backward(p *Pool, pixels int, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	w.plan.Backward(p.inner(), pixels, c.inner(), x.inner(), z.inner(), gy.inner(), gx.inner(), add)
+	w.plan.Backward(p.threadPool(), pixels, c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
-// A Gate is the plan of a product of maps with a factor for each example n and channel c:
+// A Gate multiplies feature maps by a factor for each example n and channel c. It then adds a residual
+// input z, and applies an activation:
 //
 //	y = activation(x·factors[n][c] + z)
 //
-// It serves squeeze-and-excitation and stochastic depth. The length of an argument [N][C] gives the
-// number of examples. All maps may be windows. It serves one caller at a time.
+// It serves squeeze-and-excitation and stochastic depth. The methods derive the number of examples from
+// the length of their [N][C] argument. All maps may be channel windows of wider maps. A Gate is not safe
+// for concurrent use.
 //
-// A sum over the pixels of an example is cut into pieces that follow from its geometry. Within a
-// piece, each of the pixels that lie side by side in a row of vectors has its own chain. These
-// chains are added in order, and then the pieces.
+// A sum over the pixels of an example is cut into blocks that depend only on the example's shape. Where
+// several pixels lie side by side in a row of vectors, each of these positions has its own running sum
+// within a block. The running sums are added in order, and then the blocks are added in order.
 type Gate struct{ plan *norm.Gate }
 
-// NewGate returns the plan for examples with c channels and some pixels.
+// NewGate returns a Gate for examples with c channels and the given number of pixels.
 func NewGate(c, pixels int) *Gate {
 	return &Gate{norm.NewGate(c, pixels)}
 }
@@ -113,35 +123,39 @@ func NewGate(c, pixels int) *Gate {
 // Bytes returns how many bytes of memory the plan holds for n examples.
 func (g *Gate) Bytes(n int) int { return g.plan.Bytes(n) }
 
-// Means computes means[n][c] = Σ x / pixels.
-func (g *Gate) Means(p *Pool, x Maps, means []float32) { g.plan.Means(p.inner(), x.inner(), means) }
+// Means computes the global average pooling of x: means[n][c] = Σ x / pixels.
+func (g *Gate) Means(p *Pool, x Maps, means []float32) {
+	g.plan.Means(p.threadPool(), x.toInternal(), means)
+}
 
-// Forward computes y. z is empty if there is no sum. y may be x.
+// Forward computes y = activation(x·factors + z). z is the residual input, or empty if there is none. y
+// may be the same memory as x.
 func (g *Gate) Forward(p *Pool, factors []float32, a FusedActivation, x, z, y Maps) {
-	g.plan.Forward(p.inner(), factors, a.inner(), x.inner(), z.inner(), y.inner())
+	g.plan.Forward(p.threadPool(), factors, a.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
 }
 
-// BackwardFactors replaces gy by the gradient of z. Unless gfactors is nil, it then computes
-// gfactors[n][c] = Σ gy·x.
+// BackwardFactors overwrites the output gradient gy with the gradient of the residual input z. Unless
+// gfactors is nil, it then computes the gradient of the factors, gfactors[n][c] = Σ gy·x.
 func (g *Gate) BackwardFactors(p *Pool, factors []float32, a FusedActivation, x, z, gy Maps, gfactors []float32) {
-	g.plan.BackwardFactors(p.inner(), factors, a.inner(), x.inner(), z.inner(), gy.inner(), gfactors)
+	g.plan.BackwardFactors(p.threadPool(), factors, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gfactors)
 }
 
-// BackwardData computes gx = FMA(gy, factors[n][c], lifts[n][c]) from the gradient of z. With add it
-// adds that to gx. lifts is nil for zeros. gx may be gy.
+// BackwardData computes the input gradient gx = FMA(gy, factors[n][c], lifts[n][c]). gy is the gradient
+// that BackwardFactors has left. lifts is an offset for each example and channel, or nil for zeros. With
+// add, the result is added to gx. gx may be the same memory as gy.
 func (g *Gate) BackwardData(p *Pool, factors, lifts []float32, gy Maps, gx Sink, add bool) {
-	g.plan.BackwardData(p.inner(), factors, lifts, gy.inner(), gx.inner(), add)
+	g.plan.BackwardData(p.threadPool(), factors, lifts, gy.toInternal(), gx.toStripSink(), add)
 }
 
-// A LayerNormalisation is the plan of a normalisation of each pixel over its c channels:
+// A LayerNormalisation normalises each pixel over its c channels:
 //
 //	h = (x − mean) / √(variance + epsilon)
 //	y = FMA(h, scale[c], shift[c])
 //
-// Its sums run along a pixel. To have the same bits with vectors of any width, each is 16 sums:
-// channel c belongs to sum c mod 16. These are uncut chains, and a fixed tree adds them.
-// The variance is measured around the mean, in a second pass over the pixel.
-// A plan serves one caller at a time.
+// Its sums run over the channels of a pixel. To be bit-identical for every vector width, each sum
+// consists of 16 partial sums: channel c belongs to partial sum c mod 16. The partial sums are not cut
+// into blocks, and a fixed tree adds them. The variance is computed around the mean, in a second pass
+// over the pixel. A LayerNormalisation is not safe for concurrent use.
 type LayerNormalisation struct{ plan *norm.LayerNormalisation }
 
 // NewLayerNormalisation plans the normalisation of pixels with c channels.
@@ -149,13 +163,14 @@ func NewLayerNormalisation(c int, epsilon float32) *LayerNormalisation {
 	return &LayerNormalisation{norm.NewLayerNormalisation(c, epsilon)}
 }
 
-// Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
-// Each example has that many pixels.
+// Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts. pixels
+// is the number of pixels of one example.
 func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int { return n.plan.Bytes(pixels, cuts) }
 
-// Forward computes y for that many pixels. Both maps may be windows.
+// Forward normalises the given number of pixels of x, and writes them to y. x and y may be channel
+// windows of wider maps.
 func (n *LayerNormalisation) Forward(p *Pool, pixels int, scale, shift []float32, x, y Maps) {
-	n.plan.Forward(p.inner(), pixels, scale, shift, x.inner(), y.inner())
+	n.plan.Forward(p.threadPool(), pixels, scale, shift, x.toInternal(), y.toInternal())
 }
 
 // Backward computes, with a = gy·scale[c] and means over the channels of a pixel,
@@ -164,22 +179,23 @@ func (n *LayerNormalisation) Forward(p *Pool, pixels int, scale, shift []float32
 //	gscale[c] = Σ gy·h
 //	gshift[c] = Σ gy
 //
-// Each example has the given number of pixels. The last two sums are in float32 within a piece of
-// a micro-batch's pixels. The pieces are added in float64 in their order, and the micro-batches
-// as tree.Sum does. All maps may be windows, and gx may be gy.
+// pixels is the number of pixels of one example. gscale and gshift are summed in float32 within each
+// block of a micro-batch's pixels. The blocks are added in order in float64, and the micro-batches in
+// the fixed tree of tree.Sum. All maps may be channel windows of wider maps. gx may be the same memory
+// as gy.
 func (n *LayerNormalisation) Backward(p *Pool, pixels int, cuts []int, scale []float32, x, gy, gx Maps, gscale, gshift []float32) {
-	n.plan.Backward(p.inner(), pixels, cuts, scale, x.inner(), gy.inner(), gx.inner(), gscale, gshift)
+	n.plan.Backward(p.threadPool(), pixels, cuts, scale, x.toInternal(), gy.toInternal(), gx.toInternal(), gscale, gshift)
 }
 
 // LRN is local response normalisation across channels (Krizhevsky, Sutskever and Hinton,
 // "ImageNet classification with deep convolutional neural networks", 2012). As in PyTorch,
 // alpha is divided by Size.
 type LRN struct {
-	Size           int // channels in each sum
+	Size           int // number of neighbouring channels over which each value is normalised
 	Alpha, Beta, K float32
 }
 
-// Check returns an error if a number is out of its range.
+// Check returns an error if Size, Alpha, Beta or K is out of range.
 func (l LRN) Check() error {
 	switch {
 	case l.Size < 1:
@@ -202,10 +218,10 @@ func (l LRN) Check() error {
 // in float64, with the functions of fmath.
 func LRNForward(p *Pool, l LRN, pixels, c int, x, y Maps) {
 	const op = "LRNForward"
-	must(l.Check())
-	x.check(op, "x", pixels, c)
-	y.check(op, "y", pixels, c)
-	norm.RunLRN(p.inner(), norm.LRN(l), pixels, c, x.inner(), tensor.Maps{}, y.inner())
+	panicOnError(l.Check())
+	x.checkSize(op, "x", pixels, c)
+	y.checkSize(op, "y", pixels, c)
+	norm.RunLRN(p.threadPool(), norm.LRN(l), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
 }
 
 // LRNBackward computes, from the input x and the gradient gy, with d and its power as in
@@ -219,9 +235,9 @@ func LRNForward(p *Pool, l LRN, pixels, c int, x, y Maps) {
 // gy.
 func LRNBackward(p *Pool, l LRN, pixels, c int, x, gy, gx Maps) {
 	const op = "LRNBackward"
-	must(l.Check())
-	x.check(op, "x", pixels, c)
-	gy.check(op, "gy", pixels, c)
-	gx.check(op, "gx", pixels, c)
-	norm.RunLRN(p.inner(), norm.LRN(l), pixels, c, x.inner(), gy.inner(), gx.inner())
+	panicOnError(l.Check())
+	x.checkSize(op, "x", pixels, c)
+	gy.checkSize(op, "gy", pixels, c)
+	gx.checkSize(op, "gx", pixels, c)
+	norm.RunLRN(p.threadPool(), norm.LRN(l), pixels, c, x.toInternal(), gy.toInternal(), gx.toInternal())
 }

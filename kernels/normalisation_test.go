@@ -31,7 +31,7 @@ func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap i
 	n.Gradients(all[:s.C], all[s.C:])
 	for _, m := range []Maps{y, gy, gx} {
 		for q := range pixels {
-			all = append(all, m.inner().From(q).V[:s.C]...)
+			all = append(all, m.toInternal().From(q).V[:s.C]...)
 		}
 	}
 	return all
@@ -55,7 +55,7 @@ func TestNormalisationHasOneResult(t *testing.T) {
 			check(Norm{C: 64, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, sum)
 		}
 	}
-	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, FusedActivation{Kind: FusedReLU}, true) // several pieces
+	check(Norm{C: 64, Pixels: 170, Epsilon: 1e-5}, FusedActivation{Kind: FusedReLU}, true) // several K blocks
 }
 
 // TestVarianceFarFromZero: plain sums of squares in float32 would lose all its digits.

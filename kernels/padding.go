@@ -7,19 +7,19 @@ import (
 	"convoy/kernels/internal/remap"
 )
 
-// A PadMode says which values a border has, as in torch.nn.functional.pad.
+// A PadMode selects the values that fill the padding, as the mode of torch.nn.functional.pad does.
 type PadMode int
 
-// The comments show the row abc with two more pixels on each side.
+// The padding modes. Each comment shows the row abc with two pixels of padding on each side.
 const (
-	PadZeros     PadMode = iota // 00abc00
-	PadReflect                  // cbabcba
-	PadReplicate                // aaabccc
-	PadCircular                 // bcabcab
+	PadZeros     PadMode = iota // pads with zeros: 00abc00
+	PadReflect                  // mirrors at the edge pixel: cbabcba
+	PadReplicate                // repeats the edge pixel: aaabccc
+	PadCircular                 // wraps around: bcabcab
 )
 
-// Pad2D is a border around one example [C][H][W]. A negative side crops. As in PyTorch, PadCircular crops
-// before it pads, and the other modes afterwards.
+// Pad2D describes the padding of one example [C][H][W]. A negative amount crops that side. As in PyTorch,
+// PadCircular crops before it pads, and the other modes crop after they pad.
 type Pad2D struct {
 	C, H, W                  int
 	Top, Bottom, Left, Right int
@@ -40,91 +40,95 @@ func (s Pad2D) Check() error {
 	case s.Mode < PadZeros || s.Mode > PadCircular:
 		return fmt.Errorf("unknown padding mode %d", s.Mode)
 	}
-	if err := cmp.Or(s.rows().check("rows"), s.columns().check("columns")); err != nil {
+	if err := cmp.Or(s.verticalAxis().check("rows"), s.horizontalAxis().check("columns")); err != nil {
 		return err
 	}
-	return within(maxValues, "its output", smallerInput, s.C, s.OutH(), s.OutW())
+	return checkSizeLimit(maxExampleValues, "its output", smallerInputAdvice, s.C, s.OutH(), s.OutW())
 }
 
-// A border is a Pad2D along one axis.
-type border struct {
-	before, size, after int
-	mode                PadMode
+// An axisPadding describes the padding of a Pad2D along one axis, vertical or horizontal.
+type axisPadding struct {
+	padBefore, inputSize, padAfter int
+	mode                           PadMode
 }
 
-func (s Pad2D) rows() border    { return border{s.Top, s.H, s.Bottom, s.Mode} }
-func (s Pad2D) columns() border { return border{s.Left, s.W, s.Right, s.Mode} }
+func (s Pad2D) verticalAxis() axisPadding   { return axisPadding{s.Top, s.H, s.Bottom, s.Mode} }
+func (s Pad2D) horizontalAxis() axisPadding { return axisPadding{s.Left, s.W, s.Right, s.Mode} }
 
-// kept is the number of positions that are not cropped.
-func (b border) kept() int { return min(b.before, 0) + b.size + min(b.after, 0) }
+// uncroppedSize returns how many input positions remain after negative padding has cropped the axis.
+func (p axisPadding) uncroppedSize() int {
+	return min(p.padBefore, 0) + p.inputSize + min(p.padAfter, 0)
+}
 
-func (b border) check(unit string) error {
-	switch widest := max(b.before, b.after); {
-	case b.kept() < 1:
-		return fmt.Errorf("it crops all %d %s: crop fewer, or take larger images", b.size, unit)
-	case b.mode == PadReflect && widest >= b.size:
-		return fmt.Errorf("it reflects %d of %d %s: pad by at most %d, or take larger images", widest, b.size, unit, b.size-1)
-	case b.mode == PadCircular && widest > b.kept():
-		return fmt.Errorf("it wraps %d of %d %s around: pad by at most %[2]d, or take larger images", widest, b.kept(), unit)
+func (p axisPadding) check(unit string) error {
+	switch widest := max(p.padBefore, p.padAfter); {
+	case p.uncroppedSize() < 1:
+		return fmt.Errorf("it crops all %d %s: crop fewer, or take larger images", p.inputSize, unit)
+	case p.mode == PadReflect && widest >= p.inputSize:
+		return fmt.Errorf("it reflects %d of %d %s: pad by at most %d, or take larger images", widest, p.inputSize, unit, p.inputSize-1)
+	case p.mode == PadCircular && widest > p.uncroppedSize():
+		return fmt.Errorf("it wraps %d of %d %s around: pad by at most %[2]d, or take larger images", widest, p.uncroppedSize(), unit)
 	}
 	return nil
 }
 
-// sources returns the positions that the border repeats at a distance before the input, and after it.
-func (b border) sources(distance int) (before, after int) {
-	switch b.mode {
+// sourcePositions returns the input positions that are copied into the padding, at the given distance
+// before the input's start and after its end.
+func (p axisPadding) sourcePositions(distance int) (before, after int) {
+	switch p.mode {
 	case PadReflect:
-		return distance, b.size - 1 - distance
+		return distance, p.inputSize - 1 - distance
 	case PadCircular:
-		first := max(-b.before, 0)
-		return first + b.kept() - distance, first + distance - 1
+		first := max(-p.padBefore, 0)
+		return first + p.uncroppedSize() - distance, first + distance - 1
 	}
-	return 0, b.size - 1
+	return 0, p.inputSize - 1
 }
 
-func (b border) axis() remap.Axis {
-	a := remap.Axis{Source: b.size, Size: b.before + b.size + b.after, Step: 1}
+func (p axisPadding) remapAxis() remap.Axis {
+	a := remap.Axis{SourceSize: p.inputSize, CopySize: p.padBefore + p.inputSize + p.padAfter, SourceStep: 1}
 	var runs []remap.Run
-	for distance := b.before; b.mode != PadZeros && distance > 0; distance-- {
-		from, _ := b.sources(distance)
-		runs = append(runs, remap.Run{To: b.before - distance, From: from, N: 1})
+	for distance := p.padBefore; p.mode != PadZeros && distance > 0; distance-- {
+		from, _ := p.sourcePositions(distance)
+		runs = append(runs, remap.Run{DstStart: p.padBefore - distance, SrcStart: from, Length: 1})
 	}
-	runs = append(runs, a.Inside(-b.before)...)
-	for distance := 1; b.mode != PadZeros && distance <= b.after; distance++ {
-		_, from := b.sources(distance)
-		runs = append(runs, remap.Run{To: b.before + b.size - 1 + distance, From: from, N: 1})
+	runs = append(runs, a.ClippedRun(-p.padBefore)...)
+	for distance := 1; p.mode != PadZeros && distance <= p.padAfter; distance++ {
+		_, from := p.sourcePositions(distance)
+		runs = append(runs, remap.Run{DstStart: p.padBefore + p.inputSize - 1 + distance, SrcStart: from, Length: 1})
 	}
-	a.Copies = [][]remap.Run{runs}
+	a.RunsByCopy = [][]remap.Run{runs}
 	return a
 }
 
-// A Padding is the plan of a Pad2D. All its maps may be windows of wider maps.
+// A Padding pads or crops feature maps as a Pad2D describes. All maps may be channel windows of wider
+// maps.
 type Padding struct {
-	s      Pad2D
-	pixels remap.Map
+	shape    Pad2D
+	pixelMap remap.Map
 }
 
 // NewPadding plans s, and panics if s.Check returns an error.
 func NewPadding(s Pad2D) *Padding {
-	must(s.Check())
-	return &Padding{s, remap.Map{C: s.C, Rows: s.rows().axis(), Columns: s.columns().axis()}}
+	panicOnError(s.Check())
+	return &Padding{s, remap.Map{C: s.C, Rows: s.verticalAxis().remapAxis(), Columns: s.horizontalAxis().remapAxis()}}
 }
 
-// Forward computes y[oh][ow] = x[oh−Top][ow−Left] for n examples. The mode says what x is outside of
-// the image.
+// Forward computes y[oh][ow] = x[oh−Top][ow−Left] for n examples. The PadMode defines the values of x
+// outside of the image.
 func (d *Padding) Forward(p *Pool, n int, x, y Maps) {
-	d.check("Padding.Forward", n, x, y)
-	d.pixels.Gather(p.inner(), n, x.inner(), y.inner())
+	d.checkSizes("Padding.Forward", n, x, y)
+	d.pixelMap.Gather(p.threadPool(), n, x.toInternal(), y.toInternal())
 }
 
-// Backward computes gx[ih][iw] = Σ gy[oh][ow] over the copies of the pixel, in row-major order from +0.
-// With add, the sum is added to gx.
+// Backward computes the gradient of the padding, gx[ih][iw] = Σ gy[oh][ow]. The sum is over all output
+// pixels that copy the input pixel, in row-major order from +0. With add, the sum is added to gx.
 func (d *Padding) Backward(p *Pool, n int, gy, gx Maps, add bool) {
-	d.check("Padding.Backward", n, gx, gy)
-	d.pixels.Scatter(p.inner(), n, gy.inner(), gx.inner(), add)
+	d.checkSizes("Padding.Backward", n, gx, gy)
+	d.pixelMap.Scatter(p.threadPool(), n, gy.toInternal(), gx.toInternal(), add)
 }
 
-func (d *Padding) check(op string, n int, in, out Maps) {
-	in.check(op, "the input", n*d.s.H*d.s.W, d.s.C)
-	out.check(op, "the output", n*d.s.OutH()*d.s.OutW(), d.s.C)
+func (d *Padding) checkSizes(op string, n int, in, out Maps) {
+	in.checkSize(op, "the input", n*d.shape.H*d.shape.W, d.shape.C)
+	out.checkSize(op, "the output", n*d.shape.OutH()*d.shape.OutW(), d.shape.C)
 }

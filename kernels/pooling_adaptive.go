@@ -13,11 +13,11 @@ import (
 type AdaptivePool2D struct {
 	C, H, W    int
 	OutH, OutW int
-	Max        bool // it takes the maximum, not the mean
+	Max        bool // selects max pooling instead of average pooling
 }
 
-// AdaptiveWindow returns the inputs [low, high) of output i along an axis. As in PyTorch, they are
-// ⌊i·inputs/outputs⌋ and ⌈(i+1)·inputs/outputs⌉.
+// AdaptiveWindow returns the input positions [low, high) that adaptive pooling combines into output i
+// along one axis. As in PyTorch, low is ⌊i·inputs/outputs⌋ and high is ⌈(i+1)·inputs/outputs⌉.
 func AdaptiveWindow(i, inputs, outputs int) (low, high int) {
 	return pooling.AdaptiveWindow(i, inputs, outputs)
 }
@@ -28,21 +28,23 @@ func (s AdaptivePool2D) Check() error {
 		return fmt.Errorf("adaptive pooling of %d×%d×%d (C×H×W) to %d×%d: each must be at least 1", s.C, s.H, s.W, s.OutH, s.OutW)
 	}
 	return cmp.Or(
-		within(maxElements, "its input", smallerInput, s.C, s.H, s.W),
-		within(maxValues, "its output", "take a smaller size, or fewer channels before it", s.C, s.OutH, s.OutW))
+		checkSizeLimit(maxTensorElements, "its input", smallerInputAdvice, s.C, s.H, s.W),
+		checkSizeLimit(maxExampleValues, "its output", "take a smaller size, or fewer channels before it", s.C, s.OutH, s.OutW))
 }
 
-// ArgBytes is the length of arg for one example. It is 0 for means.
+// ArgBytes returns the size of one example's argmax buffer (the argument arg). It is 0 for average
+// pooling.
 func (s AdaptivePool2D) ArgBytes() int { return pooling.Adaptive(s).ArgBytes() }
 
-// Regular returns the Pool2D with the same windows, if there is one. Its kernels are faster.
+// Regular returns the ordinary pooling that has the same windows as the adaptive pooling s, if there is
+// one. Ordinary pooling is faster.
 func (s AdaptivePool2D) Regular() (Pool2D, bool) {
-	kh, strideH, rows := regularWindows(s.H, s.OutH)
-	kw, strideW, columns := regularWindows(s.W, s.OutW)
+	kh, strideH, rows := uniformKernelAndStride(s.H, s.OutH)
+	kw, strideW, columns := uniformKernelAndStride(s.W, s.OutW)
 	return Pool2D{C: s.C, H: s.H, W: s.W, KH: kh, KW: kw, StrideH: strideH, StrideW: strideW}, rows && columns
 }
 
-func regularWindows(inputs, outputs int) (kernel, stride int, ok bool) {
+func uniformKernelAndStride(inputs, outputs int) (kernel, stride int, ok bool) {
 	_, kernel = AdaptiveWindow(0, inputs, outputs)
 	stride = max(inputs/outputs, 1)
 	for i := range outputs {
@@ -53,24 +55,26 @@ func regularWindows(inputs, outputs int) (kernel, stride int, ok bool) {
 	return kernel, stride, true
 }
 
-// AdaptivePoolForward computes each window of n examples as MaxPoolForward or AvgPoolForward does. It
-// writes the positions of the maxima to arg, which may be nil if no backward pass follows.
+// AdaptivePoolForward computes adaptive max or average pooling for n examples. It pools each window as
+// MaxPoolForward or AvgPoolForward does. It writes the positions of the maxima to arg, which may be nil
+// if no backward pass follows.
 func AdaptivePoolForward(p *Pool, s AdaptivePool2D, n int, x, y Maps, arg []uint8) {
 	s.run("AdaptivePoolForward", p, n, x, y, arg, false)
 }
 
-// AdaptivePoolBackward gives the gradient of each output to its maximum, or in equal shares to its window.
-// Each input sums its terms in the row-major order of the outputs, from +0 and without cuts.
+// AdaptivePoolBackward computes the input gradient of adaptive pooling. Each output's gradient goes to
+// the input that was its maximum, or in equal shares to all inputs of its window. Each input sums its
+// terms in the row-major order of the outputs, in one uncut sum from +0.
 func AdaptivePoolBackward(p *Pool, s AdaptivePool2D, n int, gy Maps, arg []uint8, gx Maps) {
 	s.run("AdaptivePoolBackward", p, n, gx, gy, arg, true)
 }
 
 func (s AdaptivePool2D) run(op string, p *Pool, n int, in, out Maps, arg []uint8, backward bool) {
-	must(s.Check())
-	in.check(op, "the input", n*s.H*s.W, s.C)
-	out.check(op, "the output", n*s.OutH*s.OutW, s.C)
+	panicOnError(s.Check())
+	in.checkSize(op, "the input", n*s.H*s.W, s.C)
+	out.checkSize(op, "the output", n*s.OutH*s.OutW, s.C)
 	if arg != nil || backward {
 		tensor.Length(op, "arg", len(arg), n*s.ArgBytes())
 	}
-	pooling.Adaptive(s).Run(p.inner(), n, in.inner(), out.inner(), arg, backward)
+	pooling.Adaptive(s).Run(p.threadPool(), n, in.toInternal(), out.toInternal(), arg, backward)
 }

@@ -11,86 +11,88 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Positions is the plan of a vision transformer's position embedding. It turns maps of h×w patches
-// with c channels into 1 + h·w tokens:
+// Positions computes a vision transformer's class token and position embedding. It turns feature maps of
+// h×w patches with c channels into 1 + h·w tokens:
 //
 //	y[0]   = class + embedding[0]
 //	y[1+p] = x[p] + resized[p]
 //
-// embedding is [1 + side²][c]. resized is its square of side×side positions, interpolated to h×w
-// as by PyTorch's interpolate with mode bicubic. A plan serves one caller at a time.
+// embedding is [1 + side²][c]. resized is the embedding's grid of side×side positions, interpolated to
+// h×w as by PyTorch's interpolate with mode bicubic. A Positions is not safe for concurrent use.
 type Positions struct {
-	c, h, w, side int
-	table         []float32 // what is added to each token
-	row           []float64 // one token's sums
-	totals        split.ExampleSums
-	x, y          tensor.Maps // of the current call
+	c, h, w, embeddingSide int
+	tokenEmbeddings        []float32 // [token][c]: the resized embedding, with the class token added to row 0
+	tokenSums              []float64 // float64 accumulators for the channels of one token
+	treeSum                split.ExampleSums
+	x, y                   tensor.Maps // the input and output of the running Forward call
 }
 
-// NewPositions plans the embedding of h×w patches.
+// NewPositions plans the position embedding of h×w patches with c channels. The learned embedding has a
+// grid of side×side positions.
 func NewPositions(c, h, w, side int) *Positions {
 	if min(c, h, w, side) < 1 {
 		panic(fmt.Sprintf("kernels: positions of %d×%d patches with %d channels, from a side of %d", h, w, c, side))
 	}
-	return &Positions{c: c, h: h, w: w, side: side}
+	return &Positions{c: c, h: h, w: w, embeddingSide: side}
 }
 
-func (e *Positions) tokens() int { return 1 + e.h*e.w }
-func (e *Positions) floats() int { return (1 + e.side*e.side) * e.c }
+func (e *Positions) numTokens() int       { return 1 + e.h*e.w }
+func (e *Positions) embeddingFloats() int { return (1 + e.embeddingSide*e.embeddingSide) * e.c }
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
 func (e *Positions) Bytes(cuts []int) int {
-	return 4*e.tokens()*e.c + 4*e.floats()*(2+split.StackDepth(cuts))
+	return 4*e.numTokens()*e.c + 4*e.embeddingFloats()*(2+split.StackDepth(cuts))
 }
 
-// Pack prepares the parameters for Forward. The interpolation is in float64.
+// Pack resizes the position embedding in float64, adds the class token, and keeps the result for Forward.
 func (e *Positions) Pack(class, embedding []float32) {
 	const op = "Positions.Pack"
 	tensor.Length(op, "class", len(class), e.c)
-	tensor.Length(op, "embedding", len(embedding), e.floats())
-	e.table, e.row = floats.GrownAligned(e.table, e.tokens()*e.c), floats.Grown(e.row, e.c)
-	for t := range e.tokens() {
-		clear(e.row)
-		e.sources(t, func(position int, weight float64) {
+	tensor.Length(op, "embedding", len(embedding), e.embeddingFloats())
+	e.tokenEmbeddings, e.tokenSums = floats.GrownAligned(e.tokenEmbeddings, e.numTokens()*e.c), floats.Grown(e.tokenSums, e.c)
+	for t := range e.numTokens() {
+		clear(e.tokenSums)
+		e.forEachEmbeddingRow(t, func(position int, weight float64) {
 			for i, v := range tensor.Plane(embedding, position, e.c) {
-				e.row[i] += float64(weight * float64(v))
+				e.tokenSums[i] += float64(weight * float64(v))
 			}
 		})
-		for i, v := range e.row {
-			e.table[t*e.c+i] = float32(v)
+		for i, v := range e.tokenSums {
+			e.tokenEmbeddings[t*e.c+i] = float32(v)
 		}
 	}
 	for i, v := range class {
-		e.table[i] += v
+		e.tokenEmbeddings[i] += v
 	}
 }
 
-// sources calls f with each row of the embedding that enters a token.
-func (e *Positions) sources(token int, f func(position int, weight float64)) {
+// forEachEmbeddingRow calls f with each row of the learned position embedding that contributes to a
+// token, and with the row's interpolation weight.
+func (e *Positions) forEachEmbeddingRow(token int, f func(position int, weight float64)) {
 	if token == 0 {
 		f(0, 1)
 		return
 	}
-	rows, columns := bicubic((token-1)/e.w, e.h, e.side), bicubic((token-1)%e.w, e.w, e.side)
+	rows, columns := bicubicTaps((token-1)/e.w, e.h, e.embeddingSide), bicubicTaps((token-1)%e.w, e.w, e.embeddingSide)
 	for _, r := range rows {
 		for _, c := range columns {
 			if weight := float64(r.weight * c.weight); weight != 0 {
-				f(1+r.at*e.side+c.at, weight)
+				f(1+r.sourceIndex*e.embeddingSide+c.sourceIndex, weight)
 			}
 		}
 	}
 }
 
-// A tap is one of the values that an interpolation adds.
-type tap struct {
-	at     int
-	weight float64
+// An interpolationTap is one term of an interpolation: the index of a source value, and its weight.
+type interpolationTap struct {
+	sourceIndex int
+	weight      float64
 }
 
-// bicubic returns the taps of value i of n, interpolated from side values. The edges are repeated.
-// The kernel is that of Keys, "Cubic convolution interpolation for digital image processing", 1981,
-// with PyTorch's a.
-func bicubic(i, n, side int) (taps [4]tap) {
+// bicubicTaps returns the four taps for output i, if side source values are resized to n outputs.
+// Indices beyond an edge are clamped. The kernel is that of Keys, "Cubic convolution interpolation for
+// digital image processing", 1981, with PyTorch's parameter a.
+func bicubicTaps(i, n, side int) (taps [4]interpolationTap) {
 	const a = -0.75
 	centre := float64((2*i+1)*side-n) / float64(2*n)
 	for k := range taps {
@@ -100,50 +102,50 @@ func bicubic(i, n, side int) (taps [4]tap) {
 		if d <= 1 {
 			weight = float64((float64((a+2)*d)-(a+3))*d*d) + 1
 		}
-		taps[k] = tap{min(max(at, 0), side-1), weight}
+		taps[k] = interpolationTap{min(max(at, 0), side-1), weight}
 	}
 	return taps
 }
 
-// Forward computes the tokens y of n examples, with the parameters of the last Pack. Both maps may be
-// windows.
+// Forward computes the tokens y of n examples from their patches x, with the parameters of the last
+// Pack. x and y may be channel windows of wider maps.
 func (e *Positions) Forward(p *Pool, n int, x, y Maps) {
 	const op = "Positions.Forward"
-	x.check(op, "x", n*e.h*e.w, e.c)
-	y.check(op, "y", n*e.tokens(), e.c)
-	e.x, e.y = x.inner(), y.inner()
-	p.inner().Run(n, (*positionsJob)(e))
+	x.checkSize(op, "x", n*e.h*e.w, e.c)
+	y.checkSize(op, "y", n*e.numTokens(), e.c)
+	e.x, e.y = x.toInternal(), y.toInternal()
+	p.threadPool().Run(n, (*positionEmbeddingJob)(e))
 	e.x, e.y = tensor.Maps{}, tensor.Maps{}
 }
 
-// A positionsJob computes one example per task.
-type positionsJob Positions
+// A positionEmbeddingJob is the thread pool job of Positions.Forward. Each task handles one example.
+type positionEmbeddingJob Positions
 
-func (j *positionsJob) Do(th *threads.Thread, task int) {
+func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
 	patches := j.h * j.w
 	y := j.y.From(task * (1 + patches))
-	tensor.Maps{V: j.table, Pitch: j.c}.CopyTo(y, 1+patches, j.c)
+	tensor.Maps{V: j.tokenEmbeddings, Pitch: j.c}.CopyTo(y, 1+patches, j.c)
 	elementwise.AddMaps(th.Alone(), patches, j.c, j.x.From(task*patches), y.From(1))
 }
 
-// Backward computes the gradient of the embedding from that of y. Its first row is also the
-// gradient of class. The sums of a micro-batch are in float64, and the micro-batches are added as
-// tree.Sum does. The result lasts until the next call.
+// Backward returns the gradient of the position embedding, given the gradient gy of the tokens. The first
+// row is also the gradient of the class token. The sums of a micro-batch are in float64, and the
+// micro-batches are added in the fixed tree of tree.Sum. The result is valid until the next call.
 func (e *Positions) Backward(cuts []int, gy Maps) []float32 {
 	const op = "Positions.Backward"
-	gy.check(op, "gy", tensor.LastCut(op, cuts)*e.tokens(), e.c)
-	e.row = floats.Grown(e.row, e.c)
-	return e.totals.Sum(cuts, e.floats(), func(low, high int, total []float64) {
-		for t := range e.tokens() {
-			clear(e.row)
+	gy.checkSize(op, "gy", tensor.LastCut(op, cuts)*e.numTokens(), e.c)
+	e.tokenSums = floats.Grown(e.tokenSums, e.c)
+	return e.treeSum.Sum(cuts, e.embeddingFloats(), func(low, high int, total []float64) {
+		for t := range e.numTokens() {
+			clear(e.tokenSums)
 			for n := low; n < high; n++ {
-				for i, g := range gy.inner().From(n*e.tokens() + t).V[:e.c] {
-					e.row[i] += float64(g)
+				for i, g := range gy.toInternal().From(n*e.numTokens() + t).V[:e.c] {
+					e.tokenSums[i] += float64(g)
 				}
 			}
-			e.sources(t, func(position int, weight float64) {
+			e.forEachEmbeddingRow(t, func(position int, weight float64) {
 				sums := tensor.Plane(total, position, e.c)
-				for i, g := range e.row {
+				for i, g := range e.tokenSums {
 					sums[i] += float64(weight * g)
 				}
 			})

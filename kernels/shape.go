@@ -19,21 +19,22 @@ import (
 type Conv struct {
 	C, H, W          int // input channels, height, width
 	O, KH, KW        int // output channels, kernel height, width
-	StrideH, StrideW int // at least 1
-	PadH, PadW       int // zeros added on each side
-	Groups           int `json:",omitempty"` // divides both C and O; unset: 1
-	// NoBias says that the layer has no bias. Such layers have more algorithms to choose
-	// from: layers with a bias must reproduce the digests of released recipes.
+	StrideH, StrideW int // the convolution's strides, each at least 1
+	PadH, PadW       int // zero padding on each side of the input
+	Groups           int `json:",omitempty"` // number of groups, which divides both C and O; 0 means 1
+	// NoBias is true if the layer has no bias. Such layers have more algorithms to choose from, because
+	// layers with a bias must stay bit-identical to the models that earlier releases trained.
 	NoBias bool `json:",omitempty"`
-	// DilationH and DilationW are the distances between the kernel's taps. In the formulas of
-	// Convolution, they multiply kh and kw in the positions of x. Unset: 1.
+	// DilationH and DilationW are the distances between the kernel's taps; 0 means 1. In the formulas of
+	// Convolution, they multiply kh and kw in the positions of x.
 	DilationH, DilationW int `json:",omitempty"`
-	// ExtraH and ExtraW are further zeros below and on the right. They must be 0 unless s TakesExtra.
+	// ExtraH and ExtraW are additional zero padding below and on the right, as in TensorFlow's "same"
+	// padding. They must be 0 unless TakesExtra returns true.
 	ExtraH, ExtraW int `json:",omitempty"`
 }
 
-// inner returns s without its dilation.
-func (s Conv) inner() tensor.Conv {
+// toInternal converts s to the convolution shape of the internal packages, which has no dilation.
+func (s Conv) toInternal() tensor.Conv {
 	return tensor.Conv{
 		C: s.C, H: s.H, W: s.W, O: s.O, KH: s.KH, KW: s.KW,
 		StrideH: s.StrideH, StrideW: s.StrideW, PadH: s.PadH, PadW: s.PadW, ExtraH: s.ExtraH, ExtraW: s.ExtraW,
@@ -41,45 +42,49 @@ func (s Conv) inner() tensor.Conv {
 	}
 }
 
-// A convAxis is a Conv along one axis.
-type convAxis struct{ size, kernel, stride, pad, extra, dilation int }
+// A convAxis is the geometry of a convolution along one axis, vertical or horizontal.
+type convAxis struct{ inputSize, kernelSize, stride, pad, extraPad, dilation int }
 
-func (s Conv) rows() convAxis {
-	return convAxis{s.H, s.KH, s.StrideH, s.PadH, s.ExtraH, dilationOf(s.KH, s.DilationH)}
+func (s Conv) verticalAxis() convAxis {
+	return convAxis{s.H, s.KH, s.StrideH, s.PadH, s.ExtraH, effectiveDilation(s.KH, s.DilationH)}
 }
 
-func (s Conv) columns() convAxis {
-	return convAxis{s.W, s.KW, s.StrideW, s.PadW, s.ExtraW, dilationOf(s.KW, s.DilationW)}
+func (s Conv) horizontalAxis() convAxis {
+	return convAxis{s.W, s.KW, s.StrideW, s.PadW, s.ExtraW, effectiveDilation(s.KW, s.DilationW)}
 }
 
-// dilationOf returns 1 if a dilation is unset or has no effect.
-func dilationOf(kernel, dilation int) int {
+// effectiveDilation returns the dilation of a kernel along one axis. It returns 1 if the dilation is
+// unset, or if the kernel has only one tap.
+func effectiveDilation(kernel, dilation int) int {
 	if kernel == 1 || dilation == 0 {
 		return 1
 	}
 	return dilation
 }
 
-func (a convAxis) padded() int  { return a.size + 2*a.pad + a.extra }
-func (a convAxis) span() int    { return (a.kernel-1)*a.dilation + 1 }
-func (a convAxis) outputs() int { return (a.padded()-a.span())/a.stride + 1 }
+func (a convAxis) paddedSize() int        { return a.inputSize + 2*a.pad + a.extraPad }
+func (a convAxis) dilatedKernelSize() int { return (a.kernelSize-1)*a.dilation + 1 }
+func (a convAxis) outputSize() int        { return (a.paddedSize()-a.dilatedKernelSize())/a.stride + 1 }
 
 // Span returns the height and width that the kernel covers with its dilation.
-func (s Conv) Span() (h, w int) { return s.rows().span(), s.columns().span() }
+func (s Conv) Span() (h, w int) {
+	return s.verticalAxis().dilatedKernelSize(), s.horizontalAxis().dilatedKernelSize()
+}
 
 // Dilated reports whether there are gaps between the kernel's taps.
-func (s Conv) Dilated() bool { return s.rows().dilation > 1 || s.columns().dilation > 1 }
+func (s Conv) Dilated() bool { return s.verticalAxis().dilation > 1 || s.horizontalAxis().dilation > 1 }
 
-// TakesExtra reports whether the kernels can pad s unevenly: it must be depthwise and not dilated.
-func (s Conv) TakesExtra() bool { return s.inner().Depthwise() && !s.Dilated() }
+// TakesExtra reports whether the convolution supports asymmetric padding (ExtraH and ExtraW). Only
+// depthwise convolutions without dilation do.
+func (s Conv) TakesExtra() bool { return s.toInternal().Depthwise() && !s.Dilated() }
 
 // Pointwise reports whether pixel p of the output depends only on pixel p of the input.
-func (s Conv) Pointwise() bool { return s.inner().Pointwise() }
+func (s Conv) Pointwise() bool { return s.toInternal().Pointwise() }
 
-// TooSmall is the error for an image that is smaller than a single window.
+// TooSmall is the error for an image that is smaller than a convolution's kernel or a pooling window.
 type TooSmall struct {
-	Window string // the kind of window, for the message
-	KH, KW int    // its height and width
+	Window string // names the window in the message, for example "pooling window"
+	KH, KW int    // height and width of the kernel or pooling window
 	H, W   int    // height and width of the image with its padding
 }
 
@@ -89,20 +94,20 @@ func (e TooSmall) Error() string {
 
 // Check returns an error that names the first invalid dimension.
 func (s Conv) Check() error {
-	h, w := s.rows().padded(), s.columns().padded()
+	h, w := s.verticalAxis().paddedSize(), s.horizontalAxis().paddedSize()
 	switch spanH, spanW := s.Span(); {
 	case s.C < 1 || s.H < 1 || s.W < 1:
 		return fmt.Errorf("convolution input %d×%d×%d (C×H×W): each must be at least 1", s.C, s.H, s.W)
 	case s.O < 1 || s.KH < 1 || s.KW < 1:
 		return fmt.Errorf("convolution of %d channels with kernel %d×%d: each must be at least 1", s.O, s.KH, s.KW)
-	case s.Groups < 0 || s.C%s.inner().GroupCount() != 0 || s.O%s.inner().GroupCount() != 0:
+	case s.Groups < 0 || s.C%s.toInternal().GroupCount() != 0 || s.O%s.toInternal().GroupCount() != 0:
 		return fmt.Errorf("convolution from %d to %d channels in %d groups: the groups must divide both", s.C, s.O, s.Groups)
 	case s.StrideH < 1 || s.StrideW < 1:
 		return fmt.Errorf("convolution stride %d×%d: each must be at least 1", s.StrideH, s.StrideW)
 	case s.PadH < 0 || s.PadW < 0:
 		return fmt.Errorf("convolution padding %d×%d: each must be at least 0", s.PadH, s.PadW)
-	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxValues:
-		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxValues)
+	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxExampleValues:
+		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxExampleValues)
 	case min(s.ExtraH, s.ExtraW) < 0:
 		return fmt.Errorf("extra padding %d×%d: each must be at least 0", s.ExtraH, s.ExtraW)
 	case max(s.ExtraH, s.ExtraW) > 0 && !s.TakesExtra():
@@ -113,32 +118,32 @@ func (s Conv) Check() error {
 		return TooSmall{"dilated kernel", spanH, spanW, h, w}
 	}
 	err := cmp.Or(
-		within(maxValues, "its input with the padding", smallerInput, s.C, h, w),
-		within(maxValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
-		within(maxElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.inner().GroupCount(), s.KH, s.KW))
+		checkSizeLimit(maxExampleValues, "its input with the padding", smallerInputAdvice, s.C, h, w),
+		checkSizeLimit(maxExampleValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
+		checkSizeLimit(maxTensorElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.toInternal().GroupCount(), s.KH, s.KW))
 	if err != nil || !s.Dilated() {
 		return err
 	}
-	return s.checkPhases()
+	return s.checkDilationPhaseSizes()
 }
 
 // OutH is the height of the output.
-func (s Conv) OutH() int { return s.rows().outputs() }
+func (s Conv) OutH() int { return s.verticalAxis().outputSize() }
 
 // OutW is the width of the output.
-func (s Conv) OutW() int { return s.columns().outputs() }
+func (s Conv) OutW() int { return s.horizontalAxis().outputSize() }
 
 // In is the number of elements of one example's input.
-func (s Conv) In() int { return s.inner().In() }
+func (s Conv) In() int { return s.toInternal().In() }
 
 // Out is the number of elements of one example's output.
 func (s Conv) Out() int { return s.O * s.OutH() * s.OutW() }
 
 // Weights is the number of elements of the weights, without the bias.
-func (s Conv) Weights() int { return s.inner().Weights() }
+func (s Conv) Weights() int { return s.toInternal().Weights() }
 
-// FLOPs is the number of multiplications and additions of one direction for one
-// example.
+// FLOPs is the number of multiplications and additions for one example in one pass: forward,
+// backward-data or backward-weights.
 func (s Conv) FLOPs() int { return 2 * s.Weights() * s.OutH() * s.OutW() }
 
 // Linear is a fully connected layer from I to O values, with weights [O][I].
@@ -151,16 +156,16 @@ func (s Linear) Check() error {
 	}
 	const fewerInputs, fewerOutputs = "pool the maps before it", "take fewer outputs"
 	return cmp.Or(
-		within(maxValues, "its input", fewerInputs, s.I, 1, 1),
-		within(maxValues, "its output", fewerOutputs, s.O, 1, 1),
-		within(maxElements, "its tensor of weights", fewerOutputs+", or "+fewerInputs, s.O, s.I))
+		checkSizeLimit(maxExampleValues, "its input", fewerInputs, s.I, 1, 1),
+		checkSizeLimit(maxExampleValues, "its output", fewerOutputs, s.O, 1, 1),
+		checkSizeLimit(maxTensorElements, "its tensor of weights", fewerOutputs+", or "+fewerInputs, s.O, s.I))
 }
 
 // Weights is the number of elements of the weights, without the bias.
 func (s Linear) Weights() int { return s.I * s.O }
 
-// FLOPs is the number of multiplications and additions of one direction for one
-// example.
+// FLOPs is the number of multiplications and additions for one example in one pass: forward,
+// backward-data or backward-weights.
 func (s Linear) FLOPs() int { return 2 * s.Weights() }
 
 // Pool2D is a pooling of one example [C][H][W] with windows of KH×KW. Its output is
@@ -168,8 +173,8 @@ func (s Linear) FLOPs() int { return 2 * s.Weights() }
 type Pool2D struct {
 	C, H, W          int
 	KH, KW           int
-	StrideH, StrideW int  // at least 1
-	PadH, PadW       int  // added on each side, at most half the window
+	StrideH, StrideW int  // strides of the pooling window, each at least 1
+	PadH, PadW       int  // padding on each side, at most half the pooling window
 	CountPad         bool // average pooling counts the padding in its divisor
 	ReLU             bool // the input of max pooling is a ReLU's output; the backward pass includes that ReLU
 	// Ceil rounds the output's size up, as PyTorch's ceil_mode does: a last window may reach past the
@@ -191,45 +196,46 @@ func (s Pool2D) Check() error {
 	case s.OutH() < 1 || s.OutW() < 1:
 		return TooSmall{"pooling window", s.KH, s.KW, s.H + 2*s.PadH, s.W + 2*s.PadW}
 	}
-	return within(maxElements, "its input with the padding", smallerInput, s.C, s.H+2*s.PadH, s.W+2*s.PadW)
+	return checkSizeLimit(maxTensorElements, "its input with the padding", smallerInputAdvice, s.C, s.H+2*s.PadH, s.W+2*s.PadW)
 }
 
 // OutH is the height of the output.
-func (s Pool2D) OutH() int { return s.inner().OutH() }
+func (s Pool2D) OutH() int { return s.toInternal().OutH() }
 
 // OutW is the width of the output.
-func (s Pool2D) OutW() int { return s.inner().OutW() }
+func (s Pool2D) OutW() int { return s.toInternal().OutW() }
 
 // In is the number of elements of one example's input.
-func (s Pool2D) In() int { return s.inner().In() }
+func (s Pool2D) In() int { return s.toInternal().In() }
 
 // Out is the number of elements of one example's output.
-func (s Pool2D) Out() int { return s.inner().Out() }
+func (s Pool2D) Out() int { return s.toInternal().Out() }
 
-// Count is average pooling's divisor for an output: the pixels of its window that lie in the input, or
-// with CountPad in the padded input.
+// Count returns average pooling's divisor for the output (oh, ow). It is the number of the window's
+// pixels that lie in the input, or with CountPad in the padded input.
 func (s Pool2D) Count(oh, ow int) int { return (*pooling.Shape)(&s).Count(oh, ow) }
 
-// ArgBytes is the length of max pooling's arg for one example.
-func (s Pool2D) ArgBytes() int { return s.inner().ArgBytes() }
+// ArgBytes returns the size of max pooling's argmax buffer (the argument arg) for one example.
+func (s Pool2D) ArgBytes() int { return s.toInternal().ArgBytes() }
 
-func (s Pool2D) inner() pooling.Shape { return pooling.Shape(s) }
+func (s Pool2D) toInternal() pooling.Shape { return pooling.Shape(s) }
 
-// The limits of sizes. Only the methods Check state them: networks call these when they are
-// built, and the kernels call them again.
+// The limits of tensor sizes. Only the Check methods of the shapes enforce them. A network calls Check
+// when it is built, and the kernels call Check again.
 const (
-	// maxElements keeps the products of sizes within an int, and a pooling's positions within
-	// 32 bits.
-	maxElements = math.MaxInt32
-	// maxValues is for one example's maps around a convolution or a fully connected layer. It
-	// bounds the copies that each thread makes of them.
-	maxValues = 1 << 27
+	// maxTensorElements keeps the products of dimensions within an int, and max pooling's argmax
+	// positions within 32 bits.
+	maxTensorElements = math.MaxInt32
+	// maxExampleValues limits the size of one example's input and output in a convolution or a fully
+	// connected layer. It thereby bounds the memory for the copies that each thread makes of them.
+	maxExampleValues = 1 << 27
 )
 
-const smallerInput = "take smaller images, less padding, or fewer channels before it"
+const smallerInputAdvice = "take smaller images, less padding, or fewer channels before it"
 
-// within returns an error for users if the product of dims, which are positive, exceeds limit.
-func within(limit int, what, remedy string, dims ...int) error {
+// checkSizeLimit returns an error for users if the product of dims, which must be positive, exceeds
+// limit. In the message, what names the tensor and remedy advises the user.
+func checkSizeLimit(limit int, what, remedy string, dims ...int) error {
 	left := limit
 	for _, d := range dims {
 		left /= d
@@ -241,8 +247,8 @@ func within(limit int, what, remedy string, dims ...int) error {
 	return fmt.Errorf("%s has %s values, the limit is %d: %s", what, strings.Join(sides, "×"), limit, remedy)
 }
 
-// must panics with the error of a shape's Check.
-func must(err error) {
+// panicOnError panics with the error of a shape's Check.
+func panicOnError(err error) {
 	if err != nil {
 		panic("kernels: " + err.Error())
 	}

@@ -24,8 +24,8 @@ func TestCompactWeightsAreShared(t *testing.T) {
 		kerneltest.EachImpl(t, func(t *testing.T) {
 			packed, c, got := newWinogradPlan(s, false, true), newWinogradPlan(s, false, false), before.clone()
 			parts := []algorithm{packed.algorithm}
-			if g, ok := packed.algorithm.(*separateGroups); ok {
-				parts = g.all()
+			if g, ok := packed.algorithm.(*perGroupConvolution); ok {
+				parts = g.planAllGroups()
 			}
 			for _, a := range parts {
 				q := &a.(*winograd.Plan).Forth

@@ -17,8 +17,8 @@ import (
 )
 
 // genericSparse returns the reference for the loops with some of the panels of an implementation.
-func genericSparse(panel, fewest, most int) gemm.SparseVectors {
-	v := gemm.SparseVectors{SparsePanel: panel, MaskRows: genericMaskRows, MaskColumns: genericMaskColumns, FindInfinite: genericFindInfinite}
+func genericSparse(panel, fewest, most int) gemm.SparseKernels {
+	v := gemm.SparseKernels{SparsePanel: panel, MaskRows: genericMaskRows, MaskColumns: genericMaskColumns, FindInfinite: genericFindInfinite}
 	for panels := fewest; panels <= most; panels++ {
 		v.SparseRows[panels] = func(s *gemm.SparseRows) { computeSparse(s, false, panel, panels*panel) }
 		v.SparseColumns[panels] = func(s *gemm.SparseRows) { computeSparse(s, true, panel, panels*panel) }
@@ -88,9 +88,9 @@ func computeSparse(s *gemm.SparseRows, ofColumns bool, panel, columns int) {
 			case t.C == nil:
 				*carry = sum
 			case ofColumns:
-				t.Finish(int(r), int(inPanel/4)+j%panel, sum)
+				t.ApplyEpilogue(int(r), int(inPanel/4)+j%panel, sum)
 			default:
-				t.Finish(int(r), j, sum)
+				t.ApplyEpilogue(int(r), j, sum)
 			}
 		}
 	}
@@ -117,35 +117,35 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 	defer func() { *active = before }()
 	var all []gemm.Kernels
 	if !skip.Bochs.On() {
-		narrow, wide := gemm.Sets[isa.Generic], gemm.Sets[isa.Generic]
-		narrow.Cols, narrow.SparseVectors, wide.Cols, wide.SparseVectors = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
+		narrow, wide := gemm.KernelsByISA[isa.Generic], gemm.KernelsByISA[isa.Generic]
+		narrow.Cols, narrow.SparseKernels, wide.Cols, wide.SparseKernels = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
 		all = append(all, narrow, wide)
 	}
 	references := len(all)
 	for _, set := range isa.Available {
-		all = append(all, gemm.Sets[set])
-		for _, i := range gemm.Sets[set].Wider {
+		all = append(all, gemm.KernelsByISA[set])
+		for _, i := range gemm.KernelsByISA[set].Wider {
 			all = append(all, *i)
 		}
 	}
-	active.SparsePercent, active.Wider = 0, nil
+	active.MaxNonZeroPercent, active.Wider = 0, nil
 	f(nil)
 	for n, counted := range all {
 		if counted.SparsePanel != counted.Cols || n >= references && !cpu.X86.HasBMI1 {
 			continue
 		}
 		calls := &sparseCalls{reference: n < references}
-		count := func(loops *gemm.SparseForm, n *atomic.Int64) {
+		count := func(loops *gemm.SparseKernelTable, n *atomic.Int64) {
 			for panels, loop := range loops {
 				if loop != nil {
 					loops[panels] = func(s *gemm.SparseRows) { n.Add(1); loop(s) }
 				}
 			}
 		}
-		counted.SparseVectors = new(*counted.SparseVectors)
+		counted.SparseKernels = new(*counted.SparseKernels)
 		count(&counted.SparseRows, &calls.rows)
 		count(&counted.SparseColumns, &calls.columns)
-		counted.SparsePercent, counted.Wider = percent, nil
+		counted.MaxNonZeroPercent, counted.Wider = percent, nil
 		*active = counted
 		f(calls)
 	}
@@ -173,9 +173,9 @@ func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute f
 func TestSparseForward(t *testing.T) {
 	for i, s := range []Conv{
 		squareConv(64, 3, 256, 1, 1, 0),
-		squareConv(544, 3, 128, 1, 2, 0), // pieces that begin within a byte of the mask
+		squareConv(544, 3, 128, 1, 2, 0), // K blocks that begin within a byte of the mask
 		squareConv(48, 3, 128, 3, 2, 1),
-		squareConv(32, 3, 48, 2, 1, 0),   // a piece of two rows
+		squareConv(32, 3, 48, 2, 1, 0),   // a K block of two rows
 		squareConv(400, 2, 256, 1, 1, 0), // threads divide the spans
 	} {
 		const n = 2

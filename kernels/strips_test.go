@@ -51,7 +51,7 @@ func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
 	return [][]float32{last.V, gw, gb, gx.V, gscale, gshift}
 }
 
-// TestFusedDepthwise has rows that are long enough for the fused loops of AVX2, and pieces that end
+// TestFusedDepthwise has rows that are long enough for the fused loops of AVX2, and K blocks that end
 // within them.
 func TestFusedDepthwise(t *testing.T) {
 	if !slices.Contains(isa.Available, isa.AVX2) {
@@ -110,7 +110,7 @@ func TestStrips(t *testing.T) {
 		{s: groupedConv(16, 5, 32, 3, 1, 16), cuts: []int{0, 2}, kind: FusedReLU6},
 		{s: squareConv(1, 46, 1, 5, 1, 2), cuts: []int{0, 1}, kind: FusedReLU, add: true}, // in bands
 		{s: depthwise, cuts: []int{0, 2, 3}, kind: FusedReLU6},
-		{s: depthwise, cuts: []int{0, 11}, kind: FusedSiLU}, // threads divide the channels of uneven pieces
+		{s: depthwise, cuts: []int{0, 11}, kind: FusedSiLU}, // threads divide the channels of uneven K blocks
 	} {
 		want := c.compute(newPool(t, 1), false)
 		kerneltest.EachImpl(t, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestSinkInAnyOrder(t *testing.T) {
 		n.Output(p, cuts, vector, vector, a, x)
 		sink := n.OutputGradient(a, x, g)
 		for _, s := range strips {
-			sink.rest.Finished(p.inner().Caller(), s)
+			sink.stripSink.Finished(p.threadPool().Caller(), s)
 		}
 		n.Backward(p, a, x, Maps{}, g, g, false)
 		return g.V

@@ -8,69 +8,69 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Rule is the arithmetic of an optimizer. It updates each element independently of the
-// others.
+// A Rule is the update rule of an optimizer. It updates each parameter independently of the others.
 type Rule interface {
-	// Update applies one step to the parameters and slots of b, with b's gradient. Each
-	// product must be rounded before it is added: float32(a*b) + c.
+	// Update applies one step to the parameters and the optimizer state in b, with b's gradient. To stay
+	// deterministic, it must round each product before adding it: float32(a*b) + c.
 	Update(b *Block)
 }
 
-// Scalars are the numbers of one step of an optimizer.
+// Scalars are the hyperparameters of one optimizer step.
 type Scalars struct {
-	Scale float32 // factor of the gradient; 1 leaves it as it is
+	Scale float32 // multiplies the gradient before the update
 	LR    float32
 	Decay float32    // weight decay
-	Own   [4]float32 // other numbers that the rule computes once a step
+	Own   [4]float32 // values that the Rule precomputes for each step, such as Adam's bias corrections
 }
 
-// A Block is what a Rule updates in one call: some rows of parameters, the same rows of the
-// optimizer's slots, and their gradient.
+// A Block is the data that a Rule updates in one call. It has Rows rows of Len parameters each, the same
+// rows of the optimizer's slots (per-parameter state such as the momentum), and the rows' gradient.
 type Block struct {
 	Scalars
 	Rows, Len int
 	Params    []float32
 	Slots     [][]float32
-	First     int // index of row 0 in Params and in each slot
+	First     int // index of the block's first element in Params and in each slot
 	Pitch     int // the stride between rows in Params and in each slot
 	Grad      []float32
 	GradPitch int
 
-	args elementwise.Rows
+	loopArgs elementwise.Rows
 }
 
-// Row returns row i of v, which is Params or a slot.
+// Row returns row i of the block within v, which must be Params or one of Slots.
 func (b *Block) Row(v []float32, i int) []float32 { return v[b.First+i*b.Pitch:][:b.Len] }
 
 // Gradient returns row i of the gradient. The rule must multiply it by Scale.
 func (b *Block) Gradient(i int) []float32 { return b.Grad[i*b.GradPitch:][:b.Len] }
 
-// check panics unless params and all slots have end elements or more.
-func (b *Block) check(op string, end int) {
-	tensor.AtLeast(op, "params", len(b.Params), end)
+// checkLengths panics unless Params and all Slots have at least end elements.
+func (b *Block) checkLengths(op string, end int) {
+	tensor.CheckMinLength(op, "params", len(b.Params), end)
 	for _, s := range b.Slots {
-		tensor.AtLeast(op, "slot", len(s), end)
+		tensor.CheckMinLength(op, "slot", len(s), end)
 	}
 }
 
-var freeBlocks = sync.Pool{New: func() any { return new(Block) }}
+var blockPool = sync.Pool{New: func() any { return new(Block) }}
 
-// Apply updates params and each slot, from element first on, with the gradient grad. It runs
-// on the caller's goroutine. Updating the vectors in windows gives the same bits as updating
-// them whole.
+// Apply runs the optimizer r on len(grad) elements of params and of each optimizer slot, beginning at
+// index first. It runs on the caller's goroutine. Updating a vector in several ranges is bit-identical
+// to updating it in one call.
 func Apply(r Rule, s Scalars, params []float32, slots [][]float32, first int, grad []float32) {
 	if len(grad) == 0 {
 		return
 	}
-	b := freeBlocks.Get().(*Block)
+	b := blockPool.Get().(*Block)
 	b.Scalars, b.Rows, b.Len, b.Pitch, b.GradPitch = s, 1, len(grad), 0, 0
 	b.Params, b.Slots, b.First, b.Grad = params, slots, first, grad
-	b.check("Apply", first+len(grad))
+	b.checkLengths("Apply", first+len(grad))
 	r.Update(b)
-	freeBlocks.Put(b)
+	blockPool.Put(b)
 }
 
-// Divide computes y[i] = x[i]/n with a true division, on the caller's goroutine. y may be x.
+// Divide computes y[i] = x[i]/n on the caller's goroutine. It divides, rather than multiplying by 1/n. y
+// may be the same memory as x.
 func Divide(x, y []float32, n float32) {
 	elementwise.WithScalar("Divide", elementwise.OpDivide, x, y, n)
 }
@@ -89,7 +89,7 @@ func Approach(x, y []float32, share float32) {
 // and without a momentum p = p − LR·g. The velocity v is the first slot. With a Decay of 0
 // nothing is added to the gradient, not even a zero.
 func Descend(b *Block, momentum float32, nesterov bool) {
-	r, pitch := &b.args, uintptr(4*b.Pitch)
+	r, pitch := &b.loopArgs, uintptr(4*b.Pitch)
 	*r = elementwise.Rows{
 		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
 		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
@@ -98,7 +98,7 @@ func Descend(b *Block, momentum float32, nesterov bool) {
 	}
 	op := elementwise.OpUpdate
 	if momentum == 0 {
-		r.X, r.XRow = r.Y, r.YRow // not used
+		r.X, r.XRow = r.Y, r.YRow // without momentum, the loop does not read the velocity operand X
 	} else {
 		r.X, r.XRow = unsafe.Pointer(&b.Slots[0][b.First]), pitch
 		op = elementwise.OpUpdateMomentum
@@ -118,14 +118,14 @@ func Descend(b *Block, momentum float32, nesterov bool) {
 //	v = beta2·v + (1 − beta2)·g·g
 //	p = p − LR·Own[0]·m / (Own[1]·√v + epsilon)
 //
-// The moments m and v are the first two slots, and Own corrects their bias. A decoupled decay
-// is not added to g: p is multiplied by 1 − LR·Decay first.
+// The moments m and v are the first two slots, and Own holds their bias corrections. A decoupled weight
+// decay (AdamW) is not added to g. Instead, p is first multiplied by 1 − LR·Decay.
 func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 	decay, keep := b.Decay, float32(1)
 	if decoupled {
 		decay, keep = 0, 1-float32(b.LR*b.Decay)
 	}
-	r := b.withTwoSlots()
+	r := b.twoSlotLoopArgs()
 	r.S = [4]float32{b.LR * b.Own[0], decay, keep, b.Scale}
 	r.More = [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon}
 	r.Apply(elementwise.OpAdam)
@@ -138,25 +138,26 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 //	u = rho·u + (1 − rho)·d·d
 //	p = p − LR·d
 //
-// v and u are the first two slots. They stay at 2⁻¹⁰⁰ or above: for a dead unit they would decay into
-// subnormal numbers, which some processors multiply very slowly.
+// v and u are the first two slots. They are clamped to at least 2⁻¹⁰⁰. For a dead unit they would
+// otherwise decay into subnormal numbers, which some processors multiply very slowly.
 func Adadelta(b *Block, rho, epsilon float32) {
-	r := b.withTwoSlots()
+	r := b.twoSlotLoopArgs()
 	r.S = [4]float32{b.LR, b.Decay, 0x1p-100, b.Scale}
 	r.More = [6]float32{rho, 1 - rho, epsilon}
 	r.Apply(elementwise.OpAdadelta)
 }
 
-// withTwoSlots returns the operands of a loop over the block.
-func (b *Block) withTwoSlots() *elementwise.Rows {
+// twoSlotLoopArgs returns the arguments of the elementwise loop for an optimizer with two state vectors,
+// such as Adam. The caller fills in the scalars.
+func (b *Block) twoSlotLoopArgs() *elementwise.Rows {
 	pitch := uintptr(4 * b.Pitch)
-	b.args = elementwise.Rows{
+	b.loopArgs = elementwise.Rows{
 		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
 		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
 		X: unsafe.Pointer(&b.Slots[0][b.First]), Z: unsafe.Pointer(&b.Slots[1][b.First]), XRow: pitch,
 		Rows: uintptr(b.Rows), N: uintptr(b.Len),
 	}
-	return &b.args
+	return &b.loopArgs
 }
 
 // SumOfSquares returns Σ x[i]² in float64, in which each square is exact. It
@@ -164,7 +165,7 @@ func (b *Block) withTwoSlots() *elementwise.Rows {
 // ((0+1)+(2+3)) + ((4+5)+(6+7)). It runs on the caller's goroutine.
 func SumOfSquares(x []float32) float64 {
 	var s0, s1, s2, s3, s4, s5, s6, s7 float64
-	var tail [8]float32 // its zeros change no sum
+	var tail [8]float32 // the last elements of x, padded with zeros that change no sum
 	copy(tail[:], x[len(x)&^7:])
 	for i := 0; i <= len(x); i += 8 {
 		v := &tail

@@ -42,7 +42,7 @@ func checkAccuracy(t *testing.T, s Conv, n int) {
 	w := normal(&z, s.Weights())
 	pixels := s.OutH() * s.OutW()
 	var direct, fast [3]rms
-	for i, c := range []*Convolution{NewConvolution(s, true), {s: s, algorithm: winograd.New(s.inner(), false)}} {
+	for i, c := range []*Convolution{NewConvolution(s, true), {shape: s, algorithm: winograd.New(s.toInternal(), false)}} {
 		errors := [2]*[3]rms{&direct, &fast}[i]
 		y, gx, gw := Maps{Floats(n * s.Out()), s.O}, Maps{Floats(n * s.In()), s.C}, Floats(s.Weights())
 		c.Pack(p, w, true)

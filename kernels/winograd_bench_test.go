@@ -49,7 +49,7 @@ var winogradLayers = []struct {
 // algorithms: it is what winograd.Pays was decided by.
 func BenchmarkWinograd(b *testing.B) {
 	for _, l := range winogradLayers {
-		for _, c := range []*Convolution{{s: l.s, algorithm: winograd.New(l.s.inner(), false)}, NewConvolution(l.s, true)} {
+		for _, c := range []*Convolution{{shape: l.s, algorithm: winograd.New(l.s.toInternal(), false)}, NewConvolution(l.s, true)} {
 			b.Run(fmt.Sprintf("%s-%d-%d-%dx%d-%d/%s", l.name, l.s.C, l.s.O, l.s.KH, l.s.KW, l.s.H, c.Algorithm()), func(b *testing.B) {
 				benchmarkDirections(b, l.s, l.n, c)
 			})

@@ -42,9 +42,9 @@ var winogradConvs = []Conv{
 func newWinogradPlan(s Conv, batches, small bool) *Convolution {
 	plan := func(s tensor.Conv) algorithm { return winogradPlan(s, batches, small) }
 	if s.Groups > 1 {
-		return &Convolution{s: s, algorithm: newGroups(s.inner(), plan)}
+		return &Convolution{shape: s, algorithm: newPerGroupConvolution(s.toInternal(), plan)}
 	}
-	return &Convolution{s: s, algorithm: plan(s.inner())}
+	return &Convolution{shape: s, algorithm: plan(s.toInternal())}
 }
 
 func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
@@ -79,7 +79,7 @@ func TestWinogradPays(t *testing.T) {
 		{squareConv(64, 2, 64, 3, 1, 1), false},
 		{squareConv(16, 5, 120, 5, 1, 0), false},
 	} {
-		if winograd.Pays(c.s.inner()) != c.pays {
+		if winograd.Pays(c.s.toInternal()) != c.pays {
 			t.Errorf("%+v: Winograd pays: %v, want %v", c.s, !c.pays, c.pays)
 		}
 	}
@@ -122,7 +122,7 @@ func checkWinograd(t *testing.T, s Conv, n int, seed uint32) {
 func TestGoldenWinograd(t *testing.T) {
 	for _, pattern := range goldenConvolutions(t) {
 		eachGolden(t, pattern, func(t *testing.T, p *Pool, c golden.Case) {
-			if s, _ := goldenConv(c); winograd.Fits(s.inner()) {
+			if s, _ := goldenConv(c); winograd.Fits(s.toInternal()) {
 				checkGoldenConvolution(t, p, c, newWinogradPlan(s, s.C%2 == 0, s.O%2 == 0), 1e-4)
 			}
 		})
@@ -257,7 +257,7 @@ func referenceWinogradBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps,
 
 func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []float32) {
 	referenceBackwardWeights(s, x, gy, cuts, nil, gb)
-	step, n, chain := 7-s.KH, cuts[len(cuts)-1], winograd.ChainTiles(s.inner())
+	step, n, chain := 7-s.KH, cuts[len(cuts)-1], winograd.ChainTiles(s.toInternal())
 	columns := (s.OutW() + step - 1) / step
 	tiles := (s.OutH() + step - 1) / step * columns
 	v, d := make([]square, n*tiles*s.C), make([]square, n*tiles*s.O)

@@ -8,25 +8,29 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// The iteration holds S = root·R, so that the polynomial needs no pass that scales a matrix:
+// The coefficients of Muon's Newton-Schulz polynomial p. The iteration stores the scaled Gram matrix
+// S = polyScale·R instead of R, so that evaluating p needs no pass that scales a matrix:
 //
-//	p(R) = constant·I + (S + shift·I)·S
+//	p(R) = polyConstant·I + (S + polyShift·I)·S
 const (
-	constant = 3.4445
-	root     = 1.4253069844773791 // √2.0315
-	shift    = -4.775 / root
+	polyConstant = 3.4445
+	polyScale    = 1.4253069844773791 // √2.0315, the root of the polynomial's quadratic coefficient
+	polyShift    = -4.775 / polyScale
 )
 
-// epsilon is added to the norm of X.
-const epsilon = 1e-7
+// normEpsilon is added to the norm of the momentum matrix, so that normalising never divides by zero.
+const normEpsilon = 1e-7
 
-// square returns an n × n matrix. Its pitch is an odd number of cache lines, which spreads its rows over
-// the sets of the cache.
-func square(w *matrix.Workspace, n int) matrix.Matrix { return w.Matrix(n, n|tensor.VectorGroup) }
+// newSquareMatrix allocates an n × n matrix in the workspace. The row stride is an odd number of cache
+// lines, which spreads the rows over the cache's sets.
+func newSquareMatrix(w *matrix.Workspace, n int) matrix.Matrix {
+	return w.NewMatrix(n, n|tensor.VectorGroup)
+}
 
-// orthogonaliser returns the Q for which Q·X ÷ norm is nearly orthogonal. s is the Gram matrix of X, and
-// is overwritten. ok is false if that is not finite.
-func orthogonaliser(w *matrix.Workspace, s matrix.Matrix, iterations int) (q matrix.Matrix, norm float64, ok bool) {
+// newtonSchulzFactor runs the Newton-Schulz iteration on s, the Gram matrix of the momentum X, and
+// overwrites s. It returns the matrix Q for which Q·X ÷ norm is nearly orthogonal. ok is false if the
+// trace of s is not finite.
+func newtonSchulzFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q matrix.Matrix, norm float64, ok bool) {
 	n, trace := s.Rows, 0.0
 	for i := range n {
 		trace += float64(s.V[i*s.Pitch+i])
@@ -34,43 +38,44 @@ func orthogonaliser(w *matrix.Workspace, s matrix.Matrix, iterations int) (q mat
 	if !(trace <= math.MaxFloat32) {
 		return q, 1, false
 	}
-	norm = math.Sqrt(trace) + epsilon
+	norm = math.Sqrt(trace) + normEpsilon
 	for i := range n {
 		row := s.From(i).V[:n]
-		kernels.Divide(row, row, float32(norm*norm/root))
+		kernels.Divide(row, row, float32(norm*norm/polyScale))
 	}
-	q, z, spare := square(w, n), square(w, n), square(w, n)
+	q, z, spare := newSquareMatrix(w, n), newSquareMatrix(w, n), newSquareMatrix(w, n)
 	for i := range iterations {
-		evaluate(*w, z, s, spare)
+		evaluatePolynomial(*w, z, s, spare)
 		w := *w
-		factor := w.Panels(z.Maps, n, n)
+		factor := w.PackPanels(z.Maps, n, n)
 		if i == 0 {
 			q, z = z, q
 		} else {
-			multiply(w, spare, q, factor)
+			multiplySymmetric(w, spare, q, factor)
 			q, spare = spare, q
 		}
 		if i < iterations-1 {
-			multiply(w, spare, s, factor)
-			multiply(w, s, spare, factor)
+			multiplySymmetric(w, spare, s, factor)
+			multiplySymmetric(w, s, spare, factor)
 		}
 	}
 	return q, norm, true
 }
 
-// evaluate writes the polynomial of s to z.
-func evaluate(w matrix.Workspace, z, s, spare matrix.Matrix) {
+// evaluatePolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It overwrites
+// spare.
+func evaluatePolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
 	copy(spare.V, s.V)
-	addDiagonal(spare, shift)
-	panels := w.Panels(s.Maps, s.Rows, s.Rows)
-	multiply(w, z, spare, panels)
-	addDiagonal(z, constant)
+	addDiagonal(spare, polyShift)
+	panels := w.PackPanels(s.Maps, s.Rows, s.Rows)
+	multiplySymmetric(w, z, spare, panels)
+	addDiagonal(z, polyConstant)
 }
 
-// multiply computes the symmetric matrix c = a·b.
-func multiply(w matrix.Workspace, c, a matrix.Matrix, b matrix.Panels) {
+// multiplySymmetric computes the symmetric matrix c = a·b.
+func multiplySymmetric(w matrix.Workspace, c, a matrix.Matrix, b matrix.Panels) {
 	w.MultiplyUpper(c, a, b, false)
-	w.Mirror(c)
+	w.MirrorUpper(c)
 }
 
 func addDiagonal(m matrix.Matrix, v float32) {

@@ -16,6 +16,8 @@
 // is computed. They must stay exactly symmetric, or the iteration is unstable for a momentum of low rank.
 // Rounding gives R small negative eigenvalues, which each iteration multiplies by 12. That is harmless
 // in float32 for up to six iterations.
+//
+// Start with Settings.Update in muon.go. The iteration is in iteration.go.
 package muon
 
 import (
@@ -31,40 +33,44 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Settings are the same in all steps.
+// Settings are the hyperparameters of Muon that stay the same in all steps.
 type Settings struct {
 	Momentum   float32
 	Nesterov   bool
-	Iterations int // 1 to 6
+	Iterations int // number of Newton-Schulz iterations, from 1 to 6
 }
 
 // A Shape is the size of a matrix of weights, which has a row for each output.
 type Shape struct{ Rows, Columns int }
 
-func (s Shape) tall() bool { return s.Rows > s.Columns }
+func (s Shape) isTall() bool { return s.Rows > s.Columns }
 
-// short is the side of the Gram matrix, in whole vectors.
-func (s Shape) short() int { return tensor.Round16(min(s.Rows, s.Columns)) }
+// paddedShortSide returns the matrix's shorter side, rounded up to a multiple of 16. It is the size of
+// the Gram matrix.
+func (s Shape) paddedShortSide() int { return tensor.Round16(min(s.Rows, s.Columns)) }
 
-func (s Shape) long() int { return max(s.Rows, s.Columns) }
+func (s Shape) longSide() int { return max(s.Rows, s.Columns) }
 
-// strip is how much of the long side is processed at a time, in the second-level cache. It decides bits.
-const strip = 192
+// stripLength is how many rows or columns along a matrix's long side Muon processes at a time, so that
+// they stay in the L2 cache. It sets the summation order of the Gram matrix, so changing it changes the
+// results.
+const stripLength = 192
 
-// ScratchFloats returns the work space of Update.
+// ScratchFloats returns how many floats of scratch memory Settings.Update needs for a matrix of this
+// shape.
 func (s Shape) ScratchFloats() int {
-	n := s.short()
-	return n*tensor.Round16(s.long()) + 5*n*(n+tensor.VectorGroup) + 2*n*strip
+	n := s.paddedShortSide()
+	return n*tensor.Round16(s.longSide()) + 5*n*(n+tensor.VectorGroup) + 2*n*stripLength
 }
 
 // MACs returns about how many multiply-adds Update takes.
 func (s Shape) MACs(iterations int) int64 {
-	n, long := int64(s.short()), int64(s.long())
+	n, long := int64(s.paddedShortSide()), int64(s.longSide())
 	upper := n * min(n, n/2+tensor.VectorGroup)
 	return (upper+n*n)*long + int64(4*iterations-3)*upper*n
 }
 
-// Update applies one step to a matrix p and its velocity v, on the caller's goroutine. With
+// Update applies one Muon step to the weight matrix p and its velocity v, on the caller's goroutine. With
 // g = Scale·grad, it computes
 //
 //	v = Momentum·v + g
@@ -76,117 +82,122 @@ func (m Settings) Update(s Shape, at kernels.Scalars, p, v, grad []float32) {
 	tensor.Length("muon.Update", "p", len(p), s.Rows*s.Columns)
 	tensor.Length("muon.Update", "v", len(v), len(p))
 	tensor.Length("muon.Update", "grad", len(grad), len(p))
-	u := updates.Get().(*update)
-	defer updates.Put(u)
-	u.Settings, u.Shape, u.at = m, s, at
+	u := updateStatePool.Get().(*updateState)
+	defer updateStatePool.Put(u)
+	u.Settings, u.Shape, u.scalars = m, s, at
 	u.pool.Reserve(s.ScratchFloats())
 	w := matrix.NewWorkspace(u.pool.Caller(), gemm.Active(), s.ScratchFloats())
-	u.x = w.Matrix(s.short(), tensor.Round16(s.long())).V
-	gram := square(&w, s.short())
-	for first := 0; first < s.long(); first += strip {
-		part := u.partAt(first)
-		u.accelerate(part, v, grad)
-		u.addGram(w, gram, part)
+	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.Round16(s.longSide())).V
+	gram := newSquareMatrix(&w, s.paddedShortSide())
+	for first := 0; first < s.longSide(); first += stripLength {
+		strip := u.stripAt(first)
+		u.updateVelocity(strip, v, grad)
+		u.accumulateGram(w, gram, strip)
 	}
-	w.Mirror(gram)
-	q, norm, ok := orthogonaliser(&w, gram, m.Iterations)
+	w.MirrorUpper(gram)
+	q, norm, ok := newtonSchulzFactor(&w, gram, m.Iterations)
 	scale := float32(math.Sqrt(max(1, float64(s.Rows)/float64(s.Columns))) / norm)
-	for first := 0; ok && first < s.long(); first += strip {
-		u.descend(w, q, u.partAt(first), p, scale)
+	for first := 0; ok && first < s.longSide(); first += stripLength {
+		u.updateParams(w, q, u.stripAt(first), p, scale)
 	}
-	u.rows = elementwise.Rows{}
+	u.loopArgs = elementwise.Rows{}
 }
 
-// An update is the state of one call of Update.
-type update struct {
+// An updateState holds the arguments and the scratch memory of one call of Settings.Update. The call
+// takes it from updateStatePool, and owns it until the call returns.
+type updateState struct {
 	Settings
 	Shape
-	at   kernels.Scalars
-	x    []float32     // X, strip by strip
-	pool *threads.Pool // owns the work space
-	rows elementwise.Rows
+	scalars        kernels.Scalars
+	momentumStrips []float32     // the matrix X to orthogonalise, stored strip after strip
+	pool           *threads.Pool // a one-thread pool, used only for its scratch memory
+	loopArgs       elementwise.Rows
 }
 
-var updates = sync.Pool{New: func() any { return &update{pool: threads.NewPoolOnDemand(1)} }}
+var updateStatePool = sync.Pool{New: func() any { return &updateState{pool: threads.NewPoolOnDemand(1)} }}
 
-// A part is one strip of the matrix.
-type part struct {
+// A matrixStrip is a slice of up to stripLength rows or columns along the long side of a weight matrix.
+type matrixStrip struct {
 	Shape
-	offset int           // of its first element in p, v and grad
-	x      matrix.Matrix // its elements of X, padded with zeros
+	elementOffset int           // index of the strip's first element in the weights, velocity and gradient
+	momentum      matrix.Matrix // the strip's part of the matrix X to orthogonalise, padded with zeros
 }
 
-// partAt returns the strip that begins at a place on the long side.
-func (u *update) partAt(first int) part {
-	n, length := u.short(), min(strip, u.long()-first)
-	p := part{Shape: Shape{u.Rows, length}, offset: first}
-	p.x.Rows, p.x.Pitch = n, tensor.Round16(length)
-	if u.tall() {
-		p = part{Shape: Shape{length, u.Columns}, offset: first * u.Columns}
-		p.x.Rows, p.x.Pitch = length, n
+// stripAt returns the strip of the weight matrix that begins at index first of the matrix's long side.
+func (u *updateState) stripAt(first int) matrixStrip {
+	n, length := u.paddedShortSide(), min(stripLength, u.longSide()-first)
+	p := matrixStrip{Shape: Shape{u.Rows, length}, elementOffset: first}
+	p.momentum.Rows, p.momentum.Pitch = n, tensor.Round16(length)
+	if u.isTall() {
+		p = matrixStrip{Shape: Shape{length, u.Columns}, elementOffset: first * u.Columns}
+		p.momentum.Rows, p.momentum.Pitch = length, n
 	}
-	p.x.V = u.x[first*n:][:p.x.Rows*p.x.Pitch]
+	p.momentum.V = u.momentumStrips[first*n:][:p.momentum.Rows*p.momentum.Pitch]
 	return p
 }
 
-// maps returns a strip of p, v or grad.
-func (u *update) maps(all []float32, p part) tensor.Maps {
-	return tensor.Maps{V: all[p.offset:], Pitch: u.Columns}
+// stripView returns a view of the strip p within all, which is the weights, the velocity or the gradient.
+func (u *updateState) stripView(all []float32, p matrixStrip) tensor.Maps {
+	return tensor.Maps{V: all[p.elementOffset:], Pitch: u.Columns}
 }
 
-// each runs an elementwise loop on a strip.
-func (u *update) each(op elementwise.Op, p part, x, g, y tensor.Maps, scalars [4]float32) {
-	u.rows = elementwise.Rows{
+// runElementwise runs the elementwise loop op on the strip p, with the inputs x and g and the output y.
+func (u *updateState) runElementwise(op elementwise.Op, p matrixStrip, x, g, y tensor.Maps, scalars [4]float32) {
+	u.loopArgs = elementwise.Rows{
 		X: unsafe.Pointer(&x.V[0]), XRow: uintptr(4 * x.Pitch),
 		G: unsafe.Pointer(&g.V[0]), GRow: uintptr(4 * g.Pitch),
 		Y: unsafe.Pointer(&y.V[0]), YRow: uintptr(4 * y.Pitch),
 		Rows: uintptr(p.Rows), N: uintptr(p.Columns), S: scalars,
 	}
-	u.rows.Apply(op)
+	u.loopArgs.Apply(op)
 }
 
-// accelerate updates a strip's velocity, and writes its X. That is a step of SGD from 0 with a rate of −1.
-func (u *update) accelerate(p part, v, grad []float32) {
-	op, velocity := elementwise.OpUpdateMomentum, u.maps(v, p)
+// updateVelocity updates the velocity of the strip p, and writes the strip's part of the matrix X to
+// orthogonalise. It reuses the SGD loop: a step from zero parameters with a learning rate of −1 yields X.
+func (u *updateState) updateVelocity(p matrixStrip, v, grad []float32) {
+	op, velocity := elementwise.OpUpdateMomentum, u.stripView(v, p)
 	if u.Nesterov {
 		op = elementwise.OpUpdateNesterov
 	}
-	clear(p.x.V)
-	u.each(op, p, velocity, u.maps(grad, p), p.x.Maps, [4]float32{-1, 0, u.Momentum, u.at.Scale})
+	clear(p.momentum.V)
+	u.runElementwise(op, p, velocity, u.stripView(grad, p), p.momentum.Maps, [4]float32{-1, 0, u.Momentum, u.scalars.Scale})
 	// The velocity of a dead unit would decay into subnormal numbers, which some processors multiply 100
-	// times as slowly. Adding and subtracting 2⁻³⁰ rounds it to a multiple of 2⁻⁵⁴.
-	for i := range flush {
-		u.each(elementwise.OpAdd, p, tensor.Maps{V: flush[i][:p.Columns]}, velocity, velocity, [4]float32{})
+	// times as slowly. Adding and then subtracting 2⁻³⁰ rounds the velocity to a multiple of 2⁻⁵⁴.
+	for i := range subnormalFlushRows {
+		u.runElementwise(elementwise.OpAdd, p, tensor.Maps{V: subnormalFlushRows[i][:p.Columns]}, velocity, velocity, [4]float32{})
 	}
 }
 
-// MaxSide limits the shorter side of a matrix.
+// MaxSide is the largest supported length of a weight matrix's shorter side.
 const MaxSide = 1024
 
-var flush = func() (rows [2][MaxSide]float32) {
+// subnormalFlushRows are a row of +2⁻³⁰ and a row of −2⁻³⁰. Adding both flushes tiny velocities to zero.
+var subnormalFlushRows = func() (rows [2][MaxSide]float32) {
 	for i := range MaxSide {
 		rows[0][i], rows[1][i] = 0x1p-30, -0x1p-30
 	}
 	return rows
 }()
 
-// addGram adds a strip's share to the upper half of the Gram matrix.
-func (u *update) addGram(w matrix.Workspace, gram matrix.Matrix, p part) {
-	if n := gram.Rows; u.tall() {
-		w.MultiplyUpper(gram, p.x.Transposed(n), w.Panels(p.x.Maps, p.Rows, n), p.offset > 0)
+// accumulateGram adds the contribution of the strip p to the upper triangle of the momentum's Gram
+// matrix.
+func (u *updateState) accumulateGram(w matrix.Workspace, gram matrix.Matrix, p matrixStrip) {
+	if n := gram.Rows; u.isTall() {
+		w.MultiplyUpper(gram, p.momentum.Transposed(n), w.PackPanels(p.momentum.Maps, p.Rows, n), p.elementOffset > 0)
 	} else {
-		w.MultiplyUpper(gram, p.x, w.TransposedPanels(p.x.Maps, n, p.x.Pitch), p.offset > 0)
+		w.MultiplyUpper(gram, p.momentum, w.PackTransposedPanels(p.momentum.Maps, n, p.momentum.Pitch), p.elementOffset > 0)
 	}
 }
 
-// descend moves a strip of the parameters along scale·Q·X.
-func (u *update) descend(w matrix.Workspace, q matrix.Matrix, p part, params []float32, scale float32) {
+// updateParams updates one strip of the weights with the orthogonalised momentum, scale·Q·X, and applies
+// the weight decay.
+func (u *updateState) updateParams(w matrix.Workspace, q matrix.Matrix, p matrixStrip, params []float32, scale float32) {
 	var direction matrix.Matrix
-	if n := q.Rows; u.tall() {
-		direction = w.Product(p.x, w.Panels(q.Maps, n, n))
+	if n := q.Rows; u.isTall() {
+		direction = w.Product(p.momentum, w.PackPanels(q.Maps, n, n))
 	} else {
-		direction = w.Product(q, w.Panels(p.x.Maps, n, p.x.Pitch))
+		direction = w.Product(q, w.PackPanels(p.momentum.Maps, n, p.momentum.Pitch))
 	}
-	y := u.maps(params, p)
-	u.each(elementwise.OpUpdateDecay, p, y, direction.Maps, y, [4]float32{u.at.LR, u.at.Decay, 0, scale})
+	y := u.stripView(params, p)
+	u.runElementwise(elementwise.OpUpdateDecay, p, y, direction.Maps, y, [4]float32{u.scalars.LR, u.scalars.Decay, 0, scale})
 }

@@ -15,7 +15,7 @@ import (
 // reference orthogonalises x in float64, by the usual iteration on the whole matrix.
 func reference(x []float64, s Shape, iterations int) {
 	n, long, row, column := s.Rows, s.Columns, s.Columns, 1
-	if s.tall() {
+	if s.isTall() {
 		n, long, row, column = long, n, column, row
 	}
 	norm := 0.0

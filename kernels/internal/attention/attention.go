@@ -1,14 +1,17 @@
 // Package attention computes scaled dot-product attention (Vaswani et al., "Attention is all you
 // need", 2017) on the micro-kernels of package gemm.
 //
-// A task takes one head of one example, whose keys and values stay in the second-level cache, and
-// goes through its queries in strips. The scores of a strip are transposed, [key][query]. So the
-// lanes of a vector hold different queries, and no sum of the softmax crosses lanes. The backward
-// pass computes the scores again, as in Dao et al., "FlashAttention", 2022, so none are stored.
+// A task takes one head of one example, whose keys and values stay in the L2 cache. It processes the
+// head's queries in strips, which are groups of consecutive queries. The scores of a strip are stored
+// transposed, as [key][query]. So the lanes of a vector hold different queries, and no sum of the
+// softmax crosses lanes. The backward pass recomputes the scores instead of storing them, as in Dao et
+// al., "FlashAttention", 2022.
 //
-// How it rounds: sums over the channels of a head and over the keys are cut evenly into as few K
-// blocks as have at most 256 products. Sums over the queries are cut after each backwardQueries.
-// The softmax's own sums are uncut chains over the keys.
+// Summation order: sums over the channels of a head and over the keys are cut evenly into as few K blocks
+// of at most 256 products as possible. Sums over the queries are cut after every backwardStripQueries
+// queries. The sums within the softmax run over the keys without a cut.
+//
+// Start with Plan.Forward. To run the tests: go test ./kernels -run Attention
 package attention
 
 import (
@@ -21,30 +24,31 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// backwardQueries is the length of a strip in the backward pass. It decides bits.
-const backwardQueries = 64
+// backwardStripQueries is how many queries the backward pass processes at a time. It sets the summation
+// order of the key and value gradients, so changing it changes the results' bits.
+const backwardStripQueries = 64
 
-// The parts of a token's input channels.
+// A token's input channels consist of three parts in this order: the queries, the keys and the values.
 const (
-	queries = iota
-	keys
-	values
+	queryPart = iota
+	keyPart
+	valuePart
 )
 
-// A Plan computes the attention of one layer.
+// A Plan computes the multi-head self-attention of one layer. It is not safe for concurrent use.
 type Plan struct {
-	tokens, heads int
-	depth, padded int // channels of a head; the same, padded to whole vectors
+	tokens, heads          int
+	headDim, paddedHeadDim int // channels of one head, and that number rounded up to a multiple of 16
 
-	// The state of the current call.
-	gemm        *gemm.Kernels
-	strip       int             // queries that are computed together
-	shares      split.Partition // divides the strips of a head among tasks
-	x, y, gy, g tensor.Maps     // g is the gradient of x
+	// The remaining fields are the state of the running Forward or Backward call.
+	gemm            *gemm.Kernels
+	queriesPerStrip int
+	stripPartition  split.Partition // divides one head's strips of queries among the forward tasks
+	x, y, gy, gx    tensor.Maps     // the layer's input and output, and their gradients
 }
 
 func New(tokens, heads, depth int) *Plan {
-	return &Plan{tokens: tokens, heads: heads, depth: depth, padded: tensor.Round16(depth)}
+	return &Plan{tokens: tokens, heads: heads, headDim: depth, paddedHeadDim: tensor.Round16(depth)}
 }
 
 func (a *Plan) Forward(p *threads.Pool, n int, x, y tensor.Maps) {
@@ -52,76 +56,81 @@ func (a *Plan) Forward(p *threads.Pool, n int, x, y tensor.Maps) {
 		return
 	}
 	a.gemm, a.x, a.y = gemm.Active(), x, y
-	a.strip = a.gemm.Cols
-	strips := split.Even(a.tokens, a.strip).Parts
-	a.shares = split.Partition{N: strips, Parts: min(strips, split.Even(2*p.Threads(), n*a.heads).Parts)}
-	p.Reserve(a.floats(1))
-	p.Run(n*a.heads*a.shares.Parts, (*forwardJob)(a))
+	a.queriesPerStrip = a.gemm.Cols
+	strips := split.Even(a.tokens, a.queriesPerStrip).Parts
+	a.stripPartition = split.Partition{N: strips, Parts: min(strips, split.Even(2*p.Threads(), n*a.heads).Parts)}
+	p.Reserve(a.scratchFloats(1))
+	p.Run(n*a.heads*a.stripPartition.Parts, (*forwardJob)(a))
 	a.x, a.y = tensor.Maps{}, tensor.Maps{}
 }
 
 func (a *Plan) Backward(p *threads.Pool, n int, x, gy, gx tensor.Maps) {
-	a.gemm, a.strip, a.x, a.gy, a.g = gemm.Active(), backwardQueries, x, gy, gx
-	p.Reserve(a.floats(3))
+	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), backwardStripQueries, x, gy, gx
+	p.Reserve(a.scratchFloats(3))
 	p.Run(n*a.heads, (*backwardJob)(a))
-	a.x, a.gy, a.g = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
+	a.x, a.gy, a.gx = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
 }
 
-// floats returns a task's work space, in units that each hold two matrices with a row for each token,
-// two with a row for each query of a strip, and the scores of a strip.
-func (a *Plan) floats(units int) int {
-	return units * (2*(a.tokens+a.strip)*a.padded + a.tokens*a.strip)
+// scratchFloats returns the size of a task's scratch memory, for the given number of units. One unit
+// holds two matrices with a row for each token, two matrices with a row for each query of a strip, and
+// the attention scores of a strip.
+func (a *Plan) scratchFloats(units int) int {
+	return units * (2*(a.tokens+a.queriesPerStrip)*a.paddedHeadDim + a.tokens*a.queriesPerStrip)
 }
 
-// window returns a part of the channels of a head. Heads are counted through all examples.
-func (a *Plan) window(m tensor.Maps, head, part int) tensor.Maps {
-	return m.From(head / a.heads * a.tokens).Window((part*a.heads + head%a.heads) * a.depth)
+// headWindow returns a view of one head's queries, keys or values in m, as part selects. head counts the
+// heads of all examples. For maps with only one part, such as the output, part is 0.
+func (a *Plan) headWindow(m tensor.Maps, head, part int) tensor.Maps {
+	return m.From(head / a.heads * a.tokens).Window((part*a.heads + head%a.heads) * a.headDim)
 }
 
-func (a *Plan) scale() float32 { return float32(1 / math.Sqrt(float64(a.depth))) }
+func (a *Plan) softmaxScale() float32 { return float32(1 / math.Sqrt(float64(a.headDim))) }
 
-// A forwardJob computes a share of the strips of one head per task.
+// A forwardJob is the thread pool job of the attention's forward pass. Each task computes the outputs
+// for a range of one head's queries.
 type forwardJob Plan
 
 func (j *forwardJob) Do(th *threads.Thread, task int) {
-	a, head := (*Plan)(j), task/j.shares.Parts
-	w := matrix.NewWorkspace(th, a.gemm, a.floats(1))
-	k := w.Rows(a.window(a.x, head, keys), a.tokens, a.depth)
-	v := w.Panels(a.window(a.x, head, values), a.tokens, a.depth)
-	first, strips := a.shares.Part(task % a.shares.Parts)
-	for low := first * a.strip; strips > 0; low, strips = low+a.strip, strips-1 {
-		w, n := w, min(a.strip, a.tokens-low)
-		weights := a.weights(&w, k, a.window(a.x, head, queries).From(low), n)
-		w.Product(weights.Transposed(n), v).CopyTo(a.window(a.y, head, 0).From(low), n, a.depth)
+	a, head := (*Plan)(j), task/j.stripPartition.Parts
+	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(1))
+	k := w.PackRows(a.headWindow(a.x, head, keyPart), a.tokens, a.headDim)
+	v := w.PackPanels(a.headWindow(a.x, head, valuePart), a.tokens, a.headDim)
+	first, strips := a.stripPartition.Part(task % a.stripPartition.Parts)
+	for low := first * a.queriesPerStrip; strips > 0; low, strips = low+a.queriesPerStrip, strips-1 {
+		w, n := w, min(a.queriesPerStrip, a.tokens-low)
+		weights := a.attentionWeights(&w, k, a.headWindow(a.x, head, queryPart).From(low), n)
+		w.Product(weights.Transposed(n), v).CopyTo(a.headWindow(a.y, head, 0).From(low), n, a.headDim)
 	}
 }
 
-// weights returns the softmax of the scores of n queries, [key][query].
-func (a *Plan) weights(w *matrix.Workspace, k matrix.Matrix, q tensor.Maps, n int) matrix.Matrix {
-	s := w.Product(k, w.TransposedPanels(q, n, a.depth))
-	softmax(w.Thread, softmaxLoops.Active().softmax, s, s, a.scale())
+// attentionWeights returns the softmax of the scaled scores of n queries q and the keys k, as
+// [key][query].
+func (a *Plan) attentionWeights(w *matrix.Workspace, k matrix.Matrix, q tensor.Maps, n int) matrix.Matrix {
+	s := w.Product(k, w.PackTransposedPanels(q, n, a.headDim))
+	runSoftmaxLoop(w.Thread, softmaxLoops.Active().softmax, s, s, a.softmaxScale())
 	return s
 }
 
-// A backwardJob computes one head per task.
+// A backwardJob is the thread pool job of the attention's backward pass. Each task computes the gradients
+// of one head of one example.
 type backwardJob Plan
 
 func (j *backwardJob) Do(th *threads.Thread, head int) {
 	a := (*Plan)(j)
-	w := matrix.NewWorkspace(th, a.gemm, a.floats(3))
-	k, v := w.Rows(a.window(a.x, head, keys), a.tokens, a.depth), w.Rows(a.window(a.x, head, values), a.tokens, a.depth)
-	keyPanels := w.Panels(k.Maps, a.tokens, a.depth)
-	gk, gv := w.Matrix(a.tokens, a.padded), w.Matrix(a.tokens, a.padded)
-	for low := 0; low < a.tokens; low += a.strip {
-		w, n := w, min(a.strip, a.tokens-low)
-		q, gy := a.window(a.x, head, queries).From(low), a.window(a.gy, head, 0).From(low)
-		weights := a.weights(&w, k, q, n)
-		scores := w.Product(v, w.TransposedPanels(gy, n, a.depth)) // the gradient of the weights, then of the scores
-		softmax(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.scale())
-		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.window(a.g, head, queries).From(low), n, a.depth)
-		w.Multiply(gk, scores, w.Panels(q, n, a.depth), low > 0)
-		w.Multiply(gv, weights, w.Panels(gy, n, a.depth), low > 0)
+	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(3))
+	k, v := w.PackRows(a.headWindow(a.x, head, keyPart), a.tokens, a.headDim), w.PackRows(a.headWindow(a.x, head, valuePart), a.tokens, a.headDim)
+	keyPanels := w.PackPanels(k.Maps, a.tokens, a.headDim)
+	gk, gv := w.NewMatrix(a.tokens, a.paddedHeadDim), w.NewMatrix(a.tokens, a.paddedHeadDim)
+	for low := 0; low < a.tokens; low += a.queriesPerStrip {
+		w, n := w, min(a.queriesPerStrip, a.tokens-low)
+		q, gy := a.headWindow(a.x, head, queryPart).From(low), a.headWindow(a.gy, head, 0).From(low)
+		weights := a.attentionWeights(&w, k, q, n)
+		scores := w.Product(v, w.PackTransposedPanels(gy, n, a.headDim)) // the softmax's output gradient, then in place its input gradient
+		runSoftmaxLoop(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.softmaxScale())
+		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headWindow(a.gx, head, queryPart).From(low), n, a.headDim)
+		w.Multiply(gk, scores, w.PackPanels(q, n, a.headDim), low > 0)
+		w.Multiply(gv, weights, w.PackPanels(gy, n, a.headDim), low > 0)
 	}
-	gk.CopyTo(a.window(a.g, head, keys), a.tokens, a.depth)
-	gv.CopyTo(a.window(a.g, head, values), a.tokens, a.depth)
+	gk.CopyTo(a.headWindow(a.gx, head, keyPart), a.tokens, a.headDim)
+	gv.CopyTo(a.headWindow(a.gx, head, valuePart), a.tokens, a.headDim)
 }

@@ -10,27 +10,28 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// softmaxColumns is the argument of the inner loops, which go down tensor.VectorGroup columns of
-// two matrices. internal/gen depends on the layout.
+// softmaxColumns is the argument of the softmax loops. One call processes tensor.VectorGroup columns of
+// two [key][query] matrices, so each column is one query. internal/gen depends on the layout.
 type softmaxColumns struct {
 	weights, scores unsafe.Pointer
-	pitch, rows     uintptr // pitch is in bytes
+	pitch, rows     uintptr // the row stride in bytes, and the number of rows (keys)
 	scale           float32
 }
 
-// softmaxVectors are the inner loops. softmax replaces the scores by the softmax of scale times
-// them. softmaxGradient replaces the gradient of the weights, in scores, by that of the scores.
-type softmaxVectors struct {
+// softmaxKernels holds the softmax loops of one instruction set. softmax replaces the scores by
+// softmax(scale·scores). softmaxGradient finds the gradient of the attention weights in the matrix
+// scores, and replaces it by the gradient of the scores.
+type softmaxKernels struct {
 	softmax, softmaxGradient func(a *softmaxColumns)
 }
 
 var (
-	softmaxLoops = isa.Table[softmaxVectors]{isa.Generic: {(*softmaxColumns).forward, (*softmaxColumns).backward}}
+	softmaxLoops = isa.Table[softmaxKernels]{isa.Generic: {(*softmaxColumns).forward, (*softmaxColumns).backward}}
 	softmaxArgs  = threads.NewLocal[softmaxColumns]()
 )
 
-// softmax runs a loop on all columns.
-func softmax(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix.Matrix, scale float32) {
+// runSoftmaxLoop runs the forward or backward softmax loop on all columns of the scores, 16 at a time.
+func runSoftmaxLoop(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix.Matrix, scale float32) {
 	a := softmaxArgs.Of(th)
 	for c := 0; c < scores.Pitch; c += tensor.VectorGroup {
 		*a = softmaxColumns{weights.At(0, c), scores.At(0, c), uintptr(4 * scores.Pitch), uintptr(scores.Rows), scale}
@@ -39,10 +40,12 @@ func softmax(th *threads.Thread, loop func(*softmaxColumns), weights, scores mat
 	*a = softmaxColumns{}
 }
 
-// lowestExponent bounds how far a scaled score counts as below the largest. Smaller weights would
-// change no sum, but their products would be subnormal, which some processors compute slowly.
-const lowestExponent = -40
+// minSoftmaxExponent is the lower clamp for a scaled attention score, after the maximum is subtracted.
+// Smaller attention weights would change no sum. But their products would be subnormal, which some
+// processors compute slowly.
+const minSoftmaxExponent = -40
 
+// forward is the portable reference for the assembly loop that computes the softmax of each column.
 func (a *softmaxColumns) forward() {
 	for c := range tensor.VectorGroup {
 		largest := *isa.At(a.scores, 0, c)
@@ -55,8 +58,8 @@ func (a *softmaxColumns) forward() {
 		for r := range a.rows {
 			s := isa.At(a.scores, r*a.pitch, c)
 			u := float32((*s - largest) * a.scale)
-			if lowestExponent > u {
-				u = lowestExponent
+			if minSoftmaxExponent > u {
+				u = minSoftmaxExponent
 			}
 			scale, p := elementwise.ExpParts(u)
 			*s = isa.FMA(p, scale, scale)
@@ -69,6 +72,7 @@ func (a *softmaxColumns) forward() {
 	}
 }
 
+// backward is the portable reference for the assembly loop that computes the softmax's gradient.
 func (a *softmaxColumns) backward() {
 	for c := range tensor.VectorGroup {
 		var mean float32

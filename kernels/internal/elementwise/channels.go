@@ -5,62 +5,67 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file moves values between the channels of a pixel. It transposes a few pixels at a time into
-// planes that stay in the first-level cache, where each channel is a row of vectors.
+// This file has the operations that move values between the channels of a pixel. They transpose a few
+// pixels at a time from NHWC into one plane for each channel. The planes stay in the L1 cache, and
+// vector loops can process each of them.
 
-// A channelsJob computes some pixels per task.
-type channelsJob struct {
-	x, y              tensor.Maps
-	pixels, c, groups int
-	batch, block      int // pixels of a task, and of a pixelBlock
-	// compute takes maps that begin at a block of pixels, and space for its planes.
-	compute func(j *channelsJob, b pixelBlock, x, y tensor.Maps, planes []float32)
+// A channelOpJob is the thread pool job of Shuffle, Broadcast and SumChannels. Each task handles a range
+// of pixels, one pixelBlock at a time.
+type channelOpJob struct {
+	x, y                          tensor.Maps
+	pixels, c, groups             int
+	pixelsPerTask, pixelsPerBlock int
+	// computeBlock runs the operation on one block of pixels. x and y begin at the block's first pixel,
+	// and planes is scratch memory for the block's transposed channels.
+	computeBlock func(j *channelOpJob, b pixelBlock, x, y tensor.Maps, planes []float32)
 }
 
-var channelsJobs = threads.NewLocal[channelsJob]()
+var channelOpJobs = threads.NewLocal[channelOpJob]()
 
-func (j channelsJob) run(p *threads.Pool) {
-	j.batch = max(16, threads.TaskFloats/j.c&^15)
-	j.block = max(8, 2048/j.c&^7)
-	p.Reserve(j.block * j.c)
-	shared := channelsJobs.Of(p.Caller())
+func (j channelOpJob) run(p *threads.Pool) {
+	j.pixelsPerTask = max(16, threads.TaskFloats/j.c&^15)
+	j.pixelsPerBlock = max(8, 2048/j.c&^7)
+	p.Reserve(j.pixelsPerBlock * j.c)
+	shared := channelOpJobs.Of(p.Caller())
 	*shared = j
-	p.Run((j.pixels+j.batch-1)/j.batch, shared)
-	*shared = channelsJob{}
+	p.Run((j.pixels+j.pixelsPerTask-1)/j.pixelsPerTask, shared)
+	*shared = channelOpJob{}
 }
 
-func (j *channelsJob) Do(th *threads.Thread, task int) {
-	planes, end := th.Space(j.block*j.c), min((task+1)*j.batch, j.pixels)
-	for first := task * j.batch; first < end; first += j.block {
-		j.compute(j, pixelBlock{th, min(j.block, end-first)}, j.x.From(first), j.y.From(first), planes)
+func (j *channelOpJob) Do(th *threads.Thread, task int) {
+	planes, end := th.Space(j.pixelsPerBlock*j.c), min((task+1)*j.pixelsPerTask, j.pixels)
+	for first := task * j.pixelsPerTask; first < end; first += j.pixelsPerBlock {
+		j.computeBlock(j, pixelBlock{th, min(j.pixelsPerBlock, end-first)}, j.x.From(first), j.y.From(first), planes)
 	}
 }
 
-// A pixelBlock is the pixels that a thread transposes at once.
+// A pixelBlock is a run of consecutive pixels that one thread transposes between NHWC and channel planes.
 type pixelBlock struct {
-	th     *threads.Thread
+	thread *threads.Thread
 	pixels int
 }
 
-// toPlanes copies c channels to every step-th plane.
+// toPlanes transposes c channels of the block's NHWC pixels into planes. Channel i goes to plane i·step.
 func (b pixelBlock) toPlanes(c int, maps tensor.Maps, planes []float32, step int) {
-	t := transposition{c: c, pixels: step * b.pixels}
-	t.block(transposedArgs.Of(b.th), maps, planes, 0, b.pixels)
+	t := transposeJob{c: c, pixels: step * b.pixels}
+	t.transposeBlock(transposeLoopArgs.Of(b.thread), maps, planes, 0, b.pixels)
 }
 
-// toMaps copies every step-th plane to c channels.
+// toMaps transposes planes into c channels of the block's NHWC pixels. Channel i comes from plane i·step.
 func (b pixelBlock) toMaps(c int, planes []float32, step int, maps tensor.Maps) {
-	t := transposition{c: c, pixels: step * b.pixels, toMaps: true}
-	t.block(transposedArgs.Of(b.th), maps, planes, 0, b.pixels)
+	t := transposeJob{c: c, pixels: step * b.pixels, toNHWC: true}
+	t.transposeBlock(transposeLoopArgs.Of(b.thread), maps, planes, 0, b.pixels)
 }
 
 // Shuffle copies channel k of group g of x to channel k·groups + g of y.
 func Shuffle(p *threads.Pool, pixels, c, groups int, x, y tensor.Maps) {
-	channelsJob{x: x, y: y, pixels: pixels, c: c, groups: groups, compute: (*channelsJob).shuffle}.run(p)
+	channelOpJob{x: x, y: y, pixels: pixels, c: c, groups: groups, computeBlock: (*channelOpJob).shuffle}.run(p)
 }
 
-// shuffle interleaves on the way into the planes or out of them, whichever copies longer runs of channels.
-func (j *channelsJob) shuffle(b pixelBlock, x, y tensor.Maps, planes []float32) {
+// shuffle computes the channel shuffle of one block of pixels, by transposing it to channel planes and
+// back. It interleaves the groups in whichever of the two transpositions then copies longer runs of
+// channels.
+func (j *channelOpJob) shuffle(b pixelBlock, x, y tensor.Maps, planes []float32) {
 	size := j.c / j.groups
 	if size >= j.groups {
 		for g := range j.groups {
@@ -75,24 +80,24 @@ func (j *channelsJob) shuffle(b pixelBlock, x, y tensor.Maps, planes []float32) 
 	}
 }
 
-// Broadcast copies each pixel's value of x to c channels of y.
+// Broadcast copies x[i] to the first c channels of pixel i of y.
 func Broadcast(p *threads.Pool, c int, x []float32, y tensor.Maps) {
-	channelsJob{x: tensor.Maps{V: x, Pitch: 1}, y: y, pixels: len(x), c: c, compute: (*channelsJob).broadcast}.run(p)
+	channelOpJob{x: tensor.Maps{V: x, Pitch: 1}, y: y, pixels: len(x), c: c, computeBlock: (*channelOpJob).broadcast}.run(p)
 }
 
-func (j *channelsJob) broadcast(b pixelBlock, x, y tensor.Maps, _ []float32) {
+func (j *channelOpJob) broadcast(b pixelBlock, x, y tensor.Maps, _ []float32) {
 	b.toMaps(j.c, x.V, 0, y)
 }
 
-// SumChannels adds the c channels of each pixel of x in order.
+// SumChannels sets sums[i] to the sum of the first c channels of pixel i of x, added in ascending order.
 func SumChannels(p *threads.Pool, c int, x tensor.Maps, sums []float32) {
-	channelsJob{x: x, y: tensor.Maps{V: sums, Pitch: 1}, pixels: len(sums), c: c, compute: (*channelsJob).sum}.run(p)
+	channelOpJob{x: x, y: tensor.Maps{V: sums, Pitch: 1}, pixels: len(sums), c: c, computeBlock: (*channelOpJob).sumChannels}.run(p)
 }
 
-func (j *channelsJob) sum(b pixelBlock, x, y tensor.Maps, planes []float32) {
+func (j *channelOpJob) sumChannels(b pixelBlock, x, y tensor.Maps, planes []float32) {
 	b.toPlanes(j.c, x, planes, 1)
 	copy(y.V[:b.pixels], planes)
 	for c := 1; c < j.c; c++ {
-		AddTo(b.th, y.V, tensor.Plane(planes, c, b.pixels))
+		AddTo(b.thread, y.V, tensor.Plane(planes, c, b.pixels))
 	}
 }

@@ -10,21 +10,22 @@ import (
 )
 
 var (
-	transpositions = threads.NewLocal[transposition]()
-	transposedArgs = threads.NewLocal[transposed]()
+	transposeJobs     = threads.NewLocal[transposeJob]()
+	transposeLoopArgs = threads.NewLocal[transposed]()
 )
 
-// transposition is the job that copies between NCHW and maps. A task is some
-// pixels of one example.
-type transposition struct {
-	maps         tensor.Maps
-	planes       []float32
-	c, pixels    int
-	toMaps       bool
-	batch, tasks int // pixels of a task, tasks of an example
+// A transposeJob is the thread pool job that converts between NCHW and NHWC order. Each task handles a
+// range of one example's pixels.
+type transposeJob struct {
+	maps                           tensor.Maps
+	nchw                           []float32
+	c, pixels                      int
+	toNHWC                         bool
+	pixelsPerTask, tasksPerExample int
 }
 
-// Transpose copies n examples from planes, [N][C][H][W] with H·W pixels, to maps, or else back.
+// Transpose converts n examples between planes, in NCHW order, and maps, in NHWC order. It writes maps if
+// toMaps is true, and planes otherwise. pixels is H·W.
 func Transpose(p *threads.Pool, n, c, pixels int, planes []float32, maps tensor.Maps, toMaps bool) {
 	switch {
 	case n*c*pixels == 0:
@@ -33,47 +34,48 @@ func Transpose(p *threads.Pool, n, c, pixels int, planes []float32, maps tensor.
 	case c == 1:
 		CopyMaps(p, n*pixels, 1, maps, tensor.Maps{V: planes, Pitch: 1})
 	default:
-		t := transpositions.Of(p.Caller())
-		*t = transposition{maps: maps, planes: planes, c: c, pixels: pixels, toMaps: toMaps}
-		t.batch = max(16, threads.TaskFloats/t.c&^3)
-		t.tasks = (t.pixels + t.batch - 1) / t.batch
-		p.Run(n*t.tasks, t)
-		*t = transposition{}
+		t := transposeJobs.Of(p.Caller())
+		*t = transposeJob{maps: maps, nchw: planes, c: c, pixels: pixels, toNHWC: toMaps}
+		t.pixelsPerTask = max(16, threads.TaskFloats/t.c&^3)
+		t.tasksPerExample = (t.pixels + t.pixelsPerTask - 1) / t.pixelsPerTask
+		p.Run(n*t.tasksPerExample, t)
+		*t = transposeJob{}
 	}
 }
 
-// step returns how many pixels to copy at a time for all channels: about as
-// many as stay in the first-level cache.
-func (t *transposition) step() int { return max(16, 4096/t.c&^3) }
+// pixelsPerBlock returns how many pixels to transpose at a time. With all their channels, they roughly
+// fit the L1 cache.
+func (t *transposeJob) pixelsPerBlock() int { return max(16, 4096/t.c&^3) }
 
-func (t *transposition) Do(th *threads.Thread, task int) {
-	example, low := task/t.tasks, task%t.tasks*t.batch
-	maps, planes := t.maps.From(example*t.pixels), t.planes[example*t.pixels*t.c:][:t.pixels*t.c]
-	high := min(low+t.batch, t.pixels)
-	for first := low; first < high; first += t.step() {
-		t.block(transposedArgs.Of(th), maps, planes, first, min(t.step(), high-first))
+func (t *transposeJob) Do(th *threads.Thread, task int) {
+	example, low := task/t.tasksPerExample, task%t.tasksPerExample*t.pixelsPerTask
+	maps, planes := t.maps.From(example*t.pixels), t.nchw[example*t.pixels*t.c:][:t.pixels*t.c]
+	high := min(low+t.pixelsPerTask, t.pixels)
+	for first := low; first < high; first += t.pixelsPerBlock() {
+		t.transposeBlock(transposeLoopArgs.Of(th), maps, planes, first, min(t.pixelsPerBlock(), high-first))
 	}
 }
 
-// block copies count pixels from first on, in squares of 4 pixels and 4 channels if there are as many.
-// The last squares may overlap those before them.
-func (t *transposition) block(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
-	if t.c == 3 && t.toMaps {
-		interleave(maps.From(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
+// transposeBlock converts count pixels between NCHW and NHWC, beginning with pixel first. If there are
+// enough pixels and channels, it transposes squares of 4 pixels × 4 channels. The last squares may
+// overlap the previous ones.
+func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
+	if t.c == 3 && t.toNHWC {
+		interleaveRGB(maps.From(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
 		return
 	}
 	if t.c < 4 || count < 4 {
 		for c := range t.c {
-			t.plane(maps, planes[c*t.pixels+first:][:count], first, c)
+			t.copyChannel(maps, planes[c*t.pixels+first:][:count], first, c)
 		}
 		return
 	}
 	loop := copyLoops.Active().fromMaps
-	if t.toMaps {
+	if t.toNHWC {
 		loop = copyLoops.Active().toMaps
 	}
-	for c, channels := range fours(t.c) {
-		for pixel, pixels := range fours(count) {
+	for c, channels := range coverWithFours(t.c) {
+		for pixel, pixels := range coverWithFours(count) {
 			*a = transposed{
 				planes: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), planeStep: uintptr(4 * t.pixels),
 				maps: maps.At(first+pixel, c), pixelStep: uintptr(4 * maps.Pitch),
@@ -84,8 +86,9 @@ func (t *transposition) block(a *transposed, maps tensor.Maps, planes []float32,
 	}
 }
 
-// fours covers n ≥ 4 elements with runs. It yields the first element of each run, and its length in 4s.
-func fours(n int) iter.Seq2[int, int] {
+// coverWithFours covers n ≥ 4 elements with one or two runs whose lengths are multiples of 4. The second
+// run overlaps the first. It yields the start of each run, and the run's length divided by 4.
+func coverWithFours(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		if yield(0, n/4) && n%4 != 0 {
 			yield(n-4, 1)
@@ -93,8 +96,8 @@ func fours(n int) iter.Seq2[int, int] {
 	}
 }
 
-// interleave copies the colours of len(red) pixels to maps.
-func interleave(maps tensor.Maps, red, green, blue []float32) {
+// interleaveRGB converts len(red) pixels from three colour planes to NHWC order in maps.
+func interleaveRGB(maps tensor.Maps, red, green, blue []float32) {
 	green, blue = green[:len(red)], blue[:len(red)]
 	at := 0
 	for i, r := range red {
@@ -104,10 +107,11 @@ func interleave(maps tensor.Maps, red, green, blue []float32) {
 	}
 }
 
-// plane copies the pixels of one channel, beginning with first.
-func (t *transposition) plane(maps tensor.Maps, plane []float32, first, c int) {
+// copyChannel copies channel c between its NCHW plane and the NHWC maps, beginning with pixel first of
+// the maps.
+func (t *transposeJob) copyChannel(maps tensor.Maps, plane []float32, first, c int) {
 	v, pitch := maps.V[first*maps.Pitch+c:], maps.Pitch
-	if t.toMaps {
+	if t.toNHWC {
 		for i, x := range plane {
 			v[i*pitch] = x
 		}
@@ -118,32 +122,32 @@ func (t *transposition) plane(maps tensor.Maps, plane []float32, first, c int) {
 	}
 }
 
-// transposed is the argument of an inner loop that copies between planes and
-// maps. internal/gen depends on its layout.
+// transposed is the argument of the inner loops that convert between NCHW (planes) and NHWC (maps).
+// internal/gen depends on its layout.
 type transposed struct {
 	planes    unsafe.Pointer
-	planeStep uintptr // bytes from one channel to the next
+	planeStep uintptr // stride between channels in the NCHW data, in bytes
 	maps      unsafe.Pointer
-	pixelStep uintptr // bytes from one pixel to the next
-	channels  int     // in 4s
-	pixels    int     // in 4s
+	pixelStep uintptr // stride between pixels in the NHWC data, in bytes
+	channels  int     // number of channels, divided by 4
+	pixels    int     // number of pixels, divided by 4
 }
 
-// copyVectors are the inner loops between planes and maps.
-type copyVectors struct {
+// transposeKernels holds one instruction set's loops from NCHW to NHWC (toMaps) and back (fromMaps).
+type transposeKernels struct {
 	toMaps, fromMaps func(a *transposed)
 }
 
-var copyLoops = isa.Table[copyVectors]{isa.Generic: {
+var copyLoops = isa.Table[transposeKernels]{isa.Generic: {
 	toMaps: func(a *transposed) {
-		a.each(func(plane, pixel *float32) { *pixel = *plane })
+		a.forEachElement(func(plane, pixel *float32) { *pixel = *plane })
 	},
 	fromMaps: func(a *transposed) {
-		a.each(func(plane, pixel *float32) { *plane = *pixel })
+		a.forEachElement(func(plane, pixel *float32) { *plane = *pixel })
 	},
 }}
 
-func (a *transposed) each(f func(plane, pixel *float32)) {
+func (a *transposed) forEachElement(f func(plane, pixel *float32)) {
 	for c := range 4 * a.channels {
 		for i := range 4 * a.pixels {
 			f(isa.At(a.planes, uintptr(c)*a.planeStep, i), isa.At(a.maps, uintptr(i)*a.pixelStep, c))

@@ -1,5 +1,9 @@
-// Package elementwise has the loops that compute each value by itself: activations, sums, dropout
-// and the optimizers' updates. It also copies maps.
+// Package elementwise has the operations that compute each value independently: activations, additions,
+// dropout and the optimizers' updates. It also copies and transposes feature maps (copies.go), and moves
+// values between channels (channels.go).
+//
+// Start with Rows, the argument of every inner loop, and Op, which selects the loop. Run divides a loop
+// among threads. The tests are in package kernels: go test ./kernels
 package elementwise
 
 import (
@@ -12,19 +16,21 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Rows is the argument of an elementwise inner loop, which computes n elements
-// in each of rows rows of y from those of x and g. internal/gen depends on its
+// Rows is the argument of an elementwise inner loop. The loop computes a matrix Y of Rows × N elements
+// from the matrices X and G. Binary operations and gradients use G as their second operand. The
+// optimizers update the parameters Y and the state X with the gradient G. internal/gen depends on the
 // layout.
 type Rows struct {
 	X, G, Y          unsafe.Pointer
-	XRow, GRow, YRow uintptr // bytes from one row to the next
+	XRow, GRow, YRow uintptr // the row strides of X, G and Y, in bytes
 	Rows, N          uintptr
-	S                [4]float32
-	More             [6]float32     // continues s
-	Z                unsafe.Pointer // a fourth operand or nil, with the rows of x
+	S                [4]float32     // scalar arguments, such as the learning rate; their meaning depends on the Op
+	More             [6]float32     // further scalar arguments, for Adam and Adadelta
+	Z                unsafe.Pointer // the second state of Adam or Adadelta, with X's row stride; else nil
 }
 
-// Op names an elementwise inner loop. Those of the activations come first.
+// An Op selects an elementwise inner loop. The first values are the forward and backward loops of the
+// activations, which Activation.Forward and Activation.Backward return.
 type Op int
 
 const (
@@ -33,7 +39,7 @@ const (
 	OpCopy
 	OpDropout
 	OpDivide
-	OpUpdate // for Descend; each is followed by its version with a decay
+	OpUpdate // SGD; each SGD loop is directly followed by its variant with weight decay
 	OpUpdateDecay
 	OpUpdateMomentum
 	OpUpdateMomentumDecay
@@ -41,41 +47,41 @@ const (
 	OpUpdateNesterovDecay
 	OpAdam
 	OpAdadelta
-	OpApproach
-	elementOps
+	OpApproach // linear interpolation: Y += S[0]·(X − Y)
+	numOps
 )
 
-// elementVectors are the elementwise inner loops.
-type elementVectors [elementOps]func(r *Rows)
+// elementwiseKernels holds the elementwise inner loops of one instruction set, indexed by Op.
+type elementwiseKernels [numOps]func(r *Rows)
 
-var Loops = isa.Table[elementVectors]{isa.Generic: genericElements()}
+var Loops = isa.Table[elementwiseKernels]{isa.Generic: genericKernels()}
 
-func genericElements() elementVectors {
-	v := elementVectors{
-		OpAdd:                 func(r *Rows) { r.each(func(x, sum float32) float32 { return sum + x }) },
+func genericKernels() elementwiseKernels {
+	v := elementwiseKernels{
+		OpAdd:                 func(r *Rows) { r.mapElements(func(x, sum float32) float32 { return sum + x }) },
 		OpAdadelta:            genericAdadelta,
 		OpAdam:                genericAdam,
-		OpApproach:            genericApproach,
+		OpApproach:            genericLerp,
 		OpCopy:                genericCopy,
 		OpDivide:              genericDivide,
 		OpDropout:             genericDropout,
-		OpMultiply:            func(r *Rows) { r.each(func(x, factor float32) float32 { return x * factor }) },
-		OpUpdate:              func(r *Rows) { genericUpdate(r, false, false, false) },
-		OpUpdateDecay:         func(r *Rows) { genericUpdate(r, false, true, false) },
-		OpUpdateMomentum:      func(r *Rows) { genericUpdate(r, true, false, false) },
-		OpUpdateMomentumDecay: func(r *Rows) { genericUpdate(r, true, true, false) },
-		OpUpdateNesterov:      func(r *Rows) { genericUpdate(r, true, false, true) },
-		OpUpdateNesterovDecay: func(r *Rows) { genericUpdate(r, true, true, true) },
+		OpMultiply:            func(r *Rows) { r.mapElements(func(x, factor float32) float32 { return x * factor }) },
+		OpUpdate:              func(r *Rows) { genericSGD(r, false, false, false) },
+		OpUpdateDecay:         func(r *Rows) { genericSGD(r, false, true, false) },
+		OpUpdateMomentum:      func(r *Rows) { genericSGD(r, true, false, false) },
+		OpUpdateMomentumDecay: func(r *Rows) { genericSGD(r, true, true, false) },
+		OpUpdateNesterov:      func(r *Rows) { genericSGD(r, true, false, true) },
+		OpUpdateNesterovDecay: func(r *Rows) { genericSGD(r, true, true, true) },
 	}
 	for a := ReLU; a < Activations; a++ {
-		v[a.Forward()] = func(r *Rows) { r.each(GenericActivations[a].Forward) }
-		v[a.Backward()] = func(r *Rows) { r.each(GenericActivations[a].Backward) }
+		v[a.Forward()] = func(r *Rows) { r.mapElements(GenericActivations[a].Forward) }
+		v[a.Backward()] = func(r *Rows) { r.mapElements(GenericActivations[a].Backward) }
 	}
 	return v
 }
 
-// each computes y = f(x, g) for each element.
-func (r *Rows) each(f func(x, g float32) float32) {
+// mapElements computes Y = f(X, G) for each element in pure Go. If G is nil, f receives 0 in its place.
+func (r *Rows) mapElements(f func(x, g float32) float32) {
 	for i := range r.Rows {
 		x, g, y := i*r.XRow, i*r.GRow, i*r.YRow
 		for j := range int(r.N) {
@@ -88,34 +94,36 @@ func (r *Rows) each(f func(x, g float32) float32) {
 	}
 }
 
-// Apply computes r, which has at least one row, with the active loop.
+// Apply runs the elementwise loop op on r, with the active instruction set. r must have at least one row.
 func (r *Rows) Apply(op Op) { Loops.Active()[op](r) }
 
-// elementsJob is the job of the elementwise operations. A task is some pixels.
-type elementsJob struct {
-	op        Op
-	x, g, y   tensor.Maps // g is empty if the operation has one argument
-	pixels, c int
-	batch     int // pixels of a task
+// An elementwiseJob is the thread pool job of an elementwise operation on feature maps. Each task
+// handles a range of pixels.
+type elementwiseJob struct {
+	op            Op
+	x, g, y       tensor.Maps // the two inputs and the output; g is empty for a unary operation
+	pixels, c     int
+	pixelsPerTask int
 }
 
 var (
-	elementsJobs = threads.NewLocal[elementsJob]()
-	rowArgs      = threads.NewLocal[Rows]()
+	elementwiseJobs = threads.NewLocal[elementwiseJob]()
+	loopArgs        = threads.NewLocal[Rows]()
 )
 
-// Run runs op. The caller has checked the maps.
+// Run computes y = op(x, g) on the thread pool, for c channels of each pixel. g is empty for a unary
+// operation. The caller must have checked the sizes of the maps.
 func Run(p *threads.Pool, op Op, pixels, c int, x, g, y tensor.Maps) {
-	j := elementsJobs.Of(p.Caller())
-	*j = elementsJob{op: op, x: x, g: g, y: y, pixels: pixels, c: c}
-	j.batch = max(1, threads.TaskFloats/max(c, 1))
-	p.Run((pixels+j.batch-1)/j.batch, j)
-	*j = elementsJob{}
+	j := elementwiseJobs.Of(p.Caller())
+	*j = elementwiseJob{op: op, x: x, g: g, y: y, pixels: pixels, c: c}
+	j.pixelsPerTask = max(1, threads.TaskFloats/max(c, 1))
+	p.Run((pixels+j.pixelsPerTask-1)/j.pixelsPerTask, j)
+	*j = elementwiseJob{}
 }
 
-func (j *elementsJob) Do(th *threads.Thread, task int) {
-	low := task * j.batch
-	count := min(j.batch, j.pixels-low)
+func (j *elementwiseJob) Do(th *threads.Thread, task int) {
+	low := task * j.pixelsPerTask
+	count := min(j.pixelsPerTask, j.pixels-low)
 	if count*j.c == 0 {
 		return
 	}
@@ -123,7 +131,7 @@ func (j *elementsJob) Do(th *threads.Thread, task int) {
 		Copy(th, count, j.c, j.x.From(low), j.y.From(low))
 		return
 	}
-	r := rowArgs.Of(th)
+	r := loopArgs.Of(th)
 	*r = Rows{
 		X: j.x.At(low, 0), XRow: uintptr(4 * j.x.Pitch),
 		Y: j.y.At(low, 0), YRow: uintptr(4 * j.y.Pitch),
@@ -145,25 +153,25 @@ func AddMaps(p *threads.Pool, pixels, c int, x, sum tensor.Maps) {
 	Run(p, OpAdd, pixels, c, x, sum, sum)
 }
 
-// Add is AddMaps on the calling thread.
+// Add computes sum += x for c channels of each pixel. Unlike AddMaps, it runs on the calling thread.
 func Add(th *threads.Thread, pixels, c int, x, sum tensor.Maps) {
-	j := elementsJob{op: OpAdd, x: x, g: sum, y: sum, pixels: pixels, c: c, batch: pixels}
+	j := elementwiseJob{op: OpAdd, x: x, g: sum, y: sum, pixels: pixels, c: c, pixelsPerTask: pixels}
 	j.Do(th, 0)
 }
 
-// CopyMaps copies c channels of each pixel.
+// CopyMaps copies c channels of each pixel from x to y, on the thread pool.
 func CopyMaps(p *threads.Pool, pixels, c int, x, y tensor.Maps) {
 	Run(p, OpCopy, pixels, c, x, tensor.Maps{}, y)
 }
 
-// Copy is CopyMaps on the calling thread.
+// Copy copies c channels of each pixel from x to y. Unlike CopyMaps, it runs on the calling thread.
 func Copy(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
 	if dense := x.Pitch == c && y.Pitch == c; dense || pixels*c == 0 {
 		copy(y.V[:pixels*c], x.V)
 		return
 	}
-	_, _ = x.At(pixels-1, c-1), y.At(pixels-1, c-1) // checks the bounds
-	r := rowArgs.Of(th)
+	_, _ = x.At(pixels-1, c-1), y.At(pixels-1, c-1) // panics if x or y is too short, because the assembly loop checks no bounds
+	r := loopArgs.Of(th)
 	r.X, r.XRow = x.At(0, 0), uintptr(4*x.Pitch)
 	r.Y, r.YRow = y.At(0, 0), uintptr(4*y.Pitch)
 	r.Rows, r.N = uintptr(pixels), uintptr(c)
@@ -178,12 +186,12 @@ func genericCopy(r *Rows) {
 }
 
 func genericDivide(r *Rows) {
-	r.each(func(x, _ float32) float32 { return x / r.S[0] })
+	r.mapElements(func(x, _ float32) float32 { return x / r.S[0] })
 }
 
-func genericApproach(r *Rows) {
+func genericLerp(r *Rows) {
 	r.G, r.GRow = r.Y, r.YRow
-	r.each(func(x, y float32) float32 { return y + float32(r.S[0]*(x-y)) })
+	r.mapElements(func(x, y float32) float32 { return y + float32(r.S[0]*(x-y)) })
 }
 
 func genericAdam(r *Rows) {
@@ -202,21 +210,21 @@ func genericAdam(r *Rows) {
 }
 
 func genericAdadelta(r *Rows) {
-	lr, decay, least, scale := r.S[0], r.S[1], r.S[2], r.S[3]
+	lr, decay, floor, scale := r.S[0], r.S[1], r.S[2], r.S[3]
 	old, fresh, epsilon := r.More[0], r.More[1], r.More[2]
 	for row := range r.Rows {
 		for i := range int(r.N) {
 			p, v, u := isa.At(r.Y, row*r.YRow, i), isa.At(r.X, row*r.XRow, i), isa.At(r.Z, row*r.XRow, i)
 			g := float32(scale**isa.At(r.G, row*r.GRow, i)) + float32(decay**p)
-			*v = max(float32(old**v)+float32(float32(fresh*g)*g), least)
+			*v = max(float32(old**v)+float32(float32(fresh*g)*g), floor)
 			d := float32(math.Sqrt(float64((*u+epsilon)/(*v+epsilon)))) * g
-			*u = max(float32(old**u)+float32(float32(fresh*d)*d), least)
+			*u = max(float32(old**u)+float32(float32(fresh*d)*d), floor)
 			*p -= float32(lr * d)
 		}
 	}
 }
 
-func genericUpdate(r *Rows, momentum, decay, nesterov bool) {
+func genericSGD(r *Rows, momentum, decay, nesterov bool) {
 	lr, d, mu, scale := r.S[0], r.S[1], r.S[2], r.S[3]
 	for row := range r.Rows {
 		for i := range int(r.N) {
@@ -237,13 +245,14 @@ func genericUpdate(r *Rows, momentum, decay, nesterov bool) {
 	}
 }
 
-// WithScalar runs an operation on two vectors and a number.
+// WithScalar runs the elementwise loop op with the input x, the output y and the scalar argument s, on
+// the caller's goroutine. name identifies the caller in the panic for unequal lengths.
 func WithScalar(name string, op Op, x, y []float32, s float32) {
 	tensor.Length(name, "y", len(y), len(x))
 	if len(x) == 0 {
 		return
 	}
-	r := freeRows.Get().(*Rows)
+	r := loopArgsPool.Get().(*Rows)
 	for low := 0; low < len(x); low += threads.TaskFloats {
 		*r = Rows{
 			X: unsafe.Pointer(&x[low]), Y: unsafe.Pointer(&y[low]),
@@ -252,15 +261,16 @@ func WithScalar(name string, op Op, x, y []float32, s float32) {
 		r.S[0] = s
 		r.Apply(op)
 	}
-	freeRows.Put(r)
+	loopArgsPool.Put(r)
 }
 
-// freeRows holds the arguments of operations without a pool, which may run concurrently.
-var freeRows = sync.Pool{New: func() any { return new(Rows) }}
+// loopArgsPool recycles the loop arguments of operations that run without a thread pool. Such operations
+// may run concurrently, and have no per-thread storage.
+var loopArgsPool = sync.Pool{New: func() any { return new(Rows) }}
 
 // AddTo computes dst[i] += v[i].
 func AddTo(th *threads.Thread, dst, v []float32) {
-	r := rowArgs.Of(th)
+	r := loopArgs.Of(th)
 	*r = Rows{X: unsafe.Pointer(&v[0]), G: unsafe.Pointer(&dst[0]), Y: unsafe.Pointer(&dst[0]), Rows: 1, N: uintptr(len(v))}
 	r.Apply(OpAdd)
 	*r = Rows{}
@@ -269,24 +279,25 @@ func AddTo(th *threads.Thread, dst, v []float32) {
 // Dropout computes y = x·scale where keep is not 0, and else 0.
 func Dropout(p *threads.Pool, scale float32, keep []uint8, x, y []float32) {
 	j := dropoutJobs.Of(p.Caller())
-	*j = dropoutJob{scale: scale, keep: keep, x: x, y: y}
+	*j = dropoutJob{scale: scale, keepMask: keep, x: x, y: y}
 	p.Run((len(x)+threads.TaskFloats-1)/threads.TaskFloats, j)
 	*j = dropoutJob{}
 }
 
+// A dropoutJob is the thread pool job of Dropout. Each task handles a range of elements.
 type dropoutJob struct {
-	scale float32
-	keep  []uint8
-	x, y  []float32
+	scale    float32
+	keepMask []uint8
+	x, y     []float32
 }
 
 var dropoutJobs = threads.NewLocal[dropoutJob]()
 
 func (j *dropoutJob) Do(th *threads.Thread, task int) {
 	low := task * threads.TaskFloats
-	r := rowArgs.Of(th)
+	r := loopArgs.Of(th)
 	*r = Rows{
-		X: unsafe.Pointer(&j.x[low]), G: unsafe.Pointer(&j.keep[low]), Y: unsafe.Pointer(&j.y[low]),
+		X: unsafe.Pointer(&j.x[low]), G: unsafe.Pointer(&j.keepMask[low]), Y: unsafe.Pointer(&j.y[low]),
 		Rows: 1, N: uintptr(min(threads.TaskFloats, len(j.x)-low)),
 	}
 	r.S[0] = j.scale

@@ -1,7 +1,19 @@
-// Package gemm has the micro-kernels of matrix multiplication (GEMM), on which packages direct,
-// winograd, linear and matrix are built. One operand is packed into panels, and a micro-kernel
-// keeps a tile of sums in registers, as in Goto and van de Geijn, "Anatomy of high-performance matrix
-// multiplication", 2008. Tile says what it computes.
+// Package gemm has the micro-kernels of matrix multiplication (GEMM), on which packages direct, winograd,
+// linear and matrix are built. One operand is packed into panels, and a micro-kernel keeps a tile of
+// accumulators in registers, as in Goto and van de Geijn, "Anatomy of high-performance matrix
+// multiplication", 2008.
+//
+// Start with Tile, which defines what a micro-kernel computes, and Kernels, which holds the
+// micro-kernels of one instruction set. The other files add variants and helpers:
+//
+//	pack.go      packing of panels, and transposition
+//	prefetch.go  software prefetching from within the micro-kernels
+//	indirect.go  micro-kernels that address A through tables of offsets
+//	integer.go   micro-kernels for 16-bit integers
+//	sparse.go    micro-kernels that skip the zeros of A
+//	tree.go      micro-kernels that add micro-batches in the fixed summation tree
+//
+// The tests of package kernels cover this package further. To run all: go test ./kernels/...
 package gemm
 
 import (
@@ -15,60 +27,63 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Kernels has the GEMM micro-kernels of one instruction set, with a size of tiles that suits it.
+// Kernels holds the GEMM micro-kernels of one instruction set, and the tile size that suits its
+// registers. The values are built at start-up and then only read.
 type Kernels struct {
-	*tileVectors
-	*matrixVectors
-	*SparseVectors
-	// Rows and Cols are the size of the largest tile. cols, a multiple of 16, is also
-	// the width of a panel of weights.
+	*tileKernels
+	*matrixKernels
+	*SparseKernels
+	// Rows and Cols are the size of the largest tile: MR and NR in BLIS. Cols is a multiple of 16, and is
+	// also the width of a packed panel of weights.
 	Rows, Cols int
-	// SparsePercent is the highest percentage of non-zero inputs at which zeros are skipped, or 0 if
-	// they never are. A sparse product loads each value of B that it uses, so it takes longer than a
-	// dense one.
-	SparsePercent int
-	// Wider are the same micro-kernels with tiles of more columns and fewer rows.
-	Wider    []*Kernels
-	unrolled int // the k of a prefetch iteration
-	// Integer says that the micro-kernels are those of Integers.
+	// MaxNonZeroPercent is the highest percentage of non-zero inputs at which the sparse micro-kernels
+	// are used, or 0 if they never are. A sparse multiply-add must load its own value of B, so it takes
+	// longer than a dense one.
+	MaxNonZeroPercent int
+	// Wider lists alternative tile shapes for the same micro-kernels, with more columns and fewer rows.
+	Wider         []*Kernels
+	kUnrollFactor int // steps of k in one iteration of the unrolled loop, which prefetches once
+	// Integer is true if the micro-kernels multiply 16-bit integers instead of float32.
 	Integer bool
 }
 
-// Sets has the micro-kernels of each instruction set.
-var Sets = isa.Table[Kernels]{
+// KernelsByISA holds the float32 GEMM micro-kernels of each instruction set.
+var KernelsByISA = isa.Table[Kernels]{
 	isa.Generic: newKernels(isa.Generic, 6, 32, 0),
 	isa.NEON:    newKernels(isa.NEON, 6, 16, 0),
-	isa.AVX2:    newKernels(isa.AVX2, 6, 16, sparseWith(32<<10, 62)),
-	isa.AVX512:  newKernels(isa.AVX512, 14, 32, sparseWith(48<<10, 68), [2]int{9, 48}, [2]int{6, 64}),
+	isa.AVX2:    newKernels(isa.AVX2, 6, 16, sparsePercentIfSupported(32<<10, 62)),
+	isa.AVX512:  newKernels(isa.AVX512, 14, 32, sparsePercentIfSupported(48<<10, 68), [2]int{9, 48}, [2]int{6, 64}),
 }
 
-// Active returns the micro-kernels of the instruction set in use.
-func Active() *Kernels { return Sets.Active() }
+// Active returns the float32 GEMM micro-kernels of the instruction set in use.
+func Active() *Kernels { return KernelsByISA.Active() }
 
 func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Kernels {
-	i := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, 4, false}
+	ks := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, 4, false}
 	if set == isa.AVX2 || set == isa.NEON {
-		i.unrolled = 8
+		ks.kUnrollFactor = 8
 	}
 	for _, size := range wider {
-		i.Wider = append(i.Wider, new(newKernels(set, size[0], size[1], sparsePercent)))
+		ks.Wider = append(ks.Wider, new(newKernels(set, size[0], size[1], sparsePercent)))
 	}
-	return i
+	return ks
 }
 
-// sparseWith returns percent if a core runs one hardware thread and has at least cache bytes of L1
-// data cache, and else 0: skipping zeros can then take twice as long as the dense GEMM.
-func sparseWith(cache, percent int) int {
+// sparsePercentIfSupported returns percent if each core runs one hardware thread and has at least cache
+// bytes of L1 data cache. Otherwise it returns 0, which disables the sparse micro-kernels: on such a CPU
+// they can take twice as long as the dense GEMM.
+func sparsePercentIfSupported(cache, percent int) int {
 	if cpu.X86.HasBMI1 && cpuid.CPU.Cache.L1D >= cache && cpuid.CPU.ThreadsPerCore == 1 {
 		return percent
 	}
 	return 0
 }
 
-// Shaped returns the variant of i whose tiles compute rows × columns sums fastest.
-func (i *Kernels) Shaped(rows, columns int) *Kernels {
-	best := i
-	for _, v := range i.Wider {
+// Shaped returns ks or one of its wider variants, whichever tile shape has the lowest estimated cost for
+// an output matrix of rows × columns.
+func (ks *Kernels) Shaped(rows, columns int) *Kernels {
+	best := ks
+	for _, v := range ks.Wider {
 		if v.Cost(rows, columns) < best.Cost(rows, columns) {
 			best = v
 		}
@@ -76,110 +91,117 @@ func (i *Kernels) Shaped(rows, columns int) *Kernels {
 	return best
 }
 
-// Cost estimates a product of rows × columns sums, in quarters of a cycle. A core multiplies two
-// vectors in a cycle, but may load only one of 512 bits, and an FMA has a latency of four cycles.
-func (i *Kernels) Cost(rows, columns int) (quarters int) {
-	tiles := split.Even(rows, i.Rows).Parts
-	for c := 0; c < columns; c += i.Cols {
-		n := PanelWidth(columns-c, i.Cols) / 16
+// Cost estimates the time for one step of k on an output matrix of rows × columns, in quarters of a
+// cycle. The model assumes that a core multiplies two vectors in a cycle, but loads only one vector of
+// 512 bits, and that an FMA has a latency of four cycles.
+func (ks *Kernels) Cost(rows, columns int) (quarters int) {
+	tiles := split.Even(rows, ks.Rows).Parts
+	for c := 0; c < columns; c += ks.Cols {
+		n := PanelWidth(columns-c, ks.Cols) / 16
 		loads := rows + n*tiles
 		quarters += max(2*rows*n, 4*loads, 16*tiles) + loads
 	}
 	return quarters
 }
 
-// ManyRows is a number of rows that fills tiles of every shape.
+// ManyRows is a common multiple of the heights of all float32 tiles. Callers use it to choose the tile
+// shape for a tall matrix, so that no shape is penalised for a partial tile.
 const ManyRows = 126
 
 // MaxRows is the number of rows of the largest tile of any instruction set.
 const MaxRows = 14
 
-// PanelWidth returns the width of the next panel if left outputs remain.
+// PanelWidth returns the width of the next packed panel, if left columns remain and a full panel has cols
+// columns. The last panel is narrower, but still a multiple of 16.
 func PanelWidth(left, cols int) int { return min(tensor.Round16(left), cols) }
 
-// Padded returns the number of outputs, including those that fill the last
-// panel.
+// Padded returns the number of output columns after packing into panels of cols columns. It includes the
+// zero columns that pad the last panel to a multiple of 16.
 func Padded(outputs, cols int) int {
 	last := (outputs - 1) / cols * cols
 	return last + PanelWidth(outputs-last, cols)
 }
 
-// CacheFloats is a third of an L2 cache. Up to this many weights stay cached from block to
-// block. With more weights, a block takes up to this many inputs, because every block reads
-// all weights again.
+// CacheFloats is the cache budget of a GEMM operand: a third of an L2 cache. Up to this many weights stay
+// cached from one block of inputs to the next. If there are more weights, every block reads all weights
+// again, so a block of inputs may instead have up to this many floats.
 const CacheFloats = 96 << 10
 
-// One is a factor that turns sums of products into plain sums.
+// One is a vector of ones. As a GEMM operand, it turns a sum of products into a plain sum, such as the
+// gradient of a bias.
 var One = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 
-// A Tile is the argument of a GEMM micro-kernel. For each row r and column j of a block of
-// rows × 16 to 64 columns, the micro-kernel computes
+// A Tile is the argument of a GEMM micro-kernel. For each row r and column j of a tile with 16 to 64
+// columns, the micro-kernel computes
 //
-//	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over the segments and k in each
-//	C[r][j] = max(low, init[r][j] + sum)      (only sum if init is nil)
+//	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over Segs segments of K products each
+//	C[r][j] = max(Low, Init[r][j] + sum)      (without Init[r][j] if Init is nil)
 //
-// where max(low, v) is low if low > v, else v. The columns of B, C and init are
-// contiguous. k of B is BStep bytes after k−1. A has one of these forms:
+// where max(Low, v) is Low if Low > v, else v. The columns of B, C and Init are contiguous, and the rows
+// of B are BStep bytes apart. There is a micro-kernel for each of these layouts of A:
 //
-//   - Rows: row r begins ARow bytes after row r−1, and the k of a row are contiguous.
-//   - Long rows: the same, but the micro-kernel prefetches each row's next piece, not fetch.
-//   - Halves: rows without the last 8 columns, as for 24 outputs. Wide tiles lack this form.
-//   - Columns: the rows of one k are contiguous, and k is AStep bytes after k−1.
-//   - Channels: each column has its own A[r][k][j]. The columns are contiguous, r has steps of
-//     ARow and k of AStep.
+//   - Rows: A is row-major, and its rows are ARow bytes apart.
+//   - Long rows: the same, but the micro-kernel prefetches the next K block of each row, and ignores
+//     Fetch.
+//   - Halves: like rows, but without the last 8 columns, as for 24 outputs. Wide tiles lack this layout.
+//   - Columns: A is column-major, and successive k are AStep bytes apart.
+//   - Channels: each column j has its own A[r][k][j]. j is contiguous, r has the stride ARow, and k has
+//     the stride AStep.
 //
-// In the forms of rows, halves and channels, shortcut[r][j] is added before the maximum, and a result
-// above high becomes high. Rows and halves touch only the columns of C, init and the shortcut that are
-// present.
+// The layouts rows, halves and channels add the residual Shortcut[r][j] before the maximum, and clamp
+// the result to High. Rows and halves access only those columns of C, Init and Shortcut that Present
+// includes.
 //
-// After each segment of k products, A's pointer, which is then behind the last k, advances by
-// ASeg bytes, and B's by BSeg. Steps are in bytes. Only the micro-kernel's own loads may form
-// pointers outside of a slice.
+// At the end of a segment, the pointers into A and B lie after the segment's last k. They then advance
+// by ASeg and BSeg bytes. All strides are in bytes. Only the micro-kernel's own loads may form pointers
+// outside of a slice.
 //
-// While below is not 0, the micro-kernel counts it down, moves a, c, init and shortcut on by its
-// rows, and computes that tile too. This saves calls, which are costly beside short sums.
+// While the field below is not 0, the micro-kernel decrements it, advances A, C, Init and Shortcut by
+// the tile's rows, and computes that tile too. This saves calls, whose overhead matters if the sums are
+// short.
 //
 // internal/gen depends on the layout of this struct.
 type Tile struct {
 	A       unsafe.Pointer
-	ARow    uintptr // from one row of A to the next
-	AStep   uintptr // from one k of A to the next
-	ASeg    uintptr
+	ARow    uintptr // stride between the rows of A, in bytes
+	AStep   uintptr // stride between successive k in A, in bytes
+	ASeg    uintptr // bytes that A skips between two segments of the sum
 	B       unsafe.Pointer
-	BStep   uintptr
-	BSeg    uintptr
+	BStep   uintptr // stride between successive k in B, in bytes
+	BSeg    uintptr // bytes that B skips between two segments of the sum
 	C       unsafe.Pointer
-	CRow    uintptr
-	Init    unsafe.Pointer // nil for none; may be c, to add to it, or the bias, with an InitRow of 0
+	CRow    uintptr        // stride between the rows of C, in bytes
+	Init    unsafe.Pointer // added to the sums: C itself to accumulate, the bias with an InitRow of 0, or nil
 	InitRow uintptr
-	K       uintptr // products of a segment, at least 1
-	Segs    uintptr // at least 1
-	Low     float32 // 0 for ReLU, tensor.NoLow for none
-	High    float32 // 6 for ReLU6, 0 for none; only with a low
+	K       uintptr // number of products in each segment of the sum, at least 1
+	Segs    uintptr // number of segments of the sum, at least 1
+	Low     float32 // lower clamp of the result: 0 for ReLU, tensor.NoLow for none
+	High    float32 // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
 
-	Shortcut    unsafe.Pointer // nil for none
+	Shortcut    unsafe.Pointer // the residual input that is added to the result, or nil
 	ShortcutRow uintptr
-	Present     uintptr // how many of the last 16 columns exist, or 0 for all
-	below       uintptr
+	Present     uintptr // how many of the tile's last 16 columns exist in C, or 0 for all
+	below       uintptr // number of further tiles below this one that the same call computes
 	//lint:ignore U1000 Only the assembly uses it.
-	cEnd  uintptr // where the micro-kernel stops prefetching C
+	cEnd  uintptr // address at which the micro-kernel stops prefetching C
 	Fetch [2]Prefetch
 }
 
-// A Micro is a micro-kernel for one number of rows and of columns.
+// A Micro is a GEMM micro-kernel for one tile size.
 type Micro func(t *Tile)
 
-// micros are the micro-kernels of a form, by columns/16 and rows.
-type micros [5][MaxRows + 1]Micro
+// A microKernelTable holds the GEMM micro-kernels for one layout of A. Its indices are the tile's number
+// of columns divided by 16, and its number of rows.
+type microKernelTable [5][MaxRows + 1]Micro
 
-// tileVectors are the micro-kernels of each form of a tile.
-type tileVectors struct {
-	TileRows, TileLongRows, TileColumns, TileChannels, TileHalves micros
+// tileKernels holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
+type tileKernels struct {
+	TileRows, TileLongRows, TileColumns, TileChannels, TileHalves microKernelTable
 }
 
-var tileLoops = isa.Table[tileVectors]{isa.Generic: genericTiles()}
+var tileLoops = isa.Table[tileKernels]{isa.Generic: genericTiles()}
 
-func genericTiles() (g tileVectors) {
+func genericTiles() (g tileKernels) {
 	for nv := 1; nv < len(g.TileRows); nv++ {
 		for rows := 1; rows <= MaxRows; rows++ {
 			g.TileRows[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARow, 4, 0) }
@@ -192,24 +214,25 @@ func genericTiles() (g tileVectors) {
 	return g
 }
 
-// genericTile is the micro-kernel of every form and size. A[r][k][j] has the given steps.
+// genericTile is the pure Go GEMM micro-kernel for every layout and tile size. aRow, aStep and aColumn
+// are the byte strides of A[r][k][j] along r, k and j.
 func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	if t.Present != 0 {
 		cols = tensor.Round16(cols) - 16 + int(t.Present)
 	}
-	t.each(rows, func() { t.compute(rows, cols, aRow, aStep, aColumn) })
+	t.forEachTile(rows, func() { t.computeGeneric(rows, cols, aRow, aStep, aColumn) })
 }
 
-// each calls compute for t, and for the tiles below it.
-func (t *Tile) each(rows int, compute func()) {
+// forEachTile calls compute for the current tile, and again for each of the t.below tiles under it.
+func (t *Tile) forEachTile(rows int, compute func()) {
 	for compute(); t.below > 0; t.below-- {
-		t.down(rows)
+		t.advanceRows(rows)
 		compute()
 	}
 }
 
-// down moves on to the tile some rows below.
-func (t *Tile) down(rows int) {
+// advanceRows moves the tile's pointers A, C, Init and Shortcut down by the given number of rows.
+func (t *Tile) advanceRows(rows int) {
 	down := func(p *unsafe.Pointer, row uintptr) {
 		if *p != nil {
 			*p = unsafe.Add(*p, rows*int(row))
@@ -221,7 +244,7 @@ func (t *Tile) down(rows int) {
 	down(&t.Shortcut, t.ShortcutRow)
 }
 
-func (t *Tile) compute(rows, cols int, aRow, aStep, aColumn uintptr) {
+func (t *Tile) computeGeneric(rows, cols int, aRow, aStep, aColumn uintptr) {
 	for r := range rows {
 		for j := range cols {
 			var sum float32
@@ -235,21 +258,23 @@ func (t *Tile) compute(rows, cols int, aRow, aStep, aColumn uintptr) {
 				a += t.ASeg
 				b += t.BSeg
 			}
-			t.Finish(r, j, sum)
+			t.ApplyEpilogue(r, j, sum)
 		}
 	}
 }
 
-// Finish writes the result for row r and column j to C.
-func (t *Tile) Finish(r, j int, sum float32) {
+// ApplyEpilogue adds Init and the residual input to the sum of row r and column j, clamps the result, and
+// stores it in C.
+func (t *Tile) ApplyEpilogue(r, j int, sum float32) {
 	if t.Init != nil {
 		sum = *isa.At(t.Init, uintptr(r)*t.InitRow, j) + sum
 	}
-	t.store(r, j, sum)
+	t.clampAndStore(r, j, sum)
 }
 
-// store is Finish after init.
-func (t *Tile) store(r, j int, sum float32) {
+// clampAndStore adds the residual input to the sum of row r and column j, clamps the result to Low and
+// High, and stores it in C.
+func (t *Tile) clampAndStore(r, j int, sum float32) {
 	if t.Shortcut != nil {
 		sum += *isa.At(t.Shortcut, uintptr(r)*t.ShortcutRow, j)
 	}
@@ -262,21 +287,22 @@ func (t *Tile) store(r, j int, sum float32) {
 	*isa.At(t.C, uintptr(r)*t.CRow, j) = sum
 }
 
-// Run computes at most n tiles with f, one below the other, and returns how many. It stops where a
-// prefetch must be renewed, and does that. ahead may be nil.
-func (t *Tile) Run(with *Kernels, f Micro, n int, ahead *FetchQueue) int {
-	n = t.untilRenewal(n, int(t.Segs)*with.Iterations(int(t.K)), ahead)
+// Run computes up to n vertically adjacent tiles with the micro-kernel f, and returns how many it
+// computed. It stops early when a prefetch stream reaches the end of its range, and starts the stream's
+// next range. queue may be nil.
+func (t *Tile) Run(ks *Kernels, f Micro, n int, queue *FetchQueue) int {
+	n = t.tilesUntilPrefetchRenewal(n, int(t.Segs)*ks.Iterations(int(t.K)), queue)
 	t.below = uintptr(n - 1)
 	f(t)
-	ahead.Renew(t)
+	queue.Renew(t)
 	return n
 }
 
-// untilRenewal returns after how many of n tiles, each with the given number of prefetch
-// iterations, a prefetch must be renewed.
-func (t *Tile) untilRenewal(n, iterations int, ahead *FetchQueue) int {
+// tilesUntilPrefetchRenewal returns how many of n tiles can run before a prefetch stream finishes its
+// range and needs the next one. Each tile makes the given number of prefetch iterations.
+func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *FetchQueue) int {
 	for i := range t.Fetch {
-		if p := &t.Fetch[i]; p.at < p.end && (p.strips > 0 || ahead != nil && ahead.then[i].end != 0) {
+		if p := &t.Fetch[i]; p.at < p.end && (p.strips > 0 || queue != nil && queue.pending[i].end != 0) {
 			n = min(n, int((p.end-p.at-1)/(p.step*uintptr(iterations)))+1)
 		}
 	}

@@ -7,94 +7,102 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// An IndirectTile is the argument of a micro-kernel that finds the elements of A in two tables of
-// offsets. An element has q floats, a power of two up to a vector, which repeat along the columns.
-// So the tile computes q interleaved products of matrices. For each row r and column j,
+// An IndirectTile is the argument of an indirect GEMM micro-kernel, which addresses A through two tables
+// of offsets, like the indirect convolution of XNNPACK. An element of A has q floats, which repeat along
+// the columns. q is a power of two, up to the length of a vector. So the tile computes q interleaved
+// matrix products. For each row r and column j,
 //
 //	sum             = Σ A[rows[r].A + products[k]][j mod q] · B[k][j], one FMA chain
-//	C[rows[r].C][j] = min(high, max(low, init + sum))
+//	C[rows[r].C][j] = min(High, max(Low, init + sum))
 //
-// The chain starts at +0, or with Resume at the contents of C. init is the contents of C with Add,
-// or else Init[j] unless that is nil. Of the Tile it uses A, B, BStep, C, Init, Low, High and Fetch.
+// The chain starts at +0, or with Resume at the contents of C. With Add, init is the contents of C.
+// Otherwise init is Init[j], unless Init is nil. Of the embedded Tile, the micro-kernel uses A, B,
+// BStep, C, Init, Low, High and Fetch.
 //
 // internal/gen depends on the layout.
 type IndirectTile struct {
 	Tile
-	Resume, Add uintptr // 1 or 0
+	Resume, Add uintptr // flags (0 or 1): start the FMA chain from C; add the finished sum to C
 
-	rows     unsafe.Pointer // IndirectRow
-	products unsafe.Pointer // byte offsets
-	// The addresses behind the products of whole prefetch iterations, and behind all products.
+	rows     unsafe.Pointer // points to an IndirectRow for each row of the tiles
+	products unsafe.Pointer // points to the byte offset in A for each step of k
+	// wholeEnd is the address in the table products after the last complete unrolled iteration. end is
+	// the address after the table's last entry.
 	wholeEnd, end uintptr
 }
 
-// An IndirectRow has the byte offsets of a row in A and in C. internal/gen depends on the layout.
+// An IndirectRow holds the byte offsets of one GEMM row in the input A and in the output C. internal/gen
+// depends on the layout.
 type IndirectRow struct{ A, C uintptr }
 
-// IndirectKernels are the micro-kernels for IndirectTiles of one instruction set.
+// IndirectKernels holds the indirect GEMM micro-kernels (see IndirectTile) of one instruction set.
 type IndirectKernels struct {
-	Lanes         int // floats of a vector
-	Rows, Vectors int // of the largest tile
-	// tiles are indexed by log₂ q, the vectors of a row, and whether a tile has only half of the rows.
+	Lanes         int // number of floats in a SIMD vector
+	Rows, Vectors int // height of the largest tile, and its width in vectors
+	// tiles holds the micro-kernels. The indices are log₂ of the floats in an element of A, the tile's
+	// width in vectors, and 1 for a tile of half the height or else 0.
 	tiles [5][4][2]func(t *IndirectTile)
 }
 
-// indirectUnrolled is the products of a prefetch iteration.
-const indirectUnrolled = 4
+// indirectUnrollFactor is the number of steps of k in one iteration of the indirect micro-kernels'
+// unrolled loop. Each iteration prefetches once.
+const indirectUnrollFactor = 4
 
 var indirectLoops = isa.Table[IndirectKernels]{isa.Generic: genericIndirect()}
 
-// Indirect returns the micro-kernels of the instruction set in use.
+// Indirect returns the indirect GEMM micro-kernels of the instruction set in use.
 func Indirect() *IndirectKernels { return indirectLoops.Active() }
 
-// Pad repeats the last row until the rows fill whole tiles.
-func (i *IndirectKernels) Pad(rows []IndirectRow) []IndirectRow {
-	for len(rows)%(i.Rows/2) != 0 {
+// Pad appends copies of the last row until the rows fill complete tiles of full or half height.
+func (ks *IndirectKernels) Pad(rows []IndirectRow) []IndirectRow {
+	for len(rows)%(ks.Rows/2) != 0 {
 		rows = append(rows, rows[len(rows)-1])
 	}
 	return rows
 }
 
-// Iterations returns about how many prefetch iterations Run takes.
-func (i *IndirectKernels) Iterations(rows, products int) int {
-	return (rows + i.Rows - 1) / i.Rows * ((products + indirectUnrolled - 1) / indirectUnrolled)
+// Iterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
+// makes for the given numbers of rows and of products in each sum.
+func (ks *IndirectKernels) Iterations(rows, products int) int {
+	return (rows + ks.Rows - 1) / ks.Rows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }
 
-// Run computes some vectors of columns for all rows, which come from Pad. An element of A has q floats.
-func (i *IndirectKernels) Run(t *IndirectTile, q, vectors int, rows []IndirectRow, products []uintptr, ahead *FetchQueue) {
+// Run computes an indirect GEMM for all rows, and for as many columns as the given number of vectors
+// holds. rows must come from IndirectKernels.Pad. An element of A has q floats.
+func (ks *IndirectKernels) Run(t *IndirectTile, q, vectors int, rows []IndirectRow, products []uintptr, queue *FetchQueue) {
 	const size = unsafe.Sizeof(products[0])
 	t.products = unsafe.Pointer(&products[0])
-	t.wholeEnd = uintptr(t.products) + size*uintptr(len(products)&^(indirectUnrolled-1))
+	t.wholeEnd = uintptr(t.products) + size*uintptr(len(products)&^(indirectUnrollFactor-1))
 	t.end = uintptr(t.products) + size*uintptr(len(products))
-	f, iterations := &i.tiles[bits.TrailingZeros(uint(q))][vectors], (len(products)+indirectUnrolled-1)/indirectUnrolled
-	for tiles := int(uint32(len(rows)) / uint32(i.Rows)); tiles > 0; {
-		n := t.untilRenewal(tiles, iterations, ahead)
+	f, iterations := &ks.tiles[bits.TrailingZeros(uint(q))][vectors], (len(products)+indirectUnrollFactor-1)/indirectUnrollFactor
+	for tiles := int(uint32(len(rows)) / uint32(ks.Rows)); tiles > 0; {
+		n := t.tilesUntilPrefetchRenewal(tiles, iterations, queue)
 		t.rows, t.below = unsafe.Pointer(&rows[0]), uintptr(n-1)
 		f[0](t)
-		ahead.Renew(&t.Tile)
-		rows, tiles = rows[n*i.Rows:], tiles-n
+		queue.Renew(&t.Tile)
+		rows, tiles = rows[n*ks.Rows:], tiles-n
 	}
 	if len(rows) > 0 {
 		t.rows = unsafe.Pointer(&rows[0])
 		f[1](t)
-		ahead.Renew(&t.Tile)
+		queue.Renew(&t.Tile)
 	}
 }
 
 func genericIndirect() IndirectKernels {
-	const lanes, rows = 4, 2 // so that no row is repeated
+	const lanes, rows = 4, 2 // half-height tiles then have one row, so padding never repeats a row
 	g := IndirectKernels{Lanes: lanes, Rows: rows, Vectors: 3}
 	for log := range g.tiles {
 		for vectors := range g.tiles[log] {
 			for half := range 2 {
-				g.tiles[log][vectors][half] = func(t *IndirectTile) { t.compute(1<<log, rows>>half, lanes*vectors) }
+				g.tiles[log][vectors][half] = func(t *IndirectTile) { t.computeIndirectGeneric(1<<log, rows>>half, lanes*vectors) }
 			}
 		}
 	}
 	return g
 }
 
-func (t *IndirectTile) compute(q, rows, columns int) {
+func (t *IndirectTile) computeIndirectGeneric(q, rows, columns int) {
 	products := unsafe.Slice((*uintptr)(t.products), (t.end-uintptr(t.products))/unsafe.Sizeof(t.end))
 	for _, row := range unsafe.Slice((*IndirectRow)(t.rows), rows*int(t.below+1)) {
 		to := Tile{C: unsafe.Add(t.C, row.C), Init: t.Init, Low: t.Low, High: t.High}
@@ -109,7 +117,7 @@ func (t *IndirectTile) compute(q, rows, columns int) {
 			for k, offset := range products {
 				sum = isa.FMA(*isa.At(t.A, row.A+offset, j&(q-1)), *isa.At(t.B, uintptr(k)*t.BStep, j), sum)
 			}
-			to.Finish(0, j, sum)
+			to.ApplyEpilogue(0, j, sum)
 		}
 	}
 	t.below = 0

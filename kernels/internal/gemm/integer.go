@@ -10,47 +10,52 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// Integers returns the micro-kernels for operands that package integer has rounded. They have the forms
-// of rows and of columns, and one segment, and B has no gaps. K counts pairs of integers, and the units
-// follow them as one more k. A micro-kernel computes
+// Integers returns the GEMM micro-kernels for operands that package integer has quantised to 16 bits.
+// They support row-major and column-major A, and one segment. The rows of B must be contiguous. Tile.K
+// counts pairs of integers. The dequantisation scales follow the pairs as one more k. A micro-kernel
+// computes
 //
 //	sum     = Σ A[r][k] · B[k][j], exactly
-//	C[r][j] = init[r][j] + float32(sum) · unit of A[r] · unit of B[j]
+//	C[r][j] = Init[r][j] + float32(sum) · scale of A[r] · scale of B[j]
 //
-// and then applies the shortcut and the bounds, as for float32. The form of rows fuses the addition with
-// the last product. That of columns does not, so that its results can also be added later.
-func Integers() *Kernels { return (*IntegerSets.Active())[0] }
+// and then adds the residual input and clamps, as for float32. For row-major A, the addition and the
+// last multiplication are one FMA. For column-major A they are not, so that adding the product to C
+// later gives the same bits.
+func Integers() *Kernels { return (*IntegerKernelsByISA.Active())[0] }
 
-// IntegersFaster reports whether the micro-kernels of Integers have a higher peak than those of Active.
-// Without VNNI they need two instructions for twice the products. That gains only if the additions
-// have vector units of their own, which they lack with AVX-512 and NEON.
-func IntegersFaster() bool {
+// IntegersAreFaster reports whether the 16-bit integer micro-kernels have a higher peak throughput than
+// the float32 ones on this CPU. Without VNNI, they need two instructions for twice as many products.
+// That is a gain only if the additions run on separate vector units, which AVX-512 and NEON lack.
+func IntegersAreFaster() bool {
 	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI
 }
 
-// Depth returns the K of a sum of some products.
-func (i *Kernels) Depth(products int) int {
-	if i.Integer {
+// Depth returns the value of Tile.K for a sum of the given number of products. Integer micro-kernels
+// compute two products in each step of k.
+func (ks *Kernels) Depth(products int) int {
+	if ks.Integer {
 		return (products + 1) / 2
 	}
 	return products
 }
 
 var (
-	integerTiles = isa.Table[tileVectors]{isa.Generic: genericIntegerTiles()}
-	vnniTiles    isa.Table[tileVectors]
+	integerTiles = isa.Table[tileKernels]{isa.Generic: genericIntegerTiles()}
+	vnniTiles    isa.Table[tileKernels]
 )
 
-// IntegerSets has the variants of Integers that this processor can run, the fastest first. Tests reorder them.
-var IntegerSets = func() (sets isa.Table[[]*Kernels]) {
-	add := func(set isa.Set, tiles *isa.Table[tileVectors], rows, cols int) {
+// IntegerKernelsByISA lists, for each instruction set, the variants of the integer micro-kernels that
+// this CPU can run. The fastest variant is first. Tests reorder the variants.
+var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
+	add := func(set isa.Set, tiles *isa.Table[tileKernels], rows, cols int) {
 		i := newKernels(set, rows, cols, 0)
-		i.tileVectors, i.Integer = &tiles[set], true
+		i.tileKernels, i.Integer = &tiles[set], true
 		sets[set] = append(sets[set], &i)
 	}
 	add(isa.Generic, &integerTiles, 6, 32)
 	add(isa.NEON, &integerTiles, 3, 16)
-	// The wide tile has fewer instructions, which Intel's cores are short of, and twice the loads.
+	// The 3×32 tile needs fewer instructions than the 6×16 tile, but twice the loads. Intel's cores are
+	// limited by instruction throughput, so they prefer the 3×32 tile.
 	add(isa.AVX2, &integerTiles, 6, 16)
 	add(isa.AVX2, &integerTiles, 3, 32)
 	if cpuid.CPU.VendorID == cpuid.Intel {
@@ -63,17 +68,17 @@ var IntegerSets = func() (sets isa.Table[[]*Kernels]) {
 	return sets
 }()
 
-func genericIntegerTiles() (g tileVectors) {
+func genericIntegerTiles() (g tileKernels) {
 	for nv := 1; nv < len(g.TileRows); nv++ {
 		for rows := 1; rows <= MaxRows; rows++ {
-			g.TileRows[nv][rows] = func(t *Tile) { t.each(rows, func() { t.computeIntegers(rows, 16*nv, t.ARow, 4, true) }) }
-			g.TileColumns[nv][rows] = func(t *Tile) { t.each(rows, func() { t.computeIntegers(rows, 16*nv, 4, t.AStep, false) }) }
+			g.TileRows[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, t.ARow, 4, true) }) }
+			g.TileColumns[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, 4, t.AStep, false) }) }
 		}
 	}
 	return g
 }
 
-func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, fuses bool) {
+func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, useFMA bool) {
 	for r := range uintptr(rows) {
 		var sums [64]int32
 		for k := range t.K {
@@ -84,10 +89,10 @@ func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, fuses bool) 
 		}
 		for j, sum := range sums[:cols] {
 			v, unit := float32(sum)**isa.At(t.A, r*aRow+t.K*aStep, 0), *isa.At(t.B, t.K*uintptr(4*cols), j)
-			if t.Init == nil || !fuses {
-				t.Finish(int(r), j, float32(v*unit))
+			if t.Init == nil || !useFMA {
+				t.ApplyEpilogue(int(r), j, float32(v*unit))
 			} else {
-				t.store(int(r), j, isa.FMA(v, unit, *isa.At(t.Init, r*t.InitRow, j)))
+				t.clampAndStore(int(r), j, isa.FMA(v, unit, *isa.At(t.Init, r*t.InitRow, j)))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func TestTranspose(t *testing.T) {
 					})
 					return dst
 				}
-				kerneltest.SameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(Sets[isa.Generic].transpose))
+				kerneltest.SameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(KernelsByISA[isa.Generic].transpose))
 			}
 		}
 	})
@@ -48,7 +48,7 @@ func TestGatherPanels(t *testing.T) {
 						})
 						return dst
 					}
-					kerneltest.SameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(Sets[isa.Generic].gather))
+					kerneltest.SameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(KernelsByISA[isa.Generic].gather))
 				}
 			}
 		}
@@ -65,8 +65,8 @@ func TestTrees(t *testing.T) {
 				columns := 16 * (1 + (i+rows)%5)
 				a, b := z.Floats(n*(rows+2)), z.Floats(n*90)
 				run := func(i *Kernels) []float32 {
-					c, stack := floats.Aligned(rows*96), floats.Aligned(TreeStack(cut, Active()))
-					i.Tree(&TreeTile{
+					c, stack := floats.Aligned(rows*96), floats.Aligned(TreeStackFloats(cut, Active()))
+					i.RunTreeTile(&TreeTile{
 						A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * (rows + 2)),
 						B: unsafe.Pointer(&b[0]), BStep: 4 * 90,
 						C: unsafe.Pointer(&c[0]), CRow: 4 * 96, Stream: uintptr(rows % 2),
@@ -74,7 +74,7 @@ func TestTrees(t *testing.T) {
 					}, rows, columns)
 					return c
 				}
-				kerneltest.SameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&Sets[isa.Generic]))
+				kerneltest.SameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&KernelsByISA[isa.Generic]))
 			}
 		}
 	})
@@ -83,18 +83,18 @@ func TestTrees(t *testing.T) {
 // BenchmarkTree is the largest tile over eight leaves, operands in the first cache.
 func BenchmarkTree(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
-		impl := &Sets[set]
+		impl := &KernelsByISA[set]
 		for _, n := range []int{1, 4, 32} {
 			b.Run(fmt.Sprintf("%s/%d", set, n), func(b *testing.B) {
 				const panels = 2
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
 				leaves, width := TreeLeaves(nil, cuts), panels*impl.Cols
-				x, y, z, stack := floats.Aligned(8*n*impl.Rows), floats.Aligned(8*n*width), floats.Aligned(impl.Rows*width), floats.Aligned(TreeStack(cuts, impl))
+				x, y, z, stack := floats.Aligned(8*n*impl.Rows), floats.Aligned(8*n*width), floats.Aligned(impl.Rows*width), floats.Aligned(TreeStackFloats(cuts, impl))
 				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {
 					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.Rows), unsafe.Pointer(&y[0]), uintptr(4*width)
 					t.C, t.CRow = unsafe.Pointer(&z[0]), uintptr(4*width)
-					impl.Tree(&t, impl.Rows, width)
+					impl.RunTreeTile(&t, impl.Rows, width)
 				}
 				b.ReportMetric(float64(2*8*n*impl.Rows*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
 			})

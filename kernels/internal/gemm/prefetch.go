@@ -9,38 +9,42 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Prefetch is memory that micro-kernels load into the second-level cache while they compute,
-// for later calls. A core that computes and then waits for memory takes the sum of both times.
+// A Prefetch is a prefetch stream: a range of memory that micro-kernels load into the L2 cache while they
+// compute, for use by later calls. Without it, a core would first compute and then wait for memory.
 //
-// In each iteration of its loop, if at is below end, a micro-kernel prefetches 1+more times
-// IterationBytes from at on and advances at by step. The next call continues there. The zero value
-// fetches nothing. internal/gen depends on the layout.
+// In each iteration of its loop, a micro-kernel checks whether at is below end. If so, it prefetches
+// 1+more pairs of cache lines from the address at, and advances at by step bytes. The next call
+// continues there. The zero value prefetches nothing. internal/gen depends on the layout.
 type Prefetch struct {
-	at, step, end uintptr
-	more          uintptr // below maxPairs
+	at, step, end uintptr // the next address to prefetch, its increment in bytes, and the end address
+	more          uintptr // pairs of cache lines to prefetch in each iteration, minus 1; below maxPairs
 
-	// A window of wider maps is fetched in strips, a pixel in each iteration.
-	strip  uintptr // where the current one begins
-	strips int     // that follow it
+	// A channel window of wider feature maps is not contiguous. It is prefetched in strips of a few cache
+	// lines' width. Each loop iteration prefetches the strip's part of one pixel.
+	strip  uintptr // address at which the current prefetch strip begins
+	strips int     // number of prefetch strips that follow the current one
 }
 
-// IterationBytes is two cache lines.
+// IterationBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
 const IterationBytes = 2 * floats.Alignment
 
-// maxPairs is how many pairs of lines an iteration fetches at most. Short sums need several.
+// maxPairs is the most pairs of cache lines that one loop iteration of a micro-kernel prefetches. Short
+// sums have few iterations, so each iteration must prefetch several pairs. internal/gen has the same
+// constant.
 const maxPairs = 4
 
-// Spread prefetches v evenly over the given number of iterations, or as much of
-// v as they can cover.
+// Spread sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
+// there are too few iterations, it prefetches only the beginning of v.
 func (f *Prefetch) Spread(v []float32, iterations int) {
 	f.at, f.strips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.end = f.at + uintptr(4*len(v))
 	f.step = uintptr(min(4*len(v)/iterations+1, maxPairs*IterationBytes))
-	f.more = (max(f.step, 2) - 2) / IterationBytes // step is rounded up
+	f.more = (max(f.step, 2) - 2) / IterationBytes // the −2 compensates for step having been rounded up
 }
 
-// Maps fetches the first c channels of some pixels of m within the given number of
-// iterations, or sooner if they are a narrow window.
+// Maps sets the stream to prefetch the first c channels of some pixels of m, within the given number of
+// loop iterations. If the channels are a narrow window of wider maps, the stream skips the other
+// channels, and may finish sooner.
 func (f *Prefetch) Maps(m tensor.Maps, pixels, c, iterations int) {
 	f.Spread(m.V[:(pixels-1)*m.Pitch+c], iterations)
 	if 4*c < 3*m.Pitch {
@@ -50,7 +54,8 @@ func (f *Prefetch) Maps(m tensor.Maps, pixels, c, iterations int) {
 	}
 }
 
-// Renew begins the next strip if one is finished. Call it between micro-kernels.
+// Renew starts the prefetch stream's next strip if the current strip is finished. Call it between calls
+// of micro-kernels.
 func (f *Prefetch) Renew() {
 	if f.strips > 0 && f.at >= f.end {
 		f.strips--
@@ -59,39 +64,42 @@ func (f *Prefetch) Renew() {
 	}
 }
 
-// Iterations returns how many prefetch iterations a segment of k products has in the
-// forms of rows and columns. An iteration takes about 50 cycles.
-func (i *Kernels) Iterations(k int) int {
-	if i.unrolled == 8 {
+// Iterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
+// makes for a segment of k products. Each iteration can prefetch, and takes about 50 cycles.
+func (ks *Kernels) Iterations(k int) int {
+	if ks.kUnrollFactor == 8 {
 		return (k + 7) / 8
 	}
 	return (k + 3) / 4
 }
 
-// A FetchQueue lets each prefetch of a tile fetch two maps, one after the other.
-type FetchQueue struct{ then [2]Prefetch }
+// A FetchQueue holds a second memory range for each of a Tile's two prefetch streams. A stream continues
+// with that range when it has finished its first one.
+type FetchQueue struct{ pending [2]Prefetch }
 
-// Fetch sets prefetch i of t to fetch strip s of first and then of second, spread over the
-// given number of iterations. The strip and either of the maps may be empty.
-func (a *FetchQueue) Fetch(t *Tile, i int, first, second tensor.Maps, s strips.Strip, iterations int) {
-	t.Fetch[i], a.then[i] = Prefetch{}, Prefetch{}
+// Fetch sets prefetch stream i of t to load the strip s of the maps first, and then the same strip of the
+// maps second. It spreads both over the given number of loop iterations. The strip and either of the maps
+// may be empty.
+func (q *FetchQueue) Fetch(t *Tile, i int, first, second tensor.Maps, s strips.Strip, iterations int) {
+	t.Fetch[i], q.pending[i] = Prefetch{}, Prefetch{}
 	if s.Pixels <= 0 || first.V == nil {
 		return
 	}
 	if second.V != nil {
 		iterations = (iterations + 1) / 2
-		a.then[i].Maps(second.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
+		q.pending[i].Maps(second.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
 	}
 	t.Fetch[i].Maps(first.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
 }
 
-// Renew continues the prefetches of t that are finished. Call it between micro-kernels. a may be nil.
-func (a *FetchQueue) Renew(t *Tile) {
+// Renew moves each finished prefetch stream of t on to its next strip, or to its queued range. Call it
+// between calls of micro-kernels. q may be nil.
+func (q *FetchQueue) Renew(t *Tile) {
 	for i := range t.Fetch {
 		f := &t.Fetch[i]
 		f.Renew()
-		if f.at >= f.end && a != nil && a.then[i].end != 0 {
-			*f, a.then[i] = a.then[i], Prefetch{}
+		if f.at >= f.end && q != nil && q.pending[i].end != 0 {
+			*f, q.pending[i] = q.pending[i], Prefetch{}
 		}
 	}
 }

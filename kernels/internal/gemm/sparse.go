@@ -10,55 +10,59 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// After a ReLU, half of the inputs or more are zeros. The loops of this file leave their products
-// out, one row at a time, and add the others in the order of the dense micro-kernels. If w is
-// finite, adding 0·w changes a sum only if that is −0, which takes an underflow. Such a row is
-// computed again with all products. So the results are bit-identical to the dense ones.
-// Each machine can therefore decide for itself whether to skip zeros. A direct convolution skips
-// them if a sample of its input has enough, and only on amd64 cores that run one thread: the
-// operands must stay in the L1 cache.
+// After a ReLU, half of the inputs or more are zeros. The sparse micro-kernels of this file process one
+// row at a time, skip the products of these zeros, and add the other products in the order of the dense
+// micro-kernels. If w is finite, adding 0·w changes a sum only if the sum is −0, which requires an
+// underflow. Such a row is computed again with all products. So the results are bit-identical to the
+// dense ones, and each host can decide for itself whether to skip zeros.
+//
+// A direct convolution skips zeros if a sample of its input has enough of them. It does so only on amd64
+// cores that run one hardware thread, because the operands must stay in the L1 cache.
 
 const (
-	// SparseDepth is how many products a row takes at a time, one for each bit of its non-zero mask.
-	// That many rows of B stay in the L1 cache.
+	// SparseDepth is how many steps of k a sparse micro-kernel handles in one call: one for each bit of a
+	// row's non-zero mask. That many rows of B stay in the L1 cache.
 	SparseDepth = 64
-	// maxSparsePanels is how many panels a row has at most.
+	// maxSparsePanels is the most panels of columns that a sparse micro-kernel accumulates at a time. The
+	// number of vector registers limits it.
 	maxSparsePanels = 6
-	// SparseAhead is how many rows ahead the loops prefetch.
+	// SparseAhead is the prefetch distance of the sparse micro-kernels, in rows of A.
 	SparseAhead = 3
 )
 
-// SparseRows is the argument of a loop over tiles of one row and several panels. It differs from a
-// micro-kernel in these ways:
+// SparseRows is the argument of a sparse micro-kernel, which loops over tiles of one row and several
+// panels. It differs from a dense micro-kernel (see Tile) in these ways:
 //
-//   - The products are those whose k is a bit of all. A[r][k] is zero unless bit k of the row's
-//     non-zero mask is set, and B is finite.
-//   - If continues is 1, the chains go on from carry, [rows][columns]. If c is nil, they are stored there.
-//   - In the form of rows, B is panels of [k][columns of a panel], and a row's mask is 8 bytes.
-//   - In the form of columns, A is [k][16] and B is [k][columns]. C and init are panels. A row's mask
-//     is two words, 64 bytes apart.
+//   - The sum includes the k whose bits are set in All. A[r][k] must be zero unless bit k of the row's
+//     non-zero mask is set, and B must be finite.
+//   - If Continues is 1, the FMA chains continue from Carry, [rows][columns]. If Tile.C is nil, the
+//     unfinished sums are stored in Carry.
+//   - For row-major A, B consists of panels [k][columns of a panel], and a row's mask has 8 bytes.
+//   - For column-major A, A is [k][16] and B is [k][columns]. C and Init consist of panels. A row's mask
+//     is two words that are 64 bytes apart.
 //
 // internal/gen depends on the layout of this struct.
 type SparseRows struct {
-	Tile          Tile    // comes first: the loops address its fields as in a tile
-	Rows          uintptr // at least 1
-	Panel         uintptr // the stride between panels, in bytes
-	All           uint64
-	Mask, Carry   unsafe.Pointer
-	MaskRow       uintptr
-	Continues     uintptr
-	AAhead        uintptr // bytes from a row of A to those that it prefetches
-	BAhead, BRows uintptr // in the form of rows: the first BRows rows each prefetch one k of the next B, at BAhead
+	Tile          Tile           // must be the first field, so that the assembly can use the offsets of a Tile
+	Rows          uintptr        // number of rows of A to process, at least 1
+	Panel         uintptr        // the stride between panels, in bytes
+	All           uint64         // bit k is set for each step of k that belongs to the sum
+	Mask, Carry   unsafe.Pointer // the rows' non-zero masks; the unfinished sums between calls
+	MaskRow       uintptr        // stride between the rows' non-zero masks, in bytes
+	Continues     uintptr        // 1 to continue the sums from Carry, 0 to start them at +0
+	AAhead        uintptr        // distance in bytes from the current row of A to the data to prefetch
+	BAhead, BRows uintptr        // for row-major A: the first BRows rows each prefetch one k of the next B, at BAhead
 }
 
-// MaskScan is the argument of the loops that scan rows of 16·groups values of x, for
-// their non-zero mask or for infinities.
+// MaskScan is the argument of the loops that scan rows of 16·Groups floats of X. The loops build the
+// non-zero masks for the sparse micro-kernels, or look for infinities:
 //
-//   - MaskRows sets bit j of row r of Mask unless x[r][j] is zero. Rows are XRow and MaskStep bytes apart.
-//   - MaskColumns takes at most 32 rows, which begin offsets[r] bytes after x. It sets bit r of a word for
-//     each column j unless x[r][j] is zero, and copies each group to [r][16]. Groups are MaskStep bytes
-//     apart in Mask and in Copy.
-//   - FindInfinite takes one row, and sets infinite to other than 0 if a value is not finite.
+//   - MaskRows sets bit j of row r of Mask unless X[r][j] is zero. The rows are XRow bytes apart in X,
+//     and MaskStep bytes apart in Mask.
+//   - MaskColumns takes at most 32 rows, which begin Offsets[r] bytes after X. For each column j, it
+//     sets bit r of a word unless X[r][j] is zero. It also copies each group of 16 columns to Copy, as
+//     [r][16]. The groups are MaskStep bytes apart in Mask and in Copy.
+//   - FindInfinite takes one row, and sets Infinite to a non-zero value if an element is not finite.
 //
 // internal/gen depends on the layout of this struct.
 type MaskScan struct {
@@ -67,88 +71,91 @@ type MaskScan struct {
 	Offsets      *uintptr
 	Mask, Copy   unsafe.Pointer
 	MaskStep     uintptr
-	Rows, Groups uintptr // at least 1 each
+	Rows, Groups uintptr // number of rows, and of 16-float groups in each row; both at least 1
 	Infinite     uint32
 }
 
-// SparseVectors are the loops for sparse rows. Only amd64 has them.
-type SparseVectors struct {
-	SparsePanel                         int // the columns of a panel
+// SparseKernels holds one instruction set's sparse micro-kernels and their scan loops. Only amd64 has
+// them.
+type SparseKernels struct {
+	SparsePanel                         int // number of columns in a packed panel of B for the sparse micro-kernels
 	MaskRows, MaskColumns, FindInfinite func(m *MaskScan)
-	SparseRows, SparseColumns           SparseForm
+	SparseRows, SparseColumns           SparseKernelTable
 }
 
 var (
-	sparseLoops isa.Table[SparseVectors]
-	scanArgs    = threads.NewLocal[MaskScan]()
-	zeroSamples = threads.NewLocal[[16]float32]()
+	sparseLoops           isa.Table[SparseKernels]
+	scanArgs              = threads.NewLocal[MaskScan]()
+	sparsitySampleBuffers = threads.NewLocal[[16]float32]()
 )
 
-// SparseForm are the loops of a form, by the number of panels. There is no loop for few panels,
-// because the latency of the FMA would limit it.
-type SparseForm [maxSparsePanels + 1]func(s *SparseRows)
+// A SparseKernelTable holds the sparse micro-kernels for one layout of A, indexed by the tile's number of
+// panels. The entries for few panels are nil, because the FMA latency would limit such a micro-kernel.
+type SparseKernelTable [maxSparsePanels + 1]func(s *SparseRows)
 
-// Spans divides the panels of some outputs among the loops for sparse rows. It has no parts if there
-// are no loops for them.
-func (i *Kernels) Spans(outputs int) split.Partition {
-	if i.SparsePercent == 0 || i.SparsePanel != i.Cols || outputs%i.Cols != 0 {
+// Spans divides the packed panels of the given number of output columns into ranges that each fit one
+// sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
+func (ks *Kernels) Spans(outputs int) split.Partition {
+	if ks.MaxNonZeroPercent == 0 || ks.SparsePanel != ks.Cols || outputs%ks.Cols != 0 {
 		return split.Partition{}
 	}
 	widest := maxSparsePanels
-	for i.SparseRows[widest] == nil {
+	for ks.SparseRows[widest] == nil {
 		widest--
 	}
-	spans := split.Even(outputs/i.Cols, widest)
-	if i.SparseRows[spans.N/spans.Parts] == nil {
+	spans := split.Even(outputs/ks.Cols, widest)
+	if ks.SparseRows[spans.N/spans.Parts] == nil {
 		return split.Partition{}
 	}
 	return spans
 }
 
-// Finite reports whether n floats, a multiple of 16, have no infinity and no NaN.
-func (i *Kernels) Finite(th *threads.Thread, v unsafe.Pointer, n int) bool {
+// Finite reports whether the n floats at v include no infinity and no NaN. n must be a multiple of 16.
+func (ks *Kernels) Finite(th *threads.Thread, v unsafe.Pointer, n int) bool {
 	m := scanArgs.Of(th)
 	*m = MaskScan{X: v, Groups: uintptr(n / 16)}
-	i.FindInfinite(m)
+	ks.FindInfinite(m)
 	m.X = nil
 	return m.Infinite == 0
 }
 
-// SkipsZeros samples x and reports whether it is sparse enough for skipping zeros
-// to pay. channels must be a multiple of 16.
-func (i *Kernels) SkipsZeros(th *threads.Thread, x *strips.Input, pixels, channels int) bool {
+// SkipsZeros samples the input x, and reports whether x has enough zeros for the sparse micro-kernels to
+// be faster than the dense ones. channels must be a multiple of 16.
+func (ks *Kernels) SkipsZeros(th *threads.Thread, x *strips.Input, pixels, channels int) bool {
 	const samples = 16
-	sample, others := zeroSamples.Of(th), 0
+	sample, nonZeros := sparsitySampleBuffers.Of(th), 0
 	for n := range uint32(samples) {
-		group := int(uint64(n*0x9e3779b9) * uint64(channels/16) >> 32) // steps of the golden ratio
-		pixel := int(uint64((n+1)*0x6a09e667) * uint64(pixels) >> 32)  // and of √2
+		group := int(uint64(n*0x9e3779b9) * uint64(channels/16) >> 32) // the golden ratio spreads the samples over the channels
+		pixel := int(uint64((n+1)*0x6a09e667) * uint64(pixels) >> 32)  // √2 spreads the samples over the pixels
 		x.Load(th, tensor.Maps{V: sample[:], Pitch: 16}, strips.Strip{Pixel: pixel, Pixels: 1, Channel: 16 * group, Channels: 16})
 		for _, v := range sample {
-			others += int(isa.Flag(v != 0))
+			nonZeros += int(isa.Flag(v != 0))
 		}
 	}
-	return 100*others <= i.SparsePercent*16*samples
+	return 100*nonZeros <= ks.MaxNonZeroPercent*16*samples
 }
 
-// Chunk sets s to the products [first, end), whose chains begin or go on, and are stored in carry.
+// Chunk prepares s to add the products for k in [first, end). If begins is true, the sums start at +0.
+// Otherwise they continue from carry. Chunk clears the tile's output and epilogue, so that the sums are
+// stored in carry.
 func (s *SparseRows) Chunk(first, end int, begins bool, carry *float32) {
 	t := &s.Tile
 	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.Flag(!begins), unsafe.Pointer(carry)
 	t.C, t.Init, t.InitRow, t.Shortcut, t.ShortcutRow, t.Low, t.High = nil, nil, 0, nil, 0, tensor.NoLow, 0
 }
 
-// Run computes n rows with f. Each row is one prefetch iteration, and run renews the prefetches
-// between calls of f. ahead may be nil.
-func (s *SparseRows) Run(f func(*SparseRows), n, columns int, ahead *FetchQueue) {
+// Run computes n rows with the sparse micro-kernel f. Each row counts as one prefetch iteration. Run
+// renews the prefetch streams between the calls of f. queue may be nil.
+func (s *SparseRows) Run(f func(*SparseRows), n, columns int, queue *FetchQueue) {
 	for t := &s.Tile; ; {
-		rows := t.untilRenewal(n, 1, ahead)
+		rows := t.tilesUntilPrefetchRenewal(n, 1, queue)
 		s.Rows = uintptr(rows)
 		f(s)
-		ahead.Renew(t)
+		queue.Renew(t)
 		if n -= rows; n == 0 {
 			return
 		}
-		t.down(rows)
+		t.advanceRows(rows)
 		s.Mask, s.Carry = unsafe.Add(s.Mask, rows*int(s.MaskRow)), unsafe.Add(s.Carry, 4*rows*columns)
 	}
 }

@@ -61,17 +61,17 @@ func (c tileCase) run(f Micro) []float32 {
 
 func TestTiles(t *testing.T) {
 	kerneltest.EachAssembly(t, func(t *testing.T) {
-		checkTiles(t, &Active().TileRows, &Sets[isa.Generic].TileRows, false, true, 16)
-		checkTiles(t, &Active().TileLongRows, &Sets[isa.Generic].TileLongRows, false, false, 1)
-		checkTiles(t, &Active().TileHalves, &Sets[isa.Generic].TileHalves, false, true, 8)
-		checkTiles(t, &Active().TileColumns, &Sets[isa.Generic].TileColumns, true, false, 1)
-		checkTiles(t, &Active().TileChannels, &Sets[isa.Generic].TileChannels, true, true, 1)
+		checkTiles(t, &Active().TileRows, &KernelsByISA[isa.Generic].TileRows, false, true, 16)
+		checkTiles(t, &Active().TileLongRows, &KernelsByISA[isa.Generic].TileLongRows, false, false, 1)
+		checkTiles(t, &Active().TileHalves, &KernelsByISA[isa.Generic].TileHalves, false, true, 8)
+		checkTiles(t, &Active().TileColumns, &KernelsByISA[isa.Generic].TileColumns, true, false, 1)
+		checkTiles(t, &Active().TileChannels, &KernelsByISA[isa.Generic].TileChannels, true, true, 1)
 	})
 }
 
 // checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
 // endings is how many values of Present it takes.
-func checkTiles(t *testing.T, fast, slow *micros, columns, fuses bool, endings int) {
+func checkTiles(t *testing.T, fast, slow *microKernelTable, columns, fuses bool, endings int) {
 	t.Helper()
 	for groups := range fast {
 		for rows, f := range fast[groups] {
@@ -114,16 +114,16 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 	kerneltest.EachAssembly(t, func(t *testing.T) {
 		a, c := floats.Aligned(tiles*k), floats.Aligned(tiles*16)
 		arg := Tile{A: unsafe.Pointer(&a[0]), ARow: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRow: 4 * 16, K: k, Segs: 1}
-		var ahead FetchQueue
+		var queue FetchQueue
 		m := tensor.Maps{V: floats.Aligned(64 * 16), Pitch: 16}
-		ahead.Fetch(&arg, 0, m, m, strips.Strip{Pixel: 0, Pixels: 64, Channel: 0, Channels: 16}, tiles*Active().Iterations(k))
-		if n := arg.Run(Active(), Active().TileRows[1][1], tiles, &ahead); n != tiles/2 {
+		queue.Fetch(&arg, 0, m, m, strips.Strip{Pixel: 0, Pixels: 64, Channel: 0, Channels: 16}, tiles*Active().Iterations(k))
+		if n := arg.Run(Active(), Active().TileRows[1][1], tiles, &queue); n != tiles/2 {
 			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
 		}
 		if f := arg.Fetch[0]; f.at >= f.end {
 			t.Error("the prefetch has not gone on to the second maps")
 		}
-		if n := arg.Run(Active(), Active().TileRows[1][1], tiles/2+1, &ahead); n != tiles/2+1 {
+		if n := arg.Run(Active(), Active().TileRows[1][1], tiles/2+1, &queue); n != tiles/2+1 {
 			t.Errorf("with no maps waiting, a run has %d tiles, want all %d", n, tiles/2+1)
 		}
 	})
@@ -132,8 +132,8 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 // BenchmarkTiles is the largest tile of each form, operands in the first cache.
 func BenchmarkTiles(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
-		impl := &Sets[set]
-		for form, table := range []*micros{&impl.TileRows, &impl.TileColumns} {
+		impl := &KernelsByISA[set]
+		for form, table := range []*microKernelTable{&impl.TileRows, &impl.TileColumns} {
 			for _, rows := range []int{impl.Rows, (impl.Rows + 1) / 2, 3, 1} {
 				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.Cols), func(b *testing.B) {
 					const k = 128

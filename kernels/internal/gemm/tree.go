@@ -7,15 +7,16 @@ import (
 	"convoy/kernels/internal/split"
 )
 
-// A TreeTile is the argument of a kernel that sums a block of weight gradients over the leaves
-// of a tree. For each row r and column j of 16·groups or 32·groups, the kernel computes
+// A TreeTile is the argument of a micro-kernel that computes a tile of a weight gradient, and adds the
+// micro-batches in the fixed summation tree. The leaves of the tree are K blocks of examples. The
+// micro-kernel loops over groups tiles of 16 or 32 columns. For each row r and column j, it computes
 //
 //	sum     = Σ A[k][r] · B[k][j], one FMA chain from +0 for each leaf
-//	C[r][j] = the leaves' sums, added as their additions say
+//	C[r][j] = the leaves' sums, added as TreeLeaf describes
 //
-// For each k, the rows of A and the columns of B are contiguous. k of A is AStep bytes after
-// k−1, and k of B BStep bytes. The stack has room for as many tiles as wait for their sibling
-// at a time. internal/gen depends on the layout.
+// For each k, the rows of A and the columns of B are contiguous. Successive k are AStep bytes apart in
+// A, and BStep bytes apart in B. Stack must have room for all tiles of partial sums that wait for their
+// sibling at the same time. internal/gen depends on the layout.
 type TreeTile struct {
 	A      unsafe.Pointer
 	AStep  uintptr
@@ -23,33 +24,35 @@ type TreeTile struct {
 	BStep  uintptr
 	C      unsafe.Pointer
 	CRow   uintptr
-	groups uintptr        // at least 1
-	Stream uintptr        // 1 for non-temporal stores, which need C and CRow to be aligned
-	Leaves unsafe.Pointer // TreeLeaf, count of them
-	Count  uintptr        // at least 1
+	groups uintptr        // number of adjacent tiles that one call computes, at least 1
+	Stream uintptr        // 1 for non-temporal stores, which require C and CRow to be aligned
+	Leaves unsafe.Pointer // points to Count values of type TreeLeaf
+	Count  uintptr        // number of leaves of the summation tree, at least 1
 	Stack  unsafe.Pointer
-	// Ahead points to up to two matrices, at the elements in the place of C. They are used
-	// next and may not be in the cache. Their rows are AheadRow bytes apart. The first nil
-	// ends the list.
+	// Ahead points to up to two matrices to prefetch, at the elements that correspond to C. The caller
+	// uses them next, for example as the parameters to update. Their rows are AheadRow bytes apart. The
+	// first nil ends the list.
 	Ahead    [2]unsafe.Pointer
 	AheadRow uintptr
-	// Tiles of 32 columns and more than 8 rows prefetch the B of a later call: from next
-	// bytes behind B on, NextStep bytes for each k, unless that is 0.
+	// Next and NextStep make tiles of 32 columns and more than 8 rows prefetch the B of a later call. The
+	// prefetch starts Next bytes after B, and advances by NextStep bytes for each k. A NextStep of 0
+	// disables it.
 	Next, NextStep uintptr
 }
 
-// A TreeLeaf is k products of one chain. After it, the kernel pops as many sums from the stack
-// as additions says and adds them to the leaf's sum, one after another. It pushes the result.
-// internal/gen depends on the layout.
+// A TreeLeaf is a leaf of the summation tree: one FMA chain of k products. After the chain, the
+// micro-kernel pops additions partial sums from its stack, and adds them to the leaf's sum one after
+// another. It then pushes the result. internal/gen depends on the layout.
 type TreeLeaf struct {
-	k, additions uintptr // k at least 1
+	k, additions uintptr // the number of products, at least 1, and the number of partial sums to pop and add
 }
 
-// TreeStack returns the floats of a stack for the leaves of cuts.
-func TreeStack(cuts []int, i *Kernels) int { return split.StackDepth(cuts) * i.Rows * i.Cols }
+// TreeStackFloats returns the size of TreeTile.Stack for micro-batches with the boundaries cuts.
+func TreeStackFloats(cuts []int, ks *Kernels) int { return split.StackDepth(cuts) * ks.Rows * ks.Cols }
 
-// TreeLeaves lists in dst the pieces of a sum over the examples of all micro-batches. The pieces of a
-// micro-batch are added in order, the micro-batches as tree.Sum does.
+// TreeLeaves returns the leaves for a sum over the examples of all micro-batches, and reuses the memory
+// of dst. Each leaf is a K block of examples. The K blocks of a micro-batch are added in order, and the
+// micro-batches in the fixed tree of tree.Sum.
 func TreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	dst = dst[:0]
 	for m, high := range cuts[1:] {
@@ -63,19 +66,20 @@ func TreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	return dst
 }
 
-// TreeRows returns how many rows of a tile are summed at a time. With AVX-512, these tiles
-// have half the columns of the largest tile. That leaves registers for the sums of a second
-// leaf, which need no stack then.
-func (i *Kernels) TreeRows() int { return min(i.Rows, 8) }
+// TreeTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height have half
+// the columns of the largest tile. That leaves registers for the sums of a second leaf, which then need
+// no stack.
+func (ks *Kernels) TreeTileRows() int { return min(ks.Rows, 8) }
 
-// Tree computes t for some rows and columns. columns is a multiple of 16. tree sets t.groups.
-func (i *Kernels) Tree(t *TreeTile, rows, columns int) {
-	wide := i.Cols / 16
-	if rows > 4 && rows <= i.TreeRows() { // with fewer rows a sum would wait for its last product
+// RunTreeTile computes rows × columns elements of a weight gradient with the TreeTile micro-kernels.
+// columns must be a multiple of 16. RunTreeTile modifies t.
+func (ks *Kernels) RunTreeTile(t *TreeTile, rows, columns int) {
+	wide := ks.Cols / 16
+	if rows > 4 && rows <= ks.TreeTileRows() { // with fewer rows, a narrow tile would stall on the FMA latency
 		wide = 1
 	}
 	if t.groups = uintptr(columns / (16 * wide)); t.groups > 0 {
-		i.trees[wide][rows](t)
+		ks.trees[wide][rows](t)
 	}
 	if whole := columns / (16 * wide) * 16 * wide; whole < columns {
 		t.B, t.C, t.groups = unsafe.Add(t.B, 4*whole), unsafe.Add(t.C, 4*whole), 1
@@ -84,7 +88,7 @@ func (i *Kernels) Tree(t *TreeTile, rows, columns int) {
 				t.Ahead[j] = unsafe.Add(p, 4*whole)
 			}
 		}
-		i.trees[1][rows](t)
+		ks.trees[1][rows](t)
 	}
 }
 
@@ -92,13 +96,14 @@ func genericTree(t *TreeTile, rows, columns int) {
 	leaves := unsafe.Slice((*TreeLeaf)(t.Leaves), t.Count)
 	for r := range rows {
 		for j := range columns * int(t.groups) {
-			*isa.At(t.C, uintptr(r)*t.CRow, j) = t.sum(leaves, r, j)
+			*isa.At(t.C, uintptr(r)*t.CRow, j) = t.computeElement(leaves, r, j)
 		}
 	}
 }
 
-// sum returns C[r][j]. It uses one column of t's stack.
-func (t *TreeTile) sum(leaves []TreeLeaf, r, j int) (sum float32) {
+// computeElement returns C[r][j] of a TreeTile, computed in pure Go. It uses one float of t.Stack for
+// each level of the summation tree.
+func (t *TreeTile) computeElement(leaves []TreeLeaf, r, j int) (sum float32) {
 	var k, depth uintptr
 	for i, leaf := range leaves {
 		if i > 0 {

@@ -9,30 +9,37 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// MaxDepth is the most elements of a vector. Its relative error, √(depth/12)/radius, is then that of bfloat16.
+// MaxDepth is the most elements that a quantised vector may have. At this length the relative
+// quantisation error, √(depth/12)/quantisedNorm, reaches the error of bfloat16.
 const MaxDepth = 1 << 16
 
-// Pays reports whether a layer multiplies integers. It has sums of depth products, each over whole runs
-// of inputs, for some outputs. Rounding the inputs and scaling the outputs must cost little beside the
-// products. This decides bits, so it is the same for all processors.
+// Pays reports whether a layer is large enough to gain from 16-bit integers. The layer computes the
+// given number of outputs, each a sum of depth products, and reads its inputs in contiguous runs of run
+// elements. Quantising the inputs and rescaling the outputs must cost little compared with the products.
+// The answer changes the results' bits, so it does not depend on the CPU.
 func Pays(run, depth, outputs int) bool {
-	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= overhead*(depth+outputs)
+	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= breakEvenProducts*(depth+outputs)
 }
 
-// overhead is how many integer products save the time that rounding an input or scaling an output takes.
-const overhead = 24
+// breakEvenProducts is how many products must run in integers instead of float32 to save the time of
+// quantising one input or rescaling one output. Changing it changes which layers use integers, and so
+// changes their results.
+const breakEvenProducts = 24
 
-// Pairs returns how many pairs hold depth integers. The last may be filled with a zero.
+// Pairs returns how many pairs of int16 hold depth integers. If depth is odd, a zero pads the last pair.
 func Pairs(depth int) int { return (depth + 1) / 2 }
 
-// Floats returns the memory of a rounded vector.
+// Floats returns the size of a quantised vector of depth elements, in float32 words: the pairs of int16,
+// followed by the dequantisation scale.
 func Floats(depth int) int { return Pairs(depth) + 1 }
 
-// Pitch returns the floats from a rounded row to the next.
+// Pitch returns the stride between quantised rows of depth elements, in float32 words.
 func Pitch(depth int) int { return Pairs(depth) + 8 }
 
-// A Matrix is N vectors, each of which has Runs runs of Run elements. Steps are in floats. As rows, the
-// vectors are Step apart, and the elements of a run are contiguous. As columns it is the other way round.
+// A Matrix describes float32 vectors to quantise. It has Matrix.N vectors, and each vector consists of
+// Matrix.Runs runs of Matrix.Run elements. The runs are RunStep floats apart. If the vectors are rows,
+// they are Step floats apart, and the elements of a run are contiguous. If they are columns, the vectors
+// are adjacent, and the elements of a run are Step floats apart.
 type Matrix struct {
 	First         unsafe.Pointer
 	N, Step       int
@@ -40,96 +47,103 @@ type Matrix struct {
 	Run           int
 }
 
-// Plain returns a matrix with one run of depth elements.
+// Plain returns a Matrix of n vectors that each consist of a single run of depth elements.
 func Plain(first unsafe.Pointer, n, step, depth int) Matrix {
 	return Matrix{First: first, N: n, Step: step, Runs: 1, Run: depth}
 }
 
-// Depth returns the elements of a vector.
+// Depth returns the number of elements in each vector of the matrix.
 func (m *Matrix) Depth() int { return m.Runs * m.Run }
 
-// A rounder is a thread's state.
-type rounder struct {
+// A quantiser holds the arguments and the offset table of the quantisation loops. Each thread has its
+// own.
+type quantiser struct {
 	rounding
-	table  []uintptr // the memory of offsets
-	listed [4]int    // the steps and runs that table describes
+	columnOffsets []uintptr // byte offset of each element of a column; rounding.offsets points here
+	offsetsLayout [4]int    // the strides and run counts of the Matrix for which columnOffsets was built
 }
 
-var rounders = threads.NewLocal[rounder]()
+var quantisers = threads.NewLocal[quantiser]()
 
-// batchFloats is about how many elements stay in the first-level cache between their two passes.
-const batchFloats = 4 << 10
+// l1BudgetFloats is about how many elements are quantised at a time. They must stay in the L1 cache
+// between the pass that computes their norms and the pass that rounds them.
+const l1BudgetFloats = 4 << 10
 
-// Rows rounds the rows of m, whose runs are multiples of 16. Row r begins at dst[r·Pitch].
+// Rows quantises each row of m to 16-bit integers. The length of m's runs must be a multiple of 16. The
+// rows in dst have the stride that integer.Pitch returns.
 func Rows(th *threads.Thread, dst []float32, m Matrix) {
-	r, v, pitch := rounders.Of(th), loops.Active(), Pitch(m.Depth())
-	r.radius, r.leastSquares, r.srcStep, r.dstStep = radius, leastSquares, uintptr(4*m.Step), uintptr(4*pitch)
-	r.runs, r.groups, r.gap = uintptr(m.Runs), uintptr(m.Run/tensor.VectorGroup), uintptr(4*(m.RunStep-m.Run))
-	most := min(max(batchFloats/m.Depth()&^3, 4), batch)
-	for first := 0; first < m.N; first += most {
-		n := min(most, m.N-first)
-		r.src, r.dst, r.n = unsafe.Add(m.First, 4*first*m.Step), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
-		v.measureRows(&r.rounding)
-		r.rescue(&m, n, m.Step, 1)
-		v.roundRows(&r.rounding)
+	q, v, pitch := quantisers.Of(th), loops.Active(), Pitch(m.Depth())
+	q.radius, q.leastSquares, q.srcStep, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*m.Step), uintptr(4*pitch)
+	q.runs, q.groups, q.gap = uintptr(m.Runs), uintptr(m.Run/tensor.VectorGroup), uintptr(4*(m.RunStep-m.Run))
+	rowsPerCall := min(max(l1BudgetFloats/m.Depth()&^3, 4), maxVectorsPerCall)
+	for first := 0; first < m.N; first += rowsPerCall {
+		n := min(rowsPerCall, m.N-first)
+		q.src, q.dst, q.n = unsafe.Add(m.First, 4*first*m.Step), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
+		v.measureRows(&q.rounding)
+		q.recomputeScalesInFloat64(&m, n, m.Step, 1)
+		v.roundRows(&q.rounding)
 	}
-	r.src, r.dst = nil, nil
+	q.src, q.dst = nil, nil
 }
 
-// Columns rounds the columns of m, of which there is a multiple of 16. A pixel of dst gets a pair of
-// each column, and the last one the units. dst may begin at m.First if its pitch is m.Step.
+// Columns quantises each column of m to 16-bit integers. The number of columns must be a multiple of 16.
+// Row (pixel) k of dst receives the k-th pair of integers of each column, and the last row receives the
+// dequantisation scales. dst may overwrite m in place if its pitch is m.Step.
 func Columns(th *threads.Thread, dst tensor.Maps, m Matrix) {
-	r, v := rounders.Of(th), loops.Active()
-	r.list(&m)
-	r.radius, r.leastSquares, r.dstStep = radius, leastSquares, uintptr(4*dst.Pitch)
-	r.offsets, r.n, r.odd = unsafe.Pointer(&r.table[0]), uintptr(m.Depth()/2), uintptr(m.Depth()%2)
+	q, v := quantisers.Of(th), loops.Active()
+	q.buildColumnOffsets(&m)
+	q.radius, q.leastSquares, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*dst.Pitch)
+	q.offsets, q.n, q.odd = unsafe.Pointer(&q.columnOffsets[0]), uintptr(m.Depth()/2), uintptr(m.Depth()%2)
 	dst.Check("integer.Columns", "dst", Floats(m.Depth()), m.N)
-	for first := 0; first < m.N; first += batch {
-		n := min(batch, m.N-first)
-		r.src, r.dst = unsafe.Add(m.First, 4*first), dst.At(0, first)
-		v.measureColumns[n/tensor.VectorGroup](&r.rounding)
-		r.rescue(&m, n, 1, m.Step)
-		v.roundColumns[n/tensor.VectorGroup](&r.rounding)
+	for first := 0; first < m.N; first += maxVectorsPerCall {
+		n := min(maxVectorsPerCall, m.N-first)
+		q.src, q.dst = unsafe.Add(m.First, 4*first), dst.At(0, first)
+		v.measureColumns[n/tensor.VectorGroup](&q.rounding)
+		q.recomputeScalesInFloat64(&m, n, 1, m.Step)
+		v.roundColumns[n/tensor.VectorGroup](&q.rounding)
 	}
-	r.src, r.dst = nil, nil
+	q.src, q.dst = nil, nil
 }
 
-// list sets table to the offset of each element of a column.
-func (r *rounder) list(m *Matrix) {
-	if shape := [4]int{m.Step, m.Runs, m.RunStep, m.Run}; r.listed != shape {
-		r.listed, r.table = shape, r.table[:0]
+// buildColumnOffsets fills columnOffsets with the byte offset of each element of a column of m. It keeps
+// the existing table if m's layout has not changed.
+func (q *quantiser) buildColumnOffsets(m *Matrix) {
+	if shape := [4]int{m.Step, m.Runs, m.RunStep, m.Run}; q.offsetsLayout != shape {
+		q.offsetsLayout, q.columnOffsets = shape, q.columnOffsets[:0]
 		for run := range m.Runs {
 			for i := range m.Run {
-				r.table = append(r.table, uintptr(4*(run*m.RunStep+i*m.Step)))
+				q.columnOffsets = append(q.columnOffsets, uintptr(4*(run*m.RunStep+i*m.Step)))
 			}
 		}
 	}
 }
 
-// leastLength keeps the scale finite, and the unit normal.
-const leastLength = 1e-33
+// minVectorNorm is the lower clamp for a vector's norm. It keeps the quantisation scale finite, and
+// keeps the dequantisation scale from becoming subnormal.
+const minVectorNorm = 1e-33
 
-// rescue measures those of the n vectors again, in float64, whose squares have left the range of float32.
-func (r *rounder) rescue(m *Matrix, n, vectorStep, elementStep int) {
-	if r.regular >= float32(tensor.Round16(n)) {
+// recomputeScalesInFloat64 corrects the quantisation scales of those of the n vectors whose sum of
+// squares has overflowed or underflowed in float32.
+func (q *quantiser) recomputeScalesInFloat64(m *Matrix, n, vectorStep, elementStep int) {
+	if q.regular >= float32(tensor.Round16(n)) {
 		return
 	}
-	for j, squares := range r.squares[:n] {
-		if inRange(squares) {
+	for j, squares := range q.squares[:n] {
+		if isSquaredNormInRange(squares) {
 			continue
 		}
 		var sum float64
 		for run := range m.Runs {
 			first := uintptr(4 * (j*vectorStep + run*m.RunStep))
 			for i := range m.Run {
-				v := float64(*isa.At(r.src, first, i*elementStep))
+				v := float64(*isa.At(q.src, first, i*elementStep))
 				sum += float64(v * v)
 			}
 		}
-		length := max(math.Sqrt(sum), leastLength)
-		r.scales[j], r.units[j] = float32(radius/length), float32(length/radius)
+		length := max(math.Sqrt(sum), minVectorNorm)
+		q.scales[j], q.units[j] = float32(quantisedNorm/length), float32(length/quantisedNorm)
 		if math.IsInf(length, 0) {
-			r.units[j] = float32(math.NaN()) // the integers are undefined
+			q.units[j] = float32(math.NaN()) // the quantised values are undefined, so all their products must become NaN
 		}
 	}
 }

@@ -9,49 +9,60 @@ import (
 )
 
 const (
-	radius = 32700
-	// leastSquares is added to a sum of squares, to outweigh the squares that underflow.
-	leastSquares = 1e-30
-	// batch is how many vectors a loop takes at most.
-	batch = 32
+	// quantisedNorm is the Euclidean norm to which each vector is scaled before it is rounded. It is just
+	// below 2¹⁵, so that each element fits an int16, and a dot product of two vectors fits an int32.
+	quantisedNorm = 32700
+	// squaredNormEpsilon is added to a vector's sum of squares. It outweighs any squares that
+	// underflowed, so that the norm is never underestimated.
+	squaredNormEpsilon = 1e-30
+	// maxVectorsPerCall is the most rows or columns that one call of a quantisation loop handles. It is
+	// the length of the arrays in the loops' argument.
+	maxVectorsPerCall = 32
 )
 
-// inRange reports whether float32 suffices for a vector with this sum of squares.
-func inRange(squares float32) bool { return squares > leastSquares && squares <= math.MaxFloat32 }
+// isSquaredNormInRange reports whether a vector's sum of squares has neither underflowed nor overflowed
+// in float32.
+func isSquaredNormInRange(squares float32) bool {
+	return squares > squaredNormEpsilon && squares <= math.MaxFloat32
+}
 
-// vectors are the inner loops of an instruction set. Those of columns are for 16 and for 32.
-type vectors struct {
+// quantisationKernels holds the quantisation loops of one instruction set. The loops for columns are
+// indexed by the number of columns divided by 16, which is 1 or 2.
+type quantisationKernels struct {
 	measureRows, roundRows       func(a *rounding)
 	measureColumns, roundColumns [3]func(a *rounding)
 }
 
-var loops = isa.Table[vectors]{isa.Generic: {
+var loops = isa.Table[quantisationKernels]{isa.Generic: {
 	(*rounding).measureRows, (*rounding).roundRows,
 	[3]func(*rounding){nil, func(a *rounding) { a.measureColumns(16) }, func(a *rounding) { a.measureColumns(32) }},
 	[3]func(*rounding){nil, func(a *rounding) { a.roundColumns(16) }, func(a *rounding) { a.roundColumns(32) }},
 }}
 
-// rounding is the argument of the loops. One measures some vectors, and the next one rounds them. Steps are
-// in bytes. internal/gen depends on the layout.
+// rounding is the argument of the quantisation loops. A measure loop computes the norms and scales of
+// some vectors, and then a round loop converts the vectors to integers. Strides are in bytes.
+// internal/gen depends on the layout.
 type rounding struct {
-	squares, scales, units [batch]float32
+	squares, scales, units [maxVectorsPerCall]float32 // for each vector: its sum of squares, and its quantisation and dequantisation scales
 
 	src, dst unsafe.Pointer
-	n        uintptr // the rows, at least 1; or the whole pairs of a column
+	n        uintptr // the number of rows, at least 1; for columns, the complete pairs in each column
 	dstStep  uintptr
 
-	// A row has runs of groups of 16 elements, with a gap after each run.
+	// These fields describe source rows, which are srcStep bytes apart. A row has runs runs. Each run has
+	// groups groups of 16 elements, and is followed by a gap of gap bytes.
 	srcStep, runs, groups, gap uintptr
-	// A column has its elements at offsets. If odd is 1, one more follows the pairs.
+	// offsets points to the byte offset of each element of a source column. odd is 1 if an unpaired
+	// element follows the column's n pairs.
 	offsets unsafe.Pointer
 	odd     uintptr
 
 	radius, leastSquares float32
-	regular              float32 // how many squares are inRange, in the groups of 16 that have vectors
+	regular              float32 // counts the sums of squares, in complete groups of 16, that are in float32's range
 }
 
-// group returns 16 elements of a row.
-func (a *rounding) group(row, i uintptr) *[tensor.VectorGroup]float32 {
+// elementGroup returns the i-th group of 16 consecutive elements in a source row.
+func (a *rounding) elementGroup(row, i uintptr) *[tensor.VectorGroup]float32 {
 	return (*[tensor.VectorGroup]float32)(unsafe.Add(a.src, int(row*a.srcStep+64*i+i/a.groups*a.gap)))
 }
 
@@ -59,49 +70,53 @@ func (a *rounding) measureRows() {
 	for row := range a.n {
 		var squares tensor.LaneSums
 		for i := range a.runs * a.groups {
-			for lane, v := range a.group(row, i) {
+			for lane, v := range a.elementGroup(row, i) {
 				squares[lane] = isa.FMA(v, v, squares[lane])
 			}
 		}
 		a.squares[row] = squares.Total()
 	}
-	a.scale(tensor.Round16(int(a.n)))
+	a.computeScales(tensor.Round16(int(a.n)))
 }
 
-// scale computes the results of n sums of squares.
-func (a *rounding) scale(n int) {
+// computeScales derives the quantisation and dequantisation scales of n vectors from their sums of
+// squares. It also counts the sums that are in float32's range.
+func (a *rounding) computeScales(n int) {
 	a.regular = 0
 	for i, squares := range a.squares[:n] {
 		length := float32(math.Sqrt(float64(squares + a.leastSquares)))
 		a.scales[i], a.units[i] = a.radius/length, length/a.radius
-		a.regular += float32(isa.Flag(inRange(squares)))
+		a.regular += float32(isa.Flag(isSquaredNormInRange(squares)))
 	}
 }
 
-func round(v, scale float32) int16 { return int16(math.RoundToEven(float64(v * scale))) }
+func quantiseValue(v, scale float32) int16 { return int16(math.RoundToEven(float64(v * scale))) }
 
 func (a *rounding) roundRows() {
 	groups := a.runs * a.groups
 	for row := range a.n {
 		dst := unsafe.Slice((*[tensor.VectorGroup]int16)(unsafe.Add(a.dst, row*a.dstStep)), groups)
 		for i := range groups {
-			for lane, v := range a.group(row, i) {
-				dst[i][lane] = round(v, a.scales[row])
+			for lane, v := range a.elementGroup(row, i) {
+				dst[i][lane] = quantiseValue(v, a.scales[row])
 			}
 		}
 		*isa.At(a.dst, row*a.dstStep+32*groups, 0) = a.units[row]
 	}
 }
 
-func (a *rounding) elements() []uintptr { return unsafe.Slice((*uintptr)(a.offsets), 2*a.n+a.odd) }
+func (a *rounding) elementOffsets() []uintptr {
+	return unsafe.Slice((*uintptr)(a.offsets), 2*a.n+a.odd)
+}
 
-// measureColumns has one FMA chain for the first elements of the pairs, and one for the second. Columns
-// of zeros are common after a ReLU. They get a sum of 1, so that nothing measures them again.
+// measureColumns computes the norms and scales of n columns. It sums the squares of the even and of the
+// odd elements in separate FMA chains. All-zero columns are common after a ReLU. They get a sum of
+// squares of 1, so that they do not take the slow float64 path for underflows.
 func (a *rounding) measureColumns(n int) {
 	for j := range n {
 		var squares [2]float32
 		empty := true
-		for i, offset := range a.elements() {
+		for i, offset := range a.elementOffsets() {
 			v := *isa.At(a.src, offset, j)
 			squares[i%2], empty = isa.FMA(v, v, squares[i%2]), empty && v == 0
 		}
@@ -110,16 +125,16 @@ func (a *rounding) measureColumns(n int) {
 			a.squares[j] = 1
 		}
 	}
-	a.scale(n)
+	a.computeScales(n)
 }
 
 func (a *rounding) roundColumns(n int) {
-	offsets, pairs := a.elements(), a.n+a.odd
+	offsets, pairs := a.elementOffsets(), a.n+a.odd
 	for j := range n {
 		for k := range pairs {
 			var pair [2]int16
 			for i, offset := range offsets[2*k : min(int(2*k+2), len(offsets))] {
-				pair[i] = round(*isa.At(a.src, offset, j), a.scales[j])
+				pair[i] = quantiseValue(*isa.At(a.src, offset, j), a.scales[j])
 			}
 			*(*[2]int16)(unsafe.Pointer(isa.At(a.dst, k*a.dstStep, j))) = pair
 		}

@@ -2,5 +2,6 @@
 
 package isa
 
-// assembled says that package simd has the loops of this architecture, if there are any.
-const assembled = true
+// assemblyEnabled is true if the build includes the assembly of package simd. The build tag purego makes
+// it false.
+const assemblyEnabled = true

@@ -1,5 +1,8 @@
-// Package isa chooses the instruction set of the inner loops, and has the arithmetic of their
-// generic versions.
+// Package isa chooses the instruction set of the kernels' inner loops. It also has the arithmetic of
+// their generic versions in pure Go, most importantly an exact FMA.
+//
+// Start with Table, in which each package registers its inner loops, and Active. To run the tests:
+// go test ./kernels/internal -run FMA
 package isa
 
 import (
@@ -13,53 +16,57 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// A Set is an instruction set. All give bit-identical results, and differ only in speed.
+// A Set is a SIMD instruction set. All sets give bit-identical results, and differ only in speed.
 type Set int
 
-// Generic is the reference in Go. The names are the suffixes of the functions in package simd.
+// The instruction sets. Generic is the reference implementation in pure Go. The other names are the
+// suffixes of the assembly functions in package simd.
 const (
 	Generic Set = iota
 	NEON
 	AVX2
 	AVX512
-	sets = iota
+	numSets = iota
 )
 
 func (s Set) String() string { return [...]string{"generic", "neon", "avx2", "avx512"}[s] }
 
-// A Table has some inner loops for each instruction set. A package declares it with the generic
-// loops, and its generated files loops_*.go add the others.
-type Table[T any] [sets]T
+// A Table is a dispatch table, which holds a package's inner loops for each instruction set. The package
+// declares it with the generic loops, and the package's generated files loops_*.go add the assembly
+// loops.
+type Table[T any] [numSets]T
 
-// Active returns the loops of the set in use.
+// Active returns the table's inner loops for the instruction set in use.
 func (t *Table[T]) Active() *T { return &t[Active] }
 
-// Typed gives a loop of package simd the type of its argument. Both types of function take one
-// pointer, so the result is the same function value, and a call passes through no wrapper.
+// Typed converts an assembly function of package simd, which takes an unsafe.Pointer, to a function that
+// takes a *T. Both types take one pointer, so the result is the same function value, and a call needs no
+// wrapper.
 func Typed[T any](loop func(unsafe.Pointer)) func(*T) { return *(*func(*T))(unsafe.Pointer(&loop)) }
 
-// Available lists the sets that this machine can run, the fastest first. The last is Generic.
+// Available lists the instruction sets that this CPU can run, the fastest first. The last is Generic.
 var Available = func() (sets []Set) {
 	x := &cpu.X86
-	if assembled && x.HasAVX512F && x.HasAVX512BW && x.HasAVX512DQ && x.HasAVX512VL {
+	if assemblyEnabled && x.HasAVX512F && x.HasAVX512BW && x.HasAVX512DQ && x.HasAVX512VL {
 		sets = append(sets, AVX512)
 	}
-	if assembled && x.HasAVX2 && x.HasFMA {
+	if assemblyEnabled && x.HasAVX2 && x.HasFMA {
 		sets = append(sets, AVX2)
 	}
-	if assembled && runtime.GOARCH == "arm64" {
+	if assemblyEnabled && runtime.GOARCH == "arm64" {
 		sets = append(sets, NEON)
 	}
 	return append(sets, Generic)
 }()
 
-// Variable is the environment variable that selects a set by name.
+// Variable is the name of the environment variable that selects an instruction set.
 const Variable = "CONVOY_KERNELS"
 
-// Active is the set in use. Tests change it.
+// Active is the instruction set in use. It is chosen at start-up, and only tests change it.
 var Active, _ = Choose(os.Getenv(Variable))
 
-// Choose returns the fastest set unless name is that of another one.
+// Choose returns the instruction set with the given name, or the fastest one if name is empty. If this
+// CPU has no such set, Choose returns the fastest set and an error.
 func Choose(name string) (Set, error) {
 	var names []string
 	for _, s := range Available {
@@ -71,12 +78,12 @@ func Choose(name string) (Set, error) {
 	return Available[0], fmt.Errorf("%s=%q: this machine has the kernels %s: name one of them, or unset the variable for the fastest", Variable, name, strings.Join(names, ", "))
 }
 
-// At returns the address of the i-th float32 after p plus some bytes.
+// At returns the address of the i-th float32 in the array that begins the given number of bytes after p.
 func At(p unsafe.Pointer, bytes uintptr, i int) *float32 {
 	return (*float32)(unsafe.Add(p, int(bytes)+4*i))
 }
 
-// Flag returns 1 or 0, as the arguments of loops have it.
+// Flag converts a bool to 1 or 0, the form in which the assembly loops take flags.
 func Flag(set bool) uintptr {
 	if set {
 		return 1
@@ -84,7 +91,7 @@ func Flag(set bool) uintptr {
 	return 0
 }
 
-// FMA returns x·y + z rounded once, as the FMA instruction of every machine
+// FMA returns x·y + z rounded once, as the FMA instruction of every CPU
 // does; only a NaN may have other bits. The product of two float32 is exact in
 // float64. The sum is rounded to odd in float64, so that the rounding to
 // float32 is the only one that counts (Boldo and Melquiond, "Emulation of a FMA
@@ -92,8 +99,9 @@ func Flag(set bool) uintptr {
 func FMA(x, y, z float32) float32 {
 	p, c := float64(float64(x)*float64(y)), float64(z)
 	s := p + c
-	// Rounding twice can err only if s lies halfway between two float32. Such an s ends in at
-	// least 28 zero bits. Unlike the tests below, this one is easy to predict.
+	// Double rounding can be wrong only if s lies halfway between two float32 values. Such an s ends in
+	// at least 28 zero bits. This branch comes first because the CPU predicts it better than the ones
+	// below.
 	if math.Float64bits(s)&(1<<28-1) != 0 {
 		return float32(s)
 	}

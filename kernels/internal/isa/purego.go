@@ -2,4 +2,4 @@
 
 package isa
 
-const assembled = false
+const assemblyEnabled = false

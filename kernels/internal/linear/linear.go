@@ -1,4 +1,8 @@
-// Package linear computes fully connected layers. It reads large weights in place.
+// Package linear computes fully connected layers with the micro-kernels of package gemm. It reads large
+// weight matrices in place, without packing them.
+//
+// Start with Plan in linear.go, which also has the backward-weights pass. passes.go has the tasks of the
+// forward and backward-data passes. To run the tests: go test ./kernels -run FullyConnected
 package linear
 
 import (
@@ -14,278 +18,290 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Plan computes one layer, as kernels.FullyConnected describes it. Each direction is a GEMM.
+// A Plan computes one fully connected layer, as kernels.FullyConnected describes it. Each of the three
+// passes is a GEMM. A Plan is not safe for concurrent use.
 type Plan struct {
-	s      Shape
-	gemm   *gemm.Kernels
-	small  *direct.Correlation // Forward with packed weights, if these fit into a cache or are fixed; else nil
-	bias   []float32           // padded for small
-	xt     []float32           // x in panels [n/cols][I][cols], zeros for missing examples
-	packed []float32           // x in chunks [I/chunk][n][chunk] if its rows would evict each other from the cache
-	tail   []float32           // [n][16]: the rest of x's rows after whole 16s, then a one
-	leaves []gemm.TreeLeaf     // of BackwardWeights' examples
-	call   arguments
+	shape            Shape
+	gemm             *gemm.Kernels
+	packedForward    *direct.Correlation // forward pass with packed weights, for small layers and inference; else nil
+	paddedBias       []float32           // the bias, padded for the vector loads of packedForward
+	transposedInputs []float32           // x transposed into panels [n/cols][I][cols], padded with zero examples
+	packedInputs     []float32           // x as [I/chunk][n][chunk], if its rows would evict each other from the cache
+	inputTails       []float32           // [n][16]: each example's last I mod 16 inputs, then a 1 for the bias
+	leaves           []gemm.TreeLeaf     // the summation tree over the examples, for BackwardWeights
+	args             callArgs
 }
 
-// Shape is the shape of a layer, whose weights are [O][I].
+// Shape is the shape of a fully connected layer with I inputs and O outputs. Its weights are [O][I].
 type Shape struct{ I, O int }
 
 func (s Shape) Weights() int { return s.I * s.O }
 
-// arguments are those of the current call.
-type arguments struct {
-	n          int
-	x, w, b, y []float32
-	gy, gx     []float32
-	low        float32
-	cuts       []int
-	gw, gb     []float32
-	// How the work is divided into tasks.
-	outputs, inputs, examples split.Partition
+// callArgs holds the arguments of the running Forward, BackwardData or BackwardWeights call.
+type callArgs struct {
+	numExamples int
+	x, w, b, y  []float32
+	gy, gx      []float32
+	lowerBound  float32
+	cuts        []int
+	gw, gb      []float32
+	// These partitions divide the layer's outputs, its inputs and the examples among the tasks.
+	outputPartition, inputPartition, examplePartition split.Partition
 }
 
 func New(s Shape) *Plan {
-	l := &Plan{s: s, gemm: gemm.Active()}
-	if s.O >= 16 && l.few() {
-		l.small = direct.NewLinear(s.I, s.O)
+	l := &Plan{shape: s, gemm: gemm.Active()}
+	if s.O >= 16 && l.weightsFitCache() {
+		l.packedForward = direct.NewLinear(s.I, s.O)
 	}
 	return l
 }
 
-// smallWeights is how many weights are packed at most: a quarter of a second-level cache.
-const smallWeights = 64 << 10
+// maxCachedWeights is the size up to which a weight matrix counts as small: a quarter of an L2 cache.
+// Small weights are packed for the forward pass. Packing larger weights in every step would cost another
+// pass over memory.
+const maxCachedWeights = 64 << 10
 
-// few reports whether the weights, and all that the backward passes read with them, stay in a
-// cache. Then reading them in place takes less time than copying them.
-func (l *Plan) few() bool { return l.s.Weights() <= smallWeights }
+// weightsFitCache reports whether the weights, and the other operands of the backward passes, stay in the
+// cache. If so, reading the operands in place is faster than packing them.
+func (l *Plan) weightsFitCache() bool { return l.shape.Weights() <= maxCachedWeights }
 
 func (l *Plan) Bytes(n int) int {
-	floats := l.packedFloats(n) + 16*n
-	if l.small != nil {
-		return 4 * (floats + l.small.Floats())
+	floats := l.packedInputFloats(n) + 16*n
+	if l.packedForward != nil {
+		return 4 * (floats + l.packedForward.Floats())
 	}
-	return 4 * (floats + l.s.I*gemm.Padded(n, l.gemm.Cols))
+	return 4 * (floats + l.shape.I*gemm.Padded(n, l.gemm.Cols))
 }
 
 func (l *Plan) Pack(p *threads.Pool, w []float32) {
-	tensor.Length("FullyConnected.Pack", "w", len(w), l.s.Weights())
-	if l.small != nil {
-		l.small.Pack(p, w)
+	tensor.Length("FullyConnected.Pack", "w", len(w), l.shape.Weights())
+	if l.packedForward != nil {
+		l.packedForward.Pack(p, w)
 	}
 }
 
-// Forward is a GEMM. w's rows are the rows of its tiles, and examples are their columns.
+// Forward computes the layer's output y = x·wᵀ + b for n examples. Unless the weights are packed, the
+// rows of the GEMM tiles are the rows of w, and the columns of the tiles are the examples.
 func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y []float32) {
 	const op = "FullyConnected.Forward"
-	tensor.Length(op, "x", len(x), n*l.s.I)
-	tensor.Length(op, "w", len(w), l.s.Weights())
-	tensor.Length(op, "y", len(y), n*l.s.O)
+	tensor.Length(op, "x", len(x), n*l.shape.I)
+	tensor.Length(op, "w", len(w), l.shape.Weights())
+	tensor.Length(op, "y", len(y), n*l.shape.O)
 	if b != nil {
-		tensor.Length(op, "b", len(b), l.s.O)
+		tensor.Length(op, "b", len(b), l.shape.O)
 	}
 	if n == 0 {
 		return
 	}
 
-	if l.small != nil {
-		e := tensor.Epilogue{Bias: tensor.PadBias(&l.bias, l.s.O, b, false), Low: tensor.LowOf(relu)}
-		l.small.Run(p, n, strips.Input{Maps: tensor.Maps{V: x, Pitch: l.s.I}}, e, strips.Sink{Maps: tensor.Maps{V: y, Pitch: l.s.O}})
+	if l.packedForward != nil {
+		e := tensor.Epilogue{Bias: tensor.PadBias(&l.paddedBias, l.shape.O, b, false), Low: tensor.LowOf(relu)}
+		l.packedForward.Run(p, n, strips.Input{Maps: tensor.Maps{V: x, Pitch: l.shape.I}}, e, strips.Sink{Maps: tensor.Maps{V: y, Pitch: l.shape.O}})
 		return
 	}
-	l.call = arguments{n: n, x: x, w: w, b: b, y: y, low: tensor.LowOf(relu)}
-	call := &l.call
-	l.xt = floats.GrownAligned(l.xt, gemm.Padded(call.n, l.gemm.Cols)*l.s.I)
-	p.Reserve(max(16*transposeChunk, groupTiles*gemm.MaxRows*gemm.Padded(call.n, l.gemm.Cols)))
-	call.inputs = split.Even(l.s.I, transposeChunk)
-	call.examples = split.Even(gemm.Padded(call.n, 16)/16, 1)
-	p.Run(call.examples.Parts*call.inputs.Parts, (*transposeJob)(l))
+	l.args = callArgs{numExamples: n, x: x, w: w, b: b, y: y, lowerBound: tensor.LowOf(relu)}
+	args := &l.args
+	l.transposedInputs = floats.GrownAligned(l.transposedInputs, gemm.Padded(args.numExamples, l.gemm.Cols)*l.shape.I)
+	p.Reserve(max(16*maxTransposeInputsPerTask, maxOutputTilesPerTask*gemm.MaxRows*gemm.Padded(args.numExamples, l.gemm.Cols)))
+	args.inputPartition = split.Even(l.shape.I, maxTransposeInputsPerTask)
+	args.examplePartition = split.Even(gemm.Padded(args.numExamples, 16)/16, 1)
+	p.Run(args.examplePartition.Parts*args.inputPartition.Parts, (*transposeInputsJob)(l))
 
-	tiles := (l.s.O + l.gemm.Rows - 1) / l.gemm.Rows
-	group := min(groupTiles, max(1, tiles/(4*p.Threads())))
-	call.outputs = split.Even(l.s.O, l.gemm.Rows*group)
-	panels := (call.n + l.gemm.Cols - 1) / l.gemm.Cols
-	call.examples = split.Partition{N: panels, Parts: p.Parts(call.outputs.Parts, panels)}
-	p.Run(call.outputs.Parts*call.examples.Parts, (*forwardJob)(l))
-	l.call = arguments{}
+	tiles := (l.shape.O + l.gemm.Rows - 1) / l.gemm.Rows
+	group := min(maxOutputTilesPerTask, max(1, tiles/(4*p.Threads())))
+	args.outputPartition = split.Even(l.shape.O, l.gemm.Rows*group)
+	panels := (args.numExamples + l.gemm.Cols - 1) / l.gemm.Cols
+	args.examplePartition = split.Partition{N: panels, Parts: p.Parts(args.outputPartition.Parts, panels)}
+	p.Run(args.outputPartition.Parts*args.examplePartition.Parts, (*forwardJob)(l))
+	l.args = callArgs{}
 }
 
-// BackwardData is a GEMM. gy's rows are the rows of its tiles, and w's columns are their columns.
+// BackwardData computes the input gradient gx = gy·w for n examples. The rows of the GEMM tiles are the
+// examples, and the columns of the tiles are the columns of w.
 func (l *Plan) BackwardData(p *threads.Pool, n int, gy, w, gx []float32) {
 	const op = "FullyConnected.BackwardData"
-	tensor.Length(op, "gy", len(gy), n*l.s.O)
-	tensor.Length(op, "w", len(w), l.s.Weights())
-	tensor.Length(op, "gx", len(gx), n*l.s.I)
+	tensor.Length(op, "gy", len(gy), n*l.shape.O)
+	tensor.Length(op, "w", len(w), l.shape.Weights())
+	tensor.Length(op, "gx", len(gx), n*l.shape.I)
 	if n == 0 {
 		return
 	}
-	l.call = arguments{n: n, gy: gy, w: w, gx: gx}
-	call := &l.call
-	panels := (l.s.I + l.gemm.Cols - 1) / l.gemm.Cols
-	call.inputs = split.Even(panels, max(1, min(dataPanels, panels/(4*p.Threads()))))
-	tiles := (call.n + l.gemm.Rows - 1) / l.gemm.Rows
-	call.examples = split.Even(call.n, l.gemm.Rows*((tiles+p.Parts(call.inputs.Parts, tiles)-1)/p.Parts(call.inputs.Parts, tiles)))
-	p.Reserve(l.dataSpace())
-	p.Run(call.inputs.Parts*call.examples.Parts, (*dataJob)(l))
-	l.call = arguments{}
+	l.args = callArgs{numExamples: n, gy: gy, w: w, gx: gx}
+	args := &l.args
+	panels := (l.shape.I + l.gemm.Cols - 1) / l.gemm.Cols
+	args.inputPartition = split.Even(panels, max(1, min(maxInputPanelsPerTask, panels/(4*p.Threads()))))
+	tiles := (args.numExamples + l.gemm.Rows - 1) / l.gemm.Rows
+	args.examplePartition = split.Even(args.numExamples, l.gemm.Rows*((tiles+p.Parts(args.inputPartition.Parts, tiles)-1)/p.Parts(args.inputPartition.Parts, tiles)))
+	p.Reserve(l.dataScratchFloats())
+	p.Run(args.inputPartition.Parts*args.examplePartition.Parts, (*backwardDataJob)(l))
+	l.args = callArgs{}
 }
 
-// BackwardWeights computes the gradients of the weights and the bias, some outputs per task.
+// BackwardWeights computes the gradients of the weights and the bias. Each task handles a range of the
+// layer's outputs.
 func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw, gb []float32) {
 	const op = "FullyConnected.BackwardWeights"
 	n := tensor.LastCut(op, cuts)
-	tensor.Length(op, "x", len(x), n*l.s.I)
-	tensor.Length(op, "gy", len(gy), n*l.s.O)
-	tensor.Length(op, "gw", len(gw), l.s.Weights())
+	tensor.Length(op, "x", len(x), n*l.shape.I)
+	tensor.Length(op, "gy", len(gy), n*l.shape.O)
+	tensor.Length(op, "gw", len(gw), l.shape.Weights())
 	if gb != nil {
-		tensor.Length(op, "gb", len(gb), l.s.O)
+		tensor.Length(op, "gb", len(gb), l.shape.O)
 	}
-	l.call = arguments{n: n, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb}
-	call := &l.call
-	l.makeTail()
-	if l.packedFloats(call.n) > 0 {
-		l.packed = floats.GrownAligned(l.packed, l.packedFloats(call.n))
-		p.Run((l.s.I+treeChunk(call.n)-1)/treeChunk(call.n), (*chunkJob)(l))
+	l.args = callArgs{numExamples: n, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb}
+	args := &l.args
+	l.packInputTails()
+	if l.packedInputFloats(args.numExamples) > 0 {
+		l.packedInputs = floats.GrownAligned(l.packedInputs, l.packedInputFloats(args.numExamples))
+		p.Run((l.shape.I+treeChunkColumns(args.numExamples)-1)/treeChunkColumns(args.numExamples), (*packInputsJob)(l))
 	}
-	l.leaves = gemm.TreeLeaves(l.leaves, call.cuts)
-	rows := l.gemm.Rows * max(1, min(8, l.s.O/l.gemm.Rows/(4*p.Threads())))
-	call.outputs = split.Even(l.s.O, rows)
-	p.Reserve(l.weightsSpace())
-	p.Run(call.outputs.Parts, (*weightsJob)(l))
-	l.call = arguments{}
+	l.leaves = gemm.TreeLeaves(l.leaves, args.cuts)
+	rows := l.gemm.Rows * max(1, min(8, l.shape.O/l.gemm.Rows/(4*p.Threads())))
+	args.outputPartition = split.Even(l.shape.O, rows)
+	p.Reserve(l.weightsScratchFloats())
+	p.Run(args.outputPartition.Parts, (*backwardWeightsJob)(l))
+	l.args = callArgs{}
 }
 
-// fixedWeights is how many weights Fix packs at most. A copy of more would cost too much memory.
-const fixedWeights = 4 << 20
+// maxInferencePackedWeights is the size of the largest weight matrix that PrepareForInference packs. A
+// packed copy of a larger matrix would cost too much memory.
+const maxInferencePackedWeights = 4 << 20
 
-func (l *Plan) Fix() {
-	if l.s.O >= 16 && l.s.Weights() <= fixedWeights {
-		l.small = direct.NewLinear(l.s.I, l.s.O)
+func (l *Plan) PrepareForInference() {
+	if l.shape.O >= 16 && l.shape.Weights() <= maxInferencePackedWeights {
+		l.packedForward = direct.NewLinear(l.shape.I, l.shape.O)
 	}
 }
 
 func (l *Plan) Share(from *Plan) {
-	if l.s != from.s {
-		panic(fmt.Sprintf("kernels: FullyConnected.Share: %+v cannot use the weights of %+v", l.s, from.s))
+	if l.shape != from.shape {
+		panic(fmt.Sprintf("kernels: FullyConnected.Share: %+v cannot use the weights of %+v", l.shape, from.shape))
 	}
-	if l.small != nil {
-		l.small.Share(from.small)
+	if l.packedForward != nil {
+		l.packedForward.Share(from.packedForward)
 	}
 }
 
-// treeChunk returns how many columns a call of a tree kernel computes if its sums have n
-// products: a multiple of 16. A call writes one chunk of each row of C, and long ones suit the
-// memory. But B must stay in a core's cache. With many products the chunk is short, because
-// nothing interrupts a call.
-func treeChunk(n int) int {
-	return max(16, min(max(treeFloats/n, min(128, treeProducts/n)), 2048)&^15)
+// treeChunkColumns returns how many columns of the weight gradient one micro-kernel call computes, for a
+// batch of n examples. The result is a multiple of 16. Long chunks write memory efficiently, but the
+// inputs of a chunk must stay in the core's cache. With many examples the chunk is short, because Go
+// cannot preempt an assembly call.
+func treeChunkColumns(n int) int {
+	return max(16, min(max(treeChunkTargetFloats/n, min(128, treeChunkMaxProducts/n)), 2048)&^15)
 }
 
 const (
-	treeFloats   = 16 << 10
-	treeProducts = 256 << 10 // of a row, in some 30 µs
+	treeChunkTargetFloats = 16 << 10  // inputs of one chunk of columns, over all examples, that should stay in the cache
+	treeChunkMaxProducts  = 256 << 10 // limits one call's products for each gradient row, which take about 30 µs
 )
 
-// streamFloats is the smallest gradient, in floats, that is written with non-temporal stores.
-// One of this size would leave the cache before it is read.
-const streamFloats = 4 << 20
+// minNonTemporalFloats is the size of the smallest weight gradient that is written with non-temporal
+// stores. A gradient of this size would be evicted from the cache before it is read.
+const minNonTemporalFloats = 4 << 20
 
-// weightsSpace returns the scratch floats of a weightsJob: for the gradients of its
-// outputs, the last columns of a tile, and the stack.
-func (l *Plan) weightsSpace() int {
-	return l.call.n*l.call.outputs.Longest() + 16*l.gemm.Rows + gemm.TreeStack(l.call.cuts, l.gemm)
+// weightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
+// output gradients, a tile for the last columns, and the stack of the summation tree.
+func (l *Plan) weightsScratchFloats() int {
+	return l.args.numExamples*l.args.outputPartition.Longest() + 16*l.gemm.Rows + gemm.TreeStackFloats(l.args.cuts, l.gemm)
 }
 
-// packedFloats returns the size of packed, or 0 if the rows of x are read in place. Only rows
-// that are a multiple of 4 KiB apart share one or two sets of a first-level cache.
-func (l *Plan) packedFloats(n int) int {
-	if l.s.I%1024 != 0 {
+// packedInputFloats returns the size of packedInputs for n examples, or 0 if the rows of x are read in
+// place. Packing is needed only if the rows are a multiple of 4 KiB apart, because they then compete for
+// one or two sets of the L1 cache.
+func (l *Plan) packedInputFloats(n int) int {
+	if l.shape.I%1024 != 0 {
 		return 0
 	}
-	return n * l.s.I
+	return n * l.shape.I
 }
 
-// A chunkJob packs a chunk of inputs per task.
-type chunkJob Plan
+// A packInputsJob is the thread pool job that fills packedInputs for the backward-weights pass. Each task
+// packs one chunk of the input columns of all examples.
+type packInputsJob Plan
 
-func (j *chunkJob) Do(_ *threads.Thread, task int) {
+func (j *packInputsJob) Do(_ *threads.Thread, task int) {
 	l := (*Plan)(j)
-	chunk := treeChunk(l.call.n)
+	chunk := treeChunkColumns(l.args.numExamples)
 	i := task * chunk
-	width := min(chunk, l.s.I-i)
-	dst := l.packed[l.call.n*i:]
-	for n := range l.call.n {
-		copy(dst[n*width:][:width], l.call.x[n*l.s.I+i:])
+	width := min(chunk, l.shape.I-i)
+	dst := l.packedInputs[l.args.numExamples*i:]
+	for n := range l.args.numExamples {
+		copy(dst[n*width:][:width], l.args.x[n*l.shape.I+i:])
 	}
 }
 
-// makeTail fills tail.
-func (l *Plan) makeTail() {
-	l.tail = floats.GrownAligned(l.tail, 16*l.call.n)
-	clear(l.tail)
-	whole := l.s.I &^ 15
-	for n := range l.call.n {
-		row := l.tail[16*n:][:16]
-		row[copy(row, l.call.x[n*l.s.I+whole:(n+1)*l.s.I])] = 1
+// packInputTails fills inputTails with the last I mod 16 inputs of each example, followed by a 1. So one
+// more tile yields the last columns of the weight gradient, and the bias gradient.
+func (l *Plan) packInputTails() {
+	l.inputTails = floats.GrownAligned(l.inputTails, 16*l.args.numExamples)
+	clear(l.inputTails)
+	whole := l.shape.I &^ 15
+	for n := range l.args.numExamples {
+		row := l.inputTails[16*n:][:16]
+		row[copy(row, l.args.x[n*l.shape.I+whole:(n+1)*l.shape.I])] = 1
 	}
 }
 
-// A weightsJob computes the gradients of some outputs' weights per task.
-type weightsJob Plan
+// A backwardWeightsJob is the thread pool job of BackwardWeights. Each task computes the weight and bias
+// gradients of a range of outputs.
+type backwardWeightsJob Plan
 
-func (j *weightsJob) Do(th *threads.Thread, task int) {
+func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
-	call, s := &l.call, l.s
-	o, outputs := call.outputs.Part(task)
-	tiles := split.Even(outputs, l.gemm.TreeRows())
-	space := th.Space(l.weightsSpace())
-	gy, space := space[:call.n*outputs], space[call.n*outputs:]
+	args, s := &l.args, l.shape
+	o, outputs := args.outputPartition.Part(task)
+	tiles := split.Even(outputs, l.gemm.TreeTileRows())
+	space := th.Space(l.weightsScratchFloats())
+	gy, space := space[:args.numExamples*outputs], space[args.numExamples*outputs:]
 	last, stack := space[:16*l.gemm.Rows], space[16*l.gemm.Rows:]
-	for q := 0; q < tiles.Parts && !l.few(); q++ {
+	for q := 0; q < tiles.Parts && !l.weightsFitCache(); q++ {
 		r, rows := tiles.Part(q)
-		gemm.GatherColumns(gy[call.n*r:], rows, call.gy[o+r:], s.O, call.n)
+		gemm.GatherColumns(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
 	}
-	t := linearTrees.Of(th)
+	t := treeTileArgs.Of(th)
 	stream := uintptr(0)
-	if len(call.gw) >= streamFloats && uintptr(unsafe.Pointer(&call.gw[0]))%floats.Alignment == 0 && s.I%16 == 0 {
+	if len(args.gw) >= minNonTemporalFloats && uintptr(unsafe.Pointer(&args.gw[0]))%floats.Alignment == 0 && s.I%16 == 0 {
 		stream = 1
 	}
-	whole, chunk := s.I&^15, treeChunk(call.n)
+	whole, chunk := s.I&^15, treeChunkColumns(args.numExamples)
 	for i := 0; i < whole; i += chunk {
 		width := min(chunk, whole-i)
-		b, bStep := &call.x[i], s.I
-		if l.packedFloats(call.n) > 0 {
-			b, bStep = &l.packed[call.n*i], width
+		b, bStep := &args.x[i], s.I
+		if l.packedInputFloats(args.numExamples) > 0 {
+			b, bStep = &l.packedInputs[args.numExamples*i], width
 		}
 		for q := range tiles.Parts {
 			r, rows := tiles.Part(q)
-			l.prepareTree(t, gy, o, r, rows, stack)
+			l.prepareTreeTile(t, gy, o, r, rows, stack)
 			t.B, t.BStep, t.Stream = unsafe.Pointer(b), uintptr(4*bStep), stream
-			t.C, t.CRow = unsafe.Pointer(&call.gw[(o+r)*s.I+i]), uintptr(4*s.I)
-			l.gemm.Tree(t, rows, width)
+			t.C, t.CRow = unsafe.Pointer(&args.gw[(o+r)*s.I+i]), uintptr(4*s.I)
+			l.gemm.RunTreeTile(t, rows, width)
 		}
 	}
 	for q := range tiles.Parts {
 		r, rows := tiles.Part(q)
-		l.prepareTree(t, gy, o, r, rows, stack)
-		t.B, t.BStep = unsafe.Pointer(&l.tail[0]), 4*16
+		l.prepareTreeTile(t, gy, o, r, rows, stack)
+		t.B, t.BStep = unsafe.Pointer(&l.inputTails[0]), 4*16
 		t.C, t.CRow = unsafe.Pointer(&last[0]), 4*16
-		l.gemm.Tree(t, rows, 16)
+		l.gemm.RunTreeTile(t, rows, 16)
 		for i := range rows {
-			left := copy(call.gw[(o+r+i)*s.I+whole:(o+r+i+1)*s.I], last[16*i:])
-			if call.gb != nil {
-				call.gb[o+r+i] = last[16*i+left]
+			left := copy(args.gw[(o+r+i)*s.I+whole:(o+r+i+1)*s.I], last[16*i:])
+			if args.gb != nil {
+				args.gb[o+r+i] = last[16*i+left]
 			}
 		}
 	}
 	*t = gemm.TreeTile{}
 }
 
-// prepareTree sets t up for some rows from r on of a task's gy, which begins at output o. If
-// the weights are few, gy is read in place; else it is gathered, [n][rows] for each tile.
-func (l *Plan) prepareTree(t *gemm.TreeTile, gy []float32, o, r, rows int, stack []float32) {
-	a, pitch := &gy[l.call.n*r], rows
-	if l.few() {
-		a, pitch = &l.call.gy[o+r], l.s.O
+// prepareTreeTile points t at the output gradients of one tile. The task begins at output o, and the
+// tile begins at row r of the task. If the weights fit the cache, the tile reads the output gradients in
+// place. Otherwise it reads the task's packed copy gy, which is [n][rows] for each tile.
+func (l *Plan) prepareTreeTile(t *gemm.TreeTile, gy []float32, o, r, rows int, stack []float32) {
+	a, pitch := &gy[l.args.numExamples*r], rows
+	if l.weightsFitCache() {
+		a, pitch = &l.args.gy[o+r], l.shape.O
 	}
 	*t = gemm.TreeTile{
 		A: unsafe.Pointer(a), AStep: uintptr(4 * pitch),

@@ -1,5 +1,8 @@
-// Package matrix multiplies small matrices on one thread, with the micro-kernels of package gemm.
-// Each sum is cut evenly into as few K blocks as have at most 256 products.
+// Package matrix multiplies small matrices on one thread, with the micro-kernels of package gemm. Each
+// sum is cut evenly into as few K blocks of at most 256 products as possible.
+//
+// Start with Workspace, which allocates, packs and multiplies the matrices. Packages attention and muon
+// use it, and their tests cover it: go test ./kernels/muon, and go test ./kernels -run Attention
 package matrix
 
 import (
@@ -11,66 +14,70 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Matrix is the left operand or the result of a product. Its rows are the pixels of Maps, or with
-// flipped their channels.
+// A Matrix is the left operand or the result of a matrix product. Its rows are the pixels of Maps, and
+// its columns are the channels. If transposed is true, these roles are swapped.
 type Matrix struct {
 	tensor.Maps
-	Rows    int
-	flipped bool
+	Rows       int
+	transposed bool
 }
 
-// Transposed returns the first columns of m as rows.
+// Transposed returns a view of the transpose of m's first columns columns. It copies nothing.
 func (m Matrix) Transposed(columns int) Matrix { return Matrix{m.Maps, columns, true} }
 
-// Panels are the right operand of a product: [columns / Cols][depth][Cols], with zeros for missing
-// columns. The last panel may be narrower.
+// Panels is the packed right operand of a matrix product. Its layout is [panel][depth][panel width],
+// padded with zero columns. The last panel may be narrower than the others.
 type Panels struct {
-	v              []float32
+	packed         []float32
 	depth, columns int
 }
 
-// A Workspace makes matrices in a thread's work space. A copy uses the same free memory again.
+// A Workspace is a bump allocator for matrices in one thread's scratch memory. Allocations from a copy
+// of a Workspace do not affect the original, so the original reuses their memory later.
 type Workspace struct {
-	Thread *threads.Thread
-	gemm   *gemm.Kernels
-	free   []float32
+	Thread     *threads.Thread
+	gemm       *gemm.Kernels
+	freeMemory []float32
 }
 
-// NewWorkspace takes some floats of a thread's work space.
-func NewWorkspace(th *threads.Thread, with *gemm.Kernels, floats int) Workspace {
-	return Workspace{th, with, th.Space(floats)}
+// NewWorkspace returns a Workspace over the given number of floats of the thread's scratch memory.
+func NewWorkspace(th *threads.Thread, kernels *gemm.Kernels, floats int) Workspace {
+	return Workspace{th, kernels, th.Space(floats)}
 }
 
-// Matrix returns a matrix with arbitrary values.
-func (w *Workspace) Matrix(rows, pitch int) Matrix {
-	v := w.free[:rows*pitch]
-	w.free = w.free[len(v):]
+// NewMatrix allocates an uninitialised matrix whose rows are pitch floats apart.
+func (w *Workspace) NewMatrix(rows, pitch int) Matrix {
+	v := w.freeMemory[:rows*pitch]
+	w.freeMemory = w.freeMemory[len(v):]
 	return Matrix{Maps: tensor.Maps{V: v, Pitch: pitch}, Rows: rows}
 }
 
-// Rows copies a window of maps, so that it takes few lines of the cache and few pages.
-func (w *Workspace) Rows(m tensor.Maps, rows, columns int) Matrix {
-	dense := w.Matrix(rows, tensor.Round16(columns))
+// PackRows copies rows × columns elements of the strided maps m into a dense matrix, which occupies fewer
+// cache lines and pages.
+func (w *Workspace) PackRows(m tensor.Maps, rows, columns int) Matrix {
+	dense := w.NewMatrix(rows, tensor.Round16(columns))
 	w.gemm.GatherPanel(w.Thread, dense.V, m, rows, columns, dense.Pitch)
 	return dense
 }
 
-// Panels packs some channels of some pixels. The channels become the columns.
-func (w *Workspace) Panels(m tensor.Maps, pixels, channels int) Panels {
-	b := Panels{w.Matrix(pixels, tensor.Round16(channels)).V, pixels, channels}
+// PackPanels packs m as the right operand of a product. The pixels become the rows, and the channels
+// become the columns.
+func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) Panels {
+	b := Panels{w.NewMatrix(pixels, tensor.Round16(channels)).V, pixels, channels}
 	for c := 0; c < channels; c += w.gemm.Cols {
 		width := gemm.PanelWidth(channels-c, w.gemm.Cols)
-		w.gemm.GatherPanel(w.Thread, b.v[c*pixels:], m.Window(c), pixels, min(width, channels-c), width)
+		w.gemm.GatherPanel(w.Thread, b.packed[c*pixels:], m.Window(c), pixels, min(width, channels-c), width)
 	}
 	return b
 }
 
-// TransposedPanels packs some channels of some pixels. The pixels become the columns.
-func (w *Workspace) TransposedPanels(m tensor.Maps, pixels, channels int) Panels {
-	b := Panels{w.Matrix(channels, tensor.Round16(pixels)).V, channels, pixels}
+// PackTransposedPanels packs the transpose of m as the right operand of a product. The channels become
+// the rows, and the pixels become the columns.
+func (w *Workspace) PackTransposedPanels(m tensor.Maps, pixels, channels int) Panels {
+	b := Panels{w.NewMatrix(channels, tensor.Round16(pixels)).V, channels, pixels}
 	for p := 0; p < pixels; p += w.gemm.Cols {
 		width := gemm.PanelWidth(pixels-p, w.gemm.Cols)
-		panel := b.v[p*channels:][:width*channels]
+		panel := b.packed[p*channels:][:width*channels]
 		if pixels-p < width {
 			clear(panel)
 		}
@@ -79,27 +86,28 @@ func (w *Workspace) TransposedPanels(m tensor.Maps, pixels, channels int) Panels
 	return b
 }
 
-// Product returns a·b, with its columns padded to whole vectors.
+// Product allocates and returns the matrix product a·b. Its columns are padded to a multiple of 16.
 func (w *Workspace) Product(a Matrix, b Panels) Matrix {
-	c := w.Matrix(a.Rows, tensor.Round16(b.columns))
+	c := w.NewMatrix(a.Rows, tensor.Round16(b.columns))
 	w.Multiply(c, a, b, false)
 	return c
 }
 
-// Multiply computes c = a·b, or adds a·b to c.
+// Multiply computes the matrix product c = a·b, or with add c += a·b.
 func (w *Workspace) Multiply(c, a Matrix, b Panels, add bool) {
 	for column := 0; column < b.columns; column += w.gemm.Cols {
 		w.multiplyPanel(c, a, b, column, add)
 	}
 }
 
-var tiles = threads.NewLocal[gemm.Tile]()
+var tileArgs = threads.NewLocal[gemm.Tile]()
 
-// multiplyPanel is Multiply for the panel that begins at a column.
+// multiplyPanel computes the columns of the product a·b that belong to one packed panel of b, which
+// begins at the given column.
 func (w *Workspace) multiplyPanel(c, a Matrix, b Panels, column int, add bool) {
-	t := tiles.Of(w.Thread)
+	t := tileArgs.Of(w.Thread)
 	row, step, micros := a.Pitch, 1, &w.gemm.TileRows
-	if a.flipped {
+	if a.transposed {
 		row, step, micros = 1, a.Pitch, &w.gemm.TileColumns
 	}
 	*t = gemm.Tile{ARow: uintptr(4 * row), AStep: uintptr(4 * step), CRow: uintptr(4 * c.Pitch), InitRow: uintptr(4 * c.Pitch), Segs: 1, Low: tensor.NoLow}
@@ -107,7 +115,7 @@ func (w *Workspace) multiplyPanel(c, a Matrix, b Panels, column int, add bool) {
 	width := gemm.PanelWidth(b.columns-column, w.gemm.Cols)
 	for block := range blocks.Parts {
 		k, n := blocks.Part(block)
-		t.B, t.BStep, t.K = unsafe.Pointer(&b.v[column*b.depth+k*width]), uintptr(4*width), uintptr(n)
+		t.B, t.BStep, t.K = unsafe.Pointer(&b.packed[column*b.depth+k*width]), uintptr(4*width), uintptr(n)
 		for i := 0; i < rows.Parts; {
 			first, height := rows.Part(i)
 			t.A, t.C, t.Init = unsafe.Pointer(&a.V[first*row+k*step]), c.At(first, column), nil

@@ -1,5 +1,8 @@
-// Package remap copies pixels to other places, and sums their gradients back. It serves padding, cropping
-// and the phases of dilated convolutions.
+// Package remap copies the pixels of feature maps to other positions, and sums their gradients back. It
+// serves padding, cropping, and the space-to-batch transform of dilated convolutions.
+//
+// Start with Map, and its methods Gather and Scatter. The tests of the operations that use it cover it:
+// go test ./kernels/... ./nn/...
 package remap
 
 import (
@@ -8,149 +11,161 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Run fills N successive positions of a copy, from To on. It reads the source's positions From,
-// From+Step and so on.
-type Run struct{ To, From, N int }
+// A Run describes Length consecutive positions of a remapped image along one axis, beginning at
+// DstStart. They are copied from the source positions SrcStart, SrcStart+Axis.SourceStep, and so on.
+type Run struct{ DstStart, SrcStart, Length int }
 
-// An Axis says where the rows, or the columns, of some copies come from.
+// An Axis describes, for the rows or for the columns, how one or more copies of an image read their
+// source.
 type Axis struct {
-	Source, Size int // positions in the source, and in each copy
-	Step         int
-	Copies       [][]Run // ordered by To; a position without a run is zero
+	SourceSize, CopySize int // length of the axis in the source image, and in each copy
+	SourceStep           int
+	RunsByCopy           [][]Run // each copy's runs, ordered by DstStart; other positions are zero
 }
 
-// Inside returns the run of a copy whose position 0 is the source's position first. It leaves out the
-// positions outside of the source, so there may be no run.
-func (a Axis) Inside(first int) []Run {
-	low, high := max(a.Step-1-first, 0)/a.Step, min((a.Source-first+a.Step-1)/a.Step, a.Size)
+// ClippedRun returns the run for a copy whose position 0 corresponds to the source position first. It
+// clips the run to the source image. The result is empty if the copy lies completely outside of the
+// source.
+func (a Axis) ClippedRun(first int) []Run {
+	low, high := max(a.SourceStep-1-first, 0)/a.SourceStep, min((a.SourceSize-first+a.SourceStep-1)/a.SourceStep, a.CopySize)
 	if low >= high {
 		return nil
 	}
-	return []Run{{low, first + low*a.Step, high - low}}
+	return []Run{{low, first + low*a.SourceStep, high - low}}
 }
 
-// A Map makes a copy of an example for each pair of a copy of its rows and a copy of its columns. The
-// copies follow each other in row-major order, like examples.
+// A Map describes how to make remapped copies of each example, which has C channels. It makes one copy
+// for each pair of a copy in Rows and a copy in Columns. The copies are stored in row-major order, like
+// examples.
 type Map struct {
 	C             int
 	Rows, Columns Axis
 }
 
-// Copies is the number of copies of an example.
-func (m *Map) Copies() int { return len(m.Rows.Copies) * len(m.Columns.Copies) }
+// NumCopies returns how many remapped copies Gather makes of each example.
+func (m *Map) NumCopies() int { return len(m.Rows.RunsByCopy) * len(m.Columns.RunsByCopy) }
 
-// Floats is the number of values in all copies of an example.
-func (m *Map) Floats() int { return m.Copies() * m.Rows.Size * m.Columns.Size * m.C }
+// FloatsPerExample returns the total size of the remapped copies of one example.
+func (m *Map) FloatsPerExample() int {
+	return m.NumCopies() * m.Rows.CopySize * m.Columns.CopySize * m.C
+}
 
-// Gather writes the copies of n examples.
+// Gather reads n examples from source, and writes their padded, cropped or subsampled copies to copies.
 func (m *Map) Gather(p *threads.Pool, n int, source, copies tensor.Maps) {
-	j := job{Map: m, source: source, copies: copies, row: (*job).gather, rows: n * len(m.Rows.Copies) * m.Rows.Size}
+	j := remapJob{Map: m, source: source, copies: copies, processRow: (*remapJob).gatherRow, totalRows: n * len(m.Rows.RunsByCopy) * m.Rows.CopySize}
 	j.run(p)
 }
 
-// Scatter is the transpose of Gather: each pixel of the source becomes the sum of its copies, in
-// row-major order from +0. With add, the sum is added to the pixel.
+// Scatter is the backward pass of Gather. It sets each pixel of source to the sum of that pixel's
+// copies, in row-major order from +0. With add, it adds the sum to the pixel.
 func (m *Map) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, add bool) {
-	j := job{Map: m, source: source, copies: copies, row: (*job).scatter, rows: n * m.Rows.Source}
+	j := remapJob{Map: m, source: source, copies: copies, processRow: (*remapJob).scatterRow, totalRows: n * m.Rows.SourceSize}
 	if add {
-		p.Reserve(m.Columns.Source * m.C)
-		j.row = (*job).scatterAdd
+		p.Reserve(m.Columns.SourceSize * m.C)
+		j.processRow = (*remapJob).scatterAddRow
 	}
 	j.run(p)
 }
 
-// job is the job of both directions. A task is some rows of the result.
-type job struct {
+// A remapJob is the thread pool job of Gather and Scatter. Each task writes a range of image rows.
+type remapJob struct {
 	*Map
-	source, copies tensor.Maps
-	row            func(j *job, th *threads.Thread, row int)
-	rows, batch    int // of all examples, and of a task
+	source, copies         tensor.Maps
+	processRow             func(j *remapJob, th *threads.Thread, row int)
+	totalRows, rowsPerTask int
 }
 
-var jobs = threads.NewLocal[job]()
+var remapJobs = threads.NewLocal[remapJob]()
 
-func (j job) run(p *threads.Pool) {
-	j.batch = max(1, threads.TaskFloats/(max(j.Columns.Source, j.Columns.Size)*j.C))
-	shared := jobs.Of(p.Caller())
+func (j remapJob) run(p *threads.Pool) {
+	j.rowsPerTask = max(1, threads.TaskFloats/(max(j.Columns.SourceSize, j.Columns.CopySize)*j.C))
+	shared := remapJobs.Of(p.Caller())
 	*shared = j
-	p.Run((j.rows+j.batch-1)/j.batch, shared)
-	*shared = job{}
+	p.Run((j.totalRows+j.rowsPerTask-1)/j.rowsPerTask, shared)
+	*shared = remapJob{}
 }
 
-func (j *job) Do(th *threads.Thread, task int) {
-	for row := task * j.batch; row < min((task+1)*j.batch, j.rows); row++ {
-		j.row(j, th, row)
+func (j *remapJob) Do(th *threads.Thread, task int) {
+	for row := task * j.rowsPerTask; row < min((task+1)*j.rowsPerTask, j.totalRows); row++ {
+		j.processRow(j, th, row)
 	}
 }
 
-// copyRow returns a row of the copy that pairs copy a of the rows with copy b of the columns.
-func (j *job) copyRow(example, a, b, row int) tensor.Maps {
-	return j.copies.From(((example*j.Copies()+a*len(j.Columns.Copies)+b)*j.Rows.Size + row) * j.Columns.Size)
+// rowOfCopy returns one image row of an example's remapped copy. The copy combines copy a of the
+// vertical axis with copy b of the horizontal axis.
+func (j *remapJob) rowOfCopy(example, a, b, row int) tensor.Maps {
+	return j.copies.From(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.CopySize + row) * j.Columns.CopySize)
 }
 
-// pixelsOf returns the pixels that a run reads in a row of the source.
-func (j *job) pixelsOf(r Run, row tensor.Maps) tensor.Maps {
-	return tensor.Maps{V: row.From(r.From).V, Pitch: row.Pitch * j.Columns.Step}
+// sourcePixels returns a strided view of the pixels that the run r reads from a row of the source image.
+func (j *remapJob) sourcePixels(r Run, row tensor.Maps) tensor.Maps {
+	return tensor.Maps{V: row.From(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SourceStep}
 }
 
-// sourceOf returns the source of a position in a copy, unless that position is zero.
-func (a *Axis) sourceOf(index, position int) (int, bool) {
-	for _, r := range a.Copies[index] {
-		if position >= r.To && position < r.To+r.N {
-			return r.From + (position-r.To)*a.Step, true
+// sourcePosition returns the source position from which a position of the copy with the given index is
+// read. It returns false if that position is zero padding.
+func (a *Axis) sourcePosition(index, position int) (int, bool) {
+	for _, r := range a.RunsByCopy[index] {
+		if position >= r.DstStart && position < r.DstStart+r.Length {
+			return r.SrcStart + (position-r.DstStart)*a.SourceStep, true
 		}
 	}
 	return 0, false
 }
 
-// gather writes one row in each copy of the columns.
-func (j *job) gather(th *threads.Thread, i int) {
-	image, row := i/j.Rows.Size, i%j.Rows.Size
-	example, a := image/len(j.Rows.Copies), image%len(j.Rows.Copies)
-	sourceRow, inside := j.Rows.sourceOf(a, row)
-	from := j.source.From((example*j.Rows.Source + sourceRow) * j.Columns.Source)
-	for b, runs := range j.Columns.Copies {
+// gatherRow copies one source row into each horizontal copy of the image, and zeroes the padding. i
+// counts the rows of all vertical copies of all examples.
+func (j *remapJob) gatherRow(th *threads.Thread, i int) {
+	image, row := i/j.Rows.CopySize, i%j.Rows.CopySize
+	example, a := image/len(j.Rows.RunsByCopy), image%len(j.Rows.RunsByCopy)
+	sourceRow, inside := j.Rows.sourcePosition(a, row)
+	from := j.source.From((example*j.Rows.SourceSize + sourceRow) * j.Columns.SourceSize)
+	for b, runs := range j.Columns.RunsByCopy {
 		if !inside {
 			runs = nil
 		}
-		to, done := j.copyRow(example, a, b, row), 0
+		to, done := j.rowOfCopy(example, a, b, row), 0
 		for _, r := range runs {
-			to.Clear(done, r.To, j.C)
-			elementwise.Copy(th, r.N, j.C, j.pixelsOf(r, from), to.From(r.To))
-			done = r.To + r.N
+			to.Clear(done, r.DstStart, j.C)
+			elementwise.Copy(th, r.Length, j.C, j.sourcePixels(r, from), to.From(r.DstStart))
+			done = r.DstStart + r.Length
 		}
-		to.Clear(done, j.Columns.Size, j.C)
+		to.Clear(done, j.Columns.CopySize, j.C)
 	}
 }
 
-func (j *job) scatter(th *threads.Thread, i int) { j.sum(th, i, j.source.From(i*j.Columns.Source)) }
+func (j *remapJob) scatterRow(th *threads.Thread, i int) {
+	j.sumCopiesOfRow(th, i, j.source.From(i*j.Columns.SourceSize))
+}
 
-func (j *job) scatterAdd(th *threads.Thread, i int) {
-	width := j.Columns.Source
+func (j *remapJob) scatterAddRow(th *threads.Thread, i int) {
+	width := j.Columns.SourceSize
 	sums := tensor.Maps{V: th.Space(width * j.C), Pitch: j.C}
-	j.sum(th, i, sums)
+	j.sumCopiesOfRow(th, i, sums)
 	elementwise.Add(th, width, j.C, sums, j.source.From(i*width))
 }
 
-// sum writes the sums for row i of the source.
-func (j *job) sum(th *threads.Thread, i int, sums tensor.Maps) {
-	example, row, step := i/j.Rows.Source, i%j.Rows.Source, j.Rows.Step
-	sums.Clear(0, j.Columns.Source, j.C)
-	for a, runs := range j.Rows.Copies {
+// sumCopiesOfRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
+// counts the rows of all examples.
+func (j *remapJob) sumCopiesOfRow(th *threads.Thread, i int, sums tensor.Maps) {
+	example, row, step := i/j.Rows.SourceSize, i%j.Rows.SourceSize, j.Rows.SourceStep
+	sums.Clear(0, j.Columns.SourceSize, j.C)
+	for a, runs := range j.Rows.RunsByCopy {
 		for _, r := range runs {
-			if offset := row - r.From; offset >= 0 && offset < r.N*step && offset%step == 0 {
-				j.addRow(th, example, a, r.To+offset/step, sums)
+			if offset := row - r.SrcStart; offset >= 0 && offset < r.Length*step && offset%step == 0 {
+				j.addRow(th, example, a, r.DstStart+offset/step, sums)
 			}
 		}
 	}
 }
 
-// addRow adds one row of each copy of the columns to sums.
-func (j *job) addRow(th *threads.Thread, example, a, row int, sums tensor.Maps) {
-	for b, runs := range j.Columns.Copies {
-		from := j.copyRow(example, a, b, row)
+// addRow adds one row of each horizontal copy of the image to sums, at the pixels' source positions. a
+// is the index of the vertical copy.
+func (j *remapJob) addRow(th *threads.Thread, example, a, row int, sums tensor.Maps) {
+	for b, runs := range j.Columns.RunsByCopy {
+		from := j.rowOfCopy(example, a, b, row)
 		for _, r := range runs {
-			elementwise.Add(th, r.N, j.C, from.From(r.To), j.pixelsOf(r, sums))
+			elementwise.Add(th, r.Length, j.C, from.From(r.DstStart), j.sourcePixels(r, sums))
 		}
 	}
 }

@@ -1,26 +1,30 @@
-// Package split divides outputs among tasks, and sums into K blocks. A division of outputs decides
-// only the speed. A division of a sum decides bits, so it follows from the geometry of one example.
+// Package split divides the outputs of a kernel among tasks, and its sums into K blocks. How outputs are
+// divided affects only the speed. How a sum is divided affects its rounding, so that division depends
+// only on the shape of one example.
+//
+// partition.go divides ranges evenly. sums.go defines the K blocks, and the order in which micro-batches
+// are added. parallel_sum.go computes the K blocks of one sum on several threads.
 package split
 
 import "math"
 
-// A Partition divides n things evenly into parts.
+// A Partition divides the range [0, N) into Parts consecutive parts, whose lengths differ by at most 1.
 type Partition struct{ N, Parts int }
 
-// Even makes as few parts of n things as have at most limit each.
+// Even divides n items evenly into the fewest parts that each have at most limit items.
 func Even(n, limit int) Partition { return Partition{n, (n + limit - 1) / limit} }
 
-// From returns where part i begins. It ends where part i+1 begins.
+// From returns the index of the first item of part i. The part ends where part i+1 begins.
 func (p Partition) From(i int) int { return i * p.N / p.Parts }
 
-// Part returns where part i begins and its length.
+// Part returns the index of the first item of part i, and the part's length.
 func (p Partition) Part(i int) (from, n int) { return p.From(i), p.From(i+1) - p.From(i) }
 
-// Longest returns the length of the longest part.
+// Longest returns the length of the partition's longest part.
 func (p Partition) Longest() int { return (p.N + p.Parts - 1) / p.Parts }
 
-// at returns the part that begins at from.
-func (p Partition) at(from int) int {
+// partStartingAt returns the index of the part whose first item is from.
+func (p Partition) partStartingAt(from int) int {
 	i := from * p.Parts / p.N
 	for p.From(i) < from {
 		i++
@@ -28,30 +32,31 @@ func (p Partition) at(from int) int {
 	return i
 }
 
-// Balanced reports whether equal tasks keep the threads busy for at least four fifths of the time.
+// Balanced reports whether the given number of equally long tasks keeps the threads busy for at least
+// four fifths of the time.
 func Balanced(tasks, threads int) bool { return 4*Even(tasks, threads).Parts*threads <= 5*tasks }
 
-// A Tiling has parts of the same lengths as a partition, but the longer ones first. It finds
-// them without a division, which would delay a micro-kernel.
-type Tiling struct{ Parts, short, Longer int }
+// A Tiling divides a range into tiles of the same lengths as a Partition's parts, but puts the longer
+// tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
+type Tiling struct{ Parts, shortLength, Longer int }
 
 func NewTiling(n, limit int) Tiling {
 	parts := Even(n, limit).Parts
 	return Tiling{parts, n / parts, n % parts}
 }
 
-// Part returns where part i begins and its length.
+// Part returns the index of the first item of tile i, and the tile's length.
 func (t Tiling) Part(i int) (from, n int) {
 	if i < t.Longer {
-		return i * (t.short + 1), t.short + 1
+		return i * (t.shortLength + 1), t.shortLength + 1
 	}
-	return i*t.short + t.Longer, t.short
+	return i*t.shortLength + t.Longer, t.shortLength
 }
 
-// Length returns that of all parts.
-func (t Tiling) Length() int { return t.Parts*t.short + t.Longer }
+// Length returns the total length of all tiles.
+func (t Tiling) Length() int { return t.Parts*t.shortLength + t.Longer }
 
-// Alike returns how many parts from i on have its length.
+// Alike returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
 func (t Tiling) Alike(i int) int {
 	if i < t.Longer {
 		return t.Longer - i
@@ -59,14 +64,14 @@ func (t Tiling) Alike(i int) int {
 	return t.Parts - i
 }
 
-// Grid cuts a product of rows × panels into at most one part for each thread, so that the
-// largest part costs least.
+// Grid divides a GEMM output of rows × panels into a grid with at most one cell for each thread. It
+// returns the partitions of the rows and of the panels for which the largest cell has the lowest cost.
 func Grid(threads, rows, panels int, cost func(rows, panels int) int) (r, p Partition) {
-	least := math.MaxInt
+	minCost := math.MaxInt
 	for n := 1; n <= min(threads, panels); n++ {
 		a, b := Partition{rows, min(threads/n, rows)}, Partition{panels, n}
-		if c := cost(a.Longest(), b.Longest()); c < least {
-			r, p, least = a, b, c
+		if c := cost(a.Longest(), b.Longest()); c < minCost {
+			r, p, minCost = a, b, c
 		}
 	}
 	return r, p

@@ -9,43 +9,46 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Piece is the size of a K block: the most products that one FMA chain accumulates.
+// Piece is the size of a K block: the most products that one FMA chain accumulates. Longer chains would
+// have a larger rounding error, and shorter ones would add their partial sums more often. Changing it
+// changes the results' bits.
 const Piece = 256
 
-// A KBlock is a K block of the sum over a kernel. It takes rows kernel rows from row
-// on, and of each row's run the n products from first on.
+// A KBlock is one K block of a convolution's sum over its kernel. It covers Rows kernel rows, beginning
+// with Row. In each of these rows, it covers N products, beginning with product First.
 type KBlock struct{ Row, Rows, First, N int }
 
-// KBlocks cuts a sum over kh kernel rows of run products each.
-func KBlocks(kh, run int) (pieces []KBlock) {
+// KBlocks cuts a convolution's sum into K blocks. The sum is over kh kernel rows of run products each.
+func KBlocks(kh, run int) (blocks []KBlock) {
 	if run <= Piece {
 		rows := Even(kh, Piece/run)
 		for i := range rows.Parts {
-			pieces = append(pieces, KBlock{rows.From(i), rows.From(i+1) - rows.From(i), 0, run})
+			blocks = append(blocks, KBlock{rows.From(i), rows.From(i+1) - rows.From(i), 0, run})
 		}
-		return pieces
+		return blocks
 	}
 	parts := Even(run, Piece)
 	for row := range kh {
 		for i := range parts.Parts {
-			pieces = append(pieces, KBlock{row, 1, parts.From(i), parts.From(i+1) - parts.From(i)})
+			blocks = append(blocks, KBlock{row, 1, parts.From(i), parts.From(i+1) - parts.From(i)})
 		}
 	}
-	return pieces
+	return blocks
 }
 
-// A PixelPiece is a K block of the weight gradient: output pixels in lines of equal width.
-// Its first pixel is p, counted over all examples.
+// A PixelPiece is one K block of a weight gradient's sum over the output pixels. It covers Lines image
+// rows of Width pixels each. The index of its first pixel counts the pixels of all examples.
 type PixelPiece struct{ P, Lines, Width int }
 
-// Pixels returns the number of pixels of q.
+// Pixels returns the number of output pixels in the K block.
 func (q PixelPiece) Pixels() int { return q.Lines * q.Width }
 
-// PixelPieces says how the sum over a micro-batch's pixels is cut.
+// A PixelPieces describes how a weight gradient's sum over a micro-batch's output pixels is cut into K
+// blocks.
 type PixelPieces struct {
 	Examples int       // examples per K block; 0 if one example needs several blocks
-	Lines    Partition // divides an example's lines among K blocks
-	Parts    Partition // divides a line among K blocks
+	Lines    Partition // divides an example's image rows among K blocks
+	Parts    Partition // divides one image row among K blocks, if the row is too long for one
 }
 
 func NewPixelPieces(s tensor.Conv) PixelPieces {
@@ -56,8 +59,7 @@ func NewPixelPieces(s tensor.Conv) PixelPieces {
 	}
 }
 
-// Next returns the piece that begins at pixel p of a micro-batch. The next micro-batch begins
-// at pixel end.
+// Next returns the K block that begins at output pixel p. end is the first pixel of the next micro-batch.
 func (q PixelPieces) Next(p, end int) PixelPiece {
 	area := q.Lines.N * q.Parts.N
 	if q.Examples > 0 {
@@ -66,19 +68,21 @@ func (q PixelPieces) Next(p, end int) PixelPiece {
 	}
 	line, column := p%area/q.Parts.N, p%q.Parts.N
 	if q.Parts.Parts > 1 {
-		i := q.Parts.at(column)
+		i := q.Parts.partStartingAt(column)
 		return PixelPiece{p, 1, q.Parts.From(i+1) - column}
 	}
-	i := q.Lines.at(line)
+	i := q.Lines.partStartingAt(line)
 	return PixelPiece{p, q.Lines.From(i+1) - line, q.Parts.N}
 }
 
-// TreeStep says how to add the sums of the micro-batches between cuts as tree.Sum does, with a stack.
-// The sum of each micro-batch m that has examples is pushed on depth others. Then the top sum is
-// added to the one below and dropped, additions times. In the end one sum is left.
+// TreeStep says how to add the sum of micro-batch m with a stack, so that the order equals the fixed
+// binary tree of tree.Sum. cuts are the boundaries of the micro-batches, and empty micro-batches are
+// skipped. The sum of m is pushed on top of depth other sums. Then, additions times, the top sum is
+// popped and added to the sum below it. After the last micro-batch, one sum is left.
 func TreeStep(cuts []int, m int) (depth, additions int) {
 	for size := 1; size <= m; size *= 2 {
-		// The left half of a node waits, if it has examples, for the last examples of the right half.
+		// The sum of a non-empty left subtree waits on the stack for the last examples of its right
+		// sibling.
 		if first := m &^ (2*size - 1); m&size != 0 && cuts[first] < cuts[first+size] {
 			depth++
 			if cuts[m+1] == cuts[first+2*size] {
@@ -89,14 +93,15 @@ func TreeStep(cuts []int, m int) (depth, additions int) {
 	return depth, additions
 }
 
-// A Summand is a piece of a sum over the pixels of all micro-batches.
+// A Summand is one K block of a sum over the pixels of all micro-batches, with its position in the fixed
+// summation tree.
 type Summand struct {
 	PixelPiece
-	Begins           bool // it is the first of its micro-batch
-	Depth, Additions int  // as in TreeStep; only the last of a micro-batch has additions
+	Begins               bool // true for the first K block of a micro-batch
+	Depth, TreeAdditions int  // the results of split.TreeStep; only a micro-batch's last K block has additions
 }
 
-// Summands lists in dst the pieces of all micro-batches.
+// Summands returns the K blocks of all micro-batches in summation order, and reuses the memory of dst.
 func (q PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
 	dst = dst[:0]
 	area := q.Lines.N * q.Parts.N
@@ -105,7 +110,7 @@ func (q PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
 		for p := cuts[m] * area; p < high*area; {
 			s := Summand{PixelPiece: q.Next(p, high*area), Begins: p == cuts[m]*area, Depth: depth}
 			if p += s.Pixels(); p == high*area {
-				s.Additions = additions
+				s.TreeAdditions = additions
 			}
 			dst = append(dst, s)
 		}
@@ -113,45 +118,50 @@ func (q PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
 	return dst
 }
 
-// Push adds the summand's sum to a stack. Their lengths are multiples of tensor.VectorGroup.
+// Push adds the K block's partial sum to the stack of the summation tree, and merges the subtrees that
+// are then complete. stack returns the vector at a depth. All lengths are multiples of
+// tensor.VectorGroup.
 func (s *Summand) Push(th *threads.Thread, sum []float32, stack func(depth int) []float32) {
 	if s.Begins {
 		copy(stack(s.Depth), sum)
 	} else {
 		elementwise.AddTo(th, stack(s.Depth), sum)
 	}
-	for i := range s.Additions {
+	for i := range s.TreeAdditions {
 		elementwise.AddTo(th, stack(s.Depth-i-1), stack(s.Depth-i))
 	}
 }
 
-// StackDepth returns how many sums the stack of TreeStep holds at most.
+// StackDepth returns how many partial sums the stack of the summation tree holds at most, for
+// micro-batches with the boundaries cuts.
 func StackDepth(cuts []int) int { return bits.Len(uint(len(cuts) - 1)) }
 
-// ExampleSums is the memory for adding vectors of float64 over micro-batches. It grows as needed.
+// An ExampleSums adds vectors over the examples of a batch: in float64 within each micro-batch, and in
+// the fixed tree across micro-batches. It holds the scratch memory for this, which grows as needed.
 type ExampleSums struct {
-	Total []float64 // of a micro-batch
-	Stack []float32
+	MicroBatchTotal []float64 // the float64 accumulators of the current micro-batch
+	TreeStack       []float32
 }
 
-// Sum calls add for each micro-batch that has examples, which adds them to a total of width zeros. It
-// rounds the totals to float32, and adds them as tree.Sum does. The result lasts until the next call.
+// Sum returns a sum of vectors of width elements over all examples. For each non-empty micro-batch, it
+// calls add, which must add the examples [low, high) to the zeroed vector total. Sum rounds these totals
+// to float32, and adds them in the fixed tree of tree.Sum. The result is valid until the next call.
 func (s *ExampleSums) Sum(cuts []int, width int, add func(low, high int, total []float64)) []float32 {
-	s.Total, s.Stack = floats.Grown(s.Total, width), floats.Grown(s.Stack, width*StackDepth(cuts))
+	s.MicroBatchTotal, s.TreeStack = floats.Grown(s.MicroBatchTotal, width), floats.Grown(s.TreeStack, width*StackDepth(cuts))
 	for m, high := range cuts[1:] {
 		if cuts[m] == high {
 			continue
 		}
-		clear(s.Total)
-		add(cuts[m], high, s.Total)
+		clear(s.MicroBatchTotal)
+		add(cuts[m], high, s.MicroBatchTotal)
 		depth, additions := TreeStep(cuts, m)
-		for i, total := range s.Total {
+		for i, total := range s.MicroBatchTotal {
 			v := float32(total)
 			for below := range additions {
-				v = s.Stack[(depth-1-below)*width+i] + v
+				v = s.TreeStack[(depth-1-below)*width+i] + v
 			}
-			s.Stack[(depth-additions)*width+i] = v
+			s.TreeStack[(depth-additions)*width+i] = v
 		}
 	}
-	return s.Stack[:width]
+	return s.TreeStack[:width]
 }

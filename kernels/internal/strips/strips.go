@@ -1,8 +1,13 @@
-// Package strips is how convolutions exchange maps with their neighbours in strips, which are in the
-// cache: a normalisation then needs no pass of its own over the maps. Direct and depthwise
-// convolutions do this for the normalisations and gates around them. An Input computes each strip as
-// it is loaded, so activated maps are not stored. A Sink sums finished strips in the same order as a
-// separate pass would.
+// Package strips fuses a convolution with its neighbouring layers. They exchange feature maps in strips,
+// which are small ranges of pixels and channels that fit the cache. A normalisation then needs no
+// separate pass over the feature maps. Direct and depthwise convolutions do this with the normalisations
+// and gates around them.
+//
+// Start with Input and Sink. An Input computes each strip when the convolution loads it, so the
+// activated maps are never stored. A Sink passes each finished strip to a listener, which sums it in the
+// same order as a separate pass would.
+//
+// To run the tests: go test ./kernels -run 'Strips|Sink|FusedDepthwise'
 package strips
 
 import (
@@ -11,34 +16,37 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Strip is some channels of successive pixels. Pixels count over all examples.
+// A Strip is a rectangle of feature maps: Pixels consecutive pixels from Pixel on, and Channels channels
+// from Channel on. The pixel index counts the pixels of all examples.
 type Strip struct{ Pixel, Pixels, Channel, Channels int }
 
-// An Input is maps that a convolution reads. They are stored, or a formula computes each strip
-// from stored maps when it is loaded.
+// An Input is the feature maps that a convolution reads. They are either stored in memory, or a Formula
+// computes each strip lazily from other stored maps.
 type Input struct {
-	tensor.Maps             // the values, or the formula's operand, which has the same shape
-	Second      tensor.Maps // the formula's second operand, or empty; an algorithm may prefetch both
-	Formula     Formula     // nil if the values are stored
-	Store       Storer      // for a gradient's formula, else nil
+	tensor.Maps             // the stored values, or the Formula's first operand, which has the same shape
+	Second      tensor.Maps // the Formula's second operand, or empty; an algorithm may prefetch both operands
+	Formula     Formula     // computes the input lazily; nil if the values are stored
+	Store       Storer      // materialises a lazily computed gradient; nil for other inputs
 }
 
-// A Formula computes the values of an Input. Several threads call it at a time.
+// A Formula lazily computes a convolution's input: Fill writes the values of the strip s to dst. Several
+// threads call Fill concurrently.
 type Formula interface {
 	Fill(th *threads.Thread, dst tensor.Maps, s Strip)
 }
 
-// A Storer computes all values of an Input in one pass, and stores them.
+// A Storer materialises a lazily computed Input: Store computes all values in one pass, and returns them.
 type Storer interface {
 	Store(p *threads.Pool) tensor.Maps
 }
 
-// Stored reports whether x.Maps has the values. Otherwise an algorithm must load them.
+// Stored reports whether x.Maps holds the input values themselves. If not, an algorithm must get the
+// values through Load.
 func (x *Input) Stored() bool { return x.Formula == nil }
 
-// Load writes a strip to the first channels of the first pixels of dst, and nothing else. dst
-// overlaps no operand. th is the calling thread. A strip may span rows and examples, and
-// may be loaded any number of times.
+// Load copies or computes the strip s of the input. It writes only the first s.Channels channels of the
+// first s.Pixels pixels of dst, which must not overlap an operand. th is the calling thread. A strip may
+// span image rows and examples, and may be loaded any number of times.
 func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
 	if x.Stored() {
 		elementwise.Copy(th, s.Pixels, s.Channels, x.From(s.Pixel).Window(s.Channel), dst)
@@ -47,8 +55,8 @@ func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
 	}
 }
 
-// LoadRow fills dst with the pixels of a row from pixel left on, which may be negative. Pixels
-// outside of the row are zeros.
+// LoadRow fills dst with pixels of one image row of the input, beginning with pixel left of the row.
+// left may be negative. Pixels outside of the row become zero padding.
 func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, left int) {
 	n := row.Channels
 	pixels, from := len(dst)/n, max(left, 0)
@@ -61,36 +69,40 @@ func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, left int) 
 	}
 }
 
-// A Sink is maps that a convolution writes, and perhaps a listener that works on finished strips
-// while they are in the cache. Sink{Maps: m} has no listener.
+// A Sink is the feature maps that a convolution writes. It may have a listener, which processes each
+// finished strip while the strip is still in the cache. Sink{Maps: m} has no listener.
 //
-// Reports are optional: the listener's owner later works on all that was not reported.
+// An algorithm need not report every strip. The layer that owns the listener later processes all strips
+// that were not reported.
 type Sink struct {
 	tensor.Maps
-	// Samples are a few ascending pixels that the listener needs before the first report. An algorithm that
-	// reports writes all their channels first, for example by computing their rows, and then calls
-	// begin. It computes and reports them again with the others. Gradients have no samples.
+	// Samples lists a few output pixels, in ascending order, that the listener needs before the first
+	// strip is reported. An algorithm that reports strips first writes all channels of these pixels, for
+	// example by computing their rows, and then calls Begin. It later computes and reports them again
+	// with the other pixels. The sinks of gradients have no such pixels.
 	Samples  []int
 	Read     tensor.Maps // other maps that the listener reads for each strip, or empty; worth prefetching
 	Listener Listener
 }
 
-// A Listener hears of the strips of a Sink. Several threads call finished at a time.
+// A Listener processes a convolution's finished output strips while they are in the cache. Several
+// threads call Finished concurrently.
 type Listener interface {
 	Begin()
 	Finished(th *threads.Thread, s Strip)
 }
 
-// Begin tells that the samples are written. Call it once, outside of the tasks, before any report.
+// Begin tells the listener that the pixels in Sink.Samples are written. Call it once, outside of the
+// thread pool's tasks, before the first call of Finished.
 func (y *Sink) Begin() {
 	if y.Listener != nil {
 		y.Listener.Begin()
 	}
 }
 
-// Finished reports that a strip has its final values, which the algorithm will neither read nor
-// write again: the listener may change them. Strips come in any order and size, but no value
-// twice. th is the calling thread.
+// Finished tells the listener that the output strip s has its final values. The algorithm must neither
+// read nor write the strip again, because the listener may change it. Strips may come in any order and
+// size, but must not overlap. th is the calling thread.
 func (y *Sink) Finished(th *threads.Thread, s Strip) {
 	if y.Listener != nil {
 		y.Listener.Finished(th, s)

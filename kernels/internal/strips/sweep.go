@@ -6,37 +6,42 @@ import (
 	"convoy/internal/numeric/threads"
 )
 
-// A Sweep is an inner loop of a formula or a listener, prepared for some pixels. Each call of Loop takes
-// 16 channels of them between the maps and local memory, which holds only these channels. So an algorithm
-// can pass 16 channels through all its loops while they are in the first-level cache.
+// A Sweep is an inner loop of a Formula or a Listener, with its arguments for a range of pixels. Each
+// call of Loop processes 16 channels of these pixels, and moves them between the feature maps and a
+// local buffer that holds only these 16 channels. So a convolution can pass 16 channels through all its
+// fused loops while they are in the L1 cache.
 //
-// The algorithm sets Channel and Local for each call. Offsets and steps are in bytes. internal/gen depends
-// on the layout.
+// The convolution sets Channel and Local for each call. Offsets and strides are in bytes. internal/gen
+// depends on the layout.
 type Sweep struct {
 	Loop    func(*Sweep)
-	Channel uintptr // is added to Maps, Table and Sums
-	Local   uintptr // is added to Memory
+	Channel uintptr // byte offset of the 16 channels to process, which is added to Maps, Table and Sums
+	Local   uintptr // byte offset into the local buffer, which is added to Memory
 
 	Maps               [2]unsafe.Pointer
-	Memory             unsafe.Pointer
-	MapStep, LocalStep uintptr
+	Memory             unsafe.Pointer // the local buffer, with 16 channels for each pixel
+	MapStep, LocalStep uintptr        // strides between pixels in the feature maps and in the local buffer
 	Pixels             uintptr
-	Table, Sums        unsafe.Pointer
-	Plane              uintptr
+	Table, Sums        unsafe.Pointer // the per-channel coefficients, and the per-channel sums of a listener
+	Plane              uintptr        // stride between the per-channel arrays within Table and Sums, in bytes
 	Fetch              *LineFetch
 }
 
-// A Sweeper is a formula or a listener that may have sweeps.
+// A Sweeper is a Formula or a Listener that can provide its inner loops as values of type Sweep, for a
+// convolution to call from its own loops.
 type Sweeper interface {
-	// CanSweep reports whether its maps and the instruction set allow them.
+	// CanSweep reports whether the layout of the feature maps and the instruction set support Sweep
+	// loops.
 	CanSweep() bool
-	// Sweeps appends the sweeps for all channels of some pixels, and returns the list. A formula's write
-	// local. A listener's read it, and store the sink's maps past the cache, which saves reading their
-	// old contents. After they have run for all channels, the algorithm reports the strip as usual.
+	// Sweeps appends to list the Sweep loops that cover the given range of pixels, and returns the list.
+	// The loops of a Formula write to the buffer local. The loops of a Listener read local, and write
+	// the sink's maps with non-temporal stores, which avoids loading their old contents. After the loops
+	// have run for all channels, the convolution reports the strip as usual.
 	Sweeps(th *threads.Thread, list []Sweep, local []float32, pixel, pixels int) []Sweep
 }
 
-// SweeperOf returns a formula or a listener, which may be nil, as a Sweeper, or nil if it cannot sweep.
+// SweeperOf returns v, which is a Formula, a Listener or nil, as a Sweeper. It returns nil if v does not
+// support Sweep loops.
 func SweeperOf(v any) Sweeper {
 	if s, ok := v.(Sweeper); ok && s.CanSweep() {
 		return s

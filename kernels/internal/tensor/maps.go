@@ -1,5 +1,8 @@
-// Package tensor has what all algorithms compute on: feature maps, the shape of a convolution,
-// aligned memory, and the checks of lengths.
+// Package tensor has the data types that all kernels share: feature maps (Maps) and GEMM epilogues
+// (Epilogue) in maps.go, and the shape of a convolution (Conv) and the checks of argument lengths in
+// shape.go.
+//
+// The tests of package kernels cover it: go test ./kernels
 package tensor
 
 import (
@@ -16,19 +19,20 @@ type Maps struct {
 	Pitch int
 }
 
-// Window returns the maps from channel first on, with the pitch of m.
+// Window returns a view of m that begins at channel first. The view shares m's memory and pixel stride.
 func (m Maps) Window(first int) Maps { return Maps{m.V[first:], m.Pitch} }
 
-// From returns the maps from pixel p on.
+// From returns a view of m that begins at pixel p.
 func (m Maps) From(p int) Maps { return Maps{m.V[p*m.Pitch:], m.Pitch} }
 
 // At returns the address of channel c of pixel p.
 func (m Maps) At(p, c int) unsafe.Pointer { return unsafe.Pointer(&m.V[p*m.Pitch+c]) }
 
-// Holds reports whether m has room for some pixels of c channels.
+// Holds reports whether m's slice is long enough for the given number of pixels with c channels.
 func (m Maps) Holds(pixels, c int) bool { return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+c }
 
-// Check panics unless m has room for pixels of c channels.
+// Check panics unless m's stride and length suffice for the given number of pixels with c channels. op
+// and name identify the operation and the argument in the message.
 func (m Maps) Check(op, name string, pixels, c int) {
 	if m.Pitch < c || !m.Holds(pixels, c) {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements at a pitch of %d, want %d pixels of %d channels",
@@ -58,16 +62,18 @@ func (m Maps) Clear(low, high, c int) {
 	}
 }
 
-// VectorGroup is the floats of the widest vector, to which packed operands are padded.
+// VectorGroup is the number of floats in the widest SIMD vector, that of AVX-512. Packed operands are
+// padded to a multiple of it.
 const VectorGroup = 16
 
-// Round16 returns n rounded up to whole VectorGroups.
+// Round16 returns n rounded up to a multiple of 16, the number of floats in the widest SIMD vector.
 func Round16(n int) int { return (n + 15) &^ 15 }
 
-// LaneSums are the parts of a sum along a row. Element i of the row belongs to part i % VectorGroup.
+// LaneSums holds the 16 partial sums of a vectorised reduction. Element i of the input belongs to
+// partial sum i mod 16.
 type LaneSums [VectorGroup]float32
 
-// Total adds the upper half of the parts to the lower one, until one is left.
+// Total reduces the 16 partial sums to one. It repeatedly adds the upper half of them to the lower half.
 func (s LaneSums) Total() float32 {
 	for half := VectorGroup / 2; half > 0; half /= 2 {
 		for i := range half {
@@ -77,10 +83,11 @@ func (s LaneSums) Total() float32 {
 	return s[0]
 }
 
-// Plane returns the i-th part of v, of size elements.
+// Plane treats v as consecutive slices of size elements, and returns the i-th slice.
 func Plane[T any](v []T, i, size int) []T { return v[i*size:][:size] }
 
-// PackRow copies n elements of w, step apart, to dst and fills the rest of dst with zeros.
+// PackRow copies n elements of w, which are step apart, to the start of dst. It fills the rest of dst
+// with zeros.
 func PackRow(dst, w []float32, n, step int) {
 	clear(dst[n:])
 	if step == 1 {
@@ -92,20 +99,21 @@ func PackRow(dst, w []float32, n, step int) {
 	}
 }
 
-// An Epilogue says what becomes of finished sums, while they are in registers. They are added to
-// the output with add, or else to the bias. Then follow the shortcut and the bounds.
+// An Epilogue describes the operations that a micro-kernel applies to finished sums while they are in
+// registers, like the post-ops of oneDNN. With Add, the sums are added to the existing output; otherwise
+// Bias is added. Then the residual input Shortcut is added, and the result is clamped to Low and High.
 type Epilogue struct {
 	Add      bool
-	Bias     []float32 // from PadBias, or nil
-	Shortcut Maps      // empty for none
-	Low      float32   // 0 for ReLU, NoLow for none
-	High     float32   // 6 for ReLU6, 0 for none; only with a low
+	Bias     []float32 // the bias as PadBias returns it, or nil for no bias
+	Shortcut Maps      // the residual input, or empty if there is none
+	Low      float32   // lower clamp of the result: 0 for ReLU, NoLow for none
+	High     float32   // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
 }
 
-// NoLow is a low that changes nothing.
+// NoLow is the value of an epilogue's lower clamp that clamps nothing: −∞.
 var NoLow = float32(math.Inf(-1))
 
-// LowOf returns the low of a ReLU, or of none.
+// LowOf returns the lower clamp of an epilogue: 0 if relu is true, and −∞ otherwise.
 func LowOf(relu bool) float32 {
 	if relu {
 		return 0
@@ -113,17 +121,19 @@ func LowOf(relu bool) float32 {
 	return NoLow
 }
 
-// PadBias returns a copy in memory of the bias of n outputs, behind which a vector may be read, or nil
-// for none. A Channelwise turns −0 into +0. With positive, the bias has that effect instead: it has
-// +0 for −0 and for none.
-func PadBias(memory *[]float32, n int, bias []float32, positive bool) []float32 {
-	if bias == nil && !positive {
+// PadBias copies the bias of n outputs to *memory, and pads it with zeros so that a vector load may read
+// past its end. It returns nil for a nil bias, unless positiveZeros is set.
+//
+// With positiveZeros, the copy has +0 in place of −0 and of a missing bias. Adding this bias then turns
+// a sum of −0 into +0. A separate Channelwise pass does the same, so fusing that pass changes no bits.
+func PadBias(memory *[]float32, n int, bias []float32, positiveZeros bool) []float32 {
+	if bias == nil && !positiveZeros {
 		return nil
 	}
 	*memory = floats.GrownAligned(*memory, n+VectorGroup)
 	padded := *memory
 	clear(padded[copy(padded, bias):])
-	for i := 0; positive && i < n; i++ {
+	for i := 0; positiveZeros && i < n; i++ {
 		if padded[i] == 0 {
 			padded[i] = 0
 		}

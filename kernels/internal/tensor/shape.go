@@ -18,15 +18,17 @@ func (s Conv) Out() int     { return s.O * s.OutH() * s.OutW() }
 func (s Conv) Weights() int { return s.O * (s.C / s.GroupCount()) * s.KH * s.KW }
 func (s Conv) FLOPs() int   { return 2 * s.Weights() * s.OutH() * s.OutW() }
 
-// Multiplications returns the multiply-adds of each direction by the definition.
+// Multiplications returns the multiply-adds for one example in each of the three passes of a direct
+// convolution.
 func (s Conv) Multiplications() (forward, backwardData, backwardWeights int) {
 	return s.FLOPs() / 2, s.FLOPs() / 2, s.FLOPs() / 2
 }
 
-// GroupCount is the number of groups.
+// GroupCount returns the number of groups of the convolution, which is 1 if Groups is unset.
 func (s Conv) GroupCount() int { return max(s.Groups, 1) }
 
-// Depthwise reports whether each of several channels is a group with one output.
+// Depthwise reports whether the convolution has several groups that each have one input and one output
+// channel.
 func (s Conv) Depthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Groups == s.O }
 
 // Pointwise reports whether pixel p of the output depends only on pixel p of the input.
@@ -34,7 +36,7 @@ func (s Conv) Pointwise() bool {
 	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH+s.ExtraH == 0 && s.PadW+s.ExtraW == 0
 }
 
-// DirectName returns the name of the algorithms that compute s by its definition.
+// DirectName returns the display name of the direct convolution algorithm for s: "1×1" or "direct".
 func (s Conv) DirectName() string {
 	if s.KH*s.KW == 1 {
 		return "1×1"
@@ -42,14 +44,14 @@ func (s Conv) DirectName() string {
 	return "direct"
 }
 
-// Group is the convolution of one group.
+// Group returns the shape of a single group of the grouped convolution s.
 func (s Conv) Group() Conv {
 	s.C, s.O, s.Groups = s.C/s.GroupCount(), s.O/s.GroupCount(), 0
 	return s
 }
 
-// Examples returns how many examples of size elements there are in n elements, and panics if
-// the last is incomplete.
+// Examples returns how many examples a tensor of n elements holds, if each example has size elements. It
+// panics if n is not a multiple of size.
 func Examples(op, name string, n, size int) int {
 	if n%size != 0 {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements, no multiple of %d an example", op, name, n, size))
@@ -57,22 +59,24 @@ func Examples(op, name string, n, size int) int {
 	return n / size
 }
 
-// Length panics unless tensor name has want elements.
+// Length panics unless got equals want. got is the length of the argument name of the operation op.
 func Length(op, name string, got, want int) {
 	if got != want {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements, want %d", op, name, got, want))
 	}
 }
 
-// AtLeast panics unless tensor name has want elements or more.
-func AtLeast(op, name string, got, want int) {
+// CheckMinLength panics if got is less than want. got is the length of the argument name of the
+// operation op.
+func CheckMinLength(op, name string, got, want int) {
 	if got < want {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements, want %d or more", op, name, got, want))
 	}
 }
 
-// LastCut returns the number of examples, which is the last of the cuts. It panics unless cuts
-// are the boundaries of a power of two of micro-batches with at least one example in total.
+// LastCut validates the micro-batch boundaries cuts, and returns the number of examples, which is the
+// last boundary. It panics unless the boundaries start at 0 and never decrease, the number of
+// micro-batches is a power of two, and there is at least one example.
 func LastCut(op string, cuts []int) int {
 	m := len(cuts) - 1
 	ok := m >= 1 && m&(m-1) == 0 && cuts[0] == 0 && cuts[m] > 0
@@ -85,20 +89,23 @@ func LastCut(op string, cuts []int) int {
 	return cuts[m]
 }
 
-// A PhaseOf is a phase along one axis.
+// A PhaseOf describes one phase of a strided convolution's backward-data pass along one axis. A phase is
+// the input positions that are congruent modulo the stride. The same kernel taps reach all of them, so
+// their gradient is a convolution of stride 1 over the output gradient.
 type PhaseOf struct {
-	To, N         int // the first input position, and how many there are, a stride apart
-	First         int // the first output position that reaches to
-	Taps, LastTap int // kernel positions, and the last of them
+	To, N         int // the first input position of the phase, and the number of its positions, a stride apart
+	First         int // the first output position that contributes to the phase's first input position
+	Taps, LastTap int // the number of kernel taps that reach the phase, and the index of the last one
 }
 
-// PhaseLines returns the phases along one axis that have input positions and taps.
-func PhaseLines(size, kernel, stride, pad int) (lines []PhaseOf) {
+// PhaseLines splits one axis of a strided convolution's input into phases, one for each remainder modulo
+// the stride. It omits the phases that have no input position or no kernel tap.
+func PhaseLines(size, kernel, stride, pad int) (phases []PhaseOf) {
 	for a := range min(stride, kernel) {
 		q := (pad - a + stride - 1) / stride
 		if to, taps := q*stride+a-pad, (kernel-1-a)/stride+1; to < size {
-			lines = append(lines, PhaseOf{To: to, N: (size-1-to)/stride + 1, First: q - (taps - 1), Taps: taps, LastTap: a + (taps-1)*stride})
+			phases = append(phases, PhaseOf{To: to, N: (size-1-to)/stride + 1, First: q - (taps - 1), Taps: taps, LastTap: a + (taps-1)*stride})
 		}
 	}
-	return lines
+	return phases
 }

@@ -1,4 +1,6 @@
-// Package kerneltest has what the tests of package kernels and of its internal packages share.
+// Package kerneltest has the test helpers that package kernels and its internal packages share. EachImpl
+// runs a test with each instruction set, Noise generates test data, and kerneltest.SameBits compares
+// results exactly.
 package kerneltest
 
 import (
@@ -10,27 +12,29 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// NewPool returns a pool that ends with the test.
+// NewPool returns a thread pool with n threads, which is closed when the test ends.
 func NewPool(t testing.TB, n int) *threads.Pool {
 	p := threads.NewPool(n)
 	t.Cleanup(p.Close)
 	return p
 }
 
-// EachImpl runs f with every implementation, and reports those that this machine lacks as skipped.
+// EachImpl runs f with each instruction set, including the generic Go one. It reports the instruction
+// sets that this CPU lacks as skipped.
 func EachImpl(t *testing.T, f func(t *testing.T)) {
 	EachAssembly(t, f)
-	if !skip.Bochs.On() { // there AVX2 is the reference, which is much faster
+	if !skip.Bochs.On() { // under the Bochs emulator, the much faster AVX2 serves as the reference
 		withImpl(t, isa.Generic.String(), f)
 	}
 }
 
-// Assemblies names the implementations of all architectures, except for the generic one.
-var Assemblies = []string{"avx512", "avx2", "neon"}
+// AssemblyNames lists the instruction sets of all architectures that have assembly kernels.
+var AssemblyNames = []string{"avx512", "avx2", "neon"}
 
-// EachAssembly is EachImpl without the generic implementation.
+// EachAssembly runs f with each instruction set that has assembly kernels. It omits the generic Go
+// kernels.
 func EachAssembly(t *testing.T, f func(t *testing.T)) {
-	for _, name := range Assemblies {
+	for _, name := range AssemblyNames {
 		withImpl(t, name, f)
 	}
 }
@@ -43,7 +47,7 @@ func withImpl(t *testing.T, name string, f func(t *testing.T)) {
 	skip.InstructionSet(t, name, err == nil, f)
 }
 
-// Noise is a small generator for test data: numbers in [−1, 1).
+// Noise is a small pseudo-random generator for test data. It yields numbers in [−1, 1).
 type Noise uint32
 
 func (z *Noise) Next() float32 {
@@ -59,7 +63,8 @@ func (z *Noise) Floats(n int) []float32 {
 	return v
 }
 
-// Sparse is floats with many zeros of both signs and ties among them.
+// Sparse returns n pseudo-random multiples of ½ in [−1, 1]. They include many ties, and many zeros of
+// both signs.
 func (z *Noise) Sparse(n int) []float32 {
 	v := z.Floats(n)
 	for i := range v {
@@ -68,7 +73,7 @@ func (z *Noise) Sparse(n int) []float32 {
 	return v
 }
 
-// SameBits fails the test unless got and want are the same to the bit.
+// SameBits fails the test unless got and want are bit-identical.
 func SameBits(t *testing.T, name string, got, want []float32) {
 	t.Helper()
 	if len(got) != len(want) {
@@ -82,7 +87,7 @@ func SameBits(t *testing.T, name string, got, want []float32) {
 	}
 }
 
-// Stale is a slice that an operation must overwrite in full.
+// Stale returns n NaNs. As an output buffer, it reveals any element that an operation fails to overwrite.
 func Stale(n int) []float32 {
 	v := make([]float32, n)
 	for i := range v {
@@ -91,15 +96,16 @@ func Stale(n int) []float32 {
 	return v
 }
 
-// AddInto does dst[i] += v[i].
+// AddInto computes dst[i] += v[i].
 func AddInto(dst, v []float32) {
 	for i, x := range v {
 		dst[i] += x
 	}
 }
 
-// ThreadCounts are numbers of threads to compute with. With -short, as under the race
-// detector and emulation, one has to do: bits that depend on it show without.
+// ThreadCounts returns the pool sizes with which a test should run. With -short, as under the race
+// detector and under emulation, it returns only one size. The full runs find results that depend on the
+// number of threads.
 func ThreadCounts() []int {
 	if testing.Short() {
 		return []int{2}
@@ -107,7 +113,8 @@ func ThreadCounts() []int {
 	return []int{1, 2, 3}
 }
 
-// CutsFrom divides n examples among 1 to 8 micro-batches, some of them absent.
+// CutsFrom returns pseudo-random boundaries that divide n examples among 1, 2, 4 or 8 micro-batches. Some
+// micro-batches may be empty.
 func CutsFrom(n int, seed uint32) []int {
 	z := Noise(seed)
 	m := 1 << (seed % 4)

@@ -18,8 +18,8 @@ var nodeCuts = [][]int{
 	{0, 2},
 }
 
-// The gradient of a node is the same to the bit whether it is computed at once or
-// added up from its children's.
+// The gradient of a block of micro-batches is bit-identical whether it is computed in one call or
+// summed from the gradients of its two halves.
 func TestNodeIsSumOfChildren(t *testing.T) {
 	p := newPool(t, 2)
 	for _, s := range []Conv{

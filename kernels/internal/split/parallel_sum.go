@@ -1,0 +1,74 @@
+package split
+
+import (
+	"convoy/internal/numeric/threads"
+	"convoy/kernels/internal/tensor"
+)
+
+// A Waves computes a sum over pixels on several threads, like a deterministic split-K GEMM. Threads
+// compute different K blocks. Each K block is a separate FMA chain from +0, so its partial sum can be
+// stored, and added later in the fixed order. The K blocks are processed in passes, whose partial sums
+// stay in the caches.
+type Waves struct {
+	job                                KBlockJob
+	currentKBlocks                     []Summand // the K blocks of the current pass
+	kBlockPartition                    Partition // divides currentKBlocks among the tasks that compute partial sums
+	numOutputBlocks, outputBlockFloats int       // the result vector consists of equal blocks, which are computed separately
+	kBlockSums                         []float32 // the partial sums of the current pass, [K block][output block]
+	treeStack                          []float32 // the stack of the summation tree, [depth][output block]
+	reducePartition                    Partition // divides the result, in vectors of 16 floats, among the adding tasks
+}
+
+// A KBlockJob computes the partial sums of consecutive K blocks, for one block of the outputs. It writes
+// the partial sums of K block i to row (pixel) i of sums.
+type KBlockJob interface {
+	SumPieces(th *threads.Thread, block int, pieces []Summand, sums tensor.Maps)
+}
+
+// passFloatsPerThread is about how many floats of partial sums each thread produces before they are
+// added. Many more would leave the cache, and far fewer would make the threads synchronise often.
+const passFloatsPerThread = 128 << 10
+
+// Sum computes all K blocks with job, and adds them in the fixed order for the micro-batch boundaries
+// cuts. The result lies in the pool's shared memory. It consists of blocks output blocks of block floats
+// each. block must be a multiple of tensor.VectorGroup.
+func (s *Waves) Sum(p *threads.Pool, kBlocks []Summand, cuts []int, blocks, block int, job KBlockJob) []float32 {
+	size := blocks * block
+	passes := Even(Even(len(kBlocks), p.Threads()).Parts, max(passFloatsPerThread/size, 1))
+	stack, groups := StackDepth(cuts)*size, size/tensor.VectorGroup
+	memory := p.Shared(stack + min(passes.Longest()*p.Threads(), len(kBlocks))*size)
+	*s = Waves{job: job, numOutputBlocks: blocks, outputBlockFloats: block, treeStack: memory[:stack], kBlockSums: memory[stack:]}
+	s.reducePartition = Partition{N: groups, Parts: min(max(2*p.Threads(), groups/256), (groups+3)/4)}
+	for i := range passes.Parts {
+		s.currentKBlocks = kBlocks[passes.From(i)*p.Threads() : min(passes.From(i+1)*p.Threads(), len(kBlocks))]
+		s.kBlockPartition = Partition{N: len(s.currentKBlocks), Parts: min(len(s.currentKBlocks), 4*p.Threads())}
+		p.Run(s.kBlockPartition.Parts*blocks, (*computeKBlocksJob)(s))
+		p.Run(s.reducePartition.Parts, (*reduceKBlocksJob)(s))
+	}
+	*s = Waves{}
+	return memory[:size]
+}
+
+// A computeKBlocksJob is the first thread pool job of a pass. Each task computes the partial sums of a
+// range of K blocks, for one block of the outputs.
+type computeKBlocksJob Waves
+
+func (j *computeKBlocksJob) Do(th *threads.Thread, task int) {
+	first, n := j.kBlockPartition.Part(task / j.numOutputBlocks)
+	block, sums := task%j.numOutputBlocks, tensor.Maps{V: j.kBlockSums, Pitch: j.numOutputBlocks * j.outputBlockFloats}
+	j.job.SumPieces(th, block, j.currentKBlocks[first:][:n], sums.From(first).Window(block*j.outputBlockFloats))
+}
+
+// A reduceKBlocksJob is the second thread pool job of a pass. Each task adds the partial sums of all the
+// pass's K blocks in order, for a slice of the outputs.
+type reduceKBlocksJob Waves
+
+func (j *reduceKBlocksJob) Do(th *threads.Thread, task int) {
+	first, n := j.reducePartition.Part(task)
+	slice := func(v []float32, i int) []float32 {
+		return v[i*j.numOutputBlocks*j.outputBlockFloats+first*tensor.VectorGroup:][:n*tensor.VectorGroup]
+	}
+	for i := range j.currentKBlocks {
+		j.currentKBlocks[i].Push(th, slice(j.kBlockSums, i), func(depth int) []float32 { return slice(j.treeStack, depth) })
+	}
+}

@@ -1,0 +1,38 @@
+package strips
+
+import (
+	"unsafe"
+
+	"convoy/internal/numeric/threads"
+)
+
+// A LineFetch is a thread's software prefetch queue. It lists contiguous ranges of memory that the
+// thread needs for its next strip. On amd64, the loops of depthwise convolutions, formulas and listeners
+// prefetch these ranges into the L2 cache while they compute. Each loop advances by as many bytes as
+// memory delivers during the loop, because a core drops prefetches that are issued faster.
+//
+// internal/gen depends on the layout.
+type LineFetch struct {
+	at, end uintptr // the address range that remains to be prefetched of the current run
+	waiting uintptr // the used size of runs, in bytes; these runs start in last-in, first-out order
+	runs    [6]lineRun
+}
+
+// A lineRun is a range of addresses, [at, end), that waits to be prefetched.
+type lineRun struct{ at, end uintptr }
+
+var prefetchByThread = threads.NewLocal[LineFetch]()
+
+// LineFetchOf returns the thread's software prefetch queue.
+func LineFetchOf(th *threads.Thread) *LineFetch { return prefetchByThread.Of(th) }
+
+// Clear empties the prefetch queue.
+func (f *LineFetch) Clear() { f.at, f.end, f.waiting = 0, 0, 0 }
+
+// Push queues the given number of floats at the address first for prefetching, before all ranges that are
+// already waiting.
+func (f *LineFetch) Push(first unsafe.Pointer, floats int) {
+	const size = unsafe.Sizeof(lineRun{})
+	f.runs[f.waiting/size] = lineRun{uintptr(first), uintptr(first) + uintptr(4*floats)}
+	f.waiting += size
+}
