@@ -18,165 +18,187 @@ import (
 	"convoy/ps/wire"
 )
 
-// In an all-reduce, the workers sum the partials among themselves (worker/exchange.go). The
-// leader collects digests in place of results, so it schedules and compares as always. It
-// receives the gradient like every other process, and publishes only the row.
+// This file has the leader's side of a step that uses all-reduce. The workers
+// sum the partial gradients among themselves, and send the leader only a digest
+// of each. The digests are enough to track progress and to compare redundant
+// results. The leader receives the summed gradient like every other process,
+// and publishes only the step's ledger row.
 
-// allReduces reports whether the keeper's step uses all-reduce under the current plan.
-func (l *leader) allReduces() bool {
-	return l.schedule.plan.exchange.GetOwners() > 0 && l.m.keeper.GradientLen(l.m.keeper.Step()) > 0
+// usesAllReduce reports whether the workers sum the current step's gradient
+// among themselves under the current plan.
+func (l *leader) usesAllReduce() bool {
+	return l.scheduler.plan.exchange.GetOwners() > 0 && l.machine.trainState.GradientLen(l.machine.trainState.Step()) > 0
 }
 
-// arrange chooses the owners from a step on, and sends the plan if it has changed.
-func (l *leader) arrange(step int) {
-	x, summed := l.chooseExchange(step), 0
-	if limit := int(l.m.record.Submit.Needs.GetSummed()); l.owners.why != "" && limit < len(l.m.workers) {
-		summed = limit
+// planReduction decides who sums the gradients from the given step on: the
+// leader, or the workers by all-reduce. It then sends the work plan to the
+// workers if the plan has changed.
+func (l *leader) planReduction(step int) {
+	x, maxSenders := l.chooseExchange(step), 0
+	if limit := int(l.machine.record.Submit.Needs.GetSummed()); l.reduction.fallbackReason != "" && limit < len(l.machine.workers) {
+		maxSenders = limit
 	}
-	if summed != l.schedule.summed {
-		l.schedule.summed = summed
-		l.schedule.replan(step, 0)
+	if maxSenders != l.scheduler.maxLeaderSumWorkers {
+		l.scheduler.maxLeaderSumWorkers = maxSenders
+		l.scheduler.replan(step, 0)
 		x = l.chooseExchange(step)
 	}
-	if !proto.Equal(x, l.schedule.plan.exchange) {
-		l.schedule.setExchange(x, step)
+	if !proto.Equal(x, l.scheduler.plan.exchange) {
+		l.scheduler.setExchange(x, step)
 	}
-	if now := l.owners.summary(l.schedule.plan.exchange); now != l.addedBy {
-		l.addedBy = now
-		l.m.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, now)
+	if summary := l.reduction.summary(l.scheduler.plan.exchange); summary != l.reductionSummary {
+		l.reductionSummary = summary
+		l.machine.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, summary)
 	}
-	l.schedule.announce()
+	l.scheduler.announcePlan()
 }
 
 // chooseExchange returns the layout of the all-reduce for the scheduler's plan from a step on, or nil if
 // the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
 func (l *leader) chooseExchange(step int) *api.Exchange {
-	s, form := &l.schedule, l.m.keeper.Forms().ForStep(step)
-	s.leaderSums = l.owners.policy.audited || !l.owners.policy.worthAllReduce(len(l.m.workers), form)
-	return l.owners.exchange(reductionRequest{
-		step: step, committed: int(l.m.record.Committed), form: form,
-		assigned: s.plan.assigned, sampled: s.plan.sampled,
-		workersLimited: s.summed > 0, preferLeader: s.roles.PrefersLeaderSums(),
+	s, form := &l.scheduler, l.machine.trainState.Forms().ForStep(step)
+	s.leaderMustSum = l.reduction.policy.audited || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
+	return l.reduction.planExchange(reductionRequest{
+		step: step, committedSteps: int(l.machine.record.Committed), gradientLayout: form,
+		assigned: s.plan.assigned, sampledWorkers: s.plan.sampledWorkers,
+		workersLimited: s.maxLeaderSumWorkers > 0, preferLeader: s.selector.PrefersLeaderSums(),
 	})
 }
 
-// rearrange chooses other owners within a step. The digests so far are dropped, because the
-// floats behind them may be gone. Workers report again what they have.
-func (l *leader) rearrange() {
-	l.schedule.revise(l.m.keeper.Step())
-	l.arrange(l.m.keeper.Step())
-	if l.collecting() && (l.collect.allReduce || l.allReduces()) {
-		l.collect.restart(l.allReduces())
-		l.schedule.restart()
-		l.dropParts()
+// replanReduction issues a new version of the plan in the middle of a step. If
+// the step uses all-reduce, the leader drops the digests that it has collected,
+// because the partial gradients behind them may have died with a worker. The
+// remaining workers then report their results again.
+func (l *leader) replanReduction() {
+	l.scheduler.beginPlanRevision(l.machine.trainState.Step())
+	l.planReduction(l.machine.trainState.Step())
+	if l.isCollecting() && (l.results.usesAllReduce || l.usesAllReduce()) {
+		l.results.restart(l.usesAllReduce())
+		l.scheduler.resetStepProgress()
+		l.dropReducedChunks()
 	}
 }
 
-// dropParts discards the chunks that owners reduced under earlier plans. They may be sums
-// of other results than the accepted ones.
-func (l *leader) dropParts() {
-	if !l.m.cfg.rules.keepParts {
-		l.m.keeper.DropParts()
+// dropReducedChunks discards the gradient chunks that workers have all-reduced
+// under earlier plans. Those chunks may be sums of other results than the ones
+// that the leader has accepted.
+func (l *leader) dropReducedChunks() {
+	if !l.machine.cfg.mutations.keepStaleReducedChunks {
+		l.machine.trainState.DropParts()
 	}
 }
 
-// expects reports whether a worker was asked for any of a node. One whose new plan came after the
-// gradient has computed its old block. If that result won, the exchange would begin again.
-func (l *leader) expects(worker string, n tree.Node) bool {
-	return slices.ContainsFunc(l.schedule.plan.assigned.BlocksOf(worker), n.Overlaps) || slices.Contains(l.checks.due(worker), n)
+// wasAskedFor reports whether the plan or a redundancy check asks a worker for
+// any micro-batch of block n. A worker that got its new plan late has computed
+// its old block instead. Accepting that result would restart the all-reduce.
+func (l *leader) wasAskedFor(worker string, n tree.Node) bool {
+	return slices.ContainsFunc(l.scheduler.plan.assigned.BlocksOf(worker), n.Overlaps) || slices.Contains(l.redundancy.blocksOwedBy(worker), n)
 }
 
-// part takes a part of the gradient, or returns why it is rejected.
-func (l *leader) part(msg bus.Message, p *api.Part) error {
+// handleReducedChunk stores one chunk of the all-reduced gradient, sent by the
+// worker that owns the chunk. It returns the reason if the chunk is rejected.
+func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 	switch {
-	case !l.collecting() || p.Step != uint64(l.collect.step):
+	case !l.isCollecting() || p.Step != uint64(l.results.step):
 		return bus.WrongStep
-	case msg.Term != l.m.out.Term || p.Plan != l.schedule.plan.version:
+	case msg.Term != l.machine.out.Term || p.Plan != l.scheduler.plan.version:
 		return bus.StaleTerm
-	case !l.schedule.plan.owns(msg.From):
+	case !l.scheduler.plan.isChunkOwner(msg.From):
 		return bus.WrongSender
 	}
-	err := l.m.keeper.AddPart(p, msg.Data)
+	err := l.machine.trainState.AddPart(p, msg.Data)
 	if err == nil {
-		l.live.moved(l.m.workers[msg.From])
+		l.liveness.recordChunkProgress(l.machine.workers[msg.From])
 	}
 	return err
 }
 
-// gather returns the all-reduced gradient of the accepted results, or nil. If the owners are
-// summing other results, such as that of a straggler that a helper has beaten, it restarts the
-// all-reduce.
-func (l *leader) gather(total *node, shares []share) *state.Gradient {
-	k := l.m.keeper
-	if !slices.Equal(shares, l.sources()) && !l.m.cfg.rules.keepSources {
-		x := proto.CloneOf(l.schedule.plan.exchange)
-		setSources(x, shares) // only senders' results were accepted
+// assembleAllReducedGradient returns the all-reduced gradient of the accepted
+// results, or nil while it is incomplete or invalid. If the workers are summing
+// other results than the accepted ones, for example that of a straggler whose
+// backup was faster, it restarts the all-reduce with the accepted results.
+func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contribution) *state.Gradient {
+	ts := l.machine.trainState
+	if !slices.Equal(shares, l.plannedAllReduceInputs()) && !l.machine.cfg.mutations.keepStaleAllReduceSources {
+		x := proto.CloneOf(l.scheduler.plan.exchange)
+		// This cannot fail, because validatePartial accepts results only from
+		// workers in the all-reduce.
+		setSources(x, shares)
 		if len(x.Groups) > 0 {
-			l.owners.group(x, l.owners.able)
+			l.reduction.assignGroups(x, l.reduction.reducerCount)
 		}
-		l.schedule.setExchange(x, k.Step())
-		l.schedule.announce()
-		l.dropParts()
+		l.scheduler.setExchange(x, ts.Step())
+		l.scheduler.announcePlan()
+		l.dropReducedChunks()
 		return nil
 	}
-	g := k.TakeParts()
+	g := ts.TakeParts()
 	if g == nil {
 		l.retryIfStalled()
 		return nil
 	}
-	if !optim.Finite(k.Form(), g.Data) || nonFinite(total.sums.Loss) {
-		l.owners.doubted = k.Step() + 1 // an owner may be to blame
-		l.rearrange()
+	if !optim.Finite(ts.Form(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
+		// A worker may have added wrongly, so the leader sums this step's
+		// gradients itself.
+		l.reduction.leaderSumsBeforeStep = ts.Step() + 1
+		l.replanReduction()
 		return nil
 	}
-	l.owners.backOff = 0
-	l.schedule.exchanged(l.m.out.Now - l.movedAt)
-	g.Row = k.NewRow(g.Data, total.sums)
+	l.reduction.suspensionBackoff = 0
+	l.scheduler.observeAllReduceTime(l.machine.out.Now - l.lastProgressAt)
+	g.Row = ts.NewRow(g.Data, total.lossAndCounts)
 	return g
 }
 
-// sources are the results that owners add in this step.
-func (l *leader) sources() (all []share) {
-	x := l.schedule.plan.exchange
+// plannedAllReduceInputs returns the workers' results that the all-reduce of
+// the current plan sums. It omits blocks of micro-batches that have no examples
+// in this step.
+func (l *leader) plannedAllReduceInputs() (all []contribution) {
+	x := l.scheduler.plan.exchange
 	for _, s := range x.Sources {
-		if n := (tree.Node{Low: int(s.Low), High: int(s.High)}); l.collect.examples(n) > 0 {
-			all = append(all, share{x.Workers[s.Worker].Id, n})
+		if n := (tree.Node{Low: int(s.Low), High: int(s.High)}); l.results.exampleCount(n) > 0 {
+			all = append(all, contribution{x.Workers[s.Worker].Id, n})
 		}
 	}
 	return all
 }
 
-// retryIfStalled repeats the all-reduce if everything is computed and no data moves
-// on any link: a connection has broken. After the second time the leader sums the
-// partials itself for a while.
+// retryIfStalled repeats the all-reduce if all results are computed but no data
+// moves on any link, which means that a connection has broken. If the same step
+// stalls twice, the leader suspends all-reduce and sums the gradients itself
+// for a while.
 func (l *leader) retryIfStalled() {
-	if !l.live.still(wire.StallTimeout) || !l.live.passed(l.schedule.plan.at, wire.StallTimeout) || l.m.cfg.rules.noRetry {
+	if !l.liveness.noTrafficFor(wire.StallTimeout) || !l.liveness.timedOut(l.scheduler.plan.revisedAt, wire.StallTimeout) || l.machine.cfg.mutations.skipAllReduceRetry {
 		return
 	}
-	if l.collect.stalled {
-		l.owners.giveUp()
+	if l.results.allReduceStalled {
+		l.reduction.suspendAllReduce()
 	}
-	l.collect.stalled = true
-	l.m.out.Log(logs.Event("chunks lost", zap.Int("step", l.collect.step)),
-		"step %d: chunks between workers were lost, and are sent again", l.collect.step)
-	l.rearrange()
+	l.results.allReduceStalled = true
+	l.machine.out.Log(logs.Event("chunks lost", zap.Int("step", l.results.step)),
+		"step %d: chunks between workers were lost, and are sent again", l.results.step)
+	l.replanReduction()
 }
 
-// connectedFor is how long a replica keeps its connection to a silent worker.
-const connectedFor = 30 * time.Second
+// idleConnectionTimeout is how long a replica keeps its direct connection to a
+// worker that sends no heartbeats. It is long, so that a short outage of the
+// message bus does not also close the direct connections.
+const idleConnectionTimeout = 30 * time.Second
 
-// connect keeps a direct connection to each worker of a job that may use all-reduce.
-// Replicas dial, so they need no port for it.
-func (m *Machine) connect() {
+// updateDirectConnections keeps a direct TCP connection to each worker if the
+// job may use all-reduce, because the summed gradient arrives over those
+// connections. The replica dials the workers, so it needs no listening port for
+// this.
+func (m *Machine) updateDirectConnections() {
 	var peers []mesh.Peer
 	policy := m.allReducePolicy()
-	if m.keeper == nil || policy.audited {
+	if m.trainState == nil || policy.audited {
 		return
 	}
 	workers := 0
-	for id := range sorted(m.workers) {
+	for id := range sortedKeys(m.workers) {
 		w := m.workers[id]
-		if w.Job != m.job.ID || w.standsBy() || m.out.Now-w.HeartbeatAt >= connectedFor {
+		if w.Job != m.job.ID || w.isOnStandby() || m.out.Now-w.HeartbeatAt >= idleConnectionTimeout {
 			continue
 		}
 		workers++
@@ -184,14 +206,14 @@ func (m *Machine) connect() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
-	if !m.keeper.Forms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
+	if !m.trainState.Forms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
-	if m.lead != nil {
-		peers = append(peers, m.lead.schedule.prober.bursts.peers...)
+	if m.leader != nil {
+		peers = append(peers, m.leader.scheduler.prober.probes.directPeers...)
 	}
-	if !slices.Equal(peers, m.peers) {
-		m.peers = peers
+	if !slices.Equal(peers, m.directPeers) {
+		m.directPeers = peers
 		m.out.Add(Connect{Peers: peers})
 	}
 }

@@ -7,92 +7,106 @@ import (
 	"convoy/ps/control"
 )
 
-// bestEpoch returns what the evaluations decide: those in the log, and those that only the
-// keeper's rows have. So no step waits for a commit. whole is false while rows between the two
-// are missing, because a fetched state is ahead of this replica's log.
-func (m *Machine) bestEpoch() (s *api.Standing, whole bool) {
+// currentStanding returns the best epoch so far and the early-stopping
+// decision. It considers the committed evaluations and also the uncommitted
+// ones in memory, so that no step waits for a Raft commit. complete is false
+// while some evaluations are unknown, which happens if a fetched training state
+// is ahead of this replica's Raft log.
+func (m *Machine) currentStanding() (s *api.Standing, complete bool) {
 	s, next := m.record.Standing, m.record.Committed
-	if m.cfg.rules.lateBestEpoch {
+	if m.cfg.mutations.ignoreUncommittedEvaluations {
 		return s, true
 	}
-	for _, row := range m.keeper.UncommittedRows() {
+	for _, row := range m.trainState.UncommittedRows() {
 		if row.Step == next {
 			s, next = ledger.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
 		}
 	}
-	return s, next >= uint64(m.keeper.Step())
+	return s, next >= uint64(m.trainState.Step())
 }
 
-// sequence returns the job's steps, as far as the evaluations up to the keeper's state are known.
-func (m *Machine) sequence() job.Sequence { return m.keeper.Job().Sequence }
+// stepSequence returns the job's schedule of training and evaluation steps,
+// shortened if early stopping has been decided.
+func (m *Machine) stepSequence() job.Sequence { return m.trainState.Job().Sequence }
 
-// noteStop puts the test in the place of the next training step if the job stops early. Workers
-// read no evaluations, so the leader's head tells them.
-func (m *Machine) noteStop() {
+// applyEarlyStopping replaces the next training step with the final test if the
+// validation results call for an early stop. Workers do not read evaluation
+// results, so they learn of the stop from the leader's heartbeat.
+func (m *Machine) applyEarlyStopping() {
 	if m.job.Sequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
 		return
 	}
-	s, _ := m.bestEpoch()
-	if stop := int(s.GetStopStep()); m.keeper.StopAt(stop) {
-		m.saves.dropAfter(stop)
+	s, _ := m.currentStanding()
+	if stop := int(s.GetStopStep()); m.trainState.StopAt(stop) {
+		m.checkpoints.dropAfter(stop)
 	}
 }
 
-// awaitsModel reports whether the keeper's step is the final test, and the model's checkpoint is not
-// recorded. Until it is, no replica may pass over that state, because the one after the test is not
-// written. Workers compute the test meanwhile, and the job could not end sooner.
-func (m *Machine) awaitsModel() bool {
-	t := m.keeper.Step()
-	return m.sequence().At(t).Final && m.record.Checkpoint.GetStep() < uint64(t) && !m.cfg.rules.hastyTest
+// finalTestAwaitsCheckpoint reports whether the current step is the final test,
+// and Raft has not yet recorded the checkpoint of the final model. Until it
+// has, no replica may move past that state, because the state after the test is
+// never written to disk. The wait costs nothing: workers compute the test
+// meanwhile, and the job could not finish sooner.
+func (m *Machine) finalTestAwaitsCheckpoint() bool {
+	t := m.trainState.Step()
+	return m.stepSequence().At(t).Final && m.record.Checkpoint.GetStep() < uint64(t) && !m.cfg.mutations.publishTestBeforeCheckpoint
 }
 
-// goesOn reports whether a step is known to follow the keeper's state.
-func (m *Machine) goesOn() bool {
-	t := m.keeper.Step()
-	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.rules.noHold {
+// hasNextStep reports whether the job is known to continue after the current
+// training state. It is false at the end of the job, at an early stop, and
+// while a sweep holds the trial for comparison.
+func (m *Machine) hasNextStep() bool {
+	t := m.trainState.Step()
+	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.mutations.trainPastSweepRung {
 		return false
 	}
 	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {
-		if s, whole := m.bestEpoch(); !whole || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
+		if s, complete := m.currentStanding(); !complete || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
 			return false
 		}
 	}
-	return t < m.sequence().Len()
+	return t < m.stepSequence().Len()
 }
 
-// bestOrLast reports whether evaluations may make the keeper's state the best or the last one.
-func (m *Machine) bestOrLast() bool {
-	t := m.keeper.Step()
+// mayBeBestOrLastState reports whether the current training state ends an epoch
+// that is, or may turn out to be, the best one or the one at which the job
+// stops early.
+func (m *Machine) mayBeBestOrLastState() bool {
+	t := m.trainState.Step()
 	if !m.job.Sequence.EndsEpoch(t) {
 		return false
 	}
-	s, whole := m.bestEpoch()
-	return !whole || s.GetBest().GetStep() == uint64(t) || s.GetStopStep() == uint64(t)
+	s, complete := m.currentStanding()
+	return !complete || s.GetBest().GetStep() == uint64(t) || s.GetStopStep() == uint64(t)
 }
 
-// best returns a record of the best state's file if a later checkpoint was recorded first. One
-// copy is enough: replicas that passed over the state never write it, and fetch the file.
-func (p *proposals) best(r *api.JobRecord) *api.CheckpointRecord {
+// lateBestCheckpointRecord returns a Raft entry that records the best epoch's
+// checkpoint file if a later checkpoint was recorded first, or else nil. One
+// replica with the file is enough: replicas that skipped that state never write
+// it, and download the file instead.
+func (p *logProposer) lateBestCheckpointRecord(r *api.JobRecord) *api.CheckpointRecord {
 	step := control.UnrecordedBestStep(r)
-	if step == 0 || step > r.Checkpoint.GetStep() || p.rules.newestOnly {
+	if step == 0 || step > r.Checkpoint.GetStep() || p.mutations.recordOnlyNewestCheckpoint {
 		return nil
 	}
-	for id := range sorted(p.receipts.newest()) {
-		if file := p.receipts.newest()[id].Best; file.GetStep() == step && len(file.Sha256) == len(r.Checkpoint.Sha256) {
+	for id := range sortedKeys(p.acks.latestAcks()) {
+		if file := p.acks.latestAcks()[id].Best; file.GetStep() == step && len(file.Sha256) == len(r.Checkpoint.Sha256) {
 			return &api.CheckpointRecord{Job: p.job.ID, Step: step, Sha256: file.Sha256}
 		}
 	}
 	return nil
 }
 
-// awaitsBest reports whether a receipt may yet name the best state's file. A new leader can find
-// the last checkpoint recorded before it has heard from the replicas that wrote the best one.
-func (p *proposals) awaitsBest(r *api.JobRecord) bool {
+// awaitsBestCheckpoint reports whether some replica's acknowledgement may still
+// report the best epoch's checkpoint file. A new leader can find the final
+// checkpoint recorded before it has heard from the replicas that wrote the best
+// one, and must not finish the job yet.
+func (p *logProposer) awaitsBestCheckpoint(r *api.JobRecord) bool {
 	written := 0
 	for _, id := range p.members.voters {
-		if p.receipts.newest()[id].GetCheckpointStep() >= r.Checkpoint.GetStep() {
+		if p.acks.latestAcks()[id].GetCheckpointStep() >= r.Checkpoint.GetStep() {
 			written++
 		}
 	}
-	return control.UnrecordedBestStep(r) > 0 && written < p.members.majority() && !p.rules.hastyEnd
+	return control.UnrecordedBestStep(r) > 0 && written < p.members.quorumSize() && !p.mutations.finishWithoutBestCheckpoint
 }

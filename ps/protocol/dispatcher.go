@@ -14,132 +14,180 @@ import (
 )
 
 const (
-	decideEvery = 200 * time.Millisecond // and whenever jobs or workers come and go
-	// replaceAfter is how long a worker is silent before its job gets another one. That takes
-	// longer than a new plan, because another job may lose a worker for it.
-	replaceAfter = time.Second
-	forgetAfter  = time.Minute
-	proposeAgain = 500 * time.Millisecond
-	anyRoom      = 1 << 50 // bytes
+	// allocationInterval is how often the dispatcher reconsiders which job each
+	// worker belongs to. It also does so whenever a job or a worker comes or
+	// goes, so the interval only needs to follow slow changes such as measured
+	// speeds.
+	allocationInterval = 200 * time.Millisecond
+	// workerReplacementTimeout is how long a worker must be silent before the
+	// allocator gives its job a replacement. It is longer than a job's own
+	// worker timeout, because the replacement may be taken from another job.
+	workerReplacementTimeout = time.Second
+	// workerExpiryTimeout is how long a worker must be silent before the
+	// dispatcher forgets it entirely. Until then a worker that returns finds
+	// its job unchanged.
+	workerExpiryTimeout = time.Minute
+	// reproposeInterval is how long the dispatcher waits for a Raft proposal to
+	// take effect before it proposes the entry again. Repeating is safe,
+	// because the FSM ignores an entry that no longer applies.
+	reproposeInterval = 500 * time.Millisecond
+	// unlimitedMemoryBytes stands for the replicas' memory limit while the real
+	// limit is unknown. Any job fits into it.
+	unlimitedMemoryBytes = 1 << 50
 )
 
-// These are the events that a Dispatcher takes, besides Tick, Leading, Following and
-// hellos as Received.
+// These events are for a Dispatcher only. It also accepts Tick, BecameLeader,
+// BecameFollower, and worker heartbeats as Received.
 type (
-	// JobsChanged says that machines were added or removed.
+	// JobsChanged tells the dispatcher that the replica has started or stopped
+	// the state machine of a job.
 	JobsChanged struct{}
-	// ReplicaMemoryChanged is how many bytes each coordinator has for jobs; 0 if unknown.
+	// ReplicaMemoryChanged tells the dispatcher how many bytes of memory each
+	// replica has for active jobs. Zero means unknown.
 	ReplicaMemoryChanged struct{ Bytes int64 }
-	// BusDisconnected says that this replica has no connection to the bus, so the silence of workers
-	// means nothing. It comes before each such Tick.
+	// BusDisconnected tells the dispatcher that this replica has no connection
+	// to the message bus, so that silent workers must not count as lost. The
+	// driver sends it before each Tick during the outage.
 	BusDisconnected struct{}
 )
 
-// DeliverToJob gives an event to the machine of a job. A Dispatcher asks for it, and for Send and
-// Propose. It needs no answer to Propose.
+// DeliverToJob is an action of the Dispatcher that asks the driver to pass an
+// event to one job's Machine. The Dispatcher's other actions are Send and
+// Propose, and it needs no response to Propose.
 type DeliverToJob struct {
 	Job   string
 	Event Event
 }
 
-// DispatcherConfig sets up a Dispatcher. It shares Quarantined, Profiles and Plans with the machines.
+// DispatcherConfig has the settings of a Dispatcher. Quarantined, Profiles and
+// LastPlanVersion must be the same objects as in the MachineConfig of each job.
 type DispatcherConfig struct {
-	Cluster, Self   string
+	Cluster         string
+	Self            string
 	Quarantined     Quarantine
 	Profiles        *Profiles
 	LastPlanVersion *uint64
 	FSM             *control.FSM
-	Machine         func(job string) *Machine // nil if the job does not run here
+	// Machine returns a job's state machine, or nil if the job is not running
+	// on this replica.
+	Machine func(job string) *Machine
 
-	rules rules
+	mutations mutations
 }
 
-// Dispatcher connects a replica's workers with its jobs. A machine hears only the hellos of its
-// own workers, so it plans only with them. While the replica leads, package allocator chooses
-// them. Otherwise each worker's hello names its job, so a new leader finds the workers where
-// they are. Like Machine, it is a pure state machine.
+// Dispatcher assigns a replica's workers to its jobs, and routes each worker's
+// heartbeats to the Machine of that worker's job. So a Machine knows only its
+// own workers, and plans only with them.
+//
+// On the Raft leader, package allocator decides the assignments. The leader's
+// dispatcher also admits queued jobs, and fails jobs that crash their workers.
+// On a follower, the dispatcher copies the assignments from the workers'
+// heartbeats, so that a new leader leaves the workers where they are.
+//
+// Like Machine, Dispatcher is a pure state machine that the replica's event
+// loop owns. Invariant: a worker is assigned to at most one job.
 type Dispatcher struct {
 	cfg  DispatcherConfig
 	out  wire.Outbox
 	role raftRole
-	room int64
+	// replicaMemoryBytes is the memory that each replica has for all active
+	// jobs together.
+	replicaMemoryBytes int64
 
-	workers  Workers
-	seats    map[string]*Machine // by worker: the machine of its job
-	refusals jobRefusals
-	watches  map[string]*watch  // by job, while this replica leads
-	endings  map[string]*ending // by job
-	tickedAt time.Duration
-	queue    queue
+	workers Workers
+	// machineByWorker maps each assigned worker's ID to the state machine of
+	// the worker's job.
+	machineByWorker map[string]*Machine
+	refusals        jobRefusals
+	// failureWatchByJob has the worker panics and deaths at each job's current
+	// step. It is empty unless this replica is the leader.
+	failureWatchByJob map[string]*stepFailureWatch
+	// shutdownTimerByJob has the time that each cancelled or failed job has
+	// left to write its last checkpoint.
+	shutdownTimerByJob map[string]*shutdownTimer
+	lastTickAt         time.Duration
+	queue              jobQueue
 
-	decidedAt time.Duration
-	cluster   allocator.Cluster // the allocator's input for the last decision
-	decision  allocator.Decision
-	proposed  map[admission]time.Duration
+	lastAllocationAt time.Duration
+	// lastAllocatorInput is the input from which the allocator computed the
+	// current allocation. The allocator runs again only if its input has
+	// changed.
+	lastAllocatorInput  allocator.Cluster
+	allocation          allocator.Decision
+	admissionProposedAt map[admissionKey]time.Duration
 }
 
 // raftRole is a replica's position in the Raft group, as far as the replica knows it.
 type raftRole int
 
 const (
-	roleLeaderless raftRole = iota // no replica is known to lead
-	roleFollower                   // another replica leads
-	roleLeader                     // this replica leads
+	// roleLeaderless means that this replica knows of no Raft leader, as during
+	// an election.
+	roleLeaderless raftRole = iota
+	// roleFollower means that another replica is the Raft leader.
+	roleFollower
+	// roleLeader means that this replica is the Raft leader.
+	roleLeader
 )
 
-// admission names a JobAdmit or JobYield.
-type admission struct {
-	job    string
-	count  uint64
-	active bool
+// admissionKey identifies a proposed Raft entry that admits a queued job, or
+// that makes an active job yield its memory. It keeps the dispatcher from
+// proposing the same entry twice in a row.
+type admissionKey struct {
+	job             string
+	priorAdmissions uint64
+	isYield         bool
 }
 
-// NewDispatcher returns the dispatcher of a replica that does not lead.
+// NewDispatcher returns a dispatcher that knows no workers and no Raft leader
+// yet.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
-		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, room: anyRoom, workers: Workers{},
-		seats: map[string]*Machine{}, refusals: jobRefusals{}, proposed: map[admission]time.Duration{},
-		watches: map[string]*watch{}, endings: map[string]*ending{},
-		queue: queue{turns: map[string]allocator.QueuePosition{}, noTurns: cfg.rules.noTurns},
+		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, replicaMemoryBytes: unlimitedMemoryBytes, workers: Workers{},
+		machineByWorker: map[string]*Machine{}, refusals: jobRefusals{}, admissionProposedAt: map[admissionKey]time.Duration{},
+		failureWatchByJob: map[string]*stepFailureWatch{}, shutdownTimerByJob: map[string]*shutdownTimer{},
+		queue: jobQueue{positionByOwner: map[string]allocator.QueuePosition{}, skipFairQueueing: cfg.mutations.skipFairQueueing},
 	}
 }
 
-// Step takes one event. now is the clock of the machines.
+// Step handles one event and returns the actions that the caller must carry
+// out. now must come from the same clock as the times passed to the jobs'
+// Machines.
 func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	d.out.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
 		active := d.cfg.FSM.Active()
-		d.limitEndings(active)
-		d.judge(active)
-		d.tickedAt = now
-		if now-d.decidedAt >= decideEvery || d.role == roleLeader && d.queue.outdated(d.cfg.FSM, d.works) {
-			d.forget()
-			d.decide()
+		d.enforceShutdownDeadlines(active)
+		d.detectCrashLoops(active)
+		d.lastTickAt = now
+		if now-d.lastAllocationAt >= allocationInterval || d.role == roleLeader && d.queue.isStale(d.cfg.FSM, d.hasStepsToCompute) {
+			d.expireStaleEntries()
+			d.allocateWorkers()
 		}
 	case Received:
-		d.hello(ev.Message)
+		d.handleWorkerHeartbeat(ev.Message)
 	case JobsChanged:
-		d.decide()
+		d.allocateWorkers()
 	case BecameLeader:
 		d.role, d.out.Term = roleLeader, ev.Term
-		d.decide()
+		d.allocateWorkers()
 	case BecameFollower:
-		d.cluster, d.decision = allocator.Cluster{}, allocator.Decision{}
+		d.lastAllocatorInput, d.allocation = allocator.Cluster{}, allocator.Decision{}
 		d.role = roleFollower
 		if ev.Leader == "" {
 			d.role = roleLeaderless
 		}
-		clear(d.watches)
+		clear(d.failureWatchByJob)
 	case BusDisconnected:
-		for _, w := range d.watches {
-			if !d.cfg.rules.noOffline {
-				w.suspend()
+		for _, w := range d.failureWatchByJob {
+			if !d.cfg.mutations.ignoreBusOutage {
+				w.resetTimers()
 			}
 		}
 	case ReplicaMemoryChanged:
-		if d.room = ev.Bytes; d.room <= 0 || d.room > anyRoom {
-			d.room = anyRoom
+		if d.replicaMemoryBytes = ev.Bytes; d.replicaMemoryBytes <= 0 || d.replicaMemoryBytes > unlimitedMemoryBytes {
+			d.replicaMemoryBytes = unlimitedMemoryBytes
 		}
 	default:
 		panic(fmt.Sprintf("protocol: unknown event %T", ev))
@@ -147,139 +195,155 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	return d.out.Actions()
 }
 
-// JobOf returns the job that a worker has been given, or "".
+// JobOf returns the ID of the job to which a worker is assigned, or "" if it
+// has none.
 func (d *Dispatcher) JobOf(worker string) string {
-	if m := d.seats[worker]; m != nil {
+	if m := d.machineByWorker[worker]; m != nil {
 		return m.job.ID
 	}
 	return ""
 }
 
-// QueueFront returns the first jobs that wait for workers, in their order. Do not change it.
-func (d *Dispatcher) QueueFront() []string { return d.decision.QueueFront }
+// QueueFront returns the IDs of the first jobs that wait for workers, in queue
+// order. Callers must not change the slice.
+func (d *Dispatcher) QueueFront() []string { return d.allocation.QueueFront }
 
-// WaitReasons says why jobs have no workers. It leaves out those far back in the queue.
+// WaitReasons returns, by job ID, a text for users that says why the job has no
+// workers. It omits jobs that are far back in the queue.
 func (d *Dispatcher) WaitReasons() map[string]string {
-	waits := maps.Clone(d.decision.WaitReasons)
+	waits := maps.Clone(d.allocation.WaitReasons)
 	for job, why := range waits {
-		switch refusing, old := d.refusals.of(job, d.out.Now), d.tooOld(d.cfg.FSM.Job(job)); {
+		switch refusing, old := d.refusals.refusingWorkers(job, d.out.Now), d.outdatedWorkers(d.cfg.FSM.Job(job)); {
 		case why == "":
 		case len(refusing) > 0:
 			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", refusing[0], d.refusals[job][refusing[0]].problem)
 		case len(old) > 0:
-			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", old[0], upgradeWorker)
+			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", old[0], upgradeWorkerAdvice)
 		}
 	}
 	return waits
 }
 
-func (d *Dispatcher) hello(msg bus.Message) {
+// handleWorkerHeartbeat records a worker's heartbeat, updates the worker's
+// assignment, and forwards the heartbeat to the state machine of the worker's
+// job.
+func (d *Dispatcher) handleWorkerHeartbeat(msg bus.Message) {
 	id, h, before := msg.From, msg.GetHello(), d.workers[msg.From]
-	if d.workers.hello(d.out.Now, msg, 0) != nil {
-		return // the fleet has refused it too
-	}
-	if h.Leaving {
-		d.move(id, nil)
-		d.decide()
+	if d.workers.recordHeartbeat(d.out.Now, msg, 0) != nil {
+		// The replica's worker registry has rejected this heartbeat too, and
+		// reports the rejection.
 		return
 	}
-	d.noteRefusal(id, msg.Job, h, before)
-	seat := d.seats[id]
-	if (d.role != roleLeader || before == nil) && !d.cfg.rules.forgetSeats {
-		d.move(id, d.cfg.Machine(msg.Job))
+	if h.Leaving {
+		d.assignWorker(id, nil)
+		d.allocateWorkers()
+		return
+	}
+	d.updateRefusals(id, msg.Job, h, before)
+	assigned := d.machineByWorker[id]
+	if (d.role != roleLeader || before == nil) && !d.cfg.mutations.forgetWorkerAssignments {
+		d.assignWorker(id, d.cfg.Machine(msg.Job))
 	}
 	if before == nil {
-		d.decide()
+		d.allocateWorkers()
 	}
-	switch now := d.seats[id]; {
-	case now != nil && now == seat:
-		d.out.Add(DeliverToJob{now.job.ID, Received{msg}})
-	case now == nil && d.role == roleLeader && msg.Job != "":
-		d.release(id, h)
+	switch current := d.machineByWorker[id]; {
+	case current != nil && current == assigned:
+		d.out.Add(DeliverToJob{current.job.ID, Received{msg}})
+	case current == nil && d.role == roleLeader && msg.Job != "":
+		d.sendEmptyPlan(id, h)
 	}
 }
 
-// release tells a worker that it has no job.
-func (d *Dispatcher) release(id string, h *api.Hello) {
+// sendEmptyPlan sends a worker a plan without a job, which makes the worker
+// unload its current job.
+func (d *Dispatcher) sendEmptyPlan(id string, h *api.Hello) {
 	*d.cfg.LastPlanVersion++
 	d.out.Send(bus.WorkerInbox(d.cfg.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{
 		Plan: &api.Plan{Version: *d.cfg.LastPlanVersion, Leader: d.cfg.Self, Incarnation: h.Incarnation},
 	}})
 }
 
-// move gives a worker to a machine, or with nil to none.
-func (d *Dispatcher) move(id string, to *Machine) {
-	from := d.seats[id]
+// assignWorker moves a worker to the job whose state machine is to, or to no
+// job if to is nil. It notifies both the former and the new job.
+func (d *Dispatcher) assignWorker(id string, to *Machine) {
+	from := d.machineByWorker[id]
 	if from == to {
 		return
 	}
-	delete(d.seats, id)
-	if from != nil && !d.cfg.rules.noRevoke {
+	delete(d.machineByWorker, id)
+	if from != nil && !d.cfg.mutations.skipWorkerRevocation {
 		d.out.Add(DeliverToJob{from.job.ID, WorkerRevoked{id}})
 	}
 	if w := d.workers[id]; to != nil {
-		d.seats[id] = to
+		d.machineByWorker[id] = to
 		d.out.Add(DeliverToJob{to.job.ID, Received{bus.Message{Envelope: &api.Envelope{
 			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Heartbeat},
 		}}}})
 	}
 }
 
-// forget drops what is too old to count.
-func (d *Dispatcher) forget() {
-	for id := range sorted(d.workers) {
-		if d.silent(id, forgetAfter) {
-			d.move(id, nil)
+// expireStaleEntries forgets workers that have been silent for long, refusals
+// that no longer apply, and proposals that may be repeated.
+func (d *Dispatcher) expireStaleEntries() {
+	for id := range sortedKeys(d.workers) {
+		if d.isWorkerSilentFor(id, workerExpiryTimeout) {
+			d.assignWorker(id, nil)
 			delete(d.workers, id)
 		}
 	}
-	d.refusals.forget(d.cfg.FSM, d.workers, d.out.Now)
-	maps.DeleteFunc(d.proposed, func(_ admission, at time.Duration) bool { return d.out.Now-at > proposeAgain })
+	d.refusals.dropStale(d.cfg.FSM, d.workers, d.out.Now)
+	maps.DeleteFunc(d.admissionProposedAt, func(_ admissionKey, at time.Duration) bool { return d.out.Now-at > reproposeInterval })
 }
 
-// silent reports whether a worker has not been heard for some time. Its job knows whether its
-// hellos only wait behind chunks.
-func (d *Dispatcher) silent(id string, limit time.Duration) bool {
-	return d.out.Now-d.workers[id].HeartbeatAt > limit && !d.seats[id].hears(id)
+// isWorkerSilentFor reports whether a worker has sent no heartbeat for longer
+// than limit, and its job's failure detector does not consider it alive. The
+// job knows whether the heartbeats are only queued behind gradient chunks.
+func (d *Dispatcher) isWorkerSilentFor(id string, limit time.Duration) bool {
+	return d.out.Now-d.workers[id].HeartbeatAt > limit && !d.machineByWorker[id].considersWorkerAlive(id)
 }
 
-// decide asks the allocator if anything has changed, and carries out its decision. A silent
-// worker stays with its job, but does not count.
-func (d *Dispatcher) decide() {
-	d.decidedAt = d.out.Now
-	maps.DeleteFunc(d.seats, func(_ string, m *Machine) bool { return d.cfg.Machine(m.job.ID) != m })
+// allocateWorkers runs the allocator on the leader, reassigns workers
+// accordingly, and proposes the admissions and yields that the allocator asks
+// for. A silent worker stays assigned to its job, but does not count towards
+// the job's share.
+func (d *Dispatcher) allocateWorkers() {
+	d.lastAllocationAt = d.out.Now
+	maps.DeleteFunc(d.machineByWorker, func(_ string, m *Machine) bool { return d.cfg.Machine(m.job.ID) != m })
 	if d.role != roleLeader {
 		return
 	}
-	records := d.queue.front(d.cfg.FSM, len(d.workers), d.works)
-	if now := d.describe(records); !reflect.DeepEqual(now, d.cluster) {
-		d.cluster, d.decision = now, allocator.Decide(now)
+	records := d.queue.schedulableJobs(d.cfg.FSM, len(d.workers), d.hasStepsToCompute)
+	if input := d.allocatorInput(records); !reflect.DeepEqual(input, d.lastAllocatorInput) {
+		d.lastAllocatorInput, d.allocation = input, allocator.Decide(input)
 	}
-	for i, w := range d.cluster.Workers {
-		d.move(w.ID, d.cfg.Machine(d.decision.JobByWorker[i]))
+	for i, w := range d.lastAllocatorInput.Workers {
+		d.assignWorker(w.ID, d.cfg.Machine(d.allocation.JobByWorker[i]))
 	}
-	for _, id := range d.decision.Yield {
-		d.propose(records[id])
+	for _, id := range d.allocation.Yield {
+		d.proposeAdmitOrYield(records[id])
 	}
-	for _, id := range d.decision.Admit {
-		d.propose(records[id])
+	for _, id := range d.allocation.Admit {
+		d.proposeAdmitOrYield(records[id])
 	}
 }
 
-// propose admits a queued job, or makes an active one yield.
-func (d *Dispatcher) propose(r *api.JobRecord) {
-	key := admission{r.Submit.Job, r.Admissions, r.Active}
-	if _, is := d.proposed[key]; is || !d.cfg.FSM.HasLogVersion(2) {
+// proposeAdmitOrYield proposes a Raft entry that admits a queued job. For an
+// active job, the entry makes the job yield: save its state, free its memory
+// and return to the queue.
+func (d *Dispatcher) proposeAdmitOrYield(r *api.JobRecord) {
+	key := admissionKey{r.Submit.Job, r.Admissions, r.Active}
+	if _, is := d.admissionProposedAt[key]; is || !d.cfg.FSM.HasLogVersion(2) {
 		return
 	}
-	d.proposed[key] = d.out.Now
+	d.admissionProposedAt[key] = d.out.Now
 	if r.Active {
-		d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.count}}}})
+		d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.priorAdmissions}}}})
 		return
 	}
-	admit := &api.JobAdmit{Job: key.job, Admissions: key.count, Room: uint64(d.room)}
-	if d.cfg.rules.anyRoom {
-		admit.Room = anyRoom
+	admit := &api.JobAdmit{Job: key.job, Admissions: key.priorAdmissions, Room: uint64(d.replicaMemoryBytes)}
+	if d.cfg.mutations.admitWithoutMemoryCheck {
+		admit.Room = unlimitedMemoryBytes
 	}
 	d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobAdmit{JobAdmit: admit}}})
 }

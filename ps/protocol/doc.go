@@ -1,91 +1,111 @@
-// Package protocol decides what a replica does for a job: follow its leader, or lead
-// synchronous SGD step by step.
+// Package protocol decides what a replica of the parameter server does for a
+// training job: follow the Raft leader, or lead synchronous SGD step by step.
 //
-// A Machine is a pure state machine: Step takes an event and returns actions. It knows no
-// clock, goroutine, network or disk, and Raft only as a log to which it proposes entries.
-// Package ps is the shell that carries the actions out. This is the form of etcd's raft
-// core (go.etcd.io/raft, doc.go).
+// The package consists of pure state machines, like the core of etcd's Raft
+// library (go.etcd.io/raft). [Machine.Step] takes an event and returns actions.
+// It uses no clock, goroutine, network or disk, and knows Raft only as a log to
+// which it proposes entries. Package ps is the driver that carries out the
+// actions. So a whole cluster can be simulated in one goroutine from one seed.
 //
-// A machine that leads has a leader, which owns the order of each step: adopt the most
-// advanced state, collect results, publish the gradient by the receipt rule, apply it,
-// propose the steps that a quorum (a majority of the voters) holds. Its parts own the rest,
-// each with its state, and none knows the leader:
+// # Where to begin
 //
-//   - scheduler: which worker computes which micro-batches. It owns the plan, the workers'
-//     speeds and their progress with the step, and finds stragglers and lost results.
-//   - selection.Selector: which workers compute, and which are spares. roles.go connects it with
-//     the scheduler, and spares.go reports its reasons.
-//   - prober: when the bandwidths of the links are measured. bursts.go sends the probes, and
-//     links.go has the results. profiles.go keeps speeds and bandwidths for the allocator.
-//   - reach: which workers lack direct connections.
-//   - liveness: the failure detector. It decides whether a silent worker is gone,
-//     or its messages wait in a queue.
-//   - owners: whether the leader sums the partials, or the workers all-reduce them.
-//     allreduce.go leads the steps that use all-reduce, and groups.go divides a large one.
-//   - crosscheck: nodes that more than one worker computes. It owns audits, speculative
-//     execution of stragglers' blocks, and the search for the worker that computes wrongly.
-//   - collection: the results of one step, and their sum in the tree over its micro-batches.
-//   - fanout: the broadcast of gradients to replicas and workers, at the speed of the slowest.
-//   - receipts: the replicas' acknowledgements, which show how many gradients a quorum holds.
-//   - stopwatch: where the time of the last steps went.
-//   - proposals: the next entry for Raft's log.
+// README.md shows one step and one fail-over as sequence diagrams, and explains
+// the simulation that `go test ./ps/protocol` runs. Then read machine.go,
+// leader.go and follower.go. The main types are:
 //
-// To change how blocks are scheduled, read scheduler.go, progress.go and speeds.go. Package
-// division has the arithmetic. rounds.go has the special cases of local SGD, where a step
-// can take minutes.
+//   - [Machine]: one job on one replica. It holds the job's training state.
+//   - leader: the part of a Machine that exists while its replica leads.
+//   - [Dispatcher]: one for each replica. It assigns each worker to one job.
+//   - [Bootstrap]: decides how a replica with an empty Raft log joins its cluster.
 //
-// A replica has one machine for each active job, and one Dispatcher, which gives each worker to
-// one of them.
+// A block is an aligned range of a step's micro-batches, and a partial gradient
+// is the gradient of one block. A step's ledger row has the digest of its
+// gradient, its loss and its workers. The chain hash is the running hash of all
+// gradient digests, and so identifies a training state.
 //
-// A whole cluster can run in one goroutine from one seed: see the README. Each rule of the
-// protocol can be switched off there (rules.go), and the tests then have to fail.
+// # The components of the leader
+//
+// The leader owns the order of a step, and its components decide the rest. No
+// component has a pointer to the leader or to the Machine, and no two point to
+// each other.
+//
+//   - stateRecovery finds the most advanced training state after an election.
+//   - scheduler decides which worker computes which micro-batches. It owns a
+//     selection.Selector, which chooses the spare workers, a bandwidthProber, and
+//     connectivity, which finds workers that lack direct connections. Package
+//     division has the arithmetic of plans.
+//   - livenessTracker is the failure detector for workers.
+//   - stepResults collects one step's partial gradients, and sums them in a fixed order.
+//   - reductionPlanner decides whether the leader or an all-reduce sums the gradients.
+//   - redundantWork has several workers compute the same block, for audits and stragglers.
+//   - gradientBroadcast sends gradients to replicas and workers, with flow control.
+//   - replicaAcks tracks how many gradients a quorum holds.
+//   - logProposer chooses the next entry for the Raft log.
+//   - stepProfiler and workClock measure the steps, and decide nothing.
+//
+// Tests can switch off each rule of the protocol (mutations.go), and the
+// simulation must then fail.
 //
 // # A step
 //
-// The leader proposes JobStart when a majority has computed the same state 0. collect.go then sums
-// each step's partials, and leader.mayPublish is the receipt rule. Finished chunks are sent while
-// workers still compute (early_send.go). A worker that computed the whole sum gets only the row
-// (alone.go). proposals.go proposes up to 64 steps at a time, and workclock.go measures their
-// times. A new leader begins with adopt.go.
+// The leader starts a job once a quorum has computed the same initial state.
+// leader.handlePartial then collects each step's partial gradients, and
+// leader.reduceResults sums them. leader.mayPublish enforces the quorum-ack rule:
+// gradient t is published only after a quorum holds gradient t-1 in memory.
+// Raft commits the steps afterwards, in batches, while training continues.
+//
+// Finished chunks of a gradient are broadcast while workers still compute the
+// rest (early_send.go). A worker that has computed a whole step gets only the
+// ledger row (single_worker.go). In local SGD, a step can take minutes (rounds.go).
 //
 // # All-reduce
 //
-// The plan has an Exchange: the nodes that make up the sum, which the wire format calls its
-// sources, and an owner for each chunk. The leader gets only a digest of each partial, which is
-// enough for scheduling and for comparing results. Under a new plan the exchange begins again, from
-// the partials that workers keep.
+// For large gradients the plan includes an api.Exchange. It lists the partial
+// gradients to sum, which it calls sources, and the worker that owns each chunk.
+// The leader gets only a digest of each partial gradient (allreduce.go). Under a
+// new plan the all-reduce begins again, from the partial gradients that the
+// workers keep. With many workers it is hierarchical: a relay sums one owner's
+// chunks within a group, and passes the result back (groups.go).
 //
-// In a large all-reduce, a relay sums one owner's chunks within a group, and passes the means back.
-// Each worker gets only its part of that layout (ps/wire/routes.go).
+// # When a worker dies
+//
+//   - livenessTracker.isFailed notices the missing heartbeats. leader.replan then
+//     gives the worker's micro-batches and all-reduce chunks to the others. They
+//     compute the same bits, so the step's result does not change.
+//   - In a round of local SGD, the other workers keep the blocks that they have begun.
+//   - If two workers disagree about a block, a third decides, and the outvoted
+//     worker is quarantined. Without a decision the job ends as suspect.
+//   - A job fails if every worker panics at the same step (crash_loops.go), or if
+//     workers keep dying at that step (worker_losses.go).
+//
+// # When the leader dies
+//
+// Raft elects another replica, whose Machine gets the event [BecameLeader].
+// leader.recoverState fetches the most advanced training state from a quorum. The
+// new leader then sends its own plan, and the workers resend their partial
+// gradients, unless one offers the gradient that the old leader had published.
+// At most one step is repeated. Every replica keeps the ledger rows of uncommitted
+// steps, so the new leader can propose them.
+//
+// # Duplicate and lost messages
+//
+//   - leader.validatePartial rejects a partial gradient of another step or training
+//     state, and stepResults.addChunk drops one that arrives twice.
+//   - A state.TrainState applies only the gradient of its own next step, so a
+//     published gradient that arrives twice is applied once.
+//   - scheduler.requestLostResults asks an idle worker for its missing results.
+//   - Machine.catchUpIfBehind fetches a lost gradient, or the whole state, over gRPC.
+//     A follower that is cut off from NATS also acknowledges over gRPC.
+//   - If a connection between workers breaks, leader.retryIfStalled repeats the
+//     all-reduce. If that fails too, the leader sums the gradients itself.
+//   - A worker that accepts no connections dials the others, and owns no chunks.
 //
 // # Slow workers
 //
 //   - A worker with a slow link gets less work, or becomes a spare.
-//   - scheduler.retune reduces a slow worker's share to match its measured throughput.
-//   - leader.speculate gives a straggler's block to an idle worker too. The first result wins.
-//   - On a saturated link, a worker is not timed out while its chunks still arrive, and timeouts
-//     grow with the measured delay.
-//
-// # Lost messages
-//
-//   - Machine.take refuses a message that is malformed, old or for another process. The metrics
-//     count the reasons.
-//   - scheduler.retransmit asks for a missing partial once its worker has nothing to compute. The
-//     worker sends it again if a probe that followed its chunks proves the loss.
-//   - Machine.repairIfBehind fetches a lost gradient, or the state, over gRPC. A replica that
-//     receives nothing from NATS follows and acknowledges over gRPC (repair.go).
-//   - If a connection between workers breaks, leader.retryIfStalled repeats the exchange. If that
-//     fails, the leader sums the gradients itself.
-//   - A worker that accepts no connections dials the owners, and owns no chunks (reach.go).
-//
-// # Failed workers
-//
-//   - scheduler.replan gives a silent worker's blocks to the others, and leader.rearrange its
-//     chunks.
-//   - If a worker joins or leaves during a round, the others keep their blocks.
-//   - If two workers disagree about a block, a third decides, and the outvoted one is quarantined.
-//     Without that decision the job ends as suspect.
-//   - If a computation panics, watch.go fails the job once every worker has tried it.
-//   - losses.go counts the workers that are lost in succession at one step, and fails a job that
-//     keeps killing them.
+//   - scheduler.rebalance reduces a slow worker's share to match its throughput.
+//   - leader.speculateOnStragglers gives a straggler's block to an idle worker too.
+//     The first result wins.
+//   - On a saturated link, a worker does not time out while chunks still arrive,
+//     and all timeouts grow with the measured queueing delay.
 package protocol

@@ -6,49 +6,60 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// sendPart sends what is known of a gradient of n floats while workers still compute the
-// rest: chunk by chunk from the end. So its transfer overlaps with the arithmetic. write
-// writes the floats from low on, and reports false where they are not known yet.
+// sendFinishedChunks broadcasts the finished chunks of a gradient while the
+// workers still compute the rest, so that the transfer overlaps with the
+// backward pass. Chunks are finished last to first. write fills dst with the
+// gradient's values from index low on, and returns false if they are not known
+// yet.
 //
-// Replicas and workers apply nothing before chunk 0 has brought the row, which is made of
-// whole results only. If these turn out to differ, receivers find that the row does not
-// fit, and fetch the gradient.
+// Receivers apply nothing until chunk 0 brings the step's ledger row, whose
+// digest the leader computes from complete results only. If the early chunks
+// turn out to differ from the final gradient, receivers find that the digest
+// does not match, and fetch the gradient.
 //
-// So the leader adds twice: chunk by chunk here, and from whole results for the row. The digest,
-// the check for finite values and the comparisons between workers use only whole results.
-func (f *fanout) sendPart(row *api.StepRow, n int, to audience, write func(dst []float32, low int) bool) {
+// So the leader sums twice: chunk by chunk here, and again from the complete
+// results. The digest, the check for NaN and the comparisons between workers
+// all use the second sum.
+func (b *gradientBroadcast) sendFinishedChunks(row *api.StepRow, gradientLen int, to receiverLister, write func(dst []float32, low int) bool) {
 	chunks := int(row.Chunks)
-	if !f.continues(row) {
-		f.giveUp()
-		buffer := floats.GetBuffer(n)
-		f.queue, f.open = []*state.Gradient{{Row: row, Data: buffer.Floats, Buffer: buffer}}, chunks
-		f.begin(to)
+	if !b.isPartlySent(row) {
+		b.abandonPartlySent()
+		buffer := floats.GetBuffer(gradientLen)
+		b.queue, b.pendingChunks = []*state.Gradient{{Row: row, Data: buffer.Floats, Buffer: buffer}}, chunks
+		b.beginNextGradient(to)
 	}
-	data := f.queue[0].Data
-	for f.open > 1 {
-		low, high := state.ChunkRange(n, chunks, f.open-1)
+	data := b.queue[0].Data
+	for b.pendingChunks > 1 {
+		low, high := state.ChunkRange(gradientLen, chunks, b.pendingChunks-1)
 		if !write(data[low:high], low) {
 			break
 		}
-		f.open--
+		b.pendingChunks--
 	}
-	f.push(to)
+	b.sendWithinWindow(to)
 }
 
-// publishPart sends what is known of the step's gradient.
-func (l *leader) publishPart() {
-	k := l.m.keeper
-	t, n := k.Step(), k.GradientLen(k.Step())
-	chunks := state.ChunkCount(n, l.m.cfg.ChunkFloats)
-	if chunks < 2 || l.collect.allReduce || t < int(l.m.record.Committed) || l.checks.any() || l.fan.sending() || !l.mayPublish() {
+// publishFinishedChunks starts to broadcast the chunks of the step's gradient
+// that all workers have already sent. It does nothing if the step's results
+// still need verification, or if the gradient could not be published yet.
+func (l *leader) publishFinishedChunks() {
+	ts := l.machine.trainState
+	t, n := ts.Step(), ts.GradientLen(ts.Step())
+	chunks := state.ChunkCount(n, l.machine.cfg.ChunkFloats)
+	streamable := chunks >= 2 && !l.results.usesAllReduce
+	needsVerification := t < int(l.machine.record.Committed) || l.redundancy.hasChecks()
+	if !streamable || needsVerification {
 		return
 	}
-	total, from := l.collect.partly(l.schedule.plan.assigned)
+	if l.broadcast.isSendingCompleteGradient() || !l.mayPublish() {
+		return
+	}
+	total, from := l.results.totalOfFinishedChunks(l.scheduler.plan.assigned)
 	if total == nil {
 		return
 	}
-	row := &api.StepRow{RecipeHash: l.m.job.Hash[:], Step: uint64(t), Chunks: uint32(chunks)}
-	l.fan.sendPart(row, n, l, func(dst []float32, low int) bool {
-		return low >= from && k.MeanPart(dst, low, total.write)
+	row := &api.StepRow{RecipeHash: l.machine.job.Hash[:], Step: uint64(t), Chunks: uint32(chunks)}
+	l.broadcast.sendFinishedChunks(row, n, l, func(dst []float32, low int) bool {
+		return low >= from && ts.MeanPart(dst, low, total.writeTo)
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // underWay is a worker's result in chunks of 10 floats, in the order of backward.
 func underWay(m *Machine, id string, n tree.Node) (events []Received) {
-	k := m.keeper
+	k := m.trainState
 	data, sums := toyjob.Partial(m.job, k.Step(), n, k.State().Params)
 	chain, chunks := k.Chain(), state.ChunkCount(len(data), 10)
 	for i := chunks - 1; i >= 0; i-- {
@@ -34,7 +34,7 @@ func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 // closes it.
 func TestPublishPart(t *testing.T) {
 	m := leadingOn(t, toyjob.Recipe(4), 10)
-	c := m.keeper.Snapshot()
+	c := m.trainState.Snapshot()
 	follower := state.NewTrainState(m.job, c.State, c.Step, c.Chain)
 	for i, ev := range underWay(m, "w1", tree.Node{Low: 0, High: 4}) {
 		rows := 0
@@ -63,13 +63,13 @@ func TestPartIsGivenUp(t *testing.T) {
 	m := leadingOn(t, toyjob.Recipe(4), 10)
 	events := underWay(m, "w1", tree.Node{Low: 0, High: 4})
 	m.Step(m.out.Now, events[0])
-	if f := m.lead.fan; len(f.queue) != 1 || f.open != 3 || f.sent != 1 {
-		t.Fatalf("%d chunks of %d gradients are out, %d are open", f.sent, len(f.queue), f.open)
+	if f := m.leader.broadcast; len(f.queue) != 1 || f.pendingChunks != 3 || f.sentChunks != 1 {
+		t.Fatalf("%d chunks of %d gradients are out, %d are open", f.sentChunks, len(f.queue), f.pendingChunks)
 	}
-	m.keeper.Apply(toyGradient(m, 4))
+	m.trainState.Apply(toyGradient(m, 4))
 	next := toyGradient(m, 4)
-	m.lead.fan.start(next, m.lead)
-	if f := m.lead.fan; len(f.queue) != 0 || f.open != 0 {
-		t.Errorf("%d gradients are on their way, %d chunks open", len(f.queue), f.open)
+	m.leader.broadcast.enqueue(next, m.leader)
+	if f := m.leader.broadcast; len(f.queue) != 0 || f.pendingChunks != 0 {
+		t.Errorf("%d gradients are on their way, %d chunks open", len(f.queue), f.pendingChunks)
 	}
 }

@@ -9,58 +9,76 @@ import (
 	"convoy/ps/wire"
 )
 
-// These are the events that Machine.Step takes.
+// These are the events that Machine.Step accepts.
 type (
-	// Event is one of the types below, or Measured.
+	// Event is an input of a state machine: one of the event types in this
+	// file, or MetricsComputed.
 	Event = any
-	// Tick advances time. Received is the total of bytes received over direct connections.
+	// Tick is the periodic timer event, which drives heartbeats and timeouts.
+	// It carries the total number of bytes received over direct connections,
+	// which shows whether data still flows.
 	Tick struct{ Received uint64 }
-	// Continue is the next event if a step asks for it. The shell first carries out the other
-	// actions: so a gradient leaves before it is applied here.
+	// Continue is both an action and an event. When Step returns it, the driver
+	// carries out the other actions and then passes Continue to Step. So the
+	// leader sends a gradient before it spends time on applying the gradient
+	// itself.
 	Continue struct{}
-	// Received is a message from the bus.
+	// Received delivers a message from the message bus or from a direct
+	// connection.
 	Received struct{ bus.Message }
-	// StatePrepared brings the first state: the initial one or a checkpoint's.
+	// StatePrepared delivers the job's first training state on this replica:
+	// the initial parameters, or those of a checkpoint.
 	StatePrepared struct{ TrainState *state.TrainState }
-	// BecameLeader says that this replica leads, and has applied the whole log.
+	// BecameLeader says that this replica has won the Raft election and has
+	// applied all earlier log entries.
 	BecameLeader struct{ Term uint64 }
-	// BecameFollower says that another replica leads, or none ("").
+	// BecameFollower says that this replica is not the Raft leader. Leader is
+	// the leader's replica ID, or "" if no leader is known.
 	BecameFollower struct {
 		Term   uint64
 		Leader string
 	}
-	// MembersChanged has the replicas that take part from now on.
+	// MembersChanged delivers a new Raft configuration: the IDs of the voters,
+	// and of the non-voters that are joining.
 	MembersChanged struct{ Voters, Joining []string }
-	// WorkerRevoked removes a worker from the job. Workers are added by their hellos.
+	// WorkerRevoked removes a worker from the job. No event adds a worker: its
+	// first heartbeat does.
 	WorkerRevoked struct{ Worker string }
-	// JobRecordChanged is the job as the log has it.
+	// JobRecordChanged delivers the job's record after the Raft FSM has changed
+	// it.
 	JobRecordChanged struct{ Job *api.JobRecord }
-	// ProposalApplied answers a Propose: the entry has been applied, if only to change
-	// nothing.
+	// ProposalApplied is the response to a Propose action: Raft has committed
+	// the entry and the FSM has applied it, possibly as a no-op.
 	ProposalApplied struct{}
-	// ProposalFailed answers a Propose whose entry may not have been committed.
+	// ProposalFailed is the response to a Propose action whose outcome is
+	// unknown: Raft may or may not have committed the entry.
 	ProposalFailed struct{ Err error }
-	// ReplicaStatusReceived answers QueryReplicaStatus for one replica.
+	// ReplicaStatusReceived delivers one replica's response to a
+	// QueryReplicaStatus action.
 	ReplicaStatusReceived struct{ Response *api.HeldResponse }
-	// FetchedGradient answers FetchGradient.
+	// FetchedGradient is the response to a FetchGradient action: the gradient,
+	// or the error of the gRPC call.
 	FetchedGradient struct {
 		Gradient *state.Gradient
 		Err      error
 	}
-	// FetchedState answers FetchState.
+	// FetchedState is the response to a FetchState action: a snapshot of
+	// another replica's training state, or the error of the gRPC call.
 	FetchedState struct {
 		*state.Snapshot
 		Err error
 	}
-	// CheckpointWritten answers WriteCheckpoint: the file is synced to disk. Before Prepared it
-	// names a file that was found there.
+	// CheckpointWritten is the response to a WriteCheckpoint action: the file
+	// is synced to disk. Before StatePrepared, the event reports a checkpoint
+	// file that the replica found on its disk at startup.
 	CheckpointWritten struct {
 		Step   int
 		SHA256 digest.Sum
 	}
 )
 
-// AckEvent is an acknowledgement that came over gRPC, as the bus would have brought it.
+// AckEvent wraps an acknowledgement that arrived over gRPC as a bus message, so
+// that the machine handles both routes alike.
 func AckEvent(a *api.Ack) Received {
 	return Received{bus.Message{Envelope: &api.Envelope{
 		Job: a.Job, From: a.Replica, Term: a.Term, Body: &api.Envelope_Ack{Ack: a},
@@ -69,40 +87,50 @@ func AckEvent(a *api.Ack) Received {
 
 // These are the actions that Machine.Step returns.
 type (
-	// Action is one of the types below, a Measure, or a bus.Rejection: the message received, or
-	// the gradient that it completed, was rejected.
+	// Action is an output of a state machine, which the driver must carry out:
+	// one of the action types in this file, ComputeMetrics, Continue, or a
+	// bus.Rejection. A Rejection reports that the received message, or the
+	// gradient that it completed, was invalid.
 	Action = any
-	// Send publishes a message.
+	// Send publishes a message on the message bus.
 	Send = wire.Send
-	// SendDirect sends a message over a direct connection.
+	// SendDirect sends a message to one peer over a direct TCP connection,
+	// bypassing the message bus.
 	SendDirect = wire.SendDirect
-	// Connect replaces the direct connections.
+	// Connect replaces the set of peers to which this replica keeps direct TCP
+	// connections.
 	Connect = wire.Connect
-	// SendAckOverGRPC sends a receipt over gRPC, where NATS is silent.
+	// SendAckOverGRPC sends an acknowledgement to the leader over gRPC. A
+	// follower uses it while it hears nothing from the leader over NATS.
 	SendAckOverGRPC struct {
 		To  string
 		Ack *api.Ack
 	}
 	// Propose appends an entry to the Raft log.
 	Propose struct{ Entry *api.Entry }
-	// QueryReplicaStatus asks replicas how far they are.
+	// QueryReplicaStatus asks other replicas over gRPC which training step they
+	// have reached.
 	QueryReplicaStatus struct{ Replicas []string }
-	// FetchGradient gets a gradient that the bus lost.
+	// FetchGradient downloads one step's gradient from another replica over
+	// gRPC, after the message bus has lost it.
 	FetchGradient struct {
 		From string
 		Step int
 	}
-	// FetchState gets a replica's state.
+	// FetchState downloads a snapshot of another replica's training state over
+	// gRPC.
 	FetchState struct{ From string }
-	// CopyState copies a snapshot in the background. Otherwise the next update has to copy
-	// it first.
+	// CopyState asks the driver to copy the parameters of a copy-on-write
+	// snapshot in the background. Otherwise the next optimizer update would
+	// have to make that copy first.
 	CopyState struct{ State *optim.Snapshot }
-	// WriteCheckpoint writes a state to disk and releases it.
+	// WriteCheckpoint writes a snapshot of the training state to disk, and then
+	// releases the snapshot.
 	WriteCheckpoint struct {
 		State *optim.Snapshot
 		Step  int
 		Chain digest.Sum
 	}
-	// JobLogLine is a line for the job's log.
+	// JobLogLine appends a line to the log that users see for the job.
 	JobLogLine = wire.JobLogLine
 )

@@ -10,21 +10,27 @@ import (
 	"convoy/ps/wire"
 )
 
-// groupSize is the default for the most sources in a group, and for the owners of an all-reduce in
-// groups. It is the square root of the most micro-batches, so an owner has about as many inputs as
-// a relay. Up to twice as many workers all connect to each other, which saves two hops.
-const groupSize = 32
+// defaultGroupSize limits both the partial gradients in one group of a
+// hierarchical all-reduce and the number of chunk owners. It is the square root
+// of the maximum number of micro-batches, so that an owner sums about as many
+// inputs as a group's relay. With up to twice as many workers, the all-reduce
+// is flat, which saves two network hops.
+const defaultGroupSize = 32
 
-// group divides the sources and workers of an exchange into groups. The first relays of its workers
-// may be relays.
-func (o *owners) group(x *api.Exchange, relays int) {
-	size, end := o.groupSize, uint32(o.job.Recipe.MicroBatches)
+// assignGroups makes the all-reduce x hierarchical. It divides the partial
+// gradients and workers into groups, and gives each group one relay worker for
+// each chunk owner. A relay sums its group's chunks for that owner, and passes
+// the result back. The first relayCount workers of x can be relays.
+func (rp *reductionPlanner) assignGroups(x *api.Exchange, relayCount int) {
+	size, end := rp.groupSize, uint32(rp.job.Recipe.MicroBatches)
 	x.Groups = nil
 	for _, n := range division.Groups(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.NodeFromProto(s) }), size) {
 		g := &api.Group{Low: uint32(n.Low), High: uint32(n.High)}
-		for range x.Owners { // the owners, which come first, get the last turn
+		// Assign relays round-robin. The chunk owners are first in the list and
+		// already have work, so they are used last.
+		for range x.Owners {
 			turn := int(x.Owners)*(1+len(x.Groups)) + len(g.Relays)
-			g.Relays = append(g.Relays, uint32(turn%relays))
+			g.Relays = append(g.Relays, uint32(turn%relayCount))
 		}
 		x.Groups = append(x.Groups, g)
 	}
@@ -40,14 +46,16 @@ func (o *owners) group(x *api.Exchange, relays int) {
 			rest = append(rest, uint32(i))
 		}
 	}
-	// Workers that compute nothing serve each other, because those that compute may be few.
+	// Workers without micro-batches form their own groups and forward the
+	// gradient to each other, because the computing workers may be too few for
+	// that.
 	for receivers := range slices.Chunk(rest, size) {
 		g := &api.Group{Low: end, High: end, Receivers: receivers}
-		able := lists.Where(receivers, func(i uint32) bool { return o.relays(x.Workers[i].Id) })
+		reducers := lists.Where(receivers, func(i uint32) bool { return rp.canRelay(x.Workers[i].Id) })
 		for owner := range x.Owners {
 			relay := owner
-			if 2*len(able) > len(receivers) {
-				relay = able[int(owner)%len(able)]
+			if 2*len(reducers) > len(receivers) {
+				relay = reducers[int(owner)%len(reducers)]
 			}
 			g.Relays = append(g.Relays, relay)
 		}
@@ -55,13 +63,15 @@ func (o *owners) group(x *api.Exchange, relays int) {
 	}
 }
 
-// relays reports whether a worker has the port and the link to add and pass on others' chunks.
-func (o *owners) relays(id string) bool {
-	return o.reach.port(id) == division.Dialable && !o.pool.hasSlowLink(id)
+// canRelay reports whether a worker can sum and forward other workers' chunks:
+// it must accept connections, and its link must not be slow.
+func (rp *reductionPlanner) canRelay(id string) bool {
+	return rp.connectivity.reachabilityOf(id) == division.Dialable && !rp.pool.hasSlowLink(id)
 }
 
-// addingPeers returns the workers that add chunks in an exchange. One may come several times.
-func addingPeers(x *api.Exchange) (all []*api.Peer) {
+// reducingPeers returns the workers that sum chunks in the all-reduce x, as
+// owners or as relays. A worker may appear more than once.
+func reducingPeers(x *api.Exchange) (all []*api.Peer) {
 	all = append(all, x.GetWorkers()[:x.GetOwners()]...)
 	for _, g := range x.GetGroups() {
 		for _, i := range g.Relays {

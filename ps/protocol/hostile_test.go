@@ -160,15 +160,15 @@ func checkBounds(t *testing.T, m *Machine) {
 	if len(m.workers) > maxWorkers || len(m.cfg.Quarantined) > maxWorkers {
 		t.Errorf("%d workers, %d quarantined", len(m.workers), len(m.cfg.Quarantined))
 	}
-	if m.lead == nil {
+	if m.leader == nil {
 		return
 	}
-	if c := m.lead.collect; c != nil {
-		if most := (len(m.workers) + 1) * 2 * m.job.Recipe.MicroBatches; len(c.parts)+len(c.copies)+len(c.nodes) > most {
-			t.Errorf("%d parts, %d copies and %d nodes of %d workers", len(c.parts), len(c.copies), len(c.nodes), len(m.workers))
+	if c := m.leader.results; c != nil {
+		if most := (len(m.workers) + 1) * 2 * m.job.Recipe.MicroBatches; len(c.incomplete)+len(c.redundantCopies)+len(c.accepted) > most {
+			t.Errorf("%d parts, %d copies and %d nodes of %d workers", len(c.incomplete), len(c.redundantCopies), len(c.accepted), len(m.workers))
 		}
 	}
-	if n := len(m.lead.log.checkpoints); n > m.job.Sequence.Len() {
+	if n := len(m.leader.proposer.checkpointHashesByStep); n > m.job.Sequence.Len() {
 		t.Errorf("checkpoints of %d steps", n)
 	}
 }

@@ -19,36 +19,72 @@ import (
 	"convoy/ps/wire"
 )
 
-// Publication waits if it is this far ahead of the commits.
+// Training runs ahead of Raft's commits, so that no step waits for a disk.
+// These two limits make the leader stop publishing gradients if the commits
+// fall too far behind.
 const (
-	maxUncommitted = 64 // steps
-	maxCommitLag   = time.Second
+	// maxUncommittedSteps is how many published steps may be uncommitted. It
+	// bounds the ledger rows that replicas keep in memory.
+	maxUncommittedSteps = 64
+	// maxCommitLag is how long the oldest published step may stay uncommitted.
+	// It bounds how far a job with slow steps runs ahead of what users see.
+	maxCommitLag = time.Second
 )
 
-// leader runs the steps of a job while its replica leads. It owns their order: adopt the
-// most advanced state, collect the results of a step, publish its gradient by the receipt
-// rule, apply it, propose the steps that a quorum holds. Its parts decide the rest.
+// leader runs the training steps of one job while its replica is the Raft
+// leader. It owns the order of the work:
+//
+//  1. After an election, recover the most advanced training state from a quorum
+//     (state_recovery.go).
+//  2. Collect the workers' partial gradients for the current step, and sum
+//     them.
+//  3. Publish the gradient once a quorum holds the previous one (mayPublish).
+//  4. Apply the gradient to this replica's training state.
+//  5. Propose the steps that a quorum holds to Raft (proposer.go).
+//
+// All other decisions belong to the components in its fields. A component gets
+// what it needs as arguments or through a small interface, and has no pointer
+// to the leader or to the Machine.
+//
+// A Machine creates a new leader for each term, and only the Machine's
+// goroutine uses it. Invariants: nothing is published or proposed before
+// recovery is done, and at most one step is in progress.
 type leader struct {
-	m        *Machine
-	adoption adoption
-	receipts receipts
-	live     liveness
-	schedule scheduler
-	collect  *collection // partials of the current step; nil before the first, and stale until begin
-	owners   owners
-	checks   crosscheck
-	fan      fanout
-	log      proposals
-	watch    stopwatch
-	clock    workClock
+	machine   *Machine
+	recovery  stateRecovery
+	acks      replicaAcks
+	liveness  livenessTracker
+	scheduler scheduler
+	// results collects the workers' partial gradients. It is nil before the
+	// first step, and belongs to the previous step until beginStep replaces it.
+	results    *stepResults
+	reduction  reductionPlanner
+	redundancy redundantWork
+	broadcast  gradientBroadcast
+	proposer   logProposer
+	profiler   stepProfiler
+	workClock  workClock
 
-	phase       stepPhase
-	gradient    *state.Gradient // the current step's gradient; nil in phaseCollecting
-	predictions []*node         // the results from which metrics will be computed; nil except in phaseNeedsMetrics
-	allReduce   bool            // ready came from an all-reduce, so only its row is published
-	addedBy     string          // the reduction method last reported in the job's log
-	headAt      time.Duration   // when the last head (the leader's heartbeat) was sent
-	movedAt     time.Duration   // when the step began, or a new chunk last arrived
+	phase stepPhase
+	// gradient is the current step's complete gradient. It is nil in
+	// phaseCollecting.
+	gradient *state.Gradient
+	// predictions are the workers' per-example outputs, from which an
+	// evaluation's metrics will be computed. They are nil except in
+	// phaseNeedsMetrics.
+	predictions []*blockResult
+	// gradientWasAllReduced is true if the workers have already distributed the
+	// current gradient by all-reduce, so that the leader publishes only the
+	// step's ledger row.
+	gradientWasAllReduced bool
+	// reductionSummary is the description of who sums the gradients that was
+	// last written to the job's log.
+	reductionSummary string
+	// heartbeatSentAt is when the leader sent its last heartbeat.
+	heartbeatSentAt time.Duration
+	// lastProgressAt is when the current step began, or when the leader last
+	// received a new chunk of a partial gradient for it.
+	lastProgressAt time.Duration
 }
 
 // stepPhase says how far the leader is with the current step. A step passes through the phases in
@@ -56,14 +92,16 @@ type leader struct {
 type stepPhase int
 
 const (
-	// phaseCollecting waits for the workers' results.
+	// phaseCollecting waits for the workers' partial gradients or evaluation
+	// results.
 	phaseCollecting stepPhase = iota
 	// phaseNeedsMetrics has all predictions of an evaluation, and has not yet asked for their metrics.
 	phaseNeedsMetrics
 	// phaseComputingMetrics waits for the event MetricsComputed. Invalid predictions lead back to
 	// phaseCollecting.
 	phaseComputingMetrics
-	// phaseReady has the complete gradient and its ledger row, and waits until it may publish them.
+	// phaseReady has the step's complete gradient and its ledger row, and waits
+	// until mayPublish allows their broadcast.
 	phaseReady
 	// phasePublished has sent the gradient. The next event applies it to this replica's state.
 	phasePublished
@@ -80,46 +118,48 @@ func (l *leader) setPhase(phase stepPhase, g *state.Gradient) {
 	l.phase, l.gradient, l.predictions = phase, g, nil
 }
 
+// newLeader builds the leader role and its components for the term that m has
+// just won.
 func newLeader(m *Machine) *leader {
 	l := &leader{
-		m: m, movedAt: m.out.Now, addedBy: addedByLeader,
-		adoption: newAdoption(m.out.Now), receipts: newReceipts(&m.members, m.cfg.rules),
+		machine: m, lastProgressAt: m.out.Now, reductionSummary: leaderSumsSummary,
+		recovery: newStateRecovery(m.out.Now), acks: newReplicaAcks(&m.members, m.cfg.mutations),
 	}
-	l.live = liveness{out: &m.out, silence: m.cfg.WorkerTimeout, noQueues: m.cfg.rules.noQueues}
-	l.fan = fanout{out: &m.out, live: &l.live}
-	l.log = proposals{
-		out: &m.out, job: m.job, members: &m.members, receipts: &l.receipts, rules: m.cfg.rules,
-		checkpoints: map[uint64]map[string]string{},
+	l.liveness = livenessTracker{out: &m.out, workerTimeout: m.cfg.WorkerTimeout, ignoreQueueingDelay: m.cfg.mutations.ignoreQueueingDelay}
+	l.broadcast = gradientBroadcast{out: &m.out, traffic: &l.liveness}
+	l.proposer = logProposer{
+		out: &m.out, job: m.job, members: &m.members, acks: &l.acks, mutations: m.cfg.mutations,
+		checkpointHashesByStep: map[uint64]map[string]string{},
 	}
-	l.schedule = scheduler{
-		out: &m.out, job: m.job, submit: m.record.Submit, measuring: m.record.Measuring,
+	l.scheduler = scheduler{
+		out: &m.out, job: m.job, submission: m.record.Submit, metricsMode: m.record.Measuring,
 		members: &m.members, workers: m.workers, quarantine: m.cfg.Quarantined,
-		profiles: m.cfg.Profiles, versions: m.cfg.LastPlanVersion,
-		live: &l.live, lastSent: l.fan.lastSent, forms: func() *state.Forms { return m.keeper.Forms() },
-		reach:      reach{out: &m.out, workers: m.workers, ports: map[string]*verdict{}},
-		prober:     l.newProber(),
-		reassigned: map[string]string{}, waited: map[string]time.Duration{}, noted: map[string]selection.Reason{},
+		profiles: m.cfg.Profiles, lastPlanVersion: m.cfg.LastPlanVersion,
+		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.Forms { return m.trainState.Forms() },
+		connectivity:             connectivity{out: &m.out, workers: m.workers, byWorker: map[string]*peerReachability{}},
+		prober:                   l.newProber(),
+		reassignmentTextByWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.Reason{},
 	}
-	l.owners = owners{
+	l.reduction = reductionPlanner{
 		out: &m.out, job: m.job, members: &m.members, workers: m.workers,
 		policy: m.allReducePolicy(), groupSize: m.cfg.GroupSize, chunkFloats: m.cfg.ChunkFloats,
-		pool: &l.schedule, reach: &l.schedule.reach,
+		pool: &l.scheduler, connectivity: &l.scheduler.connectivity,
 	}
-	l.checks = crosscheck{out: &m.out, schedule: &l.schedule, auditShare: m.record.Submit.Audit, seed: m.job.Recipe.Seed}
-	l.schedule.renumber()
-	m.out.Log(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.before))
+	l.redundancy = redundantWork{out: &m.out, scheduler: &l.scheduler, auditFraction: m.record.Submit.Audit, seed: m.job.Recipe.Seed}
+	l.scheduler.takeNewPlanVersion()
+	m.out.Log(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.previousLeaderID))
 	return l
 }
 
-func (l *leader) newProber() prober {
-	m := l.m
-	return prober{
+func (l *leader) newProber() bandwidthProber {
+	m := l.machine
+	return bandwidthProber{
 		out: &m.out, workers: m.workers, profiles: m.cfg.Profiles,
 		messageFloats: min(m.cfg.ChunkFloats, wire.BurstMessageFloats),
-		links:         links{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, own: m.cfg.Addresses},
-		bursts: bursts{
-			out: &m.out, known: m.workers, live: &l.live, number: uint64(m.out.Now),
-			step: func() int { return m.keeper.Step() }, reconnect: m.connect,
+		links:         linkTable{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, leaderAddresses: m.cfg.Addresses},
+		probes: bandwidthProbes{
+			out: &m.out, workers: m.workers, liveness: &l.liveness, lastBurstID: uint64(m.out.Now),
+			currentStep: func() int { return m.trainState.Step() }, reconnect: m.updateDirectConnections,
 		},
 	}
 }
@@ -127,109 +167,128 @@ func (l *leader) newProber() prober {
 // membersChanged forgets the reports of replicas that have left the cluster. Steps published under
 // the old voters are proposed only once a quorum of the new voters holds them.
 func (l *leader) membersChanged() {
-	l.receipts.forgetOthers()
-	l.adoption.forgetOthers(&l.m.members)
-	l.log.forgetOthers()
+	l.acks.dropNonVoters()
+	l.recovery.dropNonVoters(&l.machine.members)
+	l.proposer.dropNonVoters()
 }
 
+// tick does the leader's periodic work: heartbeats, failure detection,
+// bandwidth probes, retransmissions and backup requests for stragglers.
 func (l *leader) tick() {
-	if l.m.keeper == nil {
+	if l.machine.trainState == nil {
 		return
 	}
-	if !l.adoption.done {
-		l.askHeld()
+	if !l.recovery.done {
+		l.queryVoters()
 		return
 	}
-	if l.m.out.Now-l.headAt >= headEvery {
-		l.sendHead()
+	if l.machine.out.Now-l.heartbeatSentAt >= leaderHeartbeatInterval {
+		l.sendHeartbeat()
 	}
-	if !l.m.running() {
+	if !l.machine.isRunning() {
 		return
 	}
 	l.replan()
-	l.schedule.tickProbes()
-	l.fan.push(l)
-	if !l.resting() && l.collecting() {
-		l.schedule.retransmit(l.checks.due)
-		l.speculate()
+	l.scheduler.tickProbes()
+	l.broadcast.sendWithinWindow(l)
+	if !l.isDrainingForPause() && l.isCollecting() {
+		l.scheduler.requestLostResults(l.redundancy.blocksOwedBy)
+		l.speculateOnStragglers()
 	}
 }
 
-// replan replaces the plan within a step if workers or their connections have come or gone.
+// replan replaces the work plan in the middle of a step if workers have joined
+// or failed, or their direct connections have changed.
+//
+// This is where the death of a worker is handled. Once the failure detector
+// declares the worker failed, the scheduler divides the micro-batches among the
+// remaining workers, and replanReduction sends them the new plan. Partial
+// gradients that the leader already has stay valid, unless the step uses
+// all-reduce, which starts again.
 func (l *leader) replan() {
-	s := &l.schedule
-	changed := s.reach.review(connectivityContext{
-		exchange: s.plan.exchange, place: s.plan.place, assigned: s.plan.assigned,
-		followers: l.receipts.listeners(l.m.out.Now), trafficStopped: l.live.still(stoppedAfter),
+	s := &l.scheduler
+	changed := s.connectivity.update(connectivityContext{
+		exchange: s.plan.exchange, exchangeIndexByWorker: s.plan.exchangeIndexByWorker, assigned: s.plan.assigned,
+		followers: l.acks.activeFollowers(l.machine.out.Now), trafficStopped: l.liveness.noTrafficFor(trafficStoppedTimeout),
 	})
 	connectivityChanged := changed && s.plan.version > 0
-	s.replan(l.m.keeper.Step(), int(l.m.record.Committed))
-	lostReducer := func() bool { return l.owners.lost(s.plan.exchange) }
-	lostConnection := func() bool { return connectivityChanged && l.owners.obstructed(s.plan.exchange) }
-	if s.plan.revised || lostReducer() || lostConnection() {
-		l.rearrange()
+	s.replan(l.machine.trainState.Step(), int(l.machine.record.Committed))
+	lostReducer := func() bool { return l.reduction.hasLostReducer(s.plan.exchange) }
+	lostConnection := func() bool { return connectivityChanged && l.reduction.lacksConnection(s.plan.exchange) }
+	if s.plan.needsAnnouncement || lostReducer() || lostConnection() {
+		l.replanReduction()
 	}
 }
 
-// resting reports whether the job is to be paused, and so publishes nothing more. Only steps
-// that were committed and then lost by all replicas are computed again.
-func (l *leader) resting() bool {
-	return l.m.pausing() && !l.m.cfg.rules.noRest && l.m.keeper.Step() >= int(l.m.record.Committed)
+// isDrainingForPause reports whether the job is being paused, so that the
+// leader must publish no new step. It is false while the leader recomputes
+// committed steps whose state all replicas have lost.
+func (l *leader) isDrainingForPause() bool {
+	return l.machine.isPausePending() && !l.machine.cfg.mutations.ignorePause && l.machine.trainState.Step() >= int(l.machine.record.Committed)
 }
 
-// collecting reports whether the keeper's step needs results.
-func (l *leader) collecting() bool {
-	return l.collect != nil && !l.phase.hasUnpublishedGradient() && l.collect.step == l.m.keeper.Step()
+// isCollecting reports whether the leader is waiting for workers' results for
+// the current training state's step.
+func (l *leader) isCollecting() bool {
+	return l.results != nil && !l.phase.hasUnpublishedGradient() && l.results.step == l.machine.trainState.Step()
 }
 
+// advance runs after every event. It completes state recovery, applies the
+// gradient that was just published, moves the current step forward, and
+// proposes the next Raft entry.
 func (l *leader) advance() {
-	defer func() { l.clock.set(l.m.out.Now, l.working()) }()
-	if !l.adoption.done {
-		if l.m.running() {
-			l.m.follow()
+	defer func() { l.workClock.advance(l.machine.out.Now, l.hasWorkInProgress()) }()
+	if !l.recovery.done {
+		if l.machine.isRunning() {
+			l.machine.applyReceivedGradients()
 		}
-		if !l.adopt() {
+		if !l.recoverState() {
 			return
 		}
-		l.sendHead() // replicas answer with their receipts
-		l.invite()
+		// Followers respond to a heartbeat with an ack, which tells the new
+		// leader how many gradients they hold.
+		l.sendHeartbeat()
+		l.inviteWorkers()
 	}
 	if l.phase == phasePublished {
 		g := l.gradient
 		l.setPhase(phaseCollecting, nil)
-		l.m.apply(g)
-		l.m.acknowledge()
+		l.machine.applyGradient(g)
+		l.machine.sendAck()
 	}
-	if l.m.running() && !l.resting() && l.m.goesOn() {
-		l.step()
+	if l.machine.isRunning() && !l.isDrainingForPause() && l.machine.hasNextStep() {
+		l.advanceStep()
 	}
-	l.log.propose(l.m.keeper, l.m.record)
+	l.proposer.proposeNextEntry(l.machine.trainState, l.machine.record)
 }
 
-// step collects, finishes and publishes the gradient of the keeper's step.
-func (l *leader) step() {
-	k := l.m.keeper
-	if l.collect == nil || l.collect.step != k.Step() {
-		l.begin()
+// advanceStep moves the current step through its phases as far as it can: it
+// sums the results once all have arrived, and publishes the gradient once that
+// is allowed.
+func (l *leader) advanceStep() {
+	ts := l.machine.trainState
+	if l.results == nil || l.results.step != ts.Step() {
+		l.beginStep()
 	}
 	if l.phase == phaseCollecting {
 		l.takeExistingGradient()
 	}
-	if l.phase == phaseCollecting && l.log.ending == nil {
-		l.checks.advance(l)
+	if l.phase == phaseCollecting && l.proposer.terminalEntry == nil {
+		l.redundancy.advance(l)
 	}
-	// A check can end the job, so the proposer is asked again.
-	wantsGradient := l.phase == phaseCollecting && l.log.ending == nil
-	if wantsGradient && l.collect.complete(l.collect.root()) && l.checks.settled() {
-		l.finish()
+	// Comparing redundant results may just have ended the job, so look at the
+	// terminal entry again.
+	wantsGradient := l.phase == phaseCollecting && l.proposer.terminalEntry == nil
+	if wantsGradient && l.results.isComplete(l.results.rootBlock()) && l.redundancy.allChecksSettled() {
+		l.reduceResults()
 	}
 	switch l.phase {
 	case phaseCollecting:
-		l.publishPart()
+		l.publishFinishedChunks()
 	case phaseNeedsMetrics:
-		l.measure()
+		l.requestMetrics()
 	case phaseReady:
-		if l.mayPublish() && !l.schedule.holdForProbes() {
+		if l.mayPublish() && !l.scheduler.holdForProbes() {
 			l.publish()
 		}
 	}
@@ -238,238 +297,299 @@ func (l *leader) step() {
 // takeExistingGradient finishes the step without any results if its gradient has already arrived, from
 // the previous leader or from a worker that had received it.
 func (l *leader) takeExistingGradient() {
-	g, err := l.m.keeper.NextGradient()
+	g, err := l.machine.trainState.NextGradient()
 	if err != nil {
-		l.m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
+		l.machine.out.Add(bus.Rejection{Kind: "gradient", Err: err})
 	}
 	if g != nil {
 		l.setPhase(phaseReady, g)
-		l.allReduce = false
+		l.gradientWasAllReduced = false
 	}
 }
 
-// begin starts to collect the keeper's step.
-func (l *leader) begin() {
-	k, before := l.m.keeper, l.collect
-	l.collect = newCollection(l.m.sequence(), k.Step(), k.Form())
-	l.collect.rules, l.collect.allReduce = l.m.cfg.rules, l.allReduces()
-	l.dropParts()
-	l.expectAnswers()
-	l.collect.unit, l.collect.bf16 = l.m.job.Recipe.Unit(), l.m.job.Recipe.BFloat16()
+// beginStep discards the previous step's results, and prepares all components
+// for the step of the current training state.
+func (l *leader) beginStep() {
+	ts, before := l.machine.trainState, l.results
+	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.Form())
+	l.results.mutations, l.results.usesAllReduce = l.machine.cfg.mutations, l.usesAllReduce()
+	l.dropReducedChunks()
+	l.expectPredictions()
+	l.results.minBlockMicroBatches, l.results.roundToBFloat16 = l.machine.job.Recipe.Unit(), l.machine.job.Recipe.BFloat16()
 	if before != nil {
-		l.collect.speed = before.speed
+		l.results.bytesPerSecond = before.bytesPerSecond
 		before.release()
 	}
 	l.setPhase(phaseCollecting, nil)
-	l.movedAt = l.m.out.Now
-	l.live.begin()
-	l.schedule.begin(l.collect)
-	l.checks.begin(l.collect, l.schedule.plan.assigned)
-	if l.collect.seq.Stop > 0 {
-		l.sendHead() // workers have begun a training step
+	l.lastProgressAt = l.machine.out.Now
+	l.liveness.beginStep()
+	l.scheduler.beginStep(l.results)
+	l.redundancy.beginStep(l.results, l.scheduler.plan.assigned)
+	if l.results.sequence.Stop > 0 {
+		// The job stops early, but the workers have already begun the next
+		// training step. The heartbeat tells them to compute the final test
+		// instead.
+		l.sendHeartbeat()
 	}
 }
 
-// finish reduces the results to the step's gradient, unless the outcome is in doubt.
-func (l *leader) finish() {
-	k := l.m.keeper
-	total, shares := l.collect.total()
+// reduceResults turns the complete set of workers' results into the step's
+// gradient and ledger row, and enters phaseReady. It stays in phaseCollecting
+// if the all-reduce is unfinished, if a value is not finite, or if a recomputed
+// step differs from the Raft log.
+func (l *leader) reduceResults() {
+	ts := l.machine.trainState
+	total, shares := l.results.total()
 	var g *state.Gradient
-	if l.collect.allReduce {
-		g = l.gather(total, shares)
+	if l.results.usesAllReduce {
+		g = l.assembleAllReducedGradient(total, shares)
 	} else {
-		g = l.add(total)
+		g = l.meanIfFinite(total)
 	}
 	if g == nil {
 		return
 	}
 	row := g.Row
-	row.Chunks = uint32(state.ChunkCount(len(g.Data), l.m.cfg.ChunkFloats))
-	setShares(row, shares)
-	row.Audited = l.checks.agreed()
-	if want, ok := l.inLog(k.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
-		if l.checks.doubt(true) {
-			l.m.out.Log(logs.Event("a step differs from the log", zap.Int("step", k.Step())),
-				"step %d, computed again by %s, differs from the log: other workers compute it too", k.Step(), strings.Join(row.Workers, ", "))
+	row.Chunks = uint32(state.ChunkCount(len(g.Data), l.machine.cfg.ChunkFloats))
+	recordContributions(row, shares)
+	row.Audited = l.redundancy.countAgreed()
+	if want, ok := l.committedChainAfter(ts.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
+		if l.redundancy.recomputeStep(true) {
+			l.machine.out.Log(logs.Event("a step differs from the log", zap.Int("step", ts.Step())),
+				"step %d, computed again by %s, differs from the log: other workers compute it too", ts.Step(), strings.Join(row.Workers, ", "))
 		} else {
-			l.suspect(fmt.Sprintf("two workers' results give chain %x, the log has %s", row.ChainNext, want))
+			l.endJobAsSuspect(fmt.Sprintf("two workers' results give chain %x, the log has %s", row.ChainNext, want))
 		}
 		return
 	}
-	l.schedule.finished()
-	l.timeReady()
+	l.scheduler.finishStep()
+	l.recordGradientReady()
 	l.setPhase(phaseReady, g)
-	l.allReduce = l.collect.allReduce
-	l.takeAnswers(total)
+	l.gradientWasAllReduced = l.results.usesAllReduce
+	l.queuePredictionsForMetrics(total)
 }
 
-// add returns the mean of the results, or nil if it is not finite.
-func (l *leader) add(total *node) *state.Gradient {
-	g, finite := mean(l.m.keeper, total)
+// meanIfFinite returns the mean gradient for the sum of all workers' results.
+// If a value is NaN or infinite, it starts the handling of that fault and
+// returns nil.
+func (l *leader) meanIfFinite(total *blockResult) *state.Gradient {
+	g, finite := meanGradient(l.machine.trainState, total)
 	if !finite {
-		l.notFinite()
+		l.handleNonFiniteResult()
 		return nil
 	}
 	return g
 }
 
-// inLog is c(t+1) by the log, for a step that was committed before its state was lost.
-func (l *leader) inLog(t int) (digest.Sum, bool) {
-	if t >= int(l.m.record.Committed) || l.m.cfg.CommittedChain == nil {
+// committedChainAfter returns the chain hash (the running hash of all
+// gradients) that the Raft log records after step t. It returns false unless
+// step t is committed, which happens only when the leader recomputes a step
+// whose state was lost.
+func (l *leader) committedChainAfter(t int) (digest.Sum, bool) {
+	if t >= int(l.machine.record.Committed) || l.machine.cfg.CommittedChain == nil {
 		return digest.Sum{}, false
 	}
-	return l.m.cfg.CommittedChain(t)
+	return l.machine.cfg.CommittedChain(t)
 }
 
-// mean divides the root by the number of examples and makes a gradient of it. finite reports
-// whether the gradient and the loss are finite.
-func mean(k *state.TrainState, root *node) (g *state.Gradient, finite bool) {
-	length := k.GradientLen(k.Step())
-	if length == 0 { // an evaluation's
-		return &state.Gradient{Row: k.NewRow(nil, root.sums)}, !nonFinite(root.sums.Loss)
+// meanGradient divides root, the sum of all partial gradients, by the number of
+// examples, and returns the gradient with its ledger row. finite reports
+// whether the gradient and the loss are free of NaN and infinity.
+func meanGradient(ts *state.TrainState, root *blockResult) (g *state.Gradient, finite bool) {
+	length := ts.GradientLen(ts.Step())
+	if length == 0 { // An evaluation step has a ledger row, but no gradient.
+		return &state.Gradient{Row: ts.NewRow(nil, root.lossAndCounts)}, !isNaNOrInf(root.lossAndCounts.Loss)
 	}
 	buffer := floats.GetBuffer(length)
 	g = &state.Gradient{Data: buffer.Floats, Buffer: buffer}
-	g.Row, finite = k.Mean(g.Data, root.write, root.sums)
-	return g, finite && !nonFinite(root.sums.Loss)
+	g.Row, finite = ts.Mean(g.Data, root.writeTo, root.lossAndCounts)
+	return g, finite && !isNaNOrInf(root.lossAndCounts.Loss)
 }
 
-// mayPublish is the receipt rule: a quorum holds the gradient before this one in memory.
-// Publication also waits for commits that lag, and for gradients that are not sent yet.
+// mayPublish reports whether the leader may broadcast the current step's
+// gradient. It enforces the quorum-ack rule: gradient t is published only after
+// a quorum has acknowledged holding gradient t-1 in memory. So a crash of the
+// leader loses at most one step, and no step waits for a disk.
+//
+// Publication also waits while the broadcast queue is full, while the job is
+// ending, and while Raft's commits lag too far behind.
 func (l *leader) mayPublish() bool {
-	t, committed := l.m.keeper.Step(), int(l.m.record.Committed)
-	if (l.receipts.held(t) < t && !l.m.cfg.rules.noReceipt) || l.fan.full() || l.log.ending != nil || l.m.awaitsModel() {
+	t, committed := l.machine.trainState.Step(), int(l.machine.record.Committed)
+	quorumHoldsPrevious := l.acks.gradientsHeldByQuorum(t) >= t || l.machine.cfg.mutations.publishWithoutQuorumAck
+	if !quorumHoldsPrevious || l.broadcast.isQueueFull() {
 		return false
 	}
-	return t < committed || (t-committed < maxUncommitted && l.log.lag() < maxCommitLag)
+	if l.proposer.terminalEntry != nil || l.machine.finalTestAwaitsCheckpoint() {
+		return false
+	}
+	commitsKeepUp := t-committed < maxUncommittedSteps && l.proposer.commitLag() < maxCommitLag
+	return t < committed || commitsKeepUp
 }
 
+// publish broadcasts the current step's gradient and ledger row. It first sends
+// any new work plan, because workers must have the plan for the next step
+// before the gradient lets them start that step.
 func (l *leader) publish() {
-	g, t := l.gradient, l.m.keeper.Step()
+	g, t := l.gradient, l.machine.trainState.Step()
 	l.setPhase(phasePublished, g)
-	l.timeStep()
-	for _, inbox := range l.schedule.inboxes() {
-		l.m.out.SendRow(inbox, g.Row)
+	l.recordStepTiming()
+	for _, inbox := range l.scheduler.rowOnlyInboxes() {
+		l.machine.out.SendRow(inbox, g.Row)
 	}
-	l.schedule.retune(t + 1)
-	if l.schedule.plan.version > 0 {
-		l.arrange(t + 1)
+	l.scheduler.rebalance(t + 1)
+	if l.scheduler.plan.version > 0 {
+		l.planReduction(t + 1)
 	}
-	if l.allReduce {
-		l.fan.close(g.Row)
+	if l.gradientWasAllReduced {
+		l.broadcast.sendRowOnly(g.Row)
 	} else {
-		l.fan.start(g, l)
+		l.broadcast.enqueue(g, l)
 	}
-	l.log.published(t, int(l.m.record.Committed), l.took())
-	l.schedule.published()
-	l.m.out.Add(Continue{})
+	l.proposer.recordPublication(t, int(l.machine.record.Committed), l.takeStepWorkTime())
+	l.scheduler.recordPublication()
+	l.machine.out.Add(Continue{})
 }
 
-// listeners are the processes that take gradients now.
-func (l *leader) listeners() []listener {
-	return append(l.receipts.listeners(l.m.out.Now), l.schedule.listeners()...)
+// gradientReceivers returns the followers and workers that currently subscribe
+// to the job's gradients.
+func (l *leader) gradientReceivers() []gradientReceiver {
+	return append(l.acks.activeFollowers(l.machine.out.Now), l.scheduler.subscribedWorkers()...)
 }
 
-// partial takes a chunk of a worker's result, or returns why it is rejected.
-func (l *leader) partial(msg bus.Message, p *api.Partial) error {
+// handlePartial adds one chunk of a worker's partial gradient to the step's
+// results, and returns the reason if the chunk is rejected.
+//
+// A partial gradient that arrives twice is never added twice. A repeated chunk
+// of the current step is rejected with bus.Duplicate (see
+// stepResults.addChunk), and a chunk of an earlier step with bus.WrongStep.
+func (l *leader) handlePartial(msg bus.Message, p *api.Partial) error {
 	worker := msg.From
-	if err := l.refuse(worker, p, msg.Data); err != nil {
+	if err := l.validatePartial(worker, p, msg.Data); err != nil {
 		return err
 	}
-	count, fresh, err := l.collect.add(l.m.out.Now, worker, p, msg.Data)
+	count, fresh, err := l.results.addChunk(l.machine.out.Now, worker, p, msg.Data)
 	if err != nil {
 		return err
 	}
-	l.collect.hold(worker, tree.Node{Low: int(p.Low), High: int(p.High)}, msg.Buffer)
+	l.results.retainBuffer(worker, tree.Node{Low: int(p.Low), High: int(p.High)}, msg.Buffer)
 	if fresh {
-		l.movedAt = l.m.out.Now
-		l.live.moved(l.m.workers[worker])
-		l.schedule.received(worker, wire.NodeFromProto(p), time.Duration(p.ComputeNanos))
-		l.watch.waitedForData(worker, time.Duration(p.DataNanos))
+		l.lastProgressAt = l.machine.out.Now
+		l.liveness.recordChunkProgress(l.machine.workers[worker])
+		l.scheduler.recordResultChunk(worker, wire.NodeFromProto(p), time.Duration(p.ComputeNanos))
+		l.profiler.recordDataWait(worker, time.Duration(p.DataNanos))
 	} else {
 		err = bus.Duplicate
 	}
-	if !l.collect.allReduce && (!fresh || count%wire.ChunksPerCredit == 0) { // a chunk comes twice if a credit was lost
+	// Send flow-control credit regularly, and for every duplicate: a worker
+	// resends a chunk if its credit was lost.
+	if !l.results.usesAllReduce && (!fresh || count%wire.ChunksPerCredit == 0) {
 		l.sendCredit(worker, &api.Credit{Step: p.Step, Low: p.Low, High: p.High, Chunks: uint32(count)})
 	}
 	return err
 }
 
 func (l *leader) sendCredit(worker string, c *api.Credit) {
-	l.m.out.Send(bus.WorkerInbox(l.m.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
+	l.machine.out.Send(bus.WorkerInbox(l.machine.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
 }
 
-// refuse returns why a worker's result is rejected for the current step, or nil.
-func (l *leader) refuse(worker string, p *api.Partial, data []float32) error {
-	k, w := l.m.keeper, l.m.workers[worker]
-	chain := k.Chain()
-	_, quarantined := l.m.cfg.Quarantined.Has(worker, w)
+// validatePartial returns the reason why a chunk of a worker's partial gradient
+// does not belong to the current step, or nil if it does. The chunk must match
+// the job's recipe, the step number and the chain hash, which together prove
+// that the worker computed it from the leader's training state.
+func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) error {
+	ts, w := l.machine.trainState, l.machine.workers[worker]
+	chain := ts.Chain()
+	_, quarantined := l.machine.cfg.Quarantined.Has(worker, w)
+	acceptsResults := l.results != nil && l.phase != phasePublished && l.results.step == ts.Step()
 	switch {
-	case !bytes.Equal(p.RecipeHash, l.m.job.Hash[:]):
+	case !bytes.Equal(p.RecipeHash, l.machine.job.Hash[:]):
 		return bus.WrongRecipe
-	case l.collect == nil || l.phase == phasePublished || l.collect.step != k.Step() || p.Step != uint64(k.Step()):
+	case !acceptsResults || p.Step != uint64(ts.Step()):
 		return bus.WrongStep
-	case l.collect.seq.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0: // from the training step that the test replaces
+		// After an early stop, the final test takes the number of the next
+		// training step. This result is from that training step.
+	case l.results.sequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
 		return bus.WrongStep
-	case !bytes.Equal(p.Chain, chain[:]) && !l.m.cfg.rules.anyChain:
+	case !bytes.Equal(p.Chain, chain[:]) && !l.machine.cfg.mutations.skipChainCheck:
 		return bus.WrongChain
-	case quarantined || w == nil || l.collect.allReduce && !inOrder(l.owners.senders, worker) || l.schedule.summed > 0 && l.schedule.standsBy(worker):
+	case quarantined || w == nil || l.isExcludedFromSum(worker):
 		return bus.WrongSender
-	case l.collect.allReduce && !l.expects(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
+	case l.results.usesAllReduce && !l.wasAskedFor(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		return bus.Duplicate
 	}
 	return nil
 }
 
-// credit notes how many chunks of a gradient a receiver has.
-func (l *leader) credit(from string, c *api.Credit) {
-	l.live.moved(l.m.workers[from])
-	l.fan.credit(from, c, l)
+// isExcludedFromSum reports whether the current plan has no use for a worker's results: the all-reduce does
+// not list the worker as a sender, or the leader limits its senders and the worker is on standby.
+func (l *leader) isExcludedFromSum(worker string) bool {
+	outsideAllReduce := l.results.usesAllReduce && !containsSorted(l.reduction.senders, worker)
+	beyondSenderLimit := l.scheduler.maxLeaderSumWorkers > 0 && l.scheduler.isOnStandby(worker)
+	return outsideAllReduce || beyondSenderLimit
 }
 
-func (l *leader) acknowledged(a *api.Ack) {
-	l.receipts.add(l.m.out.Now, a)
-	l.log.noteCheckpoint(a)
-	if k := l.m.keeper; l.adoption.done && k != nil && l.phase != phasePublished && int(a.Applied) > k.Step() && !l.m.cfg.rules.noAdoption {
-		l.adoption.reopen(a) // it had not answered in time
+// handleCredit handles a flow-control message in which a receiver reports how
+// many chunks of the broadcast gradient it has.
+func (l *leader) handleCredit(from string, c *api.Credit) {
+	l.liveness.recordChunkProgress(l.machine.workers[from])
+	l.broadcast.handleCredit(from, c, l)
+}
+
+// handleAck records how many gradients and which checkpoint a replica holds. If
+// the replica has applied more steps than the leader, state recovery starts
+// again.
+func (l *leader) handleAck(a *api.Ack) {
+	l.acks.add(l.machine.out.Now, a)
+	l.proposer.recordReplicaCheckpoint(a)
+	ts := l.machine.trainState
+	stateIsSettled := l.recovery.done && ts != nil && l.phase != phasePublished
+	if stateIsSettled && int(a.Applied) > ts.Step() && !l.machine.cfg.mutations.skipStateRecovery {
+		// The replica was not part of the quorum that responded during state
+		// recovery.
+		l.recovery.restart(a)
 	}
 }
 
-// hello answers a worker's hello.
-func (l *leader) hello(id string) {
-	if w := l.m.workers[id]; w != nil && w.HeartbeatAt == l.m.out.Now {
-		l.live.hello(w)
+// handleWorkerHeartbeat feeds a worker's heartbeat to the failure detector, and
+// sends the worker the current work plan if the heartbeat shows that the worker
+// lacks it.
+func (l *leader) handleWorkerHeartbeat(id string) {
+	if w := l.machine.workers[id]; w != nil && w.HeartbeatAt == l.machine.out.Now {
+		l.liveness.observeHeartbeat(w)
 	}
-	if l.m.keeper == nil || !l.adoption.done || !l.m.running() {
+	if l.machine.trainState == nil || !l.recovery.done || !l.machine.isRunning() {
 		return
 	}
 	switch {
-	case !l.schedule.outdated(id) || l.m.cfg.rules.oldVersions:
-	case l.schedule.plan.version == 0:
-		l.schedule.renumber()
+	case !l.scheduler.workerHasNewerPlan(id) || l.machine.cfg.mutations.keepStalePlanVersion:
+	case l.scheduler.plan.version == 0:
+		l.scheduler.takeNewPlanVersion()
 	default:
-		l.rearrange()
+		l.replanReduction()
 	}
-	l.schedule.greet(id, l.m.keeper.Step())
+	l.scheduler.sendPlanIfMissing(id, l.machine.trainState.Step())
 }
 
-// invite asks the workers to join a starting job, instead of waiting for their next hellos.
-func (l *leader) invite() {
-	for id := range sorted(l.m.workers) {
-		l.hello(id)
+// inviteWorkers sends the job's plan to all known workers at once, so that a
+// starting job need not wait for their next heartbeats.
+func (l *leader) inviteWorkers() {
+	for id := range sortedKeys(l.machine.workers) {
+		l.handleWorkerHeartbeat(id)
 	}
 }
 
-func (l *leader) sendHead() {
-	l.headAt = l.m.out.Now
-	chain := l.m.keeper.Chain()
-	head := &api.Head{
-		RecipeHash: l.m.job.Hash[:], Leader: l.m.cfg.Self,
-		Step: uint64(l.m.keeper.Step()), Chain: chain[:], Unsent: uint32(l.fan.unsent(l.m.keeper.Step())), UpNanos: uint64(l.m.out.Now),
-		Plan: l.schedule.plan.version, Committed: l.m.record.Committed, Quarantined: l.m.cfg.Quarantined.list(l.m.workers),
-		StopStep: uint64(l.m.sequence().Stop),
+// sendHeartbeat broadcasts the leader's step, chain hash and plan version.
+// Followers and workers compare them with their own to detect lost messages.
+func (l *leader) sendHeartbeat() {
+	l.heartbeatSentAt = l.machine.out.Now
+	chain := l.machine.trainState.Chain()
+	heartbeat := &api.Head{
+		RecipeHash: l.machine.job.Hash[:], Leader: l.machine.cfg.Self,
+		Step: uint64(l.machine.trainState.Step()), Chain: chain[:], Unsent: uint32(l.broadcast.unsentGradientsBefore(l.machine.trainState.Step())), UpNanos: uint64(l.machine.out.Now),
+		Plan: l.scheduler.plan.version, Committed: l.machine.record.Committed, Quarantined: l.machine.cfg.Quarantined.currentEntries(l.machine.workers),
+		StopStep: uint64(l.machine.stepSequence().Stop),
 	}
-	for _, subject := range append(l.schedule.inboxes(), bus.GradientSubject(l.m.cfg.Cluster, l.m.job.ID)) {
-		l.m.out.Send(subject, &api.Envelope{Body: &api.Envelope_Head{Head: head}})
+	for _, subject := range append(l.scheduler.rowOnlyInboxes(), bus.GradientSubject(l.machine.cfg.Cluster, l.machine.job.ID)) {
+		l.machine.out.Send(subject, &api.Envelope{Body: &api.Envelope_Head{Head: heartbeat}})
 	}
 }

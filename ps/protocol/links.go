@@ -8,58 +8,68 @@ import (
 	"convoy/ps/division"
 )
 
-// leadersHost names the leader's machine among the hosts.
-const leadersHost = "leader's machine"
+// leaderHostName is the key of the leader's own host in the table of links.
+const leaderHostName = "leader's machine"
 
-// links is what the leader knows of the links of a job's machines. Only slow ones are treated
-// differently, and an unknown one counts as fast.
-type links struct {
+// linkTable has the measured network bandwidth of each host in a job. The
+// scheduler treats only slow links specially, and counts an unmeasured link as
+// fast.
+type linkTable struct {
 	byHost  map[string]bandwidth.Link
 	workers Workers
-	own     []netip.Addr // of the leader's machine
+	// leaderAddresses are the IP addresses of the leader's host, by which the
+	// leader recognises workers on the same host.
+	leaderAddresses []netip.Addr
 }
 
-// host names a worker's machine. Workers on one machine share a link.
-func (l *links) host(id string) string {
+// hostOf returns the name of a worker's host, normally its IP address. Workers
+// on one host share one network link.
+func (l *linkTable) hostOf(id string) string {
 	w := l.workers[id]
-	if w.host != "" {
-		return w.host
+	if w.cachedHost != "" {
+		return w.cachedHost
 	}
 	switch at, err := netip.ParseAddrPort(w.Heartbeat.Address); {
-	case !w.Heartbeat.OwnSum, err == nil && (at.Addr().IsLoopback() || slices.Contains(l.own, at.Addr().Unmap())):
-		w.host = leadersHost
+	case !w.Heartbeat.OwnSum, err == nil && (at.Addr().IsLoopback() || slices.Contains(l.leaderAddresses, at.Addr().Unmap())):
+		w.cachedHost = leaderHostName
 	case err == nil:
-		w.host = at.Addr().String()
+		w.cachedHost = at.Addr().String()
 	default:
-		w.host = "machine of " + id
+		w.cachedHost = "machine of " + id
 	}
-	return w.host
+	return w.cachedHost
 }
 
-// local reports whether a worker runs on the leader's machine.
-func (l *links) local(id string) bool { return l.host(id) == leadersHost }
+// isOnLeaderHost reports whether a worker runs on the same host as the leader,
+// so that its messages cross no network link.
+func (l *linkTable) isOnLeaderHost(id string) bool { return l.hostOf(id) == leaderHostName }
 
-// of returns a worker's link, which is zero if it is unknown.
-func (l *links) of(id string) bandwidth.Link { return l.byHost[l.host(id)] }
+// linkOf returns the measured bandwidths of a worker's host, or the zero Link
+// if they are unknown.
+func (l *linkTable) linkOf(id string) bandwidth.Link { return l.byHost[l.hostOf(id)] }
 
-func (l *links) leader() bandwidth.Link { return l.byHost[leadersHost] }
+func (l *linkTable) leaderLink() bandwidth.Link { return l.byHost[leaderHostName] }
 
-// measured reports whether the bandwidth of the fast links is known.
-func (l *links) measured() bool {
-	return min(l.leader().FastLinkRates[bandwidth.Up], l.leader().FastLinkRates[bandwidth.Down]) > 0
+// isFastLinkMeasured reports whether a bandwidth scan has measured the rate of
+// the cluster's fast links in both directions.
+func (l *linkTable) isFastLinkMeasured() bool {
+	return min(l.leaderLink().FastLinkRates[bandwidth.Up], l.leaderLink().FastLinkRates[bandwidth.Down]) > 0
 }
 
-// bestSeconds returns how long a worker's fast link takes for some bytes.
-func (l *links) bestSeconds(bytes float64) division.TransferSeconds {
-	if !l.measured() {
-		return division.TransferSeconds{Up: bytes / wireSpeed, Down: bytes / wireSpeed}
+// fastLinkSeconds returns how long a worker with a fast link needs to upload
+// and to download the given number of bytes.
+func (l *linkTable) fastLinkSeconds(bytes float64) division.TransferSeconds {
+	if !l.isFastLinkMeasured() {
+		return division.TransferSeconds{Up: bytes / defaultBytesPerSecond, Down: bytes / defaultBytesPerSecond}
 	}
-	leader := l.leader().FastLinkRates
+	leader := l.leaderLink().FastLinkRates
 	return division.TransferSeconds{Up: bytes / leader[bandwidth.Down], Down: bytes / leader[bandwidth.Up]}
 }
 
-// slowSeconds returns how long a link takes for some bytes in its slow directions, and zero in the others.
-func slowSeconds(l bandwidth.Link, bytes float64) (seconds division.TransferSeconds) {
+// slowLinkSeconds returns how long a link needs to transfer the given number of
+// bytes in each direction in which it is slow. The time is zero for a direction
+// that is not slow.
+func slowLinkSeconds(l bandwidth.Link, bytes float64) (seconds division.TransferSeconds) {
 	if l.SlowIn(bandwidth.Up) {
 		seconds.Up = bytes / l.Rates[bandwidth.Up]
 	}

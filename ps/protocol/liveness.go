@@ -6,78 +6,105 @@ import (
 	"convoy/ps/wire"
 )
 
-// liveness is the failure detector. It tells workers that are gone from workers whose
-// messages wait in a queue. On a saturated link a false alarm makes things worse: others
-// compute and send the same again. So silence says nothing while chunks still move, and
-// timeouts grow with the measured delay.
-type liveness struct {
-	out      *wire.Outbox
-	silence  time.Duration  // the timeout for a silent worker, before the margin for queueing
-	delay    wire.PeakDelay // the measured queueing delay of hellos
-	noQueues bool           // see rules
+// livenessTracker is the leader's failure detector. It distinguishes workers
+// that have failed from workers whose heartbeats only wait in a network queue.
+// On a saturated link a false alarm makes things worse, because other workers
+// then compute and send the same gradients again. So silence alone is no
+// failure while gradient chunks still move, and all timeouts grow with the
+// measured queueing delay.
+type livenessTracker struct {
+	out *wire.Outbox
+	// workerTimeout is how long a worker may be silent before it is declared
+	// failed, not counting the margin for queueing delay.
+	workerTimeout time.Duration
+	// queueingDelay is the longest time that a recent worker heartbeat has
+	// spent in network queues.
+	queueingDelay wire.PeakDelay
+	// ignoreQueueingDelay is the test mutation that makes all timeouts fixed,
+	// however congested the network is.
+	ignoreQueueingDelay bool
 
-	movedAt       time.Duration // when a chunk last arrived, here or at a worker
-	begun, before time.Duration // when this step began, and the one before it
+	// lastChunkAt is when a gradient chunk last arrived anywhere in the job, at
+	// the leader or at a worker.
+	lastChunkAt           time.Duration
+	stepStartedAt         time.Duration
+	previousStepStartedAt time.Duration
 }
 
-// failureDetector is what other parts of the leader may ask of liveness.
+// failureDetector is the read side of livenessTracker, through which the
+// scheduler asks whether a worker has failed or a timeout has expired.
 type failureDetector interface {
-	gone(w *Worker) bool
-	unheard(w *Worker, limit time.Duration) bool
-	passed(since, limit time.Duration) bool
+	isFailed(w *Worker) bool
+	isSilentFor(w *Worker, limit time.Duration) bool
+	timedOut(since, limit time.Duration) bool
 	trafficMonitor
 }
 
-// trafficMonitor reports whether gradient chunks still move on any of the job's links.
+// trafficMonitor reports whether gradient chunks still move on any of the job's
+// network links.
 type trafficMonitor interface {
-	still(limit time.Duration) bool
+	noTrafficFor(limit time.Duration) bool
 }
 
-func (v *liveness) begin() { v.begun, v.before = v.out.Now, v.begun }
+func (t *livenessTracker) beginStep() {
+	t.stepStartedAt, t.previousStepStartedAt = t.out.Now, t.stepStartedAt
+}
 
-// hello takes what a worker's last hello shows of the links.
-func (v *liveness) hello(w *Worker) {
-	if v.noQueues {
+// observeHeartbeat learns from a worker's latest heartbeat how congested the
+// network is, and whether the worker is still receiving chunks.
+func (t *livenessTracker) observeHeartbeat(w *Worker) {
+	if t.ignoreQueueingDelay {
 		return
 	}
-	v.delay.Add(v.out.Now, w.clock.Measure(v.out, w.Heartbeat.UpNanos))
-	if w.receiving {
-		v.movedAt = v.out.Now
+	t.queueingDelay.Add(t.out.Now, w.heartbeatDelayMeter.Measure(t.out, w.Heartbeat.UpNanos))
+	if w.isReceivingChunks {
+		t.lastChunkAt = t.out.Now
 	}
 }
 
-// moved notes that a worker has sent or acknowledged a chunk. w is nil for a replica.
-func (v *liveness) moved(w *Worker) {
-	v.movedAt = v.out.Now
+// recordChunkProgress records that a process has sent or acknowledged a
+// gradient chunk. If the process is a worker, that also proves it alive. w is
+// nil for a replica.
+func (t *livenessTracker) recordChunkProgress(w *Worker) {
+	t.lastChunkAt = t.out.Now
 	if w != nil {
-		w.heard, w.caughtUp, w.gone = v.out.Now, v.out.Now, false
+		w.lastChunkAt, w.caughtUpAt, w.declaredFailed = t.out.Now, t.out.Now, false
 	}
 }
 
-// passed reports whether more than limit has passed since some time, beyond what queues
-// explain. A queue empties in every step, so a much longer delay was an outage.
-func (v *liveness) passed(since, limit time.Duration) bool {
-	step := max(v.begun-v.before, v.movedAt-v.begun)
-	margin := min(v.delay.TimeoutMargin(v.out.Now), wire.StallTimeout+2*step)
-	if margin < lateFloor { // every limit allows for a busy machine
+// timedOut reports whether more than limit has elapsed since the given time,
+// after allowing for queueing delay. The allowance is capped at about two
+// steps: the queues empty in every step, so a much longer delay must have been
+// an outage.
+func (t *livenessTracker) timedOut(since, limit time.Duration) bool {
+	step := max(t.stepStartedAt-t.previousStepStartedAt, t.lastChunkAt-t.stepStartedAt)
+	margin := min(t.queueingDelay.TimeoutMargin(t.out.Now), wire.StallTimeout+2*step)
+	// Every timeout already allows for the small delays of a busy machine.
+	if margin < minStragglerTimeout {
 		margin = 0
 	}
-	return v.out.Now-since > limit+margin
+	return t.out.Now-since > limit+margin
 }
 
-// still reports whether no chunk has moved for some time.
-func (v *liveness) still(limit time.Duration) bool { return v.noQueues || v.passed(v.movedAt, limit) }
-
-// unheard reports whether nothing has come from a worker for some time.
-func (v *liveness) unheard(w *Worker, limit time.Duration) bool {
-	return v.passed(max(w.HeartbeatAt, w.heard), limit)
+// noTrafficFor reports whether no gradient chunk has moved on any link for
+// longer than limit.
+func (t *livenessTracker) noTrafficFor(limit time.Duration) bool {
+	return t.ignoreQueueingDelay || t.timedOut(t.lastChunkAt, limit)
 }
 
-// gone reports whether a worker is silent although the links are idle, or was silent for a
-// whole step. It stays gone until it is heard again.
-func (v *liveness) gone(w *Worker) bool {
-	if v.unheard(w, v.silence) && (v.still(v.silence) || max(w.HeartbeatAt, w.heard) < v.before) {
-		w.gone = true
+// isSilentFor reports whether neither a heartbeat nor a chunk has arrived from
+// a worker for longer than limit.
+func (t *livenessTracker) isSilentFor(w *Worker, limit time.Duration) bool {
+	return t.timedOut(max(w.HeartbeatAt, w.lastChunkAt), limit)
+}
+
+// isFailed reports whether a worker counts as failed: it has been silent for
+// the worker timeout although the network is idle, or it has been silent for a
+// whole step. isFailed stores that decision in w, where it stays until the
+// worker is heard again.
+func (t *livenessTracker) isFailed(w *Worker) bool {
+	if t.isSilentFor(w, t.workerTimeout) && (t.noTrafficFor(t.workerTimeout) || max(w.HeartbeatAt, w.lastChunkAt) < t.previousStepStartedAt) {
+		w.declaredFailed = true
 	}
-	return w.gone
+	return w.declaredFailed
 }

@@ -19,51 +19,84 @@ import (
 	"convoy/ps/wire"
 )
 
-// Timing of the protocol. Package wire has what workers must agree on.
+// These intervals and timeouts concern only the replicas. Package wire has
+// those on which replicas and workers must agree.
 const (
-	headEvery    = 100 * time.Millisecond
-	quietAfter   = 500 * time.Millisecond // without a head, a follower asks over gRPC
-	retryAfter   = 200 * time.Millisecond
-	stalledAfter = time.Second     // the fan-out no longer waits for a receiver without progress
-	behindAfter  = 2 * time.Second // a worker that does not catch up gets no blocks
+	// leaderHeartbeatInterval is the time between two heartbeats of the leader.
+	// A heartbeat carries the leader's step, so the interval also bounds how
+	// long a lost gradient goes unnoticed.
+	leaderHeartbeatInterval = 100 * time.Millisecond
+	// leaderSilenceTimeout is how long a follower may hear nothing from the
+	// leader on the message bus before it polls the leader over gRPC. Five
+	// missed heartbeats are unlikely to be chance losses.
+	leaderSilenceTimeout = 500 * time.Millisecond
+	// retryInterval is the pause before a replica repeats a status query or a
+	// failed Raft proposal. It keeps a fail-over short without flooding an
+	// unreachable peer.
+	retryInterval = 200 * time.Millisecond
+	// receiverStallTimeout is how long the gradient broadcast waits for a
+	// receiver that acknowledges nothing. After that the broadcast continues
+	// without the receiver, so that one stuck process cannot stop the job.
+	receiverStallTimeout = time.Second
+	// workerLagTimeout is how long a worker may stay behind the leader's step
+	// before it gets no more micro-batches. It leaves the worker time to fetch
+	// a lost gradient.
+	workerLagTimeout = 2 * time.Second
 )
 
-// MachineConfig sets up a Machine.
+// MachineConfig has the settings of a Machine, and the data that all jobs on
+// one replica share.
 type MachineConfig struct {
-	Cluster     string
-	Self        string   // replica id
-	Voters      []string // replica ids that count towards the quorum
-	Joining     []string // replica ids that follow, and do not count yet
-	ChunkFloats int      // floats per chunk on the wire; 0 means state.ChunkFloats
-	// AllReduceMinFloats is the threshold for all-reduce, as the number of floats in a step's
-	// partials; 0 means 1.5 MB of them.
+	// Cluster is the cluster's name, which prefixes all message bus subjects.
+	Cluster string
+	// Self is this replica's Raft server ID.
+	Self string
+	// Voters are the IDs of the replicas that count towards a quorum.
+	Voters []string
+	// Joining are the IDs of the non-voting replicas, which receive gradients
+	// but do not count towards a quorum.
+	Joining []string
+	// ChunkFloats is the number of gradient values in one message. Zero means
+	// state.ChunkFloats.
+	ChunkFloats int
+	// AllReduceMinFloats is the number of floats, in all partial gradients of a
+	// step together, from which the workers use all-reduce instead of sending
+	// their gradients to the leader. Zero means 1.5 MB of floats.
 	AllReduceMinFloats int
-	// GroupSize is the most partials that one relay of a large all-reduce adds; 0 means 32.
+	// GroupSize is the maximum number of partial gradients that one relay
+	// worker sums in a hierarchical all-reduce. Zero means 32.
 	GroupSize int
-	// WorkerTimeout is how long a worker may be silent before others get its blocks; 0 means
-	// 300 ms.
+	// WorkerTimeout is how long a worker may be silent before its micro-batches
+	// are reassigned to other workers. Zero means 300 ms.
 	WorkerTimeout time.Duration
-	// Quarantined are the workers that compute wrongly. The replica keeps them from one job
-	// to the next. Nil begins with none.
+	// Quarantined lists the workers that were caught computing wrong results.
+	// All jobs of the replica share the list. Nil starts an empty list.
 	Quarantined Quarantine
-	// Profiles has what the replica has measured of workers, for any job. Nil begins with nothing.
+	// Profiles has the worker speeds and link bandwidths that any job on this
+	// replica has measured. Nil starts without measurements.
 	Profiles *Profiles
-	// Addresses are those of the replica's machine. Workers at them need no link.
+	// Addresses are the IP addresses of this replica's host. A worker with one
+	// of these addresses runs on the same host, so no network link lies between
+	// it and the replica.
 	Addresses []netip.Addr
-	// LastPlanVersion is the version of the newest plan that this replica has made, for any job: a plan
-	// is replaced by one with a higher version. Nil begins at 0.
+	// LastPlanVersion points to the highest version of any work plan that this
+	// replica has issued. All jobs share the counter, because a worker replaces
+	// its plan only with one of a higher version. Nil starts a new counter at
+	// 0.
 	LastPlanVersion *uint64
-	// CommittedChain returns c(t+1) as the log has it. It is for steps that were committed and whose
-	// state was then lost.
+	// CommittedChain returns the chain hash (the running hash of all gradients)
+	// that the Raft log records after step t. The leader uses it to verify a
+	// committed step that it must recompute because all replicas have lost the
+	// resulting state.
 	CommittedChain func(t int) (digest.Sum, bool)
 
-	rules rules
+	mutations mutations
 }
 
 func (c *MachineConfig) setDefaults() {
 	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.ChunkFloats)
-	c.AllReduceMinFloats = cmp.Or(c.AllReduceMinFloats, allReduceFrom)
-	c.GroupSize = cmp.Or(c.GroupSize, groupSize)
+	c.AllReduceMinFloats = cmp.Or(c.AllReduceMinFloats, defaultAllReduceMinFloats)
+	c.GroupSize = cmp.Or(c.GroupSize, defaultGroupSize)
 	c.WorkerTimeout = cmp.Or(c.WorkerTimeout, 300*time.Millisecond)
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
@@ -76,44 +109,79 @@ func (c *MachineConfig) setDefaults() {
 	}
 }
 
-// Machine is a replica's part in one job. It keeps the state, and leads the steps while its
-// replica leads the Raft group.
+// Machine is the state machine of one job on one replica. It holds the job's
+// training state and applies the leader's gradients to it. While its replica is
+// the Raft leader, it also leads the job's training steps.
+//
+// A Machine does no I/O and is not safe for concurrent use. The event loop of
+// package ps owns it, passes it every event through Step, and carries out the
+// returned actions.
+//
+// Invariants: leader is non-nil exactly between the events BecameLeader and
+// BecameFollower. The training state changes only by applying a verified
+// gradient, or by restoring a snapshot from another replica.
 type Machine struct {
-	cfg    MachineConfig
-	job    *state.Job
+	cfg MachineConfig
+	job *state.Job
+	// record is the job's current record in the Raft FSM.
 	record *api.JobRecord
-	keeper *state.TrainState // nil until Prepared
+	// trainState holds the parameters and optimizer state. It is nil until the
+	// event StatePrepared.
+	trainState *state.TrainState
 
+	// out collects the actions of the current event. It also holds the current
+	// time and Raft term.
 	out     wire.Outbox
-	members members
-	leader  string  // the current leader's replica id, "" if there is none
-	before  string  // the other replica that led last, "" if unknown
-	lead    *leader // nil unless this replica leads
+	members membership
+	// leaderID is the replica ID of the current Raft leader, or "" if there is
+	// none.
+	leaderID string
+	// previousLeaderID is the last other replica that was the Raft leader, or
+	// "" if unknown. Only the job's log uses it.
+	previousLeaderID string
+	// leader holds all state of the leader role. It is nil on a follower.
+	leader *leader
 
-	headAt    time.Duration // when the leader was last heard of on the bus
-	headStep  int           // the number of gradients that the leader reports as sent
-	headClock wire.QueueDelayMeter
-	headDelay wire.PeakDelay
-	askedAt   time.Duration
-	repair    repair
-	saves     saves
-	workers   Workers
-	figures   TrainingMetrics
-	peers     []mesh.Peer // workers with direct connections
-	bytesIn   uint64      // bytes received over direct connections, as of the last Tick
+	// leaderHeardAt is when this follower last received a heartbeat or a
+	// gradient chunk from the leader over the message bus.
+	leaderHeardAt time.Duration
+	// leaderStep is the number of gradients that the leader reports as sent. A
+	// follower that has applied fewer has missed a gradient.
+	leaderStep int
+	// leaderDelayMeter measures how long each of the leader's heartbeats has
+	// waited in network queues.
+	leaderDelayMeter wire.QueueDelayMeter
+	// leaderPeakDelay is the highest recent queueing delay of the leader's
+	// heartbeats. It extends leaderSilenceTimeout on a congested network.
+	leaderPeakDelay wire.PeakDelay
+	// leaderPolledAt is when this follower last asked the leader for its step
+	// over gRPC.
+	leaderPolledAt time.Duration
+	catchUp        catchUpState
+	checkpoints    checkpointQueue
+	workers        Workers
+	metrics        TrainingMetrics
+	// directPeers are the workers to which this replica keeps direct TCP
+	// connections.
+	directPeers []mesh.Peer
+	// directBytesReceived is the total number of bytes received over direct
+	// connections, as of the last Tick.
+	directBytesReceived uint64
 }
 
-// NewMachine returns the machine of a job whose record is in the log.
+// NewMachine returns the state machine for a job that the Raft log has
+// admitted. The machine starts as a follower without a training state.
 func NewMachine(cfg MachineConfig, j *state.Job, record *api.JobRecord) *Machine {
 	cfg.setDefaults()
 	return &Machine{
 		cfg: cfg, job: j, record: record, workers: Workers{},
-		members: members{self: cfg.Self, voters: cfg.Voters, joining: cfg.Joining},
+		members: membership{selfID: cfg.Self, voters: cfg.Voters, nonVoters: cfg.Joining},
 		out:     wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self, Job: j.ID},
 	}
 }
 
-// Step takes one event. now is the time since any fixed start.
+// Step handles one event and returns the actions that the caller must carry
+// out, in order. now is a monotonic time since any fixed start.
 func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	m.out.Begin(now)
 	switch ev := ev.(type) {
@@ -121,157 +189,171 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.tick(ev.Received)
 	case Continue:
 	case Received:
-		m.received(ev.Message)
+		m.receiveMessage(ev.Message)
 	case StatePrepared:
-		m.keeper = ev.TrainState
-		m.keeper.CacheFactorProducts()
-		m.out.SetVectorFormat(m.keeper)
-		m.noteStop()
-		m.noteFigures(nil)
-		m.acknowledge()
+		m.trainState = ev.TrainState
+		m.trainState.CacheFactorProducts()
+		m.out.SetVectorFormat(m.trainState)
+		m.applyEarlyStopping()
+		m.updateTrainingMetrics(nil)
+		m.sendAck()
 	case BecameLeader:
-		m.repair = repair{differs: m.repair.differs} // the former leader may never answer
-		m.out.Term, m.leader = ev.Term, m.cfg.Self
-		m.lead = newLeader(m)
-		m.acknowledge() // this replica's checkpoint counts too
+		// Forget any fetch that is in flight, because the former leader may
+		// never respond.
+		m.catchUp = catchUpState{stateDiverged: m.catchUp.stateDiverged}
+		m.out.Term, m.leaderID = ev.Term, m.cfg.Self
+		m.leader = newLeader(m)
+		// The leader acknowledges to itself, so that its own checkpoint file
+		// counts towards a quorum.
+		m.sendAck()
 	case BecameFollower:
 		if ev.Leader != "" && ev.Leader != m.cfg.Self {
-			m.before = ev.Leader
+			m.previousLeaderID = ev.Leader
 		}
-		if ev.Term != m.out.Term || ev.Leader != m.leader {
-			m.repair = repair{differs: m.repair.differs}
-			m.out.Term, m.leader, m.lead = ev.Term, ev.Leader, nil
-			m.headAt, m.headStep, m.headClock = m.out.Now, 0, wire.QueueDelayMeter{}
+		if ev.Term != m.out.Term || ev.Leader != m.leaderID {
+			m.catchUp = catchUpState{stateDiverged: m.catchUp.stateDiverged}
+			m.out.Term, m.leaderID, m.leader = ev.Term, ev.Leader, nil
+			m.leaderHeardAt, m.leaderStep, m.leaderDelayMeter = m.out.Now, 0, wire.QueueDelayMeter{}
 		}
 	case MembersChanged:
-		m.members.joining = ev.Joining
-		if !m.cfg.rules.keepVoters {
+		m.members.nonVoters = ev.Joining
+		if !m.cfg.mutations.countRemovedVoters {
 			m.members.voters = ev.Voters
 		}
-		if m.lead != nil {
-			m.lead.membersChanged()
+		if m.leader != nil {
+			m.leader.membersChanged()
 		}
 	case WorkerRevoked:
 		delete(m.workers, ev.Worker)
 	case JobRecordChanged:
-		m.recorded(ev.Job)
+		m.handleJobRecordChange(ev.Job)
 	case ProposalApplied:
-		if m.lead != nil {
-			m.lead.log.inFlight = false
+		if m.leader != nil {
+			m.leader.proposer.proposalInFlight = false
 		}
 	case ProposalFailed:
-		if m.lead != nil {
-			m.lead.log.failed(ev.Err)
+		if m.leader != nil {
+			m.leader.proposer.handleProposalFailure(ev.Err)
 		}
 	case ReplicaStatusReceived:
-		m.held(ev.Response)
+		m.handleReplicaStatus(ev.Response)
 	case FetchedGradient, FetchedState:
-		m.fetched(ev)
+		m.handleFetchResult(ev)
 	case MetricsComputed:
-		if m.lead != nil {
-			m.lead.measured(ev)
+		if m.leader != nil {
+			m.leader.handleMetricsComputed(ev)
 		}
 	case CheckpointWritten:
-		m.saves.written(ev)
-		m.acknowledge()
+		m.checkpoints.handleWritten(ev)
+		m.sendAck()
 	default:
 		panic(fmt.Sprintf("protocol: unknown event %T", ev))
 	}
 	m.advance()
-	if m.keeper != nil {
-		m.keeper.MultiplyFactorsEarly() // the factors come first, while workers compute the other layers
+	if m.trainState != nil {
+		// The factors of large fully connected layers arrive first. Multiply
+		// them while the workers still compute the other layers.
+		m.trainState.MultiplyFactorsEarly()
 	}
 	committed := m.record.Committed
-	if m.cfg.rules.eagerSaves {
+	if m.cfg.mutations.checkpointBeforeCommit {
 		committed = math.MaxUint64
 	}
-	m.saves.write(&m.out, committed)
+	m.checkpoints.startNextWrite(&m.out, committed)
 	return m.out.Actions()
 }
 
-// TrainingMetrics are the newest figures of the run.
-func (m *Machine) TrainingMetrics() TrainingMetrics { return m.figures }
+// TrainingMetrics returns the job's latest loss, evaluation scores and state
+// digest.
+func (m *Machine) TrainingMetrics() TrainingMetrics { return m.metrics }
 
-// running reports whether steps are under way. Those of a pausing job are.
-func (m *Machine) running() bool { return m.record.Phase.Running() }
+// isRunning reports whether the job's phase allows training steps. That
+// includes a job that is pausing, which still finishes its published steps.
+func (m *Machine) isRunning() bool { return m.record.Phase.Running() }
 
-func (m *Machine) pausing() bool { return control.PausePending(m.record) }
+func (m *Machine) isPausePending() bool { return control.PausePending(m.record) }
 
+// advance runs after every event, and does all work that the event has made
+// possible in this replica's role.
 func (m *Machine) advance() {
 	switch {
-	case m.keeper == nil:
-	case m.lead != nil:
-		m.lead.advance()
-	case m.running():
-		m.follow()
+	case m.trainState == nil:
+	case m.leader != nil:
+		m.leader.advance()
+	case m.isRunning():
+		m.applyReceivedGradients()
 	}
 }
 
+// tick does the periodic work of this replica's role. bytesIn is the total
+// number of bytes received over direct connections.
 func (m *Machine) tick(bytesIn uint64) {
-	if m.lead != nil && bytesIn != m.bytesIn {
-		m.lead.live.moved(nil)
+	if m.leader != nil && bytesIn != m.directBytesReceived {
+		m.leader.liveness.recordChunkProgress(nil)
 	}
-	m.bytesIn = bytesIn
-	m.connect()
+	m.directBytesReceived = bytesIn
+	m.updateDirectConnections()
 	switch {
-	case m.lead != nil:
-		m.lead.tick()
-	case m.keeper != nil && m.leader != "":
-		m.askIfQuiet()
-		m.repairIfBehind()
+	case m.leader != nil:
+		m.leader.tick()
+	case m.trainState != nil && m.leaderID != "":
+		m.pollLeaderIfSilent()
+		m.catchUpIfBehind()
 	}
 }
 
-func (m *Machine) received(msg bus.Message) {
-	if err := m.take(msg); err != nil {
+func (m *Machine) receiveMessage(msg bus.Message) {
+	if err := m.handleMessage(msg); err != nil {
 		m.out.Add(msg.Reject(err))
 	}
 }
 
-// take handles a message, or returns why it is rejected.
-func (m *Machine) take(msg bus.Message) error {
+// handleMessage routes a bus message to its handler. It returns the reason if
+// the message is rejected.
+func (m *Machine) handleMessage(msg bus.Message) error {
 	if msg.GetHello() != nil {
-		return m.hello(msg)
+		return m.handleWorkerHeartbeat(msg)
 	}
 	if msg.Job != m.job.ID {
 		return bus.WrongJob
 	}
-	if m.keeper == nil {
-		return nil // it comes too early
+	if m.trainState == nil {
+		// The training state is still loading. Senders repeat what matters.
+		return nil
 	}
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Head:
-		return m.headed(msg.Term, body.Head)
+		return m.handleLeaderHeartbeat(msg.Term, body.Head)
 	case *api.Envelope_Gradient:
-		return m.gradientChunk(msg, body.Gradient)
+		return m.handleGradientChunk(msg, body.Gradient)
 	case *api.Envelope_Part:
-		if m.lead != nil {
-			return m.lead.part(msg, body.Part)
+		if m.leader != nil {
+			return m.leader.handleReducedChunk(msg, body.Part)
 		}
-		return m.keeper.AddPart(body.Part, msg.Data)
+		return m.trainState.AddPart(body.Part, msg.Data)
 	case *api.Envelope_Row:
-		return m.keeper.AddRow(body.Row)
+		return m.trainState.AddRow(body.Row)
 	case *api.Envelope_Ack:
-		return m.acknowledged(body.Ack)
+		return m.handleAck(body.Ack)
 	case *api.Envelope_Partial:
-		if m.lead != nil {
-			return m.lead.partial(msg, body.Partial)
+		if m.leader != nil {
+			return m.leader.handlePartial(msg, body.Partial)
 		}
 		return bus.StaleTerm
 	case *api.Envelope_Probe:
-		if m.lead != nil {
-			return m.lead.probed(msg.From, body.Probe)
+		if m.leader != nil {
+			return m.leader.handleLossProbe(msg.From, body.Probe)
 		}
 		return bus.StaleTerm
 	case *api.Envelope_Gauge:
-		if m.lead != nil {
-			m.lead.schedule.prober.bursts.take(msg, body.Gauge)
+		if m.leader != nil {
+			m.leader.scheduler.prober.probes.handleProbeMessage(msg, body.Gauge)
 			return nil
 		}
 		return bus.StaleTerm
 	case *api.Envelope_Credit:
-		if m.lead != nil {
-			m.lead.credit(msg.From, body.Credit)
+		if m.leader != nil {
+			m.leader.handleCredit(msg.From, body.Credit)
 			return nil
 		}
 		return bus.StaleTerm
@@ -279,66 +361,72 @@ func (m *Machine) take(msg bus.Message) error {
 	return bus.Unexpected
 }
 
-// hello handles a worker's hello.
-func (m *Machine) hello(msg bus.Message) error {
+// handleWorkerHeartbeat records a worker's heartbeat. On the leader it also
+// sends the worker the current plan if the worker lacks it.
+func (m *Machine) handleWorkerHeartbeat(msg bus.Message) error {
 	step := 0
-	if m.keeper != nil {
-		step = m.keeper.Step()
+	if m.trainState != nil {
+		step = m.trainState.Step()
 	}
-	err := m.workers.hello(m.out.Now, msg, uint64(step))
-	if err == nil && m.lead != nil {
-		m.lead.hello(msg.From)
+	err := m.workers.recordHeartbeat(m.out.Now, msg, uint64(step))
+	if err == nil && m.leader != nil {
+		m.leader.handleWorkerHeartbeat(msg.From)
 	}
 	return err
 }
 
-// acknowledged handles a receipt, from the bus or over gRPC.
-func (m *Machine) acknowledged(a *api.Ack) error {
+// handleAck validates a replica's acknowledgement, which may have come over the
+// bus or over gRPC, and passes it to the leader role.
+func (m *Machine) handleAck(a *api.Ack) error {
 	end := uint64(m.job.Sequence.Len())
 	switch {
-	case !m.members.has(a.Replica):
+	case !m.members.isMember(a.Replica):
 		return bus.WrongSender
-	case m.lead == nil || a.Term > m.out.Term:
+	case m.leader == nil || a.Term > m.out.Term:
 		return bus.StaleTerm
 	case max(a.Received, a.Applied, a.CheckpointStep) > end:
 		return bus.WrongStep
 	}
-	m.lead.acknowledged(a)
+	m.leader.handleAck(a)
 	return nil
 }
 
-// recorded handles a change of the job's record.
-func (m *Machine) recorded(r *api.JobRecord) {
-	if m.lead != nil {
-		m.notePhase(r)
+// handleJobRecordChange takes the job's record after the Raft FSM has applied
+// an entry that changes it.
+func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
+	if m.leader != nil {
+		m.logPhaseChange(r)
 	}
-	if m.lead != nil && r.Checkpoint.GetStep() > m.record.Checkpoint.GetStep() {
+	if m.leader != nil && r.Checkpoint.GetStep() > m.record.Checkpoint.GetStep() {
 		where := "a majority's disks"
-		if m.members.alone() {
+		if m.members.isSoleVoter() {
 			where = "the disk"
 		}
 		m.out.Log(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
 			"checkpoint at step %d is on %s", r.Checkpoint.Step, where)
 	}
-	begins := !m.running() && r.Phase.Running()
+	begins := !m.isRunning() && r.Phase.Running()
 	m.record = r
-	if m.keeper != nil {
-		m.forgetRows()
-		m.noteStop()
-		if m.pausing() {
-			m.checkpoint() // the record may say that the job rests here
+	if m.trainState != nil {
+		m.dropCommittedRows()
+		m.applyEarlyStopping()
+		if m.isPausePending() {
+			// The new record may name the current step as the one at which the job
+			// pauses.
+			m.checkpointIfDue()
 		}
 	}
-	if m.lead != nil {
-		m.lead.log.trim(int(r.Committed))
+	if m.leader != nil {
+		m.leader.proposer.dropCommittedSteps(int(r.Committed))
 		if begins {
-			m.lead.invite()
+			m.leader.inviteWorkers()
 		}
 	}
 }
 
-// notePhase logs a change of the job's phase.
-func (m *Machine) notePhase(r *api.JobRecord) {
+// logPhaseChange writes a line to the job's log if the new record r starts,
+// pauses, resumes or ends the job.
+func (m *Machine) logPhaseChange(r *api.JobRecord) {
 	switch before := m.record.Phase; {
 	case r.Ending != nil && m.record.Ending == nil:
 		m.out.Log(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
@@ -357,4 +445,4 @@ func (m *Machine) notePhase(r *api.JobRecord) {
 	}
 }
 
-func nonFinite(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
+func isNaNOrInf(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }

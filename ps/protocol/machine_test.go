@@ -39,7 +39,7 @@ func leadingOn(t *testing.T, r job.Recipe, chunkFloats int, changes ...func(*api
 	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
 	m.Step(0, BecameLeader{Term: 1})
 	m.Step(0, ReplicaStatusReceived{&api.HeldResponse{Replica: "r2", Ready: true}})
-	if !m.lead.adoption.done {
+	if !m.leader.recovery.done {
 		t.Fatal("the leader waits for more than a majority")
 	}
 	for _, id := range []string{"r2", "r3"} {

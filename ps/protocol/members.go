@@ -2,25 +2,29 @@ package protocol
 
 import "slices"
 
-// members are the replicas of the cluster, by id.
-type members struct {
-	self    string
-	voters  []string
-	joining []string // these follow, and are not counted
+// membership is the current Raft configuration, as lists of replica IDs.
+type membership struct {
+	selfID string
+	voters []string
+	// nonVoters are joining replicas. They receive gradients, but do not count
+	// towards a quorum.
+	nonVoters []string
 }
 
-func (m *members) votes(id string) bool { return slices.Contains(m.voters, id) }
+func (m *membership) isVoter(id string) bool { return slices.Contains(m.voters, id) }
 
-func (m *members) has(id string) bool { return m.votes(id) || slices.Contains(m.joining, id) }
+func (m *membership) isMember(id string) bool {
+	return m.isVoter(id) || slices.Contains(m.nonVoters, id)
+}
 
-// alone reports whether this replica is the only voter, as in a local run. Messages then speak of
-// neither coordinators nor a majority.
-func (m *members) alone() bool { return len(m.voters) == 1 }
+// isSoleVoter reports whether the cluster has only one voter, as in a local
+// run. Texts for users then mention neither coordinators nor a majority.
+func (m *membership) isSoleVoter() bool { return len(m.voters) == 1 }
 
-// majority is the size of a quorum of voters.
-func (m *members) majority() int { return len(m.voters)/2 + 1 }
+// quorumSize returns the number of voters that form a majority.
+func (m *membership) quorumSize() int { return len(m.voters)/2 + 1 }
 
-// others are the voters other than this replica.
-func (m *members) others() []string {
-	return slices.DeleteFunc(slices.Clone(m.voters), func(id string) bool { return id == m.self })
+// otherVoters returns the IDs of all voters except this replica.
+func (m *membership) otherVoters() []string {
+	return slices.DeleteFunc(slices.Clone(m.voters), func(id string) bool { return id == m.selfID })
 }

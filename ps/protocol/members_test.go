@@ -11,7 +11,7 @@ import (
 
 // gradientOf is the gradient of the keeper's step, as one worker computes it.
 func gradientOf(m *Machine) *state.Gradient {
-	k := m.keeper
+	k := m.trainState
 	root := tree.Node{Low: 0, High: m.job.Recipe.MicroBatches}
 	data, sums := toyjob.Partial(m.job, k.Step(), root, k.State().Params)
 	for i := range data {
@@ -19,7 +19,7 @@ func gradientOf(m *Machine) *state.Gradient {
 	}
 	row := k.NewRow(data, sums)
 	row.Chunks = uint32(state.ChunkCount(len(data), m.cfg.ChunkFloats))
-	setShares(row, []share{{"w1", root}})
+	recordContributions(row, []contribution{{"w1", root}})
 	return &state.Gradient{Row: row, Data: data}
 }
 
@@ -58,22 +58,22 @@ func TestMajoritiesAreOfTheVotersNow(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, now := leading(t, toyjob.Floats), second
-			m.keeper.AddGradient(gradientOf(m))
+			m.trainState.AddGradient(gradientOf(m))
 			m.Step(now, Tick{})
 			m.Step(now, Continue{})
-			if m.keeper.Step() != 1 {
+			if m.trainState.Step() != 1 {
 				t.Fatal("the first step was not published")
 			}
-			m.keeper.AddGradient(gradientOf(m))
+			m.trainState.AddGradient(gradientOf(m))
 			actions := m.Step(now, MembersChanged{c.voters, c.joining})
 			for n := 0; ; n++ {
-				now += commitEvery
+				now += maxCommitBatchDelay
 				actions = append(actions, m.Step(now, Tick{})...)
 				for range 2 { // an action may ask for more
 					actions = append(actions, m.Step(now, Continue{})...)
 				}
-				if end, held := committed(actions), n >= c.enough; (end >= 1) != held || (m.keeper.Step() > 1) != held {
-					t.Errorf("after %d receipts of %v: proposed up to %d, at step %d; want a majority: %v", n, c.acks, end, m.keeper.Step(), held)
+				if end, held := committed(actions), n >= c.enough; (end >= 1) != held || (m.trainState.Step() > 1) != held {
+					t.Errorf("after %d receipts of %v: proposed up to %d, at step %d; want a majority: %v", n, c.acks, end, m.trainState.Step(), held)
 				}
 				if n == len(c.acks) {
 					break
@@ -92,12 +92,12 @@ func TestAdoptionAsksTheVotersNow(t *testing.T) {
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3", "r4"}, []string{"r5"}})
 	for _, id := range []string{"r5", "r2", "r9"} {
 		m.Step(second, ReplicaStatusReceived{&api.HeldResponse{Replica: id, Ready: true}})
-		if m.lead.adoption.done {
+		if m.leader.recovery.done {
 			t.Fatalf("the leader goes on after %s has answered, with 2 of 4 voters", id)
 		}
 	}
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3"}, nil})
-	if !m.lead.adoption.done {
+	if !m.leader.recovery.done {
 		t.Error("the leader waits although 2 of 3 voters have told what they hold")
 	}
 }
@@ -111,11 +111,11 @@ func TestCheckpointsCountByTheVotersNow(t *testing.T) {
 		m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}}))
 	}
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r4"}, nil})
-	if c := m.lead.log.checkpoint(m.record); c != nil {
+	if c := m.leader.proposer.nextCheckpointRecord(m.record); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}
 	m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: "r4", CheckpointStep: 4, CheckpointSha256: []byte{1}}))
-	if c := m.lead.log.checkpoint(m.record); c.GetStep() != 4 {
+	if c := m.leader.proposer.nextCheckpointRecord(m.record); c.GetStep() != 4 {
 		t.Errorf("the checkpoint of two of three voters is not recorded: %v", c)
 	}
 }
@@ -125,11 +125,11 @@ func TestCheckpointsGoWithTheirReplica(t *testing.T) {
 	m := leading(t, toyjob.Floats)
 	m.record.Committed = 4
 	for _, id := range []string{"r1", "r2"} {
-		m.lead.log.noteCheckpoint(&api.Ack{Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}})
+		m.leader.proposer.recordReplicaCheckpoint(&api.Ack{Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}})
 	}
 	m.Step(second, MembersChanged{[]string{"r1", "r3"}, nil})
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3"}, nil})
-	if c := m.lead.log.checkpoint(m.record); c != nil {
+	if c := m.leader.proposer.nextCheckpointRecord(m.record); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}
 }

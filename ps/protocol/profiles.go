@@ -8,115 +8,142 @@ import (
 )
 
 const (
-	// profilesLast is how long the allocator uses a measurement.
-	profilesLast = 10 * time.Minute
-	// A speed that has changed by less than the factor sameSpeed stays as it is.
-	sameSpeed = 1.1
-	// A job's fastest worker has slowed down if some worker was once slowedBy times as fast.
-	slowedBy = 1.5
+	// profileLifetime is how long the allocator trusts a measured speed or
+	// bandwidth of a worker. The load on a machine changes, so an older
+	// measurement counts as unknown.
+	profileLifetime = 10 * time.Minute
+	// minSpeedChangeRatio is the factor by which a worker's measured speed must
+	// change before its profile is updated. It keeps measurement noise from
+	// moving workers between jobs.
+	minSpeedChangeRatio = 1.1
+	// minSlowdownRatio detects that all of a job's workers have slowed down:
+	// some worker was once faster than the fastest current one by more than
+	// this factor. Speeds are then rated against that earlier peak.
+	minSlowdownRatio = 1.5
 )
 
-// Profiles has what a replica's jobs have measured of their workers, for the allocator and for later
-// jobs. Its zero value is ready for use.
+// Profiles stores the worker speeds and link bandwidths that the jobs on one
+// replica have measured. The allocator and later jobs read them. The replica's
+// event loop owns it, and its zero value is ready for use.
 type Profiles struct {
-	workers map[string]*profile
-	links   map[string]bandwidth.Link // of the last scan, by host
-	linksAt time.Duration
+	byWorker map[string]*workerProfile
+	// linkByHost has the results of the most recent bandwidth scan of any job,
+	// by host name.
+	linkByHost      map[string]bandwidth.Link
+	linksMeasuredAt time.Duration
 }
 
-type profile struct {
-	speed, bandwidth     float64 // see allocator.Worker
-	speedAt, bandwidthAt time.Duration
+// workerProfile is one worker's measured speed and bandwidth, each with the
+// time of its measurement.
+type workerProfile struct {
+	// relativeSpeed is the worker's compute speed in comparison with other
+	// workers, on a scale where one thread of an unmeasured worker counts as 1.
+	relativeSpeed       float64
+	linkBytesPerSecond  float64
+	speedMeasuredAt     time.Duration
+	bandwidthMeasuredAt time.Duration
 }
 
-func (p *Profiles) entry(id string) *profile {
-	if p.workers == nil || len(p.workers) > 2*maxWorkers {
-		p.workers = map[string]*profile{}
+func (p *Profiles) findOrAddProfile(id string) *workerProfile {
+	if p.byWorker == nil || len(p.byWorker) > 2*maxWorkers {
+		p.byWorker = map[string]*workerProfile{}
 	}
-	if p.workers[id] == nil {
-		p.workers[id] = &profile{}
+	if p.byWorker[id] == nil {
+		p.byWorker[id] = &workerProfile{}
 	}
-	return p.workers[id]
+	return p.byWorker[id]
 }
 
-// speed returns how fast a worker computes. Until that is measured, its threads stand for it.
-func (p *Profiles) speed(now time.Duration, id string, w *Worker) float64 {
-	if p.timed(now, id) {
-		return p.workers[id].speed
+// relativeSpeed returns how fast a worker computes in comparison with other
+// workers. Without a recent measurement, the worker's number of threads serves
+// as an estimate.
+func (p *Profiles) relativeSpeed(now time.Duration, id string, w *Worker) float64 {
+	if p.hasMeasuredSpeed(now, id) {
+		return p.byWorker[id].relativeSpeed
 	}
 	return float64(max(1, w.Heartbeat.Threads))
 }
 
-func (p *Profiles) timed(now time.Duration, id string) bool {
-	known := p.workers[id]
-	return known != nil && known.speed > 0 && now-known.speedAt < profilesLast
+func (p *Profiles) hasMeasuredSpeed(now time.Duration, id string) bool {
+	known := p.byWorker[id]
+	return known != nil && known.relativeSpeed > 0 && now-known.speedMeasuredAt < profileLifetime
 }
 
-// bandwidth returns the bytes per second of a worker's link, or 0.
-func (p *Profiles) bandwidth(now time.Duration, id string) float64 {
-	if known := p.workers[id]; known != nil && now-known.bandwidthAt < profilesLast {
-		return known.bandwidth
+// linkBytesPerSecond returns the bandwidth of a worker's network link, or 0
+// without a recent measurement.
+func (p *Profiles) linkBytesPerSecond(now time.Duration, id string) float64 {
+	if known := p.byWorker[id]; known != nil && now-known.bandwidthMeasuredAt < profileLifetime {
+		return known.linkBytesPerSecond
 	}
 	return 0
 }
 
-// stageSpeeds has the speeds of all workers that have computed one stage of a job, also of former ones.
-// So a job with one worker at a time can compare them.
+// stageSpeeds has the speeds of all workers that have computed the current
+// training stage of a job, including workers that have left it. So even a job
+// that uses one worker at a time can compare workers.
 type stageSpeeds struct {
-	byWorker map[string]speed
-	highest  float64 // of their profiles' speeds when they came
-	record   float64 // the most examples a second so far
+	byWorker map[string]workerSpeed
+	// maxProfileSpeed is the highest relative speed that any of these workers
+	// had in its profile when it joined the stage. It sets the scale for their
+	// new speeds.
+	maxProfileSpeed float64
+	// peakExamplesPerSecond is the highest throughput that any worker has
+	// reached in this stage.
+	peakExamplesPerSecond float64
 }
 
-// setSpeeds takes the speeds of one job's workers. Jobs differ, so only their ratios count: the
-// fastest worker gets the highest speed that any of them had.
+// setSpeeds updates the workers' profiles with the speeds measured in one job.
+// Throughputs of different jobs are not comparable, so only the ratios between
+// this job's workers are used: the fastest worker gets the highest relative
+// speed that any of them had before.
 func (p *Profiles) setSpeeds(now time.Duration, workers Workers, stage *stageSpeeds) {
 	if stage.byWorker == nil {
-		stage.byWorker = map[string]speed{}
+		stage.byWorker = map[string]workerSpeed{}
 	}
 	for id, w := range workers {
-		if w.speed.train == 0 {
+		if w.speed.trainSecondsPerExample == 0 {
 			continue
 		}
 		if _, seen := stage.byWorker[id]; !seen {
-			stage.highest = max(stage.highest, p.speed(now, id, w))
+			stage.maxProfileSpeed = max(stage.maxProfileSpeed, p.relativeSpeed(now, id, w))
 		}
 		stage.byWorker[id] = w.speed
 	}
-	maps.DeleteFunc(stage.byWorker, func(_ string, s speed) bool { return now-s.at > profilesLast })
+	maps.DeleteFunc(stage.byWorker, func(_ string, s workerSpeed) bool { return now-s.measuredAt > profileLifetime })
 	fastest := 0.0
 	for _, s := range stage.byWorker {
-		fastest = max(fastest, 1/s.train)
+		fastest = max(fastest, 1/s.trainSecondsPerExample)
 	}
-	if stage.record = max(stage.record, fastest); stage.record > slowedBy*fastest {
-		fastest = stage.record
+	if stage.peakExamplesPerSecond = max(stage.peakExamplesPerSecond, fastest); stage.peakExamplesPerSecond > minSlowdownRatio*fastest {
+		fastest = stage.peakExamplesPerSecond
 	}
 	for id, s := range stage.byWorker {
-		known, speed := p.entry(id), stage.highest/(fastest*s.train)
-		if s.at < known.speedAt { // another job has measured it since
+		known, speed := p.findOrAddProfile(id), stage.maxProfileSpeed/(fastest*s.trainSecondsPerExample)
+		if s.measuredAt < known.speedMeasuredAt { // Another job has measured this worker more recently.
 			continue
 		}
-		known.speedAt = s.at
-		if speed > sameSpeed*known.speed || known.speed > sameSpeed*speed {
-			known.speed = speed
+		known.speedMeasuredAt = s.measuredAt
+		if speed > minSpeedChangeRatio*known.relativeSpeed || known.relativeSpeed > minSpeedChangeRatio*speed {
+			known.relativeSpeed = speed
 		}
 	}
 }
 
-func (p *Profiles) setLinks(now time.Duration, l *links) {
-	p.links, p.linksAt = l.byHost, now
+func (p *Profiles) setLinks(now time.Duration, l *linkTable) {
+	p.linkByHost, p.linksMeasuredAt = l.byHost, now
 	for id := range l.workers {
-		if rate := slowerRate(l.of(id)); rate > 0 {
-			known := p.entry(id)
-			known.bandwidth, known.bandwidthAt = rate, now
+		if rate := slowerDirectionRate(l.linkOf(id)); rate > 0 {
+			known := p.findOrAddProfile(id)
+			known.linkBytesPerSecond, known.bandwidthMeasuredAt = rate, now
 		}
 	}
 }
 
-// recentLinks returns the links with which a job begins, until it has scanned them.
+// recentLinks returns a copy of the last bandwidth scan's results, or nil if
+// they have expired. A new job uses them until it has done its own scan.
 func (p *Profiles) recentLinks(now time.Duration) map[string]bandwidth.Link {
-	if now-p.linksAt > linksLast {
+	if now-p.linksMeasuredAt > minRescanInterval {
 		return nil
 	}
-	return maps.Clone(p.links)
+	return maps.Clone(p.linkByHost)
 }

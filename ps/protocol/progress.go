@@ -8,151 +8,203 @@ import (
 	"convoy/ps/division"
 )
 
-// progress is how far the workers are with one step.
-type progress struct {
-	begun      time.Duration
-	held       bool                     // it has waited for the measurement of a link
-	arithmetic time.Duration            // the longest that a worker has computed
-	each       time.Duration            // the longest that an example has taken
-	computed   map[string]time.Duration // by worker: its compute time in this step
-	heard      map[string]time.Duration // when a worker last sent something new
-	done       map[string]bool          // workers that have sent their whole block
-	busy       map[string]time.Duration // by worker: when it should finish the work requested beyond its plan
-	asked      map[string]time.Duration // when it was last asked
-	again      map[string]*retry        // workers that were asked for lost results
-	helped     map[string]bool          // stragglers whose blocks were also given to other workers
+// stepProgress is the scheduler's record of how far each worker has got with
+// the current step. The scheduler replaces it at the start of every step.
+type stepProgress struct {
+	startedAt time.Duration
+	// delayedByProbes is true if the step has waited for bandwidth probes, so
+	// that its duration is not representative.
+	delayedByProbes bool
+	// maxComputeTime is the longest compute time that any worker has reported
+	// for the step.
+	maxComputeTime time.Duration
+	// maxTimePerExample is the longest compute time per example that any worker
+	// has reported for the step.
+	maxTimePerExample time.Duration
+	// computeTimeByWorker has the time that each worker reports having computed
+	// in this step.
+	computeTimeByWorker map[string]time.Duration
+	// lastChunkAtByWorker has the time at which each worker last sent a new
+	// chunk of its results.
+	lastChunkAtByWorker map[string]time.Duration
+	// finishedWorkers marks the workers that have sent results for all their
+	// planned micro-batches.
+	finishedWorkers map[string]bool
+	// busyUntilByWorker has the time at which each worker should finish the
+	// redundant blocks requested in addition to its plan.
+	busyUntilByWorker map[string]time.Duration
+	// requestedAtByWorker has the time at which each worker was last asked for
+	// a redundant block.
+	requestedAtByWorker map[string]time.Duration
+	// retransmitByWorker has a timer for each worker that was asked to resend a
+	// lost result.
+	retransmitByWorker map[string]*retransmitTimer
+	// backedUpStragglers marks the slow workers whose micro-batches were also
+	// given to a backup worker.
+	backedUpStragglers map[string]bool
 }
 
-// begin starts to watch the workers' progress with the step that c collects.
-func (s *scheduler) begin(c *collection) {
-	if s.collect != nil && s.collect.form != c.form {
-		s.interval, s.publishedAt = 0, 0
+// beginStep starts to track the workers' progress with the step whose results c
+// collects.
+func (s *scheduler) beginStep(c *stepResults) {
+	if s.results != nil && s.results.gradientLayout != c.gradientLayout {
+		s.meanPublishInterval, s.lastPublishedAt = 0, 0
 	}
-	s.enter(c.form)
-	s.collect = c
-	s.step = progress{
-		begun: s.out.Now, heard: map[string]time.Duration{}, done: map[string]bool{}, busy: map[string]time.Duration{},
-		computed: map[string]time.Duration{}, asked: map[string]time.Duration{}, again: map[string]*retry{}, helped: map[string]bool{},
+	s.enterStage(c.gradientLayout)
+	s.results = c
+	s.progress = stepProgress{
+		startedAt: s.out.Now, lastChunkAtByWorker: map[string]time.Duration{}, finishedWorkers: map[string]bool{}, busyUntilByWorker: map[string]time.Duration{},
+		computeTimeByWorker: map[string]time.Duration{}, requestedAtByWorker: map[string]time.Duration{}, retransmitByWorker: map[string]*retransmitTimer{}, backedUpStragglers: map[string]bool{},
 	}
 }
 
-// restart notes that the results of the step so far were dropped.
-func (s *scheduler) restart() { clear(s.step.done) }
+// resetStepProgress marks all workers as unfinished, after the leader has
+// dropped the step's results to restart an all-reduce.
+func (s *scheduler) resetStepProgress() { clear(s.progress.finishedWorkers) }
 
-// began is when workers could begin with the step: once the gradient before it had been
-// sent, and the plan.
-func (s *scheduler) began() time.Duration { return max(s.step.begun, s.lastSent(), s.plan.at) }
-
-// computingFor is for how long workers have had their blocks of the step. Unlike began, it ignores
-// plans that change only the all-reduce, as one does that takes a helper's result.
-func (s *scheduler) computingFor() time.Duration {
-	return s.out.Now - max(s.step.begun, s.lastSent(), s.plan.divided)
+// workStartedAt returns the earliest time at which workers could start the
+// current step: after the leader had sent both the previous gradient and the
+// current plan.
+func (s *scheduler) workStartedAt() time.Duration {
+	return max(s.progress.startedAt, s.lastGradientSentAt(), s.plan.revisedAt)
 }
 
-// received notes that a worker has sent something new of a node, and measures it once its whole share
-// is here. computed is how long it says that it has computed, or 0.
-func (s *scheduler) received(id string, n tree.Node, computed time.Duration) {
-	s.step.heard[id], s.step.arithmetic = s.out.Now, max(s.step.arithmetic, computed)
-	s.step.computed[id] = max(s.step.computed[id], computed)
+// timeSinceAssignment returns how long the workers have had their micro-batches
+// for this step. Unlike workStartedAt, it ignores plan revisions that change
+// only the layout of the all-reduce, for example to use a backup worker's
+// result.
+func (s *scheduler) timeSinceAssignment() time.Duration {
+	return s.out.Now - max(s.progress.startedAt, s.lastGradientSentAt(), s.plan.assignmentChangedAt)
+}
+
+// recordResultChunk records that a worker has sent a new chunk of its result
+// for block n. Once the worker has sent its whole share, it updates the
+// worker's speed. computeTime is the time that the worker reports having
+// computed, or 0.
+func (s *scheduler) recordResultChunk(id string, n tree.Node, computeTime time.Duration) {
+	s.progress.lastChunkAtByWorker[id], s.progress.maxComputeTime = s.out.Now, max(s.progress.maxComputeTime, computeTime)
+	s.progress.computeTimeByWorker[id] = max(s.progress.computeTimeByWorker[id], computeTime)
 	a := division.Share{Worker: id, Blocks: s.plan.assigned.BlocksOf(id)}
-	if s.collect.of(id, n) != nil { // computed may include other nodes, so this is an upper bound
-		s.step.each = max(s.step.each, computed/time.Duration(s.collect.examples(n)))
+	// computeTime may include the worker's other blocks, so this is an
+	// upper bound.
+	if s.results.resultOf(id, n) != nil {
+		s.progress.maxTimePerExample = max(s.progress.maxTimePerExample, computeTime/time.Duration(s.results.exampleCount(n)))
 	}
-	if a.Blocks == nil || s.step.done[id] || slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return !s.collect.has(id, b) }) {
+	if a.Blocks == nil || s.progress.finishedWorkers[id] || slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return !s.results.hasAllFromWorker(id, b) }) {
 		return
 	}
-	s.step.done[id] = true
+	s.progress.finishedWorkers[id] = true
 	if w := s.workers[id]; w != nil {
-		w.speed.overtaken = false
-		if s.step.helped[id] {
-			w.speed.patience = min(w.speed.patience+1, maxPatience)
+		w.speed.overtakenByBackup = false
+		if s.progress.backedUpStragglers[id] {
+			w.speed.timeoutDoublings = min(w.speed.timeoutDoublings+1, maxStragglerTimeoutDoublings)
 		}
 	}
-	s.measure(a, s.step.computed[id]) // its last node need not arrive last
+	// Use the longest reported time, because the block that was computed
+	// last need not arrive last.
+	s.updateWorkerSpeed(a, s.progress.computeTimeByWorker[id])
 }
 
-// finished ends the step. Workers whose blocks helpers have computed meanwhile are measured
-// too: they have taken at least until now.
-func (s *scheduler) finished() {
-	if !s.evaluates() {
-		s.lastStep = s.out.Now - max(s.step.begun, s.plan.divided)
+// finishStep updates the statistics once the step's gradient is complete. It
+// also updates the speeds of stragglers whose backups finished first: they have
+// needed at least until now.
+func (s *scheduler) finishStep() {
+	if !s.isEvaluationStep() {
+		s.lastStepDuration = s.out.Now - max(s.progress.startedAt, s.plan.assignmentChangedAt)
 	}
-	for id, at := range s.step.heard {
-		s.waited[id] += s.out.Now - at
+	for id, at := range s.progress.lastChunkAtByWorker {
+		s.barrierWaitByWorker[id] += s.out.Now - at
 	}
 	for _, a := range s.plan.assigned {
-		if s.step.done[a.Worker] {
+		if s.progress.finishedWorkers[a.Worker] {
 			continue
 		}
-		if s.computingFor() > s.expected(a.Worker, a.Blocks) {
-			s.measure(a, 0)
+		if s.timeSinceAssignment() > s.expectedDuration(a.Worker, a.Blocks) {
+			s.updateWorkerSpeed(a, 0)
 		}
-		if w := s.workers[a.Worker]; w != nil && s.step.helped[a.Worker] {
-			w.speed.patience, w.speed.overtaken = max(w.speed.patience-1, 0), true
+		if w := s.workers[a.Worker]; w != nil && s.progress.backedUpStragglers[a.Worker] {
+			w.speed.timeoutDoublings, w.speed.overtakenByBackup = max(w.speed.timeoutDoublings-1, 0), true
 		}
 	}
 }
 
-// request is a worker that computes a node, and when it should have sent it.
-type request struct {
-	worker string
-	until  time.Duration
-	blind  bool // no speed was known
+// blockRequest records that a worker has been asked to compute a block of
+// micro-batches, and when its result is due.
+type blockRequest struct {
+	worker   string
+	deadline time.Duration
+	// speedUnknown is true if no worker's speed had been measured at the time
+	// of the request, so that the deadline is only a guess.
+	speedUnknown bool
 }
 
-// inTime reports whether a worker may still answer a request in time.
-func (s *scheduler) inTime(r request) bool {
-	return s.out.Now < r.until || r.blind && s.out.Now < r.until+s.roundTakes(r.worker) || s.queued(r.worker)
+// mayRespondInTime reports whether the leader should keep waiting for a
+// requested block: its deadline has not passed, or network queues may explain
+// the delay.
+func (s *scheduler) mayRespondInTime(r blockRequest) bool {
+	withinRoundTimeout := r.speedUnknown && s.out.Now < r.deadline+s.roundTimeout(r.worker)
+	return s.out.Now < r.deadline || withinRoundTimeout || s.mayBeDelayedByNetwork(r.worker)
 }
 
-// planned returns the requests for a node that the plan makes.
-func (s *scheduler) planned(n tree.Node) (all []request) {
+// plannedRequests returns a request, with its deadline, for each worker whose
+// planned micro-batches include block n.
+func (s *scheduler) plannedRequests(n tree.Node) (all []blockRequest) {
 	for _, a := range s.plan.assigned {
 		if slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return b.Low <= n.Low && n.High <= b.High }) {
-			takes := s.expected(a.Worker, a.Blocks)
-			all = append(all, request{a.Worker, s.began() + s.patience(a.Worker, takes), takes == 0})
+			takes := s.expectedDuration(a.Worker, a.Blocks)
+			all = append(all, blockRequest{a.Worker, s.workStartedAt() + s.stragglerTimeout(a.Worker, takes), takes == 0})
 		}
 	}
 	return all
 }
 
-// request tells a worker to compute a node in addition to its own block, or to send it again.
-func (s *scheduler) request(id string, n tree.Node) request {
-	s.want(id, n, true)
-	takes := s.expected(id, []tree.Node{n})
-	done := max(s.out.Now, s.free(id)) + takes
-	s.step.busy[id], s.step.asked[id] = done, s.out.Now
-	return request{id, s.out.Now + s.patience(id, done-s.out.Now), takes == 0}
+// requestBlock asks a worker to compute block n in addition to its planned
+// share, or to resend its result for n. It returns the request with its
+// deadline.
+func (s *scheduler) requestBlock(id string, n tree.Node) blockRequest {
+	s.sendBlockRequest(id, n, true)
+	takes := s.expectedDuration(id, []tree.Node{n})
+	done := max(s.out.Now, s.expectedIdleAt(id)) + takes
+	s.progress.busyUntilByWorker[id], s.progress.requestedAtByWorker[id] = done, s.out.Now
+	return blockRequest{id, s.out.Now + s.stragglerTimeout(id, done-s.out.Now), takes == 0}
 }
 
-// free is when a worker should be done with all that it was asked for.
-func (s *scheduler) free(id string) time.Duration {
-	free := s.step.busy[id]
+// expectedIdleAt returns when a worker should have finished its planned share
+// and all additional requests in this step.
+func (s *scheduler) expectedIdleAt(id string) time.Duration {
+	free := s.progress.busyUntilByWorker[id]
 	for _, a := range s.plan.assigned {
-		if a.Worker == id && !s.step.done[id] {
-			free = max(free, s.began()+s.expected(id, a.Blocks))
+		if a.Worker == id && !s.progress.finishedWorkers[id] {
+			free = max(free, s.workStartedAt()+s.expectedDuration(id, a.Blocks))
 		}
 	}
 	return free
 }
 
-// helper returns the worker that should be done first with a node, "" without one. It skips
-// those that except names and, with idle, those that have something to compute.
-func (s *scheduler) helper(n tree.Node, idle bool, except func(id string) bool) string {
+// pickBackupWorker returns the eligible worker that would finish block n
+// soonest, or "" if there is none. It skips workers for which exclude returns
+// true. If onlyIdle is set, it also skips workers that still have work in this
+// step.
+func (s *scheduler) pickBackupWorker(n tree.Node, onlyIdle bool, exclude func(id string) bool) string {
 	best, at := "", time.Duration(0)
-	for _, id := range s.eligible() {
-		free := s.free(id)
-		if except(id) || idle && inOrder(s.plan.sampled, id) || !s.workers[id].fits(n) || idle && (free > s.out.Now || s.owesBlock(id)) {
+	for _, id := range s.eligibleWorkers() {
+		free := s.expectedIdleAt(id)
+		if exclude(id) || !s.workers[id].hasMemoryFor(n) {
 			continue
 		}
-		if done := max(s.out.Now, free) + s.expected(id, []tree.Node{n}); best == "" || done < at {
+		busy := containsSorted(s.plan.sampledWorkers, id) || free > s.out.Now || s.owesPlannedBlock(id)
+		if onlyIdle && busy {
+			continue
+		}
+		if done := max(s.out.Now, free) + s.expectedDuration(id, []tree.Node{n}); best == "" || done < at {
 			best, at = id, done
 		}
 	}
 	return best
 }
 
-// owesBlock reports whether a worker has not sent all that the plan gives it.
-func (s *scheduler) owesBlock(id string) bool {
-	return !s.step.done[id] && s.plan.assigned.BlocksOf(id) != nil
+// owesPlannedBlock reports whether a worker has micro-batches in the plan whose
+// results it has not yet sent for this step.
+func (s *scheduler) owesPlannedBlock(id string) bool {
+	return !s.progress.finishedWorkers[id] && s.plan.assigned.BlocksOf(id) != nil
 }

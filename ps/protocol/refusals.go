@@ -9,88 +9,106 @@ import (
 	"convoy/ps/control"
 )
 
-// A job does not claim a worker that could not join it for refusalFor. That time doubles with
-// each attempt that fails, because the attempt takes the worker from a job that can run.
+// These constants set the exponential backoff for a worker that has reported
+// that it cannot load a job. Each new attempt takes the worker away from a job
+// that it could run, so attempts become rarer.
 const (
-	refusalFor   = 10 * time.Second
-	maxDoublings = 6
+	// minRefusalBackoff is how long a job does not claim a worker after the
+	// worker's first failure to load it.
+	minRefusalBackoff = 10 * time.Second
+	// maxRefusalBackoffDoublings caps the backoff at about ten minutes, so that
+	// a worker whose problem has gone is eventually used again.
+	maxRefusalBackoffDoublings = 6
 )
 
-// jobRefusals are by job and worker.
-type jobRefusals map[string]map[string]refusal
+// jobRefusals records which workers have reported that they cannot work on
+// which jobs, by job ID and then by worker ID.
+type jobRefusals map[string]map[string]workerRefusal
 
-// refusal is why a worker could not work on a job.
-type refusal struct {
-	problem   string
-	until     time.Duration
-	doublings int
-	panic     string // its last panic, or ""
-	panicStep int    // the job's step then; the panic counts until the next one
+// workerRefusal records why a worker could not work on a job, and until when
+// the job will not claim that worker.
+type workerRefusal struct {
+	problem          string
+	excludedUntil    time.Duration
+	backoffDoublings int
+	// panicMessage is the message of the worker's last panic while computing
+	// the job, or "" if it has not panicked.
+	panicMessage string
+	// panicStep is the job's step at the time of the worker's panic. The panic
+	// counts only while the job stays at that step.
+	panicStep int
 }
 
-// of returns the workers whose refusals of a job still count, in order.
-func (all jobRefusals) of(job string, now time.Duration) (workers []string) {
-	for id := range sorted(all[job]) {
-		if now <= all[job][id].until {
+// refusingWorkers returns the sorted IDs of the workers that could not work on
+// a job, and whose backoff has not expired.
+func (all jobRefusals) refusingWorkers(job string, now time.Duration) (workers []string) {
+	for id := range sortedKeys(all[job]) {
+		if now <= all[job][id].excludedUntil {
 			workers = append(workers, id)
 		}
 	}
 	return workers
 }
 
-// forget drops the refusals of jobs that have ended and of workers that are gone.
-func (all jobRefusals) forget(log *control.FSM, known Workers, now time.Duration) {
-	maps.DeleteFunc(all, func(job string, workers map[string]refusal) bool {
-		maps.DeleteFunc(workers, func(id string, r refusal) bool { return known[id] == nil && now > r.until })
-		r := log.Job(job)
+// dropStale forgets the refusals of jobs that have ended, and the expired
+// refusals of workers that are gone.
+func (all jobRefusals) dropStale(fsm *control.FSM, known Workers, now time.Duration) {
+	maps.DeleteFunc(all, func(job string, workers map[string]workerRefusal) bool {
+		maps.DeleteFunc(workers, func(id string, r workerRefusal) bool { return known[id] == nil && now > r.excludedUntil })
+		r := fsm.Job(job)
 		return len(workers) == 0 || r == nil || r.Phase.Ended()
 	})
 }
 
-// noteRefusal takes what a hello says of a job. before is the worker as it was known, or nil.
-func (d *Dispatcher) noteRefusal(worker, job string, h *api.Hello, before *Worker) {
-	if before == nil || before.Heartbeat.Incarnation != h.Incarnation { // it may have been repaired
+// updateRefusals records or clears a worker's inability to work on a job,
+// according to its heartbeat h. before is the worker's record from its previous
+// heartbeat, or nil.
+func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, before *Worker) {
+	// The worker has restarted, so an operator may have fixed its problem.
+	if before == nil || before.Heartbeat.Incarnation != h.Incarnation {
 		for _, workers := range d.refusals {
 			delete(workers, worker)
 		}
 	}
 	switch {
-	case h.Problem != "" && d.cfg.Machine(job) != nil && !d.cfg.rules.noRefusals:
+	case h.Problem != "" && d.cfg.Machine(job) != nil && !d.cfg.mutations.ignoreWorkerRefusals:
 		if d.refusals[job] == nil {
-			d.refusals[job] = map[string]refusal{}
+			d.refusals[job] = map[string]workerRefusal{}
 		}
 		r, known := d.refusals[job][worker]
-		if known && d.out.Now > r.until && !d.cfg.rules.noBackOff {
-			r.doublings = min(r.doublings+1, maxDoublings)
+		if known && d.out.Now > r.excludedUntil && !d.cfg.mutations.skipRefusalBackoff {
+			r.backoffDoublings = min(r.backoffDoublings+1, maxRefusalBackoffDoublings)
 		}
-		r.problem, r.until = h.Problem, d.out.Now+refusalFor<<r.doublings
-		if k := d.cfg.Machine(job).keeper; h.Panicked && k != nil {
-			r.panic, r.panicStep = h.Problem, k.Step()
+		r.problem, r.excludedUntil = h.Problem, d.out.Now+minRefusalBackoff<<r.backoffDoublings
+		if k := d.cfg.Machine(job).trainState; h.Panicked && k != nil {
+			r.panicMessage, r.panicStep = h.Problem, k.Step()
 		}
 		d.refusals[job][worker] = r
-	case h.Ready && !slices.Contains(d.panicked(job), worker):
+	case h.Ready && !slices.Contains(d.panickedWorkers(job), worker):
 		delete(d.refusals[job], worker)
 	}
 }
 
-// panicked returns the workers that have panicked at a job's current step, in order.
-func (d *Dispatcher) panicked(job string) (workers []string) {
+// panickedWorkers returns the sorted IDs of the workers that have panicked at a
+// job's current step.
+func (d *Dispatcher) panickedWorkers(job string) (workers []string) {
 	m := d.cfg.Machine(job)
-	if m == nil || m.keeper == nil || len(d.refusals[job]) == 0 {
+	if m == nil || m.trainState == nil || len(d.refusals[job]) == 0 {
 		return nil
 	}
-	for id := range sorted(d.refusals[job]) {
-		if r := d.refusals[job][id]; r.panic != "" && r.panicStep == m.keeper.Step() {
+	for id := range sortedKeys(d.refusals[job]) {
+		if r := d.refusals[job][id]; r.panicMessage != "" && r.panicStep == m.trainState.Step() {
 			workers = append(workers, id)
 		}
 	}
 	return workers
 }
 
-// tooOld returns the workers whose release cannot compute the metrics that a job needs, in order.
-func (d *Dispatcher) tooOld(r *api.JobRecord) (workers []string) {
+// outdatedWorkers returns the sorted IDs of the workers whose release is too
+// old to send the per-example predictions that a job's metrics need.
+func (d *Dispatcher) outdatedWorkers(r *api.JobRecord) (workers []string) {
 	for id, w := range d.workers {
-		if w.tooOld(r.GetMeasuring()) {
+		if w.isTooOldFor(r.GetMeasuring()) {
 			workers = append(workers, id)
 		}
 	}
@@ -98,8 +116,9 @@ func (d *Dispatcher) tooOld(r *api.JobRecord) (workers []string) {
 	return workers
 }
 
-// unable returns the workers that a job does not claim: those that refuse it, have panicked or are
-// too old.
-func (d *Dispatcher) unable(r *api.JobRecord) []string {
-	return slices.Concat(d.refusals.of(r.Submit.Job, d.out.Now), d.panicked(r.Submit.Job), d.tooOld(r))
+// excludedWorkers returns the workers that the allocator must not give to a
+// job: those that could not load it, have panicked at its current step, or run
+// too old a release.
+func (d *Dispatcher) excludedWorkers(r *api.JobRecord) []string {
+	return slices.Concat(d.refusals.refusingWorkers(r.Submit.Job, d.out.Now), d.panickedWorkers(r.Submit.Job), d.outdatedWorkers(r))
 }

@@ -9,76 +9,90 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// retryAtMost bounds the time between two requests for lost results.
-const retryAtMost = 400 * time.Millisecond
+// maxRetransmitInterval caps the exponential backoff between two requests for a
+// worker's lost results, so that even a very lossy network delays a step only
+// briefly.
+const maxRetransmitInterval = 400 * time.Millisecond
 
-// retry is when a worker was asked again, and how long its answer may take.
-type retry struct {
-	at, wait time.Duration
+// retransmitTimer records when a worker was last asked to resend lost results,
+// and how long the leader waits before it asks again.
+type retransmitTimer struct {
+	requestedAt time.Duration
+	timeout     time.Duration
 }
 
-// retransmit asks workers again for results that the bus has lost. A worker with nothing to
-// compute has sent all that it knows of. If something of that is missing and nothing
-// arrives any more, the result or the request for it may be lost. The time to find out does
-// not depend on how fast workers compute, and a loss does not make a worker count as slow:
-// timeouts that follow from measured times would grow with each loss (Karn and Partridge,
-// "Improving round-trip time estimates in reliable transport protocols", 1987).
+// requestLostResults asks workers to resend results that the message bus has
+// lost. A worker whose heartbeat says that it is idle has sent everything that
+// it was asked for. If one of its results is still missing and no more chunks
+// arrive, the result or the request for it may be lost.
 //
-// The request is cheap if the chunks only wait in a queue: the worker first sends a probe
-// behind them.
+// The timeout does not depend on the workers' speeds, and a loss does not make
+// a worker count as slow. Timeouts derived from measured times would grow with
+// each loss (Karn and Partridge, "Improving round-trip time estimates in
+// reliable transport protocols", 1987).
 //
-// copies returns the nodes that a worker still has to send for the cross-check.
-func (s *scheduler) retransmit(copies func(worker string) []tree.Node) {
-	for id := range sorted(s.workers) {
-		w, before := s.workers[id], s.step.again[id]
-		if !w.Heartbeat.Idle || int(w.Heartbeat.Step) != s.collect.step || w.Term != s.out.Term || w.Heartbeat.Plan != s.plan.version {
+// A request is cheap if the chunks are only queued, because the worker first
+// sends a small probe behind them, and resends only what the probe proves lost.
+//
+// copies returns the blocks that a worker still owes for redundancy checks.
+func (s *scheduler) requestLostResults(copies func(worker string) []tree.Node) {
+	for id := range sortedKeys(s.workers) {
+		w, before := s.workers[id], s.progress.retransmitByWorker[id]
+		followsCurrentPlan := w.Term == s.out.Term && w.Heartbeat.Plan == s.plan.version
+		idleAtCurrentStep := w.Heartbeat.Idle && int(w.Heartbeat.Step) == s.results.step
+		if !followsCurrentPlan || !idleAtCurrentStep {
 			continue
 		}
-		since, wait := max(s.began(), s.step.heard[id], s.step.asked[id]), lateFloor
-		if before != nil && before.at >= since {
-			since, wait = before.at, before.wait
+		since, wait := max(s.workStartedAt(), s.progress.lastChunkAtByWorker[id], s.progress.requestedAtByWorker[id]), minStragglerTimeout
+		if before != nil && before.requestedAt >= since {
+			since, wait = before.requestedAt, before.timeout
 		}
-		if w.HeartbeatAt-since > wait && s.requestAgain(id, copies(id)) {
-			s.step.again[id] = &retry{s.out.Now, min(2*wait, retryAtMost)}
+		if w.HeartbeatAt-since > wait && s.requestMissingBlocks(id, copies(id)) {
+			s.progress.retransmitByWorker[id] = &retransmitTimer{s.out.Now, min(2*wait, maxRetransmitInterval)}
 		}
 	}
 }
 
-// requestAgain asks a worker for all that it still has to send: copies, and what is missing
-// of its block. It reports whether that is anything.
-func (s *scheduler) requestAgain(id string, copies []tree.Node) bool {
+// requestMissingBlocks asks a worker for all results that it still owes: the
+// given redundant copies, and the missing parts of its planned share. It
+// reports whether it has requested anything.
+func (s *scheduler) requestMissingBlocks(id string, copies []tree.Node) bool {
 	for _, n := range copies {
-		s.want(id, n, true)
+		s.sendBlockRequest(id, n, true)
 	}
 	owes := len(copies) > 0
-	for _, n := range s.missing(s.plan.assigned.BlocksOf(id)) {
+	for _, n := range s.missingBlocks(s.plan.assigned.BlocksOf(id)) {
 		if !slices.Contains(copies, n) {
-			s.want(id, n, false)
+			s.sendBlockRequest(id, n, false)
 			owes = true
 		}
 	}
 	return owes
 }
 
-// want asks a worker for a node: for what was lost or, with copied, for a result of its own
-// beside that of another worker.
-func (s *scheduler) want(id string, n tree.Node, copied bool) {
+// sendBlockRequest asks a worker for its result for block n. If redundant is
+// set, the leader wants the result even if it already has another worker's.
+func (s *scheduler) sendBlockRequest(id string, n tree.Node, redundant bool) {
 	s.out.Send(bus.WorkerInbox(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
-		Step: uint64(s.collect.step), Low: uint32(n.Low), High: uint32(n.High), Copy: copied,
+		Step: uint64(s.results.step), Low: uint32(n.Low), High: uint32(n.High), Copy: redundant,
 	}}})
 }
 
-// probed tells a worker whether the chunks before its probe have arrived.
-func (l *leader) probed(worker string, p *api.Probe) error {
-	if !l.collecting() || p.Step != uint64(l.collect.step) {
+// handleLossProbe responds to a probe that a worker has sent behind the chunks
+// of a result. Messages on one route stay in order, so any of those chunks that
+// has not arrived is lost. The response tells the worker whether to resend.
+func (l *leader) handleLossProbe(worker string, p *api.Probe) error {
+	if !l.isCollecting() || p.Step != uint64(l.results.step) {
 		return bus.WrongStep
 	}
 	c := &api.Credit{Step: p.Step, Low: p.Low, High: p.High}
-	c.Chunks = uint32(l.collect.probe(part{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))
+	c.Chunks = uint32(l.results.chunksAccountedFor(resultKey{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))
 	if c.Chunks < p.Sent {
 		c.Lost = p.Attempt
-		if r := l.schedule.step.again[worker]; r != nil {
-			r.wait = lateFloor // no queue is in the way
+		if r := l.scheduler.progress.retransmitByWorker[worker]; r != nil {
+			// The probe came through, so the chunks were lost rather than queued.
+			// Reset the backoff.
+			r.timeout = minStragglerTimeout
 		}
 	}
 	l.sendCredit(worker, c)

@@ -13,15 +13,15 @@ import (
 )
 
 // A worker with nothing to compute is asked for missing results: soon at first, then after
-// twice as long each time, up to retryAtMost.
+// twice as long each time, up to maxRetransmitInterval.
 func TestLostResultsAreAskedForAgain(t *testing.T) {
 	s := newStory(t, 2, nil)
 	s.sends("w2", 2, 4)
-	s.expect("one that computes", wants(s.pass(lateFloor+wire.TickInterval), "w1"), nil)
+	s.expect("one that computes", wants(s.pass(minStragglerTimeout+wire.TickInterval), "w1"), nil)
 	s.expect("it has sent it in vain", s.idles("w1"), []string{"[0,2)"})
 	s.expect("w2 owes nothing", s.idles("w2"), nil)
-	for wait := 2 * lateFloor; wait < 8*retryAtMost; wait *= 2 {
-		s.pass(min(wait, retryAtMost))
+	for wait := 2 * minStragglerTimeout; wait < 8*maxRetransmitInterval; wait *= 2 {
+		s.pass(min(wait, maxRetransmitInterval))
 		s.expect("too soon", s.idles("w1"), nil)
 		s.pass(wire.TickInterval)
 		s.expect("lost again", s.idles("w1"), []string{"[0,2)"})
@@ -47,6 +47,6 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	s.pass(time.Second)
 	s.expect("its last chunk was lost", s.idles("w1"), []string{"[0,2)"})
 	s.publishes(bring(chunks - 1))
-	s.pass(lateFloor + wire.TickInterval)
+	s.pass(minStragglerTimeout + wire.TickInterval)
 	s.expect("the next loss", s.idles("w1"), []string{"[0,2)"})
 }

@@ -15,37 +15,44 @@ import (
 	"convoy/ps/selection"
 )
 
-// This file connects the scheduler with package selection, which gives each worker its role.
+// This file connects the scheduler with package selection, which decides which
+// workers compute and which are spares.
 
 const (
-	// auditors is how many workers a job with audits keeps: the third one decides.
-	auditors = 3
-	// Once a job has run for probesAfter, a new worker waits until its link is measured: over a slow link,
-	// its first step could take minutes. So do the spares of a former leader.
-	probesAfter = 2 * time.Second
+	// minWorkersForAudits is how many active workers a job with audits keeps:
+	// two to compare results, and a third to break a tie.
+	minWorkersForAudits = 3
+	// probeNewWorkersAfter is how long a job must have run before new workers
+	// have to wait for a bandwidth probe of their link. Over a slow link, a
+	// worker's first step could take minutes. Spares inherited from a former
+	// leader always wait for a probe.
+	probeNewWorkersAfter = 2 * time.Second
 )
 
-// leastKept is how many workers a job keeps even if fewer would be as fast.
-func leastKept(submit *api.JobSubmit) int {
+// minActiveWorkers returns how many workers a job keeps computing even if fewer
+// would be just as fast.
+func minActiveWorkers(submit *api.JobSubmit) int {
 	if submit.Audit > 0 {
-		return max(auditors, int(submit.WorkersMin))
+		return max(minWorkersForAudits, int(submit.WorkersMin))
 	}
 	return max(1, int(submit.WorkersMin))
 }
 
-// updateRoles describes the workers to the selector, for the steps from one on.
+// updateRoles passes the workers' current speeds, links and health to the
+// selector, which decides who computes from the given step on.
 func (s *scheduler) updateRoles(step int) {
-	units, least := steptime.Units(s.job.Recipe), leastKept(s.submit)
+	units, minWorkers := steptime.Units(s.job.Recipe), minActiveWorkers(s.submission)
 	c := selection.Cluster{
-		Now: s.out.Now, Step: step, Batch: s.batchAt(step), LeaderSums: s.leaderSums, Audits: s.submit.Audit > 0, Probing: s.isProbePending(),
-		MinWorkers: least, MaxWorkers: min(cmp.Or(int(s.submit.WorkersMax), maxWorkers), cmp.Or(s.summed, maxWorkers)),
-		UsefulWorkers: max(least, units+int(math.Ceil(float64(s.submit.Audit)*float64(units)))),
+		Now: s.out.Now, Step: step, Batch: s.batchCostsAt(step), LeaderSums: s.leaderMustSum, Audits: s.submission.Audit > 0, Probing: s.isProbePending(),
+		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxWorkers), cmp.Or(s.maxLeaderSumWorkers, maxWorkers)),
+		UsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))),
 		StepsLeft:     s.job.Recipe.StageAt(step).End - s.job.Sequence.TrainingBefore(step),
 	}
-	started := s.startedAt > 0 && s.out.Now-s.startedAt > probesAfter
-	stepping := s.collect == nil || s.out.Now-s.step.begun < shortJob+lateFactor*s.lastStep
-	waits := stepping && !s.job.Recipe.Local() && (c.Probing || s.prober.affordable(s))
-	rated, _ := s.rate(slices.Sorted(maps.Keys(s.workers)), step)
+	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > probeNewWorkersAfter
+	stepping := s.results == nil || s.out.Now-s.progress.startedAt < minTimeLeftForScan+stragglerTimeFactor*s.lastStepDuration
+	newWorkersMayWait := stepping && !s.job.Recipe.Local()
+	waitsForProbes := newWorkersMayWait && (c.Probing || s.prober.canAffordScan(s))
+	rated, _ := s.describeWorkersWithSpeeds(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
 	for _, r := range rated {
 		w, healthy := s.workers[r.ID], s.isHealthy(r.ID)
@@ -53,85 +60,109 @@ func (s *scheduler) updateRoles(step int) {
 		if w.Heartbeat.Reserve {
 			reached = step
 		}
+		mustBeProbedFirst := waitsForProbes && (started || w.Heartbeat.Reserve)
+		isPlanned := len(s.plan.sampledWorkers) == 0 && containsSorted(s.plan.eligibleWorkers, r.ID)
 		c.Workers = append(c.Workers, selection.Worker{
-			Worker: r, Incarnation: w.Heartbeat.Incarnation, Present: healthy || w.Heartbeat.Reserve && s.isFit(r.ID), Ready: healthy && !w.Heartbeat.Reserve,
-			AwaitsLinkProbe: waits && (started || w.Heartbeat.Reserve) && s.prober.lacks(s, r.ID), SpeedIsGuess: s.untimed(r.ID), BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.best / cmp.Or(w.speed.train, 1),
-			StateStep: reached, HasNoShare: len(s.plan.sampled) == 0 && inOrder(s.plan.workers, r.ID) && s.plan.assigned.BlocksOf(r.ID) == nil,
+			Worker:                   r,
+			Incarnation:              w.Heartbeat.Incarnation,
+			Present:                  healthy || w.Heartbeat.Reserve && s.isAliveAndCapable(r.ID),
+			Ready:                    healthy && !w.Heartbeat.Reserve,
+			AwaitsLinkProbe:          mustBeProbedFirst && s.prober.needsFirstProbe(s, r.ID),
+			SpeedIsGuess:             s.isSpeedUnknown(r.ID),
+			BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.bestTrainSecondsPerExample / cmp.Or(w.speed.trainSecondsPerExample, 1),
+			StateStep:                reached,
+			HasNoShare:               isPlanned && s.plan.assigned.BlocksOf(r.ID) == nil,
 		})
 	}
-	s.roles.Update(c)
+	s.selector.Update(c)
 }
 
-// setStandby revises the plan if other workers stand by from a step on. They keep the job loaded, but have
-// no state and take no gradients. Workers of the first release cannot do that.
-func (s *scheduler) setStandby(step int) {
-	idle, holds := s.roles.IdleWorkers(), func(w selection.Worker) bool { return w.Ready && !s.standsBy(w.ID) }
+// updateStandbyWorkers chooses which spare workers go on standby from the given
+// step on, and revises the plan if that set has changed. A standby worker keeps
+// the job loaded, but holds no training state and receives no gradients.
+// Workers of the first release do not support standby.
+func (s *scheduler) updateStandbyWorkers(step int) {
+	idle, holds := s.selector.IdleWorkers(), func(w selection.Worker) bool { return w.Ready && !s.isOnStandby(w.ID) }
 	idle = append(lists.Where(idle, holds), slices.DeleteFunc(idle, holds)...)
-	// Steps may be much quicker than a fetch of the state, which can catch up with only a few.
-	holders, fetchers := s.holders(step, math.MaxInt), s.holders(step, state.MaxBufferedGradients)
+	// A worker that fetches the state can buffer only a few gradients
+	// meanwhile, and steps may be much faster than the fetch. So spares start
+	// fetching only shortly before they are needed.
+	holders, fetchers := s.stateHolderCount(step, math.MaxInt), s.stateHolderCount(step, state.MaxBufferedGradients)
 	var ids []string
 	for i, w := range idle {
 		rank := len(s.workers) - len(idle) + i
 		follows := rank < fetchers || rank < holders && holds(w)
-		// A congested link silences its worker, and would stay congested if that ended the standby.
-		concerned := s.isFit(w.ID) || s.standsBy(w.ID) || w.SlowLink()
-		if s.workers[w.ID].Heartbeat.Ranges && concerned && (!follows || !w.Usable() || w.AwaitsLinkProbe) {
+		// A congested link makes its worker look failed. Keep such a worker on
+		// standby, or the gradients would keep its link congested.
+		concerned := s.isAliveAndCapable(w.ID) || s.isOnStandby(w.ID) || w.SlowLink()
+		needsNoGradients := !follows || !w.Usable() || w.AwaitsLinkProbe
+		if s.workers[w.ID].Heartbeat.Ranges && concerned && needsNoGradients {
 			ids = append(ids, w.ID)
 		}
 	}
 	slices.Sort(ids)
-	if !slices.Equal(ids, s.plan.standby) {
-		s.revise(step)
-		s.plan.standby = ids
+	if !slices.Equal(ids, s.plan.standbyWorkers) {
+		s.beginPlanRevision(step)
+		s.plan.standbyWorkers = ids
 	}
 }
 
-func (s *scheduler) standsBy(id string) bool { return inOrder(s.plan.standby, id) }
+func (s *scheduler) isOnStandby(id string) bool { return containsSorted(s.plan.standbyWorkers, id) }
 
-// holders is how many workers should hold the state at a step, even as spares. The workers of the next
-// stage do if it begins within some steps, and the gradients until then are smaller than the parameters.
-func (s *scheduler) holders(step, within int) int {
-	recipe, form := &s.job.Recipe, s.forms().ForStep(step)
+// stateHolderCount returns how many workers, including spares, should hold the
+// training state at a step. All workers should if they are about to share the
+// extraction of frozen-layer features. The workers of the next training stage
+// should if that stage begins within withinSteps, and receiving the gradients
+// until then is cheaper than downloading the parameters.
+func (s *scheduler) stateHolderCount(step, withinSteps int) int {
+	recipe, form := &s.job.Recipe, s.gradientLayouts().ForStep(step)
 	next := recipe.StageAt(step).Index + 1
 	switch {
-	case s.sharesFeatures(form):
+	case s.awaitsFeatureExtraction(form):
 		return maxWorkers
-	case next >= len(recipe.Stages) || s.roles.StepsLeft > min(within, form.Params/form.Len(recipe.Batch)):
+	case next >= len(recipe.Stages) || s.selector.StepsLeft > min(withinSteps, form.Params/form.Len(recipe.Batch)):
 		return 0
-	case s.sharesFeatures(s.forms().ForStage(next)):
+	case s.awaitsFeatureExtraction(s.gradientLayouts().ForStage(next)):
 		return maxWorkers
 	}
-	return s.roles.UsefulWorkers
+	return s.selector.UsefulWorkers
 }
 
-// sharesFeatures reports whether a stage has frozen layers at the input, and no published step
-// yet. All workers that hold the state compute those layers' features before that step.
-func (s *scheduler) sharesFeatures(form *gradient.Form) bool {
-	return form != s.opened && form.Unfrozen(1) == 0
+// awaitsFeatureExtraction reports whether the training stage with this gradient
+// layout freezes the first layers, and has not published a step yet. Before
+// that step, all workers that hold the training state share the work of caching
+// those layers' outputs.
+func (s *scheduler) awaitsFeatureExtraction(form *gradient.Form) bool {
+	return form != s.lastPublishedLayout && form.Unfrozen(1) == 0
 }
 
-// enter forgets what was measured in another stage, whose steps take another time. It reports
-// whether the stage is another one.
-func (s *scheduler) enter(form *gradient.Form) bool {
-	before := s.stage
-	s.stage = form
+// enterStage switches to the training stage with the given gradient layout, and
+// reports whether that is a change. A change discards all measured speeds,
+// because another set of frozen layers gives steps another cost.
+func (s *scheduler) enterStage(form *gradient.Form) bool {
+	before := s.stageLayout
+	s.stageLayout = form
 	if before == nil || before == form {
 		return false
 	}
-	s.roles.Reset()
+	s.selector.Reset()
 	s.speeds = stageSpeeds{}
-	s.plan.workers = nil // so that the batch is divided again
+	// Clearing the list makes the next replan divide the micro-batches
+	// again.
+	s.plan.eligibleWorkers = nil
 	for _, w := range s.workers {
-		w.speed = speed{}
+		w.speed = workerSpeed{}
 	}
 	return true
 }
 
-// recall makes the spares active if a straggler has held up the step for long. The straggler may hang,
-// and may be the only active worker. A worker whose speed is being sampled is expected to be late.
-func (s *scheduler) recall(late string) {
-	limit := behindAfter + 2*s.patience(late, s.expected(late, s.plan.assigned.BlocksOf(late)))
-	if s.live.passed(s.began(), limit) && !inOrder(s.plan.sampled, late) {
-		s.roles.RecallSpares()
+// recallSparesIfStuck activates the spare workers if a straggler has delayed
+// the step for long. The straggler may hang, and may be the only active worker.
+// A worker whose speed is only being sampled is expected to be late, and does
+// not count.
+func (s *scheduler) recallSparesIfStuck(straggler string) {
+	limit := workerLagTimeout + 2*s.stragglerTimeout(straggler, s.expectedDuration(straggler, s.plan.assigned.BlocksOf(straggler)))
+	if s.liveness.timedOut(s.workStartedAt(), limit) && !containsSorted(s.plan.sampledWorkers, straggler) {
+		s.selector.RecallSpares()
 	}
 }

@@ -17,10 +17,10 @@ import (
 // each worker with blocks.
 func (s *story) takeSteps(steps int, computes func(id string) time.Duration, overhead time.Duration) {
 	for range steps {
-		plan := slices.Clone(s.m.lead.schedule.plan.assigned)
+		plan := slices.Clone(s.m.leader.scheduler.plan.assigned)
 		longest := time.Duration(0)
 		for _, a := range plan {
-			longest = max(longest, computes(a.Worker)*time.Duration(s.m.lead.schedule.examples(a.Blocks)))
+			longest = max(longest, computes(a.Worker)*time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)))
 		}
 		s.pass(longest + time.Duration(len(plan))*overhead)
 		for _, a := range plan {
@@ -40,10 +40,10 @@ func computing(d time.Duration) func(string) time.Duration {
 // roles says which workers have blocks, and which stand by.
 func (s *story) roles() string {
 	var active []string
-	for _, a := range s.m.lead.schedule.plan.assigned {
+	for _, a := range s.m.leader.scheduler.plan.assigned {
 		active = append(active, a.Worker)
 	}
-	return fmt.Sprint(active, s.m.lead.schedule.plan.standby)
+	return fmt.Sprint(active, s.m.leader.scheduler.plan.standbyWorkers)
 }
 
 func (s *story) expectRoles(when, want string) {
@@ -113,7 +113,7 @@ func TestATrivialStageTakesOneWorker(t *testing.T) {
 	s.expectRoles("before the features are computed", "[w1 w2] []")
 	s.takeSteps(1, computing(time.Minute), overhead)
 	s.expectRoles("after the first step", "[w1 w2] [w3 w4]")
-	if speed := s.m.workers["w1"].speed.train; speed != 0 {
+	if speed := s.m.workers["w1"].speed.trainSecondsPerExample; speed != 0 {
 		t.Errorf("the first step has given w1 a speed of %g s", speed)
 	}
 	s.takeSteps(40, computing(brief), overhead)
@@ -122,14 +122,14 @@ func TestATrivialStageTakesOneWorker(t *testing.T) {
 		t.Errorf("the status says %q", says)
 	}
 	left := func() int {
-		step := s.m.keeper.Step()
+		step := s.m.trainState.Step()
 		return s.m.job.Recipe.StageAt(0).End - s.m.job.Sequence.TrainingBefore(step)
 	}
 	for left() > 3 {
 		s.takeSteps(1, computing(brief), overhead)
 	}
 	s.expectRoles("shortly before the next stage", "[w1] [w3 w4]")
-	for s.m.job.Recipe.StageAt(s.m.keeper.Step()).Index == 0 {
+	for s.m.job.Recipe.StageAt(s.m.trainState.Step()).Index == 0 {
 		s.takeSteps(1, computing(brief), overhead)
 	}
 	s.expectRoles("in the next stage", "[w1 w2] [w3 w4]")

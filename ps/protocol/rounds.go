@@ -8,78 +8,96 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// A round of local steps is a step that may take many minutes. Hellos go on meanwhile, so silence
-// is judged as always. But what a worker has begun is worth keeping, and limits on its computation
-// must follow from measurements, never from a constant.
+// This file has the scheduler's special cases for local SGD, where one step of
+// the protocol is a round of many local updates, and may take minutes.
+// Heartbeats continue meanwhile, so failure detection works as usual. But a
+// round that a worker has begun is worth keeping, and time limits on it must
+// follow from measurements rather than constants.
 
 const (
-	// gatherFor is how long the first round waits for workers that still load the job.
-	gatherFor = 5 * time.Second
-	// unmeasuredFor is how long a round counts as under way while no worker has been measured.
-	unmeasuredFor = time.Hour
+	// firstRoundWorkerWait is how long the first round of local SGD waits for
+	// workers that are still loading the job. A round is long, so a short wait
+	// for more workers pays off.
+	firstRoundWorkerWait = 5 * time.Second
+	// unmeasuredRoundTimeout is how long a round of local SGD may take while no
+	// worker's speed is known. It is generous, because nothing yet shows what
+	// is normal.
+	unmeasuredRoundTimeout = time.Hour
 )
 
-// inRound reports whether a step is being collected, and is a round.
-func (s *scheduler) inRound(step int) bool {
-	return s.job.Recipe.Local() && s.collect != nil && s.collect.step == step && !s.evaluates()
+// isCollectingRound reports whether the leader is collecting results for the
+// given step, and that step is a round of local SGD.
+func (s *scheduler) isCollectingRound(step int) bool {
+	isCollecting := s.results != nil && s.results.step == step
+	return s.job.Recipe.Local() && isCollecting && !s.isEvaluationStep()
 }
 
-// gathering returns how many workers the first plan waits for, of which some are ready. Otherwise
-// the first one to be ready would compute the whole round.
-func (s *scheduler) gathering(ready int) (workers int) {
+// workersToAwait returns how many workers must be ready before the first round
+// of local SGD is planned, given that ready of them are. Without the wait, the
+// first ready worker would get the whole round. The result is 0 for other jobs,
+// and after firstRoundWorkerWait.
+func (s *scheduler) workersToAwait(ready int) (workers int) {
 	if ready == 0 {
-		s.plan.unready = s.out.Now
+		s.plan.noWorkerReadyAt = s.out.Now
 	}
-	if !s.job.Recipe.Local() || s.out.Now-s.plan.unready >= gatherFor {
+	if !s.job.Recipe.Local() || s.out.Now-s.plan.noWorkerReadyAt >= firstRoundWorkerWait {
 		return 0
 	}
 	for id, w := range s.workers {
-		if s.isFit(id) && !w.Heartbeat.Ready {
+		if s.isAliveAndCapable(id) && !w.Heartbeat.Ready {
 			workers++
 		}
 	}
 	return ready + workers
 }
 
-// mend changes the plan within a round, for workers that have come or gone. One that was silent for
-// a moment gets its blocks back.
-func (s *scheduler) mend(ids []string, step int) {
-	if s.plan.begun == nil {
-		s.plan.begun = s.plan.assigned
+// repairRoundPlan adapts the plan to workers that have joined or left in the
+// middle of a round of local SGD, while the other workers keep their
+// micro-batches. A worker that was only briefly silent gets its original share
+// back.
+func (s *scheduler) repairRoundPlan(ids []string, step int) {
+	if s.plan.originalRoundAssignment == nil {
+		s.plan.originalRoundAssignment = s.plan.assigned
 	}
-	workers, _ := s.rate(ids, step)
-	s.revise(step) // a new worker must be an owner before it can help
-	s.setPlan(ids, s.batch().RepairPlan(s.plan.begun, workers), step)
+	workers, _ := s.describeWorkersWithSpeeds(ids, step)
+	// Always revise the plan, because a new worker must be part of the
+	// all-reduce before it can back up another one.
+	s.beginPlanRevision(step)
+	s.setPlan(ids, s.batchShape().RepairPlan(s.plan.originalRoundAssignment, workers), step)
 }
 
-// roundTakes is the longest that a worker may take for all of the step if that is a round, else 0.
-func (s *scheduler) roundTakes(id string) time.Duration {
-	if !s.inRound(s.collect.step) {
+// roundTimeout returns the longest time that a worker may need to compute the
+// whole current round of local SGD. It returns 0 if the current step is not
+// such a round.
+func (s *scheduler) roundTimeout(id string) time.Duration {
+	if !s.isCollectingRound(s.results.step) {
 		return 0
 	}
-	return cmp.Or(lateFactor*s.expected(id, []tree.Node{s.collect.root()}), unmeasuredFor)
+	return cmp.Or(stragglerTimeFactor*s.expectedDuration(id, []tree.Node{s.results.rootBlock()}), unmeasuredRoundTimeout)
 }
 
-// finishesRound reports whether a worker still computes an earlier round, and may well do so since
-// some time. It can help after that.
-func (s *scheduler) finishesRound(since time.Duration) bool {
+// anyWorkerInEarlierRound reports whether some worker is still computing an
+// earlier round of local SGD, and has not exceeded its round timeout, counted
+// from since. That worker will become available for redundant work.
+func (s *scheduler) anyWorkerInEarlierRound(since time.Duration) bool {
 	for id, w := range s.workers {
-		if s.isFit(id) && w.Heartbeat.Ready && !w.Heartbeat.Idle && int(w.Heartbeat.Step) < s.collect.step && s.out.Now-since < s.roundTakes(id) {
+		computesEarlierStep := w.Heartbeat.Ready && !w.Heartbeat.Idle && int(w.Heartbeat.Step) < s.results.step
+		if s.isAliveAndCapable(id) && computesEarlierStep && s.out.Now-since < s.roundTimeout(id) {
 			return true
 		}
 	}
 	return false
 }
 
-// RoundInProgress reports whether workers compute a round that is not overdue. It is false unless this
-// replica leads.
+// RoundInProgress reports whether workers are computing a round of local SGD
+// that is not overdue. It is false unless this replica is the leader.
 func (m *Machine) RoundInProgress() bool {
-	if !m.awaitsWorkers() {
+	if !m.isWaitingForWorkers() {
 		return false
 	}
-	s := &m.lead.schedule
-	return slices.ContainsFunc(s.plan.workers, func(id string) bool {
+	s := &m.leader.scheduler
+	return slices.ContainsFunc(s.plan.eligibleWorkers, func(id string) bool {
 		w := s.workers[id]
-		return s.isHealthy(id) && !w.Heartbeat.Idle && m.out.Now-s.began() < s.roundTakes(id)
+		return s.isHealthy(id) && !w.Heartbeat.Idle && m.out.Now-s.workStartedAt() < s.roundTimeout(id)
 	})
 }

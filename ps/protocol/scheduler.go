@@ -23,98 +23,189 @@ import (
 )
 
 const (
-	retuneEvery = time.Second // between two looks at the workers' speeds
-	retuneGain  = 0.9         // a new plan must shorten a step to at most this fraction
-	// New workers wait admitEvery for each worker that is there. After a second they would report
-	// that the others do not accept their connections.
-	admitEvery, admitWithin = 2 * time.Millisecond, 500 * time.Millisecond
+	// rebalanceInterval is how often the scheduler checks whether another
+	// division of the micro-batches would suit the workers' measured speeds
+	// better. The search is too costly for every step.
+	rebalanceInterval = time.Second
+	// maxRebalancedStepTimeRatio is the hysteresis of rebalancing: a new plan
+	// is used only if its predicted step time is at most this fraction of the
+	// current plan's.
+	maxRebalancedStepTimeRatio = 0.9
+	// joinBatchDelayPerWorker is the minimum time between two plans that add
+	// workers, for each worker already in the plan. A new plan costs more in a
+	// larger cluster, so more new workers are batched into one.
+	joinBatchDelayPerWorker = 2 * time.Millisecond
+	// maxJoinBatchDelay caps how long new workers wait to be added to the plan.
+	// After a second they would report that the other workers do not accept
+	// their connections.
+	maxJoinBatchDelay = 500 * time.Millisecond
 )
 
-// scheduler decides which worker computes which micro-batches. It owns the current plan
-// and what is known of the workers' progress with the step.
+// scheduler decides which worker computes which micro-batches of a job. It owns
+// the current work plan, the workers' measured speeds and links, and their
+// progress with the current step. Its methods are spread over scheduler.go
+// (plans), progress.go, speeds.go, stragglers.go, retransmit.go, roles.go and
+// rounds.go.
+//
+// The leader owns it. Invariants: a plan covers every micro-batch exactly once,
+// and every change of the plan gets a higher version. The plan affects only the
+// speed of a job, never its result.
 type scheduler struct {
-	out        *wire.Outbox
-	job        *state.Job
-	submit     *api.JobSubmit // holds the job's minimum and maximum number of workers
-	measuring  api.Measuring
-	workers    Workers
-	quarantine Quarantine
-	live       failureDetector
-	members    *members
-	profiles   *Profiles
-	versions   *uint64              // the highest plan version issued here; shared by all jobs, and only grows
-	lastSent   func() time.Duration // when the last gradient was sent, which workers wait for
-	forms      func() *state.Forms
+	out *wire.Outbox
+	job *state.Job
+	// submission is the job as it was submitted, including its minimum and
+	// maximum number of workers.
+	submission *api.JobSubmit
+	// metricsMode says whether the job's evaluations need per-example
+	// predictions from the workers.
+	metricsMode api.Measuring
+	workers     Workers
+	quarantine  Quarantine
+	liveness    failureDetector
+	members     *membership
+	profiles    *Profiles
+	// lastPlanVersion points to the highest plan version that this replica has
+	// issued. All jobs share the counter, and it only grows.
+	lastPlanVersion *uint64
+	// lastGradientSentAt returns when the broadcast of the last gradient ended.
+	// Workers cannot start the next step before that.
+	lastGradientSentAt func() time.Duration
+	gradientLayouts    func() *state.Forms
 
-	version     uint64 // stamped on outgoing plans, also invitations before the first; at most *versions
-	plan        plan
-	roles       selection.Selector
-	noted       map[string]selection.Reason // the spares that the log has named
-	leaderSums  bool                        // the job cannot all-reduce, whichever workers compute
-	summed      int                         // most workers that may compute, because the leader adds their gradients; 0: any
-	speeds      stageSpeeds
-	prober      prober
-	reach       reach
-	stage       *gradient.Form // that of the steps that are planned
-	opened      *gradient.Form // that of the step that was published last
-	collect     *collection    // the current step's results; nil before the first step
-	step        progress
-	reassigned  map[string]string        // by departed worker: a status text that says where its blocks went
-	waited      map[string]time.Duration // how long workers' results have waited for those of others
-	interval    time.Duration            // smoothed time between two publications
-	lastStep    time.Duration            // how long the last training step took until its gradient was complete
-	startedAt   time.Duration            // when the first step was published; 0 before
-	publishedAt time.Duration
+	// outgoingPlanVersion is the version in the plan messages that the
+	// scheduler sends, including the empty plans that invite workers before the
+	// first real one. It is at most *lastPlanVersion.
+	outgoingPlanVersion uint64
+	plan                workPlan
+	selector            selection.Selector
+	// loggedSpareReasons has the reason that the job's log has last given for
+	// each spare worker, to avoid repeating it.
+	loggedSpareReasons map[string]selection.Reason
+	// leaderMustSum is true if the job cannot use all-reduce with any choice of
+	// workers, because it has audits or small gradients.
+	leaderMustSum bool
+	// maxLeaderSumWorkers limits the number of computing workers while
+	// all-reduce is unavailable and the leader must hold all their partial
+	// gradients. Zero means no limit.
+	maxLeaderSumWorkers int
+	speeds              stageSpeeds
+	prober              bandwidthProber
+	connectivity        connectivity
+	// stageLayout is the gradient layout of the training stage that is being
+	// planned. The pointer identifies the stage.
+	stageLayout *gradient.Form
+	// lastPublishedLayout is the gradient layout of the last published step. It
+	// differs from stageLayout until a new training stage has published its
+	// first step.
+	lastPublishedLayout *gradient.Form
+	// results holds the workers' results for the current step. It is nil before
+	// the first step.
+	results  *stepResults
+	progress stepProgress
+	// reassignmentTextByWorker has a status text for each worker that has left
+	// the plan, which says who took over its micro-batches.
+	reassignmentTextByWorker map[string]string
+	// barrierWaitByWorker has the total time that each worker has waited for
+	// slower workers after sending its own results.
+	barrierWaitByWorker map[string]time.Duration
+	// meanPublishInterval is a moving average of the time between two published
+	// steps.
+	meanPublishInterval time.Duration
+	// lastStepDuration is how long the last training step took until its
+	// gradient was complete.
+	lastStepDuration time.Duration
+	// firstPublishedAt is when this leader published its first step of the job,
+	// or 0 before that.
+	firstPublishedAt time.Duration
+	lastPublishedAt  time.Duration
 }
 
-// plan says which worker computes which micro-batches of every step, until another plan
-// replaces it.
-type plan struct {
-	version  uint64 // 0: there is none
-	revised  bool   // workers have not been sent this version
-	assigned division.Plan
-	begun    division.Plan  // the round's original assignment, if assigned was mended mid-round; else nil
-	sampled  []string       // workers whose share only serves to measure their speed, sorted
-	standby  []string       // workers that take no gradients, sorted
-	exchange *api.Exchange  // the layout of the all-reduce; nil if the leader sums the partials
-	place    map[string]int // by worker: its index in exchange
-	workers  []string       // the eligible workers when the plan was made, sorted
-	step     int            // the first step to which this version applies
-	at       time.Duration  // when it was made
-	divided  time.Duration  // when assigned last changed
-	admitted time.Duration  // when its workers last changed
-	retuned  time.Duration  // when it was last compared with the workers' speeds
-	waiting  string         // why too few workers are ready, or ""
-	lacking  time.Duration  // when waiting became non-empty
-	unready  time.Duration  // before the first plan: the last time at which no worker was ready
+// workPlan says which worker computes which micro-batches, and who sums the
+// gradients. It applies to every step until another plan replaces it, so a step
+// needs no scheduling message.
+type workPlan struct {
+	// version orders the plans that a leader sends. It is 0 until the first
+	// plan is made.
+	version uint64
+	// needsAnnouncement is true while this version of the plan has not been
+	// sent to the workers.
+	needsAnnouncement bool
+	assigned          division.Plan
+	// originalRoundAssignment is the assignment with which the current round of
+	// local SGD began, if it has been repaired since. Otherwise it is nil.
+	originalRoundAssignment division.Plan
+	// sampledWorkers are the sorted IDs of the workers that get a minimal share
+	// only to have their speed measured.
+	sampledWorkers []string
+	// standbyWorkers are the sorted IDs of the spare workers that hold no
+	// training state and receive no gradients.
+	standbyWorkers []string
+	// exchange is the layout of the all-reduce. If it is nil or has no chunk
+	// owners, the leader sums the partial gradients.
+	exchange *api.Exchange
+	// exchangeIndexByWorker maps each worker's ID to its index in the
+	// all-reduce's list of workers.
+	exchangeIndexByWorker map[string]int
+	// eligibleWorkers are the sorted IDs of the workers that could compute when
+	// the plan was made. A change of that set causes a new plan.
+	eligibleWorkers []string
+	// firstStep is the first training step to which this version of the plan
+	// applies.
+	firstStep int
+	// revisedAt is when any part of the plan last changed.
+	revisedAt time.Duration
+	// assignmentChangedAt is when the assignment of micro-batches to workers
+	// last changed.
+	assignmentChangedAt time.Duration
+	// workersChangedAt is when workers were last added to or removed from the
+	// plan.
+	workersChangedAt time.Duration
+	// balanceCheckedAt is when the plan was last checked against the workers'
+	// measured speeds.
+	balanceCheckedAt time.Duration
+	// shortageReason tells users why too few workers are ready for the job. It
+	// is "" if there are enough.
+	shortageReason string
+	// shortageSince is when the job began to have too few ready workers.
+	shortageSince time.Duration
+	// noWorkerReadyAt is the last time, before the first plan, at which no
+	// worker was ready. The wait for more workers counts from then.
+	noWorkerReadyAt time.Duration
 }
 
-// owns reports whether a worker is an owner in the standing exchange.
-func (p *plan) owns(id string) bool {
-	i, is := p.place[id]
+// isChunkOwner reports whether the plan's all-reduce makes a worker sum some
+// chunks of the gradient.
+func (p *workPlan) isChunkOwner(id string) bool {
+	i, is := p.exchangeIndexByWorker[id]
 	return is && i < int(p.exchange.Owners)
 }
 
-// isHealthy reports whether a worker follows the job and can compute.
+// isHealthy reports whether a worker can be given micro-batches: it is alive
+// and capable, holds the training state, and has not lagged behind the leader's
+// step for long.
 func (s *scheduler) isHealthy(id string) bool {
 	w := s.workers[id]
-	return s.isFit(id) && w.Heartbeat.Ready && w.HeartbeatAt-w.caughtUp <= max(behindAfter, 4*s.interval)
+	return s.isAliveAndCapable(id) && w.Heartbeat.Ready && w.HeartbeatAt-w.caughtUpAt <= max(workerLagTimeout, 4*s.meanPublishInterval)
 }
 
-// isFit reports whether a worker is heard, has the job, and could compute it with a state.
-func (s *scheduler) isFit(id string) bool {
+// isAliveAndCapable reports whether a worker is alive, is assigned to this job,
+// and is neither quarantined nor otherwise unable to compute it. The worker
+// need not hold the training state yet.
+func (s *scheduler) isAliveAndCapable(id string) bool {
 	w := s.workers[id]
-	if w == nil || s.live.gone(w) {
+	if w == nil || s.liveness.isFailed(w) {
 		return false
 	}
 	_, quarantined := s.quarantine.Has(id, w)
-	return w.Job == s.job.ID && w.UnfitReason() == "" && !w.tooOld(s.measuring) && !quarantined
+	canComputeJob := w.UnfitReason() == "" && !w.isTooOldFor(s.metricsMode)
+	return w.Job == s.job.ID && canComputeJob && !quarantined
 }
 
-// eligible are the workers that may be given blocks and chunks, in order.
-func (s *scheduler) eligible() (ids []string) {
+// eligibleWorkers returns the sorted IDs of the workers that may be given
+// micro-batches and all-reduce chunks: those that are healthy and not spares.
+func (s *scheduler) eligibleWorkers() (ids []string) {
 	for id, w := range s.workers {
-		if s.roles.Computes(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
+		if s.selector.Computes(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
 			ids = append(ids, id)
 		}
 	}
@@ -122,108 +213,121 @@ func (s *scheduler) eligible() (ids []string) {
 	return ids
 }
 
-// catchingUp are the workers that own nothing yet, but need the gradients.
-func (s *scheduler) catchingUp(eligible []string) (ids []string) {
-	for id := range sorted(s.workers) {
+// workersCatchingUp returns the live workers that are not eligible for work,
+// but must still receive the gradients to keep their training state current.
+func (s *scheduler) workersCatchingUp(eligible []string) (ids []string) {
+	for id := range sortedKeys(s.workers) {
 		w := s.workers[id]
-		if inOrder(eligible, id) || w.Job != s.job.ID || w.UnfitReason() != "" {
+		if containsSorted(eligible, id) || w.Job != s.job.ID || w.UnfitReason() != "" {
 			continue
 		}
-		if !s.live.gone(w) && !s.standsBy(id) {
+		if !s.liveness.isFailed(w) && !s.isOnStandby(id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.of(id).Slow() }
+func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.linkOf(id).Slow() }
 
-// inOrder reports whether a sorted list has a name.
-func inOrder(ids []string, id string) bool {
+// containsSorted reports whether the sorted list ids contains id, by binary
+// search.
+func containsSorted(ids []string, id string) bool {
 	_, is := slices.BinarySearch(ids, id)
 	return is
 }
 
-// replan replaces the plan if the eligible workers have changed. If there are none, the old
-// plan stands: they may only be silent for a moment. step is the next one to compute, and
-// committed is the number of committed steps.
+// replan divides the micro-batches again if the set of eligible workers has
+// changed, for example because a worker has died. If no worker is eligible, the
+// old plan stays, because the workers may only be silent for a moment. step is
+// the next step to compute, and committed is the number of committed steps.
 func (s *scheduler) replan(step, committed int) {
 	s.updateRoles(step)
-	s.setStandby(step)
-	ids := s.eligible()
-	least := 1
-	if s.plan.version == 0 && committed == 0 && step == 0 { // a job that has begun goes on with the workers that are left
-		least = max(least, int(s.submit.WorkersMin), s.gathering(len(ids)))
+	s.updateStandbyWorkers(step)
+	ids := s.eligibleWorkers()
+	minWorkers := 1
+	// The job's minimum number of workers applies only before its first
+	// step. After that it continues with the remaining workers.
+	if s.plan.version == 0 && committed == 0 && step == 0 {
+		minWorkers = max(minWorkers, int(s.submission.WorkersMin), s.workersToAwait(len(ids)))
 	}
-	if len(ids) < least {
-		if s.plan.waiting == "" {
-			s.plan.lacking = s.out.Now
+	if len(ids) < minWorkers {
+		if s.plan.shortageReason == "" {
+			s.plan.shortageSince = s.out.Now
 		}
-		s.plan.waiting = fmt.Sprintf("waiting for workers: %d of %d are ready%s", len(ids), least, s.unable())
+		s.plan.shortageReason = fmt.Sprintf("waiting for workers: %d of %d are ready%s", len(ids), minWorkers, s.unfitWorkerNote())
 		return
 	}
-	s.plan.waiting = ""
-	if slices.Equal(ids, s.plan.workers) || s.admitsLater(ids) {
+	s.plan.shortageReason = ""
+	if slices.Equal(ids, s.plan.eligibleWorkers) || s.shouldBatchJoins(ids) {
 		return
 	}
-	s.plan.admitted = s.out.Now
-	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.workers) {
+	s.plan.workersChangedAt = s.out.Now
+	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.eligibleWorkers) {
 		s.out.Log(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
-	if s.inRound(step) && len(s.plan.assigned) > 0 {
-		s.mend(ids, step)
+	if s.isCollectingRound(step) && len(s.plan.assigned) > 0 {
+		s.repairRoundPlan(ids, step)
 	} else {
-		s.divide(ids, step)
+		s.assignFromScratch(ids, step)
 	}
 }
 
-// admitsLater reports whether new workers should wait, so that one plan admits many. Every worker
-// gets a plan that names all others, and the step's all-reduce begins again.
-func (s *scheduler) admitsLater(ids []string) bool {
-	before := s.plan.workers
-	return len(ids) < 2*len(before) && s.out.Now-s.plan.admitted < min(time.Duration(len(before))*admitEvery, admitWithin) &&
-		!slices.ContainsFunc(before, func(id string) bool { return !inOrder(ids, id) })
+// shouldBatchJoins reports whether new workers should wait a little, so that
+// one plan can add many of them. Each new plan is sent to every worker, lists
+// all the others, and restarts the step's all-reduce. Removing a worker is
+// never delayed.
+func (s *scheduler) shouldBatchJoins(ids []string) bool {
+	before := s.plan.eligibleWorkers
+	return len(ids) < 2*len(before) && s.out.Now-s.plan.workersChangedAt < min(time.Duration(len(before))*joinBatchDelayPerWorker, maxJoinBatchDelay) &&
+		!slices.ContainsFunc(before, func(id string) bool { return !containsSorted(ids, id) })
 }
 
-// divide makes a plan from a step on that does not depend on the current one.
-func (s *scheduler) divide(ids []string, step int) {
-	workers, _ := s.rate(ids, step)
-	s.plan.begun, s.plan.sampled = nil, s.toSample(ids)
-	if len(s.plan.sampled) > 0 {
-		s.setPlan(ids, s.batchAt(step).SamplingPlan(workers, func(w division.Worker) bool { return inOrder(s.plan.sampled, w.ID) }), step)
+// assignFromScratch divides the micro-batches among the given workers from a
+// step on, without regard to the current assignment.
+func (s *scheduler) assignFromScratch(ids []string, step int) {
+	workers, _ := s.describeWorkersWithSpeeds(ids, step)
+	s.plan.originalRoundAssignment, s.plan.sampledWorkers = nil, s.workersToSample(ids)
+	if len(s.plan.sampledWorkers) > 0 {
+		s.setPlan(ids, s.batchCostsAt(step).SamplingPlan(workers, func(w division.Worker) bool { return containsSorted(s.plan.sampledWorkers, w.ID) }), step)
 		return
 	}
-	s.setPlan(ids, s.faster(ids, s.batch().EvenPlan(workers), step), step)
+	s.setPlan(ids, s.fasterPlanOr(ids, s.batchShape().EvenPlan(workers), step), step)
 }
 
-func (s *scheduler) batch() division.Batch {
+func (s *scheduler) batchShape() division.Batch {
 	return division.Batch{MicroBatches: s.job.Recipe.MicroBatches, Unit: s.job.Recipe.Unit()}
 }
 
-// batchAt is batch with the sizes and times of a step's gradient.
-func (s *scheduler) batchAt(step int) division.Batch {
-	b, form := s.batch(), s.forms().ForStep(step)
-	b.FastLink, b.Replicas = s.prober.links.bestSeconds(s.bytesOfSums(step)), len(s.members.voters)+len(s.members.joining)
-	b.LeaderLink = slowSeconds(s.prober.links.leader(), s.bytesOfSums(step))
+// batchCostsAt returns the batch's shape together with the transfer times of
+// the given step's gradient, from which package division predicts how long a
+// plan's steps take.
+func (s *scheduler) batchCostsAt(step int) division.Batch {
+	b, form := s.batchShape(), s.gradientLayouts().ForStep(step)
+	b.FastLink, b.Replicas = s.prober.links.fastLinkSeconds(s.denseGradientBytes(step)), len(s.members.voters)+len(s.members.nonVoters)
+	b.LeaderLink = slowLinkSeconds(s.prober.links.leaderLink(), s.denseGradientBytes(step))
 	b.FactorRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
-	if s.collect != nil {
-		b.PartialSeconds = s.transferTimeOfSums()
+	if s.results != nil {
+		b.PartialSeconds = s.denseGradientTransferSeconds()
 	}
-	if s.prober.links.measured() { // the transfers so far may have waited for a slow link
+	// The observed transfers may have been delayed by one slow link, so the
+	// probed rate of a fast link caps the estimate.
+	if s.prober.links.isFastLinkMeasured() {
 		b.PartialSeconds = min(b.PartialSeconds, b.FastLink.Up)
 	}
 	return b
 }
 
-// unable says what keeps the first worker that has a problem from the job, or "".
-func (s *scheduler) unable() string {
-	for id := range sorted(s.workers) {
+// unfitWorkerNote returns a suffix for the job's status that names the first
+// worker that cannot compute the job, and why. It returns "" if there is none.
+func (s *scheduler) unfitWorkerNote() string {
+	for id := range sortedKeys(s.workers) {
 		why, is := s.quarantine.Has(id, s.workers[id])
 		switch w := s.workers[id]; {
 		case is:
 			why = "quarantined: " + why
-		case w.tooOld(s.measuring):
-			why = upgradeWorker
+		case w.isTooOldFor(s.metricsMode):
+			why = upgradeWorkerAdvice
 		default:
 			why = w.UnfitReason()
 		}
@@ -234,189 +338,219 @@ func (s *scheduler) unable() string {
 	return ""
 }
 
-// retune adapts the plan to what was measured as a step is published, where that is worth
-// it. next is the step after it. The plan goes out before the gradient that the workers wait
-// for: in the middle of a step they would compute what others have begun.
-func (s *scheduler) retune(next int) {
-	first := s.opened != s.collect.form
-	s.opened, s.startedAt = s.collect.form, cmp.Or(s.startedAt, s.out.Now)
-	if next == s.job.Sequence.Len() {
+// rebalance adapts the plan to the workers' measured speeds if that shortens
+// the steps enough. It runs just before a step's gradient is published, so that
+// workers get the new plan before they start nextStep. In the middle of a step,
+// they would repeat work that others have begun.
+func (s *scheduler) rebalance(nextStep int) {
+	first := s.lastPublishedLayout != s.results.gradientLayout
+	s.lastPublishedLayout, s.firstPublishedAt = s.results.gradientLayout, cmp.Or(s.firstPublishedAt, s.out.Now)
+	if nextStep == s.job.Sequence.Len() {
 		return
 	}
-	if !s.enter(s.forms().ForStep(next)) && !first && !s.evaluates() && s.step.arithmetic > 0 {
-		s.stepped(next)
+	stageChanged := s.enterStage(s.gradientLayouts().ForStep(nextStep))
+	isTimedTrainingStep := !s.isEvaluationStep() && s.progress.maxComputeTime > 0
+	if isTimedTrainingStep && !first && !stageChanged {
+		s.observeTrainingStep(nextStep)
 	}
-	if s.plan.begun != nil || len(s.plan.sampled)+len(s.toSample(s.eligible())) > 0 {
-		s.plan.workers = nil // so that the batch is divided again
+	if s.plan.originalRoundAssignment != nil || len(s.plan.sampledWorkers)+len(s.workersToSample(s.eligibleWorkers())) > 0 {
+		// Clearing the list makes replan divide the micro-batches again.
+		s.plan.eligibleWorkers = nil
 	}
-	s.replan(next, 0)
-	if s.out.Now-s.plan.retuned >= retuneEvery && slices.Equal(s.eligible(), s.plan.workers) {
-		s.setPlan(s.plan.workers, s.faster(s.plan.workers, s.plan.assigned, next), next)
+	s.replan(nextStep, 0)
+	if s.out.Now-s.plan.balanceCheckedAt >= rebalanceInterval && slices.Equal(s.eligibleWorkers(), s.plan.eligibleWorkers) {
+		s.setPlan(s.plan.eligibleWorkers, s.fasterPlanOr(s.plan.eligibleWorkers, s.plan.assigned, nextStep), nextStep)
 	}
-	s.noteSpares()
+	s.logNewSpares()
 }
 
-// stepped reports the training step that is being published. next is the step after it.
-func (s *scheduler) stepped(next int) {
-	step := selection.StepTiming{Total: s.out.Now - s.publishedAt, Compute: s.step.arithmetic, Workers: len(s.plan.assigned)}
-	if s.step.held {
-		step.Total = s.lastStep
+// observeTrainingStep passes the timing of the training step that is being
+// published to the bandwidth prober, the worker profiles and the worker
+// selector.
+func (s *scheduler) observeTrainingStep(nextStep int) {
+	step := selection.StepTiming{Total: s.out.Now - s.lastPublishedAt, Compute: s.progress.maxComputeTime, Workers: len(s.plan.assigned)}
+	if s.progress.delayedByProbes {
+		step.Total = s.lastStepDuration
 	}
-	whole := 10*s.collect.examples(s.collect.root()) >= 7*s.job.Sequence.At(0).Examples
-	typical := whole && !s.step.held && len(s.plan.sampled) == 0 && step.Total > 0
-	if typical && s.publishedAt > s.plan.divided {
-		s.prober.stepped(step, s.plan.workers)
+	whole := 10*s.results.exampleCount(s.results.rootBlock()) >= 7*s.job.Sequence.At(0).Examples
+	undisturbed := !s.progress.delayedByProbes && len(s.plan.sampledWorkers) == 0
+	typical := whole && undisturbed && step.Total > 0
+	if typical && s.lastPublishedAt > s.plan.assignmentChangedAt {
+		s.prober.observeStep(step, s.plan.eligibleWorkers)
 	}
 	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
-	s.updateRoles(next)
-	if s.roles.ObserveStep(step, typical) {
-		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.collect.step)), "step %d: %s", s.collect.step, s.roles.Summary(s.job.Recipe.Batch))
+	s.updateRoles(nextStep)
+	if s.selector.ObserveStep(step, typical) {
+		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.results.step)), "step %d: %s", s.results.step, s.selector.Summary(s.job.Recipe.Batch))
 	}
 }
 
-// timeLeft estimates how long the job goes on, from its last training step.
+// timeLeft estimates the job's remaining running time from the duration of its
+// last training step.
 func (s *scheduler) timeLeft() time.Duration {
-	if s.collect == nil {
+	if s.results == nil {
 		return 0
 	}
-	return s.lastStep * time.Duration(min(s.job.Sequence.Len()-s.collect.step, 1e6))
+	return s.lastStepDuration * time.Duration(min(s.job.Sequence.Len()-s.results.step, 1e6))
 }
 
-// published measures the time between two publications. One long pause does not count much.
-func (s *scheduler) published() {
-	if s.publishedAt > 0 {
-		s.interval += (min(s.out.Now-s.publishedAt, 2*s.interval+time.Second) - s.interval) / 8
+// recordPublication updates the moving average of the time between published
+// steps. It clamps each sample, so that one long pause has little effect.
+func (s *scheduler) recordPublication() {
+	if s.lastPublishedAt > 0 {
+		s.meanPublishInterval += (min(s.out.Now-s.lastPublishedAt, 2*s.meanPublishInterval+time.Second) - s.meanPublishInterval) / 8
 	}
-	s.publishedAt = s.out.Now
+	s.lastPublishedAt = s.out.Now
 }
 
-// faster returns the given plan, or another one if that makes a step shorter by enough.
-func (s *scheduler) faster(ids []string, given division.Plan, step int) division.Plan {
-	workers, known := s.rate(ids, step)
-	if !known || s.collect == nil {
+// fasterPlanOr returns the fastest division of the micro-batches for the
+// workers' measured speeds, or the given plan if the gain would be too small.
+func (s *scheduler) fasterPlanOr(ids []string, given division.Plan, step int) division.Plan {
+	workers, known := s.describeWorkersWithSpeeds(ids, step)
+	if !known || s.results == nil {
 		return given
 	}
-	b := s.batchAt(step)
-	if better := b.FastestPlan(workers); b.StepSeconds(better, workers) <= retuneGain*b.StepSeconds(given, workers) {
+	b := s.batchCostsAt(step)
+	if better := b.FastestPlan(workers); b.StepSeconds(better, workers) <= maxRebalancedStepTimeRatio*b.StepSeconds(given, workers) {
 		return better
 	}
 	return given
 }
 
-// setPlan makes assigned the current plan from a step on.
+// setPlan makes assigned the division of the micro-batches from the given step
+// on. ids are the eligible workers for which it was made.
 func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
-	s.plan.workers, s.plan.retuned = ids, s.out.Now
+	s.plan.eligibleWorkers, s.plan.balanceCheckedAt = ids, s.out.Now
 	if assigned.Equal(s.plan.assigned) {
 		return
 	}
-	s.revise(step)
-	s.noteReassigned(assigned)
-	s.plan.assigned, s.plan.divided = assigned, s.out.Now
+	s.beginPlanRevision(step)
+	s.recordReassignments(assigned)
+	s.plan.assigned, s.plan.assignmentChangedAt = assigned, s.out.Now
 	s.out.Log(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
 
-// setExchange sets the layout of the all-reduce, or nil for none, from a step on.
+// setExchange revises the plan with a new layout of the all-reduce from the
+// given step on. x is nil if the leader sums the gradients.
 func (s *scheduler) setExchange(x *api.Exchange, step int) {
-	s.revise(step)
-	s.plan.exchange, s.plan.place = x, places(x)
+	s.beginPlanRevision(step)
+	s.plan.exchange, s.plan.exchangeIndexByWorker = x, workerIndexByID(x)
 }
 
-// revise begins a new version of the plan, which announce sends.
-func (s *scheduler) revise(step int) {
-	if !s.plan.revised {
-		s.renumber()
+// beginPlanRevision gives the plan a new version that applies from the given
+// step. Several changes before the next announcePlan share one version.
+func (s *scheduler) beginPlanRevision(step int) {
+	if !s.plan.needsAnnouncement {
+		s.takeNewPlanVersion()
 	}
-	s.plan.version, s.plan.revised, s.plan.at, s.plan.step = s.version, true, s.out.Now, step
+	s.plan.version, s.plan.needsAnnouncement, s.plan.revisedAt, s.plan.firstStep = s.outgoingPlanVersion, true, s.out.Now, step
 }
 
-// renumber takes a version above those of all plans so far, of any job.
-func (s *scheduler) renumber() {
-	*s.versions++
-	s.version = *s.versions
+// takeNewPlanVersion reserves a plan version that is higher than all that this
+// replica has issued for any job.
+func (s *scheduler) takeNewPlanVersion() {
+	*s.lastPlanVersion++
+	s.outgoingPlanVersion = *s.lastPlanVersion
 }
 
-// outdated reports whether a worker would refuse the plan, because it has a newer one of another
-// job.
-func (s *scheduler) outdated(id string) bool {
+// workerHasNewerPlan reports whether a worker would reject this job's plan as
+// outdated, because it has received a higher plan version from another job.
+func (s *scheduler) workerHasNewerPlan(id string) bool {
 	w := s.workers[id]
-	return w != nil && w.Term == s.out.Term && w.Heartbeat.Plan > s.version && w.Heartbeat.Plan <= *s.versions
+	if w == nil || w.Term != s.out.Term {
+		return false
+	}
+	return w.Heartbeat.Plan > s.outgoingPlanVersion && w.Heartbeat.Plan <= *s.lastPlanVersion
 }
 
-// announce sends a revised plan to all workers.
-func (s *scheduler) announce() {
-	if s.plan.revised {
-		s.plan.revised = false
-		for id := range sorted(s.workers) {
-			s.sendPlan(id, s.plan.step)
+// announcePlan sends the plan to all of the job's workers if it has been
+// revised since it was last sent.
+func (s *scheduler) announcePlan() {
+	if s.plan.needsAnnouncement {
+		s.plan.needsAnnouncement = false
+		for id := range sortedKeys(s.workers) {
+			s.sendPlan(id, s.plan.firstStep)
 		}
 	}
 }
 
-// noteReassigned notes who gets the blocks of workers that the next plan leaves out.
-func (s *scheduler) noteReassigned(next division.Plan) {
-	if len(s.reassigned) >= maxWorkers {
-		clear(s.reassigned)
+// recordReassignments records, for the cluster's status, who takes over the
+// micro-batches of each worker that the next plan omits.
+func (s *scheduler) recordReassignments(next division.Plan) {
+	if len(s.reassignmentTextByWorker) >= maxWorkers {
+		clear(s.reassignmentTextByWorker)
 	}
 	for _, old := range s.plan.assigned {
 		if next.BlocksOf(old.Worker) != nil {
 			continue
 		}
-		var heirs []string
+		var successors []string
 		for _, a := range next {
 			if slices.ContainsFunc(a.Blocks, func(n tree.Node) bool { return slices.ContainsFunc(old.Blocks, n.Overlaps) }) {
-				heirs = append(heirs, a.Worker)
+				successors = append(successors, a.Worker)
 			}
 		}
-		s.reassigned[old.Worker] = fmt.Sprintf("its micro-batches %s went to %s", spans(old.Blocks), strings.Join(heirs, ", "))
+		s.reassignmentTextByWorker[old.Worker] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
 	}
 }
 
-// reassignedTo says who has the micro-batches of a worker that is lost.
-func (s *scheduler) reassignedTo(id string) string {
+// reassignmentText tells users what has happened to the micro-batches of a lost
+// worker.
+func (s *scheduler) reassignmentText(id string) string {
 	if blocks := s.plan.assigned.BlocksOf(id); blocks != nil {
-		return fmt.Sprintf("its micro-batches %s wait for another worker", spans(blocks))
+		return fmt.Sprintf("its micro-batches %s wait for another worker", formatMicroBatchRanges(blocks))
 	}
-	return cmp.Or(s.reassigned[id], "it had no share of the job")
+	return cmp.Or(s.reassignmentTextByWorker[id], "it had no share of the job")
 }
 
-// spans lists micro-batches for people.
-func spans(blocks []tree.Node) string {
+// formatMicroBatchRanges formats blocks of micro-batches as inclusive ranges
+// for users, such as "0-3,8-11".
+func formatMicroBatchRanges(blocks []tree.Node) string {
 	all := lists.Map(division.Ranges(blocks), func(r tree.Node) string { return fmt.Sprintf("%d-%d", r.Low, r.High-1) })
 	return strings.Join(all, ",")
 }
 
-// listeners are the workers that take the job's gradients.
-func (s *scheduler) listeners() (all []listener) {
+// subscribedWorkers returns the live workers that receive the job's gradient
+// broadcast, each with the step that it has reached.
+func (s *scheduler) subscribedWorkers() (all []gradientReceiver) {
 	for id, w := range s.workers {
-		if w.Job == s.job.ID && w.Heartbeat.Ready && !s.live.gone(w) && !s.standsBy(id) && !s.takesRows(id) {
-			all = append(all, listener{id, w.Heartbeat.Step})
+		followsJob := w.Job == s.job.ID && w.Heartbeat.Ready && !s.liveness.isFailed(w)
+		if followsJob && !s.isOnStandby(id) && !s.receivesOnlyRows(id) {
+			all = append(all, gradientReceiver{id, w.Heartbeat.Step})
 		}
 	}
 	return all
 }
 
-// greet sends the plan to a worker whose hello shows that it does not know the job or the
-// plan.
-func (s *scheduler) greet(id string, step int) {
-	if w := s.workers[id]; w != nil && (w.Job != s.job.ID || (s.plan.version > 0 || w.Heartbeat.Reserve) && (w.Heartbeat.Plan != s.version || w.Term != s.out.Term)) {
+// sendPlanIfMissing sends the plan to a worker whose last heartbeat shows
+// another job, plan version or Raft term. So a lost plan message is repaired at
+// the worker's next heartbeat.
+func (s *scheduler) sendPlanIfMissing(id string, step int) {
+	w := s.workers[id]
+	if w == nil {
+		return
+	}
+	needsPlan := s.plan.version > 0 || w.Heartbeat.Reserve
+	hasStalePlan := w.Heartbeat.Plan != s.outgoingPlanVersion || w.Term != s.out.Term
+	if w.Job != s.job.ID || needsPlan && hasStalePlan {
 		s.sendPlan(id, step)
 	}
 }
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: s.version, Leader: s.out.From, Answers: s.measuring != api.Measuring_MEASURING_NEVER,
-		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.step, step)),
-		Ranges: wire.BlocksToProto(division.Ranges(s.plan.assigned.BlocksOf(id))), Reserve: s.standsBy(id), Alone: s.alone(id),
+		Version: s.outgoingPlanVersion, Leader: s.out.From, Answers: s.metricsMode != api.Measuring_MEASURING_NEVER,
+		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.firstStep, step)),
+		Ranges: wire.BlocksToProto(division.Ranges(s.plan.assigned.BlocksOf(id))), Reserve: s.isOnStandby(id), Alone: s.computesWholeStep(id),
 	}
 	if w := s.workers[id]; w != nil {
 		p.Incarnation = w.Heartbeat.Incarnation
 	}
 	if len(p.Ranges) > 0 {
-		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batch().EvenShare(max(int(s.submit.WorkersMin), len(s.plan.workers), len(s.plan.assigned))))
+		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().EvenShare(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assigned))))
 	}
-	if i, takesPart := s.plan.place[id]; takesPart && !p.Reserve {
+	if i, takesPart := s.plan.exchangeIndexByWorker[id]; takesPart && !p.Reserve {
 		p.Exchange = s.plan.exchange
 		if s.workers[id] != nil && s.workers[id].Heartbeat.Relays {
 			p.Exchange = wire.ExchangeForWorker(p.Exchange, i)

@@ -39,7 +39,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 		t.Helper()
 		m.Step(now, Tick{})
 		var have []string
-		for _, a := range m.lead.schedule.plan.assigned {
+		for _, a := range m.leader.scheduler.plan.assigned {
 			have = append(have, a.Worker)
 		}
 		if fmt.Sprint(have) != fmt.Sprint(workers) {
@@ -47,11 +47,11 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 		}
 	}
 	want("at first", "w1")
-	version := m.lead.schedule.plan.version
+	version := m.leader.scheduler.plan.version
 	m.Step(now, hello("w2", 0))
 	want("another comes", "w1", "w2")
-	if m.lead.schedule.plan.version != version+1 {
-		t.Errorf("version %d after %d", m.lead.schedule.plan.version, version)
+	if m.leader.scheduler.plan.version != version+1 {
+		t.Errorf("version %d after %d", m.leader.scheduler.plan.version, version)
 	}
 	now += 290 * time.Millisecond
 	m.Step(now, hello("w2", 0))
@@ -85,7 +85,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 // A worker that says it is ready and stays behind does not hold up the others for long.
 func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 	m := leading(t, 0)
-	m.keeper.Apply(toyGradient(m, 1))
+	m.trainState.Apply(toyGradient(m, 1))
 	now := wire.TickInterval
 	for range 30 {
 		now += 100 * time.Millisecond
@@ -93,12 +93,12 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 		m.Step(now, hello("w2", 1))
 		m.Step(now, Tick{})
 	}
-	if p := m.lead.schedule.plan.assigned; len(p) != 1 || p[0].Worker != "w2" {
+	if p := m.leader.scheduler.plan.assigned; len(p) != 1 || p[0].Worker != "w2" {
 		t.Errorf("after 3 s the plan is %+v", p)
 	}
 	m.Step(now, hello("w1", 1))
 	m.Step(now, Tick{})
-	if p := m.lead.schedule.plan.assigned; len(p) != 2 {
+	if p := m.leader.scheduler.plan.assigned; len(p) != 2 {
 		t.Errorf("w1 has caught up, and the plan is %+v", p)
 	}
 }
@@ -106,7 +106,7 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 // The plan answers hellos that do not know it, and no others.
 func TestHellosAreAnswered(t *testing.T) {
 	m := leading(t, 0)
-	now := m.lead.schedule.plan.version
+	now := m.leader.scheduler.plan.version
 	for _, c := range []struct {
 		job     string
 		plan    uint64
@@ -123,13 +123,13 @@ func TestHellosAreAnswered(t *testing.T) {
 
 func TestOnePlanAdmitsManyWorkers(t *testing.T) {
 	s := newStoryOf(t, toyjob.Recipe(128), 100, nil)
-	plan := &s.m.lead.schedule.plan
+	plan := &s.m.leader.scheduler.plan
 	first := plan.version
 	for i := range 20 {
 		s.workers = append(s.workers, fmt.Sprint("x", i))
 		s.pass(wire.TickInterval)
 	}
-	s.pass(admitWithin)
+	s.pass(maxJoinBatchDelay)
 	if plans := plan.version - first; len(plan.assigned) != 120 || plans > 3 {
 		t.Errorf("%d plans have admitted %d of 20 workers", plans, len(plan.assigned)-100)
 	}

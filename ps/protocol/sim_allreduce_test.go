@@ -21,7 +21,7 @@ const (
 
 func init() {
 	maps.Copy(scenarios, linkScenarios)
-	maps.Copy(mutations, linkMutations)
+	maps.Copy(mutationCases, linkMutations)
 }
 
 var linkScenarios = map[string]scenario{
@@ -72,22 +72,22 @@ var linkMutations = map[string]mutation{
 		"addends overtake the row before them", func(p *scenario) { p.workerRules.DropAddends = true }, "stalled: ",
 	},
 	"owners add the planned results, whichever count": {
-		"a worker sends wrong chunks and hangs", func(p *scenario) { p.rules.keepSources = true }, "I2: ",
+		"a worker sends wrong chunks and hangs", func(p *scenario) { p.mutations.keepStaleAllReduceSources = true }, "I2: ",
 	},
 	"parts of earlier plans kept": {
-		"a worker sends wrong chunks and hangs", func(p *scenario) { p.rules.keepParts = true }, "I2: ",
+		"a worker sends wrong chunks and hangs", func(p *scenario) { p.mutations.keepStaleReducedChunks = true }, "I2: ",
 	},
 	"a stalled exchange is not repeated": {
-		"an owner's connections break for a moment", func(p *scenario) { p.rules.noRetry = true }, "I6: nothing has moved",
+		"an owner's connections break for a moment", func(p *scenario) { p.mutations.skipAllReduceRetry = true }, "I6: nothing has moved",
 	},
 	"workers add in a job with audits": {
-		"an owner adds wrongly in a job with audits", func(p *scenario) { p.rules.allReduceAudits = true }, "I2: ",
+		"an owner adds wrongly in a job with audits", func(p *scenario) { p.mutations.allReduceDespiteAudits = true }, "I2: ",
 	},
 	"results sent again without a probe": {
 		"links to the leader are slow", func(p *scenario) { p.workerRules.NoProbe = true }, "waste: ",
 	},
 	"timeouts that ignore queues": {
-		"links to the leader are slow", func(p *scenario) { p.rules.noQueues = true }, "waste: ",
+		"links to the leader are slow", func(p *scenario) { p.mutations.ignoreQueueingDelay = true }, "waste: ",
 	},
 }
 

@@ -59,7 +59,7 @@ type process struct {
 	sim      *simulation
 	id       string
 	up       bool
-	gone     bool // it does not come back
+	isFailed bool // it does not come back
 	lives    int  // starts so far: tasks of an earlier one are void
 	started  time.Duration
 	frozen   time.Duration // until then it does nothing
@@ -243,7 +243,7 @@ func (p *process) call(target *process, limit time.Duration, ask func() func(), 
 		}
 	}
 	p.across(p, target, func() {
-		if !target.up && (target.gone || p.sim.chance(0.5)) {
+		if !target.up && (target.isFailed || p.sim.chance(0.5)) {
 			end()
 			return
 		}
@@ -342,7 +342,7 @@ func (sim *simulation) violated(format string, args ...any) {
 	sim.invariants.violations = append(sim.invariants.violations, fmt.Sprintf("%v: ", sim.now)+fmt.Sprintf(format, args...))
 }
 
-// gradientChunk returns the chunk of a gradient that an action publishes, or nil.
+// handleGradientChunk returns the chunk of a gradient that an action publishes, or nil.
 func gradientChunk(action any) *api.Gradient {
 	if s, ok := action.(Send); ok {
 		return s.Message.GetGradient()

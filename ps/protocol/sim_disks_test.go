@@ -78,7 +78,7 @@ func (sim *simulation) loseWitness(r *simReplica, lag, away time.Duration) {
 // canSpare reports whether a majority keeps its disks without that of a member. That must hold for
 // the members in every log, also if those without a log are about to get a vote.
 func (sim *simulation) canSpare(r *simReplica) bool {
-	lost := func(id string) bool { return id == r.id || sim.replica(id).raft.young || sim.replica(id).gone }
+	lost := func(id string) bool { return id == r.id || sim.replica(id).raft.young || sim.replica(id).isFailed }
 	committed := simRaft{log: sim.invariants.log}
 	if len(committed.log) == 0 {
 		committed.log = sim.firstLog
@@ -90,7 +90,7 @@ func (sim *simulation) canSpare(r *simReplica) bool {
 			lists = append(lists, o.raft.members)
 		}
 	}
-	return !r.gone && committed.has(r.id) && !slices.ContainsFunc(lists, func(list []simMember) bool {
+	return !r.isFailed && committed.has(r.id) && !slices.ContainsFunc(lists, func(list []simMember) bool {
 		list = slices.Clone(list)
 		for i, m := range list {
 			list[i].voter = m.voter || lost(m.id)

@@ -13,7 +13,7 @@ import (
 
 func init() {
 	maps.Copy(scenarios, endingScenarios)
-	maps.Copy(mutations, endingMutations)
+	maps.Copy(mutationCases, endingMutations)
 }
 
 // joining stands for the step of a worker that joins.
@@ -57,7 +57,7 @@ func baneful(workers int, script func(*simulation), demand func(*simulation) str
 		sim.submit.CheckpointEvery, sim.recipe.Model = 0, "toy"
 		sim.addJob(1, 4).submitAfter(busyAt) // it must finish whatever the first one does
 		var tolerate func()
-		tolerate = func() { sim.invariants.moved(); sim.after(time.Second, tolerate) }
+		tolerate = func() { sim.invariants.recordChunkProgress(); sim.after(time.Second, tolerate) }
 		tolerate()
 	}}
 }
@@ -219,33 +219,33 @@ var endingMutations = map[string]mutation{
 		"a user cancels, and all replicas lose power", func(p *scenario) { p.logRules.EndUnsaved = true }, "I11: ",
 	},
 	"no limit on saving": {
-		"a user cancels, and the state is lost for good", func(p *scenario) { p.rules.endlessEnd = true }, "I6: the jobs have not ended",
+		"a user cancels, and the state is lost for good", func(p *scenario) { p.mutations.noShutdownDeadline = true }, "I6: the jobs have not ended",
 	},
 	"no verdict on panics": {
-		"a job panics on every worker", func(p *scenario) { p.rules.noVerdicts = true }, "I6: the jobs have not ended",
+		"a job panics on every worker", func(p *scenario) { p.mutations.skipCrashLoopDetection = true }, "I6: the jobs have not ended",
 	},
 	"no verdict on deaths": {
-		"a job kills its workers", func(p *scenario) { p.rules.noVerdicts = true }, "I6: the jobs have not ended",
+		"a job kills its workers", func(p *scenario) { p.mutations.skipCrashLoopDetection = true }, "I6: the jobs have not ended",
 	},
 	"one worker's panic fails the job": {
-		"one worker panics where the other does not", func(p *scenario) { p.rules.firstPanic = true }, "I7: ",
+		"one worker panics where the other does not", func(p *scenario) { p.mutations.failOnFirstPanic = true }, "I7: ",
 	},
 	"workers that vanish together counted one by one": {
-		"all workers lose power for long", func(p *scenario) { p.rules.countEach = true }, "I7: ",
+		"all workers lose power for long", func(p *scenario) { p.mutations.countSimultaneousLosses = true }, "I7: ",
 	},
 	"no grace after three losses": {
-		"the only worker crashes five times at one step", func(p *scenario) { p.rules.noGrace = true }, "I7: ",
+		"the only worker crashes five times at one step", func(p *scenario) { p.mutations.skipLossGracePeriod = true }, "I7: ",
 	},
 	"losses forgotten by a new leader": {
-		"a job kills three workers in turn, and the leader dies in between", func(p *scenario) { p.rules.forgetLosses = true }, "I6: the jobs have not ended",
+		"a job kills three workers in turn, and the leader dies in between", func(p *scenario) { p.mutations.forgetLossesOnFailover = true }, "I6: the jobs have not ended",
 	},
 	"a worker that returns counted as lost": {
-		"the only worker is cut off four times at one step", func(p *scenario) { p.rules.keepLosses = true }, "I7: ",
+		"the only worker is cut off four times at one step", func(p *scenario) { p.mutations.countReturnedWorkersAsLost = true }, "I7: ",
 	},
 	"a job that cannot be joined tried equally often": {
-		"an urgent job that cannot be joined waits beside a long one", func(p *scenario) { p.rules.noBackOff = true }, "churn: ",
+		"an urgent job that cannot be joined waits beside a long one", func(p *scenario) { p.mutations.skipRefusalBackoff = true }, "churn: ",
 	},
 	"losses counted without NATS": {
-		"NATS fails for long after two crashes at one step", func(p *scenario) { p.rules.noOffline = true }, "I7: ",
+		"NATS fails for long after two crashes at one step", func(p *scenario) { p.mutations.ignoreBusOutage = true }, "I7: ",
 	},
 }

@@ -48,7 +48,7 @@ func (h *history) drawKind() machineKind {
 }
 
 func (h *history) running() []*simWorker {
-	return slices.DeleteFunc(slices.Clone(h.workers), func(k *simWorker) bool { return k.gone })
+	return slices.DeleteFunc(slices.Clone(h.workers), func(k *simWorker) bool { return k.isFailed })
 }
 
 // change does one thing to the cluster.
@@ -63,7 +63,7 @@ func (h *history) change() {
 		k = h.add(fmt.Sprint(oneOf(h.r, "a", "z"), h.joined), kind)
 		h.usual[k] = kind
 	case event <= 2 && len(running) > 2:
-		k.gone = true
+		k.isFailed = true
 		k.crash(time.Hour)
 	case event <= 4:
 		if kind.up = oneOf(h.r, 2.0, 4, 10, 25); h.r.IntN(4) > 0 {

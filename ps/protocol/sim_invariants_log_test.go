@@ -63,7 +63,7 @@ func (v *invariants) rests(r *simShell, m bus.Message) {
 
 // saved is I11.
 func (v *invariants) saved(j *simJob, r *api.JobRecord) {
-	late := j.endingSince > 0 && time.Duration(r.EndedUnixNanos)-j.endingSince >= endWithin
+	late := j.endingSince > 0 && time.Duration(r.EndedUnixNanos)-j.endingSince >= baseShutdownTimeout
 	if int(r.Checkpoint.GetStep()) != min(int(r.Committed), j.seq.ModelStep()) && !late {
 		v.sim.violated("I11: %s ends at step %d with the checkpoint of step %d", j.id, r.Committed, r.Checkpoint.GetStep())
 	}

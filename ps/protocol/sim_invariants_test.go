@@ -62,7 +62,7 @@ func (v *invariants) state(r *simShell) {
 		v.sim.violated("I7: %s holds state %d, after the job's end", r.id, k.Step())
 		return
 	}
-	r.held = max(r.held, k.Step())
+	r.gradientsHeldByQuorum = max(r.gradientsHeldByQuorum, k.Step())
 	v.out(r, k.Step()-1) // a gradient waits in memory while the one before is being sent
 	want := r.job.truth[k.Step()]
 	same := begins(k.State(), want.first)
@@ -90,7 +90,7 @@ func (v *invariants) recorded(r *simShell, rows []*api.LedgerRow) {
 			continue
 		}
 		r.job.rows = append(r.job.rows, row)
-		v.moved()
+		v.recordChunkProgress()
 		if !bytes.Equal(row.Chain, r.job.truth[t+1].chain[:]) {
 			v.sim.violated("I7: step %d is committed with chain %.4x", t, row.Chain)
 		}
@@ -172,14 +172,14 @@ func (v *invariants) publication(r *simShell, m bus.Message) {
 func (v *invariants) out(r *simShell, t int) {
 	for t >= len(r.job.publishedAt) {
 		r.job.publishedAt, r.job.publishedBy = append(r.job.publishedAt, v.sim.now), append(r.job.publishedBy, r.machine.members.voters)
-		v.moved()
+		v.recordChunkProgress()
 	}
 }
 
 // again checks a gradient whose row a leader publishes.
 func (v *invariants) again(r *simShell, t int) {
-	l := r.machine.lead
-	if l.collect == nil || l.collect.step != t || !l.collect.complete(l.collect.root()) {
+	l := r.machine.leader
+	if l.results == nil || l.results.step != t || !l.results.isComplete(l.results.rootBlock()) {
 		return // a worker had it
 	}
 	published := 0
@@ -201,7 +201,7 @@ func (v *invariants) again(r *simShell, t int) {
 	}
 }
 
-func (v *invariants) moved() { v.movedAt = v.sim.now }
+func (v *invariants) recordChunkProgress() { v.movedAt = v.sim.now }
 
 // progress is I6 of a cluster without faults.
 func (v *invariants) progress() {
@@ -227,8 +227,8 @@ func (sim *simulation) String() string {
 			record := r.fsm.Job(s.job.id)
 			fmt.Fprintf(&b, "  %s: holds step %d, ready %v; the log: %v, %d committed, checkpoint %d",
 				s.job.id, s.status().Step, s.status().Ready, record.GetPhase(), record.GetCommitted(), record.GetCheckpoint().GetStep())
-			if s.machine != nil && s.machine.lead != nil {
-				b.WriteString("; " + s.machine.lead.waiting())
+			if s.machine != nil && s.machine.leader != nil {
+				b.WriteString("; " + s.machine.leader.waitReason())
 			}
 			b.WriteString("\n")
 		}
@@ -256,23 +256,23 @@ func (v *invariants) end(r *simShell) {
 // too large stays so.
 func (v *invariants) memory(r *simShell) {
 	m := r.machine
-	if v.looks++; v.looks%8 != 0 || m == nil || m.keeper == nil {
+	if v.looks++; v.looks%8 != 0 || m == nil || m.trainState == nil {
 		return
 	}
-	v.bound(r.id, "rows", len(m.keeper.UncommittedRows()), max(0, m.keeper.Step()-int(m.record.Committed)))
-	v.bound(r.id, "states for the disk", len(m.saves.waiting), savesWaiting+1)
+	v.bound(r.id, "rows", len(m.trainState.UncommittedRows()), max(0, m.trainState.Step()-int(m.record.Committed)))
+	v.bound(r.id, "states for the disk", len(m.checkpoints.queued), maxQueuedCheckpoints+1)
 	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers))
-	v.bound(r.id, "gradients from the bus", length(m.keeper, "incoming"), state.MaxBufferedGradients+1)
-	if l := m.lead; l != nil {
-		v.bound(r.id, "gradients on their way", len(l.fan.queue), maxOnTheWay)
-		v.bound(r.id, "proposals", len(l.log.times), maxUncommitted+1)
-		v.bound(r.id, "answers", len(l.adoption.answers), len(m.members.voters))
-		v.bound(r.id, "receipts", len(l.receipts.acks), len(m.members.voters)+len(m.members.joining)+1) // and its own, while it is being removed
-		if l.collect != nil {
-			v.bound(r.id, "nodes", len(l.collect.nodes), 2*r.job.recipe.MicroBatches)
-			v.bound(r.id, "copies", len(l.collect.copies), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
-			v.bound(r.id, "checks", len(l.checks.checks), 2*r.job.recipe.MicroBatches)
-			v.bound(r.id, "nodes on their way", len(l.collect.parts), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
+	v.bound(r.id, "gradients from the bus", length(m.trainState, "incoming"), state.MaxBufferedGradients+1)
+	if l := m.leader; l != nil {
+		v.bound(r.id, "gradients on their way", len(l.broadcast.queue), maxQueuedGradients)
+		v.bound(r.id, "proposals", len(l.proposer.uncommittedSteps), maxUncommittedSteps+1)
+		v.bound(r.id, "answers", len(l.recovery.statusByReplica), len(m.members.voters))
+		v.bound(r.id, "receipts", len(l.acks.byReplica), len(m.members.voters)+len(m.members.nonVoters)+1) // and its own, while it is being removed
+		if l.results != nil {
+			v.bound(r.id, "nodes", len(l.results.accepted), 2*r.job.recipe.MicroBatches)
+			v.bound(r.id, "copies", len(l.results.redundantCopies), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
+			v.bound(r.id, "checks", len(l.redundancy.checks), 2*r.job.recipe.MicroBatches)
+			v.bound(r.id, "nodes on their way", len(l.results.incomplete), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
 		}
 	}
 }

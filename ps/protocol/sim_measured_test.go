@@ -34,8 +34,8 @@ func onlyEarlierAtFirst(sim *simulation) {
 	var look func()
 	look = func() {
 		l := sim.leader()
-		if l == nil || l.machineOf(sim.id) == nil || !l.machineOf(sim.id).IsLeader() || !strings.Contains(l.machineOf(sim.id).lead.waiting(), upgradeWorker) {
-			sim.after(decideEvery, look)
+		if l == nil || l.machineOf(sim.id) == nil || !l.machineOf(sim.id).IsLeader() || !strings.Contains(l.machineOf(sim.id).leader.waitReason(), upgradeWorkerAdvice) {
+			sim.after(allocationInterval, look)
 			return
 		}
 		sim.occurred, sim.workers[0].earlier = 1, false

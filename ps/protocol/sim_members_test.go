@@ -189,7 +189,7 @@ func (r *simReplica) watchRemoval() {
 func (r *simReplica) stop() {
 	sim := r.sim
 	sim.trace("%v: %s has been removed and stops", sim.now, r.id)
-	r.up, r.gone, r.boot = false, true, func() {}
+	r.up, r.isFailed, r.boot = false, true, func() {}
 	r.die()
 	for _, hangs := range r.hanging {
 		sim.after(time.Millisecond, hangs)
@@ -225,8 +225,8 @@ func (sim *simulation) join() *simReplica {
 // add has a replica added without a vote.
 func (sim *simulation) add(r *simReplica) {
 	sim.until(func(l *simReplica) bool {
-		if r.gone || l.raft.has(r.id) {
-			return r.gone || l.raft.settled()
+		if r.isFailed || l.raft.has(r.id) {
+			return r.isFailed || l.raft.settled()
 		}
 		l.change(append(slices.Clone(l.raft.members), simMember{r.id, false}))
 		return false
@@ -250,7 +250,7 @@ func (sim *simulation) remove(r *simReplica, then func()) {
 			if !l.raft.settled() {
 				return false
 			}
-			if len(r.raft.log) == 0 && !r.gone {
+			if len(r.raft.log) == 0 && !r.isFailed {
 				r.stop() // its log never said that it was a member: a user stops it
 			}
 			then()
@@ -273,7 +273,7 @@ func (sim *simulation) replace(r *simReplica, then func()) {
 			sim.remove(r, then)
 			return true
 		}
-		return r.gone
+		return r.isFailed
 	})
 }
 
@@ -321,7 +321,7 @@ func (v *invariants) majority(r *simShell, what string, have func(*simShell) boo
 func (v *invariants) proposal(r *simShell, e *api.Entry) {
 	if c := e.GetStepCommit(); c != nil {
 		end := int(c.First) + len(c.Rows)
-		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simShell) bool { return o.held >= end })
+		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simShell) bool { return o.gradientsHeldByQuorum >= end })
 		for t := int(c.First); t < end; t++ {
 			r.job.voters[t] = r.members
 		}

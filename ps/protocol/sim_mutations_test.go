@@ -24,35 +24,35 @@ type mutation struct {
 	want     string // beginning of the violation, without its time
 }
 
-var mutations = map[string]mutation{
+var mutationCases = map[string]mutation{
 	"no receipt rule": {
 		"leader publishes while no replica hears it, and dies",
-		func(p *scenario) { p.rules.noReceipt = true }, "I6: ",
+		func(p *scenario) { p.mutations.publishWithoutQuorumAck = true }, "I6: ",
 	},
 	"no adoption of the most advanced replica": {
 		"a replica that lags wins the election",
-		func(p *scenario) { p.rules.noAdoption = true }, "I6: ",
+		func(p *scenario) { p.mutations.skipStateRecovery = true }, "I6: ",
 	},
 	"replicas apply chunk by chunk": {
 		"leader and worker die between the chunks of a gradient",
-		func(p *scenario) { p.noClip, p.rules.chunk = true, applyChunk }, "I2: ",
+		func(p *scenario) { p.noClip, p.mutations.onGradientChunk = true, applyChunk }, "I2: ",
 	},
 	"a receipt before the whole gradient is there": {
 		"leader and worker die between the chunks of a gradient",
 		func(p *scenario) {
-			p.rules.chunk = func(m *Machine, c *api.Gradient, _ []float32) { m.acknowledgeReceived(int(c.Step) + 1) }
+			p.mutations.onGradientChunk = func(m *Machine, c *api.Gradient, _ []float32) { m.sendAckForGradients(int(c.Step) + 1) }
 		}, "I3: ",
 	},
 	"partials accepted whatever their chain": {
 		"a worker joins with a state of another history",
-		func(p *scenario) { p.rules.anyChain = true }, "I2: ",
+		func(p *scenario) { p.mutations.skipChainCheck = true }, "I2: ",
 	},
 	"a partial counted twice": {
-		"", func(p *scenario) { p.rules.countTwice = true }, "I2: ",
+		"", func(p *scenario) { p.mutations.addDuplicateResults = true }, "I2: ",
 	},
 	"a payload looked up by its step": {
 		"replicas give gradients with a bit flipped",
-		func(p *scenario) { p.rules.fetched = believe }, "I2: ",
+		func(p *scenario) { p.mutations.interceptFetchedGradient = believe }, "I2: ",
 	},
 	"results dropped when they are sent": {
 		"leader dies and is back with nothing before the election",
@@ -60,91 +60,95 @@ var mutations = map[string]mutation{
 	},
 	"gradients dropped when they are applied": {
 		"leader dies with a gradient that workers alone hold",
-		func(p *scenario) { p.rules.dropGradient, p.workerRules = true, worker.Mutations{DropGradient: true} }, "1 steps were done again",
+		func(p *scenario) {
+			p.mutations.discardAppliedGradient, p.workerRules = true, worker.Mutations{DropGradient: true}
+		}, "1 steps were done again",
 	},
 	"messages of another cluster taken": {
 		"another cluster has the same name and NATS server",
-		func(p *scenario) { p.rules.anyCluster, p.workerRules = true, worker.Mutations{AnyCluster: true} }, "I6: nothing has moved",
+		func(p *scenario) {
+			p.mutations.acceptOtherClusters, p.workerRules = true, worker.Mutations{AnyCluster: true}
+		}, "I6: nothing has moved",
 	},
 	"proposals without a majority": {
 		"leader publishes while no replica hears it, and dies",
-		func(p *scenario) { p.rules.noMajority = true }, "I3: ",
+		func(p *scenario) { p.mutations.proposeWithoutQuorum = true }, "I3: ",
 	},
 	"checkpoints before their step is committed": {
 		"all replicas lose power",
-		func(p *scenario) { p.rules.eagerSaves = true }, "I4: ",
+		func(p *scenario) { p.mutations.checkpointBeforeCommit = true }, "I4: ",
 	},
 	"evaluations count once they are committed": {
 		"all replicas lose power in a job that stops early",
-		func(p *scenario) { p.rules.lateBestEpoch = true }, "I7: ",
+		func(p *scenario) { p.mutations.ignoreUncommittedEvaluations = true }, "I7: ",
 	},
 	"the test before the model is on disk": {
 		"two replicas are away in turn at the end of a job with a final test",
-		func(p *scenario) { p.rules.hastyTest = true }, "I6: ",
+		func(p *scenario) { p.mutations.publishTestBeforeCheckpoint = true }, "I6: ",
 	},
 	"the test measured before the last validation is committed": {
 		"the log lags in a job with several labels",
-		func(p *scenario) { p.rules.noThresholds = true }, "I7: ",
+		func(p *scenario) { p.mutations.testWithStaleThresholds = true }, "I7: ",
 	},
 	"answers compared with a result that has none": {
 		"workers of two releases audit each other",
-		func(p *scenario) { p.rules.allAnswer = true }, "I7: ",
+		func(p *scenario) { p.mutations.compareMissingPredictions = true }, "I7: ",
 	},
 	"the best state replaced on its way to the disk": {
 		"disks are slower than epochs, and the leader dies",
-		func(p *scenario) { p.rules.dropBest = true }, "I8: ",
+		func(p *scenario) { p.mutations.evictBestCheckpoint = true }, "I8: ",
 	},
 	"only the newest checkpoint recorded": {
 		"leader dies before it records the best checkpoint",
-		func(p *scenario) { p.rules.newestOnly = true }, "I8: ",
+		func(p *scenario) { p.mutations.recordOnlyNewestCheckpoint = true }, "I8: ",
 	},
 	"a new leader ends a job before any receipt": {
 		"a replica without the best checkpoint is elected at the end",
-		func(p *scenario) { p.rules.hastyEnd = true }, "I8: ",
+		func(p *scenario) { p.mutations.finishWithoutBestCheckpoint = true }, "I8: ",
 	},
 	"no terms": {
 		"leader dies and is back with nothing before the election",
-		func(p *scenario) { p.rules.noTerms = true }, "I6: nothing has moved",
+		func(p *scenario) { p.mutations.acceptStaleTerms = true }, "I6: nothing has moved",
 	},
 	"a job that is to be paused goes on": {
 		"a user pauses while a gradient is published, and resumes",
-		func(p *scenario) { p.rules.noRest = true }, "pause: ",
+		func(p *scenario) { p.mutations.ignorePause = true }, "pause: ",
 	},
 	"rows not kept": {
 		"leader dies with a gradient that workers alone hold",
-		func(p *scenario) { p.rules.dropRows = true }, "I6: nothing has moved",
+		func(p *scenario) { p.mutations.dropUncommittedRows = true }, "I6: nothing has moved",
 	},
 	"removed replicas counted on": {
 		"a removed replica hears the leader, and one that votes does not",
-		func(p *scenario) { p.rules.keepVoters = true }, "I3: ",
+		func(p *scenario) { p.mutations.countRemovedVoters = true }, "I3: ",
 	},
 	"joining replicas counted before they vote": {
 		"a joining replica hears the leader, and none that votes does",
-		func(p *scenario) { p.rules.countJoining = true }, "I3: ",
+		func(p *scenario) { p.mutations.countNonVoters = true }, "I3: ",
 	},
 	"an empty folder votes at once": {
 		"a replica loses its disk while one lags and one is away",
-		func(p *scenario) { p.rules.foundAtOnce = true }, "I12: ",
+		func(p *scenario) { p.mutations.bootstrapUnconditionally = true }, "I12: ",
 	},
 	"a majority of empty folders founds a cluster": {
 		"two replicas lose their disks while the third is away",
-		func(p *scenario) { p.rules.foundByMajority = true }, "I12: ",
+		func(p *scenario) { p.mutations.bootstrapWithMajority = true }, "I12: ",
 	},
 	"chunks sent before they are computed": {
 		"", func(p *scenario) { p.workerRules = worker.Mutations{SendEarly: true} }, "I7: ",
 	},
 	"rounded sums added up exactly": {
-		"", func(p *scenario) { p.rules.noRounding = true }, "I2: ",
+		"", func(p *scenario) { p.mutations.skipBFloat16Rounding = true }, "I2: ",
 	},
 	"empty micro-batches as zeros": {
 		"the last batch is smaller than the micro-batches",
-		func(p *scenario) { p.rules.zeros = true }, "I2: ",
+		func(p *scenario) { p.mutations.sumEmptyMicroBatches = true }, "I2: ",
 	},
 }
 
 // applyChunk updates the part of the state that a chunk covers.
 func applyChunk(m *Machine, c *api.Gradient, data []float32) {
-	k := m.keeper
+	k := m.trainState
 	if int(c.Step) != k.Step() {
 		return
 	}
@@ -158,10 +162,10 @@ func applyChunk(m *Machine, c *api.Gradient, data []float32) {
 
 // believe accepts a fetched gradient whatever its digest is.
 func believe(m *Machine, g *state.Gradient) *state.Gradient {
-	if g.Step() != m.keeper.Step() || len(g.Data) == 0 {
+	if g.Step() != m.trainState.Step() || len(g.Data) == 0 {
 		return g
 	}
-	row := m.keeper.NewRow(slices.Clone(g.Data), digest.Sums{
+	row := m.trainState.NewRow(slices.Clone(g.Data), digest.Sums{
 		Loss: g.Row.LossSum, Correct: int(g.Row.Correct), Top5: int(g.Row.Top5), Examples: int(g.Row.Examples),
 	})
 	row.Chunks, row.Workers, row.Shares = g.Row.Chunks, g.Row.Workers, g.Row.Shares
@@ -175,7 +179,7 @@ func TestMutations(t *testing.T) {
 	if *simSeed != 0 {
 		t.Skip("a seed is replayed")
 	}
-	for name, m := range mutations {
+	for name, m := range mutationCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, known := scenarios[m.scenario]

@@ -95,7 +95,7 @@ func (r *simReplica) start() {
 	}
 	r.dispatcher = NewDispatcher(DispatcherConfig{
 		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, LastPlanVersion: &r.plans, Profiles: &r.profiles,
-		FSM: r.fsm, Machine: r.machineOf, rules: r.sim.scenario.rules,
+		FSM: r.fsm, Machine: r.machineOf, mutations: r.sim.scenario.mutations,
 	})
 	r.dispatch(ReplicaMemoryChanged{r.sim.room})
 	r.every(max(wire.TickInterval, r.sim.scenario.tick), r.tick)
@@ -269,7 +269,7 @@ func (r *simReplica) machineOf(job string) *Machine {
 
 // publish adds the cluster's identity, as package ps does.
 func (r *simReplica) publish(subject string, m bus.Message) {
-	if r.sim.scenario.rules.noTerms {
+	if r.sim.scenario.mutations.acceptStaleTerms {
 		m.Term = 0
 	}
 	m.Cluster = simUID
@@ -278,7 +278,7 @@ func (r *simReplica) publish(subject string, m bus.Message) {
 
 func (r *simReplica) received(m bus.Message) {
 	switch s := r.shell(m.Job); {
-	case m.CheckCluster(simUID) != nil && !r.sim.scenario.rules.anyCluster:
+	case m.CheckCluster(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
 	case m.GetHello() != nil:
 		r.dispatch(Received{m})
 		r.sim.invariants.seated(r, m.From)

@@ -56,7 +56,7 @@ type scenario struct {
 	audit                                  float32
 	roundTime                              time.Duration // that one worker takes for a whole round; 0: the jobs have no rounds
 	drawsRounds                            bool          // the seed decides roundTime
-	rules                                  rules
+	mutations                              mutations
 	logRules                               control.Mutations
 	workerRules                            worker.Mutations
 	jobs                                   func(*simulation)        // adds jobs to the first one

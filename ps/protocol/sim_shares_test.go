@@ -11,7 +11,7 @@ import (
 
 func init() {
 	maps.Copy(scenarios, shareScenarios)
-	maps.Copy(mutations, shareMutations)
+	maps.Copy(mutationCases, shareMutations)
 }
 
 // busyAt is a time at which the first job of a sharing scenario runs.
@@ -121,46 +121,46 @@ var shareScenarios = map[string]scenario{
 
 var shareMutations = map[string]mutation{
 	"no priorities": {
-		"a job with a higher priority comes", func(p *scenario) { p.rules.allocator.NoPriority = true }, "late: ",
+		"a job with a higher priority comes", func(p *scenario) { p.mutations.allocator.NoPriority = true }, "late: ",
 	},
 	"a job keeps a worker that has moved": {
-		"a job with a higher priority comes", func(p *scenario) { p.rules.noRevoke = true }, "I9: ",
+		"a job with a higher priority comes", func(p *scenario) { p.mutations.skipWorkerRevocation = true }, "I9: ",
 	},
 	"an old plan for a worker that returns": {
-		"a job with a higher priority comes", func(p *scenario) { p.rules.oldVersions = true }, "I6: nothing has moved",
+		"a job with a higher priority comes", func(p *scenario) { p.mutations.keepStalePlanVersion = true }, "I6: nothing has moved",
 	},
 	"no job yields": {
-		"a job with a higher priority needs the memory", func(p *scenario) { p.rules.allocator.NoYield = true }, "late: ",
+		"a job with a higher priority needs the memory", func(p *scenario) { p.mutations.allocator.NoYield = true }, "late: ",
 	},
 	"no workers for a job that yields": {
-		"everything loses power while a job yields", func(p *scenario) { p.rules.allocator.NoUrgency = true }, "I6: nothing has moved",
+		"everything loses power while a job yields", func(p *scenario) { p.mutations.allocator.NoUrgency = true }, "I6: nothing has moved",
 	},
 	"the log admits any job": {
-		"two admissions for one place are on their way", func(p *scenario) { p.rules.anyRoom = true }, "I9: ",
+		"two admissions for one place are on their way", func(p *scenario) { p.mutations.admitWithoutMemoryCheck = true }, "I9: ",
 	},
 	"no shares for owners": {
-		"a second owner comes", func(p *scenario) { p.rules.allocator.NoOwners = true }, "late: ",
+		"a second owner comes", func(p *scenario) { p.mutations.allocator.NoOwners = true }, "late: ",
 	},
 	"owners do not take turns": {
-		"two owners have one worker", func(p *scenario) { p.rules.noTurns = true }, "late: ",
+		"two owners have one worker", func(p *scenario) { p.mutations.skipFairQueueing = true }, "late: ",
 	},
 	"no job passes another": {
-		"the first job needs more workers than there are", func(p *scenario) { p.rules.allocator.NoPassing = true }, "late: ",
+		"the first job needs more workers than there are", func(p *scenario) { p.mutations.allocator.NoPassing = true }, "late: ",
 	},
 	"a large job waits for idle workers": {
-		"a job needs all workers, and small ones keep coming", func(p *scenario) { p.rules.allocator.NoClaim = true }, "late: ",
+		"a job needs all workers, and small ones keep coming", func(p *scenario) { p.mutations.allocator.NoClaim = true }, "late: ",
 	},
 	"workers do not stay with their jobs": {
-		"jobs end and the leader changes beside a running job", func(p *scenario) { p.rules.allocator.NoKeeping = true }, "moved: ",
+		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.allocator.NoKeeping = true }, "moved: ",
 	},
 	"a new leader divides the workers again": {
-		"jobs end and the leader changes beside a running job", func(p *scenario) { p.rules.forgetSeats = true }, "moved: ",
+		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.forgetWorkerAssignments = true }, "moved: ",
 	},
 	"silent workers count": {
-		"a job's only worker dies beside an idle one", func(p *scenario) { p.rules.countSilent = true }, "late: ",
+		"a job's only worker dies beside an idle one", func(p *scenario) { p.mutations.countSilentWorkers = true }, "late: ",
 	},
 	"workers count that cannot join": {
-		"one worker cannot join a job", func(p *scenario) { p.rules.noRefusals = true }, "I6: nothing has moved",
+		"one worker cannot join a job", func(p *scenario) { p.mutations.ignoreWorkerRefusals = true }, "I6: nothing has moved",
 	},
 	"running jobs deleted": {
 		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteRunning = true }, "I10: ",
@@ -172,7 +172,7 @@ var shareMutations = map[string]mutation{
 		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DecideEarly = true }, "I7: ",
 	},
 	"trials stop once their rung is committed": {
-		"a user deletes all jobs during a sweep", func(p *scenario) { p.rules.noHold = true }, "I7: ",
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.mutations.trainPastSweepRung = true }, "I7: ",
 	},
 }
 

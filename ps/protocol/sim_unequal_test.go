@@ -123,7 +123,7 @@ func (u unequal) settle(d time.Duration) time.Duration {
 func (u unequal) machine() *Machine { return u.leader().machineOf(u.id) }
 
 func (u unequal) computing() (ids []string) {
-	for _, a := range u.machine().lead.schedule.plan.assigned {
+	for _, a := range u.machine().leader.scheduler.plan.assigned {
 		ids = append(ids, a.Worker)
 	}
 	return ids
@@ -196,7 +196,7 @@ func TestASlowLinkIsNamed(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4).with(func(k *machineKind) { k.each /= 10 }))
 	u.settle(30 * time.Second)
 	why := u.why()
-	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().lead.schedule.plan.owns("w4") {
+	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().leader.scheduler.plan.isChunkOwner("w4") {
 		t.Errorf("%s: %s; the sums are %s", why.Cause, why.Why, u.machine().ReductionSummary())
 	}
 	for _, w := range why.Workers {
@@ -230,7 +230,7 @@ func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
 	for u.machine().MeasuresLinks() && u.now < time.Minute {
 		u.pass(100 * time.Millisecond)
 	}
-	if u.machine().MeasuresLinks() || !u.machine().lead.schedule.prober.links.of("w4").Slow() {
+	if u.machine().MeasuresLinks() || !u.machine().leader.scheduler.prober.links.linkOf("w4").Slow() {
 		t.Errorf("after %v the leader is not done, or has missed the slow link", u.now)
 	}
 }
@@ -377,8 +377,8 @@ func TestAVerySlowLinkIsNotForgotten(t *testing.T) {
 	u.pass(30 * time.Second)
 	u.workers[0].become(withLink(2000))
 	for range 100 {
-		if u.pass(time.Second); u.machine().lead.schedule.roles.State("w1").Reason != selection.SlowLink {
-			t.Fatalf("after %v, w1 is %v", u.now, u.machine().lead.schedule.roles.State("w1"))
+		if u.pass(time.Second); u.machine().leader.scheduler.selector.State("w1").Reason != selection.SlowLink {
+			t.Fatalf("after %v, w1 is %v", u.now, u.machine().leader.scheduler.selector.State("w1"))
 		}
 	}
 }
@@ -390,7 +390,7 @@ func TestWorkersReturnAfterTheLeadersSlowMinute(t *testing.T) {
 		slices.Repeat([]machineKind{usualKind.with(func(k *machineKind) { k.each *= 4 })}, 8)...)
 	before := u.settle(20 * time.Second)
 	u.slowCoordinators([]float64{25})
-	for began := u.now; u.machine().lead.schedule.prober.links.bestSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
+	for began := u.now; u.machine().leader.scheduler.prober.links.fastLinkSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
 		u.pass(time.Second)
 	}
 	u.slowCoordinators([]float64{1})
@@ -404,7 +404,7 @@ func TestANewLeaderMeasuresTheSparesFirst(t *testing.T) {
 	u.settle(time.Minute)
 	u.leader().crash(time.Hour)
 	for range 400 {
-		if u.pass(50 * time.Millisecond); u.leader() != nil && u.machine().lead != nil && slices.Contains(u.computing(), "w3") {
+		if u.pass(50 * time.Millisecond); u.leader() != nil && u.machine().leader != nil && slices.Contains(u.computing(), "w3") {
 			t.Fatalf("after %v, the worker with the slow link computes", u.now)
 		}
 	}

@@ -17,88 +17,97 @@ import (
 	"convoy/ps/selection"
 )
 
-// This file tells users and the allocator about the workers' roles.
+// This file explains to users and to the allocator which workers a job leaves
+// idle as spares, and why.
 
-// helps is how many workers make the job faster. Other jobs may take the rest.
-func (s *scheduler) helps() int {
-	return cmp.Or(s.roles.SufficientWorkers(), steptime.Units(s.job.Recipe))
+// usefulWorkerCount returns the number of workers beyond which the job gets no
+// faster. The allocator may give the remaining workers to other jobs.
+func (s *scheduler) usefulWorkerCount() int {
+	return cmp.Or(s.selector.SufficientWorkers(), steptime.Units(s.job.Recipe))
 }
 
-// whySpare says why a worker is a spare, or returns "".
-func (s *scheduler) whySpare(id string) string {
-	switch state := s.roles.State(id); {
+// spareReason tells users why a worker is a spare that gets no micro-batches.
+// It returns "" if the worker is not a spare.
+func (s *scheduler) spareReason(id string) string {
+	switch state := s.selector.State(id); {
 	case state.Role != selection.Spare:
 		return ""
-	case state.Reason == selection.NotNeeded && s.summed > 0 && s.summed < s.roles.UsefulWorkers:
-		return "the leader sums the gradients of at most " + text.NumberOf(s.summed, "worker")
+	case state.Reason == selection.NotNeeded && s.maxLeaderSumWorkers > 0 && s.maxLeaderSumWorkers < s.selector.UsefulWorkers:
+		return "the leader sums the gradients of at most " + text.NumberOf(s.maxLeaderSumWorkers, "worker")
 	case state.Reason == selection.SlowFetch:
 		return "it took too long to download the model"
 	case state.Reason == selection.NotNeeded:
-		return "the job has work for only " + text.NumberOf(min(s.roles.UsefulWorkers, s.roles.MaxWorkers), "worker")
+		return "the job has work for only " + text.NumberOf(min(s.selector.UsefulWorkers, s.selector.MaxWorkers), "worker")
 	case state.Reason == selection.Partitioned:
-		return s.reach.why(id)
+		return s.connectivity.unreachableReason(id)
 	case state.Reason == selection.SlowLink:
-		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.of(id).Rates)
+		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.linkOf(id).Rates)
 	case state.Reason == selection.SlowCores:
-		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.train)
+		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.trainSecondsPerExample)
 	case state.StepTimeWith > 0:
 		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.StepTimeWith.Seconds(), 1000*state.StepTimeWithout.Seconds())
 	}
 	return "its share would save less time than its gradients cost"
 }
 
-// retryAt returns when a spare is tried again. If its link or port is the reason, that is tried first.
-func (s *scheduler) retryAt(id string) time.Duration {
-	switch p := s.reach.ports[id]; s.roles.State(id).Reason {
+// spareRetryAt returns when a spare worker gets its next chance to compute. If
+// the worker is a spare because of a slow or missing connection, that is the
+// time of the next test of the connection.
+func (s *scheduler) spareRetryAt(id string) time.Duration {
+	switch p := s.connectivity.byWorker[id]; s.selector.State(id).Reason {
 	case selection.Partitioned:
-		return p.cutAt + p.backOff
+		return p.partitionSeenAt + p.retryBackoff
 	case selection.SlowLink:
 		return s.prober.nextScanAt()
 	}
-	return s.roles.NextTrial(id)
+	return s.selector.NextTrial(id)
 }
 
-// describeRole adds a worker's role and link.
-func (s *scheduler) describeRole(w *api.WorkerTiming) {
-	link := s.prober.links.of(w.Worker)
+// addRoleAndLink fills in a worker's role, link bandwidths and reason for being
+// a spare, for the job's timing report.
+func (s *scheduler) addRoleAndLink(w *api.WorkerTiming) {
+	link := s.prober.links.linkOf(w.Worker)
 	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.Rates[bandwidth.Up], 8*link.Rates[bandwidth.Down], link.Slow()
-	if w.Role, w.Spare = string(s.roles.State(w.Worker).Role), s.whySpare(w.Worker); w.Spare == "" {
+	if w.Role, w.Spare = string(s.selector.State(w.Worker).Role), s.spareReason(w.Worker); w.Spare == "" {
 		return
 	}
-	if wait := max(s.retryAt(w.Worker)-s.out.Now, s.lastStep, time.Second); wait < s.timeLeft() {
+	if wait := max(s.spareRetryAt(w.Worker)-s.out.Now, s.lastStepDuration, time.Second); wait < s.timeLeft() {
 		w.RetrySeconds = wait.Seconds()
 	}
 }
 
-// leftOut returns the spares for which the job would have work, in order.
-func (s *scheduler) leftOut() (ids []string) {
-	for id := range sorted(s.workers) {
-		if state := s.roles.State(id); state.Role == selection.Spare && state.Reason != selection.NotNeeded {
+// sparesDespiteWork returns the sorted IDs of the workers that are spares
+// although the job has work for them, for example because they are too slow.
+func (s *scheduler) sparesDespiteWork() (ids []string) {
+	for id := range sortedKeys(s.workers) {
+		if state := s.selector.State(id); state.Role == selection.Spare && state.Reason != selection.NotNeeded {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// spares names the first workers that are left out, and why.
-func (s *scheduler) spares() string {
-	switch ids := s.leftOut(); len(ids) {
+// sparesSummary returns a status text that names the first few spare workers
+// for which the job would have work, and the reason for the first one.
+func (s *scheduler) sparesSummary() string {
+	switch ids := s.sparesDespiteWork(); len(ids) {
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf("%s is a spare, because %s", ids[0], s.whySpare(ids[0]))
+		return fmt.Sprintf("%s is a spare, because %s", ids[0], s.spareReason(ids[0]))
 	default:
-		return fmt.Sprintf("%s are spares, the first because %s", lists.First(ids, 3), s.whySpare(ids[0]))
+		return fmt.Sprintf("%s are spares, the first because %s", lists.First(ids, 3), s.spareReason(ids[0]))
 	}
 }
 
-// noteSpares logs the workers that have become spares. A trial that confirms the reason gets no line.
-func (s *scheduler) noteSpares() {
-	maps.DeleteFunc(s.noted, func(id string, why selection.Reason) bool { return s.roles.State(id).Reason != why })
-	for _, id := range s.leftOut() {
-		if s.noted[id] == 0 {
-			s.noted[id] = s.roles.State(id).Reason
-			s.out.Log(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, s.whySpare(id))
+// logNewSpares writes a line to the job's log for each worker that has become a
+// spare. It writes no second line if a later trial confirms the same reason.
+func (s *scheduler) logNewSpares() {
+	maps.DeleteFunc(s.loggedSpareReasons, func(id string, why selection.Reason) bool { return s.selector.State(id).Reason != why })
+	for _, id := range s.sparesDespiteWork() {
+		if s.loggedSpareReasons[id] == 0 {
+			s.loggedSpareReasons[id] = s.selector.State(id).Reason
+			s.out.Log(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, s.spareReason(id))
 		}
 	}
 }

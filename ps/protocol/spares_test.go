@@ -15,10 +15,10 @@ import (
 // and each worker adds overhead.
 func (s *story) runFor(d, overhead time.Duration) {
 	for end := s.now + d; s.now < end; {
-		plan := slices.Clone(s.m.lead.schedule.plan.assigned)
+		plan := slices.Clone(s.m.leader.scheduler.plan.assigned)
 		n := time.Duration(len(plan))
 		computes := func(a division.Share) time.Duration {
-			return 80 * time.Millisecond * time.Duration(s.m.lead.schedule.examples(a.Blocks)) / time.Duration(s.m.job.Recipe.Batch)
+			return 80 * time.Millisecond * time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)) / time.Duration(s.m.job.Recipe.Batch)
 		}
 		s.pass(slices.Max(lists.Map(plan, computes)) + n*overhead)
 		for _, a := range plan {
@@ -63,12 +63,12 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 	}
 	s.workers = s.workers[:1]
 	s.pass(time.Second)
-	if got := demand(s.m.record, s.m).UsefulWorkers; got != 1 {
+	if got := describeJob(s.m.record, s.m).UsefulWorkers; got != 1 {
 		t.Errorf("the job asks for %d workers, but one is as fast", got)
 	}
 	s.now += 5 * time.Minute
 	s.pass(time.Second)
-	if got := demand(s.m.record, s.m).UsefulWorkers; got != 4 {
+	if got := describeJob(s.m.record, s.m).UsefulWorkers; got != 4 {
 		t.Errorf("much later it asks for %d workers, want 4", got)
 	}
 }
@@ -76,10 +76,10 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 func TestTheReserveReplacesALostWorker(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)
-	only := s.m.lead.schedule.plan.assigned[0].Worker
+	only := s.m.leader.scheduler.plan.assigned[0].Worker
 	s.workers = slices.DeleteFunc(s.workers, func(id string) bool { return id == only })
 	s.pass(400 * time.Millisecond)
-	if got := s.m.lead.schedule.plan.workers; len(got) != 1 || got[0] == only {
+	if got := s.m.leader.scheduler.plan.eligibleWorkers; len(got) != 1 || got[0] == only {
 		t.Errorf("without %s the plan is for %v", only, got)
 	}
 }

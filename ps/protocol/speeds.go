@@ -12,149 +12,191 @@ import (
 )
 
 const (
-	// wireSpeed is the assumed bandwidth of a carrier, in bytes per second, until it has
-	// carried enough to be measured.
-	wireSpeed = 1e9
-	// farOff is the factor beyond which a measurement is an outlier.
-	farOff = 2
-	// guessAtLeast is the shortest time that is guessed: a first step also loads and allocates.
-	guessAtLeast = time.Second
+	// defaultBytesPerSecond is the bandwidth that the scheduler assumes for a
+	// network link until it has a measurement. It is optimistic, so that no
+	// worker is left out because of a guess.
+	defaultBytesPerSecond = 1e9
+	// speedOutlierRatio is the factor by which a worker's measured time must
+	// differ from its estimate to count as an outlier rather than as ordinary
+	// noise.
+	speedOutlierRatio = 2
+	// minGuessedComputeTime is the shortest compute time that is expected of a
+	// worker before any speed is known. A worker's first step also loads data
+	// and allocates memory.
+	minGuessedComputeTime = time.Second
 )
 
-// speed is how fast a worker has been lately: the seconds that an example costs it, in
-// training steps and in evaluations; 0 while unknown. The worker measures it, so time in
-// queues does not count.
-type speed struct {
-	train, evaluate float64
-	best            float64       // the lowest train so far
-	updates         int           // the first ones weigh more, because a first step also loads and allocates
-	outlier         float64       // the last measurement of train if it was far off, else 0
-	at              time.Duration // when train was last measured
-	// patience is how often the worker beat a helper that was asked for its block, less how
-	// often a helper beat it; 0 to maxPatience.
-	patience  int
-	overtaken bool // a helper has beaten it to its last share
+// workerSpeed is a moving estimate of the compute time that one worker needs
+// per example. Workers report their own compute times, so network delays do not
+// distort it.
+type workerSpeed struct {
+	// trainSecondsPerExample is the estimated compute time per example in
+	// training steps, or 0 while it is unknown.
+	trainSecondsPerExample float64
+	// evalSecondsPerExample is the estimated compute time per example in
+	// evaluation steps, or 0 while it is unknown.
+	evalSecondsPerExample float64
+	// bestTrainSecondsPerExample is the lowest value that
+	// trainSecondsPerExample has had.
+	bestTrainSecondsPerExample float64
+	// sampleCount sets the weight of the next sample in the moving average.
+	// Early samples weigh more, to correct quickly for a first step that also
+	// loads data and allocates memory.
+	sampleCount int
+	// pendingOutlier is the previous training sample if it was an outlier, and
+	// otherwise 0.
+	pendingOutlier float64
+	// measuredAt is when the worker's training speed was last measured.
+	measuredAt time.Duration
+	// timeoutDoublings is how often the minimum straggler timeout is doubled
+	// for this worker. It rises when the worker finishes before its backup, and
+	// falls when the backup is faster.
+	timeoutDoublings int
+	// overtakenByBackup is true if a backup worker finished this worker's most
+	// recent share first.
+	overtakenByBackup bool
 }
 
-func (s *speed) of(evaluation bool) *float64 {
+func (s *workerSpeed) estimateFor(evaluation bool) *float64 {
 	if evaluation {
-		return &s.evaluate
+		return &s.evalSecondsPerExample
 	}
-	return &s.train
+	return &s.trainSecondsPerExample
 }
 
-// add takes a measurement. One long pause does not make a worker slow, but two measurements in a
-// row that are both far off replace what was known.
-func (s *speed) add(now time.Duration, evaluation bool, each float64) {
+// addSample updates the speed estimate with one measured time per example. One
+// long pause does not make a worker count as slow, but two consecutive outliers
+// in the same direction replace the estimate.
+func (s *workerSpeed) addSample(now time.Duration, evaluation bool, sample float64) {
 	if !evaluation {
-		s.at = now
+		s.measuredAt = now
 	}
-	known := s.of(evaluation)
-	if *known == 0 {
-		*known = each
+	estimate := s.estimateFor(evaluation)
+	if *estimate == 0 {
+		*estimate = sample
 		return
 	}
-	before := s.outlier
-	s.outlier = 0
-	switch higher, lower := min(each, before), max(each, before); {
-	case evaluation || each < farOff**known && *known < farOff*each:
-	case higher > *known:
-		*known = higher
+	before := s.pendingOutlier
+	s.pendingOutlier = 0
+	switch lowerOutlier, higherOutlier := min(sample, before), max(sample, before); {
+	case evaluation || sample < speedOutlierRatio**estimate && *estimate < speedOutlierRatio*sample:
+	case lowerOutlier > *estimate:
+		*estimate = lowerOutlier
 		return
-	case before > 0 && lower < *known:
-		*known = lower
+	case before > 0 && higherOutlier < *estimate:
+		*estimate = higherOutlier
 		return
 	default:
-		s.outlier = each
+		s.pendingOutlier = sample
 	}
-	s.updates = min(s.updates+1, 7)
-	*known += float64((min(each, 4**known) - *known) / float64(1+s.updates))
+	s.sampleCount = min(s.sampleCount+1, 7)
+	*estimate += float64((min(sample, 4**estimate) - *estimate) / float64(1+s.sampleCount))
 }
 
-func (s *scheduler) evaluates() bool { return s.collect.seq.At(s.collect.step).Evaluation }
+func (s *scheduler) isEvaluationStep() bool { return s.results.sequence.At(s.results.step).Evaluation }
 
-// examples is the number of the step's examples in some blocks.
-func (s *scheduler) examples(blocks []tree.Node) (n int) {
+// exampleCount returns how many of the current step's examples lie in the given
+// blocks of micro-batches.
+func (s *scheduler) exampleCount(blocks []tree.Node) (n int) {
 	for _, b := range blocks {
-		n += s.collect.examples(b)
+		n += s.results.exampleCount(b)
 	}
 	return n
 }
 
-// transferTime is how many seconds a node of the step takes to arrive.
-func (s *scheduler) transferTime() float64 {
-	if s.evaluates() {
+// resultTransferSeconds estimates how long one partial gradient of the current
+// step needs to reach the leader. It is 0 in an evaluation step.
+func (s *scheduler) resultTransferSeconds() float64 {
+	if s.isEvaluationStep() {
 		return 0
 	}
-	return s.transferTimeOfSums()
+	return s.denseGradientTransferSeconds()
 }
 
-// transferTimeOfSums is that of a training step's node without the rows of its examples, which
-// count as part of what an example costs.
-func (s *scheduler) transferTimeOfSums() float64 {
-	speed := cmp.Or(s.collect.speed, wireSpeed)
-	return float64(4*s.collect.form.Sums) / speed
+// denseGradientTransferSeconds estimates how long the fixed-size part of one
+// partial gradient needs to reach the leader. It omits the per-example factors
+// of large fully connected layers, which count towards the cost of each
+// example.
+func (s *scheduler) denseGradientTransferSeconds() float64 {
+	speed := cmp.Or(s.results.bytesPerSecond, defaultBytesPerSecond)
+	return float64(4*s.results.gradientLayout.Sums) / speed
 }
 
-// exchanged estimates the links' bandwidth from the time that an all-reduce took after the
-// last result. The busiest link has carried the nodes of one worker and about one mean.
-func (s *scheduler) exchanged(took time.Duration) {
+// observeAllReduceTime estimates the links' bandwidth from the time that an
+// all-reduce took after the last result was computed. In that time the busiest
+// link has carried one worker's partial gradients and about one summed
+// gradient.
+func (s *scheduler) observeAllReduceTime(took time.Duration) {
 	most := 0
 	for _, a := range s.plan.assigned {
 		most = max(most, len(a.Blocks))
 	}
-	if took > 0 && s.plan.at <= s.step.begun {
-		s.collect.addSpeed(float64(4*s.collect.form.Sums*(most+1)) / took.Seconds())
+	if took > 0 && s.plan.revisedAt <= s.progress.startedAt {
+		s.results.addBandwidthSample(float64(4*s.results.gradientLayout.Sums*(most+1)) / took.Seconds())
 	}
 }
 
-// measure takes the time that a worker has computed as what it needs for its block. If that
-// is 0, the time since the step began stands in for it.
-func (s *scheduler) measure(a division.Share, computed time.Duration) {
+// updateWorkerSpeed updates a worker's speed from the time that it reports
+// having computed for its share a. If computeTime is 0, the time since the
+// worker got the share is used instead.
+func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duration) {
 	w := s.workers[a.Worker]
-	examples := s.examples(a.Blocks)
-	// A worker that a helper has beaten twice in a row is slow, whichever plan it followed.
-	if w == nil || examples == 0 || s.plan.divided > s.step.begun && (s.step.done[a.Worker] || !w.speed.overtaken) { // it may have had results before this plan
+	examples := s.exampleCount(a.Blocks)
+
+	if w == nil || examples == 0 {
 		return
 	}
-	if s.sharesFeatures(s.collect.form) { // the step may have waited for minutes
+	// If the assignment changed during the step, the worker may have had results before that, so its time
+	// means little. But a worker that a backup has beaten twice in a row is slow under any plan.
+	overtakenAgain := w.speed.overtakenByBackup && !s.progress.finishedWorkers[a.Worker]
+	if s.plan.assignmentChangedAt > s.progress.startedAt && !overtakenAgain {
 		return
 	}
-	took := computed.Seconds()
-	if computed <= 0 && s.step.again[a.Worker] == nil { // a lost message says nothing of it
-		took = s.computingFor().Seconds()
-		took = max(took-float64(s.transferTime()*float64(len(a.Blocks))), took/4)
+	if s.awaitsFeatureExtraction(s.results.gradientLayout) { // This step may include minutes of feature extraction.
+		return
+	}
+	took := computeTime.Seconds()
+	// The elapsed time says nothing about the worker's speed if one of its
+	// messages was lost.
+	if computeTime <= 0 && s.progress.retransmitByWorker[a.Worker] == nil {
+		took = s.timeSinceAssignment().Seconds()
+		took = max(took-float64(s.resultTransferSeconds()*float64(len(a.Blocks))), took/4)
 	}
 	if took <= 0 {
 		return
 	}
-	each := took / float64(examples)
-	if !s.evaluates() && inOrder(s.plan.sampled, a.Worker) {
-		if !s.step.done[a.Worker] { // a helper was faster, so this is a lower bound
-			each = max(each, w.speed.train)
+	perExample := took / float64(examples)
+	if !s.isEvaluationStep() && containsSorted(s.plan.sampledWorkers, a.Worker) {
+		// A backup worker finished first, so the measured time is only a lower
+		// bound.
+		if !s.progress.finishedWorkers[a.Worker] {
+			perExample = max(perExample, w.speed.trainSecondsPerExample)
 		}
-		w.speed.train = 0
+		w.speed.trainSecondsPerExample = 0
 	}
-	w.speed.add(s.out.Now, s.evaluates(), each)
-	w.speed.best = min(cmp.Or(w.speed.best, w.speed.train), w.speed.train)
+	w.speed.addSample(s.out.Now, s.isEvaluationStep(), perExample)
+	w.speed.bestTrainSecondsPerExample = min(cmp.Or(w.speed.bestTrainSecondsPerExample, w.speed.trainSecondsPerExample), w.speed.trainSecondsPerExample)
 }
 
-// untimed reports whether a worker's speed is unknown or has expired.
-func (s *scheduler) untimed(id string) bool {
+// isSpeedUnknown reports whether a worker's training speed has never been
+// measured, or the measurement has expired.
+func (s *scheduler) isSpeedUnknown(id string) bool {
 	speed := s.workers[id].speed
-	return speed.train == 0 || speed.at+2*s.lastStep < s.roles.SpeedsExpiredAt()
+	return speed.trainSecondsPerExample == 0 || speed.measuredAt+2*s.lastStepDuration < s.selector.SpeedsExpiredAt()
 }
 
-// toSample returns the workers that get the smallest share until their speeds are known. They were spares,
-// or late with their first share. They may still be slow, and a whole share would then hold up the step.
-func (s *scheduler) toSample(ids []string) []string {
+// workersToSample returns those of the given workers that get only a minimal
+// share until their speed is measured: former spares, and workers that were
+// overtaken on their first share. They may still be slow, and a full share
+// would then delay the step. If that applies to all workers, it returns nil.
+func (s *scheduler) workersToSample(ids []string) []string {
 	sampled := lists.Where(ids, func(id string) bool {
 		w := s.workers[id]
-		if w.speed.train == 0 && w.speed.overtaken {
+		if w.speed.trainSecondsPerExample == 0 && w.speed.overtakenByBackup {
 			return true
 		}
-		expired := s.untimed(id) && w.joinedAt < s.roles.SpeedsExpiredAt()
-		return expired && (s.plan.assigned.BlocksOf(id) == nil || inOrder(s.plan.sampled, id))
+		expired := s.isSpeedUnknown(id) && w.joinedAt < s.selector.SpeedsExpiredAt()
+		return expired && (s.plan.assigned.BlocksOf(id) == nil || containsSorted(s.plan.sampledWorkers, id))
 	})
 	if len(sampled) == len(ids) {
 		return nil
@@ -162,39 +204,44 @@ func (s *scheduler) toSample(ids []string) []string {
 	return sampled
 }
 
-// expected is how long a worker should take for some blocks of the step. One that has not
-// been measured counts as the slowest. While none has been, the results of this step give a guess.
-// Without any it is 0.
-func (s *scheduler) expected(id string, blocks []tree.Node) time.Duration {
-	evaluation := s.evaluates()
-	if others := s.roles.Baseline().Compute; others > 0 && !evaluation && inOrder(s.plan.sampled, id) { // it is late, and of no use, once the others' step is over
-		return others*6/5/lateFactor + time.Millisecond
+// expectedDuration returns how long a worker should need to compute and send
+// the given blocks of the current step. An unmeasured worker is assumed to be
+// as slow as the slowest measured one. If no worker is measured, this step's
+// first results give a guess, and without any result the duration is 0.
+func (s *scheduler) expectedDuration(id string, blocks []tree.Node) time.Duration {
+	evaluation := s.isEvaluationStep()
+	// A sampled worker should count as a straggler soon after the other
+	// workers have finished, because waiting longer gains nothing.
+	if others := s.selector.Baseline().Compute; others > 0 && !evaluation && containsSorted(s.plan.sampledWorkers, id) {
+		return others*6/5/stragglerTimeFactor + time.Millisecond
 	}
-	each := 0.0
+	perExample := 0.0
 	if w := s.workers[id]; w != nil {
-		each = *w.speed.of(evaluation)
+		perExample = *w.speed.estimateFor(evaluation)
 	}
-	if each == 0 {
+	if perExample == 0 {
 		for _, w := range s.workers {
-			each = max(each, *w.speed.of(evaluation))
+			perExample = max(perExample, *w.speed.estimateFor(evaluation))
 		}
 	}
-	examples := s.examples(blocks)
-	if each == 0 && s.step.each == 0 {
+	examples := s.exampleCount(blocks)
+	if perExample == 0 && s.progress.maxTimePerExample == 0 {
 		return 0
-	} else if each == 0 {
-		return max(guessAtLeast, s.step.each*time.Duration(examples))
+	} else if perExample == 0 {
+		return max(minGuessedComputeTime, s.progress.maxTimePerExample*time.Duration(examples))
 	}
-	return time.Duration((float64(each*float64(examples)) + float64(s.transferTime()*float64(len(blocks)))) * float64(time.Second))
+	return time.Duration((float64(perExample*float64(examples)) + float64(s.resultTransferSeconds()*float64(len(blocks)))) * float64(time.Second))
 }
 
-// rate returns the seconds that a micro-batch of a training step costs each worker. One
-// that has not been measured counts as average. known is false while none has been.
-func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, known bool) {
+// describeWorkersWithSpeeds describes the given workers for package division,
+// including the seconds that each needs for a micro-batch of a training step.
+// An unmeasured worker gets the median speed. known is false if no worker has
+// been measured.
+func (s *scheduler) describeWorkersWithSpeeds(ids []string, step int) (workers []division.Worker, known bool) {
 	var measured []float64
 	for _, id := range ids {
-		if each := s.workers[id].speed.train; each > 0 {
-			measured = append(measured, each)
+		if perExample := s.workers[id].speed.trainSecondsPerExample; perExample > 0 {
+			measured = append(measured, perExample)
 		}
 	}
 	slices.Sort(measured)
@@ -204,23 +251,25 @@ func (s *scheduler) rate(ids []string, step int) (workers []division.Worker, kno
 	}
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
 	for _, id := range ids {
-		w := s.describe(id, step)
-		w.SecondsPerMicroBatch = cmp.Or(s.workers[id].speed.train, usual) * perBatch
+		w := s.describeWorker(id, step)
+		w.SecondsPerMicroBatch = cmp.Or(s.workers[id].speed.trainSecondsPerExample, usual) * perBatch
 		workers = append(workers, w)
 	}
 	return workers, len(measured) > 0
 }
 
-// describe returns all that a plan for a step needs to know of a worker, except its speed.
-func (s *scheduler) describe(id string, step int) division.Worker {
+// describeWorker returns a worker's memory limit, link and reachability, as
+// package division needs them to plan a step. It leaves the speed unset.
+func (s *scheduler) describeWorker(id string, step int) division.Worker {
 	w := s.workers[id]
 	return division.Worker{
 		ID: id, MaxBlockSize: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
-		Link: slowSeconds(s.prober.links.of(id), s.bytesOfSums(step)), Reachability: s.reach.port(id), OnLeaderHost: s.prober.links.local(id),
+		Link: slowLinkSeconds(s.prober.links.linkOf(id), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(id), OnLeaderHost: s.prober.links.isOnLeaderHost(id),
 	}
 }
 
-// bytesOfSums is the size on the wire of the sums of a step's gradient.
-func (s *scheduler) bytesOfSums(step int) float64 {
-	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.forms().ForStep(step).Sums))
+// denseGradientBytes returns the size on the network of the fixed-size part of
+// a step's gradient, without any per-example factors.
+func (s *scheduler) denseGradientBytes(step int) float64 {
+	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.gradientLayouts().ForStep(step).Sums))
 }

@@ -28,14 +28,14 @@ func TestPlansFollowTheSpeed(t *testing.T) {
 		{"three times slower", 12 * time.Millisecond, "w1 [0,1), w2 [1,4)", 1},
 		{"of no use", 80 * time.Millisecond, "w2 [0,4)", 2}, // the second lets it stand by
 	} {
-		before := s.m.lead.schedule.plan.version
+		before := s.m.leader.scheduler.plan.version
 		s.run(100, c.each)
-		if got := s.m.lead.schedule.plan.assigned.String(); got != c.plan || s.m.lead.schedule.plan.version-before != c.plans {
-			t.Errorf("%s: %s, %d plans later, want %s", c.name, got, s.m.lead.schedule.plan.version-before, c.plan)
+		if got := s.m.leader.scheduler.plan.assigned.String(); got != c.plan || s.m.leader.scheduler.plan.version-before != c.plans {
+			t.Errorf("%s: %s, %d plans later, want %s", c.name, got, s.m.leader.scheduler.plan.version-before, c.plan)
 		}
 	}
 	s.run(2000, 4*time.Millisecond)
-	if got := s.m.lead.schedule.plan.assigned.String(); got != "w1 [0,2), w2 [2,4)" {
+	if got := s.m.leader.scheduler.plan.assigned.String(); got != "w1 [0,2), w2 [2,4)" {
 		t.Errorf("after a while: %s", got)
 	}
 }
@@ -47,7 +47,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 	stopped, from := s.workers[:1], s.now
 	zombie := s.result("w1", tree.Node{Low: 0, High: 2}, false)
 	s.workers = s.workers[1:]
-	for s.m.keeper.Step() < 2 {
+	for s.m.trainState.Step() < 2 {
 		for _, n := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}} {
 			s.step(s.result("w2", n, false))
 		}
@@ -56,18 +56,18 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 			t.Fatal("half a second after w1 was stopped the job stands")
 		}
 	}
-	if got := s.m.lead.schedule.plan.assigned.String(); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
+	if got := s.m.leader.scheduler.plan.assigned.String(); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
 		t.Errorf("plan %s", got)
 	}
 	s.pass(300 * time.Millisecond)
-	before := s.m.keeper.Chain()
+	before := s.m.trainState.Chain()
 	s.publishesNothing("a zombie's partial", s.step(zombie))
-	if s.m.keeper.Chain() != before {
+	if s.m.trainState.Chain() != before {
 		t.Error("a zombie's partial moved the state")
 	}
 	s.workers = append(s.workers, stopped...)
 	s.pass(wire.TickInterval)
-	if got := s.m.lead.schedule.plan.assigned.String(); !strings.Contains(got, "w1") {
+	if got := s.m.leader.scheduler.plan.assigned.String(); !strings.Contains(got, "w1") {
 		t.Errorf("w1 is awake, the plan is %s", got)
 	}
 }
@@ -80,14 +80,14 @@ func TestANewStageIsMeasuredAgain(t *testing.T) {
 	s.pass(wire.TickInterval)
 	s.next()
 	s.run(2*r.Sequence().PerEpoch()-1, 4*time.Millisecond)
-	before := s.m.lead.schedule.plan.version
+	before := s.m.leader.scheduler.plan.version
 	for range 2 {
 		s.pass(10 * time.Second)
 		s.sends("w2", 2, 4)
 		s.pass(time.Second)
 		s.publishes(s.sends("w1", 0, 2))
 	}
-	if notes := strings.Join(s.notes, "\n"); strings.Contains(notes, "late") || s.m.lead.schedule.plan.version != before {
-		t.Errorf("%d new plans, and the notes\n%s", s.m.lead.schedule.plan.version-before, notes)
+	if notes := strings.Join(s.notes, "\n"); strings.Contains(notes, "late") || s.m.leader.scheduler.plan.version != before {
+		t.Errorf("%d new plans, and the notes\n%s", s.m.leader.scheduler.plan.version-before, notes)
 	}
 }

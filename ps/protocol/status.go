@@ -11,100 +11,115 @@ import (
 	"convoy/ps/division"
 )
 
-// TrainState is the state kept, nil before Prepared.
-func (m *Machine) TrainState() *state.TrainState { return m.keeper }
+// TrainState returns this replica's training state for the job, or nil before
+// the event StatePrepared.
+func (m *Machine) TrainState() *state.TrainState { return m.trainState }
 
-// IsLeader reports whether this replica leads the job.
-func (m *Machine) IsLeader() bool { return m.lead != nil }
+// IsLeader reports whether this replica is the Raft leader, and so leads the
+// job's steps.
+func (m *Machine) IsLeader() bool { return m.leader != nil }
 
-// PlanStatus is the number of workers in the standing plan, and why there is none.
+// PlanStatus returns the number of workers that have micro-batches in the
+// current plan, and a text for users that says what the job is waiting for, if
+// anything. Both are zero on a follower.
 func (m *Machine) PlanStatus() (workers int, waiting string) {
-	if m.lead == nil {
+	if m.leader == nil {
 		return 0, ""
 	}
-	for _, a := range m.lead.schedule.plan.assigned {
+	for _, a := range m.leader.scheduler.plan.assigned {
 		if m.workers[a.Worker] != nil {
 			workers++
 		}
 	}
-	return workers, m.lead.waiting()
+	return workers, m.leader.waitReason()
 }
 
-// Assigned returns the ranges of micro-batches that the standing plan gives a worker, and
-// how long its results have waited for those of others. Both are empty unless this replica
-// leads.
+// Assigned returns the ranges of micro-batches that the current plan gives a
+// worker, and the total time that the worker has waited for slower workers.
+// Both are zero unless this replica is the leader.
 func (m *Machine) Assigned(worker string) (ranges []tree.Node, waited time.Duration) {
-	if m.lead == nil {
+	if m.leader == nil {
 		return nil, 0
 	}
-	return division.Ranges(m.lead.schedule.plan.assigned.BlocksOf(worker)), m.lead.schedule.waited[worker]
+	return division.Ranges(m.leader.scheduler.plan.assigned.BlocksOf(worker)), m.leader.scheduler.barrierWaitByWorker[worker]
 }
 
-// ReassignedTo says who computes the micro-batches of a worker that is lost.
+// ReassignedTo tells users which workers have taken over the micro-batches of a
+// lost worker.
 func (m *Machine) ReassignedTo(worker string) string {
-	if m.lead == nil {
+	if m.leader == nil {
 		return "it had no share of a job"
 	}
-	return m.lead.schedule.reassignedTo(worker)
+	return m.leader.scheduler.reassignmentText(worker)
 }
 
 // ReductionSummary says whether the leader or an all-reduce sums the job's gradients. It is ""
 // unless this replica leads and has a plan.
 func (m *Machine) ReductionSummary() string {
-	if m.lead == nil || m.lead.schedule.plan.version == 0 {
+	if m.leader == nil || m.leader.scheduler.plan.version == 0 {
 		return ""
 	}
-	return m.lead.addedBy
+	return m.leader.reductionSummary
 }
 
-// ScalingSummary says what a step costs and what more workers gain, "" unless this replica leads and
-// has measured it.
+// ScalingSummary tells users what a step costs, what more workers would gain,
+// and which workers are spares. It is "" unless this replica is the leader and
+// has measured the job.
 func (m *Machine) ScalingSummary() string {
-	if m.lead == nil {
+	if m.leader == nil {
 		return ""
 	}
-	s := &m.lead.schedule
-	return strings.Join(lists.Where([]string{s.roles.Summary(m.job.Recipe.Batch), s.spares()}, func(text string) bool { return text != "" }), "; ")
+	s := &m.leader.scheduler
+	return strings.Join(lists.Where([]string{s.selector.Summary(m.job.Recipe.Batch), s.sparesSummary()}, func(text string) bool { return text != "" }), "; ")
 }
 
-// MeasuresLinks reports whether this replica leads, and has yet to measure a link that the job needs.
+// MeasuresLinks reports whether this replica leads the job, and has yet to
+// finish a bandwidth scan that the job needs.
 func (m *Machine) MeasuresLinks() bool {
-	return m.lead != nil && m.lead.schedule.plan.version > 0 && m.running() && m.lead.schedule.isProbePending()
+	hasPlan := m.leader != nil && m.leader.scheduler.plan.version > 0
+	return hasPlan && m.isRunning() && m.leader.scheduler.isProbePending()
 }
 
-// waitingForDisk is all that holds up the log of a replica that is alone.
-const waitingForDisk = "waiting for the disk"
+// diskWaitReason is the status of a job whose Raft commits lag in a cluster
+// with a single voter, where only the local disk can be the cause.
+const diskWaitReason = "waiting for the disk"
 
-// waiting says what holds up the job, "" while it goes on.
-func (l *leader) waiting() string {
+// awaitsLastCheckpoint reports whether the job cannot advance until its final model is on disk.
+func (l *leader) awaitsLastCheckpoint() bool {
+	return !l.machine.hasNextStep() || l.phase.hasUnpublishedGradient() && l.machine.finalTestAwaitsCheckpoint()
+}
+
+// waitReason tells users what the job is waiting for, or returns "" while the
+// job makes progress.
+func (l *leader) waitReason() string {
 	const long = time.Second
-	if l.m.keeper == nil {
+	if l.machine.trainState == nil {
 		return "preparing the first state"
 	}
-	t, alone := l.m.keeper.Step(), l.m.members.alone()
+	t, alone := l.machine.trainState.Step(), l.machine.members.isSoleVoter()
 	switch {
-	case !l.adoption.done && alone:
+	case !l.recovery.done && alone:
 		return "starting"
-	case !l.adoption.done:
+	case !l.recovery.done:
 		return "asking the other coordinators what they hold"
-	case l.resting():
-		return l.log.waitingToRest(l.m.keeper, l.m.record)
-	case (!l.m.goesOn() || l.phase.hasUnpublishedGradient() && l.m.awaitsModel()) && l.m.out.Now-l.movedAt >= long:
+	case l.isDrainingForPause():
+		return l.proposer.drainWaitReason(l.machine.trainState, l.machine.record)
+	case l.awaitsLastCheckpoint() && l.machine.out.Now-l.lastProgressAt >= long:
 		if alone {
 			return "writing the last checkpoint"
 		}
 		return "waiting for a majority of the coordinators to write the last checkpoint"
-	case l.lacksWorkers():
-		return l.schedule.plan.waiting + l.schedule.downloading()
+	case l.isShortOfWorkers():
+		return l.scheduler.plan.shortageReason + l.scheduler.downloadNote()
 	case !l.phase.hasUnpublishedGradient():
-		inRound := l.collect != nil && l.schedule.inRound(l.collect.step)
-		return cmp.Or(l.checks.waiting(inRound), l.schedule.waitingForData())
-	case l.m.out.Now-max(l.movedAt, l.schedule.plan.at) < long || l.phase.awaitsMetrics() || l.schedule.prober.holding:
+		inRound := l.results != nil && l.scheduler.isCollectingRound(l.results.step)
+		return cmp.Or(l.redundancy.waitReason(inRound), l.scheduler.dataWaitReason())
+	case l.machine.out.Now-max(l.lastProgressAt, l.scheduler.plan.revisedAt) < long || l.phase.awaitsMetrics() || l.scheduler.prober.isDelayingStep:
 		return ""
 	case alone:
-		return waitingForDisk
-	case l.receipts.held(t) < t:
-		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.receipts.lacking(t), ", ")
+		return diskWaitReason
+	case l.acks.gradientsHeldByQuorum(t) < t:
+		return "waiting for coordinators to hold the last gradient: " + strings.Join(l.acks.votersBehind(t), ", ")
 	}
 	return "waiting for the Raft log to commit"
 }

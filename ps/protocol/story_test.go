@@ -73,7 +73,7 @@ func (s *story) step(ev Event) (actions []Action) {
 
 // receipts acknowledges all published gradients for the other replicas.
 func (s *story) receipts() (actions []Action) {
-	n := uint64(s.m.keeper.Step())
+	n := uint64(s.m.trainState.Step())
 	for _, id := range []string{"r2", "r3"} {
 		actions = append(actions, s.step(AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n}))...)
 	}
@@ -82,11 +82,11 @@ func (s *story) receipts() (actions []Action) {
 
 // appended commits an entry.
 func (s *story) appended(e *api.Entry) {
-	s.m.lead.log.inFlight = false
+	s.m.leader.proposer.proposalInFlight = false
 	if c := e.GetStepCommit(); c != nil {
 		s.m.record = proto.CloneOf(s.m.record)
 		s.m.record.Committed = c.First + uint64(len(c.Rows))
-		s.m.lead.log.trim(int(s.m.record.Committed))
+		s.m.leader.proposer.dropCommittedSteps(int(s.m.record.Committed))
 	}
 }
 
@@ -96,7 +96,7 @@ func (s *story) pass(d time.Duration) (actions []Action) {
 	for end := s.now + d; s.now < end; {
 		s.now += min(wire.TickInterval, end-s.now)
 		for _, id := range s.workers {
-			actions = append(actions, s.step(hello(id, uint64(s.m.keeper.Step())))...)
+			actions = append(actions, s.step(hello(id, uint64(s.m.trainState.Step())))...)
 		}
 		actions = append(actions, s.receipts()...)
 		actions = append(actions, s.step(Tick{})...)
@@ -106,7 +106,7 @@ func (s *story) pass(d time.Duration) (actions []Action) {
 
 // result is a worker's whole result of a node at the machine's step.
 func (s *story) result(id string, n tree.Node, spoilt bool) Received {
-	k := s.m.keeper
+	k := s.m.trainState
 	data, sums := toyjob.Partial(s.m.job, k.Step(), n, k.State().Params)
 	if spoilt {
 		flipBit(data, &sums, 1)
@@ -173,8 +173,8 @@ func (s *story) publishesNothing(what string, actions []Action) {
 // idles has a worker say that it has nothing to compute, and returns what it is asked for
 // then.
 func (s *story) idles(id string) []string {
-	h := hello(id, uint64(s.m.keeper.Step()))
-	h.GetHello().Idle, h.GetHello().Plan = true, s.m.lead.schedule.plan.version
+	h := hello(id, uint64(s.m.trainState.Step()))
+	h.GetHello().Idle, h.GetHello().Plan = true, s.m.leader.scheduler.plan.version
 	s.step(h)
 	return wants(s.step(Tick{}), id)
 }
@@ -182,9 +182,9 @@ func (s *story) idles(id string) []string {
 // run has w2 take 4 ms for an example, and w1 each, for some steps.
 func (s *story) run(steps int, each time.Duration) {
 	for range steps {
-		plan, begun := slices.Clone(s.m.lead.schedule.plan.assigned), s.now
+		plan, begun := slices.Clone(s.m.leader.scheduler.plan.assigned), s.now
 		took := func(a division.Share) time.Duration {
-			examples := time.Duration(s.m.lead.schedule.examples(a.Blocks))
+			examples := time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks))
 			if a.Worker == "w2" {
 				return examples * 4 * time.Millisecond
 			}

@@ -2,47 +2,61 @@ package protocol
 
 import "time"
 
-// suspended is a time without any event that shows that the process did not run, as on a laptop
-// that sleeps. A leader gets many ticks a second.
-const suspended = 5 * time.Second
+// minSuspendGap is the time without any event from which the process is assumed
+// to have been suspended, as on a sleeping laptop. A running leader gets many
+// ticks per second.
+const minSuspendGap = 5 * time.Second
 
-// A workClock measures the work on a step for its row. No decision reads it.
+// workClock is a stopwatch for the time that the cluster works on each step,
+// which goes into the step's ledger row. It stops while the job is paused or
+// lacks workers. No decision of the protocol depends on it.
 type workClock struct {
 	running bool
-	at      time.Duration // of the last event
-	worked  time.Duration // since the last publication
+	// lastEventAt is the time up to which work has been counted.
+	lastEventAt time.Duration
+	// workSinceLap is the working time counted since the last step was
+	// published.
+	workSinceLap time.Duration
 }
 
-// set counts the time up to now, and says whether the time after it is work.
-func (c *workClock) set(now time.Duration, running bool) {
-	if passed := now - c.at; c.running && passed < suspended {
-		c.worked += passed
+// advance counts the working time up to now, and sets whether the time from now
+// on counts as work.
+func (c *workClock) advance(now time.Duration, running bool) {
+	if passed := now - c.lastEventAt; c.running && passed < minSuspendGap {
+		c.workSinceLap += passed
 	}
-	c.at, c.running = now, running
+	c.lastEventAt, c.running = now, running
 }
 
-// lap returns the work since the last lap.
-func (c *workClock) lap(now time.Duration) (worked time.Duration) {
-	c.set(now, c.running)
-	worked, c.worked = c.worked, 0
+// takeLap returns the working time since the previous call, and resets it to
+// zero.
+func (c *workClock) takeLap(now time.Duration) (worked time.Duration) {
+	c.advance(now, c.running)
+	worked, c.workSinceLap = c.workSinceLap, 0
 	return worked
 }
 
-// working reports whether workers have a step to compute.
-func (l *leader) working() bool {
-	return l.schedule.plan.version > 0 && l.m.running() && !l.resting() && l.m.goesOn() && !l.lacksWorkers()
+// hasWorkInProgress reports whether the job has a step to compute and workers
+// to compute it, so that the work clock should run.
+func (l *leader) hasWorkInProgress() bool {
+	wantsSteps := l.machine.isRunning() && !l.isDrainingForPause() && l.machine.hasNextStep()
+	return l.scheduler.plan.version > 0 && wantsSteps && !l.isShortOfWorkers()
 }
 
-// lacksWorkers is patient, because workers fall silent for a moment on busy machines.
-func (l *leader) lacksWorkers() bool {
-	return l.schedule.plan.waiting != "" && l.m.out.Now-l.schedule.plan.lacking >= time.Second
+// isShortOfWorkers reports whether the job has had too few ready workers for at
+// least a second. A shorter gap does not count, because workers on busy
+// machines fall silent briefly.
+func (l *leader) isShortOfWorkers() bool {
+	return l.scheduler.plan.shortageReason != "" && l.machine.out.Now-l.scheduler.plan.shortageSince >= time.Second
 }
 
-// took returns the time for the row of the step that is being published. It is 0 if a replica may be
-// too old to store it, because all ledgers must be equal.
-func (l *leader) took() time.Duration {
-	if l.m.record.Course == nil {
+// takeStepWorkTime returns the working time for the ledger row of the step that
+// is being published, and restarts the work clock. It returns 0 if some
+// replica's release may be too old to store that time, because all replicas'
+// ledgers must be identical.
+func (l *leader) takeStepWorkTime() time.Duration {
+	if l.machine.record.Course == nil {
 		return 0
 	}
-	return max(time.Microsecond, l.clock.lap(l.m.out.Now))
+	return max(time.Microsecond, l.workClock.takeLap(l.machine.out.Now))
 }

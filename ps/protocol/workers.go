@@ -11,36 +11,66 @@ import (
 	"convoy/ps/wire"
 )
 
-// Limits on what is kept about workers, since any process can say hello.
+// These limits bound the memory that a replica spends on workers, because any
+// process on the message bus can send heartbeats.
 const (
-	maxWorkers          = 4096
-	maxAddress          = 260 // bytes
-	MaxIncarnationBytes = 64  // bytes
+	// maxWorkers is the maximum number of workers that a replica tracks.
+	maxWorkers = 4096
+	// maxAddressBytes is the maximum length of a worker's network address: a
+	// DNS name and a port.
+	maxAddressBytes = 260
+	// MaxIncarnationBytes is the maximum length of an incarnation, the ID that
+	// distinguishes successive processes with the same worker name.
+	MaxIncarnationBytes = 64
 )
 
-// twinAfter is how long a worker must be silent before another process may take its name.
-const twinAfter = 300 * time.Millisecond
+// workerNameReuseDelay is how long a worker must be silent before another
+// process may take its name. It keeps two live processes with one name from
+// replacing each other, and delays a restarted worker only briefly.
+const workerNameReuseDelay = 300 * time.Millisecond
 
-// Worker is a worker as its last hello shows it.
+// Worker is a replica's record of one worker: its latest heartbeat, and what
+// the leader has observed of it. Each heartbeat replaces the record, and
+// carries the observations over.
 type Worker struct {
-	Heartbeat   *api.Hello
-	Term        uint64
-	Job         string
-	HeartbeatAt time.Duration // when Hello arrived
+	Heartbeat *api.Hello
+	// Term is the Raft term of the leader that the worker follows.
+	Term uint64
+	// Job is the ID of the job that the worker has loaded, or "".
+	Job string
+	// HeartbeatAt is when the worker's latest heartbeat arrived.
+	HeartbeatAt time.Duration
 
-	joinedAt  time.Duration // when its first hello arrived
-	heard     time.Duration // when it last sent or acknowledged a chunk
-	since     time.Duration // when it was first seen at its step, or its extraction last advanced
-	clock     wire.QueueDelayMeter
-	receiving bool          // chunks have reached it since the hello before
-	gone      bool          // see liveness.gone
-	caughtUp  time.Duration // when it last was at the leader's step
-	host      string        // see links.host; "" until that is called
-	speed     speed
-	lateNoted time.Duration // until then the log does not say again that it is late
+	// joinedAt is when the worker's first heartbeat arrived.
+	joinedAt time.Duration
+	// lastChunkAt is when the worker last sent or acknowledged a gradient
+	// chunk.
+	lastChunkAt time.Duration
+	// lastProgressAt is when the worker first reported its current step, or
+	// last reported progress in extracting features.
+	lastProgressAt      time.Duration
+	heartbeatDelayMeter wire.QueueDelayMeter
+	// isReceivingChunks is true if gradient chunks have reached the worker
+	// between its last two heartbeats.
+	isReceivingChunks bool
+	// declaredFailed is true from when the failure detector declares the worker
+	// failed until the worker is heard again.
+	declaredFailed bool
+	// caughtUpAt is when the worker was last at the leader's step, or receiving
+	// the gradient that leads there.
+	caughtUpAt time.Duration
+	// cachedHost is the name of the worker's host, or "" until linkTable.hostOf
+	// has computed it.
+	cachedHost string
+	speed      workerSpeed
+	// nextStragglerLogAt is the earliest time at which the job's log may report
+	// this worker as a straggler again.
+	nextStragglerLogAt time.Duration
 }
 
-// UnfitReason is what keeps a worker from any job, or "".
+// UnfitReason tells users why the worker cannot compute: its arithmetic version
+// differs from the replicas', or it reports a problem itself. It returns "" if
+// the worker is fit.
 func (w *Worker) UnfitReason() string {
 	if w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion {
 		return fmt.Sprintf("it has arithmetic version %d, the coordinators have %d: run the same release everywhere", w.Heartbeat.ArithmeticVersion, job.ArithmeticVersion)
@@ -48,36 +78,43 @@ func (w *Worker) UnfitReason() string {
 	return w.Heartbeat.Problem
 }
 
-// upgradeWorker is the problem of a worker that is tooOld.
-const upgradeWorker = "it has an earlier release, which cannot compute this job: upgrade it"
+// upgradeWorkerAdvice is the text that users see for a worker whose release is
+// too old for a job.
+const upgradeWorkerAdvice = "it has an earlier release, which cannot compute this job: upgrade it"
 
-// tooOld reports whether a job needs answers, and the worker's release sends none.
-func (w *Worker) tooOld(how api.Measuring) bool {
-	return how == api.Measuring_MEASURING_REQUIRED && !w.Heartbeat.Answers
+// isTooOldFor reports whether a job's metrics require per-example predictions,
+// and the worker's release cannot send them.
+func (w *Worker) isTooOldFor(mode api.Measuring) bool {
+	return mode == api.Measuring_MEASURING_REQUIRED && !w.Heartbeat.Answers
 }
 
-// fits reports whether the worker has the memory to compute a node as a whole.
-func (w *Worker) fits(n tree.Node) bool {
+// hasMemoryFor reports whether the worker has enough memory to compute the
+// block of micro-batches n in one pass.
+func (w *Worker) hasMemoryFor(n tree.Node) bool {
 	return w.Heartbeat.Widest == 0 || n.High-n.Low <= int(w.Heartbeat.Widest)
 }
 
-// loaded reports whether the worker has loaded its job.
-func (w *Worker) loaded() bool { return w.Heartbeat.Ready || w.Heartbeat.Reserve }
+// hasLoadedJob reports whether the worker has finished loading its job, and is
+// either ready to compute or on standby.
+func (w *Worker) hasLoadedJob() bool { return w.Heartbeat.Ready || w.Heartbeat.Reserve }
 
-// standsBy reports whether the worker is a spare without a state.
-func (w *Worker) standsBy() bool { return w.Heartbeat.Reserve && w.Heartbeat.Idle }
+// isOnStandby reports whether the worker is an idle spare that holds no
+// training state.
+func (w *Worker) isOnStandby() bool { return w.Heartbeat.Reserve && w.Heartbeat.Idle }
 
-// Workers are the workers that a replica has heard of, by name.
+// Workers has the record of each worker whose heartbeats a replica has
+// received, by worker ID.
 type Workers map[string]*Worker
 
-// CheckHeartbeat refuses a hello that is too long, that of one worker too many, and that of a second
-// process with the name of one that runs.
+// CheckHeartbeat returns an error if a worker heartbeat must be rejected: a
+// field is too long, the table of workers is full, or another live process
+// already uses the worker's name.
 func (all Workers) CheckHeartbeat(from string, h *api.Hello, now time.Duration) error {
 	before := all[from]
 	switch {
-	case before != nil && before.Heartbeat.Incarnation != h.Incarnation && now-before.HeartbeatAt < twinAfter:
+	case before != nil && before.Heartbeat.Incarnation != h.Incarnation && now-before.HeartbeatAt < workerNameReuseDelay:
 		return bus.WrongSender
-	case len(h.Incarnation) > MaxIncarnationBytes || max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxProblemBytes || len(h.Address) > maxAddress || len(h.Unreached) > wire.MaxUnreachablePeers:
+	case exceedsSizeLimits(h):
 		return bus.Malformed
 	case before == nil && len(all) >= maxWorkers:
 		return bus.WrongSender
@@ -85,8 +122,17 @@ func (all Workers) CheckHeartbeat(from string, h *api.Hello, now time.Duration) 
 	return nil
 }
 
-// hello takes what a worker says of itself. step is the one that this replica is at.
-func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error {
+// exceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
+func exceedsSizeLimits(h *api.Hello) bool {
+	identityTooLong := len(h.Incarnation) > MaxIncarnationBytes || len(h.Address) > maxAddressBytes
+	problemTooLong := max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxProblemBytes
+	return identityTooLong || problemTooLong || len(h.Unreached) > wire.MaxUnreachablePeers
+}
+
+// recordHeartbeat validates a worker's heartbeat and updates the worker's
+// record, or deletes the record if the worker is leaving. replicaStep is the
+// training step that this replica has reached.
+func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaStep uint64) error {
 	h := msg.GetHello()
 	if err := all.CheckHeartbeat(msg.From, h, now); err != nil {
 		return err
@@ -95,30 +141,30 @@ func (all Workers) hello(now time.Duration, msg bus.Message, step uint64) error 
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, since: now, caughtUp: now}
+	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, caughtUpAt: now}
 	if before := all[msg.From]; before != nil {
-		w.speed, w.lateNoted, w.joinedAt = before.speed, before.lateNoted, before.joinedAt
+		w.speed, w.nextStragglerLogAt, w.joinedAt = before.speed, before.nextStragglerLogAt, before.joinedAt
 		if h.Incarnation == before.Heartbeat.Incarnation {
-			w.clock, w.host = before.clock, before.host
-			w.receiving = h.Received > before.Heartbeat.Received && h.Step+1 >= step
+			w.heartbeatDelayMeter, w.cachedHost = before.heartbeatDelayMeter, before.cachedHost
+			w.isReceivingChunks = h.Received > before.Heartbeat.Received && h.Step+1 >= replicaStep
 		}
-		if h.Step == before.Heartbeat.Step && !extracts(before.Heartbeat, h) {
-			w.since = before.since
+		if h.Step == before.Heartbeat.Step && !extractionAdvanced(before.Heartbeat, h) {
+			w.lastProgressAt = before.lastProgressAt
 		}
-		if h.Step < step && !w.receiving && !h.Reserve {
-			w.caughtUp = before.caughtUp
+		if h.Step < replicaStep && !w.isReceivingChunks && !h.Reserve {
+			w.caughtUpAt = before.caughtUpAt
 		}
 	}
 	all[msg.From] = w
 	return nil
 }
 
-// Quarantine has the workers that compute wrongly, by name. They are given no blocks until
-// they are started again.
+// Quarantine has the workers that were caught computing wrong results, by
+// worker ID. They get no micro-batches until their process is restarted.
 type Quarantine map[string]*api.Quarantined
 
-// Has reports whether a worker is in quarantine, and why. w is nil where the worker has not
-// been heard of.
+// Has reports whether a worker is quarantined, and why. w is the worker's
+// record, or nil if this replica has received no heartbeat from it.
 func (q Quarantine) Has(id string, w *Worker) (reason string, is bool) {
 	entry := q[id]
 	if entry == nil || (w != nil && w.Heartbeat.Incarnation != entry.Incarnation) {
@@ -135,9 +181,9 @@ func (q Quarantine) add(id string, w *Worker, reason string) {
 	q[id] = entry
 }
 
-// learn takes what the leader's head says of quarantined workers, so that this replica
-// knows should it lead.
-func (q Quarantine) learn(all []*api.Quarantined) {
+// mergeFromLeader adds the quarantined workers that the leader's heartbeat
+// lists, so that this follower still excludes them if it becomes the leader.
+func (q Quarantine) mergeFromLeader(all []*api.Quarantined) {
 	for _, entry := range all {
 		if len(q) < maxWorkers || q[entry.Worker] != nil {
 			q[entry.Worker] = entry
@@ -145,9 +191,10 @@ func (q Quarantine) learn(all []*api.Quarantined) {
 	}
 }
 
-// list is what the leader's head says.
-func (q Quarantine) list(workers Workers) (all []*api.Quarantined) {
-	for id := range sorted(q) {
+// currentEntries returns the quarantined workers that have not restarted,
+// sorted by ID, for the leader's heartbeat.
+func (q Quarantine) currentEntries(workers Workers) (all []*api.Quarantined) {
+	for id := range sortedKeys(q) {
 		if _, is := q.Has(id, workers[id]); is {
 			all = append(all, q[id])
 		}

@@ -1,0 +1,130 @@
+package protocol
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/job"
+	"convoy/ps/allocator"
+	"convoy/ps/control"
+)
+
+const (
+	// minTimeLeftForWorkerSwap is how long a job must still have to run before
+	// the allocator may swap one of its workers for a much better one. A
+	// shorter job would not recover the time that the new worker needs to load
+	// it.
+	minTimeLeftForWorkerSwap = 2 * time.Minute
+	// secondWorkerTrialDelay is how long a job runs on a single worker before
+	// it tries a second one to compare their speeds. The delay spares short
+	// jobs the trial.
+	secondWorkerTrialDelay = 30 * time.Second
+	// minTimeLeftPerStartupTime limits the cost of trying a second worker: the
+	// job's remaining time must be at least this multiple of the time that its
+	// first worker took to start.
+	minTimeLeftPerStartupTime = 20
+)
+
+// allocatorInput describes the live workers and the given jobs in the form that
+// package allocator needs to divide the workers among the jobs.
+func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator.Cluster {
+	c := allocator.Cluster{ReplicaMemory: d.replicaMemoryBytes, Mutations: d.cfg.mutations.allocator}
+	for id := range sortedKeys(d.workers) {
+		if d.isWorkerSilentFor(id, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkers {
+			continue
+		}
+		own := d.describeWorker(id)
+		if m := d.machineByWorker[id]; m != nil {
+			ranges, _ := m.Assigned(id)
+			own.Job, own.Spare = m.job.ID, len(ranges) == 0
+		}
+		c.Workers = append(c.Workers, own)
+	}
+	for id := range sortedKeys(records) {
+		r := records[id]
+		j := describeJob(r, d.cfg.Machine(id))
+		j.QueuePosition, j.Memory = d.queue.positionOf(r), int64(control.ReplicaMemory(r, uint64(d.replicaMemoryBytes)))
+		j.ExcludedWorkers = d.excludedWorkers(r)
+		c.Jobs = append(c.Jobs, j)
+	}
+	return c
+}
+
+// describeWorker returns a worker's memory, speed and bandwidth for the
+// allocator, and whether the worker is fit for any job.
+func (d *Dispatcher) describeWorker(id string) allocator.Worker {
+	w := d.workers[id]
+	_, quarantined := d.cfg.Quarantined.Has(id, w)
+	return allocator.Worker{
+		ID: id, Memory: int64(w.Heartbeat.Memory), Unfit: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
+		Speed: d.cfg.Profiles.relativeSpeed(d.out.Now, id, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, id), Bandwidth: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, id),
+	}
+}
+
+// hasStepsToCompute reports whether an active job still needs workers. It is
+// false once the job is pausing or has published its last step.
+func (d *Dispatcher) hasStepsToCompute(r *api.JobRecord) bool {
+	return !describeJob(r, d.cfg.Machine(r.Submit.Job)).Leaving
+}
+
+// describeJob tells the allocator how many workers a job needs and how many it
+// can use. m is the job's state machine, or nil if the job is not running on
+// this replica.
+func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
+	s := r.Submit
+	j := allocator.Job{
+		ID: s.Job, Owner: s.Owner, Sweep: s.Sweep, Priority: int(s.Priority), Active: r.Active, Leaving: control.PausePending(r),
+		MinWorkers: 1, InitialWorkers: minActiveWorkers(s), UsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), ComputeFraction: 1, WorkerMemory: int64(s.Needs.GetWorker()),
+	}
+	if r.Committed == 0 {
+		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
+	}
+	if s.Audit >= 1 {
+		j.MinWorkers = max(j.MinWorkers, 2)
+	}
+	if s.WorkersMax > 0 {
+		j.MaxWorkers = int(s.WorkersMax)
+		j.InitialWorkers, j.UsefulWorkers = min(j.InitialWorkers, j.MaxWorkers), min(j.UsefulWorkers, j.MaxWorkers)
+	}
+	switch {
+	case m == nil || m.leader == nil || !m.leader.recovery.done:
+		if j.Leaving {
+			j.UsefulWorkers = 0
+		}
+	case m.leader.isDrainingForPause() || !m.hasNextStep():
+		j.Leaving, j.UsefulWorkers = true, 0
+	default:
+		schedule := &m.leader.scheduler
+		step := schedule.selector.Baseline()
+		j.UsefulWorkers, j.ComputeFraction = min(j.UsefulWorkers, schedule.usefulWorkerCount()), step.ComputeFraction()
+		if step.Compute > 0 {
+			j.BytesPerComputeSecond, j.LongRunning = schedule.denseGradientBytes(m.trainState.Step())/step.Compute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
+			j.WantsSecondWorker = schedule.wantsSecondWorker()
+		}
+	}
+	return j
+}
+
+// wantsSecondWorker reports whether a job with a single worker should try
+// another one. Without a comparison, the leader cannot know that its only
+// worker is slow.
+func (s *scheduler) wantsSecondWorker() bool {
+	if len(s.speeds.byWorker) != 1 || len(s.workers) != 1 || s.out.Now-s.firstPublishedAt < secondWorkerTrialDelay {
+		return false
+	}
+	start := s.firstPublishedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStepDuration
+	return minTimeLeftPerStartupTime*start < min(s.timeLeft(), profileLifetime)
+}
+
+// considersWorkerAlive reports whether this replica leads the job, and the
+// job's failure detector has not declared the worker failed. m may be nil.
+func (m *Machine) considersWorkerAlive(worker string) bool {
+	if m == nil || m.leader == nil {
+		return false
+	}
+	w := m.workers[worker]
+	return w != nil && !m.leader.liveness.isFailed(w)
+}

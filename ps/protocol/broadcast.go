@@ -1,0 +1,251 @@
+package protocol
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/cluster/bus"
+	"convoy/cluster/state"
+	"convoy/internal/system/logs"
+	"convoy/ps/wire"
+)
+
+// maxQueuedGradients is how many published gradients may wait to be sent. Each
+// takes as much memory as the model, so the leader stops publishing at this
+// limit.
+const maxQueuedGradients = 2
+
+// gradientBroadcast sends the leader's gradients to followers and workers, with
+// sliding-window flow control: it stays at most one window of chunks ahead of
+// the slowest receiver's acknowledgements. It sends a gradient's chunks last to
+// first, which is the order in which the backward pass finishes them.
+//
+// The leader owns it. Invariant: only queue[0] is being sent, and pendingChunks
+// is positive only while queue[0] is the sole, partly computed entry.
+type gradientBroadcast struct {
+	out     *wire.Outbox
+	traffic trafficMonitor
+
+	// queue has the gradients to send, oldest first. The transfer of queue[0]
+	// is in progress.
+	queue []*state.Gradient
+	// pendingChunks is the number of chunks at the start of the gradient being
+	// sent that the workers have not finished computing.
+	pendingChunks int
+	// sentChunks is how many chunks of the gradient being sent have gone out,
+	// counted from the gradient's end.
+	sentChunks int
+	// ackedChunksByReceiver has, for each receiver that the broadcast waits
+	// for, how many chunks of the current gradient it has acknowledged.
+	ackedChunksByReceiver map[string]int
+	// stalledReceivers has an entry for each receiver that the broadcast has
+	// ever stopped waiting for. The value is true until the receiver
+	// acknowledges a chunk again.
+	stalledReceivers map[string]bool
+	// lastProgressAt is when the slowest receiver last acknowledged a new
+	// chunk.
+	lastProgressAt time.Duration
+	// lastFinishedAt is when the broadcast of the most recent gradient ended.
+	lastFinishedAt time.Duration
+}
+
+// receiverLister lists the processes that currently subscribe to the job's
+// gradients. The broadcast asks for the list each time that it begins to send a
+// gradient.
+type receiverLister interface {
+	gradientReceivers() []gradientReceiver
+}
+
+// gradientReceiver is a follower or worker that subscribes to the job's
+// gradients, with the number of gradients that it already holds.
+type gradientReceiver struct {
+	id            string
+	gradientsHeld uint64
+}
+
+// enqueue adds a complete gradient to the broadcast queue, and sends as many
+// chunks as the flow-control window allows.
+func (b *gradientBroadcast) enqueue(g *state.Gradient, to receiverLister) {
+	g.Buffer.Retain()
+	if b.isPartlySent(g.Row) {
+		b.queue[0].Buffer.Release()
+		b.queue[0], b.pendingChunks = g, 0
+	} else {
+		b.abandonPartlySent()
+		b.queue = append(b.queue, g)
+		if len(b.queue) == 1 {
+			b.beginNextGradient(to)
+		}
+	}
+	b.sendWithinWindow(to)
+}
+
+// sendRowOnly broadcasts only the ledger row of a step, because the workers
+// have already distributed the gradient by all-reduce.
+func (b *gradientBroadcast) sendRowOnly(row *api.StepRow) {
+	b.abandonPartlySent()
+	b.out.SendRow(b.subject(), row)
+	b.lastFinishedAt = b.out.Now
+}
+
+// isPartlySent reports whether sendFinishedChunks has already begun to send the
+// gradient that the ledger row r describes.
+func (b *gradientBroadcast) isPartlySent(r *api.StepRow) bool {
+	return b.pendingChunks > 0 && b.queue[0].Row.Step == r.Step && b.queue[0].Row.Chunks == r.Chunks
+}
+
+// abandonPartlySent drops a gradient whose first chunks were sent early, but
+// whose remaining chunks will never be computed.
+func (b *gradientBroadcast) abandonPartlySent() {
+	if b.pendingChunks > 0 {
+		b.queue[0].Buffer.Release()
+		b.queue, b.pendingChunks = nil, 0
+	}
+}
+
+// beginNextGradient starts the transfer of the first gradient in the queue, and
+// chooses the receivers whose acknowledgements it will wait for.
+func (b *gradientBroadcast) beginNextGradient(to receiverLister) {
+	b.sentChunks, b.lastProgressAt = 0, b.out.Now
+	b.ackedChunksByReceiver = map[string]int{}
+	if len(b.queue) == 0 || b.queue[0].Row.Chunks <= wire.WindowChunks {
+		// The gradient fits into one window, so it needs no flow control.
+		return
+	}
+	step := b.queue[0].Row.Step
+	for _, l := range to.gradientReceivers() {
+		// Do not wait for a receiver that already has this gradient, or is too
+		// far behind to buffer it. A receiver that has stalled before must
+		// catch up first, because a link that is too slow would otherwise delay
+		// every step.
+		stalled, hasStalled := b.stalledReceivers[l.id]
+		canUseGradient := l.gradientsHeld <= step && step-l.gradientsHeld < state.MaxBufferedGradients
+		keepsUp := !stalled && (!hasStalled || l.gradientsHeld == step)
+		if canUseGradient && keepsUp {
+			b.ackedChunksByReceiver[l.id] = 0
+		}
+	}
+}
+
+// isSendingCompleteGradient reports whether the broadcast is busy with a
+// published gradient, rather than idle or sending the early chunks of an
+// unfinished one.
+func (b *gradientBroadcast) isSendingCompleteGradient() bool {
+	return len(b.queue) > 0 && b.pendingChunks == 0
+}
+
+// unsentGradientsBefore returns how many published gradients before the given
+// step have not been sent completely.
+func (b *gradientBroadcast) unsentGradientsBefore(step int) int {
+	if !b.isSendingCompleteGradient() {
+		return 0
+	}
+	return max(0, step-b.queue[0].Step())
+}
+
+// lastSentAt returns when the broadcast of the last published gradient ended,
+// or the current time while that broadcast is still in progress.
+func (b *gradientBroadcast) lastSentAt() time.Duration {
+	if b.isSendingCompleteGradient() {
+		return b.out.Now
+	}
+	return b.lastFinishedAt
+}
+
+// isQueueFull reports whether the leader must stop publishing gradients. The
+// queue fills when one slow receiver delays the oldest gradient, while the
+// other receivers fetch it over gRPC and continue.
+func (b *gradientBroadcast) isQueueFull() bool { return len(b.queue) >= maxQueuedGradients }
+
+// sendWithinWindow sends all computed chunks that the flow-control window
+// allows. Chunk 0 goes last, and carries the ledger row that completes the
+// gradient.
+func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
+	for len(b.queue) > 0 {
+		g := b.queue[0]
+		chunks := int(g.Row.Chunks)
+		for ; b.sentChunks < chunks; b.sentChunks++ {
+			if b.sentChunks == chunks-b.pendingChunks {
+				// The broadcast is waiting for the workers' backward pass, so no
+				// receiver is stalling it.
+				b.lastProgressAt = b.out.Now
+				return
+			}
+			if b.sentChunks >= b.minAckedChunks()+wire.WindowChunks {
+				if b.out.Now-b.lastProgressAt < receiverStallTimeout || !b.traffic.noTrafficFor(receiverStallTimeout/2) {
+					return
+				}
+				b.dropSlowestReceivers()
+			}
+			b.out.SendChunk(b.subject(), g, chunks-1-b.sentChunks)
+		}
+		if chunks == 0 {
+			b.out.SendRow(b.subject(), g.Row)
+		}
+		g.Buffer.Release()
+		b.queue, b.lastFinishedAt = b.queue[1:], b.out.Now
+		b.beginNextGradient(to)
+	}
+}
+
+func (b *gradientBroadcast) subject() string { return bus.GradientSubject(b.out.Cluster, b.out.Job) }
+
+// minAckedChunks returns the number of chunks that the slowest receiver has
+// acknowledged, or the number of sent chunks if the broadcast waits for no
+// receiver.
+func (b *gradientBroadcast) minAckedChunks() int {
+	fewest := b.sentChunks
+	for _, n := range b.ackedChunksByReceiver {
+		fewest = min(fewest, n)
+	}
+	return fewest
+}
+
+// dropSlowestReceivers stops waiting for the receivers that have acknowledged
+// the fewest chunks. They fetch what they miss over gRPC. The broadcast waits
+// for them again once they acknowledge chunks and have caught up.
+func (b *gradientBroadcast) dropSlowestReceivers() {
+	fewest := b.minAckedChunks()
+	for id := range sortedKeys(b.ackedChunksByReceiver) {
+		if b.ackedChunksByReceiver[id] == fewest {
+			b.out.Log(logs.Event("a receiver has stopped", zap.Int("step", b.queue[0].Step()), zap.String("peer", id)),
+				"%s has stopped receiving gradient %d: no longer waiting for it", id, b.queue[0].Step())
+			delete(b.ackedChunksByReceiver, id)
+			if b.stalledReceivers == nil {
+				b.stalledReceivers = map[string]bool{}
+			}
+			b.stalledReceivers[id] = true
+		}
+	}
+	b.lastProgressAt = b.out.Now
+}
+
+// handleCredit records how many chunks of the current gradient a receiver has
+// acknowledged, and sends more chunks if that opens the window.
+func (b *gradientBroadcast) handleCredit(from string, c *api.Credit, to receiverLister) {
+	if b.stalledReceivers[from] {
+		b.stalledReceivers[from] = false
+	}
+	if len(b.queue) == 0 || c.Step != b.queue[0].Row.Step || c.High != 0 {
+		return
+	}
+	if n, ok := b.ackedChunksByReceiver[from]; ok && int(c.Chunks) > n {
+		before := b.minAckedChunks()
+		b.ackedChunksByReceiver[from] = int(c.Chunks)
+		if b.minAckedChunks() > before {
+			b.lastProgressAt = b.out.Now
+		}
+		b.sendWithinWindow(to)
+	}
+}
+
+// sortedKeys iterates over a map's keys in ascending order. The state machines
+// must be deterministic, so no decision may depend on Go's random map order.
+func sortedKeys[V any](m map[string]V) iter.Seq[string] {
+	return slices.Values(slices.Sorted(maps.Keys(m)))
+}

@@ -1,0 +1,166 @@
+package protocol
+
+import (
+	"slices"
+
+	"convoy/api"
+	"convoy/cluster/state"
+	"convoy/ps/control"
+	"convoy/ps/wire"
+)
+
+// maxQueuedCheckpoints is how many snapshots may wait behind the one that is
+// being written. Each takes as much memory as the training state. Two leave
+// room for the best epoch's state and the newest one.
+const maxQueuedCheckpoints = 2
+
+// checkpointQueue holds the snapshots of the training state that wait to be
+// written as checkpoints, one at a time. It keeps the disk off the critical
+// path of a step.
+//
+// The Machine owns it. Invariant: a snapshot is written only after Raft has
+// committed all steps before it. A replica that restarts from a checkpoint has
+// no ledger rows for those steps, and so could never commit them. A failed
+// write stops the replica.
+type checkpointQueue struct {
+	// queued has the snapshots to write, oldest first.
+	queued []WriteCheckpoint
+	// deferredBest is the snapshot of the best epoch so far, kept in memory
+	// while the job postpones its checkpoints.
+	deferredBest WriteCheckpoint
+	// writeInFlight is true while the driver is writing queued[0] to disk.
+	writeInFlight bool
+	// newestFile has the step and SHA-256 of this replica's newest checkpoint
+	// file, in the form in which acknowledgements report them.
+	newestFile api.Ack
+	// bestCandidates are the written checkpoint files that may still be
+	// recorded as the best epoch's model.
+	bestCandidates []CheckpointWritten
+}
+
+// add queues a snapshot of the current training state, unless that step is
+// already queued or written. If the disk is slower than training, the new
+// snapshot replaces an older queued one, but never that of bestStep. So the
+// job's last state and its best state are always written.
+func (q *checkpointQueue) add(out *wire.Outbox, ts *state.TrainState, bestStep int) {
+	if q.coversStep(ts.Step()) {
+		return
+	}
+	if h := q.deferredBest; h.State != nil && bestStep <= h.Step && h.Step < ts.Step() {
+		q.deferredBest, bestStep = WriteCheckpoint{}, h.Step
+		q.enqueue(out, h, bestStep)
+	}
+	q.dropDeferredBest()
+	q.enqueue(out, snapshotForCheckpoint(ts), bestStep)
+}
+
+// deferBest keeps a snapshot of the current training state as the best epoch's,
+// without writing it until the next add. The snapshot is copy-on-write, so only
+// the parameters that change are copied.
+func (q *checkpointQueue) deferBest(ts *state.TrainState) {
+	if !q.coversStep(ts.Step()) && q.deferredBest.Step != ts.Step() {
+		q.dropDeferredBest()
+		q.deferredBest = snapshotForCheckpoint(ts)
+	}
+}
+
+func (q *checkpointQueue) dropDeferredBest() {
+	if q.deferredBest.State != nil {
+		q.deferredBest.State.Drop()
+		q.deferredBest.State.Release()
+	}
+	q.deferredBest = WriteCheckpoint{}
+}
+
+// coversStep reports whether a checkpoint of step t or of a later step is
+// already written or queued.
+func (q *checkpointQueue) coversStep(t int) bool {
+	n := len(q.queued)
+	return uint64(t) <= q.newestFile.CheckpointStep || n > 0 && q.queued[n-1].Step >= t
+}
+
+func snapshotForCheckpoint(ts *state.TrainState) WriteCheckpoint {
+	return WriteCheckpoint{State: ts.State().Snapshot(), Step: ts.Step(), Chain: ts.Chain()}
+}
+
+func (q *checkpointQueue) enqueue(out *wire.Outbox, w WriteCheckpoint, bestStep int) {
+	if len(q.queued) > maxQueuedCheckpoints {
+		i := maxQueuedCheckpoints
+		if q.queued[i].Step == bestStep {
+			i--
+		}
+		q.queued[i].State.Drop()
+		q.queued = slices.Delete(q.queued, i, i+1)
+	}
+	q.queued = append(q.queued, w)
+	out.Add(CopyState{w.State})
+}
+
+// dropAfter discards the queued snapshots of steps after t, when early stopping
+// ends the job at t. None of them is being written, because Raft has not
+// committed their steps.
+func (q *checkpointQueue) dropAfter(t int) {
+	for n := len(q.queued) - 1; n >= 0 && q.queued[n].Step > t; n-- {
+		q.queued[n].State.Drop()
+		q.queued = q.queued[:n]
+	}
+}
+
+// startNextWrite asks the driver to write the oldest queued snapshot, if no
+// write is in flight and Raft has committed all steps before the snapshot.
+func (q *checkpointQueue) startNextWrite(out *wire.Outbox, committed uint64) {
+	if len(q.queued) > 0 && !q.writeInFlight && uint64(q.queued[0].Step) <= committed {
+		q.writeInFlight = true
+		out.Add(q.queued[0])
+	}
+}
+
+// handleWritten records that a checkpoint file is on disk, and removes its
+// snapshot from the queue.
+func (q *checkpointQueue) handleWritten(c CheckpointWritten) {
+	q.bestCandidates = append(q.bestCandidates, c)
+	if q.writeInFlight && q.queued[0].Step == c.Step {
+		q.writeInFlight = false
+		q.queued = q.queued[1:]
+	}
+	if uint64(c.Step) > q.newestFile.CheckpointStep || len(q.newestFile.CheckpointSha256) == 0 {
+		q.newestFile.CheckpointStep, q.newestFile.CheckpointSha256 = uint64(c.Step), c.SHA256[:]
+	}
+}
+
+// unrecordedBestFile returns the best epoch's checkpoint if this replica has
+// written it and the Raft log has not recorded it, or else nil. It also forgets
+// the files that can no longer become the best.
+func (q *checkpointQueue) unrecordedBestFile(r *api.JobRecord) *api.CheckpointRecord {
+	q.bestCandidates = slices.DeleteFunc(q.bestCandidates, func(c CheckpointWritten) bool { return !control.MayBecomeBest(r, c.Step) })
+	for _, c := range q.bestCandidates {
+		if uint64(c.Step) == control.UnrecordedBestStep(r) {
+			return &api.CheckpointRecord{Step: uint64(c.Step), Sha256: c.SHA256[:]}
+		}
+	}
+	return nil
+}
+
+// checkpointIfDue queues a checkpoint of the current training state if the
+// job's interval calls for one, if the state is the best or the last one, or if
+// the job pauses here. So resuming a paused job recomputes nothing.
+func (m *Machine) checkpointIfDue() {
+	t := m.trainState.Step()
+	pausesHere := m.isPausePending() && t > 0 && uint64(t) == m.record.RestStep
+	every := int(m.record.Submit.CheckpointEvery)
+	if !pausesHere && !m.mayBeBestOrLastState() && !m.stepSequence().CheckpointDue(every, t) {
+		return
+	}
+	s, complete := m.currentStanding()
+	mayPostpone := !pausesHere && complete && s.GetStopStep() != uint64(t)
+	if mayPostpone && m.job.Recipe.Postpones(every, t) {
+		if s.GetBest().GetStep() == uint64(t) {
+			m.checkpoints.deferBest(m.trainState)
+		}
+		return
+	}
+	if m.cfg.mutations.evictBestCheckpoint {
+		s = nil
+	}
+	m.checkpoints.add(&m.out, m.trainState, int(s.GetBest().GetStep()))
+}

@@ -1,0 +1,187 @@
+package protocol
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"convoy/api"
+	"convoy/cluster/steptime"
+	"convoy/ps/division"
+)
+
+// The step profiler averages over a window of recent steps, which must reach
+// both of these minimums. The first smooths slow steps, and the second smooths
+// very fast ones.
+const (
+	minProfiledSteps    = 8
+	minProfiledDuration = 2 * time.Second
+)
+
+// stepProfiler records where the time of the recent training steps went:
+// computing, waiting for data, waiting for other workers, and waiting for
+// replicas. It covers only steps under the current assignment of micro-batches.
+// It serves the job's status, and no decision of the protocol depends on it.
+type stepProfiler struct {
+	assigned      division.Plan
+	steps         []profiledStep
+	totalDuration time.Duration
+	// dataWaitByWorker has the time that each worker has waited for its data
+	// loader in the current step.
+	dataWaitByWorker map[string]time.Duration
+	// gradientReadyAt is when the current step's gradient was complete on the
+	// leader.
+	gradientReadyAt time.Duration
+	// laggingReplicas are the voters that lacked the previous gradient when the
+	// current one was complete, if that delayed its publication.
+	laggingReplicas []string
+}
+
+// profiledStep is the timing of one published training step.
+type profiledStep struct {
+	duration time.Duration
+	// publishDelay is how long the step's complete gradient waited on the
+	// leader before it could be published.
+	publishDelay time.Duration
+	// slowestWorkerIndex is the position in the plan of the worker whose result
+	// arrived last.
+	slowestWorkerIndex int
+	// workers has each worker's times in this step, in the order of the plan's
+	// assignment.
+	workers []workerStepTimes
+}
+
+// workerStepTimes says how long one worker computed in one step, waited for
+// slower workers and replicas, and waited for its data loader.
+type workerStepTimes struct {
+	computeTime time.Duration
+	barrierWait time.Duration
+	dataWait    time.Duration
+}
+
+// recordDataWait records how long a worker reports having waited for its data
+// loader so far in this step.
+func (w *stepProfiler) recordDataWait(worker string, took time.Duration) {
+	if took > w.dataWaitByWorker[worker] {
+		if w.dataWaitByWorker == nil {
+			w.dataWaitByWorker = map[string]time.Duration{}
+		}
+		w.dataWaitByWorker[worker] = took
+	}
+}
+
+// recordGradientReady tells the step profiler that the step's gradient is
+// complete, and which replicas delay its publication.
+func (l *leader) recordGradientReady() {
+	l.profiler.gradientReadyAt, l.profiler.laggingReplicas = l.machine.out.Now, nil
+	if t := l.results.step; l.acks.gradientsHeldByQuorum(t) < t {
+		l.profiler.laggingReplicas = l.acks.votersBehind(t)
+	}
+}
+
+// recordStepTiming adds the step that is being published to the step profiler,
+// unless it is an evaluation or was disturbed by probes or a change of plan.
+func (l *leader) recordStepTiming() {
+	s, w, now := &l.scheduler, &l.profiler, l.machine.out.Now
+	defer clear(w.dataWaitByWorker)
+	if s.isEvaluationStep() || s.progress.delayedByProbes || s.lastPublishedAt == 0 {
+		return
+	}
+	ranUnderOnePlan := len(s.plan.assigned) > 0 && s.plan.revisedAt <= s.progress.startedAt
+	if !ranUnderOnePlan || w.gradientReadyAt < s.progress.startedAt {
+		return
+	}
+	if !w.assigned.Equal(s.plan.assigned) {
+		w.assigned, w.steps, w.totalDuration = s.plan.assigned, nil, 0
+	}
+	step := profiledStep{duration: now - s.lastPublishedAt, publishDelay: now - w.gradientReadyAt, workers: make([]workerStepTimes, len(w.assigned))}
+	arrived := func(i int) time.Duration {
+		if id := w.assigned[i].Worker; s.progress.finishedWorkers[id] || !s.progress.backedUpStragglers[id] {
+			return max(s.progress.lastChunkAtByWorker[id], s.progress.startedAt)
+		}
+		return w.gradientReadyAt // A backup worker finished this share first.
+	}
+	for i := range w.assigned {
+		if arrived(i) > arrived(step.slowestWorkerIndex) {
+			step.slowestWorkerIndex = i
+		}
+	}
+	for i, a := range w.assigned {
+		step.workers[i] = workerStepTimes{s.progress.computeTimeByWorker[a.Worker], arrived(step.slowestWorkerIndex) - arrived(i) + step.publishDelay, w.dataWaitByWorker[a.Worker]}
+		if s.progress.backedUpStragglers[a.Worker] && !s.progress.finishedWorkers[a.Worker] {
+			step.workers[i].computeTime = w.gradientReadyAt - s.progress.startedAt
+		}
+	}
+	w.steps, w.totalDuration = append(w.steps, step), w.totalDuration+step.duration
+	for len(w.steps) > minProfiledSteps && w.totalDuration-w.steps[0].duration > minProfiledDuration {
+		w.totalDuration, w.steps = w.totalDuration-w.steps[0].duration, w.steps[1:]
+	}
+}
+
+// Timing returns the average times of the recent training steps, for the job
+// and for each worker. The caller diagnoses the bottleneck from them. It
+// returns nil unless this replica is the leader and has profiled some steps.
+func (m *Machine) Timing() *api.Timing {
+	if m.leader == nil || len(m.leader.profiler.steps) == 0 || len(m.workers) == 0 {
+		return nil
+	}
+	w, n := &m.leader.profiler, float64(len(m.leader.profiler.steps))
+	t := &api.Timing{Steps: uint32(n), StepSeconds: w.totalDuration.Seconds() / n, HeldBy: strings.Join(w.laggingReplicas, ", "), LinkBytes: m.leader.busiestLinkBytes()}
+	if enough := m.leader.scheduler.usefulWorkerCount(); enough < len(m.workers) {
+		t.EnoughWorkers = uint32(enough)
+	}
+	t.Leader, t.LeaderSums = m.cfg.Self, m.leader.scheduler.plan.exchange.GetOwners() == 0
+	if link := m.leader.scheduler.prober.links.leaderLink(); link.Slow() {
+		t.SlowLeaderBandwidth = 8 * slowerDirectionRate(link)
+	}
+	lasts := make([]int, len(w.assigned))
+	for _, step := range w.steps {
+		t.HoldSeconds += step.publishDelay.Seconds() / n
+		lasts[step.slowestWorkerIndex]++
+	}
+	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].Worker
+	for id := range sortedKeys(m.workers) {
+		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.trainSecondsPerExample}
+		m.leader.scheduler.addRoleAndLink(own)
+		t.Workers = append(t.Workers, own)
+		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.Worker == id })
+		if i < 0 {
+			continue
+		}
+		for _, step := range w.steps {
+			own.ComputeSeconds += step.workers[i].computeTime.Seconds() / n
+			own.DataSeconds += step.workers[i].dataWait.Seconds() / n
+			own.WaitSeconds += step.workers[i].barrierWait.Seconds() / n
+		}
+		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].Len())
+		if id != slowest {
+			own.WaitsFor = slowest
+		}
+	}
+	return t
+}
+
+// busiestLinkBytes estimates how many bytes the busiest network link carries in
+// one step, in both directions together. It is 0 if all workers run on the
+// leader's host.
+func (l *leader) busiestLinkBytes() uint64 {
+	remote, results := false, 0
+	for _, a := range l.profiler.assigned {
+		if l.machine.workers[a.Worker] != nil {
+			remote = remote || !l.scheduler.prober.links.isOnLeaderHost(a.Worker)
+		}
+		results += len(a.Blocks)
+	}
+	if !remote {
+		return 0
+	}
+	form, width := l.machine.trainState.Form(), steptime.FloatBytes(l.machine.job.Recipe.BFloat16())
+	whole, others := form.Len(l.machine.job.Recipe.Batch), len(l.machine.members.voters)-1
+	if l.scheduler.plan.exchange.GetOwners() > 0 {
+		return uint64(width * 2 * whole)
+	}
+	// The leader's link carries the gradient once for each other NATS server,
+	// and once for each worker that is connected to the leader's own NATS
+	// server.
+	return uint64(width * ((results-1)*form.Sums + whole*(1+others+(len(l.scheduler.subscribedWorkers())+others)/(others+1))))
+}

@@ -1,0 +1,119 @@
+package protocol
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"convoy/internal/numeric/tree"
+	"convoy/internal/system/logs"
+)
+
+const (
+	// stragglerTimeFactor is the multiple of its expected time after which a
+	// worker counts as a straggler. A smaller factor would duplicate work for
+	// ordinary variations in speed.
+	stragglerTimeFactor = 3
+	// minStragglerTimeout is the shortest time after which a worker counts as a
+	// straggler. It keeps a briefly busy machine from causing duplicate work
+	// when steps are very short.
+	minStragglerTimeout = 100 * time.Millisecond
+	// maxStragglerTimeoutDoublings is how often minStragglerTimeout may be
+	// doubled for a worker that keeps finishing before its backups.
+	maxStragglerTimeoutDoublings = 2
+	// stragglerLogInterval is the minimum time between two log lines about the
+	// same straggler, so that a slow worker does not flood the job's log.
+	stragglerLogInterval = 10 * time.Second
+)
+
+// stragglerTimeout returns the time after which a worker counts as a straggler,
+// given the time that it is expected to need, or 0 if that is unknown. The
+// minimum is higher for a worker that has finished before its backups in
+// earlier steps.
+func (s *scheduler) stragglerTimeout(id string, expected time.Duration) time.Duration {
+	if expected == 0 {
+		return leaderSilenceTimeout
+	}
+	floor := minStragglerTimeout
+	if w := s.workers[id]; w != nil {
+		floor <<= w.speed.timeoutDoublings
+	}
+	return max(floor, stragglerTimeFactor*expected)
+}
+
+// overdueBlock is a block of micro-batches whose result a straggler should
+// already have sent.
+type overdueBlock struct {
+	tree.Node
+	worker string
+}
+
+// overdueBlocks returns the missing results of all workers that have exceeded
+// their straggler timeout, unless network queues explain the delay.
+func (s *scheduler) overdueBlocks() (all []overdueBlock) {
+	for _, a := range s.plan.assigned {
+		expected, began := s.expectedDuration(a.Worker, a.Blocks), s.workStartedAt()
+		if w := s.workers[a.Worker]; w != nil {
+			began = max(began, w.lastProgressAt)
+		}
+		if s.progress.finishedWorkers[a.Worker] || expected == 0 {
+			continue
+		}
+		if !s.liveness.timedOut(began, s.stragglerTimeout(a.Worker, expected)) || s.mayBeDelayedByNetwork(a.Worker) {
+			continue
+		}
+		for _, n := range s.missingBlocks(a.Blocks) {
+			all = append(all, overdueBlock{n, a.Worker})
+		}
+	}
+	return all
+}
+
+// mayBeDelayedByNetwork reports whether the network, rather than slow
+// computation, may explain why a worker's result is late. That is so while
+// chunks still move, and for a while if the worker reports that it waits for
+// the previous gradient or has finished computing.
+func (s *scheduler) mayBeDelayedByNetwork(id string) bool {
+	if !s.liveness.noTrafficFor(minStragglerTimeout) {
+		return true
+	}
+	w := s.workers[id]
+	if w == nil || s.liveness.isSilentFor(w, minStragglerTimeout) {
+		return false
+	}
+	isNotComputing := w.Heartbeat.Idle || int(w.Heartbeat.Step) < s.results.step
+	return isNotComputing && !s.liveness.noTrafficFor(max(workerLagTimeout, s.meanPublishInterval))
+}
+
+// missingBlocks returns the largest parts of the given blocks of micro-batches
+// for which the leader has no result yet.
+func (s *scheduler) missingBlocks(blocks []tree.Node) (nodes []tree.Node) {
+	for _, n := range blocks {
+		nodes = s.results.appendMissingBlocks(n, nodes)
+	}
+	return nodes
+}
+
+// recordBackupRequest records that a backup worker also computes a straggler's
+// overdue block, and logs that occasionally.
+func (s *scheduler) recordBackupRequest(late overdueBlock, backupWorker string) {
+	s.progress.backedUpStragglers[late.worker] = true
+	if w := s.workers[late.worker]; w != nil && s.out.Now >= w.nextStragglerLogAt {
+		w.nextStragglerLogAt = s.out.Now + stragglerLogInterval
+		s.out.Log(logs.Event("worker late", zap.Int("step", s.results.step), zap.String("worker", late.worker)),
+			"step %d: %s is late with micro-batches %v after %v; %s computes them too",
+			s.results.step, late.worker, late.Node, (s.out.Now - s.progress.startedAt).Round(time.Millisecond), backupWorker)
+	}
+}
+
+// speculateOnStragglers gives the overdue micro-batches of slow workers to idle
+// workers too. Both compute the same bits, so the leader uses whichever result
+// arrives first.
+func (l *leader) speculateOnStragglers() {
+	for _, late := range l.scheduler.overdueBlocks() {
+		if backupWorker := l.redundancy.speculate(late.Node); backupWorker != "" {
+			l.scheduler.recordBackupRequest(late, backupWorker)
+		}
+		l.scheduler.recallSparesIfStuck(late.worker)
+	}
+}
