@@ -16,8 +16,8 @@ import (
 // are called a, b, c and so on, and can use eight workers.
 func cluster(workers string, jobs int) allocator.Cluster {
 	c := allocator.Cluster{ReplicaMemory: 100}
-	for i, job := range strings.Split(workers, "") {
-		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(job, "-"), Memory: 1})
+	for i, jobID := range strings.Split(workers, "") {
+		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(jobID, "-"), Memory: 1})
 	}
 	for i := range jobs {
 		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{Number: uint64(i)}, Active: true, MinWorkers: 1, InitialWorkers: 1, UsefulWorkers: 8, ComputeFraction: 1, Memory: 1})
@@ -64,8 +64,8 @@ func TestShares(t *testing.T) {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
 		got := ""
-		for _, job := range allocator.Decide(c).JobByWorker {
-			got += (job + "-")[:1]
+		for _, jobID := range allocator.Decide(c).JobByWorker {
+			got += (jobID + "-")[:1]
 		}
 		if got != test.want {
 			t.Errorf("%s: %s become %s, want %s", name, test.workers, got, test.want)
@@ -78,13 +78,13 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 	c.Jobs[0].Priority, c.Jobs[0].UsefulWorkers = 1, 1
 	c.Jobs[1].Memory, c.Jobs[1].Active = 100, false
 	c.Jobs[2].WorkerMemory = 2 << 30
-	for job, want := range map[string]string{
+	for jobID, want := range map[string]string{
 		"b": "of memory on the coordinators: in use by a and 1 more",
 		"c": "it needs 1, and 0 of 2 can work on it; each needs 2",
 		"e": "waiting for workers: in use by a and 1 more",
 	} {
-		if got := allocator.Decide(c).WaitReasons[job]; !strings.Contains(got, want) {
-			t.Errorf("%s is %q, want %q", job, got, want)
+		if got := allocator.Decide(c).WaitReasons[jobID]; !strings.Contains(got, want) {
+			t.Errorf("%s is %q, want %q", jobID, got, want)
 		}
 	}
 }
@@ -104,16 +104,16 @@ func drawCluster(t *rapid.T) allocator.Cluster {
 	return c
 }
 
-// carryOut applies a decision, and reports whether that changed anything.
+// executeAction applies a decision, and reports whether that changed anything.
 func carryOut(c allocator.Cluster, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
 		c.Jobs[i].Active = slices.Contains(d.Admit, j.ID) || j.Active && !slices.Contains(d.Yield, j.ID)
 	}
-	for i, job := range d.JobByWorker {
-		if slices.Contains(d.Yield, job) {
-			job = ""
+	for i, jobID := range d.JobByWorker {
+		if slices.Contains(d.Yield, jobID) {
+			jobID = ""
 		}
-		changed, c.Workers[i].Job = changed || c.Workers[i].Job != job, job
+		changed, c.Workers[i].Job = changed || c.Workers[i].Job != jobID, jobID
 	}
 	return changed || len(d.Admit)+len(d.Yield) > 0
 }

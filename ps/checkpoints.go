@@ -31,77 +31,77 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// checkpoints compares the checkpoints on this replica's disk with the digests that the
+// checkpointStore compares the checkpoints on this replica's disk with the digests that the
 // log has, and fetches those that are missing or damaged from other replicas.
-type checkpoints struct {
-	dir     string
-	control *control.FSM
-	members *members
-	journal *journal
-	folders *folders
-	damaged func(job string) // told of a file that has to be repaired
-	waits   bool             // a write waits for room on the disk, instead of failing
-	metrics *metrics.Replica
-	log     *zap.Logger
+type checkpointStore struct {
+	dir               string
+	control           *control.FSM
+	members           *memberList
+	jobLog            *jobEventLog
+	folderCleaner     *folderCleaner
+	onDamagedFile     func(jobID string) // told of a file that has to be repaired
+	waitsForDiskSpace bool               // a write waits for room on the disk, instead of failing
+	metrics           *metrics.Replica
+	log               *zap.Logger
 
-	fetching sync.Mutex // held during a fetch: the copy's temporary name is the same for all
-	full     error      // why the last fetch found no room; fetching guards it
-	fullAt   time.Time
-	writing  atomic.Int64 // bytes of the files that are being written
+	fetchMu           sync.Mutex // held during a fetch: the copy's temporary name is the same for all
+	lastDiskFullErr   error      // why the last fetch found no room; fetching guards it
+	lastDiskFullAt    time.Time
+	bytesBeingWritten atomic.Int64 // bytes of the files that are being written
 }
 
-// fullPause is how long no fetch begins after one has filled the disk.
-const fullPause = 5 * time.Second
+// diskFullBackoff is how long no fetch begins after one has filled the disk.
+const diskFullBackoff = 5 * time.Second
 
 // Checkpoint returns the newest recorded checkpoint of a job. ok is false unless its file
 // is here, byte for byte as it was recorded.
-func (c *checkpoints) Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool) {
-	return c.find(job, c.control.Job(job).GetCheckpoint())
+func (c *checkpointStore) Checkpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
+	return c.findVerifiedCheckpoint(jobID, c.control.Job(jobID).GetCheckpoint())
 }
 
 // BestCheckpoint is Checkpoint for the best recorded checkpoint.
-func (c *checkpoints) BestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool) {
-	return c.find(job, c.control.Job(job).GetBestCheckpoint())
+func (c *checkpointStore) BestCheckpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
+	return c.findVerifiedCheckpoint(jobID, c.control.Job(jobID).GetBestCheckpoint())
 }
 
-func (c *checkpoints) find(job string, record *api.CheckpointRecord) (path string, _ *api.CheckpointRecord, ok bool) {
+func (c *checkpointStore) findVerifiedCheckpoint(jobID string, record *api.CheckpointRecord) (path string, _ *api.CheckpointRecord, ok bool) {
 	want, recorded := digest.FromBytes(record.GetSha256())
 	if !recorded {
 		return "", nil, false
 	}
-	path = c.path(job, record.Step)
+	path = c.path(jobID, record.Step)
 	err := checkpoint.Verify(path, want)
 	if errors.Is(err, checkpoint.ErrDamaged) {
-		c.log.Warn("a checkpoint is not what was recorded", zap.String("job", job), zap.Error(err))
-		c.damaged(job)
+		c.log.Warn("a checkpoint is not what was recorded", zap.String("job", jobID), zap.Error(err))
+		c.onDamagedFile(jobID)
 	}
 	return path, record, err == nil
 }
 
-func (c *checkpoints) path(job string, step uint64) string {
-	return rundir.CheckpointAt(rundir.Job(c.dir, job), int(step))
+func (c *checkpointStore) path(jobID string, step uint64) string {
+	return rundir.CheckpointAt(rundir.Job(c.dir, jobID), int(step))
 }
 
 // write writes a job's checkpoint once the disk has room for it. A failed write would stop
 // all coordinators alike, and then no user could delete anything.
-func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, meta checkpoint.Meta) (sha digest.Sum, err error) {
+func (c *checkpointStore) write(ctx context.Context, jobID string, s *optim.State, meta checkpoint.Meta) (sha digest.Sum, err error) {
 	size := s.Bytes()
-	for told := false; ; told = true {
-		full := disk.Room(c.dir, c.writing.Add(size))
-		if full == nil || !c.waits {
+	for logged := false; ; logged = true {
+		full := disk.Room(c.dir, c.bytesBeingWritten.Add(size))
+		if full == nil || !c.waitsForDiskSpace {
 			break
 		}
-		c.writing.Add(-size)
-		if !told {
-			c.journal.checkpointWaits(job, meta.Step, full)
+		c.bytesBeingWritten.Add(-size)
+		if !logged {
+			c.jobLog.logCheckpointDelay(jobID, meta.Step, full)
 		}
-		if !sleep.For(ctx, completeEvery) {
+		if !sleep.For(ctx, repairRetryInterval) {
 			return sha, ctx.Err()
 		}
 	}
-	defer c.writing.Add(-size)
-	err = c.folders.write(job, func() (err error) {
-		sha, err = checkpoint.Write(c.path(job, uint64(meta.Step)), s, meta)
+	defer c.bytesBeingWritten.Add(-size)
+	err = c.folderCleaner.writeUnlessDeleted(jobID, func() (err error) {
+		sha, err = checkpoint.Write(c.path(jobID, uint64(meta.Step)), s, meta)
 		return err
 	})
 	return sha, err
@@ -109,47 +109,47 @@ func (c *checkpoints) write(ctx context.Context, job string, s *optim.State, met
 
 // RepairCheckpoint fetches a checkpoint that is missing or damaged here, unless a newer record
 // has replaced it.
-func (c *checkpoints) RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error {
+func (c *checkpointStore) RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error {
 	if j := c.control.Job(record.Job); j.GetCheckpoint().GetStep() != record.Step && j.GetBestCheckpoint().GetStep() != record.Step {
 		return nil
 	}
-	return c.fetch(ctx, record.Job, record)
+	return c.fetchIfMissing(ctx, record.Job, record)
 }
 
-// fetch gets a recorded checkpoint of a job from another replica, unless it is here.
-func (c *checkpoints) fetch(ctx context.Context, id string, record *api.CheckpointRecord) error {
+// fetchIfMissing gets a recorded checkpoint of a job from another replica, unless it is here.
+func (c *checkpointStore) fetchIfMissing(ctx context.Context, jobID string, record *api.CheckpointRecord) error {
 	if record == nil {
 		return nil // none has been recorded
 	}
-	return c.folders.write(id, func() error { return c.install(ctx, id, record) })
+	return c.folderCleaner.writeUnlessDeleted(jobID, func() error { return c.downloadAndInstall(ctx, jobID, record) })
 }
 
-func (c *checkpoints) install(ctx context.Context, id string, record *api.CheckpointRecord) error {
+func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, record *api.CheckpointRecord) error {
 	step := record.Step
 	sum, ok := digest.FromBytes(record.Sha256)
 	if !ok {
 		return fmt.Errorf("the log has a SHA-256 of %d bytes for the checkpoint at step %d", len(record.Sha256), step)
 	}
-	if err := os.MkdirAll(rundir.Checkpoints(rundir.Job(c.dir, id)), 0o755); err != nil {
+	if err := os.MkdirAll(rundir.Checkpoints(rundir.Job(c.dir, jobID)), 0o755); err != nil {
 		return err
 	}
-	c.fetching.Lock()
-	defer c.fetching.Unlock()
-	path := c.path(id, step)
+	c.fetchMu.Lock()
+	defer c.fetchMu.Unlock()
+	path := c.path(jobID, step)
 	if checkpoint.Verify(path, sum) == nil {
 		return nil
 	}
-	if time.Since(c.fullAt) < fullPause {
-		return c.full
+	if time.Since(c.lastDiskFullAt) < diskFullBackoff {
+		return c.lastDiskFullErr
 	}
 	errs := []error{fmt.Errorf("no other reachable replica has the checkpoint at step %d", step)}
 	for _, m := range c.members.others() {
 		err := checkpoint.Install(path, sum, func(to io.Writer) error {
-			return c.fetchFrom(ctx, m, &api.FetchCheckpointRequest{Job: id, Step: step}, to)
+			return c.fetchFrom(ctx, m, &api.FetchCheckpointRequest{Job: jobID, Step: step}, to)
 		})
 		if err == nil {
 			c.metrics.Repaired(metrics.Checkpoint, 1)
-			c.journal.write(id, logs.Event("checkpoint fetched", zap.Uint64("step", step), zap.String("peer", m.ID)),
+			c.jobLog.write(jobID, logs.Event("checkpoint fetched", zap.Uint64("step", step), zap.String("peer", m.ID)),
 				fmt.Sprintf("the checkpoint at step %d was missing or damaged here: it is fetched from %s", step, m.ID))
 			return nil
 		}
@@ -158,7 +158,7 @@ func (c *checkpoints) install(ctx context.Context, id string, record *api.Checkp
 	return errors.Join(errs...)
 }
 
-func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api.FetchCheckpointRequest, to io.Writer) error {
+func (c *checkpointStore) fetchFrom(ctx context.Context, m raftnode.Member, req *api.FetchCheckpointRequest, to io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client, err := c.members.client(m.Address)
@@ -171,7 +171,7 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 	}
 	return rpc.Each(stream, func(piece *api.Piece) error {
 		if err := disk.Room(c.dir, int64(len(piece.Data))); err != nil {
-			c.full, c.fullAt = err, time.Now()
+			c.lastDiskFullErr, c.lastDiskFullAt = err, time.Now()
 			return err
 		}
 		_, err := to.Write(piece.Data)
@@ -179,20 +179,21 @@ func (c *checkpoints) fetchFrom(ctx context.Context, m raftnode.Member, req *api
 	})
 }
 
-// send sends a checkpoint's file as it is here. The receiver knows its SHA-256.
-func (c *checkpoints) send(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
-	if !jobID.MatchString(req.Job) || req.Step > 1<<40 {
+// sendFile sends a checkpoint's file as it is here. The receiver knows its SHA-256.
+func (c *checkpointStore) sendFile(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
+	if !jobIDPattern.MatchString(req.Job) || req.Step > 1<<40 {
 		return status.Errorf(codes.InvalidArgument, "%q at step %d is not a checkpoint of a job", req.Job, req.Step)
 	}
 	if _, record, ok := c.Checkpoint(req.Job); record.GetStep() == req.Step && !ok {
-		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d as it was recorded: ask another one", c.members.self, req.Job, req.Step)
+		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d as it was recorded: ask another one", c.members.selfID, req.Job, req.Step)
 	}
 	f, err := os.Open(c.path(req.Job, req.Step))
 	if err != nil {
-		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d: ask another one", c.members.self, req.Job, req.Step)
+		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d: ask another one", c.members.selfID, req.Job, req.Step)
 	}
-	if err = cmp.Or(rpc.SendFile(out, f, io.Discard), f.Close()); errors.As(err, new(*fs.PathError)) {
-		return status.Errorf(codes.Internal, "replica %s: read a checkpoint of job %s: %v", c.members.self, req.Job, err)
+	err = cmp.Or(rpc.SendFile(out, f, io.Discard), f.Close())
+	if errors.As(err, new(*fs.PathError)) {
+		return status.Errorf(codes.Internal, "replica %s: read a checkpoint of job %s: %v", c.members.selfID, req.Job, err)
 	}
 	return err
 }

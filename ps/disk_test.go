@@ -44,10 +44,10 @@ func newToyJob() *toyJob {
 	all := tree.Node{Low: 0, High: r.MicroBatches}
 	toy, j := &toyJob{recipe: r}, state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
-	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for t := range j.Sequence.Len() {
-		data, sums := toyjob.Partial(j, t, all, k.State().Params)
-		chain := k.Chain()
+		data, sums := toyjob.Partial(j, t, all, ts.State().Params)
+		chain := ts.Chain()
 		toy.partials = append(toy.partials, bus.Message{Data: data, Envelope: &api.Envelope{
 			Job: toyjob.ID, From: "w1", Body: &api.Envelope_Partial{Partial: &api.Partial{
 				RecipeHash: j.Hash[:], Step: uint64(t), Chain: chain[:], High: uint32(all.High), Chunks: 1, LossSum: sums.Loss,
@@ -58,16 +58,16 @@ func newToyJob() *toyJob {
 		for i := range g {
 			g[i] /= float32(sums.Examples)
 		}
-		k.Apply(&state.Gradient{Row: k.NewRow(g, sums), Data: g})
+		ts.Apply(&state.Gradient{Row: ts.NewRow(g, sums), Data: g})
 	}
-	toy.last = k.State().Digest()
+	toy.last = ts.State().Digest()
 	return toy
 }
 
 // work sends a step's partial as soon as the one before is over, and again with
 // each head.
-func (toy *toyJob) work(carrier bus.Transport) (stop func(), err error) {
-	return carrier.Subscribe(bus.GradientSubject(toyCluster, toyjob.ID), func(m bus.Message) {
+func (toy *toyJob) work(transport bus.Transport) (stop func(), err error) {
+	return transport.Subscribe(bus.GradientSubject(toyCluster, toyjob.ID), func(m bus.Message) {
 		next := uint64(0)
 		switch {
 		case m.GetHead() != nil:
@@ -85,8 +85,8 @@ func (toy *toyJob) work(carrier bus.Transport) (stop func(), err error) {
 			h.Cluster = m.Cluster
 			p.Envelope = proto.CloneOf(p.Envelope)
 			p.Cluster = m.Cluster
-			_ = carrier.Publish(bus.HeartbeatSubject(toyCluster, "w1"), h)
-			_ = carrier.Publish(bus.ReplicaInbox(toyCluster, "r1"), p)
+			_ = transport.Publish(bus.HeartbeatSubject(toyCluster, "w1"), h)
+			_ = transport.Publish(bus.ReplicaInbox(toyCluster, "r1"), p)
 		}
 	})
 }
@@ -94,15 +94,15 @@ func (toy *toyJob) work(carrier bus.Transport) (stop func(), err error) {
 // live runs a replica alone in dir until the job is done and a snapshot taken, or
 // until the replica stops by itself.
 func (toy *toyJob) live(t *testing.T, dir string) error {
-	carrier := bus.NewLocal()
-	defer func() { _ = carrier.Close() }() // it has no disk
-	stop, err := toy.work(carrier)
+	transport := bus.NewLocal()
+	defer func() { _ = transport.Close() }() // it has no disk
+	stop, err := toy.work(transport)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	r, err := Open(Config{
-		ID: "r1", Cluster: toyCluster, Dir: dir, Transport: carrier, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}},
+		ID: "r1", Cluster: toyCluster, Dir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}},
 		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errors.New("it is alone") },
 		Initial: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
 		Zeros: func(r job.Recipe) (*optim.State, error) {

@@ -25,7 +25,7 @@
 //
 // # A job's shell
 //
-// When the log admits a job, jobs.go starts a jobShell. jobstart.go prepares the newest checkpoint,
+// When the log admits a job, jobs.go starts a jobDriver. jobstart.go prepares the newest checkpoint,
 // or state 0, into which it copies pretrained weights and whitening kernels from the job's blob.
 // ledgers.go writes the committed rows.
 //
@@ -42,7 +42,7 @@
 //
 // # Leadership
 //
-// leadership.go reports that the replica leads once it has applied the whole log, and each jobShell
+// leadership.go reports that the replica leads once it has applied the whole log, and each jobDriver
 // passes that on as protocol.BecameLeader. Reads of jobs are linearizable: the leader answers only after
 // a majority has confirmed its leadership (leadership.Fresh).
 //

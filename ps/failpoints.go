@@ -7,8 +7,8 @@ import (
 
 // The shell passes the failpoints of a job, because a machine knows no crashes.
 
-// passBeforeStep passes the failpoints before the machine takes an event.
-func passBeforeStep(ev protocol.Event) {
+// triggerFailpointsBeforeEvent passes the failpoints before the machine takes an event.
+func triggerFailpointsBeforeEvent(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Continue:
 		failpoint.Pass(failpoint.BeforeApply)
@@ -22,12 +22,12 @@ func passBeforeStep(ev protocol.Event) {
 	}
 }
 
-// passAfterStep passes the failpoints between the machine's step and its actions. applied
+// triggerFailpointsAfterEvent passes the failpoints between the machine's step and its actions. applied
 // says that the step has moved the state.
-func passAfterStep(job string, ev protocol.Event, applied bool) {
+func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, applied bool) {
 	if applied {
 		failpoint.Pass(failpoint.AfterApply)
-		failpoint.PassIn(job, failpoint.Update)
+		failpoint.PassIn(jobID, failpoint.Update)
 	}
 	if received, ok := ev.(protocol.Received); ok && received.GetPartial() != nil {
 		failpoint.Pass(failpoint.AfterPartial)

@@ -39,8 +39,8 @@ func ReadIdentity(dir string) (Identity, error) {
 	return id, nil
 }
 
-// hasJobs reports whether a data folder has files of jobs.
-func hasJobs(dir string) bool {
+// hasJobFolders reports whether a data folder has files of jobs.
+func hasJobFolders(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, rundir.Jobs))
 	return err == nil && len(entries) > 0
 }
@@ -48,31 +48,34 @@ func hasJobs(dir string) bool {
 // identityFile keeps this replica's Identity in its data folder.
 type identityFile struct {
 	dir string
-	// outranks says that the folder is right if the log names a cluster of another origin. Earlier
+	// overridesUIDInRaftLog says that the folder is right if the log names a cluster of another origin. Earlier
 	// releases drew a new origin at each recovery, so the start of their logs has another one.
-	outranks bool
-	known    atomic.Pointer[Identity] // what the file says
+	overridesUIDInRaftLog bool
+	current               atomic.Pointer[Identity] // what the file says
 }
 
-// uid returns the identity of the cluster, given that in the applied part of the log. While the log
+// clusterUID returns the identity of the cluster, given that in the applied part of the log. While the log
 // is replayed, that may be missing or of an earlier generation.
-func (f *identityFile) uid(logged string) string {
-	folder := f.known.Load().UID
-	if logged == "" || lineage.Continues(folder, logged) || f.outranks && folder != "" && !lineage.Continues(logged, folder) {
-		return folder
+func (f *identityFile) clusterUID(uidInLog string) string {
+	uidInFile := f.current.Load().UID
+	if uidInLog == "" || lineage.Continues(uidInFile, uidInLog) {
+		return uidInFile
 	}
-	return logged
+	if f.overridesUIDInRaftLog && uidInFile != "" && !lineage.Continues(uidInLog, uidInFile) {
+		return uidInFile
+	}
+	return uidInLog
 }
 
 // write writes down whose folder this is, unless the file has it.
 func (f *identityFile) write(id Identity) error {
-	if id.UID == "" || *f.known.Load() == id {
+	if id.UID == "" || *f.current.Load() == id {
 		return nil
 	}
 	if err := WriteIdentity(f.dir, id); err != nil {
 		return err
 	}
-	f.known.Store(&id)
+	f.current.Store(&id)
 	return nil
 }
 
@@ -82,7 +85,8 @@ func WriteIdentity(dir string, id Identity) error {
 	if err != nil {
 		return err
 	}
-	if err = platform.WriteFile(identityPath(dir), append(b, '\n'), 0o600); err == nil {
+	err = platform.WriteFile(identityPath(dir), append(b, '\n'), 0o600)
+	if err == nil {
 		err = failpoint.SyncFolder(dir)
 	}
 	if err != nil {

@@ -20,9 +20,9 @@ func TestTheIdentityHoldsWhileTheLogIsReplayed(t *testing.T) {
 		"a recovery by an earlier release":   {other, first, other, true},
 		"a run whose log has begun again":    {other, first, first, false},
 	} {
-		f := identityFile{outranks: test.outranks}
-		f.known.Store(&Identity{UID: test.folder})
-		if got := f.uid(test.logged); got != test.want {
+		f := identityFile{overridesUIDInRaftLog: test.outranks}
+		f.current.Store(&Identity{UID: test.folder})
+		if got := f.clusterUID(test.logged); got != test.want {
 			t.Errorf("%s: identity %q, want %q", name, got, test.want)
 		}
 	}

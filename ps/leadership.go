@@ -23,49 +23,49 @@ import (
 // leadership knows who leads, writes to the log while this replica does, and hands
 // leadership over.
 type leadership struct {
-	loop     *loop
-	node     *raftnode.Node
-	members  *members
-	notifier *notifier
-	control  *control.FSM
-	nats     func() bool // whether NATS is connected
-	metrics  *metrics.Replica
-	log      *zap.Logger
+	loop            *eventLoop
+	node            *raftnode.Node
+	members         *memberList
+	notifier        *changeNotifier
+	control         *control.FSM
+	isNATSConnected func() bool // whether NATS is connected
+	metrics         *metrics.Replica
+	log             *zap.Logger
 
-	role  raftnode.Role                 // accessed only by the loop's goroutine
-	known atomic.Pointer[raftnode.Role] // a copy of role for other goroutines
+	role       raftnode.Role                 // accessed only by the loop's goroutine
+	atomicRole atomic.Pointer[raftnode.Role] // a copy of role for other goroutines
 
-	connectedAt time.Time // when NATS was last connected; only the loop accesses this and handedAt
-	handedAt    time.Time // when this leader last tried to hand over because of that
+	natsConnectedAt       time.Time // when NATS was last connected; only the loop accesses this and lastTransferAttemptAt
+	lastTransferAttemptAt time.Time // when this leader last tried to hand over because of that
 }
 
-// set takes a new role, and reports whether this replica begins to lead. It runs in the
+// setRole takes a new role, and reports whether this replica begins to lead. It runs in the
 // loop.
-func (l *leadership) set(now raftnode.Role) (begins bool) {
-	begins = now.Leading && !l.role.Leading
-	if now.Leader != l.role.Leader {
+func (l *leadership) setRole(role raftnode.Role) (becameLeader bool) {
+	becameLeader = role.Leading && !l.role.Leading
+	if role.Leader != l.role.Leader {
 		l.metrics.LeaderChanges.Inc()
 	}
 	l.metrics.Leads.Set(0)
-	if now.Leading {
+	if role.Leading {
 		l.metrics.Leads.Set(1)
 	}
-	l.role = now
-	l.known.Store(&now)
-	l.notifier.note()
-	l.log.Debug("leadership", zap.String("leader", now.Leader), zap.Uint64("term", now.Term), zap.Bool("leading", now.Leading))
-	return begins
+	l.role = role
+	l.atomicRole.Store(&role)
+	l.notifier.markChanged()
+	l.log.Debug("leadership", zap.String("leader", role.Leader), zap.Uint64("term", role.Term), zap.Bool("leading", role.Leading))
+	return becameLeader
 }
 
 // Leader returns the replica that leads, its gRPC address and the term. id and address
 // are empty while no leader is known.
 func (l *leadership) Leader() (id, address string, term uint64) {
-	now := l.known.Load()
-	return now.Leader, l.members.address(now.Leader), now.Term
+	role := l.atomicRole.Load()
+	return role.Leader, l.members.address(role.Leader), role.Term
 }
 
 // IsLeader reports whether this replica leads and has applied the whole log.
-func (l *leadership) IsLeader() bool { return l.known.Load().Leading }
+func (l *leadership) IsLeader() bool { return l.atomicRole.Load().Leading }
 
 // Propose appends an entry to the log and returns once it is applied here. An entry that
 // does not fit the state any more changes nothing, which is not an error: read the state
@@ -74,7 +74,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if err := l.awaitVersion(ctx, e); err != nil {
+	if err := l.awaitLogVersionForEntry(ctx, e); err != nil {
 		return err
 	}
 	e.UnixNanos = cmp.Or(e.UnixNanos, time.Now().UnixNano())
@@ -85,8 +85,8 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	return l.node.Propose(ctx, b)
 }
 
-// confirmLimit is how long an entry that confirms the leader may wait to get into the log.
-const confirmLimit = 5 * time.Second
+// confirmLeadershipTimeout is how long an entry that confirms the leader may wait to get into the log.
+const confirmLeadershipTimeout = 5 * time.Second
 
 // Fresh returns nil once a majority has taken an entry of this leader after the call, and
 // this replica has applied the log up to there. Subsequent reads are linearizable. A
@@ -97,11 +97,11 @@ const confirmLimit = 5 * time.Second
 // Raft's VerifyLeader also counts answers to messages from before the call. Answers that
 // lay unread while the process was stopped have confirmed a leader that was deposed.
 func (l *leadership) Fresh(ctx context.Context) error {
-	role := l.known.Load()
+	role := l.atomicRole.Load()
 	if !role.Leading {
 		return raftnode.ErrNotLeader
 	}
-	if err := l.node.Confirm(ctx, confirmLimit); err != nil {
+	if err := l.node.Confirm(ctx, confirmLeadershipTimeout); err != nil {
 		return err
 	}
 	if l.node.Term() != role.Term { // it leads again, and may lack decisions of the time between
@@ -111,32 +111,32 @@ func (l *leadership) Fresh(ctx context.Context) error {
 }
 
 const (
-	natsLostFor   = time.Second     // a leader without NATS for this long hands over
-	handOverPause = 5 * time.Second // between two attempts
+	maxLeaderNATSOutage   = time.Second     // a leader without NATS for this long hands over
+	leaderTransferBackoff = 5 * time.Second // between two attempts
 )
 
-// handOverWithoutNATS hands leadership to a follower that is connected to NATS while this
+// transferIfNATSLost hands leadership to a follower that is connected to NATS while this
 // leader is not. It runs in the loop, at each tick.
-func (l *leadership) handOverWithoutNATS() {
+func (l *leadership) transferIfNATSLost() {
 	now := time.Now()
-	if l.nats() || !l.role.Leading {
-		l.connectedAt = now
+	if l.isNATSConnected() || !l.role.Leading {
+		l.natsConnectedAt = now
 		return
 	}
-	if now.Sub(l.connectedAt) < natsLostFor || now.Sub(l.handedAt) < handOverPause || len(l.members.otherVoters()) == 0 {
+	if now.Sub(l.natsConnectedAt) < maxLeaderNATSOutage || now.Sub(l.lastTransferAttemptAt) < leaderTransferBackoff || len(l.members.otherVoters()) == 0 {
 		return
 	}
-	l.handedAt = now
-	l.loop.task(func(ctx context.Context) {
+	l.lastTransferAttemptAt = now
+	l.loop.goTask(func(ctx context.Context) {
 		l.log.Warn("this leader has lost NATS and hands over")
-		if err := l.transfer(ctx, ""); err != nil {
+		if err := l.transferTo(ctx, ""); err != nil {
 			l.log.Warn("leadership not handed over: start nats-server again", zap.Error(err))
 		}
 	})
 }
 
-// handOver hands leadership to any other voter, if this replica leads.
-func (l *leadership) handOver() {
+// transferToAnyVoter hands leadership to any other voter, if this replica leads.
+func (l *leadership) transferToAnyVoter() {
 	if !l.IsLeader() || len(l.members.otherVoters()) == 0 {
 		return
 	}
@@ -145,26 +145,27 @@ func (l *leadership) handOver() {
 	}
 }
 
-// handOverTries is how often a leader asks its successor. Raft waits for one election timeout,
+// maxLeaderTransferAttempts is how often a leader asks its successor. Raft waits for one election timeout,
 // which one slow write to the successor's disk can take.
-const handOverTries = 6
+const maxLeaderTransferAttempts = 6
 
-// transfer hands leadership to the voter id, or with "" to the fittest. It returns once
+// transferTo hands leadership to the voter id, or with "" to the fittest. It returns once
 // this replica knows that another one leads.
-func (l *leadership) transfer(ctx context.Context, id string) error {
+func (l *leadership) transferTo(ctx context.Context, targetID string) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if id == l.members.self {
+	if targetID == l.members.selfID {
 		return nil
 	}
-	to, err := l.successor(ctx, id)
+	to, err := l.chooseSuccessor(ctx, targetID)
 	if err != nil {
 		return err
 	}
 	l.log.Info("handing leadership over", zap.String("peer", to.ID))
-	for range handOverTries {
-		if err = l.node.HandOverTo(ctx, to); err == nil || errors.Is(err, raftnode.ErrNotLeader) || ctx.Err() != nil {
+	for range maxLeaderTransferAttempts {
+		err = l.node.HandOverTo(ctx, to)
+		if err == nil || errors.Is(err, raftnode.ErrNotLeader) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -182,42 +183,42 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 		}
 		select {
 		case <-changed:
-		case <-l.loop.ended:
-			return errStopping
+		case <-l.loop.done:
+			return errReplicaStopping
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// successor returns the voter id if it can lead immediately, or with "" the one that is
+// chooseSuccessor returns the voter id if it can lead immediately, or with "" the one that is
 // furthest. Such a voter answers, is connected to NATS, and holds a state of the oldest
 // active job.
-func (l *leadership) successor(ctx context.Context, id string) (raftnode.Member, error) {
+func (l *leadership) chooseSuccessor(ctx context.Context, targetID string) (raftnode.Member, error) {
 	candidates := l.members.otherVoters()
-	if id != "" {
-		m, found := l.members.find(id)
+	if targetID != "" {
+		m, found := l.members.find(targetID)
 		switch {
 		case !found:
-			return m, status.Errorf(codes.NotFound, "there is no coordinator %q in this cluster: `coordinator cluster status` lists them", id)
+			return m, status.Errorf(codes.NotFound, "there is no coordinator %q in this cluster: `coordinator cluster status` lists them", targetID)
 		case !m.Voter:
-			return m, status.Errorf(codes.FailedPrecondition, "coordinator %s does not vote yet: `coordinator cluster status` says what it lacks", id)
+			return m, status.Errorf(codes.FailedPrecondition, "coordinator %s does not vote yet: `coordinator cluster status` says what it lacks", targetID)
 		}
 		candidates = []raftnode.Member{m}
 	}
-	req := &api.HeldRequest{Job: oldestActive(l.control)}
+	req := &api.HeldRequest{Job: oldestActiveJobID(l.control)}
 	best, bestStep := raftnode.Member{}, int64(-1)
 	var why []string
-	for i, answer := range l.members.askAll(ctx, candidates, req) {
+	for i, resp := range l.members.queryStatuses(ctx, candidates, req) {
 		switch m := candidates[i]; {
-		case answer == nil:
+		case resp == nil:
 			why = append(why, m.ID+" does not answer")
-		case !answer.Nats:
+		case !resp.Nats:
 			why = append(why, m.ID+" is not connected to NATS")
-		case req.Job != "" && !answer.Ready:
+		case req.Job != "" && !resp.Ready:
 			why = append(why, m.ID+" holds no state of job "+req.Job+" yet")
-		case int64(answer.Step) > bestStep:
-			best, bestStep = m, int64(answer.Step)
+		case int64(resp.Step) > bestStep:
+			best, bestStep = m, int64(resp.Step)
 		}
 	}
 	switch {

@@ -23,37 +23,37 @@ import (
 	"convoy/ps/control"
 )
 
-// ledgers writes the committed rows of all jobs to this replica's disk, in a goroutine of
+// ledgerStore writes the committed rows of all jobs to this replica's disk, in a goroutine of
 // its own, so that neither Raft nor a step waits for the disk. Rows that are missing here
 // come from other replicas.
-type ledgers struct {
-	ctx     context.Context // for calls to other replicas
-	dir     string
-	members *members
-	control *control.FSM
-	failed  func(error) // told when the disk fails; must not block
-	metrics *metrics.Replica
-	log     *zap.Logger
+type ledgerStore struct {
+	ctx         context.Context // for calls to other replicas
+	dir         string
+	members     *memberList
+	control     *control.FSM
+	onDiskError func(error) // told when the disk fails; must not block
+	metrics     *metrics.Replica
+	log         *zap.Logger
 
-	replayed atomic.Bool // the entries that the log had at the start are applied
+	raftLogReplayed atomic.Bool // the entries that the log had at the start are applied
 
-	work  chan func()
-	ended chan struct{}
+	workQueue chan func()
+	done      chan struct{}
 
 	mu     sync.RWMutex // held for reading while work is sent
 	closed bool
 
 	// Only the ledgers' goroutine accesses these fields.
-	open map[string]*openLedger
-	held map[string][]*api.LedgerRow // see append
-	errs map[string]error            // why a job's rows are not all there, by job
+	openLedgersByJob map[string]*openLedger
+	pendingRowsByJob map[string][]*api.LedgerRow // see append
+	writeErrByJob    map[string]error            // why a job's rows are not all there, by job
 }
 
 // openLedger is the ledger of a job that is active or being read.
 type openLedger struct {
 	*ledger.Ledger
-	readers int
-	dirty   bool // rows may not be durable
+	readerCount int
+	dirty       bool // rows may not be durable
 }
 
 func (o *openLedger) append(rows ...*api.LedgerRow) error {
@@ -69,87 +69,87 @@ func (o *openLedger) sync() (err error) {
 	return err
 }
 
-func newLedgers(ctx context.Context, dir string, members *members, failed func(error), metrics *metrics.Replica, log *zap.Logger) *ledgers {
-	l := &ledgers{
-		ctx: ctx, dir: dir, members: members, failed: failed, metrics: metrics, log: log, work: make(chan func(), 1024), ended: make(chan struct{}),
-		open: map[string]*openLedger{}, held: map[string][]*api.LedgerRow{}, errs: map[string]error{},
+func newLedgerStore(ctx context.Context, dir string, members *memberList, onDiskError func(error), metrics *metrics.Replica, log *zap.Logger) *ledgerStore {
+	l := &ledgerStore{
+		ctx: ctx, dir: dir, members: members, onDiskError: onDiskError, metrics: metrics, log: log, workQueue: make(chan func(), 1024), done: make(chan struct{}),
+		openLedgersByJob: map[string]*openLedger{}, pendingRowsByJob: map[string][]*api.LedgerRow{}, writeErrByJob: map[string]error{},
 	}
 	go func() {
-		defer close(l.ended)
-		for f := range l.work {
+		defer close(l.done)
+		for f := range l.workQueue {
 			f()
 		}
 	}()
 	return l
 }
 
-// later runs f in the ledgers' goroutine. It returns false if that has ended.
-func (l *ledgers) later(f func()) bool {
+// enqueue runs f in the ledgers' goroutine. It returns false if that has ended.
+func (l *ledgerStore) enqueue(f func()) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if !l.closed {
-		l.work <- f
+		l.workQueue <- f
 	}
 	return !l.closed
 }
 
-// do runs f in the ledgers' goroutine and waits for it.
-func (l *ledgers) do(f func() error) error {
+// enqueueAndWait runs f in the ledgers' goroutine and waits for it.
+func (l *ledgerStore) enqueueAndWait(f func() error) error {
 	answer := make(chan error, 1)
-	if !l.later(func() { answer <- f() }) {
-		return errStopping
+	if !l.enqueue(func() { answer <- f() }) {
+		return errReplicaStopping
 	}
 	return <-answer
 }
 
-func (l *ledgers) path(job string) string { return rundir.Ledger(rundir.Job(l.dir, job)) }
+func (l *ledgerStore) path(jobID string) string { return rundir.Ledger(rundir.Job(l.dir, jobID)) }
 
-// append writes rows that follow each other. While the log is replayed, it holds back the
+// appendRows writes rows that follow each other. While the log is replayed, it holds back the
 // rows of a job without a folder, because a later entry may have deleted that job.
-func (l *ledgers) append(job *api.JobRecord, rows []*api.LedgerRow) {
-	l.later(func() {
-		id := job.Submit.Job
-		if held := l.held[id]; len(held) > 0 && held[len(held)-1].Step+1 != rows[0].Step {
-			l.flush(job) // a snapshot came between them
+func (l *ledgerStore) appendRows(job *api.JobRecord, rows []*api.LedgerRow) {
+	l.enqueue(func() {
+		jobID := job.Submit.Job
+		if pending := l.pendingRowsByJob[jobID]; len(pending) > 0 && pending[len(pending)-1].Step+1 != rows[0].Step {
+			l.flushPendingRows(job) // a snapshot came between them
 		}
-		l.held[id] = append(l.held[id], rows...)
-		if l.replayed.Load() || rundir.Exists(rundir.Job(l.dir, id)) {
-			l.flush(job)
+		l.pendingRowsByJob[jobID] = append(l.pendingRowsByJob[jobID], rows...)
+		if l.raftLogReplayed.Load() || rundir.Exists(rundir.Job(l.dir, jobID)) {
+			l.flushPendingRows(job)
 		}
 	})
 }
 
-// flush writes the rows that are held for a job.
-func (l *ledgers) flush(job *api.JobRecord) {
-	id := job.GetSubmit().GetJob()
-	rows := l.held[id]
+// flushPendingRows writes the rows that are held for a job.
+func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
+	jobID := job.GetSubmit().GetJob()
+	rows := l.pendingRowsByJob[jobID]
 	if len(rows) == 0 {
 		return
 	}
-	delete(l.held, id)
-	err := l.write(job, rows)
-	if err == nil || l.control.Deleted(id) {
-		delete(l.errs, id)
+	delete(l.pendingRowsByJob, jobID)
+	err := l.writeRows(job, rows)
+	if err == nil || l.control.Deleted(jobID) {
+		delete(l.writeErrByJob, jobID)
 		return
 	}
-	l.note(id, err)
-	l.errs[id] = err
+	l.reportDiskError(jobID, err)
+	l.writeErrByJob[jobID] = err
 	l.log.Error("ledger rows not written, trying again with the next ones",
-		zap.String("job", id), zap.Uint64("step", rows[0].Step), zap.Error(err))
+		zap.String("job", jobID), zap.Uint64("step", rows[0].Step), zap.Error(err))
 }
 
-// note reports an error of the disk. After one, a later success would prove nothing. The
+// reportDiskError reports an error of the disk. After one, a later success would prove nothing. The
 // folder of a deleted job may vanish during a write, which is not such an error.
-func (l *ledgers) note(id string, err error) {
-	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(id) {
-		l.failed(err)
+func (l *ledgerStore) reportDiskError(jobID string, err error) {
+	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(jobID) {
+		l.onDiskError(err)
 	}
 }
 
-func (l *ledgers) write(job *api.JobRecord, rows []*api.LedgerRow) error {
-	led, err := l.ledger(job)
+func (l *ledgerStore) writeRows(job *api.JobRecord, rows []*api.LedgerRow) error {
+	led, err := l.getOrOpen(job)
 	if err == nil {
-		err = l.fill(job, led, rows[0].Step)
+		err = l.backfillRows(job, led, rows[0].Step)
 	}
 	if err == nil {
 		err = led.append(rows...)
@@ -157,16 +157,16 @@ func (l *ledgers) write(job *api.JobRecord, rows []*api.LedgerRow) error {
 	return err
 }
 
-// fill fetches the rows before step that are missing here. They are missing if a Raft
+// backfillRows fetches the rows before step that are missing here. They are missing if a Raft
 // snapshot replaced their entries, or if the file was damaged.
-func (l *ledgers) fill(job *api.JobRecord, led *openLedger, step uint64) error {
+func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep uint64) error {
 	next := led.Next()
-	if next >= step {
+	if next >= endStep {
 		return nil
 	}
-	return l.fetch(job.Submit.Job, next, step, func(rows []*api.LedgerRow) error {
+	return l.fetchRows(job.Submit.Job, next, endStep, func(rows []*api.LedgerRow) error {
 		last := rows[len(rows)-1]
-		if step == job.Committed && (!bytes.Equal(last.Chain, job.Chain) || !bytes.Equal(last.RecordChain, job.RecordChain)) {
+		if endStep == job.Committed && (!bytes.Equal(last.Chain, job.Chain) || !bytes.Equal(last.RecordChain, job.RecordChain)) {
 			return fmt.Errorf("its rows end at step %d with other chains than the log's", last.Step)
 		}
 		if err := led.append(rows...); err != nil {
@@ -177,71 +177,71 @@ func (l *ledgers) fill(job *api.JobRecord, led *openLedger, step uint64) error {
 	})
 }
 
-func (l *ledgers) ledger(job *api.JobRecord) (*openLedger, error) {
-	id := job.Submit.Job
-	if l.control.Deleted(id) {
-		return nil, errDeleted
+func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
+	jobID := job.Submit.Job
+	if l.control.Deleted(jobID) {
+		return nil, errJobDeleted
 	}
-	if led := l.open[id]; led != nil {
+	if led := l.openLedgersByJob[jobID]; led != nil {
 		return led, nil
 	}
-	chain, ok := control.InitialChain(job)
+	chain, ok := control.InitialChainHash(job)
 	if !ok {
-		return nil, fmt.Errorf("job %s has not started", id)
+		return nil, fmt.Errorf("job %s has not started", jobID)
 	}
-	if err := os.MkdirAll(filepath.Dir(l.path(id)), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(l.path(jobID)), 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the ledger: %w; %w", err, ledger.ErrDisk)
 	}
-	led, err := ledger.Open(l.path(id), chain)
+	led, err := ledger.Open(l.path(jobID), chain)
 	if errors.Is(err, ledger.ErrDamaged) {
-		led, err = l.replace(id, chain, err)
+		led, err = l.replaceDamagedLedger(jobID, chain, err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if torn := led.Torn(); torn > 0 {
-		l.log.Warn("the ledger ended in a torn row, which is cut off and written again", zap.String("job", id), zap.Int64("bytes", torn))
+		l.log.Warn("the ledger ended in a torn row, which is cut off and written again", zap.String("job", jobID), zap.Int64("bytes", torn))
 	}
-	l.open[id] = &openLedger{Ledger: led}
-	return l.open[id], nil
+	l.openLedgersByJob[jobID] = &openLedger{Ledger: led}
+	return l.openLedgersByJob[jobID], nil
 }
 
-// replace renames a damaged ledger and starts an empty one. Its rows come from the log and
+// replaceDamagedLedger renames a damaged ledger and starts an empty one. Its rows come from the log and
 // from other replicas.
-func (l *ledgers) replace(id string, chain digest.Sum, damage error) (*ledger.Ledger, error) {
-	aside := l.path(id) + ".damaged"
-	if err := robustio.Rename(l.path(id), aside); err != nil {
+func (l *ledgerStore) replaceDamagedLedger(jobID string, chain digest.Sum, damage error) (*ledger.Ledger, error) {
+	aside := l.path(jobID) + ".damaged"
+	if err := robustio.Rename(l.path(jobID), aside); err != nil {
 		return nil, fmt.Errorf("%w, and cannot be set aside: %w; %w", damage, err, ledger.ErrDisk)
 	}
 	l.log.Warn("the ledger is damaged; it is set aside, and its rows are fetched from the other replicas",
-		zap.String("job", id), zap.String("path", aside), zap.Error(damage))
-	return ledger.Open(l.path(id), chain)
+		zap.String("job", jobID), zap.String("path", aside), zap.Error(damage))
+	return ledger.Open(l.path(jobID), chain)
 }
 
-// settle returns once all rows so far are durable.
-func (l *ledgers) settle() error {
-	return l.do(func() error {
-		for id := range l.held {
-			l.flush(l.control.Job(id))
-			l.release(id)
+// syncAll returns once all rows so far are durable.
+func (l *ledgerStore) syncAll() error {
+	return l.enqueueAndWait(func() error {
+		for jobID := range l.pendingRowsByJob {
+			l.flushPendingRows(l.control.Job(jobID))
+			l.closeIfUnused(jobID)
 		}
-		err := l.forgetDeleted()
-		for _, e := range l.errs {
+		err := l.dropDeletedJobs()
+		for _, e := range l.writeErrByJob {
 			err = errors.Join(err, e)
 		}
-		for id, led := range l.open {
+		for jobID, led := range l.openLedgersByJob {
 			failed := led.sync()
-			l.note(id, failed)
+			l.reportDiskError(jobID, failed)
 			err = errors.Join(err, failed)
 		}
 		return err
 	})
 }
 
-// chains returns c(t+1) of the rows from a step on.
-func (l *ledgers) chains(job *api.JobRecord, from int) map[int]digest.Sum {
+// chainHashesFrom returns c(t+1) of the rows from a step on.
+func (l *ledgerStore) chainHashesFrom(job *api.JobRecord, firstStep int) map[int]digest.Sum {
 	known := map[int]digest.Sum{}
-	for row, err := range l.rows(job, uint64(from), true) {
+	for row, err := range l.readRows(job, uint64(firstStep), true) {
 		if err != nil {
 			l.log.Warn("ledger not read to its end", zap.String("job", job.Submit.Job), zap.Error(err))
 			break
@@ -253,36 +253,37 @@ func (l *ledgers) chains(job *api.JobRecord, from int) map[int]digest.Sum {
 	return known
 }
 
-// rows returns the rows from a step on. With whole, it first fetches committed rows that
+// readRows returns the rows from a step on. With whole, it first fetches committed rows that
 // are missing here. If the file turns out to be damaged, it opens the ledger again, which
 // repairs it.
-func (l *ledgers) rows(job *api.JobRecord, from uint64, whole bool) iter.Seq2[*api.LedgerRow, error] {
+func (l *ledgerStore) readRows(job *api.JobRecord, firstStep uint64, fetchMissing bool) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
-		if _, started := control.InitialChain(job); !started {
+		if _, started := control.InitialChainHash(job); !started {
 			return
 		}
 		for tries := 1; ; tries++ {
-			led, err := l.readable(job, whole)
+			led, err := l.openForReading(job, fetchMissing)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			defer l.doneReading(job.Submit.Job, led)
 			again := false
-			for row, err := range led.Rows(from) {
-				if again = tries < 3 && (errors.Is(err, ledger.ErrDamaged) || errors.Is(err, os.ErrClosed)); again {
+			for row, err := range led.Rows(firstStep) {
+				again = tries < 3 && (errors.Is(err, ledger.ErrDamaged) || errors.Is(err, os.ErrClosed))
+				if again {
 					l.log.Warn("opening the ledger again", zap.String("job", job.Submit.Job), zap.Error(err))
 					break
 				}
 				if !yield(row, err) || err != nil {
 					return
 				}
-				from = row.Step + 1
+				firstStep = row.Step + 1
 			}
 			if !again {
 				return
 			}
-			if err := l.do(func() error { return l.shut(job.Submit.Job, led) }); err != nil {
+			if err := l.enqueueAndWait(func() error { return l.closeLedger(job.Submit.Job, led) }); err != nil {
 				yield(nil, err)
 				return
 			}
@@ -290,81 +291,82 @@ func (l *ledgers) rows(job *api.JobRecord, from uint64, whole bool) iter.Seq2[*a
 	}
 }
 
-// readable opens a job's ledger, and with whole fetches missing rows. After it succeeds, call
+// openForReading opens a job's ledger, and with whole fetches missing rows. After it succeeds, call
 // doneReading.
-func (l *ledgers) readable(job *api.JobRecord, whole bool) (led *openLedger, err error) {
-	id := job.Submit.Job
-	err = l.do(func() (err error) {
-		l.flush(job)
-		if led, err = l.ledger(job); err == nil && whole {
-			err = l.fill(job, led, job.Committed)
+func (l *ledgerStore) openForReading(job *api.JobRecord, fetchMissing bool) (led *openLedger, err error) {
+	jobID := job.Submit.Job
+	err = l.enqueueAndWait(func() (err error) {
+		l.flushPendingRows(job)
+		led, err = l.getOrOpen(job)
+		if err == nil && fetchMissing {
+			err = l.backfillRows(job, led, job.Committed)
 		}
 		if err != nil {
-			l.note(id, err)
-			l.release(id)
+			l.reportDiskError(jobID, err)
+			l.closeIfUnused(jobID)
 			return err
 		}
-		led.readers++
+		led.readerCount++
 		return nil
 	})
 	return led, err
 }
 
-// shut closes a ledger, unless another one has replaced it.
-func (l *ledgers) shut(id string, led *openLedger) error {
-	if l.open[id] != led {
+// closeLedger closes a ledger, unless another one has replaced it.
+func (l *ledgerStore) closeLedger(jobID string, led *openLedger) error {
+	if l.openLedgersByJob[jobID] != led {
 		return nil
 	}
-	delete(l.open, id)
+	delete(l.openLedgersByJob, jobID)
 	return errors.Join(led.sync(), led.Close())
 }
 
-func (l *ledgers) close() error {
+func (l *ledgerStore) close() error {
 	l.mu.Lock()
 	l.closed = true
-	close(l.work)
+	close(l.workQueue)
 	l.mu.Unlock()
-	<-l.ended
+	<-l.done
 	var err error
-	for _, led := range l.open {
+	for _, led := range l.openLedgersByJob {
 		err = errors.Join(err, led.sync(), led.Close())
 	}
 	return err
 }
 
-// complete fetches the committed rows of a job that are missing here.
-func (l *ledgers) complete(job *api.JobRecord) error {
-	led, err := l.readable(job, true)
+// fetchMissingRows fetches the committed rows of a job that are missing here.
+func (l *ledgerStore) fetchMissingRows(job *api.JobRecord) error {
+	led, err := l.openForReading(job, true)
 	if err == nil {
 		l.doneReading(job.Submit.Job, led)
 	}
 	return err
 }
 
-func (l *ledgers) doneReading(id string, led *openLedger) {
-	l.later(func() {
-		led.readers--
-		l.release(id)
+func (l *ledgerStore) doneReading(jobID string, led *openLedger) {
+	l.enqueue(func() {
+		led.readerCount--
+		l.closeIfUnused(jobID)
 	})
 }
 
-// release closes a job's ledger, unless the job is active or the ledger is being read.
-func (l *ledgers) release(id string) {
-	if led := l.open[id]; led != nil && led.readers == 0 && !l.control.Job(id).GetActive() {
-		if err := l.shut(id, led); err != nil {
-			l.errs[id] = err
-			l.note(id, err)
+// closeIfUnused closes a job's ledger, unless the job is active or the ledger is being read.
+func (l *ledgerStore) closeIfUnused(jobID string) {
+	if led := l.openLedgersByJob[jobID]; led != nil && led.readerCount == 0 && !l.control.Job(jobID).GetActive() {
+		if err := l.closeLedger(jobID, led); err != nil {
+			l.writeErrByJob[jobID] = err
+			l.reportDiskError(jobID, err)
 		}
 	}
 }
 
-// forgetDeleted closes the ledgers of deleted jobs, and drops their rows and errors.
-func (l *ledgers) forgetDeleted() (err error) {
-	maps.DeleteFunc(l.errs, func(id string, _ error) bool { return l.control.Deleted(id) })
-	maps.DeleteFunc(l.held, func(id string, _ []*api.LedgerRow) bool { return l.control.Deleted(id) })
-	for id, led := range l.open {
-		if l.control.Deleted(id) {
-			delete(l.open, id)
+// dropDeletedJobs closes the ledgers of deleted jobs, and drops their rows and errors.
+func (l *ledgerStore) dropDeletedJobs() (err error) {
+	maps.DeleteFunc(l.writeErrByJob, func(jobID string, _ error) bool { return l.control.Deleted(jobID) })
+	maps.DeleteFunc(l.pendingRowsByJob, func(jobID string, _ []*api.LedgerRow) bool { return l.control.Deleted(jobID) })
+	for jobID, led := range l.openLedgersByJob {
+		if l.control.Deleted(jobID) {
+			delete(l.openLedgersByJob, jobID)
 			err = errors.Join(err, led.Close())
 		}
 	}

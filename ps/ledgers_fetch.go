@@ -11,35 +11,35 @@ import (
 	"convoy/cluster/ledger"
 )
 
-// fetch gets rows [from, to) of a job from the first other replica whose rows take accepts.
-func (l *ledgers) fetch(job string, from, to uint64, take func([]*api.LedgerRow) error) error {
+// fetchRows gets rows [from, to) of a job from the first other replica whose rows take accepts.
+func (l *ledgerStore) fetchRows(jobID string, firstStep, endStep uint64, accept func([]*api.LedgerRow) error) error {
 	errs := []error{errors.New("no other replica has them")}
 	for _, m := range l.members.others() {
-		rows, err := l.fetchFrom(m.Address, job, from, to)
+		rows, err := l.fetchRowsFrom(m.Address, jobID, firstStep, endStep)
 		if err == nil {
-			err = take(rows)
+			err = accept(rows)
 		}
 		if err == nil || errors.Is(err, ledger.ErrDisk) {
 			return err
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))
 	}
-	return fmt.Errorf("fetch rows [%d,%d) of the ledger of job %s: %w", from, to, job, errors.Join(errs...))
+	return fmt.Errorf("fetch rows [%d,%d) of the ledger of job %s: %w", firstStep, endStep, jobID, errors.Join(errs...))
 }
 
-func (l *ledgers) fetchFrom(address, job string, from, to uint64) ([]*api.LedgerRow, error) {
+func (l *ledgerStore) fetchRowsFrom(address, jobID string, firstStep, endStep uint64) ([]*api.LedgerRow, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, 10*time.Second)
 	defer cancel()
 	client, err := l.members.client(address)
 	if err != nil {
 		return nil, err
 	}
-	stream, err := client.FetchRows(ctx, &api.RowsRequest{Job: job, From: from})
+	stream, err := client.FetchRows(ctx, &api.RowsRequest{Job: jobID, From: firstStep})
 	if err != nil {
 		return nil, err
 	}
 	var rows []*api.LedgerRow
-	for uint64(len(rows)) < to-from {
+	for uint64(len(rows)) < endStep-firstStep {
 		row, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("it has only %d of them", len(rows))

@@ -17,32 +17,32 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// membership changes who belongs to the cluster, one change at a time, while this replica
+// membershipManager changes who belongs to the cluster, one change at a time, while this replica
 // leads. Errors for users are gRPC statuses; raftnode.ErrNotLeader means that the next
 // leader has to continue.
-type membership struct {
-	loop       *loop
-	node       *raftnode.Node
-	members    *members
-	leadership *leadership
-	refresh    func() // runs in the loop: takes the newest members, also for the jobs
-	log        *zap.Logger
+type membershipManager struct {
+	loop           *eventLoop
+	node           *raftnode.Node
+	members        *memberList
+	leadership     *leadership
+	refreshMembers func() // runs in the loop: takes the newest members, also for the jobs
+	log            *zap.Logger
 
-	changing  sync.Mutex // held during a change
-	promotion promotion
+	changeMu      sync.Mutex // held during a change
+	promotionPoll promotionPollState
 }
 
 // AddMember adds a replica that does not vote yet. Adding it again changes nothing.
-func (c *membership) AddMember(ctx context.Context, added raftnode.Member) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	if !c.leadership.IsLeader() {
+func (mm *membershipManager) AddMember(ctx context.Context, added raftnode.Member) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	if !mm.leadership.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if c.node.Alone() {
-		return status.Errorf(codes.FailedPrecondition, "coordinator %s runs without an address for Raft, where others could not reach it: start it again with --raft-listen HOST:PORT, then add others", c.members.self)
+	if mm.node.Alone() {
+		return status.Errorf(codes.FailedPrecondition, "coordinator %s runs without an address for Raft, where others could not reach it: start it again with --raft-listen HOST:PORT, then add others", mm.members.selfID)
 	}
-	for _, m := range c.members.Members() {
+	for _, m := range mm.members.Members() {
 		switch {
 		case m.IsAt(added):
 			return nil
@@ -53,75 +53,75 @@ func (c *membership) AddMember(ctx context.Context, added raftnode.Member) error
 		}
 	}
 	added.Voter = false
-	return c.change(ctx, "added "+added.ID, func(ctx context.Context) error { return c.node.PutMember(ctx, added) })
+	return mm.commitChange(ctx, "added "+added.ID, func(ctx context.Context) error { return mm.node.PutMember(ctx, added) })
 }
 
 // RemoveMember ends a membership; it does nothing if there is none. A leader that removes
 // itself hands leadership over and returns raftnode.ErrNotLeader.
-func (c *membership) RemoveMember(ctx context.Context, id string) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	m, found := c.members.find(id)
+func (mm *membershipManager) RemoveMember(ctx context.Context, replicaID string) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	m, found := mm.members.find(replicaID)
 	switch {
-	case !c.leadership.IsLeader():
+	case !mm.leadership.IsLeader():
 		return raftnode.ErrNotLeader
 	case !found:
 		return nil
 	}
 	if m.Voter {
-		if err := c.checkMajority(ctx, id); err != nil {
+		if err := mm.checkQuorumWithout(ctx, replicaID); err != nil {
 			return err
 		}
 	}
-	if id == c.members.self {
-		if err := c.leadership.transfer(ctx, ""); err != nil {
+	if replicaID == mm.members.selfID {
+		if err := mm.leadership.transferTo(ctx, ""); err != nil {
 			return err
 		}
 		return raftnode.ErrNotLeader
 	}
-	return c.change(ctx, "removed "+id, func(ctx context.Context) error { return c.node.RemoveMember(ctx, id) })
+	return mm.commitChange(ctx, "removed "+replicaID, func(ctx context.Context) error { return mm.node.RemoveMember(ctx, replicaID) })
 }
 
 // TransferLeadership hands leadership to the voter id, or with "" to the fittest.
-func (c *membership) TransferLeadership(ctx context.Context, id string) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	return c.leadership.transfer(ctx, id)
+func (mm *membershipManager) TransferLeadership(ctx context.Context, replicaID string) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	return mm.leadership.transferTo(ctx, replicaID)
 }
 
-// knowLimit is how long the voters may take to learn of the last change of members.
-const knowLimit = 5 * time.Second
+// membershipPropagationTimeout is how long the voters may take to learn of the last change of members.
+const membershipPropagationTimeout = 5 * time.Second
 
-// checkMajority returns an error if the cluster would have no leader without the voter
+// checkQuorumWithout returns an error if the cluster would have no leader without the voter
 // id. A majority of the other voters must run. They must also know the newest members,
 // because hashicorp/raft does not vote for a replica that it does not know as a voter.
-func (c *membership) checkMajority(ctx context.Context, id string) error {
-	left := slices.DeleteFunc(slices.Clone(c.members.Members()), func(m raftnode.Member) bool { return !m.Voter || m.ID == id })
-	if len(left) == 0 {
-		return status.Errorf(codes.FailedPrecondition, "coordinator %s is the only one that votes, and the cluster's state would go with it: add another one and wait until it votes, or stop the process if the cluster is to end", id)
+func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID string) error {
+	remaining := slices.DeleteFunc(slices.Clone(mm.members.Members()), func(m raftnode.Member) bool { return !m.Voter || m.ID == replicaID })
+	if len(remaining) == 0 {
+		return status.Errorf(codes.FailedPrecondition, "coordinator %s is the only one that votes, and the cluster's state would go with it: add another one and wait until it votes, or stop the process if the cluster is to end", replicaID)
 	}
-	ctx, cancel := context.WithTimeout(ctx, knowLimit)
+	ctx, cancel := context.WithTimeout(ctx, membershipPropagationTimeout)
 	defer cancel()
-	for need, missed := len(left)/2+1, false; ; {
+	for need, missed := len(remaining)/2+1, false; ; {
 		var silent, behind []string
-		for i, answer := range c.members.askAll(ctx, left, &api.HeldRequest{}) {
-			if answer == nil {
-				silent = append(silent, left[i].ID)
-			} else if !sameMembers(answer.Members, c.members.Members()) {
-				behind = append(behind, left[i].ID)
+		for i, resp := range mm.members.queryStatuses(ctx, remaining, &api.HeldRequest{}) {
+			if resp == nil {
+				silent = append(silent, remaining[i].ID)
+			} else if !sameMembers(resp.Members, mm.members.Members()) {
+				behind = append(behind, remaining[i].ID)
 			}
 		}
-		running := len(left) - len(silent)
+		running := len(remaining) - len(silent)
 		if running < need && missed { // a busy machine may miss one question
 			return status.Errorf(codes.FailedPrecondition, "without coordinator %s, %d of the %d voters left would be running and a majority is %d: start %s first, or remove what is down before what runs",
-				id, running, len(left), need, strings.Join(silent, ", "))
+				replicaID, running, len(remaining), need, strings.Join(silent, ", "))
 		}
 		if running-len(behind) >= need {
 			return nil
 		}
 		missed = running < need
 		if !sleep.For(ctx, 100*time.Millisecond) {
-			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", id, strings.Join(append(behind, silent...), ", "))
+			return status.Errorf(codes.FailedPrecondition, "without coordinator %s no leader could be elected: the log of %s does not have the last change of members yet; see that Raft's addresses reach each other, and ask again", replicaID, strings.Join(append(behind, silent...), ", "))
 		}
 	}
 }
@@ -131,49 +131,49 @@ func sameMembers(answer []*api.Member, members []raftnode.Member) bool {
 	return slices.EqualFunc(answer, members, func(a *api.Member, m raftnode.Member) bool { return a.Id == m.ID && a.Voter == m.Voter })
 }
 
-// change makes one change. It returns once that is committed and this replica's machines
+// commitChange makes one change. It returns once that is committed and this replica's machines
 // count by the new list. So their list is never two changes old, and the majorities of two
 // lists overlap.
-func (c *membership) change(ctx context.Context, what string, do func(context.Context) error) error {
-	err := do(ctx)
+func (mm *membershipManager) commitChange(ctx context.Context, description string, applyChange func(context.Context) error) error {
+	err := applyChange(ctx)
 	switch {
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return err
 	case err != nil:
 		return status.Errorf(codes.FailedPrecondition, "change the members of the cluster: %v: look at `coordinator cluster status`, start what is missing and ask again", err)
 	}
-	c.log.Info("members changed", zap.String("text", what))
-	return c.loop.call(ctx, c.refresh)
+	mm.log.Info("members changed", zap.String("text", description))
+	return mm.loop.call(ctx, mm.refreshMembers)
 }
 
-// correctOwnAddress writes this leader's addresses into the log if it has moved, or if an
+// updateOwnAddress writes this leader's addresses into the log if it has moved, or if an
 // earlier release wrote them.
-func (c *membership) correctOwnAddress(ctx context.Context) {
-	if _, is := c.members.find(c.members.self); is && !c.node.Alone() {
-		c.correctAddress(ctx, c.node.Self())
+func (mm *membershipManager) updateOwnAddress(ctx context.Context) {
+	if _, is := mm.members.find(mm.members.selfID); is && !mm.node.Alone() {
+		mm.updateMemberAddress(ctx, mm.node.Self())
 	}
 }
 
-// correctAddresses writes the addresses of members that have moved into the log, while
+// watchMovedMembers writes the addresses of members that have moved into the log, while
 // this replica leads. It returns when ctx ends.
-func (c *membership) correctAddresses(ctx context.Context) {
-	c.node.FollowMoved(ctx, func(now raftnode.Member) {
-		if c.leadership.IsLeader() {
-			c.correctAddress(ctx, now)
+func (mm *membershipManager) watchMovedMembers(ctx context.Context) {
+	mm.node.FollowMoved(ctx, func(now raftnode.Member) {
+		if mm.leadership.IsLeader() {
+			mm.updateMemberAddress(ctx, now)
 		}
 	})
 }
 
-func (c *membership) correctAddress(ctx context.Context, now raftnode.Member) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	for _, m := range c.node.Corrections(now) {
-		if !c.leadership.IsLeader() {
+func (mm *membershipManager) updateMemberAddress(ctx context.Context, moved raftnode.Member) {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	for _, m := range mm.node.Corrections(moved) {
+		if !mm.leadership.IsLeader() {
 			return
 		}
-		err := c.change(ctx, "moved "+m.ID, func(ctx context.Context) error { return c.node.PutMember(ctx, m) })
+		err := mm.commitChange(ctx, "moved "+m.ID, func(ctx context.Context) error { return mm.node.PutMember(ctx, m) })
 		if err != nil && ctx.Err() == nil {
-			c.log.Warn("the cluster's log keeps an earlier address of a coordinator", zap.String("peer", m.ID), zap.Error(err))
+			mm.log.Warn("the cluster's log keeps an earlier address of a coordinator", zap.String("peer", m.ID), zap.Error(err))
 		}
 	}
 }

@@ -2,35 +2,35 @@ package ps
 
 import "sync"
 
-// notifier tells waiting goroutines that something has changed, at most once a tick.
-type notifier struct {
-	unread bool // only the loop uses it
+// changeNotifier tells waiting goroutines that something has changed, at most once a tick.
+type changeNotifier struct {
+	changePending bool // only the loop uses it
 
-	mu   sync.Mutex
-	next chan struct{} // closed at the next notification
+	mu         sync.Mutex
+	nextChange chan struct{} // closed at the next notification
 }
 
-func newNotifier() *notifier { return &notifier{next: make(chan struct{})} }
+func newChangeNotifier() *changeNotifier { return &changeNotifier{nextChange: make(chan struct{})} }
 
 // Changed returns a channel that is closed at the next change of any job, worker or
 // member, or of the leadership.
-func (n *notifier) Changed() <-chan struct{} {
+func (n *changeNotifier) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.next
+	return n.nextChange
 }
 
-// note says that something has changed. It runs in the loop.
-func (n *notifier) note() { n.unread = true }
+// markChanged says that something has changed. It runs in the loop.
+func (n *changeNotifier) markChanged() { n.changePending = true }
 
-// pending reports whether a change waits for publish. It runs in the loop.
-func (n *notifier) pending() bool { return n.unread }
+// hasPendingChange reports whether a change waits for publish. It runs in the loop.
+func (n *changeNotifier) hasPendingChange() bool { return n.changePending }
 
-// publish wakes the waiting goroutines.
-func (n *notifier) publish() {
-	n.unread = false
+// wakeWaiters wakes the waiting goroutines.
+func (n *changeNotifier) wakeWaiters() {
+	n.changePending = false
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	close(n.next)
-	n.next = make(chan struct{})
+	close(n.nextChange)
+	n.nextChange = make(chan struct{})
 }

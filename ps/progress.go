@@ -12,97 +12,99 @@ import (
 	"convoy/ps/protocol"
 )
 
-// activity is what this replica knows of its jobs beyond the log.
-type activity struct {
-	jobs  map[string]*progress
-	waits map[string]string // why jobs get no workers
-	line  []string          // the jobs that get workers next
-	at    time.Time
+// progressSnapshot is what this replica knows of its jobs beyond the log.
+type progressSnapshot struct {
+	progressByJob    map[string]*jobProgress
+	waitReasonByJob  map[string]string // why jobs get no workers
+	nextQueuedJobIDs []string          // the jobs that get workers next
+	takenAt          time.Time
 }
 
-// stale reports whether a speed needs measuring again: a job that stands still reports no change.
-func (a *activity) stale() bool {
-	for _, p := range a.jobs {
+// isStale reports whether a speed needs measuring again: a job that stands still reports no change.
+func (a *progressSnapshot) isStale() bool {
+	for _, p := range a.progressByJob {
 		if p.imagesPerSecond > 0 {
-			return time.Since(a.at) > time.Second
+			return time.Since(a.takenAt) > time.Second
 		}
 	}
 	return false
 }
 
-// activity also sets the metrics of the jobs.
-func (j *jobs) activity() *activity {
-	a := &activity{jobs: map[string]*progress{}, waits: j.dispatcher.WaitReasons(), line: j.dispatcher.QueueFront(), at: time.Now()}
+// snapshotProgress also sets the metrics of the jobs.
+func (j *jobManager) snapshotProgress() *progressSnapshot {
+	a := &progressSnapshot{progressByJob: map[string]*jobProgress{}, waitReasonByJob: j.dispatcher.WaitReasons(), nextQueuedJobIDs: j.dispatcher.QueueFront(), takenAt: time.Now()}
 	planned, lag := 0, 0
-	for id, s := range j.shells {
-		p := s.progress()
-		a.jobs[id], p.waiting = p, cmp.Or(a.waits[id], p.waiting)
-		planned, lag = planned+p.workers, max(lag, p.step-int(s.record.Committed))
+	for jobID, d := range j.drivers {
+		p := d.currentProgress()
+		a.progressByJob[jobID], p.waitReason = p, cmp.Or(a.waitReasonByJob[jobID], p.waitReason)
+		planned, lag = planned+p.plannedWorkerCount, max(lag, p.step-int(d.record.Committed))
 	}
 	j.metrics.Planned.Set(float64(planned))
 	j.metrics.Lag.Set(float64(lag))
-	j.metrics.Active.Set(float64(len(j.shells)))
-	j.metrics.Queued.Set(float64(j.control.Queued()))
+	j.metrics.Active.Set(float64(len(j.drivers)))
+	j.metrics.Queued.Set(float64(j.control.QueueLen()))
 	return a
 }
 
-// progress is how far a job is on this replica. The log follows behind it.
-type progress struct {
-	step            int
-	figures         protocol.TrainingMetrics
-	workers         int    // in the plan
-	waiting         string // why there is no plan
-	sums, scaling   string // status texts, from Machine.ReductionSummary and Machine.ScalingSummary
-	measuresLinks   bool
-	imagesPerSecond float64
-	timing          *api.Timing
-	left            time.Duration
-	extraction      *api.Extraction
+// jobProgress is how far a job is on this replica. The log follows behind it.
+type jobProgress struct {
+	step                                     int
+	trainingMetrics                          protocol.TrainingMetrics
+	plannedWorkerCount                       int    // in the plan
+	waitReason                               string // why there is no plan
+	gradientReductionText, workerScalingText string // status texts, from Machine.ReductionSummary and Machine.ScalingSummary
+	bandwidthProbePending                    bool
+	imagesPerSecond                          float64
+	stepTiming                               *api.Timing
+	timeLeft                                 time.Duration
+	featureExtraction                        *api.Extraction
 }
 
-// progress returns how far the job is. It runs in the loop.
-func (s *jobShell) progress() *progress {
-	p := &progress{sums: s.machine.ReductionSummary(), scaling: s.machine.ScalingSummary(), measuresLinks: s.machine.MeasuresLinks(), timing: s.explain(), left: s.left}
-	if k := s.keeper(); k != nil {
-		p.step, p.figures = k.Step(), s.machine.TrainingMetrics()
-		p.imagesPerSecond = s.speed.add(time.Now(), imagesBefore(k.Job().Sequence, k.Step()))
+// currentProgress returns how far the job is. It runs in the loop.
+func (d *jobDriver) currentProgress() *jobProgress {
+	p := &jobProgress{gradientReductionText: d.machine.ReductionSummary(), workerScalingText: d.machine.ScalingSummary(), bandwidthProbePending: d.machine.MeasuresLinks(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
+	if ts := d.trainState(); ts != nil {
+		p.step, p.trainingMetrics = ts.Step(), d.machine.TrainingMetrics()
+		p.imagesPerSecond = d.throughput.observe(time.Now(), imagesBeforeStep(ts.Job().Sequence, ts.Step()))
 	}
-	if p.workers, p.waiting = s.machine.PlanStatus(); p.workers == 0 && p.waiting != "" {
-		p.waiting += s.fleet.unable()
+	p.plannedWorkerCount, p.waitReason = d.machine.PlanStatus()
+	if p.plannedWorkerCount == 0 && p.waitReason != "" {
+		p.waitReason += d.registry.describeProblemReports()
 	}
-	if p.extraction = s.machine.Extraction(); p.extraction == nil {
-		s.extracting = extracting{}
-	} else if s.pace != nil {
-		p.left = s.extracting.left(s.clock(), p.extraction, s.pace)
+	p.featureExtraction = d.machine.Extraction()
+	if p.featureExtraction == nil {
+		d.featureExtractionStart = featureExtractionStart{}
+	} else if d.timeLeftEstimator != nil {
+		p.timeLeft = d.featureExtractionStart.estimateTimeLeft(d.clock(), p.featureExtraction, d.timeLeftEstimator)
 	}
 	return p
 }
 
-// extracting is when an extraction was first seen with results, and how far it was.
-type extracting struct {
-	since time.Duration
-	first *api.Extraction
+// featureExtractionStart is when an extraction was first seen with results, and how far it was.
+type featureExtractionStart struct {
+	observedAt    time.Duration
+	firstProgress *api.Extraction
 }
 
-// left returns the job's time left, judged by the speed of its extraction.
-func (e *extracting) left(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
-	if e.first.GetDone() == 0 || x.Done < e.first.Done || x.Teacher != e.first.Teacher {
-		*e = extracting{now, x}
+// estimateTimeLeft returns the job's time left, judged by the speed of its extraction.
+func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
+	if e.firstProgress.GetDone() == 0 || x.Done < e.firstProgress.Done || x.Teacher != e.firstProgress.Teacher {
+		*e = featureExtractionStart{now, x}
 	}
-	return p.LeftDuring(x.Teacher, float64(e.first.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.since)
+	return p.LeftDuring(x.Teacher, float64(e.firstProgress.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.observedAt)
 }
 
-// pacedRows is how many of its last rows a job that continues learns its pace from.
-const pacedRows = 4096
+// maxLedgerRowsForTimeEstimate is how many of its last rows a job that continues learns its pace from.
+const maxLedgerRowsForTimeEstimate = 4096
 
-// paceAfter returns the pace of a job's committed steps.
-func (s *jobShell) paceAfter(record *api.JobRecord) *pace.Pace {
+// newTimeLeftEstimator returns the pace of a job's committed steps.
+func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
 	var costs []steptime.Cost
-	if s.cfg.Costs != nil {
-		costs = s.cfg.Costs(s.job.Recipe)
+	if d.cfg.Costs != nil {
+		costs = d.cfg.Costs(d.job.Recipe)
 	}
-	p := pace.New(s.job.Recipe, costs, s.cfg.OneJob)
-	for row, err := range s.ledgers.rows(record, record.Committed-min(record.Committed, pacedRows), false) {
+	p := pace.New(d.job.Recipe, costs, d.cfg.OneJob)
+	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
 		if err == nil { // the next steps give an estimate too
 			p.Add(row)
 		}
@@ -110,42 +112,43 @@ func (s *jobShell) paceAfter(record *api.JobRecord) *pace.Pace {
 	return p
 }
 
-// committed renews the estimate of a job's time left. It runs in the loop.
-func (j *jobs) committed(id string, rows []*api.LedgerRow) {
-	if s := j.shells[id]; s != nil && s.pace != nil {
+// updateTimeLeft renews the estimate of a job's time left. It runs in the loop.
+func (j *jobManager) updateTimeLeft(jobID string, rows []*api.LedgerRow) {
+	if d := j.drivers[jobID]; d != nil && d.timeLeftEstimator != nil {
 		for _, row := range rows {
-			s.pace.Add(row)
+			d.timeLeftEstimator.Add(row)
 		}
-		s.left = s.pace.Left()
+		d.timeLeft = d.timeLeftEstimator.Left()
 	}
 }
 
-const explainEvery = 500 * time.Millisecond
+const stepTimingRefreshInterval = 500 * time.Millisecond
 
-// explain returns where the time of the last steps went, or nil.
-func (s *jobShell) explain() *api.Timing {
-	if s.timing == nil || s.clock()-s.timedAt >= explainEvery {
-		if s.timing, s.timedAt = s.machine.Timing(), s.clock(); s.timing != nil {
-			if s.cfg.OneJob { // its workers are in this process
-				s.timing.LinkBytes = 0
+// stepTimeBreakdown returns where the time of the last steps went, or nil.
+func (d *jobDriver) stepTimeBreakdown() *api.Timing {
+	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
+		d.stepTiming, d.stepTimingUpdatedAt = d.machine.Timing(), d.clock()
+		if d.stepTiming != nil {
+			if d.cfg.OneJob { // its workers are in this process
+				d.stepTiming.LinkBytes = 0
 			}
-			bottleneck.Explain(s.timing, s.job.Recipe)
+			bottleneck.Explain(d.stepTiming, d.job.Recipe)
 		}
 	}
-	return s.timing
+	return d.stepTiming
 }
 
-func (p *progress) addTo(j *api.JobStatus) {
+func (p *jobProgress) applyToStatus(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
-	j.Reason, j.Workers, j.ImagesPerSecond = p.waiting, uint32(p.workers), p.imagesPerSecond
-	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.sums, p.scaling, p.extraction, p.measuresLinks
-	if p.waiting == "" {
-		j.Timing = p.timing
+	j.Reason, j.Workers, j.ImagesPerSecond = p.waitReason, uint32(p.plannedWorkerCount), p.imagesPerSecond
+	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.gradientReductionText, p.workerScalingText, p.featureExtraction, p.bandwidthProbePending
+	if p.waitReason == "" {
+		j.Timing = p.stepTiming
 	}
-	if p.waiting == "" && p.workers > 0 {
-		j.SecondsLeft = p.left.Seconds()
+	if p.waitReason == "" && p.plannedWorkerCount > 0 {
+		j.SecondsLeft = p.timeLeft.Seconds()
 	}
-	f := p.figures
+	f := p.trainingMetrics
 	if f.HasTrain {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss
 	}
@@ -158,39 +161,39 @@ func (p *progress) addTo(j *api.JobStatus) {
 	}
 }
 
-// speed measures throughput, in images per second, between the ends of the last steps.
-type speed struct{ marks []mark }
+// throughputMeter measures throughput, in images per second, between the ends of the last steps.
+type throughputMeter struct{ samples []throughputSample }
 
-type mark struct {
-	at     time.Time
-	images int
+type throughputSample struct {
+	takenAt     time.Time
+	totalImages int
 }
 
-const speedSpan = 3 * time.Second
+const throughputWindow = 3 * time.Second
 
-// add notes the images done by now and returns the speed. It is 0 once no step
-// has ended for speedSpan and for three times as long as usual.
-func (s *speed) add(now time.Time, images int) float64 {
-	if n := len(s.marks); n == 0 || images < s.marks[n-1].images {
-		s.marks = []mark{{now, images}}
-	} else if last := s.marks[n-1]; images > last.images && now.Sub(last.at) >= 100*time.Millisecond {
-		s.marks = append(s.marks, mark{now, images})
+// observe notes the images done by now and returns the speed. It is 0 once no step
+// has ended for throughputWindow and for three times as long as usual.
+func (s *throughputMeter) observe(now time.Time, images int) float64 {
+	if n := len(s.samples); n == 0 || images < s.samples[n-1].totalImages {
+		s.samples = []throughputSample{{now, images}}
+	} else if last := s.samples[n-1]; images > last.totalImages && now.Sub(last.takenAt) >= 100*time.Millisecond {
+		s.samples = append(s.samples, throughputSample{now, images})
 	}
-	for len(s.marks) > 2 && s.marks[len(s.marks)-1].at.Sub(s.marks[1].at) > speedSpan {
-		s.marks = s.marks[1:]
+	for len(s.samples) > 2 && s.samples[len(s.samples)-1].takenAt.Sub(s.samples[1].takenAt) > throughputWindow {
+		s.samples = s.samples[1:]
 	}
-	gaps := len(s.marks) - 1
-	first, last := s.marks[0], s.marks[gaps]
-	span := last.at.Sub(first.at)
-	if gaps == 0 || now.Sub(last.at) > max(speedSpan, 3*span/time.Duration(gaps)) {
+	gaps := len(s.samples) - 1
+	first, last := s.samples[0], s.samples[gaps]
+	span := last.takenAt.Sub(first.takenAt)
+	if gaps == 0 || now.Sub(last.takenAt) > max(throughputWindow, 3*span/time.Duration(gaps)) {
 		return 0
 	}
-	return float64(last.images-first.images) / span.Seconds()
+	return float64(last.totalImages-first.totalImages) / span.Seconds()
 }
 
-// imagesBefore is the number of training examples in the steps before t.
-func imagesBefore(s job.Sequence, t int) int {
-	t = min(t, s.ModelStep())
-	epoch := t / s.PerEpoch()
-	return epoch*s.Trained() + s.First(t%s.PerEpoch())
+// imagesBeforeStep is the number of training examples in the steps before t.
+func imagesBeforeStep(s job.Sequence, step int) int {
+	step = min(step, s.ModelStep())
+	epoch := step / s.PerEpoch()
+	return epoch*s.Trained() + s.First(step%s.PerEpoch())
 }

@@ -19,89 +19,93 @@ import (
 // completeness), and its receipts do not count. Once it has everything that a voter must
 // have, it is "ready". Then the leader gives it a vote, and it is a "voter".
 const (
-	stageJoining = "joining"
-	stageReady   = "ready"
-	stageVoter   = "voter"
+	memberStageJoining = "joining"
+	memberStageReady   = "ready"
+	memberStageVoter   = "voter"
 )
 
-const promoteEvery = 300 * time.Millisecond
+const promotionPollInterval = 300 * time.Millisecond
 
-// promotion is what the leader remembers of the replicas that join. The loop owns it.
-type promotion struct {
-	asking  bool
-	askedAt time.Time
-	index   uint64 // the last committed entry's index at askedAt
+// promotionPollState is what the leader remembers of the replicas that join. The loop owns it.
+type promotionPollState struct {
+	inFlight              bool
+	lastPollAt            time.Time
+	commitIndexAtLastPoll uint64 // the last committed entry's index at lastPollAt
 }
 
-// promote asks the joining replicas whether they are ready, and promotes the ready ones
+// pollJoiningReplicas asks the joining replicas whether they are ready, and promotes the ready ones
 // to voters. It runs in the loop, at each tick.
-func (c *membership) promote(jobs *jobs) {
-	p, now := &c.promotion, time.Now()
-	_, joining := c.members.byVote()
-	if !c.leadership.role.Leading || len(joining) == 0 || p.asking || now.Sub(p.askedAt) < promoteEvery || jobs.lacks() != "" {
+func (mm *membershipManager) pollJoiningReplicas(jobs *jobManager) {
+	p, now := &mm.promotionPoll, time.Now()
+	_, joining := mm.members.votersAndJoining()
+	if !mm.leadership.role.Leading || len(joining) == 0 {
 		return
 	}
-	want := protocol.PromotionTarget{AppliedIndex: p.index, Steps: jobs.held()}
-	p.askedAt, p.index = now, c.node.Committed()
-	if want.AppliedIndex == 0 {
+	pollDue := !p.inFlight && now.Sub(p.lastPollAt) >= promotionPollInterval
+	if !pollDue || jobs.describeMissingTrainState() != "" {
+		return
+	}
+	target := protocol.PromotionTarget{AppliedIndex: p.commitIndexAtLastPoll, Steps: jobs.trainStateStepsByJob()}
+	p.lastPollAt, p.commitIndexAtLastPoll = now, mm.node.Committed()
+	if target.AppliedIndex == 0 {
 		return // the next time it is known which entries they must have applied
 	}
-	p.asking = true
-	c.loop.task(func(ctx context.Context) {
-		c.promoteReady(ctx, want)
-		c.loop.post(func() { p.asking = false })
+	p.inFlight = true
+	mm.loop.goTask(func(ctx context.Context) {
+		mm.promoteCaughtUpReplicas(ctx, target)
+		mm.loop.post(func() { p.inFlight = false })
 	})
 }
 
-func (c *membership) promoteReady(ctx context.Context, want protocol.PromotionTarget) {
-	joining := slices.DeleteFunc(c.members.others(), func(m raftnode.Member) bool { return m.Voter })
-	for i, answer := range c.members.askAll(ctx, joining, &api.HeldRequest{Complete: true}) {
-		if !want.ReachedBy(answer) || answer.LogVersion < control.Version {
+func (mm *membershipManager) promoteCaughtUpReplicas(ctx context.Context, target protocol.PromotionTarget) {
+	joining := slices.DeleteFunc(mm.members.others(), func(m raftnode.Member) bool { return m.Voter })
+	for i, resp := range mm.members.queryStatuses(ctx, joining, &api.HeldRequest{Complete: true}) {
+		if !target.ReachedBy(resp) || resp.LogVersion < control.Version {
 			continue
 		}
-		if err := c.giveVote(ctx, joining[i]); err != nil {
-			c.log.Warn("a replica that is ready did not get its vote, trying again", zap.String("peer", joining[i].ID), zap.Error(err))
+		if err := mm.promoteToVoter(ctx, joining[i]); err != nil {
+			mm.log.Warn("a replica that is ready did not get its vote, trying again", zap.String("peer", joining[i].ID), zap.Error(err))
 		}
 	}
 }
 
-func (c *membership) giveVote(ctx context.Context, m raftnode.Member) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	if now, is := c.members.find(m.ID); !is || now != m || !c.leadership.IsLeader() {
+func (mm *membershipManager) promoteToVoter(ctx context.Context, m raftnode.Member) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	if now, is := mm.members.find(m.ID); !is || now != m || !mm.leadership.IsLeader() {
 		return nil
 	}
 	m.Voter = true
-	return c.change(ctx, m.ID+" votes", func(ctx context.Context) error { return c.node.PutMember(ctx, m) })
+	return mm.commitChange(ctx, m.ID+" votes", func(ctx context.Context) error { return mm.node.PutMember(ctx, m) })
 }
 
-// demoteForgetful takes the vote from voters that have lost their log, while this replica leads.
+// demoteVotersWithoutLog takes the vote from voters that have lost their log, while this replica leads.
 // They wait for that (see protocol.Bootstrap), and then join. It returns when ctx ends.
-func (c *membership) demoteForgetful(ctx context.Context) {
+func (mm *membershipManager) demoteVotersWithoutLog(ctx context.Context) {
 	for coalesce.Sleep(ctx, coalesce.Period) {
-		if !c.leadership.IsLeader() || c.node.Resting() { // such a voter refuses Raft's calls, which ends a rest
+		if !mm.leadership.IsLeader() || mm.node.Resting() { // such a voter refuses Raft's calls, which ends a rest
 			continue
 		}
-		voters := c.members.otherVoters()
-		for i, answer := range c.members.askAll(ctx, voters, &api.HeldRequest{}) {
-			if !protocol.MayHaveLostLog(answer) || answer.Replica != voters[i].ID {
+		voters := mm.members.otherVoters()
+		for i, resp := range mm.members.queryStatuses(ctx, voters, &api.HeldRequest{}) {
+			if !protocol.MayHaveLostLog(resp) || resp.Replica != voters[i].ID {
 				continue
 			}
-			if err := c.takeVote(ctx, voters[i]); err != nil && ctx.Err() == nil {
-				c.log.Warn("a replica that has lost its log keeps its place, trying again", zap.String("peer", voters[i].ID), zap.Error(err))
+			if err := mm.demoteVoter(ctx, voters[i]); err != nil && ctx.Err() == nil {
+				mm.log.Warn("a replica that has lost its log keeps its place, trying again", zap.String("peer", voters[i].ID), zap.Error(err))
 			}
 		}
 	}
 }
 
-func (c *membership) takeVote(ctx context.Context, m raftnode.Member) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	if now, is := c.members.find(m.ID); !is || now != m || !c.leadership.IsLeader() {
+func (mm *membershipManager) demoteVoter(ctx context.Context, m raftnode.Member) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	if now, is := mm.members.find(m.ID); !is || now != m || !mm.leadership.IsLeader() {
 		return nil
 	}
-	if err := c.checkMajority(ctx, m.ID); err != nil {
+	if err := mm.checkQuorumWithout(ctx, m.ID); err != nil {
 		return err
 	}
-	return c.change(ctx, m.ID+" has lost its log, and joins again", func(ctx context.Context) error { return c.node.TakeVote(ctx, m.ID) })
+	return mm.commitChange(ctx, m.ID+" has lost its log, and joins again", func(ctx context.Context) error { return mm.node.TakeVote(ctx, m.ID) })
 }

@@ -15,40 +15,40 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// readiness says whether this replica could stand in for one that stops: it knows a leader, votes,
+// readinessProbe says whether this replica could stand in for one that stops: it knows a leader, votes,
 // and has caught up with the log and the running jobs' states. It catches up once, and again after
 // a time without leader or vote, so steps and new jobs change nothing. It compares itself only with
 // other replicas, and needs no worker.
-type readiness struct {
-	loop       *loop
-	node       *raftnode.Node
-	members    *members
-	leadership *leadership
-	notifier   *notifier
-	jobs       *jobs
-	arrival    *arrival
+type readinessProbe struct {
+	loop         *eventLoop
+	node         *raftnode.Node
+	members      *memberList
+	leadership   *leadership
+	notifier     *changeNotifier
+	jobs         *jobManager
+	bootstrapper *bootstrapper
 
-	behind atomic.Pointer[string] // what it still has to catch up with, "" for nothing; nil before it has looked
+	lagReason atomic.Pointer[string] // what it still has to catch up with, "" for nothing; nil before it has looked
 }
 
-const catchUpEvery = 100 * time.Millisecond
+const catchUpPollInterval = 100 * time.Millisecond
 
 // Unready says why this replica is not ready, "" if it is.
-func (r *readiness) Unready() string {
-	if why := r.outside(); why != "" {
+func (r *readinessProbe) Unready() string {
+	if why := r.notVotingReason(); why != "" {
 		return why
 	}
-	if behind := r.behind.Load(); behind != nil {
+	if behind := r.lagReason.Load(); behind != nil {
 		return *behind
 	}
 	return "has not compared its states with the others' yet"
 }
 
-// outside says why this replica takes no part in decisions, "" if it does.
-func (r *readiness) outside() string {
+// notVotingReason says why this replica takes no part in decisions, "" if it does.
+func (r *readinessProbe) notVotingReason() string {
 	leader, _, _ := r.leadership.Leader()
-	self, _ := r.members.find(r.members.self)
-	switch waits := r.arrival.problem(); {
+	self, _ := r.members.find(r.members.selfID)
+	switch waits := r.bootstrapper.describeWaitReason(); {
 	case leader == "" && waits != "":
 		return "knows no leader; it " + waits
 	case leader == "":
@@ -62,13 +62,13 @@ func (r *readiness) outside() string {
 }
 
 // run returns when ctx ends.
-func (r *readiness) run(ctx context.Context) {
+func (r *readinessProbe) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := r.notifier.Changed()
-		if r.outside() != "" {
-			r.behind.Store(nil)
+		if r.notVotingReason() != "" {
+			r.lagReason.Store(nil)
 		} else if r.Unready() != "" {
-			r.catchUp(ctx)
+			r.checkCaughtUp(ctx)
 			continue
 		}
 		select {
@@ -78,56 +78,56 @@ func (r *readiness) run(ctx context.Context) {
 	}
 }
 
-// catchUp compares this replica with what the others held a moment ago.
-func (r *readiness) catchUp(ctx context.Context) {
-	want, answered := r.target(ctx)
+// checkCaughtUp compares this replica with what the others held a moment ago.
+func (r *readinessProbe) checkCaughtUp(ctx context.Context) {
+	target, answered := r.fetchCatchUpTarget(ctx)
 	for range 2 {
 		if !answered {
-			r.behind.Store(new("gets no answer from the leader"))
-		} else if r.loop.call(ctx, func() { r.compare(want) }) == nil && r.Unready() == "" {
+			r.lagReason.Store(new("gets no answer from the leader"))
+		} else if r.loop.call(ctx, func() { r.updateLagReason(target) }) == nil && r.Unready() == "" {
 			return
 		}
-		sleep.For(ctx, catchUpEvery)
+		sleep.For(ctx, catchUpPollInterval)
 	}
 }
 
-// target returns what the leader has. A leader takes the newest states of the other voters.
-func (r *readiness) target(ctx context.Context) (want protocol.PromotionTarget, answered bool) {
+// fetchCatchUpTarget returns what the leader has. A leader takes the newest states of the other voters.
+func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protocol.PromotionTarget, answered bool) {
 	leader, _, _ := r.leadership.Leader()
-	asked, answered := r.members.otherVoters(), leader == r.members.self
+	asked, answered := r.members.otherVoters(), leader == r.members.selfID
 	if !answered {
 		asked = slices.DeleteFunc(asked, func(m raftnode.Member) bool { return m.ID != leader })
 	}
-	want.Steps = map[string]uint64{}
-	job := oldestActive(r.jobs.control) // the release that runs one job names no others
-	for _, h := range r.members.askAll(ctx, asked, &api.HeldRequest{Job: job, Complete: true}) {
-		answered, want.AppliedIndex = answered || h != nil, max(want.AppliedIndex, h.GetApplied())
+	target.Steps = map[string]uint64{}
+	jobID := oldestActiveJobID(r.jobs.control) // the release that runs one job names no others
+	for _, h := range r.members.queryStatuses(ctx, asked, &api.HeldRequest{Job: jobID, Complete: true}) {
+		answered, target.AppliedIndex = answered || h != nil, max(target.AppliedIndex, h.GetApplied())
 		if h.GetReady() {
-			want.Steps[job] = max(want.Steps[job], h.Step)
+			target.Steps[jobID] = max(target.Steps[jobID], h.Step)
 		}
 		for id, step := range h.GetSteps() {
-			want.Steps[id] = max(want.Steps[id], step)
+			target.Steps[id] = max(target.Steps[id], step)
 		}
 	}
-	return want, answered
+	return target, answered
 }
 
-// compare runs in the loop.
-func (r *readiness) compare(want protocol.PromotionTarget) {
-	held, needed, behind := r.jobs.held(), slices.Sorted(maps.Keys(want.Steps)), ""
+// updateLagReason runs in the loop.
+func (r *readinessProbe) updateLagReason(target protocol.PromotionTarget) {
+	held, needed, behind := r.jobs.trainStateStepsByJob(), slices.Sorted(maps.Keys(target.Steps)), ""
 	for _, record := range r.jobs.control.Active() { // also if no other replica has a state yet
 		needed = append(needed, record.Submit.Job)
 	}
 	for _, id := range needed {
-		if !want.JobCaughtUp(held, id) {
-			behind = cmp.Or(r.jobs.problem(), fmt.Sprintf("does not hold the state of job %s yet", id))
+		if !target.JobCaughtUp(held, id) {
+			behind = cmp.Or(r.jobs.describeOutOfMemoryJob(), fmt.Sprintf("does not hold the state of job %s yet", id))
 		}
 	}
-	if r.node.Applied() < want.AppliedIndex || r.jobs.replays(r.jobs.applied) {
+	if r.node.Applied() < target.AppliedIndex || r.jobs.isReplayingLog(r.jobs.appliedIndex) {
 		behind = "has not applied " + raftnode.LacksLog + " yet"
 	}
-	r.behind.Store(&behind)
+	r.lagReason.Store(&behind)
 	if behind == "" {
-		r.notifier.note()
+		r.notifier.markChanged()
 	}
 }

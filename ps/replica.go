@@ -80,33 +80,33 @@ var ErrKilled = errors.New("killed")
 // Replica is one member of the parameter server. Its parts own their state and offer their
 // exported methods through it.
 type Replica struct {
-	*members
+	*memberList
 	*leadership
-	*membership
-	*notifier
-	*checkpoints
-	*clusterStatus
-	*service
-	*readiness
+	*membershipManager
+	*changeNotifier
+	*checkpointStore
+	*statusReporter
+	*replicaService
+	*readinessProbe
 
-	cfg          Config
-	loop         *loop
-	node         *raftnode.Node
-	control      *control.FSM
-	identity     identityFile
-	ledgers      *ledgers
-	journal      *journal
-	completeness *completeness
-	arrival      *arrival
-	neighbours   *neighbours
-	unchecked    unchecked
-	folders      *folders
-	mesh         *mesh.Mesh
-	messenger    *messenger
-	fleet        *fleet
-	jobs         *jobs
-	removed      chan error // why the cluster continues without this replica
-	broken       chan error // the first error of the disk, which ends the replica
+	cfg           Config
+	loop          *eventLoop
+	node          *raftnode.Node
+	control       *control.FSM
+	identity      identityFile
+	ledgers       *ledgerStore
+	jobLog        *jobEventLog
+	antiEntropy   *antiEntropy
+	bootstrapper  *bootstrapper
+	peerMonitor   *peerMonitor
+	dirtyJobs     dirtyJobSet
+	folderCleaner *folderCleaner
+	workerMesh    *mesh.Mesh
+	messenger     *messenger
+	registry      *workerRegistry
+	jobs          *jobManager
+	removalErrs   chan error // why the cluster continues without this replica
+	fatalErrs     chan error // the first error of the disk, which ends the replica
 }
 
 // Open starts the replica's Raft node. After it succeeds, call Run.
@@ -114,7 +114,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err := os.MkdirAll(filepath.Join(cfg.Dir, rundir.Jobs), 0o755); err != nil {
 		return nil, fmt.Errorf("data folder: %w; give a folder that this user may write", err)
 	}
-	if err := removeTemporaryIn(cfg.Dir); err != nil {
+	if err := removeTemporaryFilesIn(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("remove what a crash left behind: %w; give a folder that this user may write", err)
 	}
 	if cfg.Metrics == nil {
@@ -124,100 +124,102 @@ func Open(cfg Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Raft.Belongs = len(cfg.Join) > 0 || cfg.Raft.Seed == nil && !cfg.OneJob && (identity.UID != "" || hasJobs(cfg.Dir))
+	startsOwnCluster := cfg.Raft.Seed != nil || cfg.OneJob
+	folderWasUsed := identity.UID != "" || hasJobFolders(cfg.Dir)
+	cfg.Raft.Belongs = len(cfg.Join) > 0 || !startsOwnCluster && folderWasUsed
 	r := &Replica{
-		cfg: cfg, loop: newLoop(), notifier: newNotifier(), identity: identityFile{dir: cfg.Dir, outranks: !cfg.OneJob || len(cfg.Join) > 0},
-		removed: make(chan error, 2), broken: make(chan error, 1),
+		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dir: cfg.Dir, overridesUIDInRaftLog: !cfg.OneJob || len(cfg.Join) > 0},
+		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
 	}
-	r.identity.known.Store(&identity)
-	r.mesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.Cluster, cfg.ID), Receive: r.receive, Keys: cfg.Raft.Keys, Log: cfg.Log})
+	r.identity.current.Store(&identity)
+	r.workerMesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.Cluster, cfg.ID), Receive: r.handleMessage, Keys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Transport, &cfg.Metrics.Process, r.mesh)
-	r.members = &members{self: cfg.ID, uid: r.UID, dial: cfg.Dial}
-	r.members.list.Store(&[]raftnode.Member{})
-	r.ledgers = newLedgers(r.loop.ctx, cfg.Dir, r.members, r.fail, cfg.Metrics, cfg.Log)
-	r.control = control.New(r.applied, r.ledgers.settle)
+	bus.Show(cfg.Transport, &cfg.Metrics.Process, r.workerMesh)
+	r.memberList = &memberList{selfID: cfg.ID, clusterUID: r.UID, dial: cfg.Dial}
+	r.memberList.cachedMembers.Store(&[]raftnode.Member{})
+	r.ledgers = newLedgerStore(r.loop.ctx, cfg.Dir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
+	r.control = control.New(r.handleAppliedEntry, r.ledgers.syncAll)
 	r.ledgers.control = r.control
-	r.folders = &folders{dir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
+	r.folderCleaner = &folderCleaner{dir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
 	r.node, err = raftnode.Open(cfg.Raft, raftnode.Host{
-		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.UID, Identify: r.members.identify,
+		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.UID, Identify: r.memberList.identifyPeer,
 	})
 	if err != nil {
-		return nil, errors.Join(err, r.ledgers.close(), r.mesh.Close())
+		return nil, errors.Join(err, r.ledgers.close(), r.workerMesh.Close())
 	}
-	if err := r.ledgers.do(r.folders.removeTemporary); err != nil {
+	if err := r.ledgers.enqueueAndWait(r.folderCleaner.removeTemporaryFiles); err != nil {
 		cfg.Log.Warn("temporary files not removed", zap.Error(err))
 	}
-	r.members.node = r.node
-	r.members.refresh()
-	r.assemble()
+	r.memberList.node = r.node
+	r.memberList.refresh()
+	r.createComponents()
 	return r, nil
 }
 
-// assemble makes the parts that need the Raft node.
-func (r *Replica) assemble() {
+// createComponents makes the parts that need the Raft node.
+func (r *Replica) createComponents() {
 	started := time.Now()
 	clock := func() time.Duration { return time.Since(started) }
 	cfg := r.cfg
 	r.leadership = &leadership{
-		loop: r.loop, node: r.node, members: r.members, notifier: r.notifier, control: r.control, nats: cfg.Transport.Connected, metrics: cfg.Metrics, log: cfg.Log,
+		loop: r.loop, node: r.node, members: r.memberList, notifier: r.changeNotifier, control: r.control, isNATSConnected: cfg.Transport.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
-	r.leadership.known.Store(&raftnode.Role{})
-	r.membership = &membership{
-		loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, refresh: r.refreshMembers, log: cfg.Log,
+	r.leadership.atomicRole.Store(&raftnode.Role{})
+	r.membershipManager = &membershipManager{
+		loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, refreshMembers: r.refreshMembers, log: cfg.Log,
 	}
 	r.messenger = &messenger{
-		replica: cfg.ID, cluster: cfg.Cluster, carrier: cfg.Transport, mesh: r.mesh, uid: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
-		peers: map[string][]mesh.Peer{},
+		replicaID: cfg.ID, clusterName: cfg.Cluster, transport: cfg.Transport, workerMesh: r.workerMesh, clusterUID: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
+		directPeersByJob: map[string][]mesh.Peer{},
 	}
-	r.fleet = newFleet(clock, r.notifier, cfg.Log)
-	r.journal = &journal{dir: cfg.Dir, replica: cfg.ID, later: r.ledgers.later, deleted: r.control.Deleted, log: cfg.Log}
-	r.checkpoints = &checkpoints{
-		dir: cfg.Dir, control: r.control, members: r.members, journal: r.journal, metrics: cfg.Metrics, log: cfg.Log,
-		folders: r.folders, damaged: r.unchecked.damaged, waits: !cfg.OneJob,
+	r.registry = newWorkerRegistry(clock, r.changeNotifier, cfg.Log)
+	r.jobLog = &jobEventLog{dir: cfg.Dir, replicaID: cfg.ID, enqueueWrite: r.ledgers.enqueue, isJobDeleted: r.control.Deleted, log: cfg.Log}
+	r.checkpointStore = &checkpointStore{
+		dir: cfg.Dir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
+		folderCleaner: r.folderCleaner, onDamagedFile: r.dirtyJobs.markDamaged, waitsForDiskSpace: !cfg.OneJob,
 	}
-	r.completeness = &completeness{
-		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpoints, unchecked: &r.unchecked,
-		identify: r.writeIdentity, more: cfg.Lacks, log: cfg.Log,
+	r.antiEntropy = &antiEntropy{
+		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpointStore, dirtyJobs: &r.dirtyJobs,
+		writeIdentityFile: r.writeIdentityFile, describeMissingDatasets: cfg.Lacks, log: cfg.Log,
 	}
-	r.jobs = newJobs(shellConfig{
-		cfg: cfg, loop: r.loop, clock: clock, members: r.members, messenger: r.messenger, receive: r.receive,
-		propose: r.leadership.Propose, fleet: r.fleet, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal,
-		notifier: r.notifier, failed: r.fail, metrics: cfg.Metrics, log: cfg.Log,
+	r.jobs = newJobManager(driverConfig{
+		cfg: cfg, loop: r.loop, clock: clock, members: r.memberList, messenger: r.messenger, handleMessage: r.handleMessage,
+		propose: r.leadership.Propose, registry: r.registry, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog,
+		notifier: r.changeNotifier, failReplica: r.fail, metrics: cfg.Metrics, log: cfg.Log,
 	}, r.control, r.leadership, r.node.Replays)
-	r.neighbours = newNeighbours(cfg, r.node, r.members, r.leadership)
-	r.clusterStatus = &clusterStatus{
-		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, fleet: r.fleet, jobs: r.jobs,
-		neighbours: r.neighbours, names: &classNames{dir: filepath.Join(cfg.Dir, rundir.Data)},
+	r.peerMonitor = newPeerMonitor(cfg, r.node, r.memberList, r.leadership)
+	r.statusReporter = &statusReporter{
+		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, registry: r.registry, jobs: r.jobs,
+		peerMonitor: r.peerMonitor, classNames: &classNameCache{dataStoreDir: filepath.Join(cfg.Dir, rundir.Data)},
 	}
-	r.clusterStatus.activity.Store(&activity{})
-	r.arrival = &arrival{
-		cfg: cfg, node: r.node, members: r.members, identity: &r.identity,
-		rule: protocol.Bootstrap{
+	r.statusReporter.latestProgress.Store(&progressSnapshot{})
+	r.bootstrapper = &bootstrapper{
+		cfg: cfg, node: r.node, members: r.memberList, identity: &r.identity,
+		policy: protocol.Bootstrap{
 			Self: cfg.ID, Addresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
 			ClusterUID: r.UID(), Restored: cfg.Raft.Seed != nil,
 		},
 	}
-	r.readiness = &readiness{loop: r.loop, node: r.node, members: r.members, leadership: r.leadership, notifier: r.notifier, jobs: r.jobs, arrival: r.arrival}
-	r.service = &service{
-		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.members, leadership: r.leadership, messenger: r.messenger,
-		fleet: r.fleet, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpoints, journal: r.journal, completeness: r.completeness,
-		arrival: r.arrival, readiness: r.readiness, neighbours: r.neighbours,
-		sending: newSending(cfg.Memory),
+	r.readinessProbe = &readinessProbe{loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, notifier: r.changeNotifier, jobs: r.jobs, bootstrapper: r.bootstrapper}
+	r.replicaService = &replicaService{
+		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, messenger: r.messenger,
+		registry: r.registry, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog, antiEntropy: r.antiEntropy,
+		bootstrapper: r.bootstrapper, readiness: r.readinessProbe, peerMonitor: r.peerMonitor,
+		snapshotLimiter: newSnapshotLimiter(cfg.Memory),
 	}
-	r.members.held = r.service.Held
-	cfg.Metrics.Cluster(r.clusterStatus.scrape)
+	r.memberList.queryLocalStatus = r.replicaService.Held
+	cfg.Metrics.Cluster(r.statusReporter.scrapeMetrics)
 }
 
 // UID identifies the cluster, "" while it has no identity. The data folder knows it before
 // a leader has said what is committed.
-func (r *Replica) UID() string { return r.identity.uid(r.control.UID()) }
+func (r *Replica) UID() string { return r.identity.clusterUID(r.control.UID()) }
 
-// writeIdentity writes down whose data folder this is, once the cluster has an identity.
+// writeIdentityFile writes down whose data folder this is, once the cluster has an identity.
 // No other replica can join one without Raft's address, so its folder need not name the cluster.
-func (r *Replica) writeIdentity() error {
+func (r *Replica) writeIdentityFile() error {
 	if r.node.Alone() {
 		return nil
 	}
@@ -228,7 +230,7 @@ func (r *Replica) writeIdentity() error {
 // an fsync that failed, the content of the disk is unknown until the next start reads it.
 func (r *Replica) fail(err error) {
 	select {
-	case r.broken <- err:
+	case r.fatalErrs <- err:
 	default: // it ends already
 	}
 }
@@ -238,20 +240,20 @@ func (r *Replica) fail(err error) {
 // the context's cause is ErrKilled.
 func (r *Replica) Run(ctx context.Context) error {
 	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Transport, r.cfg.ChunkFloats)
-	unsubscribe, err := r.messenger.subscribe(r.receive)
-	var broken error
+	unsubscribe, err := r.messenger.subscribe(r.handleMessage)
+	var fatalErr error
 	if err == nil {
-		broken, err = r.takePart(ctx)
+		fatalErr, err = r.runUntilStopped(ctx)
 	} else {
-		close(r.loop.ended)
+		close(r.loop.done)
 	}
 	unsubscribe()
-	r.loop.stop(context.Cause(ctx))
-	err = errors.Join(err, r.mesh.Close(), r.node.Close())
+	r.loop.cancelTasks(context.Cause(ctx))
+	err = errors.Join(err, r.workerMesh.Close(), r.node.Close())
 	r.loop.tasks.Wait()
 	err = errors.Join(err, r.ledgers.close())
-	if broken != nil {
-		err = broken // the other errors follow from it
+	if fatalErr != nil {
+		err = fatalErr // the other errors follow from it
 	}
 	if err != nil {
 		return fmt.Errorf("replica %s: %w", r.cfg.ID, err)
@@ -259,48 +261,51 @@ func (r *Replica) Run(ctx context.Context) error {
 	return nil
 }
 
-// watchForRemoval runs a task whose error ends this replica as a removal does.
-func (r *Replica) watchForRemoval(watch func(context.Context) error) {
-	r.loop.task(func(ctx context.Context) {
+// startRemovalWatcher runs a task whose error ends this replica as a removal does.
+func (r *Replica) startRemovalWatcher(watch func(context.Context) error) {
+	r.loop.goTask(func(ctx context.Context) {
 		if err := watch(ctx); err != nil {
-			r.removed <- err
+			r.removalErrs <- err
 		}
 	})
 }
 
-// takePart runs the loop and what feeds it. broken is an error of the disk.
-func (r *Replica) takePart(ctx context.Context) (broken, err error) {
+// runUntilStopped runs the loop and what feeds it. broken is an error of the disk.
+func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 	var group errgroup.Group
 	loopCtx, stopLoop := context.WithCancel(context.Background())
-	r.jobs.follow()
-	group.Go(func() error { r.loop.run(loopCtx, r.tick, r.notifier.pending, r.jobs.stopAll); return nil })
-	group.Go(func() error { r.followRaft(loopCtx); return nil })
-	watch := &removalWatch{members: r.members, leader: r.leadership.Leader, joins: len(r.cfg.Join) > 0}
-	r.watchForRemoval(watch.run)
+	r.jobs.reconcileDrivers()
+	group.Go(func() error {
+		r.loop.run(loopCtx, r.tick, r.changeNotifier.hasPendingChange, r.jobs.stopAllDrivers)
+		return nil
+	})
+	group.Go(func() error { r.watchRaft(loopCtx); return nil })
+	watch := &removalWatcher{members: r.memberList, currentLeader: r.leadership.Leader, startedWithJoin: len(r.cfg.Join) > 0}
+	r.startRemovalWatcher(watch.run)
 	if !r.cfg.OneJob && !r.node.Alone() {
-		r.watchForRemoval(r.neighbours.run)
+		r.startRemovalWatcher(r.peerMonitor.run)
 	}
-	r.loop.task(func(ctx context.Context) {
-		if err := r.arrival.run(ctx); err != nil {
+	r.loop.goTask(func(ctx context.Context) {
+		if err := r.bootstrapper.run(ctx); err != nil {
 			r.fail(err)
 		}
 	})
-	r.loop.task(r.readiness.run)
-	r.loop.task(r.membership.demoteForgetful)
-	r.loop.task(r.completeness.run)
-	r.loop.task(r.folders.run)
-	r.loop.task(r.node.PaceSnapshots)
-	r.loop.task(r.membership.correctAddresses)
+	r.loop.goTask(r.readinessProbe.run)
+	r.loop.goTask(r.membershipManager.demoteVotersWithoutLog)
+	r.loop.goTask(r.antiEntropy.run)
+	r.loop.goTask(r.folderCleaner.run)
+	r.loop.goTask(r.node.PaceSnapshots)
+	r.loop.goTask(r.membershipManager.watchMovedMembers)
 	select {
 	case <-ctx.Done():
 		if !errors.Is(context.Cause(ctx), ErrKilled) {
-			r.leadership.handOver()
+			r.leadership.transferToAnyVoter()
 		}
-	case broken = <-r.broken:
-		r.cfg.Log.Error("this replica stops, the others go on", zap.Error(broken))
-		r.leadership.handOver()
-	case err = <-r.removed:
+	case fatalErr = <-r.fatalErrs:
+		r.cfg.Log.Error("this replica stops, the others go on", zap.Error(fatalErr))
+		r.leadership.transferToAnyVoter()
+	case err = <-r.removalErrs:
 	}
 	stopLoop()
-	return broken, errors.Join(err, group.Wait())
+	return fatalErr, errors.Join(err, group.Wait())
 }

@@ -13,29 +13,29 @@ import (
 // The jobs with series of their own. Failed jobs have separate places, so that no number of other
 // jobs hides a failure. The log has the ends, so a new leader shows them too.
 const (
-	maxActiveSeries = 250
-	maxOtherSeries  = 50 // each of waiting, failed, and otherwise ended jobs
-	endedSeriesFor  = time.Hour
+	maxActiveJobsInMetrics   = 250
+	maxInactiveJobsInMetrics = 50 // each of waiting, failed, and otherwise ended jobs
+	endedJobMetricsTTL       = time.Hour
 )
 
-// scrape returns the cluster's metrics, nil unless this replica leads. It asks no other process,
+// scrapeMetrics returns the cluster's metrics, nil unless this replica leads. It asks no other process,
 // and the loop only looks at the workers.
-func (s *clusterStatus) scrape() *metrics.Cluster {
+func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
 	var workers metrics.Workers
 	computing := map[string]bool{}
-	look := func() {
-		workers = s.fleet.count(s.jobs.dispatcher.JobOf)
-		for id, shell := range s.jobs.shells {
-			computing[id] = shell.machine.RoundInProgress()
+	readWorkers := func() {
+		workers = s.registry.countByState(s.jobs.dispatcher.JobOf)
+		for id, d := range s.jobs.drivers {
+			computing[id] = d.machine.RoundInProgress()
 		}
 	}
-	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, look) != nil {
+	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, readWorkers) != nil {
 		return nil
 	}
-	voters, _ := s.members.byVote()
+	voters, _ := s.members.votersAndJoining()
 	reports := s.control.Reports()
-	shown, phases := withSeries(s.control.Jobs(), time.Now())
-	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.On, Unreported: reports.Pending}
+	shown, phases := selectJobsForMetrics(s.control.Jobs(), time.Now())
+	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.On, Unreported: reports.PendingCalls}
 	for _, r := range shown {
 		j := s.StatusOf(r)
 		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.Displaced(j.Reason), InRound: computing[j.Job]})
@@ -43,13 +43,14 @@ func (s *clusterStatus) scrape() *metrics.Cluster {
 	return c
 }
 
-// withSeries chooses the jobs with series of their own, and counts all.
-func withSeries(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, phases map[api.Phase]int) {
+// selectJobsForMetrics chooses the jobs with series of their own, and counts all.
+func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, phases map[api.Phase]int) {
 	var active, waiting, failed, ended []*api.JobRecord
 	phases = map[api.Phase]int{}
-	since := now.Add(-endedSeriesFor).UnixNano()
+	since := now.Add(-endedJobMetricsTTL).UnixNano()
 	for _, r := range all {
-		switch phases[r.Phase]++; {
+		phases[r.Phase]++
+		switch {
 		case r.Active:
 			active = append(active, r)
 		case !r.Phase.Ended():
@@ -61,20 +62,20 @@ func withSeries(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, ph
 			ended = append(ended, r)
 		}
 	}
-	shown = active[:min(len(active), maxActiveSeries)]
+	shown = active[:min(len(active), maxActiveJobsInMetrics)]
 	for _, group := range [][]*api.JobRecord{waiting, failed, ended} {
 		slices.SortFunc(group, func(a, b *api.JobRecord) int {
 			return cmp.Or(cmp.Compare(b.EndedUnixNanos, a.EndedUnixNanos), cmp.Compare(a.Number, b.Number))
 		})
-		shown = append(shown, group[:min(len(group), maxOtherSeries)]...)
+		shown = append(shown, group[:min(len(group), maxInactiveJobsInMetrics)]...)
 	}
 	return shown, phases
 }
 
-// count puts each worker into one state.
-func (f *fleet) count(jobOf func(worker string) string) (n metrics.Workers) {
-	for name, w := range f.workers {
-		switch _, quarantined := f.quarantined.Has(name, w); {
+// countByState puts each worker into one state.
+func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n metrics.Workers) {
+	for name, w := range reg.workers {
+		switch _, quarantined := reg.quarantined.Has(name, w); {
 		case quarantined:
 			n.Quarantined++
 		case w.UnfitReason() != "":
@@ -85,11 +86,11 @@ func (f *fleet) count(jobOf func(worker string) string) (n metrics.Workers) {
 			n.Busy++
 		}
 	}
-	for _, r := range f.reports {
-		if f.workers[r.worker] == nil && f.lost[r.worker] == nil {
+	for _, r := range reg.problemReports {
+		if reg.workers[r.worker] == nil && reg.lostWorkers[r.worker] == nil {
 			n.Unfit++
 		}
 	}
-	n.Lost = len(f.lost)
+	n.Lost = len(reg.lostWorkers)
 	return n
 }

@@ -30,10 +30,10 @@ func TestSeriesAreBoundedAndShowTheLastFailure(t *testing.T) {
 	all := manyJobs(now)
 	last := all[50_002]
 	last.EndedUnixNanos++
-	if shown, phases := withSeries(all, now); len(shown) != 400 || !slices.Contains(shown, last) || phases[api.Phase_PHASE_FAILED] != 25_000 {
+	if shown, phases := selectJobsForMetrics(all, now); len(shown) != 400 || !slices.Contains(shown, last) || phases[api.Phase_PHASE_FAILED] != 25_000 {
 		t.Errorf("%d jobs are shown of %v", len(shown), phases)
 	}
-	if shown, _ := withSeries(all, now.Add(61*time.Minute)); len(shown) != 300 {
+	if shown, _ := selectJobsForMetrics(all, now.Add(61*time.Minute)); len(shown) != 300 {
 		t.Errorf("an hour later, %d jobs are shown", len(shown))
 	}
 }
@@ -41,20 +41,20 @@ func TestSeriesAreBoundedAndShowTheLastFailure(t *testing.T) {
 func BenchmarkWithSeries(b *testing.B) {
 	all := manyJobs(time.Now())
 	for b.Loop() {
-		withSeries(all, time.Now())
+		selectJobsForMetrics(all, time.Now())
 	}
 }
 
 func TestEachWorkerIsCountedOnce(t *testing.T) {
-	f := newFleet(func() time.Duration { return 0 }, newNotifier(), zap.NewNop())
+	f := newWorkerRegistry(func() time.Duration { return 0 }, newChangeNotifier(), zap.NewNop())
 	for _, name := range []string{"busy", "idle", "wrong"} {
 		f.workers[name] = &protocol.Worker{Heartbeat: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
 	}
-	f.quarantined["wrong"], f.lost["gone"] = &api.Quarantined{}, &lost{}
-	f.report("gone", "1", "no NATS")
-	f.report("deaf", "1", "no NATS")
+	f.quarantined["wrong"], f.lostWorkers["gone"] = &api.Quarantined{}, &lostWorker{}
+	f.recordProblem("gone", "1", "no NATS")
+	f.recordProblem("deaf", "1", "no NATS")
 	jobs := map[string]string{"busy": "a", "wrong": "a"}
-	if got := f.count(func(w string) string { return jobs[w] }); got != (metrics.Workers{Busy: 1, Idle: 1, Quarantined: 1, Unfit: 1, Lost: 1}) {
+	if got := f.countByState(func(w string) string { return jobs[w] }); got != (metrics.Workers{Busy: 1, Idle: 1, Quarantined: 1, Unfit: 1, Lost: 1}) {
 		t.Errorf("%+v", got)
 	}
 }

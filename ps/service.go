@@ -19,80 +19,80 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// service answers other replicas, and workers that NATS does not reach.
-type service struct {
+// replicaService answers other replicas, and workers that NATS does not reach.
+type replicaService struct {
 	api.UnimplementedReplicasServer
 
-	cfg          Config
-	loop         *loop
-	node         *raftnode.Node
-	control      *control.FSM
-	members      *members
-	leadership   *leadership
-	messenger    *messenger
-	fleet        *fleet
-	jobs         *jobs
-	ledgers      *ledgers
-	checkpoints  *checkpoints
-	journal      *journal
-	completeness *completeness
-	sending      sending
-	waves        waves
-	arrival      *arrival
-	neighbours   *neighbours
-	readiness    *readiness
+	cfg             Config
+	loop            *eventLoop
+	node            *raftnode.Node
+	control         *control.FSM
+	members         *memberList
+	leadership      *leadership
+	messenger       *messenger
+	registry        *workerRegistry
+	jobs            *jobManager
+	ledgers         *ledgerStore
+	checkpoints     *checkpointStore
+	jobLog          *jobEventLog
+	antiEntropy     *antiEntropy
+	snapshotLimiter snapshotLimiter
+	transferGroups  transferGroups
+	bootstrapper    *bootstrapper
+	peerMonitor     *peerMonitor
+	readiness       *readinessProbe
 }
 
 // Held tells how far this replica is with a job.
-func (s *service) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
-	answer := &api.HeldResponse{
-		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.uid(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.Memory),
+func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
+	resp := &api.HeldResponse{
+		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.clusterUID(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.Memory),
 		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page, LogState: s.node.LogState(), Unready: s.readiness.Unready(),
 	}
 	if req.Verify {
-		answer.Verified = s.leadership.Fresh(ctx) == nil
+		resp.Verified = s.leadership.Fresh(ctx) == nil
 	}
-	answer.Members = lists.Map(s.members.read(), memberRecord) // after the leader has been confirmed
+	resp.Members = lists.Map(s.members.readFromRaft(), memberToProto) // after the leader has been confirmed
 	if req.Worker == "" {
-		s.neighbours.answer(ctx, req, answer)
+		s.peerMonitor.handlePing(ctx, req, resp)
 	}
 	if req.Complete {
-		answer.Applied, answer.Lacks = s.node.Applied(), s.completeness.lacks()
+		resp.Applied, resp.Lacks = s.node.Applied(), s.antiEntropy.describeMissingData()
 	}
 	err := s.loop.call(ctx, func() {
 		role := s.leadership.role
-		answer.Leader, answer.Term, answer.LeaderAddress = role.Leader, role.Term, s.members.address(role.Leader)
+		resp.Leader, resp.Term, resp.LeaderAddress = role.Leader, role.Term, s.members.address(role.Leader)
 		if req.Worker == "" {
-			answer.Problem, answer.Steps = cmp.Or(s.arrival.problem(), s.messenger.problem(), s.jobs.problem()), s.jobs.held()
+			resp.Problem, resp.Steps = cmp.Or(s.bootstrapper.describeWaitReason(), s.messenger.describeRecentNameClash(), s.jobs.describeOutOfMemoryJob()), s.jobs.trainStateStepsByJob()
 		} else {
-			s.fleet.answer(req, answer)
+			s.registry.fillWorkerResponse(req, resp)
 		}
-		s.holds(req, answer)
+		s.fillJobResponse(req, resp)
 	})
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// holds says which state this replica has of the job that is asked for.
-func (s *service) holds(req *api.HeldRequest, answer *api.HeldResponse) {
-	if k := s.jobs.find(req.Job).keeper(); k != nil {
-		chain := k.Chain()
-		answer.Ready, answer.Step, answer.Chain = true, uint64(k.Step()), chain[:]
+// fillJobResponse says which state this replica has of the job that is asked for.
+func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldResponse) {
+	if ts := s.jobs.driverOf(req.Job).trainState(); ts != nil {
+		chain := ts.Chain()
+		resp.Ready, resp.Step, resp.Chain = true, uint64(ts.Step()), chain[:]
 	}
-	answer.Panicked = s.jobs.panicked(req.Job)
-	if req.Complete && answer.Lacks == "" {
-		answer.Lacks = s.jobs.lacks()
+	resp.Panicked = s.jobs.hasRecurringFailure(req.Job)
+	if req.Complete && resp.Lacks == "" {
+		resp.Lacks = s.jobs.describeMissingTrainState()
 	}
 }
 
 // FetchGradient sends the gradient that was applied last, if it is the one asked for.
-func (s *service) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerStreamingServer[api.GradientPiece]) error {
+func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerStreamingServer[api.GradientPiece]) error {
 	var g *state.Gradient
 	err := s.loop.call(out.Context(), func() {
-		if shell := s.jobs.find(req.Job); shell != nil {
-			g = shell.machine.Gradient(int(req.Step))
+		if d := s.jobs.driverOf(req.Job); d != nil {
+			g = d.machine.Gradient(int(req.Step))
 		}
 	})
 	if err != nil {
@@ -107,9 +107,9 @@ func (s *service) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerSt
 
 // FetchState sends a consistent copy of the state. Workers get a large one from StateSwarm, unless they
 // are of an earlier release.
-func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
-	done, err := s.roomForState(out.Context(), req)
-	if errors.Is(err, errBusy) {
+func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
+	done, err := s.reserveSnapshotMemory(out.Context(), req)
+	if errors.Is(err, errBusySendingSnapshot) {
 		return status.Errorf(codes.ResourceExhausted, "replica %s: %v", s.cfg.ID, err)
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamin
 	}
 	defer done()
 	var snapshot func() *state.Snapshot
-	if err := s.withKeeper(out.Context(), req.Job, func(k *state.TrainState) { snapshot = k.DeferredSnapshot() }); err != nil {
+	if err := s.withTrainState(out.Context(), req.Job, func(ts *state.TrainState) { snapshot = ts.DeferredSnapshot() }); err != nil {
 		return err
 	}
 	return snapshot().Send(func(piece *api.StatePiece) error {
@@ -127,10 +127,10 @@ func (s *service) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamin
 }
 
 // Acknowledge takes a receipt that the bus could not carry.
-func (s *service) Acknowledge(_ context.Context, a *api.Ack) (*api.AckResponse, error) {
+func (s *replicaService) Acknowledge(_ context.Context, a *api.Ack) (*api.AckResponse, error) {
 	s.loop.post(func() {
-		if shell := s.jobs.find(a.Job); shell != nil {
-			shell.step(protocol.AckEvent(a))
+		if d := s.jobs.driverOf(a.Job); d != nil {
+			d.handleEvent(protocol.AckEvent(a))
 		}
 	})
 	return &api.AckResponse{}, nil
@@ -138,21 +138,21 @@ func (s *service) Acknowledge(_ context.Context, a *api.Ack) (*api.AckResponse, 
 
 // Rows returns the rows of a job's ledger from a step on. It first fetches committed rows
 // that are missing here from other replicas.
-func (s *service) Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error] {
-	return s.rows(job, from, true)
+func (s *replicaService) Rows(jobID string, firstStep uint64) iter.Seq2[*api.LedgerRow, error] {
+	return s.readRows(jobID, firstStep, true)
 }
 
-func (s *service) rows(job string, from uint64, whole bool) iter.Seq2[*api.LedgerRow, error] {
-	if record := s.control.Job(job); record != nil {
-		s.ledgers.control.AwaitWatch() // the record's last rows may not have reached the ledger yet
-		return s.ledgers.rows(record, from, whole)
+func (s *replicaService) readRows(jobID string, firstStep uint64, fetchMissing bool) iter.Seq2[*api.LedgerRow, error] {
+	if record := s.control.Job(jobID); record != nil {
+		s.ledgers.control.AwaitOnChange() // the record's last rows may not have reached the ledger yet
+		return s.ledgers.readRows(record, firstStep, fetchMissing)
 	}
 	return func(func(*api.LedgerRow, error) bool) {}
 }
 
 // FetchRows sends the rows of a ledger that are on this replica's disk.
-func (s *service) FetchRows(req *api.RowsRequest, out grpc.ServerStreamingServer[api.LedgerRow]) error {
-	for row, err := range s.rows(req.Job, req.From, false) {
+func (s *replicaService) FetchRows(req *api.RowsRequest, out grpc.ServerStreamingServer[api.LedgerRow]) error {
+	for row, err := range s.readRows(req.Job, req.From, false) {
 		if err != nil {
 			return status.Errorf(codes.DataLoss, "ledger of job %s: %v", req.Job, err)
 		}
@@ -164,13 +164,13 @@ func (s *service) FetchRows(req *api.RowsRequest, out grpc.ServerStreamingServer
 }
 
 // FetchCheckpoint sends a checkpoint's file.
-func (s *service) FetchCheckpoint(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
-	return s.checkpoints.send(req, out)
+func (s *replicaService) FetchCheckpoint(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
+	return s.checkpoints.sendFile(req, out)
 }
 
 // FetchLog sends the events of a job that this replica has written down.
-func (s *service) FetchLog(req *api.JobRequest, out grpc.ServerStreamingServer[api.LogLine]) error {
-	lines, err := s.journal.read(req.Job)
+func (s *replicaService) FetchLog(req *api.JobRequest, out grpc.ServerStreamingServer[api.LogLine]) error {
+	lines, err := s.jobLog.read(req.Job)
 	if err != nil {
 		return status.Errorf(codes.Internal, "log of job %s: %v", req.Job, err)
 	}

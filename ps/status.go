@@ -20,35 +20,35 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// clusterStatus shows users the cluster and its jobs, as this replica sees them.
-type clusterStatus struct {
-	cfg        Config
-	loop       *loop
-	node       *raftnode.Node
-	control    *control.FSM
-	members    *members
-	leadership *leadership
-	fleet      *fleet
-	jobs       *jobs
-	names      *classNames
-	neighbours *neighbours
+// statusReporter shows users the cluster and its jobs, as this replica sees them.
+type statusReporter struct {
+	cfg         Config
+	loop        *eventLoop
+	node        *raftnode.Node
+	control     *control.FSM
+	members     *memberList
+	leadership  *leadership
+	registry    *workerRegistry
+	jobs        *jobManager
+	classNames  *classNameCache
+	peerMonitor *peerMonitor
 
-	activity atomic.Pointer[activity] // as the loop published it last
+	latestProgress atomic.Pointer[progressSnapshot] // as the loop published it last
 }
 
 // Jobs returns the records of all jobs in the order of their submission.
-func (s *clusterStatus) Jobs() []*api.JobRecord { return s.control.Jobs() }
+func (s *statusReporter) Jobs() []*api.JobRecord { return s.control.Jobs() }
 
 // Job returns one job.
-func (s *clusterStatus) Job(id string) (*api.JobStatus, bool) {
-	if record := s.control.Job(id); record != nil {
+func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
+	if record := s.control.Job(jobID); record != nil {
 		return s.StatusOf(record), true
 	}
 	return nil, false
 }
 
 // StatusOf combines what the log has of a job with its progress since.
-func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
+func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
 		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.EndingOf(record).GetCause(),
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
@@ -72,56 +72,56 @@ func (s *clusterStatus) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j.RecipeHash = digest.Of(record.Submit.Recipe).String() // which is canonical
 	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
 	j.TrainingStepsTotal = uint64(seq.BatchesBefore(int(j.Steps)))
-	switch now := s.activity.Load(); {
+	switch now := s.latestProgress.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
-		j.Steps, j.Reason = record.Committed, remarks(record, recipe.EarlyStop) // a trial that its sweep stops is not tested
+		j.Steps, j.Reason = record.Committed, finishedJobSummary(record, recipe.EarlyStop) // a trial that its sweep stops is not tested
 	case record.Phase == api.Phase_PHASE_CANCELLED && record.Checkpoint.GetStep() < min(record.Committed, uint64(seq.ModelStep())):
 		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
 	case record.Phase == api.Phase_PHASE_QUEUED && control.WaitsAtRung(record):
-		j.Reason = s.control.HeldFor(record)
+		j.Reason = s.control.RungWaitReason(record)
 	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
-		j.Reason = cmp.Or(now.waits[j.Job], s.queueReason())
-	case now.jobs[j.Job] != nil && !record.Phase.Ended():
-		now.jobs[j.Job].addTo(j)
+		j.Reason = cmp.Or(now.waitReasonByJob[j.Job], s.defaultQueueWaitReason())
+	case now.progressByJob[j.Job] != nil && !record.Phase.Ended():
+		now.progressByJob[j.Job].applyToStatus(j)
 	}
 	if record.Phase == api.Phase_PHASE_QUEUED { // the log may have admitted it before its machine has a reason
 		j.Reason = cmp.Or(j.Reason, "starting")
 	}
 	if !record.Phase.Ended() {
-		j.Place = uint32(slices.Index(s.activity.Load().line, j.Job) + 1)
+		j.Place = uint32(slices.Index(s.latestProgress.Load().nextQueuedJobIDs, j.Job) + 1)
 	}
 	if recipe.CrossValidates() {
-		addFolds(j, record, s.control.Folds(j.Job))
+		applyFoldsToStatus(j, record, s.control.Folds(j.Job))
 	}
 	top5 := recipe.Data.Classes > 5 && recipe.Data.Kind().Has(target.Ranking)
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
-	j.ClassNames = s.names.of(recipe.Data, slices.Concat(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes(), j.CrossValidation.GetMeasured().Classes()))
+	j.ClassNames = s.classNames.lookup(recipe.Data, slices.Concat(j.Validation.GetMeasured().Classes(), j.TestMeasured.Classes(), j.CrossValidation.GetMeasured().Classes()))
 	if j.Step > 0 {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}
 	j.TrainingSteps = uint64(seq.BatchesBefore(int(j.Step)))
 	if took := time.Duration(j.EndedUnixNanos - j.StartedUnixNanos - record.IdleNanos); j.EndedUnixNanos > 0 && j.StartedUnixNanos > 0 && took > 0 {
-		j.ImagesPerSecond = float64(imagesBefore(seq, int(j.Step))) / took.Seconds()
+		j.ImagesPerSecond = float64(imagesBeforeStep(seq, int(j.Step))) / took.Seconds()
 	}
 	return j
 }
 
-// queueReason is for a queued job that the allocator has not looked at.
-func (s *clusterStatus) queueReason() string {
-	switch active := oldestActive(s.control); {
+// defaultQueueWaitReason is for a queued job that the allocator has not looked at.
+func (s *statusReporter) defaultQueueWaitReason() string {
+	switch active := oldestActiveJobID(s.control); {
 	case active == "":
 		return "waiting for its turn"
 	case !s.control.HasLogVersion(2):
-		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, notUpgraded)
+		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, clusterNotUpgradedMessage)
 	default:
 		return fmt.Sprintf("waiting for its turn while job %s runs", active)
 	}
 }
 
-// remarks says what is unusual about a finished job, "" for nothing.
-func remarks(r *api.JobRecord, stop job.EarlyStop) string {
+// finishedJobSummary says what is unusual about a finished job, "" for nothing.
+func finishedJobSummary(r *api.JobRecord, stop job.EarlyStop) string {
 	var all []string
 	if r.Reason != "" { // its sweep stopped it
 		all = append(all, r.Reason)
@@ -139,21 +139,21 @@ func remarks(r *api.JobRecord, stop job.EarlyStop) string {
 }
 
 // Status returns the state of the cluster. It asks all members.
-func (s *clusterStatus) Status(ctx context.Context) *api.ClusterStatus {
+func (s *statusReporter) Status(ctx context.Context) *api.ClusterStatus {
 	c := &api.ClusterStatus{Cluster: s.cfg.Cluster, ArithmeticVersion: job.ArithmeticVersion}
 	if !s.node.Alone() { // else no other coordinator can join it
-		c.Uid = s.members.uid()
+		c.Uid = s.members.clusterUID()
 	}
-	running := oldestActive(s.control)
+	running := oldestActiveJobID(s.control)
 	_ = s.loop.call(ctx, func() { // a replica that stops shows what it still knows
 		c.Leader, c.Term = s.leadership.role.Leader, s.leadership.role.Term
-		c.Workers = s.fleet.status(s.jobs.assigned)
+		c.Workers = s.registry.workerStatuses(s.jobs.assignedBlocks)
 	})
 	members := s.members.Members()
 	if len(members) == 0 {
 		members = []raftnode.Member{s.node.Self()}
 	}
-	c.Replicas = s.replicas(ctx, members, running, c.Leader)
+	c.Replicas = s.replicaStatuses(ctx, members, running, c.Leader)
 	return c
 }
 
@@ -166,21 +166,21 @@ type Room struct {
 
 // Room returns the memory of the coordinators that answer, and of the workers that were
 // heard lately.
-func (s *clusterStatus) Room(ctx context.Context) []Room {
+func (s *statusReporter) Room(ctx context.Context) []Room {
 	var all []Room
 	members := s.members.Members()
-	for i, answer := range s.members.askAll(ctx, members, &api.HeldRequest{}) {
-		if answer != nil {
-			all = append(all, Room{ID: members[i].ID, Memory: int64(answer.Memory)})
+	for i, resp := range s.members.queryStatuses(ctx, members, &api.HeldRequest{}) {
+		if resp != nil {
+			all = append(all, Room{ID: members[i].ID, Memory: int64(resp.Memory)})
 		}
 	}
-	_ = s.loop.call(ctx, func() { all = append(all, s.fleet.room()...) }) // a replica that stops knows no workers
+	_ = s.loop.call(ctx, func() { all = append(all, s.registry.memoryLimits()...) }) // a replica that stops knows no workers
 	return all
 }
 
-// oldestActive returns the ID of the first active job, "" without one. Replicas are compared by
+// oldestActiveJobID returns the ID of the first active job, "" without one. Replicas are compared by
 // their states of that job.
-func oldestActive(c *control.FSM) string {
+func oldestActiveJobID(c *control.FSM) string {
 	if active := c.Active(); len(active) > 0 {
 		return active[0].Submit.Job
 	}

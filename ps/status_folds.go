@@ -9,9 +9,9 @@ import (
 	"convoy/internal/lists"
 )
 
-// addFolds makes a job's status that of its whole cross-validation: the job runs or pauses as long as one
+// applyFoldsToStatus makes a job's status that of its whole cross-validation: the job runs or pauses as long as one
 // of its folds does, and runs while they are evaluated.
-func addFolds(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
+func applyFoldsToStatus(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
 	anyFold := func(phase api.Phase) bool {
 		return slices.ContainsFunc(folds, func(r *api.JobRecord) bool { return r.Phase == phase })
 	}

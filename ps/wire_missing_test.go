@@ -22,13 +22,13 @@ func keeperWith(t *testing.T, floats int) *state.TrainState {
 		Optimizer: job.Optimizer{LR: 1}, Wire: job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
 	})
 	var chain digest.Sum
-	k := state.NewTrainState(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
+	ts := state.NewTrainState(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
 	for i := range uint64(floats) {
-		if err := k.AddPart(&api.Part{RecipeHash: j.Hash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
+		if err := ts.AddPart(&api.Part{RecipeHash: j.Hash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return k
+	return ts
 }
 
 func TestMissingIsLateAfter(t *testing.T) {
@@ -46,12 +46,12 @@ func TestMissingIsLateAfter(t *testing.T) {
 		"far behind":      {floats: 1, sent: state.MaxBufferedGradients, bytesFor: busy, want: wire.RepairDelay},
 	} {
 		var m wire.LossDetector
-		k := keeperWith(t, c.floats)
+		ts := keeperWith(t, c.floats)
 		for passed := time.Duration(0); passed <= c.want+wire.TickInterval; passed += wire.TickInterval {
 			if passed <= c.chunksFor {
 				m.Reset()
 			}
-			if late := m.ShouldFetch(time.Minute+passed, k, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
+			if late := m.ShouldFetch(time.Minute+passed, ts, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
 				t.Errorf("%s: late after %v: %v, want it after %v", name, passed, late, c.want)
 				break
 			}
@@ -61,10 +61,10 @@ func TestMissingIsLateAfter(t *testing.T) {
 
 func TestMissingWaitsAgainForEachStep(t *testing.T) {
 	var m wire.LossDetector
-	k := keeperWith(t, 0)
-	m.ShouldFetch(time.Second, k, 2, 0)
-	k.Restore(k.State(), 1, k.Chain(), nil)
-	if m.ShouldFetch(time.Minute, k, 2, 0) {
+	ts := keeperWith(t, 0)
+	m.ShouldFetch(time.Second, ts, 2, 0)
+	ts.Restore(ts.State(), 1, ts.Chain(), nil)
+	if m.ShouldFetch(time.Minute, ts, 2, 0) {
 		t.Error("the wait for gradient 0 counts for gradient 1")
 	}
 }

@@ -20,18 +20,21 @@ func UnrecordedBestStep(r *api.JobRecord) uint64 {
 }
 
 // MayBecomeBest reports whether the checkpoint of state t may yet be recorded as the best.
-func MayBecomeBest(r *api.JobRecord, t int) bool {
-	return r.Submit.CheckpointBest != "" && (uint64(t) > r.Committed || t > 0 && uint64(t) == UnrecordedBestStep(r))
+func MayBecomeBest(r *api.JobRecord, step int) bool {
+	if r.Submit.CheckpointBest == "" {
+		return false
+	}
+	return uint64(step) > r.Committed || step > 0 && uint64(step) == UnrecordedBestStep(r)
 }
 
 // KeptAsBest reports whether the checkpoint of state t stays when newer ones are recorded.
-func KeptAsBest(r *api.JobRecord, t int) bool {
-	return uint64(t) == r.Best.GetStep() || MayBecomeBest(r, t)
+func KeptAsBest(r *api.JobRecord, step int) bool {
+	return uint64(step) == r.Best.GetStep() || MayBecomeBest(r, step)
 }
 
-// checkpoint records a file as the newest one, the best one, or both.
-func (c *FSM) checkpoint(file *api.CheckpointRecord) {
-	r := c.running(file.Job)
+// recordCheckpoint records a file as the newest one, the best one, or both.
+func (c *FSM) recordCheckpoint(file *api.CheckpointRecord) {
+	r := c.cloneRunningJob(file.Job)
 	if r == nil {
 		return
 	}
@@ -41,7 +44,7 @@ func (c *FSM) checkpoint(file *api.CheckpointRecord) {
 	}
 	if file.Step > r.Checkpoint.GetStep() {
 		r.Checkpoint = file
-		settleRest(r)
+		completePauseIfSaved(r)
 		c.jobs.put(r)
 	}
 }

@@ -10,10 +10,11 @@ import (
 	"convoy/digest"
 )
 
-// commit moves a job's head over a range of steps, which must start at the head.
-func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
-	r := c.running(s.Job)
-	if r == nil || s.First != r.Committed || !bytes.Equal(s.ChainBefore, r.Chain) || len(s.Rows) == 0 {
+// commitSteps moves a job's head over a range of steps, which must start at the head.
+func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRow {
+	r := c.cloneRunningJob(s.Job)
+	continuesCommittedSteps := r != nil && s.First == r.Committed && bytes.Equal(s.ChainBefore, r.Chain)
+	if !continuesCommittedSteps || len(s.Rows) == 0 {
 		return nil
 	}
 	recipe, err := c.jobs.recipeOf(r)()
@@ -21,7 +22,7 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 		return nil
 	}
 	seq := Sequence(r, recipe.Sequence())
-	if int(s.First)+len(s.Rows) > seq.Len() || slices.ContainsFunc(s.Rows, malformed) {
+	if int(s.First)+len(s.Rows) > seq.Len() || slices.ContainsFunc(s.Rows, isMalformedLedgerRow) {
 		return nil
 	}
 	for i, row := range s.Rows {
@@ -29,10 +30,10 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 			return nil
 		}
 	}
-	r.RecordChain = ledger.RecordChain(r.RecordChain, s, now)
-	rows := ledger.FromCommit(seq, s, now, r.RecordChain)
+	r.RecordChain = ledger.RecordChain(r.RecordChain, s, nowUnixNanos)
+	rows := ledger.FromCommit(seq, s, nowUnixNanos, r.RecordChain)
 	for _, row := range rows {
-		c.row(r, row)
+		c.updateJobRecordFromLedgerRow(r, row)
 		if r.Course != nil {
 			ledger.Follow(r.Course, row, &recipe)
 		}
@@ -50,14 +51,16 @@ func (c *FSM) commit(s *api.StepCommit, now int64) []*api.LedgerRow {
 	return rows
 }
 
-// malformed reports whether the ledger would refuse a row.
-func malformed(r *api.CommittedRow) bool {
-	return len(r.GradientDigest) != len(digest.Gradient{}) || r.Examples == 0 || r.Correct > r.Top5 || r.Top5 > r.Examples ||
-		(len(r.StateDigest) != 0 && len(r.StateDigest) != len(digest.Sum{}))
+// isMalformedLedgerRow reports whether the ledger would refuse a row.
+func isMalformedLedgerRow(r *api.CommittedRow) bool {
+	badGradientDigest := len(r.GradientDigest) != len(digest.Gradient{})
+	badCounts := r.Examples == 0 || r.Correct > r.Top5 || r.Top5 > r.Examples
+	badStateDigest := len(r.StateDigest) != 0 && len(r.StateDigest) != len(digest.Sum{})
+	return badGradientDigest || badCounts || badStateDigest
 }
 
-// row updates the record's figures with those of a committed step.
-func (c *FSM) row(r *api.JobRecord, row *api.LedgerRow) {
+// updateJobRecordFromLedgerRow updates the record's figures with those of a committed step.
+func (c *FSM) updateJobRecordFromLedgerRow(r *api.JobRecord, row *api.LedgerRow) {
 	if len(row.StateDigest) > 0 {
 		r.LastDigest, r.LastDigestStep = row.StateDigest, row.Step
 	}
@@ -84,7 +87,7 @@ func (c *FSM) row(r *api.JobRecord, row *api.LedgerRow) {
 	}
 }
 
-// InitialChain returns c(0) of a job. ok is false if the job has not started.
-func InitialChain(r *api.JobRecord) (c digest.Sum, ok bool) {
+// InitialChainHash returns c(0) of a job. ok is false if the job has not started.
+func InitialChainHash(r *api.JobRecord) (c digest.Sum, ok bool) {
 	return digest.FromBytes(r.GetStart().GetChain())
 }

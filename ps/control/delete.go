@@ -22,49 +22,54 @@ func tombstoneOf(kind, id string) tombstone {
 }
 
 // The kinds of tombstones.
-const ofJob, ofRequest = "job", "request"
+const jobIDTombstone, requestIDTombstone = "job", "request"
 
-func (c *FSM) bury(kind, id string) {
+func (c *FSM) addTombstone(kind, id string) {
 	if t := tombstoneOf(kind, id); id != "" {
 		c.state.Tombstones = append(c.state.Tombstones, t[:]...)
-		c.jobs.buried[t] = true
+		c.jobs.tombstones[t] = true
 	}
 }
 
-func (c *FSM) buried(kind, id string) bool {
-	return len(c.jobs.buried) > 0 && c.jobs.buried[tombstoneOf(kind, id)]
+func (c *FSM) hasTombstone(kind, id string) bool {
+	return len(c.jobs.tombstones) > 0 && c.jobs.tombstones[tombstoneOf(kind, id)]
 }
 
 // Deleted reports whether a job was deleted.
-func (c *FSM) Deleted(id string) bool {
+func (c *FSM) Deleted(jobID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.find(id) == nil && c.buried(ofJob, id)
+	return c.jobs.find(jobID) == nil && c.hasTombstone(jobIDTombstone, jobID)
 }
 
 // Requested returns the ID of the job that a request submitted, "" if there is none.
-func (c *FSM) Requested(requestID string) (id string, deleted bool) {
+func (c *FSM) Requested(requestID string) (jobID string, deleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.byRequest[requestID], c.buried(ofRequest, requestID)
+	return c.jobs.jobIDByRequestID[requestID], c.hasTombstone(requestIDTombstone, requestID)
 }
 
-// acceptable reports whether a job is new, and its data has not been deleted.
-func (c *FSM) acceptable(s *api.JobSubmit) bool {
-	set, start, teacher := setsOf(s)
-	return c.jobs.find(s.Job) == nil && !c.buried(ofJob, s.Job) && !c.buried(ofRequest, s.RequestId) &&
-		!c.state.Sets[set].GetDeleted() && !c.state.Sets[start].GetDeleted() && !c.state.Sets[teacher].GetDeleted()
+// canSubmit reports whether a job is new, and its data has not been deleted.
+func (c *FSM) canSubmit(s *api.JobSubmit) bool {
+	set, startWeights, teacher := recipeManifests(s)
+	isNew := c.jobs.find(s.Job) == nil && !c.hasTombstone(jobIDTombstone, s.Job) && !c.hasTombstone(requestIDTombstone, s.RequestId)
+	inputDeleted := c.state.Sets[set].GetDeleted() || c.state.Sets[startWeights].GetDeleted() || c.state.Sets[teacher].GetDeleted()
+	return isNew && !inputDeleted
 }
 
 // Deletable reports whether a job has ended, and its sweep or cross-validation too.
 func (c *FSM) Deletable(r *api.JobRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.deletable(r)
+	return c.isDeletable(r)
 }
 
-func (c *FSM) deletable(r *api.JobRecord) bool {
-	return r != nil && (r.Phase.Ended() || c.Mutations.DeleteRunning) && (!c.sweepNeeds(r) || c.Mutations.DeleteTrials) && !c.foldIsNeeded(r)
+func (c *FSM) isDeletable(r *api.JobRecord) bool {
+	if r == nil || !r.Phase.Ended() && !c.Mutations.DeleteRunning {
+		return false
+	}
+	neededBySweep := c.isTrialOfUnfinishedSweep(r) && !c.Mutations.DeleteTrials
+	return !neededBySweep && !c.isFoldOfUnfinishedJob(r)
 }
 
 // Kept reports whether a job has KeepTag.
@@ -77,28 +82,30 @@ func (c *FSM) Retention() *api.Retention {
 	return c.state.Retention
 }
 
-// revoked reports whether a deletion follows from a policy that has changed since.
-func (c *FSM) revoked(policy *api.Retention) bool {
+// isStaleRetentionPolicy reports whether a deletion follows from a policy that has changed since.
+func (c *FSM) isStaleRetentionPolicy(policy *api.Retention) bool {
 	return policy != nil && !proto.Equal(policy, c.state.Retention)
 }
 
 // deleteJobs removes the jobs that are deletable, and returns their IDs.
 func (c *FSM) deleteJobs(d *api.JobDelete) (deleted []string) {
-	if c.revoked(d.Policy) {
+	if c.isStaleRetentionPolicy(d.Policy) {
 		return nil
 	}
 	var records []*api.JobRecord
 	for _, id := range d.Jobs {
-		if r := c.jobs.find(id); c.deletable(r) && !c.buried(ofJob, id) && (d.Policy == nil || !Kept(r)) {
-			c.bury(ofJob, id)
-			c.bury(ofRequest, r.Submit.RequestId)
+		r := c.jobs.find(id)
+		protectedByTag := d.Policy != nil && Kept(r)
+		if c.isDeletable(r) && !c.hasTombstone(jobIDTombstone, id) && !protectedByTag {
+			c.addTombstone(jobIDTombstone, id)
+			c.addTombstone(requestIDTombstone, r.Submit.RequestId)
 			records, deleted = append(records, r), append(deleted, id)
 		}
 	}
 	c.jobs.remove(records)
 	for _, r := range records {
-		c.trialDeleted(r)
+		c.deleteSweepIfEmpty(r)
 	}
-	c.releaseSets(records)
+	c.releaseDatasets(records)
 	return deleted
 }

@@ -64,7 +64,7 @@ func TestDeletions(t *testing.T) {
 			give(f, e)
 			var b bytes.Buffer
 			whole := &api.Control{} // as the released build reads it
-			if writeState(&b, f.State()) != nil || proto.Unmarshal(b.Bytes(), whole) != nil || !proto.Equal(whole, f.State()) {
+			if writeSnapshot(&b, f.State()) != nil || proto.Unmarshal(b.Bytes(), whole) != nil || !proto.Equal(whole, f.State()) {
 				t.Fatalf("%s: the snapshot is not the state", name)
 			}
 			f = newFSM()

@@ -7,57 +7,57 @@ import (
 	"convoy/api"
 )
 
-// end ends a job immediately. An end that was decided earlier replaces the given one.
-func (c *FSM) end(id string, e *api.Ending, now int64) {
-	r := c.jobs.draft(id)
+// endJobNow ends a job immediately. An end that was decided earlier replaces the given one.
+func (c *FSM) endJobNow(jobID string, e *api.Ending, nowUnixNanos int64) {
+	r := c.jobs.cloneForUpdate(jobID)
 	if r == nil || r.Phase.Ended() {
 		return
 	}
 	e = cmp.Or(r.Ending, e)
-	deactivate(r, e.Phase)
-	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses, r.Thresholds = e.Reason, e.Cause, now, nil, nil, nil
+	deactivateJob(r, e.Phase)
+	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses, r.Thresholds = e.Reason, e.Cause, nowUnixNanos, nil, nil, nil
 	c.jobs.put(r)
-	c.queueReport(r)
+	c.queueWebhookCall(r)
 	if e.Phase != api.Phase_PHASE_FINISHED {
-		c.endFolds(id, now)
+		c.cancelFoldJobs(jobID, nowUnixNanos)
 	}
 }
 
-// windUp ends a job once its state is saved. A job that is not running has saved it already.
-func (c *FSM) windUp(id string, e *api.Ending, now int64) {
-	switch r := c.running(id); {
+// endJobAfterCheckpoint ends a job once its state is saved. A job that is not running has saved it already.
+func (c *FSM) endJobAfterCheckpoint(jobID string, e *api.Ending, nowUnixNanos int64) {
+	switch r := c.cloneRunningJob(jobID); {
 	case r == nil || c.state.Version < 3 || c.Mutations.EndUnsaved:
-		c.end(id, e, now)
+		c.endJobNow(jobID, e, nowUnixNanos)
 	case r.Ending == nil:
 		r.Ending = e
 		c.jobs.put(r)
 	}
 }
 
-func (c *FSM) completeEnding(id string, now int64) {
-	if e := c.jobs.find(id).GetEnding(); e != nil {
-		c.end(id, e, now)
+func (c *FSM) completePendingJobEnd(jobID string, nowUnixNanos int64) {
+	if e := c.jobs.find(jobID).GetEnding(); e != nil {
+		c.endJobNow(jobID, e, nowUnixNanos)
 	}
 }
 
-// fail saves no state unless the entry asks for it: that of a job that diverged would replace a
+// failJob saves no state unless the entry asks for it: that of a job that diverged would replace a
 // better checkpoint.
-func (c *FSM) fail(f *api.JobFailed, now int64) {
-	end := c.end
+func (c *FSM) failJob(f *api.JobFailed, nowUnixNanos int64) {
+	end := c.endJobNow
 	if f.Save {
-		end = c.windUp
+		end = c.endJobAfterCheckpoint
 	}
-	end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FAILED, Reason: f.Reason, Cause: f.Cause}, now)
+	end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FAILED, Reason: f.Reason, Cause: f.Cause}, nowUnixNanos)
 }
 
-// suspect saves the state before the disputed step. If that step is a committed one that was
+// endJobWithDisputedResult saves the state before the disputed step. If that step is a committed one that was
 // computed again, no process holds the last state.
-func (c *FSM) suspect(s *api.JobSuspect, now int64) {
-	end := c.end
+func (c *FSM) endJobWithDisputedResult(s *api.JobSuspect, nowUnixNanos int64) {
+	end := c.endJobNow
 	if s.Step >= c.jobs.find(s.Job).GetCommitted() {
-		end = c.windUp
+		end = c.endJobAfterCheckpoint
 	}
-	end(s.Job, &api.Ending{Phase: api.Phase_PHASE_SUSPECT, Reason: s.Evidence}, now)
+	end(s.Job, &api.Ending{Phase: api.Phase_PHASE_SUSPECT, Reason: s.Evidence}, nowUnixNanos)
 }
 
 // EndingOf returns how a job has ended, nil if it has not. Records of format versions 1 and 2
@@ -73,8 +73,8 @@ func EndingOf(r *api.JobRecord) *api.Ending {
 	return e
 }
 
-func (c *FSM) noteLosses(l *api.JobLosses) {
-	if r := c.running(l.Job); r != nil {
+func (c *FSM) recordLostWorkers(l *api.JobLosses) {
+	if r := c.cloneRunningJob(l.Job); r != nil {
 		r.Losses = l
 		c.jobs.put(r)
 	}

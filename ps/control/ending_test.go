@@ -57,12 +57,12 @@ func TestACancelledSweepEndsWithItsLastTrial(t *testing.T) {
 	give(c, trialSteps(c.Job("s2"), 2, 1)...)
 	give(c, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: "s"}}})
 	if s := c.Sweep("s"); s.Ended || c.Job("s2").Ending == nil || len(c.Queue()) > 0 {
-		t.Errorf("while a trial saves its state: ended %v, %s", s.Ended, sweepTable(s))
+		t.Errorf("while a trial saves its state: ended %v, %s", s.Ended, formatSweepTable(s))
 	}
 	give(c, checkpointEntry("s2", 2), endEntry("s2"))
 	const want = "cancelled 1, cancelled 0, cancelled 0, cancelled 0, cancelled 0, cancelled 0, winner 0"
-	if s := c.Sweep("s"); !s.Ended || !s.Cancelled || sweepTable(s) != want {
-		t.Errorf("afterwards: ended %v, %s", s.Ended, sweepTable(s))
+	if s := c.Sweep("s"); !s.Ended || !s.Cancelled || formatSweepTable(s) != want {
+		t.Errorf("afterwards: ended %v, %s", s.Ended, formatSweepTable(s))
 	}
 }
 

@@ -14,33 +14,33 @@ import (
 // the folds pause, resume and end with their job, and the job finishes only when a majority has the
 // result. So whatever protects an unfinished job also protects the data and the models that the result needs.
 
-// crossValidates reports whether a job has folds to train.
-func crossValidates(s *api.JobSubmit) bool {
+// isCrossValidation reports whether a job has folds to train.
+func isCrossValidation(s *api.JobSubmit) bool {
 	var r job.Recipe
 	return bytes.Contains(s.Recipe, []byte(`"folds"`)) && json.Unmarshal(s.Recipe, &r) == nil && r.CrossValidates()
 }
 
-// lacksResult reports whether a job's model is trained, and its folds have neither a result nor a problem.
+// needsFoldEvaluation reports whether a job's model is trained, and its folds have neither a result nor a problem.
 // That includes the jobs that earlier releases have finished.
-func lacksResult(r *api.JobRecord) bool {
-	waits := r.Trained && r.Phase == api.Phase_PHASE_QUEUED
-	return (waits || r.Phase == api.Phase_PHASE_FINISHED) && r.CrossValidation == nil && crossValidates(r.Submit)
+func needsFoldEvaluation(r *api.JobRecord) bool {
+	modelTrained := r.Trained && r.Phase == api.Phase_PHASE_QUEUED || r.Phase == api.Phase_PHASE_FINISHED
+	return modelTrained && r.CrossValidation == nil && isCrossValidation(r.Submit)
 }
 
 // Unevaluated returns the jobs whose folds are to be evaluated once they have ended, in the order of
 // submission.
-func (c *FSM) Unevaluated() []*api.JobRecord { return c.copyOf(&c.jobs.unevaluated) }
+func (c *FSM) Unevaluated() []*api.JobRecord { return c.cloneJobList(&c.jobs.awaitingFoldEvaluation) }
 
 // Folds returns the jobs that train the folds of a job, as far as the log has them.
-func (c *FSM) Folds(id string) []*api.JobRecord {
+func (c *FSM) Folds(parentJobID string) []*api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.folds(id)
+	return c.foldJobs(parentJobID)
 }
 
-func (c *FSM) folds(id string) (all []*api.JobRecord) {
+func (c *FSM) foldJobs(parentJobID string) (all []*api.JobRecord) {
 	for fold := range job.MaxFolds {
-		if r := c.jobs.find(job.FoldID(id, fold)); r != nil {
+		if r := c.jobs.find(job.FoldID(parentJobID, fold)); r != nil {
 			all = append(all, r)
 		}
 	}
@@ -49,48 +49,49 @@ func (c *FSM) folds(id string) (all []*api.JobRecord) {
 
 // FoldOf returns the job whose fold the job id trains. It is nil for other jobs, and for a fold that an
 // abandoned submission has left behind.
-func (c *FSM) FoldOf(id string) *api.JobRecord {
+func (c *FSM) FoldOf(foldJobID string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.find(rundir.FoldOf(id))
+	return c.jobs.find(rundir.FoldOf(foldJobID))
 }
 
-// followers returns the folds that follow a decision about their job.
-func (c *FSM) followers(id string) []*api.JobRecord {
+// dependentFoldJobs returns the folds that follow a decision about their job.
+func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
 	if c.state.Version < FoldsVersion {
 		return nil
 	}
-	return c.folds(id)
+	return c.foldJobs(parentJobID)
 }
 
-// endFolds cancels the folds of a job that ends without a result. Their states are of no use, so they
+// cancelFoldJobs cancels the folds of a job that ends without a result. Their states are of no use, so they
 // are not saved.
-func (c *FSM) endFolds(id string, now int64) {
-	for _, fold := range c.followers(id) {
-		c.end(fold.Submit.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "job " + id + " has ended"}, now)
+func (c *FSM) cancelFoldJobs(parentJobID string, nowUnixNanos int64) {
+	for _, fold := range c.dependentFoldJobs(parentJobID) {
+		c.endJobNow(fold.Submit.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "job " + parentJobID + " has ended"}, nowUnixNanos)
 	}
 }
 
-// foldIsNeeded reports whether r trains a fold of a job that has not ended.
-func (c *FSM) foldIsNeeded(r *api.JobRecord) bool {
-	of := c.jobs.find(rundir.FoldOf(r.Submit.Job))
-	return of.GetAwaitsFolds() && !of.Phase.Ended()
+// isFoldOfUnfinishedJob reports whether r trains a fold of a job that has not ended.
+func (c *FSM) isFoldOfUnfinishedJob(r *api.JobRecord) bool {
+	parent := c.jobs.find(rundir.FoldOf(r.Submit.Job))
+	return parent.GetAwaitsFolds() && !parent.Phase.Ended()
 }
 
-// awaitResult takes a job whose model is trained out of memory.
-func awaitResult(r *api.JobRecord) {
+// deactivateTrainedJob takes a job whose model is trained out of memory.
+func deactivateTrainedJob(r *api.JobRecord) {
 	phase := api.Phase_PHASE_QUEUED
 	if r.Phase == api.Phase_PHASE_PAUSING {
 		phase = api.Phase_PHASE_PAUSED
 	}
 	r.Trained = true
-	deactivate(r, phase)
+	deactivateJob(r, phase)
 }
 
-func (c *FSM) crossValidated(e *api.JobCrossValidated, now int64) {
-	r := c.jobs.draft(e.Job)
-	waits := r.GetTrained() && !r.Phase.Ended()
-	if !waits && r.GetPhase() != api.Phase_PHASE_FINISHED || r.CrossValidation.GetManifest() != "" || e.Result == nil {
+func (c *FSM) recordCrossValidation(e *api.JobCrossValidated, nowUnixNanos int64) {
+	r := c.jobs.cloneForUpdate(e.Job)
+	awaitsResult := r.GetTrained() && !r.Phase.Ended()
+	acceptsResult := awaitsResult || r.GetPhase() == api.Phase_PHASE_FINISHED
+	if !acceptsResult || r.CrossValidation.GetManifest() != "" || e.Result == nil {
 		return
 	}
 	if e.Result.Problem == "" {
@@ -98,22 +99,23 @@ func (c *FSM) crossValidated(e *api.JobCrossValidated, now int64) {
 		if len(sum) == 0 || hex.EncodeToString(sum) != e.Result.Manifest {
 			return
 		}
-		if c.commitSet(e.Predictions, now); c.manifestIndex(sum) < 0 { // an equal job was deleted meanwhile
+		c.commitDataset(e.Predictions, nowUnixNanos)
+		if c.committedManifestIndex(sum) < 0 { // an equal job was deleted meanwhile
 			return
 		}
 	}
 	r.CrossValidation = e.Result
-	if !waits {
-		c.jobs.index(r) // not a Change: the replica would log the job's end again
+	if !awaitsResult {
+		c.jobs.updateIndexes(r) // not a Change: the replica would log the job's end again
 		return
 	}
 	c.jobs.put(r)
-	c.end(e.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED}, now)
+	c.endJobNow(e.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED}, nowUnixNanos)
 }
 
-// ownSets returns the manifests of the sets that a job's deletion frees, unless another job uses them:
+// manifestsOwnedBy returns the manifests of the sets that a job's deletion frees, unless another job uses them:
 // its blobs, and a fold's copy of the data.
-func (c *FSM) ownSets(r *api.JobRecord) []string {
+func (c *FSM) manifestsOwnedBy(r *api.JobRecord) []string {
 	if c.state.Version >= FoldsVersion && rundir.IsFold(r.Submit.Job) {
 		return SetsOf(r)
 	}

@@ -49,7 +49,7 @@ func describeFolds(c *FSM) string {
 		{"result", c.Sets()[predictions].Present},
 		{"problem", c.Job("a").GetCrossValidation().GetProblem() != ""},
 		{"unevaluated", len(c.Unevaluated()) > 0},
-		{"admissible", c.Queued() > 0},
+		{"admissible", c.QueueLen() > 0},
 	} {
 		if fact.holds {
 			words = append(words, fact.word)

@@ -38,29 +38,29 @@ import (
 type FSM struct {
 	Mutations Mutations
 
-	applying sync.Mutex // held from an entry's change until watch has been told
+	applyMu sync.Mutex // held from an entry's change until watch has been told
 
-	mu     sync.Mutex
-	state  *api.Control // without jobs and sweeps
-	jobs   table
-	sweeps sweeps
-	watch  func(Change) // told of every entry; must not block
-	// settle returns once all rows that watch was given are durable. A snapshot
+	mu       sync.Mutex
+	state    *api.Control // without jobs and sweeps
+	jobs     jobTable
+	sweeps   sweepTable
+	onChange func(Change) // told of every entry; must not block
+	// syncLedgers returns once all rows that watch was given are durable. A snapshot
 	// waits for it, because Raft then deletes the entries that the rows came from.
-	settle func() error
+	syncLedgers func() error
 }
 
 // Change is what one applied entry changed.
 type Change struct {
-	Index   uint64           // the entry's Raft index; 0 if a snapshot replaced the whole state
-	Jobs    []*api.JobRecord // the first one is the job that the entry names
-	Rows    []*api.LedgerRow // the rows that the entry committed for that job
-	Deleted []string         // IDs of jobs
+	RaftIndex uint64           // the entry's Raft index; 0 if a snapshot replaced the whole state
+	Jobs      []*api.JobRecord // the first one is the job that the entry names
+	Rows      []*api.LedgerRow // the rows that the entry committed for that job
+	Deleted   []string         // IDs of jobs
 }
 
 // New returns an FSM without jobs. See FSM for watch and settle.
-func New(watch func(Change), settle func() error) *FSM {
-	return &FSM{state: &api.Control{}, jobs: newTable(), watch: watch, settle: settle}
+func New(onChange func(Change), syncLedgers func() error) *FSM {
+	return &FSM{state: &api.Control{}, jobs: newJobTable(), onChange: onChange, syncLedgers: syncLedgers}
 }
 
 // State returns the whole state.
@@ -69,7 +69,7 @@ func (c *FSM) State() *api.Control {
 	defer c.mu.Unlock()
 	state := proto.CloneOf(c.state)
 	state.Jobs = slices.Clone(c.jobs.all)
-	state.Sweeps, state.SweepParts = slices.Clone(c.sweeps.all), slices.Clone(c.sweeps.parts)
+	state.Sweeps, state.SweepParts = slices.Clone(c.sweeps.all), slices.Clone(c.sweeps.pendingSubmissionParts)
 	return state
 }
 
@@ -88,10 +88,10 @@ func (c *FSM) Revocations() [][]byte {
 }
 
 // Job returns a job's record, nil if there is no such job.
-func (c *FSM) Job(id string) *api.JobRecord {
+func (c *FSM) Job(jobID string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.find(id)
+	return c.jobs.find(jobID)
 }
 
 // Recipe returns the recipe of a job's record. Callers must not change its slices.
@@ -103,29 +103,29 @@ func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
 }
 
 // Jobs returns all records in the order of submission.
-func (c *FSM) Jobs() []*api.JobRecord { return c.copyOf(&c.jobs.all) }
+func (c *FSM) Jobs() []*api.JobRecord { return c.cloneJobList(&c.jobs.all) }
 
 // Active returns the jobs whose states the replicas keep in memory, in that order.
-func (c *FSM) Active() []*api.JobRecord { return c.copyOf(&c.jobs.active) }
+func (c *FSM) Active() []*api.JobRecord { return c.cloneJobList(&c.jobs.active) }
 
 // Queue returns the jobs that may be admitted, in that order.
-func (c *FSM) Queue() []*api.JobRecord { return c.copyOf(&c.jobs.queue) }
+func (c *FSM) Queue() []*api.JobRecord { return c.cloneJobList(&c.jobs.queued) }
 
-// Queued is the length of Queue.
-func (c *FSM) Queued() int {
+// QueueLen is the length of Queue.
+func (c *FSM) QueueLen() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.jobs.queue)
+	return len(c.jobs.queued)
 }
 
 // QueueChanges grows whenever Queue has another answer.
 func (c *FSM) QueueChanges() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.queueChanges
+	return c.jobs.queueRevision
 }
 
-func (c *FSM) copyOf(l *list) []*api.JobRecord {
+func (c *FSM) cloneJobList(l *sortedJobList) []*api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(*l)
@@ -138,30 +138,30 @@ func (c *FSM) Apply(l *raft.Log) any {
 		return fmt.Errorf("log entry %d: %w", l.Index, err)
 	}
 	failpoint.Pass(failpoint.BeforeCommit)
-	c.applying.Lock()
-	defer c.applying.Unlock()
+	c.applyMu.Lock()
+	defer c.applyMu.Unlock()
 	c.mu.Lock()
-	made := c.carryOut(entry)
-	c.followTrials(entry.UnixNanos)
-	c.admitOne()
-	c.countIdle(entry.UnixNanos)
-	made.Index, made.Jobs = l.Index, c.jobs.takeChanged()
+	change := c.applyEntry(entry)
+	c.updateSweeps(entry.UnixNanos)
+	c.autoAdmitJobUnderLogVersion1()
+	c.updateIdleTimes(entry.UnixNanos)
+	change.RaftIndex, change.Jobs = l.Index, c.jobs.takeChanged()
 	c.mu.Unlock()
 	failpoint.Pass(failpoint.AfterCommit)
-	c.watch(made)
+	c.onChange(change)
 	return nil
 }
 
-// AwaitWatch returns once watch has been told of every change that a reader can have seen.
-func (c *FSM) AwaitWatch() {
-	c.applying.Lock()
-	defer c.applying.Unlock()
+// AwaitOnChange returns once watch has been told of every change that a reader can have seen.
+func (c *FSM) AwaitOnChange() {
+	c.applyMu.Lock()
+	defer c.applyMu.Unlock()
 }
 
-func (c *FSM) carryOut(e *api.Entry) (made Change) {
+func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	switch b := e.Body.(type) {
 	case *api.Entry_ClusterBegin:
-		c.begin(b.ClusterBegin)
+		c.setClusterUID(b.ClusterBegin)
 	case *api.Entry_ClusterUpgrade:
 		c.state.Version = max(c.state.Version, b.ClusterUpgrade.Version)
 	case *api.Entry_KeysRevoke:
@@ -173,57 +173,57 @@ func (c *FSM) carryOut(e *api.Entry) (made Change) {
 	case *api.Entry_TokenUse:
 		c.useToken(b.TokenUse)
 	case *api.Entry_DataCommit:
-		c.commitSet(b.DataCommit, e.UnixNanos)
+		c.commitDataset(b.DataCommit, e.UnixNanos)
 	case *api.Entry_DataDelete:
-		c.deleteSet(b.DataDelete)
+		c.deleteDatasetIfUnused(b.DataDelete)
 	case *api.Entry_Retention:
 		c.state.Retention = b.Retention
 	case *api.Entry_JobSubmit:
-		c.submit(b.JobSubmit, nil, e.UnixNanos)
+		c.submitJob(b.JobSubmit, nil, e.UnixNanos)
 	case *api.Entry_SweepPart:
-		c.collect(b.SweepPart, e.UnixNanos)
+		c.addSweepPart(b.SweepPart, e.UnixNanos)
 	case *api.Entry_SweepCancel:
 		c.cancelSweep(b.SweepCancel.Sweep, e.UnixNanos)
 	case *api.Entry_JobAdmit:
-		c.admit(b.JobAdmit)
+		c.admitJob(b.JobAdmit)
 	case *api.Entry_JobYield:
-		c.yield(b.JobYield)
+		c.preemptJob(b.JobYield)
 	case *api.Entry_JobStart:
-		c.start(b.JobStart, e.UnixNanos)
+		c.startJob(b.JobStart, e.UnixNanos)
 	case *api.Entry_StepCommit:
-		made.Rows = c.commit(b.StepCommit, e.UnixNanos)
+		change.Rows = c.commitSteps(b.StepCommit, e.UnixNanos)
 	case *api.Entry_CheckpointRecord:
-		c.checkpoint(b.CheckpointRecord)
+		c.recordCheckpoint(b.CheckpointRecord)
 	case *api.Entry_JobPause:
-		c.pause(b.JobPause)
+		c.pauseJob(b.JobPause)
 	case *api.Entry_JobPaused:
-		c.paused(b.JobPaused)
+		c.recordPauseStep(b.JobPaused)
 	case *api.Entry_JobResume:
-		c.resume(b.JobResume)
+		c.resumeJob(b.JobResume)
 	case *api.Entry_JobUnfamiliar:
-		c.noteUnfamiliar(b.JobUnfamiliar)
+		c.recordOutOfDistributionCount(b.JobUnfamiliar)
 	case *api.Entry_JobCrossValidated:
-		c.crossValidated(b.JobCrossValidated, e.UnixNanos)
+		c.recordCrossValidation(b.JobCrossValidated, e.UnixNanos)
 	case *api.Entry_JobLabel:
-		c.label(b.JobLabel)
+		c.updateLabels(b.JobLabel)
 	case *api.Entry_JobFinished:
-		c.finish(b.JobFinished, e.UnixNanos)
+		c.finishJob(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:
-		c.windUp(b.JobCancel.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled by " + cmp.Or(e.By, "a user")}, e.UnixNanos)
+		c.endJobAfterCheckpoint(b.JobCancel.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled by " + cmp.Or(e.By, "a user")}, e.UnixNanos)
 	case *api.Entry_JobFailed:
-		c.fail(b.JobFailed, e.UnixNanos)
+		c.failJob(b.JobFailed, e.UnixNanos)
 	case *api.Entry_JobSuspect:
-		c.suspect(b.JobSuspect, e.UnixNanos)
+		c.endJobWithDisputedResult(b.JobSuspect, e.UnixNanos)
 	case *api.Entry_JobEnd:
-		c.completeEnding(b.JobEnd.Job, e.UnixNanos)
+		c.completePendingJobEnd(b.JobEnd.Job, e.UnixNanos)
 	case *api.Entry_JobLosses:
-		c.noteLosses(b.JobLosses)
+		c.recordLostWorkers(b.JobLosses)
 	case *api.Entry_WebhookSwitch:
 		c.state.Webhook = b.WebhookSwitch.On
 	case *api.Entry_WebhookDone:
-		c.reported(b.WebhookDone.Job)
+		c.completeWebhookCall(b.WebhookDone.Job)
 	case *api.Entry_JobDelete:
-		made.Deleted = c.deleteJobs(b.JobDelete)
+		change.Deleted = c.deleteJobs(b.JobDelete)
 	}
-	return made
+	return change
 }

@@ -252,7 +252,7 @@ func TestEntriesOutOfTurnAreNoOps(t *testing.T) {
 		give(c, submitEntry("done"), startEntry("done"), cancelEntry("done"), submitEntry("a"), startEntry("a"), commitEntry("a", 0, 2), checkpointEntry("a", 1))
 		before := c.State()
 		told := false
-		c.watch = func(made Change) { told = len(made.Jobs) > 0 || len(made.Rows) > 0 }
+		c.onChange = func(made Change) { told = len(made.Jobs) > 0 || len(made.Rows) > 0 }
 		give(c, e)
 		if !proto.Equal(before, c.State()) || told {
 			t.Errorf("%s: told %v, %v", name, told, c.State())
@@ -411,7 +411,7 @@ func TestCommitHandsOutRows(t *testing.T) {
 	c := newFSM()
 	give(c, submitEntry("a"), startEntry("a"))
 	var rows []*api.LedgerRow
-	c.watch = func(made Change) { rows = append(rows, made.Rows...) }
+	c.onChange = func(made Change) { rows = append(rows, made.Rows...) }
 	give(c, commitEntry("a", 0, 3), commitEntry("a", 0, 3), commitEntry("a", 3, 2))
 	if len(rows) != 5 || rows[4].Step != 4 || rows[0].Workers[0] != "w1" {
 		t.Fatalf("rows %v", rows)
@@ -429,12 +429,12 @@ func TestCommitHandsOutRows(t *testing.T) {
 func TestOnlyActiveJobsKeepTheirRecipe(t *testing.T) {
 	c := newFSM()
 	give(c, submitEntry("a"), submitEntry("b"), startEntry("a"), commitEntry("a", 0, 2))
-	if len(c.jobs.recipes) != 1 || c.jobs.recipes["a"] == nil {
-		t.Errorf("kept %v, want only the recipe of a", c.jobs.recipes)
+	if len(c.jobs.recipesByJob) != 1 || c.jobs.recipesByJob["a"] == nil {
+		t.Errorf("kept %v, want only the recipe of a", c.jobs.recipesByJob)
 	}
 	give(c, cancelEntry("b"), failEntry("a"))
-	if len(c.jobs.recipes) != 0 {
-		t.Errorf("kept %v after all jobs have ended", c.jobs.recipes)
+	if len(c.jobs.recipesByJob) != 0 {
+		t.Errorf("kept %v after all jobs have ended", c.jobs.recipesByJob)
 	}
 	if r, err := c.Recipe(c.Job("a")); err != nil || r.Hash() != toyjob.Recipe(4).Hash() {
 		t.Errorf("recipe %+v, %v", r, err)
@@ -541,7 +541,7 @@ func TestAwaitWatchWaitsForTheWatcher(t *testing.T) {
 	var applying sync.WaitGroup
 	applying.Go(func() { give(c, submitEntry("a")) })
 	<-entered
-	c.AwaitWatch()
+	c.AwaitOnChange()
 	if !told.Load() {
 		t.Error("AwaitWatch returned while the watcher ran")
 	}

@@ -14,7 +14,7 @@ func TestLabels(t *testing.T) {
 	c, submit, notes := newFSM(), submitEntry("a"), "good"
 	submit.GetJobSubmit().Tags = []string{"old", "x"}
 	give(c, submit, cancelEntry("a"))
-	c.watch = func(made Change) {
+	c.onChange = func(made Change) {
 		if len(made.Jobs) > 0 {
 			t.Error("the replica is told of the job's end again")
 		}

@@ -22,7 +22,7 @@ func TestAdmitAndYield(t *testing.T) {
 		for _, r := range c.Active() {
 			got += r.Submit.Job
 		}
-		if got = fmt.Sprint(got, " and ", c.Queued()); got != want {
+		if got = fmt.Sprint(got, " and ", c.QueueLen()); got != want {
 			t.Errorf("active and queued: %s, want %s", got, want)
 		}
 	}
@@ -32,7 +32,7 @@ func TestAdmitAndYield(t *testing.T) {
 		give(c, e)
 	}
 	upgrade := &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}}
-	if Needs(upgrade) != 1 || Needs(startEntry("a")) != 1 || Needs(admit("a", 0)) != 2 {
+	if RequiredLogVersion(upgrade) != 1 || RequiredLogVersion(startEntry("a")) != 1 || RequiredLogVersion(admit("a", 0)) != 2 {
 		t.Error("version 1 has the wrong kinds of entries")
 	}
 	expect("a and 2", startEntry("a"), commitEntry("a", 0, 2), upgrade)
@@ -47,9 +47,9 @@ func TestAdmitAndYield(t *testing.T) {
 
 func TestWaitsAfterTheStartAreTimed(t *testing.T) {
 	c := newFSM()
-	at := func(now int64, entries ...*api.Entry) {
+	at := func(nowUnixNanos int64, entries ...*api.Entry) {
 		for _, e := range entries {
-			e.UnixNanos = now
+			e.UnixNanos = nowUnixNanos
 		}
 		give(c, entries...)
 	}

@@ -12,19 +12,19 @@ import (
 
 // Snapshot copies the state, so that Raft can write it while entries go on.
 func (c *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	return &snapshot{c.State(), c.settle}, nil
+	return &fsmSnapshot{c.State(), c.syncLedgers}, nil
 }
 
 // Restore replaces the state with that of a snapshot.
 func (c *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }() // only read
-	restored, err := readState(from)
+	restored, err := readSnapshot(from)
 	if err != nil {
 		return fmt.Errorf("parse a Raft snapshot: %w", err)
 	}
-	jobs := newTable()
+	jobs := newJobTable()
 	for b := restored.Tombstones; len(b) >= len(tombstone{}); b = b[len(tombstone{}):] {
-		jobs.buried[tombstone(b)] = true
+		jobs.tombstones[tombstone(b)] = true
 	}
 	var last uint64
 	for i, j := range restored.Jobs {
@@ -37,30 +37,30 @@ func (c *FSM) Restore(from io.ReadCloser) error {
 		// Snapshots of version 1 have neither field, or an earlier release has kept old values.
 		j.Number, j.Active = max(j.Number, last+1), j.Active && restored.Version > 1 || j.Phase.Running()
 		last = j.Number
-		jobs.index(j)
+		jobs.updateIndexes(j)
 	}
 	restored.Jobs, restored.Submitted = nil, max(restored.Submitted, last)
 	c.mu.Lock()
-	jobs.queueChanges += c.jobs.queueChanges + 1
+	jobs.queueRevision += c.jobs.queueRevision + 1
 	c.state, c.jobs = restored, jobs
-	c.sweeps = takeSweeps(restored)
-	c.admitOne()
+	c.sweeps = extractSweepTable(restored)
+	c.autoAdmitJobUnderLogVersion1()
 	c.jobs.takeChanged()
 	c.mu.Unlock()
-	c.watch(Change{})
+	c.onChange(Change{})
 	return nil
 }
 
-type snapshot struct {
-	state  *api.Control
-	settle func() error
+type fsmSnapshot struct {
+	state       *api.Control
+	syncLedgers func() error
 }
 
 // Persist writes the state. Before that, the ledgers' rows become durable.
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	err := s.settle()
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	err := s.syncLedgers()
 	if err == nil {
-		err = writeState(sink, s.state)
+		err = writeSnapshot(sink, s.state)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("write a Raft snapshot: %w", err), sink.Cancel())
@@ -68,4 +68,4 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-func (s *snapshot) Release() {}
+func (s *fsmSnapshot) Release() {}

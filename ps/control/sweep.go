@@ -19,25 +19,25 @@ import (
 // The client expands the sweep's file (job/sweep.go), so the log has plain jobs. They arrive in
 // several entries and take effect with the last one.
 
-// followTrials updates the sweeps of the jobs that the current entry changed.
-func (c *FSM) followTrials(now int64) {
-	for _, r := range c.jobs.changed {
-		if !c.sweepNeeds(r) {
+// updateSweeps updates the sweeps of the jobs that the current entry changed.
+func (c *FSM) updateSweeps(nowUnixNanos int64) {
+	for _, r := range c.jobs.changedByCurrentEntry {
+		if !c.isTrialOfUnfinishedSweep(r) {
 			continue
 		}
 		s := c.sweeps.byID[r.Submit.Sweep]
 		i := r.Number - s.Number
-		if i >= uint64(len(s.Trials)) || s.Trials[i].Outcome.Ended() || s.Trials[i].Outcome == outcome(r) {
+		if i >= uint64(len(s.Trials)) || s.Trials[i].Outcome.Ended() || s.Trials[i].Outcome == trialOutcome(r) {
 			continue
 		}
 		s = proto.CloneOf(s)
-		note(s.Trials[i], r)
-		c.decide(s, now)
+		copyResultToTrial(s.Trials[i], r)
+		c.advanceSweep(s, nowUnixNanos)
 		c.sweeps.put(s)
 	}
 }
 
-func outcome(r *api.JobRecord) api.Outcome {
+func trialOutcome(r *api.JobRecord) api.Outcome {
 	switch {
 	case r.Phase == api.Phase_PHASE_FINISHED:
 		return api.Outcome_OUTCOME_FINISHED
@@ -51,20 +51,21 @@ func outcome(r *api.JobRecord) api.Outcome {
 	return api.Outcome_OUTCOME_PENDING
 }
 
-// note copies a job's result into its trial. A failed job keeps the figures of its last rung,
+// copyResultToTrial copies a job's result into its trial. A failed job keeps the figures of its last rung,
 // because timing decides how many of its later steps were committed.
-func note(t *api.Trial, r *api.JobRecord) {
-	switch t.Outcome = outcome(r); t.Outcome {
+func copyResultToTrial(t *api.Trial, r *api.JobRecord) {
+	t.Outcome = trialOutcome(r)
+	switch t.Outcome {
 	case api.Outcome_OUTCOME_FAILED:
 		t.Reason = r.Reason
 	case api.Outcome_OUTCOME_WAITING, api.Outcome_OUTCOME_FINISHED:
-		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(int(r.Committed)/sequenceOf(r).PerEpoch()), r.TestLoss, r.TestAccuracy, r.LastDigest
+		t.Epochs, t.TestLoss, t.TestAccuracy, t.Digest = uint32(int(r.Committed)/stepSequenceOf(r).PerEpoch()), r.TestLoss, r.TestAccuracy, r.LastDigest
 		t.Validation, t.TestMeasured = r.Validation, r.TestMeasured
 	}
 }
 
-// sequenceOf returns the steps of a job's recipe.
-func sequenceOf(r *api.JobRecord) job.Sequence {
+// stepSequenceOf returns the steps of a job's recipe.
+func stepSequenceOf(r *api.JobRecord) job.Sequence {
 	recipe, err := job.ParseRecipe(r.Submit.Recipe)
 	if err != nil { // such a job takes no step
 		return job.Sequence{Batch: 1}
@@ -72,38 +73,38 @@ func sequenceOf(r *api.JobRecord) job.Sequence {
 	return recipe.Sequence()
 }
 
-// decide decides the next rung, or chooses the winner, if no trial is on its way.
-func (c *FSM) decide(s *api.SweepRecord, now int64) {
-	if len(having(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideEarly {
+// advanceSweep decides the next rung, or chooses the winner, if no trial is on its way.
+func (c *FSM) advanceSweep(s *api.SweepRecord, nowUnixNanos int64) {
+	if len(trialsWithOutcome(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideEarly {
 		return
 	}
-	waiting := ranked(s, api.Outcome_OUTCOME_WAITING)
+	waiting := rankTrials(s, api.Outcome_OUTCOME_WAITING)
 	if len(waiting) == 0 {
-		s.Ended, s.EndedUnixNanos = true, now
-		if finished := ranked(s, api.Outcome_OUTCOME_FINISHED); len(finished) > 0 && !s.Cancelled {
+		s.Ended, s.EndedUnixNanos = true, nowUnixNanos
+		if finished := rankTrials(s, api.Outcome_OUTCOME_FINISHED); len(finished) > 0 && !s.Cancelled {
 			s.Winner = uint32(slices.Index(s.Trials, finished[0]) + 1)
 		}
 		return
 	}
 	keep := max(1, int(nextRung(s).GetKeep()))
 	s.Decided++
-	for place, t := range waiting {
-		if place < keep {
-			c.release(s, t)
+	for rank, t := range waiting {
+		if rank < keep {
+			c.promoteTrial(s, t)
 			continue
 		}
-		c.stop(t, now, fmt.Sprintf("stopped by its sweep after epoch %d: place %d of %d by %s %s, and the best %d continued",
-			t.Epochs, place+1, len(waiting), api.SplitOf(t.Validation), s.Plan.GetMetric(), keep))
+		c.pruneTrial(t, nowUnixNanos, fmt.Sprintf("stopped by its sweep after epoch %d: place %d of %d by %s %s, and the best %d continued",
+			t.Epochs, rank+1, len(waiting), api.SplitOf(t.Validation), s.Plan.GetMetric(), keep))
 	}
 }
 
-func having(s *api.SweepRecord, o api.Outcome) []*api.Trial {
+func trialsWithOutcome(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	return slices.DeleteFunc(slices.Clone(s.Trials), func(t *api.Trial) bool { return t.Outcome != o })
 }
 
-// ranked returns the trials with an outcome, the best first. Ties go to the earlier trial.
-func ranked(s *api.SweepRecord, o api.Outcome) []*api.Trial {
-	trials := having(s, o)
+// rankTrials returns the trials with an outcome, the best first. Ties go to the earlier trial.
+func rankTrials(s *api.SweepRecord, o api.Outcome) []*api.Trial {
+	trials := trialsWithOutcome(s, o)
 	slices.SortStableFunc(trials, func(a, b *api.Trial) int {
 		return cmp.Compare(b.Deciding().Gain(a.Deciding(), s.Plan.GetMetric()), 0)
 	})
@@ -118,29 +119,30 @@ func nextRung(s *api.SweepRecord) *api.Rung {
 	return nil
 }
 
-// release lets a trial run to the next rung, or to its end if that comes first.
-func (c *FSM) release(s *api.SweepRecord, t *api.Trial) {
-	r := c.jobs.draft(t.Job)
-	seq := sequenceOf(r)
-	if r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch()); r.HoldStep >= uint64(seq.ModelStep()) || WaitsAtRung(r) {
+// promoteTrial lets a trial run to the next rung, or to its end if that comes first.
+func (c *FSM) promoteTrial(s *api.SweepRecord, t *api.Trial) {
+	r := c.jobs.cloneForUpdate(t.Job)
+	seq := stepSequenceOf(r)
+	r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch())
+	if r.HoldStep >= uint64(seq.ModelStep()) || WaitsAtRung(r) {
 		r.HoldStep = 0
 	}
 	t.Outcome = api.Outcome_OUTCOME_PENDING
 	c.jobs.put(r)
 }
 
-// stop finishes a trial at the state where it waits.
-func (c *FSM) stop(t *api.Trial, now int64, reason string) {
-	r := c.jobs.draft(t.Job)
+// pruneTrial finishes a trial at the state where it waits.
+func (c *FSM) pruneTrial(t *api.Trial, nowUnixNanos int64, reason string) {
+	r := c.jobs.cloneForUpdate(t.Job)
 	r.Standing = &api.Standing{Best: r.Standing.GetBest(), Improved: r.Standing.GetImproved(), StopStep: r.Committed}
 	t.Outcome = api.Outcome_OUTCOME_STOPPED
 	c.jobs.put(r)
-	c.end(t.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: reason}, now)
+	c.endJobNow(t.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: reason}, nowUnixNanos)
 }
 
 // cancelSweep cancels the trials. The sweep ends with the last of them.
-func (c *FSM) cancelSweep(id string, now int64) {
-	s := proto.CloneOf(c.sweeps.byID[id])
+func (c *FSM) cancelSweep(sweepID string, nowUnixNanos int64) {
+	s := proto.CloneOf(c.sweeps.byID[sweepID])
 	if s == nil || s.Ended {
 		return
 	}
@@ -149,17 +151,17 @@ func (c *FSM) cancelSweep(id string, now int64) {
 		if t.Outcome.Ended() {
 			continue
 		}
-		c.windUp(t.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled with its sweep"}, now)
+		c.endJobAfterCheckpoint(t.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled with its sweep"}, nowUnixNanos)
 		if c.jobs.find(t.Job).GetEnding() == nil {
 			t.Outcome = api.Outcome_OUTCOME_CANCELLED
 		}
 	}
-	c.decide(s, now)
+	c.advanceSweep(s, nowUnixNanos)
 	c.sweeps.put(s)
 }
 
-// HeldFor says what a held trial waits for.
-func (c *FSM) HeldFor(r *api.JobRecord) string {
+// RungWaitReason says what a held trial waits for.
+func (c *FSM) RungWaitReason(r *api.JobRecord) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.sweeps.byID[r.Submit.Sweep]

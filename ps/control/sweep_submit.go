@@ -6,25 +6,26 @@ import (
 	"convoy/api"
 )
 
-// collect keeps a part of a new sweep, and begins the sweep with its last part.
-func (c *FSM) collect(p *api.SweepPart, now int64) {
+// addSweepPart keeps a part of a new sweep, and begins the sweep with its last part.
+func (c *FSM) addSweepPart(p *api.SweepPart, nowUnixNanos int64) {
 	id := p.Sweep.GetSweep()
+	wellFormed := id != "" && len(p.Jobs) > 0 && len(p.Jobs) == len(p.Sweep.Trials)
 	switch {
-	case id == "" || c.sweeps.byID[id] != nil || len(p.Jobs) == 0 || len(p.Jobs) != len(p.Sweep.Trials):
+	case !wellFormed || c.sweeps.byID[id] != nil:
 		return
 	case p.First == 0:
-		c.sweeps.parts = nil
-	case !continues(p, c.sweeps.parts):
+		c.sweeps.pendingSubmissionParts = nil
+	case !isNextSweepPart(p, c.sweeps.pendingSubmissionParts):
 		return
 	}
-	c.sweeps.parts = append(c.sweeps.parts, p)
+	c.sweeps.pendingSubmissionParts = append(c.sweeps.pendingSubmissionParts, p)
 	if p.Last {
-		c.beginSweep(c.sweeps.parts, now)
-		c.sweeps.parts = nil
+		c.beginSweep(c.sweeps.pendingSubmissionParts, nowUnixNanos)
+		c.sweeps.pendingSubmissionParts = nil
 	}
 }
 
-func continues(p *api.SweepPart, parts []*api.SweepPart) bool {
+func isNextSweepPart(p *api.SweepPart, parts []*api.SweepPart) bool {
 	if len(parts) == 0 {
 		return false
 	}
@@ -33,17 +34,17 @@ func continues(p *api.SweepPart, parts []*api.SweepPart) bool {
 }
 
 // beginSweep adds a sweep with all its jobs, or nothing if one of them cannot be added.
-func (c *FSM) beginSweep(parts []*api.SweepPart, now int64) {
+func (c *FSM) beginSweep(parts []*api.SweepPart, nowUnixNanos int64) {
 	head := parts[0].Sweep
 	s := &api.SweepRecord{
 		Sweep: head.Sweep, RequestId: head.RequestId, Owner: head.Owner, Plan: head.Plan,
-		Number: c.state.Submitted + 1, SubmittedUnixNanos: now,
+		Number: c.state.Submitted + 1, SubmittedUnixNanos: nowUnixNanos,
 	}
 	var jobs []*api.JobSubmit
 	seen := map[string]bool{}
 	for _, p := range parts {
 		for i, j := range p.Jobs {
-			if seen[j.Job] || !c.acceptable(j) {
+			if seen[j.Job] || !c.canSubmit(j) {
 				return
 			}
 			seen[j.Job] = true
@@ -53,9 +54,9 @@ func (c *FSM) beginSweep(parts []*api.SweepPart, now int64) {
 	}
 	for i, j := range jobs {
 		j.Sweep = s.Sweep
-		c.submit(j, s.Plan, now)
-		c.release(s, s.Trials[i])
-		if sequenceOf(c.jobs.find(j.Job)).Val > 0 {
+		c.submitJob(j, s.Plan, nowUnixNanos)
+		c.promoteTrial(s, s.Trials[i])
+		if stepSequenceOf(c.jobs.find(j.Job)).Val > 0 {
 			s.Trials[i].Validation = &api.Scores{}
 		}
 	}

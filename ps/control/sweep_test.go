@@ -67,7 +67,7 @@ func throughSnapshot(t rapid.TB, c *FSM) *FSM {
 	return c
 }
 
-func sweepTable(s *api.SweepRecord) (text string) {
+func formatSweepTable(s *api.SweepRecord) (text string) {
 	for _, t := range s.Trials {
 		text += fmt.Sprintf("%s %d, ", strings.ToLower(strings.TrimPrefix(t.Outcome.String(), "OUTCOME_")), t.Epochs)
 	}
@@ -95,7 +95,7 @@ func TestSweepIgnoresTiming(t *testing.T) {
 						c = throughSnapshot(t, c)
 					}
 				}
-				if got := sweepTable(c.Sweep("s")); got != want {
+				if got := formatSweepTable(c.Sweep("s")); got != want {
 					t.Fatalf("by %s: %s, want %s", metric, got, want)
 				}
 				if r := c.Job("s4"); r.Phase != api.Phase_PHASE_FINISHED || r.Standing.StopStep != 10 {
@@ -137,7 +137,7 @@ func TestValidationRanksTrials(t *testing.T) {
 		test(id, 20, correct)
 	}
 	s := c.Sweep("s")
-	if got, want := sweepTable(s), "finished 4, finished 4, finished 2, stopped 2, winner 1"; got != want {
+	if got, want := formatSweepTable(s), "finished 4, finished 4, finished 2, stopped 2, winner 1"; got != want {
 		t.Fatalf("%s, want %s", got, want)
 	}
 	for i, want := range []float64{0.1, 0.6, 0.2, 0} {
@@ -178,7 +178,7 @@ func TestSweepAndItsUsers(t *testing.T) {
 	for i := range uint32(5) {
 		runTrial(c, fmt.Sprint("s", i+1), i)
 	}
-	if got := c.HeldFor(c.Job("s1")); got != "waiting for 1 of the trials of sweep s to finish epoch 1; job s6 is paused" {
+	if got := c.RungWaitReason(c.Job("s1")); got != "waiting for 1 of the trials of sweep s to finish epoch 1; job s6 is paused" {
 		t.Error(got)
 	}
 	give(c, pauseEntry("s1", 0), pauseEntry("s5", 0), cancelEntry("s6"), remove("s5", "s6"))
@@ -186,7 +186,7 @@ func TestSweepAndItsUsers(t *testing.T) {
 		t.Errorf("%d jobs, %d in the queue: want 6 and 3", len(c.Jobs()), len(c.Queue()))
 	}
 	give(c, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: "s"}}}, remove("s1", "s2", "s4", "s5", "s6"))
-	if got := sweepTable(c.Sweep("s")); got != "cancelled 1, cancelled 1, cancelled 1, cancelled 1, stopped 1, cancelled 0, winner 0" {
+	if got := formatSweepTable(c.Sweep("s")); got != "cancelled 1, cancelled 1, cancelled 1, cancelled 1, stopped 1, cancelled 0, winner 0" {
 		t.Error(got)
 	}
 	if give(c, remove("s3")); c.Sweep("s") != nil || len(c.Sweeps()) > 0 {

@@ -35,10 +35,10 @@ func (c *FSM) TokenRecordsLost() bool {
 func (c *FSM) Owners() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.owners()
+	return c.ownerNames()
 }
 
-func (c *FSM) owners() map[string]bool {
+func (c *FSM) ownerNames() map[string]bool {
 	names := map[string]bool{}
 	for _, j := range c.jobs.all {
 		names[j.Submit.Owner] = true
@@ -51,16 +51,16 @@ func (c *FSM) owners() map[string]bool {
 }
 
 // Token returns the record of a token, or nil, and the number of keys that it has admitted.
-func Token(s *api.TokenState, id string) (record *api.TokenRecord, used uint32) {
-	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == id }); i >= 0 {
+func Token(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
+	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == tokenID }); i >= 0 {
 		record = s.Tokens[i]
 	}
 	for _, k := range s.GetKeys() {
-		if k.Token == id {
-			used++
+		if k.Token == tokenID {
+			useCount++
 		}
 	}
-	return record, used
+	return record, useCount
 }
 
 // Key returns the record of the key with a serial number, or nil.
@@ -71,10 +71,10 @@ func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
 // enableTokens forgets the tokens and keys of another authority, which no process accepts. It still
 // knows which names were those of coordinators before a restore.
 func (c *FSM) enableTokens(e *api.TokensEnable) {
-	now := c.state.Tokens
-	next := &api.TokenState{Issuer: e.Issuer, Keys: lists.Where(now.GetKeys(), (*api.KeyRecord).GetFormer)}
-	if restored := len(now.GetPin()) > 0 && bytes.Equal(now.Pin, e.Pin); restored || bytes.Equal(now.GetIssuer(), e.Issuer) {
-		next.Tokens, next.Keys = now.GetTokens(), slices.Clone(now.GetKeys())
+	current := c.state.Tokens
+	next := &api.TokenState{Issuer: e.Issuer, Keys: lists.Where(current.GetKeys(), (*api.KeyRecord).GetFormer)}
+	if restored := len(current.GetPin()) > 0 && bytes.Equal(current.Pin, e.Pin); restored || bytes.Equal(current.GetIssuer(), e.Issuer) {
+		next.Tokens, next.Keys = current.GetTokens(), slices.Clone(current.GetKeys())
 	}
 	for _, k := range e.Keys {
 		if Key(next, k.Serial) == nil {
@@ -86,12 +86,13 @@ func (c *FSM) enableTokens(e *api.TokensEnable) {
 
 // putToken adds a token, or revokes it. Nothing brings a revoked token back.
 func (c *FSM) putToken(t *api.TokenRecord) {
-	now := c.state.Tokens
-	known, _ := Token(now, t.GetId())
-	if now == nil || t == nil || known != nil && !t.Revoked {
+	current := c.state.Tokens
+	known, _ := Token(current, t.GetId())
+	isDuplicate := known != nil && !t.GetRevoked()
+	if current == nil || t == nil || isDuplicate {
 		return
 	}
-	next := &api.TokenState{Issuer: now.Issuer, Tokens: slices.Clone(now.Tokens), Keys: now.Keys}
+	next := &api.TokenState{Issuer: current.Issuer, Tokens: slices.Clone(current.Tokens), Keys: current.Keys}
 	if known == nil {
 		next.Tokens = append(next.Tokens, t)
 	} else {
@@ -103,13 +104,15 @@ func (c *FSM) putToken(t *api.TokenRecord) {
 // useToken also records a token that was made offline.
 func (c *FSM) useToken(u *api.TokenUse) {
 	c.putToken(u.Token)
-	now := c.state.Tokens
-	t, used := Token(now, u.Token.GetId())
-	if t == nil || t.Revoked || t.Uses > 0 && used >= t.Uses || u.Key == nil || u.KeysBefore != uint64(len(now.Keys)) {
+	current := c.state.Tokens
+	t, used := Token(current, u.Token.GetId())
+	usedUp := t.GetUses() > 0 && used >= t.GetUses()
+	tokenValid := t != nil && !t.Revoked && !usedUp
+	if !tokenValid || u.Key == nil || u.KeysBefore != uint64(len(current.Keys)) {
 		return
 	}
-	if u.UnlessOwner && c.owners()[u.Key.Name] {
+	if u.UnlessOwner && c.ownerNames()[u.Key.Name] {
 		return
 	}
-	c.state.Tokens = &api.TokenState{Issuer: now.Issuer, Tokens: now.Tokens, Keys: append(slices.Clip(now.Keys), u.Key)}
+	c.state.Tokens = &api.TokenState{Issuer: current.Issuer, Tokens: current.Tokens, Keys: append(slices.Clip(current.Keys), u.Key)}
 }

@@ -13,10 +13,10 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 	twice, open := &api.TokenRecord{Id: "twice", Uses: 2}, &api.TokenRecord{Id: "open"}
 	use := func(token *api.TokenRecord, name string, before uint64) {
 		key := &api.KeyRecord{Name: name, Serial: []byte(name), Token: token.Id}
-		c.carryOut(&api.Entry{Body: &api.Entry_TokenUse{TokenUse: &api.TokenUse{Token: token, Key: key, KeysBefore: before}}})
+		c.applyEntry(&api.Entry{Body: &api.Entry_TokenUse{TokenUse: &api.TokenUse{Token: token, Key: key, KeysBefore: before}}})
 	}
 	enable := func(issuer string) {
-		c.carryOut(&api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: &api.TokensEnable{Issuer: []byte(issuer), Keys: []*api.KeyRecord{{Name: "offline", Serial: []byte{1}}}}}})
+		c.applyEntry(&api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: &api.TokensEnable{Issuer: []byte(issuer), Keys: []*api.KeyRecord{{Name: "offline", Serial: []byte{1}}}}}})
 	}
 	expect := func(want ...string) {
 		t.Helper()
@@ -51,12 +51,12 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 func TestANewcomerGetsNoOwnersName(t *testing.T) {
 	c := New(func(Change) {}, nil)
 	c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer")})
-	c.submit(&api.JobSubmit{Job: "job", RequestId: "request", Owner: "ada"}, nil, 0)
+	c.submitJob(&api.JobSubmit{Job: "job", RequestId: "request", Owner: "ada"}, nil, 0)
 	c.sweeps.put(&api.SweepRecord{Sweep: "sweep", Owner: "bob"})
 	for _, name := range []string{"ada", "bob", "eve"} {
 		use := &api.TokenUse{Token: &api.TokenRecord{Id: "shared"}, Key: &api.KeyRecord{Name: name}, UnlessOwner: true}
-		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); Needs(e) != PeopleVersion {
-			t.Errorf("the entry waits for version %d", Needs(e))
+		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); RequiredLogVersion(e) != PeopleVersion {
+			t.Errorf("the entry waits for version %d", RequiredLogVersion(e))
 		}
 		c.useToken(use)
 	}

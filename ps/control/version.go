@@ -26,10 +26,10 @@ const (
 	PeopleVersion = 6
 	// FoldsVersion is the first version that keeps the results of cross-validations.
 	FoldsVersion = 8
-	// SummedVersion is the first version whose leaders obey api.Needs.Summed.
+	// SummedVersion is the first version whose leaders obey api.RequiredLogVersion.Summed.
 	SummedVersion = 8
-	// FilesVersion is the first version whose cards have api.CardFacts.Files.
-	FilesVersion = 8
+	// ModelCardFilesLogVersion is the first version whose cards have api.CardFacts.Files.
+	ModelCardFilesLogVersion = 8
 )
 
 // HasLogVersion reports whether the log has reached a version.
@@ -39,21 +39,22 @@ func (c *FSM) HasLogVersion(version uint32) bool {
 	return max(c.state.Version, 1) >= version
 }
 
-// Mixed reports whether processes of the release with version 1 may take part: until all
+// AllowsVersion1Peers reports whether processes of the release with version 1 may take part: until all
 // coordinators are upgraded, and then while it is the turn of a job that this release accepted.
 // Such a job runs alone.
-func (c *FSM) Mixed() bool {
+func (c *FSM) AllowsVersion1Peers() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := c.jobs.active
 	if len(next) == 0 {
-		next = c.jobs.queue
+		next = c.jobs.queued
 	}
-	return c.state.Uid != "" && (c.state.Version < 2 || len(next) > 0 && next[0].Submit.Needs == nil)
+	nextJobIsVersion1 := len(next) > 0 && next[0].Submit.Needs == nil
+	return c.state.Uid != "" && (c.state.Version < 2 || nextJobIsVersion1)
 }
 
-// Needs returns the version that the log must have before an entry is proposed.
-func Needs(e *api.Entry) uint32 {
+// RequiredLogVersion returns the version that the log must have before an entry is proposed.
+func RequiredLogVersion(e *api.Entry) uint32 {
 	m, part := e.ProtoReflect(), e.GetSweepPart()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	version := uint32(1)
@@ -70,28 +71,28 @@ func Needs(e *api.Entry) uint32 {
 		version = 2
 	}
 	for _, s := range part.GetJobs() {
-		version = max(version, jobNeeds(s, part.GetSweep().GetPlan()))
+		version = max(version, logVersionForJob(s, part.GetSweep().GetPlan()))
 	}
 	if s := e.GetJobSubmit(); s != nil {
-		version = max(version, jobNeeds(s, nil))
+		version = max(version, logVersionForJob(s, nil))
 	}
 	return version
 }
 
-// jobNeeds returns the version that the log must have before a job is submitted. It leaves version 2
+// logVersionForJob returns the version that the log must have before a job is submitted. It leaves version 2
 // to the leader, which asks Mixed whatever the job's keys are.
-func jobNeeds(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
+func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
 	switch version := jobkeys.LogVersion(s.Recipe, s.JobFile); {
 	case version > 2:
 		return version
-	case needsMeasured(s, sweep):
+	case needsPerExampleMetrics(s, sweep):
 		return 3
 	}
 	return 1
 }
 
-// newCourse returns the course of a new job, or nil if some replicas may not keep one.
-func (c *FSM) newCourse() *api.Course {
+// newTrainingCurve returns the course of a new job, or nil if some replicas may not keep one.
+func (c *FSM) newTrainingCurve() *api.Course {
 	switch {
 	case c.state.Version < 4:
 		return nil
@@ -101,7 +102,7 @@ func (c *FSM) newCourse() *api.Course {
 	return ledger.NewCourse()
 }
 
-func (c *FSM) begin(b *api.ClusterBegin) {
+func (c *FSM) setClusterUID(b *api.ClusterBegin) {
 	if c.state.Uid == "" && c.state.Submitted == 0 {
 		c.state.Version = max(c.state.Version, b.Version)
 	}
@@ -110,21 +111,21 @@ func (c *FSM) begin(b *api.ClusterBegin) {
 	}
 }
 
-// admitOne is the rule of version 1: the job that runs is active, or else the oldest queued one.
-func (c *FSM) admitOne() {
-	if c.state.Version > 1 || len(c.jobs.queue) == 0 {
+// autoAdmitJobUnderLogVersion1 is the rule of version 1: the job that runs is active, or else the oldest queued one.
+func (c *FSM) autoAdmitJobUnderLogVersion1() {
+	if c.state.Version > 1 || len(c.jobs.queued) == 0 {
 		return
 	}
-	next := c.jobs.queue[0]
+	next := c.jobs.queued[0]
 	if len(c.jobs.active) > 0 {
-		r := c.jobs.draft(c.jobs.active[0].Submit.Job)
+		r := c.jobs.cloneForUpdate(c.jobs.active[0].Submit.Job)
 		if r.Phase.Running() || r.Number < next.Number {
 			return
 		}
-		deactivate(r, api.Phase_PHASE_QUEUED)
+		deactivateJob(r, api.Phase_PHASE_QUEUED)
 		c.jobs.put(r)
 	}
-	next = c.jobs.draft(next.Submit.Job)
-	activate(next)
+	next = c.jobs.cloneForUpdate(next.Submit.Job)
+	activateJob(next)
 	c.jobs.put(next)
 }

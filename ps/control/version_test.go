@@ -35,7 +35,7 @@ func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 			{Body: &api.Entry_JobSubmit{JobSubmit: submit}},
 			{Body: &api.Entry_SweepPart{SweepPart: &api.SweepPart{Jobs: []*api.JobSubmit{submit}}}},
 		} {
-			if got := Needs(e); got != want && (got > 2 || want > 2) { // a sweep needs version 2
+			if got := RequiredLogVersion(e); got != want && (got > 2 || want > 2) { // a sweep needs version 2
 				t.Errorf("%s waits for version %d, want %d", submit.Recipe, got, want)
 			}
 		}

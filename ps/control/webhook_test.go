@@ -16,7 +16,7 @@ func TestUnreportedEnds(t *testing.T) {
 	}
 	want := func(next string, pending int) {
 		t.Helper()
-		if r := c.Reports(); r.Next.GetSubmit().GetJob() != next || r.Pending != pending {
+		if r := c.Reports(); r.Next.GetSubmit().GetJob() != next || r.PendingCalls != pending {
 			t.Fatalf("%+v, want %d with %q first", r, pending, next)
 		}
 	}
@@ -29,7 +29,7 @@ func TestUnreportedEnds(t *testing.T) {
 	give(c, &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: []string{"a"}}}})
 
 	var snapshot bytes.Buffer
-	if err := writeState(&snapshot, c.State()); err != nil {
+	if err := writeSnapshot(&snapshot, c.State()); err != nil {
 		t.Fatal(err)
 	}
 	c = newFSM()
@@ -40,8 +40,8 @@ func TestUnreportedEnds(t *testing.T) {
 	done := &api.Entry{Body: &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: "a"}}}
 	give(c, done, done)
 	want("b", 1)
-	for i := range maxUnreported {
+	for i := range maxPendingWebhookCalls {
 		end(fmt.Sprint("j", i))
 	}
-	want("j0", maxUnreported)
+	want("j0", maxPendingWebhookCalls)
 }

@@ -1,0 +1,121 @@
+package ps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/keys"
+	"convoy/ps/control"
+	"convoy/ps/protocol"
+	"convoy/ps/raftnode"
+)
+
+// Problems of a replica that `coordinator doctor` tells apart.
+const (
+	NoNATS         = "not connected to NATS"
+	EarlierRelease = "has an earlier release: upgrade it"
+)
+
+// replicaStatuses asks all members how far they are with a job, and whether they are what the log says.
+func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode.Member, jobID, leader string) []*api.ReplicaStatus {
+	rows, responses := make([]*api.ReplicaStatus, len(members)), make([]*api.HeldResponse, len(members))
+	var asked sync.WaitGroup
+	for i, m := range members {
+		rows[i] = &api.ReplicaStatus{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Stage: memberStageJoining}
+		if m.Voter {
+			rows[i].Stage = memberStageVoter
+		}
+		asked.Go(func() {
+			resp, err := s.members.queryStatus(ctx, m, &api.HeldRequest{Job: jobID, Complete: !m.Voter})
+			rows[i].Problem = s.noResponseReason(m, resp, err, leader)
+			if rows[i].Problem == "" {
+				responses[i] = resp
+			}
+		})
+	}
+	asked.Wait()
+	for i, m := range members {
+		if responses[i] != nil {
+			fillReplicaStatus(rows[i], m, responses[i], jobID)
+			rows[i].Problem = cmp.Or(describeUnreachability(responses[i], responses), rows[i].Problem)
+		}
+	}
+	return rows
+}
+
+// noResponseReason says why a member has not answered at its address as itself, "" if it has.
+func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldResponse, err error, leader string) string {
+	reason := status.Convert(err).Message()
+	ifLost := "run `coordinator cluster remove " + m.ID + "`"
+	if leader == "" { // only a leader can remove a member
+		ifLost = "run `coordinator doctor` for the next step"
+	}
+	switch at := s.peerMonitor.addressIfAliveButUnreachable(m.ID); {
+	case at != "" && resp.GetReplica() != m.ID:
+		return unreachablePeerMessage(s.cfg.ID, at)
+	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()): // gRPC keeps only the text
+		return "has the key of another cluster: " + s.rejoinAdvice()
+	case resp == nil:
+		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)
+	case resp.Replica != m.ID:
+		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, %s", resp.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), ifLost)
+	case err != nil:
+		return "belongs to another cluster: " + s.rejoinAdvice()
+	}
+	return ""
+}
+
+// rejoinAdvice is for a member that has founded a cluster of its own.
+func (s *statusReporter) rejoinAdvice() string {
+	const first = "it may have lost its folder and founded one; stop it, delete its data folder, and start it with "
+	if s.cfg.Raft.Announces {
+		return first + "the line from `coordinator token create --role coordinator`"
+	}
+	return first + "--join or --peers"
+}
+
+// describeUnreachability names the members that cannot reach one that runs, "" if all can.
+func describeUnreachability(target *api.HeldResponse, all []*api.HeldResponse) string {
+	var by []string
+	for _, h := range all {
+		if min(time.Duration(h.GetUnreachedMs()[target.Replica])*time.Millisecond, peerUptime(target)) >= peerUnreachableTimeout {
+			by = append(by, h.Replica)
+		}
+	}
+	if by == nil {
+		return ""
+	}
+	return unreachablePeerMessage(strings.Join(by, " and "), target.GetSelf().GetAddress())
+}
+
+// fillReplicaStatus completes the row of a member that has answered.
+func fillReplicaStatus(r *api.ReplicaStatus, m raftnode.Member, resp *api.HeldResponse, jobID string) {
+	r.Reachable, r.Nats, r.Release, r.Page = true, resp.Nats, resp.Release, resp.Page
+	if resp.Ready {
+		r.Job, r.Step = jobID, resp.Step
+	}
+	switch {
+	case protocol.MayHaveLostLog(resp):
+		r.Stage = memberStageJoining
+	case !resp.Nats:
+		r.Problem = NoNATS
+	case resp.LogVersion < control.Version:
+		r.Problem = EarlierRelease
+	case m.Voter:
+	case !slices.ContainsFunc(resp.Members, func(a *api.Member) bool { return a.Id == m.ID }):
+		r.Problem = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s/%s`", m.ID, m.Address, m.RaftAddress)
+	case resp.Lacks != "":
+		r.Problem = "lacks " + resp.Lacks
+	default:
+		r.Stage = memberStageReady
+	}
+	r.Problem = cmp.Or(r.Problem, resp.Problem)
+}

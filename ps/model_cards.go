@@ -1,0 +1,127 @@
+package ps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"convoy/api"
+	"convoy/data/core"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/system/sleep"
+	"convoy/internal/target"
+	"convoy/job"
+	"convoy/job/card"
+	"convoy/job/coding"
+)
+
+// modelCardBuilder makes the cards of one job's checkpoints. A card follows from the log, the manifest and a
+// committed row, so all replicas make the same one. The goroutine that writes the checkpoints owns it.
+type modelCardBuilder struct {
+	jobID        string
+	recipe       job.Recipe
+	dataStoreDir string // the folder of the data sets
+	resolveInput func(job.Recipe) (job.Input, error)
+	ledgers      *ledgerStore
+	jobLog       *jobEventLog
+
+	manifest *core.Manifest // nil until it has been read
+}
+
+func (d *jobDriver) newModelCardBuilder() *modelCardBuilder {
+	return &modelCardBuilder{
+		jobID: d.jobID(), recipe: d.job.Recipe, dataStoreDir: filepath.Join(d.cfg.Dir, rundir.Data), resolveInput: d.cfg.Input,
+		ledgers: d.ledgers, jobLog: d.jobLog,
+	}
+}
+
+// build returns the card of committed state t, or nil if the job's checkpoints have none. It waits
+// while this replica lacks the manifest or the row, which other parts of it fetch. record is nil
+// if the job was deleted.
+func (b *modelCardBuilder) build(ctx context.Context, record *api.JobRecord, step int) (*card.Card, error) {
+	if record == nil {
+		return nil, errJobDeleted
+	}
+	if !record.Carded {
+		return nil, nil
+	}
+	var thresholds []float32
+	err := b.retryRead(ctx, step, func() (err error) {
+		err = b.readManifest()
+		if err == nil {
+			thresholds, err = b.validationThresholds(record, step)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	in, err := b.resolveInput(b.recipe)
+	if err != nil {
+		return nil, err
+	}
+	mean, std, err := core.InputMoments(*b.manifest, in)
+	if err != nil {
+		return nil, err
+	}
+	made := card.New(b.recipe, step, in, b.manifest.NamesOfClasses(), mean, std)
+	facts := record.Submit.Card
+	if made.Input.Background == card.BackgroundAuto && facts.Background != "" {
+		made.Input.Background = facts.Background
+	}
+	made.Input.Figure.Box, made.Thresholds = int(facts.FigureBox), thresholds
+	made.Scales = b.recipe.OutputScales(b.manifest.Scales)
+	if record.DescribesFiles {
+		made.Input.Files, err = coding.Parse(facts.Files)
+		if err != nil {
+			return nil, fmt.Errorf("the description of the image files %w", err)
+		}
+	}
+	return made, made.Check()
+}
+
+// retryRead repeats read until it succeeds or ctx ends. The job's log tells of a long wait.
+func (b *modelCardBuilder) retryRead(ctx context.Context, step int, read func() error) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, repairRetryInterval) {
+		readErr := read()
+		if readErr == nil || errors.Is(readErr, errJobDeleted) {
+			return readErr
+		}
+		if pause < repairRetryInterval && 2*pause >= repairRetryInterval {
+			b.jobLog.logCheckpointDelay(b.jobID, step, readErr)
+		}
+		if !sleep.For(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (b *modelCardBuilder) readManifest() error {
+	if b.manifest != nil {
+		return nil
+	}
+	m, err := readDatasetManifest(b.dataStoreDir, b.recipe.Data)
+	if err != nil {
+		return fmt.Errorf("the names of its classes are not here yet: %w", err)
+	}
+	b.manifest = &m
+	return nil
+}
+
+// validationThresholds returns those of the validation that led to state t, or nil without one. The record
+// has them until the next validation is committed.
+func (b *modelCardBuilder) validationThresholds(record *api.JobRecord, step int) ([]float32, error) {
+	seq := b.recipe.Sequence()
+	if !b.recipe.Data.Kind().Has(target.Thresholds) || seq.Val == 0 || !seq.EndsEpoch(step) {
+		return nil, nil
+	}
+	if !record.Phase.Ended() && record.Committed < uint64(step+seq.PerEpoch()) {
+		return record.Thresholds, nil
+	}
+	for row, err := range b.ledgers.readRows(record, uint64(step-1), false) {
+		return row.GetMeasured().GetThresholds(), err
+	}
+	return nil, fmt.Errorf("the row of step %d, which has its thresholds, is not here yet", step-1)
+}
