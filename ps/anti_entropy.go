@@ -17,48 +17,91 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// antiEntropy fetches what a voter must have and this replica lacks: the rows of the
-// ledgers, and each job's newest and best checkpoint. They are missing if the replica
-// joined late, if it got a snapshot in place of entries, or if its disk damaged them.
+// antiEntropy fetches from other replicas the job files that a Raft voter must
+// have and that this replica lacks: each job's ledger rows (one record for each
+// committed step), and its newest and best checkpoints. Files are missing if
+// the replica joined late, received a Raft snapshot instead of log entries, or
+// has a corrupt disk. antiEntropy runs in one background task.
 type antiEntropy struct {
-	node                    *raftnode.Node
-	control                 *control.FSM
-	ledgers                 *ledgerStore
-	checkpoints             *checkpointStore
-	dirtyJobs               *dirtyJobSet
-	writeIdentityFile       func() error  // writes down whose folder this is
-	describeMissingDatasets func() string // what else this replica lacks, "" for nothing; may be nil
+	node        *raftnode.Node
+	control     *control.FSM
+	ledgers     *ledgerStore
+	checkpoints *checkpointStore
+	dirtyJobs   *dirtyJobSet
+	// writeIdentityFile records in the data folder which replica and cluster
+	// the folder belongs to. Each repair pass calls it.
+	writeIdentityFile func() error
+	// describeMissingDatasets describes the dataset shards that this replica
+	// must still fetch before it may vote, or returns "" if none is missing.
+	// The function may be nil.
+	describeMissingDatasets func() string
 	log                     *zap.Logger
 
-	missingDataSummary atomic.Pointer[string] // what the last look found, "" for nothing; nil before the first
+	// missingDataSummary describes the data that was still missing on this
+	// replica after the last repair pass. It points to "" if nothing was
+	// missing, and is nil before the first pass. Any goroutine may read it.
+	missingDataSummary atomic.Pointer[string]
 
-	// Only run's goroutine accesses these fields.
-	localFilesByJob   map[string]*localJobFiles // by job, for those that are unfinished or lack files
-	missingFilesByJob map[string]string         // by job: the missing files that keep this replica from voting
-	jobBacklog        []string                  // jobs to look at when there is time
-	uncheckedJobCount int                       // how many at the front of backlog have not been looked at
+	// Only the goroutine that executes antiEntropy.run accesses the fields
+	// below.
+	//
+	// localFilesByJob records, by job ID, which of a job's files are known to
+	// be on this replica's disk. It has entries only for jobs that are
+	// unfinished or lack files.
+	localFilesByJob map[string]*localJobFiles
+	// missingFilesByJob describes, by job ID, the missing files that keep this
+	// replica from becoming a Raft voter.
+	missingFilesByJob map[string]string
+	// jobBacklog is the queue of IDs of the jobs whose files still need a
+	// check, or another repair attempt. Each repair pass works on the queue for
+	// a limited time.
+	jobBacklog []string
+	// uncheckedJobCount is the number of jobs at the front of jobBacklog whose
+	// files have not been checked since the last full scan began.
+	uncheckedJobCount int
 }
 
-// localJobFiles is what is known to be here of one job.
+// localJobFiles records which of one job's ledger rows and checkpoints
+// anti-entropy has found on this replica's disk, so that it need not check them
+// again.
 type localJobFiles struct {
-	ledgerRowCount         uint64    // steps whose rows are here
-	bestCheckpointStep     uint64    // step of the best recorded checkpoint that is here
-	checkpointStep         uint64    // step of a recorded checkpoint that is here
-	inRepairBacklog        bool      // it is in the backlog
-	checkpointMissingSince time.Time // since when a newer one is recorded and not here
+	// ledgerRowCount is the number of the job's steps whose rows are in the
+	// local ledger file.
+	ledgerRowCount uint64
+	// bestCheckpointStep is the step of the job's best-epoch checkpoint that
+	// was last found on this replica's disk, or 0 for none.
+	bestCheckpointStep uint64
+	// checkpointStep is the step of the job's newest recorded checkpoint that
+	// was found on this replica's disk, or 0 for none.
+	checkpointStep uint64
+	// inRepairBacklog is true while the job is queued in
+	// antiEntropy.jobBacklog. It prevents duplicate entries.
+	inRepairBacklog bool
+	// checkpointMissingSince is when anti-entropy first noticed that the job's
+	// newest recorded checkpoint is missing on this replica. It is zero if the
+	// checkpoint is present.
+	checkpointMissingSince time.Time
 }
 
 const (
+	// repairRetryInterval is the pause before a replica tries again to fetch or
+	// read a missing file, or checks again for free disk space. One
+	// anti-entropy pass spends about half of this time on its backlog, so that
+	// recently changed jobs do not wait long.
 	repairRetryInterval = 500 * time.Millisecond
-	// localCheckpointGracePeriod is how long a replica that runs a job may take to write a checkpoint
-	// that a majority already has. After that it fetches the file.
+	// localCheckpointGracePeriod is how long a replica that runs a job may take
+	// to write its own copy of a checkpoint that a quorum already has. After
+	// that time, the replica downloads the file from a peer.
 	localCheckpointGracePeriod = 2 * time.Second
-	// A start reads the files of the newest jobs. For older jobs that are not active it
-	// only checks that the files exist: damage is found and repaired when they are read.
+	// recentJobsToVerify is the number of newest jobs whose files a replica
+	// reads and verifies at startup, in addition to the active jobs. For older
+	// jobs the replica only checks that the files exist. Corruption in those
+	// files is found and repaired when they are read.
 	recentJobsToVerify = 32
 )
 
-// describeMissingData says what this replica lacks for a vote, "" for nothing.
+// describeMissingData describes the data that this replica must still fetch
+// before it may become a Raft voter. It returns "" if nothing is missing.
 func (a *antiEntropy) describeMissingData() string {
 	missing := a.missingDataSummary.Load()
 	switch {
@@ -70,8 +113,9 @@ func (a *antiEntropy) describeMissingData() string {
 	return *missing
 }
 
-// run looks at the jobs that have changed, and keeps trying while something is missing. It
-// returns when ctx ends.
+// run performs an anti-entropy pass every coalesce.Period, until ctx ends. Each
+// pass checks the files of the jobs that have changed, and retries the files
+// that are still missing.
 func (a *antiEntropy) run(ctx context.Context) {
 	a.localFilesByJob, a.missingFilesByJob = map[string]*localJobFiles{}, map[string]string{}
 	for logged := ""; ; {
@@ -90,8 +134,10 @@ func (a *antiEntropy) run(ctx context.Context) {
 	}
 }
 
-// runRepairPass fetches what is missing, and describes what it could not get. Jobs that have
-// changed come first. The backlog gets half of the time.
+// runRepairPass fetches missing job files from other replicas. It returns a
+// description of the data that is still missing, or "" if this replica is
+// complete. It first repairs the jobs that changed since the last pass, and
+// then works on the backlog for up to half of repairRetryInterval.
 func (a *antiEntropy) runRepairPass(ctx context.Context) (missing string) {
 	if a.node.Newcomer() {
 		return raftnode.LacksLog
@@ -135,7 +181,9 @@ func (a *antiEntropy) runRepairPass(ctx context.Context) (missing string) {
 	return ""
 }
 
-// enqueueAllJobs puts all jobs into the backlog: the active and the newest ones first.
+// enqueueAllJobs starts a full scan: it forgets all earlier findings and queues
+// every job for a check of its files. The active and the newest jobs come
+// first.
 func (a *antiEntropy) enqueueAllJobs() {
 	clear(a.localFilesByJob)
 	clear(a.missingFilesByJob)
@@ -151,8 +199,10 @@ func (a *antiEntropy) enqueueAllJobs() {
 	a.jobBacklog, a.uncheckedJobCount = append(first, rest...), len(jobs)
 }
 
-// statJobFiles takes a job's files for complete if they exist. Rows reach the disk before the
-// checkpoint of their step.
+// statJobFiles is the cheap check for old jobs: it assumes that a job's ledger
+// and checkpoint files are intact if they exist. A replica writes ledger rows
+// before the checkpoint of their step, so an existing checkpoint implies the
+// rows up to its step.
 func (a *antiEntropy) statJobFiles(j *api.JobRecord) *localJobFiles {
 	files, jobID := &localJobFiles{}, j.GetSubmit().GetJob()
 	if step := j.GetCheckpoint().GetStep(); rundir.Exists(a.checkpoints.path(jobID, step)) {
@@ -167,8 +217,10 @@ func (a *antiEntropy) statJobFiles(j *api.JobRecord) *localJobFiles {
 	return files
 }
 
-// repairJob completes a job's files, or puts the job into the backlog. A best checkpoint may have
-// had only one copy, so its lack prevents no vote.
+// repairJob fetches a job's missing ledger rows and checkpoints, and queues the
+// job for a retry if that fails. A missing best-epoch checkpoint does not keep
+// this replica from voting, because only one replica may ever have had that
+// file.
 func (a *antiEntropy) repairJob(ctx context.Context, jobID string) {
 	delete(a.missingFilesByJob, jobID)
 	j := a.control.Job(jobID)
@@ -225,7 +277,9 @@ func (a *antiEntropy) repairNewestCheckpoint(ctx context.Context, j *api.JobReco
 	return a.checkpoints.fetchIfMissing(ctx, j.Submit.Job, j.Checkpoint)
 }
 
-// repairBestCheckpoint fetches the best checkpoint once the newest is here.
+// repairBestCheckpoint fetches the checkpoint of a job's best epoch if this
+// replica lacks it. The caller must have repaired the job's newest checkpoint
+// first, because the two may be the same file.
 func (a *antiEntropy) repairBestCheckpoint(ctx context.Context, j *api.JobRecord, files *localJobFiles) error {
 	if step := j.Best.GetStep(); step != files.bestCheckpointStep && step != j.Checkpoint.GetStep() {
 		if err := a.checkpoints.fetchIfMissing(ctx, j.Submit.Job, j.BestCheckpoint); err != nil {

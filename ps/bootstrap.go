@@ -20,8 +20,11 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// bootstrapper brings a replica that started without a log into its cluster. protocol.Bootstrap decides
-// how.
+// bootstrapper handles the start of a replica that has no Raft log, because the
+// replica is new or has lost its data folder. The bootstrapper polls the other
+// coordinators, lets protocol.Bootstrap decide whether to create a new cluster
+// or join an existing one, and carries that decision out. It runs in one
+// background task.
 type bootstrapper struct {
 	cfg      Config
 	node     *raftnode.Node
@@ -29,30 +32,57 @@ type bootstrapper struct {
 	identity *identityFile
 	policy   protocol.Bootstrap
 
-	waitReason atomic.Pointer[string] // what it waits for; nil for nothing
+	// waitReason tells users why this replica cannot yet create or join a
+	// cluster. It is nil before the first poll of the peers, and once the
+	// replica is joining. Any goroutine may read it.
+	waitReason atomic.Pointer[string]
 
-	// Only run's goroutine accesses these fields.
-	peerIDByAddress  map[string]string // the ids of other coordinators by address; "" for an unknown one
-	lastLoggedReason string            // what the log says that it waits for
+	// Only the goroutine that executes bootstrapper.run accesses the fields
+	// below.
+	//
+	// peerIDByAddress maps the address of each known peer coordinator to its
+	// replica ID, or to "" if only the address is known.
+	peerIDByAddress map[string]string
+	// lastLoggedReason is the wait reason in the bootstrapper's most recent
+	// warning. It suppresses repeats of the same warning.
+	lastLoggedReason string
 	lastLoggedAt     time.Time
 }
 
 const (
-	minBootstrapPollInterval = 50 * time.Millisecond // between two polls at least
-	bootstrapWarningDelay    = 2 * time.Second       // a start may wait this long without a warning
-	warningRepeatInterval    = time.Minute
-	// A poll counts at most this long as listening: a process that was suspended could not hear
-	// its peers.
+	// minBootstrapPollInterval is the shortest pause between two polls of the
+	// peers by a replica that has no Raft log. It is also the range of the
+	// random jitter that is added to each pause.
+	minBootstrapPollInterval = 50 * time.Millisecond
+	// bootstrapWarningDelay is how long a replica without a Raft log may wait
+	// for its peers before it logs a warning, so that a normal cluster start
+	// logs none.
+	bootstrapWarningDelay = 2 * time.Second
+	// warningRepeatInterval is the minimum time between two log warnings about
+	// the same lasting problem, so that the problem stays visible without
+	// flooding the log.
+	warningRepeatInterval = time.Minute
+	// maxBootstrapListenTimePerPoll limits how much one poll adds to the time
+	// that a replica has spent listening for an existing cluster before it
+	// bootstraps a new one. Without the limit, a suspended process would count
+	// time in which it could not hear its peers.
 	maxBootstrapListenTimePerPoll = protocol.BootstrapListenTime / 4
-	replaceMemberTimeout          = 15 * time.Second // for two changes of members
+	// replaceMemberTimeout limits the two Raft membership changes, a removal
+	// and an addition, with which a replica that has lost its log rejoins as a
+	// non-voter.
+	replaceMemberTimeout = 15 * time.Second
 )
 
-// OtherBackup is the error of a restored folder whose leader began with another state.
+// OtherBackup returns the error for a replica whose data folder dir was
+// restored from a backup, but whose Raft leader did not start from the same
+// backup.
 func OtherBackup(leader, dir string) error {
 	return fmt.Errorf("the leader %s did not begin with the backup in %s: stop all coordinators, restore the same file into a new folder on each, and start them with the same --peers", leader, dir)
 }
 
-// describeWaitReason says what a replica without a log waits for, "" for nothing.
+// describeWaitReason tells users why a replica that started without a Raft log
+// cannot vote yet. It returns "" once the replica has created a cluster or has
+// received its cluster's log.
 func (b *bootstrapper) describeWaitReason() string {
 	if !b.node.Newcomer() {
 		return ""
@@ -63,7 +93,9 @@ func (b *bootstrapper) describeWaitReason() string {
 	return "lacks " + raftnode.LacksLog
 }
 
-// run returns once the replica has founded a cluster or has its cluster's log, or when ctx ends.
+// run polls the peer coordinators and carries out the bootstrap decision. It
+// returns once this replica has created a new cluster or has received an
+// existing cluster's Raft log, or when ctx ends.
 func (b *bootstrapper) run(ctx context.Context) error {
 	b.peerIDByAddress = map[string]string{}
 	for _, address := range b.cfg.Join {
@@ -96,10 +128,12 @@ func (b *bootstrapper) run(ctx context.Context) error {
 	return nil
 }
 
-// sleepWithJitter waits at least d. Its length varies, so that founders do not all stand for election together.
+// sleepWithJitter sleeps for d plus a random time of one to two
+// minBootstrapPollInterval, or until ctx ends. The jitter keeps the first
+// members of a new cluster from starting Raft elections at the same moment.
 func sleepWithJitter(ctx context.Context, d time.Duration) {
 	var share [1]byte
-	_, _ = rand.Read(share[:]) // it never fails
+	_, _ = rand.Read(share[:]) // crypto/rand.Read never returns an error
 	sleep.For(ctx, d+minBootstrapPollInterval+minBootstrapPollInterval*time.Duration(share[0])/256)
 }
 
@@ -114,13 +148,18 @@ func (b *bootstrapper) recordWaitReason(reason string, cause error, elapsed time
 func (b *bootstrapper) addPeers(list []raftnode.Member) {
 	for _, m := range list {
 		if m.ID != b.cfg.ID && m.ID != "" {
-			b.peerIDByAddress[cmp.Or(m.Address, m.RaftAddress)] = m.ID // an earlier release logged only the second
+			// Older releases stored only a member's Raft address in the Raft log,
+			// and not its gRPC address.
+			b.peerIDByAddress[cmp.Or(m.Address, m.RaftAddress)] = m.ID
 		}
 	}
 }
 
-// pollPeers asks all known coordinators. Those that it learns of meanwhile count as silent. silence says
-// why the others did not answer.
+// pollPeers asks all known coordinators for their status, concurrently, and
+// returns one entry for each. The entry has no status if the coordinator did
+// not answer, or was discovered only during this poll. pollErr joins the errors
+// of the failed calls. If verifyLeader is true, a leader confirms its
+// leadership with a quorum before it answers.
 func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers []protocol.PolledPeer, pollErr error) {
 	b.addPeers(b.node.Callers())
 	addresses := slices.Sorted(maps.Keys(b.peerIDByAddress))
@@ -130,7 +169,9 @@ func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers 
 		asked.Go(func() { responses[i], errs[i] = b.pollAddress(ctx, address, verifyLeader) })
 	}
 	asked.Wait()
-	listed := map[string]bool{b.cfg.ID: true} // one answer is enough, at whichever address
+	// A coordinator may be known under several addresses. listed ensures
+	// that each replica ID appears only once in peers.
+	listed := map[string]bool{b.cfg.ID: true}
 	for i, h := range responses {
 		if h != nil && !listed[h.Replica] {
 			listed[h.Replica], peers = true, append(peers, protocol.PolledPeer{ID: h.Replica, Address: addresses[i], Status: h})
@@ -147,8 +188,8 @@ func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers 
 	return peers, errors.Join(errs...)
 }
 
-// pollAddress asks the coordinator at one address. It discards an answer from a
-// cluster with another name.
+// pollAddress asks the coordinator at a gRPC address for its status. It returns
+// an error if that coordinator has a different cluster name.
 func (b *bootstrapper) pollAddress(ctx context.Context, address string, verifyLeader bool) (*api.HeldResponse, error) {
 	h, err := b.members.queryStatus(ctx, raftnode.Member{Address: address}, &api.HeldRequest{Complete: true, Verify: verifyLeader})
 	if err != nil {
@@ -173,7 +214,10 @@ func (b *bootstrapper) bootstrapNewCluster(ctx context.Context) error {
 	return nil
 }
 
-// joinCluster first ties the folder to the leader's cluster, so that no other one continues its log.
+// joinCluster makes this replica follow the given Raft leader as a non-voter,
+// and waits until the replica has applied the leader's log. It first writes the
+// leader's cluster UID into the data folder, so that no other cluster can
+// append to this replica's log.
 func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse) error {
 	if b.policy.ClusterUID == "" && leader.Uid != "" {
 		if err := b.identity.write(Identity{Replica: b.cfg.ID, Cluster: b.cfg.Cluster, UID: leader.Uid}); err != nil {
@@ -191,8 +235,11 @@ func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse
 	return nil
 }
 
-// removeAndReAddSelf does what a user would do with a leader of an earlier release. It skips a member that is
-// another process with this one's name.
+// removeAndReAddSelf asks the Raft leader to remove this replica and add it
+// again as a non-voter. That is needed if the leader runs an older release,
+// which does not itself demote a voter that has lost its log. The method does
+// nothing if another process with this replica's name answers at the member's
+// address.
 func (b *bootstrapper) removeAndReAddSelf(ctx context.Context, d protocol.BootstrapDecision) error {
 	if h, err := b.pollAddress(ctx, d.Member.Address, false); err != nil || h.Replica != b.cfg.ID || !protocol.MayHaveLostLog(h) {
 		return err

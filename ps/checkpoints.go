@@ -31,35 +31,54 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// checkpointStore compares the checkpoints on this replica's disk with the digests that the
-// log has, and fetches those that are missing or damaged from other replicas.
+// checkpointStore manages the checkpoint files on this replica's disk. It
+// writes them, verifies them against the SHA-256 digests in the Raft log,
+// serves them to other replicas, and fetches missing or corrupt ones from other
+// replicas. It is safe for concurrent use.
 type checkpointStore struct {
-	dir               string
-	control           *control.FSM
-	members           *memberList
-	jobLog            *jobEventLog
-	folderCleaner     *folderCleaner
-	onDamagedFile     func(jobID string) // told of a file that has to be repaired
-	waitsForDiskSpace bool               // a write waits for room on the disk, instead of failing
+	dataDir       string
+	control       *control.FSM
+	members       *memberList
+	jobLog        *jobEventLog
+	folderCleaner *folderCleaner
+	// onDamagedFile is called with the job's ID when a checkpoint file fails
+	// its digest check, so that anti-entropy fetches the file again.
+	onDamagedFile func(jobID string)
+	// waitsForDiskSpace is true if a checkpoint write waits for free space on a
+	// full disk, instead of failing.
+	waitsForDiskSpace bool
 	metrics           *metrics.Replica
 	log               *zap.Logger
 
-	fetchMu           sync.Mutex // held during a fetch: the copy's temporary name is the same for all
-	lastDiskFullErr   error      // why the last fetch found no room; fetching guards it
-	lastDiskFullAt    time.Time
-	bytesBeingWritten atomic.Int64 // bytes of the files that are being written
+	// fetchMu serializes checkpoint downloads, because concurrent downloads
+	// would use the same temporary file name. It also guards lastDiskFullErr
+	// and lastDiskFullAt.
+	fetchMu sync.Mutex
+	// lastDiskFullErr is the error of the most recent checkpoint download that
+	// ran out of disk space. Downloads return it without trying until
+	// diskFullBackoff has passed.
+	lastDiskFullErr error
+	lastDiskFullAt  time.Time
+	// bytesBeingWritten is the total size of the checkpoints that are being
+	// written. The check for free disk space includes it, so that concurrent
+	// writes do not count on the same space.
+	bytesBeingWritten atomic.Int64
 }
 
-// diskFullBackoff is how long no fetch begins after one has filled the disk.
+// diskFullBackoff is how long a replica starts no checkpoint download after one
+// has run out of disk space, so that retries do not keep filling the disk.
 const diskFullBackoff = 5 * time.Second
 
-// Checkpoint returns the newest recorded checkpoint of a job. ok is false unless its file
-// is here, byte for byte as it was recorded.
+// Checkpoint returns the path and record of a job's newest checkpoint that the
+// Raft log has recorded. ok is true only if the file is on this replica's disk
+// and matches the recorded SHA-256.
 func (c *checkpointStore) Checkpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
 	return c.findVerifiedCheckpoint(jobID, c.control.Job(jobID).GetCheckpoint())
 }
 
-// BestCheckpoint is Checkpoint for the best recorded checkpoint.
+// BestCheckpoint returns the path and record of the checkpoint that the Raft
+// log has recorded for a job's best epoch. ok is true only if the file is on
+// this replica's disk and matches the recorded SHA-256.
 func (c *checkpointStore) BestCheckpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
 	return c.findVerifiedCheckpoint(jobID, c.control.Job(jobID).GetBestCheckpoint())
 }
@@ -79,15 +98,18 @@ func (c *checkpointStore) findVerifiedCheckpoint(jobID string, record *api.Check
 }
 
 func (c *checkpointStore) path(jobID string, step uint64) string {
-	return rundir.CheckpointAt(rundir.Job(c.dir, jobID), int(step))
+	return rundir.CheckpointAt(rundir.Job(c.dataDir, jobID), int(step))
 }
 
-// write writes a job's checkpoint once the disk has room for it. A failed write would stop
-// all coordinators alike, and then no user could delete anything.
+// write saves a job's training state as a checkpoint file and returns the
+// file's SHA-256. If waitsForDiskSpace is set, write first waits until the disk
+// has enough free space. A failed write stops the replica, and a full disk
+// would stop all replicas alike, so no user could then delete jobs to free
+// space.
 func (c *checkpointStore) write(ctx context.Context, jobID string, s *optim.State, meta checkpoint.Meta) (sha digest.Sum, err error) {
 	size := s.Bytes()
 	for logged := false; ; logged = true {
-		full := disk.Room(c.dir, c.bytesBeingWritten.Add(size))
+		full := disk.Room(c.dataDir, c.bytesBeingWritten.Add(size))
 		if full == nil || !c.waitsForDiskSpace {
 			break
 		}
@@ -107,8 +129,9 @@ func (c *checkpointStore) write(ctx context.Context, jobID string, s *optim.Stat
 	return sha, err
 }
 
-// RepairCheckpoint fetches a checkpoint that is missing or damaged here, unless a newer record
-// has replaced it.
+// RepairCheckpoint fetches a checkpoint from another replica if the local file
+// is missing or corrupt. It does nothing if the checkpoint is neither the job's
+// newest nor its best recorded one.
 func (c *checkpointStore) RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error {
 	if j := c.control.Job(record.Job); j.GetCheckpoint().GetStep() != record.Step && j.GetBestCheckpoint().GetStep() != record.Step {
 		return nil
@@ -116,10 +139,11 @@ func (c *checkpointStore) RepairCheckpoint(ctx context.Context, record *api.Chec
 	return c.fetchIfMissing(ctx, record.Job, record)
 }
 
-// fetchIfMissing gets a recorded checkpoint of a job from another replica, unless it is here.
+// fetchIfMissing downloads a job's recorded checkpoint from another replica,
+// unless an intact copy is on this replica's disk.
 func (c *checkpointStore) fetchIfMissing(ctx context.Context, jobID string, record *api.CheckpointRecord) error {
 	if record == nil {
-		return nil // none has been recorded
+		return nil // the Raft log has recorded no such checkpoint
 	}
 	return c.folderCleaner.writeUnlessDeleted(jobID, func() error { return c.downloadAndInstall(ctx, jobID, record) })
 }
@@ -130,7 +154,7 @@ func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, 
 	if !ok {
 		return fmt.Errorf("the log has a SHA-256 of %d bytes for the checkpoint at step %d", len(record.Sha256), step)
 	}
-	if err := os.MkdirAll(rundir.Checkpoints(rundir.Job(c.dir, jobID)), 0o755); err != nil {
+	if err := os.MkdirAll(rundir.Checkpoints(rundir.Job(c.dataDir, jobID)), 0o755); err != nil {
 		return err
 	}
 	c.fetchMu.Lock()
@@ -170,7 +194,7 @@ func (c *checkpointStore) fetchFrom(ctx context.Context, m raftnode.Member, req 
 		return err
 	}
 	return rpc.Each(stream, func(piece *api.Piece) error {
-		if err := disk.Room(c.dir, int64(len(piece.Data))); err != nil {
+		if err := disk.Room(c.dataDir, int64(len(piece.Data))); err != nil {
 			c.lastDiskFullErr, c.lastDiskFullAt = err, time.Now()
 			return err
 		}
@@ -179,7 +203,9 @@ func (c *checkpointStore) fetchFrom(ctx context.Context, m raftnode.Member, req 
 	})
 }
 
-// sendFile sends a checkpoint's file as it is here. The receiver knows its SHA-256.
+// sendFile streams a checkpoint file from this replica's disk to another
+// process. It verifies only the job's newest recorded checkpoint before
+// sending. The receiver checks each file against the SHA-256 in the Raft log.
 func (c *checkpointStore) sendFile(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
 	if !jobIDPattern.MatchString(req.Job) || req.Step > 1<<40 {
 		return status.Errorf(codes.InvalidArgument, "%q at step %d is not a checkpoint of a job", req.Job, req.Step)

@@ -9,25 +9,34 @@ import (
 	"convoy/job"
 )
 
-// maxCachedClassNames bounds the names that a replica remembers.
+// maxCachedClassNames limits the number of entries in a classNameCache, and so
+// its memory. A full cache is cleared.
 const maxCachedClassNames = 1 << 16
 
-// classNameCache remembers the names of the classes that statuses have mentioned. So a manifest, which
-// can have megabytes, is read at most once for each evaluation.
+// classNameCache caches the names of the dataset classes that job statuses have
+// mentioned. So a dataset's manifest, which can have megabytes, is read at most
+// once for each evaluation and not for every status request. The cache is safe
+// for concurrent use.
 type classNameCache struct {
-	dataStoreDir string // the data store's folder
+	// dataStoreDir is the folder in which this replica stores datasets and
+	// their manifests.
+	dataStoreDir string
 
-	mu           sync.Mutex
-	namesByClass map[classNameKey]string // "" for a class without a name
+	mu sync.Mutex
+	// namesByClass maps a dataset and a class index to the class's name, or to
+	// "" if the manifest gives the class no name. mu guards it.
+	namesByClass map[classNameKey]string
 }
 
+// classNameKey identifies one class of one dataset in a classNameCache.
 type classNameKey struct {
 	manifestDigest string
 	classIndex     uint32
 }
 
-// lookup returns the names of some classes of a data set. It leaves out those without a name, and all
-// while this replica lacks the manifest.
+// lookup returns the names of the given classes of a dataset, by class index.
+// It omits classes that have no name. While this replica lacks the dataset's
+// manifest, it omits all classes that are not cached.
 func (c *classNameCache) lookup(dataset job.Data, classes []uint32) (names map[uint32]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +58,7 @@ func (c *classNameCache) lookup(dataset job.Data, classes []uint32) (names map[u
 func (c *classNameCache) loadFromManifest(dataset job.Data, classes []uint32) {
 	m, err := readDatasetManifest(c.dataStoreDir, dataset)
 	if err != nil {
-		return // the set was deleted, or is still being fetched
+		return // the dataset was deleted, or is still being downloaded
 	}
 	if c.namesByClass == nil || len(c.namesByClass) >= maxCachedClassNames {
 		c.namesByClass = map[classNameKey]string{}
@@ -63,7 +72,8 @@ func (c *classNameCache) loadFromManifest(dataset job.Data, classes []uint32) {
 	}
 }
 
-// readDatasetManifest reads the manifest of a job's data set from the store in dir.
+// readDatasetManifest reads the manifest of a job's dataset from the data store
+// in the folder dir.
 func readDatasetManifest(dir string, dataset job.Data) (core.Manifest, error) {
 	if core.Builtin(dataset.Name) {
 		return core.Digits().Manifest, nil

@@ -7,13 +7,23 @@ import (
 	"convoy/ps/control"
 )
 
-// dirtyJobSet collects the jobs whose files completeness has to look at.
+// dirtyJobSet collects the IDs of the jobs whose ledger and checkpoint files
+// anti-entropy must check in its next pass. It is safe for concurrent use, and
+// the zero value requests a check of all jobs.
 type dirtyJobSet struct {
-	appliedIndex atomic.Uint64 // index of the last entry
+	// appliedIndex is the Raft index of the last log entry that the FSM has
+	// applied.
+	appliedIndex atomic.Uint64
 
-	mu                sync.Mutex
-	maybeDamagedByJob map[string]bool // true if a file may be damaged
-	fullScanScheduled bool            // false at the start and after a snapshot: any job may lack files
+	mu sync.Mutex
+	// maybeDamagedByJob has a key for each job whose files need a check. The
+	// value is true if one of the job's files may be corrupt, and false if only
+	// the job's record has changed.
+	maybeDamagedByJob map[string]bool
+	// fullScanScheduled is true once anti-entropy has been told to check the
+	// files of all jobs. It is false at startup and after a Raft snapshot is
+	// restored, because any job may then lack files.
+	fullScanScheduled bool
 }
 
 func (s *dirtyJobSet) recordChange(c control.Change) {
@@ -32,7 +42,8 @@ func (s *dirtyJobSet) recordChange(c control.Change) {
 	}
 }
 
-// markDamaged makes completeness read a job's files again.
+// markDamaged records that one of a job's files may be corrupt, so that the
+// next anti-entropy pass verifies the job's files again.
 func (s *dirtyJobSet) markDamaged(jobID string) { s.add(jobID, true) }
 
 func (s *dirtyJobSet) add(jobID string, damaged bool) {

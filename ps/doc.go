@@ -1,68 +1,104 @@
-// Package ps is a replica of the parameter server. It keeps the state of each active job. If
-// Raft elects it, it shares the workers among these jobs and leads their distributed,
-// data-parallel training (synchronous SGD).
+// Package ps implements one replica of the Raft-replicated parameter server. A
+// replica keeps the training state (parameters and optimizer slots) of each
+// active job in memory. The replica that Raft elects as leader also divides the
+// workers among the active jobs, and coordinates their data-parallel training
+// (synchronous SGD).
 //
-// Package protocol decides what a replica does for each job. Package control holds the jobs'
-// phases and heads, which Raft replicates, and package raftnode runs Raft. This package is
-// the shell around them: it owns the goroutines, carries out what a machine decides, and
-// writes ledgers and checkpoints. It knows neither networks nor kernels: a state is flat
-// vectors, and the first one comes from a function that its Config has.
+// Three subpackages make the decisions. Package protocol has the pure state
+// machine that decides what a replica does for one job. Package control is the
+// Raft FSM, with each job's phase and committed step. Package raftnode runs
+// Raft. Package ps is their driver: it owns the goroutines, executes the state
+// machines' actions, and writes ledgers and checkpoints to disk. A ledger is a
+// file with one row (record) for each committed step of a job. Package ps knows
+// neither neural networks nor kernels. It treats a training state as flat
+// vectors, and gets the initial state from a function in Config.
 //
-// A Replica consists of parts that own their state. An event loop runs everything that is not
-// safe to run concurrently: the role (leadership), the fleet of workers, and a shell for each
-// active job. Background tasks change the members (membership) and fetch files that are missing
-// (completeness).
+// Begin with Open and Replica.Run in replica.go, and then read events.go and
+// job_driver.go. The tests in this folder check single components, those in
+// ps/protocol simulate a cluster, and those in test/stories run real clusters:
 //
-// It promises that a step is counted exactly once (I1), that equal steps mean equal states
-// on every replica (I2), that a quorum held a committed step when it was proposed (I3),
-// and that no step waits for a disk: Raft commits steps asynchronously, while later ones
-// are computed.
+//	go test ./ps/... ./test/stories
 //
-// The state is a pure function of the recipe and the step. So a change of leader cannot
-// change the result.
+// The package is not public, and can change at any time.
 //
-// It is not a public package, and can change at any time.
+// # Structure
 //
-// # A job's shell
+// A Replica consists of components that each own their state. One eventLoop
+// goroutine runs all code that is not safe for concurrent use: the Raft role
+// (leadership), the workerRegistry, and the jobManager with one jobDriver for
+// each active job. Background tasks change the Raft membership
+// (membershipManager) and fetch missing files (antiEntropy).
 //
-// When the log admits a job, jobs.go starts a jobDriver. jobstart.go prepares the newest checkpoint,
-// or state 0, into which it copies pretrained weights and whitening kernels from the job's blob.
-// ledgers.go writes the committed rows.
+// # Guarantees
+//
+//   - I1: each training step is applied exactly once.
+//   - I2: replicas that are at the same step of a job have the same training
+//     state.
+//   - I3: a quorum held the gradient of each committed step when the leader
+//     proposed the commit.
+//   - No training step waits for a disk: Raft commits steps asynchronously,
+//     while the workers compute later steps.
+//
+// A training state is a pure function of the step and the job's recipe
+// (network, data, hyperparameters and seed). So a change of leader cannot
+// change the trained model.
+//
+// # Running a job
+//
+// When a Raft log entry admits a job, job_manager.go starts a jobDriver.
+// job_state_load.go loads the newest checkpoint, or else builds the initial
+// state, into which it copies pretrained weights and whitening kernels from the
+// blob that the recipe names. ledgers.go writes the committed ledger rows.
 //
 // # Checkpoints
 //
-// At the steps that job.Sequence.CheckpointDue names, each replica copies the state while the next
-// step runs. It writes the file only once that step is committed, because a state that was restored
-// without the rows of its steps could never be committed. When a majority has the file, a
-// CheckpointRecord enters the log, and older files are removed, except the best.
+// At the steps that job.Sequence.CheckpointDue names, each replica copies the
+// training state while the next step runs. The replica writes the checkpoint
+// file only once that step is committed, because a state that was restored
+// without the ledger rows of its steps could never be committed. When a quorum
+// has the file, the leader adds a CheckpointRecord to the Raft log, and the
+// replicas remove older checkpoints, except that of the best epoch.
 //
-// Replicas write the model card into each checkpoint (cards.go), so the model file is the
-// checkpoint, with the recorded SHA-256. The log decides at submission whether a job has cards, and
-// holds the facts that can be read only from the examples.
+// Replicas write the model card into each checkpoint (model_cards.go). So the
+// checkpoint is also the model file that users download, with the SHA-256 that
+// the Raft log records. The FSM decides at submission whether a job's
+// checkpoints have model cards, and stores the card's facts that can be read
+// only from the training examples.
 //
 // # Leadership
 //
-// leadership.go reports that the replica leads once it has applied the whole log, and each jobDriver
-// passes that on as protocol.BecameLeader. Reads of jobs are linearizable: the leader answers only after
-// a majority has confirmed its leadership (leadership.Fresh).
+// leadership.go reports this replica as leader only after the replica has
+// applied the whole Raft log. Each jobDriver passes that to its state machine
+// as protocol.BecameLeader. Reads of jobs are linearizable: the leader answers
+// only after a quorum has confirmed its leadership (leadership.Fresh).
 //
-// A leader that loses NATS hands over to a voter that has NATS and the state. If a job's messages
-// are refused for good, refusals.go hands the job over, and then fails it. After a panic,
-// startfailures.go discards the job on this replica.
+// A leader that loses its NATS connection transfers leadership to a voter that
+// has NATS and the training state. If a job's messages are rejected
+// persistently, the leader first transfers leadership, and fails the job if a
+// second voter has the same problem (rejections.go). After a panic,
+// job_failures.go discards the job's state on this replica and retries later.
 //
-// # Faults of members
+// # Faults of replicas
 //
-//   - A replica that joins late or lacks files fetches rows and checkpoints (completeness.go). When
-//     it has the data sets too, the leader gives it a vote (promotion.go).
-//   - A replica without a log stays out of Raft until protocol.Bootstrap decides. It founds the
-//     cluster if no peer has seen an election. Otherwise it joins once the leader has demoted it to
-//     a non-voter.
-//   - A replica that was removed learns so from a confirmed leader, and stops (removal.go).
-//   - Members greet each other, and report the members that they cannot reach (neighbours.go).
-//   - If a majority never returns, `cluster recover` makes one replica the only member
-//     (recover.go). The replicas that were left out stop when they meet it.
-//   - Two clusters may share a NATS server, so messages carry the cluster's identity, and others
-//     are refused (identity.go). memberstatus.go shows a member that has founded a second cluster.
-//   - A replica may miss a deletion, or crash during it. So folders.go removes the folders that
-//     have a tombstone in the log, and no others.
+//   - A replica that joins late or lacks files fetches ledger rows and
+//     checkpoints (anti_entropy.go). When it has the datasets too, the leader
+//     promotes it to voter (promotion.go).
+//   - A replica without a Raft log stays out of Raft until protocol.Bootstrap
+//     decides (bootstrap.go). The replica bootstraps a new cluster if no peer
+//     has seen an election. Otherwise it joins once the leader has demoted it
+//     to a non-voter.
+//   - A replica that was removed learns of its removal from a quorum-confirmed
+//     leader, and stops (removal.go).
+//   - Replicas ping each other, and report the members that they cannot reach
+//     (peer_monitor.go).
+//   - If a quorum is lost permanently, `cluster recover` makes one replica the
+//     only member (recover.go). The replicas that were left out stop when they
+//     reach the recovered replica.
+//   - Two clusters may share a NATS server. So each message carries the
+//     cluster's UID, and replicas reject messages with another UID
+//     (identity.go). member_status.go reports a member that has bootstrapped a
+//     second cluster.
+//   - A replica may miss a job's deletion, or crash during it. So
+//     folder_cleaner.go removes exactly the job folders that have a tombstone
+//     in the FSM.
 package ps

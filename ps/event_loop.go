@@ -10,23 +10,30 @@ import (
 	"convoy/ps/wire"
 )
 
-// eventLoop is the replica's event loop. It runs functions one after the other in one
-// goroutine. That goroutine owns the role, the fleet and the jobs' machines, so that none
-// of them needs a lock. Slow work runs in a background task, which posts its result.
+// eventLoop runs a replica's event handlers one at a time on a single
+// goroutine. That goroutine owns the Raft role, the worker registry and the
+// jobs' state machines, so none of them needs a lock. Slow work runs in a
+// background task, which posts its result back to the event loop.
 type eventLoop struct {
 	inbox chan func()
-	done  chan struct{} // closed when run has returned
+	// done is closed when the event loop has stopped, that is, when
+	// eventLoop.run has returned.
+	done chan struct{}
 
-	ctx         context.Context // passed to tasks; ends when the replica stops
+	// ctx is the context of the replica's background tasks. It is cancelled
+	// when the replica stops.
+	ctx         context.Context
 	cancelTasks context.CancelCauseFunc
 	tasks       sync.WaitGroup
 }
 
-// maxQueuedLoopFuncs limits how many functions wait. Senders wait while the inbox is full. The bus
-// then drops messages, and the protocol repairs that.
+// maxQueuedLoopFuncs is the capacity of the event loop's inbox, in functions.
+// Senders block while the inbox is full. The message bus then drops messages,
+// and the training protocol recovers from that loss.
 const maxQueuedLoopFuncs = 4096
 
-// errReplicaStopping answers calls that arrive while a replica stops.
+// errReplicaStopping is the error for calls that arrive while the replica shuts
+// down.
 var errReplicaStopping = errors.New("the replica is stopping; ask another one")
 
 func newEventLoop() *eventLoop {
@@ -35,9 +42,10 @@ func newEventLoop() *eventLoop {
 	return l
 }
 
-// run calls tick every wire.TickInterval until ctx ends, and end after the last function. After a
-// tick that reports an idle replica, the next one follows after wire.IdleTickInterval, or as soon
-// as news reports a change.
+// run executes the posted functions until ctx ends, and then calls onExit. It
+// also calls tick every wire.TickInterval. If tick reports that the replica is
+// idle, the next tick comes only after wire.IdleTickInterval, or as soon as
+// hasChanges returns true after a posted function.
 func (l *eventLoop) run(ctx context.Context, tick func() (idle bool), hasChanges func() bool, onExit func()) {
 	defer close(l.done)
 	defer onExit()
@@ -54,8 +62,9 @@ func (l *eventLoop) run(ctx context.Context, tick func() (idle bool), hasChanges
 			}
 		case <-ticker.C:
 		}
-		// Messages that came while the loop was busy are as new as the tick. A
-		// machine that got the tick first would take their senders for silent.
+		// Handle the queued messages before the tick. Otherwise, after a busy
+		// period, a state machine would see the current time first, and would
+		// time out peers whose messages are waiting in the inbox.
 		for range len(l.inbox) {
 			(<-l.inbox)()
 		}
@@ -69,8 +78,8 @@ func (l *eventLoop) run(ctx context.Context, tick func() (idle bool), hasChanges
 	}
 }
 
-// post hands f to the loop. It waits while the inbox is full, and drops f once the loop
-// has ended.
+// post queues f to run on the event loop's goroutine. It blocks while the inbox
+// is full, and drops f if the event loop has stopped.
 func (l *eventLoop) post(f func()) {
 	select {
 	case l.inbox <- f:
@@ -78,7 +87,8 @@ func (l *eventLoop) post(f func()) {
 	}
 }
 
-// call runs f in the loop and waits for it.
+// call runs f on the event loop's goroutine and waits until f has returned. It
+// returns an error if the event loop stops or ctx ends first.
 func (l *eventLoop) call(ctx context.Context, f func()) error {
 	ran := make(chan struct{})
 	l.post(func() { f(); close(ran) })
@@ -92,5 +102,6 @@ func (l *eventLoop) call(ctx context.Context, f func()) error {
 	}
 }
 
-// goTask runs f in the background. ctx ends when the replica stops.
+// goTask runs f in a new goroutine, with a context that is cancelled when the
+// replica stops. Replica.Run waits for all such goroutines before it returns.
 func (l *eventLoop) goTask(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.ctx) }) }

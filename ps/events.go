@@ -14,10 +14,11 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// The functions below dispatch events to the replica's parts: new members and leaders,
-// log entries, messages and ticks.
+// This file routes events to the replica's components: changes of the Raft
+// membership and leader, applied log entries, bus messages and timer ticks.
 
-// watchRaft tells the loop of new members and of new leaders. It returns when ctx ends.
+// watchRaft posts each change of the Raft membership or leader to the event
+// loop. It returns when ctx ends.
 func (r *Replica) watchRaft(ctx context.Context) {
 	r.node.Follow(ctx, func() {
 		if !slices.Equal(r.memberList.readFromRaft(), r.memberList.Members()) {
@@ -26,7 +27,9 @@ func (r *Replica) watchRaft(ctx context.Context) {
 	}, func(now raftnode.Role) { r.loop.post(func() { r.handleRoleChange(now) }) })
 }
 
-// refreshMembers takes the newest list of members, also for the jobs. It runs in the loop.
+// refreshMembers reloads the member list from Raft. If the list has changed, it
+// passes the list to the jobs' state machines, which compute their quorum from
+// it. It runs on the event loop.
 func (r *Replica) refreshMembers() {
 	if r.memberList.refresh() {
 		r.changeNotifier.markChanged()
@@ -34,7 +37,10 @@ func (r *Replica) refreshMembers() {
 	}
 }
 
-// handleRoleChange takes a new leader. It runs in the loop.
+// handleRoleChange records a change of the Raft leader or term, and tells the
+// jobs' state machines. If this replica has become the leader, it also proposes
+// a cluster UID if there is none, and corrects its own address in the Raft
+// configuration. It runs on the event loop.
 func (r *Replica) handleRoleChange(role raftnode.Role) {
 	becameLeader := r.leadership.setRole(role)
 	r.jobs.handleRoleChange()
@@ -46,8 +52,9 @@ func (r *Replica) handleRoleChange(role raftnode.Role) {
 	}
 }
 
-// proposeClusterUID gives the cluster its identity, once. All its messages carry that, because
-// another cluster may have the same name and NATS server.
+// proposeClusterUID proposes a random unique ID for the cluster to the Raft
+// log, unless the cluster already has one. Every bus message carries that ID,
+// because another cluster may use the same name and NATS server.
 func (r *Replica) proposeClusterUID(ctx context.Context) {
 	if r.control.UID() != "" {
 		return
@@ -58,8 +65,10 @@ func (r *Replica) proposeClusterUID(ctx context.Context) {
 	}
 }
 
-// handleAppliedEntry takes what an entry of the log has changed. Raft calls it. It blocks only while
-// the loop's inbox is full.
+// handleAppliedEntry reacts to a log entry that the FSM has applied: it queues
+// the newly committed ledger rows for writing, and updates the job drivers on
+// the event loop. It runs on Raft's FSM goroutine, and blocks only while the
+// event loop's inbox or the ledger queue is full.
 func (r *Replica) handleAppliedEntry(c control.Change) {
 	if len(c.Rows) > 0 {
 		r.ledgers.appendRows(c.Jobs[0], c.Rows)
@@ -81,16 +90,22 @@ func (r *Replica) handleAppliedEntry(c control.Change) {
 	})
 }
 
-// handleMessage takes a message from the bus.
+// handleMessage receives a message from the bus or from a worker's direct
+// connection. On the event loop, it checks that the message belongs to this
+// cluster, and routes the message to its job.
 func (r *Replica) handleMessage(m bus.Message) {
-	if m.From == r.cfg.ID && m.GetGradient() != nil { // a carrier within one process returns it
+	// An in-process transport echoes this replica's own gradient messages
+	// back to it. Drop those.
+	if m.From == r.cfg.ID && m.GetGradient() != nil {
 		m.Buffer.Release()
 		r.messenger.countRejection(m.Reject(bus.Duplicate))
 		return
 	}
 	r.loop.post(func() {
 		defer m.Buffer.Release()
-		fromOlderRelease := m.Cluster == "" && r.control.AllowsVersion1Peers() // that release does not name its cluster
+		// The release with log version 1 puts no cluster UID into its messages,
+		// so accept those during a rolling upgrade.
+		fromOlderRelease := m.Cluster == "" && r.control.AllowsVersion1Peers()
 		if err := m.CheckCluster(r.control.UID()); err != nil && !fromOlderRelease {
 			r.messenger.countRejection(m.Reject(err))
 			r.handleForeignMessage(m)
@@ -102,11 +117,18 @@ func (r *Replica) handleMessage(m bus.Message) {
 	})
 }
 
-// handleForeignMessage notes a message that is not from this cluster.
+// handleForeignMessage diagnoses a message that was rejected because it lacks
+// this cluster's UID. It warns of another cluster with the same name, or
+// records that the sending worker runs an older release.
 func (r *Replica) handleForeignMessage(m bus.Message) {
 	switch uid := r.UID(); {
-	case r.control.UID() == "": // it will soon be known from which cluster it is
-	case lineage.Continues(uid, m.Cluster): // this replica replays its log, or the sender has not heard of a recovery yet
+	// This replica has not applied the log entry with the cluster's UID
+	// yet, so it cannot judge the message.
+	case r.control.UID() == "":
+		// The message is from this cluster. Either this replica is still
+		// replaying its Raft log, or the sender has not yet learned the new UID
+		// after a disaster recovery.
+	case lineage.Continues(uid, m.Cluster):
 	case m.Cluster != "":
 		r.messenger.handleForeignCluster()
 	case m.GetHello() != nil:
@@ -114,7 +136,10 @@ func (r *Replica) handleForeignMessage(m bus.Message) {
 	}
 }
 
-// tick runs in the loop, see eventLoop.run.
+// tick does the replica's periodic work on the event loop: it advances the
+// jobs' timers, checks NATS, joining replicas and worker liveness, and
+// publishes the jobs' progress. It reports whether the replica is idle, in
+// which case the event loop ticks less often.
 func (r *Replica) tick() (idle bool) {
 	r.jobs.tick()
 	r.leadership.transferIfNATSLost()
@@ -132,10 +157,12 @@ func (r *Replica) tick() (idle bool) {
 	return idle
 }
 
-// isIdle reports whether nothing needs frequent ticks: no job, election, new member or upgrade.
-// Each of these begins with a change that the notifier hears of.
+// isIdle reports whether the event loop may tick slowly: there is no active or
+// queued job, no election, no joining replica and no pending upgrade of the log
+// version. Each of those begins with a call of changeNotifier.markChanged,
+// which triggers a tick immediately.
 func (r *Replica) isIdle() bool {
-	hasJobs := len(r.jobs.drivers) > 0 || len(r.control.Active()) > 0 || r.control.QueueLen() > 0
+	hasJobs := len(r.jobs.driversByJob) > 0 || len(r.control.Active()) > 0 || r.control.QueueLen() > 0
 	if hasJobs || r.leadership.role.Leader == "" {
 		return false
 	}

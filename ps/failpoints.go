@@ -5,9 +5,12 @@ import (
 	"convoy/ps/protocol"
 )
 
-// The shell passes the failpoints of a job, because a machine knows no crashes.
+// Failpoints are places at which tests can crash the process. The jobDriver
+// triggers a job's failpoints, because the job's state machine is pure and
+// cannot have side effects.
 
-// triggerFailpointsBeforeEvent passes the failpoints before the machine takes an event.
+// triggerFailpointsBeforeEvent triggers the fault-injection points that lie
+// just before a job's state machine handles the event ev.
 func triggerFailpointsBeforeEvent(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Continue:
@@ -22,8 +25,10 @@ func triggerFailpointsBeforeEvent(ev protocol.Event) {
 	}
 }
 
-// triggerFailpointsAfterEvent passes the failpoints between the machine's step and its actions. applied
-// says that the step has moved the state.
+// triggerFailpointsAfterEvent triggers the fault-injection points that lie
+// after a job's state machine has handled ev, and before the driver executes
+// the resulting actions. applied is true if the event advanced the training
+// state by a step.
 func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, applied bool) {
 	if applied {
 		failpoint.Pass(failpoint.AfterApply)

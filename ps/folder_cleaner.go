@@ -19,22 +19,30 @@ import (
 	"convoy/ps/control"
 )
 
-// folderCleaner removes the folders of deleted jobs. It goes by the log's tombstones, never by the
-// absence of a job, so it is right however far behind the FSM is.
+// folderCleaner removes the folders of deleted jobs from this replica's disk,
+// in a background task. It removes a folder only if the FSM has a tombstone for
+// the job, and never because the FSM does not know the job. So it is safe
+// however far the FSM lags behind the Raft log.
 type folderCleaner struct {
-	dir     string
+	dataDir string
 	control *control.FSM
 	loop    *eventLoop
 	ledgers *ledgerStore
 	log     *zap.Logger
 
-	deletedFoldersRemoved atomic.Bool // no deleted job has a folder
+	// deletedFoldersRemoved is true if no deleted job is known to have a folder
+	// on disk. Setting it to false requests another cleanup pass.
+	deletedFoldersRemoved atomic.Bool
 }
 
-// FSM returns the state of the log, as it is applied here.
+// FSM returns the Raft state machine, with the log entries that this replica
+// has applied so far.
 func (r *Replica) FSM() *control.FSM { return r.control }
 
-// scheduleFileMaintenance tells the owners of files what an entry has changed.
+// scheduleFileMaintenance schedules the disk work that follows from an applied
+// log entry or a restored Raft snapshot: removing the folders of deleted jobs,
+// checking the files of changed jobs, and closing the ledgers of jobs that are
+// not active.
 func (r *Replica) scheduleFileMaintenance(c control.Change) {
 	if c.RaftIndex == 0 || len(c.Deleted) > 0 {
 		r.folderCleaner.deletedFoldersRemoved.Store(false)
@@ -47,10 +55,14 @@ func (r *Replica) scheduleFileMaintenance(c control.Change) {
 	}
 }
 
-// errJobDeleted ends a write for a deleted job.
+// errJobDeleted is returned by a write to a job's folder if the job was deleted
+// before or during the write.
 var errJobDeleted = errors.New("the job was deleted")
 
-// writeUnlessDeleted calls do, which writes to a job's folder. The folder may vanish under it.
+// writeUnlessDeleted calls write, which writes into a job's folder, unless the
+// job is deleted. If the job is deleted during the write, the folder may vanish
+// or be created again. writeUnlessDeleted then requests another cleanup pass.
+// In both cases it returns errJobDeleted.
 func (f *folderCleaner) writeUnlessDeleted(jobID string, write func() error) error {
 	if f.control.Deleted(jobID) {
 		return errJobDeleted
@@ -63,7 +75,8 @@ func (f *folderCleaner) writeUnlessDeleted(jobID string, write func() error) err
 	return err
 }
 
-// run returns when ctx ends.
+// run removes the folders of deleted jobs whenever a cleanup has been
+// requested, and retries after errors. It returns when ctx ends.
 func (f *folderCleaner) run(ctx context.Context) {
 	for pause := time.Duration(0); sleep.For(ctx, pause); {
 		pause = coalesce.Until(time.Now(), coalesce.Period)
@@ -78,14 +91,16 @@ func (f *folderCleaner) run(ctx context.Context) {
 }
 
 func (f *folderCleaner) removeDeletedJobFolders(ctx context.Context) error {
-	// The loop and the ledgers create folders. Both first finish what they began earlier.
+	// The event loop and the ledger goroutine both create job folders. Wait
+	// until both have finished their queued work, so that neither creates a
+	// folder again after its removal.
 	if err := errors.Join(f.loop.call(ctx, func() {}), f.ledgers.enqueueAndWait(f.ledgers.dropDeletedJobs)); err != nil {
 		return err
 	}
-	jobs, err := os.ReadDir(filepath.Join(f.dir, rundir.Jobs))
+	jobs, err := os.ReadDir(filepath.Join(f.dataDir, rundir.Jobs))
 	for _, e := range jobs {
 		if ctx.Err() == nil && f.control.Deleted(e.Name()) {
-			if failed := os.RemoveAll(rundir.Job(f.dir, e.Name())); err == nil {
+			if failed := os.RemoveAll(rundir.Job(f.dataDir, e.Name())); err == nil {
 				err = failed
 			}
 		}
@@ -93,14 +108,16 @@ func (f *folderCleaner) removeDeletedJobFolders(ctx context.Context) error {
 	return err
 }
 
-// removeTemporaryFiles removes the temporary files that a crash left in jobs' folders, before any
-// job runs. It skips ended jobs: the fetch of a missing checkpoint reuses its temporary file.
+// removeTemporaryFiles removes the temporary files that a crash left in the
+// jobs' folders. It must be called before any job runs. It skips ended jobs,
+// because the next download of such a job's missing checkpoint reuses the
+// leftover temporary file.
 func (f *folderCleaner) removeTemporaryFiles() error {
-	jobs, err := os.ReadDir(filepath.Join(f.dir, rundir.Jobs))
+	jobs, err := os.ReadDir(filepath.Join(f.dataDir, rundir.Jobs))
 	errs := []error{err}
 	for _, e := range jobs {
 		if e.IsDir() && !f.control.Job(e.Name()).GetPhase().Ended() {
-			dir := rundir.Job(f.dir, e.Name())
+			dir := rundir.Job(f.dataDir, e.Name())
 			errs = append(errs, removeTemporaryFilesIn(dir), removeTemporaryFilesIn(rundir.Checkpoints(dir)))
 		}
 	}
@@ -108,7 +125,9 @@ func (f *folderCleaner) removeTemporaryFiles() error {
 }
 
 func removeTemporaryFilesIn(dir string) error {
-	files, _ := os.ReadDir(dir) // a folder that cannot be read is reported when it is needed
+	// The error is ignored: an unreadable folder is reported later, when
+	// the replica needs its files.
+	files, _ := os.ReadDir(dir)
 	for _, e := range files {
 		if strings.HasSuffix(e.Name(), checkpoint.TempSuffix) {
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {

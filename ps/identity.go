@@ -15,18 +15,22 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// Identity says whose data a folder holds. A replica that joined a cluster with the folder
-// of another one would bring a log that contradicts the cluster's.
+// Identity is the content of a data folder's identity file, which says which
+// replica and cluster the folder belongs to. It guards against starting a
+// replica with the wrong folder, whose Raft log would contradict the cluster's.
 type Identity struct {
 	Replica string `json:"replica"`
-	Cluster string `json:"cluster"` // the cluster's name
-	UID     string `json:"uid"`     // as the cluster's log has it
+	// Cluster is the name that the operator gave the cluster.
+	Cluster string `json:"cluster"`
+	// UID is the cluster's unique ID, as the cluster's Raft log records it.
+	UID string `json:"uid"`
 }
 
 func identityPath(dir string) string { return filepath.Join(dir, rundir.Identity) }
 
-// ReadIdentity reads whose data folder dir is. It returns the zero Identity for a folder
-// that does not say it.
+// ReadIdentity reads the identity file of the data folder dir, which names the
+// folder's replica and cluster. It returns the zero Identity if the file does
+// not exist.
 func ReadIdentity(dir string) (Identity, error) {
 	var id Identity
 	err := platform.ReadJSON(identityPath(dir), &id)
@@ -39,23 +43,31 @@ func ReadIdentity(dir string) (Identity, error) {
 	return id, nil
 }
 
-// hasJobFolders reports whether a data folder has files of jobs.
+// hasJobFolders reports whether the data folder dir contains the files of at
+// least one job.
 func hasJobFolders(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, rundir.Jobs))
 	return err == nil && len(entries) > 0
 }
 
-// identityFile keeps this replica's Identity in its data folder.
+// identityFile keeps this replica's Identity (its replica ID, and its cluster's
+// name and UID) in a file in the data folder, and caches it in memory. Any
+// goroutine may read the cached value.
 type identityFile struct {
-	dir string
-	// overridesUIDInRaftLog says that the folder is right if the log names a cluster of another origin. Earlier
-	// releases drew a new origin at each recovery, so the start of their logs has another one.
+	dataDir string
+	// overridesUIDInRaftLog is true if the cluster UID in the identity file
+	// takes precedence over an unrelated UID in the Raft log. Older releases
+	// chose an unrelated UID at each disaster recovery, so the early entries of
+	// their logs can have an obsolete UID.
 	overridesUIDInRaftLog bool
-	current               atomic.Pointer[Identity] // what the file says
+	// current caches the Identity that the file on disk contains.
+	current atomic.Pointer[Identity]
 }
 
-// clusterUID returns the identity of the cluster, given that in the applied part of the log. While the log
-// is replayed, that may be missing or of an earlier generation.
+// clusterUID returns the cluster's unique ID, choosing between the ID in the
+// identity file and uidInLog, the ID in the applied part of the Raft log. The
+// file's ID is needed while the log is replayed: uidInLog may then be empty, or
+// date from before a disaster recovery.
 func (f *identityFile) clusterUID(uidInLog string) string {
 	uidInFile := f.current.Load().UID
 	if uidInLog == "" || lineage.Continues(uidInFile, uidInLog) {
@@ -67,19 +79,21 @@ func (f *identityFile) clusterUID(uidInLog string) string {
 	return uidInLog
 }
 
-// write writes down whose folder this is, unless the file has it.
+// write saves id in the data folder's identity file. It does nothing if id has
+// no cluster UID, or if the file already contains id.
 func (f *identityFile) write(id Identity) error {
 	if id.UID == "" || *f.current.Load() == id {
 		return nil
 	}
-	if err := WriteIdentity(f.dir, id); err != nil {
+	if err := WriteIdentity(f.dataDir, id); err != nil {
 		return err
 	}
 	f.current.Store(&id)
 	return nil
 }
 
-// WriteIdentity writes down whose data folder dir is.
+// WriteIdentity durably writes the identity file of the data folder dir, which
+// names the folder's replica and cluster.
 func WriteIdentity(dir string, id Identity) error {
 	b, err := json.Marshal(id)
 	if err != nil {

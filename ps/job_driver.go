@@ -28,54 +28,82 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// driverConfig is what the shells of jobs use of their replica.
-type driverConfig struct {
-	cfg           Config
-	loop          *eventLoop
-	clock         func() time.Duration
-	members       *memberList
-	messenger     *messenger
-	handleMessage func(bus.Message) // takes the gradients that the bus brings
+// jobDriverConfig has the replica's configuration and the shared components that
+// every jobDriver uses.
+type jobDriverConfig struct {
+	cfg       Config
+	loop      *eventLoop
+	clock     func() time.Duration
+	members   *memberList
+	messenger *messenger
+	// handleMessage is the replica's handler for bus messages. Each jobDriver
+	// subscribes it to its job's gradient messages.
+	handleMessage func(bus.Message)
 	propose       func(context.Context, *api.Entry) error
 	registry      *workerRegistry
 	ledgers       *ledgerStore
 	checkpoints   *checkpointStore
 	jobLog        *jobEventLog
 	notifier      *changeNotifier
-	failReplica   func(error) // called when a write to disk fails
-	metrics       *metrics.Replica
-	log           *zap.Logger
+	// failReplica stops the whole replica with an unrecoverable error, such as
+	// a failed disk write.
+	failReplica func(error)
+	metrics     *metrics.Replica
+	log         *zap.Logger
 }
 
-// jobDriver executes the actions of a job's protocol.Machine. Its methods run on the loop's
-// goroutine. Slow work runs in background tasks, whose results return as events.
+// jobDriver runs one active job on this replica. It passes events to the job's
+// pure state machine (protocol.Machine), and executes the actions that the
+// machine returns, such as sending messages and writing checkpoints. The event
+// loop's goroutine owns the driver. Slow work runs in background tasks, which
+// post their results back as events. A closed driver ignores all events.
 type jobDriver struct {
-	driverConfig
-	job                    *state.Job
-	machine                *protocol.Machine
-	dir                    string
-	record                 *api.JobRecord
-	committedChainHashes   map[int]digest.Sum // c(t+1) of steps that were committed before the state was lost
-	onFailure              func(jobID string, err error)
-	checkpointRequests     chan protocol.WriteCheckpoint
-	throughput             throughputMeter
-	timeLeftEstimator      *pace.Pace    // nil before the first state
-	timeLeft               time.Duration // as pace has estimated it
+	jobDriverConfig
+	job     *state.Job
+	machine *protocol.Machine
+	jobDir  string
+	record  *api.JobRecord
+	// committedChainHashes maps a step to the chain hash (the running hash of
+	// all gradients) after that step, as the ledger records it. It covers the
+	// steps that were committed after the loaded checkpoint, so that the state
+	// machine can verify those steps when it recomputes them.
+	committedChainHashes map[int]digest.Sum
+	onFailure            func(jobID string, err error)
+	checkpointRequests   chan protocol.WriteCheckpoint
+	throughput           throughputMeter
+	// timeLeftEstimator predicts the job's remaining time from the durations of
+	// its committed steps. It is nil until the training state is loaded.
+	timeLeftEstimator *pace.Pace
+	// timeLeft is the latest estimate of the time until the job finishes.
+	timeLeft               time.Duration
 	featureExtractionStart featureExtractionStart
 	stepTiming             *api.Timing
 	stepTimingUpdatedAt    time.Duration
 	messageRejections      stepRejections
 
-	ctx                   context.Context // ends when the shell is closed
-	cancel                context.CancelFunc
-	unsubscribe           func() // ends the subscription to the job's gradients
-	releaseBufferPool     func() // ends the reuse of buffers
-	closed                bool
-	trainStateLoadStarted bool // the first state is being prepared, or there is one
+	// ctx is the context of the job's background tasks. It is cancelled when
+	// the driver is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// unsubscribe ends the driver's bus subscription to the job's gradient
+	// messages.
+	unsubscribe func()
+	// releaseBufferPool ends this job's use of the process-wide pool of float
+	// buffers. When no job uses the pool, its free buffers are left to the
+	// garbage collector.
+	releaseBufferPool func()
+	closed            bool
+	// trainStateLoadStarted is true once the driver has started the background
+	// task that loads the job's training state. It ensures that the task runs
+	// only once.
+	trainStateLoadStarted bool
 }
 
-// newJobDriver starts the shell of a job. It calls unable if the job cannot continue here.
-func newJobDriver(cfg driverConfig, record *api.JobRecord, onFailure func(jobID string, err error)) (*jobDriver, error) {
+// newJobDriver creates a job's driver and state machine, subscribes to the
+// job's gradient messages, and starts the task that writes checkpoints. The
+// driver calls onFailure on the event loop if the job cannot continue on this
+// replica.
+func newJobDriver(cfg jobDriverConfig, record *api.JobRecord, onFailure func(jobID string, err error)) (*jobDriver, error) {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
 	if err == nil {
 		err = optim.Check(recipe.Optimizer)
@@ -84,10 +112,10 @@ func newJobDriver(cfg driverConfig, record *api.JobRecord, onFailure func(jobID 
 		return nil, err
 	}
 	d := &jobDriver{
-		driverConfig: cfg, job: state.NewJob(record.Submit.Job, recipe), record: record, onFailure: onFailure,
-		dir: rundir.Job(cfg.cfg.Dir, record.Submit.Job), checkpointRequests: make(chan protocol.WriteCheckpoint, 1),
+		jobDriverConfig: cfg, job: state.NewJob(record.Submit.Job, recipe), record: record, onFailure: onFailure,
+		jobDir: rundir.Job(cfg.cfg.Dir, record.Submit.Job), checkpointRequests: make(chan protocol.WriteCheckpoint, 1),
 	}
-	if err := os.MkdirAll(rundir.Checkpoints(d.dir), 0o755); err != nil {
+	if err := os.MkdirAll(rundir.Checkpoints(d.jobDir), 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the job: %w; give a data folder that this user may write", err)
 	}
 	voters, joining := d.members.votersAndJoining()
@@ -109,8 +137,10 @@ func newJobDriver(cfg driverConfig, record *api.JobRecord, onFailure func(jobID 
 
 func (d *jobDriver) jobID() string { return d.job.ID }
 
-// close leaves the job. Its tasks end by themselves. Unsubscribing waits until the last
-// message is delivered, which may wait for the loop. So that is a task too.
+// close stops the driver and cancels its background tasks, without waiting for
+// them. It unsubscribes from the bus in a background task: unsubscribing waits
+// for the message that is being delivered, and that delivery may be waiting for
+// the event loop.
 func (d *jobDriver) close() {
 	d.closed = true
 	d.cancel()
@@ -119,7 +149,8 @@ func (d *jobDriver) close() {
 	d.loop.goTask(func(context.Context) { d.unsubscribe() })
 }
 
-// goTask runs f in the background. If f panics, the job cannot continue here.
+// goTask runs f in a background goroutine. If f panics, goTask recovers and
+// reports that the job has failed on this replica.
 func (d *jobDriver) goTask(f func()) {
 	d.loop.goTask(func(context.Context) {
 		if err := panics.Catch(f); err != nil {
@@ -128,7 +159,9 @@ func (d *jobDriver) goTask(f func()) {
 	})
 }
 
-// postFailure tells the loop from a task that the job cannot continue here.
+// postFailure lets a background task report that the job cannot continue on
+// this replica. It calls onFailure on the event loop, unless the driver has
+// been closed.
 func (d *jobDriver) postFailure(err error) {
 	d.loop.post(func() {
 		if !d.closed {
@@ -137,7 +170,8 @@ func (d *jobDriver) postFailure(err error) {
 	})
 }
 
-// postEvent hands an event from a task to the loop. A closed shell drops it.
+// postEvent lets a background task pass an event to the job's state machine,
+// through the event loop. The event is dropped if the driver has been closed.
 func (d *jobDriver) postEvent(ev protocol.Event) {
 	d.loop.post(func() {
 		if !d.closed {
@@ -146,8 +180,10 @@ func (d *jobDriver) postEvent(ev protocol.Event) {
 	})
 }
 
-// handleRoleChange tells the machine who leads. Once a leader is known, the first state is prepared:
-// only a leader has applied the whole log, and knows what is committed.
+// handleRoleChange tells the job's state machine the current Raft leader and
+// term. When a leader is first known, it also starts loading the job's training
+// state. Loading waits for that because only a leader has applied the whole
+// Raft log and knows which steps are committed.
 func (d *jobDriver) handleRoleChange(role raftnode.Role) {
 	if role.Leader != "" && !d.trainStateLoadStarted {
 		d.trainStateLoadStarted = true
@@ -164,7 +200,9 @@ func roleEvent(role raftnode.Role) protocol.Event {
 	return protocol.BecameFollower{Term: role.Term, Leader: role.Leader}
 }
 
-// handleEvent gives the machine an event and carries out its actions.
+// handleEvent passes an event to the job's state machine and executes the
+// actions that the machine returns. If the machine panics, the job fails on
+// this replica. handleEvent runs on the event loop.
 func (d *jobDriver) handleEvent(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.JobRecordChanged:
@@ -208,14 +246,16 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 			failpoint.Pass(failpoint.AfterReceipt)
 		}
 		if ev != nil {
-			runtime.Gosched() // the gradient leaves before it is applied here
+			// Yield the processor, so that the transport sends the gradient before
+			// this replica spends time on applying it.
+			runtime.Gosched()
 		}
 	}
 	d.notifier.markChanged()
 }
 
-// trainState is the state of the job that this replica holds. It is nil without a shell, and
-// until the first state is there.
+// trainState returns the job's in-memory training state on this replica. It
+// returns nil if d is nil, or if the state has not been loaded yet.
 func (d *jobDriver) trainState() *state.TrainState {
 	if d == nil {
 		return nil
@@ -223,7 +263,8 @@ func (d *jobDriver) trainState() *state.TrainState {
 	return d.machine.TrainState()
 }
 
-// currentStep is the step of the state that this replica holds, 0 without one.
+// currentStep returns the number of steps that this replica has applied to the
+// job's training state, or 0 if the state has not been loaded.
 func (d *jobDriver) currentStep() int {
 	if ts := d.trainState(); ts != nil {
 		return ts.Step()
@@ -244,7 +285,10 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 	case bus.Rejection:
 		d.handleRejection(a)
 	case protocol.Propose:
-		a.Entry.UnixNanos = decidedAt.UnixNano() // the ages of its rows count back from then
+		// A commit entry gives each step's publication time relative to the
+		// entry's timestamp. So the timestamp must be the time at which the
+		// state machine created the entry.
+		a.Entry.UnixNanos = decidedAt.UnixNano()
 		d.loop.goTask(func(ctx context.Context) {
 			if err := d.propose(ctx, a.Entry); err != nil {
 				d.postEvent(protocol.ProposalFailed{Err: err})
@@ -254,7 +298,9 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 		})
 	case protocol.SendAckOverGRPC:
 		d.callReplica(a.To, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
-			_, _ = c.Acknowledge(ctx, a.Ack) // the next receipt comes soon
+			// An error is ignored, because the follower soon sends the leader
+			// another ack.
+			_, _ = c.Acknowledge(ctx, a.Ack)
 			return nil
 		}, nil)
 	case protocol.QueryReplicaStatus:
@@ -262,7 +308,7 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 			d.callReplica(id, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 				resp, err := c.Held(ctx, &api.HeldRequest{Job: d.jobID()})
 				if err != nil {
-					return nil // the machine asks again
+					return nil // the state machine repeats an unanswered status query
 				}
 				return protocol.ReplicaStatusReceived{Response: resp}
 			}, nil)
@@ -283,18 +329,24 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 	case protocol.CopyState:
 		d.goTask(func() { a.State.State() })
 	case protocol.WriteCheckpoint:
-		d.checkpointRequests <- a // never waits: the machine asks for one at a time
+		// This send never blocks: the channel has one slot, and the state
+		// machine requests one checkpoint at a time.
+		d.checkpointRequests <- a
 	default:
 		panic(fmt.Sprintf("ps: unknown action %T", a))
 	}
 }
 
-// replicaCallTimeout is how long another replica may take to answer.
+// replicaCallTimeout limits the small gRPC calls that a job makes to another
+// replica: acks and status queries. It can be short, because the job's state
+// machine repeats those calls.
 const replicaCallTimeout = time.Second
 
-// callReplica calls another replica in a task and posts the event that call returns. If the replica
-// cannot be dialled, it posts what failed returns. Calls without a limit have limits of
-// their own.
+// callReplica runs call against another replica's gRPC API in a background
+// task, and posts the resulting event, if not nil, to the job's state machine.
+// If the replica cannot be dialled, callReplica posts the event from
+// onDialError, which may be nil. A timeout of 0 sets no deadline, and is for
+// calls that enforce their own.
 func (d *jobDriver) callReplica(replica string, timeout time.Duration, call func(context.Context, api.ReplicasClient) protocol.Event, onDialError func(error) protocol.Event) {
 	d.goTask(func() {
 		ctx, cancel := d.ctx, context.CancelFunc(func() {})
@@ -314,13 +366,19 @@ func (d *jobDriver) callReplica(replica string, timeout time.Duration, call func
 	})
 }
 
-// send publishes a message. A row completes a gradient.
+// send publishes one of the job's messages on the bus, and records a rejection
+// by the bus. It triggers failpoints before and after the message with a step's
+// row (its summary and digests), because that message completes the publication
+// of the step's gradient.
 func (d *jobDriver) send(a protocol.Send) {
 	row := a.Message.ClosingRow() != nil
 	if row {
 		failpoint.Pass(failpoint.BeforePublish)
 	}
-	if err := d.messenger.publish(a.Subject, a.Message); a.Message.GetGradient() == nil { // receivers fetch those
+	// A rejected gradient message cannot stall the job, because its
+	// receivers fetch the gradient over gRPC. So record only the errors of
+	// other messages.
+	if err := d.messenger.publish(a.Subject, a.Message); a.Message.GetGradient() == nil {
 		d.messageRejections.Note(d.clock(), err)
 	}
 	if row {
@@ -328,8 +386,10 @@ func (d *jobDriver) send(a protocol.Send) {
 	}
 }
 
-// updateRecordAndPruneCheckpoints takes what the log has of the job, and removes the checkpoints that newer
-// recorded ones replace, except the best.
+// updateRecordAndPruneCheckpoints stores the job's new record from the FSM. If
+// the record names a new checkpoint, the method deletes the old checkpoint
+// files beyond the number that the job keeps. It never deletes the best epoch's
+// checkpoint, or a file newer than the recorded checkpoint.
 func (d *jobDriver) updateRecordAndPruneCheckpoints(record *api.JobRecord) {
 	before := d.record
 	d.record = record
@@ -338,7 +398,7 @@ func (d *jobDriver) updateRecordAndPruneCheckpoints(record *api.JobRecord) {
 		return
 	}
 	keep := max(int(record.Submit.CheckpointKeep), 1)
-	files := rundir.ListCheckpoints(d.dir)
+	files := rundir.ListCheckpoints(d.jobDir)
 	for i := len(files) - 1; i >= 0; i-- {
 		if uint64(files[i].Step) > recorded {
 			continue
@@ -353,7 +413,9 @@ func (d *jobDriver) updateRecordAndPruneCheckpoints(record *api.JobRecord) {
 	}
 }
 
-// writeCheckpoints writes the checkpoints that the machine asks for, one at a time.
+// writeCheckpoints is the background task that writes the checkpoints that the
+// job's state machine requests, one at a time, and reports each result as an
+// event. A disk error stops the whole replica.
 func (d *jobDriver) writeCheckpoints() {
 	cards := d.newModelCardBuilder()
 	for {

@@ -18,21 +18,29 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// jobEventLog writes the events of each job into the job's folder, one line of JSON each.
+// jobEventLog appends each job's events to a file in the job's folder, as one
+// line of JSON for each event. It is safe for concurrent use, because all file
+// writes run on the ledgerStore's goroutine.
 type jobEventLog struct {
-	dir, replicaID string
-	enqueueWrite   func(func()) bool // runs a function in the ledgers' goroutine
-	isJobDeleted   func(jobID string) bool
-	log            *zap.Logger
+	dataDir, replicaID string
+	// enqueueWrite queues a file write on the ledgerStore's goroutine, so that
+	// the caller does not wait for the disk. It returns false if the
+	// ledgerStore is closed.
+	enqueueWrite func(func()) bool
+	isJobDeleted func(jobID string) bool
+	log          *zap.Logger
 }
 
-// write also sends the event to the process's log. An event that cannot be written is only
-// there.
+// write appends text to a job's event log file, asynchronously, and also writes
+// the event to the process's log. If the file write fails, the event appears
+// only in the process's log.
 func (j *jobEventLog) write(jobID string, event logs.Line, text string) {
 	j.writeLine(jobID, event, &api.LogLine{Text: text})
 }
 
-// writeLine is write for a line with typed fields. It sets the time and the replica.
+// writeLine appends a structured line to a job's event log file,
+// asynchronously, and also writes the event to the process's log. It sets the
+// line's timestamp and replica ID.
 func (j *jobEventLog) writeLine(jobID string, event logs.Line, l *api.LogLine) {
 	event.Write(j.log, zap.InfoLevel, zap.String("job", jobID), zap.String("text", l.Text))
 	l.UnixNanos, l.Replica = time.Now().UnixNano(), j.replicaID
@@ -50,10 +58,12 @@ func (j *jobEventLog) writeLine(jobID string, event logs.Line, l *api.LogLine) {
 	})
 }
 
-func (j *jobEventLog) path(jobID string) string { return rundir.Events(rundir.Job(j.dir, jobID)) }
+func (j *jobEventLog) path(jobID string) string { return rundir.Events(rundir.Job(j.dataDir, jobID)) }
 
 func appendLine(path string, line []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { // a job that has not run has no folder yet
+	// A job that has never run has no folder yet, so create the folder
+	// first.
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -64,11 +74,12 @@ func appendLine(path string, line []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// jobIDPattern matches valid job IDs. Callers from outside name jobs, and the names become parts
-// of paths.
+// jobIDPattern matches valid job IDs. Remote callers supply job IDs, which
+// become parts of file paths, so the pattern prevents path traversal.
 var jobIDPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,80}$`)
 
-// read returns a job's events. It skips a line that a crash has cut off.
+// read returns the lines of a job's event log file on this replica. It skips
+// lines that cannot be parsed, such as one that a crash has truncated.
 func (j *jobEventLog) read(jobID string) ([]*api.LogLine, error) {
 	if !jobIDPattern.MatchString(jobID) {
 		return nil, fmt.Errorf("%q is not a job ID", jobID)
@@ -80,7 +91,7 @@ func (j *jobEventLog) read(jobID string) ([]*api.LogLine, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // the file is read-only, so a Close error loses no data
 	var lines []*api.LogLine
 	scan := bufio.NewScanner(f)
 	scan.Buffer(nil, 1<<20)

@@ -20,17 +20,27 @@ import (
 	"convoy/ps/wire"
 )
 
-// jobFailure says why an active job could not be started here.
+// jobFailure records why an active job could not start or continue on this
+// replica, and when the replica will try again.
 type jobFailure struct {
-	retryAt                 time.Time
-	outOfMemoryReason       string // why it does not fit into this process, or ""
-	mayRecurOnOtherReplicas bool   // it has panicked or was refused here, as it may be on every replica
-	failedAtStep            int    // the state that was here then, -1 for none
+	retryAt time.Time
+	// outOfMemoryReason explains why the job does not fit into this process's
+	// memory. It is "" for other kinds of failure.
+	outOfMemoryReason string
+	// mayRecurOnOtherReplicas is true if the job panicked or its messages were
+	// rejected persistently. Such a failure may happen on every replica, so a
+	// leadership transfer may not help.
+	mayRecurOnOtherReplicas bool
+	// failedAtStep is the step of the job's training state on this replica when
+	// the job failed, or -1 if no state was loaded.
+	failedAtStep int
 }
 
-// handleJobFailure stops a job that this replica cannot run, and schedules a retry. Another replica
-// then leads the job. If there is none, the job fails. So it does if it panics or is refused on
-// two replicas.
+// handleJobFailure stops the driver of a job that this replica cannot run, and
+// schedules a local retry. A leader also transfers leadership, so that another
+// replica leads the job. The leader instead marks the job as failed in the Raft
+// log if there is no other voter, or if the job has panicked or had its
+// messages rejected both here and on another voter.
 func (j *jobManager) handleJobFailure(jobID string, err error) {
 	caught, panicked := errors.AsType[*panics.Error](err)
 	failure := jobFailure{retryAt: time.Now().Add(leaderTransferBackoff), mayRecurOnOtherReplicas: panicked || errors.Is(err, errMessagesRejected), failedAtStep: -1}
@@ -57,11 +67,15 @@ func (j *jobManager) handleJobFailure(jobID string, err error) {
 	})
 }
 
-// peerFailureWaitTime is how long other replicas may take to reach the same panic. If they take
-// longer, the next leader fails the job.
+// peerFailureWaitTime is how long a leader on which a job has panicked waits
+// before it asks whether the job has failed on other voters too. If the voters
+// reach the same panic only later, the leader transfers leadership, and the
+// next leader fails the job.
 const peerFailureWaitTime = 500 * time.Millisecond
 
-// failsOnAnotherVoter reports whether a job has panicked or was refused on another voter too.
+// failsOnAnotherVoter waits for peerFailureWaitTime, and then reports whether
+// the job has also panicked, or had its messages rejected, on at least one
+// other Raft voter.
 func (j *jobManager) failsOnAnotherVoter(ctx context.Context, jobID string) bool {
 	if !sleep.For(ctx, peerFailureWaitTime) {
 		return false
@@ -69,7 +83,9 @@ func (j *jobManager) failsOnAnotherVoter(ctx context.Context, jobID string) bool
 	return slices.ContainsFunc(j.members.queryStatuses(ctx, j.members.otherVoters(), &api.HeldRequest{Job: jobID}), (*api.HeldResponse).GetPanicked)
 }
 
-// hasRecurringFailure reports whether a job has panicked or was refused here, and has not got past that point since.
+// hasRecurringFailure reports whether the job has panicked or had its messages
+// rejected on this replica, and has not advanced past the step of that failure
+// since.
 func (j *jobManager) hasRecurringFailure(jobID string) bool {
 	failure, ts := j.failuresByJob[jobID], j.driverOf(jobID).trainState()
 	return failure.mayRecurOnOtherReplicas && (ts == nil || ts.Step() <= failure.failedAtStep)
@@ -86,21 +102,27 @@ func (j *jobManager) proposeJobFailed(ctx context.Context, jobID string, reason 
 	}
 }
 
-// checkJobFitsMemory returns an error if this process has no memory for the job's state. The need is an
-// estimate, and the job may have run here under another one. So fits only refuses a job
-// that is far too large.
+// checkJobFitsMemory returns an error if this process has too little memory for
+// the job's training state. The job's memory need is only an estimate, and the
+// job may already have run here under a different estimate. So the check fails
+// only if the need exceeds the limit by more than a quarter.
 func (j *jobManager) checkJobFitsMemory(record *api.JobRecord) error {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
 	if err != nil || j.cfg.Fits == nil || j.cfg.Fits(recipe, j.cfg.ID, memoryWithHeadroom(j.cfg.Memory)) == nil {
-		return nil // newJobDriver says what is wrong with a recipe
+		// An invalid recipe also passes this check, because newJobDriver
+		// reports the parse error.
+		return nil
 	}
 	return j.cfg.Fits(recipe, j.cfg.ID, j.cfg.Memory)
 }
 
 func memoryWithHeadroom(memoryBytes int64) int64 { return min(memoryBytes, math.MaxInt64/2) / 4 * 5 }
 
-// handleOutOfMemoryJob handles a job that does not fit into this process. A replica for one job ends. A
-// leader hands over if a majority has room for the job. Otherwise the job fails.
+// handleOutOfMemoryJob handles an active job that does not fit into this
+// process's memory. A single-job replica stops with an error. A follower skips
+// the job and checks again later. A leader transfers leadership if a quorum of
+// voters has enough memory, and otherwise marks the job as failed in the Raft
+// log.
 func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 	jobID := record.Submit.Job
 	if j.cfg.OneJob {
@@ -112,7 +134,9 @@ func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
 	}
 	if !j.leadership.role.Leading {
-		j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(wire.TickInterval), outOfMemoryReason: reason.Error()} // it may lead at any time
+		// A follower checks again at the next tick, because it may become the
+		// leader at any time, and must then act on the job.
+		j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(wire.TickInterval), outOfMemoryReason: reason.Error()}
 		return
 	}
 	j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(leaderTransferBackoff), outOfMemoryReason: reason.Error()}
@@ -132,7 +156,8 @@ func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 	})
 }
 
-// describeOutOfMemoryJob says why this replica takes no part in an active job, "" if it does in all.
+// describeOutOfMemoryJob names an active job that this replica does not run for
+// lack of memory, with the reason. It returns "" if all active jobs fit.
 func (j *jobManager) describeOutOfMemoryJob() string {
 	for _, jobID := range slices.Sorted(maps.Keys(j.failuresByJob)) {
 		if why := j.failuresByJob[jobID].outOfMemoryReason; why != "" {

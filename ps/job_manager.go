@@ -18,23 +18,32 @@ import (
 	"convoy/ps/protocol"
 )
 
-// jobManager runs a shell for each active job in which this replica can take part, and the
-// dispatcher that gives them workers. The loop owns it.
+// jobManager runs one jobDriver for each active job that this replica can run.
+// It also drives the protocol.Dispatcher, which admits queued jobs and assigns
+// workers to jobs. Only the event loop's goroutine may access its mutable
+// state.
 type jobManager struct {
-	driverConfig
-	control        *control.FSM
-	leadership     *leadership
-	isReplayingLog func(applied uint64) bool // whether the log had later commands at the start
+	jobDriverConfig
+	control    *control.FSM
+	leadership *leadership
+	// isReplayingLog reports whether the Raft log, as it was on disk at
+	// startup, has commands after the index applied. The FSM's state is then
+	// out of date.
+	isReplayingLog func(applied uint64) bool
 
-	dispatcher    *protocol.Dispatcher
-	drivers       map[string]*jobDriver
-	failuresByJob map[string]jobFailure // by job, for active jobs that could not be started here
-	appliedIndex  uint64                // the last entry that the control FSM has applied
-	memberPoll    memberPollState
+	dispatcher   *protocol.Dispatcher
+	driversByJob map[string]*jobDriver
+	// failuresByJob has, by job ID, the latest failure of each active job that
+	// could not start or continue on this replica.
+	failuresByJob map[string]jobFailure
+	// appliedIndex is the Raft index of the last applied log entry that the
+	// event loop has been told of.
+	appliedIndex uint64
+	memberPoll   memberPollState
 }
 
-func newJobManager(cfg driverConfig, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
-	j := &jobManager{driverConfig: cfg, control: fsm, leadership: l, isReplayingLog: isReplayingLog, drivers: map[string]*jobDriver{}, failuresByJob: map[string]jobFailure{}}
+func newJobManager(cfg jobDriverConfig, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
+	j := &jobManager{jobDriverConfig: cfg, control: fsm, leadership: l, isReplayingLog: isReplayingLog, driversByJob: map[string]*jobDriver{}, failuresByJob: map[string]jobFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
 		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.registry.quarantined, LastPlanVersion: &j.registry.lastPlanVersion, Profiles: &j.registry.speedProfiles,
 		FSM: fsm, Machine: j.stateMachineOf,
@@ -43,15 +52,17 @@ func newJobManager(cfg driverConfig, fsm *control.FSM, l *leadership, isReplayin
 	return j
 }
 
-// reconcileDrivers starts the shells of active jobs, tells them what the log has, and stops the others.
-// A replica that was restarted first applies its whole log. Until then the jobs are as they
-// once were, and files that they name may have been removed.
+// reconcileDrivers makes the job drivers match the FSM: it starts a driver for
+// each active job, passes changed job records to the running drivers, and stops
+// the drivers of inactive jobs. It does nothing while a restarted replica
+// replays its Raft log, because the job records are then out of date and may
+// name files that have been removed.
 func (j *jobManager) reconcileDrivers() {
 	if j.isReplayingLog(j.appliedIndex) {
 		return
 	}
 	changed := false
-	for jobID := range j.drivers {
+	for jobID := range j.driversByJob {
 		if !j.control.Job(jobID).GetActive() {
 			j.stopDriver(jobID)
 			changed = true
@@ -59,7 +70,7 @@ func (j *jobManager) reconcileDrivers() {
 	}
 	maps.DeleteFunc(j.failuresByJob, func(jobID string, _ jobFailure) bool { return !j.control.Job(jobID).GetActive() })
 	for _, record := range j.control.Active() {
-		switch d := j.drivers[record.Submit.Job]; {
+		switch d := j.driversByJob[record.Submit.Job]; {
 		case d == nil && time.Now().After(j.failuresByJob[record.Submit.Job].retryAt):
 			if err := panics.Catch(func() { j.startDriver(record) }); err != nil {
 				j.handleJobFailure(record.Submit.Job, err)
@@ -79,53 +90,60 @@ func (j *jobManager) startDriver(record *api.JobRecord) {
 		j.handleOutOfMemoryJob(record, err)
 		return
 	}
-	d, err := newJobDriver(j.driverConfig, record, j.handleJobFailure)
+	d, err := newJobDriver(j.jobDriverConfig, record, j.handleJobFailure)
 	if err != nil {
 		j.handleJobFailure(record.Submit.Job, err)
 		return
 	}
-	j.drivers[d.jobID()] = d
+	j.driversByJob[d.jobID()] = d
 	d.handleRoleChange(j.leadership.role)
 }
 
 func (j *jobManager) stopDriver(jobID string) {
-	if d := j.drivers[jobID]; d != nil {
+	if d := j.driversByJob[jobID]; d != nil {
 		d.close()
-		delete(j.drivers, jobID)
+		delete(j.driversByJob, jobID)
 		j.notifier.markChanged()
 	}
 }
 
 func (j *jobManager) stopAllDrivers() {
-	for jobID := range j.drivers {
+	for jobID := range j.driversByJob {
 		j.stopDriver(jobID)
 	}
 }
 
-// driverOf returns the shell of a job, nil if it does not run here.
-func (j *jobManager) driverOf(jobID string) *jobDriver { return j.drivers[jobID] }
+// driverOf returns a job's driver, or nil if the job does not run on this
+// replica.
+func (j *jobManager) driverOf(jobID string) *jobDriver { return j.driversByJob[jobID] }
 
 func (j *jobManager) stateMachineOf(jobID string) *protocol.Machine {
-	if d := j.drivers[jobID]; d != nil {
+	if d := j.driversByJob[jobID]; d != nil {
 		return d.machine
 	}
 	return nil
 }
 
-// dispatch gives the dispatcher an event and carries out its actions.
+// dispatch passes an event to the dispatcher, the state machine that admits
+// jobs and assigns workers to them, and executes the actions that the
+// dispatcher returns.
 func (j *jobManager) dispatch(ev protocol.Event) {
 	for _, a := range j.dispatcher.Step(j.clock(), ev) {
 		switch a := a.(type) {
 		case protocol.DeliverToJob:
-			if d := j.drivers[a.Job]; d != nil {
+			if d := j.driversByJob[a.Job]; d != nil {
 				d.handleEvent(a.Event)
 			}
 		case protocol.Send:
 			j.publish(a.Subject, a.Message)
 		case protocol.Propose:
 			j.loop.goTask(func(ctx context.Context) {
-				if j.propose(ctx, a.Entry) == nil { // else the dispatcher repeats it
-					_ = j.leadership.Fresh(ctx) // followers learn of a commit with the next entry
+				// A failed proposal needs no handling, because the dispatcher proposes
+				// the entry again.
+				if j.propose(ctx, a.Entry) == nil {
+					// Raft followers learn that an entry is committed only with the next
+					// entry, so append one immediately.
+					_ = j.leadership.Fresh(ctx)
 				}
 			})
 		default:
@@ -134,23 +152,28 @@ func (j *jobManager) dispatch(ev protocol.Event) {
 	}
 }
 
-// handleRoleChange tells the jobs who leads.
+// handleRoleChange tells each job's state machine and the dispatcher the
+// current Raft leader and term.
 func (j *jobManager) handleRoleChange() {
-	for _, d := range j.drivers {
+	for _, d := range j.driversByJob {
 		d.handleRoleChange(j.leadership.role)
 	}
 	j.dispatch(roleEvent(j.leadership.role))
 }
 
-// handleMembersChanged tells the jobs which replicas count towards the quorum.
+// handleMembersChanged tells each job's state machine which replicas are
+// voters, and so count towards the quorum, and which replicas are still
+// joining.
 func (j *jobManager) handleMembersChanged() {
 	voters, joining := j.members.votersAndJoining()
-	for _, d := range j.drivers {
+	for _, d := range j.driversByJob {
 		d.handleEvent(protocol.MembersChanged{Voters: voters, Joining: joining})
 	}
 }
 
-// routeMessage hands a message to its job, or returns why it is rejected.
+// routeMessage passes a worker heartbeat to the worker registry and the
+// dispatcher, and any other message to the driver of its job. It returns an
+// error if the message is rejected.
 func (j *jobManager) routeMessage(m bus.Message) error {
 	if h := m.GetHello(); h != nil {
 		err := j.registry.handleHeartbeat(m, h)
@@ -162,7 +185,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 	if m.GetPartial() != nil || m.GetGauge() != nil {
 		j.registry.markAlive(m.From)
 	}
-	d := j.drivers[m.Job]
+	d := j.driversByJob[m.Job]
 	if d == nil {
 		return bus.WrongJob
 	}
@@ -171,7 +194,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 }
 
 func (j *jobManager) tick() {
-	for jobID, d := range j.drivers {
+	for jobID, d := range j.driversByJob {
 		d.handleEvent(protocol.Tick{Received: j.messenger.directBytesReceived(jobID)})
 	}
 	j.abandonJobsStalledByRejections()
@@ -183,10 +206,11 @@ func (j *jobManager) tick() {
 	j.pollMembers()
 }
 
-// trainStateStepsByJob returns the states that are here, by job.
+// trainStateStepsByJob returns, by job ID, the current step of each training
+// state that this replica has in memory.
 func (j *jobManager) trainStateStepsByJob() map[string]uint64 {
 	steps := map[string]uint64{}
-	for jobID, d := range j.drivers {
+	for jobID, d := range j.driversByJob {
 		if ts := d.trainState(); ts != nil {
 			steps[jobID] = uint64(ts.Step())
 		}
@@ -194,18 +218,21 @@ func (j *jobManager) trainStateStepsByJob() map[string]uint64 {
 	return steps
 }
 
-// describeMissingTrainState says which state this replica must still get before it may vote, "" for none.
+// describeMissingTrainState names a running job whose training state this
+// replica has not loaded yet, or returns "" if there is none. A joining replica
+// is not promoted to voter while a state is missing.
 func (j *jobManager) describeMissingTrainState() string {
-	for _, jobID := range slices.Sorted(maps.Keys(j.drivers)) {
-		if j.drivers[jobID].trainState() == nil {
+	for _, jobID := range slices.Sorted(maps.Keys(j.driversByJob)) {
+		if j.driversByJob[jobID].trainState() == nil {
 			return "a state of job " + jobID
 		}
 	}
 	return ""
 }
 
-// assignedBlocks returns the ranges of micro-batches of a worker, and how long its results have
-// waited for those of others.
+// assignedBlocks returns the ranges of micro-batches that are assigned to a
+// worker, and how long the worker's gradients have waited for those of slower
+// workers. It returns zero values for a worker without a job.
 func (j *jobManager) assignedBlocks(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m := j.stateMachineOf(j.dispatcher.JobOf(worker)); m != nil {
 		return m.Assigned(worker)
@@ -213,7 +240,8 @@ func (j *jobManager) assignedBlocks(worker string) (ranges []tree.Node, waited t
 	return nil, 0
 }
 
-// describeReassignment says who has the micro-batches of a lost worker.
+// describeReassignment returns a text for users that says which workers have
+// taken over the micro-batches of a lost worker.
 func (j *jobManager) describeReassignment(worker string) string {
 	if m := j.stateMachineOf(j.dispatcher.JobOf(worker)); m != nil {
 		return m.ReassignedTo(worker)
@@ -221,7 +249,9 @@ func (j *jobManager) describeReassignment(worker string) string {
 	return "it had no share of a job"
 }
 
-// logLostWorker writes a worker's loss into its job's log, or without a job into the process's.
+// logLostWorker reports a worker whose heartbeats have stopped. It writes text
+// into the event log of the worker's job, or into the process's log if the
+// worker had no job.
 func (j *jobManager) logLostWorker(worker, text string) {
 	line := logs.Event("worker lost", zap.String("worker", worker))
 	if jobID := j.dispatcher.JobOf(worker); jobID != "" {
@@ -231,8 +261,9 @@ func (j *jobManager) logLostWorker(worker, text string) {
 	}
 }
 
-// phaseChangeMessage is the line of a job's log about the end of its work, for good or for a while. It
-// is "" if the job continues, or r is nil.
+// phaseChangeMessage returns the line for a job's event log when the job has
+// ended, has paused, or has gone back into the queue. It returns "" if the job
+// is running or newly queued, or if r is nil.
 func phaseChangeMessage(r *api.JobRecord) string {
 	switch r.GetPhase() {
 	case api.Phase_PHASE_FINISHED:

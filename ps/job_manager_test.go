@@ -147,7 +147,7 @@ func TestOldRecordsAreLeftAlone(t *testing.T) {
 	g.restart("r1")
 	r = g.all["r1"]
 	if err := r.loop.call(t.Context(), func() {
-		if r.control.Job(toyjob.ID).Phase.Ended() || len(r.jobs.drivers) > 0 {
+		if r.control.Job(toyjob.ID).Phase.Ended() || len(r.jobs.driversByJob) > 0 {
 			t.Error("it takes up a job that its log has cancelled")
 		}
 	}); err != nil {

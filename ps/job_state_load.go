@@ -26,9 +26,11 @@ import (
 	"convoy/ps/protocol"
 )
 
-// loadTrainState finds the first state and gives it to the machine. That is the newest checkpoint
-// that is not damaged, or state 0. Only committed steps are written, see the machine's
-// saves.
+// loadTrainState loads the training state from which the job starts on this
+// replica, and passes it to the job's state machine. That state is the newest
+// intact checkpoint, or else the initial state. Any checkpoint is safe to
+// resume from, because checkpoints are written only for committed steps. The
+// method runs in a background task.
 func (d *jobDriver) loadTrainState(record *api.JobRecord) {
 	d.repairCheckpoint(record)
 	ts, saved := d.restoreNewestCheckpoint(record)
@@ -55,8 +57,9 @@ func (d *jobDriver) loadTrainState(record *api.JobRecord) {
 	})
 }
 
-// repairCheckpoint fetches the recorded checkpoint if it is missing or damaged here.
-// Without it the job continues from an older one.
+// repairCheckpoint fetches the job's newest recorded checkpoint from another
+// replica if the local file is missing or corrupt. If the fetch fails, the
+// method logs that, and the job resumes from an older checkpoint.
 func (d *jobDriver) repairCheckpoint(record *api.JobRecord) {
 	if _, recorded, here := d.checkpoints.Checkpoint(d.jobID()); recorded == nil || here {
 		return
@@ -67,10 +70,12 @@ func (d *jobDriver) repairCheckpoint(record *api.JobRecord) {
 	}
 }
 
-// restoreNewestCheckpoint returns the state of the newest checkpoint that is not damaged, nil
-// without one. saved has its file, and older ones that may yet be recorded as the best.
+// restoreNewestCheckpoint loads the training state from the job's newest intact
+// checkpoint file. ts is nil if there is no such file. saved has the step and
+// SHA-256 of that file, and of each older file that the Raft log may still
+// record as the best epoch's checkpoint.
 func (d *jobDriver) restoreNewestCheckpoint(record *api.JobRecord) (ts *state.TrainState, saved []protocol.CheckpointWritten) {
-	files := rundir.ListCheckpoints(d.dir)
+	files := rundir.ListCheckpoints(d.jobDir)
 	for i := len(files) - 1; i >= 0; i-- {
 		if ts != nil && !control.MayBecomeBest(record, files[i].Step) {
 			continue
@@ -97,7 +102,8 @@ func (d *jobDriver) restoreNewestCheckpoint(record *api.JobRecord) (ts *state.Tr
 	return ts, saved
 }
 
-// readCheckpoint reads a checkpoint of the job.
+// readCheckpoint reads the checkpoint file at path into a newly allocated state
+// with the shape of the job's model.
 func (d *jobDriver) readCheckpoint(path string) (*optim.State, checkpoint.Meta, error) {
 	into, err := d.cfg.Zeros(d.job.Recipe)
 	if err != nil {
@@ -112,7 +118,7 @@ func fileDigest(path string) (digest.Sum, error) {
 	if err != nil {
 		return digest.Sum{}, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // the file is read-only, so a Close error loses no data
 	h := sha256.New()
 	if _, err := io.Copy(h, f); err != nil {
 		return digest.Sum{}, fmt.Errorf("read %s: %w", path, err)
@@ -120,7 +126,10 @@ func fileDigest(path string) (digest.Sum, error) {
 	return digest.Sum(h.Sum(nil)), nil
 }
 
-// newInitialTrainState returns state 0. It must be the one that the log has.
+// newInitialTrainState builds the job's training state before step 0, and
+// fetches missing pretrained weights if necessary. If the job has already
+// started, the state's hash must equal the one in the Raft log, or the method
+// returns an error.
 func (d *jobDriver) newInitialTrainState(record *api.JobRecord) (*state.TrainState, error) {
 	first, err := d.buildInitialState()
 	if errors.Is(err, core.ErrMissing) {
@@ -136,11 +145,16 @@ func (d *jobDriver) newInitialTrainState(record *api.JobRecord) (*state.TrainSta
 	return state.NewTrainState(d.job, first, 0, chain), nil
 }
 
-// blobFetchRetryPeriod is how long a replica repeats a fetch that fails, since the others may be restarting.
+// blobFetchRetryPeriod is how long a replica keeps retrying a failed download
+// of the stored weights from which a job starts. The replicas that have the
+// weights may be restarting.
 const blobFetchRetryPeriod = 10 * time.Second
 
-// fetchBlobAndBuildInitialState is initial for a replica that lacks the blob, or has found it damaged. Only a majority
-// is sure to have it when the job begins.
+// fetchBlobAndBuildInitialState downloads the blob with the job's starting
+// weights from other replicas, and then builds the initial state. It is for a
+// replica whose copy of the blob is missing or corrupt: only a quorum is sure
+// to have the blob when a job starts. It returns missingErr if there is no
+// replica to download from.
 func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.State, error) {
 	manifest, err := digest.Parse(d.job.Recipe.Stored().Manifest)
 	if err != nil || d.cfg.Fetch == nil || len(d.members.others()) == 0 {
@@ -152,7 +166,9 @@ func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.Stat
 		if err == nil {
 			var first *optim.State
 			first, err = d.buildInitialState()
-			if !errors.Is(err, core.ErrMissing) { // else it has found a damaged shard
+			// ErrMissing here means that a shard of the blob turned out to be
+			// corrupt, so the loop downloads the blob again.
+			if !errors.Is(err, core.ErrMissing) {
 				return first, err
 			}
 		}
@@ -165,9 +181,10 @@ func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.Stat
 	}
 }
 
-// buildInitialState returns the state that the recipe gives. If the job continues another one or has
-// pretrained weights, the recipe names a blob. If the store lacks it, the error wraps
-// core.ErrMissing.
+// buildInitialState returns the job's parameters and optimizer slots before
+// step 0. If the job continues another job or uses pretrained weights, the
+// values come from a blob that the job's recipe names. If the local store lacks
+// that blob, the error wraps core.ErrMissing.
 func (d *jobDriver) buildInitialState() (*optim.State, error) {
 	failpoint.PassIn(d.jobID(), failpoint.Initialise)
 	if d.job.Recipe.Stored() == (job.Start{}) {

@@ -20,27 +20,38 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// leadership knows who leads, writes to the log while this replica does, and hands
-// leadership over.
+// leadership tracks this replica's Raft role. While the replica is the leader,
+// leadership also proposes log entries, confirms linearizable reads and
+// transfers leadership to other voters. Only the event loop changes the role.
+// The exported methods are safe for concurrent use.
 type leadership struct {
 	loop            *eventLoop
 	node            *raftnode.Node
 	members         *memberList
 	notifier        *changeNotifier
 	control         *control.FSM
-	isNATSConnected func() bool // whether NATS is connected
+	isNATSConnected func() bool
 	metrics         *metrics.Replica
 	log             *zap.Logger
 
-	role       raftnode.Role                 // accessed only by the loop's goroutine
-	atomicRole atomic.Pointer[raftnode.Role] // a copy of role for other goroutines
+	// role has the current Raft leader and term, and says whether this replica
+	// leads. Only the event loop's goroutine may access it.
+	role raftnode.Role
+	// atomicRole is a copy of the replica's Raft role that goroutines other
+	// than the event loop may read.
+	atomicRole atomic.Pointer[raftnode.Role]
 
-	natsConnectedAt       time.Time // when NATS was last connected; only the loop accesses this and lastTransferAttemptAt
-	lastTransferAttemptAt time.Time // when this leader last tried to hand over because of that
+	// natsConnectedAt is the last tick at which this replica was connected to
+	// NATS or was not the leader. It marks the start of a leader's NATS outage.
+	// Only the event loop may access it.
+	natsConnectedAt time.Time
+	// lastTransferAttemptAt is when this replica last tried to transfer
+	// leadership because it had lost NATS. Only the event loop may access it.
+	lastTransferAttemptAt time.Time
 }
 
-// setRole takes a new role, and reports whether this replica begins to lead. It runs in the
-// loop.
+// setRole records the replica's new Raft role, and reports whether the replica
+// has just become the leader. It runs on the event loop.
 func (l *leadership) setRole(role raftnode.Role) (becameLeader bool) {
 	becameLeader = role.Leading && !l.role.Leading
 	if role.Leader != l.role.Leader {
@@ -57,19 +68,21 @@ func (l *leadership) setRole(role raftnode.Role) (becameLeader bool) {
 	return becameLeader
 }
 
-// Leader returns the replica that leads, its gRPC address and the term. id and address
-// are empty while no leader is known.
+// Leader returns the Raft leader's replica ID and gRPC address, and the current
+// term. id and address are empty while no leader is known.
 func (l *leadership) Leader() (id, address string, term uint64) {
 	role := l.atomicRole.Load()
 	return role.Leader, l.members.address(role.Leader), role.Term
 }
 
-// IsLeader reports whether this replica leads and has applied the whole log.
+// IsLeader reports whether this replica is the Raft leader and has applied the
+// whole log.
 func (l *leadership) IsLeader() bool { return l.atomicRole.Load().Leading }
 
-// Propose appends an entry to the log and returns once it is applied here. An entry that
-// does not fit the state any more changes nothing, which is not an error: read the state
-// to know.
+// Propose appends an entry to the Raft log, and returns once this replica has
+// applied it. On a follower it returns raftnode.ErrNotLeader. The FSM ignores
+// an entry whose preconditions do not hold any more, and Propose still returns
+// nil. So callers must read the FSM to learn whether the entry took effect.
 func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
@@ -85,17 +98,20 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	return l.node.Propose(ctx, b)
 }
 
-// confirmLeadershipTimeout is how long an entry that confirms the leader may wait to get into the log.
+// confirmLeadershipTimeout limits how long the log entry with which a leader
+// confirms its leadership may wait to be accepted into the Raft log.
 const confirmLeadershipTimeout = 5 * time.Second
 
-// Fresh returns nil once a majority has taken an entry of this leader after the call, and
-// this replica has applied the log up to there. Subsequent reads are linearizable. A
-// leader that was cut off or stopped for a while, and does not know yet that another one
-// leads, gets an error.
+// Fresh confirms that this replica is still the Raft leader, so that a
+// following read of the FSM is linearizable. It returns nil once a quorum has
+// accepted a log entry that was appended after the call, and this replica has
+// applied the log up to that entry. A deposed leader that was partitioned or
+// suspended, and does not know of its successor yet, gets an error.
 //
-// Ongaro's thesis (6.4) has a cheaper way: to hear from a majority since the call. But
-// Raft's VerifyLeader also counts answers to messages from before the call. Answers that
-// lay unread while the process was stopped have confirmed a leader that was deposed.
+// Ongaro's thesis (section 6.4) has a cheaper way: a round of heartbeats to a
+// quorum. But hashicorp/raft's VerifyLeader also counts responses to messages
+// that were sent before the call. Responses that lay unread while the process
+// was suspended have confirmed a deposed leader.
 func (l *leadership) Fresh(ctx context.Context) error {
 	role := l.atomicRole.Load()
 	if !role.Leading {
@@ -104,19 +120,29 @@ func (l *leadership) Fresh(ctx context.Context) error {
 	if err := l.node.Confirm(ctx, confirmLeadershipTimeout); err != nil {
 		return err
 	}
-	if l.node.Term() != role.Term { // it leads again, and may lack decisions of the time between
+	// If the term has changed, this replica lost leadership and was elected
+	// again. It may not have applied the entries of the leaders in between.
+	if l.node.Term() != role.Term {
 		return fmt.Errorf("%w in term %d any more", raftnode.ErrNotLeader, role.Term)
 	}
 	return nil
 }
 
 const (
-	maxLeaderNATSOutage   = time.Second     // a leader without NATS for this long hands over
-	leaderTransferBackoff = 5 * time.Second // between two attempts
+	// maxLeaderNATSOutage is how long a leader may be disconnected from NATS
+	// before it transfers leadership. A leader without NATS cannot reach the
+	// workers, but a brief reconnect should not cause a transfer.
+	maxLeaderNATSOutage = time.Second
+	// leaderTransferBackoff is the minimum time between two attempts to
+	// transfer leadership after a NATS outage. A replica also waits this long
+	// before it restarts a job that failed on it, because each such failure can
+	// cause a transfer.
+	leaderTransferBackoff = 5 * time.Second
 )
 
-// transferIfNATSLost hands leadership to a follower that is connected to NATS while this
-// leader is not. It runs in the loop, at each tick.
+// transferIfNATSLost transfers Raft leadership to a voter that is connected to
+// NATS, if this leader has been disconnected for maxLeaderNATSOutage. It runs
+// on the event loop at each tick.
 func (l *leadership) transferIfNATSLost() {
 	now := time.Now()
 	if l.isNATSConnected() || !l.role.Leading {
@@ -135,7 +161,9 @@ func (l *leadership) transferIfNATSLost() {
 	})
 }
 
-// transferToAnyVoter hands leadership to any other voter, if this replica leads.
+// transferToAnyVoter transfers Raft leadership to another voter, which Raft
+// chooses. It does nothing if this replica is not the leader or is the only
+// voter, and it only logs a failure.
 func (l *leadership) transferToAnyVoter() {
 	if !l.IsLeader() || len(l.members.otherVoters()) == 0 {
 		return
@@ -145,12 +173,15 @@ func (l *leadership) transferToAnyVoter() {
 	}
 }
 
-// maxLeaderTransferAttempts is how often a leader asks its successor. Raft waits for one election timeout,
-// which one slow write to the successor's disk can take.
+// maxLeaderTransferAttempts is how many times a leader tries to transfer
+// leadership to its chosen successor. Raft abandons an attempt after one
+// election timeout, and a single slow write to the successor's disk can take
+// that long.
 const maxLeaderTransferAttempts = 6
 
-// transferTo hands leadership to the voter id, or with "" to the fittest. It returns once
-// this replica knows that another one leads.
+// transferTo transfers Raft leadership to the voter targetID. If targetID is
+// "", it chooses the eligible voter with the most advanced training state. It
+// returns once this replica has stepped down.
 func (l *leadership) transferTo(ctx context.Context, targetID string) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
@@ -191,9 +222,11 @@ func (l *leadership) transferTo(ctx context.Context, targetID string) error {
 	}
 }
 
-// chooseSuccessor returns the voter id if it can lead immediately, or with "" the one that is
-// furthest. Such a voter answers, is connected to NATS, and holds a state of the oldest
-// active job.
+// chooseSuccessor returns a voter that can take over as leader immediately: the
+// voter responds, is connected to NATS, and has a training state of the oldest
+// active job. If targetID is not empty, only that voter is considered.
+// Otherwise the voter with the highest step wins. The error is a gRPC status
+// that says why no voter qualifies.
 func (l *leadership) chooseSuccessor(ctx context.Context, targetID string) (raftnode.Member, error) {
 	candidates := l.members.otherVoters()
 	if targetID != "" {

@@ -23,37 +23,57 @@ import (
 	"convoy/ps/control"
 )
 
-// ledgerStore writes the committed rows of all jobs to this replica's disk, in a goroutine of
-// its own, so that neither Raft nor a step waits for the disk. Rows that are missing here
-// come from other replicas.
+// ledgerStore manages the jobs' ledgers on this replica's disk. A ledger is an
+// append-only file with one row for each committed step of a job. The store
+// writes on its own goroutine, the ledger goroutine, so that neither Raft nor a
+// training step waits for the disk. Ledgers have no gaps: the store first
+// fetches missing earlier rows from other replicas.
 type ledgerStore struct {
-	ctx         context.Context // for calls to other replicas
-	dir         string
-	members     *memberList
-	control     *control.FSM
-	onDiskError func(error) // told when the disk fails; must not block
+	// ctx bounds the gRPC calls that fetch ledger rows from other replicas. It
+	// is cancelled when the replica stops.
+	ctx     context.Context
+	dataDir string
+	members *memberList
+	control *control.FSM
+	// onDiskError is called when a ledger operation fails because of the disk,
+	// and stops the replica. It must not block.
+	onDiskError func(error)
 	metrics     *metrics.Replica
 	log         *zap.Logger
 
-	raftLogReplayed atomic.Bool // the entries that the log had at the start are applied
+	// raftLogReplayed is true once the FSM has applied all entries that the
+	// Raft log had at startup.
+	raftLogReplayed atomic.Bool
 
 	workQueue chan func()
 	done      chan struct{}
 
-	mu     sync.RWMutex // held for reading while work is sent
+	// mu guards closed. A sender holds the read lock while it sends on
+	// workQueue, so that the channel cannot be closed during the send.
+	mu     sync.RWMutex
 	closed bool
 
-	// Only the ledgers' goroutine accesses these fields.
+	// Only the ledger goroutine, which executes the functions from workQueue,
+	// accesses the fields below.
 	openLedgersByJob map[string]*openLedger
-	pendingRowsByJob map[string][]*api.LedgerRow // see append
-	writeErrByJob    map[string]error            // why a job's rows are not all there, by job
+	// pendingRowsByJob has, by job ID, the committed ledger rows that are not
+	// written yet. While the Raft log is replayed, rows wait here if their job
+	// has no folder, because a later entry may delete the job.
+	pendingRowsByJob map[string][]*api.LedgerRow
+	// writeErrByJob has, by job ID, the error that left a job's ledger file
+	// incomplete. No Raft snapshot can be written while the map has an entry.
+	writeErrByJob map[string]error
 }
 
-// openLedger is the ledger of a job that is active or being read.
+// openLedger is the open ledger file (one row for each committed step) of a job
+// that is active or is being read. Only the ledgerStore's goroutine changes its
+// fields.
 type openLedger struct {
 	*ledger.Ledger
 	readerCount int
-	dirty       bool // rows may not be durable
+	// dirty is true if rows have been appended to the ledger file since its
+	// last successful fsync.
+	dirty bool
 }
 
 func (o *openLedger) append(rows ...*api.LedgerRow) error {
@@ -71,7 +91,7 @@ func (o *openLedger) sync() (err error) {
 
 func newLedgerStore(ctx context.Context, dir string, members *memberList, onDiskError func(error), metrics *metrics.Replica, log *zap.Logger) *ledgerStore {
 	l := &ledgerStore{
-		ctx: ctx, dir: dir, members: members, onDiskError: onDiskError, metrics: metrics, log: log, workQueue: make(chan func(), 1024), done: make(chan struct{}),
+		ctx: ctx, dataDir: dir, members: members, onDiskError: onDiskError, metrics: metrics, log: log, workQueue: make(chan func(), 1024), done: make(chan struct{}),
 		openLedgersByJob: map[string]*openLedger{}, pendingRowsByJob: map[string][]*api.LedgerRow{}, writeErrByJob: map[string]error{},
 	}
 	go func() {
@@ -83,7 +103,9 @@ func newLedgerStore(ctx context.Context, dir string, members *memberList, onDisk
 	return l
 }
 
-// enqueue runs f in the ledgers' goroutine. It returns false if that has ended.
+// enqueue queues f to run on the goroutine that writes the ledger files. It
+// blocks while the queue is full. If the store is closed, it drops f and
+// returns false.
 func (l *ledgerStore) enqueue(f func()) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -93,7 +115,8 @@ func (l *ledgerStore) enqueue(f func()) bool {
 	return !l.closed
 }
 
-// enqueueAndWait runs f in the ledgers' goroutine and waits for it.
+// enqueueAndWait runs f on the goroutine that writes the ledger files, and
+// returns f's error. It returns errReplicaStopping if the store is closed.
 func (l *ledgerStore) enqueueAndWait(f func() error) error {
 	answer := make(chan error, 1)
 	if !l.enqueue(func() { answer <- f() }) {
@@ -102,24 +125,29 @@ func (l *ledgerStore) enqueueAndWait(f func() error) error {
 	return <-answer
 }
 
-func (l *ledgerStore) path(jobID string) string { return rundir.Ledger(rundir.Job(l.dir, jobID)) }
+func (l *ledgerStore) path(jobID string) string { return rundir.Ledger(rundir.Job(l.dataDir, jobID)) }
 
-// appendRows writes rows that follow each other. While the log is replayed, it holds back the
-// rows of a job without a folder, because a later entry may have deleted that job.
+// appendRows asynchronously appends the rows of consecutive committed steps to
+// a job's ledger file. While the Raft log is replayed, it buffers the rows of a
+// job that has no folder, because a later log entry may delete that job.
 func (l *ledgerStore) appendRows(job *api.JobRecord, rows []*api.LedgerRow) {
 	l.enqueue(func() {
 		jobID := job.Submit.Job
 		if pending := l.pendingRowsByJob[jobID]; len(pending) > 0 && pending[len(pending)-1].Step+1 != rows[0].Step {
-			l.flushPendingRows(job) // a snapshot came between them
+			// The new rows do not continue the buffered rows, because a Raft
+			// snapshot skipped the steps in between. Write the buffered rows first.
+			l.flushPendingRows(job)
 		}
 		l.pendingRowsByJob[jobID] = append(l.pendingRowsByJob[jobID], rows...)
-		if l.raftLogReplayed.Load() || rundir.Exists(rundir.Job(l.dir, jobID)) {
+		if l.raftLogReplayed.Load() || rundir.Exists(rundir.Job(l.dataDir, jobID)) {
 			l.flushPendingRows(job)
 		}
 	})
 }
 
-// flushPendingRows writes the rows that are held for a job.
+// flushPendingRows writes a job's buffered rows to its ledger file. If the
+// write fails, it records the error and drops the rows, and the next write
+// fetches them from another replica.
 func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 	jobID := job.GetSubmit().GetJob()
 	rows := l.pendingRowsByJob[jobID]
@@ -138,8 +166,10 @@ func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 		zap.String("job", jobID), zap.Uint64("step", rows[0].Step), zap.Error(err))
 }
 
-// reportDiskError reports an error of the disk. After one, a later success would prove nothing. The
-// folder of a deleted job may vanish during a write, which is not such an error.
+// reportDiskError stops the replica if err is a disk error, because after a
+// failed write or fsync a later success would not prove that the data is
+// durable. It ignores the errors of a deleted job, whose folder may vanish
+// during a write.
 func (l *ledgerStore) reportDiskError(jobID string, err error) {
 	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(jobID) {
 		l.onDiskError(err)
@@ -157,8 +187,9 @@ func (l *ledgerStore) writeRows(job *api.JobRecord, rows []*api.LedgerRow) error
 	return err
 }
 
-// backfillRows fetches the rows before step that are missing here. They are missing if a Raft
-// snapshot replaced their entries, or if the file was damaged.
+// backfillRows fetches from another replica the rows before endStep that a
+// job's local ledger lacks, and appends them. Rows are missing if a Raft
+// snapshot replaced their log entries, or if the ledger file was corrupt.
 func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep uint64) error {
 	next := led.Next()
 	if next >= endStep {
@@ -206,8 +237,9 @@ func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 	return l.openLedgersByJob[jobID], nil
 }
 
-// replaceDamagedLedger renames a damaged ledger and starts an empty one. Its rows come from the log and
-// from other replicas.
+// replaceDamagedLedger renames a corrupt ledger file by appending ".damaged",
+// and opens an empty ledger in its place. The replica later refills the new
+// ledger from the Raft log and from other replicas.
 func (l *ledgerStore) replaceDamagedLedger(jobID string, chain digest.Sum, damage error) (*ledger.Ledger, error) {
 	aside := l.path(jobID) + ".damaged"
 	if err := robustio.Rename(l.path(jobID), aside); err != nil {
@@ -218,7 +250,8 @@ func (l *ledgerStore) replaceDamagedLedger(jobID string, chain digest.Sum, damag
 	return ledger.Open(l.path(jobID), chain)
 }
 
-// syncAll returns once all rows so far are durable.
+// syncAll writes and fsyncs all ledger rows that have been queued so far. It
+// returns an error if any job's ledger is incomplete or cannot be synced.
 func (l *ledgerStore) syncAll() error {
 	return l.enqueueAndWait(func() error {
 		for jobID := range l.pendingRowsByJob {
@@ -238,7 +271,9 @@ func (l *ledgerStore) syncAll() error {
 	})
 }
 
-// chainHashesFrom returns c(t+1) of the rows from a step on.
+// chainHashesFrom reads a job's ledger from firstStep on. It returns a map from
+// each step to the chain hash (the running hash of all gradients) after that
+// step. After a read error, it returns the hashes that it has read so far.
 func (l *ledgerStore) chainHashesFrom(job *api.JobRecord, firstStep int) map[int]digest.Sum {
 	known := map[int]digest.Sum{}
 	for row, err := range l.readRows(job, uint64(firstStep), true) {
@@ -253,9 +288,10 @@ func (l *ledgerStore) chainHashesFrom(job *api.JobRecord, firstStep int) map[int
 	return known
 }
 
-// readRows returns the rows from a step on. With whole, it first fetches committed rows that
-// are missing here. If the file turns out to be damaged, it opens the ledger again, which
-// repairs it.
+// readRows iterates over a job's ledger rows from firstStep on. If fetchMissing
+// is true, it first fetches from other replicas the committed rows that this
+// replica lacks. If the file turns out to be corrupt, readRows reopens the
+// ledger, which repairs it, and continues.
 func (l *ledgerStore) readRows(job *api.JobRecord, firstStep uint64, fetchMissing bool) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		if _, started := control.InitialChainHash(job); !started {
@@ -291,8 +327,9 @@ func (l *ledgerStore) readRows(job *api.JobRecord, firstStep uint64, fetchMissin
 	}
 }
 
-// openForReading opens a job's ledger, and with whole fetches missing rows. After it succeeds, call
-// doneReading.
+// openForReading opens a job's ledger and registers a reader, which keeps the
+// file open. If fetchMissing is true, it first fetches missing committed rows
+// from other replicas. After it succeeds, call doneReading.
 func (l *ledgerStore) openForReading(job *api.JobRecord, fetchMissing bool) (led *openLedger, err error) {
 	jobID := job.Submit.Job
 	err = l.enqueueAndWait(func() (err error) {
@@ -312,7 +349,8 @@ func (l *ledgerStore) openForReading(job *api.JobRecord, fetchMissing bool) (led
 	return led, err
 }
 
-// closeLedger closes a ledger, unless another one has replaced it.
+// closeLedger syncs and closes the ledger file led. It does nothing if led has
+// already been closed, or replaced by a reopened ledger of the same job.
 func (l *ledgerStore) closeLedger(jobID string, led *openLedger) error {
 	if l.openLedgersByJob[jobID] != led {
 		return nil
@@ -334,7 +372,8 @@ func (l *ledgerStore) close() error {
 	return err
 }
 
-// fetchMissingRows fetches the committed rows of a job that are missing here.
+// fetchMissingRows completes a job's local ledger by fetching the missing
+// committed rows from other replicas.
 func (l *ledgerStore) fetchMissingRows(job *api.JobRecord) error {
 	led, err := l.openForReading(job, true)
 	if err == nil {
@@ -350,7 +389,8 @@ func (l *ledgerStore) doneReading(jobID string, led *openLedger) {
 	})
 }
 
-// closeIfUnused closes a job's ledger, unless the job is active or the ledger is being read.
+// closeIfUnused closes a job's ledger file, unless the job is active or the
+// ledger has a reader.
 func (l *ledgerStore) closeIfUnused(jobID string) {
 	if led := l.openLedgersByJob[jobID]; led != nil && led.readerCount == 0 && !l.control.Job(jobID).GetActive() {
 		if err := l.closeLedger(jobID, led); err != nil {
@@ -360,7 +400,8 @@ func (l *ledgerStore) closeIfUnused(jobID string) {
 	}
 }
 
-// dropDeletedJobs closes the ledgers of deleted jobs, and drops their rows and errors.
+// dropDeletedJobs closes the ledger files of deleted jobs, and discards those
+// jobs' buffered rows and recorded write errors.
 func (l *ledgerStore) dropDeletedJobs() (err error) {
 	maps.DeleteFunc(l.writeErrByJob, func(jobID string, _ error) bool { return l.control.Deleted(jobID) })
 	maps.DeleteFunc(l.pendingRowsByJob, func(jobID string, _ []*api.LedgerRow) bool { return l.control.Deleted(jobID) })

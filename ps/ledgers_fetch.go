@@ -11,7 +11,9 @@ import (
 	"convoy/cluster/ledger"
 )
 
-// fetchRows gets rows [from, to) of a job from the first other replica whose rows take accepts.
+// fetchRows downloads a job's ledger rows for the steps [firstStep, endStep)
+// and passes them to accept. It tries the other replicas in turn until accept
+// returns nil, and stops early after a local disk error.
 func (l *ledgerStore) fetchRows(jobID string, firstStep, endStep uint64, accept func([]*api.LedgerRow) error) error {
 	errs := []error{errors.New("no other replica has them")}
 	for _, m := range l.members.others() {

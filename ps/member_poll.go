@@ -13,23 +13,42 @@ import (
 	"convoy/ps/protocol"
 )
 
-// memberPollState asks the members for their memory and their version of the log.
+// memberPollState is the state of the periodic poll that asks the other
+// replicas for their memory limit and for the newest Raft log format version
+// that they support. Only the event loop may access it.
 type memberPollState struct {
-	inFlight            bool
-	lastPollAt          time.Time
-	memoryBytesByMember map[string]int64 // bytes, by member
+	inFlight   bool
+	lastPollAt time.Time
+	// memoryBytesByMember has the last reported memory limit of each other
+	// replica, by replica ID. 0 means unknown.
+	memoryBytesByMember map[string]int64
 }
 
 const (
-	memberPollInterval            = 10 * time.Second
-	logVersionUpgradePollInterval = 300 * time.Millisecond // while the log has an older version
-	logVersionUpgradeTimeout      = 2 * time.Second        // an entry waits for the version that it needs
+	// memberPollInterval is the normal time between two polls of the other
+	// replicas' memory limits and supported log versions. Those values change
+	// rarely, so the poll can be slow.
+	memberPollInterval = 10 * time.Second
+	// logVersionUpgradePollInterval replaces memberPollInterval on the leader
+	// while the Raft log's format version is older than this release supports.
+	// It is short, so that the leader raises the version soon after the last
+	// replica is upgraded.
+	logVersionUpgradePollInterval = 300 * time.Millisecond
+	// logVersionUpgradeTimeout is how long a proposal waits for the Raft log to
+	// reach the format version that its entry needs, before the proposal fails.
+	// It spans several of the leader's polls of the replicas' versions.
+	logVersionUpgradeTimeout = 2 * time.Second
 )
 
-// clusterNotUpgradedMessage says why the log has an older version.
+// clusterNotUpgradedMessage tells users why the Raft log still has an older
+// format version, and how to complete the rolling upgrade.
 const clusterNotUpgradedMessage = "a coordinator has an earlier release or has not answered since the upgrade: upgrade and start it, or remove it"
 
-// pollMembers runs at each tick. Followers ask too, since they may lead at any moment.
+// pollMembers runs at each tick, and periodically asks the other replicas for
+// their memory limits and supported log versions. Once all replicas support
+// this release's log version, the leader proposes the upgrade. Followers poll
+// too, because they may become the leader at any moment and then need the
+// memory limits.
 func (j *jobManager) pollMembers() {
 	role, interval := j.leadership.role, memberPollInterval
 	upgrades := role.Leading && !j.control.HasLogVersion(control.Version)
@@ -51,7 +70,9 @@ func (j *jobManager) pollMembers() {
 		}
 		if upgrades && !slices.ContainsFunc(responses, func(a *api.HeldResponse) bool { return a.GetLogVersion() < control.Version }) {
 			upgrade := &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: control.Version}}
-			_ = j.propose(ctx, &api.Entry{Body: upgrade}) // the next survey tries again
+			// If the proposal of the upgrade fails, the next poll proposes it
+			// again.
+			_ = j.propose(ctx, &api.Entry{Body: upgrade})
 		}
 		j.loop.post(func() {
 			j.memberPoll = memberPollState{lastPollAt: time.Now(), memoryBytesByMember: memory}
@@ -60,7 +81,9 @@ func (j *jobManager) pollMembers() {
 	})
 }
 
-// updateJobMemoryLimit tells the dispatcher what the smallest coordinator has for jobs.
+// updateJobMemoryLimit tells the dispatcher how much memory the active jobs may
+// use in total. Every replica keeps the state of every active job, so the
+// replica with the smallest known memory limit determines that amount.
 func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) {
 	minBytes := j.cfg.Memory
 	for _, m := range memoryBytesByMember {
@@ -68,27 +91,38 @@ func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) 
 			minBytes = m
 		}
 	}
-	if minBytes > 0 { // a fifth is left for garbage and the records of jobs
+	// Jobs get four fifths of the available memory. The rest is headroom
+	// for the garbage collector and for the FSM's job records.
+	if minBytes > 0 {
 		j.dispatch(protocol.ReplicaMemoryChanged{Bytes: max(1, (minBytes-j.cfg.IdleMemory)/5*4)})
 	}
 }
 
-// awaitLogVersionForEntry returns nil once the log has the version that an entry needs.
+// awaitLogVersionForEntry waits until the Raft log has the format version that
+// the entry e needs, so that every replica can apply e. It returns an error if
+// the version is not reached within logVersionUpgradeTimeout.
 func (l *leadership) awaitLogVersionForEntry(ctx context.Context, e *api.Entry) error {
 	submits, alone := e.GetJobSubmit() != nil || e.GetSweepPart() != nil, len(l.members.others()) == 0
 	needs := control.RequiredLogVersion(e)
 	prefersVersion3 := needs < 3 && submits
 	if prefersVersion3 && (alone || l.control.UID() == "") {
-		_ = l.awaitLogVersion(ctx, 3) // it is about to come; without it the job only lacks metrics and cards
+		// A new or single-member cluster is about to reach log version 3, so
+		// wait for that. A timeout is harmless: the job then only lacks
+		// per-example metrics and model cards.
+		_ = l.awaitLogVersion(ctx, 3)
 	}
-	// A member of an earlier release skips the steps of a recipe that it cannot read.
+	// A replica of the release with log version 1 would skip the steps of a job
+	// whose recipe it cannot parse. So a job submission waits for log version
+	// 2, which shows that all replicas are upgraded.
 	if e.GetJobSubmit() != nil && l.control.AllowsVersion1Peers() && !alone {
 		needs = max(needs, 2)
 	}
 	return l.awaitLogVersion(ctx, needs)
 }
 
-// awaitLogVersion returns nil once the log has a version.
+// awaitLogVersion waits until the Raft log's format version is at least
+// version. It returns an error after logVersionUpgradeTimeout, or when ctx
+// ends.
 func (l *leadership) awaitLogVersion(ctx context.Context, version uint32) error {
 	if l.control.HasLogVersion(version) {
 		return nil

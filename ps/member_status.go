@@ -18,13 +18,16 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// Problems of a replica that `coordinator doctor` tells apart.
+// These texts appear as a replica's problem in the cluster status. They are
+// exported so that `coordinator doctor` can recognise them.
 const (
 	NoNATS         = "not connected to NATS"
 	EarlierRelease = "has an earlier release: upgrade it"
 )
 
-// replicaStatuses asks all members how far they are with a job, and whether they are what the log says.
+// replicaStatuses queries all members concurrently, and returns one row of the
+// cluster status for each. A row has the member's step in the job jobID, and
+// any problem, such as no response or a wrong identity.
 func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode.Member, jobID, leader string) []*api.ReplicaStatus {
 	rows, responses := make([]*api.ReplicaStatus, len(members)), make([]*api.HeldResponse, len(members))
 	var asked sync.WaitGroup
@@ -51,17 +54,23 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 	return rows
 }
 
-// noResponseReason says why a member has not answered at its address as itself, "" if it has.
+// noResponseReason explains to the operator why the status call to the member m
+// failed, or was answered by a different replica or cluster, and says what to
+// do. It returns "" if the member itself answered.
 func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldResponse, err error, leader string) string {
 	reason := status.Convert(err).Message()
 	ifLost := "run `coordinator cluster remove " + m.ID + "`"
-	if leader == "" { // only a leader can remove a member
+	// Without a Raft leader no member can be removed, so give different
+	// advice.
+	if leader == "" {
 		ifLost = "run `coordinator doctor` for the next step"
 	}
 	switch at := s.peerMonitor.addressIfAliveButUnreachable(m.ID); {
 	case at != "" && resp.GetReplica() != m.ID:
 		return unreachablePeerMessage(s.cfg.ID, at)
-	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()): // gRPC keeps only the text
+		// Compare the error's text, because gRPC does not preserve the type of
+		// a TLS error.
+	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()):
 		return "has the key of another cluster: " + s.rejoinAdvice()
 	case resp == nil:
 		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)
@@ -73,7 +82,8 @@ func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldRespo
 	return ""
 }
 
-// rejoinAdvice is for a member that has founded a cluster of its own.
+// rejoinAdvice tells the operator how to bring back a member that has
+// bootstrapped a separate cluster, for example after losing its data folder.
 func (s *statusReporter) rejoinAdvice() string {
 	const first = "it may have lost its folder and founded one; stop it, delete its data folder, and start it with "
 	if s.cfg.Raft.Announces {
@@ -82,7 +92,10 @@ func (s *statusReporter) rejoinAdvice() string {
 	return first + "--join or --peers"
 }
 
-// describeUnreachability names the members that cannot reach one that runs, "" if all can.
+// describeUnreachability returns a message that names the members that have
+// failed to reach the running replica target for peerUnreachableTimeout. all
+// has the members' status responses. The result is "" if every member reaches
+// target.
 func describeUnreachability(target *api.HeldResponse, all []*api.HeldResponse) string {
 	var by []string
 	for _, h := range all {
@@ -96,7 +109,9 @@ func describeUnreachability(target *api.HeldResponse, all []*api.HeldResponse) s
 	return unreachablePeerMessage(strings.Join(by, " and "), target.GetSelf().GetAddress())
 }
 
-// fillReplicaStatus completes the row of a member that has answered.
+// fillReplicaStatus fills the cluster status row r from the status response of
+// the member m: its release, its step in the job jobID, its stage of joining,
+// and any problem.
 func fillReplicaStatus(r *api.ReplicaStatus, m raftnode.Member, resp *api.HeldResponse, jobID string) {
 	r.Reachable, r.Nats, r.Release, r.Page = true, resp.Nats, resp.Release, resp.Page
 	if resp.Ready {

@@ -16,24 +16,34 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// memberList knows the replicas of the cluster and calls them.
+// memberList caches the cluster's Raft membership, and makes gRPC status calls
+// to the members. Only the event loop updates the cache, and any goroutine may
+// read it.
 type memberList struct {
-	selfID           string        // this replica's id
-	clusterUID       func() string // of the cluster
-	node             *raftnode.Node
-	dial             func(address string) (grpc.ClientConnInterface, error)
-	queryLocalStatus func(context.Context, *api.HeldRequest) (*api.HeldResponse, error) // this replica's own answer
+	// selfID is the ID of this replica.
+	selfID string
+	// clusterUID returns the cluster's unique ID, or "" while this replica does
+	// not know it.
+	clusterUID func() string
+	node       *raftnode.Node
+	dial       func(address string) (grpc.ClientConnInterface, error)
+	// queryLocalStatus answers a status request that is addressed to this
+	// replica itself, without a network call.
+	queryLocalStatus func(context.Context, *api.HeldRequest) (*api.HeldResponse, error)
 
-	// cachedMembers is the membership from which the jobs' machines compute their quorum.
-	// Only the loop replaces it.
+	// cachedMembers is the Raft membership from which the jobs' state machines
+	// compute their quorum. Only the event loop replaces it.
 	cachedMembers atomic.Pointer[[]raftnode.Member]
 }
 
-// Members returns the cluster's replicas by id, as this replica's log has them. The list
-// is empty until this replica has been added to a cluster.
+// Members returns the cluster's replicas, sorted by ID, according to this
+// replica's Raft log. The list is empty until this replica has been added to a
+// cluster.
 func (m *memberList) Members() []raftnode.Member { return *m.cachedMembers.Load() }
 
-// readFromRaft returns the newest list that Raft has.
+// readFromRaft returns the members in Raft's latest configuration, which may be
+// newer than the cached list. After the Raft node has stopped, it returns the
+// cached list.
 func (m *memberList) readFromRaft() []raftnode.Member {
 	if all, known := m.node.Members(); known {
 		return all
@@ -41,7 +51,8 @@ func (m *memberList) readFromRaft() []raftnode.Member {
 	return m.Members()
 }
 
-// refresh takes the newest list and reports whether it differs. It runs in the loop.
+// refresh replaces the cached member list with Raft's latest configuration, and
+// reports whether the list has changed. It runs on the event loop.
 func (m *memberList) refresh() (changed bool) {
 	now := m.readFromRaft()
 	changed = !slices.Equal(now, m.Members())
@@ -57,23 +68,25 @@ func (m *memberList) find(replicaID string) (raftnode.Member, bool) {
 	return raftnode.Member{}, false
 }
 
-// address is the gRPC address of a replica, "" for one that is not a member.
+// address returns a replica's gRPC address, or "" if the replica is not a
+// cluster member.
 func (m *memberList) address(replicaID string) string {
 	found, _ := m.find(replicaID)
 	return found.Address
 }
 
-// others returns all members but this replica.
+// others returns all cluster members except this replica.
 func (m *memberList) others() []raftnode.Member {
 	return slices.DeleteFunc(slices.Clone(m.Members()), func(o raftnode.Member) bool { return o.ID == m.selfID })
 }
 
-// otherVoters returns the voters that could lead instead of this replica.
+// otherVoters returns the Raft voters except this replica.
 func (m *memberList) otherVoters() []raftnode.Member {
 	return slices.DeleteFunc(m.others(), func(o raftnode.Member) bool { return !o.Voter })
 }
 
-// votersAndJoining returns the ids of the voters, and of the members that are to become voters.
+// votersAndJoining returns the IDs of the Raft voters, and the IDs of the
+// non-voters, which are still catching up before their promotion.
 func (m *memberList) votersAndJoining() (voters, joining []string) {
 	for _, o := range m.Members() {
 		if o.Voter {
@@ -85,7 +98,7 @@ func (m *memberList) votersAndJoining() (voters, joining []string) {
 	return voters, joining
 }
 
-// client returns the API of the replica at a gRPC address.
+// client returns a gRPC client for the replica at address.
 func (m *memberList) client(address string) (api.ReplicasClient, error) {
 	conn, err := m.dial(address)
 	if err != nil {
@@ -94,11 +107,15 @@ func (m *memberList) client(address string) (api.ReplicasClient, error) {
 	return api.NewReplicasClient(conn), nil
 }
 
-// errWrongPeerAtAddress comes with the answer of another process at a member's address.
+// errWrongPeerAtAddress means that the process at a member's address answered
+// with a different replica ID or cluster UID. queryStatus returns it together
+// with that process's response.
 var errWrongPeerAtAddress = errors.New("another coordinator answers at its address")
 
-// queryStatus asks a member, which may be this replica, for its status. It waits a second at most. Without
-// an ID it asks whichever coordinator has the address.
+// queryStatus asks the member o, which may be this replica, for its status,
+// with a timeout of one second. If o.ID is empty, it accepts a response from
+// any coordinator at o.Address. Otherwise a response from another replica or
+// cluster gives errWrongPeerAtAddress.
 func (m *memberList) queryStatus(ctx context.Context, o raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -119,7 +136,9 @@ func (m *memberList) queryStatus(ctx context.Context, o raftnode.Member, req *ap
 	return resp, nil
 }
 
-// queryStatuses asks several members at the same time. An answer is nil if there was none.
+// queryStatuses asks the members in list for their status, concurrently. It
+// returns the responses in the order of list, with nil for each call that
+// failed.
 func (m *memberList) queryStatuses(ctx context.Context, list []raftnode.Member, req *api.HeldRequest) []*api.HeldResponse {
 	responses := make([]*api.HeldResponse, len(list))
 	var asked sync.WaitGroup
@@ -134,7 +153,8 @@ func (m *memberList) queryStatuses(ctx context.Context, list []raftnode.Member, 
 	return responses
 }
 
-// identifyPeer asks the coordinator at a gRPC address for its id and its cluster.
+// identifyPeer asks the coordinator at a gRPC address for its replica ID and
+// its cluster's UID.
 func (m *memberList) identifyPeer(ctx context.Context, address string) (id, cluster string, err error) {
 	c, err := m.client(address)
 	if err != nil {
@@ -144,7 +164,6 @@ func (m *memberList) identifyPeer(ctx context.Context, address string) (id, clus
 	return resp.GetReplica(), resp.GetUid(), err
 }
 
-// memberToProto converts a member for an answer.
 func memberToProto(m raftnode.Member) *api.Member {
 	return &api.Member{Id: m.ID, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
 }
@@ -153,7 +172,8 @@ func memberFromProto(m *api.Member) raftnode.Member {
 	return raftnode.Member{ID: m.Id, Address: m.Address, RaftAddress: m.RaftAddress, Voter: m.Voter}
 }
 
-// membersInResponse returns the members that an answer lists.
+// membersInResponse returns the cluster members that another replica lists in
+// its status response. h may be nil.
 func membersInResponse(h *api.HeldResponse) []raftnode.Member {
 	return lists.Map(h.GetMembers(), memberFromProto)
 }

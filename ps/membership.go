@@ -17,22 +17,28 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// membershipManager changes who belongs to the cluster, one change at a time, while this replica
-// leads. Errors for users are gRPC statuses; raftnode.ErrNotLeader means that the next
-// leader has to continue.
+// membershipManager adds, promotes, demotes and removes Raft members while this
+// replica is the leader. changeMu ensures that only one change is in progress
+// at a time. Errors for users are gRPC statuses. raftnode.ErrNotLeader means
+// that the caller must repeat the request at the next leader.
 type membershipManager struct {
-	loop           *eventLoop
-	node           *raftnode.Node
-	members        *memberList
-	leadership     *leadership
-	refreshMembers func() // runs in the loop: takes the newest members, also for the jobs
+	loop       *eventLoop
+	node       *raftnode.Node
+	members    *memberList
+	leadership *leadership
+	// refreshMembers reloads the member list from Raft and passes it to the
+	// jobs' state machines. It must run on the event loop.
+	refreshMembers func()
 	log            *zap.Logger
 
-	changeMu      sync.Mutex // held during a change
+	// changeMu serializes Raft membership changes and requested leadership
+	// transfers.
+	changeMu      sync.Mutex
 	promotionPoll promotionPollState
 }
 
-// AddMember adds a replica that does not vote yet. Adding it again changes nothing.
+// AddMember adds a replica to the Raft cluster as a non-voter. Adding an
+// existing member with the same addresses changes nothing.
 func (mm *membershipManager) AddMember(ctx context.Context, added raftnode.Member) error {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
@@ -56,8 +62,11 @@ func (mm *membershipManager) AddMember(ctx context.Context, added raftnode.Membe
 	return mm.commitChange(ctx, "added "+added.ID, func(ctx context.Context) error { return mm.node.PutMember(ctx, added) })
 }
 
-// RemoveMember ends a membership; it does nothing if there is none. A leader that removes
-// itself hands leadership over and returns raftnode.ErrNotLeader.
+// RemoveMember removes a replica from the Raft cluster, or does nothing if the
+// replica is not a member. It refuses to remove a voter if the remaining voters
+// could not elect a leader. A leader that is asked to remove itself transfers
+// leadership and returns raftnode.ErrNotLeader, so that the next leader
+// performs the removal.
 func (mm *membershipManager) RemoveMember(ctx context.Context, replicaID string) error {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
@@ -82,19 +91,24 @@ func (mm *membershipManager) RemoveMember(ctx context.Context, replicaID string)
 	return mm.commitChange(ctx, "removed "+replicaID, func(ctx context.Context) error { return mm.node.RemoveMember(ctx, replicaID) })
 }
 
-// TransferLeadership hands leadership to the voter id, or with "" to the fittest.
+// TransferLeadership transfers Raft leadership to the voter replicaID. If
+// replicaID is "", it chooses the eligible voter with the most advanced
+// training state.
 func (mm *membershipManager) TransferLeadership(ctx context.Context, replicaID string) error {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
 	return mm.leadership.transferTo(ctx, replicaID)
 }
 
-// membershipPropagationTimeout is how long the voters may take to learn of the last change of members.
+// membershipPropagationTimeout is how long the leader waits for the remaining
+// voters to learn the latest Raft configuration, before it refuses to remove or
+// demote a voter.
 const membershipPropagationTimeout = 5 * time.Second
 
-// checkQuorumWithout returns an error if the cluster would have no leader without the voter
-// id. A majority of the other voters must run. They must also know the newest members,
-// because hashicorp/raft does not vote for a replica that it does not know as a voter.
+// checkQuorumWithout returns an error if the cluster could not elect a leader
+// without the voter replicaID. A majority of the other voters must be running.
+// Those voters must also have the latest Raft configuration, because
+// hashicorp/raft does not vote for a replica that it does not know as a voter.
 func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID string) error {
 	remaining := slices.DeleteFunc(slices.Clone(mm.members.Members()), func(m raftnode.Member) bool { return !m.Voter || m.ID == replicaID })
 	if len(remaining) == 0 {
@@ -112,7 +126,9 @@ func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID s
 			}
 		}
 		running := len(remaining) - len(silent)
-		if running < need && missed { // a busy machine may miss one question
+		// Give up only after two consecutive polls without a quorum, because a
+		// busy machine may miss one poll.
+		if running < need && missed {
 			return status.Errorf(codes.FailedPrecondition, "without coordinator %s, %d of the %d voters left would be running and a majority is %d: start %s first, or remove what is down before what runs",
 				replicaID, running, len(remaining), need, strings.Join(silent, ", "))
 		}
@@ -126,14 +142,17 @@ func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID s
 	}
 }
 
-// sameMembers reports whether a replica's answer lists the given members and votes.
+// sameMembers reports whether the member list in a replica's status response
+// has the same IDs and voting rights as members, in the same order.
 func sameMembers(answer []*api.Member, members []raftnode.Member) bool {
 	return slices.EqualFunc(answer, members, func(a *api.Member, m raftnode.Member) bool { return a.Id == m.ID && a.Voter == m.Voter })
 }
 
-// commitChange makes one change. It returns once that is committed and this replica's machines
-// count by the new list. So their list is never two changes old, and the majorities of two
-// lists overlap.
+// commitChange performs one Raft membership change by calling applyChange, and
+// logs description. It returns once the change is committed and this replica's
+// job state machines use the new member list for their quorum. So their list is
+// never more than one change behind Raft's, and the quorums of the two lists
+// overlap.
 func (mm *membershipManager) commitChange(ctx context.Context, description string, applyChange func(context.Context) error) error {
 	err := applyChange(ctx)
 	switch {
@@ -146,16 +165,17 @@ func (mm *membershipManager) commitChange(ctx context.Context, description strin
 	return mm.loop.call(ctx, mm.refreshMembers)
 }
 
-// updateOwnAddress writes this leader's addresses into the log if it has moved, or if an
-// earlier release wrote them.
+// updateOwnAddress writes this leader's current addresses into the Raft
+// configuration, if the leader has moved or an older release wrote its entry.
 func (mm *membershipManager) updateOwnAddress(ctx context.Context) {
 	if _, is := mm.members.find(mm.members.selfID); is && !mm.node.Alone() {
 		mm.updateMemberAddress(ctx, mm.node.Self())
 	}
 }
 
-// watchMovedMembers writes the addresses of members that have moved into the log, while
-// this replica leads. It returns when ctx ends.
+// watchMovedMembers updates the Raft configuration whenever a member is found
+// at a new address, provided that this replica is the leader. It returns when
+// ctx ends.
 func (mm *membershipManager) watchMovedMembers(ctx context.Context) {
 	mm.node.FollowMoved(ctx, func(now raftnode.Member) {
 		if mm.leadership.IsLeader() {

@@ -14,22 +14,35 @@ import (
 	"convoy/cluster/metrics"
 )
 
-// messenger sends this replica's messages, and counts the received ones that are rejected.
+// messenger sends this replica's messages, over the bus or over direct
+// connections to workers, and stamps each with the cluster's UID. It also
+// counts the incoming messages that the replica rejects. Only the event loop
+// may access its mutable fields.
 type messenger struct {
 	replicaID, clusterName string
 	transport              bus.Transport
-	workerMesh             *mesh.Mesh    // brings gradients directly from workers
-	clusterUID             func() string // identifies the cluster, "" while that is not known
-	clock                  func() time.Duration
-	metrics                *metrics.Replica
-	log                    *zap.Logger
+	// workerMesh has the direct TCP connections over which workers send
+	// gradients to this replica without passing through NATS.
+	workerMesh *mesh.Mesh
+	// clusterUID returns the cluster's unique ID, or "" while this replica does
+	// not know it.
+	clusterUID func() string
+	clock      func() time.Duration
+	metrics    *metrics.Replica
+	log        *zap.Logger
 
-	directPeersByJob     map[string][]mesh.Peer // by job; accessed only by the loop's goroutine
-	lastForeignMessageAt time.Duration          // when another cluster of this name was last heard, 0 for never; the loop's own
+	// directPeersByJob lists, by job ID, the workers to which this replica
+	// keeps direct TCP connections. Only the event loop may access it.
+	directPeersByJob map[string][]mesh.Peer
+	// lastForeignMessageAt is when the last message from another cluster with
+	// the same name arrived, as time since the replica's start. 0 means never.
+	// Only the event loop may access it.
+	lastForeignMessageAt time.Duration
 }
 
-// subscribe listens to messages to this replica, and to the hellos of workers. Each job's
-// shell listens to its gradients.
+// subscribe subscribes receive to the bus messages that are addressed to this
+// replica, and to all worker heartbeats. Each jobDriver subscribes to its job's
+// gradients separately. Call unsubscribe even if subscribe returns an error.
 func (m *messenger) subscribe(receive func(bus.Message)) (unsubscribe func(), err error) {
 	unsubscribe = func() {}
 	for _, subject := range []string{bus.ReplicaInbox(m.clusterName, m.replicaID), bus.AllHeartbeatSubjects(m.clusterName)} {
@@ -57,7 +70,8 @@ func (m *messenger) sendDirect(step int, to []string, msg bus.Message) {
 	m.workerMesh.Send(step, to, msg)
 }
 
-// setDirectPeers replaces the direct connections of one job.
+// setDirectPeers sets the workers to which this replica keeps direct TCP
+// connections for one job. An empty list drops the job's connections.
 func (m *messenger) setDirectPeers(jobID string, peers []mesh.Peer) {
 	m.directPeersByJob[jobID] = peers
 	if len(peers) == 0 {
@@ -66,28 +80,35 @@ func (m *messenger) setDirectPeers(jobID string, peers []mesh.Peer) {
 	m.workerMesh.Connect(m.clusterUID(), slices.Concat(slices.Collect(maps.Values(m.directPeersByJob))...))
 }
 
-// directBytesReceived counts the bytes from a job's direct connections. Those of other jobs must not make
-// a stalled job look busy.
+// directBytesReceived returns the number of bytes received over direct
+// connections from one job's workers. It excludes other jobs' traffic, which
+// would make a stalled job appear to progress.
 func (m *messenger) directBytesReceived(jobID string) uint64 {
 	return m.workerMesh.ReceivedFrom(m.directPeersByJob[jobID])
 }
 
-// countRejection counts a rejected message.
+// countRejection counts a rejected incoming message in the replica's metrics,
+// and logs it at debug level.
 func (m *messenger) countRejection(r bus.Rejection) {
 	m.metrics.RefusedMessage(r.Kind, string(r.Reason()))
 	m.log.Debug("message refused", zap.String("kind", r.Kind), zap.String("from", r.From), zap.Error(r.Err))
 }
 
-// foreignClusterWarningTTL is how long another cluster is shown after its last message.
+// foreignClusterWarningTTL is how long the cluster status warns of another
+// cluster with the same name, after the last message from that cluster.
 const foreignClusterWarningTTL = time.Minute
 
-// handleForeignCluster notes a message of another cluster that has the same name and NATS server.
-// It runs in the loop.
+// handleForeignCluster records that a message has arrived from another cluster
+// with the same name and NATS server. For the first such message after a quiet
+// period, it logs a warning and notifies the other cluster. It runs on the
+// event loop.
 func (m *messenger) handleForeignCluster() {
 	now := m.clock()
 	if m.lastForeignMessageAt == 0 || now-m.lastForeignMessageAt > foreignClusterWarningTTL {
 		m.log.Warn("another cluster has the same name", zap.String("text", m.nameClashMessage()))
-		// The other cluster may have no other way to hear of this one.
+		// Publish a dummy worker heartbeat with this cluster's UID, so that the
+		// other cluster detects the name clash too. It may otherwise never
+		// receive a message from this cluster.
 		_ = m.publish(bus.HeartbeatSubject(m.clusterName, m.replicaID), bus.Message{Envelope: &api.Envelope{
 			From: m.replicaID, Body: &api.Envelope_Hello{Hello: &api.Hello{Leaving: true}},
 		}})
@@ -95,8 +116,9 @@ func (m *messenger) handleForeignCluster() {
 	m.lastForeignMessageAt = max(now, 1)
 }
 
-// describeRecentNameClash says what is wrong with the messages that arrive, "" for nothing. It runs in the
-// loop.
+// describeRecentNameClash returns a warning if another cluster with the same
+// name has sent a message within foreignClusterWarningTTL, and "" otherwise. It
+// runs on the event loop.
 func (m *messenger) describeRecentNameClash() string {
 	if m.lastForeignMessageAt > 0 && m.clock()-m.lastForeignMessageAt < foreignClusterWarningTTL {
 		return m.nameClashMessage()

@@ -17,17 +17,24 @@ import (
 	"convoy/job/coding"
 )
 
-// modelCardBuilder makes the cards of one job's checkpoints. A card follows from the log, the manifest and a
-// committed row, so all replicas make the same one. The goroutine that writes the checkpoints owns it.
+// modelCardBuilder builds the model card (metadata such as class names and
+// input preprocessing) for each checkpoint of one job. A card depends only on
+// the Raft log, the dataset's manifest and a committed ledger row, so all
+// replicas build the same card. The goroutine that writes the job's checkpoints
+// owns the builder.
 type modelCardBuilder struct {
-	jobID        string
-	recipe       job.Recipe
-	dataStoreDir string // the folder of the data sets
+	jobID  string
+	recipe job.Recipe
+	// dataStoreDir is the folder in which this replica stores datasets and
+	// their manifests.
+	dataStoreDir string
 	resolveInput func(job.Recipe) (job.Input, error)
 	ledgers      *ledgerStore
 	jobLog       *jobEventLog
 
-	manifest *core.Manifest // nil until it has been read
+	// manifest caches the manifest of the job's dataset. It is nil until
+	// readManifest succeeds.
+	manifest *core.Manifest
 }
 
 func (d *jobDriver) newModelCardBuilder() *modelCardBuilder {
@@ -37,9 +44,11 @@ func (d *jobDriver) newModelCardBuilder() *modelCardBuilder {
 	}
 }
 
-// build returns the card of committed state t, or nil if the job's checkpoints have none. It waits
-// while this replica lacks the manifest or the row, which other parts of it fetch. record is nil
-// if the job was deleted.
+// build returns the model card for the checkpoint at a committed step, or nil
+// if the job's checkpoints have no cards. It blocks while the dataset's
+// manifest or a needed ledger row is missing on this replica, until
+// anti-entropy has fetched them. A nil record means that the job was deleted,
+// and build then returns errJobDeleted.
 func (b *modelCardBuilder) build(ctx context.Context, record *api.JobRecord, step int) (*card.Card, error) {
 	if record == nil {
 		return nil, errJobDeleted
@@ -82,7 +91,9 @@ func (b *modelCardBuilder) build(ctx context.Context, record *api.JobRecord, ste
 	return made, made.Check()
 }
 
-// retryRead repeats read until it succeeds or ctx ends. The job's log tells of a long wait.
+// retryRead calls read with exponential backoff until read succeeds, the job is
+// deleted, or ctx ends. When the backoff reaches its maximum, retryRead notes
+// once in the job's event log that the checkpoint at step is delayed.
 func (b *modelCardBuilder) retryRead(ctx context.Context, step int, read func() error) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, repairRetryInterval) {
 		readErr := read()
@@ -110,8 +121,11 @@ func (b *modelCardBuilder) readManifest() error {
 	return nil
 }
 
-// validationThresholds returns those of the validation that led to state t, or nil without one. The record
-// has them until the next validation is committed.
+// validationThresholds returns the per-label decision thresholds from the
+// validation pass that ended at step. It returns nil if no validation ended
+// there, or if the job's task has no thresholds. The job record keeps the
+// thresholds only until the next validation is committed or the job ends. After
+// that, they are read from the job's ledger.
 func (b *modelCardBuilder) validationThresholds(record *api.JobRecord, step int) ([]float32, error) {
 	seq := b.recipe.Sequence()
 	if !b.recipe.Data.Kind().Has(target.Thresholds) || seq.Val == 0 || !seq.EndsEpoch(step) {

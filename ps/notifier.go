@@ -2,31 +2,40 @@ package ps
 
 import "sync"
 
-// changeNotifier tells waiting goroutines that something has changed, at most once a tick.
+// changeNotifier wakes the goroutines that watch for changes of jobs, workers,
+// members or leadership. The event loop marks changes as they happen, and wakes
+// the watchers at most once for each tick.
 type changeNotifier struct {
-	changePending bool // only the loop uses it
+	// changePending is true if a change has been marked since the watchers were
+	// last woken. Only the event loop may access it.
+	changePending bool
 
-	mu         sync.Mutex
-	nextChange chan struct{} // closed at the next notification
+	mu sync.Mutex
+	// nextChange is the channel on which watchers wait. wakeWaiters closes and
+	// replaces it. mu guards it.
+	nextChange chan struct{}
 }
 
 func newChangeNotifier() *changeNotifier { return &changeNotifier{nextChange: make(chan struct{})} }
 
-// Changed returns a channel that is closed at the next change of any job, worker or
-// member, or of the leadership.
+// Changed returns a channel that is closed after the next change of any job,
+// worker or cluster member, or of the Raft leader.
 func (n *changeNotifier) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.nextChange
 }
 
-// markChanged says that something has changed. It runs in the loop.
+// markChanged records that a job, a worker, the membership or the leader has
+// changed, so that the next tick wakes the watchers. It runs on the event loop.
 func (n *changeNotifier) markChanged() { n.changePending = true }
 
-// hasPendingChange reports whether a change waits for publish. It runs in the loop.
+// hasPendingChange reports whether markChanged has been called since the
+// watchers were last woken. It runs on the event loop.
 func (n *changeNotifier) hasPendingChange() bool { return n.changePending }
 
-// wakeWaiters wakes the waiting goroutines.
+// wakeWaiters wakes all goroutines that wait on a channel from Changed, and
+// clears the pending change. It runs on the event loop.
 func (n *changeNotifier) wakeWaiters() {
 	n.changePending = false
 	n.mu.Lock()

@@ -20,18 +20,30 @@ import (
 )
 
 const (
-	peerPingInterval = 10 * time.Second // while all members reach each other
-	// peerUnreachableTimeout is how long a running member may stay out of another's reach. A restart takes
-	// less: a call in progress, gRPC's pause between connections, and the pause between two rounds.
+	// peerPingInterval is the time between two rounds of pings to the other
+	// replicas while the cluster is healthy. While a member is unreachable or
+	// there is no leader, the rounds follow each other after coalesce.Period.
+	peerPingInterval = 10 * time.Second
+	// peerUnreachableTimeout is how long pings to a running replica must fail
+	// before the replica is reported as unreachable. It is longer than the gap
+	// that a mere restart causes: one call in progress, gRPC's reconnect
+	// backoff, and the pause between two rounds of pings.
 	peerUnreachableTimeout = 4 * time.Second
-	maxPeerAddressHints    = 64
+	// maxPeerAddressHints limits how many addresses a replica remembers from
+	// its peers' pings, so that obsolete addresses do not accumulate. A larger
+	// set is cleared.
+	maxPeerAddressHints = 64
 )
 
-// peerMonitor greets the other members, and so knows which of them this replica cannot reach.
+// peerMonitor pings the other cluster members over gRPC, and so learns which
+// members this replica cannot reach. It is safe for concurrent use: mu guards
+// its maps.
 //
-// With raftnode.Config.Announces, a greeting and its answer also say where both sides are. If a member is
-// missing, this replica greets each address that it has heard of. So members that have all moved
-// find each other if each knows one other's address.
+// If the Raft node is configured to announce addresses, each ping and its
+// response also carry the sender's current addresses. While a member is
+// unreachable, this replica pings every address that it has heard of. So even
+// if all members have moved, they find each other as long as each knows the
+// address of one other member.
 type peerMonitor struct {
 	cfg            Config
 	node           *raftnode.Node
@@ -40,19 +52,29 @@ type peerMonitor struct {
 	startedAt      time.Time
 	rateLimitedLog *zap.Logger
 
-	mu                   sync.Mutex
-	peerAddressHints     map[string]bool              // addresses that others have named
-	pingFailuresByMember map[string]pingFailureStreak // by member
-	lastContactByMember  map[string]peerContact       // by member
+	mu sync.Mutex
+	// peerAddressHints is the set of gRPC addresses that other replicas have
+	// mentioned in pings and responses. The monitor tries them when it searches
+	// for a member that has moved.
+	peerAddressHints map[string]bool
+	// pingFailuresByMember has, by replica ID, the current run of failed pings
+	// to each member that did not answer the last round.
+	pingFailuresByMember map[string]pingFailureStreak
+	// lastContactByMember has, by replica ID, the latest ping or ping response
+	// that this replica received from each member.
+	lastContactByMember map[string]peerContact
 }
 
-// pingFailureStreak is a time in which all greetings at an address have failed.
+// pingFailureStreak is a period in which all pings to a member at one address
+// have failed.
 type pingFailureStreak struct {
 	address                       string
 	firstFailureAt, lastFailureAt time.Time
 }
 
-// peerContact says that a member runs, and where it takes itself to be.
+// peerContact records the latest ping or ping response from a member. It proves
+// that the member was running at that time, and has the address that the member
+// advertises.
 type peerContact struct {
 	advertisedAddress string
 	receivedAt        time.Time
@@ -65,7 +87,9 @@ func newPeerMonitor(cfg Config, node *raftnode.Node, members *memberList, l *lea
 	}
 }
 
-// run returns an error if the cluster has continued without this replica, or nil when ctx ends.
+// run pings the other members periodically. It returns an error that wraps
+// ErrRemoved if the cluster was recovered or restored without this replica, and
+// returns nil when ctx ends.
 func (p *peerMonitor) run(ctx context.Context) error {
 	var pinged []raftnode.Member
 	var lastPingAt time.Time
@@ -86,10 +110,15 @@ func (p *peerMonitor) run(ctx context.Context) error {
 	}
 }
 
-// addressesToPing returns the addresses to greet.
+// addressesToPing returns the gRPC addresses of the members, without this
+// replica's current address. If addresses are announced and some member is
+// unreachable, it adds the configured join addresses and the addresses that
+// peers have mentioned.
 func (p *peerMonitor) addressesToPing(members []raftnode.Member, allReachable bool) []string {
 	var all []string
-	for _, m := range members { // another member may have taken this one's earlier address
+	// Include the address that Raft has for this replica: if this replica
+	// has moved, another member may be using that address.
+	for _, m := range members {
 		all = append(all, m.Address)
 	}
 	if p.cfg.Raft.Announces && !allReachable {
@@ -101,7 +130,8 @@ func (p *peerMonitor) addressesToPing(members []raftnode.Member, allReachable bo
 	return slices.DeleteFunc(slices.Compact(all), func(a string) bool { return a == "" || a == p.node.Self().Address })
 }
 
-// pingAll returns the answers by address.
+// pingAll pings the addresses concurrently, and returns the responses by
+// address. It omits failed calls, and responses from this replica itself.
 func (p *peerMonitor) pingAll(ctx context.Context, addresses []string) map[string]*api.HeldResponse {
 	var list []raftnode.Member
 	for _, address := range addresses {
@@ -116,11 +146,16 @@ func (p *peerMonitor) pingAll(ctx context.Context, addresses []string) map[strin
 	return responses
 }
 
-// checkClusterNotSuperseded returns an error if a later generation of this cluster runs at a member's address.
-// The members that it has left out could otherwise form a second cluster. A trial of a backup at
-// another address stops nothing.
+// checkClusterNotSuperseded returns an error if a successor of this cluster,
+// created by a disaster recovery or a restore from backup, runs at a member's
+// address. This replica must then stop, because the members that the successor
+// left out could otherwise form a second cluster. A test restore at an address
+// that belongs to no member has no effect.
 func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, responses map[string]*api.HeldResponse) error {
-	if p.node.Newcomer() || p.cfg.Raft.Seed != nil { // arrival compares the backups of a restore
+	// Skip the check for a replica that is joining or was just restored
+	// from a backup. The bootstrapper checks that such a replica is in the
+	// right cluster.
+	if p.node.Newcomer() || p.cfg.Raft.Seed != nil {
 		return nil
 	}
 	for _, m := range members {
@@ -131,8 +166,10 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 	return nil
 }
 
-// handlePingResponses handles the answers of a round. It reports whether all members and this replica reach each
-// other.
+// handlePingResponses updates the contact and failure records from one round of
+// pings, and logs a warning for lasting failures in either direction. It
+// reports whether this replica reaches every member and every member reaches
+// this replica.
 func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses map[string]*api.HeldResponse) (allReachable bool) {
 	maps.DeleteFunc(responses, func(_ string, h *api.HeldResponse) bool { return lineage.Differ(h.Uid, p.members.clusterUID()) })
 	allReachable = len(members) > 0
@@ -168,7 +205,9 @@ func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses m
 	return allReachable && len(silent) == 0
 }
 
-// recordContact notes that a coordinator of this cluster runs, and where it and the others are said to be.
+// recordContact records that the coordinator from is running, and at which
+// address. It also keeps the addresses of from and others as hints for finding
+// members that have moved.
 func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
 	if _, is := p.members.find(from.GetId()); is && p.cfg.Raft.Announces {
 		p.node.Announced(memberFromProto(from))
@@ -186,8 +225,10 @@ func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
 	}
 }
 
-// handlePing takes the greeting in a request, if it has one, and adds to the answer what a greeter and
-// the cluster's status need.
+// handlePing handles the ping part of a status request. It records the sender's
+// address if the sender is an authenticated coordinator of this cluster. It
+// always adds to resp this replica's addresses, its uptime, and how long it has
+// failed to reach each unreachable member.
 func (p *peerMonitor) handlePing(ctx context.Context, req *api.HeldRequest, resp *api.HeldResponse) {
 	genuine := p.cfg.Raft.Keys == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
 	if req.From != nil && genuine && !lineage.Differ(req.Uid, p.members.clusterUID()) {
@@ -201,8 +242,10 @@ func (p *peerMonitor) handlePing(ctx context.Context, req *api.HeldRequest, resp
 	}
 }
 
-// addressIfAliveButUnreachable returns where a member takes itself to be, if it runs although this replica has not
-// reached it for a time. Otherwise it returns "".
+// addressIfAliveButUnreachable detects one-way connectivity. It returns a
+// member's advertised address if the member has contacted this replica
+// recently, although this replica's pings to the member have failed for
+// peerUnreachableTimeout. Otherwise it returns "".
 func (p *peerMonitor) addressIfAliveButUnreachable(replicaID string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -213,12 +256,14 @@ func (p *peerMonitor) addressIfAliveButUnreachable(replicaID string) string {
 	return ""
 }
 
-// peerUptime is 0 for an earlier release.
+// peerUptime returns how long the replica that sent a status response has been
+// running. It returns 0 for an older release, which does not report its uptime.
 func peerUptime(h *api.HeldResponse) time.Duration {
 	return time.Duration(h.RunningMs) * time.Millisecond
 }
 
-// unreachablePeerMessage describes a running coordinator that others cannot call.
+// unreachablePeerMessage returns the operator's message for a running
+// coordinator that the replicas callerIDs cannot reach at address.
 func unreachablePeerMessage(callerIDs, address string) string {
 	return fmt.Sprintf("runs, but %s cannot reach it at %s: open that port in the firewall, or restart it with --advertise and an address that the others reach", callerIDs, address)
 }

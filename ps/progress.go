@@ -12,15 +12,25 @@ import (
 	"convoy/ps/protocol"
 )
 
-// progressSnapshot is what this replica knows of its jobs beyond the log.
+// progressSnapshot has the live information about jobs that is not in the Raft
+// log, such as current steps, throughput and reasons for waiting. The event
+// loop creates each snapshot and never changes it afterwards, so status
+// requests read it without a lock.
 type progressSnapshot struct {
-	progressByJob    map[string]*jobProgress
-	waitReasonByJob  map[string]string // why jobs get no workers
-	nextQueuedJobIDs []string          // the jobs that get workers next
+	progressByJob map[string]*jobProgress
+	// waitReasonByJob explains, by job ID, why the dispatcher gives a job no
+	// workers.
+	waitReasonByJob map[string]string
+	// nextQueuedJobIDs lists the first jobs that wait for workers, in the order
+	// in which they will get them.
+	nextQueuedJobIDs []string
 	takenAt          time.Time
 }
 
-// isStale reports whether a speed needs measuring again: a job that stands still reports no change.
+// isStale reports whether the snapshot is more than a second old and shows a
+// job with a nonzero throughput. Such a snapshot must be renewed even without a
+// change, because a stalled job causes no change and would keep showing its old
+// throughput.
 func (a *progressSnapshot) isStale() bool {
 	for _, p := range a.progressByJob {
 		if p.imagesPerSecond > 0 {
@@ -30,37 +40,50 @@ func (a *progressSnapshot) isStale() bool {
 	return false
 }
 
-// snapshotProgress also sets the metrics of the jobs.
+// snapshotProgress collects the current progress of all running jobs into a new
+// snapshot. It also updates the Prometheus gauges for workers in use, commit
+// lag, and active and queued jobs. It runs on the event loop.
 func (j *jobManager) snapshotProgress() *progressSnapshot {
 	a := &progressSnapshot{progressByJob: map[string]*jobProgress{}, waitReasonByJob: j.dispatcher.WaitReasons(), nextQueuedJobIDs: j.dispatcher.QueueFront(), takenAt: time.Now()}
 	planned, lag := 0, 0
-	for jobID, d := range j.drivers {
+	for jobID, d := range j.driversByJob {
 		p := d.currentProgress()
 		a.progressByJob[jobID], p.waitReason = p, cmp.Or(a.waitReasonByJob[jobID], p.waitReason)
 		planned, lag = planned+p.plannedWorkerCount, max(lag, p.step-int(d.record.Committed))
 	}
 	j.metrics.Planned.Set(float64(planned))
 	j.metrics.Lag.Set(float64(lag))
-	j.metrics.Active.Set(float64(len(j.drivers)))
+	j.metrics.Active.Set(float64(len(j.driversByJob)))
 	j.metrics.Queued.Set(float64(j.control.QueueLen()))
 	return a
 }
 
-// jobProgress is how far a job is on this replica. The log follows behind it.
+// jobProgress is the live progress of one job on this replica. It is ahead of
+// the job's record in the Raft log, because steps are committed asynchronously.
 type jobProgress struct {
-	step                                     int
-	trainingMetrics                          protocol.TrainingMetrics
-	plannedWorkerCount                       int    // in the plan
-	waitReason                               string // why there is no plan
-	gradientReductionText, workerScalingText string // status texts, from Machine.ReductionSummary and Machine.ScalingSummary
-	bandwidthProbePending                    bool
-	imagesPerSecond                          float64
-	stepTiming                               *api.Timing
-	timeLeft                                 time.Duration
-	featureExtraction                        *api.Extraction
+	step            int
+	trainingMetrics protocol.TrainingMetrics
+	// plannedWorkerCount is the number of workers to which the leader has
+	// assigned the job's micro-batches.
+	plannedWorkerCount int
+	// waitReason tells users why the job is not computing, for example because
+	// it has too few workers. It is "" if the job is not waiting.
+	waitReason string
+	// gradientReductionText tells users whether the leader or an all-reduce among the
+	// workers sums the job's gradients. It is "" on a follower.
+	gradientReductionText string
+	// workerScalingText tells users what a step costs and how much more workers would
+	// speed the job up. It is "" until the leader has measured that.
+	workerScalingText     string
+	bandwidthProbePending bool
+	imagesPerSecond       float64
+	stepTiming            *api.Timing
+	timeLeft              time.Duration
+	featureExtraction     *api.Extraction
 }
 
-// currentProgress returns how far the job is. It runs in the loop.
+// currentProgress returns the job's current step, metrics, throughput and
+// estimated remaining time on this replica. It runs on the event loop.
 func (d *jobDriver) currentProgress() *jobProgress {
 	p := &jobProgress{gradientReductionText: d.machine.ReductionSummary(), workerScalingText: d.machine.ScalingSummary(), bandwidthProbePending: d.machine.MeasuresLinks(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
 	if ts := d.trainState(); ts != nil {
@@ -80,13 +103,19 @@ func (d *jobDriver) currentProgress() *jobProgress {
 	return p
 }
 
-// featureExtractionStart is when an extraction was first seen with results, and how far it was.
+// featureExtractionStart is the baseline from which the speed of a job's
+// feature extraction is measured. In that phase the workers precompute the
+// outputs of frozen layers or of a teacher model. The baseline has the first
+// nonzero progress that was observed, and the time of that observation.
 type featureExtractionStart struct {
 	observedAt    time.Duration
 	firstProgress *api.Extraction
 }
 
-// estimateTimeLeft returns the job's time left, judged by the speed of its extraction.
+// estimateTimeLeft estimates the job's remaining time from the speed of its
+// feature extraction, whose current progress is x. It resets the baseline e if
+// the extraction has just begun, has restarted, or has switched between the
+// teacher and the job's own model.
 func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
 	if e.firstProgress.GetDone() == 0 || x.Done < e.firstProgress.Done || x.Teacher != e.firstProgress.Teacher {
 		*e = featureExtractionStart{now, x}
@@ -94,10 +123,13 @@ func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extr
 	return p.LeftDuring(x.Teacher, float64(e.firstProgress.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.observedAt)
 }
 
-// maxLedgerRowsForTimeEstimate is how many of its last rows a job that continues learns its pace from.
+// maxLedgerRowsForTimeEstimate is how many of a resumed job's latest committed
+// steps are read from its ledger to seed the estimate of its remaining time.
+// The limit keeps the restart of a long job fast.
 const maxLedgerRowsForTimeEstimate = 4096
 
-// newTimeLeftEstimator returns the pace of a job's committed steps.
+// newTimeLeftEstimator returns an estimator of the job's remaining time, seeded
+// with the durations of the latest committed steps in the job's ledger.
 func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
 	var costs []steptime.Cost
 	if d.cfg.Costs != nil {
@@ -105,16 +137,20 @@ func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
 	}
 	p := pace.New(d.job.Recipe, costs, d.cfg.OneJob)
 	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
-		if err == nil { // the next steps give an estimate too
+		// Ignore read errors, because the job's next steps also give the
+		// estimator data.
+		if err == nil {
 			p.Add(row)
 		}
 	}
 	return p
 }
 
-// updateTimeLeft renews the estimate of a job's time left. It runs in the loop.
+// updateTimeLeft adds the ledger rows of newly committed steps to a job's
+// estimator, and recomputes the job's remaining time. It runs on the event
+// loop.
 func (j *jobManager) updateTimeLeft(jobID string, rows []*api.LedgerRow) {
-	if d := j.drivers[jobID]; d != nil && d.timeLeftEstimator != nil {
+	if d := j.driversByJob[jobID]; d != nil && d.timeLeftEstimator != nil {
 		for _, row := range rows {
 			d.timeLeftEstimator.Add(row)
 		}
@@ -122,14 +158,21 @@ func (j *jobManager) updateTimeLeft(jobID string, rows []*api.LedgerRow) {
 	}
 }
 
+// stepTimingRefreshInterval is how long a job's breakdown of its step time is
+// cached, so that the event loop does not recompute the breakdown at every
+// tick.
 const stepTimingRefreshInterval = 500 * time.Millisecond
 
-// stepTimeBreakdown returns where the time of the last steps went, or nil.
+// stepTimeBreakdown returns how the time of the job's recent steps divides
+// among their phases, with an explanation of the bottleneck. It returns nil if
+// no measurement is available.
 func (d *jobDriver) stepTimeBreakdown() *api.Timing {
 	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
 		d.stepTiming, d.stepTimingUpdatedAt = d.machine.Timing(), d.clock()
 		if d.stepTiming != nil {
-			if d.cfg.OneJob { // its workers are in this process
+			// In local training the workers run inside this process, so no bytes
+			// cross a network link.
+			if d.cfg.OneJob {
 				d.stepTiming.LinkBytes = 0
 			}
 			bottleneck.Explain(d.stepTiming, d.job.Recipe)
@@ -161,18 +204,25 @@ func (p *jobProgress) applyToStatus(j *api.JobStatus) {
 	}
 }
 
-// throughputMeter measures throughput, in images per second, between the ends of the last steps.
+// throughputMeter measures a job's training throughput, in images per second,
+// over a sliding window of recent steps. The event loop owns it.
 type throughputMeter struct{ samples []throughputSample }
 
+// throughputSample is the total number of training images that a job had
+// processed at one moment.
 type throughputSample struct {
 	takenAt     time.Time
 	totalImages int
 }
 
+// throughputWindow is the period over which a job's throughput is averaged. A
+// longer window would give a steadier figure that reacts more slowly.
 const throughputWindow = 3 * time.Second
 
-// observe notes the images done by now and returns the speed. It is 0 once no step
-// has ended for throughputWindow and for three times as long as usual.
+// observe records the total number of images that the job has processed by the
+// time now, and returns the throughput in images per second. It returns 0 for a
+// stalled job: one whose count has not grown for throughputWindow, and for
+// three times the average interval between samples.
 func (s *throughputMeter) observe(now time.Time, images int) float64 {
 	if n := len(s.samples); n == 0 || images < s.samples[n-1].totalImages {
 		s.samples = []throughputSample{{now, images}}
@@ -191,7 +241,8 @@ func (s *throughputMeter) observe(now time.Time, images int) float64 {
 	return float64(last.totalImages-first.totalImages) / span.Seconds()
 }
 
-// imagesBeforeStep is the number of training examples in the steps before t.
+// imagesBeforeStep returns the number of training examples that a job processes
+// in all steps before step, counted across epochs.
 func imagesBeforeStep(s job.Sequence, step int) int {
 	step = min(step, s.ModelStep())
 	epoch := step / s.PerEpoch()

@@ -14,27 +14,38 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// A replica joins in three stages while the job continues. As a member without a vote it is
-// "joining": it receives the log and the gradients, fetches what it lacks (see
-// completeness), and its receipts do not count. Once it has everything that a voter must
-// have, it is "ready". Then the leader gives it a vote, and it is a "voter".
+// A new replica passes through three stages, which the cluster status shows,
+// while jobs keep running. First it is "joining": as a Raft non-voter it
+// receives the log and the gradients, anti-entropy fetches its missing files,
+// and its gradient acks do not count towards the quorum. Once it has all data
+// that a voter must have, it is "ready". Then the leader promotes it, and it is
+// a "voter".
 const (
 	memberStageJoining = "joining"
 	memberStageReady   = "ready"
 	memberStageVoter   = "voter"
 )
 
+// promotionPollInterval is the minimum time between two polls in which the
+// leader asks the non-voters whether they have caught up. Polls happen only
+// while a replica is joining, so the interval can be short.
 const promotionPollInterval = 300 * time.Millisecond
 
-// promotionPollState is what the leader remembers of the replicas that join. The loop owns it.
+// promotionPollState is the leader's state between its polls of the Raft
+// non-voters that wait for promotion. Only the event loop may access it.
 type promotionPollState struct {
-	inFlight              bool
-	lastPollAt            time.Time
-	commitIndexAtLastPoll uint64 // the last committed entry's index at lastPollAt
+	inFlight   bool
+	lastPollAt time.Time
+	// commitIndexAtLastPoll is the leader's Raft commit index at the previous
+	// poll. A non-voter must have applied the log up to this index to be
+	// promoted at the next poll.
+	commitIndexAtLastPoll uint64
 }
 
-// pollJoiningReplicas asks the joining replicas whether they are ready, and promotes the ready ones
-// to voters. It runs in the loop, at each tick.
+// pollJoiningReplicas starts a background task that asks the Raft non-voters
+// whether they have caught up, and promotes those that have. It runs on the
+// event loop at each tick, but polls only on the leader, and at most once in
+// promotionPollInterval.
 func (mm *membershipManager) pollJoiningReplicas(jobs *jobManager) {
 	p, now := &mm.promotionPoll, time.Now()
 	_, joining := mm.members.votersAndJoining()
@@ -48,7 +59,9 @@ func (mm *membershipManager) pollJoiningReplicas(jobs *jobManager) {
 	target := protocol.PromotionTarget{AppliedIndex: p.commitIndexAtLastPoll, Steps: jobs.trainStateStepsByJob()}
 	p.lastPollAt, p.commitIndexAtLastPoll = now, mm.node.Committed()
 	if target.AppliedIndex == 0 {
-		return // the next time it is known which entries they must have applied
+		// The first poll only records the commit index that the non-voters must
+		// have applied by the next poll.
+		return
 	}
 	p.inFlight = true
 	mm.loop.goTask(func(ctx context.Context) {
@@ -79,11 +92,15 @@ func (mm *membershipManager) promoteToVoter(ctx context.Context, m raftnode.Memb
 	return mm.commitChange(ctx, m.ID+" votes", func(ctx context.Context) error { return mm.node.PutMember(ctx, m) })
 }
 
-// demoteVotersWithoutLog takes the vote from voters that have lost their log, while this replica leads.
-// They wait for that (see protocol.Bootstrap), and then join. It returns when ctx ends.
+// demoteVotersWithoutLog periodically looks for voters that have lost their
+// Raft log, and demotes them to non-voters, while this replica is the leader.
+// Such a replica may have forgotten its votes and acknowledged entries, so it
+// waits for the demotion before it rejoins. The method returns when ctx ends.
 func (mm *membershipManager) demoteVotersWithoutLog(ctx context.Context) {
 	for coalesce.Sleep(ctx, coalesce.Period) {
-		if !mm.leadership.IsLeader() || mm.node.Resting() { // such a voter refuses Raft's calls, which ends a rest
+		// An idle (quiesced) Raft group needs no poll: a voter without a log
+		// rejects Raft's calls, and that wakes the group up.
+		if !mm.leadership.IsLeader() || mm.node.Resting() {
 			continue
 		}
 		voters := mm.members.otherVoters()

@@ -15,10 +15,13 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// readinessProbe says whether this replica could stand in for one that stops: it knows a leader, votes,
-// and has caught up with the log and the running jobs' states. It catches up once, and again after
-// a time without leader or vote, so steps and new jobs change nothing. It compares itself only with
-// other replicas, and needs no worker.
+// readinessProbe decides whether this replica could take over from a replica
+// that stops, as a rolling restart requires. A ready replica knows a Raft
+// leader, is a voter, and has caught up with the Raft log and with the training
+// states of the running jobs. It stays ready until it loses its leader or its
+// vote, so later steps and new jobs do not affect readiness. The probe compares
+// this replica only with other replicas, and needs no worker. It runs in one
+// background task.
 type readinessProbe struct {
 	loop         *eventLoop
 	node         *raftnode.Node
@@ -28,12 +31,21 @@ type readinessProbe struct {
 	jobs         *jobManager
 	bootstrapper *bootstrapper
 
-	lagReason atomic.Pointer[string] // what it still has to catch up with, "" for nothing; nil before it has looked
+	// lagReason says in which respect this replica still lags behind the other
+	// replicas. It points to "" once the replica has caught up. It is nil
+	// before the first comparison, and while the replica has no leader or no
+	// vote.
+	lagReason atomic.Pointer[string]
 }
 
+// catchUpPollInterval is the pause between two checks of whether a lagging
+// replica has caught up with the other replicas. It bounds the delay with which
+// the replica reports readiness.
 const catchUpPollInterval = 100 * time.Millisecond
 
-// Unready says why this replica is not ready, "" if it is.
+// Unready returns the reason why this replica could not yet take over from a
+// replica that stops. It returns "" if the replica knows a leader, is a voter,
+// and has caught up.
 func (r *readinessProbe) Unready() string {
 	if why := r.notVotingReason(); why != "" {
 		return why
@@ -44,7 +56,9 @@ func (r *readinessProbe) Unready() string {
 	return "has not compared its states with the others' yet"
 }
 
-// notVotingReason says why this replica takes no part in decisions, "" if it does.
+// notVotingReason returns the reason why this replica takes no part in Raft's
+// decisions: it knows no leader, is still bootstrapping, or is a non-voter. It
+// returns "" for a voter that knows a leader.
 func (r *readinessProbe) notVotingReason() string {
 	leader, _, _ := r.leadership.Leader()
 	self, _ := r.members.find(r.members.selfID)
@@ -61,7 +75,9 @@ func (r *readinessProbe) notVotingReason() string {
 	return ""
 }
 
-// run returns when ctx ends.
+// run keeps the replica's readiness up to date. Each time the replica becomes a
+// voter with a known leader, run repeats the catch-up check until the check
+// succeeds. It returns when ctx ends.
 func (r *readinessProbe) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := r.notifier.Changed()
@@ -78,7 +94,10 @@ func (r *readinessProbe) run(ctx context.Context) {
 	}
 }
 
-// checkCaughtUp compares this replica with what the others held a moment ago.
+// checkCaughtUp fetches the other replicas' progress once, and checks up to
+// twice whether this replica has reached that progress. It stores the result in
+// lagReason. The target stays fixed between the checks, because running jobs
+// keep advancing.
 func (r *readinessProbe) checkCaughtUp(ctx context.Context) {
 	target, answered := r.fetchCatchUpTarget(ctx)
 	for range 2 {
@@ -91,7 +110,10 @@ func (r *readinessProbe) checkCaughtUp(ctx context.Context) {
 	}
 }
 
-// fetchCatchUpTarget returns what the leader has. A leader takes the newest states of the other voters.
+// fetchCatchUpTarget returns the applied Raft index and the job steps that this
+// replica must reach to be ready. A follower asks the leader, and answered is
+// false if the leader does not respond. The leader uses the highest values
+// among the other voters.
 func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protocol.PromotionTarget, answered bool) {
 	leader, _, _ := r.leadership.Leader()
 	asked, answered := r.members.otherVoters(), leader == r.members.selfID
@@ -99,7 +121,9 @@ func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protoco
 		asked = slices.DeleteFunc(asked, func(m raftnode.Member) bool { return m.ID != leader })
 	}
 	target.Steps = map[string]uint64{}
-	jobID := oldestActiveJobID(r.jobs.control) // the release that runs one job names no others
+	// An older release that runs one job at a time reports a step only for
+	// the job that the request names.
+	jobID := oldestActiveJobID(r.jobs.control)
 	for _, h := range r.members.queryStatuses(ctx, asked, &api.HeldRequest{Job: jobID, Complete: true}) {
 		answered, target.AppliedIndex = answered || h != nil, max(target.AppliedIndex, h.GetApplied())
 		if h.GetReady() {
@@ -112,10 +136,14 @@ func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protoco
 	return target, answered
 }
 
-// updateLagReason runs in the loop.
+// updateLagReason compares this replica's applied Raft index and training
+// states with target, and stores the result in lagReason. It runs on the event
+// loop.
 func (r *readinessProbe) updateLagReason(target protocol.PromotionTarget) {
 	held, needed, behind := r.jobs.trainStateStepsByJob(), slices.Sorted(maps.Keys(target.Steps)), ""
-	for _, record := range r.jobs.control.Active() { // also if no other replica has a state yet
+	// This replica needs a training state for every active job, even if no
+	// other replica has loaded one yet.
+	for _, record := range r.jobs.control.Active() {
 		needed = append(needed, record.Submit.Job)
 	}
 	for _, id := range needed {

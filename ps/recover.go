@@ -13,13 +13,16 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// Remains is what a data folder has of its cluster. No process may be using the folder.
+// Remains gives offline access to the data folder of a stopped replica, for
+// disaster recovery: the folder's identity file and its Raft log. No running
+// process may be using the folder.
 type Remains struct {
 	Identity
 	*raftnode.Stopped
 }
 
-// OpenRemains reads a data folder whose process has stopped. The caller closes it.
+// OpenRemains opens the identity file and Raft log in the data folder of a
+// stopped replica. The caller must close the result.
 func OpenRemains(dir string) (*Remains, error) {
 	id, err := ReadIdentity(dir)
 	if err != nil {
@@ -39,9 +42,10 @@ func OpenRemains(dir string) (*Remains, error) {
 	return &Remains{id, node}, nil
 }
 
-// Recover makes the folder's coordinator the only member of its cluster. Decisions that a
-// majority took without it are lost. The cluster begins a new generation, so that its former
-// members cannot mix with it.
+// Recover makes the stopped replica the only member of its Raft cluster, like
+// etcd's --force-new-cluster. Log entries that a quorum committed without this
+// replica are lost. The cluster gets a new UID, of a later generation, so that
+// its former members cannot rejoin with their old logs.
 func (r *Remains) Recover(dir string) error {
 	uid := lineage.Next(r.UID)
 	begin, err := proto.Marshal(&api.Entry{
@@ -58,8 +62,10 @@ func (r *Remains) Recover(dir string) error {
 	return WriteIdentity(dir, r.Identity)
 }
 
-// Isolate is Recover for a folder whose log may have any members, even without self. It does nothing
-// if the log has not begun, or has only self.
+// Isolate rewrites the Raft configuration in the stopped replica's data folder
+// dir, so that self is the only member, as a disaster recovery does. The old
+// configuration need not contain self. The function does nothing if the folder
+// has no Raft log or cluster UID, or if self already is the only member.
 func Isolate(dir string, self raftnode.Member) error {
 	if id, err := ReadIdentity(dir); err != nil || id.UID == "" || !raftnode.HasLog(dir) {
 		return err

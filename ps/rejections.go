@@ -8,24 +8,30 @@ import (
 	"convoy/cluster/bus"
 )
 
-// errMessagesRejected marks the error of a job that cannot advance because its messages are refused.
+// errMessagesRejected is wrapped by the error of a job that cannot advance
+// because the bus or the leader keeps rejecting the job's messages.
 var errMessagesRejected = errors.New("its messages are refused")
 
-// stepRejections has the refusals since a job last advanced.
+// stepRejections records the rejections of a job's messages since the job last
+// advanced to a new step. They show whether the job is stuck permanently.
 type stepRejections struct {
 	stalledStep int
 	bus.Refusals
 }
 
-// publish sends a message of a job, or of none.
+// publish sends a message on the bus. If the message belongs to a running job
+// and the bus rejects it, publish records the rejection for that job.
 func (j *jobManager) publish(subject string, m bus.Message) {
 	err := j.messenger.publish(subject, m)
-	if d := j.drivers[m.Job]; d != nil {
+	if d := j.driversByJob[m.Job]; d != nil {
 		d.messageRejections.Note(j.clock(), err)
 	}
 }
 
-// handleRejection counts a rejected message. It notes a partial that its worker would send in vain again.
+// handleRejection counts an incoming message that the job's state machine has
+// rejected. If the message is a partial gradient that would be rejected again
+// on every resend, the method also records the rejection as a possible cause of
+// a permanent stall.
 func (d *jobDriver) handleRejection(r bus.Rejection) {
 	d.messenger.countRejection(r)
 	if r.Kind == "partial" && slices.Contains([]bus.RejectReason{bus.Malformed, bus.WrongRecipe, bus.WrongChain}, r.Reason()) {
@@ -33,11 +39,14 @@ func (d *jobDriver) handleRejection(r bus.Rejection) {
 	}
 }
 
-// abandonJobsStalledByRejections gives up the jobs that this replica leads, and that refusals keep from advancing. Only
-// a restart mends a broken carrier, so then the replica ends, and its jobs can continue.
+// abandonJobsStalledByRejections runs at each tick. On the leader, it treats a
+// job as failed on this replica if the job is stuck at one step while its
+// messages are rejected persistently. If the transport itself is broken, which
+// only a restart can repair, it stops the replica instead, so that the jobs can
+// continue under another leader.
 func (j *jobManager) abandonJobsStalledByRejections() {
 	late := bus.TakeRefusal(j.cfg.Transport)
-	for jobID, d := range j.drivers {
+	for jobID, d := range j.driversByJob {
 		d.messageRejections.Note(j.clock(), late)
 		leadsStalledJob := j.leadership.role.Leading && d.trainState() != nil && d.currentStep() == d.messageRejections.stalledStep
 		if !leadsStalledJob || j.registry.hasBusyWorker(jobID) {
@@ -52,7 +61,8 @@ func (j *jobManager) abandonJobsStalledByRejections() {
 	}
 }
 
-// hasBusyWorker reports whether a worker is busy with a job.
+// hasBusyWorker reports whether a recent heartbeat shows that at least one
+// worker is computing for the job.
 func (reg *workerRegistry) hasBusyWorker(jobID string) bool {
 	for _, w := range reg.workers {
 		computesJob := w.Job == jobID && w.Heartbeat.Ready && !w.Heartbeat.Idle

@@ -14,38 +14,53 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// ErrRemoved says that the cluster continues without this replica.
+// ErrRemoved is wrapped by the error of Replica.Run when this replica has been
+// removed from the Raft cluster, or when the cluster was recovered without it.
 var ErrRemoved = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
 
-// supersededClusterError is ErrRemoved for a replica whose cluster was recovered or restored without it.
+// supersededClusterError returns an error that matches ErrRemoved, for a
+// replica whose cluster was recovered or restored from a backup without it.
+// successorID and address identify a coordinator of the new cluster.
 func supersededClusterError(successorID, address string) error {
 	return failure.Mark(fmt.Errorf("coordinator %s at %s continues this cluster from a recovery or a backup, so this one stops: "+
 		"delete its data folder, and let it join again; if the recovery was a mistake, stop %[1]s and start this one again", successorID, address), ErrRemoved)
 }
 
-const removalCheckDelay = 2 * time.Second // without a leader, a replica asks whether it is still a member
+// removalCheckDelay is how long a member may be without a Raft leader before it
+// asks the other replicas whether it has been removed. The delay avoids those
+// queries during an ordinary election.
+const removalCheckDelay = 2 * time.Second
 
-// removalWatcher finds out that the cluster has removed this replica. Raft does not tell it,
-// or sends it at best a list without it that may not be committed. So it asks the others: a
-// leader that a majority has just confirmed knows who is a member.
+// removalWatcher detects that this replica has been removed from the cluster.
+// Raft does not tell a removed server reliably: at best the server receives a
+// configuration without itself, which may be uncommitted. So the watcher asks
+// the other replicas, and trusts only the member list of a leader that a quorum
+// has just confirmed. It runs in one background task.
 type removalWatcher struct {
-	members         *memberList
-	currentLeader   func() (id, address string, term uint64)
-	startedWithJoin bool // it waits to be added, and may never have been a member
+	members       *memberList
+	currentLeader func() (id, address string, term uint64)
+	// startedWithJoin is true if the replica was started with addresses of a
+	// cluster to join. Such a replica may still be waiting to be added, so its
+	// absence from the member list does not imply a removal.
+	startedWithJoin bool
 }
 
-// run returns ErrRemoved once this replica has been removed, or nil when ctx ends.
+// run checks periodically whether this replica has been removed from the
+// cluster, and returns ErrRemoved if so. It returns nil when ctx ends.
 func (w *removalWatcher) run(ctx context.Context) error {
 	known := map[string]raftnode.Member{}
 	first := w.members.Members()
-	wasMember := !w.startedWithJoin && len(first) > 0 // whether it has been a member
+	wasMember := !w.startedWithJoin && len(first) > 0
 	var doubtSince time.Time
 	for coalesce.Sleep(ctx, coalesce.Period) {
 		for _, m := range w.members.others() {
 			known[m.ID] = m
 		}
 		_, isMember := w.members.find(w.members.selfID)
-		wasMember = wasMember || isMember || !slices.Equal(w.members.Members(), first) // it may have been added and removed between two looks
+		// Any change of the member list counts as a past membership, because
+		// this replica may have been added and removed again between two
+		// checks.
+		wasMember = wasMember || isMember || !slices.Equal(w.members.Members(), first)
 		leader, _, _ := w.currentLeader()
 		switch {
 		case !wasMember || (isMember && leader != ""):
@@ -64,13 +79,18 @@ func (w *removalWatcher) run(ctx context.Context) error {
 	return nil
 }
 
-// isRemoved asks all replicas that this one has ever known. Their answers name others,
-// which are added to known. A leader that has not named its cluster yet has no say: a member that has
-// lost its folder may have founded another one.
+// isRemoved asks all replicas in known for their member lists, and reports
+// whether a quorum-confirmed leader's list lacks this replica. It adds the
+// members that the responses name to known. It ignores a replica whose cluster
+// has no UID yet, because that may be a member that lost its data folder and
+// bootstrapped a new cluster.
 func (w *removalWatcher) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
 	asked := slices.Collect(maps.Values(known))
 	for _, resp := range w.members.queryStatuses(ctx, asked, &api.HeldRequest{Verify: true}) {
-		if w.members.clusterUID() != "" && resp.GetUid() == "" && resp.GetCluster() != "" { // the first release names no cluster
+		// The first release reports neither a cluster name nor a UID, and its
+		// responses still count. So skip only a response that has a name but no
+		// UID.
+		if w.members.clusterUID() != "" && resp.GetUid() == "" && resp.GetCluster() != "" {
 			continue
 		}
 		member := false

@@ -27,58 +27,101 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// Config sets up a replica.
+// Config has the settings of one parameter server replica, and the callbacks
+// through which the replica uses code outside this package. Open takes it.
 type Config struct {
-	ID        string
-	Cluster   string       // the cluster's name
-	Release   string       // this program's version
-	Page      *api.WebPage // for the cluster's status; may be nil
-	Dir       string       // data folder, of this replica only: Raft log, ledgers, checkpoints
+	// ID is this replica's name, unique in its cluster. It is also the
+	// replica's Raft server ID.
+	ID string
+	// Cluster is the name that the operator gave the cluster. The subjects of
+	// the message bus contain it.
+	Cluster string
+	// Release is the version of this program, which the cluster status shows.
+	Release string
+	// Page describes this coordinator's web UI, for the cluster status. It may
+	// be nil.
+	Page *api.WebPage
+	// Dir is the data folder, with the Raft log, the job ledgers and the
+	// checkpoints. No other replica may use the same folder.
+	Dir       string
 	Transport bus.Transport
-	Raft      raftnode.Config // its Keys also secure the direct connections to workers
-	// Join has gRPC addresses of the cluster that this replica joins. With any, it founds none.
+	// Raft configures the Raft node. Its TLS keys also secure the replica's
+	// direct TCP connections to workers.
+	Raft raftnode.Config
+	// Join lists gRPC addresses of coordinators in an existing cluster that
+	// this replica should join. If the list is not empty, the replica never
+	// bootstraps a new cluster.
 	Join []string
-	// Dial connects to another replica's gRPC API.
+	// Dial returns a connection to the gRPC API of the replica at address.
 	Dial func(address string) (grpc.ClientConnInterface, error)
-	// Initial returns state 0 of a recipe. It is a pure function.
+	// Initial returns the parameters and optimizer slots before a job's first
+	// step. The result must depend only on the job's recipe (network,
+	// hyperparameters and seed), so that all replicas compute the same state.
 	Initial func(job.Recipe) (*optim.State, error)
-	// Complete sets the parameters that pretrained weights have left absent, as Initial would.
+	// Complete initializes the elements of params that the job's pretrained
+	// weights did not supply. It gives them the values that Config.Initial
+	// would.
 	Complete func(r job.Recipe, params []float32) error
-	// Zeros returns a state of the same shape, which checkpoints are read into.
+	// Zeros returns a zero-filled training state (parameters and optimizer
+	// slots) with the shape that a job's recipe needs. The replica reads
+	// checkpoints into such a state.
 	Zeros func(job.Recipe) (*optim.State, error)
-	// Input returns a recipe's input with the defaults of its model, for the cards of checkpoints.
+	// Input returns the input preprocessing settings of a job's recipe, with
+	// the model's defaults filled in. The replica writes them into the model
+	// card of each checkpoint.
 	Input func(job.Recipe) (job.Input, error)
-	// Costs returns what the stages of a recipe cost, for the time left. Nil means that they are alike.
+	// Costs returns the compute cost of each training stage of a job's recipe,
+	// which the replica uses to estimate the job's remaining time. If the
+	// function is nil, all stages count as equally expensive.
 	Costs func(job.Recipe) []steptime.Cost
-	// Fits returns an error if the coordinator id, with this much memory in bytes, has no
-	// room for a recipe's job. A memory of 0 is unknown. Nil means that every job fits.
-	Fits   func(r job.Recipe, id string, memory int64) error
-	Memory int64 // bytes that this process may use; 0 means unknown
-	// IdleMemory is how many bytes a coordinator needs without jobs.
+	// Fits returns an error if the job with recipe r does not fit into the
+	// memory of the coordinator named id. memory is that coordinator's limit in
+	// bytes, or 0 if unknown. If the function is nil, every job fits.
+	Fits func(r job.Recipe, id string, memory int64) error
+	// Memory is the number of bytes of memory that this process may use, or 0
+	// if unknown.
+	Memory int64
+	// IdleMemory is the number of bytes of memory that a coordinator process
+	// needs while it runs no jobs.
 	IdleMemory int64
-	OneJob     bool // the replica exists for one job, and ends if that does not fit
-	// ChunkFloats is the size of a chunk on the wire; 0 means the default.
+	// OneJob is true if the replica exists only to run a single job, as in
+	// local training. Such a replica stops with an error if the job does not
+	// fit into its memory.
+	OneJob bool
+	// ChunkFloats is the number of gradient values that one message carries. 0
+	// selects the default.
 	ChunkFloats int
-	// Pool shares out the arithmetic on whole states and gradients; nil means one thread.
+	// Pool is the thread pool that parallelizes arithmetic on whole parameter
+	// and gradient vectors. Nil means one thread.
 	Pool optim.Runner
-	// Lacks says what else this replica must have before it may vote, "" for nothing. Nil
-	// means that there is nothing else.
+	// Lacks describes the data stored outside this package, such as dataset
+	// shards, that the replica must still fetch before it may become a Raft
+	// voter. It returns "" if nothing is missing. The function may be nil.
 	Lacks func() string
-	// Fetch copies what this replica's store lacks of a blob from the other replicas. It may be nil.
+	// Fetch copies the missing shards of a blob, such as pretrained weights,
+	// from other replicas into the local store. manifest is the digest that
+	// identifies the blob. The function may be nil.
 	Fetch func(ctx context.Context, manifest digest.Sum) error
-	// Quarantined, if not nil, is called for each worker that computes wrongly, again and again,
-	// and before other workers hear of it. It must not wait.
+	// Quarantined, if not nil, is called for each worker that the leader has
+	// excluded for computing wrong results. It is called repeatedly for the
+	// same worker, and the first call precedes any message that tells other
+	// workers. It runs on the event loop, so it must not block.
 	Quarantined func(worker, incarnation string)
-	Metrics     *metrics.Replica // nil means none
-	Log         *zap.Logger
+	// Metrics receives the replica's Prometheus metrics. If it is nil, the
+	// metrics are not exported.
+	Metrics *metrics.Replica
+	Log     *zap.Logger
 }
 
-// ErrKilled as the cause of Run's context makes a replica stop as a crash would: it does not
-// hand leadership over.
+// ErrKilled simulates a crash. If it is the cancellation cause of the context
+// passed to Replica.Run, a leader stops without first transferring Raft
+// leadership.
 var ErrKilled = errors.New("killed")
 
-// Replica is one member of the parameter server. Its parts own their state and offer their
-// exported methods through it.
+// Replica is one member of the Raft-replicated parameter server. Replica itself
+// only creates, connects and stops its components, and routes events to them.
+// Each component owns its state, and the embedded components provide most of
+// Replica's exported methods. Those methods are safe for concurrent use.
 type Replica struct {
 	*memberList
 	*leadership
@@ -105,11 +148,17 @@ type Replica struct {
 	messenger     *messenger
 	registry      *workerRegistry
 	jobs          *jobManager
-	removalErrs   chan error // why the cluster continues without this replica
-	fatalErrs     chan error // the first error of the disk, which ends the replica
+	// removalErrs receives an error from a background task that finds that the
+	// cluster continues without this replica. Run then returns that error.
+	removalErrs chan error
+	// fatalErrs holds the first unrecoverable error, such as a failed disk
+	// write. Run then stops the replica and returns that error.
+	fatalErrs chan error
 }
 
-// Open starts the replica's Raft node. After it succeeds, call Run.
+// Open prepares the data folder, starts the replica's Raft node and creates its
+// components. After Open succeeds, call Run, which releases those resources
+// when it returns.
 func Open(cfg Config) (*Replica, error) {
 	if err := os.MkdirAll(filepath.Join(cfg.Dir, rundir.Jobs), 0o755); err != nil {
 		return nil, fmt.Errorf("data folder: %w; give a folder that this user may write", err)
@@ -128,7 +177,7 @@ func Open(cfg Config) (*Replica, error) {
 	folderWasUsed := identity.UID != "" || hasJobFolders(cfg.Dir)
 	cfg.Raft.Belongs = len(cfg.Join) > 0 || !startsOwnCluster && folderWasUsed
 	r := &Replica{
-		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dir: cfg.Dir, overridesUIDInRaftLog: !cfg.OneJob || len(cfg.Join) > 0},
+		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dataDir: cfg.Dir, overridesUIDInRaftLog: !cfg.OneJob || len(cfg.Join) > 0},
 		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
 	}
 	r.identity.current.Store(&identity)
@@ -142,7 +191,7 @@ func Open(cfg Config) (*Replica, error) {
 	r.ledgers = newLedgerStore(r.loop.ctx, cfg.Dir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
 	r.control = control.New(r.handleAppliedEntry, r.ledgers.syncAll)
 	r.ledgers.control = r.control
-	r.folderCleaner = &folderCleaner{dir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
+	r.folderCleaner = &folderCleaner{dataDir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
 	r.node, err = raftnode.Open(cfg.Raft, raftnode.Host{
 		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.UID, Identify: r.memberList.identifyPeer,
 	})
@@ -158,7 +207,8 @@ func Open(cfg Config) (*Replica, error) {
 	return r, nil
 }
 
-// createComponents makes the parts that need the Raft node.
+// createComponents creates and connects the replica's components that depend on
+// the Raft node. Open calls it once, after opening the node.
 func (r *Replica) createComponents() {
 	started := time.Now()
 	clock := func() time.Duration { return time.Since(started) }
@@ -175,16 +225,16 @@ func (r *Replica) createComponents() {
 		directPeersByJob: map[string][]mesh.Peer{},
 	}
 	r.registry = newWorkerRegistry(clock, r.changeNotifier, cfg.Log)
-	r.jobLog = &jobEventLog{dir: cfg.Dir, replicaID: cfg.ID, enqueueWrite: r.ledgers.enqueue, isJobDeleted: r.control.Deleted, log: cfg.Log}
+	r.jobLog = &jobEventLog{dataDir: cfg.Dir, replicaID: cfg.ID, enqueueWrite: r.ledgers.enqueue, isJobDeleted: r.control.Deleted, log: cfg.Log}
 	r.checkpointStore = &checkpointStore{
-		dir: cfg.Dir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
+		dataDir: cfg.Dir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
 		folderCleaner: r.folderCleaner, onDamagedFile: r.dirtyJobs.markDamaged, waitsForDiskSpace: !cfg.OneJob,
 	}
 	r.antiEntropy = &antiEntropy{
 		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpointStore, dirtyJobs: &r.dirtyJobs,
 		writeIdentityFile: r.writeIdentityFile, describeMissingDatasets: cfg.Lacks, log: cfg.Log,
 	}
-	r.jobs = newJobManager(driverConfig{
+	r.jobs = newJobManager(jobDriverConfig{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.memberList, messenger: r.messenger, handleMessage: r.handleMessage,
 		propose: r.leadership.Propose, registry: r.registry, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog,
 		notifier: r.changeNotifier, failReplica: r.fail, metrics: cfg.Metrics, log: cfg.Log,
@@ -213,12 +263,15 @@ func (r *Replica) createComponents() {
 	cfg.Metrics.Cluster(r.statusReporter.scrapeMetrics)
 }
 
-// UID identifies the cluster, "" while it has no identity. The data folder knows it before
-// a leader has said what is committed.
+// UID returns the cluster's unique ID, or "" if the cluster has none yet. After
+// a restart, the identity file in the data folder supplies the ID until the
+// replica has applied the Raft log.
 func (r *Replica) UID() string { return r.identity.clusterUID(r.control.UID()) }
 
-// writeIdentityFile writes down whose data folder this is, once the cluster has an identity.
-// No other replica can join one without Raft's address, so its folder need not name the cluster.
+// writeIdentityFile records the replica's ID and the cluster's name and UID in
+// the data folder, once the cluster has a UID. It writes nothing if this
+// replica has no Raft address: no other replica can join such a replica, so its
+// folder need not name the cluster.
 func (r *Replica) writeIdentityFile() error {
 	if r.node.Alone() {
 		return nil
@@ -226,18 +279,20 @@ func (r *Replica) writeIdentityFile() error {
 	return r.identity.write(Identity{Replica: r.cfg.ID, Cluster: r.cfg.Cluster, UID: r.UID()})
 }
 
-// fail ends the replica with an error of its disk. It tries nothing again: after a write or
-// an fsync that failed, the content of the disk is unknown until the next start reads it.
+// fail stops the replica with an unrecoverable error, such as a disk error. It
+// does not block. The replica does not retry: after a failed write or fsync,
+// the disk's content is unknown until the next start reads it.
 func (r *Replica) fail(err error) {
 	select {
 	case r.fatalErrs <- err:
-	default: // it ends already
+	default: // an earlier error is already stopping the replica
 	}
 }
 
-// Run takes part until ctx ends, until the disk fails, or until the cluster has removed
-// this replica. The error is then ErrRemoved. A leader first hands leadership over, unless
-// the context's cause is ErrKilled.
+// Run runs the replica until ctx ends, the disk fails, or the cluster removes
+// this replica. After a removal, the error wraps ErrRemoved. When ctx ends or
+// the disk fails, a leader first transfers Raft leadership, unless the
+// context's cause is ErrKilled.
 func (r *Replica) Run(ctx context.Context) error {
 	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Transport, r.cfg.ChunkFloats)
 	unsubscribe, err := r.messenger.subscribe(r.handleMessage)
@@ -253,7 +308,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.loop.tasks.Wait()
 	err = errors.Join(err, r.ledgers.close())
 	if fatalErr != nil {
-		err = fatalErr // the other errors follow from it
+		// Report only the fatal error, because the errors of the shutdown are
+		// its consequences.
+		err = fatalErr
 	}
 	if err != nil {
 		return fmt.Errorf("replica %s: %w", r.cfg.ID, err)
@@ -261,7 +318,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	return nil
 }
 
-// startRemovalWatcher runs a task whose error ends this replica as a removal does.
+// startRemovalWatcher runs watch in a background task. If watch returns an
+// error, the replica concludes that it is not a cluster member any more, and
+// Run returns that error.
 func (r *Replica) startRemovalWatcher(watch func(context.Context) error) {
 	r.loop.goTask(func(ctx context.Context) {
 		if err := watch(ctx); err != nil {
@@ -270,7 +329,10 @@ func (r *Replica) startRemovalWatcher(watch func(context.Context) error) {
 	})
 }
 
-// runUntilStopped runs the loop and what feeds it. broken is an error of the disk.
+// runUntilStopped starts the event loop and the background tasks, and blocks
+// until the replica must stop and the event loop has ended. fatalErr is the
+// error passed to Replica.fail, such as a disk error. err reports a removal
+// from the cluster.
 func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 	var group errgroup.Group
 	loopCtx, stopLoop := context.WithCancel(context.Background())

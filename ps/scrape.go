@@ -10,22 +10,33 @@ import (
 	"convoy/ps/allocator"
 )
 
-// The jobs with series of their own. Failed jobs have separate places, so that no number of other
-// jobs hides a failure. The log has the ends, so a new leader shows them too.
+// These constants limit how many jobs get their own Prometheus time series,
+// which bounds the metrics' cardinality. The Raft log records when jobs ended,
+// so a new leader exports the same ended jobs.
 const (
-	maxActiveJobsInMetrics   = 250
-	maxInactiveJobsInMetrics = 50 // each of waiting, failed, and otherwise ended jobs
-	endedJobMetricsTTL       = time.Hour
+	// maxActiveJobsInMetrics limits the number of active jobs that have their
+	// own Prometheus time series.
+	maxActiveJobsInMetrics = 250
+	// maxInactiveJobsInMetrics limits the jobs with their own Prometheus time
+	// series in each of three groups: waiting, failed, and otherwise ended.
+	// Failed jobs have a separate quota, so that other jobs can never crowd out
+	// a failure.
+	maxInactiveJobsInMetrics = 50
+	// endedJobMetricsTTL is how long a job keeps its Prometheus time series
+	// after it has ended, so that scrapes and alerts can see the outcome.
+	endedJobMetricsTTL = time.Hour
 )
 
-// scrapeMetrics returns the cluster's metrics, nil unless this replica leads. It asks no other process,
-// and the loop only looks at the workers.
+// scrapeMetrics returns the cluster-wide metrics for a Prometheus scrape, or
+// nil if this replica is not the Raft leader. It makes no network calls, and
+// occupies the event loop only to count the workers and to see which jobs are
+// computing.
 func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
 	var workers metrics.Workers
 	computing := map[string]bool{}
 	readWorkers := func() {
 		workers = s.registry.countByState(s.jobs.dispatcher.JobOf)
-		for id, d := range s.jobs.drivers {
+		for id, d := range s.jobs.driversByJob {
 			computing[id] = d.machine.RoundInProgress()
 		}
 	}
@@ -43,7 +54,8 @@ func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
 	return c
 }
 
-// selectJobsForMetrics chooses the jobs with series of their own, and counts all.
+// selectJobsForMetrics returns the jobs that get their own Prometheus time
+// series, and the number of all jobs in each phase.
 func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, phases map[api.Phase]int) {
 	var active, waiting, failed, ended []*api.JobRecord
 	phases = map[api.Phase]int{}
@@ -72,7 +84,9 @@ func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.Job
 	return shown, phases
 }
 
-// countByState puts each worker into one state.
+// countByState counts the workers that are quarantined, unfit for any job,
+// idle, busy or lost. Each worker counts in one state only. jobOf returns the
+// ID of a worker's job, or "" for none.
 func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n metrics.Workers) {
 	for name, w := range reg.workers {
 		switch _, quarantined := reg.quarantined.Has(name, w); {

@@ -19,7 +19,10 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// replicaService answers other replicas, and workers that NATS does not reach.
+// replicaService implements the Replicas gRPC service, through which other
+// replicas and workers query this replica's status and fetch gradients,
+// training states, ledger rows and checkpoints. Its methods run on gRPC's
+// goroutines, and access job and worker state only through the event loop.
 type replicaService struct {
 	api.UnimplementedReplicasServer
 
@@ -43,7 +46,10 @@ type replicaService struct {
 	readiness       *readinessProbe
 }
 
-// Held tells how far this replica is with a job.
+// Held is the replica's status RPC. The response has the replica's identity,
+// its view of the Raft leader and members, its problems, and the step of its
+// training state for the requested job. Replicas also use the call as a ping,
+// and workers use it to check that their heartbeats arrive.
 func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	resp := &api.HeldResponse{
 		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.clusterUID(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.Memory),
@@ -52,7 +58,9 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 	if req.Verify {
 		resp.Verified = s.leadership.Fresh(ctx) == nil
 	}
-	resp.Members = lists.Map(s.members.readFromRaft(), memberToProto) // after the leader has been confirmed
+	// Read the members only after the leadership check, so that a verified
+	// response has an up-to-date member list.
+	resp.Members = lists.Map(s.members.readFromRaft(), memberToProto)
 	if req.Worker == "" {
 		s.peerMonitor.handlePing(ctx, req, resp)
 	}
@@ -75,7 +83,9 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 	return resp, nil
 }
 
-// fillJobResponse says which state this replica has of the job that is asked for.
+// fillJobResponse adds the requested job's details to a status response: the
+// step and hash of this replica's training state, and whether the job has
+// failed here. It runs on the event loop.
 func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldResponse) {
 	if ts := s.jobs.driverOf(req.Job).trainState(); ts != nil {
 		chain := ts.Chain()
@@ -87,7 +97,10 @@ func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldRes
 	}
 }
 
-// FetchGradient sends the gradient that was applied last, if it is the one asked for.
+// FetchGradient streams the summed gradient of the requested step to a process
+// that missed it on the bus. A replica keeps only the gradient that it applied
+// last. For other steps the call fails with NotFound, and the caller must fetch
+// the whole training state.
 func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerStreamingServer[api.GradientPiece]) error {
 	var g *state.Gradient
 	err := s.loop.call(out.Context(), func() {
@@ -105,8 +118,9 @@ func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.S
 	return g.Send(out.Send)
 }
 
-// FetchState sends a consistent copy of the state. Workers get a large one from StateSwarm, unless they
-// are of an earlier release.
+// FetchState streams a consistent snapshot of a job's training state to another
+// replica or a worker. Workers download large states through StateSwarm
+// instead, unless they run an older release.
 func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
 	done, err := s.reserveSnapshotMemory(out.Context(), req)
 	if errors.Is(err, errBusySendingSnapshot) {
@@ -126,7 +140,9 @@ func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerS
 	})
 }
 
-// Acknowledge takes a receipt that the bus could not carry.
+// Acknowledge receives a follower's gradient ack over gRPC, and passes it to
+// the job's state machine. Followers use this call when the bus cannot deliver
+// their acks.
 func (s *replicaService) Acknowledge(_ context.Context, a *api.Ack) (*api.AckResponse, error) {
 	s.loop.post(func() {
 		if d := s.jobs.driverOf(a.Job); d != nil {
@@ -136,21 +152,25 @@ func (s *replicaService) Acknowledge(_ context.Context, a *api.Ack) (*api.AckRes
 	return &api.AckResponse{}, nil
 }
 
-// Rows returns the rows of a job's ledger from a step on. It first fetches committed rows
-// that are missing here from other replicas.
+// Rows iterates over a job's ledger rows, one for each committed step, from
+// firstStep on. It first fetches from other replicas the committed rows that
+// this replica lacks.
 func (s *replicaService) Rows(jobID string, firstStep uint64) iter.Seq2[*api.LedgerRow, error] {
 	return s.readRows(jobID, firstStep, true)
 }
 
 func (s *replicaService) readRows(jobID string, firstStep uint64, fetchMissing bool) iter.Seq2[*api.LedgerRow, error] {
 	if record := s.control.Job(jobID); record != nil {
-		s.ledgers.control.AwaitOnChange() // the record's last rows may not have reached the ledger yet
+		// The job record may already count steps whose rows the FSM has not yet
+		// passed to the ledgerStore. Wait for those rows.
+		s.ledgers.control.AwaitOnChange()
 		return s.ledgers.readRows(record, firstStep, fetchMissing)
 	}
 	return func(func(*api.LedgerRow, error) bool) {}
 }
 
-// FetchRows sends the rows of a ledger that are on this replica's disk.
+// FetchRows streams a job's ledger rows from this replica's disk to another
+// replica. It does not fetch the rows that this replica lacks itself.
 func (s *replicaService) FetchRows(req *api.RowsRequest, out grpc.ServerStreamingServer[api.LedgerRow]) error {
 	for row, err := range s.readRows(req.Job, req.From, false) {
 		if err != nil {
@@ -163,12 +183,14 @@ func (s *replicaService) FetchRows(req *api.RowsRequest, out grpc.ServerStreamin
 	return nil
 }
 
-// FetchCheckpoint sends a checkpoint's file.
+// FetchCheckpoint streams a job's checkpoint file for the requested step from
+// this replica's disk.
 func (s *replicaService) FetchCheckpoint(req *api.FetchCheckpointRequest, out grpc.ServerStreamingServer[api.Piece]) error {
 	return s.checkpoints.sendFile(req, out)
 }
 
-// FetchLog sends the events of a job that this replica has written down.
+// FetchLog streams the lines of a job's event log that this replica has
+// written.
 func (s *replicaService) FetchLog(req *api.JobRequest, out grpc.ServerStreamingServer[api.LogLine]) error {
 	lines, err := s.jobLog.read(req.Job)
 	if err != nil {

@@ -12,27 +12,37 @@ import (
 	"convoy/api"
 )
 
-// largeSnapshotBytes is the size from which one copy of a state keeps a link busy: 64 ms at 1 Gbit/s.
+// largeSnapshotBytes is the size from which a snapshot of a training state
+// counts as large, because sending it saturates a network link for a noticeable
+// time: about 64 ms at 1 Gbit/s.
 const largeSnapshotBytes = 8 << 20
 
 var errBusySendingSnapshot = errors.New("it is sending a state to another process")
 
-// snapshotLimiter bounds the copies of states that are on their way to other processes. Each wave has
-// one, and so has each receiver of FetchState.
+// snapshotLimiter limits the memory of the training state snapshots that this
+// replica is sending to other processes. Each transferGroup holds one snapshot,
+// and so does each FetchState call. The limiter is safe for concurrent use.
 type snapshotLimiter struct {
-	budgetBytes            int64
-	freeBytes              *semaphore.Weighted
-	largeSnapshotsInFlight *atomic.Int32 // the copies of at least largeSnapshotBytes
+	budgetBytes int64
+	freeBytes   *semaphore.Weighted
+	// largeSnapshotsInFlight counts the snapshots of at least
+	// largeSnapshotBytes that are being sent or are waiting for memory.
+	largeSnapshotsInFlight *atomic.Int32
 }
 
-// newSnapshotLimiter lets the copies take a tenth of the memory, where 0 is unknown. A larger copy is
-// sent by itself.
+// newSnapshotLimiter returns a limiter that lets training state snapshots use a
+// tenth of memoryBytes, the process's memory limit. A limit of 0 means unknown,
+// and imposes no bound. A snapshot that exceeds the whole budget is sent while
+// no other snapshot is.
 func newSnapshotLimiter(memoryBytes int64) snapshotLimiter {
 	memoryBytes = cmp.Or(memoryBytes, math.MaxInt64)
 	return snapshotLimiter{memoryBytes / 10, semaphore.NewWeighted(memoryBytes / 10), new(atomic.Int32)}
 }
 
-// acquire waits until there is room for a copy of this size. Call done once it is sent.
+// acquire blocks until the memory budget allows a snapshot of the given size.
+// If unlessBusy is true and the snapshot is large, acquire fails with
+// errBusySendingSnapshot while another large snapshot is in flight. Call done
+// after the snapshot has been sent.
 func (s snapshotLimiter) acquire(ctx context.Context, bytes int64, unlessBusy bool) (done func(), err error) {
 	var large int32
 	if bytes >= largeSnapshotBytes {
@@ -54,7 +64,8 @@ func (s snapshotLimiter) acquire(ctx context.Context, bytes int64, unlessBusy bo
 	}, nil
 }
 
-// reserveSnapshotMemory waits until a copy of a job's state may be made.
+// reserveSnapshotMemory blocks until the memory budget allows a snapshot of the
+// requested job's training state. Call done after the snapshot has been sent.
 func (s *replicaService) reserveSnapshotMemory(ctx context.Context, req *api.FetchStateRequest) (done func(), err error) {
 	var bytes int64
 	err = s.loop.call(ctx, func() {

@@ -20,7 +20,10 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// statusReporter shows users the cluster and its jobs, as this replica sees them.
+// statusReporter builds the cluster status, the job statuses and the cluster
+// metrics for users, from this replica's point of view. It is safe for
+// concurrent use, because it reads job and worker state only through the event
+// loop or from an immutable snapshot.
 type statusReporter struct {
 	cfg         Config
 	loop        *eventLoop
@@ -33,13 +36,16 @@ type statusReporter struct {
 	classNames  *classNameCache
 	peerMonitor *peerMonitor
 
-	latestProgress atomic.Pointer[progressSnapshot] // as the loop published it last
+	// latestProgress is the most recent snapshot of the jobs' live progress.
+	// The event loop replaces it after each change, and it is never nil.
+	latestProgress atomic.Pointer[progressSnapshot]
 }
 
-// Jobs returns the records of all jobs in the order of their submission.
+// Jobs returns the FSM's records of all jobs, in the order of submission.
 func (s *statusReporter) Jobs() []*api.JobRecord { return s.control.Jobs() }
 
-// Job returns one job.
+// Job returns the status of the job with the given ID, or false if there is no
+// such job.
 func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
 	if record := s.control.Job(jobID); record != nil {
 		return s.StatusOf(record), true
@@ -47,7 +53,9 @@ func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
 	return nil, false
 }
 
-// StatusOf combines what the log has of a job with its progress since.
+// StatusOf returns a job's status for users. It combines the job's committed
+// record from the Raft log with the job's live, uncommitted progress on this
+// replica.
 func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
 		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.EndingOf(record).GetCause(),
@@ -69,12 +77,17 @@ func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 		return j
 	}
 	seq := control.Sequence(record, recipe.Sequence())
-	j.RecipeHash = digest.Of(record.Submit.Recipe).String() // which is canonical
+	// The stored recipe is canonical JSON, so its digest is the recipe's
+	// hash without another encoding.
+	j.RecipeHash = digest.Of(record.Submit.Recipe).String()
 	j.Steps, j.Epochs = uint64(seq.Len()), uint32(seq.Epochs)
 	j.TrainingStepsTotal = uint64(seq.BatchesBefore(int(j.Steps)))
 	switch now := s.latestProgress.Load(); {
 	case record.Phase == api.Phase_PHASE_FINISHED:
-		j.Steps, j.Reason = record.Committed, finishedJobSummary(record, recipe.EarlyStop) // a trial that its sweep stops is not tested
+		// A finished job's total is its number of committed steps. That can be
+		// less than planned: a trial that its hyperparameter sweep has pruned
+		// skips the final test evaluation.
+		j.Steps, j.Reason = record.Committed, finishedJobStatusText(record, recipe.EarlyStop)
 	case record.Phase == api.Phase_PHASE_CANCELLED && record.Checkpoint.GetStep() < min(record.Committed, uint64(seq.ModelStep())):
 		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
@@ -86,7 +99,9 @@ func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 	case now.progressByJob[j.Job] != nil && !record.Phase.Ended():
 		now.progressByJob[j.Job].applyToStatus(j)
 	}
-	if record.Phase == api.Phase_PHASE_QUEUED { // the log may have admitted it before its machine has a reason
+	// A job that was just admitted is still in the queued phase, and its
+	// state machine may not report a reason for waiting yet.
+	if record.Phase == api.Phase_PHASE_QUEUED {
 		j.Reason = cmp.Or(j.Reason, "starting")
 	}
 	if !record.Phase.Ended() {
@@ -108,7 +123,8 @@ func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 	return j
 }
 
-// defaultQueueWaitReason is for a queued job that the allocator has not looked at.
+// defaultQueueWaitReason returns the status text for a queued job for which the
+// worker allocator has given no specific reason.
 func (s *statusReporter) defaultQueueWaitReason() string {
 	switch active := oldestActiveJobID(s.control); {
 	case active == "":
@@ -120,10 +136,14 @@ func (s *statusReporter) defaultQueueWaitReason() string {
 	}
 }
 
-// finishedJobSummary says what is unusual about a finished job, "" for nothing.
-func finishedJobSummary(r *api.JobRecord, stop job.EarlyStop) string {
+// finishedJobStatusText returns the status text of a finished job. The text says
+// whether a sweep pruned the job, whether the job stopped early, and whether
+// its best checkpoint was lost. It is "" if none of those happened.
+func finishedJobStatusText(r *api.JobRecord, stop job.EarlyStop) string {
 	var all []string
-	if r.Reason != "" { // its sweep stopped it
+	// A finished job has a reason only if its hyperparameter sweep pruned
+	// it.
+	if r.Reason != "" {
 		all = append(all, r.Reason)
 	} else if r.Standing.GetStopStep() > 0 {
 		by := ""
@@ -138,14 +158,19 @@ func finishedJobSummary(r *api.JobRecord, stop job.EarlyStop) string {
 	return strings.Join(all, "; ")
 }
 
-// Status returns the state of the cluster. It asks all members.
+// Status returns the cluster status: the Raft leader and term, the workers, and
+// one row for each replica. It queries every member over gRPC.
 func (s *statusReporter) Status(ctx context.Context) *api.ClusterStatus {
 	c := &api.ClusterStatus{Cluster: s.cfg.Cluster, ArithmeticVersion: job.ArithmeticVersion}
-	if !s.node.Alone() { // else no other coordinator can join it
+	// Omit the cluster's UID if this replica has no Raft address, because
+	// no other coordinator can join such a cluster.
+	if !s.node.Alone() {
 		c.Uid = s.members.clusterUID()
 	}
 	running := oldestActiveJobID(s.control)
-	_ = s.loop.call(ctx, func() { // a replica that stops shows what it still knows
+	// The call fails if the replica is stopping or ctx ends. The status
+	// then lacks the leader and the workers, but still lists the replicas.
+	_ = s.loop.call(ctx, func() {
 		c.Leader, c.Term = s.leadership.role.Leader, s.leadership.role.Term
 		c.Workers = s.registry.workerStatuses(s.jobs.assignedBlocks)
 	})
@@ -157,15 +182,17 @@ func (s *statusReporter) Status(ctx context.Context) *api.ClusterStatus {
 	return c
 }
 
-// Room says how much memory a process of the cluster may use.
+// Room is the memory limit of one coordinator or worker process in the cluster.
 type Room struct {
 	ID     string
 	Worker bool
-	Memory int64 // bytes, 0 if the process does not say
+	// Memory is the number of bytes that the process may use, or 0 if the
+	// process reports no limit.
+	Memory int64
 }
 
-// Room returns the memory of the coordinators that answer, and of the workers that were
-// heard lately.
+// Room returns the memory limits of the coordinators that answer a status
+// query, and of the workers that have sent a heartbeat recently.
 func (s *statusReporter) Room(ctx context.Context) []Room {
 	var all []Room
 	members := s.members.Members()
@@ -174,12 +201,14 @@ func (s *statusReporter) Room(ctx context.Context) []Room {
 			all = append(all, Room{ID: members[i].ID, Memory: int64(resp.Memory)})
 		}
 	}
-	_ = s.loop.call(ctx, func() { all = append(all, s.registry.memoryLimits()...) }) // a replica that stops knows no workers
+	// The error is ignored: a replica that is stopping reports no workers.
+	_ = s.loop.call(ctx, func() { all = append(all, s.registry.memoryLimits()...) })
 	return all
 }
 
-// oldestActiveJobID returns the ID of the first active job, "" without one. Replicas are compared by
-// their states of that job.
+// oldestActiveJobID returns the ID of the active job that was submitted first,
+// or "" if no job is active. The replicas' progress is compared by their steps
+// in that job.
 func oldestActiveJobID(c *control.FSM) string {
 	if active := c.Active(); len(active) > 0 {
 		return active[0].Submit.Job

@@ -9,8 +9,10 @@ import (
 	"convoy/internal/lists"
 )
 
-// applyFoldsToStatus makes a job's status that of its whole cross-validation: the job runs or pauses as long as one
-// of its folds does, and runs while they are evaluated.
+// applyFoldsToStatus extends the status j of a cross-validation's parent job to
+// cover its fold jobs. The parent is shown as running or pausing as long as any
+// fold job is, and as running while the trained folds are evaluated. The
+// function also adds the cross-validation's result, once there is one.
 func applyFoldsToStatus(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
 	anyFold := func(phase api.Phase) bool {
 		return slices.ContainsFunc(folds, func(r *api.JobRecord) bool { return r.Phase == phase })

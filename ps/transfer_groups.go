@@ -17,37 +17,58 @@ import (
 )
 
 const (
-	// transferTimePerByte is the time of a byte at 1 Gbit/s.
+	// transferTimePerByte is the time to send one byte over an assumed 1 Gbit/s
+	// link. It is used to estimate how long the upload of a training state
+	// takes.
 	transferTimePerByte = 8 * time.Nanosecond
-	// While a job steps, a wave gathers workers for a sixteenth of the time of a copy, up to maxTransferGroupGatherTime.
+	// maxTransferGroupGatherTime limits how long a new transferGroup waits for
+	// more workers before the replica takes its snapshot of the training state.
+	// The wait is a sixteenth of the estimated upload time, up to this limit. A
+	// longer wait saves uploads, but delays the first worker.
 	maxTransferGroupGatherTime = 250 * time.Millisecond
-	// maxSnapshotSourceHeartbeatAge is how old a worker's last hello may be if it is to be a source.
+	// maxSnapshotSourceHeartbeatAge is the maximum age of a worker's last
+	// heartbeat for the worker to be offered to other workers as a download
+	// source of the training state. An older heartbeat may describe a state
+	// that the worker has left behind.
 	maxSnapshotSourceHeartbeatAge = time.Second
 )
 
-// A transferGroup is the workers that share one copy of a job's state, and its swarm. A worker has the gradients
-// only since it asked, so it cannot use an older state. It then waits for the next wave.
+// A transferGroup is a set of workers that download the same snapshot of a
+// job's training state, from this replica and from each other (a swarm). The
+// replica keeps one snapshot in memory for each group. A worker has only the
+// gradients that were published after its request, so it cannot use an older
+// snapshot, and joins a new group instead.
 type transferGroup struct {
-	ctx    context.Context // ends when the last worker has left
+	// ctx is cancelled when the last worker has left the transfer group, which
+	// releases the memory reserved for the group's snapshot.
+	ctx    context.Context
 	cancel context.CancelFunc
-	ready  chan struct{} // closed once swarm or err is set
-	swarm  *swarm.Swarm
-	err    error
+	// ready is closed once the group's snapshot is available in swarm, or err
+	// says why it is not.
+	ready chan struct{}
+	swarm *swarm.Swarm
+	err   error
 
-	// The lock of waves guards these.
-	workerCount       int
-	snapshotTakenAt   time.Time // when the state was read; zero before
+	// transferGroups.mu guards workerCount and the snapshot fields below.
+	workerCount int
+	// snapshotTakenAt is when the group's snapshot of the training state was
+	// taken. It is zero while the group still waits for more workers.
+	snapshotTakenAt   time.Time
 	snapshotStep      int
 	snapshotChainHash digest.Sum
 }
 
-// transferGroups has the newest wave of each job.
+// transferGroups tracks each job's newest transferGroup, which is the only
+// group that further workers may join to download the job's training state. It
+// is safe for concurrent use.
 type transferGroups struct {
 	mu          sync.Mutex
 	newestByJob map[string]*transferGroup
 }
 
-// trainStateInfo is where a job's state is, and which workers say that they have it.
+// trainStateInfo describes a job's training state on this replica at one
+// moment: its step, hash and size, and the workers whose heartbeats say that
+// they have the same step.
 type trainStateInfo struct {
 	step             int
 	chainHash        digest.Sum
@@ -55,8 +76,10 @@ type trainStateInfo struct {
 	workersWithState []swarm.Source
 }
 
-// StateSwarm returns the swarm of a job's state that is no older than the call. It stays in memory
-// until ctx ends, which it must. The error is a gRPC status.
+// StateSwarm returns the swarm through which a worker downloads a job's
+// training state, peer to peer. The swarm's snapshot is at least as new as this
+// replica's state at the time of the call. The snapshot stays in memory until
+// ctx ends, so the caller must cancel ctx. The error is a gRPC status.
 func (s *replicaService) StateSwarm(ctx context.Context, jobID string) (*swarm.Swarm, error) {
 	var current trainStateInfo
 	if err := s.withTrainState(ctx, jobID, func(ts *state.TrainState) { current = s.trainStateInfoOf(jobID, ts) }); err != nil {
@@ -80,7 +103,9 @@ func (s *replicaService) StateSwarm(ctx context.Context, jobID string) (*swarm.S
 	return g.swarm, g.err
 }
 
-// withTrainState calls f in the loop, if this replica has a job's state. The error is a gRPC status.
+// withTrainState calls f on the event loop with a job's training state, and
+// waits for f. It returns a gRPC status error if this replica has no state of
+// the job or is stopping.
 func (s *replicaService) withTrainState(ctx context.Context, jobID string, f func(*state.TrainState)) error {
 	held := false
 	err := s.loop.call(ctx, func() {
@@ -110,8 +135,10 @@ func (s *replicaService) trainStateInfoOf(jobID string, ts *state.TrainState) tr
 	return p
 }
 
-// join adds a worker to the newest wave. If that one is too old, it is returned as before, and the
-// worker is the first of a new one.
+// join adds a worker to the job's newest transfer group. If there is no group,
+// or its snapshot is outdated compared with current, join creates a new group.
+// It then returns first as true, and the replaced group, if any, as previous.
+// The first worker's caller must create the new group's snapshot.
 func (all *transferGroups) join(jobID string, current trainStateInfo) (g, previous *transferGroup, first bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -147,8 +174,11 @@ func (all *transferGroups) leave(jobID string, g *transferGroup) {
 	}
 }
 
-// waitForMoreWorkers waits for more workers: a moment, and while the wave before needs the link. State 0 lasts
-// until the workers have it.
+// waitForMoreWorkers delays a new transfer group's snapshot, so that more
+// workers can share it. It waits briefly, and then for as long as the previous
+// group's upload is estimated to occupy the network link. It skips the brief
+// wait at step 0, because the initial state does not change until the workers
+// have it.
 func waitForMoreWorkers(ctx context.Context, previous *transferGroup, current trainStateInfo) {
 	transferTime := time.Duration(current.sizeBytes) * transferTimePerByte
 	if current.step > 0 {
@@ -159,7 +189,9 @@ func waitForMoreWorkers(ctx context.Context, previous *transferGroup, current tr
 	}
 }
 
-// createGroupSwarm copies the state for a wave, and makes its swarm.
+// createGroupSwarm reserves memory, takes the transfer group's snapshot of the
+// job's training state, and returns the swarm that serves the snapshot to the
+// group's workers.
 func (s *replicaService) createGroupSwarm(g *transferGroup, jobID string, bytes int64) (*swarm.Swarm, error) {
 	done, err := s.snapshotLimiter.acquire(g.ctx, bytes, false)
 	if err != nil {

@@ -19,43 +19,82 @@ import (
 	"convoy/ps/wire"
 )
 
-// workerRegistry tracks the workers: those whose hellos (heartbeats) arrive over NATS, those that
-// fell silent, and those that can only report a problem over gRPC. The loop owns it.
+// workerRegistry tracks the workers that this replica knows: live workers whose
+// heartbeats arrive over NATS, lost workers whose heartbeats have stopped, and
+// workers that can only report a problem over gRPC. Only the event loop's
+// goroutine may access the registry.
 type workerRegistry struct {
 	clock    func() time.Duration
 	notifier *changeNotifier
 	log      *zap.Logger
 
-	workers         protocol.Workers    // by name
-	quarantined     protocol.Quarantine // workers that compute wrongly, by name
-	speedProfiles   protocol.Profiles   // the speeds and bandwidths that this replica has measured
-	hostAddresses   []netip.Addr        // of this machine
-	lastPlanVersion uint64              // version of the last plan that this replica made
+	// workers has the latest heartbeat of each live worker, by worker name.
+	workers protocol.Workers
+	// quarantined lists, by name, the workers that get no work because they
+	// have computed wrong results.
+	quarantined protocol.Quarantine
+	// speedProfiles has the workers' compute speeds and network bandwidths, as
+	// this replica has measured them.
+	speedProfiles protocol.Profiles
+	// hostAddresses are the IP addresses of this replica's machine. They
+	// identify the workers that run on the same machine.
+	hostAddresses []netip.Addr
+	// lastPlanVersion is the version number of the most recent plan (assignment
+	// of micro-batches to workers) that this replica made. All jobs share this
+	// counter.
+	lastPlanVersion uint64
 
-	problemReports      map[string]*workerProblemReport // by worker and incarnation
-	lostWorkers         map[string]*lostWorker          // by worker
-	lastLivenessCheckAt time.Duration                   // when watch last ran
+	// problemReports has the latest problem of each worker process that cannot
+	// take part in jobs. The key is the worker's name, a space, and its
+	// incarnation (an ID that is new at each start).
+	problemReports map[string]*workerProblemReport
+	// lostWorkers has, by name, the workers whose heartbeats stopped without a
+	// clean shutdown.
+	lostWorkers map[string]*lostWorker
+	// lastLivenessCheckAt is when detectLostWorkers last ran, as time since the
+	// replica's start. A long gap shows that this process was suspended.
+	lastLivenessCheckAt time.Duration
 }
 
-// workerProblemReport is what a worker says over gRPC because NATS does not carry it.
+// workerProblemReport records why a worker cannot take part in jobs. A worker
+// sends such a report over gRPC when it cannot send heartbeats over NATS.
 type workerProblemReport struct {
 	worker, problem string
 	receivedAt      time.Duration
 }
 
-// lostWorker is a worker that fell silent without a goodbye.
+// lostWorker describes a worker whose heartbeats stopped although it had not
+// announced a shutdown.
 type lostWorker struct {
-	lastHeartbeatAt      time.Duration // when it was last heard
-	workReassignmentText string        // who has its micro-batches
+	// lastHeartbeatAt is when the lost worker's last heartbeat arrived, as time
+	// since the replica's start.
+	lastHeartbeatAt time.Duration
+	// workReassignmentText tells users which workers have taken over the lost
+	// worker's micro-batches.
+	workReassignmentText string
 	logged               bool
 }
 
 const (
-	workerLostTimeout        = 3 * time.Second  // a worker that said no goodbye counts as lost
-	lostWorkerRetention      = 10 * time.Minute // how long a lost one is shown
-	problemReportTTL         = 5 * time.Second  // how long a report is valid; workers send one every second
-	maxRecentHeartbeatAge    = 2 * time.Second  // after a hello, NATS counts as bringing the worker's messages
-	maxTrackedProblemWorkers = 256              // limits the reports and the lost workers, since any process can send some
+	// workerLostTimeout is how long a worker may send no heartbeat before the
+	// registry reports it as lost. It spans several heartbeats, even of an idle
+	// worker.
+	workerLostTimeout = 3 * time.Second
+	// lostWorkerRetention is how long the cluster status keeps showing a lost
+	// worker after its last heartbeat.
+	lostWorkerRetention = 10 * time.Minute
+	// problemReportTTL is how long a worker's problem report stays valid. A
+	// worker repeats its report every second, so a few missed reports do not
+	// hide the problem.
+	problemReportTTL = 5 * time.Second
+	// maxRecentHeartbeatAge is the age up to which a worker's last heartbeat
+	// shows that the worker is alive and that NATS delivers its messages.
+	maxRecentHeartbeatAge = 2 * time.Second
+	// maxTrackedProblemWorkers limits the number of problem reports, and
+	// separately the number of lost workers, that the registry keeps. Any
+	// process can claim to be a worker, so the limit protects the replica's
+	// memory.
+	maxTrackedProblemWorkers = 256
 )
 
 func newWorkerRegistry(clock func() time.Duration, n *changeNotifier, log *zap.Logger) *workerRegistry {
@@ -66,7 +105,9 @@ func newWorkerRegistry(clock func() time.Duration, n *changeNotifier, log *zap.L
 	}
 }
 
-// localHostAddresses returns the addresses of this machine. Without them, its workers count as remote ones.
+// localHostAddresses returns the IP addresses of this machine. If they cannot
+// be read, it returns none, and workers on this machine are then treated as
+// remote.
 func localHostAddresses() (own []netip.Addr) {
 	all, _ := net.InterfaceAddrs()
 	for _, a := range all {
@@ -77,7 +118,9 @@ func localHostAddresses() (own []netip.Addr) {
 	return own
 }
 
-// handleHeartbeat takes a worker's hello, or returns why it is rejected.
+// handleHeartbeat records a worker's heartbeat, or removes the worker if the
+// heartbeat announces its shutdown. It returns an error if the heartbeat is
+// rejected.
 func (reg *workerRegistry) handleHeartbeat(m bus.Message, h *api.Hello) error {
 	now := reg.clock()
 	if err := reg.workers.CheckHeartbeat(m.From, h, now); err != nil {
@@ -97,14 +140,18 @@ func (reg *workerRegistry) handleHeartbeat(m bus.Message, h *api.Hello) error {
 	return nil
 }
 
-// markAlive notes a chunk from a worker, whose hellos may wait behind its chunks.
+// markAlive renews a worker's liveness when a gradient chunk or a bandwidth
+// probe arrives from it, because the worker's heartbeats may be queued behind
+// such large messages.
 func (reg *workerRegistry) markAlive(worker string) {
 	if w := reg.workers[worker]; w != nil {
 		w.HeartbeatAt = reg.clock()
 	}
 }
 
-// recordProblem notes a problem of a worker that its hellos do not show.
+// recordProblem records why a worker cannot take part in jobs, for a problem
+// that no accepted heartbeat shows. It ignores a malformed report, and a report
+// from a new worker while maxTrackedProblemWorkers reports are stored.
 func (reg *workerRegistry) recordProblem(worker, incarnation, problem string) {
 	key := worker + " " + incarnation
 	before := reg.problemReports[key]
@@ -120,8 +167,10 @@ func (reg *workerRegistry) recordProblem(worker, incarnation, problem string) {
 	reg.notifier.markChanged()
 }
 
-// fillWorkerResponse tells a worker that asks over gRPC whether NATS brings its hellos, and what keeps
-// it from taking part.
+// fillWorkerResponse answers a worker's status request over gRPC. The response
+// says whether the worker's heartbeats arrive over NATS, and why the worker
+// gets no job, if there is a reason. The method also records a problem that the
+// request reports.
 func (reg *workerRegistry) fillWorkerResponse(req *api.HeldRequest, resp *api.HeldResponse) {
 	if req.Problem != "" {
 		reg.recordProblem(req.Worker, req.Incarnation, req.Problem)
@@ -132,7 +181,8 @@ func (reg *workerRegistry) fillWorkerResponse(req *api.HeldRequest, resp *api.He
 	}
 }
 
-// unfitReason says what keeps a worker from any job, "" for nothing.
+// unfitReason returns the reason why a worker cannot be given any job, such as
+// a quarantine. It returns "" if the worker is eligible.
 func (reg *workerRegistry) unfitReason(name string, w *protocol.Worker) string {
 	if why, is := reg.quarantined.Has(name, w); is {
 		return "quarantined: " + why + ": test this machine, then start the worker again"
@@ -140,11 +190,15 @@ func (reg *workerRegistry) unfitReason(name string, w *protocol.Worker) string {
 	return w.UnfitReason()
 }
 
-// detectLostWorkers notices which workers have fallen silent, at each tick. blocks says who has the
-// micro-batches of a lost worker.
+// detectLostWorkers marks the workers without a heartbeat for workerLostTimeout
+// as lost, and expires old lost workers and problem reports. It runs at each
+// tick. describeReassignment returns a text that says which workers took over a
+// lost worker's micro-batches.
 func (reg *workerRegistry) detectLostWorkers(describeReassignment func(worker string) string) {
 	now := reg.clock()
-	if now-reg.lastLivenessCheckAt > time.Second { // this process was suspended, not the workers
+	// A long gap between two checks means that this process was suspended,
+	// so the missing heartbeats are not the workers' fault.
+	if now-reg.lastLivenessCheckAt > time.Second {
 		for _, w := range reg.workers {
 			w.HeartbeatAt = max(w.HeartbeatAt, now)
 		}
@@ -167,8 +221,9 @@ func (reg *workerRegistry) detectLostWorkers(describeReassignment func(worker st
 	}
 }
 
-// logLostWorker writes down the losses that no log has yet. A new leader also writes down those
-// that it noticed before it led.
+// logNewlyLostWorkers calls log once for each lost worker that this replica has
+// not reported yet. Only the Raft leader calls it, so a new leader also reports
+// the workers that it lost while it was a follower.
 func (reg *workerRegistry) logNewlyLostWorkers(log func(worker, text string)) {
 	now := reg.clock()
 	for _, name := range slices.Sorted(maps.Keys(reg.lostWorkers)) {
@@ -179,9 +234,10 @@ func (reg *workerRegistry) logNewlyLostWorkers(log func(worker, text string)) {
 	}
 }
 
-// workerStatuses returns the workers that are heard, and then those that should be, each with the
-// reason. assigned says which micro-batches a worker has, and how long its results have
-// waited for those of others.
+// workerStatuses returns the workers' rows of the cluster status: first the
+// live workers, and then the workers that reported a problem or are lost, each
+// with the reason. assigned returns a worker's ranges of micro-batches, and how
+// long its gradients have waited for those of slower workers.
 func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges []tree.Node, waited time.Duration)) []*api.WorkerStatus {
 	var all []*api.WorkerStatus
 	for _, name := range slices.Sorted(maps.Keys(reg.workers)) {
@@ -208,7 +264,8 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 	return all
 }
 
-// memoryLimits returns the memory of the workers that were heard lately.
+// memoryLimits returns the memory limit of each worker whose last heartbeat is
+// younger than maxRecentHeartbeatAge.
 func (reg *workerRegistry) memoryLimits() []Room {
 	var all []Room
 	for _, name := range slices.Sorted(maps.Keys(reg.workers)) {
@@ -219,7 +276,9 @@ func (reg *workerRegistry) memoryLimits() []Room {
 	return all
 }
 
-// describeProblemReports says which workers cannot take part, for a job that waits for workers.
+// describeProblemReports lists the workers that cannot take part in jobs, with
+// their problems. The text is appended to the status of a job that waits for
+// workers, and is "" if no worker has reported a problem.
 func (reg *workerRegistry) describeProblemReports() string {
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(reg.problemReports)) {

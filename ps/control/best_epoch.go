@@ -5,13 +5,17 @@ import (
 	"convoy/job"
 )
 
-// Sequence returns the steps of a job's recipe, as far as its committed evaluations let them run.
+// Sequence returns seq, the planned sequence of a job's training and evaluation
+// steps, shortened if the job's committed evaluations have triggered early
+// stopping.
 func Sequence(r *api.JobRecord, seq job.Sequence) job.Sequence {
 	seq.Stop = int(r.Standing.GetStopStep())
 	return seq
 }
 
-// UnrecordedBestStep returns the best committed state if its checkpoint is not recorded, else 0.
+// UnrecordedBestStep returns the step of the job's best committed evaluation,
+// if the Raft log has not recorded that step's checkpoint as the best one yet.
+// Otherwise it returns 0.
 func UnrecordedBestStep(r *api.JobRecord) uint64 {
 	if best := r.Standing.GetBest().GetStep(); best != r.Best.GetStep() {
 		return best
@@ -19,7 +23,10 @@ func UnrecordedBestStep(r *api.JobRecord) uint64 {
 	return 0
 }
 
-// MayBecomeBest reports whether the checkpoint of state t may yet be recorded as the best.
+// MayBecomeBest reports whether the Raft log may still record the checkpoint at
+// step as the job's best checkpoint. That is possible if the job keeps a best
+// checkpoint, and the step is either uncommitted or has the best evaluation so
+// far.
 func MayBecomeBest(r *api.JobRecord, step int) bool {
 	if r.Submit.CheckpointBest == "" {
 		return false
@@ -27,12 +34,16 @@ func MayBecomeBest(r *api.JobRecord, step int) bool {
 	return uint64(step) > r.Committed || step > 0 && uint64(step) == UnrecordedBestStep(r)
 }
 
-// KeptAsBest reports whether the checkpoint of state t stays when newer ones are recorded.
+// KeptAsBest reports whether a replica must keep the checkpoint at step when it
+// prunes old checkpoints, because that checkpoint is the job's best one or may
+// still become it.
 func KeptAsBest(r *api.JobRecord, step int) bool {
 	return uint64(step) == r.Best.GetStep() || MayBecomeBest(r, step)
 }
 
-// recordCheckpoint records a file as the newest one, the best one, or both.
+// recordCheckpoint applies a CheckpointRecord entry: it records the file as a
+// running job's newest checkpoint, its best checkpoint, or both. A new newest
+// checkpoint can complete a pending pause.
 func (c *FSM) recordCheckpoint(file *api.CheckpointRecord) {
 	r := c.cloneRunningJob(file.Job)
 	if r == nil {

@@ -10,7 +10,10 @@ import (
 	"convoy/digest"
 )
 
-// commitSteps moves a job's head over a range of steps, which must start at the head.
+// commitSteps applies a StepCommit entry: it advances a running job's committed
+// step, and returns one ledger row for each new step. It changes nothing and
+// returns nil unless the entry is well formed and continues exactly from the
+// job's committed step and chain hash (the running hash of all gradients).
 func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRow {
 	r := c.cloneRunningJob(s.Job)
 	continuesCommittedSteps := r != nil && s.First == r.Committed && bytes.Equal(s.ChainBefore, r.Chain)
@@ -40,7 +43,10 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 		r.Standing = ledger.After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
 	}
 	if seq.Val > 0 && r.Standing.GetStopStep() > 0 {
-		r.HoldStep = 0 // a trial that stops early at a rung has ended, but for its test
+		// A sweep's trial that has triggered early stopping must not wait at a
+		// rung of successive halving, because only its final test evaluation
+		// remains.
+		r.HoldStep = 0
 	}
 	r.Committed += uint64(len(rows))
 	r.Chain = rows[len(rows)-1].Chain
@@ -51,7 +57,9 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 	return rows
 }
 
-// isMalformedLedgerRow reports whether the ledger would refuse a row.
+// isMalformedLedgerRow reports whether a step's row in a StepCommit entry has a
+// digest of the wrong length or inconsistent example counts. The ledger file
+// would reject such a row.
 func isMalformedLedgerRow(r *api.CommittedRow) bool {
 	badGradientDigest := len(r.GradientDigest) != len(digest.Gradient{})
 	badCounts := r.Examples == 0 || r.Correct > r.Top5 || r.Top5 > r.Examples
@@ -59,7 +67,9 @@ func isMalformedLedgerRow(r *api.CommittedRow) bool {
 	return badGradientDigest || badCounts || badStateDigest
 }
 
-// updateJobRecordFromLedgerRow updates the record's figures with those of a committed step.
+// updateJobRecordFromLedgerRow copies the results of one committed step into
+// the job record r: the state digest, the training loss or evaluation metrics,
+// and which workers contributed.
 func (c *FSM) updateJobRecordFromLedgerRow(r *api.JobRecord, row *api.LedgerRow) {
 	if len(row.StateDigest) > 0 {
 		r.LastDigest, r.LastDigestStep = row.StateDigest, row.Step
@@ -87,7 +97,9 @@ func (c *FSM) updateJobRecordFromLedgerRow(r *api.JobRecord, row *api.LedgerRow)
 	}
 }
 
-// InitialChainHash returns c(0) of a job. ok is false if the job has not started.
+// InitialChainHash returns a job's chain hash before step 0. The chain hash is
+// a running hash that starts from the recipe and the initial state, and then
+// covers each gradient. ok is false if the job has not started.
 func InitialChainHash(r *api.JobRecord) (c digest.Sum, ok bool) {
 	return digest.FromBytes(r.GetStart().GetChain())
 }

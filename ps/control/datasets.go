@@ -11,15 +11,28 @@ import (
 	"convoy/job"
 )
 
-// A Set is a data set, or stored values that jobs start from. See api.DataRecord.
+// Set is the FSM's information about one dataset, or about one blob that is
+// stored like a dataset, such as pretrained weights. api.DataRecord is its form
+// in Raft snapshots.
 type Set struct {
-	Present         bool   // a majority has it on disk
-	Place           string // where it lies; then a majority has only its manifest
-	Deletions       uint64
-	Committed, Used int64 // Unix nanoseconds; 0 if unknown
+	// Present is true if the dataset is committed and not deleted, so that a
+	// quorum of replicas has it on disk.
+	Present bool
+	// Place is the shared folder or S3 prefix from which the dataset is read in
+	// place. The replicas then store only its manifest. It is "" if the
+	// replicas store the dataset's shards.
+	Place     string
+	Deletions uint64
+	// Committed is when the Raft log recorded the dataset, in Unix nanoseconds, or 0
+	// if unknown.
+	Committed int64
+	// Used is the latest end time, in Unix nanoseconds, of a deleted job that used the
+	// dataset, or 0 if there is none.
+	Used int64
 }
 
-// Sets returns all sets that were ever committed, by the digests of their manifests.
+// Sets returns all datasets and blobs that were ever committed, including
+// deleted ones, by the digests of their manifests.
 func (c *FSM) Sets() map[digest.Sum]Set {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,7 +52,9 @@ func (c *FSM) Sets() map[digest.Sum]Set {
 	return sets
 }
 
-// recipeManifests returns the manifests that a job's recipe names. start and teacher may be "".
+// recipeManifests returns the manifest digests, in hex, of a submitted job's
+// dataset, starting weights and teacher model. The last two are "" if the job
+// has none, and all are "" if the job's recipe cannot be parsed.
 func recipeManifests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
 	var r job.Recipe
 	if json.Unmarshal(s.Recipe, &r) != nil {
@@ -48,15 +63,19 @@ func recipeManifests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
 	return r.Data.Manifest, r.Stored().Manifest, r.Teacher.Loaded.Manifest
 }
 
-// BlobsOf returns the manifests of the blobs that a job needs, or has as its result.
+// BlobsOf returns the manifest digests, in hex, of a job's stored blobs: its
+// starting weights, its teacher model, and its cross-validation's held-out
+// predictions, as far as the job has them.
 func BlobsOf(r *api.JobRecord) []string {
 	return slices.DeleteFunc([]string{r.StartSet, r.TeacherSet, r.CrossValidation.GetManifest()}, func(name string) bool { return name == "" })
 }
 
-// SetsOf returns those and the manifest of its data.
+// SetsOf returns the manifest digests, in hex, of all stored data that a job
+// refers to: its dataset, and its blobs such as starting weights.
 func SetsOf(r *api.JobRecord) []string { return append(BlobsOf(r), r.DataSet) }
 
-// mutableDatasetRecord returns a set's record to change.
+// mutableDatasetRecord returns the FSM's record of a dataset, and creates the
+// record if there is none. The caller may change it in place.
 func (c *FSM) mutableDatasetRecord(manifestHex string) *api.DataRecord {
 	if c.state.Sets == nil {
 		c.state.Sets = map[string]*api.DataRecord{}
@@ -77,7 +96,9 @@ func (c *FSM) commitDataset(d *api.DataCommit, nowUnixNanos int64) {
 		return
 	}
 	if c.committedManifestIndex(d.ManifestDigest) >= 0 {
-		if r := c.state.Sets[name]; r.GetPlace() != "" { // a stored set stays stored
+		// Only a dataset that is read in place may change its external
+		// location. A dataset whose shards the replicas store never gets one.
+		if r := c.state.Sets[name]; r.GetPlace() != "" {
 			r.Place = d.Place
 		}
 		return
@@ -108,8 +129,9 @@ func (c *FSM) dropDataset(manifestHex string) {
 	}
 }
 
-// releaseDatasets notes when deleted jobs last used their data, and drops the blobs and copies that
-// only they used.
+// releaseDatasets runs after jobs have been deleted. It records when those jobs
+// last used their datasets, for the retention policy. It also deletes the jobs'
+// blobs and cross-validation fold datasets that no remaining job uses.
 func (c *FSM) releaseDatasets(deleted []*api.JobRecord) {
 	unused := map[string]bool{}
 	for _, r := range deleted {
@@ -127,7 +149,9 @@ func (c *FSM) releaseDatasets(deleted []*api.JobRecord) {
 			delete(unused, name)
 		}
 	}
-	for name := range unused { // the result is the same in any order
+	// Go's random map order is safe in the FSM here, because dropping the
+	// datasets in any order gives the same state.
+	for name := range unused {
 		c.dropDataset(name)
 	}
 }

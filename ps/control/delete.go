@@ -9,11 +9,14 @@ import (
 	"convoy/api"
 )
 
-// KeepTag protects a job from retention.
+// KeepTag is the job tag that exempts a job from automatic deletion by the
+// retention policy.
 const KeepTag = "keep"
 
-// A tombstone stands for the ID or the request ID of a deleted job, for ever. So no ID is
-// used twice, and a replica can tell a deleted job from one that it has not heard of yet.
+// A tombstone is an 8-byte hash of the job ID or the submission request ID of a
+// deleted job. The FSM keeps tombstones forever. So no ID is used twice, and a
+// replica can tell a deleted job from a job whose submission it has not applied
+// yet.
 type tombstone [8]byte
 
 func tombstoneOf(kind, id string) tombstone {
@@ -21,7 +24,9 @@ func tombstoneOf(kind, id string) tombstone {
 	return tombstone(sum[:])
 }
 
-// The kinds of tombstones.
+// jobIDTombstone and requestIDTombstone are the prefixes that are hashed with
+// an ID to form its tombstone, so that a job ID and an equal request ID get
+// different tombstones.
 const jobIDTombstone, requestIDTombstone = "job", "request"
 
 func (c *FSM) addTombstone(kind, id string) {
@@ -35,21 +40,26 @@ func (c *FSM) hasTombstone(kind, id string) bool {
 	return len(c.jobs.tombstones) > 0 && c.jobs.tombstones[tombstoneOf(kind, id)]
 }
 
-// Deleted reports whether a job was deleted.
+// Deleted reports whether the job with this ID once existed and has been
+// deleted. It returns false for an unknown ID.
 func (c *FSM) Deleted(jobID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(jobID) == nil && c.hasTombstone(jobIDTombstone, jobID)
 }
 
-// Requested returns the ID of the job that a request submitted, "" if there is none.
+// Requested returns the ID of the job that the submission with requestID
+// created, which lets a retried submission find its job. The ID is "" if no
+// such job exists, and deleted is true if the job existed but has been deleted.
 func (c *FSM) Requested(requestID string) (jobID string, deleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.jobIDByRequestID[requestID], c.hasTombstone(requestIDTombstone, requestID)
 }
 
-// canSubmit reports whether a job is new, and its data has not been deleted.
+// canSubmit reports whether the FSM may accept a job submission. The job ID
+// must be unused, the request ID must not be that of a deleted job, and the
+// job's dataset, starting weights and teacher model must not have been deleted.
 func (c *FSM) canSubmit(s *api.JobSubmit) bool {
 	set, startWeights, teacher := recipeManifests(s)
 	isNew := c.jobs.find(s.Job) == nil && !c.hasTombstone(jobIDTombstone, s.Job) && !c.hasTombstone(requestIDTombstone, s.RequestId)
@@ -57,7 +67,8 @@ func (c *FSM) canSubmit(s *api.JobSubmit) bool {
 	return isNew && !inputDeleted
 }
 
-// Deletable reports whether a job has ended, and its sweep or cross-validation too.
+// Deletable reports whether a job may be deleted: the job has ended, and so has
+// the hyperparameter sweep or cross-validation that it belongs to, if any.
 func (c *FSM) Deletable(r *api.JobRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,22 +83,28 @@ func (c *FSM) isDeletable(r *api.JobRecord) bool {
 	return !neededBySweep && !c.isFoldOfUnfinishedJob(r)
 }
 
-// Kept reports whether a job has KeepTag.
+// Kept reports whether a job has the tag KeepTag, which exempts it from
+// deletion by the retention policy.
 func Kept(r *api.JobRecord) bool { return slices.Contains(r.GetTags(), KeepTag) }
 
-// Retention returns the policy, nil if none was ever set.
+// Retention returns the cluster's policy for deleting old jobs and datasets
+// automatically, or nil if none was ever set.
 func (c *FSM) Retention() *api.Retention {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Retention
 }
 
-// isStaleRetentionPolicy reports whether a deletion follows from a policy that has changed since.
+// isStaleRetentionPolicy reports whether a deletion was proposed under a
+// retention policy that has been changed since. policy is nil for a deletion
+// that a user requested, which is never stale.
 func (c *FSM) isStaleRetentionPolicy(policy *api.Retention) bool {
 	return policy != nil && !proto.Equal(policy, c.state.Retention)
 }
 
-// deleteJobs removes the jobs that are deletable, and returns their IDs.
+// deleteJobs applies a JobDelete entry: it removes those of the listed jobs
+// that may be deleted, leaves tombstones for them, and returns their IDs. It
+// also removes the sweeps and stored blobs that only those jobs used.
 func (c *FSM) deleteJobs(d *api.JobDelete) (deleted []string) {
 	if c.isStaleRetentionPolicy(d.Policy) {
 		return nil

@@ -7,7 +7,10 @@ import (
 	"convoy/api"
 )
 
-// endJobNow ends a job immediately. An end that was decided earlier replaces the given one.
+// endJobNow moves a job to the terminal phase in e immediately, without waiting
+// for a checkpoint. If the job's record already has a pending end, that earlier
+// outcome is used instead of e. Unless the job has finished successfully, its
+// cross-validation fold jobs are cancelled too.
 func (c *FSM) endJobNow(jobID string, e *api.Ending, nowUnixNanos int64) {
 	r := c.jobs.cloneForUpdate(jobID)
 	if r == nil || r.Phase.Ended() {
@@ -23,7 +26,10 @@ func (c *FSM) endJobNow(jobID string, e *api.Ending, nowUnixNanos int64) {
 	}
 }
 
-// endJobAfterCheckpoint ends a job once its state is saved. A job that is not running has saved it already.
+// endJobAfterCheckpoint records e as a running job's pending end. The leader
+// then saves the job's state, and a JobEnd entry ends the job. A job that is
+// not running has no unsaved state, and ends immediately. So does every job
+// while the log version is below 3.
 func (c *FSM) endJobAfterCheckpoint(jobID string, e *api.Ending, nowUnixNanos int64) {
 	switch r := c.cloneRunningJob(jobID); {
 	case r == nil || c.state.Version < 3 || c.Mutations.EndUnsaved:
@@ -40,7 +46,8 @@ func (c *FSM) completePendingJobEnd(jobID string, nowUnixNanos int64) {
 	}
 }
 
-// failJob saves no state unless the entry asks for it: that of a job that diverged would replace a
+// failJob applies a JobFailed entry. The job saves a final checkpoint only if
+// the entry asks for that, because the state of a diverged job would replace a
 // better checkpoint.
 func (c *FSM) failJob(f *api.JobFailed, nowUnixNanos int64) {
 	end := c.endJobNow
@@ -50,8 +57,11 @@ func (c *FSM) failJob(f *api.JobFailed, nowUnixNanos int64) {
 	end(f.Job, &api.Ending{Phase: api.Phase_PHASE_FAILED, Reason: f.Reason, Cause: f.Cause}, nowUnixNanos)
 }
 
-// endJobWithDisputedResult saves the state before the disputed step. If that step is a committed one that was
-// computed again, no process holds the last state.
+// endJobWithDisputedResult applies a JobSuspect entry, which ends a job because
+// machines computed different results for one step. The job first saves its
+// state from before that step. But if the disputed step was a recomputation of
+// a committed step, no process has the latest committed state, so the job ends
+// immediately.
 func (c *FSM) endJobWithDisputedResult(s *api.JobSuspect, nowUnixNanos int64) {
 	end := c.endJobNow
 	if s.Step >= c.jobs.find(s.Job).GetCommitted() {
@@ -60,8 +70,9 @@ func (c *FSM) endJobWithDisputedResult(s *api.JobSuspect, nowUnixNanos int64) {
 	end(s.Job, &api.Ending{Phase: api.Phase_PHASE_SUSPECT, Reason: s.Evidence}, nowUnixNanos)
 }
 
-// EndingOf returns how a job has ended, nil if it has not. Records of format versions 1 and 2
-// have no cause, but their reasons are known.
+// EndingOf returns a job's terminal phase, reason and cause, or nil if the job
+// has not ended. Records from log versions 1 and 2 have no cause, so EndingOf
+// recognises a diverged job by the text of its reason.
 func EndingOf(r *api.JobRecord) *api.Ending {
 	if !r.GetPhase().Ended() {
 		return nil

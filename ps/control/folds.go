@@ -10,28 +10,37 @@ import (
 	"convoy/job"
 )
 
-// A cross-validation is the job of its final model, and perhaps a job for each fold. From FoldsVersion on,
-// the folds pause, resume and end with their job, and the job finishes only when a majority has the
-// result. So whatever protects an unfinished job also protects the data and the models that the result needs.
+// A k-fold cross-validation consists of a parent job, which trains the final
+// model, and possibly one more job for each fold. From log version FoldsVersion
+// on, the fold jobs pause, resume and end with their parent, and the parent
+// finishes only when a quorum stores the cross-validation's result. So the
+// rules that protect an unfinished job from deletion also protect the datasets
+// and fold models that the result needs.
 
-// isCrossValidation reports whether a job has folds to train.
+// isCrossValidation reports whether a submitted job is the parent job of a
+// k-fold cross-validation.
 func isCrossValidation(s *api.JobSubmit) bool {
 	var r job.Recipe
 	return bytes.Contains(s.Recipe, []byte(`"folds"`)) && json.Unmarshal(s.Recipe, &r) == nil && r.CrossValidates()
 }
 
-// needsFoldEvaluation reports whether a job's model is trained, and its folds have neither a result nor a problem.
-// That includes the jobs that earlier releases have finished.
+// needsFoldEvaluation reports whether r is a cross-validation's parent job
+// whose final model is trained, but for which neither a result nor an error of
+// the folds' evaluation is recorded. That includes the jobs that older releases
+// marked as finished without a result.
 func needsFoldEvaluation(r *api.JobRecord) bool {
 	modelTrained := r.Trained && r.Phase == api.Phase_PHASE_QUEUED || r.Phase == api.Phase_PHASE_FINISHED
 	return modelTrained && r.CrossValidation == nil && isCrossValidation(r.Submit)
 }
 
-// Unevaluated returns the jobs whose folds are to be evaluated once they have ended, in the order of
-// submission.
+// Unevaluated returns the cross-validation parent jobs whose final model is
+// trained but which have no cross-validation result yet, in the order of
+// submission. The leader evaluates their folds once the fold jobs have ended.
 func (c *FSM) Unevaluated() []*api.JobRecord { return c.cloneJobList(&c.jobs.awaitingFoldEvaluation) }
 
-// Folds returns the jobs that train the folds of a job, as far as the log has them.
+// Folds returns the fold jobs of a cross-validation's parent job, in the order
+// of the folds. It omits folds that have not been submitted, or have been
+// deleted.
 func (c *FSM) Folds(parentJobID string) []*api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,15 +56,18 @@ func (c *FSM) foldJobs(parentJobID string) (all []*api.JobRecord) {
 	return all
 }
 
-// FoldOf returns the job whose fold the job id trains. It is nil for other jobs, and for a fold that an
-// abandoned submission has left behind.
+// FoldOf returns the parent job of the cross-validation in which the job
+// foldJobID trains one fold. It returns nil if that job is not a fold, or if
+// its parent does not exist because the submission was abandoned.
 func (c *FSM) FoldOf(foldJobID string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(rundir.FoldOf(foldJobID))
 }
 
-// dependentFoldJobs returns the folds that follow a decision about their job.
+// dependentFoldJobs returns the cross-validation fold jobs that must pause,
+// resume or end together with their parent job. It returns nil while the log
+// version is below FoldsVersion, because fold jobs are then independent.
 func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
 	if c.state.Version < FoldsVersion {
 		return nil
@@ -63,21 +75,25 @@ func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
 	return c.foldJobs(parentJobID)
 }
 
-// cancelFoldJobs cancels the folds of a job that ends without a result. Their states are of no use, so they
-// are not saved.
+// cancelFoldJobs cancels the fold jobs of a cross-validation whose parent job
+// has ended without a result. The folds' training states are of no further use,
+// so no checkpoints are saved.
 func (c *FSM) cancelFoldJobs(parentJobID string, nowUnixNanos int64) {
 	for _, fold := range c.dependentFoldJobs(parentJobID) {
 		c.endJobNow(fold.Submit.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "job " + parentJobID + " has ended"}, nowUnixNanos)
 	}
 }
 
-// isFoldOfUnfinishedJob reports whether r trains a fold of a job that has not ended.
+// isFoldOfUnfinishedJob reports whether r is a fold job of a cross-validation
+// whose parent job waits for its folds and has not ended.
 func (c *FSM) isFoldOfUnfinishedJob(r *api.JobRecord) bool {
 	parent := c.jobs.find(rundir.FoldOf(r.Submit.Job))
 	return parent.GetAwaitsFolds() && !parent.Phase.Ended()
 }
 
-// deactivateTrainedJob takes a job whose model is trained out of memory.
+// deactivateTrainedJob marks a cross-validation's parent job as trained, and
+// deactivates it so that the replicas free its memory. The job stays queued, or
+// paused if a pause was pending, until the folds' result is recorded.
 func deactivateTrainedJob(r *api.JobRecord) {
 	phase := api.Phase_PHASE_QUEUED
 	if r.Phase == api.Phase_PHASE_PAUSING {
@@ -100,21 +116,29 @@ func (c *FSM) recordCrossValidation(e *api.JobCrossValidated, nowUnixNanos int64
 			return
 		}
 		c.commitDataset(e.Predictions, nowUnixNanos)
-		if c.committedManifestIndex(sum) < 0 { // an equal job was deleted meanwhile
+		// The commit of the predictions fails if they were deleted in the
+		// meantime, together with an identical job that had the same
+		// predictions.
+		if c.committedManifestIndex(sum) < 0 {
 			return
 		}
 	}
 	r.CrossValidation = e.Result
 	if !awaitsResult {
-		c.jobs.updateIndexes(r) // not a Change: the replica would log the job's end again
+		// Update the record without listing it in the entry's Change. The job
+		// has already finished, and the replica would otherwise log the job's
+		// end a second time.
+		c.jobs.updateIndexes(r)
 		return
 	}
 	c.jobs.put(r)
 	c.endJobNow(e.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED}, nowUnixNanos)
 }
 
-// manifestsOwnedBy returns the manifests of the sets that a job's deletion frees, unless another job uses them:
-// its blobs, and a fold's copy of the data.
+// manifestsOwnedBy returns the manifest digests of the stored data that is
+// deleted together with the job r, unless another job uses it. That data is the
+// job's blobs (starting weights, teacher model and held-out predictions) and,
+// for a cross-validation's fold job, its copy of the dataset.
 func (c *FSM) manifestsOwnedBy(r *api.JobRecord) []string {
 	if c.state.Version >= FoldsVersion && rundir.IsFold(r.Submit.Job) {
 		return SetsOf(r)

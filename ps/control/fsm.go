@@ -1,22 +1,34 @@
-// Package control is the state machine that Raft replicates: which jobs there are,
-// in which phase each is, and how many of its steps are committed. It holds no
-// tensors.
+// Package control is the parameter server's Raft FSM. It records which training
+// jobs exist, each job's phase and number of committed steps, and the cluster's
+// datasets, hyperparameter sweeps and join tokens. It holds no tensors.
 //
-// Every replica applies the same entries in the same order, so applying one must
-// give the same result everywhere: it reads no clock and no disk, and an entry that
-// does not fit the state any more changes nothing.
+// Every replica applies the same log entries in the same order, so applying an
+// entry must be deterministic: the FSM reads neither a clock nor the disk. An
+// entry whose preconditions do not hold any more changes nothing.
 //
-// A pause takes three entries. JobPause stops the publication of gradients. JobPaused names
-// the step at which everything is committed. The CheckpointRecord of that step frees the
-// job's memory. A job that yields to another and a trial at a rung stop in the same way. So
-// does a job that is cancelled, or that fails because of its workers: JobEnd ends it when
-// its state is saved or the time for that has run out (ending.go).
+// Begin with FSM.Apply in fsm.go, which dispatches each kind of entry, and then
+// read phases.go for a job's life cycle and commit.go for its steps.
+// api/log.proto defines the entries.
 //
-// The log says which jobs are active, because all replicas must keep the states of the same jobs.
-// It does not say which workers they have. So workers move between jobs without a disk write, and
-// their hello messages tell a new leader where they are.
+// # Stopping a job
 //
-// If a data set is deleted while a job on it is submitted, the entry that comes second is refused.
+// A pause takes three entries. JobPause makes the leader stop publishing
+// gradients. JobPaused names the step at which all published gradients are
+// committed. The CheckpointRecord of that step then deactivates the job, which
+// frees its memory. A preempted job, and a sweep's trial that reaches a rung of
+// successive halving, stop in the same way. So does a job that is cancelled, or
+// that fails because of its workers: JobEnd ends that job when its state is
+// saved, or when the time for saving has run out (ending.go).
+//
+// # What the log records
+//
+// The log records which jobs are active, because all replicas must keep the
+// training states of the same jobs in memory. The log does not record which
+// workers a job has. So workers move between jobs without a disk write, and
+// their heartbeats tell a new leader which job each worker is in.
+//
+// If the deletion of a dataset races with the submission of a job that uses it,
+// the FSM ignores whichever entry comes second.
 package control
 
 import (
@@ -33,37 +45,60 @@ import (
 	"convoy/job"
 )
 
-// FSM is the Raft FSM. Its methods may be called from any goroutine. Callers must not change
-// the records that it returns, and it does not change them either: see table.
+// FSM is the replicated state machine of the parameter server, and implements
+// raft.FSM. Its methods are safe for concurrent use. Job and sweep records are
+// immutable once published: an entry replaces a record with a changed copy. So
+// callers may keep the records that the FSM returns, but must not change them.
 type FSM struct {
 	Mutations Mutations
 
-	applyMu sync.Mutex // held from an entry's change until watch has been told
+	// applyMu is held from the start of applying a log entry until the onChange
+	// callback has returned. AwaitOnChange uses it to wait for that callback.
+	applyMu sync.Mutex
 
-	mu       sync.Mutex
-	state    *api.Control // without jobs and sweeps
-	jobs     jobTable
-	sweeps   sweepTable
-	onChange func(Change) // told of every entry; must not block
-	// syncLedgers returns once all rows that watch was given are durable. A snapshot
-	// waits for it, because Raft then deletes the entries that the rows came from.
+	mu sync.Mutex
+	// state is the replicated state except for the job and sweep records, which
+	// the fields jobs and sweeps hold. mu guards all three.
+	state  *api.Control
+	jobs   jobTable
+	sweeps sweepTable
+	// onChange is called after each applied log entry and each restored Raft
+	// snapshot, without mu held. It must not block, because Raft's FSM
+	// goroutine waits for it.
+	onChange func(Change)
+	// syncLedgers returns once all ledger rows (the per-step records) that were
+	// passed to onChange are durable on disk. Writing a Raft snapshot waits for
+	// it, because Raft then deletes the log entries from which those rows came.
 	syncLedgers func() error
 }
 
-// Change is what one applied entry changed.
+// Change describes the effect of one applied Raft log entry on the jobs. The
+// FSM passes it to its onChange callback. The zero Change means that a Raft
+// snapshot has replaced the whole state.
 type Change struct {
-	RaftIndex uint64           // the entry's Raft index; 0 if a snapshot replaced the whole state
-	Jobs      []*api.JobRecord // the first one is the job that the entry names
-	Rows      []*api.LedgerRow // the rows that the entry committed for that job
-	Deleted   []string         // IDs of jobs
+	// RaftIndex is the index of the applied log entry, or 0 if a Raft snapshot
+	// replaced the whole state.
+	RaftIndex uint64
+	// Jobs has the new records of the jobs that the log entry changed. The
+	// first record is that of the job that the entry names.
+	Jobs []*api.JobRecord
+	// Rows has one ledger row for each step that the log entry committed. The
+	// rows belong to the first job in Change.Jobs.
+	Rows []*api.LedgerRow
+	// Deleted lists the IDs of the jobs that the log entry deleted.
+	Deleted []string
 }
 
-// New returns an FSM without jobs. See FSM for watch and settle.
+// New returns an empty FSM. The FSM calls onChange, which must not block, after
+// each applied log entry and each restored snapshot. Before a Raft snapshot is
+// written, the FSM calls syncLedgers, which must make all committed ledger rows
+// durable.
 func New(onChange func(Change), syncLedgers func() error) *FSM {
 	return &FSM{state: &api.Control{}, jobs: newJobTable(), onChange: onChange, syncLedgers: syncLedgers}
 }
 
-// State returns the whole state.
+// State returns a copy of the FSM's whole state, as a Raft snapshot contains
+// it. The copy shares the immutable job and sweep records with the FSM.
 func (c *FSM) State() *api.Control {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,28 +108,33 @@ func (c *FSM) State() *api.Control {
 	return state
 }
 
-// UID identifies the cluster; "" until its first leader has chosen it.
+// UID returns the cluster's unique ID, or "" until the cluster's first leader
+// has committed one.
 func (c *FSM) UID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Uid
 }
 
-// Revocations returns the lists of revoked keys.
+// Revocations returns the X.509 certificate revocation lists that the cluster
+// has committed, each encoded as DER.
 func (c *FSM) Revocations() [][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clip(c.state.Revocations)
 }
 
-// Job returns a job's record, nil if there is no such job.
+// Job returns the record of the job with the given ID, or nil if there is no
+// such job.
 func (c *FSM) Job(jobID string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(jobID)
 }
 
-// Recipe returns the recipe of a job's record. Callers must not change its slices.
+// Recipe returns the parsed recipe (network, data, hyperparameters and seed) of
+// the job with record r. The recipes of active jobs are cached and shared, so
+// callers must not change the result's slices.
 func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
 	c.mu.Lock()
 	recipe := c.jobs.recipeOf(r)
@@ -102,23 +142,28 @@ func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
 	return recipe()
 }
 
-// Jobs returns all records in the order of submission.
+// Jobs returns the records of all jobs, in the order of submission.
 func (c *FSM) Jobs() []*api.JobRecord { return c.cloneJobList(&c.jobs.all) }
 
-// Active returns the jobs whose states the replicas keep in memory, in that order.
+// Active returns the admitted jobs, whose training states every replica keeps
+// in memory, in the order of submission.
 func (c *FSM) Active() []*api.JobRecord { return c.cloneJobList(&c.jobs.active) }
 
-// Queue returns the jobs that may be admitted, in that order.
+// Queue returns the jobs that wait for admission and are eligible for it, in
+// the order of submission.
 func (c *FSM) Queue() []*api.JobRecord { return c.cloneJobList(&c.jobs.queued) }
 
-// QueueLen is the length of Queue.
+// QueueLen returns the number of jobs that wait for admission and are eligible
+// for it.
 func (c *FSM) QueueLen() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.jobs.queued)
 }
 
-// QueueChanges grows whenever Queue has another answer.
+// QueueChanges returns a counter that increases whenever the queue of jobs that
+// wait for admission changes. Callers use it to detect changes without copying
+// the queue.
 func (c *FSM) QueueChanges() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +176,8 @@ func (c *FSM) cloneJobList(l *sortedJobList) []*api.JobRecord {
 	return slices.Clone(*l)
 }
 
-// Apply carries out a committed entry.
+// Apply implements raft.FSM. It applies one committed log entry, and then calls
+// onChange. It returns an error only if the entry cannot be decoded.
 func (c *FSM) Apply(l *raft.Log) any {
 	entry := &api.Entry{}
 	if err := proto.Unmarshal(l.Data, entry); err != nil {
@@ -152,7 +198,9 @@ func (c *FSM) Apply(l *raft.Log) any {
 	return nil
 }
 
-// AwaitOnChange returns once watch has been told of every change that a reader can have seen.
+// AwaitOnChange blocks until the onChange callback has returned for the log
+// entry that is being applied, if there is one. Afterwards, onChange has been
+// told of every entry whose effect the caller has already read from the FSM.
 func (c *FSM) AwaitOnChange() {
 	c.applyMu.Lock()
 	defer c.applyMu.Unlock()

@@ -8,8 +8,11 @@ import (
 	"convoy/job"
 )
 
-// chooseMetricsMode decides whether a new job's evaluations have Measured. That holds for the whole job, so
-// no plan changes for it, and a job of an earlier release ends with the record that it began with.
+// chooseMetricsMode decides at submission whether a job's evaluations never,
+// optionally or always include the metrics that need per-example predictions
+// (api.Measured). The choice is fixed for the job's lifetime. So a rolling
+// upgrade changes neither the instructions to the job's workers nor the format
+// of its results.
 func (c *FSM) chooseMetricsMode(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
 	switch {
 	case c.state.Version < 3:
@@ -20,9 +23,11 @@ func (c *FSM) chooseMetricsMode(s *api.JobSubmit, sweep *api.SweepPlan) api.Meas
 	return api.Measuring_MEASURING_OPTIONAL
 }
 
-// needsPerExampleMetrics reports whether anything is decided or reported by a metric that
-// does not follow from sums. Local steps count too, so that rounds get only upgraded workers.
-// sweep may be nil.
+// needsPerExampleMetrics reports whether a job depends on a metric that needs
+// per-example predictions, unlike loss and accuracy, which follow from sums.
+// Such a metric may be the job's headline metric, or drive its best checkpoint,
+// its early stopping or its sweep. The function also returns true for local
+// SGD, so that such jobs get only upgraded workers. sweep may be nil.
 func needsPerExampleMetrics(s *api.JobSubmit, sweep *api.SweepPlan) bool {
 	recipe, err := job.ParseRecipe(s.Recipe)
 	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, sweep.GetMetric(), recipe.Data.Kind().Leading(recipe.Data.Classes)}

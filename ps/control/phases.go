@@ -4,11 +4,15 @@ import (
 	"convoy/api"
 )
 
-// WaitsAtRung reports whether a job has reached the step at which it waits for its sweep.
+// WaitsAtRung reports whether a trial of a hyperparameter sweep has committed
+// all steps up to its next rung of successive halving. The trial waits there
+// until the sweep promotes or prunes it.
 func WaitsAtRung(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
 
-// PausePending reports whether a running job is to take no more steps and leave the replicas'
-// memory: because a user pauses it, because it yields, is held, or is ending.
+// PausePending reports whether a running job must stop taking steps, save a
+// checkpoint and free its memory on the replicas. That is so if a user has
+// paused the job, the job is preempted, it has reached a rung of its
+// hyperparameter sweep, or it is about to end.
 func PausePending(r *api.JobRecord) bool {
 	mustStop := r.Yielding || WaitsAtRung(r) || r.Ending != nil
 	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && mustStop
@@ -19,7 +23,8 @@ func isAdmissible(r *api.JobRecord) bool {
 	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !waitsForOtherJobs
 }
 
-// cloneRunningJob returns a draft of a job whose steps are under way, or nil.
+// cloneRunningJob returns a mutable copy of a job's record if the job is
+// running or pausing. Otherwise it returns nil.
 func (c *FSM) cloneRunningJob(jobID string) *api.JobRecord {
 	if !c.jobs.find(jobID).GetPhase().Running() {
 		return nil
@@ -27,7 +32,9 @@ func (c *FSM) cloneRunningJob(jobID string) *api.JobRecord {
 	return c.jobs.cloneForUpdate(jobID)
 }
 
-// submitJob adds a job. sweep is the plan of its sweep, or nil.
+// submitJob adds a new job to the queue, unless canSubmit rejects the
+// submission. sweep has the settings of the hyperparameter sweep that the job
+// is a trial of, and is nil for other jobs.
 func (c *FSM) submitJob(s *api.JobSubmit, sweep *api.SweepPlan, nowUnixNanos int64) {
 	if c.canSubmit(s) {
 		c.state.Submitted++
@@ -40,8 +47,10 @@ func (c *FSM) submitJob(s *api.JobSubmit, sweep *api.SweepPlan, nowUnixNanos int
 	}
 }
 
-// ReplicaMemory returns how many of room bytes an active job takes on each replica. A job that does
-// not say, or needs more, takes all: it runs alone.
+// ReplicaMemory returns the number of bytes that an active job reserves on each
+// replica, out of the limitBytes that all jobs share. A job that declares no
+// memory need, or needs more than the limit, reserves all of limitBytes and so
+// runs alone.
 func ReplicaMemory(r *api.JobRecord, limitBytes uint64) uint64 {
 	if r.Submit.Needs == nil {
 		return limitBytes
@@ -49,7 +58,10 @@ func ReplicaMemory(r *api.JobRecord, limitBytes uint64) uint64 {
 	return min(r.Submit.Needs.Coordinator, limitBytes)
 }
 
-// admitJob checks the memory again, because other admissions may have been on their way.
+// admitJob applies a JobAdmit entry: it activates a queued job if all active
+// jobs then fit into the entry's memory limit. The leader has checked the
+// memory before proposing the entry, but other admissions may have been
+// committed since.
 func (c *FSM) admitJob(a *api.JobAdmit) {
 	r := c.jobs.cloneForUpdate(a.Job)
 	if r == nil || !isAdmissible(r) || r.Admissions != a.Admissions {
@@ -66,7 +78,9 @@ func (c *FSM) admitJob(a *api.JobAdmit) {
 	}
 }
 
-// activateJob lets a job continue. A new one stays QUEUED until its JobStart.
+// activateJob marks a job as active, so that the replicas load its training
+// state. A job that has run before becomes RUNNING immediately. A new job stays
+// QUEUED until its JobStart entry.
 func activateJob(r *api.JobRecord) {
 	r.Active, r.RestStep = true, 0
 	if r.Start != nil {
@@ -114,8 +128,10 @@ func (c *FSM) finishJob(f *api.JobFinished, nowUnixNanos int64) {
 	c.endJobNow(f.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: ""}, nowUnixNanos)
 }
 
-// pauseJob pauses a job, unless its turn has changed since the user decided that. A job with
-// steps under way is first PAUSING.
+// pauseJob applies a JobPause entry to a job and its cross-validation fold
+// jobs. A queued job becomes PAUSED immediately, and a running job is PAUSING
+// until its state is saved. The entry is ignored if the job's count of pauses
+// and resumes (Turn) has changed since the user's request.
 func (c *FSM) pauseJob(p *api.JobPause) {
 	r := c.jobs.cloneForUpdate(p.Job)
 	switch {
@@ -135,8 +151,10 @@ func (c *FSM) pauseJob(p *api.JobPause) {
 	}
 }
 
-// recordPauseStep notes the step at which a resting job stops. If a replica that was out of reach
-// holds a later step, that is committed, and the job stops there.
+// recordPauseStep applies a JobPaused entry, which names the committed step at
+// which a job with a pending pause stops. If a replica that was unreachable
+// turns out to have a later step, the leader commits that step too, and another
+// entry moves the stop there.
 func (c *FSM) recordPauseStep(p *api.JobPaused) {
 	r := c.cloneRunningJob(p.Job)
 	if r == nil || !PausePending(r) || r.Committed != p.Step {
@@ -150,9 +168,11 @@ func (c *FSM) recordPauseStep(p *api.JobPaused) {
 	c.jobs.put(r)
 }
 
-// completePauseIfSaved takes a resting job out of memory once a majority has written the state where
-// it stops. A job without steps stops at its initial state, which is never written. An
-// ending job waits for its JobEnd, because its best checkpoint may not be recorded yet.
+// completePauseIfSaved deactivates a job with a pending pause once a quorum has
+// the checkpoint of the step at which the job stops. The job becomes PAUSED
+// after a user's pause, and QUEUED otherwise. A job that stops at step 0 needs
+// no checkpoint. A job that is about to end stays active until its JobEnd
+// entry, because its best checkpoint may not be recorded yet.
 func completePauseIfSaved(r *api.JobRecord) {
 	pauseStepSaved := r.RestStep == r.Committed && r.Checkpoint.GetStep() == r.Committed
 	switch {
@@ -164,8 +184,10 @@ func completePauseIfSaved(r *api.JobRecord) {
 	}
 }
 
-// resumeJob lets a job continue, unless its turn has changed since the user decided that. A
-// paused job goes back into the queue. One that is still pausing continues immediately.
+// resumeJob applies a JobResume entry to a job and its cross-validation fold
+// jobs. A paused job returns to the queue, and a job that is still pausing
+// continues immediately. The entry is ignored if the job's count of pauses and
+// resumes (Turn) has changed since the user's request.
 func (c *FSM) resumeJob(p *api.JobResume) {
 	r := c.jobs.cloneForUpdate(p.Job)
 	switch {
@@ -186,15 +208,22 @@ func (c *FSM) resumeJob(p *api.JobResume) {
 	}
 }
 
-// updateIdleTimes times the waits of the jobs that an entry has changed. Members of version 1 would not.
+// updateIdleTimes accounts for the time that started jobs spend paused or
+// queued. It starts or stops the idle timer of each job that the current log
+// entry has changed. It starts no timer under log version 1, because replicas
+// of that release would not, and the FSMs would diverge.
 func (c *FSM) updateIdleTimes(nowUnixNanos int64) {
-	for _, r := range c.jobs.changedByCurrentEntry { // these copies are not shared yet
+	// These records may be changed in place, because they are copies that
+	// no reader has seen yet.
+	for _, r := range c.jobs.changedByCurrentEntry {
 		suspended := r.Start != nil && !r.Active && !r.Phase.Ended()
 		switch idle := c.state.Version > 1 && suspended; {
 		case idle && r.IdleSinceUnixNanos == 0:
 			r.IdleSinceUnixNanos = nowUnixNanos
 		case !idle && r.IdleSinceUnixNanos != 0:
-			r.IdleNanos += max(0, nowUnixNanos-r.IdleSinceUnixNanos) // the clocks of leaders differ
+			// The two timestamps may come from different leaders, whose clocks
+			// differ, so clamp a negative duration to 0.
+			r.IdleNanos += max(0, nowUnixNanos-r.IdleSinceUnixNanos)
 			r.IdleSinceUnixNanos = 0
 		}
 	}

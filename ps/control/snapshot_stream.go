@@ -14,10 +14,13 @@ import (
 	"convoy/api"
 )
 
-// A snapshot is one api.Control. Protobuf merges messages that follow each other, so it is
-// written and read in parts, and its bytes are never all in memory.
+// A Raft snapshot is one encoded api.Control message. Protobuf merges
+// concatenated messages, so the snapshot is written and read in parts, and its
+// encoding is never in memory as a whole.
 
-// writeSnapshot takes the jobs out of state while it runs.
+// writeSnapshot encodes the FSM's state as a Raft snapshot, with the job
+// records in small batches. It temporarily clears state.Jobs, so no other
+// goroutine may use state during the call.
 func writeSnapshot(to io.Writer, state *api.Control) (err error) {
 	const jobsPerPart = 128
 	jobs := state.Jobs
@@ -60,7 +63,10 @@ func readSnapshot(from io.Reader) (*api.Control, error) {
 	}
 }
 
-// readProtobufField replaces field with the tag and the value that follows it.
+// readProtobufField reads the value of one top-level protobuf field, whose tag
+// the caller has already read. It replaces the content of the buffer field with
+// the encoded tag and value. Only varint and length-delimited fields are
+// supported.
 func readProtobufField(in *bufio.Reader, tag uint64, field *bytes.Buffer) error {
 	number, kind := protowire.DecodeTag(tag)
 	if kind != protowire.VarintType && kind != protowire.BytesType {

@@ -11,15 +11,21 @@ import (
 	"convoy/job"
 )
 
-// A sweep looks at a trial only where the trial stands still: at a rung, or at its end. It
-// decides only when all trials do. So the order in which they arrive changes nothing. This is
-// synchronous successive halving; a sweep without rungs only chooses the winner.
-// Asynchronous halving would keep more workers busy, but their speed would choose its winner.
+// A hyperparameter sweep runs one job for each trial, and uses synchronous
+// successive halving. A rung is an epoch at which all trials stop, and after
+// which only the best ones continue. The FSM compares the trials only when
+// every trial waits at the rung or has ended, so the order in which trials
+// arrive cannot affect the result. A sweep without rungs only chooses the
+// winner. Asynchronous halving (ASHA) would keep more workers busy, but the
+// workers' speed would then influence the winner.
 //
-// The client expands the sweep's file (job/sweep.go), so the log has plain jobs. They arrive in
-// several entries and take effect with the last one.
+// The client expands the sweep's file into ordinary jobs (job/sweep.go). Those
+// jobs reach the Raft log in several entries, and take effect together with the
+// last entry.
 
-// updateSweeps updates the sweeps of the jobs that the current entry changed.
+// updateSweeps runs after each log entry. For each changed job that is a trial
+// of an unfinished hyperparameter sweep, it records the trial's new outcome,
+// and lets the sweep decide its next rung or its winner.
 func (c *FSM) updateSweeps(nowUnixNanos int64) {
 	for _, r := range c.jobs.changedByCurrentEntry {
 		if !c.isTrialOfUnfinishedSweep(r) {
@@ -45,14 +51,18 @@ func trialOutcome(r *api.JobRecord) api.Outcome {
 		return api.Outcome_OUTCOME_CANCELLED
 	case r.Phase.Ended():
 		return api.Outcome_OUTCOME_FAILED
-	case WaitsAtRung(r) && !r.Active: // paused or not, its checkpoint is recorded
+		// An inactive trial at a rung has its checkpoint recorded. So it counts
+		// as waiting for the sweep's decision, even if a user has paused it.
+	case WaitsAtRung(r) && !r.Active:
 		return api.Outcome_OUTCOME_WAITING
 	}
 	return api.Outcome_OUTCOME_PENDING
 }
 
-// copyResultToTrial copies a job's result into its trial. A failed job keeps the figures of its last rung,
-// because timing decides how many of its later steps were committed.
+// copyResultToTrial copies the outcome and metrics of the job r into its
+// trial's row of the sweep. A failed trial keeps the metrics of its last rung,
+// because the number of steps that it committed after that rung depends on
+// timing.
 func copyResultToTrial(t *api.Trial, r *api.JobRecord) {
 	t.Outcome = trialOutcome(r)
 	switch t.Outcome {
@@ -64,16 +74,20 @@ func copyResultToTrial(t *api.Trial, r *api.JobRecord) {
 	}
 }
 
-// stepSequenceOf returns the steps of a job's recipe.
+// stepSequenceOf returns the planned sequence of a job's training and
+// evaluation steps, or an empty sequence if the job's recipe cannot be parsed.
 func stepSequenceOf(r *api.JobRecord) job.Sequence {
 	recipe, err := job.ParseRecipe(r.Submit.Recipe)
-	if err != nil { // such a job takes no step
+	if err != nil { // a job with an unparsable recipe never runs a step
 		return job.Sequence{Batch: 1}
 	}
 	return recipe.Sequence()
 }
 
-// advanceSweep decides the next rung, or chooses the winner, if no trial is on its way.
+// advanceSweep makes a hyperparameter sweep's next decision, once no trial is
+// still training. If trials wait at a rung of successive halving, it promotes
+// the best ones and prunes the rest. If all trials have ended, it ends the
+// sweep and chooses the winner.
 func (c *FSM) advanceSweep(s *api.SweepRecord, nowUnixNanos int64) {
 	if len(trialsWithOutcome(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideEarly {
 		return
@@ -102,7 +116,9 @@ func trialsWithOutcome(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	return slices.DeleteFunc(slices.Clone(s.Trials), func(t *api.Trial) bool { return t.Outcome != o })
 }
 
-// rankTrials returns the trials with an outcome, the best first. Ties go to the earlier trial.
+// rankTrials returns the sweep's trials that have the outcome o, sorted by the
+// sweep's metric with the best first. Of two equal trials, the one that was
+// submitted earlier ranks higher.
 func rankTrials(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	trials := trialsWithOutcome(s, o)
 	slices.SortStableFunc(trials, func(a, b *api.Trial) int {
@@ -111,7 +127,8 @@ func rankTrials(s *api.SweepRecord, o api.Outcome) []*api.Trial {
 	return trials
 }
 
-// nextRung returns the first rung that is not decided, or nil.
+// nextRung returns the sweep's first rung of successive halving at which trials
+// have not been pruned yet, or nil if no rung is left.
 func nextRung(s *api.SweepRecord) *api.Rung {
 	if rungs := s.GetPlan().GetRungs(); int(s.GetDecided()) < len(rungs) {
 		return rungs[s.Decided]
@@ -119,7 +136,8 @@ func nextRung(s *api.SweepRecord) *api.Rung {
 	return nil
 }
 
-// promoteTrial lets a trial run to the next rung, or to its end if that comes first.
+// promoteTrial lets a sweep's trial train up to the next rung of successive
+// halving, or to its last step if that comes first.
 func (c *FSM) promoteTrial(s *api.SweepRecord, t *api.Trial) {
 	r := c.jobs.cloneForUpdate(t.Job)
 	seq := stepSequenceOf(r)
@@ -131,7 +149,8 @@ func (c *FSM) promoteTrial(s *api.SweepRecord, t *api.Trial) {
 	c.jobs.put(r)
 }
 
-// pruneTrial finishes a trial at the state where it waits.
+// pruneTrial stops a trial that has lost at a rung of successive halving. The
+// trial's job ends as FINISHED at its committed step, with the given reason.
 func (c *FSM) pruneTrial(t *api.Trial, nowUnixNanos int64, reason string) {
 	r := c.jobs.cloneForUpdate(t.Job)
 	r.Standing = &api.Standing{Best: r.Standing.GetBest(), Improved: r.Standing.GetImproved(), StopStep: r.Committed}
@@ -140,7 +159,9 @@ func (c *FSM) pruneTrial(t *api.Trial, nowUnixNanos int64, reason string) {
 	c.endJobNow(t.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED, Reason: reason}, nowUnixNanos)
 }
 
-// cancelSweep cancels the trials. The sweep ends with the last of them.
+// cancelSweep cancels all unfinished trials of a hyperparameter sweep. Running
+// trials first save a checkpoint, and the sweep ends when its last trial has
+// ended.
 func (c *FSM) cancelSweep(sweepID string, nowUnixNanos int64) {
 	s := proto.CloneOf(c.sweeps.byID[sweepID])
 	if s == nil || s.Ended {
@@ -160,7 +181,9 @@ func (c *FSM) cancelSweep(sweepID string, nowUnixNanos int64) {
 	c.sweeps.put(s)
 }
 
-// RungWaitReason says what a held trial waits for.
+// RungWaitReason returns the status text for a sweep's trial that waits at a
+// rung of successive halving. The text says how many other trials have yet to
+// reach the rung, and names one that is paused, if there is one.
 func (c *FSM) RungWaitReason(r *api.JobRecord) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,7 +6,10 @@ import (
 	"convoy/api"
 )
 
-// addSweepPart keeps a part of a new sweep, and begins the sweep with its last part.
+// addSweepPart applies one of the log entries that together submit a
+// hyperparameter sweep. It buffers the parts, and creates the sweep when the
+// last part arrives. A first part discards any incomplete earlier submission,
+// and a part that is out of order is ignored.
 func (c *FSM) addSweepPart(p *api.SweepPart, nowUnixNanos int64) {
 	id := p.Sweep.GetSweep()
 	wellFormed := id != "" && len(p.Jobs) > 0 && len(p.Jobs) == len(p.Sweep.Trials)
@@ -33,7 +36,9 @@ func isNextSweepPart(p *api.SweepPart, parts []*api.SweepPart) bool {
 	return p.Sweep.Sweep == last.Sweep.GetSweep() && int(p.First) == int(last.First)+len(last.Jobs)
 }
 
-// beginSweep adds a sweep with all its jobs, or nothing if one of them cannot be added.
+// beginSweep creates a hyperparameter sweep and all its trial jobs from the
+// buffered parts of its submission. It is atomic: if any job cannot be
+// submitted, it creates nothing.
 func (c *FSM) beginSweep(parts []*api.SweepPart, nowUnixNanos int64) {
 	head := parts[0].Sweep
 	s := &api.SweepRecord{
@@ -48,7 +53,9 @@ func (c *FSM) beginSweep(parts []*api.SweepPart, nowUnixNanos int64) {
 				return
 			}
 			seen[j.Job] = true
-			jobs = append(jobs, proto.CloneOf(j)) // a snapshot may be reading the part
+			// Clone the submission before it is changed below, because a Raft
+			// snapshot that is being written may still read the buffered part.
+			jobs = append(jobs, proto.CloneOf(j))
 			s.Trials = append(s.Trials, &api.Trial{Job: j.Job, Values: p.Sweep.Trials[i].Values})
 		}
 	}

@@ -7,14 +7,21 @@ import (
 	"convoy/api"
 )
 
-// sweepTable has the records of the sweeps. As in table, an entry replaces a record with a copy.
+// sweepTable stores the FSM's records of hyperparameter sweeps. FSM.mu guards
+// the table. Records are copy-on-write: a log entry replaces a record with a
+// changed copy, so a record can be read without a lock.
 type sweepTable struct {
-	byID                   map[string]*api.SweepRecord
-	all                    []*api.SweepRecord // in the order of their numbers
-	pendingSubmissionParts []*api.SweepPart   // of the sweep that is being submitted
+	byID map[string]*api.SweepRecord
+	// all lists the sweep records in the order of submission, that is, sorted
+	// by SweepRecord.Number.
+	all []*api.SweepRecord
+	// pendingSubmissionParts buffers the log entries of a sweep whose
+	// submission spans several entries, until the last one arrives.
+	pendingSubmissionParts []*api.SweepPart
 }
 
-// extractSweepTable moves the sweeps out of a snapshot's state.
+// extractSweepTable builds a sweepTable from the sweeps in a decoded Raft
+// snapshot, and clears the sweep fields of state.
 func extractSweepTable(state *api.Control) sweepTable {
 	t := sweepTable{pendingSubmissionParts: state.SweepParts}
 	for _, s := range state.Sweeps {
@@ -40,27 +47,31 @@ func (t *sweepTable) put(s *api.SweepRecord) {
 	}
 }
 
-// Sweep returns a sweep's record, nil if there is no such sweep.
+// Sweep returns the record of the hyperparameter sweep with the given ID, or
+// nil if there is no such sweep.
 func (c *FSM) Sweep(sweepID string) *api.SweepRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.sweeps.byID[sweepID]
 }
 
-// Sweeps returns all records in the order of submission.
+// Sweeps returns the records of all hyperparameter sweeps, in the order of
+// submission.
 func (c *FSM) Sweeps() []*api.SweepRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.sweeps.all)
 }
 
-// isTrialOfUnfinishedSweep reports whether a job is a trial of a sweep that has not ended.
+// isTrialOfUnfinishedSweep reports whether the job r is a trial of a
+// hyperparameter sweep that has not ended.
 func (c *FSM) isTrialOfUnfinishedSweep(r *api.JobRecord) bool {
 	s := c.sweeps.byID[r.Submit.Sweep]
 	return s != nil && !s.Ended
 }
 
-// deleteSweepIfEmpty removes the sweep of a deleted job if that was its last trial.
+// deleteSweepIfEmpty deletes the hyperparameter sweep to which the deleted job
+// r belonged, if none of the sweep's trial jobs is left.
 func (c *FSM) deleteSweepIfEmpty(r *api.JobRecord) {
 	s := c.sweeps.byID[r.Submit.Sweep]
 	if s == nil || slices.ContainsFunc(s.Trials, func(t *api.Trial) bool { return c.jobs.find(t.Job) != nil }) {

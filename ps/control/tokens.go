@@ -8,30 +8,35 @@ import (
 	"convoy/internal/lists"
 )
 
-// Tokens returns what the cluster needs to admit newcomers, or nil if it takes no tokens. Each
-// change replaces the whole value, so callers may keep it.
+// Tokens returns the state with which the cluster admits new machines and
+// users: its certificate authority, its join tokens, and the TLS keys that it
+// has issued. It returns nil if join tokens are not enabled. The value is
+// immutable, so callers may keep it.
 func (c *FSM) Tokens() *api.TokenState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Tokens
 }
 
-// Restored reports whether the cluster began with a backup. It then lacks the records of later keys.
+// Restored reports whether the cluster was restored from a backup. Such a
+// cluster has no records of the TLS keys that were issued after the backup was
+// made.
 func (c *FSM) Restored() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Restored
 }
 
-// TokenRecordsLost reports whether the cluster was restored from a backup that left out the
-// records of tokens and keys.
+// TokenRecordsLost reports whether the cluster was restored from a backup that
+// did not include the records of join tokens and issued TLS keys.
 func (c *FSM) TokenRecordsLost() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.TokenRecordsLost
 }
 
-// Owners returns the names that own a job or a sweep.
+// Owners returns the set of the user names that own at least one job or
+// hyperparameter sweep.
 func (c *FSM) Owners() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +55,9 @@ func (c *FSM) ownerNames() map[string]bool {
 	return names
 }
 
-// Token returns the record of a token, or nil, and the number of keys that it has admitted.
+// Token returns the record of the join token with the given ID, or nil if there
+// is none. useCount is the number of TLS keys that have been issued with that
+// token.
 func Token(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
 	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == tokenID }); i >= 0 {
 		record = s.Tokens[i]
@@ -63,13 +70,17 @@ func Token(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount
 	return record, useCount
 }
 
-// Key returns the record of the key with a serial number, or nil.
+// Key returns the record of the issued TLS key whose certificate has the given
+// serial number, or nil if there is none.
 func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
 	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) })
 }
 
-// enableTokens forgets the tokens and keys of another authority, which no process accepts. It still
-// knows which names were those of coordinators before a restore.
+// enableTokens applies a TokensEnable entry, which installs the cluster's
+// certificate authority and records the TLS keys that it issued offline. If the
+// authority changes, the method drops the old authority's join tokens and keys,
+// which no process accepts any more. It keeps only the key records that say
+// which names belonged to coordinators before a restore from backup.
 func (c *FSM) enableTokens(e *api.TokensEnable) {
 	current := c.state.Tokens
 	next := &api.TokenState{Issuer: e.Issuer, Keys: lists.Where(current.GetKeys(), (*api.KeyRecord).GetFormer)}
@@ -84,7 +95,8 @@ func (c *FSM) enableTokens(e *api.TokensEnable) {
 	c.state.Tokens = next
 }
 
-// putToken adds a token, or revokes it. Nothing brings a revoked token back.
+// putToken records a new join token, or revokes a known one. A revocation is
+// permanent: a later entry cannot make the token valid again.
 func (c *FSM) putToken(t *api.TokenRecord) {
 	current := c.state.Tokens
 	known, _ := Token(current, t.GetId())
@@ -101,7 +113,11 @@ func (c *FSM) putToken(t *api.TokenRecord) {
 	c.state.Tokens = next
 }
 
-// useToken also records a token that was made offline.
+// useToken applies a TokenUse entry, which records a TLS key that was issued
+// for a join token. It first records the token itself, in case the token was
+// created offline. It adds no key if the token is revoked or used up, if
+// another key was added since the leader chose the key's name, or if the entry
+// forbids a name that owns a job or sweep and the name does.
 func (c *FSM) useToken(u *api.TokenUse) {
 	c.putToken(u.Token)
 	current := c.state.Tokens

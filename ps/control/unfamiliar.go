@@ -2,7 +2,9 @@ package control
 
 import "convoy/api"
 
-// recordOutOfDistributionCount records how many unlabelled examples a job's teacher has kept out.
+// recordOutOfDistributionCount applies a JobUnfamiliar entry. It records how
+// many unlabelled examples a distillation job leaves out of training because
+// its teacher model finds them unfamiliar (out of distribution).
 func (c *FSM) recordOutOfDistributionCount(u *api.JobUnfamiliar) {
 	if c.jobs.find(u.Job) == nil {
 		return

@@ -6,42 +6,64 @@ import (
 	"convoy/internal/jobkeys"
 )
 
-// Version is the newest version of the log. In version 1, one job is active at a time, and no entry
-// says which. In versions 1 and 2, a job ends without saving its state, rows have no Measured, and
-// checkpoints have no card. Version 4 adds tokens, the times of steps and a job's course, version 5
-// data sets that lie at places, version 6 personal tokens, version 7 jobs in mixed precision and
-// a course's lowest epoch, version 8 the rules of folds.go, and version 9 jobs with Muon.
-// A replica ignores entries and fields
-// that it does not know, and its state would differ from then on. So a cluster keeps its version until
-// all members know the next one.
+// Version is the newest format version of the Raft log that this release
+// supports. A replica ignores entries and fields that it does not know, and its
+// FSM would diverge from then on. So a cluster raises its log version only when
+// all members support the new one.
 //
-// A job key, layer or augmentation step that names a later version (job/log_version.go) raises Version to it.
+//   - Version 1 runs one job at a time, and no entry says which.
+//   - Version 2 admits jobs by log entries, so that several can be active.
+//   - Version 3 saves a job's state before the job ends, and adds per-example
+//     metrics (api.Measured) and model cards.
+//   - Version 4 adds join tokens, the durations of steps, and each job's
+//     training curve.
+//   - Version 5 adds datasets that are read in place from a shared folder or
+//     S3.
+//   - Version 6 adds personal tokens.
+//   - Version 7 adds mixed precision, and the lowest epoch of the training
+//     curve.
+//   - Version 8 adds the rules for cross-validation in folds.go.
+//   - Version 9 adds the Muon optimizer.
+//
+// A job key, layer or augmentation step that declares a later version
+// (job/log_version.go) raises this value automatically.
 var Version = max(FoldsVersion, jobkeys.NewestLogVersion())
 
 const (
-	// TokensVersion is the first version with tokens.
+	// TokensVersion is the first format version of the Raft log that supports
+	// join tokens.
 	TokensVersion = 4
-	// PeopleVersion is the first version with personal tokens. The backups of all releases that
-	// know it have the records of tokens and keys.
+	// PeopleVersion is the first format version of the Raft log that supports
+	// personal tokens, which give one named user another TLS key. All releases
+	// that support this version include the records of tokens and keys in their
+	// backups.
 	PeopleVersion = 6
-	// FoldsVersion is the first version that keeps the results of cross-validations.
+	// FoldsVersion is the first format version of the Raft log that records the
+	// results of cross-validations, and ties fold jobs to their parent job.
 	FoldsVersion = 8
-	// SummedVersion is the first version whose leaders obey api.RequiredLogVersion.Summed.
+	// SummedVersion is the first format version of the Raft log in which every
+	// leader obeys api.Needs.Summed, a job's limit on the number of workers
+	// whose partial gradients the leader sums itself.
 	SummedVersion = 8
-	// ModelCardFilesLogVersion is the first version whose cards have api.CardFacts.Files.
+	// ModelCardFilesLogVersion is the first format version of the Raft log in
+	// which model cards describe the dataset's image files
+	// (api.CardFacts.Files).
 	ModelCardFilesLogVersion = 8
 )
 
-// HasLogVersion reports whether the log has reached a version.
+// HasLogVersion reports whether the format version of the cluster's Raft log is
+// at least version.
 func (c *FSM) HasLogVersion(version uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.state.Version, 1) >= version
 }
 
-// AllowsVersion1Peers reports whether processes of the release with version 1 may take part: until all
-// coordinators are upgraded, and then while it is the turn of a job that this release accepted.
-// Such a job runs alone.
+// AllowsVersion1Peers reports whether processes of the old release with log
+// version 1 may still take part in the cluster. They may until all coordinators
+// are upgraded. Afterwards they may only while the oldest active job, or else
+// the next queued job, is one that the old release accepted. Such a job runs
+// alone.
 func (c *FSM) AllowsVersion1Peers() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +75,8 @@ func (c *FSM) AllowsVersion1Peers() bool {
 	return c.state.Uid != "" && (c.state.Version < 2 || nextJobIsVersion1)
 }
 
-// RequiredLogVersion returns the version that the log must have before an entry is proposed.
+// RequiredLogVersion returns the format version that the Raft log must have
+// reached before the leader may propose the entry e.
 func RequiredLogVersion(e *api.Entry) uint32 {
 	m, part := e.ProtoReflect(), e.GetSweepPart()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
@@ -65,7 +88,9 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 		version = PeopleVersion
 	case e.GetDataCommit().GetPlace() != "":
 		version = 5
-	case e.GetTokensEnable() != nil: // the other entries about tokens come after it
+		// The other kinds of token entries need no case, because they can only
+		// follow a TokensEnable entry.
+	case e.GetTokensEnable() != nil:
 		version = TokensVersion
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
 		version = 2
@@ -79,8 +104,10 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 	return version
 }
 
-// logVersionForJob returns the version that the log must have before a job is submitted. It leaves version 2
-// to the leader, which asks Mixed whatever the job's keys are.
+// logVersionForJob returns the format version that the Raft log must have
+// reached before the job s may be submitted. It never returns 2: the leader
+// decides separately, from AllowsVersion1Peers, whether a submission must wait
+// for version 2.
 func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
 	switch version := jobkeys.LogVersion(s.Recipe, s.JobFile); {
 	case version > 2:
@@ -91,7 +118,9 @@ func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
 	return 1
 }
 
-// newTrainingCurve returns the course of a new job, or nil if some replicas may not keep one.
+// newTrainingCurve returns the empty training curve for a new job's record, in
+// the form that the current log version allows. It returns nil below log
+// version 4, because some replicas might not maintain a curve.
 func (c *FSM) newTrainingCurve() *api.Course {
 	switch {
 	case c.state.Version < 4:
@@ -111,7 +140,9 @@ func (c *FSM) setClusterUID(b *api.ClusterBegin) {
 	}
 }
 
-// autoAdmitJobUnderLogVersion1 is the rule of version 1: the job that runs is active, or else the oldest queued one.
+// autoAdmitJobUnderLogVersion1 emulates the scheduling of log version 1, which
+// has no admission entries. Only one job is active: the running job, or else
+// the oldest queued job. The method does nothing in later log versions.
 func (c *FSM) autoAdmitJobUnderLogVersion1() {
 	if c.state.Version > 1 || len(c.jobs.queued) == 0 {
 		return

@@ -6,21 +6,29 @@ import (
 	"convoy/api"
 )
 
-// The log lists the ended jobs that the webhook has not reported. It does not have the URL, which
-// is a secret. The leader calls first and records the call afterwards, so a crash can repeat a
-// call but cannot lose it.
+// The FSM lists the ended jobs that have not been reported to the cluster's
+// webhook yet. It does not store the webhook's URL, which is a secret. The
+// leader calls the webhook first, and records the call in the Raft log
+// afterwards. So delivery is at least once: a crash can repeat a call, but
+// cannot lose it.
 
-// maxPendingWebhookCalls bounds the ends that wait for a receiver. Beyond it the oldest is dropped.
+// maxPendingWebhookCalls limits the number of ended jobs that wait to be
+// reported to the webhook, so that an unreachable receiver cannot grow the FSM
+// without bound. Beyond the limit, the oldest job is dropped.
 const maxPendingWebhookCalls = 2000
 
-// WebhookStatus is what the webhook has to do.
+// WebhookStatus says whether the webhook that reports ended jobs is enabled,
+// and which calls the leader still has to make.
 type WebhookStatus struct {
 	On           bool
 	PendingCalls int
-	Next         *api.JobRecord // nil if nothing is pending
+	// Next is the record of the oldest ended job that has not been reported to
+	// the webhook, or nil if no call is pending.
+	Next *api.JobRecord
 }
 
-// Reports returns the state of the webhook.
+// Reports returns whether the webhook for ended jobs is enabled, the number of
+// pending calls, and the next job to report.
 func (c *FSM) Reports() WebhookStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -31,7 +39,9 @@ func (c *FSM) Reports() WebhookStatus {
 	return r
 }
 
-// queueWebhookCall keeps the whole record, because the job may be deleted before it is reported.
+// queueWebhookCall queues an ended job for a webhook call, if the webhook is
+// enabled. It stores the job's whole record, because the job may be deleted
+// before the call is made.
 func (c *FSM) queueWebhookCall(r *api.JobRecord) {
 	if c.state.Webhook {
 		all := append(c.state.Unreported, r)
