@@ -87,17 +87,19 @@ type Decision struct {
 
 // Decide divides the workers and the memory among the jobs.
 func Decide(c Cluster) Decision {
-	s := newShares(c)
-	s.fill()
-	d := Decision{JobByWorker: s.assign(), WaitReasons: s.waits()}
-	d.Admit, d.Yield = s.admissions()
-	d.QueueFront = s.upcoming()
+	a := newAllocation(c)
+	a.grantWorkers()
+	d := Decision{JobByWorker: a.assignWorkers(), WaitReasons: a.waitReasons()}
+	d.Admit, d.Yield = a.planAdmissions()
+	d.QueueFront = a.predictQueueFront()
 	return d
 }
 
 // CanUse reports whether a worker is fit and large enough for the job.
-func (j *Job) CanUse(w *Worker) bool { return !w.Unfit && !j.exceeds(w) }
+func (j *Job) CanUse(w *Worker) bool { return !w.Unfit && !j.exceedsMemoryOf(w) }
 
-func (j *Job) takes(w *Worker) bool { return j.CanUse(w) && !slices.Contains(j.ExcludedWorkers, w.ID) }
+func (j *Job) acceptsWorker(w *Worker) bool {
+	return j.CanUse(w) && !slices.Contains(j.ExcludedWorkers, w.ID)
+}
 
-func (j *Job) exceeds(w *Worker) bool { return w.Memory > 0 && w.Memory < j.WorkerMemory }
+func (j *Job) exceedsMemoryOf(w *Worker) bool { return w.Memory > 0 && w.Memory < j.WorkerMemory }

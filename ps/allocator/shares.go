@@ -5,38 +5,38 @@ import (
 	"slices"
 )
 
-// shares finds out how many workers each job gets.
-type shares struct {
+// allocation finds out how many workers each job gets.
+type allocation struct {
 	Cluster
-	claims []*claim // by priority and turn
-	byID   map[string]*claim
-	owners []*group
-	chosen []*claim // those with workers, in the order in which they got them
-	seats  matching // proves that the workers suit the shares so far
-	memory int64    // bytes that the chosen jobs need together
+	jobShares            []*jobShare // by priority and turn
+	sharesByJobID        map[string]*jobShare
+	ownerGroups          []*fairShareGroup
+	scheduledJobs        []*jobShare    // those with workers, in the order in which they got them
+	trialMatching        workerMatching // proves that the workers suit the shares so far
+	scheduledMemoryBytes int64          // bytes that the chosen jobs need together
 }
 
-// claim is a job and its share so far.
-type claim struct {
+// jobShare is a job and its share so far.
+type jobShare struct {
 	*Job
-	owner, sweep *group
-	line         int // its index in shares.claims
-	has, gets    int // workers
-	urgent       bool
-	due          bool // it may take workers from jobs whose turn is later
-	closed       bool // it gets no more
-	lacksMemory  bool
+	ownerGroup, sweepGroup         *fairShareGroup
+	queueIndex                     int // its index in allocation.jobShares
+	currentWorkers, grantedWorkers int // workers
+	servedFirst                    bool
+	mayPreemptLaterJobs            bool // it may take workers from jobs whose turn is later
+	takesNoMoreWorkers             bool // it gets no more
+	blockedByMemory                bool
 }
 
-// group is an owner, a sweep, or a job outside of sweeps.
-type group struct {
-	claims []*claim
-	gets   int
+// fairShareGroup is an owner, a sweep, or a job outside of sweeps.
+type fairShareGroup struct {
+	jobShares      []*jobShare
+	grantedWorkers int
 }
 
-func newShares(c Cluster) *shares {
-	s := &shares{Cluster: c, byID: map[string]*claim{}, seats: newMatching(c.Workers)}
-	owners, sweeps := map[string]*group{}, map[string]*group{}
+func newAllocation(c Cluster) *allocation {
+	a := &allocation{Cluster: c, sharesByJobID: map[string]*jobShare{}, trialMatching: newWorkerMatching(c.Workers)}
+	owners, sweeps := map[string]*fairShareGroup{}, map[string]*fairShareGroup{}
 	for _, j := range c.Jobs {
 		if c.Mutations.NoPriority {
 			j.Priority = 0
@@ -45,127 +45,129 @@ func newShares(c Cluster) *shares {
 			j.Owner = ""
 		}
 		if owners[j.Owner] == nil {
-			owners[j.Owner] = &group{}
-			s.owners = append(s.owners, owners[j.Owner])
+			owners[j.Owner] = &fairShareGroup{}
+			a.ownerGroups = append(a.ownerGroups, owners[j.Owner])
 		}
 		if j.Sweep == "" || sweeps[j.Sweep] == nil {
-			sweeps[j.Sweep] = &group{}
+			sweeps[j.Sweep] = &fairShareGroup{}
 		}
 		// A leaving job computes only steps that were lost. Others may wait for its memory.
-		own := &claim{Job: &j, owner: owners[j.Owner], sweep: sweeps[j.Sweep], closed: j.UsefulWorkers == 0, urgent: j.Leaving && !c.Mutations.NoUrgency}
-		s.claims, own.owner.claims, s.byID[j.ID] = append(s.claims, own), append(own.owner.claims, own), own
+		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.Sweep], takesNoMoreWorkers: j.UsefulWorkers == 0, servedFirst: j.Leaving && !c.Mutations.NoUrgency}
+		a.jobShares, share.ownerGroup.jobShares, a.sharesByJobID[j.ID] = append(a.jobShares, share), append(share.ownerGroup.jobShares, share), share
 	}
 	for _, w := range c.Workers {
-		if j := s.byID[w.Job]; j != nil && j.takes(&w) {
-			j.has++
+		if j := a.sharesByJobID[w.Job]; j != nil && j.acceptsWorker(&w) {
+			j.currentWorkers++
 		}
 	}
-	s.lineUp()
-	return s
+	a.sortQueue()
+	return a
 }
 
-// lineUp sorts the claims. Jobs end at different times, so one that needs several workers would
+// sortQueue sorts the claims. Jobs end at different times, so one that needs several workers would
 // never find them idle. Once it is the first that waits, it takes them from later jobs.
-func (s *shares) lineUp() {
-	slices.SortFunc(s.claims, func(a, b *claim) int {
-		return cmp.Or(b.Priority-a.Priority,
-			cmp.Compare(a.QueuePosition.Behind, b.QueuePosition.Behind), cmp.Compare(a.QueuePosition.Lap, b.QueuePosition.Lap), cmp.Compare(a.QueuePosition.Number, b.QueuePosition.Number))
+func (a *allocation) sortQueue() {
+	slices.SortFunc(a.jobShares, func(x, y *jobShare) int {
+		return cmp.Or(y.Priority-x.Priority,
+			cmp.Compare(x.QueuePosition.Behind, y.QueuePosition.Behind), cmp.Compare(x.QueuePosition.Lap, y.QueuePosition.Lap), cmp.Compare(x.QueuePosition.Number, y.QueuePosition.Number))
 	})
-	found := s.Mutations.NoClaim
-	for i, j := range s.claims {
-		j.line = i
-		if !found && !j.closed && j.has < j.MinWorkers && s.able(j) >= j.MinWorkers {
-			found, j.due = true, j.MinWorkers > 1
+	found := a.Mutations.NoClaim
+	for i, j := range a.jobShares {
+		j.queueIndex = i
+		if !found && !j.takesNoMoreWorkers && j.currentWorkers < j.MinWorkers && a.countEligibleWorkers(j) >= j.MinWorkers {
+			found, j.mayPreemptLaterJobs = true, j.MinWorkers > 1
 		}
 	}
 }
 
-// able counts the workers that could compute for a job.
-func (s *shares) able(j *claim) (n int) {
-	for i := range s.Workers {
-		if j.takes(&s.Workers[i]) {
+// countEligibleWorkers counts the workers that could compute for a job.
+func (a *allocation) countEligibleWorkers(j *jobShare) (n int) {
+	for i := range a.Workers {
+		if j.acceptsWorker(&a.Workers[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-// fill gives out the workers.
-func (s *shares) fill() {
-	for s.seats.free > 0 {
-		j := s.next()
+// grantWorkers gives out the workers.
+func (a *allocation) grantWorkers() {
+	for a.trialMatching.freeWorkers > 0 {
+		j := a.nextJobToServe()
 		if j == nil {
 			return
 		}
 		n := 0
-		if j.gets == 0 {
-			n = s.begin(j)
-		} else if s.seats.add(j) {
+		if j.grantedWorkers == 0 {
+			n = a.grantInitialWorkers(j)
+		} else if a.trialMatching.addWorkerTo(j) {
 			n = 1
 		}
-		j.gets, j.owner.gets, j.sweep.gets = j.gets+n, j.owner.gets+n, j.sweep.gets+n
-		j.closed = n == 0 || j.gets >= j.UsefulWorkers
-		if j.gets == 0 && s.Mutations.NoPassing {
+		j.grantedWorkers, j.ownerGroup.grantedWorkers, j.sweepGroup.grantedWorkers = j.grantedWorkers+n, j.ownerGroup.grantedWorkers+n, j.sweepGroup.grantedWorkers+n
+		j.takesNoMoreWorkers = n == 0 || j.grantedWorkers >= j.UsefulWorkers
+		if j.grantedWorkers == 0 && a.Mutations.NoPassing {
 			return
 		}
 	}
 }
 
-// begin gives a job its memory and its first workers, or nothing. It returns their number.
-func (s *shares) begin(j *claim) (n int) {
-	if j.lacksMemory = s.memory+j.Memory > s.ReplicaMemory; j.lacksMemory {
+// grantInitialWorkers gives a job its memory and its first workers, or nothing. It returns their number.
+func (a *allocation) grantInitialWorkers(j *jobShare) (n int) {
+	if j.blockedByMemory = a.scheduledMemoryBytes+j.Memory > a.ReplicaMemory; j.blockedByMemory {
 		return 0
 	}
-	for n < j.InitialWorkers && s.seats.add(j) {
+	for n < j.InitialWorkers && a.trialMatching.addWorkerTo(j) {
 		n++
 	}
 	if n < j.MinWorkers {
-		s.seats.remove(j)
+		a.trialMatching.releaseWorkersOf(j)
 		return 0
 	}
-	s.chosen, s.memory = append(s.chosen, j), s.memory+j.Memory
+	a.scheduledJobs, a.scheduledMemoryBytes = append(a.scheduledJobs, j), a.scheduledMemoryBytes+j.Memory
 	return n
 }
 
-// next returns the job that gets the next worker, or nil.
-func (s *shares) next() (next *claim) {
-	for _, o := range s.owners {
-		var own *claim
-		for _, j := range o.claims {
-			if !j.closed && (own == nil || j.before(own, cmp.Or(j.sweep.gets-own.sweep.gets, j.gets-own.gets))) {
-				own = j
+// nextJobToServe returns the job that gets the next worker, or nil.
+func (a *allocation) nextJobToServe() (next *jobShare) {
+	for _, o := range a.ownerGroups {
+		var ownersNext *jobShare
+		for _, j := range o.jobShares {
+			if !j.takesNoMoreWorkers && (ownersNext == nil || j.isServedBefore(ownersNext, cmp.Or(j.sweepGroup.grantedWorkers-ownersNext.sweepGroup.grantedWorkers, j.grantedWorkers-ownersNext.grantedWorkers))) {
+				ownersNext = j
 			}
 		}
-		if own != nil && (next == nil || own.before(next, o.gets-next.owner.gets)) {
-			next = own
+		if ownersNext != nil && (next == nil || ownersNext.isServedBefore(next, o.grantedWorkers-next.ownerGroup.grantedWorkers)) {
+			next = ownersNext
 		}
 	}
 	return next
 }
 
-// before reports whether j is served before o. ahead is how many more workers its side has.
-func (j *claim) before(o *claim, ahead int) bool {
+// isServedBefore reports whether j is served before o. ahead is how many more workers its side has.
+func (j *jobShare) isServedBefore(o *jobShare, groupLead int) bool {
 	switch {
-	case j.urgent != o.urgent:
-		return j.urgent
+	case j.servedFirst != o.servedFirst:
+		return j.servedFirst
 	case j.Priority != o.Priority:
 		return j.Priority > o.Priority
-	case ahead != 0:
-		return ahead < 0
-	case j.keeps() != o.keeps():
-		return j.keeps()
-	case j.gain() != o.gain():
-		return j.gain() > o.gain()
+	case groupLead != 0:
+		return groupLead < 0
+	case j.hasClaimOnNextWorker() != o.hasClaimOnNextWorker():
+		return j.hasClaimOnNextWorker()
+	case j.marginalGain() != o.marginalGain():
+		return j.marginalGain() > o.marginalGain()
 	}
-	return j.line < o.line
+	return j.queueIndex < o.queueIndex
 }
 
-func (j *claim) keeps() bool { return j.has > j.gets && j.has >= j.MinWorkers || j.due && j.gets == 0 }
+func (j *jobShare) hasClaimOnNextWorker() bool {
+	return j.currentWorkers > j.grantedWorkers && j.currentWorkers >= j.MinWorkers || j.mayPreemptLaterJobs && j.grantedWorkers == 0
+}
 
-// gain is the share of a step's time that one more worker saves at best (Amdahl, 1967).
-func (j *claim) gain() float64 {
-	if j.gets == 0 {
+// marginalGain is the share of a step's time that one more worker saves at best (Amdahl, 1967).
+func (j *jobShare) marginalGain() float64 {
+	if j.grantedWorkers == 0 {
 		return 1
 	}
-	return j.ComputeFraction / float64(j.gets+1)
+	return j.ComputeFraction / float64(j.grantedWorkers+1)
 }

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// slowBelow is the share of the usual bandwidth below which a link is slow.
-	slowBelow = 0.6
+	// slowLinkRatio is the share of the usual bandwidth below which a link is slow.
+	slowLinkRatio = 0.6
 	// VerySlowRatio is the share below which busy cores are an unlikely cause, and probes take long.
 	VerySlowRatio = 0.125
 	// Two measurements of one link differ by at most the factor noise.
-	noise = 1.3
+	maxNoiseFactor = 1.3
 )
 
 // A Direction is seen from the machine that has the link.
@@ -34,7 +34,7 @@ const (
 	Down
 )
 
-var directions = [2]Direction{Up, Down}
+var bothDirections = [2]Direction{Up, Down}
 
 // Rates has the bytes per second of each Direction, 0 where they are unknown.
 type Rates [2]float64
@@ -60,9 +60,9 @@ type Link struct {
 
 // SlowIn reports whether a direction is clearly slower than that of the fast links.
 func (l Link) SlowIn(d Direction) bool {
-	rate, usual := l.Rates[d], l.FastLinkRates[d]
-	harmful := rate < VerySlowRatio*usual || 1/rate-1/usual > l.ToleratedSecondsPerByte
-	return rate > 0 && rate < slowBelow*usual && harmful
+	rate, fastRate := l.Rates[d], l.FastLinkRates[d]
+	harmful := rate < VerySlowRatio*fastRate || 1/rate-1/fastRate > l.ToleratedSecondsPerByte
+	return rate > 0 && rate < slowLinkRatio*fastRate && harmful
 }
 
 // Slow reports whether either direction is slow.
@@ -79,7 +79,7 @@ func (l Link) Rate(d Direction) float64 {
 // WithFallback fills in what a scan has not found from an earlier result. The probes of a very slow link may never
 // arrive, and an unknown link would count as fast.
 func (l Link) WithFallback(earlier Link) Link {
-	for _, d := range directions {
+	for _, d := range bothDirections {
 		l.Rates[d], l.FastLinkRates[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
 	}
 	return l
@@ -87,12 +87,12 @@ func (l Link) WithFallback(earlier Link) Link {
 
 // Resembles reports whether noise explains the difference from another result.
 func (l Link) Resembles(o Link) bool {
-	for _, d := range directions {
-		if l.SlowIn(d) != o.SlowIn(d) || !near(l.Rate(d), o.Rate(d), noise) || !near(l.FastLinkRates[d], o.FastLinkRates[d], noise) {
+	for _, d := range bothDirections {
+		if l.SlowIn(d) != o.SlowIn(d) || !withinFactor(l.Rate(d), o.Rate(d), maxNoiseFactor) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseFactor) {
 			return false
 		}
 	}
 	return true
 }
 
-func near(a, b, factor float64) bool { return a <= factor*b && b <= factor*a }
+func withinFactor(a, b, factor float64) bool { return a <= factor*b && b <= factor*a }

@@ -3,15 +3,15 @@ package bandwidth
 import "slices"
 
 const (
-	// Each host first sends to the next few hosts. Up to smallCluster hosts, every pair then has a probe.
-	smallCluster, fewPartners = 9, 2
-	// maxChecks limits the long probes of a link that seems slow.
-	maxChecks = 3
-	// After maxFailures, a host is probed only over the bus. Its link may have been congested, which
+	// Each host first sends to the next few hosts. Up to maxHostsForAllPairs hosts, every pair then has a probe.
+	maxHostsForAllPairs, minProbePartners = 9, 2
+	// maxLongProbes limits the long probes of a link that seems slow.
+	maxLongProbes = 3
+	// After maxDirectFailures, a host is probed only over the bus. Its link may have been congested, which
 	// ends while the steps wait.
-	maxFailures = 2
-	// Two probes agree if they differ by at most the factor agreeWithin.
-	agreeWithin = 1.1
+	maxDirectFailures = 2
+	// Two probes agree if they differ by at most the factor probeAgreementFactor.
+	probeAgreementFactor = 1.1
 )
 
 // LeaderHost is the index of the leader's machine among the hosts of a Scan.
@@ -32,49 +32,49 @@ type Probe struct {
 	Long  bool   // it decides whether a link is slow
 }
 
-type sample struct {
+type probeResult struct {
 	Probe
-	rate float64
+	bytesPerSecond float64
 }
 
 // A Scan measures the links of some hosts once.
 type Scan struct {
-	hosts    []Host
-	direct   bool
-	queue    []Probe
-	samples  [][2][]sample // by host and direction
-	checks   [][2]int      // likewise: the long probes that were begun for it
-	failed   []int         // by host: the probes that have failed
-	repeated int           // outliers
-	usual    Rates
+	hosts            []Host
+	allowsDirect     bool
+	pendingProbes    []Probe
+	resultsByHost    [][2][]probeResult // by host and direction
+	longProbeCounts  [][2]int           // likewise: the long probes that were begun for it
+	failuresByHost   []int              // by host: the probes that have failed
+	repeatedOutliers int                // outliers
+	fastLinkRates    Rates
 }
 
 // NewScan begins a scan. If direct is false, all gradients pass the leader, and so do all probes.
-func NewScan(hosts []Host, direct bool) *Scan {
-	s := &Scan{hosts: hosts, direct: direct, samples: make([][2][]sample, len(hosts)), checks: make([][2]int, len(hosts))}
-	s.failed = make([]int, len(hosts))
+func NewScan(hosts []Host, allowsDirect bool) *Scan {
+	s := &Scan{hosts: hosts, allowsDirect: allowsDirect, resultsByHost: make([][2][]probeResult, len(hosts)), longProbeCounts: make([][2]int, len(hosts))}
+	s.failuresByHost = make([]int, len(hosts))
 	var ring []int
 	for i, h := range hosts {
 		if !h.Idle {
 			ring = append(ring, i)
 		}
 	}
-	partners := fewPartners
-	if len(ring) <= smallCluster {
+	partners := minProbePartners
+	if len(ring) <= maxHostsForAllPairs {
 		partners = max(partners, len(ring)/2)
 	}
 	for shift := 1; shift < len(ring); shift++ {
 		for i, from := range ring {
-			if to := ring[(i+shift)%len(ring)]; s.connects(from, to) && (!direct || shift <= partners) {
-				s.queue = append(s.queue, Probe{Hosts: [2]int{from, to}})
+			if to := ring[(i+shift)%len(ring)]; s.canProbe(from, to) && (!allowsDirect || shift <= partners) {
+				s.pendingProbes = append(s.pendingProbes, Probe{Hosts: [2]int{from, to}})
 			}
 		}
 	}
 	return s
 }
 
-func (s *Scan) connects(a, b int) bool {
-	if max(s.failures(a), s.failures(b)) >= 2*maxFailures {
+func (s *Scan) canProbe(a, b int) bool {
+	if max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) >= 2*maxDirectFailures {
 		return false
 	}
 	return a != b && (a == LeaderHost || b == LeaderHost || s.Direct(Probe{Hosts: [2]int{a, b}}))
@@ -84,108 +84,108 @@ func (s *Scan) connects(a, b int) bool {
 // it takes the bus.
 func (s *Scan) Direct(p Probe) bool {
 	a, b := p.Hosts[Up], p.Hosts[Down]
-	return s.direct && (s.hosts[a].Dialable || s.hosts[b].Dialable) && max(s.failures(a), s.failures(b)) < maxFailures
+	return s.allowsDirect && (s.hosts[a].Dialable || s.hosts[b].Dialable) && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxDirectFailures
 }
 
 // Add takes the result of a probe in bytes per second.
 func (s *Scan) Add(p Probe, rate float64) {
 	for d, host := range p.Hosts {
-		s.samples[host][d] = append(s.samples[host][d], sample{p, rate})
+		s.resultsByHost[host][d] = append(s.resultsByHost[host][d], probeResult{p, rate})
 	}
 }
 
 // Fail notes that nothing of a probe has arrived.
 func (s *Scan) Fail(p Probe) {
-	s.failed[p.Hosts[Up]]++
-	s.failed[p.Hosts[Down]]++
+	s.failuresByHost[p.Hosts[Up]]++
+	s.failuresByHost[p.Hosts[Down]]++
 }
 
-// failures returns how many probes of a worker's host have failed, or 0 if one has succeeded.
-func (s *Scan) failures(host int) int {
-	if host == LeaderHost || s.rate(host, Up)+s.rate(host, Down) > 0 {
+// failuresWithoutSuccess returns how many probes of a worker's host have failed, or 0 if one has succeeded.
+func (s *Scan) failuresWithoutSuccess(host int) int {
+	if host == LeaderHost || s.bestRate(host, Up)+s.bestRate(host, Down) > 0 {
 		return 0
 	}
-	return s.failed[host]
+	return s.failuresByHost[host]
 }
 
-// A wave has probes that can run at the same time, because no two use a link in the same direction.
-type wave struct {
-	probes []Probe
-	used   [][2]bool
+// A concurrentProbes has probes that can run at the same time, because no two use a link in the same direction.
+type concurrentProbes struct {
+	probes    []Probe
+	linkInUse [][2]bool
 }
 
-func (w *wave) add(p Probe) bool {
-	from, to := &w.used[p.Hosts[Up]][Up], &w.used[p.Hosts[Down]][Down]
+func (c *concurrentProbes) tryAdd(p Probe) bool {
+	from, to := &c.linkInUse[p.Hosts[Up]][Up], &c.linkInUse[p.Hosts[Down]][Down]
 	if *from || *to {
 		return false
 	}
 	*from, *to = true, true
-	w.probes = append(w.probes, p)
+	c.probes = append(c.probes, p)
 	return true
 }
 
 // Next returns the probes to run together, once all earlier ones have ended. quiet says that no gradients
 // may travel meanwhile. The scan is complete if there are none.
 func (s *Scan) Next() (probes []Probe, quiet bool) {
-	s.usual = Rates{s.usualRate(Up), s.usualRate(Down)}
-	w := wave{used: make([][2]bool, len(s.hosts))}
-	s.queue = slices.DeleteFunc(s.queue, func(p Probe) bool {
+	s.fastLinkRates = Rates{s.medianFastRate(Up), s.medianFastRate(Down)}
+	batch := concurrentProbes{linkInUse: make([][2]bool, len(s.hosts))}
+	s.pendingProbes = slices.DeleteFunc(s.pendingProbes, func(p Probe) bool {
 		from, to := p.Hosts[Up], p.Hosts[Down]
-		seemsSlow := len(s.evidence(from, Up)) > 0 || len(s.evidence(to, Down)) > 0
-		return seemsSlow || !s.connects(from, to) || w.add(p)
+		seemsSlow := len(s.slowResultsWithFastPeer(from, Up)) > 0 || len(s.slowResultsWithFastPeer(to, Down)) > 0
+		return seemsSlow || !s.canProbe(from, to) || batch.tryAdd(p)
 	})
-	if p, doubted := s.outlier(); doubted && len(w.probes) == 0 {
-		s.repeated++
+	if p, doubted := s.findFastOutlier(); doubted && len(batch.probes) == 0 {
+		s.repeatedOutliers++
 		for d, host := range p.Hosts {
-			s.samples[host][d] = slices.DeleteFunc(s.samples[host][d], func(x sample) bool { return x.Probe == p })
+			s.resultsByHost[host][d] = slices.DeleteFunc(s.resultsByHost[host][d], func(x probeResult) bool { return x.Probe == p })
 		}
 		return []Probe{{p.Hosts, true}}, true
 	}
-	if len(w.probes) == 0 {
-		s.check(&w, false)
+	if len(batch.probes) == 0 {
+		s.addLongProbes(&batch, false)
 	}
-	if len(w.probes) > 0 {
-		return w.probes, true
+	if len(batch.probes) > 0 {
+		return batch.probes, true
 	}
-	s.check(&w, true)
-	return w.probes, false
+	s.addLongProbes(&batch, true)
+	return batch.probes, false
 }
 
-// outlier returns the fastest probe, and whether it should be repeated: it was short, and makes most
+// findFastOutlier returns the fastest probe, and whether it should be repeated: it was short, and makes most
 // others seem slow.
-func (s *Scan) outlier() (p Probe, doubted bool) {
-	var fastest sample
+func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
+	var fastest probeResult
 	balance := 0
-	for _, samples := range s.samples {
+	for _, samples := range s.resultsByHost {
 		for _, x := range samples[Up] {
 			switch {
-			case x.rate < slowBelow*min(s.usual[Up], s.usual[Down]):
+			case x.bytesPerSecond < slowLinkRatio*min(s.fastLinkRates[Up], s.fastLinkRates[Down]):
 				balance--
 			case x.Long:
 				return p, false
 			default:
 				balance++
 			}
-			if x.rate > fastest.rate {
+			if x.bytesPerSecond > fastest.bytesPerSecond {
 				fastest = x
 			}
 		}
 	}
-	return fastest.Probe, balance < 0 && s.repeated < maxChecks
+	return fastest.Probe, balance < 0 && s.repeatedOutliers < maxLongProbes
 }
 
-// check adds long probes for the links that are neither fast nor proven slow, each with a fast partner.
-func (s *Scan) check(w *wave, idle bool) {
+// addLongProbes adds long probes for the links that are neither fast nor proven slow, each with a fast partner.
+func (s *Scan) addLongProbes(batch *concurrentProbes, background bool) {
 	for host, h := range s.hosts {
-		for _, d := range directions {
-			if h.Idle != idle || s.checks[host][d] == maxChecks || s.decided(host, d) {
+		for _, d := range bothDirections {
+			if h.Idle != background || s.longProbeCounts[host][d] == maxLongProbes || s.isClassified(host, d) {
 				continue
 			}
 			for i := range s.hosts {
-				p, partner := Probe{Long: true}, (host+1+s.checks[host][d]+i)%len(s.hosts)
+				p, partner := Probe{Long: true}, (host+1+s.longProbeCounts[host][d]+i)%len(s.hosts)
 				p.Hosts[d], p.Hosts[1-d] = host, partner
-				if s.connects(host, partner) && s.rate(partner, 1-d) >= s.fastFrom(host, d) && w.add(p) {
-					s.checks[host][d]++
+				if s.canProbe(host, partner) && s.bestRate(partner, 1-d) >= s.minFastRate(host, d) && batch.tryAdd(p) {
+					s.longProbeCounts[host][d]++
 					break
 				}
 			}
@@ -193,22 +193,22 @@ func (s *Scan) check(w *wave, idle bool) {
 	}
 }
 
-// rate returns the fastest probe of a link.
-func (s *Scan) rate(host int, d Direction) (fastest float64) {
-	for _, x := range s.samples[host][d] {
-		fastest = max(fastest, x.rate)
+// bestRate returns the fastest probe of a link.
+func (s *Scan) bestRate(host int, d Direction) (fastest float64) {
+	for _, x := range s.resultsByHost[host][d] {
+		fastest = max(fastest, x.bytesPerSecond)
 	}
 	return fastest
 }
 
-// usualRate returns the median of the workers' fast probes. One probe that is too fast does not make the
+// medianFastRate returns the median of the workers' fast probes. One probe that is too fast does not make the
 // other links seem slow.
-func (s *Scan) usualRate(d Direction) float64 {
+func (s *Scan) medianFastRate(d Direction) float64 {
 	var rates []float64
-	for host, samples := range s.samples {
+	for host, samples := range s.resultsByHost {
 		for _, x := range samples[d] {
-			if host != LeaderHost || s.direct {
-				rates = append(rates, x.rate)
+			if host != LeaderHost || s.allowsDirect {
+				rates = append(rates, x.bytesPerSecond)
 			}
 		}
 	}
@@ -216,55 +216,57 @@ func (s *Scan) usualRate(d Direction) float64 {
 		return 0
 	}
 	slices.Sort(rates)
-	first, _ := slices.BinarySearch(rates, slowBelow*rates[len(rates)-1])
+	first, _ := slices.BinarySearch(rates, slowLinkRatio*rates[len(rates)-1])
 	return rates[(first+len(rates)-1)/2]
 }
 
-// usualFor returns the rates with which a host is compared. The leader receives what workers send.
-func (s *Scan) usualFor(host int) Rates {
+// referenceRates returns the rates with which a host is compared. The leader receives what workers send.
+func (s *Scan) referenceRates(host int) Rates {
 	if host == LeaderHost {
-		return Rates{s.usual[Down], s.usual[Up]}
+		return Rates{s.fastLinkRates[Down], s.fastLinkRates[Up]}
 	}
-	return s.usual
+	return s.fastLinkRates
 }
 
-func (s *Scan) fastFrom(host int, d Direction) float64 { return slowBelow * s.usualFor(host)[d] }
-
-func (s *Scan) fast(host int, d Direction) bool {
-	rate := s.rate(host, d)
-	return rate > 0 && rate >= s.fastFrom(host, d)
+func (s *Scan) minFastRate(host int, d Direction) float64 {
+	return slowLinkRatio * s.referenceRates(host)[d]
 }
 
-// evidence returns the probes that were slow although the other host is fast.
-func (s *Scan) evidence(host int, d Direction) (found []sample) {
-	for _, x := range s.samples[host][d] {
-		if !s.fast(host, d) && s.rate(x.Hosts[1-d], 1-d) >= s.fastFrom(host, d) {
+func (s *Scan) isFast(host int, d Direction) bool {
+	rate := s.bestRate(host, d)
+	return rate > 0 && rate >= s.minFastRate(host, d)
+}
+
+// slowResultsWithFastPeer returns the probes that were slow although the other host is fast.
+func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResult) {
+	for _, x := range s.resultsByHost[host][d] {
+		if !s.isFast(host, d) && s.bestRate(x.Hosts[1-d], 1-d) >= s.minFastRate(host, d) {
 			found = append(found, x)
 		}
 	}
 	return found
 }
 
-// decided reports whether a link is fast, or proven slow. The probes of a slow link agree, and those of a
+// isClassified reports whether a link is fast, or proven slow. The probes of a slow link agree, and those of a
 // busy machine scatter, so that gets more chances.
-func (s *Scan) decided(host int, d Direction) bool {
-	against, rate := s.evidence(host, d), s.rate(host, d)
-	if !slices.ContainsFunc(against, func(x sample) bool { return x.Long }) {
-		return s.fast(host, d)
+func (s *Scan) isClassified(host int, d Direction) bool {
+	slowResults, rate := s.slowResultsWithFastPeer(host, d), s.bestRate(host, d)
+	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.Long }) {
+		return s.isFast(host, d)
 	}
-	if doubtful := rate > VerySlowRatio*s.usualFor(host)[d]; doubtful && s.checks[host][d] < maxChecks {
-		against = slices.DeleteFunc(against, func(x sample) bool { return agreeWithin*x.rate < rate })
+	if doubtful := rate > VerySlowRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbes {
+		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return probeAgreementFactor*x.bytesPerSecond < rate })
 	}
-	before := s.hosts[host].PreviousLink
-	return len(against) >= 2 || before.SlowIn(d) && near(before.Rates[d], rate, agreeWithin)
+	previous := s.hosts[host].PreviousLink
+	return len(slowResults) >= 2 || previous.SlowIn(d) && withinFactor(previous.Rates[d], rate, probeAgreementFactor)
 }
 
 // Link returns the result for a host, once the scan is complete.
 func (s *Scan) Link(host int) Link {
-	l := Link{FastLinkRates: s.usualFor(host)}
-	for _, d := range directions {
-		if s.decided(host, d) {
-			l.Rates[d] = s.rate(host, d)
+	l := Link{FastLinkRates: s.referenceRates(host)}
+	for _, d := range bothDirections {
+		if s.isClassified(host, d) {
+			l.Rates[d] = s.bestRate(host, d)
 		}
 	}
 	return l

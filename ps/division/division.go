@@ -19,9 +19,9 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// The search for a plan is bounded: more micro-batches than maxUnits are given out in blocks of
-// several, as long as there are unitsEach blocks for each worker.
-const maxUnits, unitsEach = 128, 4
+// The search for a plan is bounded: more micro-batches than maxSearchUnits are given out in blocks of
+// several, as long as there are minUnitsPerWorker blocks for each worker.
+const maxSearchUnits, minUnitsPerWorker = 128, 4
 
 // Worker is what a plan needs to know of a worker.
 type Worker struct {
@@ -122,19 +122,19 @@ func (b Batch) EvenPlan(workers []Worker) Plan {
 	for i := range counts {
 		counts[i] = (i+1)*units/len(counts) - i*units/len(counts)
 	}
-	if most := slices.Max(counts); most > 2 && units <= maxUnits && !anyAdjacent(workers) {
-		cost := slices.Repeat([]float64{math.Inf(1)}, most+1)
-		for n := 1; n <= most; n++ {
+	if largest := slices.Max(counts); largest > 2 && units <= maxSearchUnits && !anyNeedsContiguousShare(workers) {
+		cost := slices.Repeat([]float64{math.Inf(1)}, largest+1)
+		for n := 1; n <= largest; n++ {
 			blocks := bits.OnesCount(uint(n))
 			cost[n] = float64(blocks*blocks*units*units + n*n)
 		}
-		_, counts = cheapest(slices.Repeat([][]float64{cost}, len(workers)), units, math.Inf(1), func(sum, x float64) float64 { return sum + x })
+		_, counts = minCostSplit(slices.Repeat([][]float64{cost}, len(workers)), units, math.Inf(1), func(sum, x float64) float64 { return sum + x })
 		slices.Sort(counts)
 	}
 	for i := range counts {
 		counts[i] *= b.Unit
 	}
-	return layOut(workers, counts)
+	return layOutBlocks(workers, counts)
 }
 
 // EvenShare is the largest share of Evenly.
@@ -142,7 +142,7 @@ func (b Batch) EvenShare(workers int) int {
 	return (b.MicroBatches/b.Unit + workers - 1) / workers * b.Unit
 }
 
-func anyAdjacent(workers []Worker) bool {
+func anyNeedsContiguousShare(workers []Worker) bool {
 	return slices.ContainsFunc(workers, func(w Worker) bool { return w.NeedsContiguousShare })
 }
 
@@ -151,47 +151,47 @@ func anyAdjacent(workers []Worker) bool {
 // bytes cost more than balance gains. A worker that would slow down the others gets nothing.
 func (b Batch) FastestPlan(workers []Worker) Plan {
 	unit := b.Unit
-	for b.MicroBatches/unit > maxUnits && b.MicroBatches/(2*unit) >= unitsEach*len(workers) {
+	for b.MicroBatches/unit > maxSearchUnits && b.MicroBatches/(2*unit) >= minUnitsPerWorker*len(workers) {
 		unit *= 2
 	}
-	costs, limit := make([][]float64, len(workers)), b.atMost(workers, unit)
+	costs, limit := make([][]float64, len(workers)), b.stepSecondsUpperBound(workers, unit)
 	for i, w := range workers {
 		for n := 0; n <= b.MicroBatches && float64(w.SecondsPerMicroBatch*float64(n)) <= limit; n += unit {
-			costs[i] = append(costs[i], b.seconds(w, n))
+			costs[i] = append(costs[i], b.shareSeconds(w, n))
 		}
 	}
-	worst, _ := cheapest(costs, b.MicroBatches/unit, limit, func(worst, x float64) float64 { return max(worst, x) })
-	_, counts := cheapest(costs, b.MicroBatches/unit, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
+	worst, _ := minCostSplit(costs, b.MicroBatches/unit, limit, func(worst, x float64) float64 { return max(worst, x) })
+	_, counts := minCostSplit(costs, b.MicroBatches/unit, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
 	for i := range counts {
 		counts[i] *= unit
 	}
-	return layOut(workers, counts)
+	return layOutBlocks(workers, counts)
 }
 
 // SamplingPlan returns a plan that gives the smallest share to some workers, which shows their speeds. The
 // others, of which there must be one, divide the rest.
 func (b Batch) SamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
-	counts, left := make([]int, len(workers)), b.MicroBatches
+	counts, remaining := make([]int, len(workers)), b.MicroBatches
 	var others []int
 	for i, w := range workers {
 		if !sampled(w) {
 			others = append(others, i)
-		} else if left > b.Unit || b.MicroBatches == left {
-			counts[i], left = b.Unit, left-b.Unit
+		} else if remaining > b.Unit || b.MicroBatches == remaining {
+			counts[i], remaining = b.Unit, remaining-b.Unit
 		}
 	}
-	for ; left > 0; left -= b.Unit {
+	for ; remaining > 0; remaining -= b.Unit {
 		next := slices.MinFunc(others, func(i, j int) int {
-			return cmp.Compare(b.Takes(workers[i], counts[i]+b.Unit), b.Takes(workers[j], counts[j]+b.Unit))
+			return cmp.Compare(b.SecondsWithLinkDelay(workers[i], counts[i]+b.Unit), b.SecondsWithLinkDelay(workers[j], counts[j]+b.Unit))
 		})
 		counts[next] += b.Unit
 	}
-	return layOut(workers, counts)
+	return layOutBlocks(workers, counts)
 }
 
-// atMost is a time that the fastest plan does not exceed: that of shares in proportion to the
+// stepSecondsUpperBound is a time that the fastest plan does not exceed: that of shares in proportion to the
 // workers' speeds, rounded up.
-func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
+func (b Batch) stepSecondsUpperBound(workers []Worker, unit int) (seconds float64) {
 	rate := 0.0
 	for _, w := range workers {
 		rate += 1 / w.SecondsPerMicroBatch
@@ -199,7 +199,7 @@ func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
 	for _, w := range workers {
 		share := int(float64(b.MicroBatches)/(w.SecondsPerMicroBatch*rate)) + unit
 		for n := unit; n <= min(share, b.MicroBatches); n += unit {
-			seconds = max(seconds, b.seconds(w, n))
+			seconds = max(seconds, b.shareSeconds(w, n))
 		}
 	}
 	return seconds
@@ -208,69 +208,71 @@ func (b Batch) atMost(workers []Worker, unit int) (seconds float64) {
 // StepSeconds is how long the slowest worker of a plan takes to compute and send its share.
 func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
 	for _, w := range workers {
-		own, nodes := Share{Blocks: p.BlocksOf(w.ID)}, 0
-		for _, n := range own.Blocks {
-			nodes += w.nodes(n.High - n.Low)
+		share, partials := Share{Blocks: p.BlocksOf(w.ID)}, 0
+		for _, n := range share.Blocks {
+			partials += w.minPartials(n.High - n.Low)
 		}
-		slowest = max(slowest, b.secondsIn(w, own.Len(), nodes))
+		slowest = max(slowest, b.shareSecondsWithPartials(w, share.Len(), partials))
 	}
 	return slowest
 }
 
-// seconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
-func (b Batch) seconds(w Worker, n int) float64 { return b.secondsIn(w, n, w.nodes(n)) }
-
-// secondsIn is seconds for some number of nodes. The backward pass hides up to half of a slow link's delay.
-func (b Batch) secondsIn(w Worker, n, nodes int) float64 {
-	compute, delay := float64(w.SecondsPerMicroBatch*float64(n)), b.delay(w, nodes)
-	return max(compute+float64(delay/2), compute/3+delay) + float64(b.PartialSeconds*float64(nodes))
+// shareSeconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
+func (b Batch) shareSeconds(w Worker, n int) float64 {
+	return b.shareSecondsWithPartials(w, n, w.minPartials(n))
 }
 
-// nodes is the fewest nodes that w sends for n micro-batches.
-func (w Worker) nodes(n int) int {
+// shareSecondsWithPartials is seconds for some number of nodes. The backward pass hides up to half of a slow link's delay.
+func (b Batch) shareSecondsWithPartials(w Worker, n, partials int) float64 {
+	compute, delay := float64(w.SecondsPerMicroBatch*float64(n)), b.slowLinkDelay(w, partials)
+	return max(compute+float64(delay/2), compute/3+delay) + float64(b.PartialSeconds*float64(partials))
+}
+
+// minPartials is the fewest nodes that w sends for n micro-batches.
+func (w Worker) minPartials(n int) int {
 	if w.MaxBlockSize == 0 {
 		return bits.OnesCount(uint(n))
 	}
 	return n/w.MaxBlockSize + bits.OnesCount(uint(n%w.MaxBlockSize))
 }
 
-// cheapest divides the units among the workers so that their joined costs are least, and each
+// minCostSplit divides the units among the workers so that their joined costs are least, and each
 // is at most limit. costs[i][n] is that of n units for worker i, up to the most that it may get. It is dynamic
 // programming over the workers.
-func cheapest(costs [][]float64, units int, limit float64, join func(total, next float64) float64) (least float64, counts []int) {
+func minCostSplit(costs [][]float64, units int, limit float64, join func(total, next float64) float64) (minCost float64, counts []int) {
 	best := slices.Repeat([]float64{math.Inf(1)}, units+1) // of the workers so far, by their units
 	best[0] = 0
-	takes := make([][]int, len(costs))
-	for i, own := range costs {
+	choices := make([][]int, len(costs))
+	for i, workerCosts := range costs {
 		next := slices.Repeat([]float64{math.Inf(1)}, units+1)
-		takes[i] = make([]int, units+1)
+		choices[i] = make([]int, units+1)
 		for all := range next {
-			for n, cost := range own[:min(all+1, len(own))] {
+			for n, cost := range workerCosts[:min(all+1, len(workerCosts))] {
 				if total := join(best[all-n], cost); cost <= limit && total < next[all] {
-					next[all], takes[i][all] = total, n
+					next[all], choices[i][all] = total, n
 				}
 			}
 		}
 		best = next
 	}
 	counts = make([]int, len(costs))
-	for i, left := len(costs)-1, units; i >= 0; i-- {
-		counts[i] = takes[i][left]
-		left -= counts[i]
+	for i, remaining := len(costs)-1, units; i >= 0; i-- {
+		counts[i] = choices[i][remaining]
+		remaining -= counts[i]
 	}
 	return best[units], counts
 }
 
-// layOut gives each worker its count of micro-batches. The counts add up to a power of two, so
+// layOutBlocks gives each worker its count of micro-batches. The counts add up to a power of two, so
 // blocks in the order of their widths are aligned. The narrow ones come first: they are sent
 // while the wide ones are computed.
-func layOut(workers []Worker, counts []int) Plan {
+func layOutBlocks(workers []Worker, counts []int) Plan {
 	p, at := make(Plan, len(workers)), 0
-	if anyAdjacent(workers) {
+	if anyNeedsContiguousShare(workers) {
 		for i, n := range counts {
 			p[i].Blocks, at = tree.Cover(at, at+n), at+n
 		}
-		return named(p, workers)
+		return finishPlan(p, workers)
 	}
 	for width := 1; width <= slices.Max(counts); width *= 2 {
 		for i, n := range counts {
@@ -279,11 +281,11 @@ func layOut(workers []Worker, counts []int) Plan {
 			}
 		}
 	}
-	return named(p, workers)
+	return finishPlan(p, workers)
 }
 
-// named completes a plan that has the blocks of each worker at its place.
-func named(p Plan, workers []Worker) Plan {
+// finishPlan completes a plan that has the blocks of each worker at its place.
+func finishPlan(p Plan, workers []Worker) Plan {
 	for i := range p {
 		p[i].Worker = workers[i].ID
 		slices.SortFunc(p[i].Blocks, func(a, b tree.Node) int { return cmp.Compare(a.Low, b.Low) })

@@ -8,14 +8,14 @@ import (
 
 // Groups returns the largest subtrees of root that have 1 to size of some nodes. The nodes are in
 // order, and do not overlap.
-func Groups(root tree.Node, nodes []tree.Node, size int) []tree.Node {
+func Groups(root tree.Node, blocks []tree.Node, maxBlocks int) []tree.Node {
 	switch {
-	case len(nodes) == 0:
+	case len(blocks) == 0:
 		return nil
-	case len(nodes) <= size:
+	case len(blocks) <= maxBlocks:
 		return []tree.Node{root}
 	}
 	left, right := root.Children()
-	cut, _ := slices.BinarySearchFunc(nodes, right.Low, func(n tree.Node, low int) int { return n.Low - low })
-	return append(Groups(left, nodes[:cut], size), Groups(right, nodes[cut:], size)...)
+	cut, _ := slices.BinarySearchFunc(blocks, right.Low, func(n tree.Node, low int) int { return n.Low - low })
+	return append(Groups(left, blocks[:cut], maxBlocks), Groups(right, blocks[cut:], maxBlocks)...)
 }

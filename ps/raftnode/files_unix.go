@@ -7,5 +7,5 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// logFiles is the file system of raft-wal's files.
-func logFiles() types.VFS { return fs.New() }
+// newSegmentVFS is the file system of raft-wal's files.
+func newSegmentVFS() types.VFS { return fs.New() }

@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// logFiles is the file system of raft-wal's files. raft-wal's own flushes the folder of a
+// newSegmentVFS is the file system of raft-wal's files. raft-wal's own flushes the folder of a
 // file that was created or removed, which Windows refuses.
-func logFiles() types.VFS { return windowsFiles{fs.New()} }
+func newSegmentVFS() types.VFS { return windowsVFS{fs.New()} }
 
-type windowsFiles struct{ types.VFS }
+type windowsVFS struct{ types.VFS }
 
-func (windowsFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+func (windowsVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
@@ -26,4 +26,4 @@ func (windowsFiles) Create(dir, name string, size uint64) (types.WritableFile, e
 	return f, nil
 }
 
-func (windowsFiles) Delete(dir, name string) error { return os.Remove(filepath.Join(dir, name)) }
+func (windowsVFS) Delete(dir, name string) error { return os.Remove(filepath.Join(dir, name)) }

@@ -7,67 +7,67 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// gate says which calls a node that started as a newcomer has the right to answer.
-type gate struct {
-	mu      sync.Mutex
-	rights  rights
-	callers map[string]Member // whose calls were refused, by id
+// joinGate says which calls a node that started as a newcomer has the right to answer.
+type joinGate struct {
+	mu              sync.Mutex
+	permissions     raftPermissions
+	rejectedCallers map[string]Member // whose calls were refused, by id
 }
 
-// rights say how far a node takes part in Raft.
-type rights struct {
-	follows bool   // it takes entries, and counts for the leader's lease
-	term    uint64 // the lowest term whose leader it follows
-	index   uint64 // the entry that it must apply before it votes
-	votes   bool
-	stands  bool // it may stand for election
+// raftPermissions say how far a node takes part in Raft.
+type raftPermissions struct {
+	mayFollow     bool   // it takes entries, and counts for the leader's lease
+	minLeaderTerm uint64 // the lowest term whose leader it follows
+	catchUpIndex  uint64 // the entry that it must apply before it votes
+	mayVote       bool
+	mayCampaign   bool // it may stand for election
 }
 
-var errNewcomer = errors.New("this coordinator started without a log, and takes no part yet")
+var errStillJoining = errors.New("this coordinator started without a log, and takes no part yet")
 
-func newGate() *gate { return &gate{callers: map[string]Member{}} }
+func newJoinGate() *joinGate { return &joinGate{rejectedCallers: map[string]Member{}} }
 
-func (g *gate) get() rights {
+func (g *joinGate) getPermissions() raftPermissions {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.rights
+	return g.permissions
 }
 
-func (g *gate) set(change func(*rights)) {
+func (g *joinGate) updatePermissions(change func(*raftPermissions)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	change(&g.rights)
+	change(&g.permissions)
 }
 
-// admits reports whether a call comes in time. If it comes too early, it notes the caller.
-func (g *gate) admits(command any) (allowed bool) {
-	switch may := g.get(); asks := command.(type) {
+// allowsRPC reports whether a call comes in time. If it comes too early, it notes the caller.
+func (g *joinGate) allowsRPC(command any) (allowed bool) {
+	switch p := g.getPermissions(); asks := command.(type) {
 	case *raft.AppendEntriesRequest:
-		allowed = may.votes || may.follows && asks.Term >= may.term
+		allowed = p.mayVote || p.mayFollow && asks.Term >= p.minLeaderTerm
 	case *raft.InstallSnapshotRequest:
-		allowed = may.votes || may.follows && asks.Term >= may.term
+		allowed = p.mayVote || p.mayFollow && asks.Term >= p.minLeaderTerm
 	case *raft.RequestPreVoteRequest, *raft.RequestVoteRequest:
-		allowed = may.votes
+		allowed = p.mayVote
 	default:
-		allowed = may.stands
+		allowed = p.mayCampaign
 	}
 	if from, is := command.(raft.WithRPCHeader); !allowed && is && len(from.GetRPCHeader().ID) > 0 {
-		g.note(from.GetRPCHeader())
+		g.recordRejectedCaller(from.GetRPCHeader())
 	}
 	return allowed
 }
 
-// excuse returns the error for a call that the gate does not admit. A vote is simply not granted.
-func excuse(command any) error {
+// rejectionError returns the error for a call that the gate does not admit. A vote is simply not granted.
+func rejectionError(command any) error {
 	switch command.(type) {
 	case *raft.RequestPreVoteRequest, *raft.RequestVoteRequest:
 		return nil
 	}
-	return errNewcomer
+	return errStillJoining
 }
 
-func (g *gate) note(from raft.RPCHeader) {
+func (g *joinGate) recordRejectedCaller(from raft.RPCHeader) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.callers[string(from.ID)] = memberOf(raft.Server{ID: raft.ServerID(from.ID), Address: raft.ServerAddress(from.Addr)})
+	g.rejectedCallers[string(from.ID)] = memberFromServer(raft.Server{ID: raft.ServerID(from.ID), Address: raft.ServerAddress(from.Addr)})
 }

@@ -13,10 +13,10 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// makeIndex creates an empty index for raft-wal in dir. The file gets its name once it is
+// createMetaDB creates an empty index for raft-wal in dir. The file gets its name once it is
 // complete, so that a crash leaves either no index or a good one. raft-wal would do the same,
 // but then flushes the folder, which Windows refuses.
-func makeIndex(dir string) error {
+func createMetaDB(dir string) error {
 	path := filepath.Join(dir, metadb.FileName)
 	temp := path + ".tmp"
 	if err := os.RemoveAll(temp); err != nil { // left by a crash

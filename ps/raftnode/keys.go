@@ -17,8 +17,8 @@ import (
 )
 
 // dialNode connects to another node, with TLS unless ring is nil.
-func dialNode(ctx context.Context, ring *keys.Ring, address string, limit time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil || ring == nil {
@@ -33,64 +33,64 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, limit time.D
 	return conn, nil
 }
 
-// guarded is a listener that admits only coordinators. The handshake is part of a connection's
+// tlsListener is a listener that admits only coordinators. The handshake is part of a connection's
 // first use, so a silent caller does not delay others.
-type guarded struct {
+type tlsListener struct {
 	net.Listener
 	ring *keys.Ring
-	log  *hcLog
+	log  *hclogAdapter
 }
 
-func (l guarded) Accept() (net.Conn, error) {
+func (l tlsListener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
 	if err != nil || l.ring == nil {
 		return raw, err
 	}
-	return &guardedConn{raw, sync.OnceValues(func() (*keys.Conn, error) {
+	return &lazyTLSConn{raw, sync.OnceValues(func() (*keys.Conn, error) {
 		conn, err := l.ring.Handshake(context.Background(), tls.Server(raw, l.ring.Config(keys.Coordinator)))
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // probes only connect
-			l.log.seldom.Warn("connection refused", zap.Stringer("from", raw.RemoteAddr()), zap.Error(err))
+			l.log.rateLimited.Warn("connection refused", zap.Stringer("from", raw.RemoteAddr()), zap.Error(err))
 		}
 		return conn, err
 	})}, nil
 }
 
-type guardedConn struct {
+type lazyTLSConn struct {
 	net.Conn
-	secure func() (*keys.Conn, error)
+	handshakeOnce func() (*keys.Conn, error)
 }
 
-func (c *guardedConn) Read(b []byte) (int, error) {
-	conn, err := c.secure()
+func (c *lazyTLSConn) Read(b []byte) (int, error) {
+	conn, err := c.handshakeOnce()
 	if err != nil {
 		return 0, err
 	}
 	return conn.Read(b)
 }
 
-func (c *guardedConn) Write(b []byte) (int, error) {
-	conn, err := c.secure()
+func (c *lazyTLSConn) Write(b []byte) (int, error) {
+	conn, err := c.handshakeOnce()
 	if err != nil {
 		return 0, err
 	}
 	return conn.Write(b)
 }
 
-func (c *guardedConn) Close() error {
+func (c *lazyTLSConn) Close() error {
 	err := c.Conn.Close() // ends a handshake too
-	if conn, failed := c.secure(); failed == nil {
+	if conn, failed := c.handshakeOnce(); failed == nil {
 		_ = conn.Close() // releases the watch over its key
 	}
 	return err
 }
 
-// replaceBy returns when to replace a connection so that the expiry of its certificates does not
+// reconnectDeadline returns when to replace a connection so that the expiry of its certificates does not
 // end it. Without keys it is the zero time.
-func replaceBy(conn net.Conn, ring *keys.Ring) time.Time {
+func reconnectDeadline(conn net.Conn, ring *keys.Ring) time.Time {
 	secure, is := conn.(*keys.Conn)
 	if !is {
 		return time.Time{}
 	}
-	left := min(time.Until(ring.Expires()), time.Until(secure.ConnectionState().PeerCertificates[0].NotAfter))
-	return time.Now().Add(max(left/2, time.Second))
+	validFor := min(time.Until(ring.Expires()), time.Until(secure.ConnectionState().PeerCertificates[0].NotAfter))
+	return time.Now().Add(max(validFor/2, time.Second))
 }

@@ -13,11 +13,11 @@ import (
 	"convoy/test/testkeys"
 )
 
-// keyed opens a node that waits to be added to a group.
-func keyed(t *testing.T, id string, ring *keys.Ring) *Node {
+// openTLSNode opens a node that waits to be added to a group.
+func openTLSNode(t *testing.T, id string, ring *keys.Ring) *Node {
 	l := listen(t, "127.0.0.1:0")
 	self := Member{ID: id, RaftAddress: l.Addr().String()}
-	n, err := Open(Config{Members: []Member{self}, Listener: l, Election: time.Minute, Keys: ring}, host(t.TempDir(), id, &lines{}, zap.NewNop()))
+	n, err := Open(Config{Members: []Member{self}, Listener: l, Election: time.Minute, Keys: ring}, testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,16 +30,16 @@ func keyed(t *testing.T, id string, ring *keys.Ring) *Node {
 	return n
 }
 
-// answers reports whether a call of Raft gets an answer.
-func answers(from, to *Node) bool {
+// respondsToRPC reports whether a call of Raft gets an answer.
+func respondsToRPC(from, to *Node) bool {
 	ask := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	return from.voice.AppendEntries(raft.ServerID(to.host.ID), to.Self().logged(), ask, new(raft.AppendEntriesResponse)) == nil
+	return from.peerTransport.AppendEntries(raft.ServerID(to.env.ID), to.Self().serverAddress(), ask, new(raft.AppendEntriesResponse)) == nil
 }
 
 func TestOnlyCoordinatorsSpeakRaft(t *testing.T) {
 	testkeys.Table(t, []keys.Role{keys.Coordinator}, func(t *testing.T, own, key *keys.Ring) bool {
-		node, guest := keyed(t, "own", own), keyed(t, "guest", key)
-		in, out := answers(guest, node), answers(node, guest)
+		node, guest := openTLSNode(t, "own", own), openTLSNode(t, "guest", key)
+		in, out := respondsToRPC(guest, node), respondsToRPC(node, guest)
 		if in != out {
 			t.Errorf("the guest may call: %v, and be called: %v", in, out)
 		}
@@ -49,19 +49,19 @@ func TestOnlyCoordinatorsSpeakRaft(t *testing.T) {
 
 func TestRevocationEndsKeptConnections(t *testing.T) {
 	a := testkeys.New(t)
-	node, guest := keyed(t, "own", a.Key(keys.Coordinator, "own")), keyed(t, "guest", a.Key(keys.Coordinator, "guest"))
+	node, guest := openTLSNode(t, "own", a.Key(keys.Coordinator, "own")), openTLSNode(t, "guest", a.Key(keys.Coordinator, "guest"))
 	silent, err := net.DialTimeout("tcp", node.Self().RaftAddress, patience.Limit)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = silent.Close() }()
-	if !answers(guest, node) || !answers(node, guest) {
+	if !respondsToRPC(guest, node) || !respondsToRPC(node, guest) {
 		t.Fatal("no answer behind a silent caller")
 	}
 	if err := node.cfg.Keys.Revoke(a.Revoked("guest")...); err != nil {
 		t.Fatal(err)
 	}
-	if answers(guest, node) || answers(node, guest) {
+	if respondsToRPC(guest, node) || respondsToRPC(node, guest) {
 		t.Error("a revoked key keeps its connection")
 	}
 }

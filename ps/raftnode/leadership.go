@@ -22,7 +22,7 @@ type Role struct {
 // ten times a second unless the node rests, so that its caller can notice new members first:
 // a leader must know them when it takes its first decision. While another node leads, Follow
 // also watches that node's process, see watchLeader.
-func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
+func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -38,80 +38,80 @@ func (n *Node) Follow(ctx context.Context, look func(), changed func(Role)) {
 	endWatch := func() {}
 	defer func() { endWatch() }()
 	var last Role
-	for ledIn := n.Term(); ; {
-		now := n.role(ctx, last)
-		if now.Leader != "" {
-			ledIn = now.Term
+	for lastTermWithLeader := n.Term(); ; {
+		current := n.currentRole(ctx, last)
+		if current.Leader != "" {
+			lastTermWithLeader = current.Term
 		}
-		n.prolongElections(now.Term - ledIn)
-		look()
-		if now.Leader != "" && now.Leader != last.Leader { // without a leader, the last watch may still call an election
+		n.backOffElectionTimeout(current.Term - lastTermWithLeader)
+		onPoll()
+		if current.Leader != "" && current.Leader != last.Leader { // without a leader, the last watch may still call an election
 			endWatch()
-			endWatch = n.watchLeader(ctx, now.Leader, &watches)
+			endWatch = n.watchLeader(ctx, current.Leader, &watches)
 		}
-		if now != last {
-			last = now
-			changed(now)
+		if current != last {
+			last = current
+			onChange(current)
 		}
-		pause, woken := 100*time.Millisecond, n.store.rest.ends()
-		if woken != nil {
+		pause, quiescenceEnded := 100*time.Millisecond, n.store.quiescence.endedChan()
+		if quiescenceEnded != nil {
 			pause = coalesce.Until(time.Now(), coalesce.Period)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-observed:
-		case <-woken:
+		case <-quiescenceEnded:
 		case <-time.After(pause): // Raft drops observations that are not read in time
 		}
 	}
 }
 
-// longestElection is the most election timeouts that a candidate waits for votes.
-const longestElection = 8
+// maxElectionTimeoutFactor is the most election timeouts that a candidate waits for votes.
+const maxElectionTimeoutFactor = 8
 
-// prolongElections gives candidates more time for each term that has had no leader. A voter writes
+// backOffElectionTimeout gives candidates more time for each term that has had no leader. A voter writes
 // term and vote to its disk before it answers. With a fixed timeout, slow disks would fail every
 // election.
-func (n *Node) prolongElections(terms uint64) {
-	timeout := n.election() * time.Duration(min(max(terms, 1), longestElection))
-	if c := n.raft.ReloadableConfig(); c.ElectionTimeout == timeout || c.ElectionTimeout == never {
+func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
+	timeout := n.electionTimeout() * time.Duration(min(max(leaderlessTerms, 1), maxElectionTimeoutFactor))
+	if c := n.raft.ReloadableConfig(); c.ElectionTimeout == timeout || c.ElectionTimeout == disabledElectionTimeout {
 		return
 	}
-	if err := n.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }); err != nil {
-		n.host.Log.Debug("elections keep their timeout", zap.Error(err))
+	if err := n.reloadConfig(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }); err != nil {
+		n.env.Log.Debug("elections keep their timeout", zap.Error(err))
 	}
 }
 
-// role reads the role from Raft. A new leader first applies the whole log, so that it
+// currentRole reads the role from Raft. A new leader first applies the whole log, so that it
 // does not repeat decisions of the leader before it.
-func (n *Node) role(ctx context.Context, last Role) Role {
+func (n *Node) currentRole(ctx context.Context, last Role) Role {
 	_, id := n.raft.LeaderWithID()
-	now := Role{Term: n.raft.CurrentTerm(), Leader: string(id)}
-	if now.Leader != n.host.ID || n.raft.State() != raft.Leader {
-		if now.Leader == n.host.ID || n.leaderIsSilent() {
-			now.Leader = ""
+	current := Role{Term: n.raft.CurrentTerm(), Leader: string(id)}
+	if current.Leader != n.env.ID || n.raft.State() != raft.Leader {
+		if current.Leader == n.env.ID || n.hasLostLeaderContact() {
+			current.Leader = ""
 		}
-		return now
+		return current
 	}
-	if last.Leading && last.Term == now.Term {
+	if last.Leading && last.Term == current.Term {
 		return last
 	}
 	if err := n.raft.Barrier(5 * time.Second).Error(); err != nil {
 		if ctx.Err() == nil {
-			n.host.Log.Debug("not leading yet", zap.Error(err))
+			n.env.Log.Debug("not leading yet", zap.Error(err))
 		}
-		now.Leader = ""
-		return now
+		current.Leader = ""
+		return current
 	}
-	now.Leading = true
-	return now
+	current.Leading = true
+	return current
 }
 
 // Stand makes this node stand for election now. It sends itself the message that a leader
 // sends to its successor, after which the others vote even if they still know a leader.
 func (n *Node) Stand() error {
-	return n.voice.TimeoutNow("", n.voice.LocalAddr(), &raft.TimeoutNowRequest{
+	return n.peerTransport.TimeoutNow("", n.peerTransport.LocalAddr(), &raft.TimeoutNowRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
 	}, &raft.TimeoutNowResponse{})
 }

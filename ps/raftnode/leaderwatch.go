@@ -34,29 +34,29 @@ import (
 func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.WaitGroup) (end func()) {
 	members, _ := n.Members()
 	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == leader })
-	if i < 0 || leader == n.host.ID || n.Alone() {
+	if i < 0 || leader == n.env.ID || n.Alone() {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	refused := make(chan raft.Observation, 1)
-	observer := raft.NewObserver(refused, false, func(o *raft.Observation) bool {
-		ask, is := o.Data.(raft.RequestVoteRequest)
-		return is && n.outruns(ask)
+	rejectedCandidates := make(chan raft.Observation, 1)
+	observer := raft.NewObserver(rejectedCandidates, false, func(o *raft.Observation) bool {
+		req, is := o.Data.(raft.RequestVoteRequest)
+		return is && n.hasNewerLogThan(req)
 	})
 	n.raft.RegisterObserver(observer) // before the watch begins: another voter may notice the end first
 	watches.Go(func() {
 		defer n.raft.DeregisterObserver(observer)
-		n.awaitEnd(ctx, members[i].RaftAddress)
-		n.standInTurn(ctx, leader, refused)
+		n.waitForProcessExit(ctx, members[i].RaftAddress)
+		n.campaignInTurn(ctx, leader, rejectedCandidates)
 	})
 	return cancel
 }
 
-// awaitEnd returns once the process that listens at an address has ended, or ctx ends.
-func (n *Node) awaitEnd(ctx context.Context, address string) {
+// waitForProcessExit returns once the process that listens at an address has ended, or ctx ends.
+func (n *Node) waitForProcessExit(ctx context.Context, address string) {
 	for ctx.Err() == nil {
 		conn, err := dialNode(ctx, n.cfg.Keys, address, time.Second)
-		if err == nil && !closedBefore(ctx, conn, replaceBy(conn, n.cfg.Keys)) {
+		if err == nil && !waitForClose(ctx, conn, reconnectDeadline(conn, n.cfg.Keys)) {
 			continue
 		}
 		if err == nil || platform.Refused(err) { // refused: it ended before the call
@@ -66,9 +66,9 @@ func (n *Node) awaitEnd(ctx context.Context, address string) {
 	}
 }
 
-// closedBefore waits until the other side closes the connection or ctx ends. It returns false
+// waitForClose waits until the other side closes the connection or ctx ends. It returns false
 // if the deadline comes first.
-func closedBefore(ctx context.Context, conn net.Conn, deadline time.Time) bool {
+func waitForClose(ctx context.Context, conn net.Conn, deadline time.Time) bool {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	_ = conn.SetReadDeadline(deadline) // fails only if it is closed
@@ -77,39 +77,39 @@ func closedBefore(ctx context.Context, conn net.Conn, deadline time.Time) bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// standInTurn stands for election when it is this voter's turn and there is still no
+// campaignInTurn stands for election when it is this voter's turn and there is still no
 // leader. A turn ends after half an election timeout, or when this voter has refused a
 // candidate. An election takes some milliseconds, and many times that if all cores are
 // busy.
-func (n *Node) standInTurn(ctx context.Context, gone string, refused <-chan raft.Observation) {
+func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCandidates <-chan raft.Observation) {
 	members, _ := n.Members()
-	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter || m.ID == gone })
-	turn := slices.IndexFunc(voters, func(m Member) bool { return m.ID == n.host.ID })
+	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter || m.ID == lostLeader })
+	turn := slices.IndexFunc(voters, func(m Member) bool { return m.ID == n.env.ID })
 	if turn < 0 {
 		return
 	}
 	for range turn {
 		select {
 		case <-ctx.Done():
-		case <-refused:
-		case <-time.After(n.election() / 2):
+		case <-rejectedCandidates:
+		case <-time.After(n.electionTimeout() / 2):
 		}
 	}
 	if ctx.Err() != nil || n.raft.State() != raft.Follower {
 		return // another node leads, or is about to
 	}
-	n.host.Log.Info("the leader's process is gone; standing for election", zap.String("leader", gone))
+	n.env.Log.Info("the leader's process is gone; standing for election", zap.String("leader", lostLeader))
 	if err := n.Stand(); err != nil {
-		n.host.Log.Debug("not standing for election", zap.Error(err))
+		n.env.Log.Debug("not standing for election", zap.Error(err))
 	}
 }
 
-// outruns reports whether this node refuses a candidate its vote because its own log goes
+// hasNewerLogThan reports whether this node refuses a candidate its vote because its own log goes
 // further.
-func (n *Node) outruns(ask raft.RequestVoteRequest) bool {
+func (n *Node) hasNewerLogThan(req raft.RequestVoteRequest) bool {
 	var last raft.Log
 	if err := n.store.GetLog(n.raft.LastIndex(), &last); err != nil {
 		return false // a snapshot has replaced it
 	}
-	return last.Term > ask.LastLogTerm || last.Term == ask.LastLogTerm && last.Index > ask.LastLogIndex
+	return last.Term > req.LastLogTerm || last.Term == req.LastLogTerm && last.Index > req.LastLogIndex
 }

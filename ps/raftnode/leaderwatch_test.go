@@ -50,7 +50,7 @@ func startGroup(t *testing.T) *group {
 
 func (g *group) open(id string, l net.Listener) {
 	g.t.Helper()
-	n, err := Open(Config{Members: g.members, Listener: l, Election: time.Minute}, host(g.dirs[id], id, &lines{}, zaptest.NewLogger(g.t)))
+	n, err := Open(Config{Members: g.members, Listener: l, Election: time.Minute}, testEnvironment(g.dirs[id], id, &commandListFSM{}, zaptest.NewLogger(g.t)))
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func (f *follower) await(t *testing.T, wanted func(leader string) bool) {
 		select {
 		case f.known = <-f.roles:
 		case <-timeout:
-			t.Fatalf("%s knows no such leader", f.host.ID)
+			t.Fatalf("%s knows no such leader", f.env.ID)
 		}
 	}
 }

@@ -13,19 +13,19 @@ import (
 	"go.uber.org/zap"
 )
 
-// slow is the transport of a replica whose host is busy with other work: it sees an answer
+// slowTransport is the transport of a replica whose host is busy with other work: it sees an answer
 // some time after that has arrived.
-type slow struct {
+type slowTransport struct {
 	*raft.InmemTransport
 	by time.Duration
 }
 
-func (s slow) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+func (s slowTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
 	defer time.Sleep(s.by)
 	return s.InmemTransport.AppendEntries(id, to, args, answer)
 }
 
-func (slow) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (slowTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
@@ -48,22 +48,22 @@ func (s slowDisk) SetUint64(key []byte, value uint64) error {
 // slowNodes starts three nodes with the product's settings.
 func slowNodes(t *testing.T, by, write time.Duration) (nodes []*Node) {
 	var group raft.Configuration
-	var transports []slow
+	var transports []slowTransport
 	for i := range 3 {
 		address, transport := raft.NewInmemTransportWithTimeout("", 10*time.Second)
 		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("r", i+1)), Address: address})
-		transports = append(transports, slow{transport, by})
+		transports = append(transports, slowTransport{transport, by})
 	}
 	for i, s := range group.Servers {
 		for _, to := range transports {
 			transports[i].Connect(to.LocalAddr(), to.InmemTransport)
 		}
-		n := &Node{store: new(logStore), cfg: Config{Listener: noListener{}}, host: Host{ID: string(s.ID), Log: zap.NewNop()}, addresses: &addressBook{}}
-		settings := n.settings(newHCLog(zap.NewNop()))
+		n := &Node{store: new(logStore), cfg: Config{Listener: noListener{}}, env: Host{ID: string(s.ID), Log: zap.NewNop()}, addressBook: &addressBook{}}
+		settings := n.raftConfig(newHCLogAdapter(zap.NewNop()))
 		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		err := raft.BootstrapCluster(settings, store, store, snapshots, transports[i], group)
 		if err == nil {
-			n.raft, err = raft.NewRaft(settings, &lines{}, store, slowDisk{store, write}, snapshots, transports[i])
+			n.raft, err = raft.NewRaft(settings, &commandListFSM{}, store, slowDisk{store, write}, snapshots, transports[i])
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -25,27 +25,27 @@ import (
 // that a later success would prove nothing.
 type logStore struct {
 	*raftwal.WAL
-	dir    string
-	seal   *seal
-	failed func(error) // told of the first write that fails; must not block
-	rest   rest        // each new entry ends it
+	dir            string
+	integrity      *integrityFile
+	onWriteFailure func(error) // told of the first write that fails; must not block
+	quiescence     quiescence  // each new entry ends it
 
-	mu  sync.Mutex
-	bad error // the error of the first failed write
+	mu       sync.Mutex
+	writeErr error // the error of the first failed write
 
-	halt   sync.Once
-	halted chan struct{} // closed once Raft may not answer any more, see SetUint64
+	haltOnce sync.Once
+	halted   chan struct{} // closed once Raft may not answer any more, see SetUint64
 }
 
 // openLog opens the log in dir and reads all of it. It returns an error if anything is
 // damaged, and repairs nothing.
-func openLog(dir string, logger *hcLog, failed func(error)) (_ *logStore, err error) {
-	s, err := openSeal(dir+sealSuffix, filepath.Join(dir, metadb.FileName))
+func openLog(dir string, logger *hclogAdapter, onWriteFailure func(error)) (_ *logStore, err error) {
+	integrity, err := openIntegrityFile(dir+integrityFileSuffix, filepath.Join(dir, metadb.FileName))
 	if err != nil {
 		return nil, err
 	}
-	index := &sealedIndex{seal: s}
-	l := &logStore{dir: dir, seal: s, failed: failed, halted: make(chan struct{})}
+	meta := &trackedMetaStore{integrity: integrity}
+	l := &logStore{dir: dir, integrity: integrity, onWriteFailure: onWriteFailure, halted: make(chan struct{})}
 	// With damaged files, raft-wal may read beyond the end of a mapped one.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -53,56 +53,56 @@ func openLog(dir string, logger *hcLog, failed func(error)) (_ *logStore, err er
 			err = fmt.Errorf("its files are damaged: %v", p)
 		}
 		if err != nil {
-			err = errors.Join(err, closeLog(l, index))
+			err = errors.Join(err, closePartlyOpenedLog(l, meta))
 		}
 	}()
-	if err := finishRotation(dir, index); err != nil {
+	if err := finishSegmentRotation(dir, meta); err != nil {
 		return nil, err
 	}
-	l.WAL, err = raftwal.Open(dir, raftwal.WithMetaStore(index), raftwal.WithSegmentFiler(segment.NewFiler(dir, segments{logFiles()})), raftwal.WithSegmentSize(segmentBytes), raftwal.WithLogger(logger.Named("wal")))
+	l.WAL, err = raftwal.Open(dir, raftwal.WithMetaStore(meta), raftwal.WithSegmentFiler(segment.NewFiler(dir, failpointVFS{newSegmentVFS()})), raftwal.WithSegmentSize(walSegmentBytes), raftwal.WithLogger(logger.Named("wal")))
 	if err != nil {
 		return nil, err
 	}
-	return l, l.verify()
+	return l, l.verifyEntries()
 }
 
-// closeLog closes what openLog had opened when it failed.
-func closeLog(l *logStore, index *sealedIndex) (err error) {
+// closePartlyOpenedLog closes what openLog had opened when it failed.
+func closePartlyOpenedLog(l *logStore, meta *trackedMetaStore) (err error) {
 	if l.WAL != nil {
 		err = l.WAL.Close()
 	}
-	return errors.Join(err, index.Close(), l.seal.close())
+	return errors.Join(err, meta.Close(), l.integrity.close())
 }
 
-// verify reads every entry, and compares the last one with the seal.
-func (l *logStore) verify() error {
-	first, last, err := l.bounds()
+// verifyEntries reads every entry, and compares the last one with the seal.
+func (l *logStore) verifyEntries() error {
+	first, last, err := l.indexRange()
 	if err != nil {
 		return err
 	}
-	if last < l.seal.last {
-		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.seal.last)
+	if last < l.integrity.lastLogIndex {
+		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.integrity.lastLogIndex)
 	}
 	for i := first; i <= last && last > 0; i++ {
 		if err := l.GetLog(i, new(raft.Log)); err != nil {
 			return err
 		}
 	}
-	return l.seal.setLast(last, false)
+	return l.integrity.setLastLogIndex(last, false)
 }
 
-func (l *logStore) bounds() (first, last uint64, err error) {
+func (l *logStore) indexRange() (first, last uint64, err error) {
 	if first, err = l.FirstIndex(); err == nil {
 		last, err = l.LastIndex()
 	}
 	return first, last, err
 }
 
-// sumBytes is the length of the checksum at the end of an entry's extensions.
-const sumBytes = 8
+// entryChecksumBytes is the length of the checksum at the end of an entry's extensions.
+const entryChecksumBytes = 8
 
-// entrySum covers all of an entry but its time.
-func entrySum(e *raft.Log, extensions []byte) uint64 {
+// entryChecksum covers all of an entry but its time.
+func entryChecksum(e *raft.Log, extensions []byte) uint64 {
 	b := make([]byte, 0, 3*8+8+len(e.Data)+len(extensions))
 	for _, v := range []uint64{e.Index, e.Term, uint64(e.Type), uint64(len(e.Data))} {
 		b = binary.LittleEndian.AppendUint64(b, v)
@@ -118,8 +118,8 @@ func (l *logStore) GetLog(index uint64, e *raft.Log) error {
 		}
 		return fmt.Errorf("entry %d of the Raft log in %s: %w", index, l.dir, err)
 	}
-	n := len(e.Extensions) - sumBytes
-	if n < 0 || e.Index != index || binary.LittleEndian.Uint64(e.Extensions[n:]) != entrySum(e, e.Extensions[:n]) {
+	n := len(e.Extensions) - entryChecksumBytes
+	if n < 0 || e.Index != index || binary.LittleEndian.Uint64(e.Extensions[n:]) != entryChecksum(e, e.Extensions[:n]) {
 		return fmt.Errorf("entry %d of the Raft log in %s does not have the checksum it was written with: it is damaged", index, l.dir)
 	}
 	e.Extensions = e.Extensions[:n:n]
@@ -134,34 +134,34 @@ func (l *logStore) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{
 
 // StoreLogs appends entries with their checksums. They are durable when it returns.
 func (l *logStore) StoreLogs(entries []*raft.Log) error {
-	l.rest.end()
-	sealed := make([]*raft.Log, len(entries))
+	l.quiescence.end()
+	checksummed := make([]*raft.Log, len(entries))
 	for i, e := range entries {
 		s := *e
-		s.Extensions = binary.LittleEndian.AppendUint64(append(make([]byte, 0, len(e.Extensions)+sumBytes), e.Extensions...), entrySum(e, e.Extensions))
-		sealed[i] = &s
+		s.Extensions = binary.LittleEndian.AppendUint64(append(make([]byte, 0, len(e.Extensions)+entryChecksumBytes), e.Extensions...), entryChecksum(e, e.Extensions))
+		checksummed[i] = &s
 	}
-	return l.write(func() error {
-		if err := l.WAL.StoreLogs(sealed); err != nil || len(entries) == 0 {
+	return l.guardWrite(func() error {
+		if err := l.WAL.StoreLogs(checksummed); err != nil || len(entries) == 0 {
 			return err
 		}
-		return l.seal.setLast(entries[len(entries)-1].Index, false)
+		return l.integrity.setLastLogIndex(entries[len(entries)-1].Index, false)
 	})
 }
 
 // DeleteRange deletes the beginning or the end of the log.
 func (l *logStore) DeleteRange(low, high uint64) error {
-	return l.write(func() error {
-		first, last, err := l.bounds()
+	return l.guardWrite(func() error {
+		first, last, err := l.indexRange()
 		if err != nil {
 			return err
 		}
 		if high >= last && low <= last { // the end is deleted, so the seal must not expect it
-			left := low - 1
+			newLast := low - 1
 			if low <= first {
-				left = 0
+				newLast = 0
 			}
-			if err := l.seal.setLast(left, true); err != nil {
+			if err := l.integrity.setLastLogIndex(newLast, true); err != nil {
 				return err
 			}
 		}
@@ -171,72 +171,72 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 
 // Set stores a value.
 func (l *logStore) Set(key, value []byte) error {
-	return l.write(func() error { return l.WAL.Set(key, value) })
+	return l.guardWrite(func() error { return l.WAL.Set(key, value) })
 }
 
-// currentTerm is the key of the term. Raft cannot go on if it is not stored.
-const currentTerm = "CurrentTerm"
+// currentTermKey is the key of the term. Raft cannot go on if it is not stored.
+const currentTermKey = "CurrentTerm"
 
 // SetUint64 stores a number. hashicorp/raft panics if a new term cannot be stored, which
 // would end the process. So SetUint64 ends the calling goroutine instead. The node then does
 // nothing more, and the replica stops as after any other fault of its disk.
 func (l *logStore) SetUint64(key []byte, value uint64) error {
-	err := l.write(func() error { return l.WAL.SetUint64(key, value) })
-	if err != nil && string(key) == currentTerm {
-		l.halt.Do(func() { close(l.halted) })
+	err := l.guardWrite(func() error { return l.WAL.SetUint64(key, value) })
+	if err != nil && string(key) == currentTermKey {
+		l.haltOnce.Do(func() { close(l.halted) })
 		runtime.Goexit()
 	}
 	return err
 }
 
-// write makes a write, unless an earlier one has failed.
-func (l *logStore) write(do func() error) error {
+// guardWrite makes a write, unless an earlier one has failed.
+func (l *logStore) guardWrite(do func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bad != nil {
-		return l.bad
+	if l.writeErr != nil {
+		return l.writeErr
 	}
 	if err := do(); err != nil {
-		l.bad = fmt.Errorf("write the Raft log in %s: %w; free or repair the disk, and start this coordinator again", l.dir, err)
-		l.failed(l.bad)
+		l.writeErr = fmt.Errorf("write the Raft log in %s: %w; free or repair the disk, and start this coordinator again", l.dir, err)
+		l.onWriteFailure(l.writeErr)
 	}
-	return l.bad
+	return l.writeErr
 }
 
-// unbegin undoes the first half of beginning a group, if the process died between the two:
+// undoPartialBootstrap undoes the first half of beginning a group, if the process died between the two:
 // term 1 without the first entry, which lists the voters. With only the term, Raft would
 // take the group for begun, and this node for no member of it. No other node can know of
 // term 1, because the first leader has a later one.
-func (l *logStore) unbegin() error {
+func (l *logStore) undoPartialBootstrap() error {
 	last, err := l.LastIndex()
 	if err != nil || last > 0 {
 		return err
 	}
-	if term, err := l.GetUint64([]byte(currentTerm)); err != nil || term != 1 {
+	if term, err := l.GetUint64([]byte(currentTermKey)); err != nil || term != 1 {
 		return nil // nothing was begun, or more than the first half
 	}
-	return l.SetUint64([]byte(currentTerm), 0)
+	return l.SetUint64([]byte(currentTermKey), 0)
 }
 
-// failure is the error of the first write that failed, nil without one.
-func (l *logStore) failure() error {
+// firstWriteError is the error of the first write that failed, nil without one.
+func (l *logStore) firstWriteError() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.bad
+	return l.writeErr
 }
 
 func (l *logStore) Close() error {
-	return errors.Join(l.WAL.Close(), l.seal.index.Close(), l.seal.close())
+	return errors.Join(l.WAL.Close(), l.integrity.metaDB.Close(), l.integrity.close())
 }
 
-// covers returns the last entry of the newest readable snapshot, and that of the log. It
+// checkSnapshotCoverage returns the last entry of the newest readable snapshot, and that of the log. It
 // returns an error if entries between the two are missing.
-func (l *logStore) covers(snapshots *snapshotStore) (newest, last uint64, err error) {
-	first, last, err := l.bounds()
+func (l *logStore) checkSnapshotCoverage(snapshots *snapshotStore) (newest, last uint64, err error) {
+	first, last, err := l.indexRange()
 	if err != nil {
 		return 0, 0, err
 	}
-	newest, found, err := snapshots.newest()
+	newest, found, err := snapshots.newestReadableIndex()
 	if err != nil {
 		return 0, 0, err
 	}

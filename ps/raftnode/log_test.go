@@ -22,50 +22,52 @@ import (
 	"convoy/internal/test/skip"
 )
 
-// lines is an FSM whose state is the list of its commands.
-type lines struct {
+// commandListFSM is an FSM whose state is the list of its commands.
+type commandListFSM struct {
 	mu  sync.Mutex
 	all []string
 }
 
-func (l *lines) Apply(e *raft.Log) any {
+func (l *commandListFSM) Apply(e *raft.Log) any {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, string(e.Data))
 	return nil
 }
 
-func (l *lines) state() []string {
+func (l *commandListFSM) state() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.all)
 }
 
-func (l *lines) Snapshot() (raft.FSMSnapshot, error) { return linesSnapshot(l.state()), nil }
+func (l *commandListFSM) Snapshot() (raft.FSMSnapshot, error) {
+	return commandListSnapshot(l.state()), nil
+}
 
-func (l *lines) Restore(from io.ReadCloser) error {
+func (l *commandListFSM) Restore(from io.ReadCloser) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return errors.Join(json.NewDecoder(from).Decode(&l.all), from.Close())
 }
 
-type linesSnapshot []string
+type commandListSnapshot []string
 
-func (s linesSnapshot) Persist(sink raft.SnapshotSink) error {
+func (s commandListSnapshot) Persist(sink raft.SnapshotSink) error {
 	return errors.Join(json.NewEncoder(sink).Encode([]string(s)), sink.Close())
 }
 
-func (linesSnapshot) Release() {}
+func (commandListSnapshot) Release() {}
 
-// host is what a node in a test runs in.
-func host(dir, id string, fsm raft.FSM, log *zap.Logger) Host {
+// testEnvironment is what a node in a test runs in.
+func testEnvironment(dir, id string, fsm raft.FSM, log *zap.Logger) Host {
 	return Host{ID: id, Dir: dir, FSM: fsm, Log: log, Failed: func(error) {}, Cluster: func() string { return "" }}
 }
 
-// raftIn opens a node alone in dir.
-func raftIn(dir string) (*Node, *lines, error) {
-	l := &lines{}
-	n, err := Open(Config{Members: []Member{{ID: "r1"}}}, host(dir, "r1", l, zap.NewNop()))
+// openStandaloneNode opens a node alone in dir.
+func openStandaloneNode(dir string) (*Node, *commandListFSM, error) {
+	l := &commandListFSM{}
+	n, err := Open(Config{Members: []Member{{ID: "r1"}}}, testEnvironment(dir, "r1", l, zap.NewNop()))
 	return n, l, err
 }
 
@@ -82,13 +84,13 @@ func applyAll(n *Node, commands ...string) error {
 	return n.raft.Barrier(0).Error()
 }
 
-// aLog returns a folder whose log has two snapshots, entries before, between and after
+// writeSampleLog returns a folder whose log has two snapshots, entries before, between and after
 // them, and two terms. A compacted one has no entries that the newest snapshot replaces.
-func aLog(t *testing.T, compacted bool) (dir string, want []string) {
+func writeSampleLog(t *testing.T, compacted bool) (dir string, want []string) {
 	t.Helper()
 	dir = t.TempDir()
 	for run := range 2 {
-		n, c, err := raftIn(dir)
+		n, c, err := openStandaloneNode(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +121,7 @@ func compact(t *testing.T, dir string) {
 		}
 		newest = max(newest, index)
 	}
-	l, err := openLog(filepath.Join(dir, "raft"), newHCLog(zap.NewNop()), func(error) {})
+	l, err := openLog(filepath.Join(dir, "raft"), newHCLogAdapter(zap.NewNop()), func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,9 +147,9 @@ func damages() map[string]func([]byte) []byte {
 	return all
 }
 
-// regions returns the positions of some bytes of a file that are not zero. A flipped bit has
+// nonZeroOffsets returns the positions of some bytes of a file that are not zero. A flipped bit has
 // an effect there.
-func regions(b []byte, most int) (at []int) {
+func nonZeroOffsets(b []byte, most int) (at []int) {
 	for i, x := range b {
 		if x != 0 {
 			at = append(at, i)
@@ -181,7 +183,7 @@ func files(t *testing.T, dir string) (list []string) {
 // error that names the folder and says what to do. `make test-long` flips single bytes instead.
 func TestDamagedLogIsFoundOrHarmless(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		dir, want := aLog(t, compacted)
+		dir, want := writeSampleLog(t, compacted)
 		var mu sync.Mutex
 		found := map[string]int{}
 		var cases errgroup.Group
@@ -194,13 +196,13 @@ func TestDamagedLogIsFoundOrHarmless(t *testing.T) {
 			all := damages()
 			if skip.Full() {
 				clear(all)
-				for _, at := range regions(b, 12) {
+				for _, at := range nonZeroOffsets(b, 12) {
 					all[fmt.Sprintf("byte %d flipped", at)] = func(b []byte) []byte { b[at] ^= 4; return b }
 				}
 			}
 			for what, damage := range all {
 				cases.Go(func() error {
-					refused, err := foundIn(t, dir, name, name+" "+what, damage, want)
+					refused, err := checkDamagedCopy(t, dir, name, name+" "+what, damage, want)
 					mu.Lock()
 					defer mu.Unlock()
 					if refused {
@@ -220,8 +222,8 @@ func TestDamagedLogIsFoundOrHarmless(t *testing.T) {
 	}
 }
 
-// foundIn damages one file in a copy of dir, and reports whether a node refuses to start.
-func foundIn(t *testing.T, dir, name, what string, damage func([]byte) []byte, want []string) (refused bool, err error) {
+// checkDamagedCopy damages one file in a copy of dir, and reports whether a node refuses to start.
+func checkDamagedCopy(t *testing.T, dir, name, what string, damage func([]byte) []byte, want []string) (refused bool, err error) {
 	t.Helper()
 	broken := filepath.Join(t.TempDir(), "r1")
 	if err := os.CopyFS(broken, os.DirFS(dir)); err != nil {
@@ -235,7 +237,7 @@ func foundIn(t *testing.T, dir, name, what string, damage func([]byte) []byte, w
 	if err := os.WriteFile(path, damage(b), 0o600); err != nil {
 		return false, err
 	}
-	n, c, err := raftIn(broken)
+	n, c, err := openStandaloneNode(broken)
 	if err != nil {
 		if !strings.Contains(err.Error(), broken) || !strings.Contains(err.Error(), "start again") {
 			t.Errorf("%s: %v: want the folder, and what to do", what, err)
@@ -254,7 +256,7 @@ func foundIn(t *testing.T, dir, name, what string, damage func([]byte) []byte, w
 // TestFailedWriteIsFinal: after a failed write the log takes no other, and reports it once.
 func TestFailedWriteIsFinal(t *testing.T) {
 	var told []error
-	l, err := openLog(t.TempDir(), newHCLog(zap.NewNop()), func(err error) { told = append(told, err) })
+	l, err := openLog(t.TempDir(), newHCLogAdapter(zap.NewNop()), func(err error) { told = append(told, err) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +270,7 @@ func TestFailedWriteIsFinal(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := errors.New("no space left on device")
-	if err := l.write(func() error { return full }); !errors.Is(err, full) || !strings.Contains(err.Error(), "free or repair the disk") {
+	if err := l.guardWrite(func() error { return full }); !errors.Is(err, full) || !strings.Contains(err.Error(), "free or repair the disk") {
 		t.Errorf("a failed write: %v", err)
 	}
 	for name, err := range map[string]error{
@@ -289,7 +291,7 @@ func TestFailedWriteIsFinal(t *testing.T) {
 func TestLogOutlivesACutTail(t *testing.T) {
 	dir := t.TempDir()
 	open := func() *logStore {
-		store, err := openLog(dir, newHCLog(zap.NewNop()), func(error) {})
+		store, err := openLog(dir, newHCLogAdapter(zap.NewNop()), func(error) {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -344,13 +346,13 @@ func TestLogOutlivesACrashAtAFullFile(t *testing.T) {
 	must(os.Mkdir(dir, 0o755))
 	open := func() *logStore {
 		t.Helper()
-		store, err := openLog(dir, newHCLog(zap.NewNop()), func(error) {})
+		store, err := openLog(dir, newHCLogAdapter(zap.NewNop()), func(error) {})
 		must(err)
 		return store
 	}
 	const entries = 9 // of an eighth of a file each: the last one fills it
 	entry := func(index uint64) *raft.Log {
-		return &raft.Log{Index: index, Term: 1, Data: bytes.Repeat([]byte{byte(index)}, segmentBytes/8)}
+		return &raft.Log{Index: index, Term: 1, Data: bytes.Repeat([]byte{byte(index)}, walSegmentBytes/8)}
 	}
 	store := open()
 	last := uint64(0)
@@ -360,7 +362,7 @@ func TestLogOutlivesACrashAtAFullFile(t *testing.T) {
 		var err error
 		before, err = os.ReadFile(filepath.Join(dir, metadb.FileName))
 		must(err)
-		sealBefore, err = os.ReadFile(dir + sealSuffix)
+		sealBefore, err = os.ReadFile(dir + integrityFileSuffix)
 		must(err)
 		store = open()
 		last++
@@ -373,7 +375,7 @@ func TestLogOutlivesACrashAtAFullFile(t *testing.T) {
 		t.Fatalf("after %d entries there are %d files, want 2", last, len(walFiles(t, dir)))
 	}
 	must(os.WriteFile(filepath.Join(dir, metadb.FileName), before, 0o644)) // as it was when the process died
-	must(os.WriteFile(dir+sealSuffix, sealBefore, 0o644))
+	must(os.WriteFile(dir+integrityFileSuffix, sealBefore, 0o644))
 	for range 2 {
 		store = open()
 		last++

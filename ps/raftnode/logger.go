@@ -13,39 +13,39 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// hcLog lets Raft, which logs through hclog, write into a zap logger.
-type hcLog struct {
+// hclogAdapter lets Raft, which logs through hclog, write into a zap logger.
+type hclogAdapter struct {
 	hclog.Logger // for the methods that Raft and raft-wal do not call
 	zap          *zap.Logger
-	seldom       *zap.Logger // for messages that Raft repeats at every attempt to reach a member
+	rateLimited  *zap.Logger // for messages that Raft repeats at every attempt to reach a member
 }
 
-// repeatAfter is the pause between two warnings or errors with the same message. Without it,
+// repeatedLogInterval is the pause between two warnings or errors with the same message. Without it,
 // a member that is down for a day would cause 60 MB of log.
-const repeatAfter = 5 * time.Minute
+const repeatedLogInterval = 5 * time.Minute
 
-func newHCLog(z *zap.Logger) *hcLog {
+func newHCLogAdapter(z *zap.Logger) *hclogAdapter {
 	z = z.WithOptions(zap.AddCallerSkip(1))
-	return &hcLog{Logger: hclog.NewNullLogger(), zap: z, seldom: logs.Seldom(z, repeatAfter)}
+	return &hclogAdapter{Logger: hclog.NewNullLogger(), zap: z, rateLimited: logs.Seldom(z, repeatedLogInterval)}
 }
 
-func (l *hcLog) Debug(msg string, args ...any) { l.zap.Debug(msg, fields(args)...) }
+func (l *hclogAdapter) Debug(msg string, args ...any) { l.zap.Debug(msg, toZapFields(args)...) }
 
 // Info logs at debug level, because the jobs' logs already tell of new leaders.
-func (l *hcLog) Info(msg string, args ...any) { l.zap.Debug(msg, fields(args)...) }
-func (l *hcLog) Warn(msg string, args ...any) { l.seldom.Warn(msg, fields(args)...) }
+func (l *hclogAdapter) Info(msg string, args ...any) { l.zap.Debug(msg, toZapFields(args)...) }
+func (l *hclogAdapter) Warn(msg string, args ...any) { l.rateLimited.Warn(msg, toZapFields(args)...) }
 
-func (l *hcLog) Error(msg string, args ...any) {
+func (l *hclogAdapter) Error(msg string, args ...any) {
 	if msg == "failed to decode incoming command" { // a connection has ended, as at every stop
 		l.Debug(msg, args...)
 		return
 	}
-	l.seldom.Error(msg, fields(args)...)
+	l.rateLimited.Error(msg, toZapFields(args)...)
 }
 
-// fields gives Raft's arguments our names. Raft has several for a member, so types decide too.
-func fields(args []any) []zap.Field {
-	return logs.Foreign(plain(args), func(key string, value any) (zap.Field, bool) {
+// toZapFields gives Raft's arguments our names. Raft has several for a member, so types decide too.
+func toZapFields(args []any) []zap.Field {
+	return logs.Foreign(formatDeferredArgs(args), func(key string, value any) (zap.Field, bool) {
 		if strings.HasSuffix(key, "leader-id") {
 			return zap.String("leader", fmt.Sprint(value)), true
 		}
@@ -63,8 +63,8 @@ func fields(args []any) []zap.Field {
 	})
 }
 
-// plain formats hclog's deferred arguments.
-func plain(args []any) []any {
+// formatDeferredArgs formats hclog's deferred arguments.
+func formatDeferredArgs(args []any) []any {
 	for i, a := range args {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			args = slices.Clone(args)
@@ -74,10 +74,10 @@ func plain(args []any) []any {
 	return args
 }
 
-func (l *hcLog) With(args ...any) hclog.Logger {
-	return &hcLog{Logger: l.Logger, zap: l.zap.With(fields(args)...), seldom: l.seldom.With(fields(args)...)}
+func (l *hclogAdapter) With(args ...any) hclog.Logger {
+	return &hclogAdapter{Logger: l.Logger, zap: l.zap.With(toZapFields(args)...), rateLimited: l.rateLimited.With(toZapFields(args)...)}
 }
 
-func (l *hcLog) Named(name string) hclog.Logger {
-	return &hcLog{Logger: l.Logger, zap: l.zap.Named(name), seldom: l.seldom.Named(name)}
+func (l *hclogAdapter) Named(name string) hclog.Logger {
+	return &hclogAdapter{Logger: l.Logger, zap: l.zap.Named(name), rateLimited: l.rateLimited.Named(name)}
 }

@@ -13,7 +13,7 @@ import (
 // is one line, and other messages are not lost by it.
 func TestRaftRepeatsLittle(t *testing.T) {
 	core, seen := observer.New(zap.InfoLevel)
-	l := newHCLog(zap.New(core)).Named("raft")
+	l := newHCLogAdapter(zap.New(core)).Named("raft")
 	for range 1000 {
 		l.Error("failed to heartbeat to", "peer", "h:1")
 		l.Error("failed to decode incoming command", "error", "use of closed network connection")
@@ -31,7 +31,7 @@ func TestRaftRepeatsLittle(t *testing.T) {
 
 func TestRaftUsesOurFieldNames(t *testing.T) {
 	core, seen := observer.New(zap.InfoLevel)
-	newHCLog(zap.New(core)).Warn("failed to contact", "server-id", raft.ServerID("c"), "peer", raft.ServerAddress("h:1"), "term", uint64(3), "time", "1s")
+	newHCLogAdapter(zap.New(core)).Warn("failed to contact", "server-id", raft.ServerID("c"), "peer", raft.ServerAddress("h:1"), "term", uint64(3), "time", "1s")
 	if got, want := fmt.Sprint(seen.All()[0].ContextMap()), "map[address:h:1 detail:map[time:1s] peer:c term:3]"; got != want {
 		t.Errorf("fields %s, want %s", got, want)
 	}

@@ -30,13 +30,13 @@ func (m Member) IsAt(o Member) bool {
 	return m == o
 }
 
-// logged is how the log writes a member's addresses.
-func (m Member) logged() raft.ServerAddress {
+// serverAddress is how the log writes a member's addresses.
+func (m Member) serverAddress() raft.ServerAddress {
 	return raft.ServerAddress(m.Address + "/" + m.RaftAddress)
 }
 
-// memberOf reads a member from the log.
-func memberOf(s raft.Server) Member {
+// memberFromServer reads a member from the log.
+func memberFromServer(s raft.Server) Member {
 	m := Member{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}
 	var both bool
 	if m.Address, m.RaftAddress, both = strings.Cut(string(s.Address), "/"); !both { // written by an earlier release
@@ -47,9 +47,9 @@ func memberOf(s raft.Server) Member {
 
 // Self is this node as the others know it.
 func (n *Node) Self() Member {
-	self := Member{ID: n.host.ID}
+	self := Member{ID: n.env.ID}
 	for _, m := range n.cfg.Members {
-		if m.ID == n.host.ID {
+		if m.ID == n.env.ID {
 			self = m
 		}
 	}
@@ -69,58 +69,58 @@ func (n *Node) Members() (all []Member, known bool) {
 		return nil, false
 	}
 	for _, s := range future.Configuration().Servers {
-		m := memberOf(s)
+		m := memberFromServer(s)
 		if i := slices.IndexFunc(n.cfg.Members, func(c Member) bool { return c.ID == m.ID }); m.Address == "" && i >= 0 {
 			m.Address = n.cfg.Members[i].Address
 		}
 		all = append(all, m)
 	}
-	n.addresses.note(slices.Clone(all))
+	n.addressBook.setLoggedMembers(slices.Clone(all))
 	for i, m := range all {
-		all[i] = n.addresses.current(m)
+		all[i] = n.addressBook.withCurrentAddress(m)
 	}
 	slices.SortFunc(all, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
 	return all, true
 }
 
-// changeLimit is how long a majority may take to commit a change of members.
-const changeLimit = 5 * time.Second
+// configChangeTimeout is how long a majority may take to commit a change of members.
+const configChangeTimeout = 5 * time.Second
 
 // PutMember adds a member to the configuration, or replaces the record of one.
 func (n *Node) PutMember(ctx context.Context, m Member) error {
-	return n.change(ctx, func() raft.Future {
+	return n.changeConfiguration(ctx, func() raft.Future {
 		if m.Voter {
-			return n.raft.AddVoter(raft.ServerID(m.ID), m.logged(), 0, changeLimit)
+			return n.raft.AddVoter(raft.ServerID(m.ID), m.serverAddress(), 0, configChangeTimeout)
 		}
-		return n.raft.AddNonvoter(raft.ServerID(m.ID), m.logged(), 0, changeLimit)
+		return n.raft.AddNonvoter(raft.ServerID(m.ID), m.serverAddress(), 0, configChangeTimeout)
 	})
 }
 
 // TakeVote leaves a member in the configuration without its vote. Raft then forgets which entries
 // that member has acknowledged.
 func (n *Node) TakeVote(ctx context.Context, id string) error {
-	return n.change(ctx, func() raft.Future { return n.raft.DemoteVoter(raft.ServerID(id), 0, changeLimit) })
+	return n.changeConfiguration(ctx, func() raft.Future { return n.raft.DemoteVoter(raft.ServerID(id), 0, configChangeTimeout) })
 }
 
 // RemoveMember removes a member from the configuration.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	return n.change(ctx, func() raft.Future { return n.raft.RemoveServer(raft.ServerID(id), 0, changeLimit) })
+	return n.changeConfiguration(ctx, func() raft.Future { return n.raft.RemoveServer(raft.ServerID(id), 0, configChangeTimeout) })
 }
 
-// change returns once a majority has committed a change of the configuration.
-func (n *Node) change(ctx context.Context, begin func() raft.Future) error {
-	_, answered, err := ask(n, begin)
+// changeConfiguration returns once a majority has committed a change of the configuration.
+func (n *Node) changeConfiguration(ctx context.Context, begin func() raft.Future) error {
+	_, done, err := startRequest(n, begin)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeLimit+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout+time.Second)
 	defer cancel()
 	select {
-	case err = <-answered:
+	case err = <-done:
 	case <-ctx.Done():
 		err = errors.New("no majority has confirmed it in time; it takes effect once one does")
 	}
-	if notLeader(err) {
+	if isNotLeaderError(err) {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	return err

@@ -17,11 +17,11 @@ import (
 	"convoy/internal/test/testports"
 )
 
-// raftAt opens a node that others can reach.
-func raftAt(t *testing.T, dir, id string, l net.Listener, cfg Config) *Node {
+// openNetworkedNode opens a node that others can reach.
+func openNetworkedNode(t *testing.T, dir, id string, l net.Listener, cfg Config) *Node {
 	t.Helper()
 	cfg.Listener = l
-	n, err := Open(cfg, host(dir, id, &lines{}, zap.NewNop()))
+	n, err := Open(cfg, testEnvironment(dir, id, &commandListFSM{}, zap.NewNop()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,8 +37,8 @@ func listen(t *testing.T, address string) net.Listener {
 	return l
 }
 
-// begin makes a newcomer a founder, as its owner does after asking the others.
-func begin(t *testing.T, n *Node) {
+// bootstrapNode makes a newcomer a founder, as its owner does after asking the others.
+func bootstrapNode(t *testing.T, n *Node) {
 	t.Helper()
 	if err := errors.Join(n.Found(), n.AllowElections()); err != nil {
 		t.Fatal(err)
@@ -52,30 +52,30 @@ func closeNode(t *testing.T, n *Node) {
 	}
 }
 
-// calls makes calls of Raft at a node, in another one's name.
-type calls struct{ from, to *Node }
+// rpcCaller makes calls of Raft at a node, in another one's name.
+type rpcCaller struct{ from, to *Node }
 
-func (c calls) header() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.from.host.ID), Addr: []byte(c.from.voice.LocalAddr())}
+func (c rpcCaller) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.from.env.ID), Addr: []byte(c.from.peerTransport.LocalAddr())}
 }
 
-// votes asks for a candidate whose log is as long as can be.
-func (c calls) votes(t *testing.T) bool {
+// grantsVote asks for a candidate whose log is as long as can be.
+func (c rpcCaller) grantsVote(t *testing.T) bool {
 	t.Helper()
 	vote := &raft.RequestVoteResponse{}
 	ask := &raft.RequestVoteRequest{RPCHeader: c.header(), Term: c.to.Term() + 1, LastLogIndex: 1 << 40, LastLogTerm: 1 << 40, LeadershipTransfer: true}
-	if err := c.from.voice.RequestVote(raft.ServerID(c.to.host.ID), c.to.Self().logged(), ask, vote); err != nil {
+	if err := c.from.peerTransport.RequestVote(raft.ServerID(c.to.env.ID), c.to.Self().serverAddress(), ask, vote); err != nil {
 		t.Fatal(err)
 	}
 	return vote.Granted
 }
 
-// follows sends a heartbeat, or with entries what must be acknowledged.
-func (c calls) follows(term uint64, entries ...*raft.Log) bool {
+// acceptsAppend sends a heartbeat, or with entries what must be acknowledged.
+func (c rpcCaller) acceptsAppend(term uint64, entries ...*raft.Log) bool {
 	answer := &raft.AppendEntriesResponse{}
 	ask := &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term, Entries: entries}
-	return retry(func() error {
-		return c.from.voice.AppendEntries(raft.ServerID(c.to.host.ID), c.to.Self().logged(), ask, answer)
+	return retryOnStaleConn(func() error {
+		return c.from.peerTransport.AppendEntries(raft.ServerID(c.to.env.ID), c.to.Self().serverAddress(), ask, answer)
 	}) == nil && answer.Success
 }
 
@@ -85,19 +85,19 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 	at, leads := testports.Listen(t), testports.Listen(t)
 	address, dir := at.Addr().String(), t.TempDir()
 	first := Member{ID: "a", RaftAddress: leads.Addr().String()}
-	a := raftAt(t, t.TempDir(), "a", leads, Config{Members: []Member{first}})
+	a := openNetworkedNode(t, t.TempDir(), "a", leads, Config{Members: []Member{first}})
 	defer closeNode(t, a)
-	begin(t, a)
+	bootstrapNode(t, a)
 	own := Config{Members: []Member{{ID: "b", RaftAddress: address}}}
-	b := raftAt(t, dir, "b", at, own)
-	restart := func() calls {
+	b := openNetworkedNode(t, dir, "b", at, own)
+	restart := func() rpcCaller {
 		closeNode(t, b)
-		b = raftAt(t, dir, "b", listen(t, address), own)
-		return calls{a, b}
+		b = openNetworkedNode(t, dir, "b", listen(t, address), own)
+		return rpcCaller{a, b}
 	}
 	defer func() { closeNode(t, b) }()
 	c := restart()
-	if c.votes(t) || c.follows(2) || c.follows(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Stand() == nil {
+	if c.grantsVote(t) || c.acceptsAppend(2) || c.acceptsAppend(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Stand() == nil {
 		t.Error("it takes part with an empty log")
 	}
 	if got := b.Callers(); b.LogState() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].IsAt(first) {
@@ -107,10 +107,10 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Join(a.Term(), 1<<40)
-	if c.follows(a.Term()-1) || !c.follows(a.Term()) || c.votes(t) {
+	if c.acceptsAppend(a.Term()-1) || !c.acceptsAppend(a.Term()) || c.grantsVote(t) {
 		t.Error("it must follow the leader, and no earlier one, and must not vote")
 	}
-	if c = restart(); c.follows(a.Term()) || b.LogState() != api.LogState_LOG_STATE_PARTIAL {
+	if c = restart(); c.acceptsAppend(a.Term()) || b.LogState() != api.LogState_LOG_STATE_PARTIAL {
 		t.Errorf("after a restart it follows, or is %v", b.LogState())
 	}
 	b.Join(a.Term(), a.Applied())
@@ -119,7 +119,7 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if c = restart(); !c.votes(t) || b.LogState() != api.LogState_LOG_STATE_WHOLE {
+	if c = restart(); !c.grantsVote(t) || b.LogState() != api.LogState_LOG_STATE_WHOLE {
 		t.Errorf("with the cluster's log it does not vote, or is %v", b.LogState())
 	}
 }
@@ -129,8 +129,8 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 func TestSnapshotWithoutLog(t *testing.T) {
 	at, dir := testports.Listen(t), t.TempDir()
 	own := Config{Members: []Member{{ID: "a", RaftAddress: at.Addr().String()}}, Election: 20 * time.Millisecond}
-	a := raftAt(t, dir, "a", at, own)
-	begin(t, a)
+	a := openNetworkedNode(t, dir, "a", at, own)
+	bootstrapNode(t, a)
 	if err := errors.Join(applyAll(a, "a command"), a.Snapshot(), a.Close(),
 		os.RemoveAll(filepath.Join(dir, rundir.Raft)), os.Remove(filepath.Join(dir, rundir.RaftSeal))); err != nil {
 		t.Fatal(err)
@@ -138,7 +138,7 @@ func TestSnapshotWithoutLog(t *testing.T) {
 	if _, err := OpenStopped(dir); err == nil {
 		t.Error("a cluster can be recovered from it")
 	}
-	a = raftAt(t, dir, "a", listen(t, at.Addr().String()), own)
+	a = openNetworkedNode(t, dir, "a", listen(t, at.Addr().String()), own)
 	defer closeNode(t, a)
 	if timeout := a.raft.ReloadableConfig().HeartbeatTimeout; a.LogState() != api.LogState_LOG_STATE_PARTIAL || timeout < time.Hour {
 		t.Errorf("it is %v, and stands for election after %v", a.LogState(), timeout)
@@ -146,7 +146,7 @@ func TestSnapshotWithoutLog(t *testing.T) {
 }
 
 func TestAloneBeginsNoSecondCluster(t *testing.T) {
-	_, err := Open(Config{Members: []Member{{ID: "a"}}, Belongs: true}, host(t.TempDir(), "a", &lines{}, zap.NewNop()))
+	_, err := Open(Config{Members: []Member{{ID: "a"}}, Belongs: true}, testEnvironment(t.TempDir(), "a", &commandListFSM{}, zap.NewNop()))
 	if err == nil || !strings.Contains(err.Error(), "restore a backup") {
 		t.Errorf("a folder with the files of a cluster and no log: %v", err)
 	}

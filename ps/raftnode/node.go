@@ -56,98 +56,98 @@ type Host struct {
 	Identify func(ctx context.Context, address string) (id, cluster string, err error)
 }
 
-// segmentBytes is the size of the files that raft-wal preallocates. Entries are under
+// walSegmentBytes is the size of the files that raft-wal preallocates. Entries are under
 // 4 kB, so its default of 64 MB would be a waste.
-const segmentBytes = 1 << 20
+const walSegmentBytes = 1 << 20
 
 // ErrNotLeader says that another replica leads.
 var ErrNotLeader = errors.New("this replica does not lead")
 
 // Node is a Raft node with its storage and transport.
 type Node struct {
-	cfg       Config
-	host      Host
-	raft      *raft.Raft
-	store     *logStore
-	snapshots *snapshotStore
-	transport interface{ Close() error }
-	voice     raft.Transport // reaches the others; nil for a single node
-	screen    *screen        // nil for a single node
-	gate      *gate          // nil for a node that may vote from the start
-	addresses *addressBook
+	cfg             Config
+	env             Host
+	raft            *raft.Raft
+	store           *logStore
+	snapshots       *snapshotStore
+	transportCloser interface{ Close() error }
+	peerTransport   raft.Transport // reaches the others; nil for a single node
+	rpcFilter       *rpcFilter     // nil for a single node
+	joinGate        *joinGate      // nil for a node that may vote from the start
+	addressBook     *addressBook
 
-	restored, opened uint64 // the last entries of the snapshot and of the log that it started with
+	snapshotIndexAtOpen, lastLogIndexAtOpen uint64 // the last entries of the snapshot and of the log that it started with
 
-	reloading sync.Mutex // held while Raft's settings change
+	reloadMu sync.Mutex // held while Raft's settings change
 
-	mu      sync.Mutex
-	closing bool           // nothing more is asked of Raft
-	asked   sync.WaitGroup // requests that Raft has not answered yet
+	mu              sync.Mutex
+	closing         bool           // nothing more is asked of Raft
+	pendingRequests sync.WaitGroup // requests that Raft has not answered yet
 }
 
 // Open opens the log and joins the group. With an empty log a single node begins its group, and
 // any other is a newcomer. A damaged log is an error.
-func Open(cfg Config, host Host) (*Node, error) {
-	logger := newHCLog(host.Log.Named("raft"))
-	wal := filepath.Join(host.Dir, rundir.Raft)
+func Open(cfg Config, env Host) (*Node, error) {
+	logger := newHCLogAdapter(env.Log.Named("raft"))
+	wal := filepath.Join(env.Dir, rundir.Raft)
 	if err := os.MkdirAll(wal, 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the Raft log: %w", err)
 	}
-	store, err := openLog(wal, logger, host.Failed)
+	store, err := openLog(wal, logger, env.Failed)
 	if err != nil {
-		return nil, damaged(host.Dir, fmt.Errorf("open the Raft log in %s: %w", wal, err))
+		return nil, withRecoveryAdvice(env.Dir, fmt.Errorf("open the Raft log in %s: %w", wal, err))
 	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(host.Dir, 2, logger.Named("snapshot"))
+	files, err := raft.NewFileSnapshotStoreWithLogger(env.Dir, 2, logger.Named("snapshot"))
 	if err == nil {
-		err = removeUnfinished(host.Dir)
+		err = removeUnfinishedSnapshots(env.Dir)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", host.Dir, err), store.Close())
+		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", env.Dir, err), store.Close())
 	}
-	snapshots := &snapshotStore{files, host.Dir, host.Failed}
-	restored, opened, err := store.covers(snapshots)
+	snapshots := &snapshotStore{files, env.Dir, env.Failed}
+	snapshotIndex, lastLogIndex, err := store.checkSnapshotCoverage(snapshots)
 	if err != nil {
-		return nil, errors.Join(damaged(host.Dir, err), store.Close())
+		return nil, errors.Join(withRecoveryAdvice(env.Dir, err), store.Close())
 	}
-	n := &Node{cfg: cfg, host: host, store: store, snapshots: snapshots, restored: restored, opened: opened}
-	n.addresses = newAddressBook(n.Self(), cfg, host)
+	n := &Node{cfg: cfg, env: env, store: store, snapshots: snapshots, snapshotIndexAtOpen: snapshotIndex, lastLogIndexAtOpen: lastLogIndex}
+	n.addressBook = newAddressBook(n.Self(), cfg, env)
 	transport := n.openTransport(logger)
-	if err := n.start(transport, snapshots, logger); err != nil {
-		return nil, errors.Join(fmt.Errorf("start Raft: %w", err), n.transport.Close(), store.Close())
+	if err := n.startRaft(transport, snapshots, logger); err != nil {
+		return nil, errors.Join(fmt.Errorf("start Raft: %w", err), n.transportCloser.Close(), store.Close())
 	}
 	return n, nil
 }
 
-// start starts Raft.
-func (n *Node) start(transport raft.Transport, snapshots *snapshotStore, logger *hcLog) (err error) {
+// startRaft starts Raft.
+func (n *Node) startRaft(transport raft.Transport, snapshots *snapshotStore, logger *hclogAdapter) (err error) {
 	started := make(chan struct{})
 	go func() { // SetUint64 ends this goroutine if the disk does not take a term
 		defer close(started)
-		err = n.store.unbegin()
-		if to, others := transport.(retrying); err == nil && others {
-			err = n.admit()
-			n.screen = newScreen(to)
-			transport = n.screen
+		err = n.store.undoPartialBootstrap()
+		if sender, hasPeers := transport.(peerTransport); err == nil && hasPeers {
+			err = n.initJoinGate()
+			n.rpcFilter = newRPCFilter(sender)
+			transport = n.rpcFilter
 		}
 		if err == nil {
 			err = n.bootstrap(snapshots, transport)
 		}
 		if err == nil {
-			n.raft, err = raft.NewRaft(n.settings(logger), n.host.FSM, n.store, n.store, snapshots, transport)
+			n.raft, err = raft.NewRaft(n.raftConfig(logger), n.env.FSM, n.store, n.store, snapshots, transport)
 		}
 	}()
 	<-started
-	if n.raft == nil && n.screen != nil {
-		_ = n.screen.Close() // the failed start is the error
+	if n.raft == nil && n.rpcFilter != nil {
+		_ = n.rpcFilter.Close() // the failed start is the error
 	}
 	if err == nil && n.raft == nil {
-		return n.store.failure()
+		return n.store.firstWriteError()
 	}
 	return err
 }
 
-// damaged says what to do about a log that is not as it was written.
-func damaged(dir string, err error) error {
+// withRecoveryAdvice says what to do about a log that is not as it was written.
+func withRecoveryAdvice(dir string, err error) error {
 	if platform.Full(err) {
 		return fmt.Errorf("%w; free the disk, and start this coordinator again", err)
 	}
@@ -155,34 +155,34 @@ func damaged(dir string, err error) error {
 		"this coordinator then copies everything from the others; one that runs alone needs a backup or a copy of the folder", err, dir)
 }
 
-func (n *Node) election() time.Duration {
+func (n *Node) electionTimeout() time.Duration {
 	if n.cfg.Listener == nil {
 		return cmp.Or(n.cfg.Election, 50*time.Millisecond)
 	}
 	return cmp.Or(n.cfg.Election, 500*time.Millisecond)
 }
 
-func (n *Node) settings(logger *hcLog) *raft.Config {
-	c, election := raft.DefaultConfig(), n.election()
-	c.LocalID = raft.ServerID(n.host.ID)
+func (n *Node) raftConfig(logger *hclogAdapter) *raft.Config {
+	c, election := raft.DefaultConfig(), n.electionTimeout()
+	c.LocalID = raft.ServerID(n.env.ID)
 	// A leader may miss the others for as long as they may miss it. With a shorter lease, one
 	// on a busy host steps down again and again, though all the others would follow it.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = election, election, election
-	if n.gate != nil {
-		c.HeartbeatTimeout, c.ElectionTimeout = never, never
+	if n.joinGate != nil {
+		c.HeartbeatTimeout, c.ElectionTimeout = disabledElectionTimeout, disabledElectionTimeout
 	}
 	c.CommitTimeout = 20 * time.Millisecond
-	c.SnapshotInterval, c.SnapshotThreshold = snapshotInterval, leastEntries
+	c.SnapshotInterval, c.SnapshotThreshold = snapshotCheckInterval, minEntriesPerSnapshot
 	c.Logger = logger
 	c.NoLegacyTelemetry = true
 	c.ShutdownOnRemove = false // the owner of a removed node stops it
 	return c
 }
 
-// reload changes Raft's settings.
-func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
+// reloadConfig changes Raft's settings.
+func (n *Node) reloadConfig(change func(*raft.ReloadableConfig)) error {
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	c := n.raft.ReloadableConfig()
 	change(&c)
 	return n.raft.ReloadConfig(c)
@@ -191,29 +191,29 @@ func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
 // bootstrap writes the seed, or begins the group of a single node.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
 	if n.cfg.Seed != nil {
-		return n.seed(snapshots, transport)
+		return n.writeSeedSnapshot(snapshots, transport)
 	}
-	if !n.Alone() || !n.empty() {
+	if !n.Alone() || !n.wasEmptyAtOpen() {
 		return nil
 	}
 	if n.cfg.Belongs {
 		return fmt.Errorf("data folder %s has files of a cluster, but not its log: start this coordinator with --peers or --join to copy the log from others, "+
-			"or restore a backup into an empty folder; a new cluster needs an empty folder too", n.host.Dir)
+			"or restore a backup into an empty folder; a new cluster needs an empty folder too", n.env.Dir)
 	}
 	boot := raft.DefaultConfig()
-	boot.LocalID = raft.ServerID(n.host.ID)
-	boot.Logger = newHCLog(zap.NewNop())
-	if err := raft.BootstrapCluster(boot, n.store, n.store, snapshots, transport, n.firstMembers(transport)); err != nil {
+	boot.LocalID = raft.ServerID(n.env.ID)
+	boot.Logger = newHCLogAdapter(zap.NewNop())
+	if err := raft.BootstrapCluster(boot, n.store, n.store, snapshots, transport, n.initialConfiguration(transport)); err != nil {
 		return fmt.Errorf("begin the Raft group: %w", err)
 	}
 	return nil
 }
 
-func (n *Node) firstMembers(transport raft.Transport) raft.Configuration {
+func (n *Node) initialConfiguration(transport raft.Transport) raft.Configuration {
 	var group raft.Configuration
 	for _, m := range n.cfg.Members {
-		address := m.logged()
-		if m.ID == n.host.ID {
+		address := m.serverAddress()
+		if m.ID == n.env.ID {
 			address = transport.LocalAddr()
 		}
 		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: address})
@@ -222,7 +222,7 @@ func (n *Node) firstMembers(transport raft.Transport) raft.Configuration {
 }
 
 // Alone reports whether this node has no address where others could reach it.
-func (n *Node) Alone() bool { return n.voice == nil }
+func (n *Node) Alone() bool { return n.peerTransport == nil }
 
 // Applied is the index of the last entry that the FSM has applied.
 func (n *Node) Applied() uint64 { return n.raft.AppliedIndex() }
@@ -236,7 +236,7 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 // Replays reports whether the log had commands when it was opened that the FSM has still
 // to apply after the given entry. A leader replaces entries that were not committed.
 func (n *Node) Replays(applied uint64) bool {
-	for i := max(applied, n.restored) + 1; i <= min(n.opened, n.raft.LastIndex()); i++ {
+	for i := max(applied, n.snapshotIndexAtOpen) + 1; i <= min(n.lastLogIndexAtOpen, n.raft.LastIndex()); i++ {
 		var e raft.Log
 		if err := n.store.GetLog(i, &e); err == nil && e.Type == raft.LogCommand {
 			return true
@@ -256,6 +256,6 @@ func (n *Node) Snapshot() error {
 // Close leaves the group immediately, without handing leadership over.
 func (n *Node) Close() error {
 	n.Rest(false) // Raft waits for its calls
-	n.endRequests()
-	return errors.Join(n.raft.Shutdown().Error(), n.transport.Close(), n.store.Close())
+	n.drainRequests()
+	return errors.Join(n.raft.Shutdown().Error(), n.transportCloser.Close(), n.store.Close())
 }

@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	snapshotInterval = 10 * time.Second
+	snapshotCheckInterval = 10 * time.Second
 	// A start replays the entries after the snapshot, so a small state is saved often. A
-	// large one is saved so rarely that it costs an entry bytesPerEntry.
-	leastEntries  = 512
-	bytesPerEntry = 16 << 10
+	// large one is saved so rarely that it costs an entry snapshotBytesPerEntry.
+	minEntriesPerSnapshot = 512
+	snapshotBytesPerEntry = 16 << 10
 )
 
 // PaceSnapshots adapts the number of entries between snapshots to their size, and puts them
 // off while the disk has no room for one. It returns when ctx ends.
 func (n *Node) PaceSnapshots(ctx context.Context) {
 	for {
-		if err := n.pace(); err != nil {
-			n.host.Log.Warn("snapshots keep their pace", zap.Error(err))
+		if err := n.updateSnapshotThreshold(); err != nil {
+			n.env.Log.Warn("snapshots keep their pace", zap.Error(err))
 		}
 		if !coalesce.Sleep(ctx, 6*coalesce.Period) {
 			return
@@ -33,7 +33,7 @@ func (n *Node) PaceSnapshots(ctx context.Context) {
 	}
 }
 
-func (n *Node) pace() error {
+func (n *Node) updateSnapshotThreshold() error {
 	list, err := n.snapshots.List()
 	if err != nil {
 		return err
@@ -42,9 +42,9 @@ func (n *Node) pace() error {
 	if len(list) > 0 {
 		size = list[0].Size
 	}
-	threshold := uint64(max(leastEntries, size/bytesPerEntry))
-	if space, err := disk.Measure(n.host.Dir); err == nil && space.Free < 2*(size+segmentBytes) {
+	threshold := uint64(max(minEntriesPerSnapshot, size/snapshotBytesPerEntry))
+	if space, err := disk.Measure(n.env.Dir); err == nil && space.Free < 2*(size+walSegmentBytes) {
 		threshold = math.MaxUint64
 	}
-	return n.reload(func(c *raft.ReloadableConfig) { c.SnapshotThreshold = threshold })
+	return n.reloadConfig(func(c *raft.ReloadableConfig) { c.SnapshotThreshold = threshold })
 }

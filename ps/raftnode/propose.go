@@ -24,13 +24,13 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 		wait = min(wait, time.Until(deadline))
 	}
 	failpoint.Pass(failpoint.BeforeProposal)
-	future, answered, err := ask(n, func() raft.ApplyFuture { return n.raft.Apply(command, wait) })
+	future, done, err := startRequest(n, func() raft.ApplyFuture { return n.raft.Apply(command, wait) })
 	if err != nil {
 		return err
 	}
 	select {
-	case err := <-answered:
-		if notLeader(err) {
+	case err := <-done:
+		if isNotLeaderError(err) {
 			return fmt.Errorf("%w: %w", ErrNotLeader, err) // it may have been appended all the same
 		}
 		if err != nil {
@@ -51,12 +51,12 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 // Confirm returns once a majority has taken an entry of this leader after the call,
 // and this node has applied the log up to there.
 func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
-	_, answered, err := ask(n, func() raft.Future { return n.raft.Barrier(timeout) })
+	_, done, err := startRequest(n, func() raft.Future { return n.raft.Barrier(timeout) })
 	if err != nil {
 		return err
 	}
 	select {
-	case err := <-answered:
+	case err := <-done:
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNotLeader, err)
 		}
@@ -68,29 +68,29 @@ func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
 
 // HandOver hands leadership to the voter that has most of the log.
 func (n *Node) HandOver() error {
-	_, answered, err := ask(n, n.raft.LeadershipTransfer)
+	_, done, err := startRequest(n, n.raft.LeadershipTransfer)
 	if err != nil {
 		return err
 	}
 	select {
-	case err := <-answered:
+	case err := <-done:
 		return err
 	case <-n.store.halted:
-		return n.store.failure()
+		return n.store.firstWriteError()
 	}
 }
 
 // HandOverTo hands leadership to a voter.
 func (n *Node) HandOverTo(ctx context.Context, to Member) error {
-	_, answered, err := ask(n, func() raft.Future {
-		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.logged())
+	_, done, err := startRequest(n, func() raft.Future {
+		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.serverAddress())
 	})
 	if err != nil {
 		return err
 	}
 	select {
-	case err := <-answered:
-		if notLeader(err) {
+	case err := <-done:
+		if isNotLeaderError(err) {
 			return fmt.Errorf("%w: %w", ErrNotLeader, err)
 		}
 		return err
@@ -99,42 +99,42 @@ func (n *Node) HandOverTo(ctx context.Context, to Member) error {
 	}
 }
 
-// notLeader reports whether Raft refused because another node leads or is about to.
-func notLeader(err error) bool {
+// isNotLeaderError reports whether Raft refused because another node leads or is about to.
+func isNotLeaderError(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// ask starts a request to Raft and waits for its answer in a goroutine. Raft may never
+// startRequest starts a request to Raft and waits for its answer in a goroutine. Raft may never
 // answer requests that are under way when it shuts down. So Close first waits for all
 // answers and starts no more requests.
-func ask[F raft.Future](n *Node, begin func() F) (future F, answered <-chan error, err error) {
+func startRequest[F raft.Future](n *Node, begin func() F) (future F, done <-chan error, err error) {
 	n.mu.Lock()
 	closing := n.closing
 	if !closing {
-		n.asked.Add(1)
+		n.pendingRequests.Add(1)
 	}
 	n.mu.Unlock()
 	if closing {
 		return future, nil, ErrNotLeader
 	}
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	future = begin()
 	go func() {
-		defer n.asked.Done()
-		answer <- future.Error()
+		defer n.pendingRequests.Done()
+		result <- future.Error()
 	}()
-	return future, answer, nil
+	return future, result, nil
 }
 
-// endRequests waits until Raft has answered all requests.
-func (n *Node) endRequests() {
+// drainRequests waits until Raft has answered all requests.
+func (n *Node) drainRequests() {
 	n.mu.Lock()
 	n.closing = true
 	n.mu.Unlock()
-	answered := make(chan struct{})
-	go func() { n.asked.Wait(); close(answered) }()
+	drained := make(chan struct{})
+	go func() { n.pendingRequests.Wait(); close(drained) }()
 	select {
-	case <-answered:
+	case <-drained:
 	case <-n.store.halted:
 	}
 }

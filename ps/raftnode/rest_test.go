@@ -18,20 +18,20 @@ func TestRestDelaysOnlyRepeatedCalls(t *testing.T) {
 		least, most time.Duration
 	}{
 		"heartbeat":       {least: election / 4, most: election/2 - 1},
-		"same commit":     {before: repeat, ask: repeat, least: repeatEvery / 2, most: 2 * repeatEvery},
+		"same commit":     {before: repeat, ask: repeat, least: commitRepeatInterval / 2, most: 2 * commitRepeatInterval},
 		"new commit":      {before: repeat, ask: raft.AppendEntriesRequest{PrevLogEntry: 8, LeaderCommitIndex: 8}},
 		"entry":           {before: repeat, ask: raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7, Entries: []*raft.Log{{}}}},
 		"after a failure": {before: repeat, ask: repeat, failure: errors.New("refused")},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var r rest
-			r.begin()
+			var r quiescence
+			r.tryBegin()
 			answer := func() error { return nil }
-			_ = r.pace("b", &c.before, election, answer)
-			_ = r.pace("b", &c.before, election, answer)
-			_ = r.pace("c", &c.before, election, func() error { return c.failure })
+			_ = r.throttleAppend("b", &c.before, election, answer)
+			_ = r.throttleAppend("b", &c.before, election, answer)
+			_ = r.throttleAppend("c", &c.before, election, func() error { return c.failure })
 			began := time.Now()
-			_ = r.pace("b", &c.ask, election, answer)
+			_ = r.throttleAppend("b", &c.ask, election, answer)
 			if took := time.Since(began); took < c.least || took > c.most {
 				t.Errorf("%s: delayed by %v, want %v to %v", name, took, c.least, c.most)
 			}
@@ -41,12 +41,12 @@ func TestRestDelaysOnlyRepeatedCalls(t *testing.T) {
 
 func TestEndOfRestReleasesADelayedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r rest
-		r.begin()
+		var r quiescence
+		r.tryBegin()
 		made := make(chan struct{}, 2)
 		go func() {
 			for range 2 {
-				_ = r.pace("b", &raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7}, time.Second, func() error { made <- struct{}{}; return nil })
+				_ = r.throttleAppend("b", &raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7}, time.Second, func() error { made <- struct{}{}; return nil })
 			}
 		}()
 		if synctest.Wait(); len(made) != 1 {

@@ -10,21 +10,21 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// finishRotation completes a change of files that a crash has interrupted. raft-wal closes
+// finishSegmentRotation completes a change of files that a crash has interrupted. raft-wal closes
 // a full file, and notes that in its index a little later. If the process dies in between,
 // raft-wal continues with the full file after a restart, and then refuses every entry. So
-// finishRotation makes the same note before raft-wal opens the log.
-func finishRotation(dir string, index types.MetaStore) error {
-	known, err := index.Load(dir)
+// finishSegmentRotation makes the same note before raft-wal opens the log.
+func finishSegmentRotation(dir string, meta types.MetaStore) error {
+	state, err := meta.Load(dir)
 	if err != nil {
 		return err
 	}
-	last := len(known.Segments) - 1
-	if last < 0 || !known.Segments[last].SealTime.IsZero() {
+	last := len(state.Segments) - 1
+	if last < 0 || !state.Segments[last].SealTime.IsZero() {
 		return nil
 	}
-	tail := &known.Segments[last]
-	writer, err := segment.NewFiler(dir, segments{logFiles()}).RecoverTail(*tail)
+	tail := &state.Segments[last]
+	writer, err := segment.NewFiler(dir, failpointVFS{newSegmentVFS()}).RecoverTail(*tail)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // raft-wal creates it
 	}
@@ -37,12 +37,12 @@ func finishRotation(dir string, index types.MetaStore) error {
 		return err
 	}
 	tail.SealTime, tail.IndexStart, tail.MaxIndex = time.Now(), start, end
-	known.Segments = append(known.Segments, types.SegmentInfo{
-		ID: known.NextSegmentID, BaseIndex: end + 1, MinIndex: end + 1,
+	state.Segments = append(state.Segments, types.SegmentInfo{
+		ID: state.NextSegmentID, BaseIndex: end + 1, MinIndex: end + 1,
 		SizeLimit: tail.SizeLimit, Codec: tail.Codec, CreateTime: time.Now(),
 	})
-	known.NextSegmentID++
-	if err := index.CommitState(known); err != nil {
+	state.NextSegmentID++
+	if err := meta.CommitState(state); err != nil {
 		return fmt.Errorf("note that the last file is full: %w", err)
 	}
 	return nil

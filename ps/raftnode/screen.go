@@ -16,10 +16,10 @@ import (
 // may be another member after addresses have changed, or a coordinator of another cluster after a
 // recovery. So each call that counts says for which member of which cluster it is. The label
 // travels in the fields Leader and Candidate, which Raft reads only if a call's header has no address.
-const labelStart = "for "
+const recipientLabelPrefix = "for "
 
-// labelIn returns the field of a call that has its label, or nil.
-func labelIn(command any) *[]byte {
+// recipientLabelField returns the field of a call that has its label, or nil.
+func recipientLabelField(command any) *[]byte {
 	switch asks := command.(type) {
 	case *raft.AppendEntriesRequest:
 		//lint:ignore SA1019 it is free because it is deprecated
@@ -33,107 +33,107 @@ func labelIn(command any) *[]byte {
 	return nil
 }
 
-// labelled returns a copy of a call with its label, since Raft may send one call to several members.
-func labelled[Call any](from *Node, to raft.ServerID, call *Call) *Call {
+// withRecipientLabel returns a copy of a call with its label, since Raft may send one call to several members.
+func withRecipientLabel[Call any](from *Node, to raft.ServerID, call *Call) *Call {
 	call = new(*call)
-	*labelIn(call) = fmt.Appendf(nil, "%s%s %s", labelStart, to, from.host.Cluster())
+	*recipientLabelField(call) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.Cluster())
 	return call
 }
 
-// misdirected returns an error if a call is for another node. Earlier releases send no label.
-func (n *Node) misdirected(command any) error {
-	field := labelIn(command)
-	if field == nil || !bytes.HasPrefix(*field, []byte(labelStart)) {
+// checkRecipient returns an error if a call is for another node. Earlier releases send no label.
+func (n *Node) checkRecipient(command any) error {
+	field := recipientLabelField(command)
+	if field == nil || !bytes.HasPrefix(*field, []byte(recipientLabelPrefix)) {
 		return nil
 	}
-	switch id, cluster, _ := strings.Cut(string((*field)[len(labelStart):]), " "); {
-	case id != n.host.ID:
-		return fmt.Errorf("this is coordinator %s, not %s", n.host.ID, id)
-	case lineage.Differ(cluster, n.host.Cluster()):
+	switch id, cluster, _ := strings.Cut(string((*field)[len(recipientLabelPrefix):]), " "); {
+	case id != n.env.ID:
+		return fmt.Errorf("this is coordinator %s, not %s", n.env.ID, id)
+	case lineage.Differ(cluster, n.env.Cluster()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil
 }
 
-// screen is the transport that Raft gets. It keeps from Raft the calls that are misdirected, or that
+// rpcFilter is the transport that Raft gets. It keeps from Raft the calls that are misdirected, or that
 // a newcomer has no right to answer.
-type screen struct {
-	retrying
-	calls chan raft.RPC
-	done  chan struct{}
-	close sync.Once
+type rpcFilter struct {
+	peerTransport
+	acceptedRPCs chan raft.RPC
+	done         chan struct{}
+	closeOnce    sync.Once
 }
 
-func newScreen(to retrying) *screen {
-	s := &screen{retrying: to, calls: make(chan raft.RPC), done: make(chan struct{})}
-	go s.forward()
-	return s
+func newRPCFilter(transport peerTransport) *rpcFilter {
+	f := &rpcFilter{peerTransport: transport, acceptedRPCs: make(chan raft.RPC), done: make(chan struct{})}
+	go f.forwardAcceptedRPCs()
+	return f
 }
 
 // Consumer returns the calls of other nodes that Raft gets to see.
-func (s *screen) Consumer() <-chan raft.RPC { return s.calls }
+func (f *rpcFilter) Consumer() <-chan raft.RPC { return f.acceptedRPCs }
 
 // SetHeartbeatHandler guards heartbeats, which do not pass Consumer.
-func (s *screen) SetHeartbeatHandler(handle func(raft.RPC)) {
-	s.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
-		if !s.refuses(call) {
+func (f *rpcFilter) SetHeartbeatHandler(handle func(raft.RPC)) {
+	f.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
+		if !f.rejectIfForbidden(call) {
 			handle(call)
 		}
 	})
 }
 
 // Close ends the transport. Raft closes it too.
-func (s *screen) Close() error {
-	s.close.Do(func() { close(s.done) })
-	return s.NetworkTransport.Close()
+func (f *rpcFilter) Close() error {
+	f.closeOnce.Do(func() { close(f.done) })
+	return f.NetworkTransport.Close()
 }
 
-func (s *screen) forward() {
+func (f *rpcFilter) forwardAcceptedRPCs() {
 	for {
 		select {
-		case <-s.done:
+		case <-f.done:
 			return
-		case call := <-s.NetworkTransport.Consumer():
-			if s.refuses(call) {
+		case call := <-f.NetworkTransport.Consumer():
+			if f.rejectIfForbidden(call) {
 				continue
 			}
 			select {
-			case <-s.done:
+			case <-f.done:
 				return
-			case s.calls <- call:
+			case f.acceptedRPCs <- call:
 			}
 		}
 	}
 }
 
-// refuses answers a call that Raft must not see.
-func (s *screen) refuses(call raft.RPC) bool {
-	err := s.node.misdirected(call.Command)
-	if gate := s.node.gate; err == nil {
-		if gate == nil || gate.admits(call.Command) {
+// rejectIfForbidden answers a call that Raft must not see.
+func (f *rpcFilter) rejectIfForbidden(call raft.RPC) bool {
+	err := f.node.checkRecipient(call.Command)
+	if gate := f.node.joinGate; err == nil {
+		if gate == nil || gate.allowsRPC(call.Command) {
 			return false
 		}
-		err = excuse(call.Command)
+		err = rejectionError(call.Command)
 	}
 	if call.Reader != nil { // the transport would take a snapshot for the next call
 		_, _ = io.Copy(io.Discard, call.Reader)
 	}
-	call.Respond(denial(call.Command), err)
+	call.Respond(rejectionResponse(call.Command), err)
 	return true
 }
 
-// denial returns the answer that grants a call nothing.
-func denial(command any) any {
-	own := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+// rejectionResponse returns the answer that grants a call nothing.
+func rejectionResponse(command any) any {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	switch asks := command.(type) {
 	case *raft.AppendEntriesRequest:
-		return &raft.AppendEntriesResponse{RPCHeader: own}
+		return &raft.AppendEntriesResponse{RPCHeader: header}
 	case *raft.InstallSnapshotRequest:
-		return &raft.InstallSnapshotResponse{RPCHeader: own}
+		return &raft.InstallSnapshotResponse{RPCHeader: header}
 	case *raft.RequestPreVoteRequest:
-		return &raft.RequestPreVoteResponse{RPCHeader: own, Term: asks.Term}
+		return &raft.RequestPreVoteResponse{RPCHeader: header, Term: asks.Term}
 	case *raft.RequestVoteRequest:
-		return &raft.RequestVoteResponse{RPCHeader: own, Term: asks.Term}
+		return &raft.RequestVoteResponse{RPCHeader: header, Term: asks.Term}
 	}
-	return &raft.TimeoutNowResponse{RPCHeader: own}
+	return &raft.TimeoutNowResponse{RPCHeader: header}
 }

@@ -16,7 +16,7 @@ func TestMisdirectedCallsCountForNothing(t *testing.T) {
 	var callers atomic.Value
 	callers.Store("ours")
 	open := func(id string, cluster func() string) *Node {
-		l, h := testports.Listen(t), host(t.TempDir(), id, &lines{}, zap.NewNop())
+		l, h := testports.Listen(t), testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop())
 		h.Cluster = cluster
 		n, err := Open(Config{Listener: l, Members: []Member{{ID: id, RaftAddress: l.Addr().String()}}}, h)
 		if err != nil {
@@ -28,7 +28,7 @@ func TestMisdirectedCallsCountForNothing(t *testing.T) {
 		}
 		return n
 	}
-	c := calls{open("a", func() string { return callers.Load().(string) }), open("b", func() string { return "ours" })}
+	c := rpcCaller{open("a", func() string { return callers.Load().(string) }), open("b", func() string { return "ours" })}
 	header := c.header()
 	header.ID = nil // Raft then votes for a candidate that is not in its configuration
 	for _, test := range []struct {
@@ -39,8 +39,8 @@ func TestMisdirectedCallsCountForNothing(t *testing.T) {
 		callers.Store(test.cluster)
 		term := c.to.Term()
 		vote, answer := &raft.RequestVoteResponse{}, &raft.AppendEntriesResponse{}
-		voteErr := c.from.voice.RequestVote(test.to, c.to.Self().logged(), &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: 9, LastLogTerm: 9, LeadershipTransfer: true}, vote)
-		appendErr := c.from.voice.AppendEntries(test.to, c.to.Self().logged(), &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term + 1}, answer)
+		voteErr := c.from.peerTransport.RequestVote(test.to, c.to.Self().serverAddress(), &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: 9, LastLogTerm: 9, LeadershipTransfer: true}, vote)
+		appendErr := c.from.peerTransport.AppendEntries(test.to, c.to.Self().serverAddress(), &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term + 1}, answer)
 		if vote.Granted != test.counts || answer.Success != test.counts || (c.to.Term() > term) != test.counts {
 			t.Errorf("calls for %s of cluster %q: vote %v (%v), acknowledgement %v (%v), term %d after %d", test.to, test.cluster, vote.Granted, voteErr, answer.Success, appendErr, c.to.Term(), term)
 		}

@@ -9,15 +9,15 @@ import (
 // A seeded group begins with a snapshot instead of a log. The snapshot ends behind the first
 // entry of an unseeded node, so such a node gets no vote from a seeded one, and is sent the
 // snapshot. The term is later than the one that unbegin undoes.
-const seedIndex, seedTerm = 2, 2
+const seedSnapshotIndex, seedTerm = 2, 2
 
-// seed begins the group with Config.Seed, unless it has begun. The term is written last, so
+// writeSeedSnapshot begins the group with Config.Seed, unless it has begun. The term is written last, so
 // a start after a crash begins again.
-func (n *Node) seed(snapshots *snapshotStore, transport raft.Transport) error {
-	if term, err := n.store.GetUint64([]byte(currentTerm)); err != nil || term > 0 {
+func (n *Node) writeSeedSnapshot(snapshots *snapshotStore, transport raft.Transport) error {
+	if term, err := n.store.GetUint64([]byte(currentTermKey)); err != nil || term > 0 {
 		return err
 	}
-	sink, err := snapshots.Create(raft.SnapshotVersionMax, seedIndex, 1, n.firstMembers(transport), 1, transport)
+	sink, err := snapshots.Create(raft.SnapshotVersionMax, seedSnapshotIndex, 1, n.initialConfiguration(transport), 1, transport)
 	if err != nil {
 		return err
 	}
@@ -27,5 +27,5 @@ func (n *Node) seed(snapshots *snapshotStore, transport raft.Transport) error {
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return n.store.SetUint64([]byte(currentTerm), seedTerm)
+	return n.store.SetUint64([]byte(currentTermKey), seedTerm)
 }

@@ -22,17 +22,17 @@ import (
 // content. This adds one of its description: its last entry, and the members at that time.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
-	dir    string
-	failed func(error) // told of a snapshot that cannot be written; must not block
+	dir            string
+	onWriteFailure func(error) // told of a snapshot that cannot be written; must not block
 }
 
 const snapshotMagic = "convoy snapshot 1\n"
 
-// headBytes is the length of the head before the content.
-const headBytes = len(snapshotMagic) + len(digest.Sum{})
+// snapshotHeaderBytes is the length of the head before the content.
+const snapshotHeaderBytes = len(snapshotMagic) + len(digest.Sum{})
 
-// snapshotHead returns the head of a snapshot, which has the checksum of its description.
-func snapshotHead(index, term uint64, c raft.Configuration, configurationIndex uint64) []byte {
+// snapshotHeader returns the head of a snapshot, which has the checksum of its description.
+func snapshotHeader(index, term uint64, c raft.Configuration, configurationIndex uint64) []byte {
 	h := sha256.New()
 	for _, v := range []uint64{index, term, configurationIndex} {
 		h.Write(binary.LittleEndian.AppendUint64(nil, v)) // a hash never fails
@@ -44,24 +44,24 @@ func snapshotHead(index, term uint64, c raft.Configuration, configurationIndex u
 // Create starts to write a snapshot.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := failpoint.Disk(failpoint.Create, s.dir); err != nil {
-		return nil, s.fail(err)
+		return nil, s.reportWriteFailure(err)
 	}
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, trans)
 	if err == nil {
-		_, err = sink.Write(snapshotHead(index, term, c, configurationIndex))
+		_, err = sink.Write(snapshotHeader(index, term, c, configurationIndex))
 		if err != nil {
 			err = errors.Join(err, sink.Cancel())
 		}
 	}
 	if err != nil {
-		return nil, s.fail(err)
+		return nil, s.reportWriteFailure(err)
 	}
 	return &snapshotSink{sink, s}, nil
 }
 
-func (s *snapshotStore) fail(err error) error {
+func (s *snapshotStore) reportWriteFailure(err error) error {
 	err = fmt.Errorf("write a Raft snapshot in %s: %w; free or repair the disk, and start this coordinator again", s.dir, err)
-	s.failed(err)
+	s.onWriteFailure(err)
 	return err
 }
 
@@ -77,17 +77,17 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		n, err = s.SnapshotSink.Write(b)
 	}
 	if err != nil {
-		err = s.store.fail(err)
+		err = s.store.reportWriteFailure(err)
 	}
 	return n, err
 }
 
 func (s *snapshotSink) Close() error {
 	if err := failpoint.Disk(failpoint.Sync, s.store.dir); err != nil {
-		return s.store.fail(errors.Join(err, s.Cancel()))
+		return s.store.reportWriteFailure(errors.Join(err, s.Cancel()))
 	}
 	if err := s.SnapshotSink.Close(); err != nil {
-		return s.store.fail(err)
+		return s.store.reportWriteFailure(err)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (s *snapshotSink) Close() error {
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	list, err := s.FileSnapshotStore.List()
 	for _, m := range list {
-		m.Size -= int64(headBytes)
+		m.Size -= int64(snapshotHeaderBytes)
 	}
 	return list, err
 }
@@ -105,39 +105,39 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
-		return nil, nil, s.damaged(id, err)
+		return nil, nil, s.damageError(id, err)
 	}
-	head := make([]byte, headBytes)
+	header := make([]byte, snapshotHeaderBytes)
 	info, err := os.Stat(filepath.Join(s.dir, rundir.Snapshots, id, "state.bin"))
 	if err == nil {
-		_, err = io.ReadFull(in, head)
+		_, err = io.ReadFull(in, header)
 	}
-	if err == nil && (info.Size() != meta.Size || !bytes.Equal(head, snapshotHead(meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex))) {
+	if err == nil && (info.Size() != meta.Size || !bytes.Equal(header, snapshotHeader(meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex))) {
 		err = errors.New("what it says of itself does not have the digest it was written with")
 	}
 	if err != nil {
-		return nil, nil, s.damaged(id, errors.Join(err, in.Close()))
+		return nil, nil, s.damageError(id, errors.Join(err, in.Close()))
 	}
-	meta.Size -= int64(headBytes)
+	meta.Size -= int64(snapshotHeaderBytes)
 	return meta, in, nil
 }
 
-// removeUnfinished removes the snapshots in dir that a crash interrupted.
-func removeUnfinished(dir string) error {
-	left, err := fs.Glob(os.DirFS(dir), rundir.Snapshots+"/*.tmp")
-	for _, name := range left {
+// removeUnfinishedSnapshots removes the snapshots in dir that a crash interrupted.
+func removeUnfinishedSnapshots(dir string) error {
+	unfinished, err := fs.Glob(os.DirFS(dir), rundir.Snapshots+"/*.tmp")
+	for _, name := range unfinished {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 	}
 	return err
 }
 
-func (s *snapshotStore) damaged(id string, err error) error {
+func (s *snapshotStore) damageError(id string, err error) error {
 	return fmt.Errorf("snapshot %s in %s: %w: it is damaged", id, s.dir, err)
 }
 
-// newest is the last entry of the newest snapshot that can be read, 0 without
+// newestReadableIndex is the last entry of the newest snapshot that can be read, 0 without
 // one; found is how many there are on disk.
-func (s *snapshotStore) newest() (last uint64, found int, err error) {
+func (s *snapshotStore) newestReadableIndex() (last uint64, found int, err error) {
 	folders, err := fs.Glob(os.DirFS(s.dir), rundir.Snapshots+"/*-*-*[0-9]") // s.dir may contain characters of patterns
 	if err != nil {
 		return 0, 0, err

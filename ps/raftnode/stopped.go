@@ -30,85 +30,85 @@ type Stopped struct {
 }
 
 // OpenStopped opens the log in a data folder. The caller closes it.
-func OpenStopped(dir string) (n *Stopped, err error) {
-	n = new(Stopped)
-	logger := newHCLog(zap.NewNop())
-	if n.store, err = openLog(filepath.Join(dir, rundir.Raft), logger, func(error) {}); err != nil {
-		return nil, damaged(dir, err)
+func OpenStopped(dir string) (l *Stopped, err error) {
+	l = new(Stopped)
+	logger := newHCLogAdapter(zap.NewNop())
+	if l.store, err = openLog(filepath.Join(dir, rundir.Raft), logger, func(error) {}); err != nil {
+		return nil, withRecoveryAdvice(dir, err)
 	}
-	if err = n.read(dir, logger); err != nil {
-		return nil, errors.Join(err, n.store.Close())
+	if err = l.loadLastEntryAndMembers(dir, logger); err != nil {
+		return nil, errors.Join(err, l.store.Close())
 	}
-	return n, nil
+	return l, nil
 }
 
 // Close releases the folder.
-func (n *Stopped) Close() error { return n.store.Close() }
+func (l *Stopped) Close() error { return l.store.Close() }
 
-// read finds the last entry and the newest members. If the log begins after the entry with
+// loadLastEntryAndMembers finds the last entry and the newest members. If the log begins after the entry with
 // the members, a snapshot has them.
-func (n *Stopped) read(dir string, logger *hcLog) error {
+func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) error {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
 	if err != nil {
 		return err
 	}
 	snapshots := &snapshotStore{files, dir, func(error) {}}
-	if _, _, err := n.store.covers(snapshots); err != nil {
-		return damaged(dir, err)
+	if _, _, err := l.store.checkSnapshotCoverage(snapshots); err != nil {
+		return withRecoveryAdvice(dir, err)
 	}
 	list, err := snapshots.List()
 	if err != nil {
 		return err
 	}
 	if len(list) > 0 {
-		n.Index, n.Term = list[0].Index, list[0].Term
-		n.take(list[0].Configuration)
+		l.Index, l.Term = list[0].Index, list[0].Term
+		l.setMembers(list[0].Configuration)
 	}
-	first, last, err := n.store.bounds()
+	first, last, err := l.store.indexRange()
 	if err != nil {
 		return err
 	}
-	for i := max(first, n.Index+1); i <= last; i++ {
+	for i := max(first, l.Index+1); i <= last; i++ {
 		var e raft.Log
-		if err := n.store.GetLog(i, &e); err != nil {
+		if err := l.store.GetLog(i, &e); err != nil {
 			return err
 		}
-		n.Index, n.Term = e.Index, e.Term
+		l.Index, l.Term = e.Index, e.Term
 		if e.Type == raft.LogConfiguration {
-			n.take(raft.DecodeConfiguration(e.Data))
+			l.setMembers(raft.DecodeConfiguration(e.Data))
 		}
 	}
-	term, err := n.store.GetUint64([]byte(currentTerm))
+	term, err := l.store.GetUint64([]byte(currentTermKey))
 	if err != nil {
 		return err
 	}
-	if newcomer, err := n.store.GetUint64(newcomerKey); err != nil || newcomer == 1 || term == 0 || len(n.Members) == 0 {
+	if newcomer, err := l.store.GetUint64(joiningFlagKey); err != nil || newcomer == 1 || term == 0 || len(l.Members) == 0 {
 		return errors.Join(fmt.Errorf("%s does not have all of the cluster's log: take the folder of a coordinator that voted", dir), err)
 	}
 	return nil
 }
 
-func (n *Stopped) take(c raft.Configuration) {
-	n.Members = lists.Map(c.Servers, memberOf)
+func (l *Stopped) setMembers(c raft.Configuration) {
+	l.Members = lists.Map(c.Servers, memberFromServer)
 }
 
 // Reset makes id the only member of its cluster, and appends a command.
-func (n *Stopped) Reset(id string, command []byte) error {
+func (l *Stopped) Reset(id string, command []byte) error {
 	var self raft.Server
-	for _, m := range n.Members {
+	for _, m := range l.Members {
 		if m.ID == id {
-			self = raft.Server{ID: raft.ServerID(m.ID), Address: m.logged(), Suffrage: raft.Voter}
+			self = raft.Server{ID: raft.ServerID(m.ID), Address: m.serverAddress(), Suffrage: raft.Voter}
 		}
 	}
 	if self.ID == "" {
 		return fmt.Errorf("coordinator %s was removed from its cluster: take the folder of one that voted", id)
 	}
-	term, err := n.store.GetUint64([]byte(currentTerm))
+	term, err := l.store.GetUint64([]byte(currentTermKey))
 	if err != nil {
 		return err
 	}
-	return n.store.StoreLogs([]*raft.Log{
-		{Index: n.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})},
-		{Index: n.Index + 2, Term: term, Type: raft.LogCommand, Data: command},
+	return l.store.StoreLogs([]*raft.Log{
+		{Index: l.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})},
+		{Index: l.Index + 2, Term: term, Type: raft.LogCommand, Data: command},
 	})
 }

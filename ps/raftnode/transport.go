@@ -13,50 +13,50 @@ import (
 )
 
 // openTransport returns a transport over TCP, or one in memory for a single node.
-func (n *Node) openTransport(logger *hcLog) raft.Transport {
-	self := n.Self().logged()
+func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
+	self := n.Self().serverAddress()
 	if n.cfg.Listener == nil {
 		_, t := raft.NewInmemTransport(self)
-		n.transport = t
+		n.transportCloser = t
 		return t
 	}
-	incoming := &incoming{Listener: n.cfg.Listener, open: map[net.Conn]struct{}{}}
+	listener := &trackingListener{Listener: n.cfg.Listener, openConns: map[net.Conn]struct{}{}}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:          stream{guarded{incoming, n.cfg.Keys, logger}, address(self), n.addresses},
-		MaxPool:         keptConnections,
+		Stream:          tcpStreamLayer{tlsListener{listener, n.cfg.Keys, logger}, advertisedAddr(self), n.addressBook},
+		MaxPool:         maxPooledConns,
 		MaxRPCsInFlight: 1, // hashicorp/raft #612: a full pipeline can deadlock
 		Timeout:         2 * time.Second,
 		Logger:          logger,
 	})
-	n.transport, n.voice = tcpTransport{t, incoming}, retrying{t, n}
-	return n.voice
+	n.transportCloser, n.peerTransport = closingTransport{t, listener}, peerTransport{t, n}
+	return n.peerTransport
 }
 
-// keptConnections is how many idle connections Raft keeps to each other node.
-const keptConnections = 3
+// maxPooledConns is how many idle connections Raft keeps to each other node.
+const maxPooledConns = 3
 
-// retrying asks for a vote again if a kept connection has ended because the other node
+// peerTransport asks for a vote again if a kept connection has ended because the other node
 // was restarted. Raft asks each voter once, and then waits for the election's timeout.
-type retrying struct {
+type peerTransport struct {
 	*raft.NetworkTransport
 	node *Node
 }
 
-func (t retrying) RequestVote(id raft.ServerID, to raft.ServerAddress, ask *raft.RequestVoteRequest, vote *raft.RequestVoteResponse) error {
-	return retry(func() error { return t.NetworkTransport.RequestVote(id, to, labelled(t.node, id, ask), vote) })
+func (t peerTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, vote *raft.RequestVoteResponse) error {
+	return retryOnStaleConn(func() error { return t.NetworkTransport.RequestVote(id, to, withRecipientLabel(t.node, id, req), vote) })
 }
 
-func (t retrying) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, ask *raft.InstallSnapshotRequest, answer *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.NetworkTransport.InstallSnapshot(id, to, labelled(t.node, id, ask), answer, data)
+func (t peerTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	return t.NetworkTransport.InstallSnapshot(id, to, withRecipientLabel(t.node, id, req), resp, data)
 }
 
-func (t retrying) RequestPreVote(id raft.ServerID, to raft.ServerAddress, ask *raft.RequestPreVoteRequest, vote *raft.RequestPreVoteResponse) error {
-	return retry(func() error { return t.NetworkTransport.RequestPreVote(id, to, ask, vote) })
+func (t peerTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, vote *raft.RequestPreVoteResponse) error {
+	return retryOnStaleConn(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, vote) })
 }
 
-// retry calls until a failure cannot come from a kept connection.
-func retry(call func() error) (err error) {
-	for range keptConnections + 1 {
+// retryOnStaleConn calls until a failure cannot come from a kept connection.
+func retryOnStaleConn(call func() error) (err error) {
+	for range maxPooledConns + 1 {
 		var silent net.Error
 		if err = call(); err == nil || platform.Refused(err) || errors.As(err, &silent) && silent.Timeout() {
 			break
@@ -65,79 +65,79 @@ func retry(call func() error) (err error) {
 	return err
 }
 
-// tcpTransport also closes the connections that Raft's transport leaves open, to other
+// closingTransport also closes the connections that Raft's transport leaves open, to other
 // nodes and from them.
-type tcpTransport struct {
+type closingTransport struct {
 	*raft.NetworkTransport
-	incoming *incoming
+	listener *trackingListener
 }
 
-func (t tcpTransport) Close() error {
+func (t closingTransport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
-	t.incoming.closeAll()
+	t.listener.closeAll()
 	return err
 }
 
-// incoming is a listener that knows the connections it has accepted. A node that stops
+// trackingListener is a listener that knows the connections it has accepted. A node that stops
 // closes them, as the end of its process would: see watchLeader.
-type incoming struct {
+type trackingListener struct {
 	net.Listener
-	mu   sync.Mutex
-	open map[net.Conn]struct{} // nil once the node has stopped
+	mu        sync.Mutex
+	openConns map[net.Conn]struct{} // nil once the node has stopped
 }
 
-func (l *incoming) Accept() (net.Conn, error) {
+func (l *trackingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open == nil {
+	if l.openConns == nil {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
-	l.open[conn] = struct{}{}
-	return incomingConn{conn, l}, nil
+	l.openConns[conn] = struct{}{}
+	return trackedConn{conn, l}, nil
 }
 
-func (l *incoming) closeAll() {
+func (l *trackingListener) closeAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for conn := range l.open {
+	for conn := range l.openConns {
 		_ = conn.Close()
 	}
-	l.open = nil
+	l.openConns = nil
 }
 
-// incomingConn is a connection that another node has opened.
-type incomingConn struct {
+// trackedConn is a connection that another node has opened.
+type trackedConn struct {
 	net.Conn
-	listener *incoming
+	listener *trackingListener
 }
 
-func (c incomingConn) Close() error {
+func (c trackedConn) Close() error {
 	c.listener.mu.Lock()
 	defer c.listener.mu.Unlock()
-	delete(c.listener.open, c.Conn)
+	delete(c.listener.openConns, c.Conn)
 	return c.Conn.Close()
 }
 
-// stream is Raft's view of TCP. Its addresses are those of the log, see Member.logged.
+// tcpStreamLayer is Raft's view of TCP. Its addresses are those of the log, see Member.serverAddress.
 // Hosts may be names, which are resolved at every dial.
-type stream struct {
+type tcpStreamLayer struct {
 	net.Listener
-	advertised address
-	book       *addressBook
+	advertisedAddr advertisedAddr
+	book           *addressBook
 }
 
-func (s stream) Addr() net.Addr { return s.advertised }
+func (s tcpStreamLayer) Addr() net.Addr { return s.advertisedAddr }
 
-func (s stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.book.dial(to, timeout)
+func (s tcpStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return s.book.dialMember(to, timeout)
 }
 
-type address string
+type advertisedAddr string
 
-func (address) Network() string  { return "tcp" }
-func (a address) String() string { return string(a) }
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }

@@ -35,31 +35,31 @@ const (
 	NoGain                        // steps were no shorter with it
 )
 
-// State is a worker's role, and the reason of a spare.
-type State struct {
+// WorkerState is a worker's role, and the reason of a spare.
+type WorkerState struct {
 	Role                          Role
 	Reason                        Reason
 	StepTimeWith, StepTimeWithout time.Duration // the steps that its last trial has compared, or 0
 }
 
-type member struct {
-	State
-	incarnation string
-	computes    bool          // it follows Role once all wanted workers have the state
-	returns     bool          // it was active until it fell behind or silent
-	returnsAt   int           // the step that it must reach first: it may seem to keep up while it computes an old one
-	cutOff      bool          // as last seen
-	triedAt     time.Duration // when it last became a spare
+type workerTracker struct {
+	WorkerState
+	incarnation      string
+	getsMicroBatches bool          // it follows Role once all wanted workers have the state
+	wasActive        bool          // it was active until it fell behind or silent
+	rejoinStep       int           // the step that it must reach first: it may seem to keep up while it computes an old one
+	wasPartitioned   bool          // as last seen
+	demotedAt        time.Duration // when it last became a spare
 }
 
-func (m *member) wanted() bool { return m.Role == Active || m.Role == OnTrial }
+func (t *workerTracker) isSelected() bool { return t.Role == Active || t.Role == OnTrial }
 
-// absent returns what a member becomes if it falls behind or silent in a step.
-func (m *member) absent(step int) *member {
-	if m.Reason != 0 {
-		return &member{State: State{Role: Spare, Reason: m.Reason}, incarnation: m.incarnation, triedAt: m.triedAt}
+// afterDropout returns what a member becomes if it falls behind or silent in a step.
+func (t *workerTracker) afterDropout(step int) *workerTracker {
+	if t.Reason != 0 {
+		return &workerTracker{WorkerState: WorkerState{Role: Spare, Reason: t.Reason}, incarnation: t.incarnation, demotedAt: t.demotedAt}
 	}
-	return &member{State: State{Role: Joining}, incarnation: m.incarnation, returns: m.Role == Active, returnsAt: step}
+	return &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: t.incarnation, wasActive: t.Role == Active, rejoinStep: step}
 }
 
 // Worker is a worker of the job.
@@ -92,56 +92,58 @@ type Cluster struct {
 // A Selector has the roles of one job's workers. Its zero value is ready for use.
 type Selector struct {
 	Cluster
-	members map[string]*member
-	central bool // the leader sums for the active workers, because few of them have open ports
+	trackers            map[string]*workerTracker
+	activeUseLeaderSums bool // the leader sums for the active workers, because few of them have open ports
 	measurements
 }
 
 // State returns a worker's state.
-func (s *Selector) State(id string) State {
-	if m := s.members[id]; m != nil {
-		return m.State
+func (s *Selector) State(id string) WorkerState {
+	if m := s.trackers[id]; m != nil {
+		return m.WorkerState
 	}
-	return State{Role: Joining}
+	return WorkerState{Role: Joining}
 }
 
 // Computes reports whether a worker may be given micro-batches.
-func (s *Selector) Computes(id string) bool { return s.members[id] != nil && s.members[id].computes }
+func (s *Selector) Computes(id string) bool {
+	return s.trackers[id] != nil && s.trackers[id].getsMicroBatches
+}
 
 // PrefersLeaderSums reports whether the leader should sum the gradients, although the workers could.
 func (s *Selector) PrefersLeaderSums() bool {
 	if s.trial != nil {
-		return s.trial.central
+		return s.trial.usesLeaderSums
 	}
-	return s.central
+	return s.activeUseLeaderSums
 }
 
 // IdleWorkers returns the workers that need no state, the best first.
 func (s *Selector) IdleWorkers() []Worker {
-	full := s.count(Active, OnTrial) >= s.room()
-	return s.ranked(lists.Where(s.Workers, func(w Worker) bool {
-		switch m := s.members[w.ID]; {
-		case m.computes || m.wanted():
+	full := s.countWithRole(Active, OnTrial) >= s.activeWorkerLimit()
+	return s.rankByShareTime(lists.Where(s.Workers, func(w Worker) bool {
+		switch m := s.trackers[w.ID]; {
+		case m.getsMicroBatches || m.isSelected():
 			return false
 		case m.Role == Joining:
 			return !w.Ready && (full || w.AwaitsLinkProbe || w.SlowLink())
 		case m.Role == Paused:
-			return !s.trial.keepsStates || !w.Usable()
+			return !s.trial.pausedKeepState || !w.Usable()
 		}
 		return true
 	}))
 }
 
-func (s *Selector) room() int { return min(s.UsefulWorkers, s.MaxWorkers) }
+func (s *Selector) activeWorkerLimit() int { return min(s.UsefulWorkers, s.MaxWorkers) }
 
-// with returns the present workers that have one of some roles.
-func (s *Selector) with(roles ...Role) []Worker {
-	return lists.Where(s.Workers, func(w Worker) bool { return w.Present && slices.Contains(roles, s.members[w.ID].Role) })
+// workersWithRole returns the present workers that have one of some roles.
+func (s *Selector) workersWithRole(roles ...Role) []Worker {
+	return lists.Where(s.Workers, func(w Worker) bool { return w.Present && slices.Contains(roles, s.trackers[w.ID].Role) })
 }
 
-func (s *Selector) count(roles ...Role) (n int) {
+func (s *Selector) countWithRole(roles ...Role) (n int) {
 	for i := range s.Workers {
-		if w := &s.Workers[i]; w.Present && slices.Contains(roles, s.members[w.ID].Role) {
+		if w := &s.Workers[i]; w.Present && slices.Contains(roles, s.trackers[w.ID].Role) {
 			n++
 		}
 	}
@@ -151,18 +153,18 @@ func (s *Selector) count(roles ...Role) (n int) {
 // Update takes the workers as they are now. Without evidence against it, a new worker computes at once.
 func (s *Selector) Update(c Cluster) {
 	s.Cluster = c
-	lost := s.track()
-	if s.count(Active, OnTrial) > s.MaxWorkers {
-		s.forget()
-		s.dismiss(s.ranked(s.with(Active))[s.MaxWorkers:], NotNeeded)
+	lost := s.syncTrackers()
+	if s.countWithRole(Active, OnTrial) > s.MaxWorkers {
+		s.abortTrialAndDropBaseline()
+		s.makeSpares(s.rankByShareTime(s.workersWithRole(Active))[s.MaxWorkers:], NotNeeded)
 	}
-	replaced := s.admit()
-	if lacking := min(s.MinWorkers, s.MaxWorkers) - s.count(Active, OnTrial); lost > replaced || lacking > 0 {
-		for i, w := range s.ranked(s.with(Spare, Joining)) {
-			replaces := i < lost-replaced && w.Usable() && !w.AwaitsLinkProbe && s.count(Active) < s.room()
-			if i < lacking || replaces {
-				s.forget()
-				s.enlist(w, Active)
+	replaced := s.admitWaitingWorkers()
+	if missing := min(s.MinWorkers, s.MaxWorkers) - s.countWithRole(Active, OnTrial); lost > replaced || missing > 0 {
+		for i, w := range s.rankByShareTime(s.workersWithRole(Spare, Joining)) {
+			replaces := i < lost-replaced && w.Usable() && !w.AwaitsLinkProbe && s.countWithRole(Active) < s.activeWorkerLimit()
+			if i < missing || replaces {
+				s.abortTrialAndDropBaseline()
+				s.startComputing(w, Active)
 			}
 		}
 	}
@@ -171,127 +173,127 @@ func (s *Selector) Update(c Cluster) {
 // Usable reports whether a worker has a fast link, and the connections for an all-reduce.
 func (w Worker) Usable() bool { return !w.SlowLink() && w.Reachability != division.Partitioned }
 
-// track adds and removes members, and returns the number of active workers that are lost.
-func (s *Selector) track() (lost int) {
-	before := s.members
-	s.members = make(map[string]*member, len(s.Workers))
-	var cutOff []Worker
+// syncTrackers adds and removes members, and returns the number of active workers that are lost.
+func (s *Selector) syncTrackers() (lost int) {
+	before := s.trackers
+	s.trackers = make(map[string]*workerTracker, len(s.Workers))
+	var newlyPartitioned []Worker
 	for _, w := range s.Workers {
 		m := before[w.ID]
 		if m == nil || m.incarnation != w.Incarnation {
-			m = &member{State: State{Role: Joining}, incarnation: w.Incarnation}
-		} else if !w.Present && (m.computes || m.wanted() || m.Role == Paused) {
-			m = m.absent(s.Step)
+			m = &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
+		} else if !w.Present && (m.getsMicroBatches || m.isSelected() || m.Role == Paused) {
+			m = m.afterDropout(s.Step)
 		}
-		if w.Reachability == division.Partitioned && !m.cutOff {
-			cutOff = append(cutOff, w)
+		if w.Reachability == division.Partitioned && !m.wasPartitioned {
+			newlyPartitioned = append(newlyPartitioned, w)
 		}
-		s.members[w.ID], m.cutOff = m, w.Reachability == division.Partitioned
+		s.trackers[w.ID], m.wasPartitioned = m, w.Reachability == division.Partitioned
 	}
 	disturbed := false
 	for id, m := range before {
-		if m != s.members[id] {
-			disturbed = disturbed || m.computes || m.wanted()
+		if m != s.trackers[id] {
+			disturbed = disturbed || m.getsMicroBatches || m.isSelected()
 			if m.Role == Active || m.Role == Paused {
 				lost++
 			}
 		}
 	}
 	if lost > 0 {
-		s.forget()
+		s.abortTrialAndDropBaseline()
 	} else if disturbed {
-		if s.trial != nil && (s.count(Paused) > 0 || s.count(OnTrial) == 0) {
-			s.conclude(StepTiming{}, false)
+		if s.trial != nil && (s.countWithRole(Paused) > 0 || s.countWithRole(OnTrial) == 0) {
+			s.endTrial(StepTiming{}, false)
 		}
-		s.hurry()
+		s.enableSelectedWorkers()
 	}
-	if len(cutOff) > 0 && len(lists.Where(s.with(Active, OnTrial), Worker.Usable)) >= max(2, s.MinWorkers) {
-		s.forget()
-		s.dismiss(cutOff, Partitioned)
+	if len(newlyPartitioned) > 0 && len(lists.Where(s.workersWithRole(Active, OnTrial), Worker.Usable)) >= max(2, s.MinWorkers) {
+		s.abortTrialAndDropBaseline()
+		s.makeSpares(newlyPartitioned, Partitioned)
 	}
 	return lost
 }
 
-// admit gives a role to new workers, and to spares whose reason has ended. It returns how many begin to
+// admitWaitingWorkers gives a role to new workers, and to spares whose reason has ended. It returns how many begin to
 // compute.
-func (s *Selector) admit() (admitted int) {
-	free := s.room() - s.count(Active, OnTrial, Paused)
-	waiting := lists.Where(s.with(Joining, Spare), func(w Worker) bool {
-		switch s.members[w.ID].Reason {
+func (s *Selector) admitWaitingWorkers() (admitted int) {
+	free := s.activeWorkerLimit() - s.countWithRole(Active, OnTrial, Paused)
+	waiting := lists.Where(s.workersWithRole(Joining, Spare), func(w Worker) bool {
+		switch s.trackers[w.ID].Reason {
 		case NotNeeded:
 			return free > 0
 		case SlowLink, Partitioned:
 			return w.Usable()
 		}
-		return s.members[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.members[w.ID].returnsAt
+		return s.trackers[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.trackers[w.ID].rejoinStep
 	})
-	for _, w := range s.ranked(waiting) {
+	for _, w := range s.rankByShareTime(waiting) {
 		switch {
-		case w.SlowLink() && !s.members[w.ID].returns:
-			s.dismiss([]Worker{w}, SlowLink)
+		case w.SlowLink() && !s.trackers[w.ID].wasActive:
+			s.makeSpares([]Worker{w}, SlowLink)
 		case admitted >= free:
-			s.dismiss([]Worker{w}, NotNeeded)
+			s.makeSpares([]Worker{w}, NotNeeded)
 		default:
-			s.enlist(w, s.welcome())
+			s.startComputing(w, s.prepareForNewWorker())
 			admitted++
 		}
-		if s.members[w.ID].Role == Spare {
-			s.retryAt = min(s.retryAt, s.Now+firstRetry)
+		if s.trackers[w.ID].Role == Spare {
+			s.nextRetryAt = min(s.nextRetryAt, s.Now+firstRetryDelay)
 		}
 	}
 	return admitted
 }
 
-func (s *Selector) enlist(w Worker, role Role) {
-	m := s.members[w.ID]
-	m.State, m.computes, m.returns = State{Role: role}, true, false
+func (s *Selector) startComputing(w Worker, role Role) {
+	m := s.trackers[w.ID]
+	m.WorkerState, m.getsMicroBatches, m.wasActive = WorkerState{Role: role}, true, false
 }
 
-func (s *Selector) dismiss(workers []Worker, why Reason) {
+func (s *Selector) makeSpares(workers []Worker, why Reason) {
 	for _, w := range workers {
-		m := s.members[w.ID]
-		m.State, m.computes = State{Role: Spare, Reason: why}, false
+		m := s.trackers[w.ID]
+		m.WorkerState, m.getsMicroBatches = WorkerState{Role: Spare, Reason: why}, false
 	}
 }
 
 // RecallSpares makes spares active, because a worker hangs. Those with a bad link come only if that worker is alone.
 func (s *Selector) RecallSpares() {
-	s.forget()
-	active, spares := s.count(Active), s.ranked(s.with(Spare, Joining))
+	s.abortTrialAndDropBaseline()
+	active, spares := s.countWithRole(Active), s.rankByShareTime(s.workersWithRole(Spare, Joining))
 	for i, w := range spares[:min(len(spares), max(0, s.MaxWorkers-active))] {
 		if w.Usable() || active+i == 1 {
-			s.enlist(w, Active)
+			s.startComputing(w, Active)
 		}
 	}
 }
 
 // Reset forgets all measurements, because another stage begins. The spares join again.
 func (s *Selector) Reset() {
-	s.forget()
+	s.abortTrialAndDropBaseline()
 	s.measurements = measurements{}
-	for _, m := range s.members {
+	for _, m := range s.trackers {
 		if m.Role == Spare && m.Reason != Partitioned {
-			m.State, m.computes = State{Role: Joining}, false
+			m.WorkerState, m.getsMicroBatches = WorkerState{Role: Joining}, false
 		}
 	}
 }
 
 // A worker that would have to begin, or to fetch the state, ranks as this much slower.
-const changePenalty = 1.1
+const switchPenaltyFactor = 1.1
 
-// ranked sorts workers by their time for an even share, with the delay of their links.
-func (s *Selector) ranked(workers []Worker) []Worker {
-	share := s.Batch.EvenShare(max(1, min(s.room(), len(s.Workers))))
-	return s.sortedBy(workers, func(w Worker) float64 { return s.Batch.Takes(w.Worker, share) })
+// rankByShareTime sorts workers by their time for an even share, with the delay of their links.
+func (s *Selector) rankByShareTime(workers []Worker) []Worker {
+	share := s.Batch.EvenShare(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
+	return s.sortWithSwitchPenalty(workers, func(w Worker) float64 { return s.Batch.SecondsWithLinkDelay(w.Worker, share) })
 }
 
-func (s *Selector) sortedBy(workers []Worker, seconds func(Worker) float64) []Worker {
+func (s *Selector) sortWithSwitchPenalty(workers []Worker, seconds func(Worker) float64) []Worker {
 	cost := func(w Worker) float64 {
 		switch {
 		case !w.Ready:
-			return changePenalty * changePenalty * seconds(w)
-		case s.members[w.ID].Role != Active:
-			return changePenalty * seconds(w)
+			return switchPenaltyFactor * switchPenaltyFactor * seconds(w)
+		case s.trackers[w.ID].Role != Active:
+			return switchPenaltyFactor * seconds(w)
 		}
 		return seconds(w)
 	}

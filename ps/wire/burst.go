@@ -19,8 +19,8 @@ const (
 	MaxBurstMessages = 256
 )
 
-// filler is the payload of a burst. It is random, because a tunnel may compress.
-var filler = sync.OnceValue(func() []float32 {
+// burstPayload is the payload of a burst. It is random, because a tunnel may compress.
+var burstPayload = sync.OnceValue(func() []float32 {
 	r, data := rng.At(0, rng.Initial, 0, 0), make([]float32, BurstMessageFloats)
 	for i := range data {
 		data[i] = r.Float32()
@@ -39,9 +39,9 @@ func (o *Outbox) SendBurst(inbox string, request *api.Gauge) {
 	size := request.MessageFloats
 	count := max(1, (request.Floats+size-1)/size)
 	for i := range count {
-		head := &api.Gauge{Train: request.Train, Messages: count, Last: i == count-1}
-		m := o.Message(&api.Envelope{Body: &api.Envelope_Gauge{Gauge: head}}, 0, nil, nil)
-		m.Data = filler()[:min(size, request.Floats-i*size)] // after Message, which would round them
+		header := &api.Gauge{Train: request.Train, Messages: count, Last: i == count-1}
+		m := o.Message(&api.Envelope{Body: &api.Envelope_Gauge{Gauge: header}}, 0, nil, nil)
+		m.Data = burstPayload()[:min(size, request.Floats-i*size)] // after Message, which would round them
 		if request.Peer == nil {
 			o.Add(Send{inbox, m})
 		} else {
@@ -52,9 +52,9 @@ func (o *Outbox) SendBurst(inbox string, request *api.Gauge) {
 
 // A BurstTimer times the bursts that a process receives, one after the other.
 type BurstTimer struct {
-	burst               uint64
-	arrived, half       uint32 // messages
-	first, middle, last time.Duration
+	burstID                                        uint64
+	messagesReceived, firstHalfMessages            uint32 // messages
+	firstArrivalAt, middleArrivalAt, lastArrivalAt time.Duration
 }
 
 // Add takes a message of a burst, and returns the result after the last one. An empty burst with the same
@@ -65,19 +65,19 @@ type BurstTimer struct {
 func (t *BurstTimer) Add(now time.Duration, msg bus.Message) *api.Gauge {
 	g := msg.GetGauge()
 	if len(msg.Data) > 0 {
-		if g.Train != t.burst {
-			*t = BurstTimer{burst: g.Train, half: max(1, g.Messages/2), first: now}
+		if g.Train != t.burstID {
+			*t = BurstTimer{burstID: g.Train, firstHalfMessages: max(1, g.Messages/2), firstArrivalAt: now}
 		}
-		if t.arrived, t.last = t.arrived+1, now; t.arrived == t.half {
-			t.middle = now
+		if t.messagesReceived, t.lastArrivalAt = t.messagesReceived+1, now; t.messagesReceived == t.firstHalfMessages {
+			t.middleArrivalAt = now
 		}
 	}
 	if !g.Last {
 		return nil
 	}
 	result := &api.Gauge{Train: g.Train}
-	if g.Train == t.burst && t.arrived > t.half {
-		result.GapNanos = uint64(max((t.last-t.first)/time.Duration(t.arrived-1), (t.last-t.middle)/time.Duration(t.arrived-t.half), 1))
+	if g.Train == t.burstID && t.messagesReceived > t.firstHalfMessages {
+		result.GapNanos = uint64(max((t.lastArrivalAt-t.firstArrivalAt)/time.Duration(t.messagesReceived-1), (t.lastArrivalAt-t.middleArrivalAt)/time.Duration(t.messagesReceived-t.firstHalfMessages), 1))
 	}
 	return result
 }

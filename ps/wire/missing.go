@@ -12,29 +12,29 @@ func GradientsSent(h *api.Head) int { return int(h.Step) - int(h.Unsent) }
 
 // LossDetector is a gradient that a machine has not received although its leader has sent it.
 type LossDetector struct {
-	since    time.Duration // 0: none
-	step     int
-	received uint64 // bytes over direct connections
-	broken   int    // the parts of gradients before this one may never come
+	waitingSince        time.Duration // 0: none
+	awaitedStep         int
+	directBytesReceived uint64 // bytes over direct connections
+	firstIntactStep     int    // the parts of gradients before this one may never come
 }
 
 // NoteSenderLost notes that a sender of parts was lost during a step.
-func (m *LossDetector) NoteSenderLost(step int) { m.broken = step + 1 }
+func (d *LossDetector) NoteSenderLost(step int) { d.firstIntactStep = step + 1 }
 
 // Reset forgets the gradient: it is arriving, or is being fetched.
-func (m *LossDetector) Reset() { m.since = 0 }
+func (d *LossDetector) Reset() { d.waitingSince = 0 }
 
 // ShouldFetch reports whether the keeper's gradient should be fetched. The leader has sent the given number of
 // gradients, and direct connections have brought the given bytes. Parts from workers do not
 // travel in order with heads, so they get more time, and are not late while bytes arrive.
-func (m *LossDetector) ShouldFetch(now time.Duration, k *state.TrainState, sent int, received uint64) bool {
-	near := sent-k.Step() <= state.MaxBufferedGradients/2
-	if m.since == 0 || m.step != k.Step() || near && received != m.received {
-		m.since, m.step, m.received = now, k.Step(), received
+func (d *LossDetector) ShouldFetch(now time.Duration, ts *state.TrainState, sent int, received uint64) bool {
+	near := sent-ts.Step() <= state.MaxBufferedGradients/2
+	if d.waitingSince == 0 || d.awaitedStep != ts.Step() || near && received != d.directBytesReceived {
+		d.waitingSince, d.awaitedStep, d.directBytesReceived = now, ts.Step(), received
 		return false
 	}
-	if near && k.AwaitsParts() && k.Step() >= m.broken {
-		return now-m.since > StallTimeout
+	if near && ts.AwaitsParts() && ts.Step() >= d.firstIntactStep {
+		return now-d.waitingSince > StallTimeout
 	}
-	return now-m.since > RepairDelay
+	return now-d.waitingSince > RepairDelay
 }

@@ -79,39 +79,39 @@ func ExchangeForWorker(x *api.Exchange, worker int) *api.Exchange {
 		for end < len(x.Sources) && x.Sources[end].High <= g.High {
 			end++
 		}
-		viewGroup(v, x, g, uint32(worker), first, end)
+		addGroupToView(v, x, g, uint32(worker), first, end)
 		first = end
 	}
 	return v
 }
 
-// viewGroup adds to the view v what a worker must know of the group g, which has the sources [first, end).
-func viewGroup(v, x *api.Exchange, g *api.Group, worker uint32, first, end int) {
+// addGroupToView adds to the view v what a worker must know of the group g, which has the sources [first, end).
+func addGroupToView(v, x *api.Exchange, g *api.Group, worker uint32, first, end int) {
 	show := func(workers ...uint32) {
 		for _, w := range workers {
 			v.Workers[w] = x.Workers[w]
 		}
 	}
-	relays, takesPart := slices.Contains(g.Relays, worker), slices.Contains(g.Receivers, worker)
+	isRelay, takesPart := slices.Contains(g.Relays, worker), slices.Contains(g.Receivers, worker)
 	for i := first; i < end; i++ {
-		if s := x.Sources[i]; relays || s.Worker == worker {
+		if s := x.Sources[i]; isRelay || s.Worker == worker {
 			v.Sources[i], takesPart = s, true
 			show(s.Worker)
 		}
 	}
-	own := &api.Group{Low: g.Low, High: g.High}
-	v.Groups = append(v.Groups, own)
+	visible := &api.Group{Low: g.Low, High: g.High}
+	v.Groups = append(v.Groups, visible)
 	if takesPart {
-		own.Relays = g.Relays
+		visible.Relays = g.Relays
 		show(g.Relays...)
 	}
 	if worker < x.Owners {
-		own.Relays = g.Relays
+		visible.Relays = g.Relays
 		show(g.Relays[worker])
 	}
 	for owner, relay := range g.Relays {
 		if relay == worker {
-			own.Receivers = g.Receivers
+			visible.Receivers = g.Receivers
 			show(uint32(owner))
 			show(g.Receivers...)
 		}

@@ -74,23 +74,23 @@ type Outbox struct {
 	Job     string // "" without one
 	Term    uint64 // the leader's Raft term, as far as it is known here
 
-	rounded *state.Forms // the forms of gradients if they travel as bfloat16, else nil
-	actions []any
-	awake   time.Duration // since when the process has run without being suspended
+	bfloat16Forms *state.Forms // the forms of gradients if they travel as bfloat16, else nil
+	actions       []any
+	runningSince  time.Duration // since when the process has run without being suspended
 }
 
 // SetVectorFormat sets the format of vectors to that of a keeper's job.
-func (o *Outbox) SetVectorFormat(k *state.TrainState) {
-	o.rounded = nil
-	if k.Job().Recipe.BFloat16() {
-		o.rounded = k.Forms()
+func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
+	o.bfloat16Forms = nil
+	if ts.Job().Recipe.BFloat16() {
+		o.bfloat16Forms = ts.Forms()
 	}
 }
 
 // Begin starts a step.
 func (o *Outbox) Begin(now time.Duration) {
-	if now-o.Now > pauseAfter {
-		o.awake = now
+	if now-o.Now > suspensionThreshold {
+		o.runningSince = now
 	}
 	o.Now, o.actions = now, nil
 }
@@ -117,9 +117,9 @@ func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []f
 // Message completes a message and retains its buffer.
 func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
-	e.Bf16 = len(data) > 0 && o.rounded != nil && !e.GetPartial().GetAnswers()
+	e.Bf16 = len(data) > 0 && o.bfloat16Forms != nil && !e.GetPartial().GetAnswers()
 	if end := first + len(data); e.Bf16 {
-		form := o.rounded.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
+		form := o.bfloat16Forms.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
 		for s := form.Statistic(first, end); s.First < end; s = form.Statistic(s.End, end) {
 			e.Exact = append(e.Exact, &api.Exact{First: uint32(s.First - first), Values: slices.Clone(data[s.First-first : s.End-first])})
 		}
@@ -146,12 +146,12 @@ func (o *Outbox) SendRow(subject string, row *api.StepRow) {
 
 // ReceiveChunk gives a chunk of a gradient to the keeper, and returns how many chunks of that gradient
 // are here: 0 if this one was rejected. With credits it acknowledges them to the sender.
-func (o *Outbox) ReceiveChunk(k *state.TrainState, missing *LossDetector, msg bus.Message, credits bool) (count int, err error) {
+func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, credits bool) (count int, err error) {
 	c := msg.GetGradient()
-	count, err = k.AddChunk(c, msg.Data)
-	k.Retain(int(c.Step), msg.Buffer)
-	if count > 0 && int(c.Step) == k.Step() {
-		missing.Reset()
+	count, err = ts.AddChunk(c, msg.Data)
+	ts.Retain(int(c.Step), msg.Buffer)
+	if count > 0 && int(c.Step) == ts.Step() {
+		detector.Reset()
 	}
 	if credits && count > 0 && count%ChunksPerCredit == 0 {
 		o.Send(bus.ReplicaInbox(o.Cluster, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
