@@ -1,91 +1,189 @@
-// Package allocator decides which job each worker has, and which jobs the coordinators keep in
-// memory. Decide is a pure function. Its answer changes how long jobs take, never their results.
+// Package allocator is the cluster's job scheduler. It decides which job each
+// worker computes for, and which jobs the coordinators keep in memory. [Decide]
+// is a pure function from a [Cluster] to a [Decision]. The decision changes how
+// long jobs take, never their results.
 //
-// It gives out workers one by one, each to the job that is next in this order:
+// Decide grants workers one at a time, each to the job that comes first in this
+// order:
 //
 //  1. the higher priority
-//  2. the owner with fewer workers; within an owner, the sweep or job with fewer
-//  3. the job that has the worker already, because a move costs a step and a copy of the state
-//  4. the greater gain of one more worker
-//  5. the earlier turn
+//  2. the owner (user) with fewer workers; within an owner, the sweep or job
+//     with fewer workers
+//  3. the job that has the worker already, because moving a worker costs a step
+//     and a copy of the training state
+//  4. the greater speedup from one more worker
+//  5. the earlier position in the queue
 //
-// This is max-min fairness by progressive filling (Bertsekas and Gallager, "Data Networks",
-// 6.5.2). A job that cannot get its minimum or its memory is skipped. best.go then decides
-// which workers each job gets.
+// This is max-min fairness by progressive filling (Bertsekas and Gallager,
+// "Data Networks", 6.5.2). A job that cannot get its minimum number of workers
+// or its memory is skipped.
+//
+// Start reading at Decide. shares.go computes how many workers each job gets,
+// with the help of matching.go. assign.go and swap.go then choose the
+// individual workers, and waitreasons.go explains why jobs wait. The tests are
+// in the parent folder, in allocator_test.go:
+//
+//	go test ./ps -run 'TestShares|JobsSay|DecisionsSettle|LineGoes'
 package allocator
 
 import "slices"
 
-// Cluster is what there is to decide about.
+// Cluster is the allocator's input: a snapshot of the workers, the jobs and the
+// coordinators' memory.
 type Cluster struct {
-	Workers       []Worker // those that are heard
-	Jobs          []Job    // all active ones, and at least the front of the queue
-	ReplicaMemory int64    // bytes that each coordinator has for jobs
+	// Workers lists the workers whose heartbeats the leader currently receives.
+	Workers []Worker
+	// Jobs lists all active jobs, and at least those queued jobs that could be
+	// admitted next.
+	Jobs []Job
+	// ReplicaMemory is the memory, in bytes, that each coordinator can use for
+	// active jobs.
+	ReplicaMemory int64
 	Mutations     Mutations
 }
 
-// Worker is a worker and its job.
+// Worker describes one worker to the allocator: its current job, its memory and
+// its speed.
 type Worker struct {
-	ID     string
-	Job    string // "" for none
-	Memory int64  // bytes; 0 if unknown
-	Unfit  bool   // for any job
-	Spare  bool   // its job gives it no blocks
+	ID string
+	// Job is the ID of the job to which the worker is currently assigned, or ""
+	// if the worker is idle.
+	Job string
+	// Memory is the worker's memory in bytes, or 0 if it is unknown.
+	Memory int64
+	// Unfit is true if the worker cannot compute for any job, for example
+	// because it is quarantined.
+	Unfit bool
+	// Spare is true if the worker's current job gives it no micro-batches to
+	// compute.
+	Spare bool
 
-	Speed        float64 // of its computation, relative to the other workers; 0 means 1
-	SpeedIsGuess bool    // its Speed is a guess
-	Bandwidth    float64 // bytes per second; 0 if unknown
+	// Speed is the worker's compute speed relative to the other workers. Higher
+	// is faster, and 0 counts as 1.
+	Speed float64
+	// SpeedIsGuess is true if the worker's compute speed is an estimate rather
+	// than a recent measurement.
+	SpeedIsGuess bool
+	// Bandwidth is the bandwidth of the worker's network link in bytes per
+	// second, or 0 if it is unknown.
+	Bandwidth float64
 }
 
-// Job is an active or queued job.
+// Job describes an active or queued training job to the allocator: its
+// priority, and its demand for workers and memory.
 type Job struct {
 	ID, Owner, Sweep string
 	Priority         int
 	QueuePosition    QueuePosition
 
-	Active  bool // it takes Memory
-	Leaving bool // it will soon free its Memory
+	// Active is true if the job has been admitted, and so occupies memory on
+	// the coordinators.
+	Active bool
+	// Leaving is true if the job is pausing or finishing, and so will soon free
+	// its memory on the coordinators.
+	Leaving bool
 
-	MinWorkers     int // with fewer workers it can do nothing
-	InitialWorkers int // workers that it gets together, if there are that many
-	UsefulWorkers  int // more workers do not make it faster; 0 if it has nothing to compute
-	MaxWorkers     int // workers that it takes, as a reserve too; 0 means any number
-	// ComputeFraction is the share of a step that more workers can shorten, 0 to 1.
-	ComputeFraction       float64
-	BytesPerComputeSecond float64 // bytes that a worker sends for each second of computation; 0 if unknown
-	LongRunning           bool    // for long enough to exchange a worker for a better one
-	WantsSecondWorker     bool    // it knows only one worker's speed, and can afford to try an idle one
+	// MinWorkers is the number of workers without which the job cannot run. The
+	// job gets at least that many workers, or none.
+	MinWorkers int
+	// InitialWorkers is the number of workers that the job gets in its first
+	// grant, if that many are free. Later grants add one worker at a time.
+	InitialWorkers int
+	// UsefulWorkers is the number of workers beyond which the job gets no
+	// faster. It is 0 if the job has nothing to compute.
+	UsefulWorkers int
+	// MaxWorkers limits the number of workers that the job gets, including
+	// spares. Zero means no limit.
+	MaxWorkers int
+	// ComputeFraction is the fraction of the job's step time that is
+	// computation, which more workers can shorten. It ranges from 0 to 1.
+	ComputeFraction float64
+	// BytesPerComputeSecond is the number of gradient bytes that one of the
+	// job's workers sends per second of computation, or 0 if that is unknown.
+	BytesPerComputeSecond float64
+	// LongRunning is true if the job has enough time left that replacing one of
+	// its workers with a faster worker pays off.
+	LongRunning bool
+	// WantsSecondWorker is true if the job has measured the speed of only one
+	// worker, and can afford to try an idle worker for comparison.
+	WantsSecondWorker bool
 
-	Memory          int64    // bytes on each coordinator, at most Cluster.ReplicaMemory
-	WorkerMemory    int64    // bytes
-	ExcludedWorkers []string // workers that could not join it
+	// Memory is the number of bytes that the job needs on each coordinator
+	// while it is active. It must not exceed Cluster.ReplicaMemory.
+	Memory int64
+	// WorkerMemory is the number of bytes that the job needs on each of its
+	// workers.
+	WorkerMemory int64
+	// ExcludedWorkers lists the IDs of the workers that have failed to join the
+	// job. They do not count towards the job's share of workers.
+	ExcludedWorkers []string
 }
 
-// QueuePosition is a place in the line: behind job number Behind, then by Lap, then by the job's own
-// number.
-type QueuePosition struct{ Behind, Lap, Number uint64 }
+// A QueuePosition orders jobs of equal priority in the queue. Positions are
+// compared field by field, and the lower one comes first. When a job finishes,
+// its owner's other jobs move to the back of the queue, so that owners take
+// turns.
+type QueuePosition struct {
+	// Behind is the submission number of the job behind which this job was
+	// moved in the queue. For a job that was never moved, it is the job's own
+	// number.
+	Behind uint64
+	// Lap orders jobs that were moved behind the same job in the queue: a later
+	// move has a higher value. It is 0 for a job that was never moved.
+	Lap uint64
+	// Number is the job's own submission number, which breaks the remaining
+	// ties in the queue.
+	Number uint64
+}
 
-// Mutations switches off rules, one for each field. Only the simulation in ps/protocol does that,
-// to show what each rule is for.
+// Mutations switches off scheduling rules of the allocator, one for each field.
+// Only the simulation tests in ps/protocol set these fields, to show that each
+// rule is needed.
 type Mutations struct {
-	NoPriority bool // priorities do not count
-	NoOwners   bool // owners do not count
-	NoPassing  bool // a job that cannot run blocks those behind it
-	NoKeeping  bool // workers move although their job keeps its share
-	NoClaim    bool // a job with a minimum waits until that many workers are idle
-	NoYield    bool // active jobs keep their memory
-	NoUrgency  bool // a leaving job that must repeat steps waits like any other
+	// NoPriority makes the allocator treat all jobs as if they had the same
+	// priority.
+	NoPriority bool
+	// NoOwners makes the allocator treat all jobs as if one user owned them,
+	// which disables fair sharing between users.
+	NoOwners bool
+	// NoPassing disables backfilling: a job that cannot run blocks all jobs
+	// behind it in the queue.
+	NoPassing bool
+	// NoKeeping lets the allocator move a worker to another job even if the
+	// worker's current job keeps its number of workers.
+	NoKeeping bool
+	// NoClaim makes a job that needs several workers wait until that many are
+	// idle, instead of taking workers from jobs that are later in the queue.
+	NoClaim bool
+	// NoYield disables eviction: an active job without workers keeps its
+	// coordinator memory even if another job needs that memory.
+	NoYield bool
+	// NoUrgency makes a pausing or finishing job that must recompute lost steps
+	// wait for workers like any other job, instead of being served first.
+	NoUrgency bool
 }
 
-// Decision is what should change.
+// A Decision is the allocator's output: the job of each worker, and the jobs to
+// admit to or evict from the coordinators' memory.
 type Decision struct {
-	JobByWorker  []string          // for each worker an active job, or ""
-	Admit, Yield []string          // jobs
-	WaitReasons  map[string]string // why jobs get no workers, for display
-	QueueFront   []string          // the first jobs without workers, in the order in which they would get more
+	// JobByWorker holds, for each entry of Cluster.Workers, the ID of the
+	// active job that gets the worker, or "" if the worker stays idle.
+	JobByWorker []string
+	// Admit lists the IDs of the queued jobs that should become active.
+	Admit []string
+	// Yield lists the IDs of the active jobs that should be evicted from the
+	// coordinators' memory, to make room for other jobs.
+	Yield []string
+	// WaitReasons maps the ID of each waiting job to a message for users that
+	// says why the job is not running.
+	WaitReasons map[string]string
+	// QueueFront lists the IDs of the first jobs that have no workers, in the
+	// order in which those jobs would get additional workers.
+	QueueFront []string
 }
 
-// Decide divides the workers and the memory among the jobs.
+// Decide divides the workers and the coordinators' memory among the jobs. It is
+// a pure function.
 func Decide(c Cluster) Decision {
 	a := newAllocation(c)
 	a.grantWorkers()
@@ -95,7 +193,8 @@ func Decide(c Cluster) Decision {
 	return d
 }
 
-// CanUse reports whether a worker is fit and large enough for the job.
+// CanUse reports whether the worker w is able to compute and has enough memory
+// for the job.
 func (j *Job) CanUse(w *Worker) bool { return !w.Unfit && !j.exceedsMemoryOf(w) }
 
 func (j *Job) acceptsWorker(w *Worker) bool {

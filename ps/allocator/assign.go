@@ -2,27 +2,35 @@ package allocator
 
 import "slices"
 
-// assignWorkers returns the job of each worker. As few as possible move, spare ones first.
+// assignWorkers chooses the individual workers for the number that each job was
+// granted, and returns the job ID of each worker. It moves as few workers as
+// possible between jobs, and moves spare workers before computing ones.
 func (a *allocation) assignWorkers() []string {
-	m, count := newWorkerMatching(a.Workers), map[*jobShare]int{}
+	m, workerCountByJob := newWorkerMatching(a.Workers), map[*jobShare]int{}
 	for _, spare := range []bool{false, true} {
 		for i, w := range a.Workers {
-			if j := a.sharesByJobID[w.Job]; j != nil && w.Spare == spare && count[j] < j.grantedWorkers && j.acceptsWorker(&w) && !a.Mutations.NoKeeping {
+			j := a.sharesByJobID[w.Job]
+			if j == nil || w.Spare != spare {
+				continue
+			}
+			if workerCountByJob[j] < j.grantedWorkerCount && j.acceptsWorker(&w) && !a.Mutations.NoKeeping {
 				m.assignFreeWorker(i, j)
-				count[j]++
+				workerCountByJob[j]++
 			}
 		}
 	}
 	for _, j := range a.scheduledJobs {
-		for count[j] < j.grantedWorkers && m.addWorkerTo(j) {
-			count[j]++
+		for workerCountByJob[j] < j.grantedWorkerCount && m.addWorkerTo(j) {
+			workerCountByJob[j]++
 		}
 	}
 	a.swapInFasterWorkers(&m)
-	a.assignSurplusWorkers(&m, count)
+	a.assignSurplusWorkers(&m, workerCountByJob)
 	jobs := make([]string, len(a.Workers))
 	for i, j := range m.jobByWorker {
-		if j != nil && !j.Active { // the worker stays until the job is admitted
+		// The worker's new job has not been admitted yet, so the worker stays
+		// with its current job.
+		if j != nil && !j.Active {
 			j = a.sharesByJobID[a.Workers[i].Job]
 		}
 		if j != nil && j.Active {
@@ -32,30 +40,41 @@ func (a *allocation) assignWorkers() []string {
 	return jobs
 }
 
-// assignSurplusWorkers gives the workers that no job needs to active jobs all the same. There they are a
-// reserve, or wait for the rest of a minimum, or try again to join and say why they cannot.
-func (a *allocation) assignSurplusWorkers(m *workerMatching, count map[*jobShare]int) {
+// assignSurplusWorkers assigns the workers that no job was granted to active
+// jobs anyway. Such a worker serves as a spare, or waits until the job has its
+// minimum number of workers, or tries again to join the job and reports why it
+// cannot.
+func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob map[*jobShare]int) {
 	offer := func(i int, j *jobShare) {
-		if m.jobByWorker[i] != nil || j == nil || !j.Active || j.MaxWorkers > 0 && count[j] >= j.MaxWorkers {
+		if m.jobByWorker[i] != nil || j == nil || !j.Active {
+			return
+		}
+		if j.MaxWorkers > 0 && workerCountByJob[j] >= j.MaxWorkers {
 			return
 		}
 		m.assignFreeWorker(i, j)
 		if j.acceptsWorker(&a.Workers[i]) {
-			count[j]++
+			workerCountByJob[j]++
 		}
 	}
 	for i, w := range a.Workers {
 		offer(i, a.sharesByJobID[w.Job])
 	}
 	for _, j := range a.jobShares {
-		for i := 0; i < len(a.Workers) && m.freeWorkers > 0 && j.Active && j.UsefulWorkers > 0; i++ {
+		if !j.Active || j.UsefulWorkers <= 0 {
+			continue
+		}
+		for i := 0; i < len(a.Workers) && m.freeWorkerCount > 0; i++ {
 			offer(i, j)
 		}
 	}
 }
 
-// planAdmissions returns the chosen jobs that fit into memory, and the jobs that must leave it for
-// the other chosen ones. If no job can run, the first one gets ready for workers that may come.
+// planAdmissions returns the IDs of the queued jobs that were granted workers
+// and fit into the coordinators' memory. It also returns the active jobs
+// without workers that must be evicted to make room for the other granted jobs.
+// If no job is active or can run, it admits the first job in the queue, so that
+// the job is ready when workers arrive.
 func (a *allocation) planAdmissions() (admit, evict []string) {
 	free, freeAfterDeactivations, clusterIdle := a.ReplicaMemory, a.ReplicaMemory-a.scheduledMemoryBytes, len(a.scheduledJobs) == 0
 	for _, j := range a.jobShares {
@@ -73,7 +92,8 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 		if j.Active {
 			continue
 		}
-		if free -= j.Memory; free >= 0 {
+		free -= j.Memory
+		if free >= 0 {
 			admit = append(admit, j.ID)
 		}
 	}
@@ -85,7 +105,9 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 	return admit, evict
 }
 
-// holdsMemoryWithoutWorkers reports whether a job stays in memory without workers.
+// holdsMemoryWithoutWorkers reports whether the job is a candidate for
+// eviction: it occupies coordinator memory, was granted no workers, and is not
+// about to free that memory itself.
 func (j *jobShare) holdsMemoryWithoutWorkers() bool {
-	return j.Active && j.grantedWorkers == 0 && !j.Leaving
+	return j.Active && j.grantedWorkerCount == 0 && !j.Leaving
 }

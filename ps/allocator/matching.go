@@ -1,27 +1,38 @@
 package allocator
 
-// workerMatching gives each worker at most one job that it suits. If only workers with much memory
-// suit a job, the jobs that have them move to others (Kuhn's augmenting paths).
+// A workerMatching is a bipartite matching that assigns each worker to at most
+// one job that can use it. If a job can use only workers that are taken, such
+// as those with much memory, the jobs that hold those workers move to other
+// workers (Kuhn's augmenting paths). freeWorkerCount always equals the number
+// of nil entries in jobByWorker.
 type workerMatching struct {
-	workers     []Worker
-	jobByWorker []*jobShare // by worker
-	freeWorkers int
+	workers []Worker
+	// jobByWorker holds the job of each entry of workers, or nil if that worker
+	// is free.
+	jobByWorker     []*jobShare
+	freeWorkerCount int
 }
 
 func newWorkerMatching(workers []Worker) workerMatching {
-	return workerMatching{workers: workers, jobByWorker: make([]*jobShare, len(workers)), freeWorkers: len(workers)}
+	return workerMatching{workers: workers, jobByWorker: make([]*jobShare, len(workers)), freeWorkerCount: len(workers)}
 }
 
-// addWorkerTo gives a job one more worker, if all others can keep their numbers.
+// addWorkerTo assigns one more worker to the job j, and reports whether that
+// was possible. Other jobs may get different workers, but keep their worker
+// counts.
 func (m *workerMatching) addWorkerTo(j *jobShare) bool {
-	return m.freeWorkers > 0 && m.findAugmentingPath(j, map[*jobShare]bool{})
+	return m.freeWorkerCount > 0 && m.findAugmentingPath(j, map[*jobShare]bool{})
 }
 
-func (m *workerMatching) findAugmentingPath(j *jobShare, tried map[*jobShare]bool) bool {
-	tried[j] = true
+func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobShare]bool) bool {
+	visitedJobs[j] = true
 	best := -1
 	for i, holder := range m.jobByWorker {
-		if holder == nil && (best < 0 || m.workers[best].Job != "" && m.workers[i].Job == "") && j.acceptsWorker(&m.workers[i]) {
+		if holder != nil {
+			continue
+		}
+		isPreferred := best < 0 || m.workers[best].Job != "" && m.workers[i].Job == ""
+		if isPreferred && j.acceptsWorker(&m.workers[i]) {
 			best = i
 		}
 	}
@@ -30,7 +41,10 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, tried map[*jobShare]boo
 		return true
 	}
 	for i, holder := range m.jobByWorker {
-		if holder != nil && !tried[holder] && j.acceptsWorker(&m.workers[i]) && m.findAugmentingPath(holder, tried) {
+		if holder == nil || visitedJobs[holder] {
+			continue
+		}
+		if j.acceptsWorker(&m.workers[i]) && m.findAugmentingPath(holder, visitedJobs) {
 			m.jobByWorker[i] = j
 			return true
 		}
@@ -38,16 +52,18 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, tried map[*jobShare]boo
 	return false
 }
 
-// assignFreeWorker gives a free worker to a job.
+// assignFreeWorker assigns the worker with the given index, which must have no
+// job in the matching, to the job j.
 func (m *workerMatching) assignFreeWorker(worker int, j *jobShare) {
-	m.jobByWorker[worker], m.freeWorkers = j, m.freeWorkers-1
+	m.jobByWorker[worker], m.freeWorkerCount = j, m.freeWorkerCount-1
 }
 
-// releaseWorkersOf frees all workers of a job.
+// releaseWorkersOf marks all workers that the matching has assigned to the job
+// j as free.
 func (m *workerMatching) releaseWorkersOf(j *jobShare) {
 	for i, holder := range m.jobByWorker {
 		if holder == j {
-			m.jobByWorker[i], m.freeWorkers = nil, m.freeWorkers+1
+			m.jobByWorker[i], m.freeWorkerCount = nil, m.freeWorkerCount+1
 		}
 	}
 }

@@ -5,37 +5,63 @@ import (
 	"slices"
 )
 
-// allocation finds out how many workers each job gets.
+// An allocation is the working state of one call of Decide. It computes how
+// many workers each job gets. The granted worker counts can always be satisfied
+// together, and the scheduled jobs always fit into the coordinators' memory.
 type allocation struct {
 	Cluster
-	jobShares            []*jobShare // by priority and turn
-	sharesByJobID        map[string]*jobShare
-	ownerGroups          []*fairShareGroup
-	scheduledJobs        []*jobShare    // those with workers, in the order in which they got them
-	trialMatching        workerMatching // proves that the workers suit the shares so far
-	scheduledMemoryBytes int64          // bytes that the chosen jobs need together
+	// jobShares holds all jobs, sorted by descending priority and then by queue
+	// position.
+	jobShares     []*jobShare
+	sharesByJobID map[string]*jobShare
+	ownerGroups   []*fairShareGroup
+	// scheduledJobs holds the jobs that have been granted workers, in the order
+	// of their first grant.
+	scheduledJobs []*jobShare
+	// feasibilityMatching is a provisional assignment of workers to jobs. It
+	// only proves that enough suitable workers exist for the worker counts
+	// granted so far.
+	feasibilityMatching workerMatching
+	// scheduledMemoryBytes is the total memory that the jobs with granted
+	// workers need on each coordinator.
+	scheduledMemoryBytes int64
 }
 
-// jobShare is a job and its share so far.
+// A jobShare is a job together with the number of workers that the allocator
+// has granted it so far.
 type jobShare struct {
 	*Job
-	ownerGroup, sweepGroup         *fairShareGroup
-	queueIndex                     int // its index in allocation.jobShares
-	currentWorkers, grantedWorkers int // workers
-	servedFirst                    bool
-	mayPreemptLaterJobs            bool // it may take workers from jobs whose turn is later
-	takesNoMoreWorkers             bool // it gets no more
-	blockedByMemory                bool
+	ownerGroup *fairShareGroup
+	sweepGroup *fairShareGroup
+	// queueIndex is the job's index in allocation.jobShares, which is sorted by
+	// priority and queue position.
+	queueIndex int
+	// currentWorkerCount is the number of usable workers that the job had
+	// before this allocation.
+	currentWorkerCount int
+	grantedWorkerCount int
+	// outranksAllPriorities is true for a job that is pausing or finishing.
+	// Such a job gets workers before all other jobs.
+	outranksAllPriorities bool
+	// mayPreemptLaterJobs is true if the job may take its minimum number of
+	// workers from jobs that are later in the queue.
+	mayPreemptLaterJobs bool
+	// takesNoMoreWorkers is true once the job has all the workers that it can
+	// use, or once a grant to the job has failed.
+	takesNoMoreWorkers bool
+	blockedByMemory    bool
 }
 
-// fairShareGroup is an owner, a sweep, or a job outside of sweeps.
+// A fairShareGroup is a set of jobs that compete for workers as one unit: all
+// jobs of one user, all jobs of one hyperparameter sweep, or a single job that
+// is in no sweep.
 type fairShareGroup struct {
-	jobShares      []*jobShare
-	grantedWorkers int
+	jobShares          []*jobShare
+	grantedWorkerCount int
 }
 
 func newAllocation(c Cluster) *allocation {
-	a := &allocation{Cluster: c, sharesByJobID: map[string]*jobShare{}, trialMatching: newWorkerMatching(c.Workers)}
+	a := &allocation{Cluster: c, sharesByJobID: map[string]*jobShare{}, feasibilityMatching: newWorkerMatching(c.Workers)}
 	owners, sweeps := map[string]*fairShareGroup{}, map[string]*fairShareGroup{}
 	for _, j := range c.Jobs {
 		if c.Mutations.NoPriority {
@@ -51,36 +77,44 @@ func newAllocation(c Cluster) *allocation {
 		if j.Sweep == "" || sweeps[j.Sweep] == nil {
 			sweeps[j.Sweep] = &fairShareGroup{}
 		}
-		// A leaving job computes only steps that were lost. Others may wait for its memory.
-		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.Sweep], takesNoMoreWorkers: j.UsefulWorkers == 0, servedFirst: j.Leaving && !c.Mutations.NoUrgency}
-		a.jobShares, share.ownerGroup.jobShares, a.sharesByJobID[j.ID] = append(a.jobShares, share), append(share.ownerGroup.jobShares, share), share
+		// A job that is pausing or finishing only recomputes steps that were
+		// lost. It gets workers first, because other jobs may be waiting for
+		// its memory.
+		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.Sweep], takesNoMoreWorkers: j.UsefulWorkers == 0, outranksAllPriorities: j.Leaving && !c.Mutations.NoUrgency}
+		a.jobShares = append(a.jobShares, share)
+		share.ownerGroup.jobShares = append(share.ownerGroup.jobShares, share)
+		a.sharesByJobID[j.ID] = share
 	}
 	for _, w := range c.Workers {
 		if j := a.sharesByJobID[w.Job]; j != nil && j.acceptsWorker(&w) {
-			j.currentWorkers++
+			j.currentWorkerCount++
 		}
 	}
 	a.sortQueue()
 	return a
 }
 
-// sortQueue sorts the claims. Jobs end at different times, so one that needs several workers would
-// never find them idle. Once it is the first that waits, it takes them from later jobs.
+// sortQueue sorts the jobs by priority and queue position. It also lets the
+// first job that waits for its minimum number of workers preempt later jobs, if
+// that minimum is above one. Jobs end at different times, so such a job would
+// otherwise never find enough idle workers at once.
 func (a *allocation) sortQueue() {
 	slices.SortFunc(a.jobShares, func(x, y *jobShare) int {
 		return cmp.Or(y.Priority-x.Priority,
 			cmp.Compare(x.QueuePosition.Behind, y.QueuePosition.Behind), cmp.Compare(x.QueuePosition.Lap, y.QueuePosition.Lap), cmp.Compare(x.QueuePosition.Number, y.QueuePosition.Number))
 	})
-	found := a.Mutations.NoClaim
+	foundFirstWaitingJob := a.Mutations.NoClaim
 	for i, j := range a.jobShares {
 		j.queueIndex = i
-		if !found && !j.takesNoMoreWorkers && j.currentWorkers < j.MinWorkers && a.countEligibleWorkers(j) >= j.MinWorkers {
-			found, j.mayPreemptLaterJobs = true, j.MinWorkers > 1
+		waitsForMinimum := !j.takesNoMoreWorkers && j.currentWorkerCount < j.MinWorkers
+		if !foundFirstWaitingJob && waitsForMinimum && a.countEligibleWorkers(j) >= j.MinWorkers {
+			foundFirstWaitingJob, j.mayPreemptLaterJobs = true, j.MinWorkers > 1
 		}
 	}
 }
 
-// countEligibleWorkers counts the workers that could compute for a job.
+// countEligibleWorkers returns the number of workers that could compute for the
+// job j, whichever job they have at present.
 func (a *allocation) countEligibleWorkers(j *jobShare) (n int) {
 	for i := range a.Workers {
 		if j.acceptsWorker(&a.Workers[i]) {
@@ -90,84 +124,97 @@ func (a *allocation) countEligibleWorkers(j *jobShare) (n int) {
 	return n
 }
 
-// grantWorkers gives out the workers.
+// grantWorkers computes each job's number of workers by progressive filling. It
+// grants workers to the most deserving job until no worker is free or no job
+// can take more.
 func (a *allocation) grantWorkers() {
-	for a.trialMatching.freeWorkers > 0 {
+	for a.feasibilityMatching.freeWorkerCount > 0 {
 		j := a.nextJobToServe()
 		if j == nil {
 			return
 		}
 		n := 0
-		if j.grantedWorkers == 0 {
+		if j.grantedWorkerCount == 0 {
 			n = a.grantInitialWorkers(j)
-		} else if a.trialMatching.addWorkerTo(j) {
+		} else if a.feasibilityMatching.addWorkerTo(j) {
 			n = 1
 		}
-		j.grantedWorkers, j.ownerGroup.grantedWorkers, j.sweepGroup.grantedWorkers = j.grantedWorkers+n, j.ownerGroup.grantedWorkers+n, j.sweepGroup.grantedWorkers+n
-		j.takesNoMoreWorkers = n == 0 || j.grantedWorkers >= j.UsefulWorkers
-		if j.grantedWorkers == 0 && a.Mutations.NoPassing {
+		j.grantedWorkerCount += n
+		j.ownerGroup.grantedWorkerCount += n
+		j.sweepGroup.grantedWorkerCount += n
+		j.takesNoMoreWorkers = n == 0 || j.grantedWorkerCount >= j.UsefulWorkers
+		if j.grantedWorkerCount == 0 && a.Mutations.NoPassing {
 			return
 		}
 	}
 }
 
-// grantInitialWorkers gives a job its memory and its first workers, or nothing. It returns their number.
+// grantInitialWorkers reserves coordinator memory for the job j, grants the job
+// its first workers, and returns their number. If the memory or the job's
+// minimum number of workers is not available, it grants nothing and returns 0.
 func (a *allocation) grantInitialWorkers(j *jobShare) (n int) {
-	if j.blockedByMemory = a.scheduledMemoryBytes+j.Memory > a.ReplicaMemory; j.blockedByMemory {
+	j.blockedByMemory = a.scheduledMemoryBytes+j.Memory > a.ReplicaMemory
+	if j.blockedByMemory {
 		return 0
 	}
-	for n < j.InitialWorkers && a.trialMatching.addWorkerTo(j) {
+	for n < j.InitialWorkers && a.feasibilityMatching.addWorkerTo(j) {
 		n++
 	}
 	if n < j.MinWorkers {
-		a.trialMatching.releaseWorkersOf(j)
+		a.feasibilityMatching.releaseWorkersOf(j)
 		return 0
 	}
 	a.scheduledJobs, a.scheduledMemoryBytes = append(a.scheduledJobs, j), a.scheduledMemoryBytes+j.Memory
 	return n
 }
 
-// nextJobToServe returns the job that gets the next worker, or nil.
+// nextJobToServe returns the job that gets the next worker, or nil if no job
+// can take another worker.
 func (a *allocation) nextJobToServe() (next *jobShare) {
 	for _, o := range a.ownerGroups {
 		var ownersNext *jobShare
 		for _, j := range o.jobShares {
-			if !j.takesNoMoreWorkers && (ownersNext == nil || j.isServedBefore(ownersNext, cmp.Or(j.sweepGroup.grantedWorkers-ownersNext.sweepGroup.grantedWorkers, j.grantedWorkers-ownersNext.grantedWorkers))) {
+			if !j.takesNoMoreWorkers && (ownersNext == nil || j.isServedBefore(ownersNext, cmp.Or(j.sweepGroup.grantedWorkerCount-ownersNext.sweepGroup.grantedWorkerCount, j.grantedWorkerCount-ownersNext.grantedWorkerCount))) {
 				ownersNext = j
 			}
 		}
-		if ownersNext != nil && (next == nil || ownersNext.isServedBefore(next, o.grantedWorkers-next.ownerGroup.grantedWorkers)) {
+		if ownersNext != nil && (next == nil || ownersNext.isServedBefore(next, o.grantedWorkerCount-next.ownerGroup.grantedWorkerCount)) {
 			next = ownersNext
 		}
 	}
 	return next
 }
 
-// isServedBefore reports whether j is served before o. ahead is how many more workers its side has.
-func (j *jobShare) isServedBefore(o *jobShare, groupLead int) bool {
+// isServedBefore reports whether the job j gets the next worker rather than the
+// job other. groupWorkerSurplus is how many more workers j's fair-share group
+// has been granted than other's group.
+func (j *jobShare) isServedBefore(other *jobShare, groupWorkerSurplus int) bool {
 	switch {
-	case j.servedFirst != o.servedFirst:
-		return j.servedFirst
-	case j.Priority != o.Priority:
-		return j.Priority > o.Priority
-	case groupLead != 0:
-		return groupLead < 0
-	case j.hasClaimOnNextWorker() != o.hasClaimOnNextWorker():
+	case j.outranksAllPriorities != other.outranksAllPriorities:
+		return j.outranksAllPriorities
+	case j.Priority != other.Priority:
+		return j.Priority > other.Priority
+	case groupWorkerSurplus != 0:
+		return groupWorkerSurplus < 0
+	case j.hasClaimOnNextWorker() != other.hasClaimOnNextWorker():
 		return j.hasClaimOnNextWorker()
-	case j.marginalGain() != o.marginalGain():
-		return j.marginalGain() > o.marginalGain()
+	case j.marginalGain() != other.marginalGain():
+		return j.marginalGain() > other.marginalGain()
 	}
-	return j.queueIndex < o.queueIndex
+	return j.queueIndex < other.queueIndex
 }
 
 func (j *jobShare) hasClaimOnNextWorker() bool {
-	return j.currentWorkers > j.grantedWorkers && j.currentWorkers >= j.MinWorkers || j.mayPreemptLaterJobs && j.grantedWorkers == 0
+	keepsCurrentWorker := j.currentWorkerCount > j.grantedWorkerCount && j.currentWorkerCount >= j.MinWorkers
+	preemptsForMinimum := j.mayPreemptLaterJobs && j.grantedWorkerCount == 0
+	return keepsCurrentWorker || preemptsForMinimum
 }
 
-// marginalGain is the share of a step's time that one more worker saves at best (Amdahl, 1967).
+// marginalGain returns the fraction of the job's step time that one more worker
+// saves at best, by Amdahl's law. It is 1 for a job without workers.
 func (j *jobShare) marginalGain() float64 {
-	if j.grantedWorkers == 0 {
+	if j.grantedWorkerCount == 0 {
 		return 1
 	}
-	return j.ComputeFraction / float64(j.grantedWorkers+1)
+	return j.ComputeFraction / float64(j.grantedWorkerCount+1)
 }

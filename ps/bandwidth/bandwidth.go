@@ -1,12 +1,22 @@
-// Package bandwidth finds the bandwidth of each machine's link, from probes between pairs of machines.
-// It only decides; package protocol sends the probes.
+// Package bandwidth estimates the bandwidth of each machine's network link from
+// probes between pairs of machines. It only chooses the probes and interprets
+// their results; package protocol sends them.
 //
-// A probe shows the slower of two links, and a busy core can make it slower still. So a link has the
-// bandwidth of its fastest probe. It counts as slow only if two probes with fast machines were slow, one
-// of them a long one. Each Scan measures all links again, so an error does not outlast it.
+// A probe measures the slower of two links, and a busy CPU can make the result
+// slower still. So a link is credited with the bandwidth of its fastest probe.
+// A link counts as slow only if two probes with fast machines were slow, one of
+// them a long probe. Each [Scan] measures all links again, so a wrong result
+// lasts only until the next scan.
 //
-// The gradients cannot serve as probes. In an all-reduce all workers wait for the slowest link, so
-// their times blame the wrong machine, and a spare sends none.
+// Gradient traffic cannot serve as probes. In an all-reduce all workers wait
+// for the slowest link, so their timings blame the wrong machine, and a spare
+// worker sends no gradients.
+//
+// Start reading at scan.go, where a Scan schedules the probes. Its result for
+// each machine is a [Link] (bandwidth.go). probesize.go decides how much data a
+// probe sends. The tests are in the parent folder, in bandwidth_test.go:
+//
+//	go test ./ps -run 'Scan|BusyCores|ClosedHost|CongestedLink'
 package bandwidth
 
 import (
@@ -17,29 +27,36 @@ import (
 )
 
 const (
-	// slowLinkRatio is the share of the usual bandwidth below which a link is slow.
-	slowLinkRatio = 0.6
-	// VerySlowRatio is the share below which busy cores are an unlikely cause, and probes take long.
+	// slowLinkBandwidthRatio is the fraction of the fast links' bandwidth below
+	// which a network link counts as slow.
+	slowLinkBandwidthRatio = 0.6
+	// VerySlowRatio is the fraction of the fast links' bandwidth below which a
+	// link counts as very slow. Busy CPUs are unlikely to explain such a low
+	// result, and probing such a link takes a long time.
 	VerySlowRatio = 0.125
-	// Two measurements of one link differ by at most the factor noise.
-	maxNoiseFactor = 1.3
+	// maxNoiseRateRatio is the largest ratio between two bandwidth measurements
+	// of one link that still counts as measurement noise.
+	maxNoiseRateRatio = 1.3
 )
 
-// A Direction is seen from the machine that has the link.
+// A Direction is the direction of traffic on a machine's network link, as seen
+// from that machine.
 type Direction int
 
-// These are the directions.
 const (
+	// Up is the direction of the traffic that a machine sends.
 	Up Direction = iota
+	// Down is the direction of the traffic that a machine receives.
 	Down
 )
 
 var bothDirections = [2]Direction{Up, Down}
 
-// Rates has the bytes per second of each Direction, 0 where they are unknown.
-type Rates [2]float64
+// BandwidthByDirection holds a link's bandwidth in bytes per second, indexed by Direction.
+// Zero means that the bandwidth is unknown.
+type BandwidthByDirection [2]float64
 
-func (r Rates) String() string {
+func (r BandwidthByDirection) String() string {
 	switch {
 	case r[Down] == 0:
 		return "sends " + steptime.Rate(8*r[Up])
@@ -49,26 +66,34 @@ func (r Rates) String() string {
 	return fmt.Sprintf("sends %s and receives %s", steptime.Rate(8*r[Up]), steptime.Rate(8*r[Down]))
 }
 
-// A Link is what a Scan has found of one machine.
+// A Link is the result of a bandwidth scan for one machine's network link.
 type Link struct {
-	Rates         Rates
-	FastLinkRates Rates // of the fast links in that scan
-	// ToleratedSecondsPerByte is how many more seconds a byte may take than on a fast link without harm to the job. Small
-	// differences between fast links mostly come from busy cores.
+	Rates BandwidthByDirection
+	// FastLinkRates is the typical bandwidth of the fast links in the same
+	// scan, with which this link is compared.
+	FastLinkRates BandwidthByDirection
+	// ToleratedSecondsPerByte is how many seconds longer a byte may take on
+	// this link than on a fast link without slowing the job down. A link within
+	// this tolerance does not count as slow, because small differences between
+	// fast links mostly come from busy CPUs.
 	ToleratedSecondsPerByte float64
 }
 
-// SlowIn reports whether a direction is clearly slower than that of the fast links.
+// SlowIn reports whether the link's bandwidth in the direction d is clearly
+// lower than that of the fast links, by enough to slow the job down.
 func (l Link) SlowIn(d Direction) bool {
 	rate, fastRate := l.Rates[d], l.FastLinkRates[d]
 	harmful := rate < VerySlowRatio*fastRate || 1/rate-1/fastRate > l.ToleratedSecondsPerByte
-	return rate > 0 && rate < slowLinkRatio*fastRate && harmful
+	return rate > 0 && rate < slowLinkBandwidthRatio*fastRate && harmful
 }
 
-// Slow reports whether either direction is slow.
+// Slow reports whether the link is clearly slower than the fast links in either
+// direction.
 func (l Link) Slow() bool { return l.SlowIn(Up) || l.SlowIn(Down) }
 
-// Rate returns the bytes per second to plan with. All links that are not slow count as equal.
+// Rate returns the bandwidth, in bytes per second, that planning should assume
+// for the link in the direction d. That is the measured bandwidth for a slow
+// link, and the common bandwidth of the fast links for any other link.
 func (l Link) Rate(d Direction) float64 {
 	if l.SlowIn(d) {
 		return l.Rates[d]
@@ -76,8 +101,9 @@ func (l Link) Rate(d Direction) float64 {
 	return l.FastLinkRates[d]
 }
 
-// WithFallback fills in what a scan has not found from an earlier result. The probes of a very slow link may never
-// arrive, and an unknown link would count as fast.
+// WithFallback returns the link with its unknown bandwidths filled in from an
+// earlier scan's result. The probes of a very slow link may never arrive, and a
+// link with unknown bandwidth would count as fast.
 func (l Link) WithFallback(earlier Link) Link {
 	for _, d := range bothDirections {
 		l.Rates[d], l.FastLinkRates[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
@@ -85,10 +111,11 @@ func (l Link) WithFallback(earlier Link) Link {
 	return l
 }
 
-// Resembles reports whether noise explains the difference from another result.
+// Resembles reports whether the scan results l and o differ only by measurement
+// noise.
 func (l Link) Resembles(o Link) bool {
 	for _, d := range bothDirections {
-		if l.SlowIn(d) != o.SlowIn(d) || !withinFactor(l.Rate(d), o.Rate(d), maxNoiseFactor) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseFactor) {
+		if l.SlowIn(d) != o.SlowIn(d) || !withinFactor(l.Rate(d), o.Rate(d), maxNoiseRateRatio) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseRateRatio) {
 			return false
 		}
 	}

@@ -3,56 +3,92 @@ package bandwidth
 import "slices"
 
 const (
-	// Each host first sends to the next few hosts. Up to maxHostsForAllPairs hosts, every pair then has a probe.
-	maxHostsForAllPairs, minProbePartners = 9, 2
-	// maxLongProbes limits the long probes of a link that seems slow.
-	maxLongProbes = 3
-	// After maxDirectFailures, a host is probed only over the bus. Its link may have been congested, which
-	// ends while the steps wait.
+	// maxHostsForAllPairs is the largest number of hosts for which a scan
+	// probes every pair of hosts. The number of pairs grows quadratically, so
+	// larger scans probe only neighbours in a ring.
+	maxHostsForAllPairs = 9
+	// minProbePartners is the number of following hosts in the ring to which
+	// each host sends a probe, in a scan that is too large to probe all pairs.
+	minProbePartners = 2
+	// maxLongProbesPerLink limits the long probes that one scan spends on each
+	// direction of a link that seems slow. It also limits how often a scan
+	// repeats an implausibly fast probe.
+	maxLongProbesPerLink = 3
+	// maxDirectFailures is the number of failed probes, without any success,
+	// after which a host is probed only over the message bus. The host gets
+	// that second chance because its link may have been congested, and
+	// congestion ends while training waits for the scan. After twice as many
+	// failures the scan gives up on the host.
 	maxDirectFailures = 2
-	// Two probes agree if they differ by at most the factor probeAgreementFactor.
-	probeAgreementFactor = 1.1
+	// maxAgreeingProbeRatio is the largest ratio between the bandwidths of two
+	// probes at which the probes still confirm each other.
+	maxAgreeingProbeRatio = 1.1
 )
 
 // LeaderHost is the index of the leader's machine among the hosts of a Scan.
 const LeaderHost = 0
 
-// A Host is a machine.
+// A Host describes one machine whose network link a Scan measures.
 type Host struct {
-	Dialable     bool // others can dial it
-	PreviousLink Link // of the last scan, which one long probe can confirm
-	// Idle says that its link was very slow and carries no gradients. Its probes come last, and need
-	// no quiet network.
+	// Dialable is true if other machines can open direct connections to this
+	// host.
+	Dialable bool
+	// PreviousLink is the host's result from the previous scan. If that result
+	// was slow, one long probe with the same bandwidth is enough to confirm it.
+	PreviousLink Link
+	// Idle is true if the host's link was very slow in the previous scan and
+	// carries no gradients. Such a host is probed last, while training
+	// continues.
 	Idle bool
 }
 
-// A Probe measures the path between two hosts.
+// A Probe is one bandwidth measurement of the network path from one host to
+// another.
 type Probe struct {
-	Hosts [2]int // the sender uses its link Up, and the receiver Down
-	Long  bool   // it decides whether a link is slow
+	// Hosts holds the indexes of the probe's two hosts: the sender first, and
+	// then the receiver. So a Direction selects the host whose link the probe
+	// uses in that direction.
+	Hosts [2]int
+	// Long is true for a probe that sends traffic for a longer time, to decide
+	// whether a suspect link is really slow.
+	Long bool
 }
 
+// A probeResult is a completed probe with the bandwidth that it has measured.
 type probeResult struct {
 	Probe
 	bytesPerSecond float64
 }
 
-// A Scan measures the links of some hosts once.
+// A Scan measures the network links of a set of hosts once. The caller
+// repeatedly asks for the next probes, runs them, and records each result or
+// failure, until no probes remain. A Scan does no I/O and is not safe for
+// concurrent use.
 type Scan struct {
-	hosts            []Host
-	allowsDirect     bool
-	pendingProbes    []Probe
-	resultsByHost    [][2][]probeResult // by host and direction
-	longProbeCounts  [][2]int           // likewise: the long probes that were begun for it
-	failuresByHost   []int              // by host: the probes that have failed
-	repeatedOutliers int                // outliers
-	fastLinkRates    Rates
+	hosts                   []Host
+	allowsDirectConnections bool
+	pendingProbes           []Probe
+	// resultsByHost holds the completed probes, indexed by host and Direction.
+	// Each probe appears twice: under its sender and under its receiver.
+	resultsByHost [][2][]probeResult
+	// longProbeCounts counts the long probes that were started to test each
+	// link, indexed by host and Direction.
+	longProbeCounts [][2]int
+	// failureCountByHost counts the failed probes in which each host was the
+	// sender or the receiver.
+	failureCountByHost []int
+	// outlierRetryCount counts the probes that the scan has repeated because
+	// their result was implausibly fast.
+	outlierRetryCount int
+	fastLinkRates     BandwidthByDirection
 }
 
-// NewScan begins a scan. If direct is false, all gradients pass the leader, and so do all probes.
+// NewScan starts a bandwidth scan of the given hosts. If allowsDirect is false,
+// all gradients pass through the leader, so the scan probes only paths to and
+// from the leader's host.
 func NewScan(hosts []Host, allowsDirect bool) *Scan {
-	s := &Scan{hosts: hosts, allowsDirect: allowsDirect, resultsByHost: make([][2][]probeResult, len(hosts)), longProbeCounts: make([][2]int, len(hosts))}
-	s.failuresByHost = make([]int, len(hosts))
+	s := &Scan{hosts: hosts, allowsDirectConnections: allowsDirect, resultsByHost: make([][2][]probeResult, len(hosts)), longProbeCounts: make([][2]int, len(hosts))}
+	s.failureCountByHost = make([]int, len(hosts))
 	var ring []int
 	for i, h := range hosts {
 		if !h.Idle {
@@ -77,38 +113,44 @@ func (s *Scan) canProbe(a, b int) bool {
 	if max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) >= 2*maxDirectFailures {
 		return false
 	}
-	return a != b && (a == LeaderHost || b == LeaderHost || s.Direct(Probe{Hosts: [2]int{a, b}}))
+	involvesLeader := a == LeaderHost || b == LeaderHost
+	return a != b && (involvesLeader || s.Direct(Probe{Hosts: [2]int{a, b}}))
 }
 
-// Direct reports whether a probe takes a direct connection. Otherwise one of its hosts is the leader's, and
-// it takes the bus.
+// Direct reports whether the probe p uses a direct connection between its
+// hosts. Otherwise one of the hosts is the leader's, and the probe travels over
+// the message bus.
 func (s *Scan) Direct(p Probe) bool {
 	a, b := p.Hosts[Up], p.Hosts[Down]
-	return s.allowsDirect && (s.hosts[a].Dialable || s.hosts[b].Dialable) && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxDirectFailures
+	canConnect := s.allowsDirectConnections && (s.hosts[a].Dialable || s.hosts[b].Dialable)
+	return canConnect && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxDirectFailures
 }
 
-// Add takes the result of a probe in bytes per second.
-func (s *Scan) Add(p Probe, rate float64) {
+// Add records the bandwidth that the probe p has measured.
+func (s *Scan) Add(p Probe, bytesPerSecond float64) {
 	for d, host := range p.Hosts {
-		s.resultsByHost[host][d] = append(s.resultsByHost[host][d], probeResult{p, rate})
+		s.resultsByHost[host][d] = append(s.resultsByHost[host][d], probeResult{p, bytesPerSecond})
 	}
 }
 
-// Fail notes that nothing of a probe has arrived.
+// Fail records that none of the messages of the probe p have arrived.
 func (s *Scan) Fail(p Probe) {
-	s.failuresByHost[p.Hosts[Up]]++
-	s.failuresByHost[p.Hosts[Down]]++
+	s.failureCountByHost[p.Hosts[Up]]++
+	s.failureCountByHost[p.Hosts[Down]]++
 }
 
-// failuresWithoutSuccess returns how many probes of a worker's host have failed, or 0 if one has succeeded.
+// failuresWithoutSuccess returns the number of failed probes of a worker's
+// host. It returns 0 if any probe of that host has succeeded, and for the
+// leader's host.
 func (s *Scan) failuresWithoutSuccess(host int) int {
 	if host == LeaderHost || s.bestRate(host, Up)+s.bestRate(host, Down) > 0 {
 		return 0
 	}
-	return s.failuresByHost[host]
+	return s.failureCountByHost[host]
 }
 
-// A concurrentProbes has probes that can run at the same time, because no two use a link in the same direction.
+// concurrentProbes is a set of bandwidth probes that can run at the same time,
+// because no two of them use the same link in the same direction.
 type concurrentProbes struct {
 	probes    []Probe
 	linkInUse [][2]bool
@@ -124,18 +166,20 @@ func (c *concurrentProbes) tryAdd(p Probe) bool {
 	return true
 }
 
-// Next returns the probes to run together, once all earlier ones have ended. quiet says that no gradients
-// may travel meanwhile. The scan is complete if there are none.
-func (s *Scan) Next() (probes []Probe, quiet bool) {
-	s.fastLinkRates = Rates{s.medianFastRate(Up), s.medianFastRate(Down)}
+// Next returns the bandwidth probes to run concurrently next. Call it only
+// after all earlier probes have ended. If needsQuietNetwork is true, no
+// gradients may be sent while the probes run. The scan is complete when no
+// probes are returned.
+func (s *Scan) Next() (probes []Probe, needsQuietNetwork bool) {
+	s.fastLinkRates = BandwidthByDirection{s.medianFastRate(Up), s.medianFastRate(Down)}
 	batch := concurrentProbes{linkInUse: make([][2]bool, len(s.hosts))}
 	s.pendingProbes = slices.DeleteFunc(s.pendingProbes, func(p Probe) bool {
 		from, to := p.Hosts[Up], p.Hosts[Down]
 		seemsSlow := len(s.slowResultsWithFastPeer(from, Up)) > 0 || len(s.slowResultsWithFastPeer(to, Down)) > 0
 		return seemsSlow || !s.canProbe(from, to) || batch.tryAdd(p)
 	})
-	if p, doubted := s.findFastOutlier(); doubted && len(batch.probes) == 0 {
-		s.repeatedOutliers++
+	if p, shouldRepeat := s.findFastOutlier(); shouldRepeat && len(batch.probes) == 0 {
+		s.outlierRetryCount++
 		for d, host := range p.Hosts {
 			s.resultsByHost[host][d] = slices.DeleteFunc(s.resultsByHost[host][d], func(x probeResult) bool { return x.Probe == p })
 		}
@@ -151,34 +195,38 @@ func (s *Scan) Next() (probes []Probe, quiet bool) {
 	return batch.probes, false
 }
 
-// findFastOutlier returns the fastest probe, and whether it should be repeated: it was short, and makes most
-// others seem slow.
+// findFastOutlier returns the fastest probe so far, and whether the scan should
+// repeat that probe as a long one. A repeat is needed if no long probe has
+// confirmed the fast bandwidth, and most other probes look slow in comparison.
 func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
 	var fastest probeResult
-	balance := 0
+	fastMinusSlowCount := 0
 	for _, samples := range s.resultsByHost {
 		for _, x := range samples[Up] {
 			switch {
-			case x.bytesPerSecond < slowLinkRatio*min(s.fastLinkRates[Up], s.fastLinkRates[Down]):
-				balance--
+			case x.bytesPerSecond < slowLinkBandwidthRatio*min(s.fastLinkRates[Up], s.fastLinkRates[Down]):
+				fastMinusSlowCount--
 			case x.Long:
 				return p, false
 			default:
-				balance++
+				fastMinusSlowCount++
 			}
 			if x.bytesPerSecond > fastest.bytesPerSecond {
 				fastest = x
 			}
 		}
 	}
-	return fastest.Probe, balance < 0 && s.repeatedOutliers < maxLongProbes
+	return fastest.Probe, fastMinusSlowCount < 0 && s.outlierRetryCount < maxLongProbesPerLink
 }
 
-// addLongProbes adds long probes for the links that are neither fast nor proven slow, each with a fast partner.
+// addLongProbes adds a long probe to batch for each link that is neither known
+// to be fast nor proven slow. Each probe pairs the link with a fast host.
+// background selects the hosts that are probed while training continues,
+// instead of the other hosts.
 func (s *Scan) addLongProbes(batch *concurrentProbes, background bool) {
 	for host, h := range s.hosts {
 		for _, d := range bothDirections {
-			if h.Idle != background || s.longProbeCounts[host][d] == maxLongProbes || s.isClassified(host, d) {
+			if h.Idle != background || s.longProbeCounts[host][d] == maxLongProbesPerLink || s.isClassified(host, d) {
 				continue
 			}
 			for i := range s.hosts {
@@ -193,7 +241,9 @@ func (s *Scan) addLongProbes(batch *concurrentProbes, background bool) {
 	}
 }
 
-// bestRate returns the fastest probe of a link.
+// bestRate returns the highest bandwidth, in bytes per second, that any probe
+// has measured for a host's link in the direction d. It returns 0 if no probe
+// has succeeded.
 func (s *Scan) bestRate(host int, d Direction) (fastest float64) {
 	for _, x := range s.resultsByHost[host][d] {
 		fastest = max(fastest, x.bytesPerSecond)
@@ -201,13 +251,15 @@ func (s *Scan) bestRate(host int, d Direction) (fastest float64) {
 	return fastest
 }
 
-// medianFastRate returns the median of the workers' fast probes. One probe that is too fast does not make the
-// other links seem slow.
+// medianFastRate returns the median bandwidth of the fast probes in the
+// direction d: those that reach slowLinkBandwidthRatio of the fastest probe.
+// The median keeps a single probe that is too fast from making the other links
+// look slow.
 func (s *Scan) medianFastRate(d Direction) float64 {
 	var rates []float64
 	for host, samples := range s.resultsByHost {
 		for _, x := range samples[d] {
-			if host != LeaderHost || s.allowsDirect {
+			if host != LeaderHost || s.allowsDirectConnections {
 				rates = append(rates, x.bytesPerSecond)
 			}
 		}
@@ -216,20 +268,22 @@ func (s *Scan) medianFastRate(d Direction) float64 {
 		return 0
 	}
 	slices.Sort(rates)
-	first, _ := slices.BinarySearch(rates, slowLinkRatio*rates[len(rates)-1])
+	first, _ := slices.BinarySearch(rates, slowLinkBandwidthRatio*rates[len(rates)-1])
 	return rates[(first+len(rates)-1)/2]
 }
 
-// referenceRates returns the rates with which a host is compared. The leader receives what workers send.
-func (s *Scan) referenceRates(host int) Rates {
+// referenceRates returns the bandwidths of the fast links, with which a host's
+// link is compared. The two directions are swapped for the leader's host,
+// because the leader receives what the workers send.
+func (s *Scan) referenceRates(host int) BandwidthByDirection {
 	if host == LeaderHost {
-		return Rates{s.fastLinkRates[Down], s.fastLinkRates[Up]}
+		return BandwidthByDirection{s.fastLinkRates[Down], s.fastLinkRates[Up]}
 	}
 	return s.fastLinkRates
 }
 
 func (s *Scan) minFastRate(host int, d Direction) float64 {
-	return slowLinkRatio * s.referenceRates(host)[d]
+	return slowLinkBandwidthRatio * s.referenceRates(host)[d]
 }
 
 func (s *Scan) isFast(host int, d Direction) bool {
@@ -237,7 +291,9 @@ func (s *Scan) isFast(host int, d Direction) bool {
 	return rate > 0 && rate >= s.minFastRate(host, d)
 }
 
-// slowResultsWithFastPeer returns the probes that were slow although the other host is fast.
+// slowResultsWithFastPeer returns the evidence that a host's link is slow in
+// the direction d: the link's probes whose other host is known to be fast. It
+// returns nothing if any probe has shown the link to be fast.
 func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResult) {
 	for _, x := range s.resultsByHost[host][d] {
 		if !s.isFast(host, d) && s.bestRate(x.Hosts[1-d], 1-d) >= s.minFastRate(host, d) {
@@ -247,21 +303,25 @@ func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResu
 	return found
 }
 
-// isClassified reports whether a link is fast, or proven slow. The probes of a slow link agree, and those of a
-// busy machine scatter, so that gets more chances.
+// isClassified reports whether a host's link is known to be fast, or proven
+// slow, in the direction d. The probes of a slow link agree with each other,
+// whereas those of a machine with busy CPUs scatter. So a link with scattered
+// results stays unclassified until it has used up its long probes.
 func (s *Scan) isClassified(host int, d Direction) bool {
 	slowResults, rate := s.slowResultsWithFastPeer(host, d), s.bestRate(host, d)
 	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.Long }) {
 		return s.isFast(host, d)
 	}
-	if doubtful := rate > VerySlowRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbes {
-		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return probeAgreementFactor*x.bytesPerSecond < rate })
+	if doubtful := rate > VerySlowRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbesPerLink {
+		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return maxAgreeingProbeRatio*x.bytesPerSecond < rate })
 	}
 	previous := s.hosts[host].PreviousLink
-	return len(slowResults) >= 2 || previous.SlowIn(d) && withinFactor(previous.Rates[d], rate, probeAgreementFactor)
+	return len(slowResults) >= 2 || previous.SlowIn(d) && withinFactor(previous.Rates[d], rate, maxAgreeingProbeRatio)
 }
 
-// Link returns the result for a host, once the scan is complete.
+// Link returns the measured bandwidths of a host's network link. Call it once
+// the scan is complete. A direction that the scan could not classify has the
+// bandwidth 0.
 func (s *Scan) Link(host int) Link {
 	l := Link{FastLinkRates: s.referenceRates(host)}
 	for _, d := range bothDirections {

@@ -1,11 +1,26 @@
-// Package division divides the work of a step among workers: its micro-batches, and the chunks
-// of its sums. It also estimates the time of a step. It is arithmetic only;
-// package protocol decides when to use it.
+// Package division divides the work of a training step among workers: the
+// micro-batches to compute, and the gradient chunks to sum in an all-reduce. It
+// also estimates the time of a step. All functions are pure; package protocol
+// decides when to use them.
 //
-// A worker sends one gradient for each aligned block of its micro-batches. A share of n
-// micro-batches needs as many blocks as n has bits set, and any shares can be laid out with no
-// more, as a buddy allocator does (Knowlton, "A fast storage allocator", 1965). So a worker's
-// blocks need not be adjacent.
+// A worker sends one partial gradient for each block of its micro-batches. A
+// block is an aligned range: a node of the fixed reduction tree. A share of n
+// micro-batches needs as many blocks as n has bits set, and any shares can be
+// laid out with no more blocks than that, as in a buddy allocator (Knowlton, "A
+// fast storage allocator", 1965). So a worker's blocks need not be adjacent.
+//
+// A gradient has a dense part, which is summed over the examples. It may also
+// have factors: the per-example inputs and output gradients of large fully
+// connected layers, which are concatenated instead. This package measures
+// traffic in multiples of the dense part's size.
+//
+// Start reading at division.go, where a [Batch] makes a [Plan] for some
+// workers. estimate.go has the cost model, owners.go balances the all-reduce,
+// groups.go forms its relay groups, and reassign.go replaces lost workers in
+// the middle of a step. The tests are in the parent folder, in
+// division_test.go:
+//
+//	go test ./ps -run 'Divide|Fastest|MendKeeps|NoLinkCarries'
 package division
 
 import (
@@ -19,30 +34,50 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// The search for a plan is bounded: more micro-batches than maxSearchUnits are given out in blocks of
-// several, as long as there are minUnitsPerWorker blocks for each worker.
-const maxSearchUnits, minUnitsPerWorker = 128, 4
+const (
+	// maxSearchUnits bounds the cost of the search for the best assignment of
+	// micro-batches to workers. If a batch has more micro-batches than this,
+	// the search assigns them in larger units of several micro-batches.
+	maxSearchUnits = 128
+	// minUnitsPerWorker keeps the search for the best assignment of
+	// micro-batches fine enough to balance the workers. The search enlarges its
+	// unit of micro-batches only while at least this many units remain for each
+	// worker.
+	minUnitsPerWorker = 4
+)
 
-// Worker is what a plan needs to know of a worker.
+// Worker holds the speed and the connectivity of one worker, which determine
+// how many micro-batches the worker gets.
 type Worker struct {
-	ID                   string
-	SecondsPerMicroBatch float64 // seconds for a micro-batch, above 0
-	MaxBlockSize         int     // most micro-batches that it computes as one node; 0: all
-	// NeedsContiguousShare says that it takes only one range of micro-batches, as earlier releases do.
+	ID string
+	// SecondsPerMicroBatch is the time that the worker needs to compute one
+	// micro-batch. It must be positive.
+	SecondsPerMicroBatch float64
+	// MaxBlockSize is the largest number of micro-batches that the worker sums
+	// into one partial gradient. Zero means no limit.
+	MaxBlockSize int
+	// NeedsContiguousShare is true if the worker accepts only one contiguous
+	// range of micro-batches, as workers of earlier releases do.
 	NeedsContiguousShare bool
 
-	Link         TransferSeconds // zero in a direction that is as fast as the best link
+	// Link is the time that the worker's network link needs to transfer one
+	// dense gradient. It is zero in each direction in which the link is as fast
+	// as the best link.
+	Link         TransferSeconds
 	Reachability Reachability
-	OnLeaderHost bool // it runs on the leader's machine
+	// OnLeaderHost is true if the worker runs on the same machine as the
+	// leader.
+	OnLeaderHost bool
 }
 
-// Share gives some blocks to a worker. They are in order.
+// A Share is the set of micro-batches that one worker computes in each step, as
+// blocks (aligned ranges of micro-batches) in ascending order.
 type Share struct {
 	Worker string
 	Blocks []tree.Node
 }
 
-// Len is the number of micro-batches.
+// Len returns the number of micro-batches in the worker's share.
 func (s Share) Len() (n int) {
 	for _, b := range s.Blocks {
 		n += b.High - b.Low
@@ -50,10 +85,13 @@ func (s Share) Len() (n int) {
 	return n
 }
 
-// Plan has the shares of the workers that get any, in the order of the workers.
+// A Plan assigns the micro-batches of a step to workers. It has one Share for
+// each worker that gets any micro-batches, in the order in which the workers
+// were passed in.
 type Plan []Share
 
-// BlocksOf returns the blocks of a worker.
+// BlocksOf returns the blocks of micro-batches that the plan assigns to a
+// worker, or nil if the worker gets none.
 func (p Plan) BlocksOf(worker string) []tree.Node {
 	for _, s := range p {
 		if s.Worker == worker {
@@ -63,7 +101,8 @@ func (p Plan) BlocksOf(worker string) []tree.Node {
 	return nil
 }
 
-// BlockCount is the number of blocks in all shares.
+// BlockCount returns the number of blocks of micro-batches in all workers'
+// shares. Each block yields one partial gradient.
 func (p Plan) BlockCount() (n int) {
 	for _, s := range p {
 		n += len(s.Blocks)
@@ -71,7 +110,8 @@ func (p Plan) BlockCount() (n int) {
 	return n
 }
 
-// Equal reports whether both plans give the same blocks to the same workers.
+// Equal reports whether both plans assign the same blocks of micro-batches to
+// the same workers.
 func (p Plan) Equal(q Plan) bool {
 	return slices.EqualFunc(p, q, func(a, b Share) bool { return a.Worker == b.Worker && slices.Equal(a.Blocks, b.Blocks) })
 }
@@ -88,7 +128,9 @@ func (p Plan) String() string {
 	return strings.Join(shares, ", ")
 }
 
-// Ranges joins the adjacent ones among blocks that are in order. A range need not be aligned.
+// Ranges merges adjacent blocks of micro-batches into contiguous ranges. The
+// blocks must be in ascending order. Unlike a block, a merged range need not be
+// aligned.
 func Ranges(blocks []tree.Node) (ranges []tree.Node) {
 	for _, b := range blocks {
 		if last := len(ranges) - 1; last >= 0 && ranges[last].High == b.Low {
@@ -100,21 +142,41 @@ func Ranges(blocks []tree.Node) (ranges []tree.Node) {
 	return ranges
 }
 
-// Batch is what is divided.
+// Batch describes the batch of one training step, whose micro-batches are
+// divided among workers, and the cost of sending the step's gradients.
 type Batch struct {
-	MicroBatches   int     // a power of two
-	Unit           int     // micro-batches of the smallest block
-	PartialSeconds float64 // seconds that a node takes to send
+	// MicroBatches is the number of micro-batches in the batch. It is a power
+	// of two.
+	MicroBatches int
+	// Unit is the smallest number of micro-batches that a worker can be given.
+	// Every worker's share is a multiple of this number.
+	Unit int
+	// PartialSeconds is the time that a worker needs to send one partial
+	// gradient.
+	PartialSeconds float64
 
-	FastLink    TransferSeconds // the fastest link of a worker
-	LeaderLink  TransferSeconds // the leader's link, like a Worker's
-	FactorRatio float64         // the size of the batch's rows of factors, relative to that of the sums
-	Replicas    int             // coordinators that receive the gradient
+	// FastLink is the time that the fastest worker's network link needs to
+	// transfer one dense gradient.
+	FastLink TransferSeconds
+	// LeaderLink is the time that the leader's network link needs to transfer
+	// one dense gradient. It is zero in each direction in which that link is
+	// not slow.
+	LeaderLink TransferSeconds
+	// FactorRatio is the size of the whole batch's gradient factors, divided by
+	// the size of the dense gradient. Factors are the per-example inputs and
+	// output gradients that large fully connected layers send instead of their
+	// weight gradient.
+	FactorRatio float64
+	// Replicas is the number of coordinators that receive each gradient,
+	// including the leader.
+	Replicas int
 }
 
-// EvenPlan is the plan for equally fast workers. Its largest share is as small as possible, and
-// within that limit the shares have the fewest blocks: five workers get 2, 2, 4, 4 and 4 of 16
-// micro-batches. If there are more workers than units, the last ones get nothing.
+// EvenPlan divides the micro-batches among workers that are assumed to be
+// equally fast. The largest share is as small as possible. Within that limit
+// the shares have the fewest aligned blocks, and so the fewest partial
+// gradients: five workers get 2, 2, 4, 4 and 4 of 16 micro-batches. If there
+// are too many workers, the last ones get nothing.
 func (b Batch) EvenPlan(workers []Worker) Plan {
 	units := b.MicroBatches / b.Unit
 	workers = workers[:min(len(workers), units)]
@@ -137,18 +199,21 @@ func (b Batch) EvenPlan(workers []Worker) Plan {
 	return layOutBlocks(workers, counts)
 }
 
-// EvenShare is the largest share of Evenly.
-func (b Batch) EvenShare(workers int) int {
-	return (b.MicroBatches/b.Unit + workers - 1) / workers * b.Unit
+// EvenShare returns the number of micro-batches in the largest share when the
+// batch is divided evenly among workerCount workers.
+func (b Batch) EvenShare(workerCount int) int {
+	return (b.MicroBatches/b.Unit + workerCount - 1) / workerCount * b.Unit
 }
 
 func anyNeedsContiguousShare(workers []Worker) bool {
 	return slices.ContainsFunc(workers, func(w Worker) bool { return w.NeedsContiguousShare })
 }
 
-// FastestPlan returns the plan whose slowest worker is fastest, with the time to send its nodes, and
-// among those the one with the most equal times. So a share is rounded to fewer blocks where
-// bytes cost more than balance gains. A worker that would slow down the others gets nothing.
+// FastestPlan divides the micro-batches so that the slowest worker finishes
+// computing and sending its partial gradients as early as possible. Among such
+// plans it picks the one with the most equal finishing times. So a share is
+// rounded to fewer partial gradients if their traffic costs more than better
+// balance gains. A worker that would slow the step down gets nothing.
 func (b Batch) FastestPlan(workers []Worker) Plan {
 	unit := b.Unit
 	for b.MicroBatches/unit > maxSearchUnits && b.MicroBatches/(2*unit) >= minUnitsPerWorker*len(workers) {
@@ -168,8 +233,10 @@ func (b Batch) FastestPlan(workers []Worker) Plan {
 	return layOutBlocks(workers, counts)
 }
 
-// SamplingPlan returns a plan that gives the smallest share to some workers, which shows their speeds. The
-// others, of which there must be one, divide the rest.
+// SamplingPlan gives the smallest possible share of micro-batches to each
+// worker for which sampled returns true, which is enough to measure that
+// worker's speed. The other workers divide the remaining micro-batches, and
+// there must be at least one such worker.
 func (b Batch) SamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
 	counts, remaining := make([]int, len(workers)), b.MicroBatches
 	var others []int
@@ -189,8 +256,9 @@ func (b Batch) SamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
 	return layOutBlocks(workers, counts)
 }
 
-// stepSecondsUpperBound is a time that the fastest plan does not exceed: that of shares in proportion to the
-// workers' speeds, rounded up.
+// stepSecondsUpperBound returns an upper bound on the step time of the fastest
+// plan, which prunes the search. The bound is the step time with shares in
+// proportion to the workers' speeds, rounded up to whole units.
 func (b Batch) stepSecondsUpperBound(workers []Worker, unit int) (seconds float64) {
 	rate := 0.0
 	for _, w := range workers {
@@ -205,42 +273,53 @@ func (b Batch) stepSecondsUpperBound(workers []Worker, unit int) (seconds float6
 	return seconds
 }
 
-// StepSeconds is how long the slowest worker of a plan takes to compute and send its share.
+// StepSeconds returns how long the slowest worker takes to compute its
+// micro-batches under the plan p and to send its partial gradients.
 func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
 	for _, w := range workers {
 		share, partials := Share{Blocks: p.BlocksOf(w.ID)}, 0
 		for _, n := range share.Blocks {
-			partials += w.minPartials(n.High - n.Low)
+			partials += w.minPartialCount(n.High - n.Low)
 		}
 		slowest = max(slowest, b.shareSecondsWithPartials(w, share.Len(), partials))
 	}
 	return slowest
 }
 
-// shareSeconds is how long a worker takes to compute and send n micro-batches in the fewest nodes.
-func (b Batch) shareSeconds(w Worker, n int) float64 {
-	return b.shareSecondsWithPartials(w, n, w.minPartials(n))
+// shareSeconds returns how long the worker w takes to compute some
+// micro-batches and to send the result in as few partial gradients as possible.
+func (b Batch) shareSeconds(w Worker, microBatches int) float64 {
+	return b.shareSecondsWithPartials(w, microBatches, w.minPartialCount(microBatches))
 }
 
-// shareSecondsWithPartials is seconds for some number of nodes. The backward pass hides up to half of a slow link's delay.
-func (b Batch) shareSecondsWithPartials(w Worker, n, partials int) float64 {
-	compute, delay := float64(w.SecondsPerMicroBatch*float64(n)), b.slowLinkDelay(w, partials)
+// shareSecondsWithPartials returns how long the worker w takes to compute some
+// micro-batches and to send the given number of partial gradients. Sending
+// overlaps with the backward pass, which hides up to half of a slow link's
+// delay.
+func (b Batch) shareSecondsWithPartials(w Worker, microBatches, partials int) float64 {
+	compute, delay := float64(w.SecondsPerMicroBatch*float64(microBatches)), b.slowLinkDelay(w, partials)
 	return max(compute+float64(delay/2), compute/3+delay) + float64(b.PartialSeconds*float64(partials))
 }
 
-// minPartials is the fewest nodes that w sends for n micro-batches.
-func (w Worker) minPartials(n int) int {
+// minPartialCount returns the smallest number of partial gradients in which the
+// worker can send the given number of micro-batches. Each partial gradient
+// covers a power of two of micro-batches.
+func (w Worker) minPartialCount(microBatches int) int {
 	if w.MaxBlockSize == 0 {
-		return bits.OnesCount(uint(n))
+		return bits.OnesCount(uint(microBatches))
 	}
-	return n/w.MaxBlockSize + bits.OnesCount(uint(n%w.MaxBlockSize))
+	return microBatches/w.MaxBlockSize + bits.OnesCount(uint(microBatches%w.MaxBlockSize))
 }
 
-// minCostSplit divides the units among the workers so that their joined costs are least, and each
-// is at most limit. costs[i][n] is that of n units for worker i, up to the most that it may get. It is dynamic
-// programming over the workers.
+// minCostSplit divides units of work among workers by dynamic programming, and
+// returns the minimum total cost and each worker's number of units. costs[i][n]
+// is the cost of giving n units to worker i, and the length of costs[i] caps
+// that worker's share. join combines the workers' costs into the total. No
+// single worker's cost may exceed limit.
 func minCostSplit(costs [][]float64, units int, limit float64, join func(total, next float64) float64) (minCost float64, counts []int) {
-	best := slices.Repeat([]float64{math.Inf(1)}, units+1) // of the workers so far, by their units
+	// best[n] is the minimum cost of dividing n units among the workers
+	// that have been processed so far.
+	best := slices.Repeat([]float64{math.Inf(1)}, units+1)
 	best[0] = 0
 	choices := make([][]int, len(costs))
 	for i, workerCosts := range costs {
@@ -263,35 +342,41 @@ func minCostSplit(costs [][]float64, units int, limit float64, join func(total, 
 	return best[units], counts
 }
 
-// layOutBlocks gives each worker its count of micro-batches. The counts add up to a power of two, so
-// blocks in the order of their widths are aligned. The narrow ones come first: they are sent
-// while the wide ones are computed.
-func layOutBlocks(workers []Worker, counts []int) Plan {
+// layOutBlocks turns each worker's number of micro-batches into blocks, which
+// are aligned ranges of micro-batches. The numbers add up to a power of two, so
+// blocks that are laid out in the order of their sizes are aligned. The small
+// blocks come first, so that their partial gradients are sent while the large
+// blocks are computed.
+func layOutBlocks(workers []Worker, microBatchCounts []int) Plan {
 	p, at := make(Plan, len(workers)), 0
 	if anyNeedsContiguousShare(workers) {
-		for i, n := range counts {
+		for i, n := range microBatchCounts {
 			p[i].Blocks, at = tree.Cover(at, at+n), at+n
 		}
-		return finishPlan(p, workers)
+		return normalizePlan(p, workers)
 	}
-	for width := 1; width <= slices.Max(counts); width *= 2 {
-		for i, n := range counts {
+	for width := 1; width <= slices.Max(microBatchCounts); width *= 2 {
+		for i, n := range microBatchCounts {
 			if n&width != 0 {
 				p[i].Blocks, at = append(p[i].Blocks, tree.Node{Low: at, High: at + width}), at+width
 			}
 		}
 	}
-	return finishPlan(p, workers)
+	return normalizePlan(p, workers)
 }
 
-// finishPlan completes a plan that has the blocks of each worker at its place.
-func finishPlan(p Plan, workers []Worker) Plan {
+// normalizePlan completes a plan in which p[i] holds the micro-batch blocks of
+// workers[i]. It fills in the worker IDs, merges each worker's adjacent blocks
+// into the largest aligned ones, and drops empty shares.
+func normalizePlan(p Plan, workers []Worker) Plan {
 	for i := range p {
 		p[i].Worker = workers[i].ID
 		slices.SortFunc(p[i].Blocks, func(a, b tree.Node) int { return cmp.Compare(a.Low, b.Low) })
 		ranges := Ranges(p[i].Blocks)
 		p[i].Blocks = nil
-		for _, r := range ranges { // as the worker joins them
+		// Split each contiguous range into the same aligned blocks that the
+		// worker will derive from that range.
+		for _, r := range ranges {
 			p[i].Blocks = append(p[i].Blocks, tree.Cover(r.Low, r.High)...)
 		}
 	}

@@ -6,29 +6,40 @@ import (
 	"convoy/internal/lists"
 )
 
-// TransferSeconds has the seconds in which a link carries the sums of a gradient, in each direction.
+// TransferSeconds holds the time that a network link needs to send (Up) and to
+// receive (Down) the dense part of one gradient.
 type TransferSeconds struct{ Up, Down float64 }
 
-// Reachability says who can connect to a worker.
+// Reachability says whether a worker can accept and open the direct connections
+// that an all-reduce needs.
 type Reachability int
 
-// These are the ports.
 const (
-	Dialable     Reachability = iota
-	OutboundOnly              // it dials the others, and so cannot own chunks
-	Partitioned               // it lacks connections that an all-reduce needs
+	// Dialable means that other workers can open direct connections to the
+	// worker.
+	Dialable Reachability = iota
+	// OutboundOnly means that the worker can dial other workers but accepts no
+	// connections. Such a worker cannot be a chunk owner in an all-reduce.
+	OutboundOnly
+	// Partitioned means that the worker lacks some of the direct connections
+	// that an all-reduce needs.
+	Partitioned
 )
 
-// SlowLink reports whether the worker's link is slower than the best one.
+// SlowLink reports whether the worker's network link is slower than the best
+// link in either direction.
 func (w Worker) SlowLink() bool { return w.Link != TransferSeconds{} }
 
-// effectiveLink returns a worker's link.
+// effectiveLink returns the time that the worker's link needs to transfer one
+// dense gradient. For a direction that is not slow, it uses the time of the
+// fastest link.
 func (b Batch) effectiveLink(w Worker) TransferSeconds {
 	return TransferSeconds{max(w.Link.Up, b.FastLink.Up), max(w.Link.Down, b.FastLink.Down)}
 }
 
-// slowLinkDelay is how much longer than over the best link a worker takes to send some nodes while it
-// receives the gradient.
+// slowLinkDelay returns how many seconds longer the worker w needs than a
+// worker with the fastest link, to send the given number of partial gradients
+// while it receives the summed gradient.
 func (b Batch) slowLinkDelay(w Worker, partials int) float64 {
 	if partials == 0 || !w.SlowLink() {
 		return 0
@@ -37,51 +48,66 @@ func (b Batch) slowLinkDelay(w Worker, partials int) float64 {
 	return max((link.Up-b.FastLink.Up)*float64(partials), (link.Down-b.FastLink.Down)*(1+b.FactorRatio))
 }
 
-// SecondsWithLinkDelay is how long a worker computes some micro-batches, and the delay of its link.
+// SecondsWithLinkDelay returns the time that the worker w needs to compute some
+// micro-batches, plus the extra transfer time that the worker's link causes if
+// it is slow.
 func (b Batch) SecondsWithLinkDelay(w Worker, microBatches int) float64 {
 	return float64(w.SecondsPerMicroBatch*float64(microBatches)) + b.slowLinkDelay(w, 1)
 }
 
-// Load returns what a worker's link carries besides its chunks, if it computes some nodes with some
-// micro-batches.
+// Load describes the traffic on the link of the worker w, if the worker
+// computes the given numbers of partial gradients and micro-batches. The result
+// excludes the traffic of the all-reduce chunks that the worker owns.
 func (b Batch) Load(w Worker, partials, microBatches int) Load {
 	load := Load{Nodes: partials, Rows: b.FactorRatio * float64(microBatches) / float64(b.MicroBatches), CannotOwnChunks: w.Reachability != Dialable}
 	if w.SlowLink() {
 		link := b.effectiveLink(w)
-		load.ExtraTimeRatio = TransferSeconds{link.Up/b.FastLink.Up - 1, link.Down/b.FastLink.Down - 1}
+		load.ExtraTransferTimeRatio = TransferSeconds{link.Up/b.FastLink.Up - 1, link.Down/b.FastLink.Down - 1}
 	}
 	return load
 }
 
-// LinkSlowdown is how many times as long as the best link a worker's link takes.
+// LinkSlowdown returns the transfer time of the worker's link divided by that
+// of the fastest link, in the worse direction. It is 1 for a fast link.
 func (b Batch) LinkSlowdown(w Worker) float64 {
 	return max(b.effectiveLink(w).Up/b.FastLink.Up, b.effectiveLink(w).Down/b.FastLink.Down)
 }
 
-// canAllReduce reports whether some workers have the connections for an all-reduce.
+// canAllReduce reports whether the workers can run an all-reduce: there are at
+// least two, at least one accepts connections, and none is partitioned.
 func canAllReduce(workers []Worker) bool {
 	return len(workers) > 1 && slices.ContainsFunc(workers, func(w Worker) bool { return w.Reachability == Dialable }) &&
 		!slices.ContainsFunc(workers, func(w Worker) bool { return w.Reachability == Partitioned })
 }
 
-// HasFewChunkOwners reports whether some workers can all-reduce, but so few have open ports that the leader may
-// be faster.
+// HasFewChunkOwners reports whether the workers can run an all-reduce, but
+// summing at the leader may be faster. That is so if some workers accept no
+// connections, and at most half of the workers both accept connections and have
+// a fast link.
 func HasFewChunkOwners(workers []Worker) bool {
 	dialable := lists.Where(workers, func(w Worker) bool { return w.Reachability == Dialable })
 	fast := lists.Where(dialable, func(w Worker) bool { return !w.SlowLink() })
 	return canAllReduce(workers) && len(dialable) < len(workers) && 2*len(fast) <= len(workers)
 }
 
-// An StepEstimate describes the step of some workers. It knows neither latency nor the time of an update.
+// A StepEstimate is the predicted duration of a training step with a given set
+// of workers. It models computation and bandwidth, but neither network latency
+// nor the optimizer's update.
 type StepEstimate struct {
-	Plan                        Plan
-	StepSeconds, ComputeSeconds float64 // of the whole step, and of the slowest worker's computation
+	Plan Plan
+	// StepSeconds is the estimated time of the whole training step, including
+	// the transfer of gradients.
+	StepSeconds float64
+	// ComputeSeconds is the estimated compute time of the slowest worker in the
+	// step.
+	ComputeSeconds float64
 }
 
-// EstimateStep returns the step of some workers. The leader sums their gradients if central is set, or if they
-// cannot all-reduce.
-func (b Batch) EstimateStep(workers []Worker, leaderSums bool) StepEstimate {
-	leaderSums = leaderSums || !canAllReduce(workers)
+// EstimateStep predicts the duration of a training step with the given workers
+// and their fastest plan. The model lets the leader sum the gradients if
+// leaderReduces is true or if the workers cannot run an all-reduce.
+func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
+	leaderReduces = leaderReduces || !canAllReduce(workers)
 	p := b.FastestPlan(workers)
 	loads, computes := make([]Load, len(workers)), make([]float64, len(workers))
 	for i, w := range workers {
@@ -93,33 +119,37 @@ func (b Batch) EstimateStep(workers []Worker, leaderSums bool) StepEstimate {
 		return StepEstimate{p, longest, longest}
 	}
 	receivers, fractions := len(workers)-1+b.Replicas, make([]float64, len(workers))
-	if !leaderSums {
+	if !leaderReduces {
 		fractions = OwnerFractions(OwnerWeights(loads, receivers), len(workers))
 	}
 	var seconds float64
 	var leader TransferSeconds
 	for i, w := range workers {
-		up, down := loads[i].traffic(fractions[i], float64(p.BlockCount()), b.FactorRatio, float64(receivers))
+		up, down := loads[i].relativeTraffic(fractions[i], float64(p.BlockCount()), b.FactorRatio, float64(receivers))
 		switch {
-		case leaderSums && w.OnLeaderHost:
+		case leaderReduces && w.OnLeaderHost:
 			up, down = 0, 0
-		case len(workers) == 1: // it needs no gradient
+			// A job's only worker computes the whole gradient itself, so it need
+			// not receive the gradient.
+		case len(workers) == 1:
 			down = 0
 		}
 		leader.Up, leader.Down = leader.Up+up, leader.Down+down
 		seconds = max(seconds, overlappedStepSeconds(computes[i], max(up*b.effectiveLink(w).Up, down*b.effectiveLink(w).Down)))
 	}
 	leader.Down += float64(float64(max(0, b.Replicas-1)) * (1 + b.FactorRatio))
-	if !leaderSums {
+	if !leaderReduces {
 		leader = TransferSeconds{Up: 1 + b.FactorRatio}
 	}
 	transfer := max(leader.Up*max(b.FastLink.Up, b.LeaderLink.Down), leader.Down*max(b.FastLink.Down, b.LeaderLink.Up))
 	return StepEstimate{p, max(seconds, overlappedStepSeconds(longest, transfer)), longest}
 }
 
-// overlappedStepSeconds is the time of a step that computes and transfers for some seconds. Transfers begin
-// after the forward pass, which is a third of the computation. Of four chunks, the last one leaves
-// after the computation, and returns after the others.
+// overlappedStepSeconds returns the duration of a step whose computation and
+// gradient transfer overlap, given the seconds that each would take alone. The
+// transfer can begin after the forward pass, which is a third of the
+// computation. The model assumes four gradient chunks: the last chunk is sent
+// after the computation, and its sum returns after those of the other chunks.
 func overlappedStepSeconds(compute, transfer float64) float64 {
 	return max(compute+float64(transfer/4), compute/3+transfer) + float64(transfer/4)
 }

@@ -6,8 +6,10 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// Groups returns the largest subtrees of root that have 1 to size of some nodes. The nodes are in
-// order, and do not overlap.
+// Groups partitions blocks of micro-batches into the relay groups of a
+// two-level all-reduce. It returns the largest subtrees of root, a node of the
+// reduction tree, that contain between 1 and maxBlocks of the blocks. The
+// blocks must be in ascending order and must not overlap.
 func Groups(root tree.Node, blocks []tree.Node, maxBlocks int) []tree.Node {
 	switch {
 	case len(blocks) == 0:

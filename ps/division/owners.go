@@ -5,51 +5,74 @@ import (
 	"slices"
 )
 
-// totalOwnerWeight is about the sum of the owners' weights.
+// totalOwnerWeight is the approximate sum of the integer weights of an
+// all-reduce's chunk owners. So an owner's fraction of the gradient has a
+// resolution of 0.1 %.
 const totalOwnerWeight = 1000
 
-// Load is what a worker has computed in a step, and how fast it can send that.
+// Load describes how much gradient data one worker produces in a step, and how
+// fast the worker's link is. It determines how much of an all-reduce the worker
+// should sum.
 type Load struct {
-	Nodes           int
-	Rows            float64         // the size of its rows of factors, relative to that of the sums
-	ExtraTimeRatio  TransferSeconds // by how many times the best link's time its own link takes longer
-	CannotOwnChunks bool            // it cannot own chunks
+	// Nodes is the number of partial gradients that the worker computes in a
+	// step.
+	Nodes int
+	// Rows is the size of the worker's gradient factors (the per-example inputs
+	// and output gradients of large fully connected layers), divided by the
+	// size of the dense gradient.
+	Rows float64
+	// ExtraTransferTimeRatio is the extra transfer time of the worker's link, as a
+	// multiple of the fastest link's time. Zero means equally fast, and 1 means
+	// that a transfer takes twice as long.
+	ExtraTransferTimeRatio TransferSeconds
+	// CannotOwnChunks is true if the worker cannot sum chunks in an all-reduce,
+	// for example because it accepts no connections.
+	CannotOwnChunks bool
 }
 
-// traffic returns what the worker sends and receives as the owner of the part f, in sizes of the
-// sums. nodes and rows are those of all workers.
-func (l Load) traffic(f, allPartials, allFactors, receivers float64) (up, down float64) {
+// relativeTraffic returns how much the worker sends and receives in one
+// all-reduce, in multiples of the dense gradient's size, if the worker sums
+// ownedFraction of the gradient. totalPartials and totalFactorSize are the
+// totals over all workers.
+func (l Load) relativeTraffic(ownedFraction, totalPartials, totalFactorSize, receivers float64) (up, down float64) {
 	k := float64(l.Nodes)
 	up = k + l.Rows
-	if f > 0 {
-		up = float64(k*(1-f)) + float64((f+l.Rows)*receivers)
+	if ownedFraction > 0 {
+		up = float64(k*(1-ownedFraction)) + float64((ownedFraction+l.Rows)*receivers)
 	}
-	return up, float64((allPartials-k)*f) + 1 - f + allFactors - l.Rows
+	return up, float64((totalPartials-k)*ownedFraction) + 1 - ownedFraction + totalFactorSize - l.Rows
 }
 
-// OwnerWeights returns how much of the sums each owner should add so that the busiest link takes
-// least time, or nil if equal parts do. receivers are the other processes that get the gradient. One
-// owner at least must not be passive.
+// OwnerWeights returns the relative share of the gradient that each chunk owner
+// should sum in an all-reduce, so that the busiest link takes the least time.
+// It returns nil if all owners have the same load, which means equal shares.
+// receiverCount is the number of other processes that receive the gradient. At
+// least one owner must be able to own chunks.
 //
-// In sizes of the sums, an owner of the part f with k of all K nodes sends k(1−f) to the other
-// owners, and f and its rows to each receiver. It receives (K−k)f, and the rest of the gradient.
-func OwnerWeights(owners []Load, receivers int) []uint32 {
+// Traffic is measured in multiples of the dense gradient's size. An owner of
+// the fraction f that computes k of all K partial gradients sends k(1−f) to the
+// other owners, and sends f and its own factors to each receiver. It receives
+// (K−k)f, and the rest of the summed gradient.
+func OwnerWeights(owners []Load, receiverCount int) []uint32 {
 	if !slices.ContainsFunc(owners, func(s Load) bool { return s != owners[0] }) {
 		return nil
 	}
 	var allPartials, allFactors, slower float64
 	for _, s := range owners {
 		allPartials, allFactors = allPartials+float64(s.Nodes), allFactors+s.Rows
-		slower = max(slower, s.ExtraTimeRatio.Up, s.ExtraTimeRatio.Down)
+		slower = max(slower, s.ExtraTransferTimeRatio.Up, s.ExtraTransferTimeRatio.Down)
 	}
-	fractions, r := make([]float64, len(owners)), float64(receivers)
-	fill := func(limit float64) (sum float64) { // the largest parts that stay within a limit
+	fractions, r := make([]float64, len(owners)), float64(receiverCount)
+	// fill gives each chunk owner the largest fraction of the gradient that
+	// keeps its transfer time within limit, and returns the sum of the
+	// fractions.
+	fill := func(limit float64) (sum float64) {
 		for i, s := range owners {
 			if s.CannotOwnChunks {
 				continue
 			}
 			k := float64(s.Nodes)
-			fractions[i] = min(maxFractionWithin(limit/(1+s.ExtraTimeRatio.Up), k+float64(s.Rows*r), r-k), maxFractionWithin(limit/(1+s.ExtraTimeRatio.Down), 1+allFactors-s.Rows, allPartials-k-1))
+			fractions[i] = min(maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Up), k+float64(s.Rows*r), r-k), maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Down), 1+allFactors-s.Rows, allPartials-k-1))
 			sum += fractions[i]
 		}
 		return sum
@@ -69,7 +92,9 @@ func OwnerWeights(owners []Load, receivers int) []uint32 {
 	return weights
 }
 
-// maxFractionWithin returns the largest f from 0 to 1 with base + slope·f ≤ limit, or 0.
+// maxFractionWithin returns the largest f between 0 and 1 for which base +
+// slope·f ≤ limit. It returns 0 if there is none, or if slope is not positive
+// and f = 1 exceeds the limit.
 func maxFractionWithin(limit, base, slope float64) float64 {
 	switch {
 	case base+slope <= limit:
@@ -80,12 +105,14 @@ func maxFractionWithin(limit, base, slope float64) float64 {
 	return max(0, (limit-base)/slope)
 }
 
-// OwnerFractions returns the part of the sums that each of some owners adds. weights may be nil.
-func OwnerFractions(weights []uint32, owners int) []float64 {
+// OwnerFractions converts the weights of an all-reduce's chunk owners to the
+// fraction of the gradient that each owner sums. Nil weights mean equal
+// fractions for ownerCount owners.
+func OwnerFractions(weights []uint32, ownerCount int) []float64 {
 	if weights == nil {
-		weights = slices.Repeat([]uint32{1}, owners)
+		weights = slices.Repeat([]uint32{1}, ownerCount)
 	}
-	all, fractions := 0.0, make([]float64, owners)
+	all, fractions := 0.0, make([]float64, ownerCount)
 	for _, w := range weights {
 		all += float64(w)
 	}

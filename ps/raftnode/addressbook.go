@@ -16,106 +16,138 @@ import (
 	"convoy/keys"
 )
 
-// addressBook finds members that are not where the log has them.
+// An addressBook finds members whose addresses differ from those in Raft's
+// configuration.
 //
-// Coordinators that were all restarted at other addresses cannot elect a leader, and only
-// a leader can change the addresses in the log. So each node also looks for the others
-// where its configuration has them or where they have announced themselves, and asks the
-// process there for its id and its cluster. The voters do not change, and the first leader
-// corrects the log.
+// Coordinators that were all restarted at other addresses cannot elect a
+// leader, and only a leader can change the addresses in Raft's configuration.
+// So each node also tries address hints, which come from its own settings or
+// from the members' announcements. It asks the process at each address for its
+// node ID and cluster ID. The set of voters does not change, and the first
+// leader corrects Raft's configuration.
+//
+// An addressBook is safe for concurrent use. The fields above mu never change,
+// and mu guards the others.
 type addressBook struct {
 	self            Member
-	keys            *keys.Ring
+	keyRing         *keys.Ring
 	membersAnnounce bool
 	clusterID       func() string
-	identifyPeer    func(ctx context.Context, address string) (id, cluster string, err error) // nil: there are only the log's addresses
+	// identifyPeer asks the coordinator at a gRPC address for its node ID and
+	// cluster ID. If it is nil, members are dialled only at the addresses in
+	// Raft's configuration.
+	identifyPeer func(ctx context.Context, address string) (id, cluster string, err error)
 
-	mu            sync.Mutex
-	loggedMembers []Member          // as the log has them
-	addressHints  map[string]Member // where the other members are said to be, by id; replaced as a whole
-	lookupsByID   map[string]addressLookup
+	mu sync.Mutex
+	// raftConfigMembers lists the members with the addresses that Raft's latest
+	// configuration records, which may be outdated.
+	raftConfigMembers []Member
+	// addressHintsByID holds the configured or announced addresses of the other
+	// members. The map is copied on write, so a reader may keep it after
+	// unlocking mu.
+	addressHintsByID map[string]Member
+	lookupsByID      map[string]addressLookup
 }
 
-// addressLookup is where a member answered; the zero Member means nowhere.
+// An addressLookup is the cached result of searching for a member at its
+// possible addresses. Its member field has the addresses at which the member
+// answered, or is zero if the member answered at none.
 type addressLookup struct {
 	member    Member
 	expiresAt time.Time
 }
 
 const (
-	lookupCacheTTL    = 3 * time.Second        // an answer counts, short enough for a member that moves again
-	lookupTimeout     = time.Second            // for an answer
-	lookupGracePeriod = 100 * time.Millisecond // for the other address, once one has answered
+	// lookupCacheTTL is how long a successful lookup of a member's address is
+	// cached. It is short, so that a member that moves again is found soon. A
+	// failed lookup is cached for a tenth of this time.
+	lookupCacheTTL = 3 * time.Second
+	// lookupTimeout is how long an address lookup waits for a member to
+	// identify itself.
+	lookupTimeout = time.Second
+	// lookupGracePeriod is how much longer an address lookup waits for a
+	// member's other possible address, once the member has answered at one
+	// address.
+	lookupGracePeriod = 100 * time.Millisecond
 )
 
 func newAddressBook(self Member, cfg Config, env Host) *addressBook {
-	b := &addressBook{self: self, keys: cfg.Keys, membersAnnounce: cfg.Announces, addressHints: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.Cluster, identifyPeer: env.Identify}
+	b := &addressBook{self: self, keyRing: cfg.Keys, membersAnnounce: cfg.Announces, addressHintsByID: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.Cluster, identifyPeer: env.Identify}
 	for _, m := range cfg.Members {
-		if m.ID != self.ID && m.Address != "" && m.RaftAddress != "" && env.Identify != nil {
-			b.addressHints[m.ID] = withoutVote(m)
+		hasAddresses := m.Address != "" && m.RaftAddress != ""
+		if m.ID != self.ID && hasAddresses && env.Identify != nil {
+			b.addressHintsByID[m.ID] = withoutVote(m)
 		}
 	}
 	return b
 }
 
-// withoutVote returns a member's record without its vote: where it is.
+// withoutVote returns m with Voter cleared, so that comparing two members
+// compares only their IDs and addresses.
 func withoutVote(m Member) Member {
 	m.Voter = false
 	return m
 }
 
-// setLoggedMembers takes the members as the log has them.
-func (b *addressBook) setLoggedMembers(members []Member) {
+// setRaftConfigMembers stores the member list of Raft's latest configuration in
+// the address book.
+func (b *addressBook) setRaftConfigMembers(members []Member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.loggedMembers = members
+	b.raftConfigMembers = members
 }
 
-func (b *addressBook) getLoggedMembers() []Member {
+func (b *addressBook) getRaftConfigMembers() []Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.loggedMembers
+	return b.raftConfigMembers
 }
 
 func (b *addressBook) getAddressHints() map[string]Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.addressHints
+	return b.addressHintsByID
 }
 
-// Announced takes the addresses that another member has named as its own. They count once it answers
+// Announced records the addresses that another member has announced as its own.
+// The node uses these addresses only after the member has identified itself
 // there.
 func (n *Node) Announced(m Member) {
 	b := n.addressBook
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if m = withoutVote(m); m.ID != b.self.ID && b.addressHints[m.ID] != m {
-		b.addressHints = maps.Clone(b.addressHints)
-		b.addressHints[m.ID] = m
+	m = withoutVote(m)
+	if m.ID != b.self.ID && b.addressHintsByID[m.ID] != m {
+		b.addressHintsByID = maps.Clone(b.addressHintsByID)
+		b.addressHintsByID[m.ID] = m
 		delete(b.lookupsByID, m.ID)
 	}
 }
 
-// withCurrentAddress returns a member of the log with the addresses where it answered last.
+// withCurrentAddress returns the member m with its configured or announced
+// addresses, if the last lookup found the member there. Otherwise it returns m
+// unchanged.
 func (b *addressBook) withCurrentAddress(m Member) Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if hint, known := b.addressHints[m.ID]; known && b.lookupsByID[m.ID].member == hint {
+	if hint, known := b.addressHintsByID[m.ID]; known && b.lookupsByID[m.ID].member == hint {
 		hint.Voter = m.Voter
 		return hint
 	}
 	return m
 }
 
-// dialMember connects to the Raft of the member that the log has at an address. Members may
-// have swapped their addresses. So where an address could belong to another one, dial
-// asks who is there: a process that is taken for two members would vote twice.
+// dialMember opens a Raft connection to the member that Raft's configuration
+// lists under the address to. Members may have swapped addresses. So if an
+// address could belong to another member, dialMember first asks the process
+// there for its ID: a process that is mistaken for two members would vote
+// twice.
 func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	raftAddress := memberFromServer(raft.Server{Address: to}).RaftAddress
 	if b.identifyPeer == nil {
-		return dialNode(context.Background(), b.keys, raftAddress, timeout)
+		return dialNode(context.Background(), b.keyRing, raftAddress, timeout)
 	}
-	startedAt, m := time.Now(), b.memberLoggedAt(to)
+	startedAt, m := time.Now(), b.memberAtRaftConfigAddress(to)
 	if addresses, unambiguous := b.candidateAddresses(m); m.ID != "" && !unambiguous {
 		found := b.locateMember(m.ID, addresses)
 		if found.ID == "" {
@@ -125,14 +157,16 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 	} else if m.ID != b.self.ID && b.isAddressTakenByOther(m) {
 		return nil, fmt.Errorf("the coordinator at %s has another name or cluster than %s, which the cluster's log has there: stop the one that should not run", m.Address, m.ID)
 	}
-	conn, err := dialNode(context.Background(), b.keys, raftAddress, timeout-time.Since(startedAt))
+	conn, err := dialNode(context.Background(), b.keyRing, raftAddress, timeout-time.Since(startedAt))
 	if err != nil {
 		return nil, err
 	}
 	return memberConn{conn, b, to, m.ID}, nil
 }
 
-// MovedAdvice says how members find each other after their addresses have changed.
+// MovedAdvice returns instructions for an operator whose coordinators cannot
+// find each other after an address change. announces says whether the members
+// announce their addresses (--join) or use a fixed list (--peers).
 func MovedAdvice(announces bool) string {
 	if announces {
 		return "restart each coordinator that has moved, with the present address of another one in --join"
@@ -140,26 +174,29 @@ func MovedAdvice(announces bool) string {
 	return "start all coordinators with the present addresses in --peers"
 }
 
-// memberConn is a connection to a member. Raft keeps connections by address. It would use
-// this one for another member once the log has that one at the address.
+// A memberConn is a Raft connection that is bound to one member ID. Raft pools
+// connections by address, so it would reuse the connection for another member
+// if the configuration gave the address to that member. Write fails in that
+// case.
 type memberConn struct {
 	net.Conn
-	book          *addressBook
-	loggedAddress raft.ServerAddress
-	memberID      string
+	book              *addressBook
+	raftConfigAddress raft.ServerAddress
+	memberID          string
 }
 
 func (c memberConn) Write(b []byte) (int, error) {
-	if id := c.book.memberLoggedAt(c.loggedAddress).ID; id != c.memberID {
-		return 0, fmt.Errorf("the connection leads to coordinator %q, and the log has %q at %s", c.memberID, id, c.loggedAddress)
+	if id := c.book.memberAtRaftConfigAddress(c.raftConfigAddress).ID; id != c.memberID {
+		return 0, fmt.Errorf("the connection leads to coordinator %q, and the log has %q at %s", c.memberID, id, c.raftConfigAddress)
 	}
 	return c.Conn.Write(b)
 }
 
-// memberLoggedAt is where the member is that the log has at an address; the zero Member without
-// one.
-func (b *addressBook) memberLoggedAt(address raft.ServerAddress) Member {
-	for _, m := range b.getLoggedMembers() {
+// memberAtRaftConfigAddress returns the member that Raft's configuration lists
+// under address, with Voter cleared. It returns the zero Member if no member
+// has that address.
+func (b *addressBook) memberAtRaftConfigAddress(address raft.ServerAddress) Member {
+	for _, m := range b.getRaftConfigMembers() {
 		if m.serverAddress() == address {
 			return withoutVote(m)
 		}
@@ -167,9 +204,14 @@ func (b *addressBook) memberLoggedAt(address raft.ServerAddress) Member {
 	return Member{}
 }
 
-// candidateAddresses returns where a member of the log may be, and whether that is sure.
+// candidateAddresses returns the addresses at which the member m may be
+// listening: the one in Raft's configuration, and the configured or announced
+// one. unambiguous is true if there is only one candidate, and no other member
+// claims m's Raft address.
 func (b *addressBook) candidateAddresses(m Member) (all []Member, unambiguous bool) {
-	if m.ID == b.self.ID { // which asks itself to stand for election
+	// A node dials its own address when it sends itself TimeoutNow to start
+	// an election.
+	if m.ID == b.self.ID {
 		return []Member{m}, true
 	}
 	hints := b.getAddressHints()
@@ -187,8 +229,10 @@ func (b *addressBook) candidateAddresses(m Member) (all []Member, unambiguous bo
 	return all, !taken && len(all) == 1
 }
 
-// locateMember asks at a member's places who is there, unless that is known. The zero Member
-// means that it is at none of them. If it answers at several, it stays at the last one.
+// locateMember returns the entry of addresses at which the member with the
+// given ID answers, or the zero Member if it answers at none. It queries the
+// addresses concurrently and caches the result. If the member answers at
+// several addresses, the address from the previous lookup wins.
 func (b *addressBook) locateMember(id string, addresses []Member) Member {
 	b.mu.Lock()
 	last := b.lookupsByID[id]
@@ -221,21 +265,25 @@ func (b *addressBook) locateMember(id string, addresses []Member) Member {
 	return lookup.member
 }
 
-// respondsAtAddress reports whether a member of this cluster answers at its address.
+// respondsAtAddress reports whether the process at m's gRPC address identifies
+// itself as the member m of this cluster.
 func (b *addressBook) respondsAtAddress(ctx context.Context, m Member) bool {
 	id, cluster, err := b.identifyPeer(ctx, m.Address)
 	return err == nil && b.matchesIdentity(m, id, cluster)
 }
 
-// matchesIdentity reports whether m gave an answer. A coordinator that has not heard of a leader
-// may not know its cluster.
+// matchesIdentity reports whether the node ID and cluster ID that a peer has
+// reported are those of the member m. An empty cluster ID matches, because a
+// coordinator that has not heard from a leader may not know its cluster.
 func (b *addressBook) matchesIdentity(m Member, id, cluster string) bool {
 	return id == m.ID && !lineage.Differ(cluster, b.clusterID())
 }
 
-// isAddressTakenByOther reports whether another process answers at a member's address, such as a
-// coordinator that was recovered without this one: see Stopped.Reset. Silence proves
-// nothing. It is for earlier releases, which do not read the labels of calls.
+// isAddressTakenByOther reports whether a process with another node ID or
+// cluster ID answers at m's address. An example is a coordinator that was
+// recovered into a new cluster without this node. If no process answers, the
+// result is false. The check protects against peers of earlier releases, which
+// ignore the recipient label of an RPC.
 func (b *addressBook) isAddressTakenByOther(m Member) bool {
 	if m.Address == "" {
 		return false
@@ -246,12 +294,15 @@ func (b *addressBook) isAddressTakenByOther(m Member) bool {
 	return err == nil && !b.matchesIdentity(m, id, cluster)
 }
 
-// FollowMoved calls moved with each member that answers at its configured address while
-// the log has it at another one, again and again until ctx ends.
+// FollowMoved polls for members whose addresses have changed, until ctx ends.
+// In each round it calls onMoved for every member that answers at its
+// configured or announced address while Raft's configuration has another one.
+// It returns at once if the node has no such addresses and expects no
+// announcements.
 func (n *Node) FollowMoved(ctx context.Context, onMoved func(Member)) {
 	b := n.addressBook
 	for b.membersAnnounce || len(b.getAddressHints()) > 0 {
-		for _, m := range b.getLoggedMembers() {
+		for _, m := range b.getRaftConfigMembers() {
 			hint, known := b.getAddressHints()[m.ID]
 			if !known || hint == withoutVote(m) {
 				continue
@@ -266,17 +317,22 @@ func (n *Node) FollowMoved(ctx context.Context, onMoved func(Member)) {
 	}
 }
 
-// Corrections returns the records to write, in this order, so that the log has a member at
-// its present addresses. Raft takes no address twice. So if members have swapped theirs,
-// one of them first gets an unused address. That needs a way to find it again.
+// Corrections returns the member records that the leader must write, in order,
+// to give the member moved its new addresses in Raft's configuration. Raft
+// rejects duplicate addresses. So if another member is still listed at the new
+// address, the first record gives that member a placeholder address, provided
+// that an address hint or an announcement can locate it again.
 func (n *Node) Corrections(moved Member) (records []Member) {
 	b := n.addressBook
-	for _, m := range b.getLoggedMembers() {
-		if _, known := b.getAddressHints()[m.ID]; (known || b.membersAnnounce) && m.ID != moved.ID && m.serverAddress() == moved.serverAddress() {
+	for _, m := range b.getRaftConfigMembers() {
+		_, hasHint := b.getAddressHints()[m.ID]
+		canBeFoundAgain := hasHint || b.membersAnnounce
+		occupiesNewAddress := m.ID != moved.ID && m.serverAddress() == moved.serverAddress()
+		if occupiesNewAddress && canBeFoundAgain {
 			records = append(records, Member{ID: m.ID, Address: m.ID + "-moved", RaftAddress: m.ID + "-moved", Voter: m.Voter})
 		}
 	}
-	for _, m := range b.getLoggedMembers() {
+	for _, m := range b.getRaftConfigMembers() {
 		if m.ID == moved.ID && !m.IsAt(moved) {
 			moved.Voter = m.Voter
 			records = append(records, moved)

@@ -1,30 +1,45 @@
-// Package raftnode runs this replica's node of the Raft group: hashicorp/raft with a
-// log on disk that detects damage, a transport that finds members which have moved, and
-// an election that begins as soon as the leader's process is gone.
+// Package raftnode runs one replica's node of the Raft group. It wraps
+// hashicorp/raft with a log on disk that detects corruption, a transport that
+// finds members whose addresses have changed, and an election that starts as
+// soon as the leader's process exits.
 //
-// It promises that a node votes only with the log that it had. A damaged log is an error
-// and is never repaired here, because a node that has lost a part of its log could vote
-// for two leaders of one term. The first write that fails ends the node: after a failed
-// fsync the disk's content is unknown (Rebello et al., "Can applications recover from
-// fsync failures?", 2020).
+// The main type is [Node], which [Open] returns. Start reading at node.go, and
+// continue with propose.go (appending commands), leadership.go (learning who
+// leads) and members.go (membership changes). offlinelog.go reads and rewrites
+// the log of a node that is not running.
+//
+// # Storage
+//
+// A node votes only with the complete log that it has written. A corrupt log is
+// an error and is never repaired here, because a node that has lost a part of
+// its log could vote for two leaders in one term. The first failed write stops
+// the node: after a failed fsync the disk's content is unknown (Rebello et al.,
+// "Can applications recover from fsync failures?", 2020). log.go, integrity.go
+// and snapshots.go have the checks.
 //
 // # Members
 //
-// Only Raft's configuration says which replicas are members and voters. Members change one at a
-// time, so the majorities before and after a change overlap.
+// Only Raft's configuration says which replicas are members and voters. Members
+// change one at a time, so the quorums before and after a change overlap.
 //
-//   - Another process may have a member's address, so each call names the member and the cluster
-//     that it is for (screen.go).
-//   - Replicas that return at other addresses look for each other where --peers or their greetings
-//     say, and the leader corrects the log (addressbook.go).
-//   - A replica without a log takes no part at first (newcomer.go).
-//   - The state of a restored backup becomes the first snapshot of a new log (seed.go).
+//   - Another process may listen at a member's address, so each RPC names the
+//     member and the cluster that it is meant for (rpcfilter.go).
+//   - Replicas that restart at other addresses look for each other at the
+//     addresses in --peers or in their announcements, and the leader corrects
+//     Raft's configuration (addressbook.go).
+//   - A replica that starts without a log is a joining replica. It neither
+//     votes nor acknowledges entries until that is safe (joining.go,
+//     joingate.go).
+//   - The state of a restored backup becomes the first snapshot of a new log
+//     (seed.go).
 //
 // # Timing
 //
-// When the leader's connections end, leaderwatch.go makes the next voter start an election. If a
-// whole host vanishes, Raft's timeout notices.
+// When the leader's connections close, leaderwatch.go makes the next voter
+// start an election. If a whole host vanishes, Raft's election timeout detects
+// the failure.
 //
-// An idle cluster sends fewer messages, with the same timeouts. Without a job, processes tick every
-// 750 ms, and the leader delays Raft calls that say nothing new (rest.go).
+// An idle cluster sends fewer messages, with the same timeouts. Without a job,
+// processes tick every 750 ms, and the leader delays AppendEntries RPCs that
+// carry nothing new (quiescence.go).
 package raftnode

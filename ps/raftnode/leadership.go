@@ -11,17 +11,24 @@ import (
 	"convoy/internal/system/coalesce"
 )
 
-// Role is what this node knows of the leadership.
+// Role is this node's view of Raft leadership: the current term, the leader,
+// and whether this node is ready to act as the leader.
 type Role struct {
-	Term    uint64
-	Leader  string // its id, "" while none is known
-	Leading bool   // this node leads, and has applied the whole log
+	Term uint64
+	// Leader is the ID of the Raft leader, or "" while this node knows no
+	// leader.
+	Leader string
+	// Leading is true if this node is the Raft leader and has applied all
+	// entries of earlier terms to its FSM.
+	Leading bool
 }
 
-// Follow calls changed with each new role until ctx ends. It calls look before that, and
-// ten times a second unless the node rests, so that its caller can notice new members first:
-// a leader must know them when it takes its first decision. While another node leads, Follow
-// also watches that node's process, see watchLeader.
+// Follow tracks Raft leadership until ctx ends, and calls onChange whenever the
+// term or the leader changes. It calls onPoll before each onChange, and also
+// ten times a second, or less often while the node is quiescent. onPoll lets
+// the caller read the member list, which a new leader must know before its
+// first decision. While another node leads, this method also watches for the
+// exit of that node's process (see watchLeader).
 func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
@@ -45,7 +52,9 @@ func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 		}
 		n.backOffElectionTimeout(current.Term - lastTermWithLeader)
 		onPoll()
-		if current.Leader != "" && current.Leader != last.Leader { // without a leader, the last watch may still call an election
+		// While no leader is known, keep the watch on the previous leader,
+		// because that watch may still have to start an election.
+		if current.Leader != "" && current.Leader != last.Leader {
 			endWatch()
 			endWatch = n.watchLeader(ctx, current.Leader, &watches)
 		}
@@ -53,7 +62,7 @@ func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 			last = current
 			onChange(current)
 		}
-		pause, quiescenceEnded := 100*time.Millisecond, n.store.quiescence.endedChan()
+		pause, quiescenceEnded := 100*time.Millisecond, n.logStore.quiescence.endedChan()
 		if quiescenceEnded != nil {
 			pause = coalesce.Until(time.Now(), coalesce.Period)
 		}
@@ -62,17 +71,22 @@ func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 			return
 		case <-observed:
 		case <-quiescenceEnded:
-		case <-time.After(pause): // Raft drops observations that are not read in time
+			// Poll as well, because Raft drops observations when the channel is
+			// full.
+		case <-time.After(pause):
 		}
 	}
 }
 
-// maxElectionTimeoutFactor is the most election timeouts that a candidate waits for votes.
+// maxElectionTimeoutFactor caps the back-off after failed elections: a
+// candidate waits for votes for at most this multiple of the configured
+// election timeout.
 const maxElectionTimeoutFactor = 8
 
-// backOffElectionTimeout gives candidates more time for each term that has had no leader. A voter writes
-// term and vote to its disk before it answers. With a fixed timeout, slow disks would fail every
-// election.
+// backOffElectionTimeout multiplies Raft's election timeout by the number of
+// consecutive terms without a leader, up to a cap. A voter writes its term and
+// vote to disk before it answers. So with a fixed timeout, slow disks would
+// make every election fail.
 func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
 	timeout := n.electionTimeout() * time.Duration(min(max(leaderlessTerms, 1), maxElectionTimeoutFactor))
 	if c := n.raft.ReloadableConfig(); c.ElectionTimeout == timeout || c.ElectionTimeout == disabledElectionTimeout {
@@ -83,8 +97,10 @@ func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
 	}
 }
 
-// currentRole reads the role from Raft. A new leader first applies the whole log, so that it
-// does not repeat decisions of the leader before it.
+// currentRole reads the current term and leader from Raft. If this node has
+// just become the leader, currentRole first waits on a Raft barrier until the
+// FSM has applied the whole log, so that the node does not repeat its
+// predecessor's decisions.
 func (n *Node) currentRole(ctx context.Context, last Role) Role {
 	_, id := n.raft.LeaderWithID()
 	current := Role{Term: n.raft.CurrentTerm(), Leader: string(id)}
@@ -108,8 +124,9 @@ func (n *Node) currentRole(ctx context.Context, last Role) Role {
 	return current
 }
 
-// Stand makes this node stand for election now. It sends itself the message that a leader
-// sends to its successor, after which the others vote even if they still know a leader.
+// Stand makes this node start a Raft election immediately. The node sends
+// itself TimeoutNow, the RPC of a leadership transfer, so the other voters
+// grant their votes even if they still know a leader.
 func (n *Node) Stand() error {
 	return n.peerTransport.TimeoutNow("", n.peerTransport.LocalAddr(), &raft.TimeoutNowRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},

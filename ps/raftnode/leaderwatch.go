@@ -17,20 +17,24 @@ import (
 	"convoy/internal/system/sleep"
 )
 
-// The kernel closes the connections of a process immediately, however it dies.
-// Heartbeats are missed only after the election timeout. So every voter keeps a
-// connection to the leader that carries nothing. When the leader's side closes it, the
-// voters stand for election without waiting for the timeout: one after the other, so that
-// they do not split the votes. A voter whose turn it is may lack entries. The others then
-// refuse it their vote, and the next one's turn begins.
+// This file speeds up failover. The kernel closes the connections of a process
+// immediately, however the process dies, whereas Raft misses heartbeats only
+// after the election timeout. So every voter keeps an idle connection to the
+// leader. When the leader's side closes that connection, the voters start
+// elections without waiting for the timeout. They take turns, so that they do
+// not split the vote. If a candidate lacks log entries, the other voters reject
+// it, and the next voter's turn begins.
 //
-// A host that vanishes and a network that is cut close nothing. Then the election timeout
-// remains.
+// A vanished host or a network partition closes no connection. Raft's election
+// timeout still detects those failures.
 //
-// Raft stays as safe as it is without this: it allows an election at any time, and a
-// needless one only changes the leader.
+// Raft's safety is not affected: Raft allows an election at any time, and an
+// unnecessary election only changes the leader.
 
-// watchLeader starts to watch the process of another node that leads; end ends that.
+// watchLeader starts a goroutine that waits for the leader's process to exit,
+// and then starts an election when it is this voter's turn. The returned
+// function cancels the goroutine. watchLeader does nothing if this node is the
+// leader.
 func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.WaitGroup) (end func()) {
 	members, _ := n.Members()
 	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == leader })
@@ -40,10 +44,12 @@ func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.Wai
 	ctx, cancel := context.WithCancel(ctx)
 	rejectedCandidates := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(rejectedCandidates, false, func(o *raft.Observation) bool {
-		req, is := o.Data.(raft.RequestVoteRequest)
-		return is && n.hasNewerLogThan(req)
+		req, ok := o.Data.(raft.RequestVoteRequest)
+		return ok && n.hasNewerLogThan(req)
 	})
-	n.raft.RegisterObserver(observer) // before the watch begins: another voter may notice the end first
+	// Register the observer before watching the leader, because another
+	// voter may notice the leader's exit first and request votes.
+	n.raft.RegisterObserver(observer)
 	watches.Go(func() {
 		defer n.raft.DeregisterObserver(observer)
 		n.waitForProcessExit(ctx, members[i].RaftAddress)
@@ -52,35 +58,40 @@ func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.Wai
 	return cancel
 }
 
-// waitForProcessExit returns once the process that listens at an address has ended, or ctx ends.
+// waitForProcessExit holds an idle connection to address, and returns once the
+// listening process closes or refuses that connection, or ctx ends.
 func (n *Node) waitForProcessExit(ctx context.Context, address string) {
 	for ctx.Err() == nil {
 		conn, err := dialNode(ctx, n.cfg.Keys, address, time.Second)
 		if err == nil && !waitForClose(ctx, conn, reconnectDeadline(conn, n.cfg.Keys)) {
 			continue
 		}
-		if err == nil || platform.Refused(err) { // refused: it ended before the call
+		// A refused connection means that the leader's process had exited
+		// before the dial.
+		if err == nil || platform.Refused(err) {
 			return
 		}
 		sleep.For(ctx, time.Second)
 	}
 }
 
-// waitForClose waits until the other side closes the connection or ctx ends. It returns false
-// if the deadline comes first.
+// waitForClose blocks until the peer closes the connection or ctx ends, and
+// then returns true. It returns false if the deadline passes first.
 func waitForClose(ctx context.Context, conn net.Conn, deadline time.Time) bool {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	_ = conn.SetReadDeadline(deadline) // fails only if it is closed
+	_ = conn.SetReadDeadline(deadline) // SetReadDeadline fails only on a closed connection
 	_, err := io.Copy(io.Discard, conn)
 	_ = conn.Close()
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// campaignInTurn stands for election when it is this voter's turn and there is still no
-// leader. A turn ends after half an election timeout, or when this voter has refused a
-// candidate. An election takes some milliseconds, and many times that if all cores are
-// busy.
+// campaignInTurn starts an election when it is this voter's turn and the lost
+// leader has no successor yet. Voters take turns in the order of their IDs. An
+// earlier voter's turn ends after half an election timeout, or when this voter
+// rejects a candidate with an outdated log. A turn is that long because an
+// election, which usually takes a few milliseconds, takes many times as long if
+// all cores are busy.
 func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCandidates <-chan raft.Observation) {
 	members, _ := n.Members()
 	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter || m.ID == lostLeader })
@@ -96,7 +107,9 @@ func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCa
 		}
 	}
 	if ctx.Err() != nil || n.raft.State() != raft.Follower {
-		return // another node leads, or is about to
+		// A new leader is known, or this node has already become a candidate or
+		// the leader.
+		return
 	}
 	n.env.Log.Info("the leader's process is gone; standing for election", zap.String("leader", lostLeader))
 	if err := n.Stand(); err != nil {
@@ -104,12 +117,14 @@ func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCa
 	}
 }
 
-// hasNewerLogThan reports whether this node refuses a candidate its vote because its own log goes
-// further.
+// hasNewerLogThan reports whether this node's log is more up to date than that
+// of the candidate in req, so that Raft denies the candidate its vote.
 func (n *Node) hasNewerLogThan(req raft.RequestVoteRequest) bool {
 	var last raft.Log
-	if err := n.store.GetLog(n.raft.LastIndex(), &last); err != nil {
-		return false // a snapshot has replaced it
+	if err := n.logStore.GetLog(n.raft.LastIndex(), &last); err != nil {
+		// The last log entry cannot be compared, because a snapshot has
+		// replaced it.
+		return false
 	}
 	return last.Term > req.LastLogTerm || last.Term == req.LastLogTerm && last.Index > req.LastLogIndex
 }

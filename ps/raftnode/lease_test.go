@@ -58,7 +58,7 @@ func slowNodes(t *testing.T, by, write time.Duration) (nodes []*Node) {
 		for _, to := range transports {
 			transports[i].Connect(to.LocalAddr(), to.InmemTransport)
 		}
-		n := &Node{store: new(logStore), cfg: Config{Listener: noListener{}}, env: Host{ID: string(s.ID), Log: zap.NewNop()}, addressBook: &addressBook{}}
+		n := &Node{logStore: new(logStore), cfg: Config{Listener: noListener{}}, env: Host{ID: string(s.ID), Log: zap.NewNop()}, addressBook: &addressBook{}}
 		settings := n.raftConfig(newHCLogAdapter(zap.NewNop()))
 		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		err := raft.BootstrapCluster(settings, store, store, snapshots, transports[i], group)

@@ -16,37 +16,48 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// logStore is raft-wal with checks that detect damage, because raft-wal trusts its disk.
-// Each entry has a checksum, which is compared when the entry is read, and for all entries
-// when the log is opened. A seal beside the log knows how far it went and what its index
-// held.
+// A logStore is Raft's LogStore and StableStore. It wraps raft-wal, which
+// trusts its disk, with checks that detect corruption. Each entry has a
+// checksum, which is verified on every read, and for all entries when the log
+// is opened. An integrityFile beside the log records the last log index and the
+// digest of raft-wal's metadata database.
 //
-// A write that fails is final. The system may have dropped data that it could not write, so
-// that a later success would prove nothing.
+// A logStore is safe for concurrent use, and mu serialises its writes. After
+// one write has failed, all later writes fail too: the kernel may have dropped
+// the data that it could not write, so a later success would prove nothing.
 type logStore struct {
 	*raftwal.WAL
-	dir            string
-	integrity      *integrityFile
-	onWriteFailure func(error) // told of the first write that fails; must not block
-	quiescence     quiescence  // each new entry ends it
+	dir           string
+	integrityFile *integrityFile
+	// onWriteFailure is called with the error of the first failed write to the
+	// Raft log. The callback must not block.
+	onWriteFailure func(error)
+	// quiescence is the node's idle mode, in which the leader sends fewer RPCs.
+	// It is kept in the log store because every appended entry ends that mode.
+	quiescence quiescence
 
-	mu       sync.Mutex
-	writeErr error // the error of the first failed write
+	mu sync.Mutex
+	// writeErr is the error of the first failed write to the Raft log, or nil.
+	writeErr error
 
 	haltOnce sync.Once
-	halted   chan struct{} // closed once Raft may not answer any more, see SetUint64
+	// raftHalted is closed when a failed write of the current term has
+	// terminated one of Raft's goroutines (see SetUint64). Pending Raft futures
+	// may then never complete.
+	raftHalted chan struct{}
 }
 
-// openLog opens the log in dir and reads all of it. It returns an error if anything is
-// damaged, and repairs nothing.
+// openLog opens the Raft log in dir and verifies every entry. It returns an
+// error if any file is corrupt, and does not repair corruption.
 func openLog(dir string, logger *hclogAdapter, onWriteFailure func(error)) (_ *logStore, err error) {
 	integrity, err := openIntegrityFile(dir+integrityFileSuffix, filepath.Join(dir, metadb.FileName))
 	if err != nil {
 		return nil, err
 	}
 	meta := &trackedMetaStore{integrity: integrity}
-	l := &logStore{dir: dir, integrity: integrity, onWriteFailure: onWriteFailure, halted: make(chan struct{})}
-	// With damaged files, raft-wal may read beyond the end of a mapped one.
+	l := &logStore{dir: dir, integrityFile: integrity, onWriteFailure: onWriteFailure, raftHalted: make(chan struct{})}
+	// If its files are corrupt, raft-wal may read beyond the end of a
+	// memory-mapped file. Turn that fault into a panic that can be recovered.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -66,29 +77,32 @@ func openLog(dir string, logger *hclogAdapter, onWriteFailure func(error)) (_ *l
 	return l, l.verifyEntries()
 }
 
-// closePartlyOpenedLog closes what openLog had opened when it failed.
+// closePartlyOpenedLog closes the WAL, the metadata database and the integrity
+// file after openLog has failed.
 func closePartlyOpenedLog(l *logStore, meta *trackedMetaStore) (err error) {
 	if l.WAL != nil {
 		err = l.WAL.Close()
 	}
-	return errors.Join(err, meta.Close(), l.integrity.close())
+	return errors.Join(err, meta.Close(), l.integrityFile.close())
 }
 
-// verifyEntries reads every entry, and compares the last one with the seal.
+// verifyEntries verifies the checksum of every log entry. It also detects a
+// truncated log, by comparing the last index with the one that the integrity
+// file has recorded.
 func (l *logStore) verifyEntries() error {
 	first, last, err := l.indexRange()
 	if err != nil {
 		return err
 	}
-	if last < l.integrity.lastLogIndex {
-		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.integrity.lastLogIndex)
+	if last < l.integrityFile.lastLogIndex {
+		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.integrityFile.lastLogIndex)
 	}
 	for i := first; i <= last && last > 0; i++ {
 		if err := l.GetLog(i, new(raft.Log)); err != nil {
 			return err
 		}
 	}
-	return l.integrity.setLastLogIndex(last, false)
+	return l.integrityFile.setLastLogIndex(last, false)
 }
 
 func (l *logStore) indexRange() (first, last uint64, err error) {
@@ -98,10 +112,12 @@ func (l *logStore) indexRange() (first, last uint64, err error) {
 	return first, last, err
 }
 
-// entryChecksumBytes is the length of the checksum at the end of an entry's extensions.
+// entryChecksumBytes is the length of the checksum that is appended to the
+// Extensions field of each stored log entry.
 const entryChecksumBytes = 8
 
-// entryChecksum covers all of an entry but its time.
+// entryChecksum returns the checksum of a Raft log entry with the given
+// extensions. It covers every field except the AppendedAt timestamp.
 func entryChecksum(e *raft.Log, extensions []byte) uint64 {
 	b := make([]byte, 0, 3*8+8+len(e.Data)+len(extensions))
 	for _, v := range []uint64{e.Index, e.Term, uint64(e.Type), uint64(len(e.Data))} {
@@ -110,7 +126,8 @@ func entryChecksum(e *raft.Log, extensions []byte) uint64 {
 	return xxh3.Hash(append(append(b, e.Data...), extensions...))
 }
 
-// GetLog reads an entry and compares it with its checksum.
+// GetLog reads the log entry at index into e, verifies the entry's checksum,
+// and strips the checksum from e.Extensions.
 func (l *logStore) GetLog(index uint64, e *raft.Log) error {
 	if err := l.WAL.GetLog(index, e); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
@@ -129,10 +146,11 @@ func (l *logStore) GetLog(index uint64, e *raft.Log) error {
 	return nil
 }
 
-// StoreLog appends an entry.
+// StoreLog durably appends one entry to the Raft log.
 func (l *logStore) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs appends entries with their checksums. They are durable when it returns.
+// StoreLogs appends entries to the Raft log, each with a checksum. The entries
+// are durable when StoreLogs returns.
 func (l *logStore) StoreLogs(entries []*raft.Log) error {
 	l.quiescence.end()
 	checksummed := make([]*raft.Log, len(entries))
@@ -141,27 +159,31 @@ func (l *logStore) StoreLogs(entries []*raft.Log) error {
 		s.Extensions = binary.LittleEndian.AppendUint64(append(make([]byte, 0, len(e.Extensions)+entryChecksumBytes), e.Extensions...), entryChecksum(e, e.Extensions))
 		checksummed[i] = &s
 	}
-	return l.guardWrite(func() error {
+	return l.writeUnlessFailed(func() error {
 		if err := l.WAL.StoreLogs(checksummed); err != nil || len(entries) == 0 {
 			return err
 		}
-		return l.integrity.setLastLogIndex(entries[len(entries)-1].Index, false)
+		return l.integrityFile.setLastLogIndex(entries[len(entries)-1].Index, false)
 	})
 }
 
-// DeleteRange deletes the beginning or the end of the log.
+// DeleteRange deletes the log entries from low to high, inclusive. The range
+// must be a prefix or a suffix of the log.
 func (l *logStore) DeleteRange(low, high uint64) error {
-	return l.guardWrite(func() error {
+	return l.writeUnlessFailed(func() error {
 		first, last, err := l.indexRange()
 		if err != nil {
 			return err
 		}
-		if high >= last && low <= last { // the end is deleted, so the seal must not expect it
+		// The log's tail is being deleted. Lower the last index in the
+		// integrity file first, so that the shorter log does not look truncated
+		// after a crash.
+		if high >= last && low <= last {
 			newLast := low - 1
 			if low <= first {
 				newLast = 0
 			}
-			if err := l.integrity.setLastLogIndex(newLast, true); err != nil {
+			if err := l.integrityFile.setLastLogIndex(newLast, true); err != nil {
 				return err
 			}
 		}
@@ -169,28 +191,33 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 	})
 }
 
-// Set stores a value.
+// Set stores a key and its value in Raft's stable store.
 func (l *logStore) Set(key, value []byte) error {
-	return l.guardWrite(func() error { return l.WAL.Set(key, value) })
+	return l.writeUnlessFailed(func() error { return l.WAL.Set(key, value) })
 }
 
-// currentTermKey is the key of the term. Raft cannot go on if it is not stored.
+// currentTermKey is the key under which hashicorp/raft keeps the current term
+// in its stable store. Raft cannot continue if a write of this key fails.
 const currentTermKey = "CurrentTerm"
 
-// SetUint64 stores a number. hashicorp/raft panics if a new term cannot be stored, which
-// would end the process. So SetUint64 ends the calling goroutine instead. The node then does
-// nothing more, and the replica stops as after any other fault of its disk.
+// SetUint64 stores a number in Raft's stable store. hashicorp/raft panics if it
+// cannot store a new term, which would crash the process. So if a write of the
+// term fails, SetUint64 terminates the calling goroutine instead of returning.
+// The Raft node then stays halted, and the replica shuts down as after any
+// other disk failure.
 func (l *logStore) SetUint64(key []byte, value uint64) error {
-	err := l.guardWrite(func() error { return l.WAL.SetUint64(key, value) })
+	err := l.writeUnlessFailed(func() error { return l.WAL.SetUint64(key, value) })
 	if err != nil && string(key) == currentTermKey {
-		l.haltOnce.Do(func() { close(l.halted) })
+		l.haltOnce.Do(func() { close(l.raftHalted) })
 		runtime.Goexit()
 	}
 	return err
 }
 
-// guardWrite makes a write, unless an earlier one has failed.
-func (l *logStore) guardWrite(do func() error) error {
+// writeUnlessFailed runs the disk write do under the store's lock, unless an earlier
+// write has failed. It reports the first failure to onWriteFailure, and returns
+// that error for all later writes.
+func (l *logStore) writeUnlessFailed(do func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writeErr != nil {
@@ -203,22 +230,27 @@ func (l *logStore) guardWrite(do func() error) error {
 	return l.writeErr
 }
 
-// undoPartialBootstrap undoes the first half of beginning a group, if the process died between the two:
-// term 1 without the first entry, which lists the voters. With only the term, Raft would
-// take the group for begun, and this node for no member of it. No other node can know of
-// term 1, because the first leader has a later one.
+// undoPartialBootstrap resets the term to 0 if the process crashed in the
+// middle of Raft's bootstrap. Bootstrap first writes term 1, and then the first
+// log entry, which lists the voters. With only the term on disk, Raft would
+// consider the group bootstrapped and this node no member of it. The reset is
+// safe: no other node can know of term 1, because the first leader has a later
+// term.
 func (l *logStore) undoPartialBootstrap() error {
 	last, err := l.LastIndex()
 	if err != nil || last > 0 {
 		return err
 	}
 	if term, err := l.GetUint64([]byte(currentTermKey)); err != nil || term != 1 {
-		return nil // nothing was begun, or more than the first half
+		// The stored term is not 1, so Raft's bootstrap either never started or
+		// has finished.
+		return nil
 	}
 	return l.SetUint64([]byte(currentTermKey), 0)
 }
 
-// firstWriteError is the error of the first write that failed, nil without one.
+// firstWriteError returns the error of the first failed write to the Raft log,
+// or nil if no write has failed.
 func (l *logStore) firstWriteError() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -226,22 +258,26 @@ func (l *logStore) firstWriteError() error {
 }
 
 func (l *logStore) Close() error {
-	return errors.Join(l.WAL.Close(), l.integrity.metaDB.Close(), l.integrity.close())
+	return errors.Join(l.WAL.Close(), l.integrityFile.metaDB.Close(), l.integrityFile.close())
 }
 
-// checkSnapshotCoverage returns the last entry of the newest readable snapshot, and that of the log. It
-// returns an error if entries between the two are missing.
-func (l *logStore) checkSnapshotCoverage(snapshots *snapshotStore) (newest, last uint64, err error) {
+// checkSnapshotCoverage returns the last index of the newest readable snapshot
+// and the last index of the log. It returns an error if entries are missing
+// between the snapshot and the start of the log, or if the log is empty and
+// every snapshot is corrupt.
+func (l *logStore) checkSnapshotCoverage(snapshots *snapshotStore) (snapshotIndex, last uint64, err error) {
 	first, last, err := l.indexRange()
 	if err != nil {
 		return 0, 0, err
 	}
-	newest, found, err := snapshots.newestReadableIndex()
+	snapshotIndex, snapshotCount, err := snapshots.newestReadableIndex()
 	if err != nil {
 		return 0, 0, err
 	}
-	if (last > 0 && first > newest+1) || (last == 0 && newest == 0 && found > 0) {
-		return 0, 0, fmt.Errorf("the log in %s begins with entry %d, and of %d snapshots the newest that can be read ends with entry %d: a snapshot is damaged or gone", l.dir, first, found, newest)
+	hasGapAfterSnapshot := last > 0 && first > snapshotIndex+1
+	hasOnlyDamagedSnapshots := last == 0 && snapshotIndex == 0 && snapshotCount > 0
+	if hasGapAfterSnapshot || hasOnlyDamagedSnapshots {
+		return 0, 0, fmt.Errorf("the log in %s begins with entry %d, and of %d snapshots the newest that can be read ends with entry %d: a snapshot is damaged or gone", l.dir, first, snapshotCount, snapshotIndex)
 	}
-	return newest, last, nil
+	return snapshotIndex, last, nil
 }

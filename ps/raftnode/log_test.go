@@ -270,7 +270,7 @@ func TestFailedWriteIsFinal(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := errors.New("no space left on device")
-	if err := l.guardWrite(func() error { return full }); !errors.Is(err, full) || !strings.Contains(err.Error(), "free or repair the disk") {
+	if err := l.writeUnlessFailed(func() error { return full }); !errors.Is(err, full) || !strings.Contains(err.Error(), "free or repair the disk") {
 		t.Errorf("a failed write: %v", err)
 	}
 	for name, err := range map[string]error{

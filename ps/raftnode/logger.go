@@ -13,15 +13,22 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// hclogAdapter lets Raft, which logs through hclog, write into a zap logger.
+// An hclogAdapter is an hclog.Logger that forwards the log messages of
+// hashicorp/raft and raft-wal to a zap logger.
 type hclogAdapter struct {
-	hclog.Logger // for the methods that Raft and raft-wal do not call
-	zap          *zap.Logger
-	rateLimited  *zap.Logger // for messages that Raft repeats at every attempt to reach a member
+	// The embedded no-op logger supplies the hclog methods that Raft and
+	// raft-wal do not call.
+	hclog.Logger
+	zap *zap.Logger
+	// rateLimited is the logger for warnings and errors. It suppresses repeats,
+	// because Raft logs the same message at every attempt to reach a member
+	// that is down.
+	rateLimited *zap.Logger
 }
 
-// repeatedLogInterval is the pause between two warnings or errors with the same message. Without it,
-// a member that is down for a day would cause 60 MB of log.
+// repeatedLogInterval is the minimum time between two logged Raft warnings or
+// errors with the same message. Without this limit, a member that is down for a
+// day would cause 60 MB of log output.
 const repeatedLogInterval = 5 * time.Minute
 
 func newHCLogAdapter(z *zap.Logger) *hclogAdapter {
@@ -31,19 +38,25 @@ func newHCLogAdapter(z *zap.Logger) *hclogAdapter {
 
 func (l *hclogAdapter) Debug(msg string, args ...any) { l.zap.Debug(msg, toZapFields(args)...) }
 
-// Info logs at debug level, because the jobs' logs already tell of new leaders.
+// Info logs Raft's informational messages at debug level, because the job logs
+// already report leader changes.
 func (l *hclogAdapter) Info(msg string, args ...any) { l.zap.Debug(msg, toZapFields(args)...) }
+
 func (l *hclogAdapter) Warn(msg string, args ...any) { l.rateLimited.Warn(msg, toZapFields(args)...) }
 
 func (l *hclogAdapter) Error(msg string, args ...any) {
-	if msg == "failed to decode incoming command" { // a connection has ended, as at every stop
+	// Raft logs this error when a connection closes, as happens at every
+	// shutdown, so log it at debug level.
+	if msg == "failed to decode incoming command" {
 		l.Debug(msg, args...)
 		return
 	}
 	l.rateLimited.Error(msg, toZapFields(args)...)
 }
 
-// toZapFields gives Raft's arguments our names. Raft has several for a member, so types decide too.
+// toZapFields converts hclog's key-value arguments to zap fields with Convoy's
+// field names. Raft uses several different keys for a member, so the type of a
+// value also selects the field name.
 func toZapFields(args []any) []zap.Field {
 	return logs.Foreign(formatDeferredArgs(args), func(key string, value any) (zap.Field, bool) {
 		if strings.HasSuffix(key, "leader-id") {
@@ -63,7 +76,8 @@ func toZapFields(args []any) []zap.Field {
 	})
 }
 
-// formatDeferredArgs formats hclog's deferred arguments.
+// formatDeferredArgs returns the log arguments with each lazy hclog.Format
+// value replaced by its formatted string.
 func formatDeferredArgs(args []any) []any {
 	for i, a := range args {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {

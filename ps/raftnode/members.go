@@ -11,41 +11,50 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Member is a replica of the cluster, as Raft's configuration has it. That is the only
-// list of who is a member and who votes. It also has the members' gRPC addresses, so that
-// a replica with the log can reach all others: an address in the log is
-// "grpc-host:port/raft-host:port".
+// A Member is a replica as Raft's configuration records it. That configuration
+// is the only list of members and voters. It also holds the members' gRPC
+// addresses, so that a replica with the log can reach all others: a Raft server
+// address has the format "grpc-host:port/raft-host:port".
 type Member struct {
-	ID          string
-	Address     string // host:port of its gRPC API
-	RaftAddress string // host:port of its Raft transport
-	// Voter says that it counts in majorities. The others receive the log, and get a
-	// vote once they have all that a voter must have.
+	ID string
+	// Address is the host:port of the member's gRPC API.
+	Address string
+	// RaftAddress is the host:port of the member's Raft transport.
+	RaftAddress string
+	// Voter is true if the member counts towards Raft's quorums. A non-voter
+	// only receives the log, and is promoted once it holds all the data that a
+	// voter must hold.
 	Voter bool
 }
 
-// IsAt reports whether two records have the same id and addresses.
+// IsAt reports whether the members m and o have the same ID and addresses. It
+// ignores whether they are voters.
 func (m Member) IsAt(o Member) bool {
 	m.Voter = o.Voter
 	return m == o
 }
 
-// serverAddress is how the log writes a member's addresses.
+// serverAddress returns the member's gRPC and Raft addresses as the single
+// string that Raft's configuration stores.
 func (m Member) serverAddress() raft.ServerAddress {
 	return raft.ServerAddress(m.Address + "/" + m.RaftAddress)
 }
 
-// memberFromServer reads a member from the log.
+// memberFromServer converts a server in Raft's configuration to a Member.
 func memberFromServer(s raft.Server) Member {
 	m := Member{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}
-	var both bool
-	if m.Address, m.RaftAddress, both = strings.Cut(string(s.Address), "/"); !both { // written by an earlier release
+	var hasBothAddresses bool
+	m.Address, m.RaftAddress, hasBothAddresses = strings.Cut(string(s.Address), "/")
+	// Earlier releases stored only the Raft address in Raft's
+	// configuration, without the gRPC address.
+	if !hasBothAddresses {
 		m.Address, m.RaftAddress = "", string(s.Address)
 	}
 	return m
 }
 
-// Self is this node as the others know it.
+// Self returns this node's own Member record, with the addresses that it
+// advertises to other nodes.
 func (n *Node) Self() Member {
 	self := Member{ID: n.env.ID}
 	for _, m := range n.cfg.Members {
@@ -59,10 +68,11 @@ func (n *Node) Self() Member {
 	return self
 }
 
-// Members returns the members by id, at the addresses where they can be reached. The list
-// is that of the newest configuration, committed or not, because Raft counts by it. Two
-// lists that follow each other differ by one member, so that their majorities overlap.
-// known is false once the node has stopped.
+// Members returns the members of the Raft group, sorted by ID, with the
+// addresses at which they can currently be reached. The list comes from the
+// latest configuration, committed or not, because Raft computes quorums from
+// that configuration. Consecutive configurations differ by one member, so their
+// quorums overlap. known is false once the node has stopped.
 func (n *Node) Members() (all []Member, known bool) {
 	future := n.raft.GetConfiguration()
 	if future.Error() != nil {
@@ -75,7 +85,7 @@ func (n *Node) Members() (all []Member, known bool) {
 		}
 		all = append(all, m)
 	}
-	n.addressBook.setLoggedMembers(slices.Clone(all))
+	n.addressBook.setRaftConfigMembers(slices.Clone(all))
 	for i, m := range all {
 		all[i] = n.addressBook.withCurrentAddress(m)
 	}
@@ -83,10 +93,12 @@ func (n *Node) Members() (all []Member, known bool) {
 	return all, true
 }
 
-// configChangeTimeout is how long a majority may take to commit a change of members.
+// configChangeTimeout is how long the leader waits for a quorum to commit a
+// membership change.
 const configChangeTimeout = 5 * time.Second
 
-// PutMember adds a member to the configuration, or replaces the record of one.
+// PutMember adds a member to Raft's configuration, or updates an existing
+// member's addresses or promotes it to voter.
 func (n *Node) PutMember(ctx context.Context, m Member) error {
 	return n.changeConfiguration(ctx, func() raft.Future {
 		if m.Voter {
@@ -96,20 +108,23 @@ func (n *Node) PutMember(ctx context.Context, m Member) error {
 	})
 }
 
-// TakeVote leaves a member in the configuration without its vote. Raft then forgets which entries
-// that member has acknowledged.
+// TakeVote demotes a voter to a non-voter in Raft's configuration. The leader
+// then forgets which log entries that member has acknowledged.
 func (n *Node) TakeVote(ctx context.Context, id string) error {
 	return n.changeConfiguration(ctx, func() raft.Future { return n.raft.DemoteVoter(raft.ServerID(id), 0, configChangeTimeout) })
 }
 
-// RemoveMember removes a member from the configuration.
+// RemoveMember removes a member from Raft's configuration, and waits until the
+// change is committed.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
 	return n.changeConfiguration(ctx, func() raft.Future { return n.raft.RemoveServer(raft.ServerID(id), 0, configChangeTimeout) })
 }
 
-// changeConfiguration returns once a majority has committed a change of the configuration.
-func (n *Node) changeConfiguration(ctx context.Context, begin func() raft.Future) error {
-	_, done, err := startRequest(n, begin)
+// changeConfiguration calls submit to start a change of Raft's configuration,
+// and waits until a quorum has committed the change. After a timeout, the
+// change may still take effect.
+func (n *Node) changeConfiguration(ctx context.Context, submit func() raft.Future) error {
+	_, done, err := startRequest(n, submit)
 	if err != nil {
 		return err
 	}

@@ -19,74 +19,108 @@ import (
 	"convoy/keys"
 )
 
-// Config says how a node takes part in its group.
+// Config holds the settings with which a node takes part in its Raft group.
 type Config struct {
-	// Members are the voters that a group begins with, this node among them. Once the
-	// log has begun, it lists the members; a member is then also looked for at its
-	// address here.
+	// Members lists the voters of a new Raft group, including this node. Once
+	// the Raft log exists, the log's configuration defines the members, and
+	// this list only supplies further addresses at which to look for them.
 	Members []Member
-	// Announces says that the members tell each other their present addresses: see Announced.
+	// Announces is true if the members of the Raft group tell each other their
+	// current addresses. The node's owner passes such addresses to
+	// Node.Announced.
 	Announces bool
-	// Belongs says that this node's group exists, so that an empty log must not begin one.
+	// Belongs is true if this node's Raft group is known to exist already. A
+	// node with an empty log must then not bootstrap a new group.
 	Belongs bool
-	// Seed is the snapshot of the FSM that a new group begins with; nil means an empty FSM.
+	// Seed is the FSM snapshot with which a new Raft group starts, such as a
+	// restored backup. Nil means that the group starts with an empty FSM.
 	Seed []byte
-	// Listener takes the connections of other nodes. Nil means that this node is alone,
-	// and that it opens no socket.
+	// Listener accepts Raft connections from other nodes. If Listener is nil,
+	// the node runs as a single-node group and opens no socket.
 	Listener net.Listener
-	// Election is how long a follower waits for a leader before it stands for election.
-	// 0 means 500 ms, or 50 ms for a node without Listener.
+	// Election is Raft's election timeout: how long a follower waits to hear
+	// from a leader before it becomes a candidate. Zero means 500 ms, or 50 ms
+	// for a node without a Listener.
 	Election time.Duration
-	// Keys, if not nil, turns TLS on and admits only coordinators.
+	// Keys holds the TLS keys for Raft connections. If Keys is set, the node
+	// accepts only peers with a coordinator's certificate. Nil means plain TCP.
 	Keys *keys.Ring
 }
 
-// Host is what a node needs of the process that it runs in.
+// Host holds the identity, folder, FSM and callbacks that the surrounding
+// process gives to its Raft node.
 type Host struct {
-	ID  string
-	Dir string // the log and the snapshots are in this folder
+	ID string
+	// Dir is the data folder, which holds the Raft log and the snapshots.
+	Dir string
 	FSM raft.FSM
 	Log *zap.Logger
-	// Failed is told of the first write that fails. It must not block.
+	// Failed is called when a write to the Raft log or to a snapshot fails. The
+	// callback must not block.
 	Failed func(error)
-	// Cluster identifies the cluster, "" while that is not known.
+	// Cluster returns the ID of this node's cluster, or "" while the node has
+	// not learned that ID.
 	Cluster func() string
-	// Identify asks the coordinator at a gRPC address for its id and its cluster. Nil
-	// means that members are only where the log has them.
+	// Identify asks the coordinator at a gRPC address for its node ID and its
+	// cluster ID. If this callback is nil, the node dials members only at the
+	// addresses in Raft's configuration.
 	Identify func(ctx context.Context, address string) (id, cluster string, err error)
 }
 
-// walSegmentBytes is the size of the files that raft-wal preallocates. Entries are under
-// 4 kB, so its default of 64 MB would be a waste.
+// walSegmentBytes is the size of the segment files that raft-wal preallocates.
+// Typical log entries are under 4 kB, so raft-wal's default of 64 MB would
+// waste disk space.
 const walSegmentBytes = 1 << 20
 
-// ErrNotLeader says that another replica leads.
+// ErrNotLeader is returned for a request that only the Raft leader can serve,
+// if this node is not the leader or loses leadership during the request.
 var ErrNotLeader = errors.New("this replica does not lead")
 
-// Node is a Raft node with its storage and transport.
+// A Node is a running Raft node with its log, snapshots and transport. Its
+// methods are safe for concurrent use. Open sets all fields above reloadMu, and
+// they do not change afterwards.
 type Node struct {
 	cfg             Config
 	env             Host
 	raft            *raft.Raft
-	store           *logStore
+	logStore        *logStore
 	snapshots       *snapshotStore
 	transportCloser interface{ Close() error }
-	peerTransport   raft.Transport // reaches the others; nil for a single node
-	rpcFilter       *rpcFilter     // nil for a single node
-	joinGate        *joinGate      // nil for a node that may vote from the start
-	addressBook     *addressBook
+	// peerTransport sends RPCs to other nodes. It is nil in a single-node group
+	// without a listener.
+	peerTransport raft.Transport
+	// rpcFilter rejects incoming RPCs that Raft must not see. It is nil in a
+	// single-node group without a listener.
+	rpcFilter *rpcFilter
+	// joinGate restricts the RPCs that a node answers after it has started
+	// without a log. It is nil if the node may vote from the start.
+	joinGate    *joinGate
+	addressBook *addressBook
 
-	snapshotIndexAtOpen, lastLogIndexAtOpen uint64 // the last entries of the snapshot and of the log that it started with
+	// snapshotIndexAtOpen is the last log index in the newest readable snapshot
+	// when the node was opened, or 0 if there was no snapshot.
+	snapshotIndexAtOpen uint64
+	// lastLogIndexAtOpen is the index of the last entry in the Raft log when
+	// the node was opened, or 0 if the log was empty.
+	lastLogIndexAtOpen uint64
 
-	reloadMu sync.Mutex // held while Raft's settings change
+	// reloadMu serialises the read-modify-write updates of Raft's reloadable
+	// configuration.
+	reloadMu sync.Mutex
 
-	mu              sync.Mutex
-	closing         bool           // nothing more is asked of Raft
-	pendingRequests sync.WaitGroup // requests that Raft has not answered yet
+	mu sync.Mutex
+	// isClosing is set when the node begins to shut down. From then on the node
+	// submits no new requests to Raft. mu guards this field.
+	isClosing bool
+	// pendingRequests counts the requests whose Raft futures have not completed
+	// yet. Close waits for those requests.
+	pendingRequests sync.WaitGroup
 }
 
-// Open opens the log and joins the group. With an empty log a single node begins its group, and
-// any other is a newcomer. A damaged log is an error.
+// Open opens the Raft log in the data folder and starts the node. If the log is
+// empty, a node without a listener bootstraps a single-node group, and any
+// other node starts as a joining replica, which may not vote yet. Open returns
+// an error if the log is corrupt.
 func Open(cfg Config, env Host) (*Node, error) {
 	logger := newHCLogAdapter(env.Log.Named("raft"))
 	wal := filepath.Join(env.Dir, rundir.Raft)
@@ -109,7 +143,7 @@ func Open(cfg Config, env Host) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(withRecoveryAdvice(env.Dir, err), store.Close())
 	}
-	n := &Node{cfg: cfg, env: env, store: store, snapshots: snapshots, snapshotIndexAtOpen: snapshotIndex, lastLogIndexAtOpen: lastLogIndex}
+	n := &Node{cfg: cfg, env: env, logStore: store, snapshots: snapshots, snapshotIndexAtOpen: snapshotIndex, lastLogIndexAtOpen: lastLogIndex}
 	n.addressBook = newAddressBook(n.Self(), cfg, env)
 	transport := n.openTransport(logger)
 	if err := n.startRaft(transport, snapshots, logger); err != nil {
@@ -118,12 +152,15 @@ func Open(cfg Config, env Host) (*Node, error) {
 	return n, nil
 }
 
-// startRaft starts Raft.
+// startRaft decides whether the node starts as a joining replica, bootstraps a
+// new group if necessary, and starts hashicorp/raft.
 func (n *Node) startRaft(transport raft.Transport, snapshots *snapshotStore, logger *hclogAdapter) (err error) {
 	started := make(chan struct{})
-	go func() { // SetUint64 ends this goroutine if the disk does not take a term
+	// Raft starts in its own goroutine, because logStore.SetUint64 calls
+	// runtime.Goexit if it cannot write the current term to disk.
+	go func() {
 		defer close(started)
-		err = n.store.undoPartialBootstrap()
+		err = n.logStore.undoPartialBootstrap()
 		if sender, hasPeers := transport.(peerTransport); err == nil && hasPeers {
 			err = n.initJoinGate()
 			n.rpcFilter = newRPCFilter(sender)
@@ -133,20 +170,23 @@ func (n *Node) startRaft(transport raft.Transport, snapshots *snapshotStore, log
 			err = n.bootstrap(snapshots, transport)
 		}
 		if err == nil {
-			n.raft, err = raft.NewRaft(n.raftConfig(logger), n.env.FSM, n.store, n.store, snapshots, transport)
+			n.raft, err = raft.NewRaft(n.raftConfig(logger), n.env.FSM, n.logStore, n.logStore, snapshots, transport)
 		}
 	}()
 	<-started
 	if n.raft == nil && n.rpcFilter != nil {
-		_ = n.rpcFilter.Close() // the failed start is the error
+		// Ignore an error from Close, because the caller needs the error that
+		// prevented Raft from starting.
+		_ = n.rpcFilter.Close()
 	}
 	if err == nil && n.raft == nil {
-		return n.store.firstWriteError()
+		return n.logStore.firstWriteError()
 	}
 	return err
 }
 
-// withRecoveryAdvice says what to do about a log that is not as it was written.
+// withRecoveryAdvice extends an error from opening the Raft log with advice for
+// the operator, which depends on whether the disk is full.
 func withRecoveryAdvice(dir string, err error) error {
 	if platform.Full(err) {
 		return fmt.Errorf("%w; free the disk, and start this coordinator again", err)
@@ -165,8 +205,9 @@ func (n *Node) electionTimeout() time.Duration {
 func (n *Node) raftConfig(logger *hclogAdapter) *raft.Config {
 	c, election := raft.DefaultConfig(), n.electionTimeout()
 	c.LocalID = raft.ServerID(n.env.ID)
-	// A leader may miss the others for as long as they may miss it. With a shorter lease, one
-	// on a busy host steps down again and again, though all the others would follow it.
+	// The leader lease is as long as the followers' election timeout. With a
+	// shorter lease, a leader on a busy host would step down repeatedly,
+	// although all followers still accept that leader.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = election, election, election
 	if n.joinGate != nil {
 		c.HeartbeatTimeout, c.ElectionTimeout = disabledElectionTimeout, disabledElectionTimeout
@@ -175,11 +216,14 @@ func (n *Node) raftConfig(logger *hclogAdapter) *raft.Config {
 	c.SnapshotInterval, c.SnapshotThreshold = snapshotCheckInterval, minEntriesPerSnapshot
 	c.Logger = logger
 	c.NoLegacyTelemetry = true
-	c.ShutdownOnRemove = false // the owner of a removed node stops it
+	// Raft keeps running after this node is removed from the configuration.
+	// The replica that owns the node shuts it down.
+	c.ShutdownOnRemove = false
 	return c
 }
 
-// reloadConfig changes Raft's settings.
+// reloadConfig applies change to a copy of Raft's reloadable configuration, and
+// installs the result in the running node.
 func (n *Node) reloadConfig(change func(*raft.ReloadableConfig)) error {
 	n.reloadMu.Lock()
 	defer n.reloadMu.Unlock()
@@ -188,7 +232,9 @@ func (n *Node) reloadConfig(change func(*raft.ReloadableConfig)) error {
 	return n.raft.ReloadConfig(c)
 }
 
-// bootstrap writes the seed, or begins the group of a single node.
+// bootstrap initialises the storage of a new Raft group before Raft starts. It
+// writes the seed snapshot if the configuration has one. Otherwise it
+// bootstraps only a node that has no listener and an empty log.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
 	if n.cfg.Seed != nil {
 		return n.writeSeedSnapshot(snapshots, transport)
@@ -203,7 +249,7 @@ func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) err
 	boot := raft.DefaultConfig()
 	boot.LocalID = raft.ServerID(n.env.ID)
 	boot.Logger = newHCLogAdapter(zap.NewNop())
-	if err := raft.BootstrapCluster(boot, n.store, n.store, snapshots, transport, n.initialConfiguration(transport)); err != nil {
+	if err := raft.BootstrapCluster(boot, n.logStore, n.logStore, snapshots, transport, n.initialConfiguration(transport)); err != nil {
 		return fmt.Errorf("begin the Raft group: %w", err)
 	}
 	return nil
@@ -221,31 +267,37 @@ func (n *Node) initialConfiguration(transport raft.Transport) raft.Configuration
 	return group
 }
 
-// Alone reports whether this node has no address where others could reach it.
+// Alone reports whether this node runs without a network listener, so that no
+// other Raft node can reach it.
 func (n *Node) Alone() bool { return n.peerTransport == nil }
 
-// Applied is the index of the last entry that the FSM has applied.
+// Applied returns the index of the last log entry that Raft has applied to the
+// FSM.
 func (n *Node) Applied() uint64 { return n.raft.AppliedIndex() }
 
-// Committed is the index of the last entry that this node knows to be committed.
+// Committed returns the index of the last log entry that this node knows to be
+// committed.
 func (n *Node) Committed() uint64 { return n.raft.CommitIndex() }
 
-// Term is the current term.
+// Term returns this node's current Raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// Replays reports whether the log had commands when it was opened that the FSM has still
-// to apply after the given entry. A leader replaces entries that were not committed.
+// Replays reports whether the FSM, which has applied the log up to the index
+// applied, has yet to replay commands that were in the log when the node was
+// opened. Uncommitted entries that a new leader has truncated since then do not
+// count.
 func (n *Node) Replays(applied uint64) bool {
 	for i := max(applied, n.snapshotIndexAtOpen) + 1; i <= min(n.lastLogIndexAtOpen, n.raft.LastIndex()); i++ {
 		var e raft.Log
-		if err := n.store.GetLog(i, &e); err == nil && e.Type == raft.LogCommand {
+		if err := n.logStore.GetLog(i, &e); err == nil && e.Type == raft.LogCommand {
 			return true
 		}
 	}
 	return false
 }
 
-// Snapshot writes a snapshot of the FSM, unless the newest one has all of its state.
+// Snapshot makes Raft write a snapshot of the FSM. It does nothing if the
+// newest snapshot is up to date.
 func (n *Node) Snapshot() error {
 	if err := n.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
@@ -253,9 +305,12 @@ func (n *Node) Snapshot() error {
 	return nil
 }
 
-// Close leaves the group immediately, without handing leadership over.
+// Close shuts the Raft node down and closes its transport and log. A leader
+// does not transfer leadership first.
 func (n *Node) Close() error {
-	n.Rest(false) // Raft waits for its calls
+	// End quiescence first, because Raft's shutdown waits for the RPCs that
+	// quiescence delays.
+	n.Rest(false)
 	n.drainRequests()
-	return errors.Join(n.raft.Shutdown().Error(), n.transportCloser.Close(), n.store.Close())
+	return errors.Join(n.raft.Shutdown().Error(), n.transportCloser.Close(), n.logStore.Close())
 }

@@ -11,10 +11,14 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// maxEntryBytes limits an entry. The longest has a row with a threshold for each of 2¹⁶ classes.
+// maxEntryBytes limits the size of a command in the Raft log. The largest valid
+// command carries a ledger row with one decision threshold for each of 2¹⁶
+// classes.
 const maxEntryBytes = 320 << 10
 
-// Propose appends a command to the log and returns once it is applied here.
+// Propose appends a command to the Raft log, and returns once this node's FSM
+// has applied the command. After a timeout or a loss of leadership, the command
+// may still be committed.
 func (n *Node) Propose(ctx context.Context, command []byte) error {
 	if len(command) > maxEntryBytes {
 		return fmt.Errorf("an entry of %d bytes is too long, the limit is %d: shorten the job file", len(command), maxEntryBytes)
@@ -31,7 +35,9 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 	select {
 	case err := <-done:
 		if isNotLeaderError(err) {
-			return fmt.Errorf("%w: %w", ErrNotLeader, err) // it may have been appended all the same
+			// The command may still be in the Raft log and be committed, although
+			// this node has lost leadership.
+			return fmt.Errorf("%w: %w", ErrNotLeader, err)
 		}
 		if err != nil {
 			return fmt.Errorf("append to the Raft log: %w", err)
@@ -43,13 +49,16 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(wait + time.Second): // hashicorp/raft #498: a future may never answer
+		// A Raft future may never complete (hashicorp/raft #498), so the wait
+		// needs its own timeout.
+	case <-time.After(wait + time.Second):
 		return errors.New("append to the Raft log: no answer in time; it may have been appended")
 	}
 }
 
-// Confirm returns once a majority has taken an entry of this leader after the call,
-// and this node has applied the log up to there.
+// Confirm verifies that this node is still the leader, with a Raft barrier. It
+// returns once a quorum has committed an entry that was appended after the call
+// began, and the local FSM has applied the log up to that entry.
 func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
 	_, done, err := startRequest(n, func() raft.Future { return n.raft.Barrier(timeout) })
 	if err != nil {
@@ -66,7 +75,7 @@ func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// HandOver hands leadership to the voter that has most of the log.
+// HandOver transfers Raft leadership to the voter with the most up-to-date log.
 func (n *Node) HandOver() error {
 	_, done, err := startRequest(n, n.raft.LeadershipTransfer)
 	if err != nil {
@@ -75,12 +84,12 @@ func (n *Node) HandOver() error {
 	select {
 	case err := <-done:
 		return err
-	case <-n.store.halted:
-		return n.store.firstWriteError()
+	case <-n.logStore.raftHalted:
+		return n.logStore.firstWriteError()
 	}
 }
 
-// HandOverTo hands leadership to a voter.
+// HandOverTo transfers Raft leadership to the given voter.
 func (n *Node) HandOverTo(ctx context.Context, to Member) error {
 	_, done, err := startRequest(n, func() raft.Future {
 		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.serverAddress())
@@ -99,17 +108,20 @@ func (n *Node) HandOverTo(ctx context.Context, to Member) error {
 	}
 }
 
-// isNotLeaderError reports whether Raft refused because another node leads or is about to.
+// isNotLeaderError reports whether Raft rejected a request because this node is
+// not the leader, has lost leadership, or is transferring leadership.
 func isNotLeaderError(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// startRequest starts a request to Raft and waits for its answer in a goroutine. Raft may never
-// answer requests that are under way when it shuts down. So Close first waits for all
-// answers and starts no more requests.
-func startRequest[F raft.Future](n *Node, begin func() F) (future F, done <-chan error, err error) {
+// startRequest calls submit to start a Raft request, and returns the request's
+// future and a channel that receives the future's error. Raft may never
+// complete a future that is pending when it shuts down. So startRequest
+// registers the request for Close to wait on, and returns ErrNotLeader once
+// Close has begun.
+func startRequest[F raft.Future](n *Node, submit func() F) (future F, done <-chan error, err error) {
 	n.mu.Lock()
-	closing := n.closing
+	closing := n.isClosing
 	if !closing {
 		n.pendingRequests.Add(1)
 	}
@@ -118,7 +130,7 @@ func startRequest[F raft.Future](n *Node, begin func() F) (future F, done <-chan
 		return future, nil, ErrNotLeader
 	}
 	result := make(chan error, 1)
-	future = begin()
+	future = submit()
 	go func() {
 		defer n.pendingRequests.Done()
 		result <- future.Error()
@@ -126,15 +138,16 @@ func startRequest[F raft.Future](n *Node, begin func() F) (future F, done <-chan
 	return future, result, nil
 }
 
-// drainRequests waits until Raft has answered all requests.
+// drainRequests blocks new Raft requests and waits for the pending ones to
+// complete. It stops waiting if a failed disk write has halted Raft.
 func (n *Node) drainRequests() {
 	n.mu.Lock()
-	n.closing = true
+	n.isClosing = true
 	n.mu.Unlock()
 	drained := make(chan struct{})
 	go func() { n.pendingRequests.Wait(); close(drained) }()
 	select {
 	case <-drained:
-	case <-n.store.halted:
+	case <-n.logStore.raftHalted:
 	}
 }

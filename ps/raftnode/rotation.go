@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// finishSegmentRotation completes a change of files that a crash has interrupted. raft-wal closes
-// a full file, and notes that in its index a little later. If the process dies in between,
-// raft-wal continues with the full file after a restart, and then refuses every entry. So
-// finishSegmentRotation makes the same note before raft-wal opens the log.
+// finishSegmentRotation completes a WAL segment rotation that a crash has
+// interrupted. raft-wal seals a full segment file, and records that in its
+// metadata database a little later. After a crash between the two steps,
+// raft-wal would reopen the sealed segment and reject every append. So
+// finishSegmentRotation updates the metadata before raft-wal opens the log.
 func finishSegmentRotation(dir string, meta types.MetaStore) error {
 	state, err := meta.Load(dir)
 	if err != nil {
@@ -26,7 +27,7 @@ func finishSegmentRotation(dir string, meta types.MetaStore) error {
 	tail := &state.Segments[last]
 	writer, err := segment.NewFiler(dir, failpointVFS{newSegmentVFS()}).RecoverTail(*tail)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // raft-wal creates it
+		return nil // raft-wal creates a missing tail segment file itself
 	}
 	if err != nil {
 		return fmt.Errorf("recover the last file: %w", err)

@@ -6,15 +6,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A seeded group begins with a snapshot instead of a log. The snapshot ends behind the first
-// entry of an unseeded node, so such a node gets no vote from a seeded one, and is sent the
-// snapshot. The term is later than the one that unbegin undoes.
-const seedSnapshotIndex, seedTerm = 2, 2
+const (
+	// seedSnapshotIndex is the last log index of the snapshot with which a Raft
+	// group that is restored from a backup starts. The index is higher than
+	// that of the bootstrap entry of a node without the backup. So such a node
+	// gets no vote from a restored node, and is sent the snapshot.
+	seedSnapshotIndex = 2
+	// seedTerm is the initial term of a Raft group that is restored from a
+	// backup. It is higher than term 1, which undoPartialBootstrap would reset
+	// because the log is empty.
+	seedTerm = 2
+)
 
-// writeSeedSnapshot begins the group with Config.Seed, unless it has begun. The term is written last, so
-// a start after a crash begins again.
+// writeSeedSnapshot stores the snapshot in Config.Seed as the initial state of
+// a new Raft group. It does nothing if the node already has a term. The term is
+// written last, so a restart after a crash repeats the whole operation.
 func (n *Node) writeSeedSnapshot(snapshots *snapshotStore, transport raft.Transport) error {
-	if term, err := n.store.GetUint64([]byte(currentTermKey)); err != nil || term > 0 {
+	if term, err := n.logStore.GetUint64([]byte(currentTermKey)); err != nil || term > 0 {
 		return err
 	}
 	sink, err := snapshots.Create(raft.SnapshotVersionMax, seedSnapshotIndex, 1, n.initialConfiguration(transport), 1, transport)
@@ -27,5 +35,5 @@ func (n *Node) writeSeedSnapshot(snapshots *snapshotStore, transport raft.Transp
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return n.store.SetUint64([]byte(currentTermKey), seedTerm)
+	return n.logStore.SetUint64([]byte(currentTermKey), seedTerm)
 }

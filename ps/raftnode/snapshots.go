@@ -18,30 +18,36 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// snapshotStore is Raft's store of snapshots in files. That has a checksum of a snapshot's
-// content. This adds one of its description: its last entry, and the members at that time.
+// A snapshotStore wraps Raft's FileSnapshotStore, which has a checksum only of
+// a snapshot's data. It prefixes the data with a checksum of the snapshot's
+// metadata: the last index, the term and the Raft configuration.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
-	dir            string
-	onWriteFailure func(error) // told of a snapshot that cannot be written; must not block
+	dir string
+	// onWriteFailure is called whenever a Raft snapshot cannot be written. The
+	// callback must not block.
+	onWriteFailure func(error)
 }
 
 const snapshotMagic = "convoy snapshot 1\n"
 
-// snapshotHeaderBytes is the length of the head before the content.
+// snapshotHeaderBytes is the length of the header that precedes the FSM's data
+// in a snapshot file.
 const snapshotHeaderBytes = len(snapshotMagic) + len(digest.Sum{})
 
-// snapshotHeader returns the head of a snapshot, which has the checksum of its description.
+// snapshotHeader returns the header of a snapshot file: a magic string,
+// followed by the SHA-256 of the snapshot's metadata.
 func snapshotHeader(index, term uint64, c raft.Configuration, configurationIndex uint64) []byte {
 	h := sha256.New()
 	for _, v := range []uint64{index, term, configurationIndex} {
-		h.Write(binary.LittleEndian.AppendUint64(nil, v)) // a hash never fails
+		h.Write(binary.LittleEndian.AppendUint64(nil, v)) // hash.Hash.Write never returns an error
 	}
 	h.Write(raft.EncodeConfiguration(c))
 	return h.Sum([]byte(snapshotMagic))
 }
 
-// Create starts to write a snapshot.
+// Create starts a new Raft snapshot, writes its checksum header, and returns
+// the sink for the FSM's data.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := failpoint.Disk(failpoint.Create, s.dir); err != nil {
 		return nil, s.reportWriteFailure(err)
@@ -65,7 +71,8 @@ func (s *snapshotStore) reportWriteFailure(err error) error {
 	return err
 }
 
-// snapshotSink tells the store of writes that fail.
+// A snapshotSink wraps Raft's SnapshotSink, and reports failed writes to the
+// snapshot store's failure callback.
 type snapshotSink struct {
 	raft.SnapshotSink
 	store *snapshotStore
@@ -92,7 +99,8 @@ func (s *snapshotSink) Close() error {
 	return nil
 }
 
-// List returns the snapshots, newest first, without looking into them.
+// List returns the metadata of the stored snapshots, newest first, without
+// verifying their checksums. The sizes exclude the checksum header.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	list, err := s.FileSnapshotStore.List()
 	for _, m := range list {
@@ -101,7 +109,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return list, err
 }
 
-// Open returns a snapshot, or an error if it is damaged.
+// Open returns a snapshot's metadata and a reader of its FSM data, or an error
+// if the snapshot is corrupt.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
@@ -122,7 +131,8 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, in, nil
 }
 
-// removeUnfinishedSnapshots removes the snapshots in dir that a crash interrupted.
+// removeUnfinishedSnapshots deletes the temporary snapshot folders that a crash
+// has left in the data folder dir.
 func removeUnfinishedSnapshots(dir string) error {
 	unfinished, err := fs.Glob(os.DirFS(dir), rundir.Snapshots+"/*.tmp")
 	for _, name := range unfinished {
@@ -135,10 +145,13 @@ func (s *snapshotStore) damageError(id string, err error) error {
 	return fmt.Errorf("snapshot %s in %s: %w: it is damaged", id, s.dir, err)
 }
 
-// newestReadableIndex is the last entry of the newest snapshot that can be read, 0 without
-// one; found is how many there are on disk.
-func (s *snapshotStore) newestReadableIndex() (last uint64, found int, err error) {
-	folders, err := fs.Glob(os.DirFS(s.dir), rundir.Snapshots+"/*-*-*[0-9]") // s.dir may contain characters of patterns
+// newestReadableIndex returns the last log index of the newest snapshot that is
+// not corrupt, or 0 if there is none. It also returns the number of snapshots
+// on disk, including corrupt ones.
+func (s *snapshotStore) newestReadableIndex() (last uint64, snapshotCount int, err error) {
+	// Glob through os.DirFS, because the data folder's path may contain
+	// glob metacharacters.
+	folders, err := fs.Glob(os.DirFS(s.dir), rundir.Snapshots+"/*-*-*[0-9]")
 	if err != nil {
 		return 0, 0, err
 	}

@@ -12,7 +12,8 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// openTransport returns a transport over TCP, or one in memory for a single node.
+// openTransport returns Raft's TCP transport, or an in-memory transport if the
+// node has no listener.
 func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 	self := n.Self().serverAddress()
 	if n.cfg.Listener == nil {
@@ -22,9 +23,11 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 	}
 	listener := &trackingListener{Listener: n.cfg.Listener, openConns: map[net.Conn]struct{}{}}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:          tcpStreamLayer{tlsListener{listener, n.cfg.Keys, logger}, advertisedAddr(self), n.addressBook},
-		MaxPool:         maxPooledConns,
-		MaxRPCsInFlight: 1, // hashicorp/raft #612: a full pipeline can deadlock
+		Stream:  tcpStreamLayer{tlsListener{listener, n.cfg.Keys, logger}, advertisedAddr(self), n.addressBook},
+		MaxPool: maxPooledConns,
+		// Disable pipelining, because a full AppendEntries pipeline can
+		// deadlock (hashicorp/raft #612).
+		MaxRPCsInFlight: 1,
 		Timeout:         2 * time.Second,
 		Logger:          logger,
 	})
@@ -32,11 +35,15 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 	return n.peerTransport
 }
 
-// maxPooledConns is how many idle connections Raft keeps to each other node.
+// maxPooledConns is the number of idle connections that Raft's transport keeps
+// open to each other node.
 const maxPooledConns = 3
 
-// peerTransport asks for a vote again if a kept connection has ended because the other node
-// was restarted. Raft asks each voter once, and then waits for the election's timeout.
+// A peerTransport wraps Raft's NetworkTransport for outgoing RPCs. It labels
+// RPCs with their recipient, and delays empty AppendEntries RPCs while the node
+// is idle. It also retries a vote request that fails on a pooled connection to
+// a node that has restarted, because Raft asks each voter only once per
+// election.
 type peerTransport struct {
 	*raft.NetworkTransport
 	node *Node
@@ -54,19 +61,27 @@ func (t peerTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, r
 	return retryOnStaleConn(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, vote) })
 }
 
-// retryOnStaleConn calls until a failure cannot come from a kept connection.
+// retryOnStaleConn repeats a failed RPC until the failure cannot be caused by a
+// stale pooled connection: the connection is refused, the RPC times out, or all
+// pooled connections have been tried.
 func retryOnStaleConn(call func() error) (err error) {
 	for range maxPooledConns + 1 {
-		var silent net.Error
-		if err = call(); err == nil || platform.Refused(err) || errors.As(err, &silent) && silent.Timeout() {
+		err = call()
+		if err == nil || platform.Refused(err) || isNetTimeout(err) {
 			break
 		}
 	}
 	return err
 }
 
-// closingTransport also closes the connections that Raft's transport leaves open, to other
-// nodes and from them.
+func isNetTimeout(err error) bool {
+	var netErr net.Error
+	return errors.As(err, &netErr) && netErr.Timeout()
+}
+
+// A closingTransport extends the Close method of Raft's NetworkTransport. It
+// also closes the incoming and outgoing connections, which NetworkTransport
+// leaves open.
 type closingTransport struct {
 	*raft.NetworkTransport
 	listener *trackingListener
@@ -79,12 +94,15 @@ func (t closingTransport) Close() error {
 	return err
 }
 
-// trackingListener is a listener that knows the connections it has accepted. A node that stops
-// closes them, as the end of its process would: see watchLeader.
+// A trackingListener remembers the connections that it has accepted, so that a
+// stopping node can close them, as the exit of its process would. Followers
+// detect a stopped leader by that close (see watchLeader). mu guards openConns.
 type trackingListener struct {
 	net.Listener
-	mu        sync.Mutex
-	openConns map[net.Conn]struct{} // nil once the node has stopped
+	mu sync.Mutex
+	// openConns is the set of accepted connections that are still open. It is
+	// nil once the node has stopped.
+	openConns map[net.Conn]struct{}
 }
 
 func (l *trackingListener) Accept() (net.Conn, error) {
@@ -110,7 +128,8 @@ func (l *trackingListener) closeAll() {
 	l.openConns = nil
 }
 
-// trackedConn is a connection that another node has opened.
+// A trackedConn is an accepted connection that removes itself from its
+// listener's set of open connections when it is closed.
 type trackedConn struct {
 	net.Conn
 	listener *trackingListener
@@ -123,8 +142,9 @@ func (c trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// tcpStreamLayer is Raft's view of TCP. Its addresses are those of the log, see Member.serverAddress.
-// Hosts may be names, which are resolved at every dial.
+// tcpStreamLayer implements raft.StreamLayer over TCP. Its addresses have the
+// format of Raft's configuration, "grpc-host:port/raft-host:port". Host names
+// are resolved at every dial.
 type tcpStreamLayer struct {
 	net.Listener
 	advertisedAddr advertisedAddr
@@ -137,6 +157,8 @@ func (s tcpStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.
 	return s.book.dialMember(to, timeout)
 }
 
+// An advertisedAddr is this node's address in Raft's configuration, as a
+// net.Addr.
 type advertisedAddr string
 
 func (advertisedAddr) Network() string  { return "tcp" }

@@ -1,15 +1,38 @@
-// Package selection chooses which of a job's workers compute. The sum's tree is fixed, so the choice
-// changes how long a step takes, and never its result.
+// Package selection chooses which of a job's workers compute, and which wait as
+// spares. More workers are not always faster, because each adds gradient
+// traffic. Gradients are summed in a fixed tree, so the choice changes how long
+// a step takes, and never its result.
 //
-// It works as congestion control does: an estimate proposes, a trial of real steps decides, and what was
-// measured expires. The unit of a trial is a set of workers, because gains come in jumps: with four
-// micro-batches, a third worker helps only together with a fourth. Each worker has one Role, as each
-// follower has one state in the tracker of etcd's raft.
+// The method resembles congestion control: a cost model proposes a set of
+// workers, a trial over real training steps decides, and measurements expire. A
+// trial tests a whole set of workers, because speedups come in jumps: with four
+// micro-batches, a third worker helps only together with a fourth. Each worker
+// has one [Role], as each follower has one state in the tracker of etcd's raft.
+//
+// The package uses these terms:
+//
+//   - The baseline is the measured step time of the active workers. A trial is
+//     compared with the baseline.
+//   - The selected workers are those that should compute: the active ones, and
+//     those on trial.
+//   - A spare retry is a periodic trial that adds spare workers, to measure
+//     their speeds again.
+//   - An exploration is a trial of a set that is not predicted to win, in case
+//     the cost model is wrong.
+//
+// The main type is [Selector]. It has no clock and sends nothing: package
+// protocol reports the workers to [Selector.Update], and each step to
+// [Selector.ObserveStep]. Start reading at selector.go.
 //
 //   - selector.go has the roles. It admits new workers, and replaces lost ones.
-//   - trial.go measures steps, and begins and judges trials.
-//   - propose.go finds the next set to try.
-//   - summary.go describes the result.
+//   - window.go averages step times into measurements.
+//   - trial.go starts and judges trials.
+//   - budget.go limits the time that trials cost.
+//   - propose.go chooses the next set of workers to try.
+//   - summary.go describes the result to users.
 //
-// A Selector has no clock and sends nothing. Package protocol tells it of workers and steps.
+// The simulations in ps/protocol exercise this package, and selection_test.go
+// in the parent folder has unit tests:
+//
+//	go test ./ps -run 'SomeWorkerAlwaysComputes|AWorkerReturnsOnce'
 package selection

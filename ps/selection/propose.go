@@ -12,81 +12,119 @@ import (
 )
 
 const (
-	// Up to smallSetSize, sets of every size are considered, and all spares are tried together.
-	smallSetSize = 8
-	// maxPredictedTimeRatio is the ratio to the baseline that a prediction must reach.
+	// maxExhaustiveSetSize is the worker count up to which candidate sets of
+	// every size are evaluated. Above it, the search considers mainly powers of
+	// two, because each estimate takes time. A retry of spare workers may also
+	// add this many spares at once, or more if more workers are active.
+	maxExhaustiveSetSize = 8
+	// maxPredictedTimeRatio is the threshold for proposing a trial: the
+	// predicted step time of a worker set must be below this fraction of the
+	// active workers' step time. It is stricter than maxTrialTimeRatio, which
+	// the measured trial must then meet.
 	maxPredictedTimeRatio = 0.93
-	// Other sets are explored with explorationTimeFraction of the time, because the estimate may be wrong.
-	explorationTimeFraction, minTrialCostSeconds = 0.01, 0.1 // seconds
-	// trialResultTTL is how long a measured set is not explored again.
+	// minPredictedGainFraction is the smallest predicted saving, as a fraction
+	// of the step time, that justifies a trial of other workers. Computation or
+	// transfers that take less than this fraction of a step are not worth
+	// optimising.
+	minPredictedGainFraction = 1 - maxPredictedTimeRatio
+	// explorationTimeFraction is the fraction of a job's time that may be spent
+	// on trying worker sets that are not predicted to be faster. Such trials
+	// are needed because the cost model may be wrong.
+	explorationTimeFraction = 0.01
+	// minTrialCostSeconds is the minimum time that an exploratory trial is
+	// assumed to cost, because switching workers disturbs a step even if the
+	// tried workers are fast.
+	minTrialCostSeconds = 0.1
+	// trialResultTTL is how long the measured step time of a worker set is
+	// remembered, so that the set is not explored again. It is also the
+	// interval at which all spare workers are retried, including those whose
+	// speed is not in doubt.
 	trialResultTTL = 5 * time.Minute
 )
 
-// A workerSet has workers that may compute together, sorted by ID.
+// A workerSet is a set of workers that could compute together, sorted by ID,
+// with the cost model's estimate of their step time.
 type workerSet struct {
-	workers        []Worker
-	usesLeaderSums bool
+	workers          []Worker
+	usesLeaderReduce bool
 	division.StepEstimate
 }
 
-// A trialResult is the measured step of a set.
+// A trialResult records the step time that a trial has measured for one set of
+// workers.
 type trialResult struct {
 	workerSet
-	measuredSeconds, baselineSeconds float64 // seconds; baseline is the active workers' step at that time
-	measuredAt                       time.Duration
+	measuredSeconds float64
+	// baselineSeconds is the step time of the active workers when this trial
+	// result was recorded. The result is discarded once that step time changes
+	// significantly.
+	baselineSeconds float64
+	measuredAt      time.Duration
 }
 
-func (s *Selector) newWorkerSet(workers []Worker, preferLeaderSums bool) workerSet {
+func (s *Selector) newWorkerSet(workers []Worker, preferLeaderReduce bool) workerSet {
 	workers = slices.SortedFunc(slices.Values(workers), func(a, b Worker) int { return cmp.Compare(a.ID, b.ID) })
 	plain := lists.Map(workers, func(w Worker) division.Worker { return w.Worker })
-	preferLeaderSums = preferLeaderSums && division.HasFewChunkOwners(plain)
-	return workerSet{workers, preferLeaderSums, s.Batch.EstimateStep(plain, preferLeaderSums || s.LeaderSums)}
+	preferLeaderReduce = preferLeaderReduce && division.HasFewChunkOwners(plain)
+	return workerSet{workers, preferLeaderReduce, s.Batch.EstimateStep(plain, preferLeaderReduce || s.LeaderSums)}
 }
 
 func (s *Selector) baselineSet() workerSet {
-	return s.newWorkerSet(s.workersWithRole(Active, Paused), s.activeUseLeaderSums)
+	return s.newWorkerSet(s.workersWithRole(Active, PausedForTrial), s.baselineUsesLeaderReduce)
 }
+
 func (s *Selector) selectedSet() workerSet {
 	return s.newWorkerSet(s.workersWithRole(Active, OnTrial), s.PrefersLeaderSums())
 }
 
 func (a workerSet) equal(b workerSet) bool {
-	return a.usesLeaderSums == b.usesLeaderSums && slices.EqualFunc(a.workers, b.workers, func(v, w Worker) bool { return v.ID == w.ID })
+	return a.usesLeaderReduce == b.usesLeaderReduce && slices.EqualFunc(a.workers, b.workers, func(v, w Worker) bool { return v.ID == w.ID })
 }
 
 func (s *Selector) recordTrialResult(measured workerSet, stepTime time.Duration) {
 	s.trialResults = slices.DeleteFunc(s.trialResults, func(r trialResult) bool { return r.equal(measured) || s.Now-r.measuredAt > trialResultTTL })
-	s.trialResults = append(s.trialResults, trialResult{measured, stepTime.Seconds(), s.baseline.Total.Seconds(), s.Now})
+	s.trialResults = append(s.trialResults, trialResult{measured, stepTime.Seconds(), s.baselineTiming.Total.Seconds(), s.Now})
 }
 
-// findTrialResult returns a set's result, unless that is old, or the set's links or speeds have changed.
-func (s *Selector) findTrialResult(c workerSet) (r trialResult, known bool) {
+// findTrialResult returns the measured step time of a worker set. It ignores a
+// result that has expired, or whose set has a significantly different estimate
+// today because link bandwidths or worker speeds have changed.
+func (s *Selector) findTrialResult(candidate workerSet) (r trialResult, known bool) {
 	r = lists.Find(s.trialResults, func(r trialResult) bool {
-		return r.equal(c) && s.Now-r.measuredAt < trialResultTTL && !differSignificantly(r.StepSeconds, c.StepSeconds)
+		return r.equal(candidate) && s.Now-r.measuredAt < trialResultTTL && !differSignificantly(r.StepSeconds, candidate.StepSeconds)
 	})
 	return r, r.measuredSeconds > 0
 }
 
-// isResultCurrent reports whether a result overrules the estimate. Steps show if active workers change, but nothing
-// shows that of spares, so their results last only until the next retry.
+// isResultCurrent reports whether a trial's measured step time is recent enough
+// to override the cost model's estimate. Every step reveals changes in the
+// speed of active workers, but nothing reveals changes in spare workers. So the
+// result of a set that includes spares is valid only until the next retry of
+// the spares.
 func (s *Selector) isResultCurrent(r trialResult) bool {
 	hasSpares := slices.ContainsFunc(r.workers, func(w Worker) bool { return s.State(w.ID).Role != Active })
-	return r.measuredAt >= s.lastRetryAt || !hasSpares && s.Now-r.measuredAt < trialResultTTL
+	measuredSinceLastRetry := r.measuredAt >= s.lastSpareRetryAt
+	isWithinTTL := s.Now-r.measuredAt < trialResultTTL
+	return measuredSinceLastRetry || !hasSpares && isWithinTTL
 }
 
-// predictStepSeconds returns the seconds of a set's step. The estimate misses latency, updates and shared cores. Its
-// error is interpolated between the measured sets with the nearest sizes, and halves towards no workers.
-func (s *Selector) predictStepSeconds(c, active workerSet) float64 {
-	if r, known := s.findTrialResult(c); known && s.isResultCurrent(r) {
+// predictStepSeconds predicts the step time of the candidate set of workers. It
+// returns a current measurement of that set if there is one. Otherwise it
+// corrects the cost model's estimate, which ignores latency, optimizer updates
+// and shared CPU cores. The correction interpolates the model's error between
+// the measured sets of the nearest smaller and larger sizes. Without a smaller
+// set, the error at zero workers is taken to be half that of the larger set.
+func (s *Selector) predictStepSeconds(candidate, active workerSet) float64 {
+	if r, known := s.findTrialResult(candidate); known && s.isResultCurrent(r) {
 		return r.measuredSeconds
 	}
 	var below, above trialResult
-	for _, r := range append(slices.Clip(s.trialResults), trialResult{workerSet: active, measuredSeconds: s.baseline.Total.Seconds(), measuredAt: s.Now}) {
+	for _, r := range append(slices.Clip(s.trialResults), trialResult{workerSet: active, measuredSeconds: s.baselineTiming.Total.Seconds(), measuredAt: s.Now}) {
 		switch n := len(r.workers); {
 		case !s.isResultCurrent(r):
-		case n <= len(c.workers) && n >= len(below.workers):
+		case n <= len(candidate.workers) && n >= len(below.workers):
 			below = r
-		case n > len(c.workers) && (above.measuredSeconds == 0 || n <= len(above.workers)):
+		case n > len(candidate.workers) && (above.measuredSeconds == 0 || n <= len(above.workers)):
 			above = r
 		}
 	}
@@ -95,17 +133,21 @@ func (s *Selector) predictStepSeconds(c, active workerSet) float64 {
 		estimateError = float64((above.measuredSeconds - above.StepSeconds) / 2)
 	}
 	if above.measuredSeconds > 0 {
-		part := float64(len(c.workers)-len(below.workers)) / float64(len(above.workers)-len(below.workers))
+		part := float64(len(candidate.workers)-len(below.workers)) / float64(len(above.workers)-len(below.workers))
 		estimateError += float64(part * (above.measuredSeconds - above.StepSeconds - estimateError))
 	}
-	return c.StepSeconds + max(0, estimateError)
+	return candidate.StepSeconds + max(0, estimateError)
 }
 
-// candidateSets returns the sets that may be best. For each limit on the links, they have the fastest
-// workers. The workers beside the leader need no link, and are considered by themselves too.
+// candidateSets returns the worker sets that might be faster than the active
+// set. It forms one pool of workers for each tier of link bandwidth, and takes
+// the fastest workers of each pool. The workers on the leader's host form an
+// extra pool, because they need no network link.
 func (s *Selector) candidateSets(active workerSet) (all []workerSet) {
 	workers := s.sortWithSwitchPenalty(s.workersWithRole(Active, Spare), func(w Worker) float64 {
-		if s.baseline.ComputeFraction() < 1-maxPredictedTimeRatio { // such speeds are mostly noise
+		// Computation is a tiny part of the step, so the measured worker speeds
+		// are mostly noise. Rank all workers as equally fast.
+		if s.baselineTiming.ComputeFraction() < minPredictedGainFraction {
 			return 1
 		}
 		return w.SecondsPerMicroBatch
@@ -127,31 +169,42 @@ func (s *Selector) candidateSets(active workerSet) (all []workerSet) {
 	return slices.DeleteFunc(all, active.equal)
 }
 
-// prefixSets returns sets of a pool's first workers. It skips a set if a smaller one is as good by all estimates.
-func (s *Selector) prefixSets(pool []Worker, preferLeaderSums bool) (all []workerSet) {
+// prefixSets returns candidate sets of several sizes, each made of the first
+// workers of pool. It omits a set if a smaller set has about the same estimated
+// step time and compute time, or better ones.
+func (s *Selector) prefixSets(pool []Worker, preferLeaderReduce bool) (all []workerSet) {
 	largest := min(len(pool), s.MaxWorkers, 2*s.UsefulWorkers)
 	sizes := []int{s.MinWorkers, s.countWithRole(Active), largest}
 	for n := s.MinWorkers; n <= largest; n++ {
-		if n > smallSetSize && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
+		if n > maxExhaustiveSetSize && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
 			continue
 		}
-		c := s.newWorkerSet(pool[:n], preferLeaderSums)
+		candidate := s.newWorkerSet(pool[:n], preferLeaderReduce)
 		if !slices.ContainsFunc(all, func(o workerSet) bool {
-			return c.StepSeconds > maxTrialTimeRatio*o.StepSeconds && c.ComputeSeconds > maxTrialTimeRatio*o.ComputeSeconds
+			return candidate.StepSeconds > maxTrialTimeRatio*o.StepSeconds && candidate.ComputeSeconds > maxTrialTimeRatio*o.ComputeSeconds
 		}) {
-			all = append(all, c)
+			all = append(all, candidate)
 		}
 	}
 	return all
 }
 
-// releaseWorkersWithoutShare makes spares of the active workers that have no share, unless they help to sum or to audit.
+// releaseWorkersWithoutShare makes spares of the active workers that have no
+// micro-batches, and reports whether it has done so. It keeps workers that can
+// audit other workers' gradients, that speed up the all-reduce, or that the job
+// needs for its minimum worker count.
 func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 	busy := lists.Where(active.workers, func(w Worker) bool {
-		why := s.diagnoseSpareReason(w, active.workers)
-		return !w.HasNoShare || s.Audits && why != SlowLink && why != SlowCores
+		reason := s.diagnoseSpareReason(w, active.workers)
+		canAudit := s.Audits && reason != SlowLink && reason != SlowCores
+		return !w.HasNoShare || canAudit
 	})
-	if len(busy) == len(active.workers) || len(busy) < s.MinWorkers || s.newWorkerSet(busy, s.activeUseLeaderSums).StepSeconds > maxTieTimeRatio*active.StepSeconds {
+	if len(busy) == len(active.workers) || len(busy) < s.MinWorkers {
+		return false
+	}
+	if s.newWorkerSet(busy, s.baselineUsesLeaderReduce).StepSeconds > maxTieTimeRatio*active.StepSeconds {
+		// Keep the workers without micro-batches, because they speed up the
+		// all-reduce by summing chunks.
 		return false
 	}
 	s.demoteLosers(lists.Where(active.workers, func(w Worker) bool { return !slices.Contains(busy, w) }), busy, 0)
@@ -159,84 +212,114 @@ func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 	return true
 }
 
-// maybeBeginTrial begins the next trial, if one is worth its cost.
+// maybeBeginTrial starts a trial of another set of workers, if one is worth its
+// cost. Its first choice is the set with the best predicted speedup, its second
+// a retry of the spare workers if that is due, and its third an exploration of
+// an unmeasured set. It requires a measured step time of the active workers.
 func (s *Selector) maybeBeginTrial() {
-	steps := max(minWindowSteps, min(overheadBoundWindowSteps, int(minWindowDuration/s.baseline.Total)))
+	steps := max(minWindowSteps, min(overheadBoundWindowSteps, int(minWindowDuration/s.baselineTiming.Total)))
 	if s.Probing || s.StepsLeft < 2*steps {
 		return
 	}
-	s.nextProposalAt = s.Now + minWindowDuration/2
-	active, baseline := s.baselineSet(), s.baseline.Total.Seconds()
+	s.nextCandidateSearchAt = s.Now + minWindowDuration/2
+	active, baseline := s.baselineSet(), s.baselineTiming.Total.Seconds()
 	if s.releaseWorkersWithoutShare(active) {
 		active = s.baselineSet()
 	}
 	var best, toExplore workerSet
 	bestSeconds, exploreSeconds := maxPredictedTimeRatio*baseline, math.Inf(1)
-	for _, c := range s.candidateSets(active) {
-		predicted := s.predictStepSeconds(c, active)
-		_, known := s.findTrialResult(c)
+	for _, candidate := range s.candidateSets(active) {
+		predicted := s.predictStepSeconds(candidate, active)
+		_, known := s.findTrialResult(candidate)
 		if predicted < bestSeconds {
-			best, bestSeconds = c, predicted
+			best, bestSeconds = candidate, predicted
 		}
-		near := predicted < clearSlowdownRatio*baseline && c.ComputeSeconds < baseline
-		if doubtful := near || len(c.workers) == len(active.workers)/2; !known && doubtful && predicted < exploreSeconds {
-			toExplore, exploreSeconds = c, predicted
+		isNearBaseline := predicted < clearSlowdownRatio*baseline && candidate.ComputeSeconds < baseline
+		halvesWorkers := len(candidate.workers) == len(active.workers)/2
+		isWorthExploring := !known && (isNearBaseline || halvesWorkers)
+		if isWorthExploring && predicted < exploreSeconds {
+			toExplore, exploreSeconds = candidate, predicted
 		}
 	}
-	// A trial changes the workers twice, which disturbs a step each time.
+	// The cost of an exploratory trial, in seconds, is the predicted slowdown
+	// of its steps plus the cost of switching workers. A trial switches workers
+	// twice, and each switch disturbs one step.
 	cost := float64(max(0, exploreSeconds/baseline-1)*max(minWindowSteps*baseline, minWindowDuration.Seconds()/4)) + max(baseline/4, minTrialCostSeconds)
-	calm := s.Now >= s.trialBudget.AvailableAt()+budgetRefillTime/2 && s.Now+firstRetryDelay < s.nextRetryAt // the next retry needs its budget and a baseline
+	canAffordExploration := cost < explorationTimeFraction*min((s.Now-s.lastExplorationAt).Seconds(), float64(s.StepsLeft)*baseline)
+	// An exploration must leave enough budget for the next retry of the spare workers, and enough
+	// time to measure the baseline step time before that retry.
+	leavesRoomForRetry := s.Now >= s.trialBudget.AvailableAt()+budgetRefillTime/2 && s.Now+firstSpareRetryDelay < s.nextSpareRetryAt
+	promisesLargeGain := significantChangeRatio*best.StepSeconds < active.StepSeconds
+	hasBudget := s.Now >= s.trialBudget.AvailableAt()
 	switch {
-	case best.workers != nil && (staleTimeRatio*best.StepSeconds < active.StepSeconds || s.Now >= s.trialBudget.AvailableAt()):
+	case best.workers != nil && (promisesLargeGain || hasBudget):
 		s.beginCandidateTrial(best, active, bestSeconds)
-	case s.Now >= s.earliestRetryTime():
+	case s.Now >= s.earliestSpareRetryTime():
 		s.retrySpares(active)
-	case cost < explorationTimeFraction*min((s.Now-s.lastExplorationAt).Seconds(), float64(s.StepsLeft)*baseline) && calm:
+	case canAffordExploration && leavesRoomForRetry:
 		s.lastExplorationAt = s.Now
 		s.beginCandidateTrial(toExplore, active, exploreSeconds)
 	}
 }
 
-func (s *Selector) beginCandidateTrial(c, active workerSet, predicted float64) {
-	baseline := s.baseline.Total.Seconds()
-	t := trial{maxTimeRatio: maxTrialTimeRatio, usesLeaderSums: c.usesLeaderSums}
-	if 2*len(c.workers) <= len(active.workers) {
-		t.maxTimeRatio = maxTieTimeRatio
+func (s *Selector) beginCandidateTrial(candidate, active workerSet, predictedSeconds float64) {
+	baseline := s.baselineTiming.Total.Seconds()
+	t := trial{maxAcceptedTimeRatio: maxTrialTimeRatio, usesLeaderReduce: candidate.usesLeaderReduce}
+	if 2*len(candidate.workers) <= len(active.workers) {
+		t.maxAcceptedTimeRatio = maxTieTimeRatio
 	}
-	t.pausedKeepState = predicted > clearSlowdownRatio*baseline || active.StepSeconds-active.ComputeSeconds < (1-maxPredictedTimeRatio)*baseline
-	s.beginTrial(c.workers, t)
+	isLikelyToLose := predictedSeconds > clearSlowdownRatio*baseline
+	transfersAreCheap := active.StepSeconds-active.ComputeSeconds < minPredictedGainFraction*baseline
+	t.pausedWorkersKeepState = isLikelyToLose || transfersAreCheap
+	s.beginTrial(candidate.workers, t)
 }
 
-// isSpeedInDoubt reports whether a spare was never timed, or was slower than it has been or than an active
-// worker is. The estimate can judge any other spare.
+// isSpeedInDoubt reports whether a spare worker's speed should be measured
+// again. That is so if the spare was never timed, or if its last time was
+// clearly slower than its own best time or than an active worker's time. The
+// cost model can judge any other spare without a trial.
 func (s *Selector) isSpeedInDoubt(w Worker) bool {
-	return w.SecondsPerMicroBatch > staleTimeRatio*w.BestSecondsPerMicroBatch || slices.ContainsFunc(s.workersWithRole(Active, Paused), func(a Worker) bool { return w.SecondsPerMicroBatch > staleTimeRatio*a.SecondsPerMicroBatch })
+	isSlowerThanItsBest := w.SecondsPerMicroBatch > significantChangeRatio*w.BestSecondsPerMicroBatch
+	isClearlyFaster := func(a Worker) bool { return w.SecondsPerMicroBatch > significantChangeRatio*a.SecondsPerMicroBatch }
+	return isSlowerThanItsBest || slices.ContainsFunc(s.workersWithRole(Active, PausedForTrial), isClearlyFaster)
 }
 
-// retrySpares lets the speeds and results expire, and tries spares together with the active workers. Spares whose
-// speed is not in doubt are tried seldom, and none is tried if its link takes longer than a step.
+// retrySpares expires the measured worker speeds and the trial results that
+// include spares. It then starts a trial that adds spare workers to the active
+// set. Spares whose speed is not in doubt take part only once per
+// trialResultTTL. A spare never takes part if it is partitioned, or if its
+// link's delay exceeds a whole step.
 func (s *Selector) retrySpares(active workerSet) {
-	s.lastRetryAt, s.nextRetryAt = s.Now, s.Now+max(minRetryInterval, minStepsBetweenRetries*s.baseline.Total)
-	if s.Now >= s.lastFullRetryAt+trialResultTTL {
-		s.lastFullRetryAt = s.Now
+	s.lastSpareRetryAt, s.nextSpareRetryAt = s.Now, s.Now+max(minSpareRetryInterval, minStepsBetweenSpareRetries*s.baselineTiming.Total)
+	if s.Now >= s.lastAllSparesRetryAt+trialResultTTL {
+		s.lastAllSparesRetryAt = s.Now
 	}
 	spares := lists.Where(s.workersWithRole(Spare), func(w Worker) bool {
-		due := s.isSpeedInDoubt(w) || s.lastFullRetryAt == s.Now
-		return due && w.Reachability != division.Partitioned && s.Batch.SecondsWithLinkDelay(w.Worker, 0) < s.baseline.Total.Seconds()
+		needsRetry := s.isSpeedInDoubt(w) || s.lastAllSparesRetryAt == s.Now
+		return needsRetry && w.Reachability != division.Partitioned && s.Batch.SecondsWithLinkDelay(w.Worker, 0) < s.baselineTiming.Total.Seconds()
 	})
-	slices.SortStableFunc(spares, func(a, b Worker) int { return cmp.Compare(s.trackers[a.ID].demotedAt, s.trackers[b.ID].demotedAt) })
+	slices.SortStableFunc(spares, func(a, b Worker) int {
+		return cmp.Compare(s.trackersByWorkerID[a.ID].demotedAt, s.trackersByWorkerID[b.ID].demotedAt)
+	})
 	n := len(active.workers)
-	if spares = spares[:min(len(spares), max(smallSetSize, n), max(0, s.MaxWorkers-n))]; len(spares) > 0 && s.baseline.ComputeFraction() > 1-maxPredictedTimeRatio {
-		s.beginTrial(slices.Concat(active.workers, spares), trial{maxTimeRatio: maxTrialTimeRatio, usesLeaderSums: s.activeUseLeaderSums, awaitsSpareSpeeds: true})
+	spares = spares[:min(len(spares), max(maxExhaustiveSetSize, n), max(0, s.MaxWorkers-n))]
+	if len(spares) > 0 && s.baselineTiming.ComputeFraction() > minPredictedGainFraction {
+		s.beginTrial(slices.Concat(active.workers, spares), trial{maxAcceptedTimeRatio: maxTrialTimeRatio, usesLeaderReduce: s.baselineUsesLeaderReduce, awaitsSpareSpeeds: true})
 	}
 }
 
-// sparesCannotHelp reports whether the workers on trial have shown their speeds, and are not worth more steps.
+// sparesCannotHelp reports whether a retry of spare workers should end early:
+// the speeds of the spares have been measured and predict no speedup, or
+// measuring them takes too long. Once all speeds are known, it clears the
+// trial's awaitsSpareSpeeds flag.
 func (s *Selector) sparesCannotHelp() bool {
 	if slices.ContainsFunc(s.workersWithRole(OnTrial), func(w Worker) bool { return w.SpeedIsGuess }) {
 		return s.Now-s.selectionChangedAt > 2*s.stateFetchTimeout()
 	}
-	s.trial.awaitsSpareSpeeds = false
+	s.currentTrial.awaitsSpareSpeeds = false
 	all, active := s.selectedSet(), s.baselineSet()
-	return all.ComputeSeconds > maxTrialTimeRatio*active.ComputeSeconds || all.StepSeconds > clearSlowdownRatio*s.baseline.Total.Seconds() || len(all.Plan) < len(all.workers)
+	savesTooLittleCompute := all.ComputeSeconds > maxTrialTimeRatio*active.ComputeSeconds
+	slowsStepsDown := all.StepSeconds > clearSlowdownRatio*s.baselineTiming.Total.Seconds()
+	leavesWorkerWithoutShare := len(all.Plan) < len(all.workers)
+	return savesTooLittleCompute || slowsStepsDown || leavesWorkerWithoutShare
 }

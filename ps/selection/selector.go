@@ -9,52 +9,104 @@ import (
 	"convoy/ps/division"
 )
 
-// A Role says what a worker does in its job. A trial compares the Active and OnTrial workers with the
-// Active and Paused ones.
+// A Role says whether a worker computes for its job. During a trial, the step
+// time with the Active and OnTrial workers is compared with the earlier step
+// time with the Active and [PausedForTrial] workers.
 type Role string
 
-// These are the roles.
 const (
-	Joining Role = "joining"  // it loads the job, or waits for a probe of its link
-	Active  Role = "active"   // it computes
-	OnTrial Role = "on_trial" // it computes until the trial shows whether it helps
-	Paused  Role = "paused"   // the trial leaves it out
-	Spare   Role = "spare"    // it waits for its next trial
+	// Joining is the role of a worker that is still loading the job, is
+	// catching up after it has dropped out, or is waiting for a bandwidth probe
+	// of its link.
+	Joining Role = "joining"
+	// Active is the role of a worker that computes micro-batches for the job.
+	Active Role = "active"
+	// OnTrial is the role of a worker that computes provisionally, until the
+	// current trial shows whether steps are faster with it.
+	OnTrial Role = "on_trial"
+	// PausedForTrial is the role of a formerly active worker that the current trial
+	// leaves out, to test whether steps are faster without it.
+	PausedForTrial Role = "paused"
+	// Spare is the role of a worker that has loaded the job but computes
+	// nothing, until it is tried again or replaces a lost worker.
+	Spare Role = "spare"
 )
 
-// A Reason says why a worker is a spare.
+// A Reason says why a worker is a spare instead of computing. The zero value
+// means that the worker has no such reason.
 type Reason int
 
-// These are the reasons.
 const (
-	NotNeeded   Reason = iota + 1 // the job cannot occupy more workers
-	Partitioned                   // it lacks connections that an all-reduce needs
-	SlowLink                      // its link costs more than its share saves
-	SlowCores                     // it computes too slowly for a share
-	SlowFetch                     // it did not get the state in time
-	NoGain                        // steps were no shorter with it
+	// NotNeeded means that the worker is a spare because the job already has as
+	// many active workers as it can use.
+	NotNeeded Reason = iota + 1
+	// Partitioned means that the worker is a spare because it lacks direct
+	// connections that an all-reduce needs.
+	Partitioned
+	// SlowLink means that the worker is a spare because its network link would
+	// add more time to a step than its computation would save.
+	SlowLink
+	// SlowCores means that the worker is a spare because it computes much more
+	// slowly than every active worker.
+	SlowCores
+	// SlowFetch means that the worker is a spare because it did not fetch the
+	// training state in time for its trial.
+	SlowFetch
+	// NoSpeedup means that the worker is a spare because training steps were not
+	// faster with it.
+	NoSpeedup
 )
 
-// WorkerState is a worker's role, and the reason of a spare.
+// WorkerState holds a worker's role in its job. For a spare worker it also
+// holds the reason, and the step times that the worker's last trial has
+// measured.
 type WorkerState struct {
-	Role                          Role
-	Reason                        Reason
-	StepTimeWith, StepTimeWithout time.Duration // the steps that its last trial has compared, or 0
+	Role   Role
+	Reason Reason
+	// StepTimeWith is the step time that was measured with this worker, in the
+	// trial that made the worker a spare. It is 0 if there was no such
+	// measurement.
+	StepTimeWith time.Duration
+	// StepTimeWithout is the step time that was measured without this worker,
+	// in the trial that made the worker a spare. It is 0 if there was no such
+	// measurement.
+	StepTimeWithout time.Duration
 }
 
+// A workerTracker is the Selector's record of one worker process. The Selector
+// replaces the record when the worker restarts or drops out.
 type workerTracker struct {
 	WorkerState
-	incarnation      string
-	getsMicroBatches bool          // it follows Role once all wanted workers have the state
-	wasActive        bool          // it was active until it fell behind or silent
-	rejoinStep       int           // the step that it must reach first: it may seem to keep up while it computes an old one
-	wasPartitioned   bool          // as last seen
-	demotedAt        time.Duration // when it last became a spare
+	incarnation string
+	// getsMicroBatches is true if the worker may currently be assigned
+	// micro-batches. When a trial starts or ends, this flag lags behind the
+	// worker's Role until all newly selected workers have the training state.
+	getsMicroBatches bool
+	// wasActive is true if the worker was active until it fell behind or
+	// stopped sending heartbeats. Such a worker is readmitted even if its link
+	// is slow.
+	wasActive bool
+	// rejoinStep is the step that a worker that has dropped out must reach
+	// before it is readmitted. Without this check, the worker could seem to
+	// keep up while it is still computing an old step.
+	rejoinStep int
+	// wasPartitioned is true if the worker lacked connections for an all-reduce
+	// at the previous Update.
+	wasPartitioned bool
+	// demotedAt is the time at which the worker last lost a trial or was
+	// released for having no micro-batches. The spares that were demoted
+	// earliest are retried first.
+	demotedAt time.Duration
 }
 
 func (t *workerTracker) isSelected() bool { return t.Role == Active || t.Role == OnTrial }
 
-// afterDropout returns what a member becomes if it falls behind or silent in a step.
+func (t *workerTracker) computesOrIsSelected() bool { return t.getsMicroBatches || t.isSelected() }
+
+// afterDropout returns the new record of a worker that has fallen behind or
+// stopped sending heartbeats during the given step. A worker that was a spare
+// before its trial becomes a spare again. Any other worker must catch up and
+// join again.
 func (t *workerTracker) afterDropout(step int) *workerTracker {
 	if t.Reason != 0 {
 		return &workerTracker{WorkerState: WorkerState{Role: Spare, Reason: t.Reason}, incarnation: t.incarnation, demotedAt: t.demotedAt}
@@ -62,73 +114,119 @@ func (t *workerTracker) afterDropout(step int) *workerTracker {
 	return &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: t.incarnation, wasActive: t.Role == Active, rejoinStep: step}
 }
 
-// Worker is a worker of the job.
+// Worker describes the current condition of one of the job's workers to the
+// Selector.
 type Worker struct {
 	division.Worker
-	Incarnation              string
-	Present                  bool    // it has loaded the job, and has the state or can fetch it
-	Ready                    bool    // it has the state
-	StateStep                int     // the step of its state; a worker without one can fetch the current one
-	AwaitsLinkProbe          bool    // its link will soon be measured
-	BestSecondsPerMicroBatch float64 // its lowest Each so far; 0 if it was never measured
-	SpeedIsGuess             bool    // its speed is a guess, or has expired
-	HasNoShare               bool    // the current plan gives it no micro-batches
+	Incarnation string
+	// Present is true if the worker has loaded the job, and either has the
+	// training state or is able to fetch it.
+	Present bool
+	// Ready is true if the worker has the current training state, so that it
+	// can compute at once.
+	Ready bool
+	// StateStep is the step of the worker's training state. For a spare without
+	// a state it is the job's current step, because the spare would fetch the
+	// current state.
+	StateStep int
+	// AwaitsLinkProbe is true if the worker should not start computing yet,
+	// because the bandwidth of its link is about to be measured.
+	AwaitsLinkProbe bool
+	// BestSecondsPerMicroBatch is the worker's shortest measured compute time
+	// per micro-batch so far, or 0 if the worker was never measured.
+	BestSecondsPerMicroBatch float64
+	// SpeedIsGuess is true if the worker's compute speed was never measured, or
+	// if the measurement has expired.
+	SpeedIsGuess bool
+	// HasNoShare is true if the worker is allowed to compute, but the leader's
+	// current plan assigns it no micro-batches.
+	HasNoShare bool
 }
 
-// Cluster is what there is to choose from.
+// Cluster is the Selector's input: a snapshot of one job's workers, limits and
+// progress.
 type Cluster struct {
-	Now                    time.Duration
-	Step                   int
-	Workers                []Worker // sorted by ID
-	Batch                  division.Batch
-	MinWorkers, MaxWorkers int  // workers that compute
-	UsefulWorkers          int  // workers that the micro-batches and audits can occupy; more can only add chunks
-	Audits                 bool // workers without a share check the others' results
-	LeaderSums             bool // the job cannot all-reduce
-	StepsLeft              int  // in this stage
-	Probing                bool // the links are about to be measured
+	Now  time.Duration
+	Step int
+	// Workers lists all workers of the job, including spares, sorted by ID.
+	Workers []Worker
+	Batch   division.Batch
+	// MinWorkers is the number of workers that should compute even if fewer
+	// workers would be as fast.
+	MinWorkers int
+	// MaxWorkers limits the number of workers that compute at the same time.
+	MaxWorkers int
+	// UsefulWorkers is the number of workers that the job's micro-batches and
+	// audits can keep busy. Further workers can only help by summing chunks in
+	// the all-reduce.
+	UsefulWorkers int
+	// Audits is true if the job lets workers without micro-batches of their own
+	// recompute other workers' gradients, to check those gradients.
+	Audits bool
+	// LeaderSums is true if the job cannot use an all-reduce, so that the
+	// leader must sum the gradients whichever workers compute.
+	LeaderSums bool
+	// StepsLeft is the number of training steps that remain in the job's
+	// current training stage.
+	StepsLeft int
+	// Probing is true if bandwidth probes of the workers' links are pending. No
+	// trial of another worker set is proposed meanwhile.
+	Probing bool
 }
 
-// A Selector has the roles of one job's workers. Its zero value is ready for use.
+// A Selector decides which of one job's workers compute, and holds the role of
+// each worker. It belongs to the leader's state machine for that job, and is
+// not safe for concurrent use. Its zero value is ready for use.
+//
+// After each Update, trackersByWorkerID has exactly one entry for each of
+// Workers. Workers have the roles OnTrial and [PausedForTrial] only while a trial runs.
 type Selector struct {
 	Cluster
-	trackers            map[string]*workerTracker
-	activeUseLeaderSums bool // the leader sums for the active workers, because few of them have open ports
-	measurements
+	trackersByWorkerID map[string]*workerTracker
+	// baselineUsesLeaderReduce is true if, outside of trials, the leader sums
+	// the gradients instead of an all-reduce. A trial can choose that when few
+	// workers accept direct connections.
+	baselineUsesLeaderReduce bool
+	stageMeasurements
 }
 
-// State returns a worker's state.
+// State returns the role of the worker with the given ID, and the reason if the
+// worker is a spare. An unknown worker has the role Joining.
 func (s *Selector) State(id string) WorkerState {
-	if m := s.trackers[id]; m != nil {
-		return m.WorkerState
+	if tracker := s.trackersByWorkerID[id]; tracker != nil {
+		return tracker.WorkerState
 	}
 	return WorkerState{Role: Joining}
 }
 
-// Computes reports whether a worker may be given micro-batches.
+// Computes reports whether the worker with the given ID may currently be
+// assigned micro-batches.
 func (s *Selector) Computes(id string) bool {
-	return s.trackers[id] != nil && s.trackers[id].getsMicroBatches
+	return s.trackersByWorkerID[id] != nil && s.trackersByWorkerID[id].getsMicroBatches
 }
 
-// PrefersLeaderSums reports whether the leader should sum the gradients, although the workers could.
+// PrefersLeaderSums reports whether the leader should sum the gradients, even
+// if the workers could run an all-reduce.
 func (s *Selector) PrefersLeaderSums() bool {
-	if s.trial != nil {
-		return s.trial.usesLeaderSums
+	if s.currentTrial != nil {
+		return s.currentTrial.usesLeaderReduce
 	}
-	return s.activeUseLeaderSums
+	return s.baselineUsesLeaderReduce
 }
 
-// IdleWorkers returns the workers that need no state, the best first.
+// IdleWorkers returns the workers that will not compute soon, and so need not
+// keep the training state up to date. The fastest worker comes first.
 func (s *Selector) IdleWorkers() []Worker {
 	full := s.countWithRole(Active, OnTrial) >= s.activeWorkerLimit()
 	return s.rankByShareTime(lists.Where(s.Workers, func(w Worker) bool {
-		switch m := s.trackers[w.ID]; {
-		case m.getsMicroBatches || m.isSelected():
+		switch tracker := s.trackersByWorkerID[w.ID]; {
+		case tracker.computesOrIsSelected():
 			return false
-		case m.Role == Joining:
-			return !w.Ready && (full || w.AwaitsLinkProbe || w.SlowLink())
-		case m.Role == Paused:
-			return !s.trial.pausedKeepState || !w.Usable()
+		case tracker.Role == Joining:
+			cannotStartYet := full || w.AwaitsLinkProbe || w.SlowLink()
+			return !w.Ready && cannotStartYet
+		case tracker.Role == PausedForTrial:
+			return !s.currentTrial.pausedWorkersKeepState || !w.Usable()
 		}
 		return true
 	}))
@@ -136,21 +234,26 @@ func (s *Selector) IdleWorkers() []Worker {
 
 func (s *Selector) activeWorkerLimit() int { return min(s.UsefulWorkers, s.MaxWorkers) }
 
-// workersWithRole returns the present workers that have one of some roles.
+// workersWithRole returns the workers that have one of the given roles. It
+// omits workers that have not loaded the job or have dropped out.
 func (s *Selector) workersWithRole(roles ...Role) []Worker {
-	return lists.Where(s.Workers, func(w Worker) bool { return w.Present && slices.Contains(roles, s.trackers[w.ID].Role) })
+	return lists.Where(s.Workers, func(w Worker) bool { return w.Present && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) })
 }
 
 func (s *Selector) countWithRole(roles ...Role) (n int) {
 	for i := range s.Workers {
-		if w := &s.Workers[i]; w.Present && slices.Contains(roles, s.trackers[w.ID].Role) {
+		if w := &s.Workers[i]; w.Present && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) {
 			n++
 		}
 	}
 	return n
 }
 
-// Update takes the workers as they are now. Without evidence against it, a new worker computes at once.
+// Update gives the Selector a new snapshot of the job's workers, and adjusts
+// their roles. It admits new workers, replaces lost workers with spares, and
+// enforces the job's minimum and maximum worker counts. A new worker computes
+// at once, unless its link is slow or about to be measured, or the job has
+// enough workers.
 func (s *Selector) Update(c Cluster) {
 	s.Cluster = c
 	lost := s.syncTrackers()
@@ -161,8 +264,9 @@ func (s *Selector) Update(c Cluster) {
 	replaced := s.admitWaitingWorkers()
 	if missing := min(s.MinWorkers, s.MaxWorkers) - s.countWithRole(Active, OnTrial); lost > replaced || missing > 0 {
 		for i, w := range s.rankByShareTime(s.workersWithRole(Spare, Joining)) {
-			replaces := i < lost-replaced && w.Usable() && !w.AwaitsLinkProbe && s.countWithRole(Active) < s.activeWorkerLimit()
-			if i < missing || replaces {
+			hasProvenLink := w.Usable() && !w.AwaitsLinkProbe
+			replacesLostWorker := i < lost-replaced && hasProvenLink && s.countWithRole(Active) < s.activeWorkerLimit()
+			if i < missing || replacesLostWorker {
 				s.abortTrialAndDropBaseline()
 				s.startComputing(w, Active)
 			}
@@ -170,39 +274,45 @@ func (s *Selector) Update(c Cluster) {
 	}
 }
 
-// Usable reports whether a worker has a fast link, and the connections for an all-reduce.
+// Usable reports whether the worker has a fast network link and all the
+// connections that an all-reduce needs.
 func (w Worker) Usable() bool { return !w.SlowLink() && w.Reachability != division.Partitioned }
 
-// syncTrackers adds and removes members, and returns the number of active workers that are lost.
-func (s *Selector) syncTrackers() (lost int) {
-	before := s.trackers
-	s.trackers = make(map[string]*workerTracker, len(s.Workers))
+// syncTrackers creates records for new and restarted workers, and resets or
+// drops the records of workers that have dropped out. It ends a trial that
+// those changes invalidate, and makes spares of newly partitioned workers if
+// enough other workers remain. It returns the number of active or paused
+// workers that were lost.
+func (s *Selector) syncTrackers() (lostActiveCount int) {
+	before := s.trackersByWorkerID
+	s.trackersByWorkerID = make(map[string]*workerTracker, len(s.Workers))
 	var newlyPartitioned []Worker
 	for _, w := range s.Workers {
-		m := before[w.ID]
-		if m == nil || m.incarnation != w.Incarnation {
-			m = &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
-		} else if !w.Present && (m.getsMicroBatches || m.isSelected() || m.Role == Paused) {
-			m = m.afterDropout(s.Step)
+		tracker := before[w.ID]
+		if tracker == nil || tracker.incarnation != w.Incarnation {
+			tracker = &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
+		} else if !w.Present && (tracker.computesOrIsSelected() || tracker.Role == PausedForTrial) {
+			tracker = tracker.afterDropout(s.Step)
 		}
-		if w.Reachability == division.Partitioned && !m.wasPartitioned {
+		if w.Reachability == division.Partitioned && !tracker.wasPartitioned {
 			newlyPartitioned = append(newlyPartitioned, w)
 		}
-		s.trackers[w.ID], m.wasPartitioned = m, w.Reachability == division.Partitioned
+		s.trackersByWorkerID[w.ID], tracker.wasPartitioned = tracker, w.Reachability == division.Partitioned
 	}
-	disturbed := false
-	for id, m := range before {
-		if m != s.trackers[id] {
-			disturbed = disturbed || m.getsMicroBatches || m.isSelected()
-			if m.Role == Active || m.Role == Paused {
-				lost++
+	computingWorkerChanged := false
+	for id, tracker := range before {
+		if tracker != s.trackersByWorkerID[id] {
+			computingWorkerChanged = computingWorkerChanged || tracker.computesOrIsSelected()
+			if tracker.Role == Active || tracker.Role == PausedForTrial {
+				lostActiveCount++
 			}
 		}
 	}
-	if lost > 0 {
+	if lostActiveCount > 0 {
 		s.abortTrialAndDropBaseline()
-	} else if disturbed {
-		if s.trial != nil && (s.countWithRole(Paused) > 0 || s.countWithRole(OnTrial) == 0) {
+	} else if computingWorkerChanged {
+		canContinueTrial := s.countWithRole(PausedForTrial) == 0 && s.countWithRole(OnTrial) > 0
+		if s.currentTrial != nil && !canContinueTrial {
 			s.endTrial(StepTiming{}, false)
 		}
 		s.enableSelectedWorkers()
@@ -211,25 +321,26 @@ func (s *Selector) syncTrackers() (lost int) {
 		s.abortTrialAndDropBaseline()
 		s.makeSpares(newlyPartitioned, Partitioned)
 	}
-	return lost
+	return lostActiveCount
 }
 
-// admitWaitingWorkers gives a role to new workers, and to spares whose reason has ended. It returns how many begin to
-// compute.
+// admitWaitingWorkers assigns a role to each joining worker that is ready for
+// one, and to each spare whose reason for being a spare has ended. It returns
+// the number of workers that start computing.
 func (s *Selector) admitWaitingWorkers() (admitted int) {
-	free := s.activeWorkerLimit() - s.countWithRole(Active, OnTrial, Paused)
+	free := s.activeWorkerLimit() - s.countWithRole(Active, OnTrial, PausedForTrial)
 	waiting := lists.Where(s.workersWithRole(Joining, Spare), func(w Worker) bool {
-		switch s.trackers[w.ID].Reason {
+		switch s.trackersByWorkerID[w.ID].Reason {
 		case NotNeeded:
 			return free > 0
 		case SlowLink, Partitioned:
 			return w.Usable()
 		}
-		return s.trackers[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.trackers[w.ID].rejoinStep
+		return s.trackersByWorkerID[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.trackersByWorkerID[w.ID].rejoinStep
 	})
 	for _, w := range s.rankByShareTime(waiting) {
 		switch {
-		case w.SlowLink() && !s.trackers[w.ID].wasActive:
+		case w.SlowLink() && !s.trackersByWorkerID[w.ID].wasActive:
 			s.makeSpares([]Worker{w}, SlowLink)
 		case admitted >= free:
 			s.makeSpares([]Worker{w}, NotNeeded)
@@ -237,26 +348,28 @@ func (s *Selector) admitWaitingWorkers() (admitted int) {
 			s.startComputing(w, s.prepareForNewWorker())
 			admitted++
 		}
-		if s.trackers[w.ID].Role == Spare {
-			s.nextRetryAt = min(s.nextRetryAt, s.Now+firstRetryDelay)
+		if s.trackersByWorkerID[w.ID].Role == Spare {
+			s.nextSpareRetryAt = min(s.nextSpareRetryAt, s.Now+firstSpareRetryDelay)
 		}
 	}
 	return admitted
 }
 
 func (s *Selector) startComputing(w Worker, role Role) {
-	m := s.trackers[w.ID]
-	m.WorkerState, m.getsMicroBatches, m.wasActive = WorkerState{Role: role}, true, false
+	tracker := s.trackersByWorkerID[w.ID]
+	tracker.WorkerState, tracker.getsMicroBatches, tracker.wasActive = WorkerState{Role: role}, true, false
 }
 
-func (s *Selector) makeSpares(workers []Worker, why Reason) {
+func (s *Selector) makeSpares(workers []Worker, reason Reason) {
 	for _, w := range workers {
-		m := s.trackers[w.ID]
-		m.WorkerState, m.getsMicroBatches = WorkerState{Role: Spare, Reason: why}, false
+		tracker := s.trackersByWorkerID[w.ID]
+		tracker.WorkerState, tracker.getsMicroBatches = WorkerState{Role: Spare, Reason: reason}, false
 	}
 }
 
-// RecallSpares makes spares active, because a worker hangs. Those with a bad link come only if that worker is alone.
+// RecallSpares makes spare workers active because an active worker seems to
+// hang. A spare with a slow link or missing connections is recalled only if the
+// hanging worker would otherwise be the only active one.
 func (s *Selector) RecallSpares() {
 	s.abortTrialAndDropBaseline()
 	active, spares := s.countWithRole(Active), s.rankByShareTime(s.workersWithRole(Spare, Joining))
@@ -267,21 +380,27 @@ func (s *Selector) RecallSpares() {
 	}
 }
 
-// Reset forgets all measurements, because another stage begins. The spares join again.
+// Reset discards all step-time measurements, because the job enters another
+// training stage whose steps take a different time. All spares except the
+// partitioned ones become joining workers again.
 func (s *Selector) Reset() {
 	s.abortTrialAndDropBaseline()
-	s.measurements = measurements{}
-	for _, m := range s.trackers {
-		if m.Role == Spare && m.Reason != Partitioned {
-			m.WorkerState, m.getsMicroBatches = WorkerState{Role: Joining}, false
+	s.stageMeasurements = stageMeasurements{}
+	for _, tracker := range s.trackersByWorkerID {
+		if tracker.Role == Spare && tracker.Reason != Partitioned {
+			tracker.WorkerState, tracker.getsMicroBatches = WorkerState{Role: Joining}, false
 		}
 	}
 }
 
-// A worker that would have to begin, or to fetch the state, ranks as this much slower.
+// switchPenaltyFactor adds hysteresis to the ranking of workers. A worker that
+// is not active ranks as this many times slower than it is. For a worker that
+// must also fetch the training state, the factor applies twice.
 const switchPenaltyFactor = 1.1
 
-// rankByShareTime sorts workers by their time for an even share, with the delay of their links.
+// rankByShareTime returns the workers sorted fastest first, by the time that
+// each would need for an even share of the micro-batches. That time includes
+// the delay of a slow link, and a penalty for workers that are not active.
 func (s *Selector) rankByShareTime(workers []Worker) []Worker {
 	share := s.Batch.EvenShare(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
 	return s.sortWithSwitchPenalty(workers, func(w Worker) float64 { return s.Batch.SecondsWithLinkDelay(w.Worker, share) })
@@ -292,7 +411,7 @@ func (s *Selector) sortWithSwitchPenalty(workers []Worker, seconds func(Worker) 
 		switch {
 		case !w.Ready:
 			return switchPenaltyFactor * switchPenaltyFactor * seconds(w)
-		case s.trackers[w.ID].Role != Active:
+		case s.trackersByWorkerID[w.ID].Role != Active:
 			return switchPenaltyFactor * seconds(w)
 		}
 		return seconds(w)

@@ -8,54 +8,63 @@ import (
 	"convoy/internal/text"
 )
 
-// sufficientWorkersTTL is how long a job does not ask for the spares that other jobs have taken.
-const sufficientWorkersTTL = 200 * time.Second
+// sufficientWorkerCountTTL is how long a job remembers that more workers did
+// not speed it up, after its last such spare worker has left. During that time
+// the job does not ask to get back the spares that other jobs have taken.
+const sufficientWorkerCountTTL = 200 * time.Second
 
-func (s *Selector) updateSufficientWorkers() {
+func (s *Selector) updateSufficientWorkerCount() {
 	active := s.countWithRole(Active)
-	if slices.ContainsFunc(s.workersWithRole(Spare), func(w Worker) bool { return s.trackers[w.ID].Reason == NoGain }) {
-		s.sufficientWorkers, s.sufficientWorkersSeenAt = active, s.Now
-	} else if active > s.sufficientWorkers {
-		s.sufficientWorkers = 0
+	if slices.ContainsFunc(s.workersWithRole(Spare), func(w Worker) bool { return s.trackersByWorkerID[w.ID].Reason == NoSpeedup }) {
+		s.sufficientWorkerCount, s.sufficientCountConfirmedAt = active, s.Now
+	} else if active > s.sufficientWorkerCount {
+		s.sufficientWorkerCount = 0
 	}
 }
 
-// SufficientWorkers returns the number of workers that were as fast as more good ones, or 0.
+// SufficientWorkers returns the number of active workers beyond which adding
+// healthy workers has recently brought no speedup. It returns 0 if no such
+// limit is known.
 func (s *Selector) SufficientWorkers() int {
-	if s.Now-s.sufficientWorkersSeenAt > sufficientWorkersTTL {
+	if s.Now-s.sufficientCountConfirmedAt > sufficientWorkerCountTTL {
 		return 0
 	}
-	return s.sufficientWorkers
+	return s.sufficientWorkerCount
 }
 
-// Baseline returns the step of the active workers, which is zero until it is measured.
-func (s *Selector) Baseline() StepTiming { return s.baseline }
+// Baseline returns the measured step timing of the job's active workers. The
+// timing is zero until the first measurement is complete.
+func (s *Selector) Baseline() StepTiming { return s.baselineTiming }
 
-// Summary says what a step with some batch costs and what more workers gain, "" while neither is known.
-func (s *Selector) Summary(batch int) string {
+// Summary returns a sentence for users that says how long a training step
+// takes, and how much more workers would speed it up. batchSize appears only in
+// the text. The result is "" while there is nothing to report.
+func (s *Selector) Summary(batchSize int) string {
 	const needsMore = "more workers need more micro_batches (--plan-for)"
-	step, loser, share := s.baseline, s.losingSetTiming, s.baseline.ComputeFraction()
+	step, loser, computeFraction := s.baselineTiming, s.losingSetTiming, s.baselineTiming.ComputeFraction()
 	if step.Total == 0 {
 		return text.If(s.countWithRole(Active, Spare) > s.UsefulWorkers, needsMore)
 	}
-	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Total.Seconds(), 100*share)
+	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Total.Seconds(), 100*computeFraction)
 	gain := loser.Total.Seconds() / step.Total.Seconds()
 	switch fewer := s.SufficientWorkers() > 0 && step.Workers < loser.Workers; {
 	case fewer && step.isOverheadBound():
 		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", formatWorkersAre(step.Workers), loser.Workers, costs)
 	case fewer && gain > clearSlowdownRatio:
 		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
-			formatWorkersAre(step.Workers), loser.Workers, 100*(1-loser.ComputeFraction()), batch, costs)
+			formatWorkersAre(step.Workers), loser.Workers, 100*(1-loser.ComputeFraction()), batchSize, costs)
 	case fewer:
-		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkersAre(step.Workers), loser.Workers, batch, costs)
+		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkersAre(step.Workers), loser.Workers, batchSize, costs)
 	case loser.Workers > 0 && loser.Workers < step.Workers:
 		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", formatWorkersAre(step.Workers), gain, loser.Workers, costs)
 	}
 	if step.Workers >= s.Batch.MicroBatches/s.Batch.Unit {
 		return costs + "; " + needsMore
 	}
-	// At best the arithmetic divides evenly, and the rest of the step stays as it is.
-	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*share/(float64(step.Workers+1)-share))
+	// This is Amdahl's bound for one more worker: at best the computation
+	// divides evenly among the workers, and the rest of the step takes as long
+	// as before.
+	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*computeFraction/(float64(step.Workers+1)-computeFraction))
 }
 
 func formatWorkersAre(n int) string {

@@ -9,177 +9,273 @@ import (
 	"convoy/ps/division"
 )
 
+// These constants are the thresholds for ratios of two times, such as the step time of a trial
+// divided by the step time of the active workers. A ratio below 1 is a speedup.
 const (
-	// A measurement has minWindowSteps and takes minWindowDuration. Two steps are enough after longWindowDuration, and
-	// overheadBoundWindowSteps if they have next to no arithmetic, like those of a head on cached features.
-	minWindowSteps, overheadBoundWindowSteps, maxWindowSteps = 3, 12, 500
-	minWindowDuration, longWindowDuration                    = 2 * time.Second, 5 * time.Second
-
-	// These are ratios of the times of steps.
-	maxTrialTimeRatio                   = 0.96 // a trial must reach it
-	maxTieTimeRatio                     = 1.03 // enough for a trial of new workers, or one that frees workers
-	clearSlowdownRatio                  = 1.25 // noise does not explain it
-	staleTimeRatio                      = 1.12 // measurements are outdated, and a trial ends early
-	slowCoresTimeRatio, maxOutlierRatio = 1.5, 1.5
-
-	// Spares that have never computed are tried after firstRetryDelay, and others after minRetryInterval and minStepsBetweenRetries.
-	firstRetryDelay, minRetryInterval, minStepsBetweenRetries = 15 * time.Second, 50 * time.Second, 12
-	// Trials may cost trialBudgetFraction of the time.
-	trialBudgetFraction = 0.05
-	// A worker may take minStateFetchTimeout and stateFetchTimeoutSteps to get the state.
-	minStateFetchTimeout, stateFetchTimeoutSteps = 20 * time.Second, 8
+	// maxTrialTimeRatio is the threshold for accepting a trial: the tried
+	// workers' step time must be at most this fraction of the active workers'
+	// step time. The margin keeps small differences from changing the active
+	// workers.
+	maxTrialTimeRatio = 0.96
+	// maxTieTimeRatio is the more lenient threshold for changes that are
+	// welcome even without a speedup: admitting new workers, or freeing workers
+	// for other jobs. Such a change is accepted if steps take at most this many
+	// times as long as before.
+	maxTieTimeRatio = 1.03
+	// significantChangeRatio is the ratio above which two step times or worker
+	// speeds count as different. Such a change invalidates earlier trial
+	// results, and a trial whose steps are all this much slower ends early.
+	significantChangeRatio = 1.12
+	// clearSlowdownRatio is the ratio of two step times or transfer times above
+	// which measurement noise cannot explain the slowdown.
+	clearSlowdownRatio = 1.25
+	// slowCoresTimeRatio decides when slow computation is reported as the
+	// reason why a worker is a spare: the worker needs at least this many times
+	// as long per micro-batch as every active worker.
+	slowCoresTimeRatio = 1.5
 )
 
-// A Budget limits the share of a job's time that measurements cost. It is a token bucket, which holds the
-// share of budgetRefillTime.
-type Budget struct{ fullAt time.Duration }
+// These constants limit how often spare workers are tried again, and how much of a job's time
+// trials may cost.
+const (
+	// firstSpareRetryDelay is the time until the next retry of spare workers if
+	// some spare has never computed. It is shorter than the usual interval,
+	// because nothing has shown yet that such a worker would not help.
+	firstSpareRetryDelay = 15 * time.Second
+	// minSpareRetryInterval is the usual minimum time between two retries of
+	// spare workers. A shorter interval would notice a recovered worker sooner,
+	// but would disturb more steps.
+	minSpareRetryInterval = 50 * time.Second
+	// minStepsBetweenSpareRetries is the minimum interval between two retries
+	// of spare workers, measured in training steps. It keeps a job with slow
+	// steps from spending most of its steps in trials.
+	minStepsBetweenSpareRetries = 12
+	// trialBudgetFraction is the fraction of a job's running time that trials
+	// of other worker sets may waste on slower steps.
+	trialBudgetFraction = 0.05
+)
 
-const budgetRefillTime = 2 * time.Minute
+// These constants limit how long a trial waits for its workers to fetch the training state.
+const (
+	// minStateFetchTimeout is the minimum time that a trial waits for its
+	// workers to fetch the training state. A worker that takes longer than the
+	// timeout becomes a spare again.
+	minStateFetchTimeout = 20 * time.Second
+	// stateFetchTimeoutSteps is the time, measured in training steps, that a
+	// trial waits for its workers to fetch the training state. It applies if
+	// that time is longer than minStateFetchTimeout.
+	stateFetchTimeoutSteps = 8
+	// maxFetchTimeoutDoublings caps the exponential back-off of the timeout for
+	// fetching the training state, which doubles after each trial that has
+	// timed out.
+	maxFetchTimeoutDoublings = 5
+)
 
-// Spend notes a cost, which is repaid from a share of the time.
-func (b *Budget) Spend(now, cost time.Duration, fraction float64) {
-	b.fullAt = max(b.fullAt, now) + time.Duration(float64(cost)/fraction)
+// stageMeasurements holds what a Selector has measured about step times during
+// the job's current training stage. The Selector owns this struct, and zeroes
+// it when another stage begins. All timestamps use the clock of Selector.Now.
+//
+// The measurements are always in one of three phases, and the window holds only
+// steps of the current phase:
+//
+//  1. No baseline: baselineTiming is zero, and currentTrial is nil. The first
+//     full window sets the baseline, the step time of the active workers.
+//  2. Steady: currentTrial is nil. Each full window updates the baseline, and
+//     may start a trial of other workers.
+//  3. Trial: currentTrial is set, and the baseline is non-zero and does not
+//     change. The trial's end leads to phase 2. If the trial is accepted, its
+//     timing becomes the baseline.
+//
+// A forced change of the active workers, such as the loss of one, aborts any
+// trial and leads back to phase 1.
+type stageMeasurements struct {
+	window stepWindow
+	// warmUpStepDone is true once the currently selected workers have completed
+	// one step together. That first step is not measured, because the change of
+	// workers disturbs it.
+	warmUpStepDone bool
+	// lastActiveTiming is the most recent measurement of the active workers'
+	// step time, or zero if there is none.
+	lastActiveTiming StepTiming
+	// baselineTiming is the step time of the active workers, with which trials
+	// are compared. It is the shorter of their last two measurements, so that a
+	// brief disturbance does not count against them, unless the newer
+	// measurement is clearly slower. It is zero until the first measurement.
+	baselineTiming StepTiming
+	// currentTrial is the running trial of another set of workers, or nil if no
+	// trial runs.
+	currentTrial *trial
+	// trialResults holds the recently measured step times of worker sets, with
+	// at most one result for each set.
+	trialResults []trialResult
+	// selectionChangedAt is the time at which the set of workers that should
+	// compute last changed. The timeout for fetching the training state runs
+	// from this time.
+	selectionChangedAt time.Duration
+
+	// stateFetchTimeoutCount counts the trials that failed because a worker did
+	// not fetch the training state in time. Each such failure doubles the
+	// timeout for later trials, up to a cap.
+	stateFetchTimeoutCount int
+
+	trialSchedule
+
+	// losingSetTiming is the step timing of a worker set that has lost a trial,
+	// for the scaling summary that users see. It belongs to the largest losing
+	// set if that set is larger than the active set, and otherwise to the
+	// latest losing set. It is zero if there is none.
+	losingSetTiming StepTiming
+	// sufficientWorkerCount is the number of active workers beyond which more
+	// workers brought no speedup, or 0 if no such limit is known.
+	sufficientWorkerCount int
+	// sufficientCountConfirmedAt is the last time at which the job still had a
+	// spare worker that had brought no speedup. sufficientWorkerCount expires
+	// sufficientWorkerCountTTL after this time.
+	sufficientCountConfirmedAt time.Duration
 }
 
-// AvailableAt returns the time from which more may be spent.
-func (b *Budget) AvailableAt() time.Duration { return b.fullAt - budgetRefillTime }
+// A trialSchedule holds the budget and the timestamps that decide when a
+// Selector may start its next trial of other workers. All timestamps use the
+// clock of Selector.Now. Those named last… never lie in the future, and those
+// named next… are the earliest times for an action.
+//
+// The whole schedule is zero until the first measurement of the step time in a
+// training stage. That measurement sets nextSpareRetryAt, which stays non-zero
+// afterwards. It also starts the intervals that lastAllSparesRetryAt and
+// lastExplorationAt measure.
+type trialSchedule struct {
+	// trialBudget limits the time that trials lose to slower steps to
+	// trialBudgetFraction of the job's running time.
+	trialBudget Budget
+	// unchargedTrialCost is how much longer than the baseline step time the
+	// recent trial and warm-up steps have taken in total. It is charged to
+	// trialBudget when a trial ends or the baseline is updated. It is negative
+	// if those steps were faster.
+	unchargedTrialCost time.Duration
 
-// MakeAvailableBy lets more be spent from some time on, at the latest.
-func (b *Budget) MakeAvailableBy(at time.Duration) { b.fullAt = min(b.fullAt, at+budgetRefillTime) }
-
-// A StepTiming has the times of a training step.
-type StepTiming struct {
-	Total, Compute time.Duration // the whole step, and the slowest worker's computation
-	Workers        int           // that had micro-batches
+	// nextCandidateSearchAt is the earliest time at which a new step-time
+	// measurement triggers another search for a better worker set. The search
+	// is rate-limited because its estimates take CPU time, and a measurement
+	// may finish after a few short steps.
+	nextCandidateSearchAt time.Duration
+	// nextSpareRetryAt is the earliest time for the next retry of the spare
+	// workers. It is 0 until the step time has been measured once.
+	nextSpareRetryAt time.Duration
+	// lastSpareRetryAt is the time of the last retry of the spare workers, or 0
+	// if there was none. Worker speeds and trial results of spares that were
+	// measured before this time have expired.
+	lastSpareRetryAt time.Duration
+	// lastAllSparesRetryAt is the time of the last retry that considered all
+	// spare workers, including those whose speed is not in doubt. Before the
+	// first such retry, it is the time of the first step-time measurement.
+	lastAllSparesRetryAt time.Duration
+	// lastExplorationAt is the start time of the last trial of a worker set
+	// that was not predicted to be faster, or else the time of the first
+	// step-time measurement. The allowance for the next such trial grows from
+	// this time.
+	lastExplorationAt time.Duration
 }
 
-// ComputeFraction is the part of the step that is arithmetic, 1 if that is not measured.
-func (s StepTiming) ComputeFraction() float64 {
-	if s.Total == 0 {
-		return 1
-	}
-	return min(1, s.Compute.Seconds()/s.Total.Seconds())
-}
-
-// isOverheadBound reports whether the arithmetic of all workers together takes less than the rest of the step.
-func (s StepTiming) isOverheadBound() bool {
-	return time.Duration(s.Workers)*s.Compute < s.Total-s.Compute
-}
-
-// A stepWindow has the steps of one measurement.
-type stepWindow struct {
-	steps     []StepTiming // sorted by their time
-	totalTime time.Duration
-}
-
-// addStep takes a step, and returns the mean so far. A pause counts as at most maxOutlierRatio times the median.
-// The median itself would mislead, because long and short steps alternate on a slow link.
-func (w *stepWindow) addStep(step StepTiming) (mean StepTiming, full bool) {
-	at, _ := slices.BinarySearchFunc(w.steps, step, func(a, b StepTiming) int { return cmp.Compare(a.Total, b.Total) })
-	w.steps, w.totalTime = slices.Insert(w.steps, at, step), w.totalTime+step.Total
-	n := len(w.steps)
-	mean = w.steps[(n-1)/2]
-	limit, sum := time.Duration(maxOutlierRatio*float64(mean.Total)), time.Duration(0)
-	for _, step := range w.steps {
-		sum += min(step.Total, limit)
-	}
-	mean.Total = sum / time.Duration(n)
-	return mean, n >= minWindowSteps && w.totalTime >= minWindowDuration || n >= 2 && w.totalTime >= longWindowDuration || n >= overheadBoundWindowSteps && mean.isOverheadBound() || n == maxWindowSteps
-}
-
-// measurements is what a Selector knows of the steps of one stage.
-type measurements struct {
-	window             stepWindow
-	warmedUp           bool       // the first step of these workers is over
-	lastMeasurement    StepTiming // the last measurement of the active workers
-	baseline           StepTiming // the shorter of their last two, so that a busy moment does not count against them
-	trial              *trial
-	trialResults       []trialResult
-	selectionChangedAt time.Duration // when the wanted workers last changed
-
-	unchargedTrialCost time.Duration // by trials, and not yet charged to the budget
-	trialBudget        Budget
-	nextRetryAt        time.Duration // 0 until the first measurement
-	nextProposalAt     time.Duration // the estimates take time, and a measurement may have few short steps
-	fetchTimeouts      int           // each doubles the time for the next one
-	lastRetryAt        time.Duration
-	lastFullRetryAt    time.Duration
-	lastExplorationAt  time.Duration
-
-	losingSetTiming         StepTiming // of the most workers that have lost a trial, or else of the last ones
-	sufficientWorkers       int        // workers that were as fast as more, or 0
-	sufficientWorkersSeenAt time.Duration
-}
-
+// A trial is a running experiment that measures the step time with another set
+// of workers. The workers' roles say which workers take part, and this struct
+// holds the trial's settings.
 type trial struct {
-	maxTimeRatio      float64 // the highest ratio to the baseline
-	usesLeaderSums    bool
-	testsNewWorkers   bool
-	pausedKeepState   bool // Paused workers go on receiving gradients, because they will probably return
-	awaitsSpareSpeeds bool // it ends as soon as their speeds show that they cannot help
+	// maxAcceptedTimeRatio is the highest ratio of the trial's step time to the
+	// active workers' step time at which the tried workers become the active
+	// ones.
+	maxAcceptedTimeRatio float64
+	usesLeaderReduce     bool
+	testsNewWorkers      bool
+	// pausedWorkersKeepState is true if the workers that the trial leaves out
+	// keep receiving gradients, so that they need not fetch the training state
+	// if they return. It is set if the trial will probably fail, or if sending
+	// gradients is cheap.
+	pausedWorkersKeepState bool
+	// awaitsSpareSpeeds is true while a retry of spare workers waits for their
+	// speeds to be measured. The trial ends early if those speeds show that the
+	// spares cannot speed up the steps.
+	awaitsSpareSpeeds bool
 }
 
-// NextTrial returns when a spare is tried again.
+// NextTrial returns the earliest time at which the spare worker with the given
+// ID will be tried again.
 func (s *Selector) NextTrial(id string) time.Duration {
 	if !s.isSpeedInDoubt(lists.Find(s.Workers, func(w Worker) bool { return w.ID == id })) {
-		return max(s.earliestRetryTime(), s.lastFullRetryAt+trialResultTTL)
+		return max(s.earliestSpareRetryTime(), s.lastAllSparesRetryAt+trialResultTTL)
 	}
-	return s.earliestRetryTime()
+	return s.earliestSpareRetryTime()
 }
 
-func (s *Selector) earliestRetryTime() time.Duration {
-	return max(cmp.Or(s.nextRetryAt, s.Now+firstRetryDelay), s.trialBudget.AvailableAt())
+func (s *Selector) earliestSpareRetryTime() time.Duration {
+	return max(cmp.Or(s.nextSpareRetryAt, s.Now+firstSpareRetryDelay), s.trialBudget.AvailableAt())
 }
 
-// SpeedsExpiredAt returns the time before which the workers' speeds have expired.
-func (s *Selector) SpeedsExpiredAt() time.Duration { return s.lastRetryAt }
+// SpeedsExpiredAt returns the time of the last retry of spare workers. Worker
+// speeds that were measured before that time count as expired.
+func (s *Selector) SpeedsExpiredAt() time.Duration { return s.lastSpareRetryAt }
 
-// abortTrialAndDropBaseline ends a trial without a result, and keeps the workers of both sides. The active workers are about to change.
+// abortTrialAndDropBaseline ends any running trial without a result, and makes
+// both the workers on trial and the paused workers active. It also discards the
+// measured step time of the active workers. Call it when the set of active
+// workers is about to change.
 func (s *Selector) abortTrialAndDropBaseline() {
-	for _, m := range s.trackers {
-		if m.Role == OnTrial || m.Role == Paused {
-			m.WorkerState = WorkerState{Role: Active}
+	for _, tracker := range s.trackersByWorkerID {
+		if tracker.Role == OnTrial || tracker.Role == PausedForTrial {
+			tracker.WorkerState = WorkerState{Role: Active}
 		}
 	}
 	s.enableSelectedWorkers()
-	s.trial, s.lastMeasurement, s.baseline, s.losingSetTiming, s.unchargedTrialCost = nil, StepTiming{}, StepTiming{}, StepTiming{}, 0
+	s.currentTrial = nil
+	s.lastActiveTiming = StepTiming{}
+	s.baselineTiming = StepTiming{}
+	s.losingSetTiming = StepTiming{}
+	s.unchargedTrialCost = 0
 	s.restartMeasurement()
 }
 
-// enableSelectedWorkers lets each wanted worker compute as soon as it has the state. The step may have no others left.
+// enableSelectedWorkers lets each active worker and each worker on trial
+// compute as soon as that worker has the training state, without waiting for
+// the others. After the loss of a worker, the current step may have no other
+// workers left.
 func (s *Selector) enableSelectedWorkers() {
-	for _, m := range s.trackers {
-		m.getsMicroBatches = m.getsMicroBatches || m.isSelected()
+	for _, tracker := range s.trackersByWorkerID {
+		tracker.getsMicroBatches = tracker.computesOrIsSelected()
 	}
 }
 
 func (s *Selector) restartMeasurement() {
-	s.window, s.warmedUp, s.selectionChangedAt = stepWindow{}, false, s.Now
+	s.window, s.warmUpStepDone, s.selectionChangedAt = stepWindow{}, false, s.Now
 }
 
-// prepareForNewWorker returns the role of a new worker. It is on trial if there is a step to compare with.
+// prepareForNewWorker returns the role for a worker that is about to start
+// computing. If the active workers' step time has been measured, it starts or
+// restarts a trial of new workers and returns OnTrial. Otherwise there is
+// nothing to compare with, and it returns Active.
 func (s *Selector) prepareForNewWorker() Role {
-	if s.baseline.Total == 0 {
+	if s.baselineTiming.Total == 0 {
 		s.abortTrialAndDropBaseline()
 		return Active
 	}
-	if s.trial != nil && !s.trial.testsNewWorkers {
+	if s.currentTrial != nil && !s.currentTrial.testsNewWorkers {
 		s.endTrial(StepTiming{}, false)
 	}
-	s.trial = &trial{maxTimeRatio: maxTieTimeRatio, usesLeaderSums: s.activeUseLeaderSums, testsNewWorkers: true}
+	s.currentTrial = &trial{maxAcceptedTimeRatio: maxTieTimeRatio, usesLeaderReduce: s.baselineUsesLeaderReduce, testsNewWorkers: true}
 	s.restartMeasurement()
 	return OnTrial
 }
 
-// ObserveStep takes a training step, after an Update. A step is typical if it had a whole batch, and no
-// worker's speed was being sampled. Stepped reports whether a trial has ended with a measurement.
-func (s *Selector) ObserveStep(step StepTiming, typical bool) (decided bool) {
-	if (s.trial != nil || !s.warmedUp) && s.baseline.Total > 0 {
-		s.unchargedTrialCost += step.Total - s.baseline.Total
+// ObserveStep records the timing of a completed training step, and may start or
+// end a trial of other workers. Call Update first. Only typical steps are
+// measured: those that had a full batch, and in which no worker had a reduced
+// share for measuring its speed. ObserveStep reports whether this step has
+// completed a trial's measurement.
+func (s *Selector) ObserveStep(step StepTiming, typical bool) (trialDecided bool) {
+	if (s.currentTrial != nil || !s.warmUpStepDone) && s.baselineTiming.Total > 0 {
+		s.unchargedTrialCost += step.Total - s.baselineTiming.Total
 	}
-	warmedUp := s.warmedUp
-	s.warmedUp = true
-	switch t := s.trial; {
+	warmedUp := s.warmUpStepDone
+	s.warmUpStepDone = true
+	switch t := s.currentTrial; {
 	case s.countWithRole(Active, OnTrial) == 0 || !s.switchToSelectedWorkers():
 		return false
 	case t != nil && t.awaitsSpareSpeeds && s.sparesCannotHelp():
@@ -187,72 +283,81 @@ func (s *Selector) ObserveStep(step StepTiming, typical bool) (decided bool) {
 		s.maybeBeginTrial()
 	case !warmedUp || !typical:
 	case t != nil:
-		decided = s.observeTrialStep(step)
+		trialDecided = s.observeTrialStep(step)
 	default:
 		if mean, full := s.window.addStep(step); full {
 			s.updateBaseline(mean)
-			if s.Now >= s.nextProposalAt {
+			if s.Now >= s.nextCandidateSearchAt {
 				s.maybeBeginTrial()
 			}
 		}
 	}
 	s.switchToSelectedWorkers()
-	return decided
+	return trialDecided
 }
 
-// switchToSelectedWorkers lets the wanted workers compute, once they all have the state. It reports whether they did
-// so already.
-func (s *Selector) switchToSelectedWorkers() (steady bool) {
+// switchToSelectedWorkers gives micro-batches to exactly the active workers and
+// the workers on trial, once all of them have the training state. If a worker
+// takes too long to fetch the state, the running trial fails. The method
+// returns true only if exactly those workers were computing already.
+func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
 	if late := lists.Where(s.workersWithRole(Active, OnTrial), func(w Worker) bool { return !w.Ready }); len(late) > 0 {
 		if s.Now-s.selectionChangedAt < s.stateFetchTimeout() {
-			s.warmedUp = false
+			s.warmUpStepDone = false
 			return false
 		}
-		if s.trial != nil {
+		if s.currentTrial != nil {
 			s.recordTrialResult(s.selectedSet(), s.Now-s.selectionChangedAt)
-			late = lists.Where(late, func(w Worker) bool { return s.trackers[w.ID].Role == OnTrial })
+			late = lists.Where(late, func(w Worker) bool { return s.trackersByWorkerID[w.ID].Role == OnTrial })
 			s.makeSpares(late, SlowFetch)
 			s.endTrial(StepTiming{}, false)
-			s.fetchTimeouts++
+			s.stateFetchTimeoutCount++
 			return false
 		}
 	}
-	steady = true
-	for _, m := range s.trackers {
-		steady = steady && m.getsMicroBatches == m.isSelected()
-		m.getsMicroBatches = m.isSelected()
+	alreadySwitched = true
+	for _, tracker := range s.trackersByWorkerID {
+		alreadySwitched = alreadySwitched && tracker.getsMicroBatches == tracker.isSelected()
+		tracker.getsMicroBatches = tracker.isSelected()
 	}
-	s.warmedUp = s.warmedUp && steady
-	return steady
+	s.warmUpStepDone = s.warmUpStepDone && alreadySwitched
+	return alreadySwitched
 }
 
 func (s *Selector) stateFetchTimeout() time.Duration {
-	return max(minStateFetchTimeout, stateFetchTimeoutSteps*s.baseline.Total) << min(s.fetchTimeouts, 5)
+	return max(minStateFetchTimeout, stateFetchTimeoutSteps*s.baselineTiming.Total) << min(s.stateFetchTimeoutCount, maxFetchTimeoutDoublings)
 }
 
-// updateBaseline takes a measurement of the active workers.
+// updateBaseline records a completed measurement of the active workers' step
+// time, which later trials are compared with. It discards trial results from
+// times when the step time was significantly different. The first measurement
+// of a training stage also schedules the first retry of spare workers.
 func (s *Selector) updateBaseline(mean StepTiming) {
 	s.chargeTrialCost()
-	before, reliable := s.baseline, s.window.totalTime >= minWindowDuration
-	s.window, s.baseline = stepWindow{}, mean
-	if s.lastMeasurement.Total < mean.Total && mean.Total.Seconds() < clearSlowdownRatio*s.lastMeasurement.Total.Seconds() {
-		s.baseline = s.lastMeasurement
+	before, reliable := s.baselineTiming, s.window.totalTime >= minWindowDuration
+	s.window, s.baselineTiming = stepWindow{}, mean
+	if s.lastActiveTiming.Total < mean.Total && mean.Total.Seconds() < clearSlowdownRatio*s.lastActiveTiming.Total.Seconds() {
+		s.baselineTiming = s.lastActiveTiming
 	}
-	s.lastMeasurement = mean
+	s.lastActiveTiming = mean
 	if reliable {
-		seconds := s.baseline.Total.Seconds()
+		seconds := s.baselineTiming.Total.Seconds()
 		s.trialResults = slices.DeleteFunc(s.trialResults, func(r trialResult) bool { return differSignificantly(r.baselineSeconds, seconds) })
-		if seconds > clearSlowdownRatio*before.Total.Seconds() { // the cluster has changed, which the last trials were not to blame for
+		// Steps have become clearly slower, so the cluster has changed. Allow a
+		// new trial at once, whatever the earlier trials have cost.
+		if seconds > clearSlowdownRatio*before.Total.Seconds() {
 			s.trialBudget.MakeAvailableBy(s.Now)
 		}
 	}
-	if s.nextRetryAt == 0 {
-		s.nextRetryAt, s.lastExplorationAt, s.lastFullRetryAt = s.Now+minRetryInterval, s.Now, s.Now
+	if s.nextSpareRetryAt == 0 {
+		s.nextSpareRetryAt = s.Now + minSpareRetryInterval
+		s.lastExplorationAt = s.Now
+		s.lastAllSparesRetryAt = s.Now
 		if s.countWithRole(Spare) > 0 {
-			s.nextRetryAt = s.Now + firstRetryDelay
+			s.nextSpareRetryAt = s.Now + firstSpareRetryDelay
 		}
 	}
-	s.updateSufficientWorkers()
+	s.updateSufficientWorkerCount()
 }
 
 func (s *Selector) chargeTrialCost() {
@@ -260,34 +365,43 @@ func (s *Selector) chargeTrialCost() {
 	s.unchargedTrialCost = 0
 }
 
-func differSignificantly(a, b float64) bool { return a > staleTimeRatio*b || b > staleTimeRatio*a }
+func differSignificantly(a, b float64) bool {
+	return a > significantChangeRatio*b || b > significantChangeRatio*a
+}
 
-// beginTrial starts a trial of some workers.
+// beginTrial starts a trial in which exactly the given workers compute. Active
+// workers that are not among them are paused, and the given workers that were
+// not active get the role OnTrial.
 func (s *Selector) beginTrial(workers []Worker, t trial) {
 	for _, w := range s.workersWithRole(Active) {
-		s.trackers[w.ID].Role = Paused
+		s.trackersByWorkerID[w.ID].Role = PausedForTrial
 	}
 	for _, w := range workers {
-		if m := s.trackers[w.ID]; m.Role == Paused {
-			m.Role = Active
+		if tracker := s.trackersByWorkerID[w.ID]; tracker.Role == PausedForTrial {
+			tracker.Role = Active
 		} else {
-			m.Role = OnTrial
+			tracker.Role = OnTrial
 		}
 	}
-	s.trial = &t
+	s.currentTrial = &t
 	s.restartMeasurement()
 }
 
-// observeTrialStep takes a step of the trial, and reports whether that has ended.
+// observeTrialStep adds a step's timing to the running trial's measurement, and
+// reports whether the trial has ended. The trial ends when the measurement is
+// complete, or earlier if even its fastest step is significantly slower than
+// the active workers' step time.
 func (s *Selector) observeTrialStep(step StepTiming) bool {
 	mean, full := s.window.addStep(step)
-	ratio := mean.Total.Seconds() / s.baseline.Total.Seconds()
+	ratio := mean.Total.Seconds() / s.baselineTiming.Total.Seconds()
 	shortest := s.window.steps[0].Total.Seconds()
-	if lost := shortest > staleTimeRatio*s.baseline.Total.Seconds() && len(s.window.steps) >= 2 && s.window.totalTime >= minWindowDuration/4; !full && !lost {
+	canEndEarly := len(s.window.steps) >= 2 && s.window.totalTime >= minWindowDuration/4
+	hasClearlyLost := canEndEarly && shortest > significantChangeRatio*s.baselineTiming.Total.Seconds()
+	if !full && !hasClearlyLost {
 		return false
 	}
-	tried, former, before := s.selectedSet(), s.baselineSet(), s.baseline.Total
-	accepted := ratio <= s.trial.maxTimeRatio
+	tried, former, before := s.selectedSet(), s.baselineSet(), s.baselineTiming.Total
+	accepted := ratio <= s.currentTrial.maxAcceptedTimeRatio
 	s.endTrial(mean, accepted)
 	s.recordTrialResult(tried, mean.Total)
 	s.recordTrialResult(former, before)
@@ -297,56 +411,67 @@ func (s *Selector) observeTrialStep(step StepTiming) bool {
 	return true
 }
 
-// endTrial ends the trial. measured is its step, or zero.
+// endTrial ends the running trial. If the trial is accepted, the workers on
+// trial become active and the paused workers become spares; otherwise the
+// reverse happens. measured is the trial's step timing, or zero if the trial
+// ended without a measurement.
 func (s *Selector) endTrial(measured StepTiming, accepted bool) {
 	s.chargeTrialCost()
-	winners, losers := s.workersWithRole(Paused), s.workersWithRole(OnTrial)
+	winners, losers := s.workersWithRole(PausedForTrial), s.workersWithRole(OnTrial)
 	if accepted {
 		winners, losers = losers, winners
-		s.baseline, s.lastMeasurement, measured = measured, measured, s.baseline
-		s.activeUseLeaderSums = s.trial.usesLeaderSums
+		s.baselineTiming, s.lastActiveTiming, measured = measured, measured, s.baselineTiming
+		s.baselineUsesLeaderReduce = s.currentTrial.usesLeaderReduce
 	}
 	for _, w := range winners {
-		s.trackers[w.ID].WorkerState = WorkerState{Role: Active}
+		s.trackersByWorkerID[w.ID].WorkerState = WorkerState{Role: Active}
 	}
 	s.demoteLosers(losers, s.workersWithRole(Active), measured.Total)
-	s.trial = nil
-	if measured.Total > 0 && measured.Workers != s.baseline.Workers && (measured.Workers > s.losingSetTiming.Workers || s.losingSetTiming.Workers <= s.baseline.Workers) {
+	s.currentTrial = nil
+	showsScaling := measured.Total > 0 && measured.Workers != s.baselineTiming.Workers
+	supersedesLastLoser := measured.Workers > s.losingSetTiming.Workers || s.losingSetTiming.Workers <= s.baselineTiming.Workers
+	if showsScaling && supersedesLastLoser {
 		s.losingSetTiming = measured
 	}
 	s.restartMeasurement()
-	s.updateSufficientWorkers()
+	s.updateSufficientWorkerCount()
 }
 
-// demoteLosers makes spares of workers that have lost against the active ones. took is their step, or 0.
+// demoteLosers makes spares of the workers that have lost a comparison with the
+// active workers, and records the reason for each. losingStepTime is the step
+// time that was measured with the losers, or 0 if there was no measurement.
 func (s *Selector) demoteLosers(losers, active []Worker, losingStepTime time.Duration) {
-	if slices.ContainsFunc(losers, func(w Worker) bool { return s.diagnoseSpareReason(w, active) == NoGain }) {
-		for _, m := range s.trackers {
-			if m.Reason == NotNeeded { // it must not take a loser's place
-				m.Reason = NoGain
+	if slices.ContainsFunc(losers, func(w Worker) bool { return s.diagnoseSpareReason(w, active) == NoSpeedup }) {
+		for _, tracker := range s.trackersByWorkerID {
+			// A spare that was only surplus would be admitted to the place that a
+			// loser frees. More workers have just brought no speedup, so give that
+			// spare the same reason.
+			if tracker.Reason == NotNeeded {
+				tracker.Reason = NoSpeedup
 			}
 		}
 	}
 	for _, w := range losers {
-		m := s.trackers[w.ID]
-		m.Role, m.Reason, m.demotedAt = Spare, s.diagnoseSpareReason(w, active), s.Now
+		tracker := s.trackersByWorkerID[w.ID]
+		tracker.Role, tracker.Reason, tracker.demotedAt = Spare, s.diagnoseSpareReason(w, active), s.Now
 		if losingStepTime > 0 {
-			m.StepTimeWith, m.StepTimeWithout = losingStepTime, s.baseline.Total
+			tracker.StepTimeWith, tracker.StepTimeWithout = losingStepTime, s.baselineTiming.Total
 		}
 	}
 }
 
-// diagnoseSpareReason returns why a worker has lost against the active ones.
+// diagnoseSpareReason returns the most likely reason why the worker w does not
+// speed up the steps of the given active workers.
 func (s *Selector) diagnoseSpareReason(w Worker, active []Worker) Reason {
 	switch {
 	case w.Reachability == division.Partitioned:
 		return Partitioned
 	case w.SlowLink():
 		return SlowLink
-	case !s.baseline.isOverheadBound() && !slices.ContainsFunc(active, func(a Worker) bool { return w.SecondsPerMicroBatch < slowCoresTimeRatio*a.SecondsPerMicroBatch }):
+	case !s.baselineTiming.isOverheadBound() && !slices.ContainsFunc(active, func(a Worker) bool { return w.SecondsPerMicroBatch < slowCoresTimeRatio*a.SecondsPerMicroBatch }):
 		return SlowCores
 	case len(active) >= s.activeWorkerLimit():
 		return NotNeeded
 	}
-	return NoGain
+	return NoSpeedup
 }

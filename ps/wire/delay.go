@@ -3,29 +3,48 @@ package wire
 import "time"
 
 const (
-	// maxPlausibleQueueDelay is the longest delay that is believed. A longer one means another clock.
+	// maxPlausibleQueueDelay is the longest measured message delay that is
+	// attributed to queueing. A longer delay is taken to mean that the sender's
+	// clock has changed, and resets the clock offset.
 	maxPlausibleQueueDelay = 30 * time.Second
-	// peakDelayHalfLife is the time after which a delay counts half.
+	// peakDelayHalfLife is the time after which an observed peak of queueing
+	// delay adds only half as much to timeouts.
 	peakDelayHalfLife = 15 * time.Second
-	// inverseMaxClockDrift is how many seconds two clocks need at least to drift apart by one.
+	// inverseMaxClockDrift is the reciprocal of the fastest assumed drift
+	// between two machines' clocks: they drift apart by at most one second in
+	// this many seconds.
 	inverseMaxClockDrift = 1000
-	// suspensionThreshold is the time without any event after which a process has stood still.
+	// suspensionThreshold is the gap between two events of a state machine
+	// above which its process counts as having been suspended.
 	suspensionThreshold = 10 * TickInterval
 )
 
-// QueueDelayMeter measures how long one sender's messages wait in queues. The two clocks need not
-// agree: the fastest message counts as one that did not wait (LEDBAT, RFC 6817).
+// A QueueDelayMeter measures how long the messages of one sender wait in
+// network queues. The clocks of sender and receiver need not agree: the fastest
+// message so far is assumed to have had no queueing delay (LEDBAT, RFC 6817).
+// The zero value is ready for use.
 type QueueDelayMeter struct {
-	lastSentAt     time.Duration // when the last message was sent, on the sender's clock; 0: there was none
-	lastArrivalAt  time.Duration // when it arrived
-	minClockOffset time.Duration // between the clocks, with the time of the fastest message
+	// lastSentAt is the send time of the last measured message, on the sender's
+	// clock. It is 0 before the first message.
+	lastSentAt time.Duration
+	// lastArrivalAt is the arrival time of the last measured message, on the
+	// receiver's clock.
+	lastArrivalAt time.Duration
+	// minClockOffset is the smallest observed difference between a message's
+	// arrival time and its send time. It is the offset between the two clocks
+	// plus the latency of the fastest message, and it creeps upwards to allow
+	// for clock drift.
+	minClockOffset time.Duration
 }
 
-// Measure returns how long a message has waited that arrives now, and was sent at nanos on
-// its sender's clock. Time in which this process stood still does not count.
-func (m *QueueDelayMeter) Measure(o *Outbox, nanos uint64) time.Duration {
-	sent := time.Duration(nanos)
-	if sent <= 0 || sent == m.lastSentAt { // a busy worker repeats its last hello
+// Measure returns the queueing delay of a message that arrives at o.Now and was
+// sent at sentAtNanos on the sender's clock. Time during which the receiving
+// process was suspended does not count as delay.
+func (m *QueueDelayMeter) Measure(o *Outbox, sentAtNanos uint64) time.Duration {
+	sent := time.Duration(sentAtNanos)
+	// A busy worker resends its last heartbeat with the same timestamp,
+	// which says nothing about queueing delay.
+	if sent <= 0 || sent == m.lastSentAt {
 		return 0
 	}
 	offset := o.Now - sent
@@ -37,17 +56,21 @@ func (m *QueueDelayMeter) Measure(o *Outbox, nanos uint64) time.Duration {
 	return min(offset-m.minClockOffset, o.Now-o.runningSince)
 }
 
-// PeakDelay is the longest time that messages have waited in queues lately.
+// PeakDelay tracks the longest recent queueing delay of messages. The peak
+// decays exponentially, and is used to extend timeouts on congested links. The
+// zero value is ready for use.
 type PeakDelay struct{ peak, observedAt time.Duration }
 
-// Add takes the time that one message has waited.
+// Add records the queueing delay of one message. The delay becomes the new peak
+// if it is at least as long as the decayed old peak.
 func (d *PeakDelay) Add(now, waited time.Duration) {
 	if 2*waited >= d.TimeoutMargin(now) {
 		d.peak, d.observedAt = waited, now
 	}
 }
 
-// TimeoutMargin is what a timeout adds for queues: twice the delay.
+// TimeoutMargin returns the time that a timeout should add to allow for network
+// queues: twice the decayed peak of the queueing delay.
 func (d *PeakDelay) TimeoutMargin(now time.Duration) time.Duration {
 	return 2 * d.peak >> (max(0, now-d.observedAt) / peakDelayHalfLife)
 }

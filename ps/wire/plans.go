@@ -7,37 +7,42 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// Chunk returns the elements [first, end) of the sums that make chunk i of an exchange. With
-// weights it may be empty.
-func Chunk(x *api.Exchange, denseLen, i int) (first, end int) {
+// Chunk returns the element range [first, end) of one chunk of the all-reduce
+// x. denseLen is the length of the gradient's dense part, which the all-reduce
+// sums. If the chunk owners have different weights, the range may be empty.
+func Chunk(x *api.Exchange, denseLen, chunkIndex int) (first, end int) {
 	if len(x.Weights) == 0 {
-		return state.ChunkRange(denseLen, int(x.Chunks), i)
+		return state.ChunkRange(denseLen, int(x.Chunks), chunkIndex)
 	}
 	owners := len(x.Weights)
-	first, end = state.ChunkRange(denseLen, int(x.Chunks)/owners, i/owners) // one chunk of each owner
+	// This range spans one chunk of each chunk owner. The code below splits
+	// the range in proportion to the owners' weights.
+	first, end = state.ChunkRange(denseLen, int(x.Chunks)/owners, chunkIndex/owners)
 	var before, all int64
 	for owner, w := range x.Weights {
 		all += int64(w)
-		if owner < i%owners {
+		if owner < chunkIndex%owners {
 			before = all
 		}
 	}
 	at := func(weight int64) int { return first + int(int64(end-first)*weight/all) }
-	return at(before), at(before + int64(x.Weights[i%owners]))
+	return at(before), at(before + int64(x.Weights[chunkIndex%owners]))
 }
 
-// BlocksToProto converts nodes for a message.
+// BlocksToProto converts ranges of micro-batches to their protobuf form.
 func BlocksToProto(nodes []tree.Node) []*api.Block {
 	return lists.Map(nodes, func(n tree.Node) *api.Block { return &api.Block{Low: uint32(n.Low), High: uint32(n.High)} })
 }
 
-// microBatchRange is a part of a message that names micro-batches.
+// microBatchRange is any protobuf message that names a range [low, high) of
+// micro-batches.
 type microBatchRange interface {
 	GetLow() uint32
 	GetHigh() uint32
 }
 
-// NodeFromProto converts micro-batches from a message.
+// NodeFromProto converts a protobuf range of micro-batches to a node of the
+// gradient reduction tree.
 func NodeFromProto(s microBatchRange) tree.Node {
 	return tree.Node{Low: int(s.GetLow()), High: int(s.GetHigh())}
 }

@@ -7,13 +7,20 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// The inputs of an exchange are its sources, followed by its groups. A source is added in its group,
-// and a group at the top, by the owners. Without groups, the sources are added at the top.
+// An api.Exchange is the layout of an all-reduce, which has one or two levels.
+// Its sources are the workers' partial gradients. Without groups, the chunk
+// owners sum the sources directly. With groups, the relay workers of each group
+// first sum that group's sources, and the chunk owners then sum the groups'
+// results. The functions in this file number the inputs of these sums: first
+// the sources, and then the groups.
 
-// Top is the level of the owners. Other levels are indexes of groups.
+// Top is the final level of an all-reduce, at which the chunk owners sum. Every
+// other level is the index of a group whose relay workers sum first.
 const Top = -1
 
-// Level returns where an input is added.
+// Level returns the level of the all-reduce x at which the given input is
+// summed: the index of the input's group, or [Top] if the chunk owners sum the
+// input directly.
 func Level(x *api.Exchange, input int) int {
 	if len(x.Groups) == 0 || input >= len(x.Sources) {
 		return Top
@@ -22,7 +29,10 @@ func Level(x *api.Exchange, input int) int {
 	return min(i, len(x.Groups)-1)
 }
 
-// Adder returns the worker that adds an owner's chunks at a level, or −1 if x does not name it.
+// Adder returns the index of the worker that sums the chunks of the given chunk
+// owner at one level of the all-reduce x. That worker is the owner itself at
+// the final level, and a relay within a group. The result is −1 if x omits that
+// relay.
 func Adder(x *api.Exchange, level, owner int) int {
 	switch {
 	case level == Top:
@@ -33,7 +43,9 @@ func Adder(x *api.Exchange, level, owner int) int {
 	return int(x.Groups[level].Relays[owner])
 }
 
-// Input returns the node of an input.
+// Input returns the range of micro-batches that an input of the all-reduce x
+// covers. An input is a worker's partial gradient, or the sum of a group of
+// partial gradients.
 func Input(x *api.Exchange, input int) tree.Node {
 	if input < len(x.Sources) {
 		return NodeFromProto(x.Sources[input])
@@ -41,7 +53,9 @@ func Input(x *api.Exchange, input int) tree.Node {
 	return NodeFromProto(x.Groups[input-len(x.Sources)])
 }
 
-// Sender returns the worker that sends an owner's chunks of an input.
+// Sender returns the index of the worker that sends an input of the all-reduce
+// x, for the chunks of the given chunk owner. That worker has computed the
+// partial gradient, or is the relay that has summed the group.
 func Sender(x *api.Exchange, input, owner int) int {
 	if input < len(x.Sources) {
 		return int(x.Sources[input].Worker)
@@ -49,7 +63,8 @@ func Sender(x *api.Exchange, input, owner int) int {
 	return Adder(x, input-len(x.Sources), owner)
 }
 
-// Name returns the ID of a worker, or "" if x does not name it.
+// Name returns the ID of the worker with the given index in the all-reduce x,
+// or "" if x omits that worker.
 func Name(x *api.Exchange, worker int) string {
 	if worker < 0 || worker >= len(x.Workers) {
 		return ""
@@ -57,8 +72,9 @@ func Name(x *api.Exchange, worker int) string {
 	return x.Workers[worker].GetId()
 }
 
-// ExchangeForWorker returns what a worker must know of an exchange. It names only the workers to which that one
-// needs a connection. Indexes stay as they are.
+// ExchangeForWorker returns the part of the all-reduce layout x that one worker
+// needs. The result names only the peers to which that worker must connect.
+// Other entries are blanked rather than removed, so all indexes stay valid.
 func ExchangeForWorker(x *api.Exchange, worker int) *api.Exchange {
 	if x.Owners == 0 || len(x.Groups) == 0 && worker < int(x.Owners) {
 		return x
@@ -85,7 +101,9 @@ func ExchangeForWorker(x *api.Exchange, worker int) *api.Exchange {
 	return v
 }
 
-// addGroupToView adds to the view v what a worker must know of the group g, which has the sources [first, end).
+// addGroupToView copies the part of the relay group g that the given worker
+// needs from the full all-reduce layout x into v, the worker's view of that
+// layout. The group sums the partial gradients x.Sources[first:end].
 func addGroupToView(v, x *api.Exchange, g *api.Group, worker uint32, first, end int) {
 	show := func(workers ...uint32) {
 		for _, w := range workers {

@@ -1,7 +1,20 @@
-// Package wire has the parts of the protocol that replicas and workers share: the flow
-// control of chunks, the timeouts after which a lost message is fetched, and the addressing
-// of messages. Package protocol has the machine of a replica, package worker that of a
-// worker.
+// Package wire has the parts of the training protocol that replicas and workers
+// share. Package protocol has the state machine of a replica, and package
+// worker has that of a worker.
+//
+// Start reading at wire.go. It has the shared timeouts, the flow control of
+// gradient chunks, and [Outbox], which collects a state machine's actions and
+// addresses its messages.
+//
+//   - lossdetector.go decides when a missing gradient is fetched.
+//   - delay.go measures queueing delay, which extends timeouts.
+//   - plans.go and routes.go interpret the layout of an all-reduce
+//     (api.Exchange).
+//   - probe.go sends and times bandwidth probes.
+//
+// The tests are in the parent folder, in wire_*_test.go:
+//
+//	go test ./ps -run 'TestClock|DelayRises|MissingIs|MissingWaits|WeightedChunks|ViewsAgree'
 package wire
 
 import (
@@ -19,67 +32,99 @@ import (
 )
 
 const (
-	// WindowChunks is how many chunks a sender may be ahead of what its receiver has
-	// acknowledged.
+	// WindowChunks is the flow-control window: the number of gradient chunks
+	// that a sender may have sent without an acknowledgement from the receiver.
 	WindowChunks = 16
-	// ChunksPerCredit is the number of chunks after which a receiver acknowledges them. It is
-	// less than Window, so that chunks never stop.
+	// ChunksPerCredit is the number of gradient chunks after which a receiver
+	// sends a flow-control acknowledgement. It is half of the window, so that
+	// the sender need not stop and wait.
 	ChunksPerCredit = WindowChunks / 2
-	// TickInterval is the time between two Ticks of a machine.
+	// TickInterval is the time between two timer events of a replica's or
+	// worker's state machine.
 	TickInterval = 20 * time.Millisecond
-	// IdleTickInterval replaces TickInterval in a process without a job. An idle worker says hello
-	// at each Tick. It must stay below a second: after that, the leaders of all releases give
-	// a worker no job, and replicas conclude that they were suspended.
+	// IdleTickInterval replaces TickInterval in a process without a job. An
+	// idle worker sends one heartbeat per tick. The interval must stay below
+	// one second: after a second of silence, the leaders of all releases give a
+	// worker no job, and a replica concludes that its own process was
+	// suspended.
 	IdleTickInterval = coalesce.Period
-	// RepairDelay is how long a gradient may be missing behind a head that says it was
-	// sent. After that it is fetched over gRPC.
+	// RepairDelay is how long a process waits for a gradient that, according to
+	// the leader's heartbeat, has already been sent. After this delay the
+	// process fetches the gradient over gRPC.
 	RepairDelay = 150 * time.Millisecond
-	// StallTimeout is how long direct connections may bring nothing before chunks count as
-	// lost. TCP takes 1.4 s to repair the loss of one packet three times in a row.
+	// StallTimeout is how long the direct connections between processes may
+	// deliver no data before the awaited gradient chunks count as lost. It
+	// covers the 1.4 s that TCP needs if the same packet is lost three times in
+	// a row.
 	StallTimeout = 1500 * time.Millisecond
-	// MaxUnreachablePeers bounds the peers that a hello names.
+	// MaxUnreachablePeers limits the number of unreachable peers that a worker
+	// lists in its heartbeat.
 	MaxUnreachablePeers = 16
-	// MaxProblemBytes bounds the text of a worker's problem, in bytes.
+	// MaxProblemBytes limits the length of the error text that a worker reports
+	// to the leader.
 	MaxProblemBytes = 1024
 )
 
-// Actions that both machines ask of their shells. bus.Rejection is another one.
+// These types are actions that the state machines of both replicas and workers
+// return for their drivers to carry out. bus.Rejection is another such action.
 type (
-	// Send publishes a message.
+	// Send is the action of publishing a message under a subject on the message
+	// bus.
 	Send struct {
 		Subject string
 		Message bus.Message
 	}
-	// Connect replaces the processes to which there are direct connections. Each is named by
-	// its inbox on the bus.
+	// Connect is the action of replacing the set of peers to which this process
+	// keeps direct TCP connections. Each peer is identified by its inbox on the
+	// message bus.
 	Connect struct{ Peers []mesh.Peer }
-	// SendDirect sends a message of a step over direct connections.
+	// SendDirect is the action of sending a message that belongs to a training
+	// step to some peers over direct TCP connections, bypassing the message
+	// bus.
 	SendDirect struct {
 		Step    int
 		To      []string
 		Message bus.Message
 	}
-	// JobLogLine is an event of a job.
+	// JobLogLine is the action of logging an event of a job, both in the
+	// process's log and in the job's own log.
 	JobLogLine struct {
-		Line logs.Line // for the process's log
-		Text string    // for the job's log
+		// Line is the event as a structured entry for the process's log.
+		Line logs.Line
+		// Text is the event as a sentence for the job's log, which users read.
+		Text string
 	}
 )
 
-// Outbox collects the actions of a machine's step, in order, and addresses its messages.
+// An Outbox collects, in order, the actions that a state machine produces while
+// it handles one event. It also stamps outgoing messages with the sender, the
+// job and the Raft term. An Outbox belongs to one state machine, and is not
+// safe for concurrent use.
 type Outbox struct {
-	Now     time.Duration // the time of the event being handled
+	// Now is the time of the event that the state machine is handling, on the
+	// process's monotonic clock.
+	Now     time.Duration
 	Cluster string
-	From    string // replica or worker
-	Job     string // "" without one
-	Term    uint64 // the leader's Raft term, as far as it is known here
+	// From is the ID of the replica or worker that sends the messages.
+	From string
+	// Job is the ID of the job that outgoing messages belong to, or "" if the
+	// state machine has no job.
+	Job string
+	// Term is the latest Raft term of the leader that this process knows.
+	// Outgoing messages carry this term.
+	Term uint64
 
-	bfloat16Forms *state.Forms // the forms of gradients if they travel as bfloat16, else nil
+	// bfloat16Forms holds the job's gradient layouts if gradients are sent as
+	// bfloat16. It is nil if gradients are sent as float32.
+	bfloat16Forms *state.Forms
 	actions       []any
-	runningSince  time.Duration // since when the process has run without being suspended
+	// runningSince is the time at which the process last resumed after a
+	// suspension, which is detected as a long gap between two events.
+	runningSince time.Duration
 }
 
-// SetVectorFormat sets the format of vectors to that of a keeper's job.
+// SetVectorFormat makes the outbox send gradients as bfloat16 or as float32, as
+// the job of the training state ts specifies.
 func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
 	o.bfloat16Forms = nil
 	if ts.Job().Recipe.BFloat16() {
@@ -87,7 +132,8 @@ func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
 	}
 }
 
-// Begin starts a step.
+// Begin prepares the outbox for the state machine's next event. It sets the
+// current time, and drops the actions of the previous event.
 func (o *Outbox) Begin(now time.Duration) {
 	if now-o.Now > suspensionThreshold {
 		o.runningSince = now
@@ -95,26 +141,35 @@ func (o *Outbox) Begin(now time.Duration) {
 	o.Now, o.actions = now, nil
 }
 
-// Actions returns what the step asks for so far.
+// Actions returns the actions that the state machine has produced so far for
+// the current event.
 func (o *Outbox) Actions() []any { return o.actions }
 
-// Add adds an action.
+// Add appends an action for the state machine's driver to carry out.
 func (o *Outbox) Add(action any) { o.actions = append(o.actions, action) }
 
-// Log adds a Note.
+// Log adds an action that writes line to the process's log, and the formatted
+// text to the job's log.
 func (o *Outbox) Log(line logs.Line, format string, args ...any) {
 	o.Add(JobLogLine{line, fmt.Sprintf(format, args...)})
 }
 
-// Send sends a message without a vector.
+// Send adds an action that publishes a message without gradient data on the
+// message bus.
 func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e, 0, nil, nil) }
 
-// SendFloats sends the elements of a vector from first on. buffer holds their memory, or is nil.
+// SendFloats adds an action that publishes a message with the payload data on
+// the message bus. data is the slice of a gradient vector that begins at the
+// element first. buffer is the reference-counted memory behind data, or nil.
 func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []float32, buffer *floats.Buffer) {
 	o.Add(Send{subject, o.Message(e, first, data, buffer)})
 }
 
-// Message completes a message and retains its buffer.
+// Message builds a bus message from the envelope e and the payload data, which
+// begins at the element first of a gradient. It stamps the envelope with the
+// job, the sender and the term, and takes a reference to buffer. If the payload
+// is sent as bfloat16, the batch-normalisation statistics in it are also
+// attached at full precision.
 func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.Job, o.From, o.Term
 	e.Bf16 = len(data) > 0 && o.bfloat16Forms != nil && !e.GetPartial().GetAnswers()
@@ -128,35 +183,41 @@ func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *flo
 	return bus.Message{Envelope: e, Data: data, Buffer: buffer}
 }
 
-// SendChunk sends chunk i of a gradient. Chunk 0 carries the row that closes it.
-func (o *Outbox) SendChunk(subject string, g *state.Gradient, i int) {
+// SendChunk adds an action that publishes one chunk of the gradient g. Chunk 0
+// also carries the step's ledger row, with which the receiver verifies the
+// gradient.
+func (o *Outbox) SendChunk(subject string, g *state.Gradient, chunkIndex int) {
 	chunks := int(g.Row.Chunks)
-	low, high := state.ChunkRange(len(g.Data), chunks, i)
-	chunk := &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: g.Row.Chunks}
-	if i == 0 {
+	low, high := state.ChunkRange(len(g.Data), chunks, chunkIndex)
+	chunk := &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(chunkIndex), Chunks: g.Row.Chunks}
+	if chunkIndex == 0 {
 		chunk.Row = g.Row
 	}
 	o.SendFloats(subject, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, low, g.Data[low:high], g.Buffer)
 }
 
-// SendRow sends the row of a gradient without chunks, which closes it.
+// SendRow adds an action that publishes only the ledger row of a step, without
+// gradient chunks. Receivers that have the gradient's data use the row to
+// verify and complete the gradient.
 func (o *Outbox) SendRow(subject string, row *api.StepRow) {
 	o.Send(subject, &api.Envelope{Body: &api.Envelope_Row{Row: row}})
 }
 
-// ReceiveChunk gives a chunk of a gradient to the keeper, and returns how many chunks of that gradient
-// are here: 0 if this one was rejected. With credits it acknowledges them to the sender.
-func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, credits bool) (count int, err error) {
+// ReceiveChunk adds a received gradient chunk to the training state ts. It
+// returns how many chunks of that gradient have arrived, or 0 if the chunk was
+// rejected. If sendCredits is true, it also sends the sender a flow-control
+// acknowledgement after every ChunksPerCredit chunks.
+func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, sendCredits bool) (chunkCount int, err error) {
 	c := msg.GetGradient()
-	count, err = ts.AddChunk(c, msg.Data)
+	chunkCount, err = ts.AddChunk(c, msg.Data)
 	ts.Retain(int(c.Step), msg.Buffer)
-	if count > 0 && int(c.Step) == ts.Step() {
+	if chunkCount > 0 && int(c.Step) == ts.Step() {
 		detector.Reset()
 	}
-	if credits && count > 0 && count%ChunksPerCredit == 0 {
+	if sendCredits && chunkCount > 0 && chunkCount%ChunksPerCredit == 0 {
 		o.Send(bus.ReplicaInbox(o.Cluster, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
-			Credit: &api.Credit{Step: c.Step, Chunks: uint32(count)},
+			Credit: &api.Credit{Step: c.Step, Chunks: uint32(chunkCount)},
 		}})
 	}
-	return count, err
+	return chunkCount, err
 }

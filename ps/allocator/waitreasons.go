@@ -8,12 +8,15 @@ import (
 	"convoy/internal/system/host"
 )
 
-// waitReasons says what each job without workers waits for. If no job has any, the active ones know
-// more about it themselves.
+// waitReasons returns, by job ID, a message that says what each queued job and
+// each active job without workers waits for. If no job at all has workers,
+// active jobs get no message, because their own status gives a more precise
+// reason.
 func (a *allocation) waitReasons() map[string]string {
 	all := map[string]string{}
 	for _, j := range a.jobShares {
-		if !j.Active || j.grantedWorkers == 0 && j.UsefulWorkers > 0 && len(a.scheduledJobs) > 0 {
+		waitsForOtherJobs := j.grantedWorkerCount == 0 && j.UsefulWorkers > 0 && len(a.scheduledJobs) > 0
+		if !j.Active || waitsForOtherJobs {
 			all[j.ID] = a.waitReason(j)
 		}
 	}
@@ -21,7 +24,7 @@ func (a *allocation) waitReasons() map[string]string {
 }
 
 func (a *allocation) waitReason(j *jobShare) string {
-	if j.grantedWorkers > 0 {
+	if j.grantedWorkerCount > 0 {
 		return "starting"
 	}
 	if eligible := a.countEligibleWorkers(j); eligible < j.MinWorkers {
@@ -37,17 +40,20 @@ func (a *allocation) waitReason(j *jobShare) string {
 	return "waiting for workers" + a.describeScheduledJobs(j)
 }
 
-const inUseByPhrase = ": in use by "
+const workersInUseReasonText = ": in use by "
 
-// Displaced reports whether a job with this reason to wait only waits for other jobs.
-func Displaced(waitReason string) bool { return strings.Contains(waitReason, inUseByPhrase) }
+// Displaced reports whether a wait reason from the allocator says that the job
+// waits only because other jobs use the workers or the memory.
+func Displaced(waitReason string) bool { return strings.Contains(waitReason, workersInUseReasonText) }
 
-// describeScheduledJobs names the jobs that run in place of j.
+// describeScheduledJobs returns the end of the job j's wait reason, which names
+// the jobs that have the workers instead of j. It returns "" if no job has
+// workers.
 func (a *allocation) describeScheduledJobs(j *jobShare) string {
 	if len(a.scheduledJobs) == 0 {
 		return ""
 	}
-	text := inUseByPhrase + a.scheduledJobs[0].ID
+	text := workersInUseReasonText + a.scheduledJobs[0].ID
 	if n := len(a.scheduledJobs) - 1; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}
@@ -57,18 +63,22 @@ func (a *allocation) describeScheduledJobs(j *jobShare) string {
 	return text
 }
 
-const maxQueueFrontJobs = 32 // jobs in Decision.QueueFront
+// maxQueueFrontJobs limits the number of waiting jobs whose order the allocator
+// predicts in Decision.QueueFront.
+const maxQueueFrontJobs = 32
 
-// predictQueueFront gives an imagined worker to one waiting job after the other. That spoils the shares,
-// so it comes last.
+// predictQueueFront returns the IDs of the first waiting jobs, in the order in
+// which they would get workers. It simulates granting one worker to each job in
+// turn. That overwrites the granted worker counts of the fair-share groups, so
+// it must be the last step of an allocation.
 func (a *allocation) predictQueueFront() (front []string) {
 	for _, j := range a.jobShares {
-		j.takesNoMoreWorkers = j.grantedWorkers > 0 || j.UsefulWorkers == 0
+		j.takesNoMoreWorkers = j.grantedWorkerCount > 0 || j.UsefulWorkers == 0
 	}
 	for j := a.nextJobToServe(); j != nil && len(front) < maxQueueFrontJobs; j = a.nextJobToServe() {
 		front, j.takesNoMoreWorkers = append(front, j.ID), true
-		j.ownerGroup.grantedWorkers++
-		j.sweepGroup.grantedWorkers++
+		j.ownerGroup.grantedWorkerCount++
+		j.sweepGroup.grantedWorkerCount++
 	}
 	return front
 }

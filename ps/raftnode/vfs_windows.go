@@ -9,10 +9,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// newSegmentVFS is the file system of raft-wal's files. raft-wal's own flushes the folder of a
-// file that was created or removed, which Windows refuses.
+// newSegmentVFS returns the file system for raft-wal's segment files.
+// raft-wal's default one fsyncs the folder after creating or deleting a file,
+// which fails on Windows.
 func newSegmentVFS() types.VFS { return windowsVFS{fs.New()} }
 
+// windowsVFS creates and deletes WAL segment files without an fsync of their
+// folder.
 type windowsVFS struct{ types.VFS }
 
 func (windowsVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {

@@ -12,35 +12,46 @@ import (
 	"convoy/cluster/lineage"
 )
 
-// Raft takes whichever process listens at an address for the member that its log has there. That
-// may be another member after addresses have changed, or a coordinator of another cluster after a
-// recovery. So each call that counts says for which member of which cluster it is. The label
-// travels in the fields Leader and Candidate, which Raft reads only if a call's header has no address.
+// recipientLabelPrefix begins the recipient label of a Raft RPC, "for <member
+// ID> <cluster ID>".
+//
+// Raft assumes that the process at an address is the member that its
+// configuration lists there. But that process may be another member after an
+// address change, or a coordinator of another cluster after a recovery. So
+// AppendEntries, InstallSnapshot and RequestVote name their intended recipient.
+// The label travels in the fields Leader and Candidate, which Raft reads only
+// if an RPC's header has no address.
 const recipientLabelPrefix = "for "
 
-// recipientLabelField returns the field of a call that has its label, or nil.
+// recipientLabelField returns a pointer to the field of a Raft request that
+// carries the name of the intended recipient, or nil if that type of request
+// carries none.
 func recipientLabelField(command any) *[]byte {
-	switch asks := command.(type) {
+	switch req := command.(type) {
 	case *raft.AppendEntriesRequest:
-		//lint:ignore SA1019 it is free because it is deprecated
-		return &asks.Leader
+		//lint:ignore SA1019 Raft has deprecated this field, which frees it for the recipient label
+		return &req.Leader
 	case *raft.InstallSnapshotRequest:
-		return &asks.Leader
+		return &req.Leader
 	case *raft.RequestVoteRequest:
-		//lint:ignore SA1019 it is free because it is deprecated
-		return &asks.Candidate
+		//lint:ignore SA1019 Raft has deprecated this field, which frees it for the recipient label
+		return &req.Candidate
 	}
 	return nil
 }
 
-// withRecipientLabel returns a copy of a call with its label, since Raft may send one call to several members.
+// withRecipientLabel returns a copy of a Raft request that is labelled with the
+// recipient's ID and the cluster's ID. It makes a copy because Raft may send
+// the same request to several members.
 func withRecipientLabel[Call any](from *Node, to raft.ServerID, call *Call) *Call {
 	call = new(*call)
 	*recipientLabelField(call) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.Cluster())
 	return call
 }
 
-// checkRecipient returns an error if a call is for another node. Earlier releases send no label.
+// checkRecipient returns an error if an incoming Raft request is labelled for
+// another member or another cluster. It accepts requests without a label,
+// because earlier releases send none.
 func (n *Node) checkRecipient(command any) error {
 	field := recipientLabelField(command)
 	if field == nil || !bytes.HasPrefix(*field, []byte(recipientLabelPrefix)) {
@@ -55,8 +66,10 @@ func (n *Node) checkRecipient(command any) error {
 	return nil
 }
 
-// rpcFilter is the transport that Raft gets. It keeps from Raft the calls that are misdirected, or that
-// a newcomer has no right to answer.
+// An rpcFilter is the transport that hashicorp/raft sees. It rejects incoming
+// RPCs that are meant for another node, or that a joining replica may not
+// answer yet. One goroutine, which runs until Close, forwards all other RPCs to
+// Raft.
 type rpcFilter struct {
 	peerTransport
 	acceptedRPCs chan raft.RPC
@@ -70,10 +83,12 @@ func newRPCFilter(transport peerTransport) *rpcFilter {
 	return f
 }
 
-// Consumer returns the calls of other nodes that Raft gets to see.
+// Consumer returns the channel from which Raft reads the incoming RPCs that
+// have passed the filter.
 func (f *rpcFilter) Consumer() <-chan raft.RPC { return f.acceptedRPCs }
 
-// SetHeartbeatHandler guards heartbeats, which do not pass Consumer.
+// SetHeartbeatHandler installs Raft's heartbeat handler behind the RPC filter.
+// Heartbeats take this fast path and bypass the Consumer channel.
 func (f *rpcFilter) SetHeartbeatHandler(handle func(raft.RPC)) {
 	f.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
 		if !f.rejectIfForbidden(call) {
@@ -82,7 +97,8 @@ func (f *rpcFilter) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// Close ends the transport. Raft closes it too.
+// Close stops the filter's goroutine and closes the transport. It is safe to
+// call twice, because Raft also closes the transport when it shuts down.
 func (f *rpcFilter) Close() error {
 	f.closeOnce.Do(func() { close(f.done) })
 	return f.NetworkTransport.Close()
@@ -106,7 +122,9 @@ func (f *rpcFilter) forwardAcceptedRPCs() {
 	}
 }
 
-// rejectIfForbidden answers a call that Raft must not see.
+// rejectIfForbidden sends a rejection for an RPC that is meant for another
+// node, or that a joining replica may not answer yet. It reports whether it has
+// rejected the RPC.
 func (f *rpcFilter) rejectIfForbidden(call raft.RPC) bool {
 	err := f.node.checkRecipient(call.Command)
 	if gate := f.node.joinGate; err == nil {
@@ -115,25 +133,28 @@ func (f *rpcFilter) rejectIfForbidden(call raft.RPC) bool {
 		}
 		err = rejectionError(call.Command)
 	}
-	if call.Reader != nil { // the transport would take a snapshot for the next call
+	// Drain the data of a rejected snapshot. Otherwise the transport would
+	// parse that data as the next RPC.
+	if call.Reader != nil {
 		_, _ = io.Copy(io.Discard, call.Reader)
 	}
 	call.Respond(rejectionResponse(call.Command), err)
 	return true
 }
 
-// rejectionResponse returns the answer that grants a call nothing.
+// rejectionResponse returns the negative response for a Raft request: one that
+// grants no vote and acknowledges no entries.
 func rejectionResponse(command any) any {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-	switch asks := command.(type) {
+	switch req := command.(type) {
 	case *raft.AppendEntriesRequest:
 		return &raft.AppendEntriesResponse{RPCHeader: header}
 	case *raft.InstallSnapshotRequest:
 		return &raft.InstallSnapshotResponse{RPCHeader: header}
 	case *raft.RequestPreVoteRequest:
-		return &raft.RequestPreVoteResponse{RPCHeader: header, Term: asks.Term}
+		return &raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term}
 	case *raft.RequestVoteRequest:
-		return &raft.RequestVoteResponse{RPCHeader: header, Term: asks.Term}
+		return &raft.RequestVoteResponse{RPCHeader: header, Term: req.Term}
 	}
 	return &raft.TimeoutNowResponse{RPCHeader: header}
 }

@@ -13,23 +13,28 @@ import (
 	"convoy/internal/lists"
 )
 
-// HasLog reports whether a data folder has a Raft log.
+// HasLog reports whether the data folder dir contains a Raft log.
 func HasLog(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, rundir.Raft))
 	return err == nil && len(entries) > 0
 }
 
-// Stopped is the log of a node that is not running.
+// Stopped gives access to the Raft log of a node that is not running, for
+// disaster recovery. Among the logs of several nodes, the one whose last entry
+// has the highest term, and then the highest index, contains every entry that
+// those nodes know to be committed. It is not safe for concurrent use.
 type Stopped struct {
 	Members []Member
-	// The last entry of the log. Of several logs, the one with the highest term has
-	// everything that the cluster decided; among those, the one with the highest index.
-	Term, Index uint64
+	// Term is the Raft term of the log's last entry.
+	Term uint64
+	// Index is the index of the Raft log's last entry.
+	Index uint64
 
 	store *logStore
 }
 
-// OpenStopped opens the log in a data folder. The caller closes it.
+// OpenStopped opens the Raft log in the data folder of a node that is not
+// running. The caller must close the result.
 func OpenStopped(dir string) (l *Stopped, err error) {
 	l = new(Stopped)
 	logger := newHCLogAdapter(zap.NewNop())
@@ -42,11 +47,14 @@ func OpenStopped(dir string) (l *Stopped, err error) {
 	return l, nil
 }
 
-// Close releases the folder.
+// Close closes the Raft log, so that another process can open the data folder.
 func (l *Stopped) Close() error { return l.store.Close() }
 
-// loadLastEntryAndMembers finds the last entry and the newest members. If the log begins after the entry with
-// the members, a snapshot has them.
+// loadLastEntryAndMembers reads the index and term of the last log entry, and
+// the latest Raft configuration. If the configuration entry has been compacted
+// away, the newest snapshot supplies the configuration. The method returns an
+// error if the node had not finished joining its cluster, because the log may
+// then be incomplete.
 func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) error {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
 	if err != nil {
@@ -82,7 +90,9 @@ func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) erro
 	if err != nil {
 		return err
 	}
-	if newcomer, err := l.store.GetUint64(joiningFlagKey); err != nil || newcomer == 1 || term == 0 || len(l.Members) == 0 {
+	joiningFlag, err := l.store.GetUint64(joiningFlagKey)
+	mayLackEntries := joiningFlag == 1 || term == 0 || len(l.Members) == 0
+	if err != nil || mayLackEntries {
 		return errors.Join(fmt.Errorf("%s does not have all of the cluster's log: take the folder of a coordinator that voted", dir), err)
 	}
 	return nil
@@ -92,7 +102,9 @@ func (l *Stopped) setMembers(c raft.Configuration) {
 	l.Members = lists.Map(c.Servers, memberFromServer)
 }
 
-// Reset makes id the only member of its cluster, and appends a command.
+// Reset appends two entries to the offline Raft log: a configuration in which
+// the member id is the only voter, and then command. The node can then restart
+// as a single-node cluster.
 func (l *Stopped) Reset(id string, command []byte) error {
 	var self raft.Server
 	for _, m := range l.Members {

@@ -18,25 +18,36 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// integrityFile is a small file beside the Raft log that helps to detect damage. It has the number
-// of the last entry, because a damaged tail looks like one that was never written. It also
-// has the digest of the log's index, a database whose pages have no checksums.
+// An integrityFile is a small file beside the Raft log that helps to detect
+// corruption. It records the last log index, because a corrupt tail looks like
+// a tail that was never written. It also records the digest of raft-wal's
+// metadata database, whose pages have no checksums. mu guards the recorded
+// values.
 //
-// The seal never claims too much. The last entry is noted once it is durable, and lowered,
-// durably, before entries are deleted. While the index is written, the seal says that its
-// digest is unknown. So the seal fits the log after a crash at any point. A damaged seal is
-// replaced, because it does not mean that the log is damaged.
+// The file never claims more than the log holds. The last index is raised only
+// after the entry is durable, and is lowered durably before entries are
+// deleted. While the metadata database is being written, the file marks its
+// digest as invalid. So the file is consistent with the log after a crash at
+// any point. A corrupt integrity file is replaced, because it does not imply
+// that the log is corrupt.
 type integrityFile struct {
 	path   string
 	file   failpoint.File
 	metaDB metadb.BoltMetaDB
-	// metaDBPath is the file of the index.
+	// metaDBPath is the path of raft-wal's metadata database.
 	metaDBPath string
 
-	mu            sync.Mutex
-	lastLogIndex  uint64     // index of the last entry
-	digestIsValid bool       // sum is the index's digest
-	metaDBDigest  digest.Sum // of the index's file
+	mu sync.Mutex
+	// lastLogIndex is an index up to which the Raft log is known to be durable.
+	// A log that ends before this index has lost entries.
+	lastLogIndex uint64
+	// digestIsValid is true if metaDBDigest describes the current metadata
+	// database. It is false during a write to that database, and in a new
+	// integrity file.
+	digestIsValid bool
+	// metaDBDigest is the digest of raft-wal's metadata database file after its
+	// last completed write.
+	metaDBDigest digest.Sum
 }
 
 const (
@@ -45,7 +56,9 @@ const (
 	integrityFileBytes  = len(integrityFileMagic) + 8 + 8 + len(digest.Sum{}) + 8
 )
 
-// openIntegrityFile reads the seal at path, or creates one, and compares the index with it.
+// openIntegrityFile reads or creates the Raft log's integrity file at path. It
+// returns an error if the metadata database at metaDBPath is missing or does
+// not match the recorded digest.
 func openIntegrityFile(path, metaDBPath string) (*integrityFile, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
@@ -65,20 +78,22 @@ func (f *integrityFile) loadAndVerify() error {
 	}
 	body := b[:integrityFileBytes-8]
 	if string(b[:len(integrityFileMagic)]) != integrityFileMagic || xxh3.Hash(body) != binary.LittleEndian.Uint64(b[len(body):]) {
-		return f.write(true) // it is new or damaged
+		// The integrity file is new or corrupt, so overwrite it with an empty
+		// record.
+		return f.write(true)
 	}
 	fields := b[len(integrityFileMagic):]
 	f.lastLogIndex = binary.LittleEndian.Uint64(fields)
 	f.digestIsValid = binary.LittleEndian.Uint64(fields[8:]) == 1
 	copy(f.metaDBDigest[:], fields[16:])
-	have, err := f.hashMetaDB()
+	actualDigest, err := f.hashMetaDB()
 	if errors.Is(err, fs.ErrNotExist) && (f.digestIsValid || f.lastLogIndex > 0) {
 		return fmt.Errorf("%s is gone", f.metaDBPath)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if f.digestIsValid && have != f.metaDBDigest {
+	if f.digestIsValid && actualDigest != f.metaDBDigest {
 		return fmt.Errorf("%s does not have the digest it was written with: it is damaged", f.metaDBPath)
 	}
 	return nil
@@ -89,15 +104,16 @@ func (f *integrityFile) hashMetaDB() (digest.Sum, error) {
 	return digest.Of(b), err
 }
 
-// write writes the seal. With sync, the seal is durable when write returns.
+// write stores the last log index and the metadata digest in the integrity
+// file, with a checksum. If sync is true, write also fsyncs the file.
 func (f *integrityFile) write(sync bool) error {
 	b := append(make([]byte, 0, integrityFileBytes), integrityFileMagic...)
 	b = binary.LittleEndian.AppendUint64(b, f.lastLogIndex)
-	clean := uint64(0)
+	digestIsValid := uint64(0)
 	if f.digestIsValid {
-		clean = 1
+		digestIsValid = 1
 	}
-	b = append(binary.LittleEndian.AppendUint64(b, clean), f.metaDBDigest[:]...)
+	b = append(binary.LittleEndian.AppendUint64(b, digestIsValid), f.metaDBDigest[:]...)
 	b = binary.LittleEndian.AppendUint64(b, xxh3.Hash(b))
 	_, err := f.file.WriteAt(b, 0)
 	if err == nil && sync {
@@ -109,7 +125,8 @@ func (f *integrityFile) write(sync bool) error {
 	return nil
 }
 
-// setLastLogIndex notes the last entry of the log.
+// setLastLogIndex records the index of the Raft log's last entry in the
+// integrity file. If sync is true, it also fsyncs the file.
 func (f *integrityFile) setLastLogIndex(last uint64, sync bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -117,7 +134,9 @@ func (f *integrityFile) setLastLogIndex(last uint64, sync bool) error {
 	return f.write(sync)
 }
 
-// trackMetaDBWrite calls do, which writes the index, and then notes the index's digest.
+// trackMetaDBWrite runs do, which writes to raft-wal's metadata database. It
+// durably marks the recorded digest of the database as invalid before the
+// write, and records the new digest afterwards.
 func (f *integrityFile) trackMetaDBWrite(do func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,10 +163,13 @@ func (f *integrityFile) trackMetaDBWrite(do func() error) error {
 
 func (f *integrityFile) close() error { return f.file.Close() }
 
-// trackedMetaStore is raft-wal's index. The seal notes each write.
+// A trackedMetaStore is raft-wal's MetaStore, which holds the segment list and
+// Raft's stable keys. It updates the database's digest in the integrity file
+// after each write.
 type trackedMetaStore struct{ integrity *integrityFile }
 
-// Load opens the index, or creates it.
+// Load opens the metadata database in dir, creating it if necessary, and
+// returns the WAL's list of segments.
 func (m *trackedMetaStore) Load(dir string) (state types.PersistentState, err error) {
 	if _, err := os.Stat(filepath.Join(dir, metadb.FileName)); err == nil {
 		return m.integrity.metaDB.Load(dir)
@@ -161,20 +183,20 @@ func (m *trackedMetaStore) Load(dir string) (state types.PersistentState, err er
 	return state, err
 }
 
-// CommitState writes the list of segments.
+// CommitState writes the WAL's list of segments to the metadata database.
 func (m *trackedMetaStore) CommitState(state types.PersistentState) error {
 	return m.integrity.trackMetaDBWrite(func() error { return m.integrity.metaDB.CommitState(state) })
 }
 
-// GetStable reads a value.
+// GetStable reads a key of Raft's stable store from the metadata database.
 func (m *trackedMetaStore) GetStable(key []byte) ([]byte, error) {
 	return m.integrity.metaDB.GetStable(key)
 }
 
-// SetStable writes a value.
+// SetStable writes a key of Raft's stable store to the metadata database.
 func (m *trackedMetaStore) SetStable(key, value []byte) error {
 	return m.integrity.trackMetaDBWrite(func() error { return m.integrity.metaDB.SetStable(key, value) })
 }
 
-// Close closes the index.
+// Close closes raft-wal's metadata database.
 func (m *trackedMetaStore) Close() error { return m.integrity.metaDB.Close() }

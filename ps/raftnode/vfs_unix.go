@@ -7,5 +7,6 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// newSegmentVFS is the file system of raft-wal's files.
+// newSegmentVFS returns the file system for raft-wal's segment files. On Unix
+// that is raft-wal's default one.
 func newSegmentVFS() types.VFS { return fs.New() }

@@ -8,7 +8,8 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// failpointVFS is the file system of raft-wal's files. Failpoints can make its disk fail.
+// failpointVFS wraps the file system of raft-wal's segment files with
+// failpoints, through which tests inject disk errors.
 type failpointVFS struct{ types.VFS }
 
 func (v failpointVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -31,7 +32,8 @@ func (v failpointVFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	return &failpointSegmentFile{f, filepath.Join(dir, name)}, nil
 }
 
-// failpointSegmentFile is a file of the log that is open for writing.
+// A failpointSegmentFile is a WAL segment file that is open for writing.
+// Failpoints can make its writes and fsyncs fail.
 type failpointSegmentFile struct {
 	types.WritableFile
 	path string

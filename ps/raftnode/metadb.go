@@ -13,13 +13,14 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// createMetaDB creates an empty index for raft-wal in dir. The file gets its name once it is
-// complete, so that a crash leaves either no index or a good one. raft-wal would do the same,
-// but then flushes the folder, which Windows refuses.
+// createMetaDB creates raft-wal's empty metadata database in dir. It writes a
+// temporary file and renames it, so that a crash leaves either no database or a
+// valid one. raft-wal would do the same, but would then fsync the folder, which
+// fails on Windows.
 func createMetaDB(dir string) error {
 	path := filepath.Join(dir, metadb.FileName)
 	temp := path + ".tmp"
-	if err := os.RemoveAll(temp); err != nil { // left by a crash
+	if err := os.RemoveAll(temp); err != nil { // A crash may have left the temporary file behind.
 		return err
 	}
 	db, err := bbolt.Open(temp, 0o600, nil)

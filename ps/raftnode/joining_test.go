@@ -37,7 +37,7 @@ func listen(t *testing.T, address string) net.Listener {
 	return l
 }
 
-// bootstrapNode makes a newcomer a founder, as its owner does after asking the others.
+// bootstrapNode makes a joining replica a founder, as its owner does after asking the others.
 func bootstrapNode(t *testing.T, n *Node) {
 	t.Helper()
 	if err := errors.Join(n.Found(), n.AllowElections()); err != nil {

@@ -7,17 +7,27 @@ import (
 )
 
 const (
-	// A worker replaces another one if it is minSwapSpeedup times as fast. If the job has the other one
-	// already, it must be minSpeedupToReplaceLoadedWorker times as fast, because it has to load the job first.
-	minSwapSpeedup, minSpeedupToReplaceLoadedWorker = 1.15, 1.5
-	// defaultBytesPerComputeSecond stands for the Traffic of a job that has not measured it.
+	// minSwapSpeedup is how many times as fast a worker must be to replace
+	// another worker that has not loaded the job yet.
+	minSwapSpeedup = 1.15
+	// minSpeedupToReplaceLoadedWorker is how many times as fast a worker must
+	// be to replace a worker that already runs the job. The threshold is high,
+	// because the new worker has to load the job first.
+	minSpeedupToReplaceLoadedWorker = 1.5
+	// defaultBytesPerComputeSecond is the gradient traffic, in bytes per second
+	// of computation, that the allocator assumes for a job that has not
+	// measured its own.
 	defaultBytesPerComputeSecond = 4e6
 )
 
-// swapInFasterWorkers gives the best workers to the jobs with the highest priority, and among those to the jobs
-// with the fewest workers. A job with many workers can give a slow one less to do.
+// swapInFasterWorkers swaps workers so that the fastest ones go to the jobs
+// with the highest priority, and among those to the jobs with the fewest
+// workers. A job with many workers suffers less from a slow worker, because it
+// can give that worker fewer micro-batches.
 func (a *allocation) swapInFasterWorkers(m *workerMatching) {
-	order := func(x, y *jobShare) int { return cmp.Or(y.Priority-x.Priority, x.grantedWorkers-y.grantedWorkers) }
+	order := func(x, y *jobShare) int {
+		return cmp.Or(y.Priority-x.Priority, x.grantedWorkerCount-y.grantedWorkerCount)
+	}
 	for _, j := range slices.SortedStableFunc(slices.Values(a.scheduledJobs), order) {
 		var replaceable, available []int
 		for i, holder := range m.jobByWorker {
@@ -43,8 +53,12 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 	}
 }
 
-// relativeStepTimes returns how long each worker would take for a job's step, relative to the computation of the
-// fastest one. An unknown link counts as the best known one. If only one is known, a job tries a second.
+// relativeStepTimes returns how long each worker would take to compute and send
+// a step of the job j, relative to the compute time of the fastest worker. The
+// times of the job's current workers are discounted, because those workers need
+// not load the job. An unmeasured link counts as fast as the best measured
+// link. If fewer than two links are measured, it counts as infinitely fast, so
+// that the job tries a second link.
 func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	var fastest, bestBandwidth float64
 	known := 0
@@ -63,7 +77,9 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 		if w.Job == j.ID {
 			costs[i] *= minSwapSpeedup / minSpeedupToReplaceLoadedWorker
 		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.Job == "" {
-			costs[i] /= minSpeedupToReplaceLoadedWorker * minSwapSpeedup // so an equal one is tried
+			// Discount an idle worker whose speed is unmeasured, so that the job
+			// tries it even if it seems only as fast as the job's current worker.
+			costs[i] /= minSpeedupToReplaceLoadedWorker * minSwapSpeedup
 		}
 	}
 	return costs

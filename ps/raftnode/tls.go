@@ -16,7 +16,8 @@ import (
 	"convoy/keys"
 )
 
-// dialNode connects to another node, with TLS unless ring is nil.
+// dialNode connects to the Raft port of another node. It uses TLS unless ring
+// is nil.
 func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -33,8 +34,9 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time
 	return conn, nil
 }
 
-// tlsListener is a listener that admits only coordinators. The handshake is part of a connection's
-// first use, so a silent caller does not delay others.
+// A tlsListener accepts Raft connections only from peers with a coordinator's
+// TLS certificate, or plain connections if ring is nil. The handshake runs on a
+// connection's first read or write, so a silent client does not block Accept.
 type tlsListener struct {
 	net.Listener
 	ring *keys.Ring
@@ -48,13 +50,17 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	}
 	return &lazyTLSConn{raw, sync.OnceValues(func() (*keys.Conn, error) {
 		conn, err := l.ring.Handshake(context.Background(), tls.Server(raw, l.ring.Config(keys.Coordinator)))
-		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // probes only connect
+		// Do not log peers that disconnect without a TLS handshake, as TCP
+		// health checks do.
+		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 			l.log.rateLimited.Warn("connection refused", zap.Stringer("from", raw.RemoteAddr()), zap.Error(err))
 		}
 		return conn, err
 	})}, nil
 }
 
+// A lazyTLSConn is an accepted connection that performs its TLS handshake on
+// first use.
 type lazyTLSConn struct {
 	net.Conn
 	handshakeOnce func() (*keys.Conn, error)
@@ -77,18 +83,24 @@ func (c *lazyTLSConn) Write(b []byte) (int, error) {
 }
 
 func (c *lazyTLSConn) Close() error {
-	err := c.Conn.Close() // ends a handshake too
+	// Closing the TCP connection also aborts a TLS handshake that is in
+	// progress.
+	err := c.Conn.Close()
 	if conn, failed := c.handshakeOnce(); failed == nil {
-		_ = conn.Close() // releases the watch over its key
+		// Closing the TLS connection stops the key ring from monitoring the
+		// peer's certificate.
+		_ = conn.Close()
 	}
 	return err
 }
 
-// reconnectDeadline returns when to replace a connection so that the expiry of its certificates does not
-// end it. Without keys it is the zero time.
+// reconnectDeadline returns the time at which to replace a TLS connection, so
+// that it is not closed because a certificate expires. That time is halfway to
+// the earlier expiry of the two sides' certificates. For a connection without
+// TLS, the result is the zero time.
 func reconnectDeadline(conn net.Conn, ring *keys.Ring) time.Time {
-	secure, is := conn.(*keys.Conn)
-	if !is {
+	secure, ok := conn.(*keys.Conn)
+	if !ok {
 		return time.Time{}
 	}
 	validFor := min(time.Until(ring.Expires()), time.Until(secure.ConnectionState().PeerCertificates[0].NotAfter))

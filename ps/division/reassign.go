@@ -6,19 +6,20 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// RepairPlan returns a plan for the rest of a step that has begun under another one. Workers keep their
-// blocks, so nothing that they have computed is lost. The micro-batches of workers that are gone go
-// to those that will be done with them first.
-func (b Batch) RepairPlan(begun Plan, workers []Worker) Plan {
+// RepairPlan reassigns the micro-batches of lost workers in the middle of a
+// step that has begun under originalPlan. The remaining workers keep their own
+// micro-batches, so none of their work is wasted. Each orphaned micro-batch
+// goes to the worker that would finish it first.
+func (b Batch) RepairPlan(originalPlan Plan, workers []Worker) Plan {
 	if anyNeedsContiguousShare(workers) {
 		return b.EvenPlan(workers)
 	}
 	p, counts := make(Plan, len(workers)), make([]int, len(workers))
 	for i, w := range workers {
-		p[i].Blocks = slices.Clone(begun.BlocksOf(w.ID))
+		p[i].Blocks = slices.Clone(originalPlan.BlocksOf(w.ID))
 	}
 	var orphaned []tree.Node
-	for _, s := range begun {
+	for _, s := range originalPlan {
 		if slices.ContainsFunc(workers, func(w Worker) bool { return w.ID == s.Worker }) {
 			continue
 		}
@@ -39,5 +40,5 @@ func (b Batch) RepairPlan(begun Plan, workers []Worker) Plan {
 	for i, n := range counts {
 		p[i].Blocks, orphaned = append(p[i].Blocks, orphaned[:n]...), orphaned[n:]
 	}
-	return finishPlan(p, workers)
+	return normalizePlan(p, workers)
 }

@@ -13,15 +13,22 @@ import (
 )
 
 const (
+	// snapshotCheckInterval is how often Raft checks whether enough log entries
+	// have accumulated for a new snapshot.
 	snapshotCheckInterval = 10 * time.Second
-	// A start replays the entries after the snapshot, so a small state is saved often. A
-	// large one is saved so rarely that it costs an entry snapshotBytesPerEntry.
+	// minEntriesPerSnapshot is the minimum number of log entries between two
+	// snapshots. A restart replays all entries after the last snapshot, so a
+	// small FSM is snapshotted often.
 	minEntriesPerSnapshot = 512
+	// snapshotBytesPerEntry limits the amortised cost of snapshots. A large FSM
+	// is snapshotted so rarely that at most this many snapshot bytes are
+	// written per log entry.
 	snapshotBytesPerEntry = 16 << 10
 )
 
-// PaceSnapshots adapts the number of entries between snapshots to their size, and puts them
-// off while the disk has no room for one. It returns when ctx ends.
+// PaceSnapshots periodically adapts the number of log entries between Raft
+// snapshots to the size of the last snapshot. It suspends snapshots while the
+// disk has too little free space for one. It returns when ctx ends.
 func (n *Node) PaceSnapshots(ctx context.Context) {
 	for {
 		if err := n.updateSnapshotThreshold(); err != nil {

@@ -1,0 +1,76 @@
+package bandwidth
+
+import "time"
+
+const (
+	// minProbeMessages is the number of messages with which a bandwidth probe
+	// starts. The messages are small at first, so that probing a very slow link
+	// does not take long.
+	minProbeMessages = 4
+	// maxProbeMessages limits the number of messages in a bandwidth probe. A
+	// full message usually has 64 KB, so a probe sends at most about 4 MB at a
+	// time.
+	maxProbeMessages = 64
+	// shortProbeDuration is how long the traffic of an ordinary bandwidth probe
+	// must last for its timing to count.
+	shortProbeDuration = 30 * time.Millisecond
+	// longProbeDuration is how long the traffic of a long bandwidth probe,
+	// which confirms that a link is slow, must last for its timing to count.
+	longProbeDuration = 120 * time.Millisecond
+	// sufficientProbeDuration is the duration after which any bandwidth probe
+	// counts, even one with only minProbeMessages messages. So few messages
+	// need this longer time, because a traffic shaper lets the beginning of a
+	// burst pass faster.
+	sufficientProbeDuration = 200 * time.Millisecond
+	// minMessageGap is the time that a full probe message takes at 2 Gbit/s,
+	// which caps the measured bandwidth. Shorter gaps between messages reflect
+	// the speed of the processes, not of the link.
+	minMessageGap = 250 * time.Microsecond
+)
+
+// A Burst is the amount of traffic that a bandwidth probe sends back to back.
+// The amount starts small, and grows until the transfer takes long enough to be
+// timed.
+type Burst struct {
+	Messages int
+	// Floats is the number of float32 values in each message of the probe.
+	Floats              int
+	maxFloatsPerMessage int
+}
+
+// FirstBurst returns the size with which a bandwidth probe starts: the minimum
+// number of messages, each a sixteenth of a full message.
+func FirstBurst(maxFloatsPerMessage int) Burst {
+	return Burst{minProbeMessages, max(1, maxFloatsPerMessage/16), maxFloatsPerMessage}
+}
+
+// Rate returns the bandwidth in bytes per second that a probe of this size has
+// measured, given the mean time between the arrivals of its messages.
+func (b Burst) Rate(messageGap time.Duration) float64 {
+	return min(float64(4*b.Floats)/messageGap.Seconds(), float64(4*b.maxFloatsPerMessage)/minMessageGap.Seconds())
+}
+
+// Long reports whether a probe of this size, with the given mean time between
+// its messages, has lasted long enough to count as a long probe.
+func (b Burst) Long(messageGap time.Duration) bool {
+	return messageGap*time.Duration(b.Messages) >= longProbeDuration
+}
+
+// Grow enlarges the traffic of the probe p if its last transfer was too short
+// to be timed reliably. It returns true if it has done so, and the caller must
+// then repeat the probe.
+func (b *Burst) Grow(p Probe, messageGap time.Duration) bool {
+	duration, target := messageGap*time.Duration(b.Messages), shortProbeDuration
+	if p.Long {
+		target = longProbeDuration
+	}
+	switch {
+	case duration >= sufficientProbeDuration, b.Messages == maxProbeMessages, b.Messages > minProbeMessages && duration >= target:
+		return false
+	case b.Floats < b.maxFloatsPerMessage:
+		b.Floats = min(4*b.Floats, b.maxFloatsPerMessage)
+	default:
+		b.Messages *= 2
+	}
+	return true
+}
