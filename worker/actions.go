@@ -11,96 +11,104 @@ import (
 	"convoy/worker/internal/stream"
 )
 
-// carryOut executes one of the machine's actions. Slow work runs in the background, and its
-// result returns as an event.
-func (w *Worker) carryOut(a Action) {
+// executeAction executes one action of the state machine. It runs in the event loop, so it starts slow
+// work in the background. The result of that work returns as an event.
+func (w *Worker) executeAction(a Action) {
 	switch a := a.(type) {
 	case Send:
-		w.send(a)
+		w.publish(a)
 	case SendDirect:
 		w.sendDirect(a)
 	case Connect:
-		w.mesh.Connect(w.gate.uid, a.Peers)
+		w.peerMesh.Connect(w.gate.clusterUID, a.Peers)
 	case Continue:
-		w.task(func(context.Context) { w.post(a) })
+		w.startTask(func(context.Context) { w.postEvent(a) })
 	case JobLogLine:
 		a.Write(w.cfg.Log, zap.InfoLevel)
 	case bus.Rejection:
-		w.refused(a)
+		w.onMessageRejected(a)
 	case Join:
-		wanted, meter := w.turn.want(w.ctx), &stream.Meter{Total: w.cfg.Metrics.DataBytes}
-		w.meter = meter
-		w.answer(a.Job, func(context.Context) Event {
+		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.Meter{BytesCounter: w.cfg.Metrics.DataBytes}
+		w.dataLoadMeter = meter
+		w.runJobTask(a.Job, func(context.Context) Event {
 			failpoint.PassIn(a.Job, failpoint.Build)
-			return w.join(wanted, a.Job, meter)
+			return w.prepareJob(prepareCtx, a.Job, meter)
 		})
 	case Drop:
-		w.turn.giveUp()
-		w.meter = nil
-		if current := w.current; current != nil {
-			// Beside the loop: close waits for a delivery, which may wait for the loop.
-			w.task(func(context.Context) { current.close() })
-			w.current = nil
-			w.counts.dropped()
+		w.jobSlot.abortPreparation()
+		w.dataLoadMeter = nil
+		if current := w.currentJob; current != nil {
+			// The job is closed outside the event loop. Unsubscribing waits for
+			// a message delivery, which may in turn wait for the event loop.
+			w.startTask(func(context.Context) { current.close() })
+			w.currentJob = nil
+			w.recorder.onJobReleased()
 		}
 	case FetchState:
-		current, hurry := w.current, w.hurries()
-		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current, hurry) })
+		current, skipSwarm := w.currentJob, w.fellBehindAfterStateFetch()
+		w.runJobTask(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current, skipSwarm) })
 	case Locate:
-		w.locate(a.Job)
+		w.startStatusQuery(a.Job)
 	case FetchGradient:
-		w.answer(a.Job, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
+		w.runJobTask(a.Job, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
 	case Compute:
-		w.counts.begins(a.Step)
-		current := w.current
-		w.task(func(context.Context) { w.work(current, a) })
-	case Extract:
-		w.counts.spent(w.counts.metrics.Waiting)
-		current := w.current
-		w.task(func(context.Context) { w.extract(current, a) })
+		w.recorder.onComputeStarted(a.Step)
+		current := w.currentJob
+		w.startTask(func(context.Context) { w.runComputation(current, a) })
+	case ExtractFeatures:
+		w.recorder.endPhase(w.recorder.metrics.Waiting)
+		current := w.currentJob
+		w.startTask(func(context.Context) { w.runExtraction(current, a) })
 	case Listen:
-		w.listenTo(w.current, a.On)
+		w.setGradientSubscription(w.currentJob, a.On)
 	default:
 		panic(fmt.Sprintf("worker: unknown action %T", a))
 	}
 }
 
-// listenTo subscribes to a job's gradients, or unsubscribes.
-func (w *Worker) listenTo(a *assignment, on bool) {
-	if a == nil {
+// setGradientSubscription subscribes to a job's gradients, or unsubscribes, in the background.
+func (w *Worker) setGradientSubscription(lj *loadedJob, subscribed bool) {
+	if lj == nil {
 		return
 	}
-	a.gradients.unwanted.Store(!on)
-	w.task(func(context.Context) {
-		if err := a.gradients.settle(); err != nil {
-			w.cfg.Log.Debug("message lost, it will be repaired", zap.Error(err)) // fetchState tries again
+	lj.gradientSubscription.wantUnsubscribed.Store(!subscribed)
+	w.startTask(func(context.Context) {
+		if err := lj.gradientSubscription.reconcile(); err != nil {
+			// A failed subscription is only logged, because the next fetch of a
+			// snapshot subscribes again.
+			w.cfg.Log.Debug("message lost, it will be repaired", zap.Error(err))
 		}
 	})
 }
 
-func (w *Worker) send(a Send) {
-	if !w.gate.Out(w.clock(), a.Message) {
-		w.hello.Store(nil)
+// publish sends a message over the bus, unless the MessageGate blocks it
+// because the worker may not take part in the cluster. It stores the last
+// heartbeat, so that repeatHeartbeatWhileBusy can send that heartbeat again.
+func (w *Worker) publish(a Send) {
+	if !w.gate.Out(w.uptime(), a.Message) {
+		w.lastHeartbeat.Store(nil)
 		a.Message.Buffer.Release()
 		return
 	}
 	if a.Message.GetHello() != nil {
-		w.hello.Store(&a)
+		w.lastHeartbeat.Store(&a)
 	}
 	partial := a.Message.GetPartial() != nil
 	if partial {
 		failpoint.Pass(failpoint.WorkerBeforePartial)
 	}
 	if err := w.cfg.Transport.Publish(a.Subject, a.Message); err != nil {
-		w.lost(a.Subject, err)
+		w.onPublishFailed(a.Subject, err)
 	}
 	if partial {
 		failpoint.Pass(failpoint.WorkerAfterPartial)
 	}
 }
 
+// sendDirect sends a message over direct TCP connections, unless the
+// MessageGate blocks it because the worker may not take part in the cluster.
 func (w *Worker) sendDirect(a SendDirect) {
-	if !w.gate.Out(w.clock(), a.Message) {
+	if !w.gate.Out(w.uptime(), a.Message) {
 		a.Message.Buffer.Release()
 		return
 	}
@@ -109,5 +117,5 @@ func (w *Worker) sendDirect(a SendDirect) {
 	} else if a.Message.GetPart() != nil {
 		failpoint.Pass(failpoint.WorkerBeforePart)
 	}
-	w.mesh.Send(a.Step, a.To, a.Message)
+	w.peerMesh.Send(a.Step, a.To, a.Message)
 }

@@ -12,154 +12,180 @@ import (
 	"convoy/internal/system/panics"
 )
 
-// poolLock is held by the job that uses the worker's pool. A job that was dropped may
-// still compute when the next one begins.
+// poolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker has
+// left may still be computing when the next job begins. Unlike with sync.Mutex, the holder can see that
+// another goroutine is waiting, and can then stop optional work such as prefetching.
 type poolLock struct {
-	lock   sync.Mutex
-	called chan struct{} // full while a goroutine waits for the lock
+	mu sync.Mutex
+	// waiterSignal holds a token while a goroutine waits for the lock of the
+	// compute thread pool.
+	waiterSignal chan struct{}
 }
 
-func newPoolLock() poolLock { return poolLock{called: make(chan struct{}, 1)} }
+func newPoolLock() poolLock { return poolLock{waiterSignal: make(chan struct{}, 1)} }
 
-func (t *poolLock) acquire() {
-	t.called <- struct{}{}
-	t.lock.Lock()
+func (l *poolLock) acquire() {
+	l.waiterSignal <- struct{}{}
+	l.mu.Lock()
 	select {
-	case <-t.called:
-	default: // yield has taken it
+	case <-l.waiterSignal:
+		// The previous holder of the lock has already consumed the token that
+		// announced this waiter.
+	default:
 	}
 }
 
-func (t *poolLock) release() { t.lock.Unlock() }
+func (l *poolLock) release() { l.mu.Unlock() }
 
-// held reports whether a computation holds the lock.
-func (t *poolLock) held() bool {
-	if t.lock.TryLock() {
-		t.lock.Unlock()
+// isHeld reports whether a computation holds the pool's lock.
+func (l *poolLock) isHeld() bool {
+	if l.mu.TryLock() {
+		l.mu.Unlock()
 		return false
 	}
 	return true
 }
 
-// contended reports whether a goroutine waits for the lock.
-func (t *poolLock) contended() bool { return len(t.called) > 0 }
+// isContended reports whether another goroutine is waiting for the pool's lock.
+func (l *poolLock) isContended() bool { return len(l.waiterSignal) > 0 }
 
-// soon is longer than a leader in the same process takes with a small network. Preparing
-// inputs meanwhile would take its core, and put them into the wrong cache.
-const soon = 300 * time.Microsecond
+// prefetchDelay is how long a worker waits for its next computation before it
+// starts to prefetch inputs. A leader in the same process finishes a small
+// network's step within that time. Prefetching meanwhile would take the
+// leader's core, and would load the inputs into the wrong CPU cache.
+const prefetchDelay = 300 * time.Microsecond
 
-// yield waits briefly for another goroutine to ask for the lock, and reports whether one has.
-func (t *poolLock) yield() bool {
+// waitBrieflyForContender waits up to prefetchDelay for another goroutine to request the pool's lock, and reports
+// whether such a request came.
+func (l *poolLock) waitBrieflyForContender() bool {
 	select {
-	case <-t.called:
+	case <-l.waiterSignal:
 		return true
-	case <-time.After(soon):
+	case <-time.After(prefetchDelay):
 		return false
 	}
 }
 
-// work computes nodes. Then, while the leader finishes the step, it prepares the inputs
-// that the same plan needs in the next one.
-func (w *Worker) work(a *assignment, c Compute) {
-	waited := a.meter.Waited() // Rest may hold the lock while it waits for this step's examples
-	a.poolLock.acquire()
-	defer a.poolLock.release()
-	w.onPool(a, func() {
-		a.computer.StopAt(c.Stop)
-		a.computer.Simulate(c.EvenShare, c.Late)
-		a.forgetIf(c.Differed)
-		a.computer.SetShare(c.Share)
-		a.computer.Schedule(c.Step, c.Nodes)
-		failpoint.Step(a.ctx, a.job.ID, c.Step)
-		a.compute(a.ctx, c, func(done Computed) {
-			done.Waited = a.meter.Waited() - waited
-			w.post(done)
+// runComputation computes the requested blocks of micro-batches, and posts the results as events. Then,
+// while the leader finishes the step, it prefetches the inputs that the same plan needs in the next step.
+func (w *Worker) runComputation(lj *loadedJob, c Compute) {
+	// Read the total time spent waiting for data before taking the pool's
+	// lock, because a prefetch may hold that lock while it waits for
+	// examples.
+	waited := lj.dataLoadMeter.TotalWait()
+	lj.poolLock.acquire()
+	defer lj.poolLock.release()
+	w.runOnPool(lj, func() {
+		lj.computer.StopAt(c.Stop)
+		lj.computer.Simulate(c.EvenShareMicroBatches, c.SchedulingDelay)
+		lj.dropStaleFeatures(c.FeatureCacheGeneration)
+		lj.computer.SetShare(c.AssignedRanges)
+		lj.computer.Schedule(c.Step, c.Nodes)
+		failpoint.Step(lj.ctx, lj.job.ID, c.Step)
+		lj.computeBlocks(lj.ctx, c, func(done Computed) {
+			done.DataWaitTime = lj.dataLoadMeter.TotalWait() - waited
+			w.postEvent(done)
 		})
 	})
-	w.post(Idle{})
-	runtime.Gosched() // with one core, the results leave before inputs are prepared
-	if a.ctx.Err() != nil {
-		a.computer.Stop()
+	w.postEvent(Idle{})
+	// On a single core, yield so that the event loop sends the computed
+	// results before prefetching starts.
+	runtime.Gosched()
+	if lj.ctx.Err() != nil {
+		lj.computer.Stop()
 		return
 	}
-	if !a.poolLock.yield() {
-		w.onPool(a, func() { a.computer.Rest(a.poolLock.contended) })
+	if !lj.poolLock.waitBrieflyForContender() {
+		w.runOnPool(lj, func() { lj.computer.Rest(lj.poolLock.isContended) })
 	}
 }
 
-// forgetIf discards what was computed from frozen layers if Compute.Differed has changed.
-func (a *assignment) forgetIf(differed int) {
-	if differed != a.differed {
-		a.differed = differed
-		a.stopDownloads()
-		a.computer.Forget()
+// dropStaleFeatures discards the cached outputs of frozen layers if they belong to another cache
+// generation, because they may then stem from a corrupt state.
+func (lj *loadedJob) dropStaleFeatures(generation int) {
+	if generation != lj.featureCacheGeneration {
+		lj.featureCacheGeneration = generation
+		lj.stopFeatureDownloads()
+		lj.computer.Forget()
 	}
 }
 
-// onPool runs f, which uses the pool, unless the job was dropped. After a panic the assignment
-// computes nothing more, and the pool is ready for the next one.
-func (w *Worker) onPool(a *assignment, f func()) {
-	if a.ctx.Err() != nil {
+// runOnPool runs f, which uses the compute thread pool, unless the worker has left the job. If f panics,
+// runOnPool cancels the job, resets the pool for the next job, and reports the panic to the state machine.
+func (w *Worker) runOnPool(lj *loadedJob, f func()) {
+	if lj.ctx.Err() != nil {
 		return
 	}
 	err := panics.Catch(f)
-	w.cfg.Metrics.Features.Add(float64(a.computer.Forwarded()))
+	w.cfg.Metrics.Features.Add(float64(lj.computer.Forwarded()))
 	if err == nil {
 		return
 	}
-	dropped := a.ctx.Err() != nil // then its inputs were invalid
-	a.cancel()
-	a.computer.Stop()
-	w.pool.Reset()
+	// A cancelled job's computation may have read invalid inputs, so its
+	// panic is not reported.
+	dropped := lj.ctx.Err() != nil
+	lj.cancel()
+	lj.computer.Stop()
+	w.computePool.Reset()
 	if !dropped {
-		w.post(w.caught(a.job.ID, err))
+		w.postEvent(w.logPanic(lj.job.ID, err))
 	}
 }
 
-// compute computes the nodes one after the other. It posts each result, and before that
-// the parts that are final. A result has its own memory, because the bus and the leader
-// share it.
-func (a *assignment) compute(ctx context.Context, c Compute, post func(Computed)) {
+// computeBlocks computes the blocks of micro-batches one after the other. For each block it posts the
+// finished tail of the gradient during the backward pass, and then the complete result. Each result gets a
+// separate buffer, because the bus and a leader in the same process share that memory.
+func (lj *loadedJob) computeBlocks(ctx context.Context, c Compute, post func(Computed)) {
 	for _, n := range c.Nodes {
 		if ctx.Err() != nil {
 			return
 		}
 		done := Computed{Step: c.Step, Node: n}
-		length := a.computer.GradientLen(c.Step, n)
+		length := lj.computer.GradientLen(c.Step, n)
 		if c.Answers {
-			length = a.computer.PredictionsLen(c.Step, n)
+			length = lj.computer.PredictionsLen(c.Step, n)
 		}
 		if length > 0 {
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		done.Sums = a.computer.ComputeBlock(a.computer.Params(c.State, c.Step), c.Step, n, done.Data, early(ctx, c, done, post))
+		done.Sums = lj.computer.ComputeBlock(lj.computer.Params(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
 		if ctx.Err() != nil {
-			return // the result is invalid
+			// The job was cancelled during the computation, so the partial gradient
+			// is invalid and is not posted.
+			return
 		}
 		post(done)
 	}
 }
 
-// early returns a function that posts a result whenever more of its chunks are final, so
-// that they are sent while backward continues. It is nil for a single chunk, and for answers.
-func early(ctx context.Context, c Compute, part Computed, post func(Computed)) func(from int) {
-	chunks := state.ChunkCount(len(part.Data), c.ChunkFloats)
+// newProgressCallback returns a callback for the backward pass. The callback posts the unfinished result
+// whenever another chunk of the gradient is final, so that sending overlaps with computation. It is nil if
+// the result fits in one chunk, or holds predictions instead of a gradient.
+func newProgressCallback(ctx context.Context, c Compute, progress Computed, post func(Computed)) func(finalFromOffset int) {
+	chunks := state.ChunkCount(len(progress.Data), c.ChunkFloats)
 	if chunks < 2 || c.Answers {
 		return nil
 	}
-	last := chunks - 1 // chunk that is not final
-	return func(from int) {
-		if from == 0 {
-			return // the rest is frozen, and the whole result follows with its sums
+	// last is the index of the highest gradient chunk that the backward
+	// pass has not finished yet.
+	last := chunks - 1
+	return func(finalFromOffset int) {
+		if finalFromOffset == 0 {
+			// The backward pass has finished the whole gradient, because the
+			// remaining layers are frozen. The complete result follows immediately,
+			// so no progress is posted.
+			return
 		}
 		before := last
-		for state.Begin(len(part.Data), chunks, last) >= from {
+		for state.ChunkStart(len(progress.Data), chunks, last) >= finalFromOffset {
 			last--
 		}
-		if last < before && ctx.Err() == nil { // see compute
-			part.From = from
-			post(part)
+		// Progress is posted only if another gradient chunk is finished. A
+		// cancelled job posts nothing, because its results are invalid.
+		if last < before && ctx.Err() == nil {
+			progress.From = finalFromOffset
+			post(progress)
 		}
 	}
 }

@@ -37,9 +37,9 @@ func TestJobsTakeTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.pool = kernels.NewPool(2)
-	defer w.pool.Close()
-	defer func() { _ = w.mesh.Close() }()
+	w.computePool = kernels.NewPool(2)
+	defer w.computePool.Close()
+	defer func() { _ = w.peerMesh.Close() }()
 	var all sync.WaitGroup
 	ready := make(chan struct{})
 	for range 2 {
@@ -52,22 +52,22 @@ func TestJobsTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		about := core.Manifest{Train: 37, Channels: 1, Height: 1, Width: 1}
-		a, err := w.assign(t.Context(), j, net, jobData{set: &core.Set{Manifest: about, Train: slow(37), Test: slow(3)}}, w.pool)
+		lj, err := w.newLoadedJob(t.Context(), j, net, jobDataset{set: &core.Set{Manifest: about, Train: slow(37), Test: slow(3)}}, w.computePool)
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.ctx, a.cancel = context.WithCancel(t.Context())
+		lj.ctx, lj.cancel = context.WithCancel(t.Context())
 		s := models.Zeros(net, j.Rule)
 		all.Go(func() {
 			<-ready
 			for range 50 {
-				w.work(a, Compute{Step: 0, Nodes: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1})
+				w.runComputation(lj, Compute{Step: 0, Nodes: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1})
 			}
 		})
 	}
 	close(ready)
 	all.Wait()
-	if got, want := len(w.inbox), 2*50*2; got != want {
+	if got, want := len(w.eventQueue), 2*50*2; got != want {
 		t.Errorf("%d events, want %d: a result and an Idle for each computation", got, want)
 	}
 }
@@ -78,15 +78,15 @@ func TestPoolLock(t *testing.T) {
 	turn := newPoolLock()
 	turn.acquire()
 	for range 3 {
-		if turn.contended() || turn.yield() {
+		if turn.isContended() || turn.waitBrieflyForContender() {
 			t.Fatal("somebody waits before anybody does")
 		}
 		took := make(chan struct{})
 		go func() { turn.acquire(); close(took) }()
-		for !turn.contended() {
+		for !turn.isContended() {
 			runtime.Gosched()
 		}
-		if !turn.contended() || !turn.yield() {
+		if !turn.isContended() || !turn.waitBrieflyForContender() {
 			t.Fatal("who waits is forgotten")
 		}
 		turn.release()
@@ -101,10 +101,10 @@ func TestEarly(t *testing.T) {
 	var posted []int
 	post := func(c Computed) { posted = append(posted, c.From) }
 	part := Computed{Data: make([]float32, 40)}
-	if early(ctx, Compute{ChunkFloats: 40}, part, post) != nil {
+	if newProgressCallback(ctx, Compute{ChunkFloats: 40}, part, post) != nil {
 		t.Error("one chunk is posted before it is final")
 	}
-	final := early(ctx, Compute{ChunkFloats: 10}, part, post)
+	final := newProgressCallback(ctx, Compute{ChunkFloats: 10}, part, post)
 	for _, from := range []int{40, 31, 30, 25, 7} {
 		final(from)
 	}

@@ -13,100 +13,107 @@ import (
 	"convoy/worker/internal/stream"
 )
 
-// jobData is the data set of a job, as this worker reads it.
-type jobData struct {
-	set    *core.Set
-	lazy   *core.Lazy     // nil unless the set is loaded shard by shard
-	stream *stream.Stream // nil unless it is fetched example by example
+// jobDataset is a job's open dataset, with the loader that fetches its examples in the background, if any.
+type jobDataset struct {
+	set *core.Set
+	// lazyShards loads the dataset's shards on demand. It is nil unless the
+	// dataset is loaded shard by shard.
+	lazyShards *core.Lazy
+	// stream fetches single examples on demand. It is nil unless the dataset is
+	// streamed example by example.
+	stream *stream.Stream
 }
 
-// wait returns once nothing is loaded any more. The job's context must have ended.
-func (d jobData) wait() {
-	if d.lazy != nil {
-		d.lazy.Wait()
+// waitForLoads blocks until the dataset's background loads have stopped. The job's context must have ended.
+func (d jobDataset) waitForLoads() {
+	if d.lazyShards != nil {
+		d.lazyShards.Wait()
 	}
 	if d.stream != nil {
 		d.stream.Wait()
 	}
 }
 
-// openData opens a job's data set, of which it holds at most the given bytes, until life ends. It
-// streams the examples, unless they are tiny or the coordinators cannot.
-func (w *Worker) openData(ctx, life context.Context, r job.Recipe, bytes int64, meter *stream.Meter) (d jobData, err error) {
-	w.placed(nil)
+// openDataset opens a job's dataset, which stays usable until lifetime ends and takes at most the given
+// bytes of memory. It streams single examples, unless they are tiny or the coordinators do not support
+// streaming. In those cases it loads complete shards.
+func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMemoryBytes int64, meter *stream.Meter) (d jobDataset, err error) {
+	w.onDirectDatasetReadResult(nil)
 	if w.cfg.Data != nil {
-		if d.set, d.lazy, err = w.cfg.Data(ctx, life, r); d.set != nil || err != nil {
+		d.set, d.lazyShards, err = w.cfg.Data(ctx, lifetime, r)
+		if d.set != nil || err != nil {
 			return d, err
 		}
 	}
-	sets := w.sets(bytes, meter)
+	sets := w.newShardClient(maxMemoryBytes, meter)
 	if !core.Builtin(r.Data.Name) {
 		m, err := sets.Manifest(ctx, r.Data)
 		if err != nil {
 			return d, err
 		}
-		direct, err := stream.Find(ctx, m.Digest(), w.cfg.Replicas, w.allowed, w.placed)
+		direct, err := stream.NewLocationReader(ctx, m.Digest(), w.cfg.Replicas, w.allowedDatasetLocations, w.onDirectDatasetReadResult)
 		if err != nil {
 			return d, err
 		}
 		if direct != nil {
 			sets.Shortcut = direct
 		}
-		if stream.Suits(m, direct != nil) && stream.Offered(ctx, w.cfg.Replicas()) {
-			d.stream = stream.New(life, m, stream.Options{
-				Replicas: sets.Replicas, Direct: direct, Memory: sets.Memory, Cache: w.openCache(), CacheBytes: sets.CacheBytes,
-				Meter: meter, Trouble: sets.Trouble, Cached: sets.Cached,
+		if stream.ShouldStream(m, direct != nil) && stream.IsSupported(ctx, w.cfg.Replicas()) {
+			d.stream = stream.New(lifetime, m, stream.Options{
+				CoordinatorConns: sets.Replicas, LocationReader: direct, MaxMemoryBytes: sets.Memory, DiskCache: w.openCache(), MaxDiskCacheBytes: sets.CacheBytes,
+				Meter: meter, OnFetchFailed: sets.Trouble, OnCacheWriteResult: sets.Cached,
 			})
-			d.set = core.FromRecords(life, m, d.stream)
+			d.set = core.FromRecords(lifetime, m, d.stream)
 			return d, nil
 		}
 	}
-	defer meter.Whole(0)
-	d.set, d.lazy, err = sets.Open(ctx, life, r)
+	defer meter.SetExpectedBytes(0)
+	d.set, d.lazyShards, err = sets.Open(ctx, lifetime, r)
 	return d, err
 }
 
-// sets opens data sets in shards, within the limits of this worker.
-func (w *Worker) sets(bytes int64, meter *stream.Meter) client.Sets {
+// newShardClient returns a client that downloads datasets as complete shards, within this worker's limits
+// for memory and disk cache.
+func (w *Worker) newShardClient(maxMemoryBytes int64, meter *stream.Meter) client.Sets {
 	loaded := int64(0)
 	return client.Sets{
-		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Store: w.cfg.Store, Memory: min(bytes, w.cfg.DataMemory),
+		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Store: w.cfg.Store, Memory: min(maxMemoryBytes, w.cfg.DataMemory),
 		Trouble: func(err error) {
 			w.cfg.Log.Warn("no coordinator gives the data, trying again: are they reachable?", zap.Error(err))
 		},
-		Cached: w.cached, Fetched: meter.Fetched,
+		Cached: w.onCacheWriteResult, Fetched: meter.RecordShardFetch,
 		Progress: func(p client.Progress) {
-			meter.Whole(p.Total)
-			meter.Downloaded(int(p.Done - loaded))
+			meter.SetExpectedBytes(p.Total)
+			meter.AddDownloadedBytes(int(p.Done - loaded))
 			loaded = p.Done
 		},
 	}
 }
 
-// placed notes whether the place of the job's set can be read. The warning outlasts the job, until
-// the next one begins.
-func (w *Worker) placed(err error) {
+// onDirectDatasetReadResult sets or clears the warning that the worker cannot read the dataset directly from
+// its shared folder or S3 prefix. The warning stays after the job has ended, until the next job begins.
+func (w *Worker) onDirectDatasetReadResult(err error) {
 	text := ""
 	if err != nil {
 		text = fmt.Sprintf("it asks the coordinators for the data: %v", err)
 	}
-	w.call(func() {
-		if text != "" && text != w.warnings.place {
+	w.runInEventLoop(func() {
+		if text != "" && text != w.warnings.datasetLocationWarning {
 			w.cfg.Log.Warn("this worker cannot read the data set at its place, and asks the coordinators", zap.Error(err))
 		}
-		w.warnings.place = text
-		w.warn()
+		w.warnings.datasetLocationWarning = text
+		w.updateWarning()
 	})
 }
 
-// openCache returns the store in which client.Sets caches shards, or nil.
+// openCache returns the store in which client.Sets caches shards, or nil if the worker has no usable cache.
 func (w *Worker) openCache() client.ShardCache {
 	if w.cfg.Store != nil || w.cfg.Cache == "" {
 		return w.cfg.Store
 	}
 	store, err := core.OpenStore(filepath.Join(w.cfg.Cache, "shards"))
 	if err != nil {
-		w.cached(err)
+		w.onCacheWriteResult(err)
 		return nil
 	}
 	return store

@@ -1,43 +1,113 @@
-// Package worker computes gradients in data-parallel training: it follows the plan
-// of the leader, computes its micro-batches with the current state, and applies the
-// gradients that come back.
+// Package worker implements a worker of synchronous data-parallel training. A worker follows the plan of
+// the leading coordinator, computes the gradients of its micro-batches, and applies the averaged gradient
+// of each step to its own copy of the training state. Adding, removing or stopping a worker at any moment
+// changes only how long a step takes, never the model. The package does not use Raft.
 //
-// It owns the worker's side of the protocol as a pure machine (machine.go), and the shell
-// that carries out what the machine decides (worker.go). Package compute does the
-// arithmetic. It knows no Raft. Adding a worker, removing it or stopping it at any moment
-// only changes how long a step takes.
+// # Main types
+//
+//   - Machine (machine.go) is the worker's side of the protocol, as a pure state machine: Machine.Step
+//     takes an event and returns actions. events.go lists both. Begin reading there.
+//   - Worker (worker.go) is the driver. Its event loop feeds the Machine and executes the actions
+//     (actions.go). Package cluster/compute does the arithmetic.
+//   - MessageGate (gate.go) filters all messages, so that a worker talks only to its own cluster.
+//
+// # Terms
+//
+// State t is the parameters and optimizer slots before step t. A block is an aligned range of
+// micro-batches, and a partial gradient is the sum over one block. Vectors travel in chunks, one for each
+// message. The leader publishes a ledger row for each step. The row has the digest of the step's gradient,
+// and the chain hash, which is a running hash of all earlier gradients and so identifies state t. A plan is
+// the leader's assignment of micro-batches to the workers. A chunk's owner is the worker that sums that
+// chunk in an all-reduce.
 //
 // # A job
 //
-// join.go opens the data set and gets the state. extraction.go computes a share of the teacher's
-// pass and of the frozen layers' features. results.go sends each chunk of a partial as soon as it
-// is final. Chunk 0 comes last, with loss and counts.
+//  1. A plan names the job. The worker loads its dataset and network (loaded_job.go), and fetches the
+//     current state from a replica (join.go, fetch.go).
+//  2. If the job has a teacher or frozen layers, the workers first divide the computation of those outputs
+//     among themselves (extraction.go).
+//  3. In each step the worker computes its blocks (compute.go). It sends each chunk of a partial gradient
+//     as soon as the backward pass has finished that chunk (results.go). Chunk 0 comes last, with the loss.
+//  4. Either the leader sums the partial gradients, or the workers all-reduce them. In an all-reduce, a
+//     worker sends each chunk to the chunk's owner (allreduce.go), which sums it (reducer.go) and
+//     broadcasts the mean (allgather.go). Factors, the inputs and output gradients of large fully connected
+//     layers, are not summed but sent to all processes.
+//  5. When the complete gradient and its ledger row have arrived, the worker applies it (catchup.go).
 //
-// In an all-reduce, exchange.go sends each chunk to its owner, and factors to all processes.
-// adder.go is the owner's part, and relay.go the relay's.
+// # When the leader dies
 //
-// # Data sets
+// The worker keeps its state, and finishes the blocks that it is computing. It keeps all results of step t
+// until it has applied gradient t. Its heartbeats continue, so the next leader finds it. After
+// leaderSilenceTimeout without a plan or a leader heartbeat, it also asks the coordinators who leads
+// (discovery.go).
 //
-// data.go chooses how examples arrive. Every route gives the same bytes.
+// The new leader sends a plan with a higher Raft term, and from then on the worker rejects the plans and
+// heartbeats of the old term (Machine.handlePlan). The worker then compares its step with the step in the
+// new leader's heartbeat (Machine.handleLeaderHeartbeat):
 //
-//   - If images average 4 KiB or more, package stream fetches single examples. For a set that is
-//     read in place, it reads large images there.
-//   - If images are smaller, or the coordinators cannot stream, the worker fetches whole shards,
-//     from the set's place if it has one.
-//   - The workers in the process of `train` share one copy, and read the run's store or the place
-//     themselves.
-//   - Each process generates the built-in set.
+//   - At the same step, the worker sends its stored results again, and computes only the blocks that it
+//     does not have yet (Machine.sendResults).
+//   - One step ahead, the worker has applied a gradient that the new leader never received. It sends that
+//     gradient to the leader, so the step is not computed again (Machine.sendLastGradientToLeader).
+//   - Further ahead, or with another chain hash, the worker replaces its state with a replica's.
+//   - Behind the leader, the worker fetches the missing gradient, or a snapshot if it is several steps
+//     behind (Machine.catchUpIfBehind).
 //
-// # Faults
+// # When another worker dies in mid-step
 //
-//   - A worker keeps its partials until the next gradient arrives, so it can send them to a new
-//     leader. If it already has the gradient that this leader lacks, it offers that (follow.go).
-//   - gate.go keeps a worker out if it is connected to another cluster's NATS, cannot reach the
+// Workers do not watch each other. The step stays incomplete, so no process applies anything, until the
+// leader's failure detector (package ps/protocol) notices the missing heartbeats. The leader then sends a
+// new plan, which divides the dead worker's micro-batches and chunks among the others. Each worker keeps
+// its finished results, and computes only the micro-batches that are new to it
+// (stepResults.blocksToCompute).
+//
+// An all-reduce restarts under the new plan (Machine.restartAllReduceIfStale). The chunk owners discard
+// their unfinished sums and reject chunks of the old plan, and the workers scatter their stored partial
+// gradients again. Reduced chunks that have already arrived stay valid, because every plan sums in the same
+// fixed tree and so gives the same bits. If the dead worker's last chunk reached the leader but not this
+// worker, this worker fetches the gradient from a replica (Machine.catchUpIfBehind).
+//
+// # When a gradient or a chunk arrives twice
+//
+// Retransmissions and new leaders repeat messages, but each update is applied exactly once:
+//
+//   - In an all-reduce, an owner has one slot for each chunk of each input, and rejects a second copy
+//     (chunkReducer.addChunk). So no partial gradient is summed twice.
+//   - Chunks of the averaged gradient are copied to their offsets in a buffer, never added. A repeated
+//     chunk changes nothing.
+//   - state.TrainState applies gradient t only to state t, and advances to t+1 in the same call. After
+//     that it rejects every chunk and row of step t. It cannot skip a step either, so a lost gradient must
+//     be fetched. The comment of package cluster/state has the details.
+//
+// # Other faults
+//
+//   - The MessageGate keeps a worker out if it is connected to another cluster's NATS, cannot reach the
 //     leader, or has another worker's name. `cluster status` shows the reason.
-//   - If the bus or the leader refuses its messages for good, the worker leaves with the cause
-//     (refusals.go).
-//   - If a computation panics, the worker discards that job (panics.go).
-//   - If its share needs too much memory, the worker computes it in pieces that fit.
-//   - If neither the worker nor the coordinators can read a set's place, the job waits and says
+//   - If the bus keeps rejecting the worker's messages, or the worker keeps rejecting a gradient that a
+//     replica has confirmed, the worker exits with the cause (rejections.go).
+//   - If a computation panics, the worker discards the job and joins it again (panics.go).
+//   - If the worker's share of a batch needs too much memory, the worker computes it in smaller blocks.
+//   - If neither the worker nor the coordinators can read a dataset's location, the job waits and reports
 //     why. `train` saves the step and ends.
+//
+// # Datasets
+//
+// data.go chooses how examples reach the worker. Every route gives the same bytes. A dataset's location is
+// a shared folder or S3 prefix from which the cluster reads it in place.
+//
+//   - If images average 4 KiB or more, package stream fetches single examples. If the dataset has a
+//     location, package stream reads large images from there.
+//   - If images are smaller, or the coordinators cannot stream, the worker fetches complete shards, from
+//     the dataset's location if it has one.
+//   - The workers in the process of `train` share one copy, and read the run's store or the location
+//     themselves.
+//   - Each process generates the built-in dataset.
+//
+// # Tests
+//
+// Besides this package's tests, a simulation runs the Machine under random faults, and test/stories runs
+// real workers:
+//
+//	go test ./ps/protocol -run 'TestSimulated|TestMutations'
+//	go test ./test/stories
 package worker

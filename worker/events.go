@@ -14,124 +14,204 @@ import (
 	"convoy/ps/wire"
 )
 
-// These are the events that Machine.Step takes.
+// These are the events that the driver passes to the worker's state machine,
+// through Machine.Step.
 type (
-	// Event is one of the types below.
+	// Event is an input to the worker's state machine: a timer tick, a message,
+	// or the result of a background task.
 	Event = any
-	// Tick advances time, and reports the state of the direct connections.
+	// Tick is the periodic timer event of the worker's state machine. It also
+	// carries the latest statistics of the direct connections and of data
+	// loading.
 	Tick struct {
-		Received  uint64   // bytes so far
-		Unreached []string // peers without a connection
-		Loading   *api.Loading
+		// Received is the total number of bytes that the worker has received
+		// over direct TCP connections.
+		Received uint64
+		// Unreached names the peers to which the worker needs a direct TCP
+		// connection but has none.
+		Unreached        []string
+		DataLoadingStats *api.Loading
 	}
-	// Continue is an event that the machine asks for. It follows the events that are waiting.
+	// Continue is both an action and an event. The state machine returns it to
+	// run the next slice of an optimizer update later. The driver queues it
+	// behind the waiting events, and passes it back.
 	Continue struct{}
-	// Received is a message from the bus.
+	// Received is the event that delivers a message from the bus or from a
+	// direct connection.
 	Received struct{ bus.Message }
-	// Joined answers Join: the job's data and network are here, and its gradients are
-	// subscribed to.
+	// Joined is the event that ends the preparation of a job. Unless Err is
+	// set, the job's dataset and network are loaded, and the worker has
+	// subscribed to the job's gradients.
 	Joined struct {
-		ID     string // the job's ID
-		Job    *state.Job
-		Widest int // most micro-batches that fit into memory; 0: all
-		// UpdateAhead lets updates begin while the gradient arrives, which takes memory.
+		ID  string
+		Job *state.Job
+		// MaxBlockMicroBatches is the largest number of micro-batches that the
+		// worker has memory to compute at once. 0 means no limit.
+		MaxBlockMicroBatches int
+		// UpdateAhead lets the optimizer update parameters while the rest of
+		// the gradient is still arriving. That needs memory for a second copy
+		// of the training state.
 		UpdateAhead bool
-		Shares      bool // some stage begins with an extraction
-		Limits      Limits
-		Err         error
+		// HasSharedFeatureExtraction is true if some training stage begins with a pass in
+		// which the workers together compute the outputs of frozen layers or of
+		// a teacher model.
+		HasSharedFeatureExtraction bool
+		MemoryLimits               MemoryLimits
+		Err                        error
 	}
-	// FetchedState answers FetchState.
+	// FetchedState is the event that delivers the snapshot of the training
+	// state that a FetchState action requested, or the error.
 	FetchedState struct {
 		Job string
 		*state.Snapshot
 		Err error
 	}
-	// FetchedGradient answers FetchGradient.
+	// FetchedGradient is the event that delivers the gradient that a
+	// FetchGradient action requested, or the error.
 	FetchedGradient struct {
 		Job      string
 		Gradient *state.Gradient
 		Err      error
 	}
-	// Computed has one node of a Compute, or the part of it that is final: a gradient is
-	// computed from its end to its beginning.
+	// Computed is the event that delivers the result of one block of
+	// micro-batches: its partial gradient or its predictions. The backward pass
+	// finishes a gradient from its end to its beginning, so earlier events may
+	// deliver only the finished tail of the same gradient.
 	Computed struct {
-		Step   int
-		Node   tree.Node
-		Data   []float32
-		From   int            // Data is final from here on; 0: the node is done
-		Buffer *floats.Buffer // the pooled memory behind Data, or nil
-		Sums   digest.Sums    // once the node is done
-		Waited time.Duration  // for examples, since the Compute began
+		Step int
+		Node tree.Node
+		// Data is the partial gradient of the computed micro-batches, or their
+		// predictions in an evaluation step.
+		Data []float32
+		// From is the offset from which the backward pass has finished the
+		// partial gradient. 0 means that the entire result is complete.
+		From int
+		// Buffer is the pooled, reference-counted memory that holds the
+		// result's floats, or nil.
+		Buffer *floats.Buffer
+		// Sums holds the total loss and the counts of examples and correct
+		// predictions. It is set only once the result is complete.
+		Sums digest.Sums
+		// DataWaitTime is how long the computation has waited for training
+		// examples to load.
+		DataWaitTime time.Duration
 	}
-	// Extracted answers Extract, before its Idle.
-	Extracted struct {
-		Extract
-		Progress *api.Extraction // nil if it is not known
-		Over     bool            // no further turn is needed
+	// FeaturesExtracted is the event that reports the result of an
+	// ExtractFeatures action. A ComputationFinished event follows it.
+	FeaturesExtracted struct {
+		ExtractFeatures
+		// Progress says how many examples' features the whole cluster has
+		// computed. It is nil if that is not known.
+		Progress *api.Extraction
+		// Finished is true if the feature extraction needs no further
+		// ExtractFeatures action.
+		Finished bool
 	}
-	// Idle says that the Compute is done, and no longer reads the state.
+	// Idle is the event that reports that the background computation has ended.
+	// The state machine may then modify the training state again.
 	Idle struct{}
-	// Panicked says that something that the worker did for a job has panicked. It takes the place
-	// of the answer to a Join or a fetch, and comes before the Idle of a Compute.
+	// Panicked is the event that reports a panic in the worker's work for a
+	// job. It replaces the result of loading the job or of a fetch. After a
+	// panic in a computation, a ComputationFinished event still follows.
 	Panicked struct {
 		Job string
 		Err error
 	}
-	// Located answers Locate with what a replica knows.
+	// Located is the event that delivers a coordinator's response to a status
+	// query: the cluster's identity, the current leader and its Raft term.
 	Located struct{ Response *api.HeldResponse }
-	// Warned has a problem that does not keep the worker from working, or "".
-	Warned struct{ Text string }
-	// Leave stops the worker, which says goodbye.
+	// WarningChanged is the event that sets the non-fatal problem that the
+	// worker's heartbeats report. An empty Text clears the warning.
+	WarningChanged struct{ Text string }
+	// Leave is the event that stops the worker. The state machine sends a final
+	// heartbeat, which tells the leader that the worker is leaving.
 	Leave struct{}
 )
 
-// These are the actions that Machine.Step returns.
+// These are the actions that the worker's state machine returns from
+// Machine.Step, and that the driver executes.
 type (
-	// Action is one of the types below, or a bus.Rejection: the message received was rejected.
+	// Action is a command from the worker's state machine to its driver. It is
+	// one of the action types of this package, or a bus.Rejection, which
+	// reports that an incoming message was rejected.
 	Action = any
-	// Send publishes a message.
+	// Send is the action that publishes a message on the bus.
 	Send = wire.Send
-	// Connect replaces the direct connections.
+	// Connect is the action that replaces the list of peers to which the worker
+	// keeps direct TCP connections.
 	Connect = wire.Connect
-	// SendDirect sends a message of a step over direct connections.
+	// SendDirect is the action that sends a message of a training step over
+	// direct TCP connections instead of the bus.
 	SendDirect = wire.SendDirect
-	// Join prepares a job: its recipe, data, network and subscription.
+	// Join is the action that prepares the worker for a job. The driver fetches
+	// the job's settings, opens its dataset, builds its network and subscribes
+	// to its gradients.
 	Join struct{ Job string }
-	// Drop ends the work on the job.
+	// Drop is the action that cancels the worker's background work for its job,
+	// and frees the job's resources.
 	Drop struct{}
-	// Listen subscribes to the job's gradients again, or ends that subscription.
+	// Listen is the action that subscribes to the job's gradients again, or
+	// cancels that subscription.
 	Listen struct{ On bool }
-	// FetchState gets the state from any replica.
+	// FetchState is the action that downloads a snapshot of the job's training
+	// state from any replica.
 	FetchState struct{ Job string }
-	// FetchGradient gets one gradient from any replica.
+	// FetchGradient is the action that downloads the averaged gradient of one
+	// step from any replica.
 	FetchGradient struct {
 		Job  string
 		Step int
 	}
-	// Compute computes nodes of a step. The machine does not change the state before Idle.
+	// Compute is the action that computes blocks of micro-batches of one step
+	// in the background. The state machine does not modify the training state
+	// until the ComputationFinished event arrives.
 	Compute struct {
-		Step        int
-		Stop        int // see job.Sequence
-		Nodes       []tree.Node
-		Share       []tree.Node // the plan's ranges, which later steps have too
-		State       *optim.State
-		ChunkFloats int  // floats per chunk; a Computed is worth sending only for whole chunks
-		Differed    int  // changes whenever what was computed from earlier states is suspect
-		Answers     bool // the step is an evaluation, and its results have the answers as Data
-		EvenShare   int  // see api.Plan
+		Step int
+		// Stop is the step at which early stopping ends the job, or 0.
+		Stop  int
+		Nodes []tree.Node
+		// AssignedRanges lists the micro-batches that the leader has assigned
+		// to this worker. Later steps have the same ranges, so their examples
+		// can be prefetched.
+		AssignedRanges []tree.Node
+		State          *optim.State
+		// ChunkFloats is the number of gradient floats in one message. The
+		// computation reports progress only when another whole chunk is
+		// finished.
+		ChunkFloats int
+		// FeatureCacheGeneration changes whenever the cached outputs of frozen layers
+		// may be corrupt. The computation then discards that cache.
+		FeatureCacheGeneration int
+		// Answers is true if the step is an evaluation whose results must
+		// contain each example's predictions.
+		Answers bool
+		// EvenShareMicroBatches is the largest number of micro-batches that a
+		// worker would get if the batch were divided evenly. It scales the
+		// sleep of a simulated computation.
+		EvenShareMicroBatches int
 
-		Late time.Duration // set by the shell: see Worker.decideTimed
+		// SchedulingDelay is how long the event loop has just waited for a CPU
+		// core. The driver sets it, and a simulated computation sleeps that
+		// much less.
+		SchedulingDelay time.Duration
 	}
-	// Extract takes one turn of the pass in which the job's workers share the features of a stage's
-	// frozen layers. The machine does not change the state before Idle.
-	Extract struct {
-		Step, Stage int
-		State       *optim.State
-		Differed    int  // see Compute
-		Download    bool // this worker needs all features
+	// ExtractFeatures is the action that computes one batch of a feature
+	// extraction: the pass in which the job's workers together compute the
+	// outputs of a training stage's frozen layers. The state machine does not
+	// modify the training state until the ComputationFinished event arrives.
+	ExtractFeatures struct {
+		Step, TrainingStage int
+		State               *optim.State
+		// FeatureCacheGeneration changes whenever the cached outputs of frozen layers
+		// may be corrupt. The feature extraction then starts again.
+		FeatureCacheGeneration int
+		// NeedsAllFeatures is true if this worker has micro-batches to train
+		// on, and so must download the features that other workers compute.
+		NeedsAllFeatures bool
 	}
-	// Locate asks any replica who leads.
+	// Locate is the action that asks any coordinator for the current leader and
+	// the cluster's identity.
 	Locate struct{ Job string }
-	// JobLogLine is a line for the log.
+	// JobLogLine is the action that writes a line to the worker's log.
 	JobLogLine = logs.Line
 )

@@ -21,142 +21,190 @@ import (
 )
 
 const (
-	// A claim should take a thread about a tenth of a second, so that its call costs little. It has
-	// leastClaim to mostClaim examples, and at most claimBytes of features.
-	claimMACs             = 4e9
-	leastClaim, mostClaim = 16, 1024
-	claimBytes            = 2 << 20
-	// shareLimit allows for a leader that first reads the index of a large set.
-	shareLimit = 2 * time.Minute
-	// After mostFailures calls in a row, a worker goes on by itself. sharePause lies between two.
-	mostFailures = 50
-	sharePause   = 100 * time.Millisecond
+	// featureClaimMACsPerThread sizes a claim: the batch of examples whose
+	// features a worker asks the leader to let it compute. This many
+	// multiply-accumulates take a thread about 0.1 s, which makes the cost of
+	// the call negligible.
+	featureClaimMACsPerThread = 4e9
+	// minExamplesPerFeatureClaim is the smallest batch of examples that a
+	// worker claims for feature extraction. It keeps a worker with a large
+	// network from calling the leader for every few examples.
+	minExamplesPerFeatureClaim = 16
+	// maxExamplesPerFeatureClaim is the largest batch of examples that a worker
+	// claims for feature extraction. It keeps one worker from claiming most of
+	// the dataset if the network is small.
+	maxExamplesPerFeatureClaim = 1024
+	// maxBytesPerFeatureClaim limits the size of the features of one claimed
+	// batch of examples, because the worker delivers them to the leader in one
+	// gRPC message.
+	maxBytesPerFeatureClaim = 2 << 20
+	// shareFeaturesTimeout limits one ShareFeatures call. It is long, because the leader may first have to
+	// read the index of a large dataset.
+	shareFeaturesTimeout = 2 * time.Minute
+	// maxShareFeaturesFailures is the number of consecutive failed ShareFeatures calls after which a worker
+	// computes its features alone. With shareFeaturesRetryInterval, it gives a new leader at least 5 s to take over.
+	maxShareFeaturesFailures = 50
+	// shareFeaturesRetryInterval is the pause after a failed ShareFeatures call, which avoids a busy loop.
+	shareFeaturesRetryInterval = 100 * time.Millisecond
 )
 
-// An extraction is this worker's part in the pass that computes a stage's frozen features once for
-// the cluster. The leader's part is in package coordinator. poolLock guards it.
-type extraction struct {
-	stage, differed int
-	teacher         bool    // the pass is for the answers of the job's teacher
-	lacksAnswers    bool    // that pass has ended while the worker had no nodes, so it downloaded nothing
-	shelves         shelves // none if the worker goes on by itself
-	request         *api.ShareFeaturesRequest
-	failures        int
-	download        *download // nil unless the leader has offered a swarm
+// A featureExtraction is this worker's state in a pass over the dataset that computes the outputs of a
+// training stage's frozen layers, or of a teacher, once for the whole cluster. The leader hands out the
+// examples; its side is in package coordinator. The worker's poolLock guards a featureExtraction.
+type featureExtraction struct {
+	trainingStage, featureCacheGeneration int
+	// isTeacherPass is true if this pass computes the logits of the
+	// distillation teacher, instead of the outputs of frozen layers.
+	isTeacherPass bool
+	// missingTeacherLogits is true if this worker did not download the
+	// teacher's logits, because it had no micro-batches to train on when the
+	// teacher's pass ended.
+	missingTeacherLogits bool
+	// tables holds the feature tables that this extraction pass fills. It is
+	// empty if this worker does not share features, and computes them on demand
+	// instead.
+	tables              featureTables
+	request             *api.ShareFeaturesRequest
+	consecutiveFailures int
+	// download is the peer-to-peer download of the other workers' features. It
+	// is nil unless the leader has offered such a download.
+	download *featureDownload
 }
 
-// shelves are those of a pass, which numbers their examples one shelf after the other.
-type shelves []*compute.SharedFeatures
+// featureTables holds the feature tables that one extraction pass fills. The pass numbers its examples
+// consecutively across the tables.
+type featureTables []*compute.SharedFeatures
 
-// extract takes one turn of an extraction: it computes the examples that it claimed in the last
-// one, while those that it claims now are fetched.
-func (w *Worker) extract(a *assignment, x Extract) {
-	a.poolLock.acquire()
-	defer a.poolLock.release()
-	w.onPool(a, func() {
-		a.forgetIf(x.Differed)
-		if e := a.extraction; e == nil || e.stage != x.Stage || e.differed != x.Differed || e.lacksAnswers && x.Download {
-			a.stopDownloads()
-			a.extraction = w.beginExtraction(a, x, true)
+// runExtraction executes one ExtractFeatures action. It computes the features of the examples that the
+// previous action claimed from the leader, while the newly claimed examples are prefetched.
+func (w *Worker) runExtraction(lj *loadedJob, action ExtractFeatures) {
+	lj.poolLock.acquire()
+	defer lj.poolLock.release()
+	w.runOnPool(lj, func() {
+		lj.dropStaleFeatures(action.FeatureCacheGeneration)
+		if e := lj.extraction; e == nil || e.needsRestart(action) {
+			lj.stopFeatureDownloads()
+			lj.extraction = w.beginExtraction(lj, action, true)
 		}
-		done := Extracted{Extract: x, Over: true}
-		if len(a.extraction.shelves) > 0 {
-			done.Progress, done.Over = w.takeTurn(a, a.extraction, x)
+		done := FeaturesExtracted{ExtractFeatures: action, Finished: true}
+		if len(lj.extraction.tables) > 0 {
+			done.Progress, done.Finished = w.exchangeAndExtractFeatures(lj, lj.extraction, action)
 		}
-		if e := a.extraction; done.Over && e.teacher { // the stage's own features follow
-			w.reportUnfamiliar(a, e.request)
-			a.extraction = w.beginExtraction(a, x, false)
-			a.extraction.lacksAnswers, done.Over = !x.Download, len(a.extraction.shelves) == 0
+		// When the pass that computes the teacher's logits ends, start the pass
+		// that computes the outputs of the frozen layers.
+		if e := lj.extraction; done.Finished && e.isTeacherPass {
+			w.reportExcludedExamples(lj, e.request)
+			lj.extraction = w.beginExtraction(lj, action, false)
+			lj.extraction.missingTeacherLogits, done.Finished = !action.NeedsAllFeatures, len(lj.extraction.tables) == 0
 		}
-		if a.ctx.Err() == nil {
-			w.post(done)
+		if lj.ctx.Err() == nil {
+			w.postEvent(done)
 		}
 	})
-	w.post(Idle{})
+	w.postEvent(Idle{})
 }
 
-// beginExtraction begins the pass of the job's teacher, if that is wanted and its answers are missing.
-// Otherwise it begins that of the stage.
-func (w *Worker) beginExtraction(a *assignment, x Extract, withTeacher bool) *extraction {
-	e := &extraction{stage: x.Stage, differed: x.Differed}
-	if answers := a.computer.TeacherShared(); withTeacher && answers != nil {
-		e.teacher, e.shelves = true, []*compute.SharedFeatures{answers}
+// needsRestart reports whether the action needs a new feature extraction pass:
+// because the training stage has changed, because the feature cache was
+// invalidated, or because the worker needs teacher logits that it did not
+// download.
+func (e *featureExtraction) needsRestart(action ExtractFeatures) bool {
+	outdated := e.trainingStage != action.TrainingStage || e.featureCacheGeneration != action.FeatureCacheGeneration
+	return outdated || e.missingTeacherLogits && action.NeedsAllFeatures
+}
+
+// beginExtraction starts the pass for the teacher's logits if withTeacher is set and logits are missing.
+// Otherwise it starts the pass for the outputs of the stage's frozen layers.
+func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeacher bool) *featureExtraction {
+	e := &featureExtraction{trainingStage: action.TrainingStage, featureCacheGeneration: action.FeatureCacheGeneration}
+	if logits := lj.computer.TeacherShared(); withTeacher && logits != nil {
+		e.isTeacherPass, e.tables = true, []*compute.SharedFeatures{logits}
 	} else {
-		e.shelves = a.computer.SharedFeatures(x.State.Params, x.Step)
+		e.tables = lj.computer.SharedFeatures(action.State.Params, action.Step)
 	}
 	random := maphash.String(maphash.MakeSeed(), w.cfg.ID) | 1
-	e.request = &api.ShareFeaturesRequest{Job: a.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: random, Want: mostClaim}
-	e.request.Swarm = w.swarms(swarm.MinBytes) // the leader knows the size
-	for _, s := range e.shelves {
+	e.request = &api.ShareFeaturesRequest{Job: lj.job.ID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Client: random, Want: maxExamplesPerFeatureClaim}
+	// The worker only says that it can download features from a
+	// peer-to-peer swarm. The leader decides whether to use one, because
+	// only the leader knows the total size of the features.
+	e.request.Swarm = w.shouldUseSwarm(swarm.MinBytes)
+	for _, s := range e.tables {
 		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
-		want := max(leastClaim, a.budget.Threads*max(4, int(claimMACs/float64(s.MACs()))))
-		e.request.Want = min(e.request.Want, uint32(min(want, claimBytes/(4*s.Floats))))
+		want := max(minExamplesPerFeatureClaim, lj.memoryBudget.Threads*max(4, int(featureClaimMACsPerThread/float64(s.MACs()))))
+		e.request.Want = min(e.request.Want, uint32(min(want, maxBytesPerFeatureClaim/(4*s.Floats))))
 	}
 	return e
 }
 
-// takeTurn reports whether the pass is over for this worker.
-func (w *Worker) takeTurn(a *assignment, e *extraction, x Extract) (_ *api.Extraction, over bool) {
+// exchangeAndExtractFeatures delivers finished features to the leader and claims more examples, in one call. It
+// then computes the features of the previous claim. It reports whether this worker has finished the pass.
+func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction, action ExtractFeatures) (_ *api.Extraction, finished bool) {
 	req := e.request
-	req.Download = x.Download
-	reply, err := client.Ask(a.ctx, w.cfg.Replicas, shareLimit, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+	req.Download = action.NeedsAllFeatures
+	reply, err := client.Ask(lj.ctx, w.cfg.Replicas, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
 		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
 	})
 	if err == nil {
-		err = e.take(reply)
+		err = e.storeResponse(reply)
 	}
 	if err != nil {
-		return nil, w.failedTurn(a, e, err)
+		return nil, w.handleShareFeaturesFailure(lj, e, err)
 	}
-	e.failures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
-	w.follow(a, e, reply)
+	e.consecutiveFailures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
+	w.updateFeatureDownload(lj, e, reply)
 	if reply.Done == reply.Total {
-		req.Held = nil // others were faster
+		// The feature extraction is complete, so this worker need not compute
+		// the examples that it has claimed.
+		req.Held = nil
 		if reply.Swarm {
-			return nil, e.download.endsWithin(downloadWait) && e.download.err == nil
+			return nil, e.download.endsWithin(featureDownloadWait) && e.download.err == nil
 		}
 		return nil, len(reply.Features) == 0
 	}
-	if a.data.stream != nil {
-		e.byShelf(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
-			a.data.stream.Expect(s.Split, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
+	if lj.dataset.stream != nil {
+		e.forEachTable(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
+			lj.dataset.stream.Expect(s.Split, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
 		})
 	}
-	e.byShelf(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
+	e.forEachTable(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
 		deliver := func(i int, values []float32) {
 			req.Delivered = append(req.Delivered, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
 		}
-		indices = slices.DeleteFunc(indices, func(i int) bool { // a new leader lacks what this worker has
+		// Features that are already in the cache, for example after a leader
+		// change, are sent again without being recomputed.
+		indices = slices.DeleteFunc(indices, func(i int) bool {
 			values := s.Get(i)
 			if values != nil {
 				deliver(i, values)
 			}
 			return values != nil
 		})
-		for k, values := range s.Extract(x.State.Params, indices) {
+		for k, values := range s.Extract(action.State.Params, indices) {
 			deliver(indices[k], values)
 		}
 	})
 	req.Held = reply.Claimed
-	return &api.Extraction{Done: reply.Done, Total: reply.Total, Teacher: e.teacher}, false
+	return &api.Extraction{Done: reply.Done, Total: reply.Total, Teacher: e.isTeacherPass}, false
 }
 
-// failedTurn reports whether the worker gives the pass up. It then computes the features that it
-// lacks when a step needs them.
-func (w *Worker) failedTurn(a *assignment, e *extraction, err error) (over bool) {
-	refused := slices.Contains([]codes.Code{codes.FailedPrecondition, codes.InvalidArgument, codes.PermissionDenied, codes.Unimplemented}, status.Code(err))
-	if e.failures++; !refused && e.failures < mostFailures {
-		sleep.For(a.ctx, sharePause)
+// handleShareFeaturesFailure counts a failed ShareFeatures call, and reports whether the worker abandons the shared
+// extraction. The worker then computes missing features itself when a step needs them.
+func (w *Worker) handleShareFeaturesFailure(lj *loadedJob, e *featureExtraction, err error) (giveUp bool) {
+	rejected := slices.Contains([]codes.Code{codes.FailedPrecondition, codes.InvalidArgument, codes.PermissionDenied, codes.Unimplemented}, status.Code(err))
+	e.consecutiveFailures++
+	if !rejected && e.consecutiveFailures < maxShareFeaturesFailures {
+		sleep.For(lj.ctx, shareFeaturesRetryInterval)
 		return false
 	}
-	w.cfg.Log.Info("features are not shared", zap.String("job", a.job.ID), zap.Error(err))
-	e.shelves = nil
+	w.cfg.Log.Info("features are not shared", zap.String("job", lj.job.ID), zap.Error(err))
+	e.tables = nil
 	return true
 }
 
-// locate returns the shelf of an example of the pass, and the number of the shelf's first one.
-func (all shelves) locate(example uint32) (_ *compute.SharedFeatures, first int) {
-	for _, s := range all {
+// findTable returns the feature table that contains the example with the given pass-wide number, and the
+// number of that table's first example. The table is nil if the number is out of range.
+func (tables featureTables) findTable(example uint32) (_ *compute.SharedFeatures, first int) {
+	for _, s := range tables {
 		if int(example) < first+s.Examples {
 			return s, first
 		}
@@ -165,10 +213,11 @@ func (all shelves) locate(example uint32) (_ *compute.SharedFeatures, first int)
 	return nil, first
 }
 
-// byShelf calls f for each run of examples on one shelf, with their indices in its split.
-func (e *extraction) byShelf(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
+// forEachTable splits the examples into runs that lie in one feature table, and calls f for each run. f gets
+// the examples' indices within the table, and the pass-wide number of the table's first example.
+func (e *featureExtraction) forEachTable(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
 	for len(examples) > 0 {
-		s, first := e.shelves.locate(examples[0])
+		s, first := e.tables.findTable(examples[0])
 		var indices []int
 		for ; len(examples) > 0 && first <= int(examples[0]) && int(examples[0]) < first+s.Examples; examples = examples[1:] {
 			indices = append(indices, int(examples[0])-first)
@@ -177,23 +226,23 @@ func (e *extraction) byShelf(examples []uint32, f func(s *compute.SharedFeatures
 	}
 }
 
-var errOtherPass = errors.New("the leader's answer does not fit the job")
+var errMismatchedFeatures = errors.New("the leader's answer does not fit the job")
 
-// take checks a reply, and caches its features.
-func (e *extraction) take(reply *api.ShareFeaturesResponse) error {
-	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.shelves.locate(example); return s == nil }) {
-		return errOtherPass
+// storeResponse validates the leader's ShareFeatures response, and caches the features that it contains.
+func (e *featureExtraction) storeResponse(reply *api.ShareFeaturesResponse) error {
+	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.tables.findTable(example); return s == nil }) {
+		return errMismatchedFeatures
 	}
-	return e.shelves.put(reply.Features)
+	return e.tables.storeFeatures(reply.Features)
 }
 
-// put checks and caches features.
-func (all shelves) put(features []*api.Feature) error {
+// storeFeatures validates features that other workers have computed, and writes them to the feature cache.
+func (tables featureTables) storeFeatures(features []*api.Feature) error {
 	for _, f := range features {
-		s, first := all.locate(f.Example)
+		s, first := tables.findTable(f.Example)
 		values, err := floats.View(f.Values)
 		if s == nil || err != nil || len(values) != s.Floats {
-			return errOtherPass
+			return errMismatchedFeatures
 		}
 		s.Put(int(f.Example)-first, int32(f.Label), values)
 	}

@@ -14,110 +14,131 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// downloadWait is how long a turn waits for a download once the pass is done.
-const downloadWait = 250 * time.Millisecond
+// featureDownloadWait is how long one ExtractFeatures action waits for the download after all features have
+// been computed. It is short, because the worker cannot apply gradients during the action.
+const featureDownloadWait = 250 * time.Millisecond
 
-// A download gets the features of one session of a pass from its swarm, while the worker computes its
-// own. Afterwards other workers read them from the feature cache, until stop.
-type download struct {
-	session uint64
-	cancel  context.CancelFunc
-	ended   chan struct{} // closed once loan or err is set
-	loan    *swarm.Loan
-	err     error
+// A featureDownload fetches the features that other workers have computed from
+// a peer-to-peer swarm, while this worker computes its own share. It implements
+// swarm.PieceStore. Afterwards it serves the features to other workers from the
+// feature cache, until stop is called.
+type featureDownload struct {
+	// extractionSessionID is the leader's ID of the feature extraction pass.
+	// The ID changes if the pass restarts.
+	extractionSessionID uint64
+	cancel              context.CancelFunc
+	// done is closed when the feature download has ended, after seed or err has
+	// been set.
+	done chan struct{}
+	seed *swarm.Seed
+	err  error
 
-	shelves shelves
-	pieces  map[int][]labelled // the loan's lock guards it
+	tables featureTables
+	// examplesByPiece records which examples each downloaded piece contained,
+	// so that the worker can rebuild the piece for other workers. The lock of
+	// the swarm.Seed guards it.
+	examplesByPiece map[int][]labelledExample
 }
 
-type labelled struct{ example, label uint32 }
+// A labelledExample identifies one example of a feature extraction pass, with
+// its label.
+type labelledExample struct{ exampleIndex, label uint32 }
 
-// follow begins the download that a reply offers, and leaves one of another session. After a failed one,
-// the leader's replies bring the features.
-func (w *Worker) follow(a *assignment, e *extraction, reply *api.ShareFeaturesResponse) {
-	if e.download != nil && e.download.session != reply.Session {
+// updateFeatureDownload starts the peer-to-peer download that the leader's response offers, and stops a
+// download from an earlier session. If a download has failed, it asks the leader to send the features in
+// its responses instead.
+func (w *Worker) updateFeatureDownload(lj *loadedJob, e *featureExtraction, reply *api.ShareFeaturesResponse) {
+	if e.download != nil && e.download.extractionSessionID != reply.Session {
 		e.download.stop()
 		e.download, e.request.Swarm = nil, true
 	}
 	switch d := e.download; {
 	case d == nil && reply.Swarm:
-		e.download = w.beginDownload(a, e.shelves, reply.Session)
-		a.downloads = append(a.downloads, e.download)
-	case d != nil && e.request.Swarm && d.endsWithin(0) && d.err != nil:
-		w.cfg.Log.Info("features are not passed on, so the leader sends them", zap.String("job", a.job.ID), zap.Error(d.err))
+		e.download = w.startFeatureDownload(lj, e.tables, reply.Session)
+		lj.featureDownloads = append(lj.featureDownloads, e.download)
+	case d != nil && e.request.Swarm && d.hasFailed():
+		w.cfg.Log.Info("features are not passed on, so the leader sends them", zap.String("job", lj.job.ID), zap.Error(d.err))
 		e.request.Swarm = false
 	}
 }
 
-func (w *Worker) beginDownload(a *assignment, into shelves, session uint64) *download {
-	ctx, cancel := context.WithCancel(a.ctx)
-	d := &download{session: session, cancel: cancel, ended: make(chan struct{}), shelves: into, pieces: map[int][]labelled{}}
-	wanted := w.wanted(a.job.ID)
+func (w *Worker) startFeatureDownload(lj *loadedJob, into featureTables, session uint64) *featureDownload {
+	ctx, cancel := context.WithCancel(lj.ctx)
+	d := &featureDownload{extractionSessionID: session, cancel: cancel, done: make(chan struct{}), tables: into, examplesByPiece: map[int][]labelledExample{}}
+	wanted := w.newSwarmRequest(lj.job.ID)
 	wanted.Features = session
-	w.task(func(context.Context) {
-		defer close(d.ended)
-		d.loan, d.err = client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Loan, error) {
-			return w.peer.Fetch(ctx, conn, wanted, d) // only the leader knows the session
+	w.startTask(func(context.Context) {
+		defer close(d.done)
+		d.seed, d.err = client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+			// The worker tries each coordinator in turn. Only the leader knows the
+			// feature extraction, so the other coordinators fail the call.
+			return w.swarmPeer.Fetch(ctx, conn, wanted, d)
 		})
 	})
 	return d
 }
 
-// endsWithin reports whether the download has ended, or does so in time.
-func (d *download) endsWithin(limit time.Duration) bool {
+// hasFailed reports, without blocking, whether the feature download has ended with an error.
+func (d *featureDownload) hasFailed() bool { return d.endsWithin(0) && d.err != nil }
+
+// endsWithin waits up to limit for the feature download to end, and reports whether it has ended.
+func (d *featureDownload) endsWithin(limit time.Duration) bool {
 	select {
-	case <-d.ended:
+	case <-d.done:
 		return true
 	default:
 	}
 	select {
-	case <-d.ended:
+	case <-d.done:
 		return true
 	case <-time.After(limit):
 		return false
 	}
 }
 
-// stop returns once the download does not use the feature cache any more.
-func (d *download) stop() {
+// stop cancels the download, and blocks until neither it nor other workers access the feature cache.
+func (d *featureDownload) stop() {
 	d.cancel()
-	<-d.ended
-	d.loan.End()
+	<-d.done
+	d.seed.Stop()
 }
 
-// stopDownloads must precede whatever drops features. The caller holds poolLock.
-func (a *assignment) stopDownloads() {
-	for _, d := range a.downloads {
+// stopFeatureDownloads stops all feature downloads of the job. Call it before cached features are dropped.
+// The caller must hold poolLock.
+func (lj *loadedJob) stopFeatureDownloads() {
+	for _, d := range lj.featureDownloads {
 		d.stop()
 	}
-	a.downloads = nil
+	lj.featureDownloads = nil
 }
 
-func (d *download) Begin(*api.SwarmHead) error { return nil }
+func (d *featureDownload) Prepare(*api.SwarmHead) error { return nil }
 
-func (d *download) Put(piece int, data []byte) error {
+func (d *featureDownload) PutPiece(piece int, data []byte) error {
 	var got api.FeaturePiece
 	if err := proto.Unmarshal(data, &got); err != nil {
 		return err
 	}
-	var examples []labelled
+	var examples []labelledExample
 	for _, f := range got.Features {
-		examples = append(examples, labelled{f.Example, f.Label})
+		examples = append(examples, labelledExample{f.Example, f.Label})
 	}
-	d.pieces[piece] = examples
-	return d.shelves.put(got.Features)
+	d.examplesByPiece[piece] = examples
+	return d.tables.storeFeatures(got.Features)
 }
 
-func (d *download) Append(buffer []byte, piece int) []byte {
+func (d *featureDownload) Append(buffer []byte, piece int) []byte {
 	var all api.FeaturePiece
-	for _, e := range d.pieces[piece] {
-		s, first := d.shelves.locate(e.example)
-		values := s.Get(int(e.example) - first)
+	for _, e := range d.examplesByPiece[piece] {
+		s, first := d.tables.findTable(e.exampleIndex)
+		values := s.Get(int(e.exampleIndex) - first)
 		if values == nil {
 			return buffer
 		}
-		all.Features = append(all.Features, &api.Feature{Example: e.example, Label: e.label, Values: floats.Bytes(values)})
+		all.Features = append(all.Features, &api.Feature{Example: e.exampleIndex, Label: e.label, Values: floats.Bytes(values)})
 	}
-	longer, _ := proto.MarshalOptions{}.MarshalAppend(buffer, &all) // it has no strings, so it cannot fail
+	// Marshalling cannot fail, because the protobuf message has no string
+	// fields that could hold invalid UTF-8.
+	longer, _ := proto.MarshalOptions{}.MarshalAppend(buffer, &all)
 	return longer
 }

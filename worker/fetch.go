@@ -19,63 +19,75 @@ import (
 	"convoy/optim"
 )
 
-// Without a swarm, all workers of a job ask for a copy of its state at the same moment. For up to queueLimit
-// each looks for a replica that is not sending one. So all replicas' links are used, and the first workers
-// can begin early. The limit keeps a receiver with a slow link from holding up the others.
+// Without a peer-to-peer swarm, all workers of a job request a snapshot at the same moment. Each worker
+// therefore looks for a replica that is not already sending a snapshot. This uses the links of all
+// replicas, and lets the first workers start early.
 const (
-	queueLimit = 2 * time.Second
-	queuePause = 20 * time.Millisecond
+	// busyReplicaRetryWindow is how long a worker looks for an idle replica before it accepts a busy one.
+	// The limit keeps a receiver with a slow link from holding up the other workers.
+	busyReplicaRetryWindow = 2 * time.Second
+	// busyReplicaRetryInterval is the pause after all replicas were busy. It is short, so that a replica's
+	// link does not stay idle between two snapshots.
+	busyReplicaRetryInterval = 20 * time.Millisecond
 )
 
-// staleWithin is the time within which a second fetch shows that the first state came too late.
-const staleWithin = 5 * time.Second
+// staleSnapshotWindow is the time after the download of a snapshot in which a
+// second download shows that the first snapshot was already outdated when it
+// arrived. The second download then bypasses the peer-to-peer swarm.
+const staleSnapshotWindow = 5 * time.Second
 
-// hurries reports whether the worker has fallen behind right after a fetch. The job's steps may then be so
-// quick that no swarm's state would ever be recent enough, as one closed port can delay it.
-func (w *Worker) hurries() bool {
-	return w.machine.keeper != nil && w.current != nil && time.Since(w.current.fetchedAt) < staleWithin
+// fellBehindAfterStateFetch reports whether the worker needs a snapshot again right after it fetched one. The
+// job's steps may then be so short that a snapshot from a peer-to-peer swarm always arrives too late,
+// because a single closed port can delay a swarm.
+func (w *Worker) fellBehindAfterStateFetch() bool {
+	return w.machine.trainState != nil && w.currentJob != nil && time.Since(w.currentJob.stateFetchedAt) < staleSnapshotWindow
 }
 
-// fetchState posts a FetchedState, or returns one. In a hurry it uses no swarm.
-func (w *Worker) fetchState(ctx context.Context, id string, a *assignment, hurry bool) Event {
-	if a == nil {
-		return FetchedState{Job: id, Err: errors.New("the job is not joined")}
+// fetchState downloads a snapshot of the job's state, through a peer-to-peer swarm if the state is large and
+// skipSwarm is false. It hands the FetchedState event to the event loop itself and returns nil, unless the
+// job is not loaded.
+func (w *Worker) fetchState(ctx context.Context, jobID string, lj *loadedJob, skipSwarm bool) Event {
+	if lj == nil {
+		return FetchedState{Job: jobID, Err: errors.New("the job is not joined")}
 	}
-	blank := func() *optim.State { return models.ZerosOf(a.net, a.job.Recipe) }
-	var loan *swarm.Loan
-	got, err := queue(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
-		if err := cmp.Or(a.ctx.Err(), a.gradients.settle()); err != nil {
+	newEmptyState := func() *optim.State { return models.ZerosOf(lj.net, lj.job.Recipe) }
+	var seed *swarm.Seed
+	got, err := fetchFromIdleReplica(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
+		if err := cmp.Or(lj.ctx.Err(), lj.gradientSubscription.reconcile()); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(a.ctx, cancel)()
-		if !hurry && w.swarms(4*int64(a.net.NumParams())) {
-			got, loan, err = state.FetchPieces(ctx, w.peer, from, w.wanted(id), blank)
+		defer context.AfterFunc(lj.ctx, cancel)()
+		if !skipSwarm && w.shouldUseSwarm(4*int64(lj.net.NumParams())) {
+			got, seed, err = state.FetchStateFromSwarm(ctx, w.swarmPeer, from, w.newSwarmRequest(jobID), newEmptyState)
 			if status.Code(err) != codes.Unimplemented {
 				return got, err
 			}
 		}
-		return state.FetchState(ctx, api.NewReplicasClient(from), &api.FetchStateRequest{Job: id, UnlessBusy: unlessBusy}, blank)
+		return state.FetchState(ctx, api.NewReplicasClient(from), &api.FetchStateRequest{Job: jobID, UnlessBusy: unlessBusy}, newEmptyState)
 	})
-	w.call(func() { // from here on, readState gives the pieces
-		loan.End()
-		a.fetchedAt = time.Now()
-		w.step(FetchedState{Job: id, Snapshot: got, Err: err})
+	// The download stops serving the snapshot to other workers. From here
+	// on, appendStatePiece serves it from the state machine's copy.
+	w.runInEventLoop(func() {
+		seed.Stop()
+		lj.stateFetchedAt = time.Now()
+		w.handleEvent(FetchedState{Job: jobID, Snapshot: got, Err: err})
 	})
 	return nil
 }
 
-// queue asks the replicas until one gives a state, or until all fail for other reasons than being busy.
-func queue(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error)) (*state.Snapshot, error) {
-	for begun := time.Now(); ; sleep.For(ctx, queuePause) {
-		patient, busy := time.Since(begun) < queueLimit, false
+// fetchFromIdleReplica calls fetch for the replicas until one returns a snapshot. During
+// busyReplicaRetryWindow it lets replicas that are sending another snapshot decline, and tries again.
+func fetchFromIdleReplica(ctx context.Context, replicas func() []grpc.ClientConnInterface, fetch func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error)) (*state.Snapshot, error) {
+	for begun := time.Now(); ; sleep.For(ctx, busyReplicaRetryInterval) {
+		skipBusy, busy := time.Since(begun) < busyReplicaRetryWindow, false
 		got, err := client.Ask(ctx, replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Snapshot, error) {
-			got, err := fetch(ctx, conn, patient)
+			got, err := fetch(ctx, conn, skipBusy)
 			busy = busy || status.Code(err) == codes.ResourceExhausted
 			return got, err
 		})
-		if err == nil || !patient || !busy {
+		if err == nil || !skipBusy || !busy {
 			return got, err
 		}
 	}

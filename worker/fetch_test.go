@@ -23,13 +23,13 @@ func TestQueueForAState(t *testing.T) {
 		wantState  bool
 	}{
 		{"busy for a while", codes.ResourceExhausted, time.Second, time.Second, true},
-		{"busy for ever", codes.ResourceExhausted, time.Hour, queueLimit, true},
+		{"busy for ever", codes.ResourceExhausted, time.Hour, busyReplicaRetryWindow, true},
 		{"without a state", codes.FailedPrecondition, time.Hour, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			replicas := func() []grpc.ClientConnInterface { return make([]grpc.ClientConnInterface, 3) }
-			got, err := queue(t.Context(), replicas, func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error) {
+			got, err := fetchFromIdleReplica(t.Context(), replicas, func(_ context.Context, _ grpc.ClientConnInterface, unlessBusy bool) (*state.Snapshot, error) {
 				if unlessBusy && time.Since(begun) < c.lasts {
 					return nil, fmt.Errorf("fetch the state: %w", status.Error(c.refusal, c.name))
 				}

@@ -10,59 +10,80 @@ import (
 )
 
 const (
-	// unheardAfter is how long coordinators may take to receive a hello, also after a restart of
-	// either side.
-	unheardAfter = 3 * time.Second
-	// twinFor is how long another worker with the same name counts as running after its last
-	// hello.
-	twinFor = 2 * time.Second
+	// heartbeatDeliveryTimeout is how long the coordinators may report that they receive no heartbeats from
+	// this worker before it blames its NATS settings. It allows for a restart of either side.
+	heartbeatDeliveryTimeout = 3 * time.Second
+	// duplicateWorkerTimeout is how long another worker with the same ID counts as running after its last
+	// heartbeat. It must exceed an idle worker's heartbeat interval, but it delays a restarted worker.
+	duplicateWorkerTimeout = 2 * time.Second
 )
 
-// Gate keeps a worker in its own cluster, and gives each name to one worker. It lets no
-// message out or in until a coordinator has said over gRPC which cluster it is of, nor
-// while another process has the worker's name. It is as pure as Machine.
+// Gate filters a worker's messages, to keep the worker in its own cluster and to keep worker IDs unique. It
+// blocks messages until a coordinator has told the cluster's unique ID over gRPC, and while an older process
+// uses the same worker ID. Like Machine, it has no clock and does no I/O. The event loop owns it.
 type Gate struct {
-	Cluster     string // the cluster's name
-	Self        string // worker id
-	Incarnation string // sorts by the time of the start
+	Cluster string
+	Self    string
+	// Incarnation is the unique ID of this worker process. The IDs sort by
+	// start time, so the older of two processes can be identified.
+	Incarnation string
 	Mutations   Mutations
 
-	uid      string        // the cluster's, "" until a coordinator has said it
-	stranger string        // why the coordinators are those of another cluster, or ""
-	unheard  time.Duration // since when coordinators answer and receive nothing from here over NATS, 0 if they do
-	answered time.Duration // when a coordinator last answered
-	twinAt   time.Duration // when a process with its name that started earlier was last heard, 0 for never
-	problem  string        // this worker's problem, as reported by a coordinator
+	// clusterUID is the unique ID of the worker's cluster. It is "" until a
+	// coordinator has reported it.
+	clusterUID string
+	// wrongClusterReason explains why the worker cannot use the coordinators
+	// that it reaches: they belong to another cluster, or run an earlier
+	// release. It is "" if the worker can use them.
+	wrongClusterReason string
+	// heartbeatsLostSince is when the coordinators began to report that they
+	// receive no heartbeats from this worker over NATS. It is 0 while they
+	// receive the heartbeats.
+	heartbeatsLostSince time.Duration
+	// lastResponseAt is when a coordinator last responded to the worker's
+	// status query.
+	lastResponseAt time.Duration
+	// duplicateWorkerSeenAt is when this worker last saw a heartbeat from an
+	// older process with the same worker ID. 0 means never.
+	duplicateWorkerSeenAt time.Duration
+	// problemFromCoordinator is the problem that a coordinator named in its
+	// last response to this worker's status query, or "".
+	problemFromCoordinator string
 }
 
-// Located handles what a coordinator says about itself and this worker.
+// Located records a coordinator's response to a status query: which cluster the coordinator belongs to, and
+// whether it receives this worker's heartbeats over NATS.
 func (g *Gate) Located(now time.Duration, r *api.HeldResponse) {
-	g.stranger, g.problem = "", r.GetProblem()
-	if now-g.answered > unheardAfter { // no coordinator was asked in the meantime
-		g.unheard = 0
+	g.wrongClusterReason, g.problemFromCoordinator = "", r.GetProblem()
+	// The coordinator's previous response is too old to show that the
+	// worker's heartbeats were lost all the time since.
+	if now-g.lastResponseAt > heartbeatDeliveryTimeout {
+		g.heartbeatsLostSince = 0
 	}
-	g.answered = now
+	g.lastResponseAt = now
 	switch {
 	case r.GetCluster() == "":
-		g.stranger = "the coordinators are of an earlier release: run the same release everywhere"
+		g.wrongClusterReason = "the coordinators are of an earlier release: run the same release everywhere"
 	case r.GetCluster() != g.Cluster:
-		g.stranger = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", addresses(r), r.GetCluster(), r.GetCluster())
-	case r.GetUid() != "" && r.GetUid() != g.uid:
-		g.uid = r.GetUid()
+		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatMemberAddresses(r), r.GetCluster(), r.GetCluster())
+	case r.GetUid() != "" && r.GetUid() != g.clusterUID:
+		g.clusterUID = r.GetUid()
 	}
-	if g.uid == "" || !r.GetNats() || r.GetHeard() {
-		g.unheard = 0
-	} else if g.unheard == 0 {
-		g.unheard = max(now, 1)
+	if g.clusterUID == "" || !r.GetNats() || r.GetHeard() {
+		g.heartbeatsLostSince = 0
+	} else if g.heartbeatsLostSince == 0 {
+		g.heartbeatsLostSince = max(now, 1)
 	}
 }
 
-// Unanswered forgets the answers of coordinators that no longer respond. Others may run
-// there next.
-func (g *Gate) Unanswered() { g.stranger, g.problem, g.unheard = "", "", 0 }
+// HandleNoResponse clears the problems that earlier status responses showed, because no coordinator
+// responds. Other coordinators may be started at the same addresses.
+func (g *Gate) HandleNoResponse() {
+	g.wrongClusterReason, g.problemFromCoordinator, g.heartbeatsLostSince = "", "", 0
+}
 
-// addresses lists the addresses of the coordinators, if they give any.
-func addresses(r *api.HeldResponse) string {
+// formatMemberAddresses returns " at " and the coordinators' addresses, or "" if the response has none.
+func formatMemberAddresses(r *api.HeldResponse) string {
 	var list []string
 	for _, m := range r.GetMembers() {
 		if m.GetAddress() != "" {
@@ -75,39 +96,40 @@ func addresses(r *api.HeldResponse) string {
 	return " at " + strings.Join(list, ", ")
 }
 
-// Problem says what keeps the worker from taking part, or "".
-func (g *Gate) Problem(now time.Duration) string {
+// BlockedReason explains why the worker cannot take part in the cluster. It returns "" if the worker can.
+func (g *Gate) BlockedReason(now time.Duration) string {
 	switch {
-	case g.stranger != "":
-		return g.stranger
-	case g.twin(now):
+	case g.wrongClusterReason != "":
+		return g.wrongClusterReason
+	case g.hasOlderDuplicateWorker(now):
 		return fmt.Sprintf("another worker called %s runs in this cluster: start this one with another --id", g.Self)
-	case g.unheard > 0 && g.answered-g.unheard > unheardAfter:
+	case g.heartbeatsLostSince > 0 && g.lastResponseAt-g.heartbeatsLostSince > heartbeatDeliveryTimeout:
 		return "the coordinators hear nothing from it over NATS: start it with the --nats that they have"
 	}
 	return ""
 }
 
-// NeedsClusterID reports whether no coordinator has said yet which cluster it is of.
-func (g *Gate) NeedsClusterID() bool { return g.uid == "" }
+// NeedsClusterID reports whether the worker has not yet learned its cluster's unique ID from a coordinator.
+func (g *Gate) NeedsClusterID() bool { return g.clusterUID == "" }
 
-func (g *Gate) twin(now time.Duration) bool { return g.twinAt > 0 && now-g.twinAt < twinFor }
-
-func (g *Gate) open(now time.Duration) bool {
-	return g.uid != "" && g.stranger == "" && !g.twin(now)
+func (g *Gate) hasOlderDuplicateWorker(now time.Duration) bool {
+	return g.duplicateWorkerSeenAt > 0 && now-g.duplicateWorkerSeenAt < duplicateWorkerTimeout
 }
 
-// Out adds the cluster's identity to a message, and reports whether it may be sent.
+func (g *Gate) isOpen(now time.Duration) bool {
+	return g.clusterUID != "" && g.wrongClusterReason == "" && !g.hasOlderDuplicateWorker(now)
+}
+
+// Out stamps an outgoing message with the cluster's unique ID, and reports whether it may be sent.
 func (g *Gate) Out(now time.Duration, m bus.Message) bool {
-	m.Cluster = g.uid
-	return g.open(now)
+	m.Cluster = g.clusterUID
+	return g.isOpen(now)
 }
 
-// In says why a message is not for this worker, or returns nil. It accepts only hellos
-// with this worker's name, which may be its own. The process that started first keeps the
-// name.
+// In returns the reason to reject an incoming message, or nil. It accepts a worker heartbeat only if that
+// has this worker's ID, and uses it to detect a duplicate worker. The process that started first keeps the ID.
 func (g *Gate) In(now time.Duration, m bus.Message) error {
-	if err := m.CheckCluster(g.uid); err != nil && !g.Mutations.AnyCluster {
+	if err := m.CheckCluster(g.clusterUID); err != nil && !g.Mutations.AnyCluster {
 		return err
 	}
 	if h := m.GetHello(); h != nil {
@@ -115,11 +137,11 @@ func (g *Gate) In(now time.Duration, m bus.Message) error {
 			return bus.WrongSender
 		}
 		if h.GetIncarnation() < g.Incarnation && !h.GetLeaving() {
-			g.twinAt = max(now, 1)
+			g.duplicateWorkerSeenAt = max(now, 1)
 		}
 		return nil
 	}
-	if to := m.GetPlan().GetIncarnation(); g.twin(now) || to != "" && to != g.Incarnation {
+	if to := m.GetPlan().GetIncarnation(); g.hasOlderDuplicateWorker(now) || to != "" && to != g.Incarnation {
 		return bus.WrongSender
 	}
 	return nil

@@ -13,7 +13,7 @@ func gateOf(incarnation string) *Gate {
 	return &Gate{Cluster: "c", Self: "w1", Incarnation: incarnation}
 }
 
-func helloOf(g *Gate, now time.Duration) bus.Message {
+func heartbeatOf(g *Gate, now time.Duration) bus.Message {
 	m := bus.Message{Envelope: &api.Envelope{From: g.Self, Body: &api.Envelope_Hello{Hello: &api.Hello{Incarnation: g.Incarnation}}}}
 	g.Out(now, m)
 	return m
@@ -34,20 +34,20 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 	if out := message(""); !g.Out(0, out) || out.Cluster != "u" {
 		t.Errorf("a message goes out as of cluster %q", out.Cluster)
 	}
-	for want, answer := range map[string]*api.HeldResponse{
+	for want, response := range map[string]*api.HeldResponse{
 		"": {Cluster: "c", Uid: "u", Nats: true, Heard: true},
 		"at h:1 belong to cluster convoy: start it with --cluster convoy": {Cluster: "convoy", Uid: "u", Members: []*api.Member{{Address: "h:1"}}},
 		"--nats":          {Cluster: "c", Uid: "u", Nats: true},
 		"earlier release": {},
 	} {
-		g.Located(time.Minute, answer)
-		if want == "--nats" && g.Problem(time.Minute) != "" {
+		g.Located(time.Minute, response)
+		if want == "--nats" && g.BlockedReason(time.Minute) != "" {
 			t.Error("a hello that is on its way is missed")
 		}
-		for more := time.Duration(0); more <= 2*unheardAfter; more += time.Second {
-			g.Located(time.Minute+more, answer)
+		for more := time.Duration(0); more <= 2*heartbeatDeliveryTimeout; more += time.Second {
+			g.Located(time.Minute+more, response)
 		}
-		if got := g.Problem(time.Minute + 2*unheardAfter); !strings.Contains(got, want) || (want == "") != (got == "") {
+		if got := g.BlockedReason(time.Minute + 2*heartbeatDeliveryTimeout); !strings.Contains(got, want) || (want == "") != (got == "") {
 			t.Errorf("problem %q, want %q", got, want)
 		}
 	}
@@ -59,7 +59,7 @@ func TestAnOldAnswerIsNoProblem(t *testing.T) {
 	g := gateOf("1")
 	for _, now := range []time.Duration{time.Second, time.Minute} {
 		g.Located(now, &api.HeldResponse{Cluster: "c", Uid: "u", Nats: true})
-		if got := g.Problem(now); got != "" {
+		if got := g.BlockedReason(now); got != "" {
 			t.Errorf("after %v: problem %q", now, got)
 		}
 	}
@@ -74,20 +74,20 @@ func TestTheFirstKeepsTheName(t *testing.T) {
 	}
 	for _, g := range []*Gate{first, second} {
 		for _, from := range []*Gate{second, first} {
-			if err := g.In(time.Second, helloOf(from, 0)); err != nil {
+			if err := g.In(time.Second, heartbeatOf(from, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if first.Problem(time.Second) != "" || !strings.Contains(second.Problem(time.Second), "--id") {
-		t.Errorf("the first says %q, the second %q", first.Problem(time.Second), second.Problem(time.Second))
+	if first.BlockedReason(time.Second) != "" || !strings.Contains(second.BlockedReason(time.Second), "--id") {
+		t.Errorf("the first says %q, the second %q", first.BlockedReason(time.Second), second.BlockedReason(time.Second))
 	}
 	own := planFor(1, 1, 0, 1).Message
 	own.Cluster, own.GetPlan().Incarnation = "u", "1"
 	if first.In(time.Second, own) != nil || second.In(time.Minute, own) != bus.WrongSender {
 		t.Error("a plan for one reaches the other")
 	}
-	if later := time.Second + twinFor; second.Problem(later) != "" || !second.Out(later, own) {
+	if later := time.Second + duplicateWorkerTimeout; second.BlockedReason(later) != "" || !second.Out(later, own) {
 		t.Error("the name is not free after the first one has gone")
 	}
 }
@@ -100,10 +100,10 @@ func TestOtherNamesAreNoTwins(t *testing.T) {
 	for _, g := range []*Gate{g, older} {
 		g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
 	}
-	if err := g.In(time.Second, helloOf(older, 0)); err != bus.WrongSender {
+	if err := g.In(time.Second, heartbeatOf(older, 0)); err != bus.WrongSender {
 		t.Errorf("the hello of another worker: %v, want %v", err, bus.WrongSender)
 	}
-	if got := g.Problem(time.Second); got != "" || !g.Out(time.Second, helloOf(g, 0)) {
+	if got := g.BlockedReason(time.Second); got != "" || !g.Out(time.Second, heartbeatOf(g, 0)) {
 		t.Errorf("the gate is closed, with problem %q", got)
 	}
 }

@@ -17,25 +17,25 @@ import (
 
 // TestRefusals: a worker gives the reason why a message is of no use.
 func TestRefusals(t *testing.T) {
-	k := leaderKeeper(2)
-	hash := k.Job().Hash
+	ts := leaderState(2)
+	hash := ts.Job().Hash
 	other := func(job string, ev Received) Received { ev.Job = job; return ev }
-	want := func(w *api.Want) Received {
-		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: w}}, nil)
+	want := func(request *api.Want) Received {
+		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: request}}, nil)
 	}
-	far := head(k)
+	far := leaderHeartbeat(ts)
 	far.GetHead().Step = 1 << 63
-	short := broadcast(gradientOf(k))[0].(Received)
+	short := broadcast(gradientOf(ts))[0].(Received)
 	short.Data = short.Data[1:]
 	for name, c := range map[string]struct {
 		message Received
 		want    error
 	}{
-		"fine":                   {head(k), nil},
+		"fine":                   {leaderHeartbeat(ts), nil},
 		"a former leader's plan": {planFor(0, 9, 0, 4), bus.StaleTerm},
 		"a former plan":          {planFor(1, 6, 0, 4), bus.StaleTerm},
 		"another job's":          {other("job-0", planFor(1, 6, 0, 4)), bus.StaleTerm},
-		"another job":            {other("job-0", head(k)), bus.WrongJob},
+		"another job":            {other("job-0", leaderHeartbeat(ts)), bus.WrongJob},
 		"another recipe":         {from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{Step: 2}}}, nil), bus.WrongRecipe},
 		"a step that is done": {
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{RecipeHash: hash[:], Step: 1}}}, nil), bus.WrongStep,
@@ -46,14 +46,14 @@ func TestRefusals(t *testing.T) {
 		"of an earlier step": {want(&api.Want{Step: 1, High: 4}), bus.WrongStep},
 		"a receipt":          {from("r1", 1, &api.Envelope{Body: &api.Envelope_Ack{Ack: &api.Ack{}}}, nil), bus.Unexpected},
 	} {
-		d := joined(t, k, 0, 0, 0)
+		d := joined(t, ts, 0, 0, 0)
 		d.step(planFor(1, 7, 0, 0))
-		checkRefusal(t, name, d.step(c.message), c.want)
+		checkRejection(t, name, d.step(c.message), c.want)
 	}
 }
 
-// checkRefusal requires exactly one refusal with that reason, or none for nil.
-func checkRefusal(t *testing.T, name string, actions []Action, want error) {
+// checkRejection requires exactly one refusal with that reason, or none for nil.
+func checkRejection(t *testing.T, name string, actions []Action, want error) {
 	t.Helper()
 	got := asked[bus.Rejection](actions)
 	if (want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != want)) {
@@ -65,36 +65,36 @@ func checkRefusal(t *testing.T, name string, actions []Action, want error) {
 func TestProblemsAreCut(t *testing.T) {
 	d := newDriver(t, 0)
 	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Err: errors.New(strings.Repeat("ä", wire.MaxProblemBytes))})
-	d.now += helloEvery
+	d.now += heartbeatInterval
 	sent := asked[Send](d.step(Tick{}))
 	if len(sent) == 0 {
 		t.Fatal("no hello")
 	}
-	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxProblemBytes-1 || n > wire.MaxProblemBytes || !utf8.ValidString(d.m.problem) {
+	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxProblemBytes-1 || n > wire.MaxProblemBytes || !utf8.ValidString(d.m.jobBlockedReason) {
 		t.Errorf("a problem of %d bytes", n)
 	}
 }
 
 // TestWantsAreBounded: no range is kept twice, however often it is wanted.
 func TestWantsAreBounded(t *testing.T) {
-	var r results
+	var r stepResults
 	for range 3 {
 		for width := 1; width <= 8; width++ {
 			for low := 0; low+width <= 8; low++ {
-				r.resend(tree.Node{Low: low, High: low + width})
+				r.requestRange(tree.Node{Low: low, High: low + width})
 			}
 		}
 	}
-	if len(r.wanted) != 1 || r.wanted[0] != (tree.Node{Low: 0, High: 8}) {
-		t.Errorf("%v are kept", r.wanted)
+	if len(r.requestedRanges) != 1 || r.requestedRanges[0] != (tree.Node{Low: 0, High: 8}) {
+		t.Errorf("%v are kept", r.requestedRanges)
 	}
 }
 
 // FuzzMachine: no sequence of messages makes a worker panic or use memory without bound,
 // before it has joined a job or after.
 func FuzzMachine(f *testing.F) {
-	k := leaderKeeper(2)
-	hash := k.Job().Hash
+	ts := leaderState(2)
+	hash := ts.Job().Hash
 	messages := func(events ...Event) (all []bus.Message) {
 		for _, ev := range events {
 			all = append(all, ev.(Received).Message)
@@ -102,11 +102,11 @@ func FuzzMachine(f *testing.F) {
 		return all
 	}
 	for _, late := range []bool{false, true} {
-		for _, s := range exchangeStories(k) {
+		for _, s := range allReduceStories(ts) {
 			f.Add(wiretest.Bytes(messages(s.messages...)...), late)
 		}
-		f.Add(wiretest.Bytes(messages(broadcast(gradientOf(k))...)...), late)
-		f.Add(wiretest.Bytes(messages(planFor(1, 2, 0, 4), head(k), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
+		f.Add(wiretest.Bytes(messages(broadcast(gradientOf(ts))...)...), late)
+		f.Add(wiretest.Bytes(messages(planFor(1, 2, 0, 4), leaderHeartbeat(ts), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
 		f.Add(wiretest.Bytes(messages(
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: 2, High: 2, Copy: true}}}, nil),
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: 3, High: 3}}}, nil),
@@ -116,8 +116,8 @@ func FuzzMachine(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte, late bool) {
 		d := newDriver(t, 16)
-		d.step(planFor(1, 1, 0, 3), Joined{ID: testID, Job: k.Job()})
-		fetched := FetchedState{Job: testID, Snapshot: k.Snapshot()}
+		d.step(planFor(1, 1, 0, 3), Joined{ID: testID, Job: ts.Job()})
+		fetched := FetchedState{Job: testID, Snapshot: ts.Snapshot()}
 		if !late {
 			d.settle(fetched)
 		}
@@ -129,9 +129,9 @@ func FuzzMachine(f *testing.F) {
 		if late {
 			d.settle(fetched)
 		}
-		m := k.Job().Recipe.MicroBatches
-		if r := &d.m.results; len(d.m.early) > maxEarly || len(d.m.requests) > maxRequests || len(r.wanted) > m || len(r.copies) > 2*m || len(r.done) > 4*m {
-			t.Errorf("%d early messages, %d wants, %d ranges, %d copies, %d results", len(d.m.early), len(d.m.requests), len(r.wanted), len(r.copies), len(r.done))
+		m := ts.Job().Recipe.MicroBatches
+		if r := &d.m.results; len(d.m.messagesAwaitingSnapshot) > maxPostponedMessages || len(d.m.postponedBlockRequests) > maxPostponedRequests || len(r.requestedRanges) > m || len(r.crossCheckBlocks) > 2*m || len(r.computed) > 4*m {
+			t.Errorf("%d early messages, %d wants, %d ranges, %d copies, %d results", len(d.m.messagesAwaitingSnapshot), len(d.m.postponedBlockRequests), len(r.requestedRanges), len(r.crossCheckBlocks), len(r.computed))
 		}
 	})
 }

@@ -16,9 +16,9 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 		event Event
 		want  time.Duration
 	}{
-		{Tick{}, waitEvery},
+		{Tick{}, joblessTickInterval},
 		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
-		{Located{&api.HeldResponse{}}, waitEvery},
+		{Located{&api.HeldResponse{}}, joblessTickInterval},
 		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
 		{Received{plan}, wire.TickInterval},
 	} {

@@ -15,39 +15,52 @@ import (
 	"convoy/ps/wire"
 )
 
-// Limits say what a worker lacks the memory for. The zero value limits nothing.
-type Limits struct {
-	Ahead, Early int  // gradients beyond the next one: with a state, and before the first
-	OneState     bool // it cannot fetch a state beside its own
+// MemoryLimits restricts the buffering of a worker that is short of memory. The zero value sets no limits.
+type MemoryLimits struct {
+	// MaxBufferedGradients is how many gradients of future steps the worker may
+	// buffer, in addition to the gradient that it needs next. 0 means the
+	// default.
+	MaxBufferedGradients int
+	// MaxGradientsBeforeFirstSnapshot is how many gradients, in addition to the
+	// newest one, the worker may buffer while it downloads its first snapshot.
+	// 0 means the default.
+	MaxGradientsBeforeFirstSnapshot int
+	// OnlyOneStateFits is true if the worker has no memory for a second copy of
+	// the training state. It must then free its state before it fetches a
+	// snapshot.
+	OnlyOneStateFits bool
 }
 
-// keepEarly keeps gradients that arrive before the first state, as far back as that state
-// can need them.
-func (m *Machine) keepEarly(msg bus.Message) error {
-	recipe, step, ok := streamed(msg)
+// bufferUntilFirstState buffers gradient chunks and ledger rows that arrive while the worker fetches its
+// first snapshot. It keeps only the most recent steps, which the worker needs to catch up from the snapshot.
+func (m *Machine) bufferUntilFirstState(msg bus.Message) error {
+	recipe, step, ok := gradientRecipeAndStep(msg)
 	switch {
 	case !ok:
-		return nil // of what only a state answers
+		// Until the worker has a training state, it ignores all messages except
+		// gradient chunks and ledger rows.
+		return nil
 	case m.job == nil:
 	case !bytes.Equal(recipe, m.job.Hash[:]):
 		return bus.WrongRecipe
 	case step >= uint64(m.job.Sequence.Len()):
 		return bus.WrongStep
 	}
-	if len(m.early) >= maxEarly {
+	if len(m.messagesAwaitingSnapshot) >= maxPostponedMessages {
 		return nil
 	}
 	msg.Buffer.Retain()
-	m.early = append(m.early, msg)
-	m.early = slices.DeleteFunc(m.early, func(old bus.Message) bool {
-		_, s, _ := streamed(old)
-		return s < step && step-s > uint64(cmp.Or(m.limits.Early, state.MaxBufferedGradients))
+	m.messagesAwaitingSnapshot = append(m.messagesAwaitingSnapshot, msg)
+	m.messagesAwaitingSnapshot = slices.DeleteFunc(m.messagesAwaitingSnapshot, func(old bus.Message) bool {
+		_, s, _ := gradientRecipeAndStep(old)
+		return s < step && step-s > uint64(cmp.Or(m.memoryLimits.MaxGradientsBeforeFirstSnapshot, state.MaxBufferedGradients))
 	})
 	return nil
 }
 
-// streamed returns the recipe and the step of a gradient's chunk or row.
-func streamed(msg bus.Message) (recipe []byte, step uint64, ok bool) {
+// gradientRecipeAndStep returns the recipe hash (the hash of the job's settings) and the step of a gradient
+// chunk or a ledger row. ok is false for all other messages.
+func gradientRecipeAndStep(msg bus.Message) (recipe []byte, step uint64, ok bool) {
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Gradient:
 		return body.Gradient.GetRecipeHash(), body.Gradient.GetStep(), true
@@ -59,128 +72,150 @@ func streamed(msg bus.Message) (recipe []byte, step uint64, ok bool) {
 	return nil, 0, false
 }
 
-// planned handles a plan of any job that is not older than the current one. A plan without
-// a job ends the work.
-func (m *Machine) planned(term uint64, jobID string, p *api.Plan) error {
-	if term < m.out.Term || (term == m.out.Term && p.Version < m.plan.version) {
+// handlePlan adopts a plan (an assignment of micro-batches) from the leader,
+// unless its Raft term or version is older than the current plan's. This is how
+// a worker switches to a new leader after the old leader has died. If the plan
+// names another job, the worker switches to that job. If it names no job, the
+// worker leaves its job.
+func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
+	if term < m.outbox.Term || (term == m.outbox.Term && p.Version < m.plan.version) {
 		return bus.StaleTerm
 	}
-	m.heardAt, m.idle = m.out.Now, false
-	m.out.Term = term
-	m.plan = planOf(p)
-	m.reroute()
-	if jobID == m.out.Job {
+	m.leaderHeardAt, m.isRegisteredWithoutJob = m.outbox.Now, false
+	m.outbox.Term = term
+	m.plan = planFromProto(p)
+	m.addRouteForPlan()
+	if jobID == m.outbox.Job {
 		return nil
 	}
-	m.drop()
-	m.out.Job = jobID
+	m.leaveJob()
+	m.outbox.Job = jobID
 	if jobID != "" {
-		m.joining = true
-		m.out.Add(Join{jobID})
+		m.joinInFlight = true
+		m.outbox.Add(Join{jobID})
 	}
 	return nil
 }
 
-// drop leaves the job. A computation may still be ending: no state is taken before it is Idle.
-func (m *Machine) drop() {
-	if m.out.Job != "" {
-		m.out.Add(Drop{})
+// leaveJob discards all that the state machine holds for its job. A background computation may still be
+// running, so advanceJob installs no new state before that computation has ended.
+func (m *Machine) leaveJob() {
+	if m.outbox.Job != "" {
+		m.outbox.Add(Drop{})
 	}
-	m.out.Job, m.job, m.reserved, m.deaf = "", nil, false, false
-	m.joining, m.fetching, m.problem, m.differs, m.panics, m.ofPanic = false, false, "", 0, 0, false
-	m.sharing = sharing{}
+	m.outbox.Job, m.job, m.isSpare, m.unsubscribedFromGradients = "", nil, false, false
+	m.joinInFlight, m.catchUpFetchInFlight, m.jobBlockedReason, m.stateMismatchCount, m.consecutivePanics, m.blockedByPanic = false, false, "", 0, 0, false
+	m.featureSharing = featureSharingState{}
 	m.dropState()
 }
 
-// dropState forgets the state, and all that belongs to its step.
+// dropState discards the training state, with the results, requests and buffered messages of its step.
 func (m *Machine) dropState() {
-	m.keeper, m.early, m.fetched, m.refetch = nil, nil, nil, false
-	m.headStep, m.headSent, m.headStop, m.missing = 0, 0, 0, wire.LossDetector{}
-	m.results, m.requests, m.exchange, m.addends = results{}, nil, exchange{}, nil
+	m.trainState, m.messagesAwaitingSnapshot, m.pendingSnapshot, m.stateInvalid = nil, nil, nil, false
+	m.leaderStep, m.leaderGradientsSent, m.earlyStopStep, m.messageLossDetector = 0, 0, 0, wire.LossDetector{}
+	m.results, m.postponedBlockRequests, m.allReduce, m.postponedChunks = stepResults{}, nil, allReduceState{}, nil
 }
 
-// startOver leaves the job and joins it again, which frees its memory before a state is fetched.
-func (m *Machine) startOver() {
-	job, differs := m.out.Job, m.differs
-	m.drop()
-	m.out.Job, m.differs, m.retryAt = job, differs, m.out.Now
+// rejoinJob leaves the job and joins it again, which frees the old state's memory before a snapshot is fetched.
+func (m *Machine) rejoinJob() {
+	job, mismatches := m.outbox.Job, m.stateMismatchCount
+	m.leaveJob()
+	m.outbox.Job, m.stateMismatchCount, m.retryJoinAt = job, mismatches, m.outbox.Now
 }
 
-func (m *Machine) joined(ev Joined) {
+func (m *Machine) handleJobPrepared(ev Joined) {
 	switch {
-	case ev.ID != m.out.Job: // another plan has come meanwhile
-	case m.job != nil: // the job was left and joined again, and this answers the first time
+	// The leader has moved the worker off this job while the job was
+	// loading, so the result is ignored.
+	case ev.ID != m.outbox.Job:
+		// The worker left the job and joined it again, and the other attempt to
+		// load the job has already succeeded.
+	case m.job != nil:
 	case ev.Err != nil:
-		m.failed(ev.Err)
+		m.handleJoinFailure(ev.Err)
 	default:
-		m.job, m.widest = ev.Job, cmp.Or(ev.Widest, ev.Job.Recipe.MicroBatches)
-		m.problem, m.ofPanic = "", false
-		m.sharing = sharing{on: ev.Shares, distrusted: map[string]bool{}}
-		m.mayUpdateAhead, m.limits = ev.UpdateAhead, ev.Limits
-		if m.joining = !m.plan.reserve; m.joining {
-			m.out.Add(FetchState{m.out.Job})
+		m.job, m.maxBlockMicroBatches = ev.Job, cmp.Or(ev.MaxBlockMicroBatches, ev.Job.Recipe.MicroBatches)
+		m.jobBlockedReason, m.blockedByPanic = "", false
+		m.featureSharing = featureSharingState{enabled: ev.HasSharedFeatureExtraction, quarantinedIncarnations: map[string]bool{}}
+		m.allowEarlyUpdate, m.memoryLimits = ev.UpdateAhead, ev.MemoryLimits
+		m.joinInFlight = !m.plan.isSpare
+		if m.joinInFlight {
+			m.outbox.Add(FetchState{m.outbox.Job})
 		}
 	}
 }
 
-// cut shortens a problem to what a hello may hold.
-func cut(text string) string {
+// truncateProblemText shortens the description of a problem to the length that a worker heartbeat may carry.
+func truncateProblemText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), wire.MaxProblemBytes)], "")
 }
 
-// failed notes why the job cannot be joined, and tries again later.
-func (m *Machine) failed(err error) {
-	m.joining, m.retryAt = false, m.out.Now+rejoinAfter
-	if text := cut(err.Error()); text != m.problem {
-		m.problem, m.ofPanic = text, false
-		m.out.Add(logs.Event("cannot work on the job", zap.String("job", m.out.Job), zap.Error(err)))
+// handleJoinFailure records why the job cannot be joined, and schedules another attempt.
+func (m *Machine) handleJoinFailure(cause error) {
+	m.joinInFlight, m.retryJoinAt = false, m.outbox.Now+joinRetryDelay
+	if text := truncateProblemText(cause.Error()); text != m.jobBlockedReason {
+		m.jobBlockedReason, m.blockedByPanic = text, false
+		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", m.outbox.Job), zap.Error(cause)))
 	}
 }
 
-func (m *Machine) fetchedState(ev FetchedState) {
-	if ev.Job != m.out.Job {
+func (m *Machine) handleFetchedState(ev FetchedState) {
+	if ev.Job != m.outbox.Job {
 		return
 	}
-	m.fetching = false
+	m.catchUpFetchInFlight = false
 	switch {
 	case m.job == nil:
-	case ev.Err != nil && m.keeper == nil:
-		m.failed(ev.Err)
+	case ev.Err != nil && m.trainState == nil:
+		m.handleJoinFailure(ev.Err)
 	case ev.Err != nil:
-		m.out.Add(logs.Event("state not fetched, trying again", zap.String("job", m.out.Job), zap.Error(ev.Err)))
+		m.outbox.Add(logs.Event("state not fetched, trying again", zap.String("job", m.outbox.Job), zap.Error(ev.Err)))
 	default:
-		m.fetched = ev.Snapshot
+		m.pendingSnapshot = ev.Snapshot
 	}
 }
 
-func (m *Machine) takeState() {
-	c := m.fetched
-	m.fetched, m.joining, m.reserved = nil, false, false
-	if m.keeper == nil {
-		m.keeper, m.joinedAt = state.NewTrainState(m.job, c.State, c.Step, c.Chain), c.Step
-		m.keeper.UseThreads(m.cfg.Runner)
-		if !m.limits.OneState { // a job that clips does not use the second state for updates
-			m.keeper.CacheFactorProducts()
+// installSnapshot makes the fetched snapshot the worker's training state. For a job's first snapshot it also
+// replays the gradients that arrived during the download. No computation may be running.
+func (m *Machine) installSnapshot() {
+	snapshot := m.pendingSnapshot
+	m.pendingSnapshot, m.joinInFlight, m.isSpare = nil, false, false
+	if m.trainState == nil {
+		m.trainState, m.joinedAtStep = state.NewTrainState(m.job, snapshot.State, snapshot.Step, snapshot.Chain), snapshot.Step
+		m.trainState.UseThreads(m.cfg.OptimizerThreadPool)
+		// Only jobs with gradient clipping cache the products of gradient
+		// factors. Those jobs make no early optimizer updates, so the cache can
+		// use the memory that is reserved for a second training state.
+		if !m.memoryLimits.OnlyOneStateFits {
+			m.trainState.CacheFactorProducts()
 		}
-		m.keeper.LimitBufferedGradients(cmp.Or(m.limits.Ahead, state.MaxBufferedGradients))
-		m.out.SetVectorFormat(m.keeper)
-		m.problem = "" // a fetch that failed before
-		m.out.Add(logs.Event("job joined", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
-		early := m.early
-		m.early = nil
-		for i := 0; i < len(early) && m.keeper != nil; i++ {
-			m.received(early[i])
-			early[i] = bus.Message{}
-			m.apply() // so that the keeper has room for the next
+		m.trainState.LimitBufferedGradients(cmp.Or(m.memoryLimits.MaxBufferedGradients, state.MaxBufferedGradients))
+		m.outbox.SetVectorFormat(m.trainState)
+		// The worker has a state, so it stops reporting the error of an earlier
+		// failed download of a snapshot.
+		m.jobBlockedReason = ""
+		m.outbox.Add(logs.Event("job joined", zap.String("job", m.outbox.Job), zap.Int("step", snapshot.Step)))
+		buffered := m.messagesAwaitingSnapshot
+		m.messagesAwaitingSnapshot = nil
+		for i := 0; i < len(buffered) && m.trainState != nil; i++ {
+			m.handleMessage(buffered[i])
+			buffered[i] = bus.Message{}
+			// Apply each buffered gradient as soon as it is complete, because the
+			// training state accepts gradients only a few steps ahead.
+			m.applyReadyGradients()
 		}
-		m.hello(false)
+		m.sendHeartbeat(false)
 		return
 	}
-	if c.Step <= m.keeper.Step() && !m.refetch {
-		return // the replica asked was no further
+	if snapshot.Step <= m.trainState.Step() && !m.stateInvalid {
+		// Ignore the snapshot, because the worker's own training state is valid
+		// and at least as recent.
+		return
 	}
-	m.refetch = false
-	m.results = results{} // they may come from another state of the same step
-	m.out.Add(logs.Event("state fetched", zap.String("job", m.out.Job), zap.Int("step", c.Step)))
-	m.keeper.Restore(c.State, c.Step, c.Chain, nil)
+	m.stateInvalid = false
+	// Discard the stored partial gradients, which may have been computed
+	// from a diverged state of the same step.
+	m.results = stepResults{}
+	m.outbox.Add(logs.Event("state fetched", zap.String("job", m.outbox.Job), zap.Int("step", snapshot.Step)))
+	m.trainState.Restore(snapshot.State, snapshot.Step, snapshot.Chain, nil)
 }

@@ -6,14 +6,14 @@ import (
 
 // A busy worker leaves for another job immediately, and sends nothing more of the old one.
 func TestAnotherJobInterruptsTheComputation(t *testing.T) {
-	k := leaderKeeper(2)
-	d := joined(t, k, 0, 0, 4)
+	ts := leaderState(2)
+	d := joined(t, ts, 0, 0, 4)
 	next := planFor(1, 2, 0, 4)
 	next.Job = "job-2"
 	if d.step(next); len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 {
 		t.Fatalf("a plan of another job: %v", d.got)
 	}
-	d.step(Joined{ID: next.Job, Job: k.Job()}, FetchedState{Job: next.Job, Snapshot: k.Snapshot()}, computed(2, 0, 4))
+	d.step(Joined{ID: next.Job, Job: ts.Job()}, FetchedState{Job: next.Job, Snapshot: ts.Snapshot()}, computed(2, 0, 4))
 	if len(partials(d.got))+len(asked[Compute](d.got)) > 0 {
 		t.Fatalf("before the old computation has ended: %v", d.got)
 	}

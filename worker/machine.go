@@ -15,346 +15,511 @@ import (
 	"convoy/ps/wire"
 )
 
-// Timing of the protocol; package wire has what replicas must agree on.
+// These are the worker's protocol timings and buffer limits. Package wire has the values that workers and
+// replicas must agree on.
 const (
-	helloEvery  = 75 * time.Millisecond
-	locateAfter = time.Second // without a message from a leader
-	// locateIdle replaces locateAfter for an idle worker: every fourth Tick.
-	locateIdle = wire.IdleTickInterval * 7 / 2
-	// waitEvery is the time between the Ticks of a worker that has no job, and is not idle yet.
-	waitEvery   = 100 * time.Millisecond
-	offerEvery  = 250 * time.Millisecond
-	rejoinAfter = 2 * time.Second // after a job could not be joined
-	maxEarly    = 4096            // chunks that are kept until their state is here
-	maxRequests = 1024            // the most requests from leaders that are kept for later steps
+	// heartbeatInterval is the minimum time between periodic worker heartbeats. It must stay well below the
+	// timeout of the leader's failure detector, while a shorter interval costs the leader more messages.
+	heartbeatInterval = 75 * time.Millisecond
+	// leaderSilenceTimeout is how long a worker may hear nothing from a leader
+	// before it asks the coordinators which replica leads. It is also the
+	// interval of those queries, so it bounds their load.
+	leaderSilenceTimeout = time.Second
+	// idleStatusQueryInterval is the time between the queries in which a worker
+	// without a job asks a coordinator for the current leader. With 3.5 idle
+	// tick intervals, the query falls on every fourth Tick despite timer
+	// jitter.
+	idleStatusQueryInterval = wire.IdleTickInterval * 7 / 2
+	// joblessTickInterval is the time between Ticks while a worker has no job, and no coordinator has yet
+	// confirmed that its heartbeats arrive. Each Tick sends a heartbeat, so the worker is noticed quickly.
+	joblessTickInterval = 100 * time.Millisecond
+	// minGradientToLeaderInterval is the minimum time between two transfers of the
+	// worker's last applied gradient to a new leader that lacks it. Without
+	// this limit, each leader heartbeat would trigger another transfer.
+	minGradientToLeaderInterval = 250 * time.Millisecond
+	// joinRetryDelay is the pause after a failed attempt to join a job. Each attempt may open the dataset
+	// and fetch a snapshot, so a worker must not retry in a tight loop.
+	joinRetryDelay = 2 * time.Second
+	// maxPostponedMessages bounds the memory for gradient chunks that arrive
+	// before the worker has the snapshot, step or plan that they need. Further
+	// chunks are dropped, and the protocol recovers them like lost messages.
+	maxPostponedMessages = 4096
+	// maxPostponedRequests bounds the memory for the leader's requests to
+	// compute micro-batches of future steps. It also limits the number of
+	// quarantined workers that the state machine remembers.
+	maxPostponedRequests = 1024
 )
 
-// MachineConfig sets up a Machine.
+// MachineConfig holds the settings of a worker's state machine.
 type MachineConfig struct {
-	Cluster     string
-	Self        string // worker id
-	Incarnation string // new at every start
-	Address     string // at which it accepts direct connections; "": it does not
-	Threads     int
-	Memory      uint64 // bytes that this process may have
-	ChunkFloats int    // floats per chunk on the wire; 0 means state.ChunkFloats
-	OwnSum      bool   // the leader need not send back a gradient that this worker computed in full
-	// Runner computes on whole states in parallel, for this machine only. Nil computes in the
-	// machine's goroutine.
-	Runner    optim.Runner
-	Mutations Mutations
+	Cluster string
+	Self    string
+	// Incarnation is the unique ID of this worker process. It is new at every
+	// start.
+	Incarnation string
+	// Address is the host:port at which other processes open direct TCP
+	// connections to this worker, or "" if the worker accepts none.
+	Address string
+	Threads int
+	// MemoryBytes is how much memory this worker process may use. Heartbeats
+	// report it to the leader.
+	MemoryBytes uint64
+	// ChunkFloats is the number of gradient floats in one message. 0 selects
+	// the default of package state.
+	ChunkFloats int
+	// OwnSum tells the leader that this worker can keep a gradient that it has
+	// computed alone. The leader then need not send that gradient back over the
+	// network.
+	OwnSum bool
+	// OptimizerThreadPool parallelises optimizer updates and digests of the training state. No other code may use it. If
+	// it is nil, that work runs in the state machine's goroutine.
+	OptimizerThreadPool optim.Runner
+	Mutations           Mutations
 }
 
-// Mutations switches off rules of the protocol, one for each field. Only the simulation in
-// ps/protocol does that, to show what each rule is for.
+// Mutations disables safety rules of the worker's protocol, one for each field. Only the mutation tests in
+// ps/protocol set it, to show that the simulation fails without each rule.
 type Mutations struct {
-	DropResults  bool // results are dropped once they are sent
-	DropGradient bool // the gradient applied last is not kept for a new leader
-	SendEarly    bool // chunks are sent before they are computed
-	NoProbe      bool // a result is sent again whenever the leader asks for it
-	AnyCluster   bool // messages of another cluster are accepted, see Gate
-	AddInTurn    bool // owners add from left to right, not in the tree
-	NoRounding   bool // owners add rounded sums exactly
-	AnyPlan      bool // owners accept addends of earlier plans
-	DropAddends  bool // owners drop addends that have overtaken their plan or step
+	// DropResults is a test mutation: the worker discards a partial gradient
+	// once it is sent, and so cannot retransmit it.
+	DropResults bool
+	// DropGradient is a test mutation: the worker does not send its last
+	// applied gradient to a new leader that lacks it.
+	DropGradient bool
+	// SendEarly is a test mutation: the worker sends gradient chunks before the
+	// backward pass has finished them.
+	SendEarly bool
+	// NoProbe is a test mutation: the worker retransmits a requested partial
+	// gradient without first probing whether it was really lost.
+	NoProbe bool
+	// AnyCluster is a test mutation: the worker accepts messages from other
+	// clusters.
+	AnyCluster bool
+	// AddInTurn is a test mutation: an all-reduce sums the partial gradients
+	// from left to right, instead of in the order of the fixed reduction tree.
+	AddInTurn bool
+	// NoRounding is a test mutation: an all-reduce does not round its
+	// intermediate sums to bfloat16.
+	NoRounding bool
+	// AnyPlan is a test mutation: the worker accepts all-reduce chunks that
+	// were sent under an outdated assignment of work (an earlier plan).
+	AnyPlan bool
+	// DropAddends is a test mutation: all-reduce chunks that arrive before
+	// their plan or step are dropped instead of buffered.
+	DropAddends bool
 }
 
-// Machine is a worker's side of the protocol: a pure state machine. protocol.Machine
-// is the replica's side.
+// Machine is the worker's side of the training protocol, as a pure state machine: it has no clock, goroutine,
+// network or disk. protocol.Machine is the replica's side. A Machine is not safe for concurrent use; the
+// Worker's event loop owns it.
+//
+// It keeps these invariants:
+//   - At most one background computation runs, and the training state is not modified while it runs.
+//   - The results of step t are kept until the training state leaves step t or is replaced.
+//   - A plan never replaces a newer plan, unless the cluster's Raft terms have restarted.
 type Machine struct {
 	cfg MachineConfig
-	out wire.Outbox // Job is the one that was joined, or is being joined
+	// outbox collects the actions that the current call of Machine.Step
+	// returns. It also holds the current time, the Raft term and the job's ID.
+	outbox wire.Outbox
 
-	uid      string // of the cluster that the term and the plan are from
-	plan     plan
-	reserved bool          // it has given up its state in reserve, and has not fetched one since
-	deaf     bool          // it has ended its subscription to the job's gradients
-	joining  bool          // a Join, or the first FetchState, is under way
-	retryAt  time.Duration // when to try joining again
-	job      *state.Job    // nil until Joined
-	widest   int           // most micro-batches that are computed together
-	limits   Limits
-	keeper   *state.TrainState
-	joinedAt int           // the keeper's first step
-	early    []bus.Message // messages that arrived before the first state; at most maxEarly
-	problem  string
-	ofPanic  bool   // the problem is a panic
-	panics   int    // panics in this job since the worker last completed a step
-	warning  string // a problem that does not keep it from working
+	// clusterUID is the unique ID of the cluster whose leader issued the
+	// worker's current Raft term and plan.
+	clusterUID string
+	plan       workPlan
+	// isSpare is set when the worker drops its training state because the
+	// leader keeps it as a spare. It is cleared when the worker installs a
+	// snapshot.
+	isSpare bool
+	// unsubscribedFromGradients is true while the worker has cancelled its bus
+	// subscription to the job's gradients.
+	unsubscribedFromGradients bool
+	// joinInFlight is true while the worker loads the job, or fetches its first
+	// snapshot of the training state.
+	joinInFlight bool
+	// retryJoinAt is the earliest time for the worker's next attempt to join
+	// the job.
+	retryJoinAt time.Duration
+	// job is the definition of the worker's current job. It is nil until the
+	// job's dataset and network are loaded.
+	job *state.Job
+	// maxBlockMicroBatches is the largest number of micro-batches that the
+	// worker has memory to compute at once.
+	maxBlockMicroBatches int
+	memoryLimits         MemoryLimits
+	// trainState holds the job's parameters and optimizer state. It is nil
+	// until the first snapshot is installed, and while the worker is a spare.
+	trainState *state.TrainState
+	// joinedAtStep is the training step of the first snapshot that the worker
+	// installed for this job.
+	joinedAtStep int
+	// messagesAwaitingSnapshot buffers the gradient messages that arrive while
+	// the worker downloads its first snapshot.
+	messagesAwaitingSnapshot []bus.Message
+	// jobBlockedReason explains why the worker cannot work on its job, or is
+	// "". Heartbeats report it to the leader.
+	jobBlockedReason string
+	// blockedByPanic is true if the worker cannot work on its job because the
+	// job has panicked repeatedly.
+	blockedByPanic bool
+	// consecutivePanics counts the panics in this job since the worker last
+	// completed a training step.
+	consecutivePanics int
+	// warning describes a non-fatal problem that the worker's heartbeats
+	// report, or is "".
+	warning string
 
-	sharing sharing
-	probing probing
+	featureSharing featureSharingState
+	bandwidthProbe bandwidthProbeState
 
-	routes         []*route    // of the current plan, which is last, and of earlier ones that linger
-	peers          []mesh.Peer // the direct connections that they need
-	links          Tick        // the last Tick, with the state of the direct connections
-	exchange       exchange
-	addends        []bus.Message // all-reduce chunks that arrived ahead of their step or plan
-	mayUpdateAhead bool
-	again          bool // an Again is under way
+	// allGatherRoutes says where the worker forwards reduced gradient chunks,
+	// with one route for each plan of the leader. The current plan's route is
+	// last. Earlier routes stay until they expire.
+	allGatherRoutes []*allGatherRoute
+	// connectedPeers lists the processes to which the worker keeps direct TCP
+	// connections, for all-reduces and bandwidth probes.
+	connectedPeers []mesh.Peer
+	// lastTick is the most recent timer event. It carries the statistics of
+	// direct connections and data loading that heartbeats report.
+	lastTick  Tick
+	allReduce allReduceState
+	// postponedChunks buffers all-reduce chunks that arrived before the worker
+	// reached their step or received their plan.
+	postponedChunks []bus.Message
+	// allowEarlyUpdate lets the optimizer update parameters while the rest of
+	// the gradient is still arriving.
+	allowEarlyUpdate bool
+	// earlyUpdateEventPending is true while the state machine waits for the
+	// event that it has requested to run the next slice of an optimizer update.
+	earlyUpdateEventPending bool
 
-	computing    []tree.Node   // the nodes of the running Compute, an empty one for Extract, nil while idle; the state must not change meanwhile
-	computeBegun time.Duration // when the running Compute began
-	computeTime  time.Duration // the total time of all finished Computes
-	results      results
-	requests     []*api.Want     // the leader's requests for later steps; at most maxRequests
-	fetched      *state.Snapshot // a fetched state, to be installed once no Compute runs
-	fetching     bool
-	refetch      bool // the local state is invalid: any fetched one replaces it
-	missing      wire.LossDetector
-	headStep     int
-	headSent     int    // gradients that the leader has sent
-	headStop     int    // see api.Head.StopStep
-	bytesIn      uint64 // gradient bytes received over the bus
-	offeredAt    time.Duration
-	helloAt      time.Duration
-	heardAt      time.Duration // when a message of a leader last arrived
-	askedAt      time.Duration // when a replica was last asked who leads
-	idle         bool          // it has no job, and a replica has since confirmed that its hellos arrive
-	confirmed    int           // t+1 if a replica has confirmed the row of gradient t
-	differs      int           // states so far that differed from the leader's
+	// blocksInProgress lists the blocks of micro-batches that are being
+	// computed in the background. It is nil while the worker is idle, and has
+	// one empty placeholder block during a feature extraction.
+	blocksInProgress []tree.Node
+	// computeStartedAt is when the worker's running background computation
+	// began.
+	computeStartedAt time.Duration
+	// totalComputeTime is the total duration of the worker's finished
+	// background computations.
+	totalComputeTime time.Duration
+	results          stepResults
+	// postponedBlockRequests buffers the leader's requests to compute
+	// micro-batches of steps that the worker has not reached yet.
+	postponedBlockRequests []*api.Want
+	// pendingSnapshot is a fetched snapshot that replaces the training state
+	// once no computation reads that state. It is nil if no snapshot is
+	// waiting.
+	pendingSnapshot      *state.Snapshot
+	catchUpFetchInFlight bool
+	// stateInvalid is true if the worker's training state has diverged from the
+	// leader's. Even a snapshot of an earlier step then replaces it.
+	stateInvalid        bool
+	messageLossDetector wire.LossDetector
+	// leaderStep is the training step that the leader reported in its last
+	// heartbeat.
+	leaderStep int
+	// leaderGradientsSent is the number of steps whose gradients the leader has
+	// finished sending, according to its last heartbeat.
+	leaderGradientsSent int
+	// earlyStopStep is the step at which the leader ends the job by early
+	// stopping, or 0.
+	earlyStopStep int
+	// busBytesReceived counts the gradient bytes that the worker has received
+	// over the message bus.
+	busBytesReceived          uint64
+	gradientSentToNewLeaderAt time.Duration
+	heartbeatSentAt           time.Duration
+	// leaderHeardAt is when the worker last received a plan or a heartbeat from
+	// the leader.
+	leaderHeardAt time.Duration
+	// statusQueriedAt is when the worker last asked a coordinator for the
+	// current leader.
+	statusQueriedAt time.Duration
+	// isRegisteredWithoutJob is true if the worker has no job, and a
+	// coordinator has confirmed that the worker's heartbeats arrive. The worker
+	// then ticks less often.
+	isRegisteredWithoutJob bool
+	// stepAfterFetchedGradient is t+1 if the worker has fetched gradient t and
+	// its ledger row from a replica, whose response is authoritative. It is
+	// reset to 0 when a ledger row arrives over the bus.
+	stepAfterFetchedGradient int
+	// stateMismatchCount is how often in this job the worker's training state
+	// has differed from the leader's.
+	stateMismatchCount int
 }
 
-// NewMachine returns a worker without a job.
+// NewMachine returns the state machine of a worker that has no job yet.
 func NewMachine(cfg MachineConfig) *Machine {
 	cfg.ChunkFloats = cmp.Or(cfg.ChunkFloats, state.ChunkFloats)
-	return &Machine{cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, helloAt: -helloEvery}
+	return &Machine{cfg: cfg, outbox: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, heartbeatSentAt: -heartbeatInterval}
 }
 
-// Step takes one event. now is the time since any fixed start.
+// Step handles one event, and returns the actions that the driver must execute. now is the time since any
+// fixed starting point.
 func (m *Machine) Step(now time.Duration, ev Event) []Action {
-	m.out.Begin(now)
+	m.outbox.Begin(now)
 	switch ev := ev.(type) {
 	case Tick:
-		m.links = ev
-		m.tick()
+		m.lastTick = ev
+		m.handleTick()
 	case Continue:
-		m.again = false
-		m.updateAhead()
+		m.earlyUpdateEventPending = false
+		m.maybeStartOptimizerEarly()
 	case Received:
-		m.received(ev.Message)
+		m.handleMessage(ev.Message)
 	case Joined:
-		m.joined(ev)
+		m.handleJobPrepared(ev)
 	case FetchedState:
-		m.fetchedState(ev)
+		m.handleFetchedState(ev)
 	case FetchedGradient:
-		m.fetchedGradient(ev)
+		m.handleFetchedGradient(ev)
 	case Computed:
-		m.computed(ev)
-	case Extracted:
-		m.extracted(ev)
+		m.handleBlockComputed(ev)
+	case FeaturesExtracted:
+		m.handleFeaturesExtracted(ev)
 	case Idle:
-		m.computing = nil
-		m.computeTime += m.out.Now - m.computeBegun
+		m.blocksInProgress = nil
+		m.totalComputeTime += m.outbox.Now - m.computeStartedAt
 	case Panicked:
-		m.panicked(ev)
+		m.handleJobPanicked(ev)
 	case Located:
-		m.located(ev.Response)
-		if m.idle = m.out.Job == "" && ev.Response.Heard; !m.idle {
-			m.hello(false) // the first one that the Gate lets through
+		m.handleCoordinatorStatus(ev.Response)
+		m.isRegisteredWithoutJob = m.outbox.Job == "" && ev.Response.Heard
+		if !m.isRegisteredWithoutJob {
+			// No heartbeat leaves the worker until a coordinator has answered a
+			// status query, so send one as soon as the answer arrives.
+			m.sendHeartbeat(false)
 		}
-	case Warned:
-		m.warning = cut(ev.Text)
+	case WarningChanged:
+		m.warning = truncateProblemText(ev.Text)
 	case Leave:
-		m.hello(true)
-		return m.out.Actions()
+		m.sendHeartbeat(true)
+		return m.outbox.Actions()
 	default:
 		panic(fmt.Sprintf("worker: unknown event %T", ev))
 	}
-	m.advance()
-	m.listen()
-	return m.out.Actions()
+	m.advanceJob()
+	m.updateGradientSubscription()
+	return m.outbox.Actions()
 }
 
-// TickInterval returns the time between the Ticks that the machine needs until its next Step.
+// TickInterval returns how often the driver must send Tick events. The interval may change with each Step.
 func (m *Machine) TickInterval() time.Duration {
 	switch {
-	case m.out.Job != "":
+	case m.outbox.Job != "":
 		return wire.TickInterval
-	case m.idle:
+	case m.isRegisteredWithoutJob:
 		return wire.IdleTickInterval
 	}
-	return waitEvery
+	return joblessTickInterval
 }
 
-func (m *Machine) tick() {
-	m.endRoutes()
-	m.dropProbePeers()
-	askAfter := locateAfter
-	if m.idle {
-		askAfter = locateIdle
+func (m *Machine) handleTick() {
+	m.expireRoutes()
+	m.expireProbePeers()
+	queryInterval := leaderSilenceTimeout
+	if m.isRegisteredWithoutJob {
+		queryInterval = idleStatusQueryInterval
 	}
-	if m.out.Now-m.heardAt >= locateAfter && m.out.Now-m.askedAt >= askAfter {
-		m.askedAt = m.out.Now
-		m.out.Add(Locate{m.out.Job})
+	if m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout && m.outbox.Now-m.statusQueriedAt >= queryInterval {
+		m.statusQueriedAt = m.outbox.Now
+		m.outbox.Add(Locate{m.outbox.Job})
 	}
-	if m.out.Now-m.helloAt >= helloEvery {
-		m.hello(false)
+	if m.outbox.Now-m.heartbeatSentAt >= heartbeatInterval {
+		m.sendHeartbeat(false)
 	}
-	if m.keeper != nil && len(m.computing) == 0 {
-		m.repairIfBehind()
-		m.updateAhead()
+	if m.trainState != nil && len(m.blocksInProgress) == 0 {
+		m.catchUpIfBehind()
+		m.maybeStartOptimizerEarly()
 	}
 }
 
-func (m *Machine) hello(leaving bool) {
-	m.helloAt = m.out.Now
-	spent := m.computeTime
-	if len(m.computing) > 0 {
-		spent += m.out.Now - m.computeBegun
+// sendHeartbeat publishes the worker's status and capabilities. leaving marks the final heartbeat.
+func (m *Machine) sendHeartbeat(leaving bool) {
+	m.heartbeatSentAt = m.outbox.Now
+	spent := m.totalComputeTime
+	if len(m.blocksInProgress) > 0 {
+		spent += m.outbox.Now - m.computeStartedAt
 	}
 	h := &api.Hello{
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
-		Plan: m.plan.version, Leaving: leaving, Problem: m.problem, Panicked: m.ofPanic && m.problem != "", Warning: m.warning,
-		UpNanos: uint64(m.out.Now), ComputeNanos: uint64(spent), Memory: m.cfg.Memory,
-		Received: m.bytesIn + m.links.Received, Widest: uint32(m.widest), Answers: true,
-		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.alone(), Reserve: m.reserved, Idle: m.reserved && m.plan.reserve,
-		Address: m.cfg.Address, Unreached: m.unreached(), Relays: true, TimesBursts: true,
+		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.warning,
+		UpNanos: uint64(m.outbox.Now), ComputeNanos: uint64(spent), Memory: m.cfg.MemoryBytes,
+		Received: m.busBytesReceived + m.lastTick.Received, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
+		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.computesEntireBatch(), Reserve: m.isSpare, Idle: m.isSpare && m.plan.isSpare,
+		Address: m.cfg.Address, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
 	}
-	if l := m.links.Loading; l != nil && m.out.Job != "" {
-		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: cut(l.Trouble)}
+	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.Job != "" {
+		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: truncateProblemText(l.Trouble)}
 	}
-	if m.keeper != nil {
-		h.Extraction = m.sharing.progress
-		h.Ready, h.Step, h.Idle = true, uint64(m.keeper.Step()), len(m.computing) == 0
+	if m.trainState != nil {
+		h.Extraction = m.featureSharing.progress
+		h.Ready, h.Step, h.Idle = true, uint64(m.trainState.Step()), len(m.blocksInProgress) == 0
 	}
-	m.out.Send(bus.HeartbeatSubject(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
+	m.outbox.Send(bus.HeartbeatSubject(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
 }
 
-func (m *Machine) received(msg bus.Message) {
-	if err := m.take(msg); err != nil {
-		m.out.Add(msg.Reject(err))
+func (m *Machine) handleMessage(msg bus.Message) {
+	if err := m.dispatchMessage(msg); err != nil {
+		m.outbox.Add(msg.Reject(err))
 	}
 }
 
-// take handles a message, or returns why it is rejected.
-func (m *Machine) take(msg bus.Message) error {
+// dispatchMessage passes a message to the handler for its type, or returns the reason to reject it.
+func (m *Machine) dispatchMessage(msg bus.Message) error {
 	if p := msg.GetPlan(); p != nil {
-		return m.planned(msg.Term, msg.Job, p)
+		return m.handlePlan(msg.Term, msg.Job, p)
 	}
-	if m.out.Job == "" || msg.Job != m.out.Job {
+	if m.outbox.Job == "" || msg.Job != m.outbox.Job {
 		return bus.WrongJob
 	}
-	if g := msg.GetGauge(); g != nil {
-		return m.takeGauge(msg, g)
+	if probe := msg.GetGauge(); probe != nil {
+		return m.handleBandwidthProbe(msg, probe)
 	}
-	if p := msg.GetPart(); p.GetPass() != api.Pass_PASS_NONE && !m.relay(msg, p) && m.keeper != nil {
-		m.postpone(msg)
+	if p := msg.GetPart(); p.GetPass() != api.Pass_PASS_NONE && !m.relayChunk(msg, p) && m.trainState != nil {
+		m.postponeChunk(msg)
 		return nil
 	}
-	if m.keeper == nil {
-		return m.keepEarly(msg)
+	if m.trainState == nil {
+		return m.bufferUntilFirstState(msg)
 	}
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Head:
-		return m.headed(msg.Term, body.Head)
+		return m.handleLeaderHeartbeat(msg.Term, body.Head)
 	case *api.Envelope_Gradient:
-		return m.gradientChunk(msg, body.Gradient)
+		return m.handleGradientChunk(msg, body.Gradient)
 	case *api.Envelope_Row:
-		m.confirmed = 0
-		return m.keeper.AddRow(body.Row)
+		m.stepAfterFetchedGradient = 0
+		return m.trainState.AddRow(body.Row)
 	case *api.Envelope_Part:
-		return m.keeper.AddPart(body.Part, msg.Data)
+		return m.trainState.AddPart(body.Part, msg.Data)
 	case *api.Envelope_Addend:
-		return m.addend(msg, body.Addend)
+		return m.handleReduceScatterChunk(msg, body.Addend)
 	case *api.Envelope_Want:
-		return m.wanted(body.Want)
+		return m.handleBlockRequest(body.Want)
 	case *api.Envelope_Credit:
-		return m.results.credit(body.Credit)
+		return m.results.handleFlowControlCredit(body.Credit)
 	}
 	return bus.Unexpected
 }
 
-func (m *Machine) advance() {
-	if len(m.computing) > 0 {
+// advanceJob runs after each event, and does all work that has become possible: it joins the job, installs a
+// fetched snapshot, applies gradients, sends results and starts the next computation. While a computation
+// reads the training state, advanceJob only sends results.
+func (m *Machine) advanceJob() {
+	if len(m.blocksInProgress) > 0 {
 		m.sendResults()
 		return
 	}
-	if m.standBy() {
+	if m.becomeSpareIfPlanned() {
 		return
 	}
-	if m.out.Job != "" && m.keeper == nil && !m.joining && m.out.Now >= m.retryAt {
-		m.joining = true
+	needsState := m.outbox.Job != "" && m.trainState == nil
+	if needsState && !m.joinInFlight && m.outbox.Now >= m.retryJoinAt {
+		m.joinInFlight = true
 		if m.job == nil {
-			m.out.Add(Join{m.out.Job})
+			m.outbox.Add(Join{m.outbox.Job})
 		} else {
-			m.listen() // so that no gradient after the state is missed
-			m.out.Add(FetchState{m.out.Job})
+			// Subscribe to the gradients before fetching the snapshot, so that no
+			// later gradient is missed.
+			m.updateGradientSubscription()
+			m.outbox.Add(FetchState{m.outbox.Job})
 		}
 	}
-	if m.fetched != nil {
-		m.takeState()
+	if m.pendingSnapshot != nil {
+		m.installSnapshot()
 	}
-	if m.keeper == nil {
+	if m.trainState == nil {
 		return
 	}
-	if m.apply(); m.keeper == nil { // it has started over
+	m.applyReadyGradients()
+	// The worker has dropped its training state to rejoin the job, because
+	// that state differed from the leader's.
+	if m.trainState == nil {
 		return
 	}
-	if m.keeper.StopAt(m.headStop) { // the results are of a training step that the test replaces
-		m.results.begin(m.keeper.Step())
-		m.exchange = exchange{}
+	// Early stopping has replaced this training step with the final test
+	// evaluation, so the step's results are discarded.
+	if m.trainState.StopAt(m.earlyStopStep) {
+		m.results.resetForStep(m.trainState.Step())
+		m.allReduce = allReduceState{}
 	}
-	m.nextStep()
+	m.beginStepIfNew()
 	m.sendResults()
-	m.compute()
+	m.startComputation()
 }
 
-// compute starts on the micro-batches of the plan that are not done.
-func (m *Machine) compute() {
-	t, seq := m.keeper.Step(), m.keeper.Job().Sequence
-	if t >= seq.Len() || m.plan.leader == "" || m.problem != "" || t < m.plan.step {
+// startComputation starts to compute the assigned micro-batches of the current step that have no result yet.
+// If the step needs features that have not been extracted, it starts the extraction instead.
+func (m *Machine) startComputation() {
+	t, seq := m.trainState.Step(), m.trainState.Job().Sequence
+	planApplies := m.plan.leaderID != "" && t >= m.plan.firstStep
+	if t >= seq.Len() || !planApplies || m.jobBlockedReason != "" {
 		return
 	}
-	nodes := m.results.due(seq, m.plan.ranges, m.job.Recipe.Unit(), m.widest)
-	if m.extract(t, len(nodes) > 0) || len(nodes) == 0 {
+	blocks := m.results.blocksToCompute(seq, m.plan.microBatchRanges, m.job.Recipe.Unit(), m.maxBlockMicroBatches)
+	if m.startExtractionIfNeeded(t, len(blocks) > 0) || len(blocks) == 0 {
 		return
 	}
-	m.computing, m.computeBegun = nodes, m.out.Now
-	c := Compute{Step: t, Stop: seq.Stop, Nodes: nodes, Share: m.plan.ranges, State: m.keeper.State(), ChunkFloats: m.cfg.ChunkFloats, Differed: m.differed()}
-	c.Answers, c.EvenShare = m.plan.answers && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShare
-	m.out.Add(c)
+	m.blocksInProgress, m.computeStartedAt = blocks, m.outbox.Now
+	c := Compute{Step: t, Stop: seq.Stop, Nodes: blocks, AssignedRanges: m.plan.microBatchRanges, State: m.trainState.State(), ChunkFloats: m.cfg.ChunkFloats, FeatureCacheGeneration: m.featureCacheGeneration()}
+	c.Answers, c.EvenShareMicroBatches = m.plan.wantPredictions && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShareMicroBatches
+	m.outbox.Add(c)
 }
 
-func (m *Machine) computed(ev Computed) {
-	if m.keeper == nil || ev.Step != m.keeper.Step() {
+func (m *Machine) handleBlockComputed(ev Computed) {
+	if m.trainState == nil || ev.Step != m.trainState.Step() {
 		return
 	}
-	m.results.add(ev, m.out.Now-m.computeBegun)
+	m.results.add(ev, m.outbox.Now-m.computeStartedAt)
 	m.sendResults()
-	m.takeOwnSum(ev)
+	m.useOwnGradient(ev)
 }
 
-// wanted handles a leader's request: to send lost results again, or to compute a node that
-// another worker has too. A request for a later step is kept until then, since it may
-// overtake the gradient.
-func (m *Machine) wanted(w *api.Want) error {
-	n := wire.NodeFromProto(w)
-	t, all := m.keeper.Step(), m.job.Recipe.MicroBatches
+// handleBlockRequest handles the leader's request to send or compute a range of
+// micro-batches, or to recompute another worker's block of micro-batches as a
+// cross-check. A request for a future step is postponed, because it may
+// overtake the gradient of the current step.
+func (m *Machine) handleBlockRequest(request *api.Want) error {
+	n := wire.NodeFromProto(request)
+	t, all := m.trainState.Step(), m.job.Recipe.MicroBatches
+	outOfRange := request.Low >= request.High || n.High > all
 	switch {
-	case w.Low >= w.High || n.High > all || (w.Copy && (!n.Valid(all) || n.High-n.Low < m.job.Recipe.Unit())):
+	case outOfRange || request.Copy && !m.isComputableBlock(n):
 		return fmt.Errorf("%v of %d micro-batches are wanted", n, all)
-	case w.Step > uint64(t) && w.Step <= uint64(t+state.MaxBufferedGradients) && len(m.requests) < maxRequests:
-		m.requests = append(m.requests, w)
-	case w.Step != uint64(t):
+	case request.Step > uint64(t) && request.Step <= uint64(t+state.MaxBufferedGradients) && len(m.postponedBlockRequests) < maxPostponedRequests:
+		m.postponedBlockRequests = append(m.postponedBlockRequests, request)
+	case request.Step != uint64(t):
 		return bus.WrongStep
-	case w.Copy:
-		m.results.wantCopy(n)
+	case request.Copy:
+		m.results.requestCrossCheck(n)
 	default:
-		m.results.resend(n)
+		m.results.requestRange(n)
 	}
 	return nil
 }
 
-// nextStep begins the keeper's step with the requests that were kept for it.
-func (m *Machine) nextStep() {
-	if m.results.step == m.keeper.Step() {
+// isComputableBlock reports whether the range of micro-batches n is a node of
+// the job's fixed reduction tree, and is no smaller than the smallest range
+// that the job computes at once.
+func (m *Machine) isComputableBlock(n tree.Node) bool {
+	return n.Valid(m.job.Recipe.MicroBatches) && n.High-n.Low >= m.job.Recipe.Unit()
+}
+
+// beginStepIfNew discards the worker's stored partial gradients once the
+// training state has moved to another step. It then replays the leader's
+// requests that were postponed until that step.
+func (m *Machine) beginStepIfNew() {
+	if m.results.step == m.trainState.Step() {
 		return
 	}
-	m.results.begin(m.keeper.Step())
-	wants := m.requests
-	m.requests = nil
-	for _, w := range wants {
-		_ = m.wanted(w) // it was validated on arrival
+	m.results.resetForStep(m.trainState.Step())
+	requests := m.postponedBlockRequests
+	m.postponedBlockRequests = nil
+	for _, request := range requests {
+		// The error is ignored, because the leader's request was already
+		// validated when it first arrived.
+		_ = m.handleBlockRequest(request)
 	}
 }

@@ -39,23 +39,23 @@ func testJob() *state.Job {
 	})
 }
 
-// leaderKeeper is the leader's keeper, some steps into the job.
-func leaderKeeper(steps int) *state.TrainState {
+// leaderState is the leader's TrainState, some steps into the job.
+func leaderState(steps int) *state.TrainState {
 	j := testJob()
 	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
-	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for range steps {
-		k.Apply(gradientOf(k))
+		ts.Apply(gradientOf(ts))
 	}
-	return k
+	return ts
 }
 
-func gradientOf(k *state.TrainState) *state.Gradient {
-	data := make([]float32, k.GradientLen(k.Step()))
+func gradientOf(ts *state.TrainState) *state.Gradient {
+	data := make([]float32, ts.GradientLen(ts.Step()))
 	for i := range data {
-		data[i] = float32(i + k.Step())
+		data[i] = float32(i + ts.Step())
 	}
-	g := &state.Gradient{Row: k.NewRow(data, digest.Sums{Examples: k.Job().Sequence.At(k.Step()).Examples}), Data: data}
+	g := &state.Gradient{Row: ts.NewRow(data, digest.Sums{Examples: ts.Job().Sequence.At(ts.Step()).Examples}), Data: data}
 	if len(data) > 0 {
 		g.Row.Chunks = 1
 	}
@@ -71,9 +71,9 @@ func planFor(term, version uint64, low, high int) Received {
 	return from("r1", term, &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "r1", Low: uint32(low), High: uint32(high)}}}, nil)
 }
 
-func head(k *state.TrainState) Received {
-	hash, chain := k.Job().Hash, k.Chain()
-	return from("r1", 1, &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r1", Step: uint64(k.Step()), Chain: chain[:]}}}, nil)
+func leaderHeartbeat(ts *state.TrainState) Received {
+	hash, chain := ts.Job().Hash, ts.Chain()
+	return from("r1", 1, &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r1", Step: uint64(ts.Step()), Chain: chain[:]}}}, nil)
 }
 
 // broadcast is a gradient as the leader sends it: one chunk with the row, or only the row.
@@ -107,12 +107,12 @@ func (d *driver) step(events ...Event) []Action {
 }
 
 // joined returns a driver whose machine has the leader's state and a plan.
-func joined(t *testing.T, k *state.TrainState, chunkFloats, low, high int) *driver {
+func joined(t *testing.T, ts *state.TrainState, chunkFloats, low, high int) *driver {
 	t.Helper()
 	d := newDriver(t, chunkFloats)
 	d.step(planFor(1, 1, low, high))
-	d.step(Joined{ID: testID, Job: k.Job()})
-	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
+	d.step(Joined{ID: testID, Job: ts.Job()})
+	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
 	return d
 }
 
@@ -140,20 +140,20 @@ func computed(step, low, high int) Computed {
 
 // A plan for a job makes a worker join, fetch the state, compute and send.
 func TestJoinAndCompute(t *testing.T) {
-	k := leaderKeeper(2)
+	ts := leaderState(2)
 	d := newDriver(t, 0)
 	if got := asked[Join](d.step(planFor(1, 1, 0, 3))); len(got) != 1 || got[0].Job != testID {
 		t.Fatalf("a plan: %v", d.got)
 	}
-	if got := asked[FetchState](d.step(Joined{ID: testID, Job: k.Job()})); len(got) != 1 {
+	if got := asked[FetchState](d.step(Joined{ID: testID, Job: ts.Job()})); len(got) != 1 {
 		t.Fatalf("joined: %v", d.got)
 	}
-	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}))
+	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}))
 	if len(c) != 1 || c[0].Step != 2 || !slices.Equal(c[0].Nodes, tree.Cover(0, 3)) {
 		t.Fatalf("with the state: %v", d.got)
 	}
 	p := partials(d.step(computed(2, 0, 2)))
-	chain := k.Chain()
+	chain := ts.Chain()
 	if len(p) != 1 || p[0].High != 2 || string(p[0].Chain) != string(chain[:]) {
 		t.Fatalf("computed: %v", d.got)
 	}
@@ -167,17 +167,17 @@ func TestJoinAndCompute(t *testing.T) {
 
 // Gradients that arrive before the first state are kept.
 func TestEarlyMessagesAreKept(t *testing.T) {
-	k := leaderKeeper(2)
+	ts := leaderState(2)
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Job: k.Job()})
-	fetched := k.Snapshot()
+	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Job: ts.Job()})
+	fetched := ts.Snapshot()
 	for range 2 {
-		g := gradientOf(k)
+		g := gradientOf(ts)
 		d.step(broadcast(g)...)
-		k.Apply(g)
+		ts.Apply(g)
 	}
 	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: fetched}))
-	if len(c) != 1 || c[0].Step != 4 || c[0].State.Digest() != k.State().Digest() {
+	if len(c) != 1 || c[0].Step != 4 || c[0].State.Digest() != ts.State().Digest() {
 		t.Errorf("computes %v, want step 4", c)
 	}
 }
@@ -185,30 +185,30 @@ func TestEarlyMessagesAreKept(t *testing.T) {
 // The state does not change while it is computed with. A plan that arrives meanwhile
 // counts afterwards.
 func TestStateIsLeftAloneWhileComputing(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 4)
-	before := d.m.keeper.State().Digest()
-	g := gradientOf(k)
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 4)
+	before := d.m.trainState.State().Digest()
+	g := gradientOf(ts)
 	d.step(broadcast(g)...)
 	d.step(planFor(1, 2, 0, 1), Tick{})
-	if d.m.keeper.Step() != 0 || d.m.keeper.State().Digest() != before || len(asked[Compute](d.got)) != 0 {
+	if d.m.trainState.Step() != 0 || d.m.trainState.State().Digest() != before || len(asked[Compute](d.got)) != 0 {
 		t.Fatal("the state moved under the computation")
 	}
-	k.Apply(g)
+	ts.Apply(g)
 	c := asked[Compute](d.step(computed(0, 0, 4), Idle{}))
-	if d.m.keeper.State().Digest() != k.State().Digest() || len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 1)) {
-		t.Errorf("afterwards: step %d, computes %v", d.m.keeper.Step(), c)
+	if d.m.trainState.State().Digest() != ts.State().Digest() || len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 1)) {
+		t.Errorf("afterwards: step %d, computes %v", d.m.trainState.Step(), c)
 	}
 }
 
 // An older plan is ignored. A plan of a new term makes the worker send its results again,
 // which maybe only the former leader had.
 func TestPlansOfOldAreIgnored(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 0, 0, 4)
+	d := joined(t, leaderState(0), 0, 0, 4)
 	d.step(computed(0, 0, 4), Idle{})
 	d.step(planFor(1, 0, 0, 1))
 	d.step(planFor(0, 9, 0, 1))
-	if d.m.plan.ranges[0].High != 4 {
+	if d.m.plan.microBatchRanges[0].High != 4 {
 		t.Errorf("the plan is %+v", d.m.plan)
 	}
 	if p := partials(d.step(planFor(2, 1, 0, 4))); len(p) != 1 {
@@ -218,7 +218,7 @@ func TestPlansOfOldAreIgnored(t *testing.T) {
 
 // A request makes the worker send lost results again, and compute what was not planned.
 func TestWant(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 0, 0, 2)
+	d := joined(t, leaderState(0), 0, 0, 2)
 	d.step(computed(0, 0, 2), Idle{})
 	want := func(step uint64, low, high uint32) Received {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: low, High: high}}}, nil)
@@ -251,7 +251,7 @@ func TestWant(t *testing.T) {
 // A worker sends a window of chunks ahead of credits. Requested results go before those
 // that wait.
 func TestPartialsKeepTheWindow(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 1, 0, 3)
+	d := joined(t, leaderState(0), 1, 0, 3)
 	credit := func(low, high, chunks uint32) Received {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Low: low, High: high, Chunks: chunks}}}, nil)
 	}
@@ -275,14 +275,14 @@ func TestPartialsKeepTheWindow(t *testing.T) {
 // A leader that is one step behind is offered the gradient. If it is further behind, the
 // worker goes back to its state.
 func TestOfferToALeaderThatIsBehind(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 0)
-	behind := []Received{head(k)}
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 0)
+	behind := []Received{leaderHeartbeat(ts)}
 	for range 2 {
-		g := gradientOf(k)
+		g := gradientOf(ts)
 		d.step(broadcast(g)...)
-		k.Apply(g)
-		behind = append(behind, head(k))
+		ts.Apply(g)
+		behind = append(behind, leaderHeartbeat(ts))
 	}
 	rows := 0
 	for _, s := range asked[Send](d.step(behind[1])) {
@@ -293,13 +293,13 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	if rows != 1 || len(asked[FetchState](d.got)) != 0 {
 		t.Errorf("one step behind: %v", d.got)
 	}
-	d.now += 2 * offerEvery
+	d.now += 2 * minGradientToLeaderInterval
 	if len(asked[FetchState](d.step(behind[0]))) != 1 {
 		t.Errorf("two steps behind: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: leaderKeeper(0).Snapshot()})
-	if d.m.keeper.Step() != 0 {
-		t.Errorf("it stays at step %d", d.m.keeper.Step())
+	d.step(FetchedState{Job: testID, Snapshot: leaderState(0).Snapshot()})
+	if d.m.trainState.Step() != 0 {
+		t.Errorf("it stays at step %d", d.m.trainState.Step())
 	}
 }
 
@@ -310,9 +310,9 @@ func TestRepair(t *testing.T) {
 		ahead int
 		state bool
 	}{{1, false}, {3, true}} {
-		d := joined(t, leaderKeeper(0), 0, 0, 0)
-		k := leaderKeeper(c.ahead)
-		d.step(head(k), Tick{})
+		d := joined(t, leaderState(0), 0, 0, 0)
+		ts := leaderState(c.ahead)
+		d.step(leaderHeartbeat(ts), Tick{})
 		if len(asked[FetchGradient](d.got))+len(asked[FetchState](d.got)) != 0 {
 			t.Error("fetches at once")
 		}
@@ -326,12 +326,12 @@ func TestRepair(t *testing.T) {
 			t.Error("fetches twice at a time")
 		}
 		if c.state {
-			d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
+			d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
 		} else {
-			d.step(FetchedGradient{Job: testID, Gradient: k.LastGradient()})
+			d.step(FetchedGradient{Job: testID, Gradient: ts.LastGradient()})
 		}
-		if d.m.keeper.Step() != c.ahead || d.m.keeper.Chain() != k.Chain() {
-			t.Errorf("at step %d, want %d", d.m.keeper.Step(), c.ahead)
+		if d.m.trainState.Step() != c.ahead || d.m.trainState.Chain() != ts.Chain() {
+			t.Errorf("at step %d, want %d", d.m.trainState.Step(), c.ahead)
 		}
 	}
 }
@@ -339,14 +339,14 @@ func TestRepair(t *testing.T) {
 // A gradient that is still arriving is not fetched, however slow it is.
 func TestNoRepairOfWhatArrives(t *testing.T) {
 	const chunks = 8
-	d := joined(t, leaderKeeper(0), 0, 0, 0)
-	k := leaderKeeper(1)
-	d.step(head(k), Tick{})
+	d := joined(t, leaderState(0), 0, 0, 0)
+	ts := leaderState(1)
+	d.step(leaderHeartbeat(ts), Tick{})
 	for i := range chunks - 1 {
 		low, high := state.ChunkRange(testFloats, chunks, i)
-		chunk := &api.Gradient{RecipeHash: k.LastGradient().Row.RecipeHash, Chunk: uint32(i), Chunks: chunks}
+		chunk := &api.Gradient{RecipeHash: ts.LastGradient().Row.RecipeHash, Chunk: uint32(i), Chunks: chunks}
 		d.now += wire.RepairDelay
-		if d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, k.LastGradient().Data[low:high]), Tick{}); len(asked[FetchGradient](d.got)) != 0 {
+		if d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, ts.LastGradient().Data[low:high]), Tick{}); len(asked[FetchGradient](d.got)) != 0 {
 			t.Fatalf("fetches the gradient after chunk %d", i)
 		}
 	}
@@ -358,8 +358,8 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 
 // If nobody has a gradient any more, the worker fetches the state.
 func TestGoneGradient(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 0, 0, 0)
-	d.step(head(leaderKeeper(1)), Tick{})
+	d := joined(t, leaderState(0), 0, 0, 0)
+	d.step(leaderHeartbeat(leaderState(1)), Tick{})
 	d.now += wire.RepairDelay + 1
 	d.step(Tick{})
 	if len(asked[FetchState](d.step(FetchedGradient{Job: testID, Err: errors.New("gone")}))) != 1 {
@@ -369,42 +369,42 @@ func TestGoneGradient(t *testing.T) {
 
 // A failure to join is reported, tried again, and forgotten after a success.
 func TestFailedJoinIsTriedAgain(t *testing.T) {
-	k := leaderKeeper(0)
+	ts := leaderState(0)
 	d := newDriver(t, 0)
 	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Err: errors.New("no data")})
-	if d.m.problem == "" || len(asked[Join](d.step(Tick{}))) != 0 {
+	if d.m.jobBlockedReason == "" || len(asked[Join](d.step(Tick{}))) != 0 {
 		t.Error("the problem is not told, or there is no pause")
 	}
-	d.now += rejoinAfter
+	d.now += joinRetryDelay
 	if len(asked[Join](d.step(Tick{}))) != 1 {
 		t.Fatalf("not tried again: %v", d.got)
 	}
-	d.step(Joined{ID: testID, Job: k.Job()}, FetchedState{Job: testID, Err: errors.New("no replica answers")})
-	d.now += rejoinAfter
+	d.step(Joined{ID: testID, Job: ts.Job()}, FetchedState{Job: testID, Err: errors.New("no replica answers")})
+	d.now += joinRetryDelay
 	if len(asked[FetchState](d.step(Tick{}))) != 1 {
 		t.Fatalf("the state is not tried again: %v", d.got)
 	}
-	if d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}); len(asked[Compute](d.got)) != 1 || d.m.problem != "" {
-		t.Errorf("problem %q after it joined; %v", d.m.problem, d.got)
+	if d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}); len(asked[Compute](d.got)) != 1 || d.m.jobBlockedReason != "" {
+		t.Errorf("problem %q after it joined; %v", d.m.jobBlockedReason, d.got)
 	}
 }
 
 // Answers for a job that was left do not count for the next one.
 func TestAnswersOfAnotherJobAreIgnored(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 0, 0, 0)
+	d := joined(t, leaderState(0), 0, 0, 0)
 	other := planFor(1, 1, 0, 4)
 	other.Job = "job-2"
 	if len(asked[Drop](d.step(other))) != 1 || len(asked[Join](d.got)) != 1 {
 		t.Fatalf("another job: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: leaderKeeper(1).Snapshot()}, Joined{ID: testID, Err: errors.New("late")},
+	d.step(FetchedState{Job: testID, Snapshot: leaderState(1).Snapshot()}, Joined{ID: testID, Err: errors.New("late")},
 		FetchedGradient{Job: testID, Err: errors.New("late")})
-	if d.m.keeper != nil || d.m.problem != "" || !d.m.joining || len(asked[FetchState](d.got)) != 0 {
-		t.Errorf("keeper %v, problem %q, joining %v", d.m.keeper, d.m.problem, d.m.joining)
+	if d.m.trainState != nil || d.m.jobBlockedReason != "" || !d.m.joinInFlight || len(asked[FetchState](d.got)) != 0 {
+		t.Errorf("keeper %v, problem %q, joining %v", d.m.trainState, d.m.jobBlockedReason, d.m.joinInFlight)
 	}
 	home := planFor(1, 2, 0, 0)
 	home.Job = ""
-	if len(asked[Drop](d.step(home))) != 1 || d.m.out.Job != "" {
+	if len(asked[Drop](d.step(home))) != 1 || d.m.outbox.Job != "" {
 		t.Errorf("sent home: %v", d.got)
 	}
 }
@@ -412,10 +412,10 @@ func TestAnswersOfAnotherJobAreIgnored(t *testing.T) {
 // A state that differs from the leader's is replaced if a replica confirms that. The
 // second time, the worker stops computing.
 func TestDifferingStateIsReplaced(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 0)
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 0)
 	spoil := func() {
-		g := gradientOf(k)
+		g := gradientOf(ts)
 		g.Row.StateDigest = make([]byte, 32)
 		if len(asked[FetchGradient](d.step(broadcast(g)...))) != 1 || len(asked[FetchState](d.got)) != 0 {
 			t.Fatalf("a row from the bus is believed: %v", d.got)
@@ -423,15 +423,15 @@ func TestDifferingStateIsReplaced(t *testing.T) {
 		d.step(FetchedGradient{Job: testID, Gradient: g})
 	}
 	spoil()
-	if len(asked[FetchState](d.got)) != 1 || d.m.problem != "" {
-		t.Fatalf("the first time: %v, problem %q", d.got, d.m.problem)
+	if len(asked[FetchState](d.got)) != 1 || d.m.jobBlockedReason != "" {
+		t.Fatalf("the first time: %v, problem %q", d.got, d.m.jobBlockedReason)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()})
+	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
 	spoil()
-	if d.m.problem == "" {
+	if d.m.jobBlockedReason == "" {
 		t.Error("the second time passes")
 	}
-	d.step(FetchedState{Job: testID, Snapshot: k.Snapshot()}, planFor(1, 2, 0, 4))
+	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}, planFor(1, 2, 0, 4))
 	if len(asked[Compute](d.got)) != 0 {
 		t.Error("it computes with a machine that errs")
 	}
@@ -440,24 +440,24 @@ func TestDifferingStateIsReplaced(t *testing.T) {
 // Rows that somebody other than the leader puts on the bus never take a worker out of a
 // job.
 func TestForgedRowsAreHarmless(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 0)
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 0)
 	for range 5 {
-		g := gradientOf(k)
+		g := gradientOf(ts)
 		forged := *g
 		forged.Row = proto.CloneOf(g.Row)
 		forged.Row.StateDigest = make([]byte, 32)
 		d.step(broadcast(&forged)...)
 		d.step(FetchedGradient{Job: testID, Gradient: g})
-		k.Apply(g)
-		if d.m.problem != "" || d.m.differs != 0 || d.m.keeper.Step() != k.Step() {
-			t.Fatalf("at step %d of %d, problem %q", d.m.keeper.Step(), k.Step(), d.m.problem)
+		ts.Apply(g)
+		if d.m.jobBlockedReason != "" || d.m.stateMismatchCount != 0 || d.m.trainState.Step() != ts.Step() {
+			t.Fatalf("at step %d of %d, problem %q", d.m.trainState.Step(), ts.Step(), d.m.jobBlockedReason)
 		}
 	}
 }
 
 func TestLeaveSaysSo(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 0, 0, 4)
+	d := joined(t, leaderState(0), 0, 0, 4)
 	s := asked[Send](d.step(Leave{}))
 	if len(s) != 1 || !s[0].Message.GetHello().GetLeaving() {
 		t.Errorf("got %v", d.got)
@@ -469,16 +469,16 @@ func TestLeaveSaysSo(t *testing.T) {
 // would give the worker blocks.
 func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 	d := newDriver(t, 0)
-	k := leaderKeeper(2)
+	ts := leaderState(2)
 	idle := planFor(1, 2, 0, 0)
 	idle.Job = ""
 	d.step(planFor(1, 1, 0, 2), idle)
 	if joins := asked[Join](d.step(planFor(1, 3, 0, 2))); len(joins) != 1 {
 		t.Fatalf("%d joins, want another one", len(joins))
 	}
-	d.step(Joined{ID: testID, Job: k.Job()}, FetchedState{Job: testID, Snapshot: k.Snapshot()})
+	d.step(Joined{ID: testID, Job: ts.Job()}, FetchedState{Job: testID, Snapshot: ts.Snapshot()})
 	d.step(Joined{ID: testID, Err: errors.New("no replica has it")})
-	d.now += helloEvery
+	d.now += heartbeatInterval
 	var hellos []*api.Hello
 	for _, s := range asked[Send](d.step(Tick{})) {
 		if h := s.Message.GetHello(); h != nil {
@@ -493,7 +493,7 @@ func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 // TestResultsOfAnotherStateAreForgotten: results that were computed with another state
 // than the leader's are not sent as results of the leader's, even for the same step.
 func TestResultsOfAnotherStateAreForgotten(t *testing.T) {
-	other := leaderKeeper(2)
+	other := leaderState(2)
 	strange := other.Snapshot()
 	strange.Chain[0]++
 	d := newDriver(t, 0)
@@ -501,7 +501,7 @@ func TestResultsOfAnotherStateAreForgotten(t *testing.T) {
 	if sent := partials(d.step(computed(2, 0, 2), Idle{})); len(sent) != 1 {
 		t.Fatalf("%d partials, want one of the first state", len(sent))
 	}
-	if fetches := asked[FetchState](d.step(head(other))); len(fetches) != 1 {
+	if fetches := asked[FetchState](d.step(leaderHeartbeat(other))); len(fetches) != 1 {
 		t.Fatalf("%d states fetched, want the leader's", len(fetches))
 	}
 	d.step(FetchedState{Job: testID, Snapshot: other.Snapshot()})

@@ -10,52 +10,55 @@ import (
 	"convoy/internal/system/panics"
 )
 
-// maxRetryDoublings bounds the pause before a job that has panicked is tried again, to 4 minutes.
-const maxRetryDoublings = 7
+// maxPanicBackoffDoublings caps the exponential backoff for a job that keeps panicking at about 4 minutes.
+const maxPanicBackoffDoublings = 7
 
-// panicked discards all that the worker has of its job, and joins it again. If the job panics
-// again before a step is done, the worker tells the leader, which gives the step to others. It
-// still retries, ever more seldom, since the others may get past that step.
-func (m *Machine) panicked(ev Panicked) {
-	if ev.Job == "" || ev.Job != m.out.Job {
+// handleJobPanicked discards the worker's state for the job, and joins the job again. If the job panics again
+// before a step is complete, the worker reports the problem to the leader, which gives the step to other
+// workers. The worker still retries with exponential backoff, because the others may get past that step.
+func (m *Machine) handleJobPanicked(ev Panicked) {
+	if ev.Job == "" || ev.Job != m.outbox.Job {
 		return
 	}
-	count := m.panics + 1
-	m.drop()
-	m.out.Job, m.panics, m.retryAt = ev.Job, count, m.out.Now
+	count := m.consecutivePanics + 1
+	m.leaveJob()
+	m.outbox.Job, m.consecutivePanics, m.retryJoinAt = ev.Job, count, m.outbox.Now
 	if count > 1 {
-		m.problem, m.ofPanic = cut(ev.Err.Error()), true
-		m.retryAt += rejoinAfter << min(count, maxRetryDoublings)
-		m.out.Add(logs.Event("cannot work on the job", zap.String("job", ev.Job), zap.Error(ev.Err)))
+		m.jobBlockedReason, m.blockedByPanic = truncateProblemText(ev.Err.Error()), true
+		m.retryJoinAt += joinRetryDelay << min(count, maxPanicBackoffDoublings)
+		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", ev.Job), zap.Error(ev.Err)))
 	}
-	m.hello(false)
+	m.sendHeartbeat(false)
 }
 
-// caught logs a job's panic and returns its event.
-func (w *Worker) caught(job string, err *panics.Error) Event {
+// logPanic logs a job's panic with its stack trace, and returns the event that reports the panic.
+func (w *Worker) logPanic(job string, err *panics.Error) Event {
 	w.cfg.Log.Error("a job has panicked: please report it", zap.String("job", job), zap.Error(err), zap.String("text", err.Stack))
 	return Panicked{Job: job, Err: err}
 }
 
-// answer runs f in the background, and posts its event, if any, or that of its panic.
-func (w *Worker) answer(job string, f func(context.Context) Event) {
-	w.task(func(ctx context.Context) {
+// runJobTask runs f in the background, and posts the event that f returns,
+// unless that is nil. If f panics, runJobTask posts an event that reports the
+// panic instead.
+func (w *Worker) runJobTask(job string, f func(context.Context) Event) {
+	w.startTask(func(ctx context.Context) {
 		var ev Event
 		if err := panics.Catch(func() { ev = f(ctx) }); err != nil {
-			ev = w.caught(job, err)
+			ev = w.logPanic(job, err)
 		}
 		if ev != nil {
-			w.post(ev)
+			w.postEvent(ev)
 		}
 	})
 }
 
-// decide gives the machine an event. It applies gradients and adds chunks, so it may panic. The
-// actions up to there still count, because the machine has noted them.
-func (w *Worker) decide(ev Event) (actions []Action) {
-	job := w.machine.out.Job
+// stepMachine passes an event to the state machine, and returns the actions. The state machine applies
+// gradients and sums chunks, so it may panic. The actions from before a panic are still returned, because
+// the state machine assumes that they are executed.
+func (w *Worker) stepMachine(ev Event) (actions []Action) {
+	job := w.machine.outbox.Job
 	err := panics.Catch(func() {
-		actions = w.machine.Step(w.clock(), ev)
+		actions = w.machine.Step(w.uptime(), ev)
 		if m, ok := ev.(Received); ok && (m.ClosingRow() != nil || m.GetAddend() != nil) {
 			failpoint.PassIn(job, failpoint.WorkerUpdate)
 		}
@@ -63,6 +66,6 @@ func (w *Worker) decide(ev Event) (actions []Action) {
 	if err == nil {
 		return actions
 	}
-	actions = w.machine.out.Actions()
-	return append(actions, w.machine.Step(w.clock(), w.caught(job, err))...)
+	actions = w.machine.outbox.Actions()
+	return append(actions, w.machine.Step(w.uptime(), w.logPanic(job, err))...)
 }

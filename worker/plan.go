@@ -6,68 +6,95 @@ import (
 	"convoy/ps/wire"
 )
 
-// plan is what the leader has given this worker to compute in every step, until the next
-// plan.
-type plan struct {
-	version        uint64
-	leader         string      // replica id
-	ranges         []tree.Node // the assigned ranges of micro-batches
-	step           int         // the first step to which it applies; all earlier gradients have been sent
-	exchange       *api.Exchange
-	answers        bool // results of evaluations include each example's answer
-	reserve, alone bool // see api.Plan
-	evenShare      int
+// A workPlan is the leader's assignment of micro-batches to this worker. It
+// applies to every step until the next plan arrives. The Machine owns it.
+type workPlan struct {
+	version uint64
+	// leaderID names the leader that sent this assignment of work, and that
+	// receives the results. It is "" before the first plan.
+	leaderID string
+	// microBatchRanges lists the micro-batches that the worker must compute in
+	// each step.
+	microBatchRanges []tree.Node
+	// firstStep is the first training step to which this assignment of work
+	// applies. The leader publishes the gradients of all earlier steps.
+	firstStep       int
+	allReduceLayout *api.Exchange
+	// wantPredictions is true if the results of evaluation steps must include
+	// each example's predictions.
+	wantPredictions bool
+	// isSpare is true if the leader keeps this worker as a spare. A spare drops
+	// its training state and receives no gradients.
+	isSpare bool
+	// isSoleWorker is true if this worker computes the entire batch, and so
+	// need not receive gradients.
+	isSoleWorker bool
+	// evenShareMicroBatches is the largest number of micro-batches that a
+	// worker would get if the batch were divided evenly. It scales the sleep of
+	// a simulated computation.
+	evenShareMicroBatches int
 }
 
-func planOf(p *api.Plan) plan {
-	own := plan{
-		version: p.Version, leader: p.Leader, step: int(p.Step), exchange: p.Exchange, answers: p.Answers,
-		reserve: p.Reserve, alone: p.Alone, evenShare: int(p.EvenShare),
+func planFromProto(p *api.Plan) workPlan {
+	plan := workPlan{
+		version: p.Version, leaderID: p.Leader, firstStep: int(p.Step), allReduceLayout: p.Exchange, wantPredictions: p.Answers,
+		isSpare: p.Reserve, isSoleWorker: p.Alone, evenShareMicroBatches: int(p.EvenShare),
 	}
 	for _, r := range p.Ranges {
-		own.ranges = append(own.ranges, wire.NodeFromProto(r))
+		plan.microBatchRanges = append(plan.microBatchRanges, wire.NodeFromProto(r))
 	}
-	if len(own.ranges) == 0 {
-		own.ranges = []tree.Node{wire.NodeFromProto(p)}
+	if len(plan.microBatchRanges) == 0 {
+		plan.microBatchRanges = []tree.Node{wire.NodeFromProto(p)}
 	}
-	return own
+	return plan
 }
 
-// standBy gives up the state while the plan keeps this worker in reserve, and reports whether it
-// does. The job stays loaded. Later the worker fetches the state as one does that joins.
-func (m *Machine) standBy() bool {
-	if !m.plan.reserve || m.job == nil || m.problem != "" {
+// becomeSpareIfPlanned drops the training state if the leader's plan makes this
+// worker a spare, and reports whether the worker is a spare. The job stays
+// loaded. When a later plan activates the worker, it fetches a snapshot as if
+// it were joining.
+func (m *Machine) becomeSpareIfPlanned() bool {
+	if !m.plan.isSpare || m.job == nil || m.jobBlockedReason != "" {
 		return false
 	}
-	if m.fetched != nil {
-		m.joining = false
+	if m.pendingSnapshot != nil {
+		m.joinInFlight = false
 	}
-	held := m.keeper != nil
+	hadState := m.trainState != nil
 	m.dropState()
-	m.reserved = true
-	if held {
-		m.hello(false)
+	m.isSpare = true
+	if hadState {
+		m.sendHeartbeat(false)
 	}
 	return true
 }
 
-// alone reports whether this worker computes all of the keeper's step, and so needs only its row.
-// In a plan's first step it may have begun with other nodes.
-func (m *Machine) alone() bool {
-	return m.plan.alone && m.keeper != nil && m.keeper.Step() > m.plan.step
+// computesEntireBatch reports whether this worker computes the entire batch of
+// the current step. It then has the gradient already, and needs only the
+// leader's record of the step (the ledger row). The result is false in a plan's
+// first step, which the worker may have begun with other micro-batches.
+func (m *Machine) computesEntireBatch() bool {
+	return m.plan.isSoleWorker && m.trainState != nil && m.trainState.Step() > m.plan.firstStep
 }
 
-// listen subscribes to the job's gradients only while they are needed.
-func (m *Machine) listen() {
-	if deaf := m.reserved && m.plan.reserve || m.alone(); deaf != m.deaf {
-		m.deaf = deaf
-		m.out.Add(Listen{!deaf})
+// updateGradientSubscription subscribes to the job's gradients or unsubscribes,
+// as needed. A spare worker needs no gradients, nor does a worker that computes
+// the entire batch.
+func (m *Machine) updateGradientSubscription() {
+	if unsubscribed := m.isSpare && m.plan.isSpare || m.computesEntireBatch(); unsubscribed != m.unsubscribedFromGradients {
+		m.unsubscribedFromGradients = unsubscribed
+		m.outbox.Add(Listen{!unsubscribed})
 	}
 }
 
-// takeOwnSum makes the gradient of a step that this worker has computed alone.
-func (m *Machine) takeOwnSum(c Computed) {
-	if m.alone() && c.From == 0 && c.Node == (tree.Node{High: m.job.Recipe.MicroBatches}) && !m.keeper.Job().Sequence.At(c.Step).Evaluation {
-		m.keeper.AddSum(c.Data)
+// useOwnGradient turns this worker's result into the step's gradient if the result covers the entire batch.
+// The gradient is still applied only after the leader's ledger row has confirmed it.
+func (m *Machine) useOwnGradient(c Computed) {
+	if !m.computesEntireBatch() {
+		return
+	}
+	coversBatch := c.From == 0 && c.Node == (tree.Node{High: m.job.Recipe.MicroBatches})
+	if coversBatch && !m.trainState.Job().Sequence.At(c.Step).Evaluation {
+		m.trainState.SetGradientFromBatchSum(c.Data)
 	}
 }

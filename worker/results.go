@@ -15,238 +15,296 @@ import (
 	"convoy/ps/wire"
 )
 
-// results are the nodes computed for one step. They are kept until the step's gradient has
-// been applied, because the bus may lose them or the leader may change.
-type results struct {
-	step   int
-	done   []*result
-	wanted []tree.Node // ranges that the leader has requested in addition to the plan
-	// copies are wanted as whole nodes, to be compared with another worker's result.
-	copies []tree.Node
+// stepResults holds the partial gradients or predictions that this worker has
+// computed for one step. The Machine owns it. The results are kept until the
+// step's gradient has been applied, because the bus may lose them, and a new
+// leader or a restarted all-reduce needs them again.
+type stepResults struct {
+	step     int
+	computed []*blockResult
+	// requestedRanges lists the micro-batches that the leader has requested in
+	// this step in addition to the worker's regular assignment.
+	requestedRanges []tree.Node
+	// crossCheckBlocks lists blocks of micro-batches that the worker must
+	// recompute without splitting or merging them, because the leader compares
+	// each result with another worker's result for the same block.
+	crossCheckBlocks []tree.Node
 }
 
-// result is one node. It is sent from its last chunk to its first, in the order in which
-// they are computed.
-type result struct {
+// A blockResult is the partial gradient or the predictions of one block of micro-batches, with the progress
+// of sending it. Its chunks are sent from last to first, the order in which the backward pass finishes them.
+type blockResult struct {
 	Computed
-	term         uint64        // the Raft term of the leader that it was sent to; 0 makes sending start over
-	sent         int           // chunks sent in this attempt
-	acknowledged int           // chunks that the leader has acknowledged in this attempt
-	attempt      uint32        // the number of transmissions begun
-	reported     attempt       // the all-reduce in which its digest was sent to the leader
-	leaves       []digest.Leaf // the digests of the last leaves of Data, from its end
-	missed       bool          // the leader has asked for it again
-	took         time.Duration // the time from the start of the Compute to this result
-	dropped      bool          // see Mutations.DropResults
+	// sentInTerm is the Raft term of the leader to which this result's chunks
+	// were sent. Setting it to 0 makes the worker send all chunks again.
+	sentInTerm uint64
+	// sentChunks is the number of this result's chunks that were sent to the
+	// leader in the current attempt.
+	sentChunks int
+	// ackedChunks is the number of this result's chunks that the leader has
+	// acknowledged in the current attempt.
+	ackedChunks int
+	// sendAttempt counts how often the worker has started to send this result
+	// to the leader.
+	sendAttempt uint32
+	// digestSentInAllReduce identifies the all-reduce during which the worker
+	// last sent this result's digest to the leader.
+	digestSentInAllReduce allReduceID
+	// leafDigests holds the hashes of the fixed-size slices of the partial
+	// gradient that the backward pass has finished, last slice first.
+	leafDigests []digest.Leaf
+	// resendRequested is true if the leader has asked for this result again.
+	resendRequested bool
+	// computeTime is the time from the start of the background computation
+	// until this result was delivered.
+	computeTime time.Duration
+	// discardedByTestMutation is true if a test mutation has made the worker
+	// treat this result as discarded after sending it. It is never set in
+	// production.
+	discardedByTestMutation bool
 }
 
-// begin forgets the results of other steps.
-func (r *results) begin(step int) {
-	for _, d := range r.done {
-		d.Buffer.Release()
+// resetForStep releases all stored results and requests, and starts to collect those of the given step.
+func (r *stepResults) resetForStep(step int) {
+	for _, result := range r.computed {
+		result.Buffer.Release()
 	}
-	*r = results{step: step}
+	*r = stepResults{step: step}
 }
 
-// add takes a node, or more of one.
-func (r *results) add(c Computed, took time.Duration) {
-	if d := r.result(c.Node); d != nil {
-		if c.From > d.From || c.Buffer != d.Buffer { // it is computed again
-			d.leaves = nil
+// add stores the result of a block of micro-batches. If the block has a stored
+// result already, add updates it, because the backward pass has finished more
+// of the gradient.
+func (r *stepResults) add(c Computed, computeTime time.Duration) {
+	if result := r.findResult(c.Node); result != nil {
+		// The partial gradient is being computed again, so the hashes of its
+		// slices are stale.
+		if c.From > result.From || c.Buffer != result.Buffer {
+			result.leafDigests = nil
 		}
-		d.Computed, d.took = c, took
+		result.Computed, result.computeTime = c, computeTime
 		return
 	}
-	r.done = append(r.done, &result{Computed: c, took: took})
-	if slices.Contains(r.copies, c.Node) {
-		r.prioritise(func(d *result) bool { return d.Node == c.Node })
+	r.computed = append(r.computed, &blockResult{Computed: c, computeTime: computeTime})
+	if slices.Contains(r.crossCheckBlocks, c.Node) {
+		r.markForResend(func(result *blockResult) bool { return result.Node == c.Node })
 	}
 }
 
-// due returns the nodes to compute: those of the ranges and those that were wanted,
-// without the ones that are done or have no examples. They are whole units of
-// micro-batches, and none is wider than widest.
-func (r *results) due(seq job.Sequence, ranges []tree.Node, unit, widest int) []tree.Node {
-	var open []int // the first micro-batches of units
-	for _, n := range slices.Concat(ranges, r.wanted) {
+// blocksToCompute returns the blocks (aligned ranges of micro-batches) that the
+// worker must still compute in this step. They cover the assigned and the
+// requested micro-batches, except for those that already have a result or have
+// no examples. The blocks are aligned to unit micro-batches, and have at most
+// maxMicroBatches each. Blocks that the leader wants recomputed as a
+// cross-check follow at the end.
+func (r *stepResults) blocksToCompute(seq job.Sequence, ranges []tree.Node, unit, maxMicroBatches int) []tree.Node {
+	// open lists the micro-batches that have no result yet. Micro-batches
+	// are computed in groups of size unit, and open has only the first
+	// index of each group.
+	var open []int
+	for _, n := range slices.Concat(ranges, r.requestedRanges) {
 		for i := n.Low / unit * unit; n.Low < n.High && i < min(n.High, seq.MicroBatches); i += unit {
-			if !slices.ContainsFunc(r.done, func(d *result) bool { return d.Node.Low <= i && i < d.Node.High }) {
+			if !slices.ContainsFunc(r.computed, func(result *blockResult) bool { return result.Node.Low <= i && i < result.Node.High }) {
 				open = append(open, i)
 			}
 		}
 	}
 	slices.Sort(open)
-	var nodes []tree.Node
+	var blocks []tree.Node
 	for open = slices.Compact(open); len(open) > 0; {
 		run := 1
 		for run < len(open) && open[run] == open[0]+run*unit {
 			run++
 		}
-		for _, n := range tree.CoverUpTo(open[0], open[0]+run*unit, widest) {
+		for _, n := range tree.CoverUpTo(open[0], open[0]+run*unit, maxMicroBatches) {
 			if state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
-				nodes = append(nodes, n)
+				blocks = append(blocks, n)
 			}
 		}
 		open = open[run:]
 	}
-	for _, n := range r.copies {
-		if n.High-n.Low <= widest && r.result(n) == nil && !slices.Contains(nodes, n) && state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
-			nodes = append(nodes, n)
+	for _, n := range r.crossCheckBlocks {
+		pending := r.findResult(n) == nil && !slices.Contains(blocks, n)
+		if n.High-n.Low <= maxMicroBatches && pending && state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
+			blocks = append(blocks, n)
 		}
 	}
-	return nodes
+	return blocks
 }
 
-// result returns the result of exactly this node, or nil.
-func (r *results) result(n tree.Node) *result {
-	return lists.Find(r.done, func(d *result) bool { return d.Node == n })
+// findResult returns the stored result for exactly the block of micro-batches
+// n, or nil.
+func (r *stepResults) findResult(n tree.Node) *blockResult {
+	return lists.Find(r.computed, func(result *blockResult) bool { return result.Node == n })
 }
 
-// wantCopy schedules a node to be computed as a whole, or to be sent again if it is done.
-func (r *results) wantCopy(n tree.Node) {
-	if r.result(n) != nil {
-		r.prioritise(func(d *result) bool { return d.Node == n })
-	} else if !slices.Contains(r.copies, n) {
-		r.copies = append(r.copies, n)
+// requestCrossCheck handles the leader's request to recompute the block of
+// micro-batches n, for comparison with another worker's result. It schedules n
+// to be computed in one piece, or to be sent again if n has a result already.
+func (r *stepResults) requestCrossCheck(n tree.Node) {
+	if r.findResult(n) != nil {
+		r.markForResend(func(result *blockResult) bool { return result.Node == n })
+	} else if !slices.Contains(r.crossCheckBlocks, n) {
+		r.crossCheckBlocks = append(r.crossCheckBlocks, n)
 	}
 }
 
-// resend sends results that overlap with a range again. The rest of the range will be computed.
-func (r *results) resend(n tree.Node) {
-	r.prioritise(func(d *result) bool { return d.Node.Overlaps(n) })
+// requestRange handles the leader's request for the micro-batches n. Stored results that overlap n are
+// marked to be sent again, and the remaining micro-batches are scheduled for computation.
+func (r *stepResults) requestRange(n tree.Node) {
+	r.markForResend(func(result *blockResult) bool { return result.Node.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }
-	if slices.ContainsFunc(r.wanted, func(e tree.Node) bool { return within(n, e) }) {
+	if slices.ContainsFunc(r.requestedRanges, func(e tree.Node) bool { return within(n, e) }) {
 		return
 	}
-	// No range is kept twice, however often it is wanted.
-	r.wanted = append(slices.DeleteFunc(r.wanted, func(e tree.Node) bool { return within(e, n) }), n)
+	// Requested ranges that lie within the new range are removed, so the
+	// leader's repeated requests cannot make the list grow.
+	r.requestedRanges = append(slices.DeleteFunc(r.requestedRanges, func(e tree.Node) bool { return within(e, n) }), n)
 }
 
-// prioritise marks results as missed, and moves them before those that wait for credits.
-func (r *results) prioritise(are func(*result) bool) {
-	var first, rest []*result
-	for _, d := range r.done {
-		if are(d) {
-			d.missed = true
-			first = append(first, d)
+// markForResend marks the matching results as requested by the leader. It moves them to the front of the
+// send order, ahead of results that wait for flow-control credits.
+func (r *stepResults) markForResend(matches func(*blockResult) bool) {
+	var first, rest []*blockResult
+	for _, result := range r.computed {
+		if matches(result) {
+			result.resendRequested = true
+			first = append(first, result)
 		} else {
-			rest = append(rest, d)
+			rest = append(rest, result)
 		}
 	}
-	r.done = append(first, rest...)
+	r.computed = append(first, rest...)
 }
 
-// credit notes how many chunks of a result the leader has.
-func (r *results) credit(c *api.Credit) error {
-	d := r.result(wire.NodeFromProto(c))
-	if d == nil || uint64(d.Step) != c.Step {
+// handleFlowControlCredit records how many chunks of a result the leader has acknowledged. If the leader reports that
+// chunks of the current attempt were lost, the result is sent again from the start.
+func (r *stepResults) handleFlowControlCredit(c *api.Credit) error {
+	result := r.findResult(wire.NodeFromProto(c))
+	if result == nil || uint64(result.Step) != c.Step {
 		return bus.WrongStep
 	}
-	d.acknowledged = max(d.acknowledged, int(c.Chunks))
-	if c.Lost == d.attempt {
-		d.term = 0
+	result.ackedChunks = max(result.ackedChunks, int(c.Chunks))
+	if c.Lost == result.sendAttempt {
+		result.sentInTerm = 0
 	}
 	return nil
 }
 
-// sendResults sends what is new of the results to the processes that add them.
+// sendResults sends the unsent chunks of the step's results: to the chunk owners in an all-reduce, and
+// otherwise to the leader.
 func (m *Machine) sendResults() {
-	if m.keeper == nil {
+	if m.trainState == nil {
 		return
 	}
-	m.nextExchange()
-	switch t := m.keeper.Step(); {
-	case m.plan.leader == "" || m.results.step != t || t < m.plan.step:
-	case m.exchange.layout == nil:
-		m.sendToLeader()
+	m.restartAllReduceIfStale()
+	switch t := m.trainState.Step(); {
+	case m.plan.leaderID == "" || m.results.step != t || t < m.plan.firstStep:
+	case m.allReduce.layout == nil:
+		m.sendResultsToLeader()
 	default:
-		m.scatter()
-		m.report()
+		m.scatterPartialGradients()
+		m.sendResultDigests()
 	}
 }
 
-// report tells the leader of the nodes that are done, with digests in place of their floats.
-func (m *Machine) report() {
-	for _, d := range m.results.done {
-		d.term = 0 // the leader has dropped its chunks
-		if d.hash(); d.From > 0 || d.dropped || d.reported == m.exchange.attempt && !d.missed {
+// sendResultDigests tells the leader which partial gradients this worker has
+// completed during an all-reduce. The leader does not sum the partial gradients
+// then, so it gets only their digests, losses and example counts.
+func (m *Machine) sendResultDigests() {
+	for _, result := range m.results.computed {
+		// When a step switches to an all-reduce, the leader drops the chunks
+		// that it has received. If the step switches back, the worker must send
+		// them all again.
+		result.sentInTerm = 0
+		result.hashFinishedGradientLeaves()
+		upToDate := result.digestSentInAllReduce == m.allReduce.id && !result.resendRequested
+		if result.From > 0 || result.discardedByTestMutation || upToDate {
 			continue
 		}
-		d.reported, d.missed, d.dropped = m.exchange.attempt, false, m.cfg.Mutations.DropResults
-		leaves := slices.Clone(d.leaves)
+		result.digestSentInAllReduce, result.resendRequested, result.discardedByTestMutation = m.allReduce.id, false, m.cfg.Mutations.DropResults
+		leaves := slices.Clone(result.leafDigests)
 		slices.Reverse(leaves)
-		sum := digest.OfGradientLeaves(leaves, d.Sums)
-		m.sendPartial(d, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
+		sum := digest.OfGradientLeaves(leaves, result.Sums)
+		m.sendPartial(result, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
 	}
 }
 
-// hash digests the leaves that are final, so that little is left when the node is done.
-func (d *result) hash() {
-	for i := digest.Leaves(len(d.Data)) - 1 - len(d.leaves); i >= 0 && i*digest.LeafFloats >= d.From; i-- {
-		d.leaves = append(d.leaves, digest.LeafOf(digest.LeafAt(d.Data, i)))
+// hashFinishedGradientLeaves hashes the fixed-size slices (leaves) of the gradient that the backward pass has finished,
+// so that little hashing remains when the block is complete.
+func (result *blockResult) hashFinishedGradientLeaves() {
+	for i := digest.Leaves(len(result.Data)) - 1 - len(result.leafDigests); i >= 0 && i*digest.LeafFloats >= result.From; i-- {
+		result.leafDigests = append(result.leafDigests, digest.LeafOf(digest.LeafAt(result.Data, i)))
 	}
 }
 
-// sendToLeader sends the leader the chunks that are final and not sent yet, one result after
-// the other, a window of chunks ahead of its acknowledgements.
-func (m *Machine) sendToLeader() {
-	m.probe()
-	for _, r := range m.results.done {
-		if r.dropped {
+// sendResultsToLeader sends the leader all finished, unsent chunks of the
+// worker's partial gradients, one partial gradient after the other. When the
+// Raft term changes, it sends all chunks again, because the new leader has none
+// of them. For flow control, it stops when a result has wire.WindowChunks
+// unacknowledged chunks.
+func (m *Machine) sendResultsToLeader() {
+	m.sendDeliveryProbes()
+	for _, r := range m.results.computed {
+		if r.discardedByTestMutation {
 			continue
 		}
-		if r.term != m.out.Term {
-			r.term, r.sent, r.acknowledged = m.out.Term, 0, 0
-			r.attempt++
+		if r.sentInTerm != m.outbox.Term {
+			r.sentInTerm, r.sentChunks, r.ackedChunks = m.outbox.Term, 0, 0
+			r.sendAttempt++
 		}
 		chunks := max(1, state.ChunkCount(len(r.Data), m.cfg.ChunkFloats))
-		for ; r.sent < chunks && (r.final(chunks) || m.cfg.Mutations.SendEarly); r.sent++ {
-			if r.sent >= r.acknowledged+wire.WindowChunks {
+		for ; r.sentChunks < chunks && (r.isNextChunkFinal(chunks) || m.cfg.Mutations.SendEarly); r.sentChunks++ {
+			if r.sentChunks >= r.ackedChunks+wire.WindowChunks {
 				return
 			}
-			m.sendChunk(r, chunks)
+			m.sendNextChunk(r, chunks)
 		}
-		r.dropped = m.cfg.Mutations.DropResults && r.sent == chunks
+		r.discardedByTestMutation = m.cfg.Mutations.DropResults && r.sentChunks == chunks
 	}
 }
 
-// probe answers for the results that the leader misses. Their chunks may only wait in a
-// queue, so a probe follows them, and they are sent again only if it finds some lost.
-func (m *Machine) probe() {
-	for _, d := range m.results.done {
+// sendDeliveryProbes handles results that the leader has requested again. Their chunks may only be waiting in a
+// queue, so the worker sends a small probe message behind them. It resends a result only if the leader gets
+// the probe and still lacks chunks.
+func (m *Machine) sendDeliveryProbes() {
+	for _, result := range m.results.computed {
 		switch {
-		case !d.missed || d.term != m.out.Term || d.sent == 0:
-		case len(d.Data) == 0 || m.cfg.Mutations.NoProbe: // it is as short as a probe
-			d.term = 0
+		case !result.resendRequested || result.sentInTerm != m.outbox.Term || result.sentChunks == 0:
+			// A result without floats is as small as a probe message, so the worker
+			// resends it without probing.
+		case len(result.Data) == 0 || m.cfg.Mutations.NoProbe:
+			result.sentInTerm = 0
 		default:
-			m.out.Send(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
-				Step: uint64(d.Step), Low: uint32(d.Node.Low), High: uint32(d.Node.High), Sent: uint32(d.sent), Attempt: d.attempt,
+			m.outbox.Send(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
+				Step: uint64(result.Step), Low: uint32(result.Node.Low), High: uint32(result.Node.High), Sent: uint32(result.sentChunks), Attempt: result.sendAttempt,
 			}}})
 		}
-		d.missed = false
+		result.resendRequested = false
 	}
 }
 
-// final reports whether the next chunk is final.
-func (d *result) final(chunks int) bool {
-	return state.Begin(len(d.Data), chunks, chunks-1-d.sent) >= d.From
+// isNextChunkFinal reports whether the backward pass has finished the next chunk that is to be sent.
+func (result *blockResult) isNextChunkFinal(chunks int) bool {
+	return state.ChunkStart(len(result.Data), chunks, chunks-1-result.sentChunks) >= result.From
 }
 
-// sendChunk sends the next chunk. The last one has the first floats of the vector, and the
-// loss and the counts.
-func (m *Machine) sendChunk(d *result, chunks int) {
-	i := chunks - 1 - d.sent
-	low, high := state.ChunkRange(len(d.Data), chunks, i)
-	m.sendPartial(d, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, low, d.Data[low:high], d.Buffer)
+// sendNextChunk sends the next chunk of a partial gradient to the leader. Chunk
+// 0 is sent last, and carries the loss and the example counts.
+func (m *Machine) sendNextChunk(result *blockResult, chunks int) {
+	i := chunks - 1 - result.sentChunks
+	low, high := state.ChunkRange(len(result.Data), chunks, i)
+	m.sendPartial(result, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, low, result.Data[low:high], result.Buffer)
 }
 
-// sendPartial completes p with what all messages of a result say, and sends it to the leader.
-func (m *Machine) sendPartial(d *result, p *api.Partial, first int, data []float32, buffer *floats.Buffer) {
-	chain := m.keeper.Chain()
-	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(d.Step), chain[:]
-	p.Low, p.High, p.ComputeNanos = uint32(d.Node.Low), uint32(d.Node.High), uint64(d.took)
-	p.DataNanos = uint64(min(d.Waited, d.took))
-	p.LossSum, p.Correct, p.Top5, p.Examples = d.Sums.Loss, uint32(d.Sums.Correct), uint32(d.Sums.Top5), uint32(d.Sums.Examples)
-	p.Answers = len(data) > 0 && m.keeper.Job().Sequence.At(d.Step).Evaluation
-	m.out.SendFloats(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leader), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, first, data, buffer)
+// sendPartial sends one message of a partial gradient to the leader. It first
+// fills in the header fields of p that all messages of that result share.
+func (m *Machine) sendPartial(result *blockResult, p *api.Partial, offset int, data []float32, buffer *floats.Buffer) {
+	chain := m.trainState.Chain()
+	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(result.Step), chain[:]
+	p.Low, p.High, p.ComputeNanos = uint32(result.Node.Low), uint32(result.Node.High), uint64(result.computeTime)
+	p.DataNanos = uint64(min(result.DataWaitTime, result.computeTime))
+	p.LossSum, p.Correct, p.Top5, p.Examples = result.Sums.Loss, uint32(result.Sums.Correct), uint32(result.Sums.Top5), uint32(result.Sums.Examples)
+	p.Answers = len(data) > 0 && m.trainState.Job().Sequence.At(result.Step).Evaluation
+	m.outbox.SendFloats(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, offset, data, buffer)
 }

@@ -36,11 +36,11 @@ func TestDue(t *testing.T) {
 		{"with less, and some done", 0, []tree.Node{{Low: 0, High: 1}}, nil, 0, 3, []tree.Node{{Low: 1, High: 2}, {Low: 2, High: 3}}, 1},
 	} {
 		widest := cmp.Or(c.widest, seq.MicroBatches)
-		r := results{step: c.step, wanted: c.extra}
+		r := stepResults{step: c.step, requestedRanges: c.extra}
 		for _, n := range c.done {
 			r.add(Computed{Step: c.step, Node: n}, 0)
 		}
-		if got := r.due(seq, []tree.Node{{Low: c.low, High: c.high}}, 1, widest); !slices.Equal(got, c.want) {
+		if got := r.blocksToCompute(seq, []tree.Node{{Low: c.low, High: c.high}}, 1, widest); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -49,7 +49,7 @@ func TestDue(t *testing.T) {
 // A copy is computed as a whole node, even if parts of it are done. It is sent before
 // results that wait for credits, and again when it is wanted again.
 func TestCopies(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 1, 0, 2)
+	d := joined(t, leaderState(0), 1, 0, 2)
 	copied := func(step uint64, low, high uint32) Received {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: low, High: high, Copy: true}}}, nil)
 	}
@@ -75,9 +75,9 @@ func TestCopies(t *testing.T) {
 // If sums are rounded, nodes smaller than a unit do not exist, and a request for one is
 // refused.
 func TestCopiesAreOfWholeUnits(t *testing.T) {
-	k := leaderKeeper(0)
-	k.Job().Recipe.Wire, k.Job().Recipe.WireUnit = job.WireBFloat16, 2
-	d := joined(t, k, 1, 0, 0)
+	ts := leaderState(0)
+	ts.Job().Recipe.Wire, ts.Job().Recipe.WireUnit = job.WireBFloat16, 2
+	d := joined(t, ts, 1, 0, 0)
 	for high, want := range map[uint32]int{1: 0, 2: 1} {
 		got := d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{High: high, Copy: true}}}, nil))
 		if len(asked[Compute](got)) != want || len(asked[bus.Rejection](got)) != 1-want {
@@ -88,21 +88,21 @@ func TestCopiesAreOfWholeUnits(t *testing.T) {
 
 // A request for the next steps is kept until then. One for another step is refused.
 func TestWantsOvertakeTheGradient(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 1)
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 1)
 	d.step(computed(0, 0, 1), Idle{})
 	for _, step := range []uint64{1, 2, 1000} {
 		d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: uint32(step) % 4, High: uint32(step)%4 + 1, Copy: true}}}, nil))
 	}
-	if len(d.m.requests) != 2 {
-		t.Errorf("%d wants are kept, want 2", len(d.m.requests))
+	if len(d.m.postponedBlockRequests) != 2 {
+		t.Errorf("%d wants are kept, want 2", len(d.m.postponedBlockRequests))
 	}
 	for step, want := range [][]tree.Node{1: {{Low: 0, High: 1}, {Low: 1, High: 2}}, 2: {{Low: 0, High: 1}, {Low: 2, High: 3}}} {
 		if want == nil {
 			continue
 		}
-		g := gradientOf(k)
-		k.Apply(g)
+		g := gradientOf(ts)
+		ts.Apply(g)
 		c := asked[Compute](d.step(broadcast(g)...))
 		if len(c) != 1 || !slices.Equal(c[0].Nodes, want) {
 			t.Fatalf("step %d computes %v, want %v", step, c, want)
@@ -112,23 +112,23 @@ func TestWantsOvertakeTheGradient(t *testing.T) {
 		}
 		d.step(Idle{})
 	}
-	if len(d.m.requests) != 0 {
-		t.Errorf("%d wants are left", len(d.m.requests))
+	if len(d.m.postponedBlockRequests) != 0 {
+		t.Errorf("%d wants are left", len(d.m.postponedBlockRequests))
 	}
 }
 
 // A plan that begins with the next step does not make the worker compute the current one
 // again.
 func TestPlansForTheNextStep(t *testing.T) {
-	k := leaderKeeper(0)
-	d := joined(t, k, 0, 0, 2)
+	ts := leaderState(0)
+	d := joined(t, ts, 0, 0, 2)
 	d.step(computed(0, 0, 2), Idle{})
 	next := planFor(1, 2, 0, 4)
 	next.GetPlan().Step = 1
 	if c := asked[Compute](d.step(next, Tick{})); len(c) != 0 {
 		t.Fatalf("it computes %v of a step whose gradient is out", c)
 	}
-	c := asked[Compute](d.step(broadcast(gradientOf(k))...))
+	c := asked[Compute](d.step(broadcast(gradientOf(ts))...))
 	if len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 4)) {
 		t.Errorf("it computes %v of step 1, want [0,4)", c)
 	}
@@ -137,7 +137,7 @@ func TestPlansForTheNextStep(t *testing.T) {
 // The final part of a result is sent while the rest is computed, from its end to its
 // beginning. A new leader gets all of it.
 func TestPartialsUnderWay(t *testing.T) {
-	d := joined(t, leaderKeeper(0), 10, 0, 4)
+	d := joined(t, leaderState(0), 10, 0, 4)
 	part := computed(0, 0, 4)
 	chunks := func(want ...uint32) {
 		t.Helper()

@@ -6,17 +6,18 @@ import (
 	"convoy/internal/system/host"
 )
 
-// decideTimed is decide. In a job with simulated computation it also tells each Compute how long
-// the event, which has applied the last gradient, waited for a core: see compute.Computer.Simulate.
-func (w *Worker) decideTimed(ev Event) (actions []Action) {
-	if w.current == nil || w.current.job.Recipe.Simulated() == 0 {
-		return w.decide(ev)
+// stepMachineMeasuringCPUWait calls stepMachine. In a job with simulated computation, it also measures how long the event
+// loop waited for a core during the call, which may have applied a gradient. It adds that delay to each
+// compute action, so that compute.Computer.Simulate shortens its sleep accordingly.
+func (w *Worker) stepMachineMeasuringCPUWait(ev Event) (actions []Action) {
+	if w.currentJob == nil || w.currentJob.job.Recipe.Simulated() == 0 {
+		return w.stepMachine(ev)
 	}
 	began := time.Now()
-	own := host.OwnTime(func() { actions = w.decide(ev) })
+	busyTime := host.OwnTime(func() { actions = w.stepMachine(ev) })
 	for i, a := range actions {
 		if c, is := a.(Compute); is {
-			c.Late = max(0, time.Since(began)-own)
+			c.SchedulingDelay = max(0, time.Since(began)-busyTime)
 			actions[i] = c
 		}
 	}

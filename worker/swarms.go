@@ -13,52 +13,58 @@ import (
 	"convoy/cluster/swarm"
 )
 
-// newPeer returns this worker's side of the swarms, which use its port for peers.
-func (w *Worker) newPeer() *swarm.Peer {
+// newSwarmPeer returns this worker's endpoint for peer-to-peer downloads. The endpoint shares the port of the
+// worker's direct connections.
+func (w *Worker) newSwarmPeer() *swarm.Peer {
 	return &swarm.Peer{
 		Dial: func(ctx context.Context, from swarm.Source) (net.Conn, error) {
-			return w.mesh.Call(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.Cluster, from.Worker), Address: from.Address})
+			return w.peerMesh.Call(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.Cluster, from.Worker), Address: from.Address})
 		},
-		Other: w.readState,
-		Sent:  func(bytes int) { w.cfg.Metrics.PassedOn.Add(float64(bytes)) },
-		Wrong: func(from swarm.Source) {
+		ReadPieceFallback: w.appendStatePiece,
+		OnPieceSent:       func(bytes int) { w.cfg.Metrics.PassedOn.Add(float64(bytes)) },
+		OnCorruptPiece: func(from swarm.Source) {
 			w.cfg.Metrics.WrongPieces.Inc()
 			w.cfg.Log.Warn("another worker has sent a wrong piece, which is fetched again: test that machine's memory", zap.String("peer", from.Worker))
 		},
 	}
 }
 
-// swarms reports whether this worker fetches so many bytes through a swarm. On a bus within one
-// process they cross no link.
-func (w *Worker) swarms(bytes int64) bool {
+// shouldUseSwarm reports whether a download of the given size should use a
+// peer-to-peer swarm. A swarm does not speed up small downloads, nor downloads
+// on an in-process bus, where the bytes cross no network link.
+func (w *Worker) shouldUseSwarm(bytes int64) bool {
 	return bytes >= swarm.MinBytes && bus.Copies(w.cfg.Transport)
 }
 
-// wanted asks for the swarm of a job's state.
-func (w *Worker) wanted(job string) *api.SwarmWanted {
-	return &api.SwarmWanted{Job: job, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.Advertise, w.mesh.Address())}
+// newSwarmRequest returns a request to join the peer-to-peer download of a job's state. Callers change it to
+// request features or a teacher instead.
+func (w *Worker) newSwarmRequest(job string) *api.SwarmWanted {
+	return &api.SwarmWanted{Job: job, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.Advertise, w.peerMesh.Address())}
 }
 
-// readState appends a piece of the machine's state to a buffer, if that is the state of the named swarm. The
-// loop copies the piece between two events, so the state needs no lock and no second copy.
-func (w *Worker) readState(buffer []byte, name string, piece int) []byte {
+// appendStatePiece serves a piece of this worker's training state to another worker. It appends the piece to
+// buffer only if the worker holds exactly the snapshot that the named swarm distributes. The event loop
+// copies the piece between two events, so the state needs neither a lock nor a second copy.
+func (w *Worker) appendStatePiece(buffer []byte, swarmName string, piece int) []byte {
 	read := make(chan []byte, 1)
-	w.call(func() {
+	w.runInEventLoop(func() {
 		m := w.machine
-		held := m.fetched
-		if held == nil && m.keeper != nil {
-			held = m.keeper.View()
+		snapshot := m.pendingSnapshot
+		if snapshot == nil && m.trainState != nil {
+			snapshot = m.trainState.SnapshotWithoutCopy()
 		}
-		if held == nil || held.Name(m.out.Job) != name {
+		if snapshot == nil || snapshot.Name(m.outbox.Job) != swarmName {
 			read <- buffer
 		} else {
-			read <- held.Append(buffer, piece)
+			read <- snapshot.Append(buffer, piece)
 		}
 	})
 	select {
 	case longer := <-read:
 		return longer
 	case <-w.done:
-		return make([]byte, len(buffer)) // the loop may still write to buffer
+		// The worker is stopping, but its event loop may still write to the
+		// caller's buffer. So return a different buffer with nothing appended.
+		return make([]byte, len(buffer))
 	}
 }

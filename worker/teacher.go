@@ -12,35 +12,36 @@ import (
 	"convoy/worker/internal/stream"
 )
 
-// fetchTeacher gives the computer the job's teacher, if it has one.
-func (w *Worker) fetchTeacher(ctx, life context.Context, a *assignment, meter *stream.Meter) error {
-	r := a.job.Recipe
+// fetchTeacher downloads the teacher model of a distillation job, and passes it to the job's
+// compute.Computer. It does nothing for other jobs.
+func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, meter *stream.Meter) error {
+	r := lj.job.Recipe
 	if !r.Taught() {
 		return nil
 	}
-	defer meter.Whole(0)
-	blob, err := w.sets(int64(r.Teacher.Loaded.Bytes), meter).Blob(ctx, r.Teacher.Stored())
-	if err == nil && w.swarms(int64(r.Teacher.Loaded.Bytes)) {
-		meter.Whole(blob.Manifest().Bytes())
-		blob, err = w.swarmTeacher(ctx, life, a.job.ID, blob, meter)
+	defer meter.SetExpectedBytes(0)
+	blob, err := w.newShardClient(int64(r.Teacher.Loaded.Bytes), meter).Blob(ctx, r.Teacher.Stored())
+	if err == nil && w.shouldUseSwarm(int64(r.Teacher.Loaded.Bytes)) {
+		meter.SetExpectedBytes(blob.Manifest().Bytes())
+		blob, err = w.fetchTeacherFromSwarm(ctx, lifetime, lj.job.ID, blob, meter)
 	}
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}
-	return a.computer.LearnFrom(blob)
+	return lj.computer.LearnFrom(blob)
 }
 
-// reportUnfamiliar tells the leader how many examples the teacher's answers keep out. It is only for
-// people to read, so a failure stops nothing.
-func (w *Worker) reportUnfamiliar(a *assignment, pass *api.ShareFeaturesRequest) {
-	req := &api.ShareFeaturesRequest{Job: pass.Job, Worker: pass.Worker, Incarnation: pass.Incarnation, Unfamiliar: uint32(a.computer.Unfamiliar())}
+// reportExcludedExamples tells the leader how many unlabelled examples are excluded from training on the basis
+// of the teacher's logits. The count is only shown to users, so a failure is merely logged.
+func (w *Worker) reportExcludedExamples(lj *loadedJob, pass *api.ShareFeaturesRequest) {
+	req := &api.ShareFeaturesRequest{Job: pass.Job, Worker: pass.Worker, Incarnation: pass.Incarnation, Unfamiliar: uint32(lj.computer.Unfamiliar())}
 	if req.Unfamiliar == 0 {
 		return
 	}
-	_, err := client.Ask(a.ctx, w.cfg.Replicas, shareLimit, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+	_, err := client.Ask(lj.ctx, w.cfg.Replicas, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
 		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
 	})
-	if err != nil && a.ctx.Err() == nil {
-		w.cfg.Log.Info("the count of unfamiliar images is not recorded", zap.String("job", a.job.ID), zap.Error(err))
+	if err != nil && lj.ctx.Err() == nil {
+		w.cfg.Log.Info("the count of unfamiliar images is not recorded", zap.String("job", lj.job.ID), zap.Error(err))
 	}
 }

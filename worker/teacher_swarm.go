@@ -18,47 +18,53 @@ import (
 	"convoy/worker/internal/stream"
 )
 
-// lendTeacher is how long a worker keeps a teacher's file for others. Its estimate has room for the file.
-const lendTeacher = 10 * time.Second
+// teacherSeedDuration is how long a worker keeps the downloaded teacher model in memory to serve it to other
+// workers, which join the job at about the same time. The worker's memory budget includes that copy.
+const teacherSeedDuration = 10 * time.Second
 
-// blobShards is the swarm.Content of a blob, whose pieces are its shards.
-type blobShards struct {
-	shards []core.Shard
-	data   [][]byte
-	meter  *stream.Meter
+// blobSwarmContent receives a blob (a model that is stored in shards, like a
+// dataset) from a peer-to-peer swarm. It implements swarm.PieceStore, with one
+// shard as each piece.
+type blobSwarmContent struct {
+	shards      []core.Shard
+	dataByShard [][]byte
+	meter       *stream.Meter
 }
 
-func (*blobShards) Begin(*api.SwarmHead) error { return nil }
+func (*blobSwarmContent) Prepare(*api.SwarmHead) error { return nil }
 
-func (b *blobShards) Put(piece int, data []byte) error {
+func (b *blobSwarmContent) PutPiece(piece int, data []byte) error {
 	if piece >= len(b.shards) || digest.Of(data) != b.shards[piece].Digest() {
 		return errors.New("it is not in the manifest")
 	}
-	b.data[piece] = slices.Clone(data)
-	b.meter.Downloaded(len(data))
+	b.dataByShard[piece] = slices.Clone(data)
+	b.meter.AddDownloadedBytes(len(data))
 	return nil
 }
 
-func (b *blobShards) Append(buffer []byte, piece int) []byte { return append(buffer, b.data[piece]...) }
+func (b *blobSwarmContent) Append(buffer []byte, piece int) []byte {
+	return append(buffer, b.dataByShard[piece]...)
+}
 
-// swarmTeacher returns a blob like that of the job's teacher, with its shards in memory. If the swarm
-// fails, it returns the given one, which downloads them from the coordinators.
-func (w *Worker) swarmTeacher(ctx, life context.Context, job string, direct *core.Blob, meter *stream.Meter) (*core.Blob, error) {
-	m, wanted := direct.Manifest(), w.wanted(job)
+// fetchTeacherFromSwarm downloads the teacher model from other workers, and
+// returns it with all shards in memory. If the peer-to-peer download fails, it
+// returns fallback, which downloads the shards from the coordinators.
+func (w *Worker) fetchTeacherFromSwarm(ctx, lifetime context.Context, job string, fallback *core.Blob, meter *stream.Meter) (*core.Blob, error) {
+	m, wanted := fallback.Manifest(), w.newSwarmRequest(job)
 	wanted.Teacher = true
-	into := &blobShards{m.Shards, make([][]byte, len(m.Shards)), meter}
-	loan, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Loan, error) {
-		return w.peer.Fetch(ctx, conn, wanted, into)
+	into := &blobSwarmContent{m.Shards, make([][]byte, len(m.Shards)), meter}
+	seed, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+		return w.swarmPeer.Fetch(ctx, conn, wanted, into)
 	})
 	if err != nil {
 		w.cfg.Log.Info("the teacher is not passed on, so a coordinator sends it", zap.String("job", job), zap.Error(err))
-		return direct, nil
+		return fallback, nil
 	}
-	w.task(func(context.Context) {
-		sleep.For(life, lendTeacher)
-		loan.End()
+	w.startTask(func(context.Context) {
+		sleep.For(lifetime, teacherSeedDuration)
+		seed.Stop()
 	})
 	return core.OpenBlob(m, func(sha digest.Sum) ([]byte, error) {
-		return into.data[slices.IndexFunc(m.Shards, func(s core.Shard) bool { return s.Digest() == sha })], nil
+		return into.dataByShard[slices.IndexFunc(m.Shards, func(s core.Shard) bool { return s.Digest() == sha })], nil
 	})
 }

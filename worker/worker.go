@@ -34,52 +34,64 @@ import (
 	"convoy/worker/internal/stream"
 )
 
-// Config sets up a worker.
+// Config holds the settings of a Worker.
 type Config struct {
-	ID      string // one word, unique in the cluster
+	// ID is the worker's name: one word that is unique in the cluster.
+	ID      string
 	Cluster string
-	Threads int    // goroutines that compute, at most one for each core; 0 means 1
-	Cache   string // folder for the examples and shards of data sets; empty keeps none on disk
-	// CacheBytes bounds the files in Cache; 0 keeps all.
+	// Threads is the number of compute threads, of which the worker uses at
+	// most one for each core. 0 means 1.
+	Threads int
+	// Cache is the folder in which the worker caches the examples and shards of
+	// datasets. "" disables the disk cache.
+	Cache string
+	// CacheBytes limits the total size of the files in the disk cache. 0 means no limit.
 	CacheBytes int64
-	// Store, if not nil, keeps the examples and shards instead of files in Cache.
+	// Store, if not nil, caches the examples and shards of datasets in place of
+	// the cache folder.
 	Store client.ShardCache
-	// DataMemory bounds the part of a data set that is held in memory, in bytes; 0 is
-	// core.MaxResidentBytes, which is also the most.
+	// DataMemory limits how many bytes of a dataset the worker holds in memory. 0 means
+	// core.MaxResidentBytes, which is also the maximum.
 	DataMemory int64
-	// Places has the folders and s3://bucket/prefix addresses below which this worker may read data
-	// sets where they lie. It gets other sets from the coordinators.
+	// Places lists the folders and s3://bucket/prefix addresses under which this worker may read datasets
+	// directly. The worker downloads all other datasets from the coordinators.
 	Places []string
-	// Data opens the data sets of jobs like client.Sets.Open, in place of Cache and
-	// DataMemory. It may be nil, or return nothing to leave a set to the worker.
+	// Data, if not nil, opens a job's dataset like client.Sets.Open, bypassing the worker's disk cache and
+	// memory limit. If it returns neither a dataset nor an error, the worker opens the dataset itself.
 	Data func(ctx, life context.Context, r job.Recipe) (*core.Set, *core.Lazy, error)
-	// Features keeps the outputs of frozen layers. The workers of a process can share it, unless
-	// they audit each other. If it is nil, the worker has its own, with the default limit.
+	// Features caches the outputs of frozen layers. The workers of one process can share a cache, unless they
+	// audit each other's results. If it is nil, the worker creates a cache with the default limit.
 	Features *compute.FeatureCache
-	// Scores, if not nil, gets the network's outputs in evaluations.
+	// Scores, if not nil, records the network's outputs for each example in
+	// evaluation steps.
 	Scores *compute.Scores
-	// Memory is how many bytes this process may have; 0: what the system says. Beside is
-	// the number of workers in it where it coordinates too, and 0 where this worker has it
-	// to itself.
-	Memory    int64
+	// Memory is how many bytes this process may use. 0 means the limit that the operating system reports.
+	Memory int64
+	// Beside is the number of workers in this process if the process also runs a coordinator. They then
+	// share the memory. It is 0 if this worker has the process to itself.
 	Beside    int
 	Transport bus.Transport
-	// Listen is the host:port for direct connections, over which workers all-reduce large
-	// gradients and pass states on. If it is empty, the leader sums them. Advertise is the host:port at which
-	// others reach it; empty: the listener's.
-	Listen, Advertise string
-	Keys              *keys.Ring // for direct connections; nil means no TLS
-	// Replicas returns connections to some or all replicas as they are known now;
-	// any that answers will do.
+	// Listen is the host:port for direct TCP connections, over which workers all-reduce large gradients and
+	// send each other snapshots. If it is empty, the leader sums the gradients.
+	Listen string
+	// Advertise is the host:port at which other processes reach this worker. "" means the listener's address.
+	Advertise string
+	// Keys holds the TLS keys for the worker's direct TCP connections. nil
+	// disables TLS.
+	Keys *keys.Ring
+	// Replicas returns gRPC connections to some or all of the currently known coordinators. The worker
+	// needs only one of them to respond.
 	Replicas func() []grpc.ClientConnInterface
-	// ChunkFloats is the size of a chunk on the wire, 0 for the default; less where the
-	// carrier takes less.
+	// ChunkFloats is the number of floats in one gradient message, or 0 for the default. It is reduced if
+	// the transport's payload limit is smaller.
 	ChunkFloats int
-	Metrics     *metrics.Worker // nil: metrics are not exported
-	Log         *zap.Logger
+	// Metrics receives the worker's Prometheus metrics. If it is nil, the
+	// metrics are not exported.
+	Metrics *metrics.Worker
+	Log     *zap.Logger
 }
 
-// Check reports the first thing that is wrong with the settings.
+// Check validates the configuration, and returns the first error that it finds.
 func (c *Config) Check() error {
 	if err := bus.CheckName(c.ID); err != nil {
 		return fmt.Errorf("worker id: %w", err)
@@ -99,38 +111,58 @@ func (c *Config) Check() error {
 	return nil
 }
 
-// ErrKilled as the cause of Run's context makes a worker stop as a crash would: without a
-// goodbye.
+// ErrKilled simulates a crash. If it is the cancellation cause of Run's context, the worker stops without
+// sending a final heartbeat.
 var ErrKilled = errors.New("killed")
 
-// Worker computes for one cluster.
+// Worker is a worker process of one cluster. It is the driver of the pure state
+// machine Machine: it turns messages, timers and the results of background
+// tasks into events, and executes the resulting actions.
+//
+// One goroutine, the event loop, owns machine, gate, statusQuery, currentJob,
+// dataLoadMeter, warnings, rejectionTracker and recorder. Other goroutines
+// reach those fields only through runInEventLoop.
 type Worker struct {
-	cfg      Config
-	machine  *Machine
-	mesh     *mesh.Mesh
-	peer     *swarm.Peer
-	gate     *Gate
-	locating locating
-	pool     *kernels.Pool
-	poolLock poolLock
-	turn     *turn
-	inbox    chan func()
-	done     chan struct{}
-	started  time.Time
-	tasks    sync.WaitGroup
-	ctx      context.Context
-	stop     context.CancelFunc
-	current  *assignment          // the job, nil without one; owned by the loop
-	meter    *stream.Meter        // of the job that is joined or being joined, else nil; owned by the loop
-	busy     atomic.Int64         // when the loop began its event, in nanoseconds after started; 0: it is idle
-	hello    atomic.Pointer[Send] // the last one sent
-	warnings warnings             // owned by the loop
-	refusals bus.Refusals         // owned by the loop
-	allowed  *place.Allowed
-	counts   counts // owned by the loop
+	cfg     Config
+	machine *Machine
+	// peerMesh manages the worker's direct TCP connections to other workers and
+	// to replicas.
+	peerMesh    *mesh.Mesh
+	swarmPeer   *swarm.Peer
+	gate        *Gate
+	statusQuery statusQueryState
+	computePool *kernels.Pool
+	poolLock    poolLock
+	jobSlot     *jobSlot
+	eventQueue  chan func()
+	// done is closed when the worker stops. That unblocks goroutines that wait
+	// to queue an event.
+	done            chan struct{}
+	startedAt       time.Time
+	backgroundTasks sync.WaitGroup
+	ctx             context.Context
+	cancelTasks     context.CancelFunc
+	// currentJob holds the dataset and network of the worker's job. It is nil
+	// while no job is loaded.
+	currentJob *loadedJob
+	// dataLoadMeter collects the download and wait statistics for the dataset
+	// of the worker's job. It is nil while no job is loaded or loading.
+	dataLoadMeter *stream.Meter
+	// eventStartedNanos is the worker's uptime when the event loop began to
+	// handle its current event. It is 0 between events.
+	eventStartedNanos atomic.Int64
+	// lastHeartbeat is the worker's most recent heartbeat. Another goroutine
+	// publishes it again while the event loop is busy.
+	lastHeartbeat    atomic.Pointer[Send]
+	warnings         activeWarnings
+	rejectionTracker bus.Refusals
+	// allowedDatasetLocations lists the folders and S3 prefixes from which the
+	// worker may read datasets directly.
+	allowedDatasetLocations *place.Allowed
+	recorder                metricsRecorder
 }
 
-// New returns a worker that listens. After it succeeds, call Run.
+// New returns a worker whose port for direct connections is already open. After New succeeds, call Run.
 func New(cfg Config) (*Worker, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -145,262 +177,291 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Metrics = metrics.NewWorker()
 	}
 	cfg.ChunkFloats = state.ChunkFloatsOn(cfg.Transport, cfg.ChunkFloats)
-	w := &Worker{poolLock: newPoolLock(), turn: newTurn(), counts: counts{metrics: cfg.Metrics}, cfg: cfg, inbox: make(chan func(), 1024), done: make(chan struct{}), started: time.Now()}
-	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.started.UnixNano(), rand.Text())}
+	w := &Worker{poolLock: newPoolLock(), jobSlot: newJobSlot(), recorder: metricsRecorder{metrics: cfg.Metrics}, cfg: cfg, eventQueue: make(chan func(), 1024), done: make(chan struct{}), startedAt: time.Now()}
+	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.startedAt.UnixNano(), rand.Text())}
 	var err error
-	if w.allowed, err = place.Allow(cfg.Places...); err != nil {
+	w.allowedDatasetLocations, err = place.Allow(cfg.Places...)
+	if err != nil {
 		return nil, err
 	}
-	w.peer = w.newPeer()
-	if w.mesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receive, Answer: w.peer.Answer, Keys: cfg.Keys, Log: cfg.Log}); err != nil {
+	w.swarmPeer = w.newSwarmPeer()
+	w.peerMesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receiveMessage, Answer: w.swarmPeer.ServeConn, Keys: cfg.Keys, Log: cfg.Log})
+	if err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Transport, &cfg.Metrics.Process, w.mesh)
+	bus.Show(cfg.Transport, &cfg.Metrics.Process, w.peerMesh)
 	if cfg.Keys != nil {
 		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
 	w.machine = NewMachine(MachineConfig{
-		Memory:  uint64(cfg.Memory),
-		Cluster: cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.mesh.Address()), OwnSum: bus.Copies(cfg.Transport),
+		MemoryBytes: uint64(cfg.Memory),
+		Cluster:     cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
+		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.peerMesh.Address()), OwnSum: bus.Copies(cfg.Transport),
 	})
-	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.ctx, w.cancelTasks = context.WithCancel(context.Background())
 	return w, nil
 }
 
-// stopLimit is how long Run waits for arithmetic that is no longer needed.
-const stopLimit = 100 * time.Millisecond
+// shutdownGracePeriod is how long Run waits for a running computation or update during shutdown. The result
+// is not needed, so a longer wait would only delay the exit.
+const shutdownGracePeriod = 100 * time.Millisecond
 
-// Run works until ctx ends. Then it says goodbye, so that others get its blocks, waits for
-// its goroutines and returns. It does not wait for long arithmetic, because a large
-// network computes for many seconds between two looks at ctx. That ends later, and its
-// result is dropped. If the bus keeps refusing the worker, Run ends too, and returns the cause.
+// Run runs the worker until ctx ends. It then sends a final heartbeat, so that the leader reassigns the
+// worker's micro-batches immediately, waits for its goroutines and returns.
+//
+// Run does not wait for a long computation, because a large network may compute for many seconds without
+// checking ctx. Such a computation ends later, and its result is dropped. If the bus keeps rejecting the
+// worker's messages, Run ends early and returns the cause.
 func (w *Worker) Run(ctx context.Context) error {
-	ctx, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	refused := make(chan error, 1)
-	w.pool = kernels.NewPool(threads.Usable(w.cfg.Threads))
-	statePool := kernels.NewPool(w.pool.Threads()) // for the machine, since pool may be busy
-	w.machine.cfg.Runner = statePool
-	leave, err := w.listen()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	rejected := make(chan error, 1)
+	w.computePool = kernels.NewPool(threads.Usable(w.cfg.Threads))
+	// Optimizer updates run in the event loop, and get a separate thread
+	// pool, because a background computation may be using the compute pool.
+	statePool := kernels.NewPool(w.computePool.Threads())
+	w.machine.cfg.OptimizerThreadPool = statePool
+	unsubscribe, err := w.subscribeToInbox()
 	if err != nil {
-		w.stop()
-		leave()
-		w.pool.Close()
+		w.cancelTasks()
+		unsubscribe()
+		w.computePool.Close()
 		statePool.Close()
-		return fmt.Errorf("worker %s: subscribe: %w", w.cfg.ID, errors.Join(err, w.mesh.Close()))
+		return fmt.Errorf("worker %s: subscribe: %w", w.cfg.ID, errors.Join(err, w.peerMesh.Close()))
 	}
 	if w.cfg.Cache != "" {
-		w.task(func(context.Context) { w.cached(tryCache(w.cfg.Cache)) })
+		w.startTask(func(context.Context) { w.onCacheWriteResult(checkCacheWritable(w.cfg.Cache)) })
 	}
-	beats := time.NewTicker(helloEvery)
-	defer beats.Stop()
-	w.task(func(ctx context.Context) { w.beat(ctx, beats.C) })
-	looped, ended := make(chan struct{}), make(chan struct{})
+	heartbeatTicker := time.NewTicker(heartbeatInterval)
+	defer heartbeatTicker.Stop()
+	w.startTask(func(ctx context.Context) { w.repeatHeartbeatWhileBusy(ctx, heartbeatTicker.C) })
+	loopDone, cleanupDone := make(chan struct{}), make(chan struct{})
 	go func() {
-		if err := w.loop(ctx, beats); err != nil {
-			refused <- w.tellWhy(ctx, err)
+		if err := w.runEventLoop(ctx, heartbeatTicker); err != nil {
+			rejected <- w.reportExitCause(ctx, err)
 		}
-		close(looped)
-		giveUp()
+		close(loopDone)
+		cancel()
 	}()
 	<-ctx.Done()
-	limit := time.NewTimer(stopLimit)
-	defer limit.Stop()
-	atEvent := false // the loop is busy, for example with a large gradient
+	grace := time.NewTimer(shutdownGracePeriod)
+	defer grace.Stop()
+	// loopBusy records that the event loop was still handling an event,
+	// such as a large gradient, when the shutdown grace period ended.
+	loopBusy := false
 	select {
-	case <-looped:
-	case <-limit.C:
-		atEvent = true
-		limit.Reset(0)
-		if hello := w.hello.Load(); hello != nil && !killed(ctx) {
-			w.farewell(hello)
+	case <-loopDone:
+	case <-grace.C:
+		loopBusy = true
+		grace.Reset(0)
+		if heartbeat := w.lastHeartbeat.Load(); heartbeat != nil && !wasKilled(ctx) {
+			w.sendFinalHeartbeat(heartbeat)
 		}
 	}
 	close(w.done)
-	w.stop()
+	w.cancelTasks()
 	go func() {
-		defer close(ended)
-		<-looped
-		leave()
-		if w.current != nil {
-			w.current.close()
+		defer close(cleanupDone)
+		<-loopDone
+		unsubscribe()
+		if w.currentJob != nil {
+			w.currentJob.close()
 		}
-		w.tasks.Wait()
-		w.pool.Close()
+		w.backgroundTasks.Wait()
+		w.computePool.Close()
 		statePool.Close()
 	}()
 	select {
-	case <-ended:
-	case <-limit.C:
-		if !atEvent && !w.poolLock.held() {
-			<-ended
+	case <-cleanupDone:
+	case <-grace.C:
+		if !loopBusy && !w.poolLock.isHeld() {
+			<-cleanupDone
 		}
 	}
 	select {
-	case err = <-refused:
+	case err = <-rejected:
 	default:
 	}
-	return errors.Join(err, w.mesh.Close())
+	return errors.Join(err, w.peerMesh.Close())
 }
 
-// listen subscribes to messages for this worker, and to hellos of others with its name.
-func (w *Worker) listen() (leave func(), err error) {
-	leave = func() {}
+// subscribeToInbox subscribes to the messages that are addressed to this
+// worker. It also subscribes to the heartbeats under this worker's ID, so that
+// the worker can detect another process with the same ID.
+func (w *Worker) subscribeToInbox() (unsubscribe func(), err error) {
+	unsubscribe = func() {}
 	for _, subject := range []string{bus.WorkerInbox(w.cfg.Cluster, w.cfg.ID), bus.HeartbeatSubject(w.cfg.Cluster, w.cfg.ID)} {
-		stop, err := w.cfg.Transport.Subscribe(subject, w.receive)
+		stop, err := w.cfg.Transport.Subscribe(subject, w.receiveMessage)
 		if err != nil {
-			return leave, err
+			return unsubscribe, err
 		}
-		before := leave
-		leave = func() { before(); stop() }
+		before := unsubscribe
+		unsubscribe = func() { before(); stop() }
 	}
-	return leave, nil
+	return unsubscribe, nil
 }
 
-// farewell says goodbye for a loop that is busy.
-func (w *Worker) farewell(last *Send) {
+// sendFinalHeartbeat announces the worker's shutdown when the event loop is too busy to do so. It publishes
+// a copy of the last heartbeat that is marked as leaving.
+func (w *Worker) sendFinalHeartbeat(last *Send) {
 	e := proto.CloneOf(last.Message.Envelope)
 	e.GetHello().Leaving = true
-	_ = w.cfg.Transport.Publish(last.Subject, bus.Message{Envelope: e}) // if it is lost, the worker is missed soon
+	// If the final heartbeat is lost, the leader's failure detector notices
+	// the worker's exit.
+	_ = w.cfg.Transport.Publish(last.Subject, bus.Message{Envelope: e})
 }
 
-// killed reports whether the worker is to stop without a goodbye.
-func killed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrKilled) }
+// wasKilled reports whether ctx was cancelled with ErrKilled, so that no final heartbeat may be sent.
+func wasKilled(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrKilled) }
 
-// loop ticks as often as the machine needs it. It stops beats while there is no job. It returns
-// nil when ctx ends, or else a refusal that lasts.
-func (w *Worker) loop(ctx context.Context, beats *time.Ticker) error {
+// runEventLoop handles queued events, and sends Ticks at the interval that the state machine asks for. It
+// stops heartbeatTicker while the worker has no job. It returns nil when ctx ends, or an error if messages
+// are rejected persistently.
+func (w *Worker) runEventLoop(ctx context.Context, heartbeatTicker *time.Ticker) error {
 	ticker := time.NewTicker(wire.TickInterval)
 	defer ticker.Stop()
-	w.locate("")
-	for every := wire.TickInterval; ; {
-		if needed := w.machine.TickInterval(); needed != every {
-			every = needed
-			ticker.Reset(every)
-			if beats.Stop(); every == wire.TickInterval {
-				beats.Reset(helloEvery)
+	w.startStatusQuery("")
+	for interval := wire.TickInterval; ; {
+		if needed := w.machine.TickInterval(); needed != interval {
+			interval = needed
+			ticker.Reset(interval)
+			heartbeatTicker.Stop()
+			if interval == wire.TickInterval {
+				heartbeatTicker.Reset(heartbeatInterval)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			if !killed(ctx) {
-				w.step(Leave{})
+			if !wasKilled(ctx) {
+				w.handleEvent(Leave{})
 			}
 			return nil
-		case f := <-w.inbox:
+		case f := <-w.eventQueue:
 			f()
 		case <-ticker.C:
-			for range len(w.inbox) { // what came before the tick
-				(<-w.inbox)()
+			// Handle the events that were queued before the timer fired, and only
+			// then the Tick.
+			for range len(w.eventQueue) {
+				(<-w.eventQueue)()
 			}
-			if err := w.lastingRefusal(); err != nil {
-				w.step(Leave{})
+			if err := w.checkPersistentRejections(); err != nil {
+				w.handleEvent(Leave{})
 				return err
 			}
-			w.step(Tick{Received: w.mesh.Stats().ReceivedBytes, Unreached: w.mesh.Unreached(), Loading: w.meter.Loading()})
-			if w.gate.NeedsClusterID() && time.Since(w.locating.at) >= askEvery {
-				w.locate("")
+			w.handleEvent(Tick{Received: w.peerMesh.Stats().ReceivedBytes, Unreached: w.peerMesh.Unreached(), DataLoadingStats: w.dataLoadMeter.LoadingStats()})
+			if w.gate.NeedsClusterID() && time.Since(w.statusQuery.lastQueryAt) >= clusterIDPollInterval {
+				w.startStatusQuery("")
 			}
-			if every == wire.IdleTickInterval {
-				ticker.Reset(coalesce.Until(time.Now(), every))
+			if interval == wire.IdleTickInterval {
+				ticker.Reset(coalesce.Until(time.Now(), interval))
 			}
 		}
 	}
 }
 
-// stuckAfter is how long one event may take before the worker counts as silent.
-const stuckAfter = 10 * time.Second
+// stuckEventTimeout is how long the event loop may spend on one event before heartbeats stop. It allows for
+// the update of a large model, but lets the leader replace a worker whose event loop hangs.
+const stuckEventTimeout = 10 * time.Second
 
-// beat repeats the last hello while the loop takes long for an event, such as applying a
-// large gradient.
-func (w *Worker) beat(ctx context.Context, beats <-chan time.Time) {
+// repeatHeartbeatWhileBusy publishes the last heartbeat again while the event loop is busy with one long
+// event, such as applying a large gradient. The leader would otherwise declare the worker dead.
+func (w *Worker) repeatHeartbeatWhileBusy(ctx context.Context, ticks <-chan time.Time) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-beats:
+		case <-ticks:
 		}
-		busy, hello := w.busy.Load(), w.hello.Load()
-		if took := time.Since(w.started) - time.Duration(busy); busy != 0 && hello != nil && took > helloEvery && took < stuckAfter {
-			_ = w.cfg.Transport.Publish(hello.Subject, hello.Message) // the next hello follows soon
+		eventStartedNanos, heartbeat := w.eventStartedNanos.Load(), w.lastHeartbeat.Load()
+		if eventStartedNanos == 0 || heartbeat == nil {
+			continue
+		}
+		if busyFor := time.Since(w.startedAt) - time.Duration(eventStartedNanos); busyFor > heartbeatInterval && busyFor < stuckEventTimeout {
+			// A failure to publish a heartbeat is ignored, because the next
+			// heartbeat follows soon.
+			_ = w.cfg.Transport.Publish(heartbeat.Subject, heartbeat.Message)
 		}
 	}
 }
 
-func (w *Worker) receive(m bus.Message) {
-	w.call(func() {
+func (w *Worker) receiveMessage(m bus.Message) {
+	w.runInEventLoop(func() {
 		defer m.Buffer.Release()
-		switch err := w.gate.In(w.clock(), m); {
+		switch err := w.gate.In(w.uptime(), m); {
 		case err != nil:
-			w.refused(m.Reject(err))
+			w.onMessageRejected(m.Reject(err))
 		case m.GetHello() == nil:
-			w.step(Received{m})
+			w.handleEvent(Received{m})
 		}
 	})
 }
 
-// post brings an event into the loop.
-func (w *Worker) post(ev Event) { w.call(func() { w.step(ev) }) }
+// postEvent queues an event for the state machine. It must not be called from the event loop.
+func (w *Worker) postEvent(ev Event) { w.runInEventLoop(func() { w.handleEvent(ev) }) }
 
-// call runs f in the loop. It waits while the inbox is full, and drops f once the loop has
-// ended.
-func (w *Worker) call(f func()) {
+// runInEventLoop queues f to run in the event loop. It blocks while the queue is full, and drops f once the
+// worker has stopped.
+func (w *Worker) runInEventLoop(f func()) {
 	select {
-	case w.inbox <- f:
+	case w.eventQueue <- f:
 	case <-w.done:
 	}
 }
 
-// clock is the machine's time.
-func (w *Worker) clock() time.Duration { return time.Since(w.started) }
+// uptime returns the time since the worker was created, which is the clock of the state machine.
+func (w *Worker) uptime() time.Duration { return time.Since(w.startedAt) }
 
-func (w *Worker) step(ev Event) {
-	w.busy.Store(int64(w.clock()))
-	defer w.busy.Store(0)
-	if j, ok := ev.(prepared); ok {
-		w.settle(j)
+// handleEvent passes an event to the state machine, and executes the resulting actions. Only the event loop
+// may call it.
+func (w *Worker) handleEvent(ev Event) {
+	w.eventStartedNanos.Store(int64(w.uptime()))
+	defer w.eventStartedNanos.Store(0)
+	if j, ok := ev.(preparedJobEvent); ok {
+		w.installLoadedJob(j)
 		ev = j.Joined
 	}
-	w.count(ev)
-	row := isRow(ev)
+	w.recordEventMetrics(ev)
+	row := carriesLedgerRow(ev)
 	if row {
 		failpoint.Pass(failpoint.WorkerBeforeApply)
 	}
-	actions := w.decideTimed(ev)
+	actions := w.stepMachineMeasuringCPUWait(ev)
 	if row {
 		failpoint.Pass(failpoint.WorkerAfterApply)
 	}
 	for _, a := range actions {
-		w.carryOut(a)
+		w.executeAction(a)
 	}
 }
 
-// isRow reports whether an event closes a gradient, which is then applied if its chunks
-// are here.
-func isRow(ev Event) bool {
+// carriesLedgerRow reports whether an event delivers a ledger row, the leader's
+// record of a step. The row is the last message of a gradient, so the event
+// triggers the parameter update if all chunks have arrived.
+func carriesLedgerRow(ev Event) bool {
 	received, ok := ev.(Received)
 	return ok && received.ClosingRow() != nil
 }
 
-// task runs f in the background until the worker stops.
-func (w *Worker) task(f func(ctx context.Context)) { w.tasks.Go(func() { f(w.ctx) }) }
+// startTask runs f in a goroutine that Run waits for. The context of f ends when the worker stops.
+func (w *Worker) startTask(f func(ctx context.Context)) { w.backgroundTasks.Go(func() { f(w.ctx) }) }
 
-// prepared is the result of a Join: the machine's event, and what the shell needs.
-type prepared struct {
+// preparedJobEvent is the result of loading a job. It pairs the event for the state machine with the job's
+// resources, which the driver keeps.
+type preparedJobEvent struct {
 	Joined
-	assignment *assignment
+	loaded *loadedJob
 }
 
-// settle takes over a job that was prepared, unless it is no longer wanted.
-func (w *Worker) settle(j prepared) {
-	if j.assignment == nil {
+// installLoadedJob makes a newly loaded job the worker's current job. It closes the job instead if the state
+// machine has moved to another job, or if a job is installed already.
+func (w *Worker) installLoadedJob(j preparedJobEvent) {
+	if j.loaded == nil {
 		return
 	}
-	if j.Job.ID != w.machine.out.Job || w.current != nil {
-		w.task(func(context.Context) { j.assignment.close() })
+	if j.Job.ID != w.machine.outbox.Job || w.currentJob != nil {
+		w.startTask(func(context.Context) { j.loaded.close() })
 		return
 	}
-	w.current, w.meter = j.assignment, j.assignment.meter
-	w.counts.joined()
+	w.currentJob, w.dataLoadMeter = j.loaded, j.loaded.dataLoadMeter
+	w.recorder.onJobJoined()
 }

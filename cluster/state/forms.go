@@ -7,38 +7,45 @@ import (
 	"convoy/job"
 )
 
-// Forms are the forms of a job's gradients: one for each stage, without the layers that it freezes.
+// Forms holds the layout (gradient.Form) of a job's gradients for each training
+// stage. A stage's gradients omit the layers that the stage freezes.
 type Forms struct {
-	recipe *job.Recipe
-	stages []*gradient.Form
+	recipe       *job.Recipe
+	formsByStage []*gradient.Form
 }
 
-// FormsOf returns the forms of a recipe whose stages fit the layout of its network.
-func FormsOf(r job.Recipe, layout []gradient.Tensor) *Forms {
+// NewGradientForms returns the gradient layouts for the training stages of a job, given
+// the tensors of its network. It panics if a stage does not fit the network.
+func NewGradientForms(r job.Recipe, layout []gradient.Tensor) *Forms {
 	f := &Forms{recipe: &r}
 	for _, s := range r.Stages {
 		trained, err := s.Layout(layout)
 		if err != nil {
-			panic("state: " + err.Error()) // models.ForRecipe refuses it
+			// Unreachable for a valid job: models.ForRecipe rejects a training
+			// stage that does not fit the network.
+			panic("state: " + err.Error())
 		}
-		f.stages = append(f.stages, r.Form(trained))
+		f.formsByStage = append(f.formsByStage, r.Form(trained))
 	}
-	if f.stages == nil {
-		f.stages = []*gradient.Form{r.Form(layout)}
+	if f.formsByStage == nil {
+		f.formsByStage = []*gradient.Form{r.Form(layout)}
 	}
 	return f
 }
 
-// ForStep returns the form of step t's gradient.
-func (f *Forms) ForStep(t int) *gradient.Form {
-	if len(f.stages) == 1 {
-		return f.stages[0]
+// ForStep returns the layout of the given step's gradient.
+func (f *Forms) ForStep(step int) *gradient.Form {
+	if len(f.formsByStage) == 1 {
+		return f.formsByStage[0]
 	}
-	return f.stages[f.recipe.StageAt(t).Index]
+	return f.formsByStage[f.recipe.StageAt(step).Index]
 }
 
-// ForStage returns the form of a stage's gradients.
-func (f *Forms) ForStage(stage int) *gradient.Form { return f.stages[stage] }
+// ForStage returns the layout of the gradients in the given training stage.
+func (f *Forms) ForStage(stage int) *gradient.Form { return f.formsByStage[stage] }
 
-// Any reports whether one of the forms has a property.
-func (f *Forms) Any(has func(*gradient.Form) bool) bool { return slices.ContainsFunc(f.stages, has) }
+// Any reports whether the gradient layout of at least one training stage
+// satisfies the predicate.
+func (f *Forms) Any(has func(*gradient.Form) bool) bool {
+	return slices.ContainsFunc(f.formsByStage, has)
+}

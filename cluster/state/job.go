@@ -1,18 +1,3 @@
-// Package state keeps the state of one job: parameters and optimizer slots, the gradients
-// that have arrived for the next steps, and the rows that are not committed. Replicas and
-// workers use the same code, because both follow the same stream.
-//
-// A gradient is buffered until all of it has arrived, and compared with its digest before it
-// is applied. So a damaged gradient, or one from another run, never changes the visible
-// parameters. A Keeper belongs to one goroutine. It knows no clock, network or disk.
-//
-// The buffer costs a worker the memory of one gradient. In an all-reduce, parts.go joins the
-// owners' chunks in it. A worker that waits for the network begins the update early, but saves the
-// old values until the row confirms the gradient. "Ahead" in the name of a file or type means such
-// an update; loading data early is called prefetching.
-//
-// If a state differs from the leader's, the Keeper notices with the next row, and the state is
-// fetched again.
 package state
 
 import (
@@ -24,22 +9,31 @@ import (
 	"convoy/optim"
 )
 
-// Job is what all processes of a job must agree on.
+// Job is the definition of a training job on which all replicas and workers
+// must agree. It is not modified after it has been created.
 type Job struct {
-	ID       string
-	Recipe   job.Recipe
-	Hash     digest.Sum // R
+	ID     string
+	Recipe job.Recipe
+	// Hash is the digest of the job's recipe, which is all settings that
+	// determine the model. Gradient messages carry it, so that messages of
+	// other jobs are rejected.
+	Hash     digest.Sum
 	Sequence job.Sequence
-	Rule     optim.Rule // the optimizer's update rule; with local steps, the outer optimizer's
+	// Rule is the optimizer's update rule. In local SGD, it is the rule of the
+	// outer optimizer.
+	Rule optim.Rule
 }
 
-// NewJob derives a job from its recipe.
+// NewJob returns the definition of the job with the given ID and recipe (the
+// settings that determine its model).
 func NewJob(id string, r job.Recipe) *Job {
 	return &Job{ID: id, Recipe: r, Hash: r.Hash(), Sequence: r.Sequence(), Rule: optim.RuleFor(r)}
 }
 
-// update describes step t to the optimizer.
-func (j *Job) update(t int, lr, clip float32) optim.Step {
+// optimizerStep returns the optimizer's inputs for step t: the learning rate,
+// the clip factor, and the step's position within the job or its training
+// stage.
+func (j *Job) optimizerStep(t int, lr, clip float32) optim.Step {
 	s := j.Sequence
 	at := optim.Step{Before: s.BatchesBefore(t), Steps: s.BatchesBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
 	at.BatchNormMomentum = j.Recipe.Optimizer.BatchNormMomentum
@@ -53,36 +47,49 @@ func (j *Job) update(t int, lr, clip float32) optim.Step {
 	return at
 }
 
-// ChunkFloats is the default size of a chunk on the wire: 512 kB, well below the payload
-// limit of NATS.
+// ChunkFloats is the default number of gradient floats in one message. That is
+// 512 kB, well below the payload limit of NATS.
 const ChunkFloats = 128 << 10
 
-// ChunkFloatsOn returns the size of a chunk on a carrier. wanted is 0 for the default. Inside a process
-// that is the whole vector: the receiver then shares its memory, while one thread would have to copy chunks.
-func ChunkFloatsOn(c bus.Transport, wanted int) int {
-	if _, local := c.(*bus.Local); local && wanted == 0 {
-		return wholeVector
+// ChunkFloatsOn returns the number of gradient floats to send in one message on
+// the given transport. configuredFloats is the user's setting, or 0 for the
+// default. Within one process the default is the whole gradient: the receiver
+// then shares the sender's memory, whereas one thread would have to copy
+// smaller chunks.
+func ChunkFloatsOn(transport bus.Transport, configuredFloats int) int {
+	if _, local := transport.(*bus.Local); local && configuredFloats == 0 {
+		return unlimitedChunkFloats
 	}
-	return bus.FitChunk(c, cmp.Or(wanted, ChunkFloats))
+	return bus.FitChunk(transport, cmp.Or(configuredFloats, ChunkFloats))
 }
 
-const wholeVector = 1 << 30
+const unlimitedChunkFloats = 1 << 30
 
-// DirectChunkFloats returns the size of a chunk on the direct connections of an all-reduce, given
-// that on the carrier.
-func DirectChunkFloats(size int) int {
-	if size == wholeVector {
+// DirectChunkFloats returns the number of gradient floats in one message on the
+// direct TCP connections of an all-reduce. It equals the chunk size on the bus,
+// unless the in-process bus has no limit; then it is the default size.
+func DirectChunkFloats(busChunkFloats int) int {
+	if busChunkFloats == unlimitedChunkFloats {
 		return ChunkFloats
 	}
-	return size
+	return busChunkFloats
 }
 
-// ChunkCount is the number of chunks for n floats, with at most size floats in each.
-func ChunkCount(n, size int) int { return (n + size - 1) / size }
+// ChunkCount returns the number of chunks that floatCount floats need, with at
+// most floatsPerChunk floats in each chunk.
+func ChunkCount(floatCount, floatsPerChunk int) int {
+	return (floatCount + floatsPerChunk - 1) / floatsPerChunk
+}
 
-// ChunkRange returns the range of chunk i of count over n floats. A message says the count, so
-// each sender can choose its own size.
-func ChunkRange(n, count, i int) (low, high int) { return Begin(n, count, i), Begin(n, count, i+1) }
+// ChunkRange returns the elements [low, high) of one chunk of a vector that is
+// divided evenly into chunkCount chunks. Each message states the number of
+// chunks, so each sender can choose its own chunk size.
+func ChunkRange(floatCount, chunkCount, chunkIndex int) (low, high int) {
+	return ChunkStart(floatCount, chunkCount, chunkIndex), ChunkStart(floatCount, chunkCount, chunkIndex+1)
+}
 
-// Begin is where chunk i begins.
-func Begin(n, count, i int) int { return i * n / count }
+// ChunkStart returns the offset of a chunk's first element in a vector that is
+// divided evenly into chunkCount chunks.
+func ChunkStart(floatCount, chunkCount, chunkIndex int) int {
+	return chunkIndex * floatCount / chunkCount
+}

@@ -23,8 +23,8 @@ var stagedLayout = []optim.Tensor{
 	{Name: "head.weight", Dims: []int{3, 5}, Role: gradient.Weight},
 }
 
-// stagedKeeper is at the start of a job whose stages have 2, 1, 2 and 3 training steps.
-func stagedKeeper(clip float32) *TrainState {
+// stagedTrainState is at the start of a job whose stages have 2, 1, 2 and 3 training steps.
+func stagedTrainState(clip float32) *TrainState {
 	f := job.FileOf(testJob().Recipe)
 	f.Input.Normalize = job.NormalizeAuto
 	f.Optimizer = job.Optimizer{Type: job.OptimizerAdamW, LR: 0.1, WeightDecay: 0.1, ClipNorm: clip, Average: job.Average{Decay: 0.5, Ramp: 1}}
@@ -49,14 +49,14 @@ func stagedKeeper(clip float32) *TrainState {
 // Each stage does what a new optimizer does to a network with those layers frozen.
 func TestStagesBeginAgain(t *testing.T) {
 	const want = "2ba1bd970a8193752b125ea31dfa2ad761fbc3006405db6455969b8c6e3e949f"
-	k := stagedKeeper(2)
-	r, plain := k.Job().Recipe, &optim.State{Params: slices.Clone(k.State().Params)}
-	for k.Step() < k.Job().Sequence.Len() {
-		step, g := k.Step(), nextGradient(k)
+	ts := stagedTrainState(2)
+	r, plain := ts.Job().Recipe, &optim.State{Params: slices.Clone(ts.State().Params)}
+	for ts.Step() < ts.Job().Sequence.Len() {
+		step, g := ts.Step(), nextGradient(ts)
 		stage := r.StageAt(step)
 		n := r.Sequence().TrainingBefore(step) - stage.First
 		if n == 0 {
-			layout, err := stage.Layout(k.State().Tensors())
+			layout, err := stage.Layout(ts.State().Tensors())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,55 +64,55 @@ func TestStagesBeginAgain(t *testing.T) {
 			for _, t := range layout {
 				tensors = append(tensors, optim.Tensor(t))
 			}
-			plain = optim.StateOf(k.Job().Rule, tensors, plain.Params)
+			plain = optim.StateOf(ts.Job().Rule, tensors, plain.Params)
 		}
 		if len(g.Data) > 0 {
 			at := optim.Step{Before: n, Steps: stage.End - stage.First, LR: g.Row.LearningRate, Clip: g.Row.ClipFactor}
-			optim.New(k.Job().Rule, nil).Apply(plain, k.vector(g.Data), at, false)
+			optim.New(ts.Job().Rule, nil).Apply(plain, ts.gradientVector(g.Data), at, false)
 		}
-		k.Apply(g)
+		ts.Apply(g)
 		model := plain.Model()
-		if r.BetweenStages(k.Step()) && stage.Index < 3 {
+		if r.BetweenStages(ts.Step()) && stage.Index < 3 {
 			model = plain.Params // only the last average outlasts its stage
 		}
-		if !slices.Equal(k.State().Model(), model) {
-			t.Fatalf("state %d has another model than a new optimizer gives", k.Step())
+		if !slices.Equal(ts.State().Model(), model) {
+			t.Fatalf("state %d has another model than a new optimizer gives", ts.Step())
 		}
-		if sum := k.Digest(); !sum.IsZero() && sum != k.State().Digest() {
-			t.Fatalf("state %d has another digest than the keeper says", k.Step())
+		if sum := ts.Digest(); !sum.IsZero() && sum != ts.State().Digest() {
+			t.Fatalf("state %d has another digest than the keeper says", ts.Step())
 		}
 	}
-	if got := k.Digest().String(); got != want {
+	if got := ts.Digest().String(); got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
 }
 
 // States travel with slots for just the trained tensors, and with none between stages.
 func TestStagedStatesTravel(t *testing.T) {
-	k, path := stagedKeeper(0), filepath.Join(t.TempDir(), "state")
-	params := len(k.State().Params)
+	ts, path := stagedTrainState(0), filepath.Join(t.TempDir(), "state")
+	params := len(ts.State().Params)
 	var snapshots []*optim.Snapshot
 	var digests []digest.Sum
 	for _, trained := range []int{0, 15, 0, 0, params - 36000, params - 36000, 0, params - 7, params - 7, 0} {
-		s, step := k.State(), k.Step()
-		if got, want := k.StateBytes(), int64(4*(params+3*trained)); got != want {
+		s, step := ts.State(), ts.Step()
+		if got, want := ts.StateBytes(), int64(4*(params+3*trained)); got != want {
 			t.Errorf("state %d has %d bytes, want %d", step, got, want)
 		}
 		snapshots, digests = append(snapshots, s.Snapshot()), append(digests, s.Digest())
-		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
+		fetched, err := FetchState(t.Context(), &fakeReplica{states: sent(t, ts)}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
 		if err != nil {
 			t.Fatalf("state %d: %v", step, err)
 		}
-		if _, err := checkpoint.Write(path, fetched.State, checkpoint.Meta{Recipe: k.Job().Recipe, Step: step, Digest: s.Digest()}); err != nil {
+		if _, err := checkpoint.Write(path, fetched.State, checkpoint.Meta{Recipe: ts.Job().Recipe, Step: step, Digest: s.Digest()}); err != nil {
 			t.Fatal(err)
 		}
-		loaded := optim.StateOf(k.Job().Rule, stagedLayout, make([]float32, params))
+		loaded := optim.StateOf(ts.Job().Rule, stagedLayout, make([]float32, params))
 		if _, err := checkpoint.Load(path, loaded); err != nil {
 			t.Fatal(err)
 		}
-		other, g := NewTrainState(k.Job(), loaded, step, k.Chain()), nextGradient(k)
+		other, g := NewTrainState(ts.Job(), loaded, step, ts.Chain()), nextGradient(ts)
 		other.Apply(g)
-		if k.Apply(g); other.State().Digest() != k.State().Digest() {
+		if ts.Apply(g); other.State().Digest() != ts.State().Digest() {
 			t.Fatalf("state %d continues differently after a transfer and a checkpoint", step)
 		}
 	}
@@ -125,26 +125,26 @@ func TestStagedStatesTravel(t *testing.T) {
 
 // An update that begins early is undone, or finished, as without stages.
 func TestStagesUpdateAhead(t *testing.T) {
-	k, plain := stagedKeeper(0), stagedKeeper(0)
-	for k.Step() < k.Job().Sequence.Len() {
-		g, chain := nextGradient(plain), k.Chain()
+	ts, plain := stagedTrainState(0), stagedTrainState(0)
+	for ts.Step() < ts.Job().Sequence.Len() {
+		g, chain := nextGradient(plain), ts.Chain()
 		if len(g.Data) > 0 {
-			if err := k.AddPart(&api.Part{RecipeHash: k.Job().Hash[:], Step: uint64(k.Step()), Chain: chain[:]}, g.Data); err != nil {
+			if err := ts.AddPart(&api.Part{RecipeHash: ts.Job().Hash[:], Step: uint64(ts.Step()), Chain: chain[:]}, g.Data); err != nil {
 				t.Fatal(err)
 			}
-			if k.UpdateEarly(); k.State().Digest() != plain.State().Digest() {
-				t.Fatalf("the update of state %d was not undone", k.Step())
+			if ts.UpdateFromArrivedChunks(); ts.State().Digest() != plain.State().Digest() {
+				t.Fatalf("the update of state %d was not undone", ts.Step())
 			}
-			k.UpdateEarly()
-			parts := k.TakeParts()
+			ts.UpdateFromArrivedChunks()
+			parts := ts.TakeParts()
 			parts.Row = g.Row
-			k.Apply(parts)
+			ts.Apply(parts)
 		} else {
-			k.Apply(g)
+			ts.Apply(g)
 		}
 		plain.Apply(g)
 	}
-	if k.State().Digest() != plain.State().Digest() {
+	if ts.State().Digest() != plain.State().Digest() {
 		t.Error("early updates give another state")
 	}
 }

@@ -14,27 +14,30 @@ import (
 	"convoy/optim"
 )
 
-// Absent marks the parameters that pretrained weights do not set. Weights are finite, so it
-// is a NaN.
-var Absent = math.Float32frombits(0x7fc00000)
+// AbsentWeight marks the parameters that pretrained weights do not set. It is a
+// NaN, which no real weight can be.
+var AbsentWeight = math.Float32frombits(0x7fc00000)
 
-// MarkAbsent sets all parameters to Absent.
+// MarkAbsent sets all parameters to AbsentWeight, the NaN that marks parameters
+// without a pretrained value.
 func MarkAbsent(params []float32) {
 	threads.Split(len(params), 1<<19, func(low, high int) {
 		for i := low; i < high; i++ {
-			params[i] = Absent
+			params[i] = AbsentWeight
 		}
 	})
 }
 
-// ToBlob returns a state that jobs can start from. The blob's parts are the parameters and the
-// optimizer's slots, and its pages are the leaves of the state's digest. It refers to s, which
-// must not change.
+// ToBlob returns a training state as a blob, the stored form from which other
+// jobs can start. The blob's parts are the parameters and the optimizer's
+// slots, and its pages are the fixed-size slices that the state's digest
+// hashes. The blob shares the memory of s, which must not change.
 func ToBlob(s *optim.State) (*core.Blob, error) {
 	return core.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
 }
 
-// StoredBlob opens the blob that a job starts from.
+// StoredBlob opens the stored training state or pretrained weights from which a
+// job starts.
 func StoredBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
@@ -47,11 +50,13 @@ func StoredBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	return blob, nil
 }
 
-// Load changes the initial state of a recipe to its state 0. blob is the one that r.Stored names:
-// the state of the job that r continues, or pretrained weights.
+// Load overwrites a job's freshly initialised state with the stored values from
+// which the job starts. blob is the blob that r.Stored names: the state of the
+// job that r continues, or pretrained weights. Parameters without a pretrained
+// value keep their initial values.
 func Load(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	vectors, continues := append([][]float32{initial.Params}, initial.Slots...), r.Schedule.Start != job.Start{}
-	return read(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
+	return readStartBlob(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
 		into := digest.LeafAt(vectors[vector], leaf)
 		if continues {
 			copy(into, values)
@@ -65,31 +70,36 @@ func Load(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	})
 }
 
-// Check returns the error that Load would return for a network with this number of parameters,
-// without the memory for its state.
-func Check(r job.Recipe, blob *core.Blob, params int) error {
-	return read(r, blob, params, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
+// Check verifies the size and the digest of the stored state or pretrained
+// weights from which a job starts. It returns the error that loading them would
+// return for a network with paramCount parameters, without allocating a state.
+func Check(r job.Recipe, blob *core.Blob, paramCount int) error {
+	return readStartBlob(r, blob, paramCount, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
 }
 
-// read gives take each leaf of the parameters, which are vector 0, and of the slots. Then it
-// compares their digest.
-func read(r job.Recipe, blob *core.Blob, params int, slots []string, take func(vector, leaf int, values []float32)) error {
-	vectors := []digest.Hashed{{Name: "params", Len: params}}
-	if r.Schedule.Start != (job.Start{}) { // pretrained weights have no slots
-		for _, name := range slots {
-			vectors = append(vectors, digest.Hashed{Name: name, Len: params})
+// readStartBlob reads the stored state from which a job starts, and calls visit
+// for each fixed-size slice (leaf) of each vector. Vector 0 is the parameters,
+// and the optimizer's slots follow. Afterwards it verifies the digest of the
+// whole state.
+func readStartBlob(r job.Recipe, blob *core.Blob, paramCount int, slotNames []string, visit func(vector, leaf int, values []float32)) error {
+	vectors := []digest.Hashed{{Name: "params", Len: paramCount}}
+	// Only the state of a continued job includes optimizer slots.
+	// Pretrained weights do not.
+	if r.Schedule.Start != (job.Start{}) {
+		for _, name := range slotNames {
+			vectors = append(vectors, digest.Hashed{Name: name, Len: paramCount})
 		}
 	}
 	want, buffer := r.Stored().State, make([]float32, digest.LeafFloats)
-	err := blob.Read(len(vectors), 4*params, func(vector, leaf int, content []byte) {
+	err := blob.Read(len(vectors), 4*paramCount, func(vector, leaf int, content []byte) {
 		values := buffer[:len(content)/4]
 		copy(floats.Bytes(values), content)
 		vectors[vector].Leaves = append(vectors[vector].Leaves, digest.LeafOf(values))
-		take(vector, leaf, values)
+		visit(vector, leaf, values)
 	})
 	switch {
 	case errors.Is(err, core.ErrBlobSize):
-		return fmt.Errorf("state %s to start from does not have the %d parameters of this network and the optimizer's values for them: name a run of the same network", want, params)
+		return fmt.Errorf("state %s to start from does not have the %d parameters of this network and the optimizer's values for them: name a run of the same network", want, paramCount)
 	case err != nil:
 		return fmt.Errorf("state %s to start from: %w", want, err)
 	}

@@ -84,7 +84,7 @@ func TestBlobDigestsAreAsReleased(t *testing.T) {
 }
 
 func TestGivenWeightsReplaceInitialOnes(t *testing.T) {
-	given := &optim.State{Params: []float32{0, Absent, -7}}
+	given := &optim.State{Params: []float32{0, AbsentWeight, -7}}
 	blob, err := ToBlob(given)
 	if err != nil {
 		t.Fatal(err)

@@ -32,8 +32,8 @@ func testJob() *Job {
 	})
 }
 
-// keeperAt returns a keeper that has made the first steps itself.
-func keeperAt(t testing.TB, steps int) *TrainState {
+// trainStateAt returns a TrainState that has made the first steps itself.
+func trainStateAt(t testing.TB, steps int) *TrainState {
 	t.Helper()
 	j := testJob()
 	params := make([]float32, testFloats)
@@ -41,20 +41,20 @@ func keeperAt(t testing.TB, steps int) *TrainState {
 		params[i] = float32(i)
 	}
 	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
-	k := NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	ts := NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
 	for range steps {
-		k.Apply(nextGradient(k))
+		ts.Apply(nextGradient(ts))
 	}
-	return k
+	return ts
 }
 
-// nextGradient is the gradient of the keeper's step, in three chunks.
-func nextGradient(k *TrainState) *Gradient {
-	data := make([]float32, k.GradientLen(k.Step()))
+// nextGradient is the gradient of the TrainState's step, in three chunks.
+func nextGradient(ts *TrainState) *Gradient {
+	data := make([]float32, ts.GradientLen(ts.Step()))
 	for i := range data {
-		data[i] = float32(i+1) / float32(k.Step()+1)
+		data[i] = float32(i+1) / float32(ts.Step()+1)
 	}
-	g := &Gradient{Row: k.NewRow(data, digest.Sums{Loss: 1.5, Correct: 2, Top5: 3, Examples: k.Job().Sequence.At(k.Step()).Examples}), Data: data}
+	g := &Gradient{Row: ts.NewRow(data, digest.Sums{Loss: 1.5, Correct: 2, Top5: 3, Examples: ts.Job().Sequence.At(ts.Step()).Examples}), Data: data}
 	if len(data) > 0 {
 		g.Row.Chunks = testChunks
 	}
@@ -69,19 +69,19 @@ func chunk(g *Gradient, i int) (*api.Gradient, []float32) {
 	return &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: testChunks}, g.Data[low:high]
 }
 
-// feed gives a keeper a whole gradient off the stream.
-func feed(t testing.TB, k *TrainState, g *Gradient) {
+// feed gives a TrainState a whole gradient off the stream.
+func feed(t testing.TB, ts *TrainState, g *Gradient) {
 	t.Helper()
 	for i := range testChunks {
 		if len(g.Data) == 0 {
 			break
 		}
 		c, data := chunk(g, i)
-		if _, err := k.AddChunk(c, data); err != nil && !errors.Is(err, bus.Duplicate) {
+		if _, err := ts.AddChunk(c, data); err != nil && !errors.Is(err, bus.Duplicate) {
 			t.Fatal(err)
 		}
 	}
-	if err := k.AddRow(g.Row); err != nil {
+	if err := ts.AddRow(g.Row); err != nil {
 		t.Fatal(err)
 	}
 }

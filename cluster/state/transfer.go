@@ -16,44 +16,55 @@ import (
 	"convoy/optim"
 )
 
-// Snapshot is a consistent copy of a job's state, to be sent to others.
+// Snapshot is a consistent copy of a job's training state at one step. A
+// replica sends it to a worker or another replica that joins the job or has
+// fallen behind.
 type Snapshot struct {
 	State *optim.State
 	Step  int
 	Chain digest.Sum
-	Rows  []*api.StepRow // of the steps before Step that the sender has not seen committed
+	// Rows holds the ledger rows of the steps before the snapshot that the
+	// sender has not seen Raft commit.
+	Rows []*api.StepRow
 }
 
-// Snapshot copies the state with its step, chain and rows.
-func (k *TrainState) Snapshot() *Snapshot { return k.DeferredSnapshot()() }
+// Snapshot returns a copy of the parameters and optimizer slots, with the step,
+// the chain hash and the uncommitted ledger rows.
+func (ts *TrainState) Snapshot() *Snapshot { return ts.DeferredSnapshot()() }
 
-// DeferredSnapshot is Copy without waiting. The function that it returns copies the state, and may
-// run beside the keeper.
-func (k *TrainState) DeferredSnapshot() func() *Snapshot {
-	now, c := k.State().Snapshot(), &Snapshot{Step: k.step, Chain: k.chain, Rows: lists.Map(k.rows, proto.CloneOf)}
+// DeferredSnapshot captures the training state at this moment without waiting
+// for the copy. The returned function makes the copy, and may run in another
+// goroutine while training continues.
+func (ts *TrainState) DeferredSnapshot() func() *Snapshot {
+	now, c := ts.State().Snapshot(), &Snapshot{Step: ts.step, Chain: ts.chainHash, Rows: lists.Map(ts.uncommittedRows, proto.CloneOf)}
 	return func() *Snapshot {
 		c.State = now.State()
 		return c
 	}
 }
 
-// StateBytes is the size of a copy's state.
-func (k *TrainState) StateBytes() int64 { return k.state.Bytes() }
+// StateBytes returns the size of the parameters and optimizer slots, which is
+// the memory that a snapshot needs.
+func (ts *TrainState) StateBytes() int64 { return ts.state.Bytes() }
 
-// NewEmptyState is an empty state of the job, to fetch another one into.
-func (k *TrainState) NewEmptyState() *optim.State { return k.state.Blank() }
+// NewEmptyState allocates zeroed parameters and optimizer slots for this job,
+// into which a snapshot can be downloaded.
+func (ts *TrainState) NewEmptyState() *optim.State { return ts.state.Blank() }
 
-// pieceFloats is the size of a message of a transfer over gRPC: 1 MiB.
-const pieceFloats = 256 << 10
+// streamMessageFloats is the number of floats in each message when a snapshot
+// or a gradient is streamed over gRPC. That is 1 MiB, below gRPC's default
+// message limit.
+const streamMessageFloats = 256 << 10
 
-// Send streams a copy to another process.
-func (c *Snapshot) Send(send func(*api.StatePiece) error) error {
-	sum := c.State.Digest()
-	piece := &api.StatePiece{Step: uint64(c.Step), Chain: c.Chain[:], Digest: sum[:], Rows: c.Rows}
-	for i, v := range append([][]float32{c.State.Params}, c.State.Slots...) {
-		for first := 0; first < len(v); first += pieceFloats {
+// Send streams the snapshot to another process, by calling send for each piece.
+// The first piece also carries the step, the hashes and the ledger rows.
+func (s *Snapshot) Send(send func(*api.StatePiece) error) error {
+	sum := s.State.Digest()
+	piece := &api.StatePiece{Step: uint64(s.Step), Chain: s.Chain[:], Digest: sum[:], Rows: s.Rows}
+	for i, v := range append([][]float32{s.State.Params}, s.State.Slots...) {
+		for first := 0; first < len(v); first += streamMessageFloats {
 			piece.Vector, piece.First = uint32(i), uint64(first)
-			piece.Data = floats.Bytes(v[first:min(first+pieceFloats, len(v))])
+			piece.Data = floats.Bytes(v[first:min(first+streamMessageFloats, len(v))])
 			if err := send(piece); err != nil {
 				return err
 			}
@@ -63,69 +74,80 @@ func (c *Snapshot) Send(send func(*api.StatePiece) error) error {
 	return nil
 }
 
-// How long a transfer may be silent before it is given up. A sender copies and digests a
-// state before it sends the first piece. The whole transfer has no limit, so that a large
-// state can arrive over a slow network.
+// These timeouts limit how long a download of a snapshot or a gradient may
+// receive nothing. The whole download has no deadline, so that a large state
+// can arrive over a slow network.
 const (
-	stateSilence    = time.Minute
-	gradientSilence = 10 * time.Second
+	// stateIdleTimeout is how long the download of a snapshot may receive
+	// nothing before it is abandoned. It is long, because the sender copies and
+	// hashes the state before it sends the first piece.
+	stateIdleTimeout = time.Minute
+	// gradientIdleTimeout is how long the download of a gradient may receive
+	// nothing before it is abandoned. It is shorter than the timeout for a
+	// snapshot, because the sender has the gradient ready.
+	gradientIdleTimeout = 10 * time.Second
 )
 
-// untilSilent returns a context that ends after a silence. heard starts the time again. stop
-// frees the timer.
-func untilSilent(ctx context.Context, silence time.Duration) (_ context.Context, heard, stop func()) {
+// withIdleTimeout returns a context that is cancelled when resetTimer has not
+// been called for the given timeout. stop releases the timer and cancels the
+// context.
+func withIdleTimeout(ctx context.Context, timeout time.Duration) (_ context.Context, resetTimer, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(silence, func() { cancel(fmt.Errorf("nothing came for %v", silence)) })
-	return ctx, func() { timer.Reset(silence) }, func() {
+	timer := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("nothing came for %v", timeout)) })
+	return ctx, func() { timer.Reset(timeout) }, func() {
 		timer.Stop()
 		cancel(nil)
 	}
 }
 
-// FetchState reads a state from a replica into a blank state of its job, which it asks for
-// unless the replica refuses, and checks its digest. It gives up after a silence of stateSilence.
-func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, blank func() *optim.State) (*Snapshot, error) {
-	ctx, heard, stop := untilSilent(ctx, stateSilence)
+// FetchState downloads a snapshot of a job's training state from a replica, and
+// verifies its digest. It calls newEmptyState to allocate the state only if the
+// replica accepts the request. It gives up if nothing arrives for
+// stateIdleTimeout.
+func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, newEmptyState func() *optim.State) (*Snapshot, error) {
+	ctx, resetTimer, stop := withIdleTimeout(ctx, stateIdleTimeout)
 	defer stop()
 	stream, err := from.FetchState(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("fetch the state: %w", err)
 	}
-	var head *api.StatePiece
+	var header *api.StatePiece
 	var into *optim.State
 	arrived := 0
 	err = rpc.Each(stream, func(piece *api.StatePiece) error {
-		heard()
-		if head == nil {
-			head, into = piece, blank()
+		resetTimer()
+		if header == nil {
+			header, into = piece, newEmptyState()
 		}
 		if piece.Vector > 0 {
-			into.Enter(int(min(head.Step, maxSteps))) // a state with slots lies within a stage
+			// The snapshot includes optimizer slots, so its step lies within a
+			// training stage. Allocate that stage's slots.
+			into.Enter(int(min(header.Step, maxSteps)))
 		}
-		n, err := place(append([][]float32{into.Params}, into.Slots...), piece)
+		n, err := copyPieceInto(append([][]float32{into.Params}, into.Slots...), piece)
 		arrived += n
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fetch the state: %w", cmp.Or(context.Cause(ctx), err))
 	}
-	if head == nil {
-		into = blank()
+	if header == nil {
+		into = newEmptyState()
 	}
-	if missing := into.Bytes()/4 - int64(arrived); head == nil || missing != 0 {
+	if missing := into.Bytes()/4 - int64(arrived); header == nil || missing != 0 {
 		return nil, fmt.Errorf("fetch the state: %d floats are missing; it is fetched again", missing)
 	}
-	chain, ok := digest.FromBytes(head.Chain)
-	if sum := into.Digest(); !ok || string(sum[:]) != string(head.Digest) {
-		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", head.Step, sum, head.Digest)
+	chain, ok := digest.FromBytes(header.Chain)
+	if sum := into.Digest(); !ok || string(sum[:]) != string(header.Digest) {
+		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", header.Step, sum, header.Digest)
 	}
-	if head.Step > maxSteps {
-		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", head.Step)
+	if header.Step > maxSteps {
+		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", header.Step)
 	}
-	return &Snapshot{State: into, Step: int(head.Step), Chain: chain, Rows: head.Rows}, nil
+	return &Snapshot{State: into, Step: int(header.Step), Chain: chain, Rows: header.Rows}, nil
 }
 
-func place(vectors [][]float32, p *api.StatePiece) (int, error) {
+func copyPieceInto(vectors [][]float32, p *api.StatePiece) (int, error) {
 	v, err := floats.Decode(p.Data)
 	if err != nil {
 		return 0, err
@@ -137,12 +159,13 @@ func place(vectors [][]float32, p *api.StatePiece) (int, error) {
 	return copy(vectors[p.Vector][p.First:], v), nil
 }
 
-// Send streams a gradient to another process.
+// Send streams the gradient to another process, by calling send for each piece.
+// The first piece also carries the ledger row.
 func (g *Gradient) Send(send func(*api.GradientPiece) error) error {
 	piece := &api.GradientPiece{Row: g.Row}
-	for first := 0; first < len(g.Data) || first == 0; first += pieceFloats {
+	for first := 0; first < len(g.Data) || first == 0; first += streamMessageFloats {
 		piece.First = uint64(first)
-		piece.Data = floats.Bytes(g.Data[first:min(first+pieceFloats, len(g.Data))])
+		piece.Data = floats.Bytes(g.Data[first:min(first+streamMessageFloats, len(g.Data))])
 		if err := send(piece); err != nil {
 			return err
 		}
@@ -151,17 +174,20 @@ func (g *Gradient) Send(send func(*api.GradientPiece) error) error {
 	return nil
 }
 
-// maxSteps is more steps than a recipe may have.
+// maxSteps exceeds the number of steps of any valid job. A received snapshot
+// with a higher step is rejected as malformed.
 const maxSteps = 1 << 41
 
-// maxFloats is the largest gradient that is accepted. Our largest network has 144 million
+// maxGradientFloats limits the size of a gradient that is downloaded from a
+// replica. It is far above the largest named network, which has 144 million
 // parameters.
-const maxFloats = 1 << 31
+const maxGradientFloats = 1 << 31
 
-// FetchGradient reads the gradient of one step from a replica that still has it. It gives up
-// after a silence of gradientSilence. TrainState.NextGradient checks the digests.
+// FetchGradient downloads the gradient of one step from a replica that still
+// has it. It gives up if nothing arrives for gradientIdleTimeout. It does not
+// verify the gradient's digest; TrainState.NextGradient does.
 func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, step int) (*Gradient, error) {
-	ctx, heard, stop := untilSilent(ctx, gradientSilence)
+	ctx, resetTimer, stop := withIdleTimeout(ctx, gradientIdleTimeout)
 	defer stop()
 	stream, err := from.FetchGradient(ctx, &api.FetchGradientRequest{Job: job, Step: uint64(step)})
 	if err != nil {
@@ -169,10 +195,10 @@ func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, ste
 	}
 	g := &Gradient{}
 	err = rpc.Each(stream, func(piece *api.GradientPiece) error {
-		heard()
+		resetTimer()
 		g.Row = cmp.Or(g.Row, piece.Row)
 		v, err := floats.Decode(piece.Data)
-		if err != nil || piece.First != uint64(len(g.Data)) || len(g.Data)+len(v) > maxFloats {
+		if err != nil || piece.First != uint64(len(g.Data)) || len(g.Data)+len(v) > maxGradientFloats {
 			return fmt.Errorf("a piece at %d does not follow on %d floats", piece.First, len(g.Data))
 		}
 		g.Data = append(g.Data, v...)

@@ -51,29 +51,29 @@ func (f *fakeReplica) FetchGradient(context.Context, *api.FetchGradientRequest, 
 	return &fakeStream[api.GradientPiece]{pieces: f.gradients, end: f.end}, nil
 }
 
-// sent are the pieces of a keeper's state, as they arrive.
-func sent(t *testing.T, k *TrainState) []*api.StatePiece {
+// sent are the pieces of a TrainState's state, as they arrive.
+func sent(t *testing.T, ts *TrainState) []*api.StatePiece {
 	t.Helper()
 	var pieces []*api.StatePiece
-	if err := k.Snapshot().Send(func(p *api.StatePiece) error { pieces = append(pieces, proto.CloneOf(p)); return nil }); err != nil {
+	if err := ts.Snapshot().Send(func(p *api.StatePiece) error { pieces = append(pieces, proto.CloneOf(p)); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return pieces
 }
 
 func TestStateIsFetched(t *testing.T) {
-	k := keeperAt(t, 3)
-	k.DropRowsBefore(1)
-	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, k)}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
+	ts := trainStateAt(t, 3)
+	ts.DropRowsBefore(1)
+	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, ts)}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Step != 3 || c.Chain != k.Chain() || c.State.Digest() != k.State().Digest() || len(c.Rows) != 2 || c.Rows[0].Step != 1 {
+	if c.Step != 3 || c.Chain != ts.Chain() || c.State.Digest() != ts.State().Digest() || len(c.Rows) != 2 || c.Rows[0].Step != 1 {
 		t.Errorf("fetched %+v", c)
 	}
 	c.State.Params[0]++
 	c.Rows[0].Step = 77
-	if k.State().Params[0] == c.State.Params[0] || k.UncommittedRows()[0].Step == 77 {
+	if ts.State().Params[0] == c.State.Params[0] || ts.UncommittedRows()[0].Step == 77 {
 		t.Error("the copy shares memory with the state")
 	}
 }
@@ -95,10 +95,10 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 		"another model":    {func(f *fakeReplica) { f.states[0].Data = append(f.states[0].Data, 0, 0, 0, 0) }, "do not fit"},
 		"a malformed head": {func(f *fakeReplica) { f.states[0].Chain = f.states[0].Chain[:8] }, "digest"},
 	} {
-		k := keeperAt(t, 3)
-		f := &fakeReplica{states: sent(t, k)}
+		ts := trainStateAt(t, 3)
+		f := &fakeReplica{states: sent(t, ts)}
 		c.change(f)
-		if got, err := FetchState(t.Context(), f, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState); err == nil || !strings.Contains(err.Error(), c.want) {
+		if got, err := FetchState(t.Context(), f, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v, want an error with %q", name, got, err, c.want)
 		}
 	}
@@ -107,7 +107,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 // sentGradient are the pieces of a gradient of two messages and a bit.
 func sentGradient(t *testing.T) (*Gradient, []*api.GradientPiece) {
 	t.Helper()
-	g := &Gradient{Row: &api.StepRow{Step: 7}, Data: make([]float32, 2*pieceFloats+5)}
+	g := &Gradient{Row: &api.StepRow{Step: 7}, Data: make([]float32, 2*streamMessageFloats+5)}
 	for i := range g.Data {
 		g.Data[i] = float32(i)
 	}
@@ -160,12 +160,12 @@ func (s *slowStream) Recv() (*api.StatePiece, error) {
 // would keep workers from ever joining a large job on a busy machine.
 func TestStatesMayTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := keeperAt(t, 3)
-		pieces := fakeReplica{states: sent(t, k)}
-		if _, err := FetchState(t.Context(), &slowly{pieces, stateSilence - time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState); err != nil {
+		ts := trainStateAt(t, 3)
+		pieces := fakeReplica{states: sent(t, ts)}
+		if _, err := FetchState(t.Context(), &slowly{pieces, stateIdleTimeout - time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState); err != nil {
 			t.Errorf("a slow transfer is given up: %v", err)
 		}
-		_, err := FetchState(t.Context(), &slowly{pieces, stateSilence + time.Second}, &api.FetchStateRequest{Job: "job-1"}, k.NewEmptyState)
+		_, err := FetchState(t.Context(), &slowly{pieces, stateIdleTimeout + time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
 		if err == nil || !strings.Contains(err.Error(), "nothing came for 1m0s") {
 			t.Errorf("a silent transfer ends with %v", err)
 		}
@@ -198,7 +198,7 @@ func FuzzPlace(f *testing.F) {
 	f.Add(uint32(7), uint64(3), []byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, vector uint32, first uint64, data []byte) {
 		vectors := [][]float32{make([]float32, 3), make([]float32, 5)}
-		n, err := place(vectors, &api.StatePiece{Vector: vector, First: first, Data: data})
+		n, err := copyPieceInto(vectors, &api.StatePiece{Vector: vector, First: first, Data: data})
 		if err != nil {
 			if n != 0 {
 				t.Fatalf("%d floats placed with %v", n, err)

@@ -19,66 +19,85 @@ import (
 	"convoy/digest"
 )
 
-// maxPieces limits the memory for the numbers of a swarm's pieces.
+// maxPieces limits the piece indexes that a worker accepts from a coordinator,
+// which bounds the memory of the worker's bit set of pieces.
 const maxPieces = 1 << 24
 
-// Content is where a worker keeps the pieces of a swarm.
-type Content interface {
-	// Begin is called first.
-	Begin(*api.SwarmHead) error
-	// Put gets each piece once, after its digest was checked, and must not keep data. No other call
-	// overlaps with it.
-	Put(piece int, data []byte) error
-	// Append is a Reader for the pieces that were put.
+// A PieceStore holds the pieces that a worker downloads from a swarm, and reads
+// them back for other workers.
+type PieceStore interface {
+	// Prepare is called once before the first piece, with the coordinator's
+	// description of the download.
+	Prepare(*api.SwarmHead) error
+	// PutPiece stores a downloaded piece, and must not keep a reference to
+	// data. It is called once for each piece, after the piece's digest has been
+	// verified. No other call to the store overlaps with it.
+	PutPiece(piece int, data []byte) error
+	// Append appends a stored piece to buffer, so that the piece can be sent to
+	// another worker.
 	Append(buffer []byte, piece int) []byte
 }
 
-// A fetch is a worker's membership in a swarm.
-type fetch struct {
-	peer    *Peer
-	stream  grpc.BidiStreamingClient[api.SwarmRequest, api.SwarmResponse]
-	into    Content
-	loan    *Loan
-	fail    context.CancelCauseFunc
-	running sync.WaitGroup
+// A fetchSession is one worker's download from one swarm. One goroutine
+// receives the coordinator's orders, and starts a goroutine for each piece that
+// must be fetched from another worker.
+type fetchSession struct {
+	peer            *Peer
+	stream          grpc.BidiStreamingClient[api.SwarmRequest, api.SwarmResponse]
+	pieceStore      PieceStore
+	seed            *Seed
+	cancelWithError context.CancelCauseFunc
+	transfers       sync.WaitGroup
 
-	lock    sync.Mutex // also for the stream's Send
-	pending []*pending
-	idle    []*lane // at most lanes
+	// mu guards pendingFetches and idleConns. It also serialises the sending of
+	// reports on the gRPC stream.
+	mu             sync.Mutex
+	pendingFetches []*pendingFetch
+	// idleConns holds up to maxParallelTransfers unused connections to other
+	// workers, for reuse by later piece downloads.
+	idleConns []*sourceConn
 }
 
-// pending is an order that is being fetched from another worker.
-type pending struct {
+// A pendingFetch is a running download of one piece from another worker. It is
+// cancelled if another source delivers the piece first.
+type pendingFetch struct {
 	piece  uint32
 	cancel context.CancelCauseFunc
 }
 
-// A lane is a connection to a source, and the memory for its pieces.
-type lane struct {
+// A sourceConn is a connection to a worker that serves pieces, with a reusable
+// buffer for the downloaded piece.
+type sourceConn struct {
 	Source
-	conn   net.Conn // may be nil
+	// conn is the connection to the worker that serves pieces. It is nil before
+	// the dial, and after the connection has been closed.
+	conn   net.Conn
 	buffer []byte
 }
 
-func (l *lane) hangUp() {
-	if l.conn != nil {
-		_ = l.conn.Close() // nothing is on its way
-		l.conn = nil
+func (c *sourceConn) close() {
+	if c.conn != nil {
+		// The error of Close is ignored, because no piece is being transferred
+		// on the connection.
+		_ = c.conn.Close()
+		c.conn = nil
 	}
 }
 
-var errOvertaken = errors.New("another source was faster")
+var errOtherSourceWon = errors.New("another source was faster")
 
-// Fetch joins a swarm at a coordinator, and returns once into has all its pieces. Other workers may read
-// them until the caller ends the Loan.
-func (p *Peer) Fetch(ctx context.Context, at grpc.ClientConnInterface, wanted *api.SwarmWanted, into Content) (*Loan, error) {
+// Fetch joins a swarm at a coordinator, and returns once store has all the
+// swarm's pieces. Other workers can download the pieces from store until the
+// caller stops the returned Seed.
+func (p *Peer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, store PieceStore) (*Seed, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	stream, err := api.NewSwarmsClient(at).JoinSwarm(ctx)
+	stream, err := api.NewSwarmsClient(coordinator).JoinSwarm(ctx)
 	if err != nil {
 		return nil, err
 	}
-	_ = stream.Send(&api.SwarmRequest{Wanted: wanted}) // Recv has the error
+	// If Send fails, the next Recv on the gRPC stream returns the error.
+	_ = stream.Send(&api.SwarmRequest{Wanted: wanted})
 	first, err := stream.Recv()
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
@@ -87,28 +106,30 @@ func (p *Peer) Fetch(ctx context.Context, at grpc.ClientConnInterface, wanted *a
 	if name == "" || len(name) > math.MaxUint8 {
 		return nil, fmt.Errorf("the coordinator calls its swarm %.300q", name)
 	}
-	if err := into.Begin(first.Head); err != nil {
+	if err := store.Prepare(first.Head); err != nil {
 		return nil, err
 	}
-	f := &fetch{peer: p, stream: stream, into: into, loan: p.lend(name, into.Append), fail: fail}
-	err = f.obey(ctx)
+	f := &fetchSession{peer: p, stream: stream, pieceStore: store, seed: p.startSeeding(name, store.Append), cancelWithError: fail}
+	err = f.executeOrders(ctx)
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
 	fail(nil)
-	f.running.Wait()
-	for _, l := range f.idle {
-		l.hangUp()
+	f.transfers.Wait()
+	for _, c := range f.idleConns {
+		c.close()
 	}
 	if err != nil {
-		f.loan.End()
+		f.seed.Stop()
 		return nil, err
 	}
-	return f.loan, nil
+	return f.seed, nil
 }
 
-// obey carries out orders until the coordinator ends the stream.
-func (f *fetch) obey(ctx context.Context) error {
+// executeOrders fetches the pieces that the coordinator's orders name, until
+// the coordinator ends the stream. An order either names the worker to fetch a
+// piece from, or contains the piece itself.
+func (f *fetchSession) executeOrders(ctx context.Context) error {
 	for {
 		next, err := f.stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -120,127 +141,137 @@ func (f *fetch) obey(ctx context.Context) error {
 		case order == nil || order.Piece >= maxPieces:
 			return errors.New("the coordinator's order is malformed")
 		case order.Worker != "":
-			f.begin(ctx, order)
-		case !matches(order, order.Data):
+			f.startPeerFetch(ctx, order)
+		case !matchesDigest(order, order.Data):
 			return fmt.Errorf("piece %d from the coordinator has another digest than it says", order.Piece)
 		default:
-			f.report(order, f.put(order, order.Data))
+			f.reportOutcome(order, f.storePiece(order, order.Data))
 		}
 	}
 }
 
-func matches(order *api.PieceOrder, data []byte) bool {
+func matchesDigest(order *api.PieceOrder, data []byte) bool {
 	sum := digest.Of(data)
 	return bytes.Equal(sum[:], order.Sha256)
 }
 
-// begin fetches a piece from another worker in the background.
-func (f *fetch) begin(ctx context.Context, order *api.PieceOrder) {
+// startPeerFetch fetches a piece from another worker in the background.
+func (f *fetchSession) startPeerFetch(ctx context.Context, order *api.PieceOrder) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	own, l := &pending{order.Piece, cancel}, &lane{}
+	pending, c := &pendingFetch{order.Piece, cancel}, &sourceConn{}
 	from := Source{order.Worker, order.Address}
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.pending = append(f.pending, own)
-	if len(f.idle) > 0 {
-		i := max(0, slices.IndexFunc(f.idle, func(l *lane) bool { return l.Source == from }))
-		l = f.idle[i]
-		f.idle = slices.Delete(f.idle, i, i+1)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pendingFetches = append(f.pendingFetches, pending)
+	if len(f.idleConns) > 0 {
+		i := max(0, slices.IndexFunc(f.idleConns, func(c *sourceConn) bool { return c.Source == from }))
+		c = f.idleConns[i]
+		f.idleConns = slices.Delete(f.idleConns, i, i+1)
 	}
-	f.running.Go(func() {
+	f.transfers.Go(func() {
 		defer cancel(nil)
-		outcome := f.get(ctx, l, from, order)
-		f.lock.Lock()
-		f.pending = slices.DeleteFunc(f.pending, func(p *pending) bool { return p == own })
-		f.lock.Unlock()
+		outcome := f.fetchAndVerify(ctx, c, from, order)
+		f.mu.Lock()
+		f.pendingFetches = slices.DeleteFunc(f.pendingFetches, func(p *pendingFetch) bool { return p == pending })
+		f.mu.Unlock()
 		if outcome == api.PieceOutcome_PIECE_OUTCOME_ARRIVED {
-			outcome = f.put(order, l.buffer)
+			outcome = f.storePiece(order, c.buffer)
 		}
-		if outcome != api.PieceOutcome_PIECE_OUTCOME_ARRIVED || !f.keep(l) {
-			l.hangUp()
+		if outcome != api.PieceOutcome_PIECE_OUTCOME_ARRIVED || !f.keepIdleConn(c) {
+			c.close()
 		}
-		f.report(order, outcome)
+		f.reportOutcome(order, outcome)
 	})
 }
 
-// keep keeps a lane for the next order, and reports whether there was room.
-func (f *fetch) keep(l *lane) bool {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	if len(f.idle) >= lanes {
+// keepIdleConn keeps a connection to another worker for the next piece
+// download. It returns false if enough idle connections are kept already.
+func (f *fetchSession) keepIdleConn(c *sourceConn) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.idleConns) >= maxParallelTransfers {
 		return false
 	}
-	f.idle = append(f.idle, l)
+	f.idleConns = append(f.idleConns, c)
 	return true
 }
 
-// get reads a piece into the lane's buffer, and checks it.
-func (f *fetch) get(ctx context.Context, l *lane, from Source, order *api.PieceOrder) api.PieceOutcome {
-	ctx, cancel := context.WithTimeout(ctx, pieceLimit)
+// fetchAndVerify downloads a piece from another worker into the buffer of c,
+// and verifies its digest. It returns the outcome to report to the coordinator.
+func (f *fetchSession) fetchAndVerify(ctx context.Context, c *sourceConn, from Source, order *api.PieceOrder) api.PieceOutcome {
+	ctx, cancel := context.WithTimeout(ctx, pieceTransferTimeout)
 	defer cancel()
-	if l.Source != from {
-		l.hangUp()
+	if c.Source != from {
+		c.close()
 	}
-	reused := l.conn != nil
-	l.Source = from
-	err := f.read(ctx, l, order.Piece)
-	if reused && err != nil && !errors.Is(err, errGone) && !errors.Is(err, os.ErrDeadlineExceeded) { // the source closes idle connections
-		l.hangUp()
-		err = f.read(ctx, l, order.Piece)
+	reused := c.conn != nil
+	c.Source = from
+	err := f.readPiece(ctx, c, order.Piece)
+	connBroke := err != nil && !errors.Is(err, errPieceUnavailable) && !errors.Is(err, os.ErrDeadlineExceeded)
+	// The source worker closes idle connections. So if a reused connection
+	// breaks, the request is repeated once on a new connection.
+	if reused && connBroke {
+		c.close()
+		err = f.readPiece(ctx, c, order.Piece)
 	}
 	switch {
-	case err == nil && matches(order, l.buffer):
+	case err == nil && matchesDigest(order, c.buffer):
 		return api.PieceOutcome_PIECE_OUTCOME_ARRIVED
 	case err == nil:
-		f.peer.Wrong(from)
+		f.peer.OnCorruptPiece(from)
 		return api.PieceOutcome_PIECE_OUTCOME_WRONG
-	case errors.Is(err, errGone):
+	case errors.Is(err, errPieceUnavailable):
 		return api.PieceOutcome_PIECE_OUTCOME_GONE
-	case errors.Is(context.Cause(ctx), errOvertaken):
+	case errors.Is(context.Cause(ctx), errOtherSourceWon):
 		return api.PieceOutcome_PIECE_OUTCOME_OVERTAKEN
 	}
 	return api.PieceOutcome_PIECE_OUTCOME_FAILED
 }
 
-func (f *fetch) read(ctx context.Context, l *lane, piece uint32) (err error) {
-	if l.conn == nil {
-		dialing, cancel := context.WithTimeout(ctx, silence)
+func (f *fetchSession) readPiece(ctx context.Context, c *sourceConn, piece uint32) (err error) {
+	if c.conn == nil {
+		dialing, cancel := context.WithTimeout(ctx, connIdleTimeout)
 		defer cancel()
-		if l.conn, err = f.peer.Dial(dialing, l.Source); err != nil {
+		c.conn, err = f.peer.Dial(dialing, c.Source)
+		if err != nil {
 			return err
 		}
 	}
-	l.buffer, err = ask(ctx, l.conn, f.loan.name, piece, l.buffer)
+	c.buffer, err = requestPiece(ctx, c.conn, f.seed.swarmName, piece, c.buffer)
 	return err
 }
 
-// put stores a checked piece, and ends other transfers of it.
-func (f *fetch) put(order *api.PieceOrder, data []byte) api.PieceOutcome {
-	f.lock.Lock()
-	for _, p := range f.pending {
+// storePiece stores a verified piece, and cancels the other running downloads
+// of the same piece. A piece that arrives twice is stored only once.
+func (f *fetchSession) storePiece(order *api.PieceOrder, data []byte) api.PieceOutcome {
+	f.mu.Lock()
+	for _, p := range f.pendingFetches {
 		if p.piece == order.Piece {
-			p.cancel(errOvertaken)
+			p.cancel(errOtherSourceWon)
 		}
 	}
-	f.lock.Unlock()
-	l, piece := f.loan, int(order.Piece)
-	l.lock.Lock()
-	defer l.lock.Unlock()
-	if l.has.has(piece) {
+	f.mu.Unlock()
+	seed, piece := f.seed, int(order.Piece)
+	seed.mu.Lock()
+	defer seed.mu.Unlock()
+	if seed.heldPieces.has(piece) {
 		return api.PieceOutcome_PIECE_OUTCOME_ARRIVED
 	}
-	if err := f.into.Put(piece, data); err != nil {
-		f.fail(fmt.Errorf("piece %d: %w", piece, err))
+	if err := f.pieceStore.PutPiece(piece, data); err != nil {
+		f.cancelWithError(fmt.Errorf("piece %d: %w", piece, err))
 		return api.PieceOutcome_PIECE_OUTCOME_UNSPECIFIED
 	}
-	l.has.add(piece)
+	seed.heldPieces.add(piece)
 	return api.PieceOutcome_PIECE_OUTCOME_ARRIVED
 }
 
-func (f *fetch) report(order *api.PieceOrder, outcome api.PieceOutcome) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	if f.stream.Context().Err() == nil { // a source is not to blame for the end of the fetch
-		_ = f.stream.Send(&api.SwarmRequest{Report: &api.PieceReport{Id: order.Id, Outcome: outcome}}) // Recv has the error
+func (f *fetchSession) reportOutcome(order *api.PieceOrder, outcome api.PieceOutcome) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// No outcome is reported after the whole download has ended, because
+	// the coordinator would blame the source for the cancelled transfer.
+	if f.stream.Context().Err() == nil {
+		// If Send fails, the next Recv on the gRPC stream returns the error.
+		_ = f.stream.Send(&api.SwarmRequest{Report: &api.PieceReport{Id: order.Id, Outcome: outcome}})
 	}
 }

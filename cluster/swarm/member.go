@@ -6,115 +6,177 @@ import (
 )
 
 const (
-	// A member receives lanes pieces at a time, and sends as many. Late transfers do not count, up to
-	// maxTransfers at a receiver and maxCallers at a source.
-	lanes, maxTransfers = 2, 4
-	// A source earns a credit for each timely transfer, up to maxCredit. A late one halves them, and costs lateCost.
-	maxCredit, lateCost = 8, 2
-	// A source rests if it fails or is in debt. Each rest is twice as long as the one before, until it is
-	// timely again.
-	failedRest, lateRest = 5 * time.Second, 500 * time.Millisecond
-	// A receiver's caution rises by setback with each late or failed transfer, and falls by one with
-	// each timely one. Above setback, it tries only one unproven source at a time.
-	setback = 8
-	// maxFailures is the number of proven sources that fail a receiver before it counts as cut off.
-	maxFailures = 3
+	// maxParallelTransfers is how many pieces a worker receives at the same
+	// time, and also how many it sends. Late transfers do not count, so one
+	// slow peer cannot stall a worker.
+	maxParallelTransfers = 2
+	// maxIncomingTransfers limits all piece transfers to one worker, including
+	// late transfers. It keeps a worker with a slow link from occupying many
+	// sources.
+	maxIncomingTransfers = 4
+	// maxSourceReputation caps the reputation that a source earns, at one point
+	// for each timely piece transfer. With the cap, a few late transfers cancel
+	// even a long good record.
+	maxSourceReputation = 8
+	// lateReputationPenalty is subtracted from a source's reputation, after
+	// halving it, for each late piece transfer that is the source's fault. A
+	// source whose reputation becomes negative is not used for a while.
+	lateReputationPenalty = 2
+	// failedSourceBackoff is how long a worker is not used as a source after a
+	// piece transfer from it has failed. The time doubles with each further
+	// backoff, until a transfer from that worker is timely again.
+	failedSourceBackoff = 5 * time.Second
+	// lateSourceBackoff is how long a worker is not used as a source after its
+	// piece transfers were too slow. It is shorter than the backoff after a
+	// failure, and doubles in the same way.
+	lateSourceBackoff = 500 * time.Millisecond
+	// receiveFailurePenalty is added to a receiver's failure score for each
+	// late or failed piece transfer, while each timely transfer subtracts 1.
+	// With a score above this value, the receiver tries only one untrusted
+	// source at a time.
+	receiveFailurePenalty = 8
+	// maxTrustedSourceFailures is how many consecutive transfers from otherwise
+	// reliable workers may fail before the receiver counts as partitioned from
+	// its peers. It then gets all pieces from the coordinator.
+	maxTrustedSourceFailures = 3
 )
 
-// A Source is a worker that may be asked for pieces.
+// A Source identifies a worker from which other workers may download pieces.
 type Source struct {
-	Worker  string
-	Address string // of its port for peers, or ""
+	Worker string
+	// Address is the host:port at which the worker serves pieces to other
+	// workers, or "" if it serves none.
+	Address string
 }
 
-// A member is a worker in a schedule, with what its transfers have shown of it.
+// A member is the scheduler's record of one worker in a swarm: the pieces that
+// the worker has, its running transfers, and its history as a source and as a
+// receiver. The scheduler owns it.
 type member struct {
 	Source
-	computing bool // it had all pieces from the start, and has steps to compute
-	gone      bool // it has left
+	// isSeeder is true if the worker had all pieces from the start. A seeder is
+	// busy training, so it sends only one piece at a time.
+	isSeeder bool
+	// hasLeft is true once the worker has been removed from the swarm.
+	hasLeft bool
 
-	has      set
-	missing  int // pieces that it lacks
-	wanted   set // those that may be ordered for it
-	incoming []*transfer
-	slow     bool      // its last transfer as a receiver was late
-	suspects []*member // sources that were late since its last timely transfer
-	caution  int
-	bestIn   time.Duration // its shortest transfer; 0 before the first
-	failures int
+	heldPieces        pieceSet
+	missingPieceCount int
+	// piecesToRequest holds the pieces for which the scheduler may start a
+	// transfer to this worker: missing pieces that are not on their way, or
+	// whose transfers are late.
+	piecesToRequest   pieceSet
+	incomingTransfers []*transfer
+	// lastReceiveWasLate is true if a piece transfer to this worker has been
+	// late, and none has been timely since.
+	lastReceiveWasLate bool
+	// lateSources lists the sources whose piece transfers to this worker were
+	// late since its last timely transfer. They are penalised if a timely
+	// transfer shows that this worker's own link is fast.
+	lateSources         []*member
+	receiveFailureScore int
+	// fastestReceiveTime is the duration of the shortest piece transfer to this
+	// worker. It is 0 before the first transfer has finished.
+	fastestReceiveTime    time.Duration
+	trustedSourceFailures int
 
-	sending, sendingLate int
-	credit               int
-	bestOut              time.Duration // like bestIn
-	rests                int
-	restsUntil           time.Duration
+	timelySendsInFlight int
+	lateSendsInFlight   int
+	sourceReputation    int
+	// fastestSendTime is the duration of the shortest piece transfer from this
+	// worker. It is 0 before the first transfer has finished.
+	fastestSendTime time.Duration
+	backoffCount    int
+	backoffUntil    time.Duration
 }
 
-// A transfer is one piece on its way.
+// A transfer is the scheduler's record of one piece that is being sent to one
+// worker.
 type transfer struct {
-	id       uint64
-	piece    int
-	from, to *member // from is nil for the coordinator
-	begun    time.Duration
-	late     bool
-	aside    bool // it takes none of its source's lanes, because its receiver is slow
+	id    uint64
+	piece int
+	// from is the worker that sends the piece, or nil if the coordinator sends
+	// it. to is the receiving worker.
+	from, to  *member
+	startedAt time.Duration
+	isLate    bool
+	// toSlowReceiver is true if the piece's receiver was already slow when the
+	// transfer began. The transfer then counts as late at its source, and
+	// leaves the source free to serve other workers.
+	toSlowReceiver bool
 }
 
-func (m *member) proven() bool { return m.credit > 0 }
+func (m *member) isTrustedSource() bool { return m.sourceReputation > 0 }
 
-// cautious reports whether m should count only on proven sources for its next piece.
-func (m *member) cautious() bool {
-	exploring := slices.ContainsFunc(m.incoming, func(t *transfer) bool { return t.from != nil && !t.from.proven() })
-	return exploring && (m.caution > setback || m.lateIncoming() > 0)
+// needsTrustedSource reports whether this worker should get its next piece only
+// from a source with a record of timely transfers. That is the case if it is
+// already trying a source without such a record, and its recent transfers were
+// late or failed.
+func (m *member) needsTrustedSource() bool {
+	exploring := slices.ContainsFunc(m.incomingTransfers, func(t *transfer) bool { return t.from != nil && !t.from.isTrustedSource() })
+	return exploring && (m.receiveFailureScore > receiveFailurePenalty || m.countLateIncoming() > 0)
 }
 
-// cutOff reports whether m gets all pieces from the coordinator, because it reaches no other worker.
-func (m *member) cutOff() bool { return m.failures >= maxFailures }
+// isPartitioned reports whether this worker seems unable to reach other
+// workers, and so gets all pieces from the coordinator.
+func (m *member) isPartitioned() bool { return m.trustedSourceFailures >= maxTrustedSourceFailures }
 
-// usable reports whether others may count on m for the pieces that it has.
-func (m *member) usable(now time.Duration) bool {
+// isUsableSource reports whether other workers can rely on downloading this
+// worker's pieces. The worker must have an address, must not be in a backoff,
+// and must not have too many late transfers.
+func (m *member) isUsableSource(now time.Duration) bool {
 	switch {
-	case m.gone || m.Address == "" || now < m.restsUntil:
+	case m.hasLeft || m.Address == "" || now < m.backoffUntil:
 		return false
-	case m.proven(): // its receivers may be the slow ones
-		return m.sendingLate < maxCallers-lanes && (!m.slow || m.lateIncoming() == 0)
+		// A source with a record of timely transfers may have more late
+		// transfers, because its receivers may be the slow side.
+	case m.isTrustedSource():
+		return m.lateSendsInFlight < maxInboundConns-maxParallelTransfers && (!m.lastReceiveWasLate || m.countLateIncoming() == 0)
 	}
-	return m.sendingLate < lanes && !m.slow
+	return m.lateSendsInFlight < maxParallelTransfers && !m.lastReceiveWasLate
 }
 
-// canSend reports whether m can begin to send another piece.
+// canSend reports whether this worker has the capacity to start sending another
+// piece.
 func (m *member) canSend(now time.Duration) bool {
-	if m.computing || !m.proven() {
-		return m.sending == 0 && m.usable(now)
+	if m.isSeeder || !m.isTrustedSource() {
+		return m.timelySendsInFlight == 0 && m.isUsableSource(now)
 	}
-	return m.sending < lanes && m.usable(now)
+	return m.timelySendsInFlight < maxParallelTransfers && m.isUsableSource(now)
 }
 
-// canReceive reports whether m can begin to receive another piece.
+// canReceive reports whether this worker still lacks pieces, and has the
+// capacity to start receiving another piece.
 func (m *member) canReceive() bool {
-	return !m.gone && m.missing > 0 && len(m.incoming) < min(lanes+m.lateIncoming(), maxTransfers)
+	return !m.hasLeft && m.missingPieceCount > 0 && len(m.incomingTransfers) < min(maxParallelTransfers+m.countLateIncoming(), maxIncomingTransfers)
 }
 
-func (m *member) lateIncoming() (n int) {
-	for _, t := range m.incoming {
-		if t.late {
+func (m *member) countLateIncoming() (n int) {
+	for _, t := range m.incomingTransfers {
+		if t.isLate {
 			n++
 		}
 	}
 	return n
 }
 
-// accepts reports whether m would ask a source for a piece. nil is the coordinator.
-func (m *member) accepts(from *member) bool {
-	if from != nil && (m.cutOff() || m.cautious() && !from.proven()) {
-		return false
+// acceptsSource reports whether this worker may be told to fetch a piece from
+// the given source. A nil source means the coordinator. A source that already
+// has a late transfer to this worker is not accepted.
+func (m *member) acceptsSource(from *member) bool {
+	if from != nil {
+		lacksRequiredTrust := m.needsTrustedSource() && !from.isTrustedSource()
+		if m.isPartitioned() || lacksRequiredTrust {
+			return false
+		}
 	}
-	return !slices.ContainsFunc(m.incoming, func(t *transfer) bool { return t.late && t.from == from })
+	return !slices.ContainsFunc(m.incomingTransfers, func(t *transfer) bool { return t.isLate && t.from == from })
 }
 
-// copiesOf counts the incoming transfers of a piece.
-func (m *member) copiesOf(piece int) (n int) {
-	for _, t := range m.incoming {
+// countIncoming returns the number of running transfers of the given piece to
+// this worker.
+func (m *member) countIncoming(piece int) (n int) {
+	for _, t := range m.incomingTransfers {
 		if t.piece == piece {
 			n++
 		}
@@ -122,46 +184,56 @@ func (m *member) copiesOf(piece int) (n int) {
 	return n
 }
 
-// hedge lets m order its late pieces again. The first copy counts. If m itself may be slow, it
-// first orders all others.
-func (m *member) hedge() {
-	if m.slow && !m.wanted.empty() {
+// hedgeLatePieces lets this worker request the pieces of its late transfers
+// again, from other sources. The first copy to arrive is used. If the worker's
+// own link may be slow, it first requests all its other missing pieces.
+func (m *member) hedgeLatePieces() {
+	if m.lastReceiveWasLate && !m.piecesToRequest.isEmpty() {
 		return
 	}
-	for _, t := range m.incoming {
-		timely := func(other *transfer) bool { return other.piece == t.piece && !other.late }
-		if !m.has.has(t.piece) && !slices.ContainsFunc(m.incoming, timely) && m.copiesOf(t.piece) < maxTransfers-1 {
-			m.wanted.add(t.piece)
+	for _, t := range m.incomingTransfers {
+		timely := func(other *transfer) bool { return other.piece == t.piece && !other.isLate }
+		if !m.heldPieces.has(t.piece) && !slices.ContainsFunc(m.incomingTransfers, timely) && m.countIncoming(t.piece) < maxIncomingTransfers-1 {
+			m.piecesToRequest.add(t.piece)
 		}
 	}
 }
 
-// setBack notes a late or failed transfer to m.
-func (m *member) setBack() { m.caution = min(m.caution+setback, 4*setback) }
+// raiseReceiveFailureScore records a late or failed piece transfer to this
+// worker. A high score limits the worker's use of untrusted sources.
+func (m *member) raiseReceiveFailureScore() {
+	m.receiveFailureScore = min(m.receiveFailureScore+receiveFailurePenalty, 4*receiveFailurePenalty)
+}
 
-// timely notes a timely transfer to m. So m's link is good, and its late transfers were their sources' fault.
-func (m *member) timely(now time.Duration) {
-	for _, from := range m.suspects {
-		if from.credit = from.credit/2 - lateCost; from.credit < 0 {
-			from.rest(now, lateRest)
+// recordTimelyReceive records that a piece reached this worker in time. That
+// shows that the worker's link is fast, so the sources of its earlier late
+// transfers were at fault, and lose reputation.
+func (m *member) recordTimelyReceive(now time.Duration) {
+	for _, from := range m.lateSources {
+		from.sourceReputation = from.sourceReputation/2 - lateReputationPenalty
+		if from.sourceReputation < 0 {
+			from.backOff(now, lateSourceBackoff)
 		}
 	}
-	m.suspects, m.slow, m.caution = nil, false, max(0, m.caution-1)
+	m.lateSources, m.lastReceiveWasLate, m.receiveFailureScore = nil, false, max(0, m.receiveFailureScore-1)
 }
 
-// suspect notes that a transfer to m is late. Either side may be slow.
-func (m *member) suspect(from *member) {
-	m.slow = true
-	if from != nil && len(m.suspects) < maxTransfers {
-		m.suspects = append(m.suspects, from)
+// recordLateReceive records that a piece transfer to this worker is late. It
+// does not penalise the source yet, because either side may be the slow one.
+func (m *member) recordLateReceive(from *member) {
+	m.lastReceiveWasLate = true
+	if from != nil && len(m.lateSources) < maxIncomingTransfers {
+		m.lateSources = append(m.lateSources, from)
 	}
 }
 
-// rest keeps m from sending for a while.
-func (m *member) rest(now, first time.Duration) {
-	m.credit = 0
-	if now >= m.restsUntil {
-		m.restsUntil = now + first<<min(m.rests, 10)
-		m.rests++
+// backOff resets this worker's reputation, and stops using it as a source of
+// pieces for a while. The pause begins at initialBackoff, and doubles with each
+// consecutive backoff.
+func (m *member) backOff(now, initialBackoff time.Duration) {
+	m.sourceReputation = 0
+	if now >= m.backoffUntil {
+		m.backoffUntil = now + initialBackoff<<min(m.backoffCount, 10)
+		m.backoffCount++
 	}
 }

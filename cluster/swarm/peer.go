@@ -13,171 +13,203 @@ import (
 	"time"
 )
 
-// Between workers, a request has the number of a piece (4 bytes), the length of a swarm's name (1 byte),
-// and the name. The answer has the length of the piece (4 bytes), and the piece. Numbers are
-// little-endian. A length of 0 means that the source does not have the piece.
+// Workers request pieces from each other in a simple binary protocol. A request
+// has the index of a piece (4 bytes), the length of the swarm's name (1 byte),
+// and the name. The response has the length of the piece (4 bytes), and the
+// piece. Numbers are little-endian. A length of 0 means that the source does
+// not have the piece.
 
 const (
-	// maxCallers limits the connections that a worker answers. One more closes the one whose last request
-	// is the oldest.
-	maxCallers = 8
-	// silence ends a connection, and limits a dial. pieceLimit ends a transfer that only trickles.
-	silence    = 2 * time.Second
-	pieceLimit = time.Minute
+	// maxInboundConns limits the connections on which a worker serves pieces to
+	// other workers. A further connection closes the connection whose last
+	// request is the oldest.
+	maxInboundConns = 8
+	// connIdleTimeout is how long a connection between workers may be silent
+	// before it is closed. It also limits a dial, so a dead source is noticed
+	// quickly.
+	connIdleTimeout = 2 * time.Second
+	// pieceTransferTimeout limits the transfer of one piece between workers. It
+	// ends a transfer that makes progress too slowly, which the idle timeout
+	// would not notice.
+	pieceTransferTimeout = time.Minute
 )
 
-// A Reader appends a piece to a buffer. It appends nothing if it does not have the piece.
-type Reader func(buffer []byte, piece int) []byte
+// A PieceReader appends the bytes of the piece with the given index to buffer,
+// and returns the result. It appends nothing if it does not have the piece.
+type PieceReader func(buffer []byte, piece int) []byte
 
-// A Peer is a worker's side of all its swarms. Set its fields before the first call. It is safe for
-// concurrent use.
+// A Peer is a worker's endpoint for all its peer-to-peer downloads. It fetches
+// pieces, and serves pieces to other workers. Set its exported fields before
+// the first call. It is safe for concurrent use: mu guards seeds and
+// inboundConns.
 type Peer struct {
-	// Dial connects to a source, whose Peer gets the connection in Answer.
+	// Dial opens a connection to another worker that has pieces. That worker
+	// passes the connection to its Peer.ServeConn.
 	Dial func(context.Context, Source) (net.Conn, error)
-	// Other, if not nil, reads the pieces that no Loan has.
-	Other func(buffer []byte, name string, piece int) []byte
-	// Sent gets the size of each piece that another worker was sent.
-	Sent func(bytes int)
-	// Wrong gets each source whose piece had another digest.
-	Wrong func(Source)
+	// ReadPieceFallback, if not nil, supplies a piece that another worker
+	// requests but that no active Seed has. It appends the piece of the named
+	// swarm to buffer, or appends nothing.
+	ReadPieceFallback func(buffer []byte, name string, piece int) []byte
+	// OnPieceSent is called with the size of each piece that this worker has
+	// sent to another worker.
+	OnPieceSent func(bytes int)
+	// OnCorruptPiece is called with the source of each downloaded piece that
+	// does not match its digest.
+	OnCorruptPiece func(Source)
 
-	lock    sync.Mutex
-	loans   []*Loan
-	callers []net.Conn // by the time of their last request
+	mu    sync.Mutex
+	seeds []*Seed
+	// inboundConns lists the connections on which this worker serves pieces,
+	// from the least to the most recently used.
+	inboundConns []net.Conn
 }
 
-// A Loan lets other workers read the pieces that a worker has received.
-type Loan struct {
-	peer *Peer
-	name string
+// A Seed serves the pieces that a worker has downloaded in one swarm to other
+// workers, until Stop is called. It is safe for concurrent use. Its lock keeps
+// a piece from being stored while another piece is read.
+type Seed struct {
+	peer      *Peer
+	swarmName string
 
-	lock sync.RWMutex
-	has  set
-	read Reader // nil after End
+	mu         sync.RWMutex
+	heldPieces pieceSet
+	// readStoredPiece reads a downloaded piece for another worker. It is nil after
+	// the Seed has been stopped.
+	readStoredPiece PieceReader
 }
 
-func (p *Peer) lend(name string, read Reader) *Loan {
-	l := &Loan{peer: p, name: name, read: read}
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	p.loans = append(p.loans, l)
-	return l
+func (p *Peer) startSeeding(name string, read PieceReader) *Seed {
+	seed := &Seed{peer: p, swarmName: name, readStoredPiece: read}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.seeds = append(p.seeds, seed)
+	return seed
 }
 
-// End returns once the content is not read any more. It never waits for the network. l may be nil.
-func (l *Loan) End() {
-	if l == nil {
+// Stop ends the serving of pieces to other workers. It returns once no read of
+// the pieces is in progress, and never waits for the network. s may be nil.
+func (s *Seed) Stop() {
+	if s == nil {
 		return
 	}
-	l.lock.Lock()
-	l.read = nil
-	l.lock.Unlock()
-	l.peer.lock.Lock()
-	defer l.peer.lock.Unlock()
-	l.peer.loans = slices.DeleteFunc(l.peer.loans, func(other *Loan) bool { return other == l })
+	s.mu.Lock()
+	s.readStoredPiece = nil
+	s.mu.Unlock()
+	s.peer.mu.Lock()
+	defer s.peer.mu.Unlock()
+	s.peer.seeds = slices.DeleteFunc(s.peer.seeds, func(other *Seed) bool { return other == s })
 }
 
-func (l *Loan) append(buffer []byte, name string, piece int) []byte {
-	l.lock.RLock()
-	defer l.lock.RUnlock()
-	if l.name != name || l.read == nil || !l.has.has(piece) {
+func (s *Seed) appendPiece(buffer []byte, name string, piece int) []byte {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.swarmName != name || s.readStoredPiece == nil || !s.heldPieces.has(piece) {
 		return buffer
 	}
-	return l.read(buffer, piece)
+	return s.readStoredPiece(buffer, piece)
 }
 
-// append appends a piece to a buffer, if the worker has it.
-func (p *Peer) append(buffer []byte, name string, piece int) []byte {
-	p.lock.Lock()
-	loans := slices.Clone(p.loans)
-	p.lock.Unlock()
-	for _, l := range loans {
-		if longer := l.append(buffer, name, piece); len(longer) > len(buffer) {
+// appendPiece appends a piece of the named swarm to buffer, if this worker has
+// that piece.
+func (p *Peer) appendPiece(buffer []byte, name string, piece int) []byte {
+	p.mu.Lock()
+	seeds := slices.Clone(p.seeds)
+	p.mu.Unlock()
+	for _, seed := range seeds {
+		if longer := seed.appendPiece(buffer, name, piece); len(longer) > len(buffer) {
 			return longer
 		}
 	}
-	if p.Other == nil {
+	if p.ReadPieceFallback == nil {
 		return buffer
 	}
-	return p.Other(buffer, name, piece)
+	return p.ReadPieceFallback(buffer, name, piece)
 }
 
-// Answer serves another worker's connection until it ends or is idle. The caller closes it.
-func (p *Peer) Answer(conn net.Conn) {
-	defer p.note(conn, false)
+// ServeConn answers another worker's requests for pieces, until the connection
+// fails or stays idle. The caller must close the connection.
+func (p *Peer) ServeConn(conn net.Conn) {
+	defer p.trackConn(conn, false)
 	var buffer []byte
 	for {
-		p.note(conn, true)
+		p.trackConn(conn, true)
 		var request [5]byte
-		if _, err := io.ReadFull(patient{conn}, request[:]); err != nil {
+		if _, err := io.ReadFull(idleTimeoutReader{conn}, request[:]); err != nil {
 			return
 		}
 		name := make([]byte, request[4])
-		if _, err := io.ReadFull(patient{conn}, name); err != nil {
+		if _, err := io.ReadFull(idleTimeoutReader{conn}, name); err != nil {
 			return
 		}
-		p.note(conn, true)
+		p.trackConn(conn, true)
 		piece := int(binary.LittleEndian.Uint32(request[:]) & math.MaxInt32)
-		buffer = p.append(append(buffer[:0], 0, 0, 0, 0), string(name), piece)
+		buffer = p.appendPiece(append(buffer[:0], 0, 0, 0, 0), string(name), piece)
 		binary.LittleEndian.PutUint32(buffer, uint32(len(buffer)-4))
-		if conn.SetWriteDeadline(time.Now().Add(pieceLimit)) != nil {
+		if conn.SetWriteDeadline(time.Now().Add(pieceTransferTimeout)) != nil {
 			return
 		}
 		if _, err := conn.Write(buffer); err != nil {
 			return
 		}
-		p.Sent(len(buffer) - 4)
+		p.OnPieceSent(len(buffer) - 4)
 	}
 }
 
-// note makes a connection the newest of the callers, or removes it from them.
-func (p *Peer) note(conn net.Conn, open bool) {
+// trackConn marks an inbound connection as the most recently used, or forgets
+// it if isOpen is false. It closes the least recently used connection if there
+// are more than maxInboundConns.
+func (p *Peer) trackConn(conn net.Conn, isOpen bool) {
 	var oldest net.Conn
-	p.lock.Lock()
-	p.callers = slices.DeleteFunc(p.callers, func(c net.Conn) bool { return c == conn })
-	if open {
-		p.callers = append(p.callers, conn)
+	p.mu.Lock()
+	p.inboundConns = slices.DeleteFunc(p.inboundConns, func(c net.Conn) bool { return c == conn })
+	if isOpen {
+		p.inboundConns = append(p.inboundConns, conn)
 	}
-	if len(p.callers) > maxCallers {
-		oldest, p.callers = p.callers[0], p.callers[1:]
+	if len(p.inboundConns) > maxInboundConns {
+		oldest, p.inboundConns = p.inboundConns[0], p.inboundConns[1:]
 	}
-	p.lock.Unlock()
+	p.mu.Unlock()
 	if oldest != nil {
-		_ = oldest.Close() // its caller sees the end
+		// Closing the evicted connection makes the goroutine that serves it
+		// return.
+		_ = oldest.Close()
 	}
 }
 
-// patient reads a connection until it is silent.
-type patient struct{ conn net.Conn }
+// An idleTimeoutReader reads from a connection, and fails if no data arrives
+// for connIdleTimeout.
+type idleTimeoutReader struct{ conn net.Conn }
 
-func (r patient) Read(b []byte) (int, error) {
-	if err := r.conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+func (r idleTimeoutReader) Read(b []byte) (int, error) {
+	if err := r.conn.SetReadDeadline(time.Now().Add(connIdleTimeout)); err != nil {
 		return 0, err
 	}
 	return r.conn.Read(b)
 }
 
-var errGone = errors.New("the source does not have the piece")
+var errPieceUnavailable = errors.New("the source does not have the piece")
 
-// ask reads a piece from a source, into buffer if that has room. It closes conn if ctx ends.
-func ask(ctx context.Context, conn net.Conn, name string, piece uint32, buffer []byte) ([]byte, error) {
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // which fails the read
+// requestPiece downloads one piece of the named swarm from another worker, and
+// reuses buffer if it is large enough. It closes conn if ctx ends.
+func requestPiece(ctx context.Context, conn net.Conn, name string, piece uint32, buffer []byte) ([]byte, error) {
+	// If ctx ends, closing the connection interrupts the blocked read.
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	request := append(binary.LittleEndian.AppendUint32(nil, piece), byte(len(name)))
 	if _, err := conn.Write(append(request, name...)); err != nil {
 		return nil, err
 	}
 	var length [4]byte
-	if _, err := io.ReadFull(patient{conn}, length[:]); err != nil {
+	if _, err := io.ReadFull(idleTimeoutReader{conn}, length[:]); err != nil {
 		return nil, err
 	}
 	n := binary.LittleEndian.Uint32(length[:])
 	switch {
 	case n == 0:
-		return nil, errGone
-	case n > MaxPiece:
+		return nil, errPieceUnavailable
+	case n > MaxPieceBytes:
 		return nil, fmt.Errorf("a piece of %d bytes", n)
 	}
 	buffer = slices.Grow(buffer[:0], int(n))[:n]
-	_, err := io.ReadFull(patient{conn}, buffer)
+	_, err := io.ReadFull(idleTimeoutReader{conn}, buffer)
 	return buffer, err
 }

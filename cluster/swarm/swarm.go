@@ -13,139 +13,160 @@ import (
 	"convoy/digest"
 )
 
-// A Swarm is the coordinator's side for one sequence of pieces. It has no goroutines of its own, and is
-// safe for concurrent use.
+// A Swarm is the coordinator's side of one peer-to-peer download. It tells each
+// worker which piece to fetch from which source, and sends the pieces that no
+// worker can supply. It has no goroutines of its own. It is safe for concurrent
+// use: mu guards the scheduler and all fields after it.
 type Swarm struct {
-	head  *api.SwarmHead
-	read  func(piece int) ([]byte, error)
-	begun time.Time
+	header    *api.SwarmHead
+	readPiece func(piece int) ([]byte, error)
+	createdAt time.Time
 
-	lock     sync.Mutex
-	schedule schedule
-	sums     []digest.Sum
-	sealed   bool
-	err      error
-	streams  map[*member]*outbox
-	ticker   *time.Timer // nil while no member is served
+	mu           sync.Mutex
+	scheduler    scheduler
+	pieceDigests []digest.Sum
+	sealed       bool
+	sealErr      error
+	outboxes     map[*member]*outbox
+	// tickTimer runs the scheduler's periodic check for late transfers. It is
+	// nil while no worker is downloading.
+	tickTimer *time.Timer
 }
 
-// An outbox has what the stream of a member sends next.
+// An outbox queues the orders to fetch pieces that the coordinator has yet to
+// send on one worker's gRPC stream.
 type outbox struct {
 	orders []*api.PieceOrder
-	news   chan struct{}
+	wakeup chan struct{}
 }
 
 func (o *outbox) wake() {
 	select {
-	case o.news <- struct{}{}:
+	case o.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// New returns a swarm without pieces. Calls of read may overlap, and their results must not change.
+// New returns a swarm without pieces. The swarm calls read for the pieces that
+// the coordinator sends itself. Calls of read may overlap, and the returned
+// bytes must not change.
 func New(head *api.SwarmHead, read func(piece int) ([]byte, error)) *Swarm {
-	return &Swarm{head: head, read: read, begun: time.Now(), streams: map[*member]*outbox{}}
+	return &Swarm{header: head, readPiece: read, createdAt: time.Now(), outboxes: map[*member]*outbox{}}
 }
 
-// decide runs f on the schedule, and passes its orders to the streams.
-func (s *Swarm) decide(f func()) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	s.schedule.now = time.Since(s.begun)
+// updateScheduler runs f while it holds the swarm's lock, with the scheduler's
+// clock up to date. It then queues an order for the receiver of each transfer
+// that f has scheduled.
+func (s *Swarm) updateScheduler(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.scheduler.now = time.Since(s.createdAt)
 	f()
-	for _, t := range s.schedule.orders {
-		order := &api.PieceOrder{Id: t.id, Piece: uint32(t.piece), Sha256: s.sums[t.piece][:]}
+	for _, t := range s.scheduler.undispatchedTransfers {
+		order := &api.PieceOrder{Id: t.id, Piece: uint32(t.piece), Sha256: s.pieceDigests[t.piece][:]}
 		if t.from != nil {
 			order.Worker, order.Address = t.from.Worker, t.from.Address
 		}
-		out := s.streams[t.to]
+		out := s.outboxes[t.to]
 		out.orders = append(out.orders, order)
 		out.wake()
 	}
-	s.schedule.orders = nil
+	s.scheduler.undispatchedTransfers = nil
 }
 
-// Add appends a piece. Members may have joined before.
-func (s *Swarm) Add(sum digest.Sum, bytes int) {
-	s.decide(func() {
-		s.sums = append(s.sums, sum)
-		s.schedule.add(bytes)
+// Add appends a piece with the given digest and size to the content that the
+// swarm distributes. Workers may already have joined the swarm.
+func (s *Swarm) Add(pieceDigest digest.Sum, bytes int) {
+	s.updateScheduler(func() {
+		s.pieceDigests = append(s.pieceDigests, pieceDigest)
+		s.scheduler.addPiece(bytes)
 	})
 }
 
-// Seal says that no more pieces follow. With an error, the members' streams end with it.
+// Seal declares that no more pieces will be added to the swarm, so that workers
+// with all pieces can finish. If err is not nil, the workers' downloads fail
+// with that error.
 func (s *Swarm) Seal(err error) {
-	s.decide(func() {
+	s.updateScheduler(func() {
 		s.sealed = true
-		if s.err == nil {
-			s.err = err
+		if s.sealErr == nil {
+			s.sealErr = err
 		}
-		for _, out := range s.streams {
+		for _, out := range s.outboxes {
 			out.wake()
 		}
 	})
 }
 
-// Hold names workers that have all pieces of a sealed swarm without having joined it.
-func (s *Swarm) Hold(sources []Source) { s.decide(func() { s.schedule.hold(sources) }) }
+// Hold registers workers that already have all pieces as sources, although they
+// have not joined the swarm. Call it only after Seal.
+func (s *Swarm) Hold(sources []Source) { s.updateScheduler(func() { s.scheduler.addSeeders(sources) }) }
 
 func (s *Swarm) tick() {
-	s.decide(func() {
-		if len(s.streams) == 0 {
-			s.ticker = nil
+	s.updateScheduler(func() {
+		if len(s.outboxes) == 0 {
+			s.tickTimer = nil
 			return
 		}
-		s.schedule.tick()
-		s.ticker.Reset(tickEvery)
+		s.scheduler.tick()
+		s.tickTimer.Reset(tickInterval)
 	})
 }
 
-// Stream is the coordinator's end of Swarms.JoinSwarm.
+// Stream is the coordinator's end of the gRPC stream Swarms.JoinSwarm, on which
+// a worker receives orders to fetch pieces and reports their outcomes.
 type Stream = grpc.BidiStreamingServer[api.SwarmRequest, api.SwarmResponse]
 
-// Serve answers a stream whose first request has been read. It returns once the worker has all pieces,
-// or ctx has ended. It tells sent the size of each piece that the coordinator sends itself.
-func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(bytes int)) error {
-	if err := stream.Send(&api.SwarmResponse{Head: s.head}); err != nil {
+// Serve adds a worker to the swarm, and sends it orders to fetch pieces. The
+// caller must have read the stream's first request. Serve returns once the
+// worker has all pieces, or ctx has ended. It calls onPieceSent with the size
+// of each piece that the coordinator sends itself.
+func (s *Swarm) Serve(ctx context.Context, stream Stream, worker Source, onPieceSent func(bytes int)) error {
+	if err := stream.Send(&api.SwarmResponse{Head: s.header}); err != nil {
 		return err
 	}
 	var m *member
-	out := &outbox{news: make(chan struct{}, 1)}
-	s.decide(func() {
-		m = s.schedule.join(who)
-		s.streams[m] = out
-		if s.ticker == nil {
-			s.ticker = time.AfterFunc(tickEvery, s.tick)
+	out := &outbox{wakeup: make(chan struct{}, 1)}
+	s.updateScheduler(func() {
+		m = s.scheduler.addMember(worker)
+		s.outboxes[m] = out
+		if s.tickTimer == nil {
+			s.tickTimer = time.AfterFunc(tickInterval, s.tick)
 		}
 	})
-	defer s.decide(func() {
-		delete(s.streams, m)
-		if s.schedule.abandon(m); !s.complete(m) { // otherwise it stays a source
-			s.schedule.leave(m)
+	defer s.updateScheduler(func() {
+		delete(s.outboxes, m)
+		s.scheduler.endIncomingTransfers(m)
+		// A worker that has all pieces stays in the swarm as a source after its
+		// stream has ended. Any other worker is removed.
+		if !s.hasAllPieces(m) {
+			s.scheduler.removeMember(m)
 		}
 	})
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	go func() { end(s.readReports(stream, m)) }() // until the stream ends, which it does when Serve returns
+	// This goroutine reads the worker's reports until the gRPC stream ends,
+	// which happens at the latest when Serve returns.
+	go func() { end(s.readReports(stream, m)) }()
 	for {
 		var orders []*api.PieceOrder
 		var complete bool
 		var err error
-		s.decide(func() {
+		s.updateScheduler(func() {
 			orders, out.orders = out.orders, nil
-			complete, err = s.complete(m), s.err
-			if m.gone {
-				err = status.Errorf(codes.Aborted, "%s has joined again", who.Worker)
+			complete, err = s.hasAllPieces(m), s.sealErr
+			if m.hasLeft {
+				err = status.Errorf(codes.Aborted, "%s has joined again", worker.Worker)
 			}
 		})
 		if err != nil || complete {
 			return err
 		}
-		if err := s.send(stream, orders, sent); err != nil {
+		if err := s.sendOrders(stream, orders, onPieceSent); err != nil {
 			return err
 		}
 		select {
-		case <-out.news:
+		case <-out.wakeup:
 		case <-ctx.Done():
 			if _, known := status.FromError(context.Cause(ctx)); known {
 				return context.Cause(ctx)
@@ -155,15 +176,16 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, who Source, sent func(
 	}
 }
 
-func (s *Swarm) complete(m *member) bool { return s.sealed && m.missing == 0 }
+func (s *Swarm) hasAllPieces(m *member) bool { return s.sealed && m.missingPieceCount == 0 }
 
-func (s *Swarm) send(stream Stream, orders []*api.PieceOrder, sent func(bytes int)) (err error) {
+func (s *Swarm) sendOrders(stream Stream, orders []*api.PieceOrder, onPieceSent func(bytes int)) (err error) {
 	for _, order := range orders {
 		if order.Worker == "" {
-			if order.Data, err = s.read(int(order.Piece)); err != nil {
+			order.Data, err = s.readPiece(int(order.Piece))
+			if err != nil {
 				return status.Errorf(codes.DataLoss, "piece %d: %v", order.Piece, err)
 			}
-			sent(len(order.Data))
+			onPieceSent(len(order.Data))
 		}
 		if err := stream.Send(&api.SwarmResponse{Order: order}); err != nil {
 			return err
@@ -179,10 +201,10 @@ func (s *Swarm) readReports(stream Stream, m *member) error {
 			return err
 		}
 		known := false
-		s.decide(func() {
-			known = s.schedule.report(m, req.Report.GetId(), req.Report.GetOutcome())
-			if known && s.complete(m) {
-				s.streams[m].wake()
+		s.updateScheduler(func() {
+			known = s.scheduler.handleReport(m, req.Report.GetId(), req.Report.GetOutcome())
+			if known && s.hasAllPieces(m) {
+				s.outboxes[m].wake()
 			}
 		})
 		if !known {

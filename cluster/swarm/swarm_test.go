@@ -29,12 +29,12 @@ import (
 
 const testPieces, testPiece = 12, 10_000
 
-// memory is a Content.
+// memory is a PieceStore.
 type memory map[int][]byte
 
-func (memory) Begin(*api.SwarmHead) error { return nil }
+func (memory) Prepare(*api.SwarmHead) error { return nil }
 
-func (m memory) Put(piece int, data []byte) error {
+func (m memory) PutPiece(piece int, data []byte) error {
 	if m[piece] != nil {
 		return errors.New("it is put twice")
 	}
@@ -79,7 +79,7 @@ func inRig(t *testing.T, test func(*rig)) {
 		test(r)
 		_ = r.coordinator.Close()
 		server.Stop()
-		time.Sleep(2 * pieceLimit) // for idle connections, and the last tick
+		time.Sleep(2 * pieceTransferTimeout) // for idle connections, and the last tick
 	})
 }
 
@@ -101,7 +101,7 @@ func (r *rig) publish(pause time.Duration) {
 }
 
 func (r *rig) newPeer() *Peer {
-	return &Peer{Sent: func(int) {}, Wrong: func(Source) { r.wrong.Add(1) }, Dial: func(ctx context.Context, from Source) (net.Conn, error) {
+	return &Peer{OnPieceSent: func(int) {}, OnCorruptPiece: func(Source) { r.wrong.Add(1) }, Dial: func(ctx context.Context, from Source) (net.Conn, error) {
 		answer, listens := r.answers.Load(from.Address)
 		if !listens {
 			<-ctx.Done()
@@ -117,9 +117,9 @@ func (r *rig) newPeer() *Peer {
 }
 
 // fetch runs a worker, and checks what it gets.
-func (r *rig) fetch(name string) *Loan {
+func (r *rig) fetch(name string) *Seed {
 	p, got := r.newPeer(), memory{}
-	r.answers.Store(name, p.Answer)
+	r.answers.Store(name, p.ServeConn)
 	loan, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: name, Address: name}, got)
 	if err != nil || !maps.EqualFunc(got, r.pieces, bytes.Equal) {
 		r.t.Errorf("%s has %d of %d pieces, or wrong ones: %v", name, len(got), testPieces, err)
@@ -156,19 +156,19 @@ func TestBadSources(t *testing.T) {
 		_, _ = conn.Write(append(binary.LittleEndian.AppendUint32(nil, testPiece), make([]byte, testPiece/2)...))
 	}
 	giving := func(piece []byte) func(net.Conn) {
-		return (&Peer{Sent: func(int) {}, Other: func(buffer []byte, _ string, _ int) []byte { return append(buffer, piece...) }}).Answer
+		return (&Peer{OnPieceSent: func(int) {}, ReadPieceFallback: func(buffer []byte, _ string, _ int) []byte { return append(buffer, piece...) }}).ServeConn
 	}
 	for name, answer := range map[string]func(net.Conn){
 		"closed port":   nil,
 		"wrong pieces":  giving(make([]byte, testPiece)),
-		"huge pieces":   giving(make([]byte, MaxPiece+1)),
+		"huge pieces":   giving(make([]byte, MaxPieceBytes+1)),
 		"no pieces":     giving(nil),
 		"dies midway":   half,
 		"stalls midway": func(conn net.Conn) { half(conn); _, _ = io.Copy(io.Discard, conn) },
 		"trickles": func(conn net.Conn) {
 			half(conn)
 			for err := error(nil); err == nil; _, err = conn.Write([]byte{0}) {
-				time.Sleep(silence / 2)
+				time.Sleep(connIdleTimeout / 2)
 			}
 		},
 	} {
@@ -193,8 +193,8 @@ func TestALoanEnds(t *testing.T) {
 		if r.copies() != 1 {
 			t.Errorf("the coordinator sends %.2f copies, although a worker has the pieces", r.copies())
 		}
-		first.End()
-		second.End()
+		first.Stop()
+		second.Stop()
 		if r.fetch("third"); r.copies() != 2 {
 			t.Errorf("the coordinator sends %.2f copies, although no worker has the pieces any more", r.copies())
 		}
@@ -209,8 +209,8 @@ func TestCoordinatorFails(t *testing.T) {
 		inRig(t, func(r *rig) {
 			time.AfterFunc(time.Second, func() { fail(r) })
 			p := r.newPeer()
-			if _, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: "w"}, memory{}); status.Code(err) != want || len(p.loans) > 0 {
-				t.Errorf("%v and %d loans, want %v and none", err, len(p.loans), want)
+			if _, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: "w"}, memory{}); status.Code(err) != want || len(p.seeds) > 0 {
+				t.Errorf("%v and %d loans, want %v and none", err, len(p.seeds), want)
 			}
 		})
 	}
@@ -236,16 +236,16 @@ func TestCallersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Peer{}
 		var open atomic.Int64
-		for range 3 * maxCallers {
+		for range 3 * maxInboundConns {
 			_, far := net.Pipe()
 			open.Add(1)
-			go func() { p.Answer(far); open.Add(-1) }()
+			go func() { p.ServeConn(far); open.Add(-1) }()
 			synctest.Wait()
 		}
 		busy := open.Load()
-		time.Sleep(2 * silence)
-		if busy != maxCallers || open.Load() != 0 {
-			t.Errorf("%d connections are answered, and %d idle ones; want %d and none", busy, open.Load(), maxCallers)
+		time.Sleep(2 * connIdleTimeout)
+		if busy != maxInboundConns || open.Load() != 0 {
+			t.Errorf("%d connections are answered, and %d idle ones; want %d and none", busy, open.Load(), maxInboundConns)
 		}
 	})
 }

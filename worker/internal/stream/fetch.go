@@ -21,94 +21,114 @@ import (
 )
 
 const (
-	// A call's time limit doubles from firstLimit to lastLimit while calls fail, for slow links.
-	firstLimit, lastLimit = 5 * time.Second, 80 * time.Second
-	// avoidFor is how long a coordinator is asked last after it has failed.
-	avoidFor = 10 * time.Second
-	// probeLimit is how long a coordinator may take to say that it streams.
-	probeLimit = time.Second
+	// initialCallTimeout is the first deadline of a gRPC call for examples. The
+	// deadline doubles whenever all coordinators have failed, so that calls
+	// over slow links eventually succeed.
+	initialCallTimeout = 5 * time.Second
+	// maxCallTimeout caps the doubling deadline of a gRPC call for examples,
+	// which bounds the delay that a hung coordinator causes.
+	maxCallTimeout = 80 * time.Second
+	// failureBackoff is how long a source of examples is avoided after it has
+	// failed. During that time a coordinator is asked last, and a dataset's
+	// folder or S3 prefix is not read.
+	failureBackoff = 10 * time.Second
+	// supportCheckTimeout is how long a coordinator may take to show whether it
+	// can stream examples. It bounds the delay that a hung coordinator adds to
+	// the start of a job.
+	supportCheckTimeout = time.Second
 )
 
-// Offered reports whether coordinators stream examples. It is false if any has an earlier release,
-// because that one may be the last that answers.
-func Offered(ctx context.Context, replicas []grpc.ClientConnInterface) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+// IsSupported reports whether the coordinators can stream single examples. It
+// is false if any coordinator runs an earlier release without that call,
+// because that coordinator may become the only one that responds.
+func IsSupported(ctx context.Context, coordinatorConns []grpc.ClientConnInterface) bool {
+	ctx, cancel := context.WithTimeout(ctx, supportCheckTimeout)
 	defer cancel()
-	answers := make([]codes.Code, len(replicas))
-	var asked sync.WaitGroup
-	for i, conn := range replicas {
-		asked.Go(func() {
+	results := make([]codes.Code, len(coordinatorConns))
+	var calls sync.WaitGroup
+	for i, conn := range coordinatorConns {
+		calls.Go(func() {
 			_, err := api.NewExamplesClient(conn).FetchExamples(ctx, &api.FetchExamplesRequest{})
-			answers[i] = status.Code(err)
+			results[i] = status.Code(err)
 		})
 	}
-	asked.Wait()
-	return !slices.Contains(answers, codes.Unimplemented)
+	calls.Wait()
+	return !slices.Contains(results, codes.Unimplemented)
 }
 
-// An example is what a coordinator has sent of one.
+// An example is the data that a coordinator has sent for one dataset example:
+// its label and, if requested, its digest, its position in a shard and its
+// image.
 type example struct {
-	label  int
-	stored place.Example
-	image  []byte
+	label         int
+	shardPosition place.Example
+	image         []byte
 }
 
-// A detail is how much of each example is fetched.
-type detail int
+// A fetchLevel selects how much of each example is fetched: only the label,
+// also the image's digest, or additionally either the image's position in its
+// shard or the image itself.
+type fetchLevel int
 
 const (
-	labels detail = iota
-	digests
-	spans // with digests
-	images
+	fetchLabels fetchLevel = iota
+	fetchDigests
+	// fetchOffsets fetches each example's label and digest, and the byte range
+	// of its image within the shard.
+	fetchOffsets
+	fetchImages
 )
 
-// A fetcher gets checked examples from any coordinator. It is safe for concurrent use.
+// A fetcher downloads examples from any coordinator, and verifies them. It is
+// safe for concurrent use: mu guards the record of failures, the call timeout
+// and the round-robin counter.
 type fetcher struct {
-	manifest *core.Manifest
-	replicas func() []grpc.ClientConnInterface
-	shards   map[string][]core.Shard // by split
+	manifest         *core.Manifest
+	coordinatorConns func() []grpc.ClientConnInterface
+	shardsBySplit    map[string][]core.Shard
 
-	lock   sync.Mutex
-	failed map[grpc.ClientConnInterface]time.Time
-	limit  time.Duration
-	calls  int
+	mu                sync.Mutex
+	failedAtByConn    map[grpc.ClientConnInterface]time.Time
+	callTimeout       time.Duration
+	roundRobinCounter int
 }
 
-func newFetcher(m *core.Manifest, replicas func() []grpc.ClientConnInterface) *fetcher {
-	f := &fetcher{manifest: m, replicas: replicas, shards: map[string][]core.Shard{}, failed: map[grpc.ClientConnInterface]time.Time{}, limit: firstLimit}
+func newFetcher(m *core.Manifest, coordinatorConns func() []grpc.ClientConnInterface) *fetcher {
+	f := &fetcher{manifest: m, coordinatorConns: coordinatorConns, shardsBySplit: map[string][]core.Shard{}, failedAtByConn: map[grpc.ClientConnInterface]time.Time{}, callTimeout: initialCallTimeout}
 	for _, s := range m.Shards {
-		f.shards[s.Split] = append(f.shards[s.Split], s)
+		f.shardsBySplit[s.Split] = append(f.shardsBySplit[s.Split], s)
 	}
 	return f
 }
 
-// fetch asks one coordinator after the other for some examples of a split, until one has them intact.
-func (f *fetcher) fetch(ctx context.Context, split string, indices []int, d detail) ([]example, error) {
-	request := f.request(split, indices, d)
-	conns, limit := f.inTurn()
+// fetch asks one coordinator after the other for the given examples of a
+// dataset split, until a coordinator returns them all intact.
+func (f *fetcher) fetch(ctx context.Context, split string, indices []int, level fetchLevel) ([]example, error) {
+	request := f.buildRequest(split, indices, level)
+	conns, timeout := f.orderCoordinators()
 	var errs []error
 	for _, conn := range conns {
-		call, cancel := context.WithTimeout(ctx, limit)
+		call, cancel := context.WithTimeout(ctx, timeout)
 		reply, err := api.NewExamplesClient(conn).FetchExamples(call, request)
 		cancel()
 		var got []example
 		if err == nil {
-			got, err = f.check(split, request, reply, len(indices), d)
+			got, err = f.verifyResponse(split, request, reply, len(indices), level)
 		}
-		if f.note(conn, err); err == nil {
+		f.recordFailure(conn, err)
+		if err == nil {
 			return got, nil
 		}
 		errs = append(errs, errors.New(status.Convert(err).Message()))
 	}
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.limit = min(2*limit, lastLimit)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.callTimeout = min(2*timeout, maxCallTimeout)
 	return nil, cmp.Or(ctx.Err(), errors.Join(errs...))
 }
 
-func (f *fetcher) request(split string, indices []int, d detail) *api.FetchExamplesRequest {
-	request, shards, last := &api.FetchExamplesRequest{Digests: d >= digests, Spans: d == spans, Images: d == images}, f.shards[split], -1
+func (f *fetcher) buildRequest(split string, indices []int, level fetchLevel) *api.FetchExamplesRequest {
+	request, shards, last := &api.FetchExamplesRequest{Digests: level >= fetchDigests, Spans: level == fetchOffsets, Images: level == fetchImages}, f.shardsBySplit[split], -1
 	for _, i := range indices {
 		at := sort.Search(len(shards), func(k int) bool { return shards[k].First > i }) - 1
 		if at != last {
@@ -121,51 +141,54 @@ func (f *fetcher) request(split string, indices []int, d detail) *api.FetchExamp
 	return request
 }
 
-// inTurn returns the coordinators in rotation, which spreads the load, but those last that
-// have just failed. A hung one would otherwise delay a share of all calls.
-func (f *fetcher) inTurn() ([]grpc.ClientConnInterface, time.Duration) {
-	conns := f.replicas()
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.calls++
-	first := f.calls % len(conns)
+// orderCoordinators returns the coordinators in the order in which to try them,
+// and the timeout of each call. The order is round robin, which spreads the
+// load. Coordinators that have just failed come last, because a hung
+// coordinator would otherwise delay a share of all calls.
+func (f *fetcher) orderCoordinators() ([]grpc.ClientConnInterface, time.Duration) {
+	conns := f.coordinatorConns()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.roundRobinCounter++
+	first := f.roundRobinCounter % len(conns)
 	conns = slices.Concat(conns[first:], conns[:first])
-	for conn, at := range f.failed {
-		if time.Since(at) > avoidFor {
-			delete(f.failed, conn)
+	for conn, at := range f.failedAtByConn {
+		if time.Since(at) > failureBackoff {
+			delete(f.failedAtByConn, conn)
 		}
 	}
-	slices.SortStableFunc(conns, func(a, b grpc.ClientConnInterface) int { return f.failed[a].Compare(f.failed[b]) })
-	return conns, f.limit
+	slices.SortStableFunc(conns, func(a, b grpc.ClientConnInterface) int { return f.failedAtByConn[a].Compare(f.failedAtByConn[b]) })
+	return conns, f.callTimeout
 }
 
-func (f *fetcher) note(conn grpc.ClientConnInterface, err error) {
+func (f *fetcher) recordFailure(conn grpc.ClientConnInterface, err error) {
 	if err != nil {
-		f.lock.Lock()
-		defer f.lock.Unlock()
-		f.failed[conn] = time.Now()
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.failedAtByConn[conn] = time.Now()
 	}
 }
 
-// check returns the examples of a reply if they fit the manifest and their digests.
-func (f *fetcher) check(split string, request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, n int, d detail) ([]example, error) {
-	if len(reply.Labels) != n || d >= digests && len(reply.Digests) != n || d == images && len(reply.Images) != n ||
-		d == spans && (len(reply.Offsets) != n || len(reply.Sizes) != n) {
-		return nil, fmt.Errorf("a coordinator sent an incomplete answer for %d examples", n)
+// verifyResponse returns the examples in a coordinator's response. It returns
+// an error if the response is incomplete, a label or size contradicts the
+// dataset's manifest, or an image does not match its digest.
+func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, exampleCount int, level fetchLevel) ([]example, error) {
+	if !isResponseComplete(reply, exampleCount, level) {
+		return nil, fmt.Errorf("a coordinator sent an incomplete answer for %d examples", exampleCount)
 	}
-	known, all := core.LabelsIn(*f.manifest), make([]example, n)
+	labelCount, all := core.LabelsIn(*f.manifest), make([]example, exampleCount)
 	for k := range all {
-		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < known
-		if d >= digests && intact {
-			e.stored.Sum, intact = digest.FromBytes(reply.Digests[k])
+		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < labelCount
+		if level >= fetchDigests && intact {
+			e.shardPosition.Sum, intact = digest.FromBytes(reply.Digests[k])
 		}
-		if d == spans && intact {
-			e.stored.Offset, e.stored.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
-			intact = f.fits(split, e.stored.Size)
+		if level == fetchOffsets && intact {
+			e.shardPosition.Offset, e.shardPosition.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
+			intact = f.isValidImageSize(split, e.shardPosition.Size)
 		}
-		if d == images && intact {
+		if level == fetchImages && intact {
 			e.image = reply.Images[k]
-			intact = digest.Of(e.image) == e.stored.Sum && f.fits(split, len(e.image))
+			intact = digest.Of(e.image) == e.shardPosition.Sum && f.isValidImageSize(split, len(e.image))
 		}
 		if !intact {
 			return nil, errors.New("a coordinator sent a damaged example")
@@ -175,17 +198,33 @@ func (f *fetcher) check(split string, request *api.FetchExamplesRequest, reply *
 	k := 0
 	for _, shard := range request.Shards {
 		for _, i := range shard.Examples {
-			all[k].stored.Shard, all[k].stored.Number = digest.Sum(shard.Sha256), int(i)
+			all[k].shardPosition.Shard, all[k].shardPosition.Number = digest.Sum(shard.Sha256), int(i)
 			k++
 		}
 	}
 	return all, nil
 }
 
-// fits reports whether a split allows an image of this many bytes.
-func (f *fetcher) fits(split string, bytes int) bool {
+// isValidImageSize reports whether a stored image of this many bytes is
+// possible in the given split, according to the dataset's manifest.
+func (f *fetcher) isValidImageSize(split string, bytes int) bool {
 	if split == core.NumbersSplit {
 		return bytes == core.PageBytes
 	}
-	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && 0 < bytes && bytes <= core.MaxShardBytes
+	fitsInShard := 0 < bytes && bytes <= core.MaxShardBytes
+	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && fitsInShard
+}
+
+func isResponseComplete(reply *api.FetchExamplesResponse, exampleCount int, level fetchLevel) bool {
+	switch {
+	case len(reply.Labels) != exampleCount:
+		return false
+	case level >= fetchDigests && len(reply.Digests) != exampleCount:
+		return false
+	case level == fetchImages:
+		return len(reply.Images) == exampleCount
+	case level == fetchOffsets:
+		return len(reply.Offsets) == exampleCount && len(reply.Sizes) == exampleCount
+	}
+	return true
 }

@@ -7,106 +7,128 @@ import (
 	"convoy/api"
 )
 
-// A Meter counts what the data of a job costs a worker. It is safe for concurrent use.
+// A Meter measures a worker's data loading for one job: the downloaded bytes,
+// the time spent waiting for examples, and the reason for the current failure.
+// It is safe for concurrent use.
 type Meter struct {
-	Total interface{ Add(float64) } // also gets the bytes
+	// BytesCounter is the Prometheus counter to which the downloaded dataset
+	// bytes are added too.
+	BytesCounter interface{ Add(float64) }
 
-	lock      sync.Mutex
-	bytes, of int64
-	trouble   string
-	troubled  time.Time // when trouble was last given
-	waiters   int
-	since     time.Time // when the first of them began
-	waited    time.Duration
+	mu              sync.Mutex
+	downloadedBytes int64
+	expectedBytes   int64
+	failureReason   string
+	// failureReasonAt is when the current reason for failing to fetch examples
+	// was last recorded.
+	failureReasonAt    time.Time
+	waitingReaderCount int
+	// waitStartedAt is when the current period began in which at least one
+	// reader waits for data.
+	waitStartedAt time.Time
+	totalWait     time.Duration
 }
 
-// Downloaded counts bytes that have arrived.
-func (m *Meter) Downloaded(bytes int) {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	m.bytes += int64(bytes)
-	m.Total.Add(float64(bytes))
+// AddDownloadedBytes adds to the number of bytes that the worker has downloaded
+// for the job.
+func (m *Meter) AddDownloadedBytes(bytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.downloadedBytes += int64(bytes)
+	m.BytesCounter.Add(float64(bytes))
 }
 
-// Whole notes the size of a set that is being downloaded before the first step, or 0 after that.
-func (m *Meter) Whole(bytes int64) {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	m.of = bytes
+// SetExpectedBytes records the total size of a download that precedes the job's
+// first step, so that its progress can be shown. Call it with 0 when the
+// download has ended.
+func (m *Meter) SetExpectedBytes(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.expectedBytes = bytes
 }
 
-// keepTrouble is how long a reason stays after it was last given. Several fetches may fail in turn,
-// each for another file.
-const keepTrouble = 3 * time.Second
+// failureReasonHoldTime is how long the reported reason for failed fetches is
+// kept before a different reason may replace it. Several fetches may fail in
+// turn, each for another file, and the report would otherwise keep changing.
+const failureReasonHoldTime = 3 * time.Second
 
-// tried notes the result of an attempt to fetch examples, and reports whether it is news.
-func (m *Meter) tried(trouble string) (changed bool) {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	if trouble != "" && m.trouble != "" && trouble != m.trouble && time.Since(m.troubled) < keepTrouble {
+// recordExampleFetch records why an attempt to fetch examples has failed, or ""
+// for a success. It reports whether the recorded reason has changed.
+func (m *Meter) recordExampleFetch(failureReason string) (changed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	replacesOtherReason := failureReason != "" && m.failureReason != "" && failureReason != m.failureReason
+	if replacesOtherReason && time.Since(m.failureReasonAt) < failureReasonHoldTime {
 		return false
 	}
-	changed, m.trouble, m.troubled = trouble != m.trouble, trouble, time.Now()
+	changed, m.failureReason, m.failureReasonAt = failureReason != m.failureReason, failureReason, time.Now()
 	return changed
 }
 
-// Fetched notes the result of an attempt to fetch a shard. The time from a failure to the next
-// success counts as a wait.
-func (m *Meter) Fetched(err error) {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	switch was := m.trouble != ""; {
+// RecordShardFetch records the result of an attempt to download a shard. The
+// time from a failure to the next success counts as time spent waiting for
+// data.
+func (m *Meter) RecordShardFetch(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch was := m.failureReason != ""; {
 	case err != nil && !was:
-		m.begin()
+		m.addWaiter()
 	case err == nil && was:
-		m.end()
+		m.removeWaiter()
 	}
-	m.trouble = ""
+	m.failureReason = ""
 	if err != nil {
-		m.trouble = err.Error()
+		m.failureReason = err.Error()
 	}
 }
 
-// wait counts the time until done is called. Waits that overlap count once.
-func (m *Meter) wait() (done func()) {
-	m.lock.Lock()
-	defer m.lock.Unlock()
-	m.begin()
+// startWait counts the time until done is called as time spent waiting for
+// data. Overlapping waits of several readers count only once.
+func (m *Meter) startWait() (done func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.addWaiter()
 	return func() {
-		m.lock.Lock()
-		defer m.lock.Unlock()
-		m.end()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.removeWaiter()
 	}
 }
 
-func (m *Meter) begin() {
-	if m.waiters++; m.waiters == 1 {
-		m.since = time.Now()
+func (m *Meter) addWaiter() {
+	m.waitingReaderCount++
+	if m.waitingReaderCount == 1 {
+		m.waitStartedAt = time.Now()
 	}
 }
 
-func (m *Meter) end() {
-	if m.waiters--; m.waiters == 0 {
-		m.waited += time.Since(m.since)
+func (m *Meter) removeWaiter() {
+	m.waitingReaderCount--
+	if m.waitingReaderCount == 0 {
+		m.totalWait += time.Since(m.waitStartedAt)
 	}
 }
 
-// Loading returns the figures so far. It is nil if there are none, or m is nil.
-func (m *Meter) Loading() *api.Loading {
+// LoadingStats returns the job's data-loading statistics for the worker's
+// heartbeat. It returns nil if nothing has been downloaded or waited for, or if
+// m is nil.
+func (m *Meter) LoadingStats() *api.Loading {
 	if m == nil {
 		return nil
 	}
-	m.lock.Lock()
-	defer m.lock.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	var waiting time.Duration
-	if m.waiters > 0 {
-		waiting = time.Since(m.since)
+	if m.waitingReaderCount > 0 {
+		waiting = time.Since(m.waitStartedAt)
 	}
-	if m.bytes+m.of == 0 && m.waited+waiting == 0 {
+	if m.downloadedBytes+m.expectedBytes == 0 && m.totalWait+waiting == 0 {
 		return nil
 	}
-	return &api.Loading{Bytes: uint64(m.bytes), OfBytes: uint64(m.of), WaitedNanos: uint64(m.waited + waiting), WaitingNanos: uint64(waiting), Trouble: m.trouble}
+	return &api.Loading{Bytes: uint64(m.downloadedBytes), OfBytes: uint64(m.expectedBytes), WaitedNanos: uint64(m.totalWait + waiting), WaitingNanos: uint64(waiting), Trouble: m.failureReason}
 }
 
-// Waited returns the time in which examples were waited for.
-func (m *Meter) Waited() time.Duration { return time.Duration(m.Loading().GetWaitedNanos()) }
+// TotalWait returns the total time for which the worker has waited for the
+// job's examples.
+func (m *Meter) TotalWait() time.Duration { return time.Duration(m.LoadingStats().GetWaitedNanos()) }

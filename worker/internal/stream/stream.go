@@ -1,16 +1,26 @@
-// Package stream gives a worker the examples that it needs, instead of the whole data set.
+// Package stream fetches the examples that a worker needs, instead of the whole
+// dataset.
 //
-// The order of the examples is a pure function, so the data loader announces them some steps
-// ahead. A Stream fetches them from the coordinators into a bounded cache in memory, and through
-// a bounded cache on disk. Each image is compared with the digest that a coordinator took from
-// the checked shard. One that is damaged or missing is fetched from another coordinator, and a
-// reader waits until then.
+// The order of the examples is a pure function, so the data loader announces
+// them some steps ahead. A Stream fetches them from the coordinators into a
+// bounded cache in memory, and through a bounded cache on disk. Each image is
+// compared with the digest that a coordinator took from the verified shard. A
+// damaged or missing image is fetched from another coordinator, and its reader
+// waits until then.
 //
-// If the set lies at a place, the coordinators send only labels, digests and offsets, and the Stream
-// reads the images there. What it cannot read there, it asks the coordinators for.
+// A dataset may have a location: a shared folder or S3 prefix from which the
+// cluster reads it in place. The coordinators then send only labels, digests
+// and offsets, and the Stream reads the images from the location. It asks the
+// coordinators for the images that it cannot read there.
 //
-// Streaming examples instead of shards keeps the shuffle complete. The digests must come from a
-// coordinator, because a manifest has digests only for whole shards.
+// Streaming examples instead of shards keeps the shuffle complete. The digests
+// must come from a coordinator, because a manifest has digests only for whole
+// shards.
+//
+// Begin reading at Stream (stream.go). A fetcher (fetch.go) calls the
+// coordinators, a LocationReader (location_reader.go) reads a dataset's
+// location, a diskCache (disk_cache.go) stores images on disk, and a Meter
+// (meter.go) collects the statistics for the worker's heartbeats.
 package stream
 
 import (
@@ -29,151 +39,203 @@ import (
 )
 
 const (
-	// tinyImage is a disk's block. Sets of smaller images are cheaper to send and cache in shards.
-	tinyImage = 4 << 10
-	// tinyPlaced takes its place for a set at a place, so that a coordinator's index of the examples
-	// stays well under 1 % of the set.
-	tinyPlaced = 8 << 10
-	// A call fetches up to callBytes or callImages, and up to calls run at a time.
-	callBytes, callImages, calls = 1 << 20, 256, 4
-	// callLabels is the number of labels in one call.
-	callLabels = 1 << 16
-	// entryBytes is the memory of an entry without its image.
-	entryBytes = 300
-	// retryPause is the pause after all coordinators have failed.
-	retryPause = 250 * time.Millisecond
+	// minStreamedImageBytes is the mean image size from which a dataset is
+	// streamed example by example. It is one disk block: smaller images are
+	// cheaper to send and to cache as whole shards.
+	minStreamedImageBytes = 4 << 10
+	// minDirectlyReadImageBytes is the mean image size from which a dataset in
+	// a shared folder or S3 prefix is streamed example by example. It keeps a
+	// coordinator's index of the examples well under 1 % of the dataset's size.
+	minDirectlyReadImageBytes = 8 << 10
+	// maxBytesPerCall limits the expected size of the images that one gRPC call
+	// fetches. A call always fetches at least one image.
+	maxBytesPerCall = 1 << 20
+	// maxImagesPerCall limits the number of images that one gRPC call fetches,
+	// which matters if the images are small.
+	maxImagesPerCall = 256
+	// maxConcurrentCalls limits the goroutines that prefetch examples at the
+	// same time, and so the load that one worker puts on the coordinators.
+	maxConcurrentCalls = 4
+	// maxLabelsPerCall limits the labels that one gRPC call fetches, which
+	// bounds the size of the response.
+	maxLabelsPerCall = 1 << 16
+	// entryOverheadBytes is the estimated memory of one cached example without
+	// its image. It counts towards the memory limit.
+	entryOverheadBytes = 300
+	// retryInterval is the pause before examples are requested again after all
+	// coordinators have failed. It avoids a busy loop.
+	retryInterval = 250 * time.Millisecond
 )
 
-// Suits reports whether a set should be streamed. placed says that it lies at a place.
-func Suits(m core.Manifest, placed bool) bool {
-	if placed {
-		return meanBytes(m) >= tinyPlaced
+// ShouldStream reports whether a dataset's images are large enough to be
+// fetched one by one instead of as whole shards. hasLocation says that workers
+// read the dataset directly from a shared folder or S3 prefix.
+func ShouldStream(m core.Manifest, hasLocation bool) bool {
+	if hasLocation {
+		return meanExampleBytes(m) >= minDirectlyReadImageBytes
 	}
-	return meanBytes(m) >= tinyImage
+	return meanExampleBytes(m) >= minStreamedImageBytes
 }
 
-func meanBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m.Test) }
+func meanExampleBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m.Test) }
 
-// Options set up a Stream.
+// Options configures a Stream of dataset examples: its sources, its caches and
+// its callbacks.
 type Options struct {
-	Replicas   func() []grpc.ClientConnInterface
-	Direct     *Direct           // nil unless the set lies at a place
-	Memory     int64             // bytes of examples to hold
-	Cache      client.ShardCache // nil keeps nothing on disk
-	CacheBytes int64             // bounds Cache; 0 keeps all
-	Meter      *Meter
-	Trouble    func(error) // called if no coordinator gives some examples; the Stream tries again
-	Cached     func(error) // called if a write to Cache fails, and with nil once one succeeds
+	CoordinatorConns func() []grpc.ClientConnInterface
+	// LocationReader reads images directly from the dataset's shared folder or
+	// S3 prefix. It is nil if only the coordinators store the dataset.
+	LocationReader *LocationReader
+	// MaxMemoryBytes limits the total size of the examples that the Stream
+	// caches in memory.
+	MaxMemoryBytes int64
+	// DiskCache stores fetched images on disk. nil disables the disk cache.
+	DiskCache client.ShardCache
+	// MaxDiskCacheBytes limits the total size of the disk cache. 0 means no
+	// limit.
+	MaxDiskCacheBytes int64
+	Meter             *Meter
+	// OnFetchFailed is called when no coordinator delivers a batch of examples.
+	// The Stream keeps retrying.
+	OnFetchFailed func(error)
+	// OnCacheWriteResult is called with the error when a write to the disk
+	// cache fails, and with nil when writing succeeds for the first time or
+	// recovers.
+	OnCacheWriteResult func(error)
 }
 
-// A Stream implements core.Records for one job. It is safe for concurrent use.
+// A Stream fetches one job's examples on demand, and caches them in memory in
+// least-recently-used order. It implements core.Records. It is safe for
+// concurrent use: mu guards the cache and the queue of batches. Each example
+// has at most one cache entry, so concurrent readers share one fetch.
 type Stream struct {
-	o       Options
-	life    context.Context
-	from    *fetcher
-	disk    *diskCache
-	mean    int64 // bytes of an image
-	running sync.WaitGroup
+	opts     Options
+	lifetime context.Context
+	fetcher  *fetcher
+	disk     *diskCache
+	// meanImageBytes is the mean stored size of the dataset's images.
+	meanImageBytes int64
+	goroutines     sync.WaitGroup
 
-	lock     sync.Mutex
-	entries  map[key]*entry
-	recent   list.List // of the entries that are loaded; the last one was expected last
-	bytes    int64     // of all entries, with the mean for those that are not loaded
-	queue    []batch
-	fetchers int
+	mu      sync.Mutex
+	entries map[exampleKey]*cacheEntry
+	// lru orders the loaded cache entries for eviction. The front entry is
+	// evicted first, and the back entry was loaded or announced most recently.
+	lru list.List
+	// residentBytes is the memory of all cached examples. An example that is
+	// still being fetched counts with the mean image size.
+	residentBytes  int64
+	pendingBatches []fetchBatch
+	activeLoaders  int
 }
 
-type key struct {
+// An exampleKey identifies an example by its dataset split and its index in
+// that split.
+type exampleKey struct {
 	split string
 	index int
 }
 
-// An entry is an example. Until ready is closed it is being fetched. It has no image after
-// that if the stream's life has ended.
-type entry struct {
-	key
-	label   int
-	image   []byte
-	ready   chan struct{}
-	element *list.Element // in recent
+// A cacheEntry is one example in a Stream's memory cache. Until ready is
+// closed, the example is being fetched. If the Stream was cancelled during the
+// fetch, the entry has no image.
+type cacheEntry struct {
+	exampleKey
+	label int
+	image []byte
+	ready chan struct{}
+	// lruElement is the entry's position in the Stream's eviction list. It is
+	// nil until the example is loaded.
+	lruElement *list.Element
 }
 
-// A batch has entries of one split.
-type batch []*entry
+// A fetchBatch lists examples of one dataset split that are fetched together.
+type fetchBatch []*cacheEntry
 
-// New returns a Stream whose examples are valid until life ends. Then call Wait.
-func New(life context.Context, m core.Manifest, o Options) *Stream {
-	s := &Stream{o: o, life: life, from: newFetcher(&m, o.Replicas), mean: meanBytes(m), entries: map[key]*entry{}}
-	if o.Cache != nil {
-		s.disk = &diskCache{o.Cache, o.CacheBytes, o.Cached, make(chan example, unwritten)}
-		s.running.Go(func() { s.disk.write(life) })
+// New returns a Stream for the dataset with manifest m. Its examples are valid
+// until lifetime ends. After that, call Wait.
+func New(lifetime context.Context, m core.Manifest, o Options) *Stream {
+	s := &Stream{opts: o, lifetime: lifetime, fetcher: newFetcher(&m, o.CoordinatorConns), meanImageBytes: meanExampleBytes(m), entries: map[exampleKey]*cacheEntry{}}
+	if o.DiskCache != nil {
+		s.disk = &diskCache{o.DiskCache, o.MaxDiskCacheBytes, o.OnCacheWriteResult, make(chan example, maxQueuedCacheWrites)}
+		s.goroutines.Go(func() { s.disk.runWriter(lifetime) })
 	}
 	return s
 }
 
-// Wait returns once nothing is fetched or written any more. life must have ended, and all readers
-// must have returned.
-func (s *Stream) Wait() { s.running.Wait() }
+// Wait blocks until the Stream's background fetches and disk writes have
+// stopped. The Stream's lifetime context must have ended, and all readers must
+// have returned.
+func (s *Stream) Wait() { s.goroutines.Wait() }
 
-// Window returns how many examples may be expected and unread at a time.
-func (s *Stream) Window() int { return int(max(1, s.o.Memory/2/(s.mean+entryBytes))) }
+// Window returns how many examples the data loader may prefetch without having
+// read them. That many examples fill half of the memory limit.
+func (s *Stream) Window() int {
+	return int(max(1, s.opts.MaxMemoryBytes/2/(s.meanImageBytes+entryOverheadBytes)))
+}
 
-// Expect begins to fetch examples that will be read soon, after those that were expected earlier.
+// Expect starts to fetch examples that the data loader will read soon. They are
+// fetched in the background, after the examples of earlier calls.
 func (s *Stream) Expect(split string, indices []int) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	var missing batch
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var missing fetchBatch
 	for _, i := range indices {
-		if e, made := s.entry(key{split, i}); made {
+		if e, created := s.getOrCreateEntry(exampleKey{split, i}); created {
 			missing = append(missing, e)
-		} else if e.element != nil {
-			s.recent.MoveToBack(e.element)
+		} else if e.lruElement != nil {
+			s.lru.MoveToBack(e.lruElement)
 		}
 	}
-	s.queue = slices.AppendSeq(s.queue, slices.Chunk(missing, int(min(callImages, max(1, callBytes/s.mean)))))
-	for range min(len(s.queue), calls-s.fetchers) {
-		s.fetchers++
-		s.running.Go(s.work)
+	s.pendingBatches = slices.AppendSeq(s.pendingBatches, slices.Chunk(missing, int(min(maxImagesPerCall, max(1, maxBytesPerCall/s.meanImageBytes)))))
+	for range min(len(s.pendingBatches), maxConcurrentCalls-s.activeLoaders) {
+		s.activeLoaders++
+		s.goroutines.Go(s.runLoader)
 	}
 }
 
-// entry returns the entry of an example. If it was made, the caller must have it loaded.
-func (s *Stream) entry(k key) (e *entry, made bool) {
-	if e = s.entries[k]; e != nil {
+// getOrCreateEntry returns the cache entry of an example. If it has created the
+// entry, the caller must make sure that the example is loaded. The caller must
+// hold mu.
+func (s *Stream) getOrCreateEntry(k exampleKey) (e *cacheEntry, created bool) {
+	e = s.entries[k]
+	if e != nil {
 		return e, false
 	}
-	e = &entry{key: k, ready: make(chan struct{})}
-	s.entries[k], s.bytes = e, s.bytes+s.mean+entryBytes
+	e = &cacheEntry{exampleKey: k, ready: make(chan struct{})}
+	s.entries[k], s.residentBytes = e, s.residentBytes+s.meanImageBytes+entryOverheadBytes
 	return e, true
 }
 
-// work loads batches until the queue is empty.
-func (s *Stream) work() {
+// runLoader loads the queued batches of examples until the queue is empty.
+func (s *Stream) runLoader() {
 	for {
-		s.lock.Lock()
-		if len(s.queue) == 0 {
-			s.fetchers--
-			s.lock.Unlock()
+		s.mu.Lock()
+		if len(s.pendingBatches) == 0 {
+			s.activeLoaders--
+			s.mu.Unlock()
 			return
 		}
-		b := s.queue[0]
-		s.queue[0], s.queue = nil, s.queue[1:]
-		s.lock.Unlock()
-		s.load(b)
+		b := s.pendingBatches[0]
+		s.pendingBatches[0], s.pendingBatches = nil, s.pendingBatches[1:]
+		s.mu.Unlock()
+		s.loadBatch(b)
 	}
 }
 
-// Record implements core.Records. It fetches an example that was not expected.
+// Record returns the stored image and the label of example i, and blocks until
+// they have arrived. It fetches the example itself if no prefetch has requested
+// it. It implements core.Records.
 func (s *Stream) Record(split string, i int, buffer []byte) (stored []byte, label int) {
-	s.lock.Lock()
-	e, made := s.entry(key{split, i})
-	s.lock.Unlock()
+	s.mu.Lock()
+	e, created := s.getOrCreateEntry(exampleKey{split, i})
+	s.mu.Unlock()
 	select {
 	case <-e.ready:
 	default:
-		done := s.o.Meter.wait()
-		if made {
-			s.load(batch{e})
+		done := s.opts.Meter.startWait()
+		if created {
+			s.loadBatch(fetchBatch{e})
 		}
 		<-e.ready
 		done()
@@ -181,17 +243,18 @@ func (s *Stream) Record(split string, i int, buffer []byte) (stored []byte, labe
 	return append(buffer[:0], e.image...), e.label
 }
 
-// Labels implements core.Records. It fetches no image.
+// Labels fetches the labels of all examples of a dataset split, without their
+// images. It implements core.Records.
 func (s *Stream) Labels(ctx context.Context, split string) (all []int32, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	for n := s.from.manifest.Len(split); len(all) < n; {
-		indices := make([]int, min(callLabels, n-len(all)))
+	defer context.AfterFunc(s.lifetime, cancel)()
+	for n := s.fetcher.manifest.Len(split); len(all) < n; {
+		indices := make([]int, min(maxLabelsPerCall, n-len(all)))
 		for k := range indices {
 			indices[k] = len(all) + k
 		}
-		got := s.fetch(ctx, split, indices, labels)
+		got := s.fetchWithRetry(ctx, split, indices, fetchLabels)
 		if got == nil {
 			return nil, ctx.Err()
 		}
@@ -202,52 +265,61 @@ func (s *Stream) Labels(ctx context.Context, split string) (all []int32, _ error
 	return all, nil
 }
 
-// load fills a batch from the disk, then from the set's place, and the rest from the coordinators.
-func (s *Stream) load(b batch) {
+// loadBatch loads a batch of examples. It tries the disk cache first, then the
+// dataset's shared folder or S3 prefix, and fetches the remaining images from
+// the coordinators.
+func (s *Stream) loadBatch(b fetchBatch) {
 	var known []example
-	if s.o.Direct != nil {
-		known = s.fetchBatch(b, spans)
+	if s.opts.LocationReader != nil {
+		known = s.fetchEntries(b, fetchOffsets)
 	} else if s.disk != nil {
-		known = s.fetchBatch(b, digests)
+		known = s.fetchEntries(b, fetchDigests)
 	}
 	if s.disk != nil {
 		for k := range known {
-			known[k].image = s.disk.get(known[k].stored.Sum)
+			known[k].image = s.disk.get(known[k].shardPosition.Sum)
 		}
-		b, known = s.finishSome(b, known, s.finish)
+		b, known = s.completeEntriesWithImages(b, known, s.completeEntry)
 	}
-	if s.o.Direct != nil && s.life.Err() == nil {
-		s.o.Direct.fill(s.life, known)
-		b, _ = s.finishSome(b, known, s.downloaded)
+	if s.opts.LocationReader != nil && s.lifetime.Err() == nil {
+		s.opts.LocationReader.readImages(s.lifetime, known)
+		b, _ = s.completeEntriesWithImages(b, known, s.completeDownloadedEntry)
 	}
-	for k, e := range s.fetchBatch(b, images) {
-		s.downloaded(b[k], e)
+	for k, e := range s.fetchEntries(b, fetchImages) {
+		s.completeDownloadedEntry(b[k], e)
 	}
 }
 
-// finishSome calls finish for the entries whose examples have images, and returns the others.
-func (s *Stream) finishSome(b batch, got []example, finish func(*entry, example)) (rest batch, lacking []example) {
-	for k, e := range got {
-		if s.from.fits(b[k].split, len(e.image)) {
-			finish(b[k], e)
+// completeEntriesWithImages calls complete for each cache entry whose example
+// has an image of a valid size. It returns the other entries and their
+// examples, which must be tried at the next source.
+func (s *Stream) completeEntriesWithImages(b fetchBatch, examples []example, complete func(*cacheEntry, example)) (rest fetchBatch, missing []example) {
+	for k, e := range examples {
+		if s.fetcher.isValidImageSize(b[k].split, len(e.image)) {
+			complete(b[k], e)
 		} else {
 			e.image = nil
-			rest, lacking = append(rest, b[k]), append(lacking, e)
+			rest, missing = append(rest, b[k]), append(missing, e)
 		}
 	}
-	return rest, lacking
+	return rest, missing
 }
 
-// downloaded is finish for an example that was not on the disk.
-func (s *Stream) downloaded(e *entry, got example) {
-	if s.finish(e, got); got.image != nil {
-		s.o.Meter.Downloaded(len(got.image))
-		s.disk.put(got)
+// completeDownloadedEntry stores an example that did not come from the disk
+// cache in its cache entry. It also counts the downloaded bytes, and queues the
+// image for the disk cache.
+func (s *Stream) completeDownloadedEntry(e *cacheEntry, got example) {
+	s.completeEntry(e, got)
+	if got.image != nil {
+		s.opts.Meter.AddDownloadedBytes(len(got.image))
+		s.disk.enqueueWrite(got)
 	}
 }
 
-// fetchBatch returns empty examples if the stream's life has ended.
-func (s *Stream) fetchBatch(b batch, d detail) []example {
+// fetchEntries fetches a batch's examples from the coordinators, with the
+// detail that level selects. It returns empty examples if the Stream was
+// cancelled.
+func (s *Stream) fetchEntries(b fetchBatch, level fetchLevel) []example {
 	if len(b) == 0 {
 		return nil
 	}
@@ -255,38 +327,41 @@ func (s *Stream) fetchBatch(b batch, d detail) []example {
 	for k, e := range b {
 		indices[k] = e.index
 	}
-	if got := s.fetch(s.life, b[0].split, indices, d); got != nil {
+	if got := s.fetchWithRetry(s.lifetime, b[0].split, indices, level); got != nil {
 		return got
 	}
 	return make([]example, len(b))
 }
 
-// fetch tries until it has the examples. It returns nil if ctx ends first.
-func (s *Stream) fetch(ctx context.Context, split string, indices []int, d detail) []example {
+// fetchWithRetry requests examples from the coordinators until it has them. It
+// returns nil if ctx ends first.
+func (s *Stream) fetchWithRetry(ctx context.Context, split string, indices []int, level fetchLevel) []example {
 	for ctx.Err() == nil {
-		got, err := s.from.fetch(ctx, split, indices, d)
+		got, err := s.fetcher.fetch(ctx, split, indices, level)
 		if err == nil {
-			s.o.Meter.tried("")
+			s.opts.Meter.recordExampleFetch("")
 			return got
 		}
 		reasons := slices.Compact(slices.Sorted(strings.SplitSeq(err.Error(), "\n")))
-		if ctx.Err() == nil && s.o.Meter.tried(strings.Join(reasons, "; ")) {
-			s.o.Trouble(err)
+		if ctx.Err() == nil && s.opts.Meter.recordExampleFetch(strings.Join(reasons, "; ")) {
+			s.opts.OnFetchFailed(err)
 		}
-		sleep.For(ctx, retryPause)
+		sleep.For(ctx, retryInterval)
 	}
 	return nil
 }
 
-// finish completes an entry, and drops the oldest ones beyond the limit. Their readers keep them.
-func (s *Stream) finish(e *entry, got example) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	e.label, e.image, e.element = got.label, got.image, s.recent.PushBack(e)
+// completeEntry stores a loaded example in its cache entry, and wakes the
+// entry's readers. It then evicts the oldest entries beyond the memory limit. A
+// reader that already holds an evicted entry can still use it.
+func (s *Stream) completeEntry(e *cacheEntry, got example) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.label, e.image, e.lruElement = got.label, got.image, s.lru.PushBack(e)
 	close(e.ready)
-	for s.bytes += int64(len(got.image)) - s.mean; s.bytes > s.o.Memory && s.recent.Len() > 0; {
-		oldest := s.recent.Remove(s.recent.Front()).(*entry)
-		delete(s.entries, oldest.key)
-		s.bytes -= int64(len(oldest.image)) + entryBytes
+	for s.residentBytes += int64(len(got.image)) - s.meanImageBytes; s.residentBytes > s.opts.MaxMemoryBytes && s.lru.Len() > 0; {
+		oldest := s.lru.Remove(s.lru.Front()).(*cacheEntry)
+		delete(s.entries, oldest.exampleKey)
+		s.residentBytes -= int64(len(oldest.image)) + entryOverheadBytes
 	}
 }

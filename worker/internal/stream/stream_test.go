@@ -81,20 +81,20 @@ func (discard) Add(float64) {}
 
 // open returns a stream, and a function that ends it.
 func open(t *testing.T, o Options, all ...*coordinator) (*Stream, func()) {
-	life, end := context.WithCancel(t.Context())
-	o.Meter, o.Trouble = &Meter{Total: discard{}}, func(error) {}
-	o.Cached = func(err error) {
+	lifetime, end := context.WithCancel(t.Context())
+	o.Meter, o.OnFetchFailed = &Meter{BytesCounter: discard{}}, func(error) {}
+	o.OnCacheWriteResult = func(err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	}
-	o.Replicas = func() (conns []grpc.ClientConnInterface) {
+	o.CoordinatorConns = func() (conns []grpc.ClientConnInterface) {
 		for _, c := range all {
 			conns = append(conns, c)
 		}
 		return conns
 	}
-	s := New(life, all[0].set.Manifest, o)
+	s := New(lifetime, all[0].set.Manifest, o)
 	return s, func() { end(); s.Wait() }
 }
 
@@ -125,11 +125,11 @@ func storeIn(t *testing.T, dir string) *core.Store {
 func TestBounds(t *testing.T) {
 	dir, c := t.TempDir(), newCoordinator(t, 0)
 	limit := c.set.Manifest.Bytes() / 20
-	s, end := open(t, Options{Memory: limit, Cache: storeIn(t, dir), CacheBytes: limit}, c)
+	s, end := open(t, Options{MaxMemoryBytes: limit, DiskCache: storeIn(t, dir), MaxDiskCacheBytes: limit}, c)
 	epoch(t, s, 0)
 	end()
-	if cached := disk.Size(dir); c.images.Load() != examples || s.bytes > limit || cached > limit || cached < limit/2 {
-		t.Errorf("%d images were fetched; %d bytes are in memory and %d on disk, of %d", c.images.Load(), s.bytes, cached, limit)
+	if cached := disk.Size(dir); c.images.Load() != examples || s.residentBytes > limit || cached > limit || cached < limit/2 {
+		t.Errorf("%d images were fetched; %d bytes are in memory and %d on disk, of %d", c.images.Load(), s.residentBytes, cached, limit)
 	}
 }
 
@@ -138,11 +138,11 @@ func TestDiskCache(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct{ first, fetched int }{{0, examples}, {2, 3}} {
 		from := newCoordinator(t, c.first)
-		s, end := open(t, Options{Memory: 1 << 20, Cache: storeIn(t, dir)}, from)
+		s, end := open(t, Options{MaxMemoryBytes: 1 << 20, DiskCache: storeIn(t, dir)}, from)
 		epoch(t, s, c.first)
 		end()
-		if got := from.images.Load(); got != int64(c.fetched) || s.o.Meter.Loading().GetBytes() != uint64(c.fetched*side*side) {
-			t.Errorf("%d images were fetched (%v), want %d", got, s.o.Meter.Loading(), c.fetched)
+		if got := from.images.Load(); got != int64(c.fetched) || s.opts.Meter.LoadingStats().GetBytes() != uint64(c.fetched*side*side) {
+			t.Errorf("%d images were fetched (%v), want %d", got, s.opts.Meter.LoadingStats(), c.fetched)
 		}
 		name := digest.Of(bytes.Repeat([]byte{9}, side*side)).String()
 		if err := os.WriteFile(filepath.Join(dir, "shards", name), make([]byte, side*side), 0o600); err != nil {
@@ -165,7 +165,7 @@ func TestFaultyCoordinator(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				faulty, good := newCoordinator(t, 0), newCoordinator(t, 0)
 				faulty.fault = fault
-				s, end := open(t, Options{Memory: 1 << 20}, faulty, good)
+				s, end := open(t, Options{MaxMemoryBytes: 1 << 20}, faulty, good)
 				defer end()
 				if epoch(t, s, 0); faulty.calls.Load() != 1 {
 					t.Errorf("it was asked %d times", faulty.calls.Load())
@@ -185,7 +185,7 @@ func TestOutage(t *testing.T) {
 			}
 			return nil
 		}
-		s, end := open(t, Options{Memory: 1 << 20}, c)
+		s, end := open(t, Options{MaxMemoryBytes: 1 << 20}, c)
 		sizes := make(chan int)
 		go func() {
 			for i := range 2 {
@@ -194,11 +194,11 @@ func TestOutage(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Second)
-		if l := s.o.Meter.Loading(); l.Trouble != "down" || time.Duration(l.WaitingNanos) != time.Second {
+		if l := s.opts.Meter.LoadingStats(); l.Trouble != "down" || time.Duration(l.WaitingNanos) != time.Second {
 			t.Errorf("during the outage: %v", l)
 		}
-		if size := <-sizes; size != side*side || s.o.Meter.Waited() < time.Minute {
-			t.Errorf("%d bytes after %v", size, s.o.Meter.Waited())
+		if size := <-sizes; size != side*side || s.opts.Meter.TotalWait() < time.Minute {
+			t.Errorf("%d bytes after %v", size, s.opts.Meter.TotalWait())
 		}
 		if end(); <-sizes != 0 {
 			t.Error("an image without a coordinator")
@@ -208,7 +208,7 @@ func TestOutage(t *testing.T) {
 
 func TestLabelsNeedNoImages(t *testing.T) {
 	c := newCoordinator(t, 0)
-	s, end := open(t, Options{Memory: 1 << 20}, c)
+	s, end := open(t, Options{MaxMemoryBytes: 1 << 20}, c)
 	defer end()
 	got, err := core.FromRecords(t.Context(), c.set.Manifest, s).Labels(t.Context(), core.Train)
 	if err != nil || !slices.Equal(got, slices.Repeat([]int32{0, 1}, examples/2)) || c.images.Load() > 0 {
@@ -220,7 +220,7 @@ func TestEarlierReleaseGetsNoStream(t *testing.T) {
 	now, down, old := newCoordinator(t, 0), newCoordinator(t, 0), newCoordinator(t, 0)
 	down.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unavailable, "") }
 	old.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unimplemented, "") }
-	if !Offered(t.Context(), []grpc.ClientConnInterface{now, down}) || Offered(t.Context(), []grpc.ClientConnInterface{now, old}) {
+	if !IsSupported(t.Context(), []grpc.ClientConnInterface{now, down}) || IsSupported(t.Context(), []grpc.ClientConnInterface{now, old}) {
 		t.Error("only a coordinator that does not know the call should prevent streaming")
 	}
 }
@@ -231,7 +231,7 @@ func TestTableOfNumbersIsStreamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, end := open(t, Options{Memory: 1 << 20, Cache: storeIn(t, t.TempDir())}, &coordinator{set: set})
+	s, end := open(t, Options{MaxMemoryBytes: 1 << 20, DiskCache: storeIn(t, t.TempDir())}, &coordinator{set: set})
 	defer end()
 	sent := set.Manifest
 	sent.Numbers = nil

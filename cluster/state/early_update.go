@@ -1,0 +1,35 @@
+package state
+
+// UpdateFromArrivedChunks runs the optimizer on some parameters whose part of the current
+// step's gradient has already arrived, and reports whether it could update
+// more. Apply then updates only the remaining parameters. The leader's ledger
+// row has not yet confirmed the gradient, so the early update is undone if the
+// state is read or another gradient is applied.
+func (ts *TrainState) UpdateFromArrivedChunks() (more bool) {
+	// There is no early update between two training stages, because the
+	// creation of the next stage's optimizer slots could not be undone.
+	if !ts.HasReducedChunks() || ts.job.Recipe.BetweenStages(ts.step) {
+		return false
+	}
+	p := ts.incomingByStep[ts.step].allReduceChunks
+	if p.buffer != ts.earlyUpdateGradient {
+		ts.undoEarlyUpdate()
+		ts.earlyUpdateGradient = p.buffer
+	}
+	at := ts.job.optimizerStep(ts.step, ts.job.Recipe.LearningRate(ts.step), 1)
+	return ts.optimizer.Ahead(ts.state, ts.gradientVector(p.buffer.Floats), at, p.hasRange)
+}
+
+// MultiplyFactorsEarly computes the weight gradients of large fully connected
+// layers from their factors (inputs and output gradients) while the rest of the
+// gradient is still arriving. It acts only in jobs with gradient clipping,
+// where an early update leaves the parameters unchanged.
+func (ts *TrainState) MultiplyFactorsEarly() {
+	for ts.job.Rule.MaxNorm() != 0 && ts.UpdateFromArrivedChunks() {
+	}
+}
+
+func (ts *TrainState) undoEarlyUpdate() {
+	ts.optimizer.Undo()
+	ts.earlyUpdateGradient = nil
+}

@@ -1,0 +1,218 @@
+package worker
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/cluster/bus"
+	"convoy/cluster/lineage"
+	"convoy/cluster/state"
+	"convoy/internal/system/logs"
+	"convoy/ps/wire"
+)
+
+func (m *Machine) handleFetchedGradient(ev FetchedGradient) {
+	if ev.Job != m.outbox.Job {
+		return
+	}
+	m.catchUpFetchInFlight = false
+	if ev.Err != nil {
+		// No replica could supply the missing gradient, so the worker catches
+		// up with a snapshot instead.
+		m.requestStateFetch()
+	} else if m.trainState != nil {
+		m.trainState.AddGradient(ev.Gradient)
+		m.stepAfterFetchedGradient = ev.Gradient.Step() + 1
+	}
+}
+
+// applyReadyGradients applies, in step order, every buffered gradient that is
+// complete and matches the digest in its ledger row (the leader's record of the
+// step). This is the only function in which a worker advances its state by a
+// step. A gradient that arrives twice is applied only once: after step t is
+// applied, the training state rejects all messages of step t.
+func (m *Machine) applyReadyGradients() {
+	for {
+		g, err := m.trainState.NextGradient()
+		// The gradient failed verification and was discarded. catchUpIfBehind
+		// fetches it again from a replica.
+		if err != nil {
+			m.outbox.Add(bus.Rejection{Kind: "gradient", Err: err})
+		}
+		switch {
+		case errors.Is(err, state.ErrStateDiffers):
+			m.handleStateMismatch(err)
+			return
+		case g == nil:
+			return
+		}
+		m.trainState.Apply(g)
+		// A worker drops the ledger rows of applied steps immediately. Only
+		// replicas must keep them until Raft commits them.
+		m.trainState.DropRowsBefore(m.trainState.Step())
+		if len(m.results.computed) > 0 && m.trainState.Step() > m.joinedAtStep+1 {
+			m.consecutivePanics = 0
+		}
+	}
+}
+
+// handleStateMismatch handles a ledger row whose hashes show that the leader has another state than this
+// worker. Any process can publish a row on the bus, so the worker first fetches the gradient from a
+// replica, whose response is authoritative. If the mismatch remains, the worker fetches a snapshot. After a
+// second mismatch in one job, the worker reports a problem and stops computing.
+func (m *Machine) handleStateMismatch(err error) {
+	t := m.trainState.Step()
+	switch {
+	case m.catchUpFetchInFlight:
+		// Another fetch is running. catchUpIfBehind fetches the discarded
+		// gradient after that fetch has ended.
+		return
+	case m.stepAfterFetchedGradient != t+1:
+		m.catchUpFetchInFlight = true
+		m.outbox.Add(FetchGradient{m.outbox.Job, t})
+		return
+	}
+	m.stateMismatchCount++
+	m.outbox.Add(logs.Event("fetching the state", zap.String("job", m.outbox.Job), zap.Int("step", t), zap.Error(err)))
+	if m.stateMismatchCount > 1 {
+		m.jobBlockedReason = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
+	}
+	m.stepAfterFetchedGradient, m.stateInvalid = 0, true
+	m.requestStateFetch()
+}
+
+func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
+	if c.Row != nil {
+		m.stepAfterFetchedGradient = 0
+	}
+	_, err := m.outbox.ReceiveChunk(m.trainState, &m.messageLossDetector, msg, true)
+	// A growing count of received bytes tells the leader that the worker's link
+	// is still busy. So a gradient's last chunk, which carries the ledger row,
+	// is not counted.
+	if err == nil && c.Row == nil {
+		m.busBytesReceived += uint64(4 * len(msg.Data))
+	}
+	return err
+}
+
+// handleCoordinatorStatus handles a coordinator's response about the current leader. It also detects a cluster
+// whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale forever.
+func (m *Machine) handleCoordinatorStatus(r *api.HeldResponse) {
+	if r.Cluster == m.cfg.Cluster && r.Uid != "" {
+		if lineage.Differ(m.clusterUID, r.Uid) {
+			m.resetForNewCluster()
+		}
+		m.clusterUID = r.Uid
+	}
+	// After a leader change, the worker ends its role as a spare or as the
+	// only worker, because a leader of an older release would never end
+	// that role.
+	if r.Leader != "" && r.Term > m.outbox.Term {
+		m.plan.isSpare, m.plan.isSoleWorker = false, false
+	}
+	if r.Leader != "" && r.Term < m.outbox.Term && m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout {
+		m.outbox.Add(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
+		m.outbox.Term, m.plan = r.Term, workPlan{}
+	}
+}
+
+// resetForNewCluster leaves the job, and clears the Raft term and the plan,
+// because the cluster has a new unique ID. After a restore from backup, Raft
+// terms and plan versions restart, and the new leader may even have the same
+// term as the old leader.
+func (m *Machine) resetForNewCluster() {
+	m.outbox.Add(logs.Event("following a cluster with a new identity"))
+	m.leaveJob()
+	m.outbox.Term, m.plan = 0, workPlan{}
+	m.allGatherRoutes = nil
+	m.updateConnections()
+}
+
+// handleLeaderHeartbeat records the leader's step, and compares it with the worker's step. If the two have
+// different states at the same step, the worker fetches a snapshot. If the leader is behind, as it can be
+// after an election, the worker offers it the last gradient.
+func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
+	switch {
+	case term < m.outbox.Term:
+		return bus.StaleTerm
+	case !bytes.Equal(h.RecipeHash, m.job.Hash[:]):
+		return bus.WrongRecipe
+	case h.Step > uint64(m.job.Sequence.Len()):
+		return bus.WrongStep
+	}
+	m.leaderHeardAt, m.leaderStep, m.leaderGradientsSent = m.outbox.Now, int(h.Step), wire.GradientsSent(h)
+	m.recordQuarantinedWorkers(h.Quarantined)
+	m.earlyStopStep = cmp.Or(int(min(h.StopStep, h.Step)), m.earlyStopStep)
+	if chain := m.trainState.Chain(); m.leaderStep == m.trainState.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
+		m.outbox.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.outbox.Job), zap.Int("step", m.leaderStep)))
+		m.stateInvalid = true
+		m.requestStateFetch()
+		return nil
+	}
+	if m.leaderStep < m.trainState.Step() && m.outbox.Now-m.gradientSentToNewLeaderAt > minGradientToLeaderInterval {
+		m.gradientSentToNewLeaderAt = m.outbox.Now
+		m.sendLastGradientToLeader(h.Leader)
+	}
+	return nil
+}
+
+// sendLastGradientToLeader sends the most recently applied gradient to a new leader that is one step behind, so
+// that the step need not be computed again. This is safe, because the gradient of a step is deterministic.
+func (m *Machine) sendLastGradientToLeader(leader string) {
+	g := m.trainState.LastGradient()
+	if m.cfg.Mutations.DropGradient {
+		g = nil
+	}
+	if g == nil || g.Step() != m.leaderStep || len(m.blocksInProgress) > 0 {
+		if len(m.blocksInProgress) == 0 {
+			// The worker is ahead of the leader, but does not have the gradient
+			// that the leader needs next. So the worker rolls back to the leader's
+			// state.
+			m.stateInvalid = true
+			m.requestStateFetch()
+		}
+		return
+	}
+	to := bus.ReplicaInbox(m.cfg.Cluster, leader)
+	for i := int(g.Row.Chunks) - 1; i >= 0; i-- {
+		m.outbox.SendChunk(to, g, i)
+	}
+	if g.Row.Chunks == 0 {
+		m.outbox.SendRow(to, g.Row)
+	}
+}
+
+// catchUpIfBehind catches up when the leader has published gradients that the bus has lost. It fetches the
+// gradient if the worker is one step behind, and a snapshot otherwise.
+func (m *Machine) catchUpIfBehind() {
+	t := m.trainState.Step()
+	switch {
+	case m.catchUpFetchInFlight || m.leaderGradientsSent <= t:
+		m.messageLossDetector.Reset()
+	case !m.messageLossDetector.ShouldFetch(m.outbox.Now, m.trainState, m.leaderGradientsSent, m.lastTick.Received):
+	case m.leaderStep == t+1:
+		m.catchUpFetchInFlight = true
+		m.outbox.Add(FetchGradient{m.outbox.Job, t})
+	default:
+		m.requestStateFetch()
+	}
+}
+
+// requestStateFetch starts to fetch a snapshot that replaces the current state, unless a fetch is in flight.
+// A worker without memory for two states leaves the job and joins it again instead.
+func (m *Machine) requestStateFetch() {
+	switch {
+	case m.trainState == nil || m.catchUpFetchInFlight:
+		// A worker that is blocked by a problem must not rejoin the job,
+		// because rejoining would clear the report of that problem.
+	case m.memoryLimits.OnlyOneStateFits && m.jobBlockedReason == "":
+		m.rejoinJob()
+	default:
+		m.catchUpFetchInFlight = true
+		m.outbox.Add(FetchState{m.outbox.Job})
+	}
+}

@@ -1,0 +1,164 @@
+package stream
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cluster/place"
+	"convoy/digest"
+)
+
+// A LocationReader reads a dataset directly from its location, a shared folder
+// or S3 prefix. After a failure it reads nothing for failureBackoff, and its
+// callers fetch the data from the coordinators instead. It then asks a
+// coordinator for the location again, because the dataset may have moved. It is
+// safe for concurrent use.
+type LocationReader struct {
+	manifestDigest   digest.Sum
+	coordinatorConns func() []grpc.ClientConnInterface
+	allowedLocations *place.Allowed
+	onReadResult     func(error)
+
+	mu sync.Mutex
+	// location is the dataset's open folder or S3 prefix. It is nil after a
+	// failure, until the location is opened again.
+	location *place.Place
+	// failedAt is when the dataset's location last failed or was retried. It is
+	// zero if a read has succeeded since.
+	failedAt time.Time
+}
+
+// NewLocationReader returns a reader for the shared folder or S3 prefix of a
+// dataset, or nil if the coordinators store the dataset themselves.
+// onReadResult is called with the error when the location cannot be read, and
+// with nil when it can be read again.
+func NewLocationReader(ctx context.Context, manifest digest.Sum, coordinatorConns func() []grpc.ClientConnInterface, allowed *place.Allowed, onReadResult func(error)) (*LocationReader, error) {
+	r := &LocationReader{manifestDigest: manifest, coordinatorConns: coordinatorConns, allowedLocations: allowed, onReadResult: onReadResult}
+	name, err := r.queryLocation(ctx)
+	if err != nil || name == "" {
+		return nil, err
+	}
+	r.openLocation(name)
+	return r, nil
+}
+
+func (r *LocationReader) queryLocation(ctx context.Context) (string, error) {
+	name, err := client.Ask(ctx, r.coordinatorConns, initialCallTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (string, error) {
+		reply, err := api.NewPlacesClient(conn).FindSet(ctx, &api.FindSetRequest{ManifestDigest: r.manifestDigest[:]})
+		// A coordinator of an earlier release lacks this call, and stores all
+		// datasets itself.
+		if status.Code(err) == codes.Unimplemented {
+			err = nil
+		}
+		return reply.GetPlace(), err
+	})
+	if err != nil {
+		return "", fmt.Errorf("ask where it lies: %w", err)
+	}
+	return name, nil
+}
+
+func (r *LocationReader) openLocation(name string) *place.Place {
+	location, err := r.allowedLocations.Open(name)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.location = location
+	if err != nil {
+		r.failedAt = time.Now()
+		r.onReadResult(err)
+	}
+	return location
+}
+
+// currentLocation returns the dataset's open folder or S3 prefix, or nil during
+// the backoff after a failure. When the backoff has passed, it asks a
+// coordinator for the location and opens it again.
+func (r *LocationReader) currentLocation(ctx context.Context) *place.Place {
+	r.mu.Lock()
+	location, retryDue := r.location, r.location == nil && time.Since(r.failedAt) > failureBackoff
+	if retryDue {
+		// Restart the backoff, so that only this goroutine asks the
+		// coordinators for the dataset's location.
+		r.failedAt = time.Now()
+	}
+	r.mu.Unlock()
+	if !retryDue {
+		return location
+	}
+	switch name, err := r.queryLocation(ctx); {
+	case err != nil:
+		// The dataset has been uploaded to the coordinators in the meantime, so
+		// the warning about its unreadable location is cleared.
+	case name == "":
+		r.onReadResult(nil)
+	default:
+		return r.openLocation(name)
+	}
+	return nil
+}
+
+// tryRead calls read with the dataset's folder or S3 prefix, and reports
+// whether the read succeeded. A failure starts a backoff, during which tryRead
+// returns false without calling read.
+func (r *LocationReader) tryRead(ctx context.Context, read func(*place.Place) error) bool {
+	location := r.currentLocation(ctx)
+	if location == nil {
+		return false
+	}
+	err := read(location)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case ctx.Err() != nil || r.location != location:
+	case err != nil:
+		r.location, r.failedAt = nil, time.Now()
+		r.onReadResult(err)
+	case !r.failedAt.IsZero():
+		r.failedAt = time.Time{}
+		r.onReadResult(nil)
+	}
+	return err == nil
+}
+
+// Shard reads and verifies a whole shard from the dataset's folder or S3
+// prefix, and reports whether it succeeded. It implements client.Shortcut.
+func (r *LocationReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, ok bool) {
+	ok = r.tryRead(ctx, func(location *place.Place) (err error) {
+		b, err = location.Shard(ctx, sha)
+		return err
+	})
+	return b, ok
+}
+
+// Part fills b with the bytes of a shard from offset on, reading from the
+// dataset's folder or S3 prefix. It reports whether it succeeded, and
+// implements client.Shortcut.
+func (r *LocationReader) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) bool {
+	return r.tryRead(ctx, func(location *place.Place) error { return location.ReadAt(ctx, sha, b, offset) })
+}
+
+// readImages reads the examples' images concurrently from the dataset's folder
+// or S3 prefix. An example whose read fails is left without an image.
+func (r *LocationReader) readImages(ctx context.Context, examples []example) {
+	var reads errgroup.Group
+	reads.SetLimit(place.Requests)
+	for k := range examples {
+		reads.Go(func() error {
+			r.tryRead(ctx, func(location *place.Place) (err error) {
+				examples[k].image, err = location.Image(ctx, examples[k].shardPosition)
+				return err
+			})
+			return nil
+		})
+	}
+	_ = reads.Wait() // the image-reading goroutines always return a nil error
+}

@@ -1,0 +1,224 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"convoy/api"
+	"convoy/client"
+	"convoy/cluster/bus"
+	"convoy/cluster/compute"
+	"convoy/cluster/state"
+	"convoy/data/core"
+	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/threads"
+	"convoy/internal/system/host"
+	"convoy/job"
+	"convoy/kernels"
+	"convoy/models"
+	"convoy/nn"
+	"convoy/worker/internal/stream"
+)
+
+// A loadedJob holds the resources that a worker needs to compute for one job:
+// the dataset, the network bound to a thread pool, and the subscription to the
+// job's gradients. A background task builds it, and then hands it to the event
+// loop. poolLock guards computer, featureCacheGeneration, extraction and
+// featureDownloads.
+type loadedJob struct {
+	job          *state.Job
+	net          *nn.Net
+	computer     *compute.Computer
+	memoryBudget models.Budget
+	// featureCacheGeneration is the version of the cached outputs of frozen
+	// layers. If an action names another version, the cache is discarded.
+	featureCacheGeneration int
+	// extraction is the state of the job's most recent feature extraction pass,
+	// or nil before the first pass.
+	extraction *featureExtraction
+	// featureDownloads lists the peer-to-peer downloads of frozen layers'
+	// outputs in the current training stage.
+	featureDownloads     []*featureDownload
+	gradientSubscription gradientSubscription
+	// stateFetchedAt is when the last download of a snapshot of this job ended.
+	// The event loop owns this field.
+	stateFetchedAt time.Time
+	// releaseBufferPool ends this job's use of the process-wide pool of
+	// reusable float buffers.
+	releaseBufferPool func()
+
+	// ctx is cancelled when the worker leaves the job.
+	ctx           context.Context
+	cancel        context.CancelFunc
+	dataset       jobDataset
+	dataLoadMeter *stream.Meter
+
+	// poolLock points to the worker's lock for the compute thread pool, which
+	// all jobs share.
+	poolLock *poolLock
+	// releaseResources waits for the job's data loads, frees the thread pool's
+	// scratch memory, and lets the next job use the worker's memory.
+	releaseResources func()
+}
+
+// newLoadedJob binds a job's network and dataset to a thread pool.
+func (w *Worker) newLoadedJob(ctx context.Context, j *state.Job, net *nn.Net, d jobDataset, pool *kernels.Pool) (*loadedJob, error) {
+	c, err := compute.New(ctx, j, net, d.set, d.lazyShards, pool)
+	if err != nil {
+		return nil, err
+	}
+	c.Record(w.cfg.Scores)
+	if d.stream != nil {
+		c.LoadWith(d.stream)
+	}
+	return &loadedJob{job: j, net: net, computer: c, dataset: d, poolLock: &w.poolLock}, nil
+}
+
+// close cancels the job, waits until its computations and data loads have stopped, and frees its resources.
+func (lj *loadedJob) close() {
+	lj.cancel()
+	lj.gradientSubscription.close()
+	lj.poolLock.acquire()
+	defer lj.poolLock.release()
+	lj.stopFeatureDownloads()
+	lj.computer.Close()
+	lj.releaseBufferPool()
+	lj.releaseResources()
+}
+
+// prepareJob loads a job, and returns the event that reports the result, or nil if ctx ends first.
+//
+// It subscribes to the job's gradients before the state is fetched, so that no gradient is missed between
+// the two. If the NATS servers learn of the subscription too late, the state machine fetches the missed
+// gradients.
+func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.Meter) Event {
+	lj, err := w.loadJob(ctx, jobID, meter)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil
+	case err != nil:
+		return Joined{ID: jobID, Err: err}
+	}
+	b := lj.memoryBudget
+	return preparedJobEvent{Joined{ID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, UpdateAhead: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.Shares(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
+}
+
+// fetchRecipe asks a coordinator for the job's recipe: its network, dataset, hyperparameters and seed.
+func (w *Worker) fetchRecipe(ctx context.Context, jobID string) (job.Recipe, error) {
+	status, err := client.Ask(ctx, w.cfg.Replicas, 5*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.JobStatus, error) {
+		return api.NewJobsClient(conn).Status(ctx, &api.JobRequest{Job: jobID}, grpc.WaitForReady(true))
+	})
+	if err != nil {
+		return job.Recipe{}, fmt.Errorf("ask for the job: %w", err)
+	}
+	return job.ParseRecipe([]byte(status.Recipe))
+}
+
+// loadJob waits until the previous job has released the worker's memory. It then opens the job's dataset,
+// builds its network and subscribes to its gradients.
+func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.Meter) (*loadedJob, error) {
+	recipe, err := w.fetchRecipe(ctx, jobID)
+	if err != nil {
+		return nil, err
+	}
+	net, err := models.ForRecipe(recipe)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.jobSlot.acquire(ctx); err != nil {
+		return nil, err
+	}
+	lifetime, cancel := context.WithCancel(w.ctx)
+	free, done := w.jobSlot.release, false
+	// If loading the job fails or panics, release its resources, so that
+	// the next job can load.
+	defer func() {
+		if !done {
+			cancel()
+			free()
+		}
+	}()
+	budget, err := w.memoryBudget(net, recipe)
+	if err != nil {
+		return nil, err
+	}
+	host.MakeRoom(budget.Bytes - models.ProcessBytes)
+	d, err := w.openDataset(ctx, lifetime, recipe, budget.Data, meter)
+	if err != nil {
+		return nil, fmt.Errorf("data set %s: %w", recipe.Data.Name, err)
+	}
+	pool, releasePool := w.poolForJob(jobID, budget.Threads)
+	free = func() { d.waitForLoads(); releasePool(); w.jobSlot.release() }
+	lj, err := w.newLoadedJob(ctx, state.NewJob(jobID, recipe), net, d, pool)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.fetchTeacher(ctx, lifetime, lj, meter); err != nil {
+		return nil, err
+	}
+	lj.ctx, lj.cancel, lj.memoryBudget, lj.releaseResources, lj.dataLoadMeter = lifetime, cancel, budget, free, meter
+	if budget.Evaluated > 0 {
+		lj.computer.LimitEvaluation(budget.Evaluated)
+	}
+	// A running computation is abandoned when the worker leaves the job,
+	// because the next job needs the cores.
+	lj.computer.AbandonWhen(lifetime.Done())
+	lj.gradientSubscription.subscribe = func() (func(), error) {
+		return w.cfg.Transport.Subscribe(bus.GradientSubject(w.cfg.Cluster, jobID), w.receiveMessage)
+	}
+	if err := lj.gradientSubscription.reconcile(); err != nil {
+		return nil, err
+	}
+	lj.computer.UseFeatureCache(w.cfg.Features, budget.Features)
+	lj.releaseBufferPool, done = floats.Keep(), true
+	return lj, nil
+}
+
+// poolForJob returns a pool of threadCount compute threads for a job, and a
+// function that frees the pool's scratch memory.
+func (w *Worker) poolForJob(jobID string, threadCount int) (pool *kernels.Pool, release func()) {
+	if threadCount == w.computePool.Threads() {
+		return w.computePool, w.computePool.Reset
+	}
+	w.cfg.Log.Warn("memory is short, so fewer threads compute", zap.String("job", jobID), zap.Int("count", threadCount))
+	pool = kernels.NewPool(threadCount)
+	return pool, pool.Close
+}
+
+// memoryBudget divides this worker's memory among the needs of a job. It returns an error if the job does
+// not fit. The caller must hold the jobSlot.
+func (w *Worker) memoryBudget(net *nn.Net, r job.Recipe) (models.Budget, error) {
+	need, err := models.NeedOf(r)
+	if err != nil {
+		return models.Budget{}, err
+	}
+	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.Memory, core.Builtin(r.Data.Name)
+	switch {
+	case w.cfg.Beside > 0:
+		memory = need.Share(memory, w.cfg.Beside)
+	case !builtin && w.jobSlot.retainedDatasetBytes > 0:
+		who, memory = who+" (without the built-in digits, which it keeps until it is restarted)", memory-w.jobSlot.retainedDatasetBytes
+	}
+	if err := models.Fits(who, need.Worker, memory); err != nil {
+		return models.Budget{}, err
+	}
+	if builtin {
+		w.jobSlot.retainedDatasetBytes = max(w.jobSlot.retainedDatasetBytes, need.Data)
+	}
+	return models.BudgetOf(net, r, threads.Usable(w.cfg.Threads), memory), nil
+}
+
+// shouldUpdateEarly reports whether the optimizer should start an update while
+// the gradient is still arriving. An early update copies the state in every
+// step, so it needs memory for a second state. It is faster only on a real
+// network: on loopback the cores themselves move the chunks, and the copy would
+// slow them down.
+func (w *Worker) shouldUpdateEarly(lj *loadedJob) bool {
+	address, err := netip.ParseAddrPort(w.peerMesh.Address())
+	return err == nil && !address.Addr().IsLoopback() && lj.memoryBudget.Copy
+}

@@ -1,0 +1,68 @@
+package worker
+
+import (
+	"time"
+
+	"convoy/cluster/metrics"
+)
+
+// metricsRecorder updates the worker's Prometheus metrics. It counts steps, and splits the time in a job
+// into phases of computing and waiting. The event loop owns it.
+type metricsRecorder struct {
+	metrics *metrics.Worker
+	// lastComputedStep is the last training step that the step counter has
+	// counted. It is −1 until the worker has computed a step of the job.
+	lastComputedStep int
+	// phaseStartedAt is when the worker began its current phase of computing or
+	// waiting. It is zero while the worker has no job.
+	phaseStartedAt time.Time
+}
+
+// onJobJoined counts a joined job, and starts the clock for computing and waiting time.
+func (r *metricsRecorder) onJobJoined() {
+	r.metrics.Joins.Inc()
+	r.lastComputedStep, r.phaseStartedAt = -1, time.Now()
+}
+
+// onJobReleased stops measuring the worker's computing and waiting time,
+// because the worker has left its job.
+func (r *metricsRecorder) onJobReleased() { r.phaseStartedAt = time.Time{} }
+
+// onComputeStarted adds the time since the last computation to the worker's
+// waiting-time metric. It also increments the step counter, once for each
+// training step.
+func (r *metricsRecorder) onComputeStarted(step int) {
+	if step != r.lastComputedStep {
+		r.lastComputedStep = step
+		r.metrics.Steps.Inc()
+	}
+	r.endPhase(r.metrics.Waiting)
+}
+
+// endPhase adds the seconds of the current computing or waiting phase to a counter, and starts a new phase.
+func (r *metricsRecorder) endPhase(secondsCounter interface{ Add(float64) }) {
+	if now := time.Now(); !r.phaseStartedAt.IsZero() {
+		secondsCounter.Add(now.Sub(r.phaseStartedAt).Seconds())
+		r.phaseStartedAt = now
+	}
+}
+
+// recordEventMetrics updates the metrics for an event, before the state machine handles the event.
+func (w *Worker) recordEventMetrics(ev Event) {
+	switch ev := ev.(type) {
+	case Computed:
+		w.recorder.metrics.Images.Add(float64(ev.Sums.Examples))
+	case Idle:
+		w.recorder.endPhase(w.recorder.metrics.Computing)
+	case FetchedGradient:
+		if ev.Err == nil {
+			w.recorder.metrics.Repaired(metrics.Gradient, 1)
+		}
+	case FetchedState:
+		// The repair metric counts only snapshots that replace a state, not the
+		// snapshot with which the worker joins a job.
+		if ev.Err == nil && w.machine.trainState != nil {
+			w.recorder.metrics.Repaired(metrics.State, 1)
+		}
+	}
+}
