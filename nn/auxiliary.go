@@ -17,81 +17,83 @@ type Auxiliary struct {
 }
 
 func (l Auxiliary) String() string { return fmt.Sprintf("Auxiliary, weight %v", l.Weight) }
-func (Auxiliary) kind() string     { return "auxiliary" }
-func (Auxiliary) composite()       {}
+func (Auxiliary) typeName() string { return "auxiliary" }
+func (Auxiliary) markComposite()   {}
 
-func (l Auxiliary) initialised(i Init) Layer { return Auxiliary{l.Chain.Initialised(i), l.Weight} }
+func (l Auxiliary) withDefaultInit(i Init) Layer { return Auxiliary{l.Chain.Initialised(i), l.Weight} }
 
-func (l Auxiliary) bind(b *binder, in Shape) (operator, error) {
+func (l Auxiliary) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Weight > 0) || math.IsInf(float64(l.Weight), 0) {
-		return nil, fmt.Errorf("layer %s (%s): want a finite weight above 0", b.name(), l)
+		return nil, fmt.Errorf("layer %s (%s): want a finite weight above 0", b.layerName(), l)
 	}
-	below, field, first := b.below, b.field, len(b.infos)
-	chain, err := l.Chain.chain(b, in)
+	below, field, first := b.needsInputGrad, b.receptiveField, len(b.layerInfos)
+	chain, err := l.Chain.buildChain(b, in)
 	if err != nil {
 		return nil, err
 	}
-	b.below, b.field = below, field
-	for _, info := range b.infos[first:] {
+	b.needsInputGrad, b.receptiveField = below, field
+	for _, info := range b.layerInfos[first:] {
 		info.Auxiliary = true
 	}
-	a := &auxiliary{name: b.name(), shape: in, chain: chain, weight: l.Weight}
-	if _, a.lossOf, err = bindLoss(b.options.Loss, a.chain.last()); err != nil {
-		return nil, fmt.Errorf("layer %s (%s): %w", b.name(), l, err)
+	a := &auxiliaryOp{layerName: b.layerName(), shape: in, classifier: chain, lossWeight: l.Weight}
+	if _, a.computeLoss, err = buildLossOrDefault(b.options.Loss, a.classifier.lastOp()); err != nil {
+		return nil, fmt.Errorf("layer %s (%s): %w", b.layerName(), l, err)
 	}
-	b.auxiliaries = append(b.auxiliaries, a)
+	b.auxiliaryOps = append(b.auxiliaryOps, a)
 	return a, nil
 }
 
-// auxiliary runs its classifier forward and backward during the network's backward
+// auxiliaryOp runs its classifier forward and backward during the network's backward
 // pass. So an evaluation never computes it.
-type auxiliary struct {
-	name   string
-	shape  Shape
-	chain  *chain
-	weight float32
-	lossOf lossFunc
+type auxiliaryOp struct {
+	layerName   string
+	shape       Shape
+	classifier  *opChain
+	lossWeight  float32
+	computeLoss lossFunc
 
-	y, gy  []float32 // the classifier's output and its gradient
-	losses []float64
+	logits, gradLogits []float32 // the classifier's output and its gradient
+	exampleLosses      []float64
 }
 
-// check returns an error unless the classifier ends in as many values as the network.
-func (a *auxiliary) check(network Shape) error {
-	if end := a.chain.out(); end != network {
-		return fmt.Errorf("the auxiliary classifier at layer %s ends in %v, the network in %v: they must be equal", a.name, end, network)
+// checkOutputShape returns an error unless the classifier ends in as many values as the network.
+func (a *auxiliaryOp) checkOutputShape(network Shape) error {
+	if end := a.classifier.outShape(); end != network {
+		return fmt.Errorf("the auxiliary classifier at layer %s ends in %v, the network in %v: they must be equal", a.layerName, end, network)
 	}
 	return nil
 }
 
-func (a *auxiliary) out() Shape     { return a.shape }
-func (a *auxiliary) traits() traits { return traits{view: true, needs: values} }
-
-func (a *auxiliary) memory(cuts []int) (packed, activations int) {
-	return 0, 2 * floatBytes * cuts[len(cuts)-1] * a.chain.out().Len()
+func (a *auxiliaryOp) outShape() Shape { return a.shape }
+func (a *auxiliaryOp) traits() opTraits {
+	return opTraits{outputAliasesInput: true, backwardNeeds: backwardNeedsOutputValues}
 }
 
-func (a *auxiliary) forward(r *run, x, y kernels.Maps) {
-	if !same(x, y) {
-		kernels.CopyMaps(r.pool, r.n*a.shape.pixels(), a.shape.C, x, y)
+func (a *auxiliaryOp) memoryBytes(cuts []int) (packed, activations int) {
+	return 0, 2 * bytesPerFloat * cuts[len(cuts)-1] * a.classifier.outShape().Len()
+}
+
+func (a *auxiliaryOp) forward(r *runContext, x, y kernels.Maps) {
+	if !sharesMemory(x, y) {
+		kernels.CopyMaps(r.pool, r.numExamples*a.shape.numPixels(), a.shape.C, x, y)
 	}
 }
 
-func (a *auxiliary) backward(r *run, x, _, gy, gx kernels.Maps, _ bool) {
+func (a *auxiliaryOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	wanted := gx.V != nil
-	if wanted && !same(gy, gx) {
-		kernels.CopyMaps(r.pool, r.n*a.shape.pixels(), a.shape.C, gy, gx)
+	if wanted && !sharesMemory(gy, gx) {
+		kernels.CopyMaps(r.pool, r.numExamples*a.shape.numPixels(), a.shape.C, gy, gx)
 	}
-	end := a.chain.out()
-	y, g := r.maps(&a.y, end), r.maps(&a.gy, end)
-	a.chain.forward(r, x, y)
-	a.losses = floats.Grown(a.losses, r.n)
-	r.loss(a.lossOf, end.C, y.V, r.labels, a.losses, g.V)
+	end := a.classifier.outShape()
+	y, g := r.mapsInBuffer(&a.logits, end), r.mapsInBuffer(&a.gradLogits, end)
+	a.classifier.forward(r, x, y)
+	a.exampleLosses = floats.Grown(a.exampleLosses, r.numExamples)
+	r.computeLoss(a.computeLoss, end.C, y.V, r.labels, a.exampleLosses, g.V)
 	for i := range g.V {
-		g.V[i] *= a.weight
+		g.V[i] *= a.lossWeight
 	}
-	for i, l := range a.losses {
-		r.losses[i] += float64(float64(a.weight) * l)
+	for i, l := range a.exampleLosses {
+		r.exampleLosses[i] += float64(float64(a.lossWeight) * l)
 	}
-	a.chain.backward(r, x, y, g, gx, wanted)
+	a.classifier.backward(r, x, y, g, gx, wanted)
 }

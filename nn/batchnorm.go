@@ -23,105 +23,105 @@ type BatchNorm struct {
 	NoScale  bool    // only shift the result
 }
 
-const defaultMomentum = 0.1
+const defaultBatchNormMomentum = 0.1
 
-func (l BatchNorm) String() string { return "BatchNorm" + without(l.NoScale, "scale") }
-func (BatchNorm) kind() string     { return "batchnorm" }
+func (l BatchNorm) String() string { return "BatchNorm" + formatOmittedPart(l.NoScale, "scale") }
+func (BatchNorm) typeName() string { return "batchnorm" }
 
-var batchNormForm = newForm(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4}, "Batch normalisation of feature maps or flat vectors, with the statistics of each micro-batch.",
-	epsilon(func(l *BatchNorm) *float32 { return &l.Epsilon }),
-	number("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }, "Momentum of the running mean and variance, as in PyTorch.").
-		or(func(l *BatchNorm) { l.Momentum = defaultMomentum }),
-	truth("scale", func(l *BatchNorm) *Off { return (*Off)(&l.NoScale) }, "Multiplies each channel by a trained factor."),
+var batchNormSchema = newLayerSchema(BatchNorm{Epsilon: 0.01, Momentum: 0.3}, Shape{3, 3, 4}, "Batch normalisation of feature maps or flat vectors, with the statistics of each micro-batch.",
+	epsilonAttribute(func(l *BatchNorm) *float32 { return &l.Epsilon }),
+	floatAttribute("momentum", "above 0 and at most 1", func(v float32) bool { return v > 0 && v <= 1 }, func(l *BatchNorm) *float32 { return &l.Momentum }, "Momentum of the running mean and variance, as in PyTorch.").
+		withDefault(func(l *BatchNorm) { l.Momentum = defaultBatchNormMomentum }),
+	boolAttribute("scale", func(l *BatchNorm) *Off { return (*Off)(&l.NoScale) }, "Multiplies each channel by a trained factor."),
 )
 
-func (l BatchNorm) bind(b *binder, in Shape) (operator, error) {
+func (l BatchNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Momentum >= 0 && l.Momentum <= 1) {
 		return nil, fmt.Errorf("a momentum of %v: want one above 0 and at most 1", l.Momentum)
 	}
-	measuring, err := bindNorm(b, in, 0, l.Epsilon, !l.NoScale)
+	measuring, err := buildNormOp(b, in, 0, l.Epsilon, !l.NoScale)
 	if err != nil {
 		return nil, err
 	}
-	momentum := cmp.Or(l.Momentum, defaultMomentum)
-	return &batchNorm{
-		norm: measuring, running: kernels.NewChannelwise(in.C, 1),
-		mean: b.statistic("running_mean", 0, momentum, in.C), variance: b.statistic("running_var", 1, momentum, in.C),
+	momentum := cmp.Or(l.Momentum, defaultBatchNormMomentum)
+	return &batchNormOp{
+		normOp: measuring, runningStatsPlan: kernels.NewChannelwise(in.C, 1),
+		runningMean: b.addRunningStat("running_mean", 0, momentum, in.C), runningVar: b.addRunningStat("running_var", 1, momentum, in.C),
 	}, nil
 }
 
-// batchNorm either measures its statistics, or applies the running averages.
-type batchNorm struct {
-	*norm
-	mean, variance window
-	running        *kernels.Channelwise
-	factors        []float32
+// batchNormOp either measures its statistics, or applies the running averages.
+type batchNormOp struct {
+	*normOp
+	runningMean, runningVar paramRange
+	runningStatsPlan        *kernels.Channelwise
+	channelScales           []float32
 }
 
-func (n *batchNorm) measures(r *run) bool { return r.training && !n.mean.frozen }
+func (n *batchNormOp) usesBatchStats(r *runContext) bool { return r.training && !n.runningMean.frozen }
 
-func (n *batchNorm) pack(r *run) {
-	if !n.measures(r) {
-		n.computeFactors(r)
-		n.running.Set(n.mean.of(r.params), n.factors, n.shift.of(r.params))
+func (n *batchNormOp) packWeights(r *runContext) {
+	if !n.usesBatchStats(r) {
+		n.computeChannelScales(r)
+		n.runningStatsPlan.Set(n.runningMean.slice(r.params), n.channelScales, n.shift.slice(r.params))
 	}
 }
 
-func (n *batchNorm) computeFactors(r *run) {
-	n.factors = floats.Grown(n.factors, n.s.C)
-	scale := n.scale.of(r.params)
-	for c, variance := range n.variance.of(r.params) {
-		factor := 1 / math.Sqrt(float64(variance)+float64(n.s.Epsilon))
+func (n *batchNormOp) computeChannelScales(r *runContext) {
+	n.channelScales = floats.Grown(n.channelScales, n.geometry.C)
+	scale := n.scale.slice(r.params)
+	for c, variance := range n.runningVar.slice(r.params) {
+		factor := 1 / math.Sqrt(float64(variance)+float64(n.geometry.Epsilon))
 		if scale != nil {
 			factor *= float64(scale[c])
 		}
-		n.factors[c] = float32(factor)
+		n.channelScales[c] = float32(factor)
 	}
 }
 
-func (n *batchNorm) input(r *run, x kernels.Maps) kernels.Sink {
-	if n.measures(r) {
-		return n.norm.input(r, x)
+func (n *batchNormOp) inputSink(r *runContext, x kernels.Maps) kernels.Sink {
+	if n.usesBatchStats(r) {
+		return n.normOp.inputSink(r, x)
 	}
 	return kernels.Sink{Maps: x}
 }
 
-func (n *batchNorm) forward(r *run, x, y kernels.Maps) {
-	switch pixels := r.n * n.s.Pixels; {
-	case n.measures(r):
-		n.norm.forward(r, x, y)
+func (n *batchNormOp) forward(r *runContext, x, y kernels.Maps) {
+	switch pixels := r.numExamples * n.geometry.Pixels; {
+	case n.usesBatchStats(r):
+		n.normOp.forward(r, x, y)
 		if n.shift.frozen { // the backward pass may end before it
-			n.record(r)
+			n.writeBatchStats(r)
 		}
-	case n.supplies:
-		n.y = n.running.Output(pixels, n.activation, x)
+	case n.defersOutput:
+		n.lazyOutput = n.runningStatsPlan.Output(pixels, n.activation, x)
 	default:
-		n.running.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
+		n.runningStatsPlan.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
 	}
 }
 
-// record writes what the micro-batches have measured into the gradient.
-func (n *batchNorm) record(r *run) {
-	n.plan.Statistics(n.variance.of(r.params), r.gradientOf(n.mean), r.gradientOf(n.variance))
+// writeBatchStats writes what the micro-batches have measured into the gradient.
+func (n *batchNormOp) writeBatchStats(r *runContext) {
+	n.plan.Statistics(n.runningVar.slice(r.params), r.paramGrad(n.runningMean), r.paramGrad(n.runningVar))
 }
 
-func (n *batchNorm) outputGradient(r *run, x, gy kernels.Maps) kernels.Sink {
-	if n.measures(r) {
-		return n.norm.outputGradient(r, x, gy)
+func (n *batchNormOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
+	if n.usesBatchStats(r) {
+		return n.normOp.gradOutputSink(r, x, gy)
 	}
 	return kernels.Sink{Maps: gy}
 }
 
-func (n *batchNorm) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
-	n.gx = kernels.Source{Maps: gx}
+func (n *batchNormOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+	n.lazyGradInput = kernels.Source{Maps: gx}
 	switch {
-	case n.measures(r):
-		n.norm.backward(r, x, y, gy, gx, add)
-		n.record(r)
+	case n.usesBatchStats(r):
+		n.normOp.backward(r, x, y, gy, gx, add)
+		n.writeBatchStats(r)
 	case n.shift.frozen:
-		n.running.Backward(r.pool, r.n*n.s.Pixels, n.activation, x, n.shortcut, gy, gx, add)
+		n.runningStatsPlan.Backward(r.pool, r.numExamples*n.geometry.Pixels, n.activation, x, n.shortcut, gy, gx, add)
 	default:
-		n.plan.BackwardGiven(r.pool, r.cuts, n.running, n.variance.of(r.params), n.activation, x, n.shortcut, gy, gx, add)
-		n.plan.Gradients(r.gradientOf(n.scale), r.gradientOf(n.shift))
+		n.plan.BackwardGiven(r.pool, r.microBatchCuts, n.runningStatsPlan, n.runningVar.slice(r.params), n.activation, x, n.shortcut, gy, gx, add)
+		n.plan.Gradients(r.paramGrad(n.scale), r.paramGrad(n.shift))
 	}
 }

@@ -7,11 +7,11 @@ import "fmt"
 type Block struct{ Layers Chain }
 
 func (l Block) String() string { return fmt.Sprintf("Block of %d", len(l.Layers)) }
-func (Block) kind() string     { return "block" }
+func (Block) typeName() string { return "block" }
 
-var blockForm = newForm(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1}, "Groups layers, like nn.Sequential. Layer j of block i is named i.j.",
-	layers("layers", func(l *Block) *Chain { return &l.Layers }, "The layers, in order."),
+var blockSchema = newLayerSchema(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1}, "Groups layers, like nn.Sequential. Layer j of block i is named i.j.",
+	layersAttribute("layers", func(l *Block) *Chain { return &l.Layers }, "The layers, in order."),
 )
 
-func (l Block) initialised(i Init) Layer                   { return Block{l.Layers.Initialised(i)} }
-func (l Block) bind(b *binder, in Shape) (operator, error) { return l.Layers.bind(b, in) }
+func (l Block) withDefaultInit(i Init) Layer                     { return Block{l.Layers.Initialised(i)} }
+func (l Block) buildOp(b *opBuilder, in Shape) (operator, error) { return l.Layers.buildOp(b, in) }

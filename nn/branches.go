@@ -13,83 +13,83 @@ import (
 type Branches []Chain
 
 func (l Branches) String() string { return fmt.Sprintf("Branches, %d of them", len(l)) }
-func (Branches) kind() string     { return "branches" }
-func (Branches) composite()       {}
+func (Branches) typeName() string { return "branches" }
+func (Branches) markComposite()   {}
 
-func (l Branches) bind(b *binder, in Shape) (operator, error) {
-	return l.concatenate(b, in, func(i int, bind func() error) error { return b.within(strconv.Itoa(i), bind) })
+func (l Branches) buildOp(b *opBuilder, in Shape) (operator, error) {
+	return l.buildBranches(b, in, func(i int, bind func() error) error { return b.withNameScope(strconv.Itoa(i), bind) })
 }
 
 // namedBranches are Branches whose layers have names of their own.
 type namedBranches Branches
 
 func (l namedBranches) String() string { return Branches(l).String() }
-func (namedBranches) kind() string     { return "branches" }
-func (namedBranches) composite()       {}
+func (namedBranches) typeName() string { return "branches" }
+func (namedBranches) markComposite()   {}
 
-func (l namedBranches) bind(b *binder, in Shape) (operator, error) {
-	return Branches(l).concatenate(b, in, func(_ int, bind func() error) error { return bind() })
+func (l namedBranches) buildOp(b *opBuilder, in Shape) (operator, error) {
+	return Branches(l).buildBranches(b, in, func(_ int, bind func() error) error { return bind() })
 }
 
-// concatenate binds the branches. within calls bind with the name of branch i.
-func (l Branches) concatenate(b *binder, in Shape, within func(i int, bind func() error) error) (operator, error) {
+// buildBranches binds the branches. within calls bind with the name of branch i.
+func (l Branches) buildBranches(b *opBuilder, in Shape, within func(i int, build func() error) error) (operator, error) {
 	if len(l) == 0 {
-		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.name(), l)
+		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.layerName(), l)
 	}
-	br := &branches{}
-	below, field := b.below, b.field // of the input
+	br := &branchesOp{}
+	below, field := b.needsInputGrad, b.receptiveField // of the input
 	learned, widest := below, field
 	for i, c := range l {
-		b.below, b.field = below, field
-		var chain *chain
-		err := within(i, func() (err error) { chain, err = c.chain(b, in); return err })
+		b.needsInputGrad, b.receptiveField = below, field
+		var chain *opChain
+		err := within(i, func() (err error) { chain, err = c.buildChain(b, in); return err })
 		if err != nil {
 			return nil, err
 		}
-		s := chain.out()
+		s := chain.outShape()
 		if i > 0 && (s.H != br.shape.H || s.W != br.shape.W) {
 			return nil, fmt.Errorf("layer %s (%s), input %v: branch %d ends in %v, branch 0 in %v: heights and widths must be equal",
-				b.name(), l, in, i, s, br.chains[0].out())
+				b.layerName(), l, in, i, s, br.chains[0].outShape())
 		}
 		br.chains = append(br.chains, chain)
 		br.shape = Shape{br.shape.C + s.C, s.H, s.W}
-		learned = learned || b.below
-		widest = widest.wider(b.field)
+		learned = learned || b.needsInputGrad
+		widest = widest.union(b.receptiveField)
 	}
-	b.below, b.field = learned, widest
+	b.needsInputGrad, b.receptiveField = learned, widest
 	return br, nil
 }
 
-// branches copies nothing: each branch writes into its window of the output's
+// branchesOp copies nothing: each branch writes into its window of the output's
 // channels and reads its gradient from there.
-type branches struct {
-	chains []*chain
+type branchesOp struct {
+	chains []*opChain
 	shape  Shape // the output's shape
 }
 
-func (b *branches) out() Shape { return b.shape }
+func (b *branchesOp) outShape() Shape { return b.shape }
 
-func (b *branches) traits() traits {
-	t := traits{windows: true, adds: true}
+func (b *branchesOp) traits() opTraits {
+	t := opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 	for _, c := range b.chains {
-		t.needs = max(t.needs, c.traits().needs)
+		t.backwardNeeds = max(t.backwardNeeds, c.traits().backwardNeeds)
 	}
 	return t
 }
 
-func (b *branches) forward(r *run, x, y kernels.Maps) {
+func (b *branchesOp) forward(r *runContext, x, y kernels.Maps) {
 	first := 0
 	for _, c := range b.chains {
 		c.forward(r, x, y.Window(first))
-		first += c.out().C
+		first += c.outShape().C
 	}
 }
 
 // backward adds the branches' gradients of the input in the order of the branches.
-func (b *branches) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
+func (b *branchesOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
 	first := 0
 	for i, c := range b.chains {
 		c.backward(r, x, y.Window(first), gy.Window(first), gx, add || i > 0)
-		first += c.out().C
+		first += c.outShape().C
 	}
 }

@@ -9,15 +9,15 @@ type ChannelDropout struct {
 }
 
 func (l ChannelDropout) String() string { return fmt.Sprintf("ChannelDropout %v", l.Rate) }
-func (ChannelDropout) kind() string     { return "channel_dropout" }
+func (ChannelDropout) typeName() string { return "channel_dropout" }
 
-var channelDropoutForm = newForm(ChannelDropout{Rate: 0.4}, Shape{5, 2, 3}, "Sets random channels to 0 during training, like nn.Dropout2d.",
-	dropRate(func(l *ChannelDropout) *float32 { return &l.Rate }, "Probability that a channel is dropped."),
+var channelDropoutSchema = newLayerSchema(ChannelDropout{Rate: 0.4}, Shape{5, 2, 3}, "Sets random channels to 0 during training, like nn.Dropout2d.",
+	dropRateAttribute(func(l *ChannelDropout) *float32 { return &l.Rate }, "Probability that a channel is dropped."),
 )
 
-func (l ChannelDropout) bind(b *binder, in Shape) (operator, error) {
-	if err := checkRate(l.Rate); err != nil {
+func (l ChannelDropout) buildOp(b *opBuilder, in Shape) (operator, error) {
+	if err := checkDropRate(l.Rate); err != nil {
 		return nil, err
 	}
-	return newRandomFactors(b, in, l.Rate, in.C)
+	return newStructuredDropoutOp(b, in, l.Rate, in.C)
 }

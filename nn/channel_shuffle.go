@@ -13,30 +13,32 @@ type ChannelShuffle struct {
 }
 
 func (l ChannelShuffle) String() string { return fmt.Sprintf("ChannelShuffle, groups %d", l.Groups) }
-func (ChannelShuffle) kind() string     { return "channel_shuffle" }
+func (ChannelShuffle) typeName() string { return "channel_shuffle" }
 
-var channelShuffleForm = newForm(ChannelShuffle{Groups: 2}, Shape{6, 2, 3}, "Interleaves groups of channels, like nn.ChannelShuffle.",
-	channels("groups", func(l *ChannelShuffle) *int { return &l.Groups }, "Number of groups."),
+var channelShuffleSchema = newLayerSchema(ChannelShuffle{Groups: 2}, Shape{6, 2, 3}, "Interleaves groups of channels, like nn.ChannelShuffle.",
+	channelsAttribute("groups", func(l *ChannelShuffle) *int { return &l.Groups }, "Number of groups."),
 )
 
-func (l ChannelShuffle) bind(_ *binder, in Shape) (operator, error) {
-	return &shuffle{in, l.Groups}, checkGroups(in, l.Groups)
+func (l ChannelShuffle) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return &channelShuffleOp{in, l.Groups}, checkGroups(in, l.Groups)
 }
 
-type shuffle struct {
+type channelShuffleOp struct {
 	shape  Shape
 	groups int
 }
 
-func (s *shuffle) out() Shape     { return s.shape }
-func (s *shuffle) traits() traits { return traits{windows: true, inPlace: true} }
-
-func (s *shuffle) forward(r *run, x, y kernels.Maps) {
-	kernels.ShuffleChannels(r.pool, r.n*s.shape.pixels(), s.shape.C, s.groups, x, y)
+func (s *channelShuffleOp) outShape() Shape { return s.shape }
+func (s *channelShuffleOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canRunInPlace: true}
 }
 
-func (s *shuffle) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
+func (s *channelShuffleOp) forward(r *runContext, x, y kernels.Maps) {
+	kernels.ShuffleChannels(r.pool, r.numExamples*s.shape.numPixels(), s.shape.C, s.groups, x, y)
+}
+
+func (s *channelShuffleOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
-		kernels.ShuffleChannels(r.pool, r.n*s.shape.pixels(), s.shape.C, s.shape.C/s.groups, gy, gx)
+		kernels.ShuffleChannels(r.pool, r.numExamples*s.shape.numPixels(), s.shape.C, s.shape.C/s.groups, gy, gx)
 	}
 }

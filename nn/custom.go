@@ -47,9 +47,9 @@ type Param struct {
 }
 
 func (l Custom) String() string { return l.Name }
-func (Custom) kind() string     { return "custom" }
+func (Custom) typeName() string { return "custom" }
 
-func (l Custom) bind(b *binder, in Shape) (operator, error) {
+func (l Custom) buildOp(b *opBuilder, in Shape) (operator, error) {
 	f, err := l.Build(in)
 	switch {
 	case err != nil:
@@ -59,114 +59,114 @@ func (l Custom) bind(b *binder, in Shape) (operator, error) {
 	case f.Forward == nil || f.Backward == nil:
 		return nil, errors.New("it has no Forward or no Backward")
 	}
-	c := &custom{f: f, in: in, params: make([][]float32, len(f.Params)), all: window{low: b.params, frozen: b.frozen[b.name()]}}
+	c := &customOp{function: f, inShape: in, paramValues: make([][]float32, len(f.Params)), allParamsRange: paramRange{start: b.numParams, frozen: b.frozenNames[b.layerName()]}}
 	for _, p := range f.Params {
 		init := initializer{scale: p.Start}
 		if p.Spread != 0 {
-			init = initializer{distribution: uniformly, scale: p.Spread}
+			init = initializer{distribution: distUniform, scale: p.Spread}
 		}
-		c.windows = append(c.windows, b.param(p.Name, p.Role, init, p.Dims...))
+		c.paramRanges = append(c.paramRanges, b.addParam(p.Name, p.Role, init, p.Dims...))
 	}
-	c.all.high = b.params
-	c.forwardTask, c.backwardTask, c.copyTask = c.forwardExample, c.backwardMicroBatch, c.copyGrad
+	c.allParamsRange.end = b.numParams
+	c.forwardTask, c.backwardTask, c.copyGradTask = c.forwardExample, c.backwardMicroBatch, c.copyMicroBatchGrad
 	return c, nil
 }
 
-// custom copies maps to the examples that a Function takes, and back. Each
+// customOp copies maps to the examples that a Function takes, and back. Each
 // micro-batch has a gradient of its own; the tree adds them.
-type custom struct {
-	f       Function
-	in      Shape
-	all     window // covers all of the layer's parameters
-	windows []window
-	params  [][]float32 // each Param's values in the current pass
+type customOp struct {
+	function       Function
+	inShape        Shape
+	allParamsRange paramRange // covers all of the layer's parameters
+	paramRanges    []paramRange
+	paramValues    [][]float32 // each Param's values in the current pass
 
-	run          *run // while tasks run
-	x, y, gy, gx []float32
-	grads        []microBatchGrad
-	scratch      [][]float32 // partial sums in the tree of micro-batches
-	forwardTask  func(example int)
-	backwardTask func(m int)
-	copyTask     func(m int, dst []float32) bool
+	activeRun                                            *runContext // while tasks run
+	inputNCHW, outputNCHW, gradOutputNCHW, gradInputNCHW []float32
+	microBatchGrads                                      []microBatchGrad
+	treeSumScratch                                       [][]float32 // partial sums in the tree of micro-batches
+	forwardTask                                          func(example int)
+	backwardTask                                         func(m int)
+	copyGradTask                                         func(m int, dst []float32) bool
 }
 
 // A microBatchGrad is the gradient of the parameters over one micro-batch.
 type microBatchGrad struct {
-	v     []float32
-	views [][]float32 // the slice of v for each Param
+	flatGrad     []float32
+	gradsByParam [][]float32 // the slice of v for each Param
 }
 
-func (c *custom) out() Shape     { return c.f.Out }
-func (c *custom) traits() traits { return traits{} }
+func (c *customOp) outShape() Shape  { return c.function.Out }
+func (c *customOp) traits() opTraits { return opTraits{} }
 
-func (c *custom) memory(cuts []int) (packed, activations int) {
+func (c *customOp) memoryBytes(cuts []int) (packed, activations int) {
 	m := len(cuts) - 1
-	return floatBytes * (m + bits.Len(uint(m)) - 1) * c.all.size(), 2 * floatBytes * cuts[m] * (c.in.Len() + c.f.Out.Len())
+	return bytesPerFloat * (m + bits.Len(uint(m)) - 1) * c.allParamsRange.size(), 2 * bytesPerFloat * cuts[m] * (c.inShape.Len() + c.function.Out.Len())
 }
 
-func (c *custom) pack(r *run) {
-	for i, w := range c.windows {
-		c.params[i] = w.of(r.params)
+func (c *customOp) packWeights(r *runContext) {
+	for i, w := range c.paramRanges {
+		c.paramValues[i] = w.slice(r.params)
 	}
 }
 
-// example is the part of a buffer that belongs to example i.
-func example(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
+// sliceExample is the part of a buffer that belongs to example i.
+func sliceExample(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
 
-func (c *custom) forward(r *run, x, y kernels.Maps) {
-	in, out := c.in, c.f.Out
-	kernels.MapsToNCHW(r.pool, r.n, in.C, in.pixels(), x, r.maps(&c.x, in).V)
-	r.maps(&c.y, out)
-	r.pool.Run(r.n, c.forwardTask)
-	kernels.NCHWToMaps(r.pool, r.n, out.C, out.pixels(), c.y[:r.n*out.Len()], y)
+func (c *customOp) forward(r *runContext, x, y kernels.Maps) {
+	in, out := c.inShape, c.function.Out
+	kernels.MapsToNCHW(r.pool, r.numExamples, in.C, in.numPixels(), x, r.mapsInBuffer(&c.inputNCHW, in).V)
+	r.mapsInBuffer(&c.outputNCHW, out)
+	r.pool.Run(r.numExamples, c.forwardTask)
+	kernels.NCHWToMaps(r.pool, r.numExamples, out.C, out.numPixels(), c.outputNCHW[:r.numExamples*out.Len()], y)
 }
 
-func (c *custom) forwardExample(i int) {
-	c.f.Forward(c.params, example(c.x, i, c.in), example(c.y, i, c.f.Out))
+func (c *customOp) forwardExample(i int) {
+	c.function.Forward(c.paramValues, sliceExample(c.inputNCHW, i, c.inShape), sliceExample(c.outputNCHW, i, c.function.Out))
 }
 
-func (c *custom) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
-	in, out, m := c.in, c.f.Out, len(r.cuts)-1
-	kernels.MapsToNCHW(r.pool, r.n, out.C, out.pixels(), gy, r.maps(&c.gy, out).V)
-	r.maps(&c.gx, in)
-	c.makeRoom(m)
-	c.run = r
+func (c *customOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
+	in, out, m := c.inShape, c.function.Out, len(r.microBatchCuts)-1
+	kernels.MapsToNCHW(r.pool, r.numExamples, out.C, out.numPixels(), gy, r.mapsInBuffer(&c.gradOutputNCHW, out).V)
+	r.mapsInBuffer(&c.gradInputNCHW, in)
+	c.growGradBuffers(m)
+	c.activeRun = r
 	r.pool.Run(m, c.backwardTask)
-	if c.all.size() > 0 {
-		tree.Sum(tree.Node{High: m}, r.gradientOf(c.all), c.scratch, c.copyTask)
+	if c.allParamsRange.size() > 0 {
+		tree.Sum(tree.Node{High: m}, r.paramGrad(c.allParamsRange), c.treeSumScratch, c.copyGradTask)
 	}
-	c.run = nil
+	c.activeRun = nil
 	if gx.V != nil {
-		kernels.NCHWToMaps(r.pool, r.n, in.C, in.pixels(), c.gx[:r.n*in.Len()], gx)
+		kernels.NCHWToMaps(r.pool, r.numExamples, in.C, in.numPixels(), c.gradInputNCHW[:r.numExamples*in.Len()], gx)
 	}
 }
 
-// makeRoom makes room for the gradients of m micro-batches.
-func (c *custom) makeRoom(m int) {
-	for len(c.grads) < m {
-		g := microBatchGrad{v: make([]float32, c.all.size())}
-		for _, w := range c.windows {
-			g.views = append(g.views, window{low: w.low - c.all.low, high: w.high - c.all.low}.of(g.v))
+// growGradBuffers makes room for the gradients of m micro-batches.
+func (c *customOp) growGradBuffers(m int) {
+	for len(c.microBatchGrads) < m {
+		g := microBatchGrad{flatGrad: make([]float32, c.allParamsRange.size())}
+		for _, w := range c.paramRanges {
+			g.gradsByParam = append(g.gradsByParam, paramRange{start: w.start - c.allParamsRange.start, end: w.end - c.allParamsRange.start}.slice(g.flatGrad))
 		}
-		c.grads = append(c.grads, g)
+		c.microBatchGrads = append(c.microBatchGrads, g)
 	}
-	for 1<<len(c.scratch) < m {
-		c.scratch = append(c.scratch, make([]float32, c.all.size()))
+	for 1<<len(c.treeSumScratch) < m {
+		c.treeSumScratch = append(c.treeSumScratch, make([]float32, c.allParamsRange.size()))
 	}
 }
 
-func (c *custom) backwardMicroBatch(m int) {
-	g := c.grads[m]
-	clear(g.v)
-	for i := c.run.cuts[m]; i < c.run.cuts[m+1]; i++ {
-		gx := example(c.gx, i, c.in)
+func (c *customOp) backwardMicroBatch(m int) {
+	g := c.microBatchGrads[m]
+	clear(g.flatGrad)
+	for i := c.activeRun.microBatchCuts[m]; i < c.activeRun.microBatchCuts[m+1]; i++ {
+		gx := sliceExample(c.gradInputNCHW, i, c.inShape)
 		clear(gx)
-		c.f.Backward(c.params, example(c.x, i, c.in), example(c.y, i, c.f.Out), example(c.gy, i, c.f.Out), gx, g.views)
+		c.function.Backward(c.paramValues, sliceExample(c.inputNCHW, i, c.inShape), sliceExample(c.outputNCHW, i, c.function.Out), sliceExample(c.gradOutputNCHW, i, c.function.Out), gx, g.gradsByParam)
 	}
 }
 
-// copyGrad is the leaf of tree.Sum.
-func (c *custom) copyGrad(m int, dst []float32) bool {
-	copy(dst, c.grads[m].v)
-	return c.run.cuts[m] < c.run.cuts[m+1]
+// copyMicroBatchGrad is the leaf of tree.Sum.
+func (c *customOp) copyMicroBatchGrad(m int, dst []float32) bool {
+	copy(dst, c.microBatchGrads[m].flatGrad)
+	return c.activeRun.microBatchCuts[m] < c.activeRun.microBatchCuts[m+1]
 }

@@ -12,68 +12,70 @@ import (
 // outputs of all layers before it, concatenated by channels. The output is all of them.
 type DenseBlock struct{ Layers Chain }
 
-func (DenseBlock) String() string { return "Dense block" }
-func (DenseBlock) kind() string   { return "dense_block" }
-func (DenseBlock) composite()     {}
+func (DenseBlock) String() string   { return "Dense block" }
+func (DenseBlock) typeName() string { return "dense_block" }
+func (DenseBlock) markComposite()   {}
 
-var denseForm = newForm(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1}, "DenseNet's block, which concatenates its input and the outputs of all its layers.",
-	layers("layers", func(l *DenseBlock) *Chain { return &l.Layers }, "The layers, usually blocks. Each receives the input and all earlier outputs."),
+var denseBlockSchema = newLayerSchema(DenseBlock{Chain{Linear{Out: 2}, Block{Chain{SiLU{}, Linear{Out: 3}}}}}, Shape{3, 1, 1}, "DenseNet's block, which concatenates its input and the outputs of all its layers.",
+	layersAttribute("layers", func(l *DenseBlock) *Chain { return &l.Layers }, "The layers, usually blocks. Each receives the input and all earlier outputs."),
 )
 
-func (l DenseBlock) initialised(i Init) Layer { return DenseBlock{l.Layers.Initialised(i)} }
+func (l DenseBlock) withDefaultInit(i Init) Layer { return DenseBlock{l.Layers.Initialised(i)} }
 
-func (l DenseBlock) bind(b *binder, in Shape) (operator, error) {
-	d := &dense{in: in, shape: in, written: func(*run, kernels.Maps, int, int) {}}
-	for _, member := range l.Layers.members() {
-		c, err := Chain{member}.chain(b, d.shape)
+func (l DenseBlock) buildOp(b *opBuilder, in Shape) (operator, error) {
+	d := &denseBlockOp{inShape: in, shape: in, onChannelsWritten: func(*runContext, kernels.Maps, int, int) {}}
+	for _, member := range l.Layers.namedLayers() {
+		c, err := Chain{member}.buildChain(b, d.shape)
 		if err != nil {
 			return nil, err
 		}
-		if _, ok := c.links[0].op.(finisher); !ok { // other operators take no window
-			c.links = slices.Insert(c.links, 0, b.identity("copy", d.shape))
+		if _, ok := c.nodes[0].op.(opWithEpilogue); !ok { // other operators take no window
+			c.nodes = slices.Insert(c.nodes, 0, b.newIdentityNode("copy", d.shape))
 		}
-		s := c.out()
+		s := c.outShape()
 		if s.H != in.H || s.W != in.W {
-			return nil, fmt.Errorf("layer %s (%s), input %v: its layer %s ends in %v: height and width must stay, so pad its convolutions", b.name(), l, in, member.Name, s)
+			return nil, fmt.Errorf("layer %s (%s), input %v: its layer %s ends in %v: height and width must stay, so pad its convolutions", b.layerName(), l, in, member.Name, s)
 		}
 		if d.shape.C += s.C; d.shape.C > maxChannels {
-			return nil, fmt.Errorf("layer %s (%s), input %v: more than %d channels after its layer %s: group each convolution and the layers before it in a block", b.name(), l, in, maxChannels, member.Name)
+			return nil, fmt.Errorf("layer %s (%s), input %v: more than %d channels after its layer %s: group each convolution and the layers before it in a block", b.layerName(), l, in, maxChannels, member.Name)
 		}
-		d.chains = append(d.chains, c)
+		d.layerChains = append(d.layerChains, c)
 	}
-	b.list(l, Info{Out: d.shape, Algorithm: fused})
+	b.addToSummary(l, Info{Out: d.shape, Algorithm: algorithmFused})
 	return d, nil
 }
 
-// dense copies at most its input. Each chain reads the first channels of the output and writes the
+// denseBlockOp copies at most its input. Each chain reads the first channels of the output and writes the
 // next ones (Pleiss et al., "Memory-efficient implementation of DenseNets", 2017).
-type dense struct {
-	chains    []*chain
-	in, shape Shape
-	written   func(r *run, y kernels.Maps, first, end int) // sees each new range of channels
+type denseBlockOp struct {
+	layerChains       []*opChain
+	inShape, shape    Shape
+	onChannelsWritten func(r *runContext, y kernels.Maps, first, end int) // sees each new range of channels
 }
 
-func (d *dense) out() Shape     { return d.shape }
-func (d *dense) traits() traits { return traits{windows: true, needs: values} }
+func (d *denseBlockOp) outShape() Shape { return d.shape }
+func (d *denseBlockOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, backwardNeeds: backwardNeedsOutputValues}
+}
 
-func (d *dense) forward(r *run, x, y kernels.Maps) {
-	if !same(x, y) {
-		kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, x, y)
+func (d *denseBlockOp) forward(r *runContext, x, y kernels.Maps) {
+	if !sharesMemory(x, y) {
+		kernels.CopyMaps(r.pool, r.numExamples*d.inShape.numPixels(), d.inShape.C, x, y)
 	}
-	d.written(r, y, 0, d.in.C)
-	for _, c := range d.chains {
-		first := c.links[0].in.C
+	d.onChannelsWritten(r, y, 0, d.inShape.C)
+	for _, c := range d.layerChains {
+		first := c.nodes[0].inShape.C
 		c.forward(r, y, y.Window(first))
-		d.written(r, y, first, first+c.out().C)
+		d.onChannelsWritten(r, y, first, first+c.outShape().C)
 	}
 }
 
-func (d *dense) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {
-	for _, c := range slices.Backward(d.chains) {
-		first := c.links[0].in.C
+func (d *denseBlockOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
+	for _, c := range slices.Backward(d.layerChains) {
+		first := c.nodes[0].inShape.C
 		c.backward(r, y, y.Window(first), gy.Window(first), gy, true)
 	}
-	if gx.V != nil && !same(gy, gx) {
-		kernels.CopyMaps(r.pool, r.n*d.in.pixels(), d.in.C, gy, gx)
+	if gx.V != nil && !sharesMemory(gy, gx) {
+		kernels.CopyMaps(r.pool, r.numExamples*d.inShape.numPixels(), d.inShape.C, gy, gx)
 	}
 }

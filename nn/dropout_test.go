@@ -10,11 +10,11 @@ import (
 )
 
 // dropped runs a Dropout layer over n ones and returns what comes out.
-func dropped(t *testing.T, rate float32, n int, change func(r *run, d *dropout)) []float32 {
+func dropped(t *testing.T, rate float32, n int, change func(r *runContext, d *dropoutOp)) []float32 {
 	r, op := bound(t, Dropout{Rate: rate}, Shape{40, 5, 5}, true)
-	r.n = n
+	r.numExamples = n
 	if change != nil {
-		change(r, op.operator.(*dropout))
+		change(r, op.operator.(*dropoutOp))
 	}
 	x := make([]float32, n*1000)
 	for i := range x {
@@ -41,17 +41,17 @@ func TestDropoutMask(t *testing.T) {
 		if part := float64(zeros) / float64(len(y)); math.Abs(part-float64(rate)) > 0.01 {
 			t.Errorf("rate %v drops %v of the values", rate, part)
 		}
-		later := dropped(t, rate, 10, func(r *run, _ *dropout) { r.first += 20 })
+		later := dropped(t, rate, 10, func(r *runContext, _ *dropoutOp) { r.firstExampleIndex += 20 })
 		if !sameBits(later, y[20*1000:]) {
 			t.Errorf("rate %v: an example's mask depends on the examples before it", rate)
 		}
 	}
 	want := dropped(t, 0.5, 3, nil)
-	for name, change := range map[string]func(r *run, d *dropout){
-		"seed":    func(r *run, _ *dropout) { r.seed++ },
-		"step":    func(r *run, _ *dropout) { r.step++ },
-		"example": func(r *run, _ *dropout) { r.first++ },
-		"layer":   func(_ *run, d *dropout) { d.words += 500 },
+	for name, change := range map[string]func(r *runContext, d *dropoutOp){
+		"seed":    func(r *runContext, _ *dropoutOp) { r.seed++ },
+		"step":    func(r *runContext, _ *dropoutOp) { r.step++ },
+		"example": func(r *runContext, _ *dropoutOp) { r.firstExampleIndex++ },
+		"layer":   func(_ *runContext, d *dropoutOp) { d.rngWordOffset += 500 },
 	} {
 		equal := 0
 		for i, v := range dropped(t, 0.5, 3, change) {
@@ -63,28 +63,28 @@ func TestDropoutMask(t *testing.T) {
 			t.Errorf("another %s: %d of 3000 values are treated alike, want half", name, equal)
 		}
 	}
-	if y := dropped(t, 0.5, 2, func(r *run, _ *dropout) { r.training = false }); !sameBits(y, dropped(t, 0, 2, nil)) {
+	if y := dropped(t, 0.5, 2, func(r *runContext, _ *dropoutOp) { r.training = false }); !sameBits(y, dropped(t, 0, 2, nil)) {
 		t.Error("dropout works in evaluation")
 	}
 }
 
 // TestDropoutLayersDiffer: two layers of one network take different numbers.
 func TestDropoutLayersDiffer(t *testing.T) {
-	b := newBinder(Options{}, nil)
+	b := newOpBuilder(Options{}, nil)
 	for i, want := range []int{0, 13, 26} {
-		op, err := Dropout{Rate: 0.5}.bind(b, Shape{25, 1, 1})
-		if err != nil || op.(*dropout).words != want {
-			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropout).words, want, err)
+		op, err := Dropout{Rate: 0.5}.buildOp(b, Shape{25, 1, 1})
+		if err != nil || op.(*dropoutOp).rngWordOffset != want {
+			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropoutOp).rngWordOffset, want, err)
 		}
 	}
-	b.drops = rng.MaxWords - 12
-	if _, err := (Dropout{Rate: 0.5}).bind(b, Shape{25, 1, 1}); err == nil {
+	b.dropoutRNGWords = rng.MaxWords - 12
+	if _, err := (Dropout{Rate: 0.5}).buildOp(b, Shape{25, 1, 1}); err == nil {
 		t.Error("more random numbers than a stream has")
 	}
-	op, err := Dropout{Rate: 0.5}.bind(b, Shape{24, 1, 1})
+	op, err := Dropout{Rate: 0.5}.buildOp(b, Shape{24, 1, 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	x := kernels.Maps{V: uniform(24, 1), Pitch: 24}
-	op.forward(&run{pool: pool(t, 1), n: 1, training: true}, x, x) // with the stream's last words
+	op.forward(&runContext{pool: pool(t, 1), numExamples: 1, training: true}, x, x) // with the stream's last words
 }

@@ -20,27 +20,27 @@ func (p *Pass) Examine(params, images []float32, labels []int32, losses []float6
 // Examine is Pass.Examine for the mean outputs.
 func (v *Viewer) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
 	p := v.pass
-	size, classes := p.net.in.Len(), p.net.Classes()
+	size, classes := p.net.inShape.Len(), p.net.Classes()
 	n := len(scores) / classes
-	if len(params) != p.net.params || len(images) != n*size || len(scores) != n*classes || len(labels) != len(losses) || labels != nil && len(labels) != n {
+	if len(params) != p.net.numParams || len(images) != n*size || len(scores) != n*classes || len(labels) != len(losses) || labels != nil && len(labels) != n {
 		panic(fmt.Sprintf("nn: examine %d parameters, images of %d values, %d labels, %d losses and %d scores of %d classes, want %d and %v each",
-			len(params), len(images), len(labels), len(losses), len(scores), classes, p.net.params, p.net.in))
+			len(params), len(images), len(labels), len(losses), len(scores), classes, p.net.numParams, p.net.inShape))
 	}
 	if labels == nil {
 		labels, losses = make([]int32, n), make([]float64, n)
 	}
-	p.begin(params, false)
-	p.inPieces(n, p.op.start, len(p.op.links), func(team *Pass, low, high int) {
+	p.beginPass(params, false)
+	p.forEachSubBatch(n, p.ops.firstForwardNode, len(p.ops.nodes), func(team *Pass, low, high int) {
 		outputs, _ := team.forwardViews(v.views, images[low*size:high*size], labels[low:high], losses[low:high])
 		copy(scores[low*classes:], outputs)
 	})
 	p.run.params = nil
-	p.op.toScores(scores)
+	p.ops.outputsToScores(scores)
 }
 
-// toScores turns outputs into scores.
-func (c *chain) toScores(outputs []float32) {
-	if c.last().traits().penalties {
+// outputsToScores turns outputs into scores.
+func (c *opChain) outputsToScores(outputs []float32) {
+	if c.lastOp().traits().lowestOutputIsBest {
 		for i := range outputs {
 			outputs[i] = -outputs[i]
 		}
@@ -50,6 +50,6 @@ func (c *chain) toScores(outputs []float32) {
 // SumLosses adds the losses of a whole step as the ledger does: first in each
 // micro-batch in the order of the examples, then in the tree. cuts are those of Batch.
 func SumLosses(losses []float64, cuts []int) float64 {
-	p := &Pass{losses: losses}
-	return p.sums(kernels.Hits{}, cuts).Loss
+	p := &Pass{exampleLosses: losses}
+	return p.sumMetrics(kernels.Hits{}, cuts).Loss
 }

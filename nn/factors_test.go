@@ -30,7 +30,7 @@ func TestFactors(t *testing.T) {
 	form, params := net.Form(3), initial(net)
 	var names []string
 	for _, p := range form.Products {
-		i := slices.IndexFunc(net.tensors, func(t parameter) bool { return t.Offset == p.First })
+		i := slices.IndexFunc(net.tensors, func(t tensorWithInit) bool { return t.Offset == p.First })
 		names = append(names, net.tensors[i].Name)
 	}
 	if want := []string{"2.1.weight", "5.weight", "8.weight"}; !slices.Equal(names, want) {
@@ -84,7 +84,7 @@ func TestFormOfASmallNetwork(t *testing.T) {
 	for _, c := range []struct{ out, products int }{{100, 0}, {260, 1}} {
 		net := build(t, Chain{Flatten{}, Linear{Out: c.out}, ReLU{}, Linear{Out: 3}}, Shape{1, 16, 16})
 		form, params := net.Form(8), initial(net)
-		if len(form.Products) != c.products || net.params > smallParams {
+		if len(form.Products) != c.products || net.numParams > maxSmallNetParams {
 			t.Fatalf("%d layers have factors, want %d", len(form.Products), c.products)
 		}
 		b := batchOf(net, 8, 8)

@@ -23,66 +23,66 @@ type Cut struct {
 
 // Cut returns the last Cut before the first layer that is trained or measures statistics. For training
 // it also lies before the first dropout, or stochastic depth that drops examples.
-func (n *Net) Cut(training bool) Cut { return n.plan(forTraining).cut(training) }
+func (n *Net) Cut(training bool) Cut { return n.planOps(forTraining).lastFrozenCut(training) }
 
-func (c *chain) cut(training bool) (cut Cut) {
-	end := c.first
-	if i := slices.IndexFunc(c.links[:end], func(l *link) bool { return l.measures || training && l.random }); i >= 0 {
+func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
+	end := c.firstBackwardNode
+	if i := slices.IndexFunc(c.nodes[:end], func(node *opNode) bool { return node.updatesRunningStats || training && node.usesRNG }); i >= 0 {
 		end = i
 	}
-	if end > 0 && c.links[end-1].standIn != nil {
+	if end > 0 && c.nodes[end-1].forwardOnlyOp != nil {
 		end-- // evaluations compute the two as one
 	}
-	for _, l := range c.links[:end] {
-		cut = Cut{cut.Operators + 1, l.out, cut.MACs + l.macs}
+	for _, node := range c.nodes[:end] {
+		cut = Cut{cut.Operators + 1, node.outShape, cut.MACs + node.forwardMACs}
 	}
 	return cut
 }
 
-// shareFrozen lets the blocks before the first trained layer use the same buffers inside. No backward
+// shareFrozenBuffers lets the blocks before the first trained layer use the same buffers inside. No backward
 // pass reads those, and the maps then stay in the cache.
-func (c *chain) shareFrozen() {
+func (c *opChain) shareFrozenBuffers() {
 	var buffers []*[]float32
-	for _, block := range c.links[:c.first] {
+	for _, block := range c.nodes[:c.firstBackwardNode] {
 		used := 0
-		for _, inner := range block.inner {
-			inner.walk(func(c *chain) {
-				for i, l := range c.links {
-					if !c.buffers(i) {
+		for _, inner := range block.innerChains {
+			inner.walkChains(func(c *opChain) {
+				for i, node := range c.nodes {
+					if !c.hasOutputBuffer(i) {
 						continue
 					}
 					if used == len(buffers) {
-						buffers = append(buffers, l.buffer)
+						buffers = append(buffers, node.outputBuffer)
 					}
-					l.buffer, used = buffers[used], used+1
+					node.outputBuffer, used = buffers[used], used+1
 				}
 			})
 		}
 	}
 }
 
-// front is what the caller of a Pass has said about the frozen first layers.
-type front struct {
-	start Cut // see StartAt
-	holds int // calls of HoldFrozen
+// frozenPrefixState is what the caller of a Pass has said about the frozen first layers.
+type frozenPrefixState struct {
+	startCut        Cut // see StartAt
+	holdFrozenCalls int // calls of HoldFrozen
 }
 
 // HoldFrozen promises that the parameters of the frozen first layers stay the same until the next
 // call. So p packs them once instead of in every pass. Training and evaluations may have
 // different ones.
-func (p *Pass) HoldFrozen() { p.front.holds++ }
+func (p *Pass) HoldFrozen() { p.frozenPrefix.holdFrozenCalls++ }
 
 // StartAt makes p skip the layers before a cut, which must be no later than the network's own.
 // From then on a Batch's Images are the features at the cut; for a Viewer, those of each of an
 // example's views. The results do not change.
-func (p *Pass) StartAt(c Cut) { p.front.start = c }
+func (p *Pass) StartAt(c Cut) { p.frozenPrefix.startCut = c }
 
-// in is the shape of what p takes for an example.
-func (p *Pass) in() Shape {
-	if p.front.start.Operators > 0 {
-		return p.front.start.Shape
+// inputShape is the shape of what p takes for an example.
+func (p *Pass) inputShape() Shape {
+	if p.frozenPrefix.startCut.Operators > 0 {
+		return p.frozenPrefix.startCut.Shape
 	}
-	return p.net.in
+	return p.net.inShape
 }
 
 // Features computes the features of each view of a batch's images, as training does or as an
@@ -91,25 +91,25 @@ func (p *Pass) in() Shape {
 // calls see no more. No backward pass follows, so it holds only as many examples as an evaluation.
 // The blocks of EvaluateBlocks may call it while they are made.
 func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, see func(cut, example, view int, values []float32)) {
-	p, r, size := v.pass, &v.pass.run, v.pass.net.in.Len()
-	if len(params) != p.net.params || len(b.Images) != len(b.Labels)*size {
-		panic(fmt.Sprintf("nn: features of %d values for %d labels with %d parameters, want %v each and %d", len(b.Images), len(b.Labels), len(params), p.net.in, p.net.params))
+	p, r, size := v.pass, &v.pass.run, v.pass.net.inShape.Len()
+	if len(params) != p.net.numParams || len(b.Images) != len(b.Labels)*size {
+		panic(fmt.Sprintf("nn: features of %d values for %d labels with %d parameters, want %v each and %d", len(b.Images), len(b.Labels), len(params), p.net.inShape, p.net.numParams))
 	}
 	defer func(before []float32) { r.params = before }(r.params)
 	r.params, r.training = params, training
-	p.pack(0, cuts[len(cuts)-1].Operators)
-	teams, piece := p.piecesOf(len(b.Labels))
-	rounds, views := (len(b.Labels)+teams*piece-1)/(teams*piece), v.views.list()
+	p.packNodeWeights(0, cuts[len(cuts)-1].Operators)
+	teams, piece := p.planSubBatches(len(b.Labels))
+	rounds, views := (len(b.Labels)+teams*piece-1)/(teams*piece), v.views.enumerate()
 	for low, n := 0, 0; rounds > 0; low, rounds = low+n, rounds-1 {
 		n = (len(b.Labels) - low + rounds - 1) / rounds
-		values := p.features(b.Slice(low, low+n), views, cuts)
+		values := p.computeFeatures(b.Slice(low, low+n), views, cuts)
 		for k := range views {
 			for c, cut := range cuts {
-				if r.abandoned() {
+				if r.isCancelled() {
 					return
 				}
 				for i := range n {
-					see(c, low+i, k, example(values, i, cut.Shape))
+					see(c, low+i, k, sliceExample(values, i, cut.Shape))
 				}
 				values = values[n*cut.Shape.Len():]
 			}
@@ -117,30 +117,30 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	}
 }
 
-// features returns those of a batch as [view][cut][example].
-func (p *Pass) features(b Batch, views []view, cuts []Cut) []float32 {
+// computeFeatures returns those of a batch as [view][cut][example].
+func (p *Pass) computeFeatures(b Batch, views []augmentedView, cuts []Cut) []float32 {
 	n, each := len(b.Labels), 0
 	for _, cut := range cuts {
 		each += cut.Shape.Len()
 	}
-	p.cutValues = floats.Grown(p.cutValues, len(views)*n*each)
-	p.inPieces(n, 0, cuts[len(cuts)-1].Operators, func(team *Pass, low, high int) {
-		r, piece, to := &team.run, b.Slice(low, high), p.cutValues
-		piece.share(r.pool)
-		r.n, r.whole[1], r.cuts = high-low, high-low, r.whole[:]
-		defer func() { r.cuts = nil }()
+	p.featureBuffer = floats.Grown(p.featureBuffer, len(views)*n*each)
+	p.forEachSubBatch(n, 0, cuts[len(cuts)-1].Operators, func(team *Pass, low, high int) {
+		r, piece, to := &team.run, b.Slice(low, high), p.featureBuffer
+		piece.waitForExamples(r.pool)
+		r.numExamples, r.singleMicroBatchCuts[1], r.microBatchCuts = high-low, high-low, r.singleMicroBatchCuts[:]
+		defer func() { r.microBatchCuts = nil }()
 		for _, w := range views {
-			x, first := team.reorder(team.draw(w, piece.Images, r.n)), 0
+			x, first := team.toInputLayout(team.applyView(w, piece.Images, r.numExamples)), 0
 			for _, cut := range cuts {
-				x, _ = team.op.forwardPart(first, cut.Operators, r, x, kernels.Maps{})
-				if r.abandoned() {
+				x, _ = team.ops.forwardRange(first, cut.Operators, r, x, kernels.Maps{})
+				if r.isCancelled() {
 					return
 				}
 				s := cut.Shape
-				kernels.CopyMaps(r.pool, r.n*s.pixels(), s.C, x, kernels.Maps{V: to[low*s.Len():], Pitch: s.C})
+				kernels.CopyMaps(r.pool, r.numExamples*s.numPixels(), s.C, x, kernels.Maps{V: to[low*s.Len():], Pitch: s.C})
 				first, to = cut.Operators, to[n*s.Len():]
 			}
 		}
 	})
-	return p.cutValues
+	return p.featureBuffer
 }

@@ -2,32 +2,36 @@ package nn
 
 import "math"
 
-// A field is a receptive field: the rectangle of input pixels that a value depends on.
-type field struct{ rows, columns extent }
+// A receptiveField is a receptive field: the rectangle of input pixels that a value depends on.
+type receptiveField struct{ rows, columns axisField }
 
-// An extent is a field along one axis: its size, and how many pixels apart the fields of neighbouring
+// An axisField is a field along one axis: its size, and how many pixels apart the fields of neighbouring
 // values are.
-type extent struct{ size, stride int }
+type axisField struct{ size, stride int }
 
-var onePixel = field{extent{1, 1}, extent{1, 1}}
+var singlePixelField = receptiveField{axisField{1, 1}, axisField{1, 1}}
 
-// after returns the field of a value that is computed from a window.
-func (f field) after(kernel, stride Sides) field {
-	return field{f.rows.after(kernel.H, stride.H), f.columns.after(kernel.W, stride.W)}
+// afterKernel returns the field of a value that is computed from a window.
+func (f receptiveField) afterKernel(kernel, stride Sides) receptiveField {
+	return receptiveField{f.rows.afterKernel(kernel.H, stride.H), f.columns.afterKernel(kernel.W, stride.W)}
 }
 
-// after stops growing before it overflows: paddings and strides can make a field far larger than any image.
-func (e extent) after(kernel, stride int) extent {
-	return extent{min(e.size+(kernel-1)*e.stride, math.MaxInt32), min(e.stride*stride, math.MaxInt32)}
+// afterKernel stops growing before it overflows: paddings and strides can make a field far larger than any image.
+func (e axisField) afterKernel(kernel, stride int) axisField {
+	return axisField{min(e.size+(kernel-1)*e.stride, math.MaxInt32), min(e.stride*stride, math.MaxInt32)}
 }
 
-// wider returns the field of a value that is computed from two others.
-func (f field) wider(g field) field { return field{f.rows.wider(g.rows), f.columns.wider(g.columns)} }
+// union returns the field of a value that is computed from two others.
+func (f receptiveField) union(g receptiveField) receptiveField {
+	return receptiveField{f.rows.union(g.rows), f.columns.union(g.columns)}
+}
 
-func (e extent) wider(d extent) extent { return extent{max(e.size, d.size), max(e.stride, d.stride)} }
+func (e axisField) union(d axisField) axisField {
+	return axisField{max(e.size, d.size), max(e.stride, d.stride)}
+}
 
-// square returns the larger size and the larger stride of the two axes.
-func (f field) square() (size, stride int) {
-	e := f.rows.wider(f.columns)
+// maxSizeAndStride returns the larger size and the larger stride of the two axes.
+func (f receptiveField) maxSizeAndStride() (size, stride int) {
+	e := f.rows.union(f.columns)
 	return e.size, e.stride
 }

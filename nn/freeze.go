@@ -35,20 +35,22 @@ func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
 			frozen[t.Layer()] = true
 		}
 	}
-	return bindNet(n.model, n.in, n.options, frozen)
+	return buildNet(n.model, n.inShape, n.options, frozen)
 }
 
-// contains reports whether name is a layer's name, or that of a block around it.
-func contains(name, layer string) bool { return layer == name || strings.HasPrefix(layer, name+".") }
+// nameCoversLayer reports whether name is a layer's name, or that of a block around it.
+func nameCoversLayer(name, layer string) bool {
+	return layer == name || strings.HasPrefix(layer, name+".")
+}
 
-// clearFrozen writes the zeros of frozen tensors into a gradient that has a place for them.
-func (n *Net) clearFrozen(g target) {
-	if len(n.frozen) == 0 || g.form != nil && g.form.Sums < g.form.Params {
+// zeroFrozenGrads writes the zeros of frozen tensors into a gradient that has a place for them.
+func (n *Net) zeroFrozenGrads(g gradBuffer) {
+	if len(n.frozenNames) == 0 || g.form != nil && g.form.Sums < g.form.Params {
 		return
 	}
 	for _, t := range n.tensors {
 		if t.Frozen {
-			clear(g.sums[t.Offset:][:t.Len])
+			clear(g.summedGrads[t.Offset:][:t.Len])
 		}
 	}
 }

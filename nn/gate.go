@@ -14,116 +14,118 @@ type Gate struct {
 	Shortcut Chain // unset: the input itself
 }
 
-func (Gate) String() string { return "Gate" }
-func (Gate) kind() string   { return "gate" }
-func (Gate) composite()     {}
+func (Gate) String() string   { return "Gate" }
+func (Gate) typeName() string { return "gate" }
+func (Gate) markComposite()   {}
 
-var gateForm = newForm(Gate{Layers: Chain{Conv{Out: 3, Kernel: 1}, Sigmoid{}}}, Shape{3, 2, 3}, "Multiplies its input by the output of its layers, as in channel or spatial attention.",
-	layers("layers", func(l *Gate) *Chain { return &l.Layers }, "Compute a factor for each channel, for each pixel or for each value."),
-	layers("shortcut", func(l *Gate) *Chain { return &l.Shortcut }, "Layers whose output is multiplied instead of the input.").orZero(),
+var gateSchema = newLayerSchema(Gate{Layers: Chain{Conv{Out: 3, Kernel: 1}, Sigmoid{}}}, Shape{3, 2, 3}, "Multiplies its input by the output of its layers, as in channel or spatial attention.",
+	layersAttribute("layers", func(l *Gate) *Chain { return &l.Layers }, "Compute a factor for each channel, for each pixel or for each value."),
+	layersAttribute("shortcut", func(l *Gate) *Chain { return &l.Shortcut }, "Layers whose output is multiplied instead of the input.").withZeroDefault(),
 )
 
-func (l Gate) initialised(i Init) Layer {
+func (l Gate) withDefaultInit(i Init) Layer {
 	return Gate{l.Layers.Initialised(i), l.Shortcut.Initialised(i)}
 }
 
-func (l Gate) bind(b *binder, in Shape) (operator, error) {
-	main, shortcut, err := Residual(l).chains(b, in)
+func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
+	main, shortcut, err := Residual(l).buildBranches(b, in)
 	if err != nil {
 		return nil, err
 	}
-	g := &gate{main: main, shortcut: shortcut, shape: in}
+	g := &gateOp{gateBranch: main, shortcut: shortcut, shape: in}
 	if shortcut != nil {
-		g.shape = shortcut.out()
+		g.shape = shortcut.outShape()
 	}
-	b.list(l, Info{Out: g.shape})
-	switch s := g.shape; main.out() {
+	b.addToSummary(l, Info{Out: g.shape})
+	switch s := g.shape; main.outShape() {
 	case s, Shape{1, s.H, s.W}:
 	case Shape{s.C, 1, 1}:
-		if _, squeezes := main.links[0].layer.(GlobalAvgPool); squeezes && shortcut == nil && len(main.links) > 1 {
-			main.links = main.links[1:]
-			return newSqueezeExcite(in, main), nil
+		if _, squeezes := main.nodes[0].firstLayer.(GlobalAvgPool); squeezes && shortcut == nil && len(main.nodes) > 1 {
+			main.nodes = main.nodes[1:]
+			return newSqueezeExciteOp(in, main), nil
 		}
-		g.byChannel = kernels.NewGate(s.C, s.pixels())
+		g.perChannelPlan = kernels.NewGate(s.C, s.numPixels())
 	default:
-		return nil, fmt.Errorf("layer %s (%s), input %v: its layers end in %v: want %v, %v or %v", b.name(), l, in, main.out(), Shape{s.C, 1, 1}, Shape{1, s.H, s.W}, s)
+		return nil, fmt.Errorf("layer %s (%s), input %v: its layers end in %v: want %v, %v or %v", b.layerName(), l, in, main.outShape(), Shape{s.C, 1, 1}, Shape{1, s.H, s.W}, s)
 	}
 	return g, nil
 }
 
-type gate struct {
-	main, shortcut *chain // shortcut may be nil
-	shape          Shape
-	byChannel      *kernels.Gate // nil unless there is a factor for each channel
+type gateOp struct {
+	gateBranch, shortcut *opChain // shortcut may be nil
+	shape                Shape
+	perChannelPlan       *kernels.Gate // nil unless there is a factor for each channel
 
-	factors, gfactors []float32
-	values            []float32 // the shortcut's output
-	broadcast         []float32 // the factors of pixels in each channel, and then their gradient
+	gateValues, gradGateValues []float32
+	shortcutOutput             []float32 // the shortcut's output
+	broadcastBuffer            []float32 // the factors of pixels in each channel, and then their gradient
 }
 
-func (g *gate) out() Shape     { return g.shape }
-func (g *gate) traits() traits { return traits{windows: true, adds: true} }
-func (g *gate) byPixel() bool  { return g.main.out().C < g.shape.C }
+func (g *gateOp) outShape() Shape { return g.shape }
+func (g *gateOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
+}
+func (g *gateOp) isPerPixel() bool { return g.gateBranch.outShape().C < g.shape.C }
 
-func (g *gate) memory(cuts []int) (packed, activations int) {
-	n, values := cuts[len(cuts)-1], 2*g.main.out().Len()
+func (g *gateOp) memoryBytes(cuts []int) (packed, activations int) {
+	n, values := cuts[len(cuts)-1], 2*g.gateBranch.outShape().Len()
 	if g.shortcut != nil {
 		values += g.shape.Len()
 	}
-	if g.byPixel() {
+	if g.isPerPixel() {
 		values += g.shape.Len()
 	}
-	if g.byChannel != nil {
-		packed = g.byChannel.Bytes(n)
+	if g.perChannelPlan != nil {
+		packed = g.perChannelPlan.Bytes(n)
 	}
-	return packed, floatBytes * n * values
+	return packed, bytesPerFloat * n * values
 }
 
 // operands returns the two sides of the product.
-func (g *gate) operands(r *run, x kernels.Maps) (values, factors kernels.Maps) {
+func (g *gateOp) operands(r *runContext, x kernels.Maps) (values, factors kernels.Maps) {
 	if g.shortcut != nil {
-		x = r.maps(&g.values, g.shape)
+		x = r.mapsInBuffer(&g.shortcutOutput, g.shape)
 	}
-	return x, r.maps(&g.factors, g.main.out())
+	return x, r.mapsInBuffer(&g.gateValues, g.gateBranch.outShape())
 }
 
-func (g *gate) forward(r *run, x, y kernels.Maps) {
+func (g *gateOp) forward(r *runContext, x, y kernels.Maps) {
 	values, factors := g.operands(r, x)
-	g.main.forward(r, x, factors)
+	g.gateBranch.forward(r, x, factors)
 	if g.shortcut != nil {
 		g.shortcut.forward(r, x, values)
 	}
-	g.multiply(r, values, factors, y)
+	g.applyGate(r, values, factors, y)
 }
 
-func (g *gate) multiply(r *run, values, factors, y kernels.Maps) {
-	if g.byChannel != nil {
-		g.byChannel.Forward(r.pool, factors.V, kernels.FusedActivation{}, values, kernels.Maps{}, y)
+func (g *gateOp) applyGate(r *runContext, values, factors, y kernels.Maps) {
+	if g.perChannelPlan != nil {
+		g.perChannelPlan.Forward(r.pool, factors.V, kernels.FusedActivation{}, values, kernels.Maps{}, y)
 		return
 	}
-	if g.byPixel() {
-		all := r.maps(&g.broadcast, g.shape)
+	if g.isPerPixel() {
+		all := r.mapsInBuffer(&g.broadcastBuffer, g.shape)
 		kernels.BroadcastChannels(r.pool, g.shape.C, factors.V, all)
 		factors = all
 	}
-	kernels.MultiplyMaps(r.pool, r.n*g.shape.pixels(), g.shape.C, values, factors, y)
+	kernels.MultiplyMaps(r.pool, r.numExamples*g.shape.numPixels(), g.shape.C, values, factors, y)
 }
 
-func (g *gate) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
+func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
 	values, factors := g.operands(r, x)
-	gfactors, pixels := r.maps(&g.gfactors, g.main.out()), r.n*g.shape.pixels()
+	gfactors, pixels := r.mapsInBuffer(&g.gradGateValues, g.gateBranch.outShape()), r.numExamples*g.shape.numPixels()
 	switch {
-	case g.byChannel != nil:
-		g.byChannel.BackwardFactors(r.pool, factors.V, kernels.FusedActivation{}, values, kernels.Maps{}, gy, gfactors.V)
-	case g.byPixel():
-		all := r.maps(&g.broadcast, g.shape)
+	case g.perChannelPlan != nil:
+		g.perChannelPlan.BackwardFactors(r.pool, factors.V, kernels.FusedActivation{}, values, kernels.Maps{}, gy, gfactors.V)
+	case g.isPerPixel():
+		all := r.mapsInBuffer(&g.broadcastBuffer, g.shape)
 		kernels.MultiplyMaps(r.pool, pixels, g.shape.C, gy, values, all)
 		kernels.SumChannels(r.pool, g.shape.C, all, gfactors.V)
 	default:
 		kernels.MultiplyMaps(r.pool, pixels, g.shape.C, gy, values, gfactors)
 	}
-	g.multiply(r, gy, factors, gy)
-	g.main.backward(r, x, factors, gfactors, gx, add)
+	g.applyGate(r, gy, factors, gy)
+	g.gateBranch.backward(r, x, factors, gfactors, gx, add)
 	switch {
 	case g.shortcut != nil:
 		g.shortcut.backward(r, x, values, gy, gx, true)

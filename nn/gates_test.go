@@ -58,11 +58,11 @@ func TestGoldenChannelDropout(t *testing.T) {
 	c.Near(t, "gx", gx, 2e-6)
 }
 
-func droppedExamples(r *run, op operator, n int) []bool {
+func droppedExamples(r *runContext, op operator, n int) []bool {
 	dropped := make([]bool, n)
 	for i := range dropped {
 		var factor [1]float32
-		op.(*randomFactors).draw(r, i, factor[:])
+		op.(*structuredDropoutOp).drawMultipliers(r, i, factor[:])
 		dropped[i] = factor[0] == 0
 	}
 	return dropped
@@ -75,7 +75,7 @@ func TestChannelDropoutDropsWholeChannels(t *testing.T) {
 	ones := slices.Repeat([]float32{1}, n*in.Len())
 	y, gx := through(r, op, ones, ones)
 	dropped := 0
-	for channel := range slices.Chunk(y, in.pixels()) {
+	for channel := range slices.Chunk(y, in.numPixels()) {
 		if channel[0] == 0 {
 			dropped++
 		}
@@ -86,7 +86,7 @@ func TestChannelDropoutDropsWholeChannels(t *testing.T) {
 	if got := float64(dropped) / float64(n*in.C); math.Abs(got-rate) > 0.03 {
 		t.Errorf("%v of the channels are dropped, want %v", got, rate)
 	}
-	if first := example(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, example(y, 1, in)) {
+	if first := sliceExample(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, sliceExample(y, 1, in)) {
 		t.Error("channels or examples share their random numbers")
 	}
 	if !slices.Equal(gx, y) {
@@ -99,23 +99,23 @@ func TestChannelDropoutDropsWholeChannels(t *testing.T) {
 
 func TestStochasticDepthDraws(t *testing.T) {
 	const n, rate = 4000, 0.2
-	draw := func(layer int, change func(r *run)) []bool {
+	draw := func(layer int, change func(r *runContext)) []bool {
 		r, op := bound(t, Chain{StochasticDepth{rate}, StochasticDepth{rate}}, Shape{1, 1, 1}, true)
 		change(r)
-		return droppedExamples(r, op.operator.(*chain).links[layer].op, n)
+		return droppedExamples(r, op.operator.(*opChain).nodes[layer].op, n)
 	}
-	first := draw(0, func(*run) {})
+	first := draw(0, func(*runContext) {})
 	kept := slices.DeleteFunc(slices.Clone(first), func(dropped bool) bool { return dropped })
 	if got := 1 - float64(len(kept))/n; math.Abs(got-rate) > 0.02 {
 		t.Errorf("%v of the examples are dropped, want %v", got, rate)
 	}
-	if later := draw(0, func(r *run) { r.first += 20 }); !slices.Equal(later[:n-20], first[20:]) {
+	if later := draw(0, func(r *runContext) { r.firstExampleIndex += 20 }); !slices.Equal(later[:n-20], first[20:]) {
 		t.Error("an example's fate depends on where its block begins")
 	}
 	for name, other := range map[string][]bool{
-		"seed":  draw(0, func(r *run) { r.seed++ }),
-		"step":  draw(0, func(r *run) { r.step++ }),
-		"layer": draw(1, func(*run) {}),
+		"seed":  draw(0, func(r *runContext) { r.seed++ }),
+		"step":  draw(0, func(r *runContext) { r.step++ }),
+		"layer": draw(1, func(*runContext) {}),
 	} {
 		if slices.Equal(other, first) {
 			t.Errorf("another %s drops the same examples", name)
@@ -150,14 +150,14 @@ func gatedNet(t *testing.T, end ...Layer) (*Net, []float32) {
 func TestStochasticDepthLeavesEvaluationsAlone(t *testing.T) {
 	plain, params := gatedNet(t)
 	net, _ := gatedNet(t, StochasticDepth{Rate: 0.5})
-	b := Batch{Images: uniform(5*net.in.Len(), 1), Labels: []int32{0, 1, 2, 0, 1}, Cuts: []int{0, 5}}
+	b := Batch{Images: uniform(5*net.inShape.Len(), 1), Labels: []int32{0, 1, 2, 0, 1}, Cuts: []int{0, 5}}
 	want, got := make([]float32, 5*3), make([]float32, 5*3)
 	plain.NewInference(params, Views{}).NewRun(pool(t, 1)).Scores(b.Images, want)
 	net.NewInference(params, Views{}).NewRun(pool(t, 2)).Scores(b.Images, got)
 	if !sameBits(got, want) {
 		t.Errorf("the scores are %v, want %v", got, want)
 	}
-	if op, _ := net.planInference(); len(op.links[1].op.(*residual).main.links) != 1 {
+	if op, _ := net.planInference(); len(op.nodes[1].op.(*residualOp).mainBranch.nodes) != 1 {
 		t.Error("inference does not compute the first block and its sum as one operator")
 	}
 	p, before, after := net.NewPass(pool(t, 2)), make([]float32, len(params)), make([]float32, len(params))
@@ -179,7 +179,7 @@ func TestStochasticDepthRestsAfterFrozenLayers(t *testing.T) {
 	if got, want := frozen.Cut(true), frozen.Cut(false); got != want {
 		t.Errorf("training keeps features at %v, want %v", got, want)
 	}
-	b := Batch{Images: uniform(5*net.in.Len(), 1), Labels: []int32{0, 1, 2, 0, 1}, Cuts: []int{0, 5}}
+	b := Batch{Images: uniform(5*net.inShape.Len(), 1), Labels: []int32{0, 1, 2, 0, 1}, Cuts: []int{0, 5}}
 	for n, random := range map[*Net]bool{net: true, frozen: false} {
 		var grads [2][]float32
 		for b.Step = range grads {

@@ -15,19 +15,19 @@ func (l GELU) String() string {
 	return "GELU"
 }
 
-func (GELU) kind() string { return "gelu" }
+func (GELU) typeName() string { return "gelu" }
 
-var geluForm = newForm(GELU{}, Shape{2, 3, 4}, "GELU activation: x·Φ(x), where Φ is the standard normal CDF.",
-	truth("tanh", func(l *GELU) *bool { return &l.Tanh }, "Uses the approximation by tanh."),
+var geluSchema = newLayerSchema(GELU{}, Shape{2, 3, 4}, "GELU activation: x·Φ(x), where Φ is the standard normal CDF.",
+	boolAttribute("tanh", func(l *GELU) *bool { return &l.Tanh }, "Uses the approximation by tanh."),
 )
 
-func (l GELU) activation() kernels.FusedActivation {
+func (l GELU) fusedActivation() kernels.FusedActivation {
 	if l.Tanh {
 		return kernels.FusedActivation{Kind: kernels.FusedGELUTanh}
 	}
 	return kernels.FusedActivation{Kind: kernels.FusedGELU}
 }
 
-func (l GELU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.activation()), nil
+func (l GELU) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
 }

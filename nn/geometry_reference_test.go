@@ -51,7 +51,7 @@ func plainConv(s kernels.Conv) Function {
 		clear(y)
 		products(func(i, j, w int) { y[i] += float32(x[j] * params[0][w]) })
 		for i := 0; !s.NoBias && i < len(y); i++ {
-			y[i] += params[1][i/out.pixels()]
+			y[i] += params[1][i/out.numPixels()]
 		}
 	}
 	f.Backward = func(params [][]float32, x, _, gy, gx []float32, grads [][]float32) {
@@ -60,7 +60,7 @@ func plainConv(s kernels.Conv) Function {
 			grads[0][w] += float32(gy[i] * x[j])
 		})
 		for i := 0; !s.NoBias && i < len(gy); i++ {
-			grads[1][i/out.pixels()] += gy[i]
+			grads[1][i/out.numPixels()] += gy[i]
 		}
 	}
 	return f
@@ -111,7 +111,7 @@ func plainBoxes(in, out Shape, maximum bool, boxOf func(oh, ow int) box) Functio
 			b, best := boxOf(i/out.W%out.H, i%out.W), -1
 			for ih := max(b.top, 0); ih < min(b.bottom, in.H); ih++ {
 				for iw := max(b.left, 0); iw < min(b.right, in.W); iw++ {
-					j := (i/out.pixels()*in.H+ih)*in.W + iw
+					j := (i/out.numPixels()*in.H+ih)*in.W + iw
 					if !maximum {
 						f(i, j, 1/float32(b.count))
 					} else if best < 0 || x[j] > x[best] {

@@ -28,16 +28,16 @@ func (d windowDrawer) near(s Sides, low int) Sides {
 func (d windowDrawer) conv(out, groups int, kernel Sides, pad int) Layer {
 	return d.as(Conv{
 		Out: out, Groups: groups, NoBias: d.coin(),
-		KernelHW: d.near(kernel, 1), StrideHW: d.near(both(1), 1), PadHW: d.near(both(pad), 0), DilationHW: d.near(both(1), 2),
+		KernelHW: d.near(kernel, 1), StrideHW: d.near(squareSides(1), 1), PadHW: d.near(squareSides(pad), 0), DilationHW: d.near(squareSides(1), 2),
 	})
 }
 
 func (d windowDrawer) maxPool() Layer {
-	return d.as(MaxPool{KernelHW: d.near(both(2), 1), StrideHW: d.near(both(2), 1), PadHW: d.near(both(0), 0), Ceil: d.coin()})
+	return d.as(MaxPool{KernelHW: d.near(squareSides(2), 1), StrideHW: d.near(squareSides(2), 1), PadHW: d.near(squareSides(0), 0), Ceil: d.coin()})
 }
 
 func (d windowDrawer) avgPool() Layer {
-	return d.as(AvgPool{KernelHW: d.near(both(3), 1), StrideHW: d.near(both(2), 1), PadHW: d.near(both(1), 0), Ceil: d.coin(), ExcludePad: d.coin()})
+	return d.as(AvgPool{KernelHW: d.near(squareSides(3), 1), StrideHW: d.near(squareSides(2), 1), PadHW: d.near(squareSides(1), 0), Ceil: d.coin(), ExcludePad: d.coin()})
 }
 
 // any draws a layer of any type that keeps the number of channels.
@@ -45,7 +45,7 @@ func (d windowDrawer) any(channels int) Layer {
 	side, size := func() int { return d.IntN(5) - 1 }, Sides{1 + d.IntN(7), 1 + d.IntN(7)}
 	pad := d.as(Pad{side(), side(), side(), side(), PadMode(d.IntN(4))})
 	all := []Layer{
-		d.conv(channels, 1, both(3), 2), d.conv(channels, d.oneOf(2, channels), both(3), 2), d.maxPool(), d.avgPool(),
+		d.conv(channels, 1, squareSides(3), 2), d.conv(channels, d.oneOf(2, channels), squareSides(3), 2), d.maxPool(), d.avgPool(),
 		d.as(AdaptiveAvgPool{SizeHW: size}), d.as(AdaptiveMaxPool{SizeHW: size}), pad, pad,
 	}
 	return all[d.IntN(len(all))]
@@ -61,16 +61,16 @@ func (d windowDrawer) network(pattern int) (Chain, Shape) {
 	var layers Chain
 	switch pattern {
 	case 0: // lanes
-		layers = Chain{d.conv(4, 1, both(5), 2), Tanh{}, d.maxPool(), d.conv(5, 1, both(3), 1)}
+		layers = Chain{d.conv(4, 1, squareSides(5), 2), Tanh{}, d.maxPool(), d.conv(5, 1, squareSides(3), 1)}
 	case 1: // whole-conv
 		layers = Chain{stem, d.conv(20, 1, Sides{in.H, in.W}, 0)}
 	case 2: // pool-first, int16
-		layers = Chain{stem, d.conv(32, 1, both(1), 0), d.avgPool()}
+		layers = Chain{stem, d.conv(32, 1, squareSides(1), 0), d.avgPool()}
 	case 3: // fold-norm, strips, inverted
-		layers = Chain{d.conv(c, 1, both(3), 1), norm, SiLU{}, d.conv(c, c, both(3), 1), norm, SiLU{}, d.conv(8, 1, both(1), 0), norm}
+		layers = Chain{d.conv(c, 1, squareSides(3), 1), norm, SiLU{}, d.conv(c, c, squareSides(3), 1), norm, SiLU{}, d.conv(8, 1, squareSides(1), 0), norm}
 	case 4: // pool-mask, pool-stem, conv-pool
 		in = Shape{1, 45 + in.H, 45 + in.W}
-		layers = Chain{d.conv(64, 1, both(1), 0), ReLU{}, d.maxPool(), d.as(AdaptiveAvgPool{Size: 3})}
+		layers = Chain{d.conv(64, 1, squareSides(1), 0), ReLU{}, d.maxPool(), d.as(AdaptiveAvgPool{Size: 3})}
 	case 5: // windows of channels, and added gradients
 		layers = Chain{stem, Branches{{inner}, {inner}, {inner, SiLU{}}}}
 	case 6:
@@ -80,14 +80,14 @@ func (d windowDrawer) network(pattern int) (Chain, Shape) {
 	case 8: // fold-pad
 		side := func() int { return d.oneOf(-1, 0, 0, 1, 1, 2) }
 		pad := Pad{side(), 1 + 2*side(), side(), 1 + 2*side(), PadMode(d.oneOf(0, 0, 0, 2))}
-		layers = Chain{stem, norm, d.as(pad), d.conv(c, c, both(d.oneOf(1, 3, 5)), 0), norm}
+		layers = Chain{stem, norm, d.as(pad), d.conv(c, c, squareSides(d.oneOf(1, 3, 5)), 0), norm}
 	case 9: // fold-pad, inverted
 		in = Shape{2, in.H * d.oneOf(1, 5), in.W * d.oneOf(1, 5)}
 		half := d.oneOf(1, 2)
 		pad, filter := Pad{Top: half - d.IntN(2), Bottom: half, Left: half - d.IntN(2), Right: half}, Conv{Out: c, Groups: c, Kernel: 2*half + 1, Stride: 2}
 		layers = Chain{stem, norm, SiLU{}, d.as(pad), d.as(filter), norm, SiLU{}, Conv{Out: 8, Kernel: 1}, norm}
 	default: // mixed precision, conv-epilogue
-		layers = Chain{stem, norm, d.conv(32, 1, both(3), 1), SiLU{}}
+		layers = Chain{stem, norm, d.conv(32, 1, squareSides(3), 1), SiLU{}}
 	}
 	return Chain{layers, Flatten{}, Linear{Out: 3}}, in
 }
@@ -113,7 +113,7 @@ func TestDrawnWindows(t *testing.T) {
 			skip.Case(t, seed < 2*windowPatterns)
 			net, plain := drawWindows(t, seed)
 			checkWindows(t, net, plain)
-			other, err := Build(net.model, net.in, Options{Mixed: seed%2 == 0, Int16: true})
+			other, err := Build(net.model, net.inShape, Options{Mixed: seed%2 == 0, Int16: true})
 			if err == nil && seed%4 > 1 {
 				other, err = other.Freeze(net.Layers()[0].Name)
 			}
@@ -190,7 +190,7 @@ func trained(t *testing.T, net *Net, params []float32, threads int) (grad, score
 func reproduced(t *testing.T, net *Net) (grad, scores []float32) {
 	params, b := shaken(net), batchOf(net, 4, 2)
 	grad, scores = trained(t, net, params, 1)
-	neutral := slices.DeleteFunc(slices.Clone(rewrites), func(r *rewrite) bool { return r.decidesBits })
+	neutral := slices.DeleteFunc(slices.Clone(allRewrites), func(r *graphRewrite) bool { return r.changesRounding })
 	if g, s := trained(t, net.without(neutral...), params, 3); !sameBits(g, grad) || !sameBits(s, scores) {
 		t.Errorf("%+v: the bits differ on three threads without rewrites", net.options)
 	}

@@ -16,32 +16,34 @@ type given struct {
 	y, gy []float32 // NCHW
 }
 
-func (g *given) out() Shape     { return g.shape }
-func (g *given) traits() traits { return traits{windows: true, adds: true} }
-
-func (g *given) forward(r *run, _, y kernels.Maps) {
-	kernels.NCHWToMaps(r.pool, r.n, g.shape.C, g.shape.pixels(), g.y, y)
+func (g *given) outShape() Shape { return g.shape }
+func (g *given) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
 
-func (g *given) backward(r *run, _, _, gy, _ kernels.Maps, _ bool) {
-	kernels.MapsToNCHW(r.pool, r.n, g.shape.C, g.shape.pixels(), gy, g.gy)
+func (g *given) forward(r *runContext, _, y kernels.Maps) {
+	kernels.NCHWToMaps(r.pool, r.numExamples, g.shape.C, g.shape.numPixels(), g.y, y)
+}
+
+func (g *given) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
+	kernels.MapsToNCHW(r.pool, r.numExamples, g.shape.C, g.shape.numPixels(), gy, g.gy)
 }
 
 func TestGoldenConcat(t *testing.T) {
 	golden.Each(t, "concat_*", func(t *testing.T, c golden.Case) {
-		var b branches
+		var b branchesOp
 		for i := 0; c.Has(fmt.Sprintf("x%d", i)); i++ {
 			name := fmt.Sprintf("x%d", i)
 			d := c.Dims(name)
 			s := Shape{d[1], d[2], d[3]}
 			g := &given{s, c.F32(name), make([]float32, len(c.F32(name)))}
-			b.chains = append(b.chains, &chain{wantsInput: true, links: []*link{{op: g, layers: []*Info{{}}, traits: g.traits(), out: s}}})
+			b.chains = append(b.chains, &opChain{needsInputGrad: true, nodes: []*opNode{{op: g, layerInfos: []*Info{{}}, traits: g.traits(), outShape: s}}})
 			b.shape = Shape{b.shape.C + s.C, s.H, s.W}
 		}
-		r := run{pool: pool(t, 2), n: c.Dims("y")[0]}
+		r := runContext{pool: pool(t, 2), numExamples: c.Dims("y")[0]}
 		turned := func(v []float32) kernels.Maps {
 			m := kernels.Maps{V: make([]float32, len(v)), Pitch: b.shape.C}
-			kernels.NCHWToMaps(r.pool, r.n, b.shape.C, b.shape.pixels(), v, m)
+			kernels.NCHWToMaps(r.pool, r.numExamples, b.shape.C, b.shape.numPixels(), v, m)
 			return m
 		}
 		y := kernels.Maps{V: make([]float32, len(c.F32("y"))), Pitch: b.shape.C}
@@ -51,7 +53,7 @@ func TestGoldenConcat(t *testing.T) {
 			t.Error("the outputs are not joined")
 		}
 		for i, inner := range b.chains {
-			c.Near(t, fmt.Sprintf("gx%d", i), inner.links[0].op.(*given).gy, 0)
+			c.Near(t, fmt.Sprintf("gx%d", i), inner.nodes[0].op.(*given).gy, 0)
 		}
 	})
 }
@@ -61,16 +63,16 @@ func TestGoldenGlobalAvgPool(t *testing.T) {
 		d := c.Dims("x")
 		s := Shape{d[1], d[2], d[3]}
 		r, op := bound(t, GlobalAvgPool{}, s, true)
-		r.n = d[0]
+		r.numExamples = d[0]
 		v := make([]float32, len(c.F32("x")))
 		x := kernels.Maps{V: v, Pitch: s.C}
-		kernels.NCHWToMaps(r.pool, r.n, s.C, s.pixels(), c.F32("x"), x)
-		y := kernels.Maps{V: make([]float32, r.n*s.C), Pitch: s.C}
+		kernels.NCHWToMaps(r.pool, r.numExamples, s.C, s.numPixels(), c.F32("x"), x)
+		y := kernels.Maps{V: make([]float32, r.numExamples*s.C), Pitch: s.C}
 		op.forward(r, x, y)
 		c.Near(t, "y", y.V, 2e-6)
 		op.backward(r, x, y, kernels.Maps{V: c.F32("gy"), Pitch: s.C}, x, false)
 		gx := make([]float32, len(v))
-		kernels.MapsToNCHW(r.pool, r.n, s.C, s.pixels(), x, gx)
+		kernels.MapsToNCHW(r.pool, r.numExamples, s.C, s.numPixels(), x, gx)
 		c.Near(t, "gx", gx, 2e-6)
 	})
 }
@@ -85,7 +87,7 @@ func TestGoldenNoticesChanges(t *testing.T) {
 func compareLayer(t *testing.T, c golden.Case, l Layer) {
 	b, _ := bindInBranch(t, l, shapeOf(c), true)
 	r, op := bound(t, l, shapeOf(c), true)
-	r.cuts = []int{0, 1, c.Dims("x")[0]}
+	r.microBatchCuts = []int{0, 1, c.Dims("x")[0]}
 	for i, p := range b.tensors {
 		p.Name = strings.TrimPrefix(p.Name, ".") // the layer itself has no name
 		b.tensors[i] = p
@@ -95,7 +97,7 @@ func compareLayer(t *testing.T, c golden.Case, l Layer) {
 	c.Near(t, "y", y, 2e-6)
 	c.Near(t, "gx", gx, 2e-6)
 	for _, p := range b.tensors {
-		got, want := r.grad.sums[p.Offset:][:p.Len], c.F32("grad."+p.Name)
+		got, want := r.grad.summedGrads[p.Offset:][:p.Len], c.F32("grad."+p.Name)
 		if p.Name == "attention.key.bias" { // softmax cancels it, so its errors are measured against the queries' bias
 			scale := slices.Max(c.F32("grad.attention.query.bias"))
 			got, want = append(slices.Clone(got), scale), append(want, scale)

@@ -12,8 +12,8 @@ import (
 // TestGradients compares every layer's gradients with central differences of
 // Σ y·gy: the examples of the layers' files, and cases that need a closer look.
 func TestGradients(t *testing.T) {
-	for _, f := range forms {
-		t.Run(f.example.String(), func(t *testing.T) { checkGradient(t, f.example, f.in) })
+	for _, f := range layerSchemas {
+		t.Run(f.exampleLayer.String(), func(t *testing.T) { checkGradient(t, f.exampleLayer, f.exampleInShape) })
 	}
 	for _, c := range []struct {
 		layer Layer
@@ -74,10 +74,10 @@ const difference = 1.0 / 128 // exact in float32
 func checkGradient(t *testing.T, layer Layer, in Shape) {
 	const n = 3
 	m, op := bound(t, layer, in, true)
-	m.n, m.cuts = n, []int{0, 2, 3}
-	m.labels, m.losses = []int32{1, 0, 1}, make([]float64, n)
-	x, gy := kernels.Maps{V: spread(n * in.Len()), Pitch: in.C}, uniform(n*op.out().Len(), 3)
-	y := kernels.Maps{V: make([]float32, len(gy)), Pitch: op.out().C}
+	m.numExamples, m.microBatchCuts = n, []int{0, 2, 3}
+	m.labels, m.exampleLosses = []int32{1, 0, 1}, make([]float64, n)
+	x, gy := kernels.Maps{V: spread(n * in.Len()), Pitch: in.C}, uniform(n*op.outShape().Len(), 3)
+	y := kernels.Maps{V: make([]float32, len(gy)), Pitch: op.outShape().C}
 	backward := func(gx kernels.Maps, add bool) {
 		op.backward(m, x, y, kernels.Maps{V: append([]float32(nil), gy...), Pitch: y.Pitch}, gx, add)
 	}
@@ -88,28 +88,28 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 		for i, y := range y.V {
 			sum += float64(y) * float64(gy[i])
 		}
-		clear(m.losses)
+		clear(m.exampleLosses)
 		backward(scratch, false) // which adds the losses of auxiliary classifiers
-		for _, l := range m.losses {
+		for _, l := range m.exampleLosses {
 			sum += l
 		}
 		return sum
 	}
-	op.pack(m)
+	op.packWeights(m)
 	objective()
 	gx := kernels.Maps{V: make([]float32, len(x.V)), Pitch: in.C}
 	backward(gx, false)
-	grad := append([]float32(nil), m.grad.sums...)
+	grad := append([]float32(nil), m.grad.summedGrads...)
 	compare(t, "input", gx.V, x.V, objective)
 	b, _ := bindInBranch(t, layer, in, true)
 	for _, p := range b.tensors {
 		if p.Role != gradient.Statistic && !p.Frozen {
-			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { op.pack(m); return objective() })
+			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { op.packWeights(m); return objective() })
 		}
 	}
-	op.pack(m)
+	op.packWeights(m)
 	objective()
-	if op.traits().adds {
+	if op.traits().canAccumulateGradInput {
 		sum := append([]float32(nil), gx.V...)
 		backward(kernels.Maps{V: sum, Pitch: in.C}, true)
 		for i, v := range sum {
@@ -120,11 +120,11 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	}
 	// Without the input's gradient the parameters' is the same.
 	alone, op := bound(t, layer, in, false)
-	alone.n, alone.cuts, alone.labels, alone.losses = m.n, m.cuts, m.labels, m.losses
-	op.pack(alone)
+	alone.numExamples, alone.microBatchCuts, alone.labels, alone.exampleLosses = m.numExamples, m.microBatchCuts, m.labels, m.exampleLosses
+	op.packWeights(alone)
 	op.forward(alone, x, y)
 	op.backward(alone, x, y, kernels.Maps{V: gy, Pitch: y.Pitch}, kernels.Maps{}, false)
-	if !sameBits(alone.grad.sums, grad) {
+	if !sameBits(alone.grad.summedGrads, grad) {
 		t.Error("the parameters' gradient depends on whether the input's is wanted")
 	}
 }
@@ -132,32 +132,34 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 // A branch is the operator of a chain with one layer.
 type branch struct {
 	operator
-	chain *chain
+	chain *opChain
 }
 
-func (b branch) pack(r *run) { new(packJob).pack(b.chain.packers(nil, 0, 1, r), r) }
+func (b branch) packWeights(r *runContext) {
+	new(weightPackingJob).packAll(b.chain.appendPackers(nil, 0, 1, r), r)
+}
 
 // bindInBranch binds and plans a layer as a part of a network. below says that the gradient of its
 // input is needed.
-func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*binder, branch) {
-	b := newBinder(Options{}, nil)
-	b.depth, b.below = 1, below
-	l, err := b.link(layer, in)
+func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*opBuilder, branch) {
+	b := newOpBuilder(Options{}, nil)
+	b.nestingDepth, b.needsInputGrad = 1, below
+	node, err := b.buildNode(layer, in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &chain{links: []*link{l}, depth: 1, wantsInput: below}
-	(&Net{rewrites: rewrites}).rewrite(c, forTraining)
-	return b, branch{l.op, c}
+	c := &opChain{nodes: []*opNode{node}, nestingDepth: 1, needsInputGrad: below}
+	(&Net{rewrites: allRewrites}).applyRewrites(c, forTraining)
+	return b, branch{node.op, c}
 }
 
 // bound binds one layer and makes a run for it.
-func bound(t *testing.T, layer Layer, in Shape, below bool) (*run, branch) {
+func bound(t *testing.T, layer Layer, in Shape, below bool) (*runContext, branch) {
 	b, op := bindInBranch(t, layer, in, below)
-	return &run{
-		given: &Targets{},
-		pool:  pool(t, 2), training: true, step: 3, first: 5,
-		params: uniform(b.params, 1), grad: target{sums: uniform(b.params, 2)},
+	return &runContext{
+		sharedTargets: &Targets{},
+		pool:          pool(t, 2), training: true, step: 3, firstExampleIndex: 5,
+		params: uniform(b.numParams, 1), grad: gradBuffer{summedGrads: uniform(b.numParams, 2)},
 	}, op
 }
 

@@ -11,18 +11,18 @@ type GroupNorm struct {
 }
 
 func (l GroupNorm) String() string { return fmt.Sprintf("GroupNorm, groups %d", l.Groups) }
-func (GroupNorm) kind() string     { return "groupnorm" }
+func (GroupNorm) typeName() string { return "groupnorm" }
 
-var groupNormForm = newForm(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2}, "Group normalisation: normalises each group of channels of each example.",
-	channels("groups", func(l *GroupNorm) *int { return &l.Groups }, "Number of groups."),
-	epsilon(func(l *GroupNorm) *float32 { return &l.Epsilon }),
+var groupNormSchema = newLayerSchema(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2}, "Group normalisation: normalises each group of channels of each example.",
+	channelsAttribute("groups", func(l *GroupNorm) *int { return &l.Groups }, "Number of groups."),
+	epsilonAttribute(func(l *GroupNorm) *float32 { return &l.Epsilon }),
 )
 
-func (l GroupNorm) bind(b *binder, in Shape) (operator, error) {
+func (l GroupNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if err := checkGroups(in, l.Groups); err != nil {
 		return nil, err
 	}
-	return bindNorm(b, in, l.Groups, l.Epsilon, true)
+	return buildNormOp(b, in, l.Groups, l.Epsilon, true)
 }
 
 func checkGroups(in Shape, groups int) error {

@@ -6,14 +6,14 @@ import "convoy/kernels"
 // Its derivative is 0 at −3 and 1 at 3, as in PyTorch.
 type HardSwish struct{}
 
-func (HardSwish) String() string { return "HardSwish" }
-func (HardSwish) kind() string   { return "hard_swish" }
-func (HardSwish) activation() kernels.FusedActivation {
+func (HardSwish) String() string   { return "HardSwish" }
+func (HardSwish) typeName() string { return "hard_swish" }
+func (HardSwish) fusedActivation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedHardSwish}
 }
 
-var hardSwishForm = newForm(HardSwish{}, Shape{8, 3, 4}, "Hard swish activation: x·min(max(x + 3, 0), 6)/6.")
+var hardSwishSchema = newLayerSchema(HardSwish{}, Shape{8, 3, 4}, "Hard swish activation: x·min(max(x + 3, 0), 6)/6.")
 
-func (l HardSwish) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.activation()), nil
+func (l HardSwish) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
 }

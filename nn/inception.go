@@ -16,16 +16,16 @@ func (l Inception) String() string {
 	return fmt.Sprintf("Inception %d, %d to %d, %d to %d, %d", l.Conv1, l.Reduce3, l.Conv3, l.Reduce5, l.Conv5, l.Proj)
 }
 
-func (Inception) kind() string { return "inception" }
-func (Inception) composite()   {}
+func (Inception) typeName() string { return "inception" }
+func (Inception) markComposite()   {}
 
-var inceptionForm = newForm(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}, "GoogLeNet's Inception module with four branches. A ReLU follows each convolution.",
-	channels("1x1", func(l *Inception) *int { return &l.Conv1 }, "Channels of the 1×1 branch."),
-	channels("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "Channels of the 1×1 convolution before the 3×3 one."),
-	channels("3x3", func(l *Inception) *int { return &l.Conv3 }, "Channels of the 3×3 branch."),
-	channels("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "Channels of the 1×1 convolution before the 5×5 one."),
-	channels("5x5", func(l *Inception) *int { return &l.Conv5 }, "Channels of the 5×5 branch."),
-	channels("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
+var inceptionSchema = newLayerSchema(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}, "GoogLeNet's Inception module with four branches. A ReLU follows each convolution.",
+	channelsAttribute("1x1", func(l *Inception) *int { return &l.Conv1 }, "Channels of the 1×1 branch."),
+	channelsAttribute("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "Channels of the 1×1 convolution before the 3×3 one."),
+	channelsAttribute("3x3", func(l *Inception) *int { return &l.Conv3 }, "Channels of the 3×3 branch."),
+	channelsAttribute("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "Channels of the 1×1 convolution before the 5×5 one."),
+	channelsAttribute("5x5", func(l *Inception) *int { return &l.Conv5 }, "Channels of the 5×5 branch."),
+	channelsAttribute("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
 )
 
 // branches is what the block consists of.
@@ -38,5 +38,7 @@ func (l Inception) branches() Branches {
 	}
 }
 
-func (l Inception) initialised(i Init) Layer                   { return l.branches().initialised(i) }
-func (l Inception) bind(b *binder, in Shape) (operator, error) { return l.branches().bind(b, in) }
+func (l Inception) withDefaultInit(i Init) Layer { return l.branches().withDefaultInit(i) }
+func (l Inception) buildOp(b *opBuilder, in Shape) (operator, error) {
+	return l.branches().buildOp(b, in)
+}

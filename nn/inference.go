@@ -15,44 +15,44 @@ import (
 type Inference struct {
 	net    *Net
 	params []float32
-	views  []view
+	views  []augmentedView
 
-	packers  []packer // own the packed weights that all Runs read; they never compute
-	packed   sync.Once
-	grouping grouping
+	weightOwners []weightPacker // own the packed weights that all Runs read; they never compute
+	packOnce     sync.Once
+	batching     inferenceBatching
 
-	head     int   // the last operator with weights
-	features Shape // the shape of the head's input
-	whole    bool  // the head is a convolution whose kernel covers its whole input
-	lastMaps int   // the last operator whose input has several pixels, or -1
-	// open is the same network without the lanes, if they hide its features or its last maps.
-	open func() *Inference
+	headNodeIndex        int   // the last operator with weights
+	featureShape         Shape // the shape of the head's input
+	headIsFullInputConv  bool  // the head is a convolution whose kernel covers its whole input
+	lastSpatialNodeIndex int   // the last operator whose input has several pixels, or -1
+	// unfusedVariant is the same network without the lanes, if they hide its features or its last maps.
+	unfusedVariant func() *Inference
 }
 
 // NewInference prepares the network for parameters, which must not change afterwards. Scores and
 // features are averaged over the views.
 func (n *Net) NewInference(params []float32, views Views) *Inference {
-	if len(params) != n.params {
-		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.params))
+	if len(params) != n.numParams {
+		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.numParams))
 	}
-	f := &Inference{net: n, params: params, views: views.list(), lastMaps: -1}
+	f := &Inference{net: n, params: params, views: views.enumerate(), lastSpatialNodeIndex: -1}
 	op, packers := n.planInference()
-	f.packers, f.grouping, f.head = packers, newGrouping(op, n.params), op.head()
-	if g := &f.grouping; n.options.Int16 {
-		g.group = max(g.early, min(g.group, n.integerPiece()))
+	f.weightOwners, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastWeightedNode()
+	if g := &f.batching; n.options.Int16 {
+		g.maxLateBatchSize = max(g.earlyBatchSize, min(g.maxLateBatchSize, n.int16SubBatchSize()))
 	}
-	links := op.links
-	for i, l := range links {
-		if l.in.pixels() > 1 {
-			f.lastMaps = i
+	links := op.nodes
+	for i, node := range links {
+		if node.inShape.numPixels() > 1 {
+			f.lastSpatialNodeIndex = i
 		}
 	}
-	f.features = links[f.head].in
-	_, f.whole = links[f.head].op.(*wholeConv)
-	if _, hides := links[0].op.(*lanes); hides && min(f.head, f.lastMaps) <= 0 {
-		open := *n
-		open.options.Freezable = true
-		f.open = sync.OnceValue(func() *Inference { return open.NewInference(params, views) })
+	f.featureShape = links[f.headNodeIndex].inShape
+	_, f.headIsFullInputConv = links[f.headNodeIndex].op.(*fullInputConvOp)
+	if _, hides := links[0].op.(*simdLanesOp); hides && min(f.headNodeIndex, f.lastSpatialNodeIndex) <= 0 {
+		unfused := *n
+		unfused.options.Freezable = true
+		f.unfusedVariant = sync.OnceValue(func() *Inference { return unfused.NewInference(params, views) })
 	}
 	return f
 }
@@ -60,12 +60,12 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 // FeatureLen returns the number of values that Run.Features gives for an image.
 func (f *Inference) FeatureLen() int {
 	switch {
-	case f.open != nil:
-		return f.open().FeatureLen()
-	case f.whole:
-		return f.features.Len()
+	case f.unfusedVariant != nil:
+		return f.unfusedVariant().FeatureLen()
+	case f.headIsFullInputConv:
+		return f.featureShape.Len()
 	}
-	return f.features.C
+	return f.featureShape.C
 }
 
 // A Run computes with an Inference. It serves one caller at a time, and allocates nothing once its
@@ -74,93 +74,95 @@ func (f *Inference) FeatureLen() int {
 // If there are many images, teams of threads take some of them through the whole network, and wait
 // for no other team.
 type Run struct {
-	of      *Inference
-	pool    *kernels.Pool
-	engines []*engine // for each team; all but the first are nil until they are used
-	open    *Run      // the Run of Inference.open; nil until needed
-	done    <-chan struct{}
+	inference   *Inference
+	pool        *kernels.Pool
+	teamEngines []*inferenceEngine // for each team; all but the first are nil until they are used
+	unfusedRun  *Run               // the Run of Inference.unfusedVariant; nil until needed
+	cancelCh    <-chan struct{}
 
 	// The state of the current call.
-	request        request
-	images, groups int
+	request                   inferenceRequest
+	numImages, numImageGroups int
 }
 
 // NewRun returns a Run that computes on pool. Several can share one pool if only one computes at
 // a time. The first call packs the weights, on pool.
 func (f *Inference) NewRun(pool *kernels.Pool) *Run {
-	f.packed.Do(func() {
-		r := &run{pool: pool, params: f.params}
-		for _, p := range f.packers {
-			if _, ok := p.(sharer); ok {
-				p.pack(r)
+	f.packOnce.Do(func() {
+		r := &runContext{pool: pool, params: f.params}
+		for _, p := range f.weightOwners {
+			if _, ok := p.(packedWeightSharer); ok {
+				p.packWeights(r)
 			}
 		}
 	})
-	r := &Run{of: f, pool: pool, engines: make([]*engine, pool.Threads())}
-	r.engines[0] = f.newEngine(pool)
+	r := &Run{inference: f, pool: pool, teamEngines: make([]*inferenceEngine, pool.Threads())}
+	r.teamEngines[0] = f.newEngine(pool)
 	return r
 }
 
 // AbandonWhen makes r skip all further layers while done is closed. The results of such a call
 // are undefined. Another channel, or nil, makes r usable again.
-func (r *Run) AbandonWhen(done <-chan struct{}) { r.done, r.engines[0].run.done = done, done }
+func (r *Run) AbandonWhen(done <-chan struct{}) {
+	r.cancelCh, r.teamEngines[0].run.cancelCh = done, done
+}
 
-// opened returns the Run in which features and last maps are visible.
-func (r *Run) opened() *Run {
-	if r.of.open == nil {
+// runExposingFeatures returns the Run in which features and last maps are visible.
+func (r *Run) runExposingFeatures() *Run {
+	if r.inference.unfusedVariant == nil {
 		return r
 	}
-	if r.open == nil {
-		r.open = r.of.open().NewRun(r.pool)
+	if r.unfusedRun == nil {
+		r.unfusedRun = r.inference.unfusedVariant().NewRun(r.pool)
 	}
-	r.open.AbandonWhen(r.done)
-	return r.open
+	r.unfusedRun.AbandonWhen(r.cancelCh)
+	return r.unfusedRun
 }
 
 // Scores computes the scores [N][Classes] of images [N][C][H][W]. Pass.Examine says what they mean.
 func (r *Run) Scores(images, scores []float32) {
-	op := r.engines[0].op
-	r.answer(request{images: images, out: scores, end: len(op.links), size: op.out().C})
-	op.toScores(scores)
+	op := r.teamEngines[0].ops
+	r.serveRequest(inferenceRequest{images: images, results: scores, endNodeIndex: len(op.nodes), resultsPerImage: op.outShape().C})
+	op.outputsToScores(scores)
 }
 
 // LossesFor computes the loss of each example from its Scores, bit for bit as Pass.Examine does.
 func (r *Run) LossesFor(scores []float32, labels []int32, t Targets, losses []float64) {
 	t.Weights = nil
 	outputs := slices.Clone(scores)
-	r.engines[0].op.toScores(outputs) // which is its own inverse
-	r.of.net.lossOf(r.pool, r.of.net.Classes(), outputs, labels, t, losses, nil)
+	r.teamEngines[0].ops.outputsToScores(outputs) // which is its own inverse
+	r.inference.net.computeLoss(r.pool, r.inference.net.Classes(), outputs, labels, t, losses, nil)
 }
 
 // Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for
 // images [N][C][H][W]. If that layer is a convolution that slides over maps, they are each
 // channel's mean.
 func (r *Run) Features(images, features []float32) {
-	r = r.opened()
-	r.answer(request{images: images, out: features, end: r.of.head, size: r.of.FeatureLen(), features: true})
+	r = r.runExposingFeatures()
+	r.serveRequest(inferenceRequest{images: images, results: features, endNodeIndex: r.inference.headNodeIndex, resultsPerImage: r.inference.FeatureLen(), wantsFeatures: true})
 }
 
-func (r *Run) answer(q request) {
-	in, g, n := r.of.net.in, r.of.grouping, len(q.out)/q.size
-	if len(q.out) != n*q.size || len(q.images) != n*in.Len() {
-		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.out), in, q.size))
+func (r *Run) serveRequest(q inferenceRequest) {
+	in, g, n := r.inference.net.inShape, r.inference.batching, len(q.results)/q.resultsPerImage
+	if len(q.results) != n*q.resultsPerImage || len(q.images) != n*in.Len() {
+		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.results), in, q.resultsPerImage))
 	}
-	teams := max(min(r.pool.Threads(), n/g.apart), 1)
-	r.request, r.images, r.groups = q, n, min((n+teams*g.group-1)/(teams*g.group)*teams, n)
+	teams := max(min(r.pool.Threads(), n/g.minImagesPerTeam), 1)
+	r.request, r.numImages, r.numImageGroups = q, n, min((n+teams*g.maxLateBatchSize-1)/(teams*g.maxLateBatchSize)*teams, n)
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("teams", "")
-	pool.Teams(teams, r.groups, (*groupJob)(r))
-	r.request, r.engines[0].run.pool = request{}, r.pool
+	pool.Teams(teams, r.numImageGroups, (*imageGroupJob)(r))
+	r.request, r.teamEngines[0].run.pool = inferenceRequest{}, r.pool
 }
 
-// A groupJob computes a group of images per item.
-type groupJob Run
+// A imageGroupJob computes a group of images per item.
+type imageGroupJob Run
 
-func (j *groupJob) Item(pool *threads.Pool, team, i int) {
-	if j.engines[team] == nil {
-		j.engines[team] = j.of.newEngine((*kernels.Pool)(pool))
+func (j *imageGroupJob) Item(pool *threads.Pool, team, i int) {
+	if j.teamEngines[team] == nil {
+		j.teamEngines[team] = j.inference.newEngine((*kernels.Pool)(pool))
 	}
-	e := j.engines[team]
-	e.run.pool, e.run.done = (*kernels.Pool)(pool), j.done
-	e.compute(&j.request, i*j.images/j.groups, (i+1)*j.images/j.groups)
+	e := j.teamEngines[team]
+	e.run.pool, e.run.cancelCh = (*kernels.Pool)(pool), j.cancelCh
+	e.computeImageGroup(&j.request, i*j.numImages/j.numImageGroups, (i+1)*j.numImages/j.numImageGroups)
 }

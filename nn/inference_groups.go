@@ -1,52 +1,52 @@
 package nn
 
-// A grouping says how many images go through which operators together. It changes no bits.
+// A inferenceBatching says how many images go through which operators together. It changes no bits.
 //
 // In the first layers the maps are large and the weights few, so images take them one by one, and
 // their maps stay in the cache. In the last layers it is the other way round, so a group of images
 // shares each reading of the weights.
-type grouping struct {
-	early int // images that go through the early operators together
-	late  int // the first late operator
-	group int // images that go through the late operators together, at most
-	// apart is how many images each team of threads needs at least. With
+type inferenceBatching struct {
+	earlyBatchSize   int // images that go through the early operators together
+	firstLateNode    int // the first late operator
+	maxLateBatchSize int // images that go through the late operators together, at most
+	// minImagesPerTeam is how many images each team of threads needs at least. With
 	// fewer, it is faster if each thread reads only its part of the weights.
-	apart int
+	minImagesPerTeam int
 }
 
 const (
-	earlyFloats        = 128 << 10 // of the largest maps of the early images: half a second-level cache
-	minGroup, maxGroup = 8, 64
-	// Reading more weights than any cache holds takes longer than fewProducts multiply-adds with each.
-	cachedParams, fewProducts = 16 << 20, 64
-	laneImages                = 16 // that the lanes compute at a time
+	maxEarlyActivationFloats            = 128 << 10 // of the largest maps of the early images: half a second-level cache
+	minLateBatchSize, maxEarlyBatchSize = 8, 64
+	// Reading more weights than any cache holds takes longer than memoryBoundMACsPerParam multiply-adds with each.
+	maxCacheableParams, memoryBoundMACsPerParam = 16 << 20, 64
+	imagesPerSIMDBatch                          = 16 // that the lanes compute at a time
 )
 
-// newGrouping returns the grouping for a network's chain and its number of parameters.
-func newGrouping(c *chain, params int) grouping {
-	g, largest := grouping{late: len(c.links), apart: 2}, 1
-	for i, l := range c.links {
+// newInferenceBatching returns the grouping for a network's chain and its number of parameters.
+func newInferenceBatching(c *opChain, params int) inferenceBatching {
+	g, largest := inferenceBatching{firstLateNode: len(c.nodes), minImagesPerTeam: 2}, 1
+	for i, node := range c.nodes {
 		end := params
-		if i+1 < len(c.links) {
-			end = c.links[i+1].first
+		if i+1 < len(c.nodes) {
+			end = c.nodes[i+1].paramOffset
 		}
-		if end-l.first > max(l.in.Len()+l.out.Len(), earlyFloats) {
-			g.late = i
+		if end-node.paramOffset > max(node.inShape.Len()+node.outShape.Len(), maxEarlyActivationFloats) {
+			g.firstLateNode = i
 			break
 		}
-		largest = max(largest, l.in.Len(), l.out.Len())
+		largest = max(largest, node.inShape.Len(), node.outShape.Len())
 	}
 	macs := 0
-	for _, l := range c.links {
-		macs += l.macs
+	for _, node := range c.nodes {
+		macs += node.forwardMACs
 	}
-	if params > cachedParams && macs < fewProducts*params {
-		g.apart = minGroup
+	if params > maxCacheableParams && macs < memoryBoundMACsPerParam*params {
+		g.minImagesPerTeam = minLateBatchSize
 	}
-	g.early = min(max(earlyFloats/largest, 1), maxGroup)
-	if _, ok := c.links[0].op.(*lanes); ok {
-		g.early = (g.early + laneImages - 1) / laneImages * laneImages
+	g.earlyBatchSize = min(max(maxEarlyActivationFloats/largest, 1), maxEarlyBatchSize)
+	if _, ok := c.nodes[0].op.(*simdLanesOp); ok {
+		g.earlyBatchSize = (g.earlyBatchSize + imagesPerSIMDBatch - 1) / imagesPerSIMDBatch * imagesPerSIMDBatch
 	}
-	g.group = max(g.early, minGroup)
+	g.maxLateBatchSize = max(g.earlyBatchSize, minLateBatchSize)
 	return g
 }

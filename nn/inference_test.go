@@ -22,7 +22,7 @@ func checkInference(t *testing.T, net *Net, views Views, counts ...int) {
 	images, want := uniform(most*net.Input().Len(), 2), make([]float32, most*net.Classes())
 	net.NewPass(pool(t, 1)).Viewer(views).Examine(params, images, nil, nil, want)
 	f := net.NewInference(params, views)
-	f.grouping = grouping{early: 2, late: max(f.lastMaps, 0), group: 3, apart: 1}
+	f.batching = inferenceBatching{earlyBatchSize: 2, firstLateNode: max(f.lastSpatialNodeIndex, 0), maxLateBatchSize: 3, minImagesPerTeam: 1}
 	for threads := 1; threads <= 3; threads++ {
 		r := f.NewRun(pool(t, threads))
 		for _, n := range counts {
@@ -167,11 +167,11 @@ func TestFeaturesAndEvidence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		means, cam := make([]float32, s.C), make([]float32, s.pixels())
+		means, cam := make([]float32, s.C), make([]float32, s.numPixels())
 		weights := params[len(params)-4-2*s.C:] // of class 2
 		for i, v := range maps {
-			means[i/s.pixels()] += v / float32(s.pixels())
-			cam[i%s.pixels()] += float32(v * weights[i/s.pixels()])
+			means[i/s.numPixels()] += v / float32(s.numPixels())
+			cam[i%s.numPixels()] += float32(v * weights[i/s.numPixels()])
 		}
 		f := net.NewInference(params, Views{})
 		r, features := f.NewRun(pool), make([]float32, f.FeatureLen())

@@ -24,51 +24,53 @@ type LayerScale struct {
 
 const defaultLayerScale = 1e-6
 
-func (LayerScale) String() string { return "LayerScale" }
-func (LayerScale) kind() string   { return "layer_scale" }
+func (LayerScale) String() string   { return "LayerScale" }
+func (LayerScale) typeName() string { return "layer_scale" }
 
-var layerScaleForm = newForm(LayerScale{Initial: 0.5}, Shape{5, 3, 2}, "Multiplies each channel by a trained factor.",
-	number("initial", "above 0", func(v float32) bool { return v > 0 }, func(l *LayerScale) *float32 { return &l.Initial }, "Initial value of the factors.").
-		or(func(l *LayerScale) { l.Initial = defaultLayerScale }),
+var layerScaleSchema = newLayerSchema(LayerScale{Initial: 0.5}, Shape{5, 3, 2}, "Multiplies each channel by a trained factor.",
+	floatAttribute("initial", "above 0", func(v float32) bool { return v > 0 }, func(l *LayerScale) *float32 { return &l.Initial }, "Initial value of the factors.").
+		withDefault(func(l *LayerScale) { l.Initial = defaultLayerScale }),
 )
 
-func (l LayerScale) bind(b *binder, in Shape) (operator, error) {
+func (l LayerScale) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Initial >= 0 && l.Initial <= math.MaxFloat32) {
 		return nil, fmt.Errorf("an initial factor of %v: want a finite one above 0", l.Initial)
 	}
-	if own := b.path; l.OfBlock && len(own) > 1 {
-		b.path = own[:len(own)-1]
-		defer func() { b.path = own }()
+	if fullPath := b.layerNamePath; l.OfBlock && len(fullPath) > 1 {
+		b.layerNamePath = fullPath[:len(fullPath)-1]
+		defer func() { b.layerNamePath = fullPath }()
 	}
-	return &layerScale{
-		channelwise: newChannelwise(in, 1, kernels.FusedActivation{}),
-		gradients:   kernels.NewNormalisation(kernels.Norm{C: in.C, Pixels: in.pixels()}),
-		gamma:       b.param(cmp.Or(l.Tensor, "gamma"), gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
+	return &layerScaleOp{
+		channelAffineOp: newChannelAffineOp(in, 1, kernels.FusedActivation{}),
+		backwardPlan:    kernels.NewNormalisation(kernels.Norm{C: in.C, Pixels: in.numPixels()}),
+		gamma:           b.addParam(cmp.Or(l.Tensor, "gamma"), gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
 	}, nil
 }
 
-// layerScale is a normalisation by the given mean 0 and variance 1, without a shift.
-type layerScale struct {
-	*channelwise
-	gradients   *kernels.Normalisation
-	gamma       window
-	zeros, ones []float32 // made at their first use
+// layerScaleOp is a normalisation by the given mean 0 and variance 1, without a shift.
+type layerScaleOp struct {
+	*channelAffineOp
+	backwardPlan *kernels.Normalisation
+	gamma        paramRange
+	zeros, ones  []float32 // made at their first use
 }
 
-func (s *layerScale) memory(cuts []int) (packed, activations int) { return s.gradients.Bytes(cuts), 0 }
+func (s *layerScaleOp) memoryBytes(cuts []int) (packed, activations int) {
+	return s.backwardPlan.Bytes(cuts), 0
+}
 
-func (s *layerScale) pack(r *run) {
+func (s *layerScaleOp) packWeights(r *runContext) {
 	if s.zeros == nil {
 		s.zeros, s.ones = make([]float32, s.shape.C), slices.Repeat([]float32{1}, s.shape.C)
 	}
-	s.plan.Set(s.zeros, s.gamma.of(r.params), s.zeros)
+	s.plan.Set(s.zeros, s.gamma.slice(r.params), s.zeros)
 }
 
-func (s *layerScale) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
+func (s *layerScaleOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
 	if s.gamma.frozen {
-		s.channelwise.backward(r, x, y, gy, gx, add)
+		s.channelAffineOp.backward(r, x, y, gy, gx, add)
 		return
 	}
-	s.gradients.BackwardGiven(r.pool, r.cuts, s.plan, s.ones, s.activation, x, s.shortcut, gy, gx, add)
-	s.gradients.Gradients(r.gradientOf(s.gamma), nil)
+	s.backwardPlan.BackwardGiven(r.pool, r.microBatchCuts, s.plan, s.ones, s.activation, x, s.shortcut, gy, gx, add)
+	s.backwardPlan.Gradients(r.paramGrad(s.gamma), nil)
 }

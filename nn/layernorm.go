@@ -15,44 +15,46 @@ type LayerNorm struct {
 	Epsilon float32 // added to the variance; unset: 1e-5
 }
 
-func (LayerNorm) String() string { return "LayerNorm" }
-func (LayerNorm) kind() string   { return "layernorm" }
+func (LayerNorm) String() string   { return "LayerNorm" }
+func (LayerNorm) typeName() string { return "layernorm" }
 
-var layerNormForm = newForm(LayerNorm{Epsilon: 0.01}, Shape{6, 3, 2}, "Layer normalisation over the channels of each pixel.",
-	epsilon(func(l *LayerNorm) *float32 { return &l.Epsilon }),
+var layerNormSchema = newLayerSchema(LayerNorm{Epsilon: 0.01}, Shape{6, 3, 2}, "Layer normalisation over the channels of each pixel.",
+	epsilonAttribute(func(l *LayerNorm) *float32 { return &l.Epsilon }),
 )
 
-func (l LayerNorm) bind(b *binder, in Shape) (operator, error) {
+func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Epsilon >= 0) {
 		return nil, fmt.Errorf("an epsilon of %v: want one above 0", l.Epsilon)
 	}
-	return &layerNorm{
+	return &layerNormOp{
 		shape: in, plan: kernels.NewLayerNormalisation(in.C, cmp.Or(l.Epsilon, defaultEpsilon)),
-		scale: b.param("weight", gradient.Scale, initializer{scale: 1}, in.C),
-		shift: b.param("bias", gradient.Bias, initializer{}, in.C),
+		scale: b.addParam("weight", gradient.Scale, initializer{scale: 1}, in.C),
+		shift: b.addParam("bias", gradient.Bias, initializer{}, in.C),
 	}, nil
 }
 
-type layerNorm struct {
+type layerNormOp struct {
 	shape        Shape
 	plan         *kernels.LayerNormalisation
-	scale, shift window
+	scale, shift paramRange
 }
 
-func (n *layerNorm) out() Shape     { return n.shape }
-func (n *layerNorm) traits() traits { return traits{windows: true, overGradient: true} }
-
-func (n *layerNorm) memory(cuts []int) (packed, activations int) {
-	return n.plan.Bytes(n.shape.pixels(), cuts), 0
+func (n *layerNormOp) outShape() Shape { return n.shape }
+func (n *layerNormOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canOverwriteGradOutput: true}
 }
 
-func (n *layerNorm) forward(r *run, x, y kernels.Maps) {
-	n.plan.Forward(r.pool, r.n*n.shape.pixels(), n.scale.of(r.params), n.shift.of(r.params), x, y)
+func (n *layerNormOp) memoryBytes(cuts []int) (packed, activations int) {
+	return n.plan.Bytes(n.shape.numPixels(), cuts), 0
 }
 
-func (n *layerNorm) backward(r *run, x, _, gy, gx kernels.Maps, _ bool) {
+func (n *layerNormOp) forward(r *runContext, x, y kernels.Maps) {
+	n.plan.Forward(r.pool, r.numExamples*n.shape.numPixels(), n.scale.slice(r.params), n.shift.slice(r.params), x, y)
+}
+
+func (n *layerNormOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V == nil {
 		gx = gy
 	}
-	n.plan.Backward(r.pool, n.shape.pixels(), r.cuts, n.scale.of(r.params), x, gy, gx, r.gradientOf(n.scale), r.gradientOf(n.shift))
+	n.plan.Backward(r.pool, n.shape.numPixels(), r.microBatchCuts, n.scale.slice(r.params), x, gy, gx, r.paramGrad(n.scale), r.paramGrad(n.shift))
 }

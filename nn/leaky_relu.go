@@ -13,17 +13,17 @@ type LeakyReLU struct {
 }
 
 func (l LeakyReLU) String() string { return fmt.Sprintf("LeakyReLU %v", l.Slope) }
-func (LeakyReLU) kind() string     { return "leaky_relu" }
+func (LeakyReLU) typeName() string { return "leaky_relu" }
 
-var leakyReLUForm = newForm(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4}, "Leaky ReLU activation: x if it is positive, otherwise slope·x.",
-	number("slope", "from 0 to 1", func(v float32) bool { return v >= 0 && v <= 1 }, func(l *LeakyReLU) *float32 { return &l.Slope }, "Factor of negative values.").
-		or(func(l *LeakyReLU) { l.Slope = 0.01 }),
+var leakyReLUSchema = newLayerSchema(LeakyReLU{Slope: 0.2}, Shape{2, 3, 4}, "Leaky ReLU activation: x if it is positive, otherwise slope·x.",
+	floatAttribute("slope", "from 0 to 1", func(v float32) bool { return v >= 0 && v <= 1 }, func(l *LeakyReLU) *float32 { return &l.Slope }, "Factor of negative values.").
+		withDefault(func(l *LeakyReLU) { l.Slope = 0.01 }),
 )
 
-func (l LeakyReLU) activation() kernels.FusedActivation {
+func (l LeakyReLU) fusedActivation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedLeaky, Slope: l.Slope}
 }
 
-func (l LeakyReLU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.activation()), nil
+func (l LeakyReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
 }

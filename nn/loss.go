@@ -10,9 +10,9 @@ import (
 // A Loss is what training minimises. It also decides which output is the answer. It
 // belongs to one example; Pass adds up the losses.
 type Loss interface {
-	// bind returns the kernel for a network whose last operator is end, or an error if
+	// buildLossFunc returns the kernel for a network whose last operator is end, or an error if
 	// the loss does not fit such a network.
-	bind(end operator) (lossFunc, error)
+	buildLossFunc(end operator) (lossFunc, error)
 	// String returns the name that a job file uses.
 	String() string
 }
@@ -20,15 +20,15 @@ type Loss interface {
 // A lossFunc is like kernels.SoftmaxCrossEntropy, with what the labels stand for.
 type lossFunc func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits
 
-// bindLoss binds l, or the default for a network that ends in end if l is nil.
-func bindLoss(l Loss, end operator) (Loss, lossFunc, error) {
+// buildLossOrDefault binds l, or the default for a network that ends in end if l is nil.
+func buildLossOrDefault(l Loss, end operator) (Loss, lossFunc, error) {
 	if l == nil {
 		l = CrossEntropy{}
-		if end.traits().penalties {
+		if end.traits().lowestOutputIsBest {
 			l = Discriminative{}
 		}
 	}
-	f, err := l.bind(end)
+	f, err := l.buildLossFunc(end)
 	if err != nil {
 		return nil, nil, fmt.Errorf("loss %s: %w", l, err)
 	}
@@ -45,22 +45,22 @@ type CrossEntropy struct {
 
 func (CrossEntropy) String() string { return "cross-entropy" }
 
-func (l CrossEntropy) bind(end operator) (lossFunc, error) {
-	if err := checkSmoothing(l.Smoothing); err != nil {
+func (l CrossEntropy) buildLossFunc(end operator) (lossFunc, error) {
+	if err := checkLabelSmoothing(l.Smoothing); err != nil {
 		return nil, err
 	}
-	switch penalties := end.traits().penalties; {
+	switch penalties := end.traits().lowestOutputIsBest; {
 	case l.Smoothing > 0 && penalties:
 		return nil, errors.New("the network ends in an RBF layer, whose outputs are penalties: leave out label_smoothing")
 	case l.Smoothing > 0:
-		return oneClass(kernels.SmoothedCrossEntropy(l.Smoothing)), nil
+		return withClassWeights(kernels.SmoothedCrossEntropy(l.Smoothing)), nil
 	case penalties:
 		return nil, fmt.Errorf("the network ends in an RBF layer, whose outputs are penalties: choose %s or %s", Discriminative{}, SquaredDistance{})
 	}
-	return oneClass(kernels.SoftmaxCrossEntropy), nil
+	return withClassWeights(kernels.SoftmaxCrossEntropy), nil
 }
 
-func checkSmoothing(share float32) error {
+func checkLabelSmoothing(share float32) error {
 	if !(share >= 0 && share < 1) {
 		return fmt.Errorf("label smoothing %v: want 0 to below 1", share)
 	}

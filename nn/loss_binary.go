@@ -17,11 +17,11 @@ type BinaryCrossEntropy struct {
 
 func (BinaryCrossEntropy) String() string { return "binary-cross-entropy" }
 
-func (l BinaryCrossEntropy) bind(end operator) (lossFunc, error) {
-	if end.traits().penalties {
+func (l BinaryCrossEntropy) buildLossFunc(end operator) (lossFunc, error) {
+	if end.traits().lowestOutputIsBest {
 		return nil, errors.New("the network ends in an RBF layer, which chooses one class: for several labels, take a network that ends in a linear layer")
 	}
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		return kernels.BinaryCrossEntropy(p, classes, y, labels, kernels.BinaryTargets{Sets: t.Sets, Positive: t.Weights, Smoothing: l.Smoothing}, losses, gy)
-	}, checkSmoothing(l.Smoothing)
+	}, checkLabelSmoothing(l.Smoothing)
 }

@@ -29,35 +29,35 @@ type Criterion struct {
 
 func (l *Criterion) String() string { return l.Of.String() }
 
-// plainLoss returns a loss without its Criterion.
-func plainLoss(l Loss) Loss {
+// unwrapCriterion returns a loss without its Criterion.
+func unwrapCriterion(l Loss) Loss {
 	if c, ok := l.(*Criterion); ok {
 		return c.Of
 	}
 	return l
 }
 
-// An exampleLoss returns the loss of one example's outputs z, and replaces them by its gradient.
-type exampleLoss func(z []float64, label int32, t Targets, weights []float32) float64
+// An exampleLossFunc returns the loss of one example's outputs z, and replaces them by its gradient.
+type exampleLossFunc func(z []float64, label int32, t Targets, weights []float32) float64
 
-func (l *Criterion) bind(end operator) (lossFunc, error) {
-	plain, err := l.Of.bind(end)
+func (l *Criterion) buildLossFunc(end operator) (lossFunc, error) {
+	plain, err := l.Of.buildLossFunc(end)
 	if err != nil {
 		return nil, err
 	}
 	switch l.Of.(type) {
 	case CrossEntropy:
-		return l.losses(plain, l.crossEntropy), nil
+		return l.newLossFunc(plain, l.crossEntropy), nil
 	case BinaryCrossEntropy:
-		return l.losses(rankedWithoutSets(plain), l.eachOutput(l.binary)), nil
+		return l.newLossFunc(withArgmaxHitsIfSingleLabel(plain), l.reduceOverOutputs(l.binaryCrossEntropyTerm)), nil
 	case Regression:
-		return l.losses(plain, l.eachOutput(l.residual)), nil
+		return l.newLossFunc(plain, l.reduceOverOutputs(l.regressionTerm)), nil
 	}
 	return nil, fmt.Errorf("PyTorch has no such loss: take one such as %s", CrossEntropy{})
 }
 
-// rankedWithoutSets counts the greatest output as the answer if each example has one class.
-func rankedWithoutSets(binary lossFunc) lossFunc {
+// withArgmaxHitsIfSingleLabel counts the greatest output as the answer if each example has one class.
+func withArgmaxHitsIfSingleLabel(binary lossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		if t.Sets == nil {
 			return kernels.SoftmaxCrossEntropy(p, classes, y, labels, losses, gy)
@@ -66,11 +66,11 @@ func rankedWithoutSets(binary lossFunc) lossFunc {
 	}
 }
 
-// losses returns a lossFunc with the hits of another one.
-func (l *Criterion) losses(counting lossFunc, each exampleLoss) lossFunc {
+// newLossFunc returns a lossFunc with the hits of another one.
+func (l *Criterion) newLossFunc(counting lossFunc, each exampleLossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		hits := counting(p, classes, y, labels, Targets{Sets: t.Sets, Numbers: t.Numbers}, losses, nil)
-		z, weights, scale := make([]float64, classes), l.Weight, cmp.Or(t.scale, 1)
+		z, weights, scale := make([]float64, classes), l.Weight, cmp.Or(t.lossScale, 1)
 		if l.Relative && gy == nil {
 			weights = nil
 		}
@@ -101,7 +101,7 @@ func weightAt(weights []float32, output int) float64 {
 	return float64(weights[output%len(weights)])
 }
 
-// crossEntropy is an exampleLoss. As in PyTorch, each share of a smoothed target has its own class's weight.
+// crossEntropy is an exampleLossFunc. As in PyTorch, each share of a smoothed target has its own class's weight.
 func (l *Criterion) crossEntropy(z []float64, label int32, _ Targets, weights []float32) (loss float64) {
 	var probabilities []float64
 	if l.Softmax {
@@ -127,12 +127,12 @@ func (l *Criterion) crossEntropy(z []float64, label int32, _ Targets, weights []
 	for j := range z {
 		z[j] = float64(mass*fmath.Exp(z[j]-all)) - wanted(j)
 	}
-	throughSoftmax(probabilities, z)
+	softmaxBackward(probabilities, z)
 	return loss
 }
 
-// throughSoftmax turns the gradient of some probabilities, which may be none, into that of their logits.
-func throughSoftmax(probabilities, gradient []float64) {
+// softmaxBackward turns the gradient of some probabilities, which may be none, into that of their logits.
+func softmaxBackward(probabilities, gradient []float64) {
 	mean := 0.0
 	for j, p := range probabilities {
 		mean += float64(p * gradient[j])
@@ -142,8 +142,8 @@ func throughSoftmax(probabilities, gradient []float64) {
 	}
 }
 
-// eachOutput returns the exampleLoss that has a term for each output j.
-func (l *Criterion) eachOutput(term func(z []float64, j int, label int32, t Targets) (loss, slope float64)) exampleLoss {
+// reduceOverOutputs returns the exampleLossFunc that has a term for each output j.
+func (l *Criterion) reduceOverOutputs(term func(z []float64, j int, label int32, t Targets) (loss, slope float64)) exampleLossFunc {
 	return func(z []float64, label int32, t Targets, weights []float32) (sum float64) {
 		for j := range z {
 			w := weightAt(weights, j)
@@ -158,7 +158,7 @@ func (l *Criterion) eachOutput(term func(z []float64, j int, label int32, t Targ
 	}
 }
 
-func (l *Criterion) binary(z []float64, j int, label int32, t Targets) (loss, slope float64) {
+func (l *Criterion) binaryCrossEntropyTerm(z []float64, j int, label int32, t Targets) (loss, slope float64) {
 	has, positive := j == int(label), weightAt(l.PosWeight, j)
 	if t.Sets != nil {
 		_, has = slices.BinarySearch(t.Sets[label], int32(j))
@@ -174,11 +174,11 @@ func (l *Criterion) binary(z []float64, j int, label int32, t Targets) (loss, sl
 	return loss, float64((1-yes)*fmath.Exp(-ifPresent)) - float64(positive*yes*fmath.Exp(-ifAbsent))
 }
 
-func (l *Criterion) residual(z []float64, j int, label int32, t Targets) (loss, slope float64) {
+func (l *Criterion) regressionTerm(z []float64, j int, label int32, t Targets) (loss, slope float64) {
 	unit := 1.0
 	if l.Of == Huber {
 		unit = float64(cmp.Or(l.Delta, 1))
 	}
-	loss, slope = l.Of.(Regression).at((z[j] - t.number(label, j, len(z))) / unit)
+	loss, slope = l.Of.(Regression).lossAndDerivative((z[j] - t.regressionTarget(label, j, len(z))) / unit)
 	return unit * unit * loss, unit * slope
 }

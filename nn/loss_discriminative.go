@@ -15,9 +15,9 @@ type Discriminative struct{}
 
 func (Discriminative) String() string { return "rbf" }
 
-func (Discriminative) bind(end operator) (lossFunc, error) {
-	if !end.traits().penalties {
+func (Discriminative) buildLossFunc(end operator) (lossFunc, error) {
+	if !end.traits().lowestOutputIsBest {
 		return nil, errors.New("it compares the penalties of an RBF layer, which the network does not end in: choose cross-entropy or squared-distance")
 	}
-	return oneClass(kernels.DiscriminativePenalty), nil
+	return withClassWeights(kernels.DiscriminativePenalty), nil
 }

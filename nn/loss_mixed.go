@@ -17,34 +17,34 @@ type SecondLabel struct {
 	Weight float32 // 0 to 1
 }
 
-// mixing holds the second labels of a training pass, and the memory for their losses.
-type mixing struct {
-	second []SecondLabel // nil if the examples have one label
-	labels []int32
-	losses []float64
-	gy     []float32
+// mixupState holds the second labels of a training pass, and the memory for their losses.
+type mixupState struct {
+	secondLabels          []SecondLabel // nil if the examples have one label
+	secondClassIDs        []int32
+	secondLabelLosses     []float64
+	secondLabelGradLogits []float32
 }
 
-// loss calls f, and adds the share of the second labels to losses and gy. gy must not be y.
-func (r *run) loss(f lossFunc, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
-	m, t := &r.mixing, r.targets()
-	if r.teaching.Teaching != nil {
-		f = r.teaching.with(f)
+// computeLoss calls f, and adds the share of the second labels to losses and gy. gy must not be y.
+func (r *runContext) computeLoss(f lossFunc, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
+	m, t := &r.mixup, r.currentTargets()
+	if r.distillation.Teaching != nil {
+		f = r.distillation.wrapLoss(f)
 	}
 	hits := f(r.pool, classes, y, labels, t, losses, gy)
-	if m.second == nil {
+	if m.secondLabels == nil {
 		return hits
 	}
-	m.labels, m.losses, m.gy = floats.Grown(m.labels, len(labels)), floats.Grown(m.losses, len(labels)), floats.Grown(m.gy, len(gy))
-	for i, s := range m.second {
-		m.labels[i] = s.Label
+	m.secondClassIDs, m.secondLabelLosses, m.secondLabelGradLogits = floats.Grown(m.secondClassIDs, len(labels)), floats.Grown(m.secondLabelLosses, len(labels)), floats.Grown(m.secondLabelGradLogits, len(gy))
+	for i, s := range m.secondLabels {
+		m.secondClassIDs[i] = s.Label
 	}
-	f(r.pool, classes, y, m.labels, t, m.losses, m.gy)
-	for i, s := range m.second {
+	f(r.pool, classes, y, m.secondClassIDs, t, m.secondLabelLosses, m.secondLabelGradLogits)
+	for i, s := range m.secondLabels {
 		w := float64(s.Weight)
-		losses[i] = float64((1-w)*losses[i]) + float64(w*m.losses[i])
+		losses[i] = float64((1-w)*losses[i]) + float64(w*m.secondLabelLosses[i])
 		for j := i * classes; j < (i+1)*classes; j++ {
-			gy[j] = float32(float64((1-w)*float64(gy[j])) + float64(w*float64(m.gy[j])))
+			gy[j] = float32(float64((1-w)*float64(gy[j])) + float64(w*float64(m.secondLabelGradLogits[j])))
 		}
 	}
 	return hits

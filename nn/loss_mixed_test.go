@@ -10,9 +10,9 @@ import (
 // The numbers are PyTorch's cross_entropy with label_smoothing=0.125 and the targets
 // [0.75, 0, 0.25] and [0, 0.5, 0.5].
 func TestMixedCrossEntropyIsPyTorchs(t *testing.T) {
-	r := run{pool: pool(t, 1), given: &Targets{}, mixing: mixing{second: []SecondLabel{{2, 0.25}, {1, 0.5}}}}
+	r := runContext{pool: pool(t, 1), sharedTargets: &Targets{}, mixup: mixupState{secondLabels: []SecondLabel{{2, 0.25}, {1, 0.5}}}}
 	losses, gy := make([]float64, 2), make([]float32, 6)
-	hits := r.loss(oneClass(kernels.SmoothedCrossEntropy(0.125)), 3, []float32{1, -2, 0.5, 0, 3, -1}, []int32{0, 2}, losses, gy)
+	hits := r.computeLoss(withClassWeights(kernels.SmoothedCrossEntropy(0.125)), 3, []float32{1, -2, 0.5, 0, 3, -1}, []int32{0, 2}, losses, gy)
 	for i, want := range []float64{0.75980524, 2.10755057} {
 		if math.Abs(losses[i]-want) > 1e-7 {
 			t.Errorf("loss %d is %v, want %v", i, losses[i], want)

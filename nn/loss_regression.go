@@ -23,22 +23,22 @@ func (l Regression) String() string {
 	return map[Regression]string{SquaredError: "squared-error", AbsoluteError: "absolute-error", Huber: "huber"}[l]
 }
 
-func (l Regression) bind(end operator) (lossFunc, error) {
+func (l Regression) buildLossFunc(end operator) (lossFunc, error) {
 	switch {
 	case l.String() == "":
 		return nil, fmt.Errorf("number %d is not a regression loss", int(l))
-	case end.traits().penalties:
+	case end.traits().lowestOutputIsBest:
 		return nil, errors.New("the network ends in an RBF layer, which chooses one class: for regression, take a network that ends in a linear layer")
 	}
-	return l.losses, nil
+	return l.computeLosses, nil
 }
 
-// losses is a lossFunc. It has too little work for a second thread.
-func (l Regression) losses(_ *kernels.Pool, outputs int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
+// computeLosses is a lossFunc. It has too little work for a second thread.
+func (l Regression) computeLosses(_ *kernels.Pool, outputs int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 	for i, label := range labels {
 		sum := 0.0
 		for j := range outputs {
-			loss, slope := l.at(float64(y[i*outputs+j]) - t.number(label, j, outputs))
+			loss, slope := l.lossAndDerivative(float64(y[i*outputs+j]) - t.regressionTarget(label, j, outputs))
 			sum += loss
 			if gy != nil {
 				gy[i*outputs+j] = float32(slope / float64(outputs))
@@ -49,8 +49,8 @@ func (l Regression) losses(_ *kernels.Pool, outputs int, y []float32, labels []i
 	return kernels.Hits{}
 }
 
-// at returns the loss of a residual, and its derivative. A NaN stays one in both.
-func (l Regression) at(r float64) (loss, slope float64) {
+// lossAndDerivative returns the loss of a residual, and its derivative. A NaN stays one in both.
+func (l Regression) lossAndDerivative(r float64) (loss, slope float64) {
 	switch size := math.Abs(r); {
 	case l == SquaredError:
 		return float64(r * r), 2 * r

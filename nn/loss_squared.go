@@ -11,9 +11,9 @@ type SquaredDistance struct{}
 
 func (SquaredDistance) String() string { return "squared-distance" }
 
-func (SquaredDistance) bind(end operator) (lossFunc, error) {
-	if end.traits().penalties {
-		return oneClass(kernels.RightPenalty), nil
+func (SquaredDistance) buildLossFunc(end operator) (lossFunc, error) {
+	if end.traits().lowestOutputIsBest {
+		return withClassWeights(kernels.RightPenalty), nil
 	}
-	return oneClass(kernels.SquaredDistance), nil
+	return withClassWeights(kernels.SquaredDistance), nil
 }

@@ -29,32 +29,32 @@ type Lesson struct {
 // NoLabel is the Label of an unlabelled example.
 const NoLabel = -1
 
-// labelShare is the weight of the label in the loss of an example that has one.
-const labelShare = 0.5
+// hardLabelWeight is the weight of the label in the loss of an example that has one.
+const hardLabelWeight = 0.5
 
-// teaching holds the Teaching of a training pass, and the memory for its losses.
-type teaching struct {
-	*Teaching // nil without a teacher
-	own       Loss
+// distillationState holds the Teaching of a training pass, and the memory for its losses.
+type distillationState struct {
+	*Teaching   // nil without a teacher
+	studentLoss Loss
 
-	labels           []int32
-	sets             [][]int32
-	teacher, student []float64
+	hardLabels                         []int32
+	labelSets                          [][]int32
+	teacherLogits, studentLogitsOrGrad []float64
 }
 
-// with returns a loss that takes keys of the lessons in place of f's labels.
-func (t *teaching) with(f lossFunc) lossFunc {
+// wrapLoss returns a loss that takes keys of the lessons in place of f's labels.
+func (t *distillationState) wrapLoss(f lossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, keys []int32, targets Targets, losses []float64, gy []float32) kernels.Hits {
-		targets = t.label(keys, targets)
-		hits := f(p, classes, y, t.labels, targets, losses, gy)
+		targets = t.resolveHardLabels(keys, targets)
+		hits := f(p, classes, y, t.hardLabels, targets, losses, gy)
 		for i, key := range keys {
-			lesson, share := t.Lessons[key], labelShare
+			lesson, share := t.Lessons[key], hardLabelWeight
 			outputs, gradient := y[i*classes:][:classes], gy[i*classes:][:classes]
 			if lesson.Label == NoLabel {
 				share = 0
 			}
-			losses[i] = float64(share*losses[i]) + float64((1-share)*t.divergence(lesson.Scores, outputs))
-			for c, slope := range t.student {
+			losses[i] = float64(share*losses[i]) + float64((1-share)*t.distillationLoss(lesson.Scores, outputs))
+			for c, slope := range t.studentLogitsOrGrad {
 				gradient[c] = float32(float64(share*float64(gradient[c])) + float64((1-share)*slope))
 			}
 		}
@@ -62,29 +62,29 @@ func (t *teaching) with(f lossFunc) lossFunc {
 	}
 }
 
-// label sets t.labels, and returns what they stand for.
-func (t *teaching) label(keys []int32, given Targets) Targets {
-	t.labels, t.sets = floats.Grown(t.labels, len(keys)), t.sets[:0]
+// resolveHardLabels sets t.labels, and returns what they stand for.
+func (t *distillationState) resolveHardLabels(keys []int32, given Targets) Targets {
+	t.hardLabels, t.labelSets = floats.Grown(t.hardLabels, len(keys)), t.labelSets[:0]
 	for i, key := range keys {
 		switch lesson := t.Lessons[key]; {
 		case given.Sets != nil && lesson.Label == NoLabel:
-			t.labels[i], t.sets = int32(i), append(t.sets, positive(lesson.Scores))
+			t.hardLabels[i], t.labelSets = int32(i), append(t.labelSets, positiveClasses(lesson.Scores))
 		case given.Sets != nil:
-			t.labels[i], t.sets = int32(i), append(t.sets, given.Sets[lesson.Label])
+			t.hardLabels[i], t.labelSets = int32(i), append(t.labelSets, given.Sets[lesson.Label])
 		case lesson.Label == NoLabel:
-			t.labels[i] = int32(max(0, slices.Index(lesson.Scores, slices.Max(lesson.Scores))))
+			t.hardLabels[i] = int32(max(0, slices.Index(lesson.Scores, slices.Max(lesson.Scores))))
 		default:
-			t.labels[i] = lesson.Label
+			t.hardLabels[i] = lesson.Label
 		}
 	}
 	if given.Sets != nil {
-		given.Sets = t.sets
+		given.Sets = t.labelSets
 	}
 	return given
 }
 
-// positive returns the classes with a score above 0.
-func positive(scores []float32) (classes []int32) {
+// positiveClasses returns the classes with a score above 0.
+func positiveClasses(scores []float32) (classes []int32) {
 	for class, score := range scores {
 		if score > 0 {
 			classes = append(classes, int32(class))
@@ -93,29 +93,29 @@ func positive(scores []float32) (classes []int32) {
 	return classes
 }
 
-// divergence returns the teacher's term of one example's loss, and leaves its gradient in t.student.
-func (t *teaching) divergence(scores, outputs []float32) (loss float64) {
-	heat, sign := float64(t.Temperature), 1.0
-	if t.own == (Discriminative{}) { // its outputs are penalties
+// distillationLoss returns the teacher's term of one example's loss, and leaves its gradient in t.student.
+func (t *distillationState) distillationLoss(scores, outputs []float32) (loss float64) {
+	temperature, sign := float64(t.Temperature), 1.0
+	if t.studentLoss == (Discriminative{}) { // its outputs are penalties
 		sign = -1
 	}
-	t.teacher, t.student = floats.Grown(t.teacher, len(scores)), floats.Grown(t.student, len(scores))
+	t.teacherLogits, t.studentLogitsOrGrad = floats.Grown(t.teacherLogits, len(scores)), floats.Grown(t.studentLogitsOrGrad, len(scores))
 	for c := range scores {
-		t.teacher[c], t.student[c] = float64(scores[c])/heat, float64(outputs[c])/(sign*heat)
+		t.teacherLogits[c], t.studentLogitsOrGrad[c] = float64(scores[c])/temperature, float64(outputs[c])/(sign*temperature)
 	}
-	if _, binary := t.own.(BinaryCrossEntropy); binary { // a sigmoid is the softmax of a score and 0
+	if _, binary := t.studentLoss.(BinaryCrossEntropy); binary { // a sigmoid is the softmax of a score and 0
 		for c := range scores {
-			teacher, student := [2]float64{t.teacher[c]}, [2]float64{t.student[c]}
+			teacher, student := [2]float64{t.teacherLogits[c]}, [2]float64{t.studentLogitsOrGrad[c]}
 			loss += kullbackLeibler(teacher[:], student[:])
-			t.student[c] = student[0]
+			t.studentLogitsOrGrad[c] = student[0]
 		}
 	} else {
-		loss = kullbackLeibler(t.teacher, t.student)
+		loss = kullbackLeibler(t.teacherLogits, t.studentLogitsOrGrad)
 	}
-	for c := range t.student {
-		t.student[c] *= sign * heat
+	for c := range t.studentLogitsOrGrad {
+		t.studentLogitsOrGrad[c] *= sign * temperature
 	}
-	return float64(heat*heat) * loss
+	return float64(temperature*temperature) * loss
 }
 
 // kullbackLeibler returns KL(softmax(teacher) ‖ softmax(student)). It replaces student by the gradient.

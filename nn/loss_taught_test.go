@@ -39,7 +39,7 @@ func TestTaughtGradients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := (&teaching{Teaching: lessonsFor(5, 5), own: c.loss}).with(net.lossOf)
+			f := (&distillationState{Teaching: lessonsFor(5, 5), studentLoss: c.loss}).wrapLoss(net.computeLoss)
 			checkLossGradient(t, func(p *kernels.Pool, classes int, y []float32, keys []int32, _ Targets, losses []float64, gy []float32) kernels.Hits {
 				if gy == nil {
 					gy = make([]float32, len(y))
@@ -53,11 +53,11 @@ func TestTaughtGradients(t *testing.T) {
 // The numbers are PyTorch's 4·kl_div(log_softmax(y/2), softmax(teacher/2)), and for the first example
 // the mean of that and cross_entropy.
 func TestTaughtLossIsPyTorchs(t *testing.T) {
-	r := run{pool: pool(t, 1), given: &Targets{}, teaching: teaching{own: CrossEntropy{}, Teaching: &Teaching{
+	r := runContext{pool: pool(t, 1), sharedTargets: &Targets{}, distillation: distillationState{studentLoss: CrossEntropy{}, Teaching: &Teaching{
 		Temperature: 2, Lessons: map[int32]Lesson{7: {2, []float32{2, 0, 1}}, 9: {NoLabel, []float32{-1, 4, 0.5}}},
 	}}}
 	losses, gy := make([]float64, 2), make([]float32, 6)
-	hits := r.loss(oneClass(kernels.SoftmaxCrossEntropy), 3, []float32{1, -2, 0.5, 0, 3, -1}, []int32{7, 9}, losses, gy)
+	hits := r.computeLoss(withClassWeights(kernels.SoftmaxCrossEntropy), 3, []float32{1, -2, 0.5, 0, 3, -1}, []int32{7, 9}, losses, gy)
 	for i, want := range []float64{0.56270926, 0.19106787} {
 		if math.Abs(losses[i]-want) > 1e-7 {
 			t.Errorf("loss %d is %v, want %v", i, losses[i], want)

@@ -43,7 +43,7 @@ func TestLossGradients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			checkLossGradient(t, net.lossOf)
+			checkLossGradient(t, net.computeLoss)
 		})
 	}
 }
@@ -94,7 +94,7 @@ func TestLossValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make([]float64, 1)
-		hits := net.lossOf(pool(t, 1), len(y), y, []int32{c.label}, Targets{}, got, nil)
+		hits := net.computeLoss(pool(t, 1), len(y), y, []int32{c.label}, Targets{}, got, nil)
 		if math.Abs(got[0]-c.want) > 1e-12 || (hits.Top1 == 1) != c.answer {
 			t.Errorf("%s of label %d is %v, hits %+v; want %v, %v", c.loss, c.label, got[0], hits, c.want, c.answer)
 		}

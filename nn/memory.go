@@ -18,44 +18,44 @@ func (m Memory) Total() int {
 	return m.Parameters + m.Gradient + m.Packed + m.Activations + m.Gradients
 }
 
-const floatBytes = 4
+const bytesPerFloat = 4
 
 // Memory returns the memory for the gradient of a number of examples. The number of
 // micro-batches is a power of two.
 func (n *Net) Memory(examples, microBatches int) Memory {
 	cuts := tree.Cuts(examples, microBatches)
-	op := n.plan(forTraining)
-	m := Memory{Parameters: floatBytes * n.params, Gradient: floatBytes * n.Form(examples).Len(examples)}
-	m.Packed, m.Activations = op.memory(cuts)
-	images := n.in.Len()
-	if op.reorders() {
+	op := n.planOps(forTraining)
+	m := Memory{Parameters: bytesPerFloat * n.numParams, Gradient: bytesPerFloat * n.Form(examples).Len(examples)}
+	m.Packed, m.Activations = op.memoryBytes(cuts)
+	images := n.inShape.Len()
+	if op.needsNHWCConversion() {
 		images *= 2
 	}
-	m.Activations += floatBytes * examples * (images + n.out.C)
-	m.Gradients = floatBytes * examples * n.out.C
+	m.Activations += bytesPerFloat * examples * (images + n.outShape.C)
+	m.Gradients = bytesPerFloat * examples * n.outShape.C
 	sides := map[[2]int]int{} // the largest gradient, by depth and side
-	op.walk(func(c *chain) {
-		for side, values := range c.sides {
-			key := [2]int{c.depth, side}
+	op.walkChains(func(c *opChain) {
+		for side, values := range c.gradBufferLens {
+			key := [2]int{c.nestingDepth, side}
 			sides[key] = max(sides[key], values)
 		}
 	})
 	for _, values := range sides {
-		m.Gradients += floatBytes * examples * values
+		m.Gradients += bytesPerFloat * examples * values
 	}
 	return m
 }
 
-// memory is what the operators and the buffers between them hold, in the chain and in those
+// memoryBytes is what the operators and the buffers between them hold, in the chain and in those
 // inside it. The gradients are not included.
-func (c *chain) memory(cuts []int) (packed, activations int) {
-	c.walk(func(c *chain) {
-		for i, l := range c.links {
-			if c.buffers(i) {
-				activations += floatBytes * cuts[len(cuts)-1] * l.out.Len()
+func (c *opChain) memoryBytes(cuts []int) (packed, activations int) {
+	c.walkChains(func(c *opChain) {
+		for i, node := range c.nodes {
+			if c.hasOutputBuffer(i) {
+				activations += bytesPerFloat * cuts[len(cuts)-1] * node.outShape.Len()
 			}
-			if h, ok := l.op.(holder); ok {
-				p, a := h.memory(cuts)
+			if h, ok := node.op.(memoryReporter); ok {
+				p, a := h.memoryBytes(cuts)
 				packed, activations = packed+p, activations+a
 			}
 		}

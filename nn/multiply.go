@@ -10,12 +10,12 @@ import (
 type Multiply struct{ Factor float32 }
 
 func (l Multiply) String() string { return fmt.Sprintf("Multiply by %v", l.Factor) }
-func (Multiply) kind() string     { return "multiply" }
+func (Multiply) typeName() string { return "multiply" }
 
-var multiplyForm = newForm(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "Multiplies by a constant.",
-	number("factor", "other than 0", func(v float32) bool { return v != 0 }, func(l *Multiply) *float32 { return &l.Factor }, "The constant."),
+var multiplySchema = newLayerSchema(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "Multiplies by a constant.",
+	floatAttribute("factor", "other than 0", func(v float32) bool { return v != 0 }, func(l *Multiply) *float32 { return &l.Factor }, "The constant."),
 )
 
-func (l Multiply) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, l.Factor, kernels.FusedActivation{}), nil
+func (l Multiply) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return newChannelAffineOp(in, l.Factor, kernels.FusedActivation{}), nil
 }

@@ -10,15 +10,17 @@ type Named struct {
 	Layer Layer
 }
 
-func (l Named) String() string { return l.Name + ": " + l.Layer.String() }
-func (l Named) kind() string   { return l.Layer.kind() }
+func (l Named) String() string   { return l.Name + ": " + l.Layer.String() }
+func (l Named) typeName() string { return l.Layer.typeName() }
 
-func (l Named) each(_ string, f func(l Layer, name string)) { Chain{l.Layer}.each(l.Name, f) }
+func (l Named) forEachLayer(_ string, f func(l Layer, name string)) {
+	Chain{l.Layer}.forEachLayer(l.Name, f)
+}
 
-func (l Named) bind(b *binder, in Shape) (operator, error) { return Chain{l}.bind(b, in) }
+func (l Named) buildOp(b *opBuilder, in Shape) (operator, error) { return Chain{l}.buildOp(b, in) }
 
-// join adds the next layer, which has the same name, to the entry i of a summary.
-func (i *Info) join(next Info) {
+// mergeNextLayer adds the next layer, which has the same name, to the entry i of a summary.
+func (i *Info) mergeNextLayer(next Info) {
 	i.Layer += ", " + next.Layer
 	i.Out, i.ReceptiveField, i.Stride = next.Out, next.ReceptiveField, next.Stride
 	i.Params, i.Fixed, i.MACs = i.Params+next.Params, i.Fixed+next.Fixed, i.MACs+next.MACs

@@ -17,16 +17,16 @@ func (s Shape) Len() int { return s.C * s.H * s.W }
 
 func (s Shape) String() string { return fmt.Sprintf("%d×%d×%d", s.C, s.H, s.W) }
 
-// pixels is the number of values of one channel.
-func (s Shape) pixels() int { return s.H * s.W }
+// numPixels is the number of values of one channel.
+func (s Shape) numPixels() int { return s.H * s.W }
 
 // Layer describes a part of a network.
 type Layer interface {
-	// bind makes the operator for inputs of shape in. It takes the layer's parameters
+	// buildOp makes the operator for inputs of shape in. It takes the layer's parameters
 	// from b, in PyTorch's order.
-	bind(b *binder, in Shape) (operator, error)
-	// kind returns the type that a job file uses.
-	kind() string
+	buildOp(b *opBuilder, in Shape) (operator, error)
+	// typeName returns the type that a job file uses.
+	typeName() string
 	// String returns the type and the settings, for errors and summaries.
 	String() string
 }
@@ -64,8 +64,8 @@ type Info struct {
 	ReceptiveField, Stride int
 }
 
-// fused is the Algorithm of a layer that has no output in memory.
-const fused = "fused"
+// algorithmFused is the Algorithm of a layer that has no output in memory.
+const algorithmFused = "fused"
 
 // Options choose how a network is computed. They are part of the recipe, because they
 // round differently.
@@ -86,56 +86,56 @@ type Options struct {
 // Net is a network bound to the shape of its input. It has no parameters and no buffers,
 // so goroutines may share it.
 type Net struct {
-	model    Chain
-	options  Options
-	in, out  Shape
-	tensors  []parameter
-	infos    []*Info
-	rewrites []*rewrite
-	params   int
-	frozen   map[string]bool // the set of frozen layers, by name
-	loss     Loss
-	lossOf   lossFunc
+	model             Chain
+	options           Options
+	inShape, outShape Shape
+	tensors           []tensorWithInit
+	layerInfos        []*Info
+	rewrites          []*graphRewrite
+	numParams         int
+	frozenNames       map[string]bool // the set of frozen layers, by name
+	loss              Loss
+	computeLoss       lossFunc
 }
 
 // Build binds a model to inputs of a shape. The model must end in a flat vector with one
 // value for each class. An error names the layer and the shapes that do not fit.
 func Build(model Chain, in Shape, o Options) (*Net, error) {
-	return bindNet(model, in, o, nil)
+	return buildNet(model, in, o, nil)
 }
 
-// bindNet is Build with frozen layers.
-func bindNet(model Chain, in Shape, o Options, frozen map[string]bool) (*Net, error) {
+// buildNet is Build with frozen layers.
+func buildNet(model Chain, in Shape, o Options, frozen map[string]bool) (*Net, error) {
 	if in.C < 1 || in.H < 1 || in.W < 1 {
 		return nil, fmt.Errorf("network input %v (channels × height × width): each must be at least 1", in)
 	}
-	b := newBinder(o, frozen)
-	op, err := model.chain(b, in)
+	b := newOpBuilder(o, frozen)
+	op, err := model.buildChain(b, in)
 	if err != nil {
 		return nil, err
 	}
-	out := op.out()
+	out := op.outShape()
 	if out.H != 1 || out.W != 1 {
 		return nil, fmt.Errorf("the network ends in %v: end it with GlobalAvgPool, or Flatten and Linear, so that there is one value for each class", out)
 	}
-	if b.trained == 0 {
+	if b.numTrainableParams == 0 {
 		return nil, errors.New("the network has no parameters: add a Conv or Linear layer")
 	}
-	for _, a := range b.auxiliaries {
-		if err := a.check(out); err != nil {
+	for _, a := range b.auxiliaryOps {
+		if err := a.checkOutputShape(out); err != nil {
 			return nil, err
 		}
 	}
-	n := &Net{model: model, options: o, in: in, out: out, tensors: b.tensors, infos: b.infos, params: b.params, frozen: b.frozen, rewrites: rewrites}
-	n.rewrite(op, forTraining) // which completes the infos
-	if n.loss, n.lossOf, err = bindLoss(o.Loss, op.last()); err != nil {
+	n := &Net{model: model, options: o, inShape: in, outShape: out, tensors: b.tensors, layerInfos: b.layerInfos, numParams: b.numParams, frozenNames: b.frozenNames, rewrites: allRewrites}
+	n.applyRewrites(op, forTraining) // which completes the infos
+	if n.loss, n.computeLoss, err = buildLossOrDefault(o.Loss, op.lastOp()); err != nil {
 		return nil, err
 	}
-	return n, n.checkNames()
+	return n, n.checkUniqueTensorNames()
 }
 
-// checkNames returns an error if two tensors have the same name, which Named can cause.
-func (n *Net) checkNames() error {
+// checkUniqueTensorNames returns an error if two tensors have the same name, which Named can cause.
+func (n *Net) checkUniqueTensorNames() error {
 	seen := map[string]bool{}
 	for _, t := range n.tensors {
 		if seen[t.Name] {
@@ -147,22 +147,22 @@ func (n *Net) checkNames() error {
 }
 
 // Input returns the shape of one example.
-func (n *Net) Input() Shape { return n.in }
+func (n *Net) Input() Shape { return n.inShape }
 
 // Classes returns the number of outputs.
-func (n *Net) Classes() int { return n.out.C }
+func (n *Net) Classes() int { return n.outShape.C }
 
 // Loss returns the loss that the network is trained with.
 func (n *Net) Loss() Loss { return n.loss }
 
 // NumParams returns the length of the vector of parameters, statistics included.
-func (n *Net) NumParams() int { return n.params }
+func (n *Net) NumParams() int { return n.numParams }
 
 // NumStatistics returns how many elements of the vector of parameters are running means and
 // variances. Papers and PyTorch do not count them as parameters.
 func (n *Net) NumStatistics() int {
-	statistics := n.params
-	for _, i := range n.infos {
+	statistics := n.numParams
+	for _, i := range n.layerInfos {
 		statistics -= i.Params
 	}
 	return statistics
@@ -180,9 +180,9 @@ func (n *Net) Tensors() []Tensor {
 
 // Layers describes the network's layers in order.
 func (n *Net) Layers() (list []Info) {
-	for _, i := range n.infos {
+	for _, i := range n.layerInfos {
 		if last := len(list) - 1; last >= 0 && list[last].Name == i.Name {
-			list[last].join(*i)
+			list[last].mergeNextLayer(*i)
 		} else {
 			list = append(list, *i)
 		}
@@ -192,13 +192,13 @@ func (n *Net) Layers() (list []Info) {
 
 // MACs returns the multiply-adds of one example's forward pass during training, in
 // convolutions and fully connected layers.
-func (n *Net) MACs() int { return macsOf(n.infos) }
+func (n *Net) MACs() int { return totalMACs(n.layerInfos) }
 
 // IntegerShare returns the share of MACs, from 0 to 1, of the layers that multiply integers with
 // Options.Mixed. It does not depend on whether the network has that option.
 func (n *Net) IntegerShare() float64 {
 	macs := 0
-	for _, i := range n.infos {
+	for _, i := range n.layerInfos {
 		if i.Conv == nil {
 			continue
 		}
@@ -209,7 +209,7 @@ func (n *Net) IntegerShare() float64 {
 	return float64(macs) / float64(max(n.MACs(), 1))
 }
 
-func macsOf(infos []*Info) (total int) {
+func totalMACs(infos []*Info) (total int) {
 	for _, i := range infos {
 		total += i.MACs
 	}

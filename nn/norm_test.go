@@ -10,35 +10,35 @@ import (
 )
 
 // through runs an operator that keeps the shape on images [N][C][H][W]. Without gy it evaluates.
-func through(r *run, op branch, x, gy []float32) (y, gx []float32) {
-	return throughFrom(op.out(), r, op, x, gy)
+func through(r *runContext, op branch, x, gy []float32) (y, gx []float32) {
+	return throughFrom(op.outShape(), r, op, x, gy)
 }
 
 // throughFrom is through for inputs of any shape. If the operator keeps it, gx replaces gy.
-func throughFrom(from Shape, r *run, op branch, x, gy []float32) (y, gx []float32) {
-	to := op.out()
-	r.n, r.training = len(x)/from.Len(), gy != nil
+func throughFrom(from Shape, r *runContext, op branch, x, gy []float32) (y, gx []float32) {
+	to := op.outShape()
+	r.numExamples, r.training = len(x)/from.Len(), gy != nil
 	maps := func(s Shape, images []float32) kernels.Maps {
-		m := r.maps(new([]float32), s)
-		kernels.NCHWToMaps(r.pool, r.n, s.C, s.pixels(), images, m)
+		m := r.mapsInBuffer(new([]float32), s)
+		kernels.NCHWToMaps(r.pool, r.numExamples, s.C, s.numPixels(), images, m)
 		return m
 	}
-	y = slices.Repeat([]float32{1e9}, r.n*to.Len())
+	y = slices.Repeat([]float32{1e9}, r.numExamples*to.Len())
 	in, out := maps(from, x), maps(to, y)
-	op.pack(r)
+	op.packWeights(r)
 	op.forward(r, in, out)
-	kernels.MapsToNCHW(r.pool, r.n, to.C, to.pixels(), out, y)
+	kernels.MapsToNCHW(r.pool, r.numExamples, to.C, to.numPixels(), out, y)
 	if !r.training {
 		return y, nil
 	}
 	above := maps(to, gy)
 	below := above
-	if t := op.traits(); from != to || !t.overGradient && !t.inPlace {
+	if t := op.traits(); from != to || !t.canOverwriteGradOutput && !t.canRunInPlace {
 		below = maps(from, x)
 	}
 	op.backward(r, in, out, above, below, false)
 	gx = make([]float32, len(x))
-	kernels.MapsToNCHW(r.pool, r.n, from.C, from.pixels(), below, gx)
+	kernels.MapsToNCHW(r.pool, r.numExamples, from.C, from.numPixels(), below, gx)
 	return y, gx
 }
 
@@ -51,18 +51,18 @@ func TestGoldenBatchNorm(t *testing.T) {
 	golden.Each(t, "batchnorm_*", func(t *testing.T, c golden.Case) {
 		momentum := float32(c.Float("momentum"))
 		r, op := bound(t, BatchNorm{Epsilon: float32(c.Float("eps")), Momentum: momentum}, shapeOf(c), true)
-		r.cuts, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
+		r.microBatchCuts, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
 		y, gx := through(r, op, c.F32("x"), c.F32("gy"))
-		n := op.operator.(*batchNorm)
+		n := op.operator.(*batchNormOp)
 		c.Near(t, "y", y, 2e-6)
 		c.Near(t, "gx", gx, 1e-5)
-		c.Near(t, "gweight", n.scale.of(r.grad.sums), 1e-5)
-		c.Near(t, "gbias", n.shift.of(r.grad.sums), 1e-5)
-		for i := n.mean.low; i < n.variance.high; i++ {
-			r.params[i] += float32(momentum * (r.grad.sums[i]/float32(r.n) - r.params[i]))
+		c.Near(t, "gweight", n.scale.slice(r.grad.summedGrads), 1e-5)
+		c.Near(t, "gbias", n.shift.slice(r.grad.summedGrads), 1e-5)
+		for i := n.runningMean.start; i < n.runningVar.end; i++ {
+			r.params[i] += float32(momentum * (r.grad.summedGrads[i]/float32(r.numExamples) - r.params[i]))
 		}
-		c.Near(t, "running_mean1", n.mean.of(r.params), 2e-6)
-		c.Near(t, "running_var1", n.variance.of(r.params), 2e-6)
+		c.Near(t, "running_mean1", n.runningMean.slice(r.params), 2e-6)
+		c.Near(t, "running_var1", n.runningVar.slice(r.params), 2e-6)
 		y, _ = through(r, op, c.F32("x"), nil)
 		c.Near(t, "y_eval", y, 2e-6)
 	})
@@ -84,7 +84,7 @@ func TestGroupNormFollowsItsDefinition(t *testing.T) {
 	r, op := bound(t, GroupNorm{Groups: 3}, in, true)
 	x := uniform(4*in.Len(), 5)
 	for i := range x {
-		x[i] += float32(i / in.pixels()) // each channel has another mean
+		x[i] += float32(i / in.numPixels()) // each channel has another mean
 	}
 	var want []float32
 	for group := range slices.Chunk(x, in.Len()/3) {
@@ -93,7 +93,7 @@ func TestGroupNormFollowsItsDefinition(t *testing.T) {
 			mean, square = mean+float64(v)/float64(len(group)), square+float64(v)*float64(v)/float64(len(group))
 		}
 		for _, v := range group {
-			c := len(want) / in.pixels() % in.C
+			c := len(want) / in.numPixels() % in.C
 			want = append(want, float32((float64(v)-mean)/math.Sqrt(square-mean*mean+1e-5))*r.params[c]+r.params[in.C+c])
 		}
 	}

@@ -14,31 +14,31 @@ import (
 // Observe fuses no layers, so that each of them has an output. After layers that training
 // computes in the lanes, the last bits can differ from those of training.
 func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) (Shape, []float32, error) {
-	if len(params) != n.params || len(image) != n.in.Len() {
-		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.params, n.in))
+	if len(params) != n.numParams || len(image) != n.inShape.Len() {
+		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.numParams, n.inShape))
 	}
-	apart := *n
-	apart.rewrites = []*rewrite{&multiplyWhole}
-	p := apart.NewPass(pool)
-	p.run.n = 1
+	unfused := *n
+	unfused.rewrites = []*graphRewrite{&fullInputConvToLinear}
+	p := unfused.NewPass(pool)
+	p.run.numExamples = 1
 	var shape Shape
 	var values []float32
-	p.run.observe = func(layer string, s Shape, y kernels.Maps) {
-		if contains(name, layer) {
+	p.run.forwardHook = func(layer string, s Shape, y kernels.Maps) {
+		if nameCoversLayer(name, layer) {
 			shape, values = s, make([]float32, s.Len())
-			kernels.MapsToNCHW(pool, 1, s.C, s.pixels(), y, values)
+			kernels.MapsToNCHW(pool, 1, s.C, s.numPixels(), y, values)
 		}
 	}
-	p.begin(params, false)
-	p.op.forward(&p.run, p.input(image), p.run.maps(&p.logits, n.out))
+	p.beginPass(params, false)
+	p.ops.forward(&p.run, p.inputMaps(image), p.run.mapsInBuffer(&p.logits, n.outShape))
 	if values == nil {
-		return shape, nil, n.noLayer(name)
+		return shape, nil, n.unknownLayerError(name)
 	}
 	return shape, values, nil
 }
 
-// noLayer returns the error for an unknown layer, which lists all layers.
-func (n *Net) noLayer(name string) error {
+// unknownLayerError returns the error for an unknown layer, which lists all layers.
+func (n *Net) unknownLayerError(name string) error {
 	var list []string
 	for _, info := range n.Layers() {
 		if !info.Auxiliary {

@@ -11,25 +11,25 @@ import (
 type Offset struct{ Value float32 }
 
 func (l Offset) String() string { return fmt.Sprintf("Offset by %v", l.Value) }
-func (Offset) kind() string     { return "offset" }
+func (Offset) typeName() string { return "offset" }
 
-var offsetForm = newForm(Offset{Value: 0.3}, Shape{2, 3, 4}, "Adds a constant.",
-	number("value", "other than 0", func(v float32) bool { return v != 0 }, func(l *Offset) *float32 { return &l.Value }, "The constant."),
+var offsetSchema = newLayerSchema(Offset{Value: 0.3}, Shape{2, 3, 4}, "Adds a constant.",
+	floatAttribute("value", "other than 0", func(v float32) bool { return v != 0 }, func(l *Offset) *float32 { return &l.Value }, "The constant."),
 )
 
-func (l Offset) bind(_ *binder, in Shape) (operator, error) {
-	return &offset{channelwise: newChannelwise(in, 1, kernels.FusedActivation{}), value: l.Value}, nil
+func (l Offset) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return &offsetOp{channelAffineOp: newChannelAffineOp(in, 1, kernels.FusedActivation{}), value: l.Value}, nil
 }
 
-type offset struct {
-	*channelwise
-	value float32
-	set   bool // the plan has its constants; binding allocates none
+type offsetOp struct {
+	*channelAffineOp
+	value           float32
+	planInitialised bool // the plan has its constants; binding allocates none
 }
 
-func (o *offset) pack(*run) {
-	if c := o.shape.C; !o.set {
+func (o *offsetOp) packWeights(*runContext) {
+	if c := o.shape.C; !o.planInitialised {
 		o.plan.Set(make([]float32, c), slices.Repeat([]float32{1}, c), slices.Repeat([]float32{o.value}, c))
-		o.set = true
+		o.planInitialised = true
 	}
 }

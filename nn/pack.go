@@ -7,104 +7,104 @@ import (
 	"convoy/kernels"
 )
 
-// A linkPacker is a packer with its link.
-type linkPacker struct {
-	packer
-	of *link
+// A nodePacker is a packer with its link.
+type nodePacker struct {
+	weightPacker
+	node *opNode
 }
 
-// packers appends those that links [first, end) and the chains inside them use in a pass.
-func (c *chain) packers(list []linkPacker, first, end int, r *run) []linkPacker {
+// appendPackers appends those that links [first, end) and the chains inside them use in a pass.
+func (c *opChain) appendPackers(list []nodePacker, first, end int, r *runContext) []nodePacker {
 	for i := first; i < end; i++ {
-		l := c.links[i]
-		op := l.op
-		if l.replaced(r) {
-			op = l.standIn
+		node := c.nodes[i]
+		op := node.op
+		if node.usesForwardOnlyOp(r) {
+			op = node.forwardOnlyOp
 		}
-		if p, ok := op.(packer); ok && (i == 0 || !c.links[i-1].replaced(r)) {
-			list = append(list, linkPacker{p, l})
+		if p, ok := op.(weightPacker); ok && (i == 0 || !c.nodes[i-1].usesForwardOnlyOp(r)) {
+			list = append(list, nodePacker{p, node})
 		}
-		for _, inner := range l.inner {
-			list = inner.packers(list, 0, len(inner.links), r)
+		for _, inner := range node.innerChains {
+			list = inner.appendPackers(list, 0, len(inner.nodes), r)
 		}
 	}
 	return list
 }
 
-// borrow prepares a packer with what the same one of another plan has packed, if it can use that.
-func borrow(own, from packer, r *run) {
-	if s, ok := own.(sharer); ok {
-		s.share(from)
+// shareOrPackWeights prepares a packer with what the same one of another plan has packed, if it can use that.
+func shareOrPackWeights(dst, from weightPacker, r *runContext) {
+	if s, ok := dst.(packedWeightSharer); ok {
+		s.sharePackedWeights(from)
 	} else {
-		own.pack(r)
+		dst.packWeights(r)
 	}
 }
 
-// A packing says when and for what weights were packed.
-type packing struct {
-	holds    int
-	training bool
+// A packedWeightsVersion says when and for what weights were packed.
+type packedWeightsVersion struct {
+	holdFrozenCalls   int
+	packedForTraining bool
 }
 
-// pack packs the weights of links [first, end), except those that are held.
-func (p *Pass) pack(first, end int) {
-	now, list := packing{p.front.holds, p.run.training}, p.packers[:0]
+// packNodeWeights packs the weights of links [first, end), except those that are held.
+func (p *Pass) packNodeWeights(first, end int) {
+	now, list := packedWeightsVersion{p.frozenPrefix.holdFrozenCalls, p.run.training}, p.packers[:0]
 	for i := first; i < end; i++ {
-		frozen := i < len(p.packed)
-		if frozen && now.holds > 0 && p.packed[i] == now {
+		frozen := i < len(p.frozenPackVersions)
+		if frozen && now.holdFrozenCalls > 0 && p.frozenPackVersions[i] == now {
 			continue
 		}
-		list = p.op.packers(list, i, i+1, &p.run)
+		list = p.ops.appendPackers(list, i, i+1, &p.run)
 		if frozen {
-			p.packed[i] = now
+			p.frozenPackVersions[i] = now
 		}
 	}
 	p.packers = list
-	p.packing.pack(list, &p.run)
+	p.packingJob.packAll(list, &p.run)
 }
 
-// A packJob packs many layers. All threads share each of the large ones. Then each thread takes
+// A weightPackingJob packs many layers. All threads share each of the large ones. Then each thread takes
 // whole small ones, which would have too few tasks.
-type packJob struct {
-	small []linkPacker
-	runs  []run // for each thread
+type weightPackingJob struct {
+	smallLayers    []nodePacker
+	threadContexts []runContext // for each thread
 }
 
-// sharedParams is how many parameters a layer has at least if several threads pack it.
-const sharedParams = 1 << 16
+// minParamsForParallelPacking is how many parameters a layer has at least if several threads pack it.
+const minParamsForParallelPacking = 1 << 16
 
-func (j *packJob) pack(list []linkPacker, r *run) {
+func (j *weightPackingJob) packAll(list []nodePacker, r *runContext) {
 	n, total := r.pool.Threads(), 0
 	for _, p := range list {
-		total += p.of.params
+		total += p.node.numParams
 	}
-	j.small = j.small[:0]
+	j.smallLayers = j.smallLayers[:0]
 	for _, p := range list {
-		if p.of.params > max(total/(4*n), sharedParams) {
-			r.begin(p.of, "packing")
-			p.pack(r)
+		if p.node.numParams > max(total/(4*n), minParamsForParallelPacking) {
+			r.beginPhase(p.node, "packing")
+			p.packWeights(r)
 		} else {
-			j.small = append(j.small, p)
+			j.smallLayers = append(j.smallLayers, p)
 		}
 	}
-	slices.SortFunc(j.small, func(a, b linkPacker) int { return b.of.params - a.of.params })
-	if len(j.runs) < n {
-		j.runs = make([]run, n)
+	slices.SortFunc(j.smallLayers, func(a, b nodePacker) int { return b.node.numParams - a.node.numParams })
+	if len(j.threadContexts) < n {
+		j.threadContexts = make([]runContext, n)
 	}
-	for i := range j.runs {
-		j.runs[i].params, j.runs[i].training = r.params, r.training
+	for i := range j.threadContexts {
+		j.threadContexts[i].params, j.threadContexts[i].training = r.params, r.training
 	}
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("small layers", "packing")
-	pool.Run(len(j.small), j)
-	for i := range j.runs {
-		j.runs[i].params = nil
+	pool.Run(len(j.smallLayers), j)
+	for i := range j.threadContexts {
+		j.threadContexts[i].params = nil
 	}
 }
 
 // Do packs a small layer.
-func (j *packJob) Do(th *threads.Thread, task int) {
-	r := &j.runs[th.Index]
+func (j *weightPackingJob) Do(th *threads.Thread, task int) {
+	r := &j.threadContexts[th.Index]
 	r.pool = (*kernels.Pool)(th.Alone())
-	j.small[task].pack(r)
+	j.smallLayers[task].packWeights(r)
 }

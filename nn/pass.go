@@ -57,8 +57,8 @@ func (b Batch) Slice(low, high int) Batch {
 	return b
 }
 
-// share waits for all examples, which the pool's goroutines prepare.
-func (b *Batch) share(pool *kernels.Pool) {
+// waitForExamples waits for all examples, which the pool's goroutines prepare.
+func (b *Batch) waitForExamples(pool *kernels.Pool) {
 	if b.Ready == nil {
 		return
 	}
@@ -83,127 +83,129 @@ func (s *Sums) add(t Sums) {
 	s.Examples += t.Examples
 }
 
-// run has what operators share during one pass.
-type run struct {
-	pool        *kernels.Pool
-	params      []float32
-	grad        target
-	n           int // examples
-	cuts        []int
-	training    bool           // backward follows
-	final       func(from int) // see Batch
-	progress    progress       // takes the place of final if teams compute
-	seed        uint64
-	step, first int
-	labels      []int32                                     // one for each example; set only during a training pass
-	losses      []float64                                   // one for each example; set only during a training pass
-	observe     func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
-	done        <-chan struct{}                             // see AbandonWhen
+// runContext has what operators share during one pass.
+type runContext struct {
+	pool                    *kernels.Pool
+	params                  []float32
+	grad                    gradBuffer
+	numExamples             int // examples
+	microBatchCuts          []int
+	training                bool             // backward follows
+	onGradComplete          func(from int)   // see Batch
+	progressReporter        backwardProgress // takes the place of final if teams compute
+	seed                    uint64
+	step, firstExampleIndex int
+	labels                  []int32                                     // one for each example; set only during a training pass
+	exampleLosses           []float64                                   // one for each example; set only during a training pass
+	forwardHook             func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
+	cancelCh                <-chan struct{}                             // see AbandonWhen
 
-	given     *Targets // set by SetTargets, and shared with the other teams' passes
-	scale     float64  // see Batch
-	mixing    mixing
-	teaching  teaching
-	gradients [][2][]float32 // by depth of the chain and side
-	scratch   []float32      // for one operator at a time
-	whole     [2]int
+	sharedTargets         *Targets // set by SetTargets, and shared with the other teams' passes
+	lossScale             float64  // see Batch
+	mixup                 mixupState
+	distillation          distillationState
+	activationGradBuffers [][2][]float32 // by depth of the chain and side
+	scratch               []float32      // for one operator at a time
+	singleMicroBatchCuts  [2]int
 }
 
-// microBatches returns the cuts. The examples of an evaluation count as one micro-batch.
-func (r *run) microBatches() []int {
+// effectiveMicroBatchCuts returns the cuts. The examples of an evaluation count as one micro-batch.
+func (r *runContext) effectiveMicroBatchCuts() []int {
 	if r.training {
-		return r.cuts
+		return r.microBatchCuts
 	}
-	r.whole[1] = r.n
-	return r.whole[:]
+	r.singleMicroBatchCuts[1] = r.numExamples
+	return r.singleMicroBatchCuts[:]
 }
 
-// begin is called before a link computes. Threads of other teams may join the pool here.
-func (r *run) begin(l *link, phase string) { (*threads.Pool)(r.pool).Begin(l.layers[0].Name, phase) }
+// beginPhase is called before a link computes. Threads of other teams may join the pool here.
+func (r *runContext) beginPhase(node *opNode, phase string) {
+	(*threads.Pool)(r.pool).Begin(node.layerInfos[0].Name, phase)
+}
 
-func (r *run) abandoned() bool {
+func (r *runContext) isCancelled() bool {
 	select {
-	case <-r.done:
+	case <-r.cancelCh:
 		return true
 	default:
 		return false
 	}
 }
 
-// computed calls Batch.Final: the gradients of all parameters from first on are final.
-func (r *run) computed(first int) {
+// reportGradComplete calls Batch.Final: the gradients of all parameters from first on are final.
+func (r *runContext) reportGradComplete(first int) {
 	switch {
-	case first == 0 || r.abandoned():
-	case r.progress.of != nil:
-		r.progress.of.final(r.progress.node, first, r.pool)
-	case r.final != nil:
-		r.final(r.grad.final(first))
+	case first == 0 || r.isCancelled():
+	case r.progressReporter.splitGradient != nil:
+		r.progressReporter.splitGradient.onBlockProgress(r.progressReporter.block, first, r.pool)
+	case r.onGradComplete != nil:
+		r.onGradComplete(r.grad.completeGradOffset(first))
 	}
 }
 
-// maps returns maps for the pass's examples in a buffer, which it enlarges if needed.
-func (r *run) maps(buffer *[]float32, s Shape) kernels.Maps {
-	n := r.n * s.Len()
+// mapsInBuffer returns maps for the pass's examples in a buffer, which it enlarges if needed.
+func (r *runContext) mapsInBuffer(buffer *[]float32, s Shape) kernels.Maps {
+	n := r.numExamples * s.Len()
 	if cap(*buffer) < n {
 		*buffer = kernels.Floats(n)
 	}
 	return kernels.Maps{V: (*buffer)[:n], Pitch: s.C}
 }
 
-// gradient returns one of the two gradient buffers for chains of a depth.
-func (r *run) gradient(depth, side int, s Shape) kernels.Maps {
-	for len(r.gradients) <= depth {
-		r.gradients = append(r.gradients, [2][]float32{})
+// activationGradMaps returns one of the two gradient buffers for chains of a depth.
+func (r *runContext) activationGradMaps(depth, side int, s Shape) kernels.Maps {
+	for len(r.activationGradBuffers) <= depth {
+		r.activationGradBuffers = append(r.activationGradBuffers, [2][]float32{})
 	}
-	return r.maps(&r.gradients[depth][side], s)
+	return r.mapsInBuffer(&r.activationGradBuffers[depth][side], s)
 }
 
-// same reports whether two maps begin at the same address.
-func same(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
+// sharesMemory reports whether two maps begin at the same address.
+func sharesMemory(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 
 // Pass runs a network's forward and backward passes. Its buffers grow to the largest
 // batch and are used again. It serves one caller at a time.
 type Pass struct {
-	net          *Net
-	op           *chain
-	pool         *kernels.Pool // all threads; run has those of the first team while there are teams
-	run          run
-	piece        int  // see Piece
-	limited      bool // see LimitEvaluation
-	losses       []float64
-	images       []float32 // the input converted to NHWC, if that differs from NCHW
-	logits       []float32
-	gy           []float32
-	cutValues    []float32 // see features
-	viewed, mean []float32 // a view of the inputs, and the outputs' mean over the views
+	net                                  *Net
+	ops                                  *opChain
+	pool                                 *kernels.Pool // all threads; run has those of the first team while there are teams
+	run                                  runContext
+	evalSubBatchSize                     int  // see Piece
+	memoryLimited                        bool // see LimitEvaluation
+	exampleLosses                        []float64
+	imagesNHWC                           []float32 // the input converted to NHWC, if that differs from NCHW
+	logits                               []float32
+	gradLogits                           []float32
+	featureBuffer                        []float32 // see features
+	augmentedInputs, meanLogitsOverViews []float32 // a view of the inputs, and the outputs' mean over the views
 
-	front   *front       // the state of the frozen first layers, shared with the other teams' passes
-	packed  []packing    // for each link of the frozen first layers, how it last packed
-	packers []linkPacker // of the current call
-	packing packJob
+	frozenPrefix       *frozenPrefixState     // the state of the frozen first layers, shared with the other teams' passes
+	frozenPackVersions []packedWeightsVersion // for each link of the frozen first layers, how it last packed
+	packers            []nodePacker           // of the current call
+	packingJob         weightPackingJob
 
-	teams      teams
-	nodes      nodeGradient
-	pieces     pieceWork
-	evaluation evaluation
+	teams         threadTeams
+	splitGradient splitGradient
+	forwardWork   subBatchWorkload
+	evaluation    evaluationState
 }
 
 // NewPass returns a Pass that computes on pool. Several can share one pool if only one
 // computes at a time.
 func (n *Net) NewPass(pool *kernels.Pool) *Pass {
-	op := n.plan(forTraining)
-	op.shareFrozen()
-	_, activations := op.memory([]int{0, 1})
-	piece := max(1, min(evaluationPiece, evaluationBytes/max(1, activations)))
+	op := n.planOps(forTraining)
+	op.shareFrozenBuffers()
+	_, activations := op.memoryBytes([]int{0, 1})
+	piece := max(1, min(maxEvalSubBatchExamples, maxEvalActivationBytes/max(1, activations)))
 	return &Pass{
-		net: n, op: op, pool: pool, piece: piece, front: &front{}, packed: make([]packing, op.cut(false).Operators),
-		run: run{pool: pool, given: &Targets{}},
+		net: n, ops: op, pool: pool, evalSubBatchSize: piece, frozenPrefix: &frozenPrefixState{}, frozenPackVersions: make([]packedWeightsVersion, op.lastFrozenCut(false).Operators),
+		run: runContext{pool: pool, sharedTargets: &Targets{}},
 	}
 }
 
 // AbandonWhen makes p skip all further layers once done is closed. From then on its results
 // are undefined. Call it before p computes.
-func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.done = done }
+func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.cancelCh = done }
 
 // Gradient returns the sums over the node's examples and overwrites grad with the sum of
 // their gradients, not divided by their number. It adds up each micro-batch, then adds
@@ -212,72 +214,74 @@ func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.done = done }
 // has a Form. For a batch without examples Gradient returns zero Sums and does not
 // change grad: such a node is left out of the tree.
 func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
-	n := p.check(params, b)
-	to := targetOf(b.Form, grad, p.net.params, n)
+	n := p.checkBatch(params, b)
+	to := newGradBuffer(b.Form, grad, p.net.numParams, n)
 	if n == 0 {
 		return Sums{}
 	}
-	p.begin(params, true)
-	defer func() { p.run.params, p.run.final = nil, nil }()
-	if nodes := p.nodesOf(b); nodes > 1 {
-		return p.nodes.compute(p, nodes, b, to)
+	p.beginPass(params, true)
+	defer func() { p.run.params, p.run.onGradComplete = nil, nil }()
+	if blocks := p.blockCountFor(b); blocks > 1 {
+		return p.splitGradient.computeGradient(p, blocks, b, to)
 	}
-	p.run.final, p.run.progress = b.Final, progress{}
-	return p.gradient(b, to)
+	p.run.onGradComplete, p.run.progressReporter = b.Final, backwardProgress{}
+	return p.gradientOnOneTeam(b, to)
 }
 
-// gradient is Gradient of at least one example by one team, whose weights are packed.
-func (p *Pass) gradient(b Batch, grad target) Sums {
+// gradientOnOneTeam is Gradient of at least one example by one team, whose weights are packed.
+func (p *Pass) gradientOnOneTeam(b Batch, grad gradBuffer) Sums {
 	n := len(b.Labels)
 	r := &p.run
-	b.share(r.pool)
-	r.grad, r.cuts, r.scale = grad, b.Cuts, b.Scale
-	p.net.clearFrozen(r.grad)
-	r.seed, r.step, r.first = b.Seed, b.Step, b.First
-	p.gy = floats.Grown(p.gy, n*p.net.Classes())
-	p.losses = floats.Grown(p.losses, n)
-	r.labels, r.losses, r.mixing.second = b.Labels, p.losses, b.Second
-	r.teaching.Teaching, r.teaching.own = b.Teaching, plainLoss(p.net.loss)
-	hits := p.forward(b.Images, b.Labels, p.losses, p.gy)
-	p.op.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gy, Pitch: p.net.Classes()}, kernels.Maps{}, false)
-	r.grad, r.cuts, r.labels, r.losses, r.mixing.second, r.teaching.Teaching = target{}, nil, nil, nil, nil, nil
-	return p.sums(hits, b.Cuts)
+	b.waitForExamples(r.pool)
+	r.grad, r.microBatchCuts, r.lossScale = grad, b.Cuts, b.Scale
+	p.net.zeroFrozenGrads(r.grad)
+	r.seed, r.step, r.firstExampleIndex = b.Seed, b.Step, b.First
+	p.gradLogits = floats.Grown(p.gradLogits, n*p.net.Classes())
+	p.exampleLosses = floats.Grown(p.exampleLosses, n)
+	r.labels, r.exampleLosses, r.mixup.secondLabels = b.Labels, p.exampleLosses, b.Second
+	r.distillation.Teaching, r.distillation.studentLoss = b.Teaching, unwrapCriterion(p.net.loss)
+	hits := p.forward(b.Images, b.Labels, p.exampleLosses, p.gradLogits)
+	p.ops.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gradLogits, Pitch: p.net.Classes()}, kernels.Maps{}, false)
+	r.grad, r.microBatchCuts, r.labels, r.exampleLosses, r.mixup.secondLabels, r.distillation.Teaching = gradBuffer{}, nil, nil, nil, nil, nil
+	return p.sumMetrics(hits, b.Cuts)
 }
 
-// begin sets the parameters of a pass and packs the weights.
-func (p *Pass) begin(params []float32, training bool) {
+// beginPass sets the parameters of a pass and packs the weights.
+func (p *Pass) beginPass(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
-	p.op.start = p.front.start.Operators
-	p.pack(p.op.start, len(p.op.links))
+	p.ops.firstForwardNode = p.frozenPrefix.startCut.Operators
+	p.packNodeWeights(p.ops.firstForwardNode, len(p.ops.nodes))
 }
 
 // forward computes the losses of some examples and, unless gy is nil, the gradients of
 // their logits.
 func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	r := &p.run
-	r.n = len(labels)
-	y := r.maps(&p.logits, p.net.out)
-	p.op.forward(r, p.input(images), y)
+	r.numExamples = len(labels)
+	y := r.mapsInBuffer(&p.logits, p.net.outShape)
+	p.ops.forward(r, p.inputMaps(images), y)
 	(*threads.Pool)(r.pool).Begin("loss", "")
-	return r.loss(p.net.lossOf, p.net.Classes(), y.V, labels, losses, gy)
+	return r.computeLoss(p.net.computeLoss, p.net.Classes(), y.V, labels, losses, gy)
 }
 
-// input turns what p takes into maps.
-func (p *Pass) input(values []float32) kernels.Maps {
-	if start := p.front.start; start.Operators > 0 {
+// inputMaps turns what p takes into maps.
+func (p *Pass) inputMaps(values []float32) kernels.Maps {
+	if start := p.frozenPrefix.startCut; start.Operators > 0 {
 		return kernels.Maps{V: values, Pitch: start.Shape.C}
 	}
-	return p.reorder(values)
+	return p.toInputLayout(values)
 }
 
-// reorder turns images into maps.
-func (p *Pass) reorder(images []float32) kernels.Maps { return p.op.reorder(&p.run, images, &p.images) }
+// toInputLayout turns images into maps.
+func (p *Pass) toInputLayout(images []float32) kernels.Maps {
+	return p.ops.toInputLayout(&p.run, images, &p.imagesNHWC)
+}
 
-// check panics unless the lengths fit, and returns the number of examples.
-func (p *Pass) check(params []float32, b Batch) int {
+// checkBatch panics unless the lengths fit, and returns the number of examples.
+func (p *Pass) checkBatch(params []float32, b Batch) int {
 	n := len(b.Labels)
-	if len(b.Images) != n*p.in().Len() {
-		panic(fmt.Sprintf("nn: images of %d values for %d labels, want %v each", len(b.Images), n, p.in()))
+	if len(b.Images) != n*p.inputShape().Len() {
+		panic(fmt.Sprintf("nn: images of %d values for %d labels, want %v each", len(b.Images), n, p.inputShape()))
 	}
 	if b.Second != nil && len(b.Second) != n {
 		panic(fmt.Sprintf("nn: %d second labels for %d labels", len(b.Second), n))
@@ -290,32 +294,32 @@ func (p *Pass) check(params []float32, b Batch) int {
 // the cuts divide n examples.
 func (p *Pass) checkCuts(params []float32, cuts []int, n int) {
 	m := len(cuts) - 1
-	if len(params) != p.net.params {
-		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), p.net.params))
+	if len(params) != p.net.numParams {
+		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), p.net.numParams))
 	}
 	if m < 1 || !(tree.Node{Low: 0, High: m}).Valid(m) || cuts[0] != 0 || cuts[m] != n {
 		panic(fmt.Sprintf("nn: cuts %v do not divide %d examples into a power of two of micro-batches", cuts, n))
 	}
 }
 
-// sums adds the losses: first in each micro-batch in the order of the examples, then in
+// sumMetrics adds the losses: first in each micro-batch in the order of the examples, then in
 // the tree.
-func (p *Pass) sums(hits kernels.Hits, cuts []int) Sums {
-	loss, _ := p.lossOf(tree.Node{Low: 0, High: len(cuts) - 1}, cuts)
-	return Sums{Loss: loss, Correct: hits.Top1, Top5: hits.Top5, Examples: len(p.losses)}
+func (p *Pass) sumMetrics(hits kernels.Hits, cuts []int) Sums {
+	loss, _ := p.treeSumLosses(tree.Node{Low: 0, High: len(cuts) - 1}, cuts)
+	return Sums{Loss: loss, Correct: hits.Top1, Top5: hits.Top5, Examples: len(p.exampleLosses)}
 }
 
-// lossOf is tree.Sum for one float64. ok is false if all micro-batches of n are absent.
-func (p *Pass) lossOf(n tree.Node, cuts []int) (loss float64, ok bool) {
+// treeSumLosses is tree.Sum for one float64. ok is false if all micro-batches of n are absent.
+func (p *Pass) treeSumLosses(n tree.Node, cuts []int) (loss float64, ok bool) {
 	if n.Leaf() {
-		for _, l := range p.losses[cuts[n.Low]:cuts[n.High]] {
+		for _, l := range p.exampleLosses[cuts[n.Low]:cuts[n.High]] {
 			loss += l
 		}
 		return loss, cuts[n.Low] < cuts[n.High]
 	}
 	left, right := n.Children()
-	a, hasLeft := p.lossOf(left, cuts)
-	b, hasRight := p.lossOf(right, cuts)
+	a, hasLeft := p.treeSumLosses(left, cuts)
+	b, hasRight := p.treeSumLosses(right, cuts)
 	switch {
 	case !hasLeft:
 		return b, hasRight

@@ -84,7 +84,7 @@ func TestEmptyNode(t *testing.T) {
 func TestEvaluationInPieces(t *testing.T) {
 	net := build(t, everything(0.5), smallInput)
 	params := initial(net)
-	piece := net.NewPass(pool(t, 1)).piece
+	piece := net.NewPass(pool(t, 1)).evalSubBatchSize
 	n := 2*piece + 75
 	b := batchOf(net, n, 2)
 	p := net.NewPass(pool(t, 2))
@@ -93,9 +93,9 @@ func TestEvaluationInPieces(t *testing.T) {
 	if want := (Sums{a.Loss + c.Loss, a.Correct + c.Correct, a.Top5 + c.Top5, n}); got != want {
 		t.Errorf("evaluation gives %+v, its micro-batches %+v", got, want)
 	}
-	first := p.op.links[1]
-	if cap(*first.buffer) > piece*first.out.Len() || piece != evaluationPiece {
-		t.Errorf("buffers hold %d examples, want at most %d", cap(*first.buffer)/first.out.Len(), evaluationPiece)
+	first := p.ops.nodes[1]
+	if cap(*first.outputBuffer) > piece*first.outShape.Len() || piece != maxEvalSubBatchExamples {
+		t.Errorf("buffers hold %d examples, want at most %d", cap(*first.outputBuffer)/first.outShape.Len(), maxEvalSubBatchExamples)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestEvaluateBlocks(t *testing.T) {
 	b := batchOf(net, 300, 4)
 	params := initial(net)
 	p := net.NewPass(pool(t, 2))
-	want, size := p.Evaluate(params, b), net.in.Len()
+	want, size := p.Evaluate(params, b), net.inShape.Len()
 	for _, block := range []int{1, 7, 128, 130, 300} {
 		got := p.EvaluateBlocks(params, b.Cuts, func(yield func(Batch) bool) {
 			for low := 0; low < 300; low += block {

@@ -5,125 +5,127 @@ import (
 	"slices"
 )
 
-// rewrites turn the plain operators into those that run. Each goes through the whole network
+// allRewrites turn the plain operators into those that run. Each goes through the whole network
 // before the next one begins. A new one has a file plan_NAME.go and a line here.
 //
 // Those that decide bits come first, so that they fire in the same places whichever of the others
 // are switched off.
-var rewrites = []*rewrite{
-	&useLanes,
-	&multiplyWhole,
-	&poolFirst,
-	&foldNorm,
-	&multiplyIntegers,
-	&foldPad,
+var allRewrites = []*graphRewrite{
+	&useSIMDLanes,
+	&fullInputConvToLinear,
+	&moveAvgPoolBeforeConv,
+	&foldBatchNormIntoConv,
+	&quantiseConvToInt16,
+	&foldPadIntoConv,
 	&fuseReLU,
 	&fuseActivation,
-	&fuseSum,
-	&skipDepth,
-	&maskInPool,
-	&shareMoments,
-	&computeStrips,
-	&poolStem,
+	&fuseResidualAdd,
+	&skipStochasticDepth,
+	&fuseReLUGradIntoPool,
+	&shareDenseBlockStats,
+	&fuseNeighboursIntoConv,
+	&fuseStemConvPool,
 	&fuseConvEpilogue,
-	&fuseInverted,
+	&fuseInvertedResidual,
 	&fuseConvPool,
-	&joinDense,
-	&compactWeights,
+	&elideDenseBlockInputCopy,
+	&compactInferenceWeights,
 }
 
-// A rewrite fuses operators, or chooses a faster way to compute them.
-type rewrite struct {
-	name, about string // for `model summary --plan`
-	when        purpose
-	// decidesBits says that the results round differently without it. Such a rewrite is part of
+// A graphRewrite fuses operators, or chooses a faster way to compute them.
+type graphRewrite struct {
+	name, description string // for `model summary --plan`
+	modes             planMode
+	// changesRounding says that the results round differently without it. Such a rewrite is part of
 	// job.ArithmeticVersion, and must fire alike in evaluations and in inference.
-	decidesBits bool
+	changesRounding bool
 	// apply is called for each link, from first to last, and for a chain before those inside it.
-	apply func(s site)
+	apply func(s rewriteSite)
 }
 
-// A purpose is what a network is planned for.
-type purpose int
+// A planMode is what a network is planned for.
+type planMode int
 
 const (
-	forTraining  purpose = 1 << iota // a Pass, which also evaluates
-	forInference                     // an Inference
-	forBoth      = forTraining | forInference
+	forTraining             planMode = 1 << iota // a Pass, which also evaluates
+	forInference                                 // an Inference
+	forTrainingAndInference = forTraining | forInference
 )
 
-// plan returns the network's operators, with buffers of their own.
-func (n *Net) plan(p purpose) *chain {
-	c, err := n.model.chain(newBinder(n.options, n.frozen), n.in)
+// planOps returns the network's operators, with buffers of their own.
+func (n *Net) planOps(p planMode) *opChain {
+	c, err := n.model.buildChain(newOpBuilder(n.options, n.frozenNames), n.inShape)
 	if err != nil {
 		panic("nn: a network that was built does not bind: " + err.Error())
 	}
-	n.rewrite(c, p)
+	n.applyRewrites(c, p)
 	return c
 }
 
-// rewrite applies the network's rewrites to a chain of plain operators, and lays out its buffers.
-func (n *Net) rewrite(bound *chain, p purpose) {
+// applyRewrites applies the network's rewrites to a chain of plain operators, and lays out its buffers.
+func (n *Net) applyRewrites(bound *opChain, p planMode) {
 	for _, r := range n.rewrites {
-		if r.when&p == 0 {
+		if r.modes&p == 0 {
 			continue
 		}
-		bound.walk(func(c *chain) {
-			for i := 0; i < len(c.links); i++ {
-				r.apply(site{c, i, n, p, r})
+		bound.walkChains(func(c *opChain) {
+			for i := 0; i < len(c.nodes); i++ {
+				r.apply(rewriteSite{c, i, n, p, r})
 			}
 		})
 	}
-	bound.layOut()
+	bound.planBuffers()
 }
 
-// A site is where a rewrite looks for its pattern: the links of a chain from i on.
-type site struct {
-	*chain
-	i       int
-	net     *Net
-	purpose purpose
-	by      *rewrite
+// A rewriteSite is where a rewrite looks for its pattern: the links of a chain from i on.
+type rewriteSite struct {
+	*opChain
+	nodeIndex int
+	net       *Net
+	mode      planMode
+	rewrite   *graphRewrite
 }
 
-// link returns link k of the site. Behind the chain's end that is an empty one.
-func (s site) link(k int) link {
-	if s.i+k >= len(s.links) {
-		return link{}
+// nodeAt returns link k of the site. Behind the chain's end that is an empty one.
+func (s rewriteSite) nodeAt(k int) opNode {
+	if s.nodeIndex+k >= len(s.nodes) {
+		return opNode{}
 	}
-	return *s.links[s.i+k]
+	return *s.nodes[s.nodeIndex+k]
 }
 
-// pair returns the first two operators of a site, if they have the given types.
-func pair[A, B any](s site) (A, B, bool) {
-	a, first := s.link(0).op.(A)
-	b, second := s.link(1).op.(B)
+// matchOpPair returns the first two operators of a site, if they have the given types.
+func matchOpPair[A, B any](s rewriteSite) (A, B, bool) {
+	a, first := s.nodeAt(0).op.(A)
+	b, second := s.nodeAt(1).op.(B)
 	return a, b, first && second
 }
 
-// hidesFeatures reports whether the first n links include or follow the network's last layer with
+// wouldFuseHeadLayer reports whether the first n links include or follow the network's last layer with
 // weights. Its input is the features of an Inference, so it must stay apart.
-func (s site) hidesFeatures(n int) bool { return s.depth == 0 && s.i+n > s.head() }
+func (s rewriteSite) wouldFuseHeadLayer(n int) bool {
+	return s.nestingDepth == 0 && s.nodeIndex+n > s.lastWeightedNode()
+}
 
-// mark records that the rewrite has changed the first n links.
-func (s site) mark(n int) {
-	for _, l := range s.links[s.i:][:n] {
-		l.rewrites = append(l.rewrites, s.by)
+// recordRewrite records that the rewrite has changed the first n links.
+func (s rewriteSite) recordRewrite(n int) {
+	for _, node := range s.nodes[s.nodeIndex:][:n] {
+		node.appliedRewrites = append(node.appliedRewrites, s.rewrite)
 	}
 }
 
-// fuse replaces the first n links by one, which op computes.
-func (s site) fuse(n int, op operator) {
-	l := s.links[s.i]
-	for _, next := range s.links[s.i+1:][:n-1] {
-		for _, info := range next.layers {
-			info.Algorithm = cmp.Or(info.Algorithm, fused) // a convolution keeps its own
+// fuseNodes replaces the first n links by one, which op computes.
+func (s rewriteSite) fuseNodes(n int, op operator) {
+	node := s.nodes[s.nodeIndex]
+	for _, next := range s.nodes[s.nodeIndex+1:][:n-1] {
+		for _, info := range next.layerInfos {
+			info.Algorithm = cmp.Or(info.Algorithm, algorithmFused) // a convolution keeps its own
 		}
-		l.layers, l.inner, l.rewrites = append(l.layers, next.layers...), append(l.inner, next.inner...), append(l.rewrites, next.rewrites...)
-		l.learns, l.random, l.weighs = l.learns || next.learns, l.random || next.random, l.weighs || next.weighs
-		l.measures = l.measures || next.measures
-		l.out, l.macs, l.params = next.out, l.macs+next.macs, l.params+next.params
+		node.layerInfos, node.innerChains, node.appliedRewrites = append(node.layerInfos, next.layerInfos...), append(node.innerChains, next.innerChains...), append(node.appliedRewrites, next.appliedRewrites...)
+		node.requiresGrad, node.usesRNG, node.hasWeights = node.requiresGrad || next.requiresGrad, node.usesRNG || next.usesRNG, node.hasWeights || next.hasWeights
+		node.updatesRunningStats = node.updatesRunningStats || next.updatesRunningStats
+		node.outShape, node.forwardMACs, node.numParams = next.outShape, node.forwardMACs+next.forwardMACs, node.numParams+next.numParams
 	}
-	l.op, s.links = op, slices.Delete(s.links, s.i+1, s.i+n)
-	s.mark(1)
+	node.op, s.nodes = op, slices.Delete(s.nodes, s.nodeIndex+1, s.nodeIndex+n)
+	s.recordRewrite(1)
 }

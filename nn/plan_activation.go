@@ -6,28 +6,28 @@ import (
 	"convoy/kernels"
 )
 
-// A fusable layer is an activation that an epilogue can compute.
-type fusable interface {
-	activation() kernels.FusedActivation
+// A fusableActivation layer is an activation that an epilogue can compute.
+type fusableActivation interface {
+	fusedActivation() kernels.FusedActivation
 }
 
 // fuseActivation moves an activation into the epilogue before it. One that follows a residual moves
 // to the end of its main branch, where it finds the epilogue of the sum.
-var fuseActivation = rewrite{
-	name: "activation", when: forBoth,
-	about: "a normalisation, scaling or sum computes the activation behind it",
-	apply: func(s site) {
-		next, ok := s.link(1).layer.(fusable)
+var fuseActivation = graphRewrite{
+	name: "activation", modes: forTrainingAndInference,
+	description: "a normalisation, scaling or sum computes the activation behind it",
+	apply: func(s rewriteSite) {
+		next, ok := s.nodeAt(1).firstLayer.(fusableActivation)
 		if !ok {
 			return
 		}
-		op := s.link(0).op
-		if res, ok := op.(*residual); ok {
-			res.main.links = append(res.main.links, s.links[s.i+1])
-			s.links = slices.Delete(s.links, s.i+1, s.i+2)
-		} else if e := freeEpilogue(op); e != nil {
-			e.activation = next.activation()
-			s.fuse(2, op)
+		op := s.nodeAt(0).op
+		if res, ok := op.(*residualOp); ok {
+			res.mainBranch.nodes = append(res.mainBranch.nodes, s.nodes[s.nodeIndex+1])
+			s.nodes = slices.Delete(s.nodes, s.nodeIndex+1, s.nodeIndex+2)
+		} else if e := epilogueWithoutActivation(op); e != nil {
+			e.activation = next.fusedActivation()
+			s.fuseNodes(2, op)
 		}
 	},
 }

@@ -1,21 +1,21 @@
 package nn
 
-var compactWeights = rewrite{
-	name: "compact", when: forInference,
-	about: "weights that never change are packed for few images, where that pays",
-	apply: func(s site) {
-		switch op := s.link(0).op.(type) {
-		case *conv:
+var compactInferenceWeights = graphRewrite{
+	name: "compact", modes: forInference,
+	description: "weights that never change are packed for few images, where that pays",
+	apply: func(s rewriteSite) {
+		switch op := s.nodeAt(0).op.(type) {
+		case *convOp:
 			op.plan.Compact()
-		case activatedConv:
+		case convEpilogueOp:
 			op.plan.Compact()
-		case *foldedConv:
+		case *convBatchNormOp:
 			op.conv.plan.Compact()
-		case *linear:
+		case *linearOp:
 			op.plan.Fix()
 		default:
 			return
 		}
-		s.mark(1)
+		s.recordRewrite(1)
 	},
 }

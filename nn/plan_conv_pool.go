@@ -2,54 +2,56 @@ package nn
 
 import "convoy/kernels"
 
-var fuseConvPool = rewrite{
-	name: "conv-pool", when: forInference,
-	about: "a convolution with large maps computes the max pooling behind it, strip by strip",
-	apply: func(s site) {
-		op, pool, ok := pair[poolable, *maxPool](s)
-		if !ok || pool.out().pixels() == 1 {
+var fuseConvPool = graphRewrite{
+	name: "conv-pool", modes: forInference,
+	description: "a convolution with large maps computes the max pooling behind it, strip by strip",
+	apply: func(s rewriteSite) {
+		op, pool, ok := matchOpPair[poolableConv, *maxPoolOp](s)
+		if !ok || pool.outShape().numPixels() == 1 {
 			return
 		}
-		var c *conv
+		var c *convOp
 		var relu bool
 		switch op := op.(type) {
-		case *conv:
-			c, relu, ok = op, op.relu, !s.hidesFeatures(2)
-		case *foldedConv:
+		case *convOp:
+			c, relu, ok = op, op.fusesReLU, !s.wouldFuseHeadLayer(2)
+		case *convBatchNormOp:
 			c, relu = op.conv, op.activation.Kind == kernels.FusedReLU
 			ok = relu || op.activation.Kind == kernels.FusedIdentity
 		}
 		if c == nil || !ok {
 			return
 		}
-		if plan := kernels.NewPooledConvolution(c.plan, pool.s); plan != nil {
-			s.fuse(2, pooledConv{op, relu, plan, pool.out()})
+		if plan := kernels.NewPooledConvolution(c.plan, pool.geometry); plan != nil {
+			s.fuseNodes(2, convMaxPoolOp{op, relu, plan, pool.outShape()})
 		}
 	},
 }
 
-// A poolable is a convolution, with or without a folded normalisation.
-type poolable interface {
+// A poolableConv is a convolution, with or without a folded normalisation.
+type poolableConv interface {
 	operator
-	packer
-	sharer
-	biases(r *run) []float32
+	weightPacker
+	packedWeightSharer
+	biasValues(r *runContext) []float32
 }
 
-func (c *conv) biases(r *run) []float32     { return c.bias.of(r.params) }
-func (f *foldedConv) biases(*run) []float32 { return f.bias }
+func (c *convOp) biasValues(r *runContext) []float32        { return c.bias.slice(r.params) }
+func (f *convBatchNormOp) biasValues(*runContext) []float32 { return f.foldedBias }
 
-// pooledConv is a convolution with at most a ReLU, and a max pooling.
-type pooledConv struct {
-	poolable
-	relu  bool
-	plan  *kernels.PooledConvolution
-	shape Shape
+// convMaxPoolOp is a convolution with at most a ReLU, and a max pooling.
+type convMaxPoolOp struct {
+	poolableConv
+	fusesReLU bool
+	plan      *kernels.PooledConvolution
+	shape     Shape
 }
 
-func (p pooledConv) out() Shape        { return p.shape }
-func (p pooledConv) share(from packer) { p.poolable.share(from.(pooledConv).poolable) }
+func (p convMaxPoolOp) outShape() Shape { return p.shape }
+func (p convMaxPoolOp) sharePackedWeights(from weightPacker) {
+	p.poolableConv.sharePackedWeights(from.(convMaxPoolOp).poolableConv)
+}
 
-func (p pooledConv) forward(r *run, x, y kernels.Maps) {
-	p.plan.Forward(r.pool, r.n, x, p.biases(r), p.relu, y)
+func (p convMaxPoolOp) forward(r *runContext, x, y kernels.Maps) {
+	p.plan.Forward(r.pool, r.numExamples, x, p.biasValues(r), p.fusesReLU, y)
 }

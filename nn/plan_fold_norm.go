@@ -5,55 +5,60 @@ import (
 	"convoy/kernels"
 )
 
-// foldNorm folds a batch normalisation's running averages into the weights of the convolution
+// foldBatchNormIntoConv folds a batch normalisation's running averages into the weights of the convolution
 // before it. That is possible if no backward pass needs the convolution's output, so in a plan for
 // training the folded convolution is only a stand-in.
-var foldNorm = rewrite{
-	name: "fold-norm", when: forBoth, decidesBits: true,
-	about: "a batch normalisation becomes part of the convolution's weights; in training only for evaluations and frozen first layers",
-	apply: func(s site) {
-		c, n, ok := pair[*conv, *batchNorm](s)
+var foldBatchNormIntoConv = graphRewrite{
+	name: "fold-norm", modes: forTrainingAndInference, changesRounding: true,
+	description: "a batch normalisation becomes part of the convolution's weights; in training only for evaluations and frozen first layers",
+	apply: func(s rewriteSite) {
+		c, n, ok := matchOpPair[*convOp, *batchNormOp](s)
 		if !ok {
 			return
 		}
-		f := &foldedConv{batchNorm: n, conv: c, finish: kernels.NewChannelwise(n.s.C, 1)}
-		if s.purpose == forInference {
-			s.fuse(2, f)
+		f := &convBatchNormOp{batchNormOp: n, conv: c, epiloguePlan: kernels.NewChannelwise(n.geometry.C, 1)}
+		if s.mode == forInference {
+			s.fuseNodes(2, f)
 			return
 		}
-		next := freeEpilogue(s.link(2).op) // a residual's sum may need the backward pass for its shortcut
-		f.always = !c.below && c.weights.frozen && n.shift.frozen && n.mean.frozen && (next == nil || !next.sums)
-		s.links[s.i].standIn = f
-		s.mark(2)
+		next := epilogueWithoutActivation(s.nodeAt(2).op) // a residual's sum may need the backward pass for its shortcut
+		f.appliesInTraining = !c.needsInputGrad && c.weights.frozen && n.shift.frozen && n.runningMean.frozen && (next == nil || !next.addsShortcut)
+		s.nodes[s.nodeIndex].forwardOnlyOp = f
+		s.recordRewrite(2)
 	},
 }
 
-// foldedConv is a convolution with a normalisation in its weights and bias, and with that
+// convBatchNormOp is a convolution with a normalisation in its weights and bias, and with that
 // normalisation's epilogue.
-type foldedConv struct {
-	*batchNorm
-	conv   *conv
-	always bool                 // it also serves training, because both and all layers before them are frozen
-	finish *kernels.Channelwise // computes the epilogue if the convolution cannot
-	bias   []float32
+type convBatchNormOp struct {
+	*batchNormOp
+	conv              *convOp
+	appliesInTraining bool                 // it also serves training, because both and all layers before them are frozen
+	epiloguePlan      *kernels.Channelwise // computes the epilogue if the convolution cannot
+	foldedBias        []float32
 }
 
-func (f *foldedConv) serves(r *run) bool { return !r.training || f.always }
-func (f *foldedConv) pack(r *run)        { f.conv.plan.Pack(r.pool, f.fold(r), false) }
-
-func (f *foldedConv) share(from packer) {
-	f.bias = from.(*foldedConv).bias
-	f.conv.share(from.(*foldedConv).conv)
+func (f *convBatchNormOp) appliesToPass(r *runContext) bool {
+	return !r.training || f.appliesInTraining
 }
 
-// fold computes the bias, and returns the convolution's weights times the factors in r.scratch.
-func (f *foldedConv) fold(r *run) []float32 {
-	f.computeFactors(r)
-	weights, bias := f.conv.kernels(r.params), f.conv.bias.of(r.params)
-	mean, shift := f.mean.of(r.params), f.shift.of(r.params)
-	r.scratch, f.bias = floats.Grown(r.scratch, len(weights)), floats.Grown(f.bias, f.s.C)
-	size := len(weights) / f.s.C
-	for c, factor := range f.factors {
+func (f *convBatchNormOp) packWeights(r *runContext) {
+	f.conv.plan.Pack(r.pool, f.foldWeightsAndBias(r), false)
+}
+
+func (f *convBatchNormOp) sharePackedWeights(from weightPacker) {
+	f.foldedBias = from.(*convBatchNormOp).foldedBias
+	f.conv.sharePackedWeights(from.(*convBatchNormOp).conv)
+}
+
+// foldWeightsAndBias computes the bias, and returns the convolution's weights times the factors in r.scratch.
+func (f *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
+	f.computeChannelScales(r)
+	weights, bias := f.conv.denseWeights(r.params), f.conv.bias.slice(r.params)
+	mean, shift := f.runningMean.slice(r.params), f.shift.slice(r.params)
+	r.scratch, f.foldedBias = floats.Grown(r.scratch, len(weights)), floats.Grown(f.foldedBias, f.geometry.C)
+	size := len(weights) / f.geometry.C
+	for c, factor := range f.channelScales {
 		scaled := r.scratch[c*size:][:size]
 		for i, w := range weights[c*size:][:size] {
 			scaled[i] = factor * w
@@ -62,23 +67,23 @@ func (f *foldedConv) fold(r *run) []float32 {
 		if bias != nil {
 			offset += bias[c]
 		}
-		f.bias[c] = float32(factor*offset) + shift[c]
+		f.foldedBias[c] = float32(factor*offset) + shift[c]
 	}
 	return r.scratch
 }
 
 // forward always stores y. If the normalisation is a supplier, y is the convolution's buffer.
-func (f *foldedConv) forward(r *run, x, y kernels.Maps) {
-	plan, in := f.conv.plan, source(f.conv.supplied, x)
-	f.y = kernels.Source{Maps: y}
-	relu := f.activation.Kind == kernels.FusedReLU && !f.sums
-	finishes := f.sums || !relu && f.activation.Kind != kernels.FusedIdentity
+func (f *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
+	plan, in := f.conv.plan, deferredOrStoredMaps(f.conv.deferredInput, x)
+	f.lazyOutput = kernels.Source{Maps: y}
+	relu := f.activation.Kind == kernels.FusedReLU && !f.addsShortcut
+	finishes := f.addsShortcut || !relu && f.activation.Kind != kernels.FusedIdentity
 	if finishes && in.Stored() && plan.Fuses(f.activation) {
-		plan.ForwardFused(r.pool, r.n, in.Maps, f.bias, f.activation, f.shortcut, y)
+		plan.ForwardFused(r.pool, r.numExamples, in.Maps, f.foldedBias, f.activation, f.shortcut, y)
 		return
 	}
-	plan.ForwardStrips(r.pool, r.n, in, f.bias, relu, kernels.Sink{Maps: y})
+	plan.ForwardStrips(r.pool, r.numExamples, in, f.foldedBias, relu, kernels.Sink{Maps: y})
 	if finishes {
-		f.finish.Forward(r.pool, r.n*f.s.Pixels, f.activation, y, f.shortcut, y)
+		f.epiloguePlan.Forward(r.pool, r.numExamples*f.geometry.Pixels, f.activation, y, f.shortcut, y)
 	}
 }

@@ -7,80 +7,82 @@ import (
 	"convoy/kernels"
 )
 
-// fuseInverted joins the folded convolutions of each inverted residual block.
+// fuseInvertedResidual joins the folded convolutions of each inverted residual block.
 // kernels.InvertedResidual says which layers form such a block. If two depthwise layers compete for
 // the convolution between them, that with the larger input gets it: its maps gain most by staying in
 // the cache. So the first site of a chain decides for all.
-var fuseInverted = rewrite{
-	name: "inverted", when: forInference,
-	about: "a depthwise convolution and those around it run together, strip by strip",
-	apply: func(s site) {
-		if s.i > 0 {
+var fuseInvertedResidual = graphRewrite{
+	name: "inverted", modes: forInference,
+	description: "a depthwise convolution and those around it run together, strip by strip",
+	apply: func(s rewriteSite) {
+		if s.nodeIndex > 0 {
 			return
 		}
-		filters := slices.DeleteFunc(slices.Clone(s.links), func(l *link) bool {
-			f, ok := l.op.(*foldedConv)
-			return !ok || f.conv.s.Groups <= 1
+		filters := slices.DeleteFunc(slices.Clone(s.nodes), func(l *opNode) bool {
+			f, ok := l.op.(*convBatchNormOp)
+			return !ok || f.conv.geometry.Groups <= 1
 		})
-		slices.SortStableFunc(filters, func(a, b *link) int { return cmp.Compare(b.in.Len(), a.in.Len()) })
+		slices.SortStableFunc(filters, func(a, b *opNode) int { return cmp.Compare(b.inShape.Len(), a.inShape.Len()) })
 		for _, filter := range filters {
-			fuseAround(s, slices.Index(s.links, filter))
+			fuseAroundDepthwise(s, slices.Index(s.nodes, filter))
 		}
 	},
 }
 
-// fuseAround makes the largest block around link i, which is −1 if another block has taken it.
-func fuseAround(s site, i int) {
+// fuseAroundDepthwise makes the largest block around link i, which is −1 if another block has taken it.
+func fuseAroundDepthwise(s rewriteSite, i int) {
 	for _, span := range [][2]int{{i - 1, 3}, {i - 1, 2}, {i, 2}} {
 		first, n := span[0], span[1]
-		s.i = first
-		if first < 0 || first+n > len(s.links) || s.hidesFeatures(n) {
+		s.nodeIndex = first
+		if first < 0 || first+n > len(s.nodes) || s.wouldFuseHeadLayer(n) {
 			continue
 		}
-		if block := newInverted(s.links[first:][:n], s.net.options.Mixed); block != nil {
-			s.fuse(n, block)
+		if block := newInvertedResidualOp(s.nodes[first:][:n], s.net.options.Mixed); block != nil {
+			s.fuseNodes(n, block)
 			return
 		}
 	}
 }
 
-// newInverted returns the block that the links form, or nil.
-func newInverted(links []*link, mixed bool) *inverted {
-	var layers []*foldedConv
+// newInvertedResidualOp returns the block that the links form, or nil.
+func newInvertedResidualOp(links []*opNode, mixed bool) *invertedResidualOp {
+	var layers []*convBatchNormOp
 	var stages []kernels.Stage
-	for _, l := range links {
-		f, ok := l.op.(*foldedConv)
+	for _, node := range links {
+		f, ok := node.op.(*convBatchNormOp)
 		if !ok || !f.conv.plan.Direct() { // another algorithm has other bits
 			return nil
 		}
-		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.s, Activation: f.activation})
+		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.geometry, Activation: f.activation})
 	}
 	last, newPlan := layers[len(layers)-1], kernels.NewInvertedResidual
 	if mixed {
 		newPlan = kernels.NewMixedInvertedResidual
 	}
-	if plan := newPlan(stages, last.sums); plan != nil {
-		return &inverted{last, layers, plan}
+	if plan := newPlan(stages, last.addsShortcut); plan != nil {
+		return &invertedResidualOp{last, layers, plan}
 	}
 	return nil
 }
 
-// inverted computes two or three folded convolutions in strips of rows.
-type inverted struct {
-	*foldedConv // the last one, whose shortcut a residual sets
-	layers      []*foldedConv
-	plan        *kernels.InvertedResidual
+// invertedResidualOp computes two or three folded convolutions in strips of rows.
+type invertedResidualOp struct {
+	*convBatchNormOp // the last one, whose shortcut a residual sets
+	convs            []*convBatchNormOp
+	plan             *kernels.InvertedResidual
 }
 
-func (v *inverted) share(from packer) { v.plan = from.(*inverted).plan }
+func (v *invertedResidualOp) sharePackedWeights(from weightPacker) {
+	v.plan = from.(*invertedResidualOp).plan
+}
 
-func (v *inverted) pack(r *run) {
-	for i, l := range v.layers {
-		weights := l.fold(r)
-		v.plan.Pack(r.pool, i, weights, l.bias)
+func (v *invertedResidualOp) packWeights(r *runContext) {
+	for i, l := range v.convs {
+		weights := l.foldWeightsAndBias(r)
+		v.plan.Pack(r.pool, i, weights, l.foldedBias)
 	}
 }
 
-func (v *inverted) forward(r *run, x, y kernels.Maps) {
-	v.plan.Forward(r.pool, r.n, x, v.shortcut, y)
+func (v *invertedResidualOp) forward(r *runContext, x, y kernels.Maps) {
+	v.plan.Forward(r.pool, r.numExamples, x, v.shortcut, y)
 }

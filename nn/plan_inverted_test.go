@@ -6,13 +6,13 @@ import (
 )
 
 // invertedBlocks returns the number of layers in each fused block of a chain.
-func invertedBlocks(c *chain) (sizes []int) {
-	for _, l := range c.links {
-		switch op := l.op.(type) {
-		case *inverted:
-			sizes = append(sizes, len(op.layers))
-		case *residual:
-			sizes = append(sizes, invertedBlocks(op.main)...)
+func invertedBlocks(c *opChain) (sizes []int) {
+	for _, node := range c.nodes {
+		switch op := node.op.(type) {
+		case *invertedResidualOp:
+			sizes = append(sizes, len(op.convs))
+		case *residualOp:
+			sizes = append(sizes, invertedBlocks(op.mainBranch)...)
 		}
 	}
 	return sizes

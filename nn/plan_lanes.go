@@ -2,51 +2,51 @@ package nn
 
 import "convoy/kernels"
 
-// useLanes takes the first layers of a network: convolutions for which kernels.LaneStage.Fits, each
+// useSIMDLanes takes the first layers of a network: convolutions for which kernels.LaneStage.Fits, each
 // with its activation and 2×2 pooling (after a Subsample also a second activation), and a Flatten
 // after the last. Its operator takes images as they come, [C][H][W]. It computes no gradient of its
 // input, so only a whole network can begin with it.
-var useLanes = rewrite{
-	name: "lanes", when: forBoth, decidesBits: true,
-	about: "the first narrow convolutions compute 16 images at a time, one in each lane of the vectors",
-	apply: func(s site) {
-		if o := s.net.options; s.i > 0 || s.depth > 0 || o.Direct || o.Freezable || len(s.net.frozen) > 0 {
+var useSIMDLanes = graphRewrite{
+	name: "lanes", modes: forTrainingAndInference, changesRounding: true,
+	description: "the first narrow convolutions compute 16 images at a time, one in each lane of the vectors",
+	apply: func(s rewriteSite) {
+		if o := s.net.options; s.nodeIndex > 0 || s.nestingDepth > 0 || o.Direct || o.Freezable || len(s.net.frozenNames) > 0 {
 			return
 		}
-		op, taken := &lanes{}, 0
+		op, taken := &simdLanesOp{}, 0
 		var stages []kernels.LaneStage
 		var convs []*Info
-		for stage, params, n := laneStage(s.links); n > 0; stage, params, n = laneStage(s.links[taken:]) {
-			stages, op.convs, convs = append(stages, stage), append(op.convs, params), append(convs, s.links[taken].layers[0])
+		for stage, params, n := matchLaneStage(s.nodes); n > 0; stage, params, n = matchLaneStage(s.nodes[taken:]) {
+			stages, op.convs, convs = append(stages, stage), append(op.convs, params), append(convs, s.nodes[taken].layerInfos[0])
 			taken += n
 		}
 		if taken == 0 {
 			return
 		}
-		if _, flattens := s.link(taken).op.(flatten); flattens {
+		if _, flattens := s.nodeAt(taken).op.(flattenOp); flattens {
 			taken++
 		}
 		n := len(stages)
-		op.plan, op.shape, convs[0].Stages = kernels.NewLanes(stages), s.links[taken-1].out, stages
-		op.w, op.b, op.gw, op.gb = make([][]float32, n), make([][]float32, n), make([][]float32, n), make([][]float32, n)
-		s.fuse(taken, op)
+		op.plan, op.shape, convs[0].Stages = kernels.NewLanes(stages), s.nodes[taken-1].outShape, stages
+		op.stageWeights, op.stageBiases, op.stageWeightGrads, op.stageBiasGrads = make([][]float32, n), make([][]float32, n), make([][]float32, n), make([][]float32, n)
+		s.fuseNodes(taken, op)
 		for _, info := range convs {
 			info.Conv, info.Algorithm = nil, "lanes"
 		}
 	},
 }
 
-// laneStage returns the stage that the first links form, its parameters, and the number of those
+// matchLaneStage returns the stage that the first links form, its parameters, and the number of those
 // links. That is 0 unless they begin with a convolution that has a bias, and the stage fits.
-func laneStage(links []*link) (s kernels.LaneStage, p convParams, n int) {
-	for _, l := range links {
-		if c, ok := l.op.(*conv); ok && n == 0 && !c.s.NoBias {
-			s.Conv, p = c.s, c.convParams
-		} else if n == 0 || !addToStage(&s, l.layer) {
+func matchLaneStage(links []*opNode) (s kernels.LaneStage, p convParams, n int) {
+	for _, node := range links {
+		if c, ok := node.op.(*convOp); ok && n == 0 && !c.geometry.NoBias {
+			s.Conv, p = c.geometry, c.convParams
+		} else if n == 0 || !tryAddToLaneStage(&s, node.firstLayer) {
 			break
 		}
-		if sub, ok := l.op.(*subsample); ok {
-			p.bias.high = sub.shift.high // the kernels take its parameters with the bias
+		if sub, ok := node.op.(*subsampleOp); ok {
+			p.bias.end = sub.shift.end // the kernels take its parameters with the bias
 		}
 		n++
 	}
@@ -61,10 +61,10 @@ var laneActivations = map[string]kernels.Activation{
 	"relu": kernels.ReLU, "sigmoid": kernels.Sigmoid, "tanh": kernels.Tanh, "scaled_tanh": kernels.ScaledTanh,
 }
 
-// addToStage adds a layer to a convolution's stage, and reports whether it has a place there.
-func addToStage(s *kernels.LaneStage, l Layer) bool {
-	activation, activates := laneActivations[l.kind()]
-	switch pooling := lanePooling(l); {
+// tryAddToLaneStage adds a layer to a convolution's stage, and reports whether it has a place there.
+func tryAddToLaneStage(s *kernels.LaneStage, l Layer) bool {
+	activation, activates := laneActivations[l.typeName()]
+	switch pooling := lanePoolingOf(l); {
 	case activates && s.Pooling == kernels.Unpooled && s.Activation == kernels.Identity:
 		s.Activation = activation
 	case activates && s.Pooling == kernels.Subsampled && s.After == kernels.Identity:
@@ -77,8 +77,8 @@ func addToStage(s *kernels.LaneStage, l Layer) bool {
 	return true
 }
 
-// lanePooling returns Unpooled unless a layer pools by squares of 2×2 side by side.
-func lanePooling(l Layer) kernels.Pooling {
+// lanePoolingOf returns Unpooled unless a layer pools by squares of 2×2 side by side.
+func lanePoolingOf(l Layer) kernels.Pooling {
 	switch l {
 	case MaxPool{Kernel: 2}, MaxPool{Kernel: 2, Stride: 2}:
 		return kernels.MaxPooled
@@ -91,68 +91,68 @@ func lanePooling(l Layer) kernels.Pooling {
 	return kernels.Unpooled
 }
 
-// lanes is the operator for the layers that useLanes takes.
-type lanes struct {
+// simdLanesOp is the operator for the layers that useSIMDLanes takes.
+type simdLanesOp struct {
 	plan  *kernels.Lanes
 	shape Shape // the output's shape
 	convs []convParams
 
-	w, b, gw, gb [][]float32 // each stage's weights, biases and their gradients in the current pass
-	y, gy        []float32   // in the kernels' order, [C][H][W]
+	stageWeights, stageBiases, stageWeightGrads, stageBiasGrads [][]float32 // each stage's weights, biases and their gradients in the current pass
+	outputNCHW, gradOutputNCHW                                  []float32   // in the kernels' order, [C][H][W]
 }
 
-func (o *lanes) out() Shape     { return o.shape }
-func (o *lanes) traits() traits { return traits{images: true} }
+func (o *simdLanesOp) outShape() Shape  { return o.shape }
+func (o *simdLanesOp) traits() opTraits { return opTraits{takesNCHWInput: true} }
 
-func (o *lanes) memory(cuts []int) (packed, activations int) {
+func (o *simdLanesOp) memoryBytes(cuts []int) (packed, activations int) {
 	n := cuts[len(cuts)-1]
 	activations = o.plan.Bytes(n)
-	if o.turned() {
-		activations += 2 * floatBytes * n * o.shape.Len()
+	if o.needsLayoutConversion() {
+		activations += 2 * bytesPerFloat * n * o.shape.Len()
 	}
 	for i := range o.convs {
-		packed += o.convs[i].table.bytes()
+		packed += o.convs[i].sparseTable.memoryBytes()
 	}
 	return packed, activations
 }
 
-// turned reports whether the kernels and the chain order the output differently.
-func (o *lanes) turned() bool { return o.shape.C > 1 && o.shape.pixels() > 1 }
+// needsLayoutConversion reports whether the kernels and the chain order the output differently.
+func (o *simdLanesOp) needsLayoutConversion() bool { return o.shape.C > 1 && o.shape.numPixels() > 1 }
 
-func (o *lanes) pack(r *run) {
+func (o *simdLanesOp) packWeights(r *runContext) {
 	for i := range o.convs {
-		o.w[i], o.b[i] = o.convs[i].kernels(r.params), o.convs[i].bias.of(r.params)
+		o.stageWeights[i], o.stageBiases[i] = o.convs[i].denseWeights(r.params), o.convs[i].bias.slice(r.params)
 	}
-	o.plan.Pack(o.w, r.training)
+	o.plan.Pack(o.stageWeights, r.training)
 }
 
-func (o *lanes) share(from packer) {
-	o.plan.Share(from.(*lanes).plan)
-	copy(o.b, from.(*lanes).b)
+func (o *simdLanesOp) sharePackedWeights(from weightPacker) {
+	o.plan.Share(from.(*simdLanesOp).plan)
+	copy(o.stageBiases, from.(*simdLanesOp).stageBiases)
 }
 
-func (o *lanes) forward(r *run, x, y kernels.Maps) {
-	cuts := r.microBatches()
-	if !o.turned() {
-		o.plan.Forward(r.pool, cuts, x.V, o.b, y.V)
+func (o *simdLanesOp) forward(r *runContext, x, y kernels.Maps) {
+	cuts := r.effectiveMicroBatchCuts()
+	if !o.needsLayoutConversion() {
+		o.plan.Forward(r.pool, cuts, x.V, o.stageBiases, y.V)
 		return
 	}
-	planes := r.maps(&o.y, o.shape)
-	o.plan.Forward(r.pool, cuts, x.V, o.b, planes.V)
-	kernels.NCHWToMaps(r.pool, r.n, o.shape.C, o.shape.pixels(), planes.V, y)
+	planes := r.mapsInBuffer(&o.outputNCHW, o.shape)
+	o.plan.Forward(r.pool, cuts, x.V, o.stageBiases, planes.V)
+	kernels.NCHWToMaps(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), planes.V, y)
 }
 
-func (o *lanes) backward(r *run, _, _, gy, _ kernels.Maps, _ bool) {
-	if o.turned() {
-		planes := r.maps(&o.gy, o.shape)
-		kernels.MapsToNCHW(r.pool, r.n, o.shape.C, o.shape.pixels(), gy, planes.V)
+func (o *simdLanesOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
+	if o.needsLayoutConversion() {
+		planes := r.mapsInBuffer(&o.gradOutputNCHW, o.shape)
+		kernels.MapsToNCHW(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), gy, planes.V)
 		gy = planes
 	}
 	for i := range o.convs {
-		o.gw[i], o.gb[i] = o.convs[i].gradient(r), r.gradientOf(o.convs[i].bias)
+		o.stageWeightGrads[i], o.stageBiasGrads[i] = o.convs[i].weightGradBuffer(r), r.paramGrad(o.convs[i].bias)
 	}
-	o.plan.Backward(r.pool, gy.V, o.gw, o.gb)
+	o.plan.Backward(r.pool, gy.V, o.stageWeightGrads, o.stageBiasGrads)
 	for i := range o.convs {
-		o.convs[i].gathered(r)
+		o.convs[i].gatherSparseGrad(r)
 	}
 }

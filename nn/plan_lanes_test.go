@@ -26,18 +26,18 @@ func TestLanesTakeTheBeginning(t *testing.T) {
 		{"no convolution first", Chain{Dropout{Rate: 0.5}, five, Flatten{}, Linear{Out: 3}}, Shape{1, 9, 9}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			op, ok := build(t, c.model, c.in).plan(forTraining).links[0].op.(*lanes)
+			op, ok := build(t, c.model, c.in).planOps(forTraining).nodes[0].op.(*simdLanesOp)
 			if c.taken == 0 {
 				if ok {
-					t.Errorf("the lanes take %v", op.out())
+					t.Errorf("the lanes take %v", op.outShape())
 				}
 				return
 			}
 			if !ok {
 				t.Fatal("the lanes take nothing")
 			}
-			if want := build(t, c.model, c.in).Layers()[c.taken-1].Out; op.out() != want {
-				t.Errorf("the lanes end in %v, want %v", op.out(), want)
+			if want := build(t, c.model, c.in).Layers()[c.taken-1].Out; op.outShape() != want {
+				t.Errorf("the lanes end in %v, want %v", op.outShape(), want)
 			}
 		})
 	}

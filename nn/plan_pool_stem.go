@@ -5,52 +5,54 @@ import (
 	"convoy/kernels"
 )
 
-// poolStem saves four passes over a network's largest maps. Both operators keep their links for evaluations.
-var poolStem = rewrite{
-	name: "pool-stem", when: forTraining,
-	about: "the first convolution and its max pooling store neither the maps between them nor their gradient",
-	apply: func(s site) {
-		c, pool, ok := pair[*conv, *maxPool](s)
-		if !ok || c.below || c.weights.frozen || c.relu != c.masked {
+// fuseStemConvPool saves four passes over a network's largest maps. Both operators keep their links for evaluations.
+var fuseStemConvPool = graphRewrite{
+	name: "pool-stem", modes: forTraining,
+	description: "the first convolution and its max pooling store neither the maps between them nor their gradient",
+	apply: func(s rewriteSite) {
+		c, pool, ok := matchOpPair[*convOp, *maxPoolOp](s)
+		if !ok || c.needsInputGrad || c.weights.frozen || c.fusesReLU != c.nextOpAppliesReLUGrad {
 			return
 		}
-		if plan := kernels.NewPooledConvolution(c.plan, pool.s); plan != nil && plan.Trains() {
-			s.links[s.i].op, s.links[s.i+1].op = stemConv{c}, stemPool{pool, c, s.links[s.i], plan}
-			s.mark(2)
+		if plan := kernels.NewPooledConvolution(c.plan, pool.geometry); plan != nil && plan.Trains() {
+			s.nodes[s.nodeIndex].op, s.nodes[s.nodeIndex+1].op = stemConvOp{c}, stemPoolOp{pool, c, s.nodes[s.nodeIndex], plan}
+			s.recordRewrite(2)
 		}
 	},
 }
 
-// stemConv is a convolution that leaves training to the stemPool behind it.
-type stemConv struct{ *conv }
+// stemConvOp is a convolution that leaves training to the stemPoolOp behind it.
+type stemConvOp struct{ *convOp }
 
-func (c stemConv) share(from packer) { c.conv.share(from.(stemConv).conv) }
+func (c stemConvOp) sharePackedWeights(from weightPacker) {
+	c.convOp.sharePackedWeights(from.(stemConvOp).convOp)
+}
 
-func (c stemConv) forward(r *run, x, y kernels.Maps) {
+func (c stemConvOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
-		c.conv.forward(r, x, y)
+		c.convOp.forward(r, x, y)
 	}
 }
 
-func (stemConv) backward(_ *run, _, _, _, _ kernels.Maps, _ bool) {}
+func (stemConvOp) backward(_ *runContext, _, _, _, _ kernels.Maps, _ bool) {}
 
-type stemPool struct {
-	*maxPool
-	conv   *conv
-	before *link // of conv
-	plan   *kernels.PooledConvolution
+type stemPoolOp struct {
+	*maxPoolOp
+	conv     *convOp
+	convNode *opNode // of conv
+	plan     *kernels.PooledConvolution
 }
 
-func (p stemPool) forward(r *run, x, y kernels.Maps) {
+func (p stemPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
-		p.maxPool.forward(r, x, y)
+		p.maxPoolOp.forward(r, x, y)
 		return
 	}
-	p.arg = floats.Grown(p.arg, r.n*p.s.ArgBytes())
-	p.plan.ForwardArg(r.pool, r.n, p.before.x, p.conv.biases(r), p.conv.relu, y, p.arg)
+	p.argmaxIndices = floats.Grown(p.argmaxIndices, r.numExamples*p.geometry.ArgBytes())
+	p.plan.ForwardArg(r.pool, r.numExamples, p.convNode.input, p.conv.biasValues(r), p.conv.fusesReLU, y, p.argmaxIndices)
 }
 
-func (p stemPool) backward(r *run, _, _, gy, _ kernels.Maps, _ bool) {
-	p.plan.BackwardWeights(r.pool, p.before.x, gy, p.arg, r.cuts, p.conv.gradient(r), r.gradientOf(p.conv.bias))
-	p.conv.gathered(r)
+func (p stemPoolOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
+	p.plan.BackwardWeights(r.pool, p.convNode.input, gy, p.argmaxIndices, r.microBatchCuts, p.conv.weightGradBuffer(r), r.paramGrad(p.conv.bias))
+	p.conv.gatherSparseGrad(r)
 }

@@ -1,18 +1,18 @@
 package nn
 
-// A rectifier is an operator whose kernel can apply a ReLU to its output.
-type rectifier interface{ rectify() }
+// A reluFuser is an operator whose kernel can apply a ReLU to its output.
+type reluFuser interface{ enableFusedReLU() }
 
-func (c *conv) rectify()   { c.relu = true }
-func (l *linear) rectify() { l.relu = true }
+func (c *convOp) enableFusedReLU()   { c.fusesReLU = true }
+func (l *linearOp) enableFusedReLU() { l.fusesReLU = true }
 
-var fuseReLU = rewrite{
-	name: "relu", when: forBoth,
-	about: "a convolution or linear layer computes the ReLU behind it",
-	apply: func(s site) {
-		if op, ok := s.link(0).op.(rectifier); ok && s.link(1).layer == (ReLU{}) {
-			op.rectify()
-			s.fuse(2, s.link(0).op)
+var fuseReLU = graphRewrite{
+	name: "relu", modes: forTrainingAndInference,
+	description: "a convolution or linear layer computes the ReLU behind it",
+	apply: func(s rewriteSite) {
+		if op, ok := s.nodeAt(0).op.(reluFuser); ok && s.nodeAt(1).firstLayer == (ReLU{}) {
+			op.enableFusedReLU()
+			s.fuseNodes(2, s.nodeAt(0).op)
 		}
 	},
 }

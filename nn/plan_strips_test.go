@@ -36,9 +36,9 @@ func TestStripsKeepTheBits(t *testing.T) {
 			t.Fatal(err)
 		}
 		params, b := initial(net), batchOf(net, 5, 2)
-		plain, p := net.without(&computeStrips).NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
-		_, stored := plain.op.memory(b.Cuts)
-		if _, left := p.op.memory(b.Cuts); left >= stored {
+		plain, p := net.without(&fuseNeighboursIntoConv).NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
+		_, stored := plain.ops.memoryBytes(b.Cuts)
+		if _, left := p.ops.memoryBytes(b.Cuts); left >= stored {
 			t.Errorf("frozen %v: %d bytes of activations, want fewer than %d", frozen, left, stored)
 		}
 		want, got := make([]float32, len(params)), make([]float32, len(params))

@@ -1,27 +1,27 @@
 package nn
 
-var fuseSum = rewrite{
-	name: "sum", when: forBoth,
-	about: "the normalisation or scaling at the end of a residual block adds the shortcut",
-	apply: func(s site) {
-		if res, ok := s.link(0).op.(*residual); ok && res.beforeSum() != nil {
-			res.passSum(s)
+var fuseResidualAdd = graphRewrite{
+	name: "sum", modes: forTrainingAndInference,
+	description: "the normalisation or scaling at the end of a residual block adds the shortcut",
+	apply: func(s rewriteSite) {
+		if res, ok := s.nodeAt(0).op.(*residualOp); ok && res.epilogueBeforeAdd() != nil {
+			res.fuseAddIntoPreviousOp(s)
 		}
 	},
 }
 
-// beforeSum returns the epilogue that could take over from the last operator of main, or nil.
-func (s *residual) beforeSum() *epilogue {
-	if n := len(s.main.links); n > 1 {
-		return freeEpilogue(s.main.links[n-2].op)
+// epilogueBeforeAdd returns the epilogue that could take over from the last operator of main, or nil.
+func (s *residualOp) epilogueBeforeAdd() *epilogue {
+	if n := len(s.mainBranch.nodes); n > 1 {
+		return epilogueWithoutActivation(s.mainBranch.nodes[n-2].op)
 	}
 	return nil
 }
 
-// passSum moves the sum to beforeSum, and removes the operator that had it.
-func (s *residual) passSum(at site) {
-	e := s.beforeSum()
-	*e, s.sum = *s.sum, e
-	at.chain, at.i = s.main, len(s.main.links)-2
-	at.fuse(2, at.link(0).op)
+// fuseAddIntoPreviousOp moves the sum to epilogueBeforeAdd, and removes the operator that had it.
+func (s *residualOp) fuseAddIntoPreviousOp(at rewriteSite) {
+	e := s.epilogueBeforeAdd()
+	*e, s.addEpilogue = *s.addEpilogue, e
+	at.opChain, at.nodeIndex = s.mainBranch, len(s.mainBranch.nodes)-2
+	at.fuseNodes(2, at.nodeAt(0).op)
 }

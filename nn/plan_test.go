@@ -9,22 +9,22 @@ import (
 )
 
 // without returns the network with some rewrites switched off.
-func (n *Net) without(off ...*rewrite) *Net {
+func (n *Net) without(off ...*graphRewrite) *Net {
 	plain := *n
-	plain.rewrites = slices.DeleteFunc(slices.Clone(n.rewrites), func(r *rewrite) bool { return slices.Contains(off, r) })
+	plain.rewrites = slices.DeleteFunc(slices.Clone(n.rewrites), func(r *graphRewrite) bool { return slices.Contains(off, r) })
 	return &plain
 }
 
 // fires reports whether a rewrite changes the network's plan for a purpose.
-func (n *Net) fires(r *rewrite, p purpose) bool {
-	plan := n.explain()
-	operators := map[purpose][]netplan.Operator{forTraining: plan.Training, forInference: plan.Inference}
+func (n *Net) fires(r *graphRewrite, p planMode) bool {
+	plan := n.describePlans()
+	operators := map[planMode][]netplan.Operator{forTraining: plan.Training, forInference: plan.Inference}
 	return slices.ContainsFunc(operators[p], func(o netplan.Operator) bool { return slices.Contains(o.Rewrites, r.name) })
 }
 
 // results returns the digest of what the network computes for a purpose: a gradient with its loss
 // and an evaluation's scores, or the scores and features of an Inference.
-func results(t *testing.T, net *Net, p purpose) digest.Gradient {
+func results(t *testing.T, net *Net, p planMode) digest.Gradient {
 	params, b := initial(net), batchOf(net, 3, 2)
 	for i, v := range uniform(len(params), 8) {
 		params[i] += float32(v / 8)
@@ -85,15 +85,15 @@ func rewritten(t *testing.T) map[string]*Net {
 // networks where it fires, a rewrite must change no digest, or at least one if it claims to.
 func TestRewritesAndBits(t *testing.T) {
 	nets := rewritten(t)
-	neutral := slices.DeleteFunc(slices.Clone(rewrites), func(r *rewrite) bool { return r.decidesBits })
-	for use, p := range map[string]purpose{"training": forTraining, "inference": forInference} {
-		fired, changed := map[*rewrite]bool{}, map[*rewrite][]string{}
+	neutral := slices.DeleteFunc(slices.Clone(allRewrites), func(r *graphRewrite) bool { return r.changesRounding })
+	for use, p := range map[string]planMode{"training": forTraining, "inference": forInference} {
+		fired, changed := map[*graphRewrite]bool{}, map[*graphRewrite][]string{}
 		for name, net := range nets {
 			want := results(t, net, p)
 			if results(t, net.without(neutral...), p) != want {
 				t.Errorf("%s of %s: the digest differs without all rewrites that decide no bits", use, name)
 			}
-			for _, r := range rewrites {
+			for _, r := range allRewrites {
 				if !net.fires(r, p) {
 					continue
 				}
@@ -103,20 +103,20 @@ func TestRewritesAndBits(t *testing.T) {
 				}
 			}
 		}
-		for _, r := range rewrites {
-			if applies := r.when&p != 0; fired[r] != applies {
+		for _, r := range allRewrites {
+			if applies := r.modes&p != 0; fired[r] != applies {
 				t.Errorf("%s: %s fires: %v, want %v", use, r.name, fired[r], applies)
 			}
-			if fired[r] && r.decidesBits != (len(changed[r]) > 0) {
-				t.Errorf("%s: %s has decidesBits %v, and changes the digests of %q", use, r.name, r.decidesBits, changed[r])
+			if fired[r] && r.changesRounding != (len(changed[r]) > 0) {
+				t.Errorf("%s: %s has decidesBits %v, and changes the digests of %q", use, r.name, r.changesRounding, changed[r])
 			}
 		}
 	}
 }
 
 func TestRewritesThatDecideBitsComeFirst(t *testing.T) {
-	for i, r := range rewrites {
-		if r.decidesBits && (r.when != forBoth || i > 0 && !rewrites[i-1].decidesBits) {
+	for i, r := range allRewrites {
+		if r.changesRounding && (r.modes != forTrainingAndInference || i > 0 && !allRewrites[i-1].changesRounding) {
 			t.Errorf("%s decides bits: apply it for training and inference, before all rewrites that do not", r.name)
 		}
 	}

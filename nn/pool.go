@@ -20,104 +20,108 @@ type MaxPool struct {
 	KernelHW, StrideHW, PadHW Sides
 }
 
-func (l MaxPool) String() string { return "MaxPool " + l.fields().String() }
-func (MaxPool) kind() string     { return "maxpool" }
+func (l MaxPool) String() string { return "MaxPool " + l.poolFieldPointers().String() }
+func (MaxPool) typeName() string { return "maxpool" }
 
-var maxPoolForm = newForm(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "Max pooling.",
-	poolAttributes((*MaxPool).fields)...,
+var maxPoolSchema = newLayerSchema(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "Max pooling.",
+	poolAttributes((*MaxPool).poolFieldPointers)...,
 )
 
 // poolFields are the settings that MaxPool and AvgPool share.
 type poolFields struct {
 	kernel, stride, pad       *int
 	kernelHW, strideHW, padHW *Sides
-	ceil                      *bool
+	ceilMode                  *bool
 }
 
-func (l *MaxPool) fields() poolFields {
+func (l *MaxPool) poolFieldPointers() poolFields {
 	return poolFields{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
 }
 
-func (f poolFields) sides() (kernel, stride, pad Sides) {
-	kernel = f.kernelHW.or(*f.kernel)
-	return kernel, cmp.Or(f.strideHW.or(*f.stride), kernel), f.padHW.or(*f.pad)
+func (f poolFields) resolveSizes() (kernel, stride, pad Sides) {
+	kernel = f.kernelHW.orSquare(*f.kernel)
+	return kernel, cmp.Or(f.strideHW.orSquare(*f.stride), kernel), f.padHW.orSquare(*f.pad)
 }
 
 func (f poolFields) String() string {
-	kernel, stride, pad := f.sides()
-	s := kernel.area() + stride.setting("stride", kernel) + pad.setting("padding", both(0))
-	if *f.ceil {
+	kernel, stride, pad := f.resolveSizes()
+	s := kernel.formatHxW() + stride.formatSetting("stride", kernel) + pad.formatSetting("padding", squareSides(0))
+	if *f.ceilMode {
 		s += ", ceil mode"
 	}
 	return s
 }
 
 func (f poolFields) geometry(in Shape) kernels.Pool2D {
-	kernel, stride, pad := f.sides()
+	kernel, stride, pad := f.resolveSizes()
 	return kernels.Pool2D{
 		C: in.C, H: in.H, W: in.W, KH: kernel.H, KW: kernel.W,
-		StrideH: stride.H, StrideW: stride.W, PadH: pad.H, PadW: pad.W, Ceil: *f.ceil,
+		StrideH: stride.H, StrideW: stride.W, PadH: pad.H, PadW: pad.W, Ceil: *f.ceilMode,
 	}
 }
 
 // poolAttributes returns the attributes of a layer's poolFields, followed by its own.
-func poolAttributes[L Layer](fields func(*L) poolFields, own ...attribute[L]) []attribute[L] {
-	stride := sides("stride", 1, func(l *L) (*int, *Sides) { return fields(l).stride, fields(l).strideHW }, "Step between windows.")
-	stride.from = "kernel"
-	stride.unset = func(l *L) {
+func poolAttributes[L Layer](fields func(*L) poolFields, extra ...attributeSchema[L]) []attributeSchema[L] {
+	stride := sidesAttribute("stride", 1, func(l *L) (*int, *Sides) { return fields(l).stride, fields(l).strideHW }, "Step between windows.")
+	stride.defaultFromAttribute = "kernel"
+	stride.setDefault = func(l *L) {
 		f := fields(l)
 		*f.stride, *f.strideHW = *f.kernel, *f.kernelHW
 	}
-	return append([]attribute[L]{
-		sides("kernel", 1, func(l *L) (*int, *Sides) { return fields(l).kernel, fields(l).kernelHW }, "Size of the window."),
+	return append([]attributeSchema[L]{
+		sidesAttribute("kernel", 1, func(l *L) (*int, *Sides) { return fields(l).kernel, fields(l).kernelHW }, "Size of the window."),
 		stride,
-		sides("padding", 0, func(l *L) (*int, *Sides) { return fields(l).pad, fields(l).padHW }, "Padding on each side, at most half the kernel size.").orZero(),
-		truth("ceil_mode", func(l *L) *bool { return fields(l).ceil }, "Rounds the output's size up, so the last window may be partial.").implies("false"),
-	}, own...)
+		sidesAttribute("padding", 0, func(l *L) (*int, *Sides) { return fields(l).pad, fields(l).padHW }, "Padding on each side, at most half the kernel size.").withZeroDefault(),
+		boolAttribute("ceil_mode", func(l *L) *bool { return fields(l).ceilMode }, "Rounds the output's size up, so the last window may be partial.").withImpliedDefault("false"),
+	}, extra...)
 }
 
 // Geometry describes the pooling of an input to the kernels.
-func (l MaxPool) Geometry(in Shape) kernels.Pool2D { return l.fields().geometry(in) }
+func (l MaxPool) Geometry(in Shape) kernels.Pool2D { return l.poolFieldPointers().geometry(in) }
 
-func (l MaxPool) bind(b *binder, in Shape) (operator, error) {
+func (l MaxPool) buildOp(b *opBuilder, in Shape) (operator, error) {
 	s := l.Geometry(in)
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	return &maxPool{s: s, below: b.below}, nil
+	return &maxPoolOp{geometry: s, needsInputGrad: b.needsInputGrad}, nil
 }
 
-func poolWindow(s kernels.Pool2D) (kernel, stride Sides) {
+func poolKernelAndStride(s kernels.Pool2D) (kernel, stride Sides) {
 	return Sides{s.KH, s.KW}, Sides{s.StrideH, s.StrideW}
 }
 
-type maxPool struct {
-	s     kernels.Pool2D
-	arg   []uint8
-	below bool // the gradient of the input is needed
+type maxPoolOp struct {
+	geometry       kernels.Pool2D
+	argmaxIndices  []uint8
+	needsInputGrad bool // the gradient of the input is needed
 }
 
-func (m *maxPool) out() Shape             { return Shape{m.s.C, m.s.OutH(), m.s.OutW()} }
-func (m *maxPool) window() (Sides, Sides) { return poolWindow(m.s) }
+func (m *maxPoolOp) outShape() Shape {
+	return Shape{m.geometry.C, m.geometry.OutH(), m.geometry.OutW()}
+}
+func (m *maxPoolOp) kernelAndStride() (Sides, Sides) { return poolKernelAndStride(m.geometry) }
 
-func (m *maxPool) traits() traits { return traits{windows: true, adds: true} }
-
-func (m *maxPool) memory(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * m.s.ArgBytes()
+func (m *maxPoolOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
 
-func (m *maxPool) forward(r *run, x, y kernels.Maps) {
+func (m *maxPoolOp) memoryBytes(cuts []int) (packed, activations int) {
+	return 0, cuts[len(cuts)-1] * m.geometry.ArgBytes()
+}
+
+func (m *maxPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	var arg []uint8
-	if r.training && m.below {
-		m.arg = floats.Grown(m.arg, r.n*m.s.ArgBytes())
-		arg = m.arg
+	if r.training && m.needsInputGrad {
+		m.argmaxIndices = floats.Grown(m.argmaxIndices, r.numExamples*m.geometry.ArgBytes())
+		arg = m.argmaxIndices
 	}
-	kernels.MaxPoolForward(r.pool, m.s, r.n, x, y, arg)
+	kernels.MaxPoolForward(r.pool, m.geometry, r.numExamples, x, y, arg)
 }
 
-func (m *maxPool) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
-	if gx.V != nil && m.below {
-		kernels.MaxPoolBackward(r.pool, m.s, r.n, gy, m.arg, gx, add)
+func (m *maxPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+	if gx.V != nil && m.needsInputGrad {
+		kernels.MaxPoolBackward(r.pool, m.geometry, r.numExamples, gy, m.argmaxIndices, gx, add)
 	}
 }
 
@@ -132,67 +136,71 @@ type AvgPool struct {
 	KernelHW, StrideHW, PadHW Sides
 }
 
-func (l *AvgPool) fields() poolFields {
+func (l *AvgPool) poolFieldPointers() poolFields {
 	return poolFields{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
 }
 
 func (l AvgPool) String() string {
-	return "AvgPool " + l.fields().String() + without(l.ExcludePad, "padding in the mean")
+	return "AvgPool " + l.poolFieldPointers().String() + formatOmittedPart(l.ExcludePad, "padding in the mean")
 }
 
-func (AvgPool) kind() string { return "avgpool" }
+func (AvgPool) typeName() string { return "avgpool" }
 
-var avgPoolForm = newForm(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "Average pooling.",
-	poolAttributes((*AvgPool).fields,
-		truth("count_include_pad", func(l *AvgPool) *Off { return (*Off)(&l.ExcludePad) }, "Counts the padding's zeros in the mean."),
+var avgPoolSchema = newLayerSchema(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "Average pooling.",
+	poolAttributes((*AvgPool).poolFieldPointers,
+		boolAttribute("count_include_pad", func(l *AvgPool) *Off { return (*Off)(&l.ExcludePad) }, "Counts the padding's zeros in the mean."),
 	)...,
 )
 
 // Geometry describes the pooling of an input to the kernels.
 func (l AvgPool) Geometry(in Shape) kernels.Pool2D {
-	s := l.fields().geometry(in)
+	s := l.poolFieldPointers().geometry(in)
 	s.CountPad = !l.ExcludePad
 	return s
 }
 
-func (l AvgPool) bind(_ *binder, in Shape) (operator, error) {
+func (l AvgPool) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	s := l.Geometry(in)
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	return &avgPool{s: s}, nil
+	return &avgPoolOp{geometry: s}, nil
 }
 
 // GlobalAvgPool takes the mean of each channel and gives a flat vector (Lin,
 // Chen and Yan, "Network in network", 2014).
 type GlobalAvgPool struct{}
 
-func (GlobalAvgPool) String() string { return "GlobalAvgPool" }
-func (GlobalAvgPool) kind() string   { return "gap" }
+func (GlobalAvgPool) String() string   { return "GlobalAvgPool" }
+func (GlobalAvgPool) typeName() string { return "gap" }
 
-var globalAvgPoolForm = newForm(GlobalAvgPool{}, Shape{3, 4, 5}, "Global average pooling. The output is a flat vector.")
+var globalAvgPoolSchema = newLayerSchema(GlobalAvgPool{}, Shape{3, 4, 5}, "Global average pooling. The output is a flat vector.")
 
-func (GlobalAvgPool) bind(_ *binder, in Shape) (operator, error) {
-	s := globalPooling(in)
-	return &avgPool{s: s}, s.Check()
+func (GlobalAvgPool) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	s := globalPoolGeometry(in)
+	return &avgPoolOp{geometry: s}, s.Check()
 }
 
-func globalPooling(in Shape) kernels.Pool2D {
+func globalPoolGeometry(in Shape) kernels.Pool2D {
 	return kernels.Pool2D{C: in.C, H: in.H, W: in.W, KH: in.H, KW: in.W, StrideH: 1, StrideW: 1}
 }
 
-type avgPool struct{ s kernels.Pool2D }
+type avgPoolOp struct{ geometry kernels.Pool2D }
 
-func (a *avgPool) out() Shape             { return Shape{a.s.C, a.s.OutH(), a.s.OutW()} }
-func (a *avgPool) traits() traits         { return traits{windows: true, adds: true} }
-func (a *avgPool) window() (Sides, Sides) { return poolWindow(a.s) }
+func (a *avgPoolOp) outShape() Shape {
+	return Shape{a.geometry.C, a.geometry.OutH(), a.geometry.OutW()}
+}
+func (a *avgPoolOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
+}
+func (a *avgPoolOp) kernelAndStride() (Sides, Sides) { return poolKernelAndStride(a.geometry) }
 
-func (a *avgPool) forward(r *run, x, y kernels.Maps) {
-	kernels.AvgPoolForward(r.pool, a.s, r.n, x, y)
+func (a *avgPoolOp) forward(r *runContext, x, y kernels.Maps) {
+	kernels.AvgPoolForward(r.pool, a.geometry, r.numExamples, x, y)
 }
 
-func (a *avgPool) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
+func (a *avgPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
 	if gx.V != nil {
-		kernels.AvgPoolBackward(r.pool, a.s, r.n, gy, gx, add)
+		kernels.AvgPoolBackward(r.pool, a.geometry, r.numExamples, gy, gx, add)
 	}
 }

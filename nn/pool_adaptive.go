@@ -15,24 +15,28 @@ type AdaptiveAvgPool struct {
 // AdaptiveMaxPool takes the maxima of AdaptiveAvgPool's windows. With Size 1 it is global max pooling.
 type AdaptiveMaxPool AdaptiveAvgPool
 
-func (l AdaptiveAvgPool) String() string { return "AdaptiveAvgPool to " + l.SizeHW.or(l.Size).area() }
+func (l AdaptiveAvgPool) String() string {
+	return "AdaptiveAvgPool to " + l.SizeHW.orSquare(l.Size).formatHxW()
+}
 
-func (l AdaptiveMaxPool) String() string { return "AdaptiveMaxPool to " + l.SizeHW.or(l.Size).area() }
+func (l AdaptiveMaxPool) String() string {
+	return "AdaptiveMaxPool to " + l.SizeHW.orSquare(l.Size).formatHxW()
+}
 
-func (AdaptiveAvgPool) kind() string { return "adaptive_avgpool" }
-func (AdaptiveMaxPool) kind() string { return "adaptive_maxpool" }
+func (AdaptiveAvgPool) typeName() string { return "adaptive_avgpool" }
+func (AdaptiveMaxPool) typeName() string { return "adaptive_maxpool" }
 
-var adaptiveAvgPoolForm = newForm(AdaptiveAvgPool{Size: 3}, Shape{2, 5, 2}, "Average pooling to a fixed size, like nn.AdaptiveAvgPool2d.",
-	sides("size", 1, func(l *AdaptiveAvgPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output."),
+var adaptiveAvgPoolSchema = newLayerSchema(AdaptiveAvgPool{Size: 3}, Shape{2, 5, 2}, "Average pooling to a fixed size, like nn.AdaptiveAvgPool2d.",
+	sidesAttribute("size", 1, func(l *AdaptiveAvgPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output."),
 )
 
-var adaptiveMaxPoolForm = newForm(AdaptiveMaxPool{Size: 3}, Shape{2, 2, 5}, "Max pooling to a fixed size, like nn.AdaptiveMaxPool2d.",
-	sides("size", 1, func(l *AdaptiveMaxPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output; 1 is global max pooling."),
+var adaptiveMaxPoolSchema = newLayerSchema(AdaptiveMaxPool{Size: 3}, Shape{2, 2, 5}, "Max pooling to a fixed size, like nn.AdaptiveMaxPool2d.",
+	sidesAttribute("size", 1, func(l *AdaptiveMaxPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output; 1 is global max pooling."),
 )
 
 // Geometry describes the pooling of an input to the kernels.
 func (l AdaptiveAvgPool) Geometry(in Shape) kernels.AdaptivePool2D {
-	size := l.SizeHW.or(l.Size)
+	size := l.SizeHW.orSquare(l.Size)
 	return kernels.AdaptivePool2D{C: in.C, H: in.H, W: in.W, OutH: size.H, OutW: size.W}
 }
 
@@ -43,38 +47,40 @@ func (l AdaptiveMaxPool) Geometry(in Shape) kernels.AdaptivePool2D {
 	return s
 }
 
-func (l AdaptiveAvgPool) bind(b *binder, in Shape) (operator, error) {
-	return b.adaptive(l.Geometry(in))
+func (l AdaptiveAvgPool) buildOp(b *opBuilder, in Shape) (operator, error) {
+	return b.buildAdaptivePool(l.Geometry(in))
 }
 
-func (l AdaptiveMaxPool) bind(b *binder, in Shape) (operator, error) {
-	return b.adaptive(l.Geometry(in))
+func (l AdaptiveMaxPool) buildOp(b *opBuilder, in Shape) (operator, error) {
+	return b.buildAdaptivePool(l.Geometry(in))
 }
 
-func (b *binder) adaptive(s kernels.AdaptivePool2D) (operator, error) {
+func (b *opBuilder) buildAdaptivePool(s kernels.AdaptivePool2D) (operator, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
 	switch regular, ok := s.Regular(); {
 	case ok && s.Max:
-		return &maxPool{s: regular, below: b.below}, nil
+		return &maxPoolOp{geometry: regular, needsInputGrad: b.needsInputGrad}, nil
 	case ok:
-		return &avgPool{s: regular}, nil
+		return &avgPoolOp{geometry: regular}, nil
 	}
-	return &adaptivePool{s: s, below: b.below}, nil
+	return &adaptivePoolOp{geometry: s, needsInputGrad: b.needsInputGrad}, nil
 }
 
-// adaptivePool has windows whose sizes or distances differ.
-type adaptivePool struct {
-	s     kernels.AdaptivePool2D
-	arg   []uint8
-	below bool // the gradient of the input is needed
+// adaptivePoolOp has windows whose sizes or distances differ.
+type adaptivePoolOp struct {
+	geometry       kernels.AdaptivePool2D
+	argmaxIndices  []uint8
+	needsInputGrad bool // the gradient of the input is needed
 }
 
-func (a *adaptivePool) out() Shape     { return Shape{a.s.C, a.s.OutH, a.s.OutW} }
-func (a *adaptivePool) traits() traits { return traits{windows: true} }
+func (a *adaptivePoolOp) outShape() Shape {
+	return Shape{a.geometry.C, a.geometry.OutH, a.geometry.OutW}
+}
+func (a *adaptivePoolOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
 
-func (a *adaptivePool) window() (kernel, stride Sides) {
+func (a *adaptivePoolOp) kernelAndStride() (kernel, stride Sides) {
 	largest := func(inputs, outputs int) (size int) {
 		for i := range outputs {
 			low, high := kernels.AdaptiveWindow(i, inputs, outputs)
@@ -82,25 +88,25 @@ func (a *adaptivePool) window() (kernel, stride Sides) {
 		}
 		return size
 	}
-	s := a.s
+	s := a.geometry
 	return Sides{largest(s.H, s.OutH), largest(s.W, s.OutW)}, Sides{(s.H + s.OutH - 1) / s.OutH, (s.W + s.OutW - 1) / s.OutW}
 }
 
-func (a *adaptivePool) memory(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * a.s.ArgBytes()
+func (a *adaptivePoolOp) memoryBytes(cuts []int) (packed, activations int) {
+	return 0, cuts[len(cuts)-1] * a.geometry.ArgBytes()
 }
 
-func (a *adaptivePool) forward(r *run, x, y kernels.Maps) {
+func (a *adaptivePoolOp) forward(r *runContext, x, y kernels.Maps) {
 	var arg []uint8
-	if r.training && a.below {
-		a.arg = floats.Grown(a.arg, r.n*a.s.ArgBytes())
-		arg = a.arg
+	if r.training && a.needsInputGrad {
+		a.argmaxIndices = floats.Grown(a.argmaxIndices, r.numExamples*a.geometry.ArgBytes())
+		arg = a.argmaxIndices
 	}
-	kernels.AdaptivePoolForward(r.pool, a.s, r.n, x, y, arg)
+	kernels.AdaptivePoolForward(r.pool, a.geometry, r.numExamples, x, y, arg)
 }
 
-func (a *adaptivePool) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
-	if gx.V != nil && a.below {
-		kernels.AdaptivePoolBackward(r.pool, a.s, r.n, gy, a.arg, gx)
+func (a *adaptivePoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
+	if gx.V != nil && a.needsInputGrad {
+		kernels.AdaptivePoolBackward(r.pool, a.geometry, r.numExamples, gy, a.argmaxIndices, gx)
 	}
 }

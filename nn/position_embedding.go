@@ -17,57 +17,65 @@ type PositionEmbedding struct {
 	Side int // of the square
 }
 
-func (l PositionEmbedding) String() string { return "PositionEmbedding " + both(l.Side).area() }
-func (PositionEmbedding) kind() string     { return "position_embedding" }
+func (l PositionEmbedding) String() string {
+	return "PositionEmbedding " + squareSides(l.Side).formatHxW()
+}
+func (PositionEmbedding) typeName() string { return "position_embedding" }
 
-const maxPositionSide = 256
+const maxPositionGridSide = 256
 
-var positionEmbeddingForm = newForm(PositionEmbedding{Side: 4}, Shape{2, 3, 5}, "Turns maps of patches into a row of tokens: puts a class token first, and adds a trained vector for each position.",
-	integer("side", 1, maxPositionSide, func(l *PositionEmbedding) *int { return &l.Side }, "Side of the square of trained positions. They are interpolated for other maps."),
+var positionEmbeddingSchema = newLayerSchema(PositionEmbedding{Side: 4}, Shape{2, 3, 5}, "Turns maps of patches into a row of tokens: puts a class token first, and adds a trained vector for each position.",
+	intAttribute("side", 1, maxPositionGridSide, func(l *PositionEmbedding) *int { return &l.Side }, "Side of the square of trained positions. They are interpolated for other maps."),
 )
 
-func (l PositionEmbedding) bind(b *binder, in Shape) (operator, error) {
-	if l.Side < 1 || l.Side > maxPositionSide {
-		return nil, fmt.Errorf("a side of %d: want 1 to %d", l.Side, maxPositionSide)
+func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
+	if l.Side < 1 || l.Side > maxPositionGridSide {
+		return nil, fmt.Errorf("a side of %d: want 1 to %d", l.Side, maxPositionGridSide)
 	}
-	random := initializer{distribution: normally, scale: 0.02}
-	return &positionEmbedding{
-		patches: in, plan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
-		class:     b.param("cls_token", gradient.Bias, random, 1, 1, in.C),
-		positions: b.param("position_embeddings", gradient.Bias, random, 1, 1+l.Side*l.Side, in.C),
+	random := initializer{distribution: distNormal, scale: 0.02}
+	return &positionEmbeddingOp{
+		patchGrid: in, plan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
+		classToken:         b.addParam("cls_token", gradient.Bias, random, 1, 1, in.C),
+		positionEmbeddings: b.addParam("position_embeddings", gradient.Bias, random, 1, 1+l.Side*l.Side, in.C),
 	}, nil
 }
 
-type positionEmbedding struct {
-	patches          Shape
-	plan             *kernels.Positions
-	class, positions window
+type positionEmbeddingOp struct {
+	patchGrid                      Shape
+	plan                           *kernels.Positions
+	classToken, positionEmbeddings paramRange
 }
 
-func (e *positionEmbedding) out() Shape     { return Shape{e.patches.C, 1, 1 + e.patches.pixels()} }
-func (e *positionEmbedding) traits() traits { return traits{windows: true} }
-func (e *positionEmbedding) window() (Sides, Sides) {
-	return both(max(e.patches.H, e.patches.W)), both(1)
+func (e *positionEmbeddingOp) outShape() Shape {
+	return Shape{e.patchGrid.C, 1, 1 + e.patchGrid.numPixels()}
+}
+func (e *positionEmbeddingOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
+func (e *positionEmbeddingOp) kernelAndStride() (Sides, Sides) {
+	return squareSides(max(e.patchGrid.H, e.patchGrid.W)), squareSides(1)
 }
 
-func (e *positionEmbedding) memory(cuts []int) (packed, activations int) {
+func (e *positionEmbeddingOp) memoryBytes(cuts []int) (packed, activations int) {
 	return e.plan.Bytes(cuts), 0
 }
 
-func (e *positionEmbedding) pack(r *run) { e.plan.Pack(e.class.of(r.params), e.positions.of(r.params)) }
+func (e *positionEmbeddingOp) packWeights(r *runContext) {
+	e.plan.Pack(e.classToken.slice(r.params), e.positionEmbeddings.slice(r.params))
+}
 
-func (e *positionEmbedding) forward(r *run, x, y kernels.Maps) { e.plan.Forward(r.pool, r.n, x, y) }
+func (e *positionEmbeddingOp) forward(r *runContext, x, y kernels.Maps) {
+	e.plan.Forward(r.pool, r.numExamples, x, y)
+}
 
-func (e *positionEmbedding) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
-	if !e.positions.frozen {
-		sums := e.plan.Backward(r.cuts, gy)
-		copy(r.gradientOf(e.class), sums)
-		copy(r.gradientOf(e.positions), sums)
+func (e *positionEmbeddingOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
+	if !e.positionEmbeddings.frozen {
+		sums := e.plan.Backward(r.microBatchCuts, gy)
+		copy(r.paramGrad(e.classToken), sums)
+		copy(r.paramGrad(e.positionEmbeddings), sums)
 	}
-	for i, patches := 0, e.patches.pixels(); i < r.n && gx.V != nil; i++ {
-		kernels.CopyMaps(r.pool, patches, e.patches.C, fromPixel(gy, i*(1+patches)+1), fromPixel(gx, i*patches))
+	for i, patches := 0, e.patchGrid.numPixels(); i < r.numExamples && gx.V != nil; i++ {
+		kernels.CopyMaps(r.pool, patches, e.patchGrid.C, mapsFromPixel(gy, i*(1+patches)+1), mapsFromPixel(gx, i*patches))
 	}
 }
 
-// fromPixel returns the maps from a pixel on.
-func fromPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }
+// mapsFromPixel returns the maps from a pixel on.
+func mapsFromPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }

@@ -18,62 +18,62 @@ type RBF struct {
 }
 
 func (l RBF) String() string { return fmt.Sprintf("RBF %d", l.Out) }
-func (RBF) kind() string     { return "rbf" }
+func (RBF) typeName() string { return "rbf" }
 
-func (l RBF) bind(b *binder, in Shape) (operator, error) {
+func (l RBF) buildOp(b *opBuilder, in Shape) (operator, error) {
 	switch {
 	case in.H != 1 || in.W != 1:
 		return nil, fmt.Errorf("it takes a flat vector, not %v: put Flatten before it", in)
 	case l.Out < 1 || len(l.Codes) != l.Out:
 		return nil, fmt.Errorf("there are codes for %d classes, not for %d", len(l.Codes), l.Out)
 	}
-	r := &rbf{s: kernels.RBF{I: in.C, O: l.Out}, below: b.below}
+	r := &rbfOp{geometry: kernels.RBF{I: in.C, O: l.Out}, needsInputGrad: b.needsInputGrad}
 	for i, code := range l.Codes {
 		if len(code) != in.C {
 			return nil, fmt.Errorf("the code of class %d has %d values: give the layer before it as many", i, len(code))
 		}
-		r.codes = append(r.codes, code...)
+		r.fixedCentres = append(r.fixedCentres, code...)
 	}
 	if l.Trainable {
-		w := b.param("weight", gradient.Weight, initializer{distribution: copied, values: r.codes}, l.Out, in.C)
-		r.weights = &w
+		w := b.addParam("weight", gradient.Weight, initializer{distribution: distPresetValues, presetValues: r.fixedCentres}, l.Out, in.C)
+		r.trainableCentres = &w
 	}
 	return r, nil
 }
 
-type rbf struct {
-	s       kernels.RBF
-	codes   []float32
-	weights *window // the codes as parameters; nil if they are constants
-	below   bool    // the gradient of the input is needed
+type rbfOp struct {
+	geometry         kernels.RBF
+	fixedCentres     []float32
+	trainableCentres *paramRange // the codes as parameters; nil if they are constants
+	needsInputGrad   bool        // the gradient of the input is needed
 }
 
-func (r *rbf) out() Shape     { return Shape{r.s.O, 1, 1} }
-func (r *rbf) traits() traits { return traits{penalties: true} }
+func (r *rbfOp) outShape() Shape  { return Shape{r.geometry.O, 1, 1} }
+func (r *rbfOp) traits() opTraits { return opTraits{lowestOutputIsBest: true} }
 
-func (r *rbf) describe(i *Info) {
-	if r.weights == nil {
-		i.Fixed = len(r.codes)
+func (r *rbfOp) fillInfo(i *Info) {
+	if r.trainableCentres == nil {
+		i.Fixed = len(r.fixedCentres)
 	}
 }
 
-// centres returns the codes of this pass.
-func (r *rbf) centres(run *run) []float32 {
-	if r.weights != nil {
-		return r.weights.of(run.params)
+// currentCentres returns the codes of this pass.
+func (r *rbfOp) currentCentres(run *runContext) []float32 {
+	if r.trainableCentres != nil {
+		return r.trainableCentres.slice(run.params)
 	}
-	return r.codes
+	return r.fixedCentres
 }
 
-func (r *rbf) forward(run *run, x, y kernels.Maps) {
-	kernels.RBFForward(run.pool, r.s, run.n, x.V, r.centres(run), y.V)
+func (r *rbfOp) forward(run *runContext, x, y kernels.Maps) {
+	kernels.RBFForward(run.pool, r.geometry, run.numExamples, x.V, r.currentCentres(run), y.V)
 }
 
-func (r *rbf) backward(run *run, x, _, gy, gx kernels.Maps, _ bool) {
-	if r.weights != nil {
-		kernels.RBFBackwardWeights(run.pool, r.s, x.V, r.centres(run), gy.V, run.cuts, run.gradientOf(*r.weights))
+func (r *rbfOp) backward(run *runContext, x, _, gy, gx kernels.Maps, _ bool) {
+	if r.trainableCentres != nil {
+		kernels.RBFBackwardWeights(run.pool, r.geometry, x.V, r.currentCentres(run), gy.V, run.microBatchCuts, run.paramGrad(*r.trainableCentres))
 	}
-	if r.below {
-		kernels.RBFBackwardData(run.pool, r.s, run.n, x.V, r.centres(run), gy.V, gx.V)
+	if r.needsInputGrad {
+		kernels.RBFBackwardData(run.pool, r.geometry, run.numExamples, x.V, r.currentCentres(run), gy.V, gx.V)
 	}
 }

@@ -5,38 +5,38 @@ import "convoy/kernels"
 // ReLU is max(x, 0); its gradient at 0 is 0.
 type ReLU struct{}
 
-func (ReLU) String() string { return "ReLU" }
-func (ReLU) kind() string   { return "relu" }
-func (ReLU) activation() kernels.FusedActivation {
+func (ReLU) String() string   { return "ReLU" }
+func (ReLU) typeName() string { return "relu" }
+func (ReLU) fusedActivation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedReLU}
 }
 
-var reluForm = newForm(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
+var reluSchema = newLayerSchema(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
 
-func (ReLU) bind(_ *binder, in Shape) (operator, error) {
-	return &elementwise{in, signs, kernels.ReLUForward, kernels.ReLUBackward}, nil
+func (ReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return &elementwiseOp{in, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
 }
 
-// elementwise is a function of each value whose derivative follows from its result.
-type elementwise struct {
-	shape Shape
-	needs need // what the derivative reads of the result
-	f     func(p *kernels.Pool, pixels, c int, x, y kernels.Maps)
-	df    func(p *kernels.Pool, pixels, c int, y, gy, gx kernels.Maps)
+// elementwiseOp is a function of each value whose derivative follows from its result.
+type elementwiseOp struct {
+	shape          Shape
+	backwardNeeds  backwardOutputNeed // what the derivative reads of the result
+	forwardKernel  func(p *kernels.Pool, pixels, c int, x, y kernels.Maps)
+	backwardKernel func(p *kernels.Pool, pixels, c int, y, gy, gx kernels.Maps)
 }
 
-func (e *elementwise) out() Shape { return e.shape }
+func (e *elementwiseOp) outShape() Shape { return e.shape }
 
-func (e *elementwise) traits() traits {
-	return traits{windows: true, inPlace: true, needs: e.needs, keepsSigns: e.needs == signs}
+func (e *elementwiseOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canRunInPlace: true, backwardNeeds: e.backwardNeeds, keepsPositiveInputsPositive: e.backwardNeeds == backwardNeedsOutputSigns}
 }
 
-func (e *elementwise) forward(r *run, x, y kernels.Maps) {
-	e.f(r.pool, r.n*e.shape.pixels(), e.shape.C, x, y)
+func (e *elementwiseOp) forward(r *runContext, x, y kernels.Maps) {
+	e.forwardKernel(r.pool, r.numExamples*e.shape.numPixels(), e.shape.C, x, y)
 }
 
-func (e *elementwise) backward(r *run, _, y, gy, gx kernels.Maps, _ bool) {
+func (e *elementwiseOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
-		e.df(r.pool, r.n*e.shape.pixels(), e.shape.C, y, gy, gx)
+		e.backwardKernel(r.pool, r.numExamples*e.shape.numPixels(), e.shape.C, y, gy, gx)
 	}
 }

@@ -7,11 +7,11 @@ import "convoy/kernels"
 // appendix A.
 type ScaledTanh struct{}
 
-func (ScaledTanh) String() string { return "ScaledTanh" }
-func (ScaledTanh) kind() string   { return "scaled_tanh" }
+func (ScaledTanh) String() string   { return "ScaledTanh" }
+func (ScaledTanh) typeName() string { return "scaled_tanh" }
 
-var scaledTanhForm = newForm(ScaledTanh{}, Shape{2, 3, 4}, "LeNet-5's activation: 1.7159·tanh(2x/3).")
+var scaledTanhSchema = newLayerSchema(ScaledTanh{}, Shape{2, 3, 4}, "LeNet-5's activation: 1.7159·tanh(2x/3).")
 
-func (ScaledTanh) bind(_ *binder, in Shape) (operator, error) {
-	return &elementwise{in, values, kernels.ScaledTanhForward, kernels.ScaledTanhBackward}, nil
+func (ScaledTanh) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return &elementwiseOp{in, backwardNeedsOutputValues, kernels.ScaledTanhForward, kernels.ScaledTanhBackward}, nil
 }

@@ -30,8 +30,8 @@ func TestShapes(t *testing.T) {
 		{GlobalAvgPool{}, Shape{1024, 7, 6}, Shape{1024, 1, 1}},
 	} {
 		_, op := bound(t, c.layer, c.in, true)
-		if op.out() != c.want {
-			t.Errorf("%v makes %v of %v, want %v", c.layer, op.out(), c.in, c.want)
+		if op.outShape() != c.want {
+			t.Errorf("%v makes %v of %v, want %v", c.layer, op.outShape(), c.in, c.want)
 		}
 	}
 	property.Check(t, func(t *rapid.T) {
@@ -45,13 +45,13 @@ func TestShapes(t *testing.T) {
 			MaxPool{Kernel: k, Stride: s, Pad: p},
 			AvgPool{Kernel: k, Stride: s, Pad: p},
 		} {
-			op, err := l.bind(newBinder(Options{}, nil), in)
+			op, err := l.buildOp(newOpBuilder(Options{}, nil), in)
 			_, conv := l.(Conv)
 			switch fits := in.H+2*p >= k && in.W+2*p >= k && (conv || 2*p <= k); {
 			case fits != (err == nil):
 				t.Errorf("%v on %v: error %v", l, in, err)
-			case fits && op.out() != want:
-				t.Errorf("%v makes %v of %v, want %v", l, op.out(), in, want)
+			case fits && op.outShape() != want:
+				t.Errorf("%v makes %v of %v, want %v", l, op.outShape(), in, want)
 			}
 		}
 	})

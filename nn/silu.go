@@ -6,14 +6,14 @@ import "convoy/kernels"
 // linear units", 2017).
 type SiLU struct{}
 
-func (SiLU) String() string { return "SiLU" }
-func (SiLU) kind() string   { return "silu" }
-func (SiLU) activation() kernels.FusedActivation {
+func (SiLU) String() string   { return "SiLU" }
+func (SiLU) typeName() string { return "silu" }
+func (SiLU) fusedActivation() kernels.FusedActivation {
 	return kernels.FusedActivation{Kind: kernels.FusedSiLU}
 }
 
-var siluForm = newForm(SiLU{}, Shape{2, 3, 4}, "SiLU (swish) activation: x·sigmoid(x).")
+var siluSchema = newLayerSchema(SiLU{}, Shape{2, 3, 4}, "SiLU (swish) activation: x·sigmoid(x).")
 
-func (l SiLU) bind(_ *binder, in Shape) (operator, error) {
-	return newChannelwise(in, 1, l.activation()), nil
+func (l SiLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
 }

@@ -20,42 +20,44 @@ func (l Slice) String() string {
 	return fmt.Sprintf("Slice %d:%d", l.Start, l.End)
 }
 
-func (Slice) kind() string { return "slice" }
+func (Slice) typeName() string { return "slice" }
 
-var sliceForm = newForm(Slice{Start: 1, End: 4}, Shape{5, 2, 3}, "Keeps a range of channels, like x[:, start:end].",
-	integer("start", 0, maxChannels, func(l *Slice) *int { return &l.Start }, "The first channel, counted from 0.").orZero(),
-	integer("end", 0, maxChannels, func(l *Slice) *int { return &l.End }, "The channel after the last one. 0 keeps all remaining channels.").orZero(),
+var sliceSchema = newLayerSchema(Slice{Start: 1, End: 4}, Shape{5, 2, 3}, "Keeps a range of channels, like x[:, start:end].",
+	intAttribute("start", 0, maxChannels, func(l *Slice) *int { return &l.Start }, "The first channel, counted from 0.").withZeroDefault(),
+	intAttribute("end", 0, maxChannels, func(l *Slice) *int { return &l.End }, "The channel after the last one. 0 keeps all remaining channels.").withZeroDefault(),
 )
 
-func (l Slice) bind(_ *binder, in Shape) (operator, error) {
+func (l Slice) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	end := cmp.Or(l.End, in.C)
 	if l.Start < 0 || l.Start >= end || end > in.C {
 		return nil, fmt.Errorf("want a start below the end, and an end of at most %d", in.C)
 	}
-	return &slice{in, l.Start, end - l.Start}, nil
+	return &channelSliceOp{in, l.Start, end - l.Start}, nil
 }
 
-type slice struct {
-	in              Shape
-	start, channels int
+type channelSliceOp struct {
+	inShape                   Shape
+	firstChannel, numChannels int
 }
 
-func (s *slice) out() Shape     { return Shape{s.channels, s.in.H, s.in.W} }
-func (s *slice) traits() traits { return traits{windows: true, adds: true} }
-
-func (s *slice) forward(r *run, x, y kernels.Maps) {
-	kernels.CopyMaps(r.pool, r.n*s.in.pixels(), s.channels, x.Window(s.start), y)
+func (s *channelSliceOp) outShape() Shape { return Shape{s.numChannels, s.inShape.H, s.inShape.W} }
+func (s *channelSliceOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
 
-func (s *slice) backward(r *run, _, _, gy, gx kernels.Maps, add bool) {
-	switch pixels := r.n * s.in.pixels(); {
+func (s *channelSliceOp) forward(r *runContext, x, y kernels.Maps) {
+	kernels.CopyMaps(r.pool, r.numExamples*s.inShape.numPixels(), s.numChannels, x.Window(s.firstChannel), y)
+}
+
+func (s *channelSliceOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+	switch pixels := r.numExamples * s.inShape.numPixels(); {
 	case gx.V == nil:
 	case add:
-		kernels.AddMaps(r.pool, pixels, s.channels, gy, gx.Window(s.start))
+		kernels.AddMaps(r.pool, pixels, s.numChannels, gy, gx.Window(s.firstChannel))
 	default:
-		if s.channels < s.in.C {
-			clear(gx.V[:pixels*s.in.C])
+		if s.numChannels < s.inShape.C {
+			clear(gx.V[:pixels*s.inShape.C])
 		}
-		kernels.CopyMaps(r.pool, pixels, s.channels, gy, gx.Window(s.start))
+		kernels.CopyMaps(r.pool, pixels, s.numChannels, gy, gx.Window(s.firstChannel))
 	}
 }

@@ -9,18 +9,18 @@ import (
 	"convoy/internal/lists"
 )
 
-// forms lists the layers that a job file can have, in the order in which errors and
+// layerSchemas lists the layers that a job file can have, in the order in which errors and
 // docs name them. A new layer adds its line here.
-var forms = []form{
-	convForm, linearForm, maxPoolForm, avgPoolForm, globalAvgPoolForm, lrnForm, inceptionForm, dropoutForm,
-	flattenForm, reluForm, sigmoidForm, tanhForm, scaledTanhForm, subsampleForm,
-	batchNormForm, groupNormForm, geluForm, siluForm, leakyReLUForm, relu6Form, multiplyForm,
-	blockForm, residualForm, widenForm, denseForm, whitenForm,
-	hardSwishForm, hardSigmoidForm, squeezeExciteForm, stochasticDepthForm,
-	layerNormForm, layerScaleForm, attentionForm, positionEmbeddingForm, tokenPoolForm,
-	standardizedLinearForm,
-	concatForm, sliceForm, channelShuffleForm, gateForm, channelDropoutForm, unflattenForm, offsetForm,
-	adaptiveAvgPoolForm, adaptiveMaxPoolForm, padForm,
+var layerSchemas = []layerSchema{
+	convSchema, linearSchema, maxPoolSchema, avgPoolSchema, globalAvgPoolSchema, lrnSchema, inceptionSchema, dropoutSchema,
+	flattenSchema, reluSchema, sigmoidSchema, tanhSchema, scaledTanhSchema, subsampleSchema,
+	batchNormSchema, groupNormSchema, geluSchema, siluSchema, leakyReLUSchema, relu6Schema, multiplySchema,
+	blockSchema, residualSchema, widenSchema, denseBlockSchema, whitenSchema,
+	hardSwishSchema, hardSigmoidSchema, squeezeExciteSchema, stochasticDepthSchema,
+	layerNormSchema, layerScaleSchema, attentionSchema, positionEmbeddingSchema, tokenPoolSchema,
+	standardizedLinearSchema,
+	concatSchema, sliceSchema, channelShuffleSchema, gateSchema, channelDropoutSchema, unflattenSchema, offsetSchema,
+	adaptiveAvgPoolSchema, adaptiveMaxPoolSchema, padSchema,
 }
 
 // A Spec is a layer as a job file writes it: a type, and attributes with names.
@@ -29,15 +29,15 @@ type Spec struct {
 	Name       string      // see Named; "" if the layer has its number
 	Meaning    string      // one line
 	Attributes []Attribute // in the order in which a job file is written
-	layer      func() Layer
+	buildLayer func() Layer
 }
 
 // Layer returns the layer with the attributes' present values.
 func (s *Spec) Layer() Layer {
 	if s.Name != "" {
-		return Named{s.Name, s.layer()}
+		return Named{s.Name, s.buildLayer()}
 	}
-	return s.layer()
+	return s.buildLayer()
 }
 
 // An Attribute is one setting of a Spec's layer.
@@ -72,15 +72,15 @@ func (a Attribute) IsZero() bool {
 
 // Types lists the types of layers that a job file can have.
 func Types() []string {
-	return lists.Map(forms, func(f form) string { return f.kind })
+	return lists.Map(layerSchemas, func(f layerSchema) string { return f.typeName })
 }
 
 // NewSpec returns the Spec of a type of layer, with all settings 0, or nil if there
 // is no such type.
 func NewSpec(kind string) *Spec {
-	for _, f := range forms {
-		if f.kind == kind {
-			return f.of(nil)
+	for _, f := range layerSchemas {
+		if f.typeName == kind {
+			return f.specOf(nil)
 		}
 	}
 	return nil
@@ -93,12 +93,12 @@ func SpecOf(l Layer) *Spec {
 	if !ok {
 		named.Layer = l
 	}
-	for _, f := range forms {
-		given := f.of(named.Layer)
+	for _, f := range layerSchemas {
+		given := f.specOf(named.Layer)
 		if given == nil {
 			continue
 		}
-		s := f.of(nil)
+		s := f.specOf(nil)
 		s.Name = named.Name
 		for i, a := range s.Attributes {
 			reflect.ValueOf(a.Value).Elem().Set(reflect.ValueOf(given.Attributes[i].Value).Elem())
@@ -113,88 +113,88 @@ func SpecOf(l Layer) *Spec {
 	return nil
 }
 
-// A form is how a job file writes one type of layer.
-type form struct {
-	kind string
-	// of returns the Spec of a layer, or nil if the layer is of another type. No layer
+// A layerSchema is how a job file writes one type of layer.
+type layerSchema struct {
+	typeName string
+	// specOf returns the Spec of a layer, or nil if the layer is of another type. No layer
 	// stands for one with all settings 0.
-	of func(l Layer) *Spec
+	specOf func(l Layer) *Spec
 
 	// The gradient test runs example on an input of shape in.
-	example Layer
-	in      Shape
+	exampleLayer   Layer
+	exampleInShape Shape
 }
 
-// newForm declares how a job file writes layers of type L.
-func newForm[L Layer](example L, in Shape, meaning string, attributes ...attribute[L]) form {
+// newLayerSchema declares how a job file writes layers of type L.
+func newLayerSchema[L Layer](example L, in Shape, meaning string, attributes ...attributeSchema[L]) layerSchema {
 	of := func(l Layer) *Spec {
 		given, ok := l.(L)
 		if !ok && l != nil {
 			return nil
 		}
 		v := new(given)
-		s := &Spec{Type: example.kind(), Meaning: meaning, layer: func() Layer { return *v }}
-		s.Attributes = lists.Map(attributes, func(a attribute[L]) Attribute { return a.of(v) })
+		s := &Spec{Type: example.typeName(), Meaning: meaning, buildLayer: func() Layer { return *v }}
+		s.Attributes = lists.Map(attributes, func(a attributeSchema[L]) Attribute { return a.bindToLayer(v) })
 		return s
 	}
-	return form{kind: example.kind(), of: of, example: example, in: in}
+	return layerSchema{typeName: example.typeName(), specOf: of, exampleLayer: example, exampleInShape: in}
 }
 
-// An attribute is an Attribute of any layer of type L.
-type attribute[L Layer] struct {
-	name, want, meaning, from string
-	value                     func(*L) any
-	check                     func(*L) error
-	unset                     func(*L) // sets the default; nil if the attribute is required
-	hw                        func(*L) *Sides
-	implied                   string
+// An attributeSchema is an Attribute of any layer of type L.
+type attributeSchema[L Layer] struct {
+	name, validValuesText, description, defaultFromAttribute string
+	fieldPointer                                             func(*L) any
+	validate                                                 func(*L) error
+	setDefault                                               func(*L) // sets the default; nil if the attribute is required
+	sidesPointer                                             func(*L) *Sides
+	impliedDefault                                           string
 }
 
-func (a attribute[L]) of(l *L) Attribute {
-	b := Attribute{Name: a.name, Meaning: a.meaning, Want: a.want, DefaultFrom: a.from, Implied: a.implied, Value: a.value(l), Check: func() error { return a.check(l) }}
-	if a.hw != nil {
-		b.HW = a.hw(l)
+func (a attributeSchema[L]) bindToLayer(l *L) Attribute {
+	b := Attribute{Name: a.name, Meaning: a.description, Want: a.validValuesText, DefaultFrom: a.defaultFromAttribute, Implied: a.impliedDefault, Value: a.fieldPointer(l), Check: func() error { return a.validate(l) }}
+	if a.sidesPointer != nil {
+		b.HW = a.sidesPointer(l)
 	}
-	if a.unset != nil {
-		b.Default = func() { a.unset(l) }
+	if a.setDefault != nil {
+		b.Default = func() { a.setDefault(l) }
 	}
 	return b
 }
 
-// or makes an attribute optional: unset sets its default.
-func (a attribute[L]) or(unset func(*L)) attribute[L] {
-	a.unset = unset
+// withDefault makes an attribute optional: unset sets its default.
+func (a attributeSchema[L]) withDefault(setDefault func(*L)) attributeSchema[L] {
+	a.setDefault = setDefault
 	return a
 }
 
-// orZero makes an attribute optional with the default 0, false or none.
-func (a attribute[L]) orZero() attribute[L] { return a.or(func(*L) {}) }
+// withZeroDefault makes an attribute optional with the default 0, false or none.
+func (a attributeSchema[L]) withZeroDefault() attributeSchema[L] { return a.withDefault(func(*L) {}) }
 
-// implies makes an attribute optional with a default that is never written. So a released type of
+// withImpliedDefault makes an attribute optional with a default that is never written. So a released type of
 // layer can get the attribute, and its recipes and job files stay the same.
-func (a attribute[L]) implies(text string) attribute[L] {
+func (a attributeSchema[L]) withImpliedDefault(text string) attributeSchema[L] {
 	given := a
-	a.implied = text
-	a.check = func(l *L) error {
-		if given.of(l).IsZero() {
+	a.impliedDefault = text
+	a.validate = func(l *L) error {
+		if given.bindToLayer(l).IsZero() {
 			return nil
 		}
-		return given.check(l)
+		return given.validate(l)
 	}
-	return a.orZero()
+	return a.withZeroDefault()
 }
 
 // Bounds of attributes. Recipes come over the network: within these bounds no size
 // overflows an int, and bind checks the shapes that follow.
 const (
-	maxChannels = 1 << 16
-	maxWindow   = 1 << 12 // of kernels, strides, paddings and dilations
+	maxChannels   = 1 << 16
+	maxWindowSize = 1 << 12 // of kernels, strides, paddings and dilations
 )
 
-// integer is an attribute from low to high.
-func integer[L Layer](name string, low, high int, field func(*L) *int, meaning string) attribute[L] {
+// intAttribute is an attribute from low to high.
+func intAttribute[L Layer](name string, low, high int, field func(*L) *int, meaning string) attributeSchema[L] {
 	want := fmt.Sprintf("whole number from %d to %d", low, high)
-	return attribute[L]{name: name, want: want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(l *L) error {
+	return attributeSchema[L]{name: name, validValuesText: want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(l *L) error {
 		if v := *field(l); v < low || v > high {
 			return fmt.Errorf("%d: want %d to %d", v, low, high)
 		}
@@ -202,25 +202,25 @@ func integer[L Layer](name string, low, high int, field func(*L) *int, meaning s
 	}}
 }
 
-// channels is a number of channels.
-func channels[L Layer](name string, field func(*L) *int, meaning string) attribute[L] {
-	return integer(name, 1, maxChannels, field, meaning)
+// channelsAttribute is a number of channels.
+func channelsAttribute[L Layer](name string, field func(*L) *int, meaning string) attributeSchema[L] {
+	return intAttribute(name, 1, maxChannels, field, meaning)
 }
 
-// number is a finite attribute for which fine holds; want says in words what fine
+// floatAttribute is a finite attribute for which fine holds; want says in words what fine
 // asks for.
-func number[L Layer](name, want string, fine func(float32) bool, field func(*L) *float32, meaning string) attribute[L] {
-	return attribute[L]{name: name, want: "number, " + want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(l *L) error {
-		if v := *field(l); !fine(v) || math.IsInf(float64(v), 0) || math.IsNaN(float64(v)) {
+func floatAttribute[L Layer](name, want string, isValid func(float32) bool, field func(*L) *float32, meaning string) attributeSchema[L] {
+	return attributeSchema[L]{name: name, validValuesText: "number, " + want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(l *L) error {
+		if v := *field(l); !isValid(v) || math.IsInf(float64(v), 0) || math.IsNaN(float64(v)) {
 			return fmt.Errorf("%v: want a finite number %s", v, want)
 		}
 		return nil
 	}}
 }
 
-// truth is an optional attribute that is true or false. An Off is true by default.
-func truth[L Layer, V bool | Off](name string, field func(*L) *V, meaning string) attribute[L] {
-	return unchecked(name, "true or false", field, meaning).orZero()
+// boolAttribute is an optional attribute that is true or false. An Off is true by default.
+func boolAttribute[L Layer, V bool | Off](name string, field func(*L) *V, meaning string) attributeSchema[L] {
+	return uncheckedAttribute(name, "true or false", field, meaning).withZeroDefault()
 }
 
 // Off is the value of an attribute that is true unless it is switched off, as by bias: false.
@@ -238,12 +238,12 @@ func (o *Off) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// layers is an attribute that lists layers. They have checks of their own.
-func layers[L Layer](name string, field func(*L) *Chain, meaning string) attribute[L] {
-	return unchecked(name, "list of layers", field, meaning)
+// layersAttribute is an attribute that lists layers. They have checks of their own.
+func layersAttribute[L Layer](name string, field func(*L) *Chain, meaning string) attributeSchema[L] {
+	return uncheckedAttribute(name, "list of layers", field, meaning)
 }
 
-// unchecked is an attribute that takes all values of its type.
-func unchecked[L Layer, V any](name, want string, field func(*L) *V, meaning string) attribute[L] {
-	return attribute[L]{name: name, want: want, meaning: meaning, value: func(l *L) any { return field(l) }, check: func(*L) error { return nil }}
+// uncheckedAttribute is an attribute that takes all values of its type.
+func uncheckedAttribute[L Layer, V any](name, want string, field func(*L) *V, meaning string) attributeSchema[L] {
+	return attributeSchema[L]{name: name, validValuesText: want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(*L) error { return nil }}
 }

@@ -24,25 +24,25 @@ type SqueezeExcite struct {
 }
 
 func (l SqueezeExcite) String() string {
-	activation, gate := l.functions()
+	activation, gate := l.activationAndGate()
 	return fmt.Sprintf("SqueezeExcite %d, %v, %v", l.Hidden, activation, gate)
 }
 
-func (SqueezeExcite) kind() string { return "squeeze_excite" }
-func (SqueezeExcite) composite()   {}
+func (SqueezeExcite) typeName() string { return "squeeze_excite" }
+func (SqueezeExcite) markComposite()   {}
 
-var squeezeExciteForm = newForm(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2, 3}, "Squeeze-and-excitation: scales each channel by sigmoid(fc2(relu(fc1(means of the channels)))).",
-	channels("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "Outputs of fc1."),
-	truth("silu", func(l *SqueezeExcite) *bool { return &l.SiLU }, "Uses silu instead of relu."),
-	truth("hard", func(l *SqueezeExcite) *bool { return &l.Hard }, "Uses hard_sigmoid instead of sigmoid."),
+var squeezeExciteSchema = newLayerSchema(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2, 3}, "Squeeze-and-excitation: scales each channel by sigmoid(fc2(relu(fc1(means of the channels)))).",
+	channelsAttribute("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "Outputs of fc1."),
+	boolAttribute("silu", func(l *SqueezeExcite) *bool { return &l.SiLU }, "Uses silu instead of relu."),
+	boolAttribute("hard", func(l *SqueezeExcite) *bool { return &l.Hard }, "Uses hard_sigmoid instead of sigmoid."),
 )
 
-func (l SqueezeExcite) initialised(i Init) Layer {
+func (l SqueezeExcite) withDefaultInit(i Init) Layer {
 	l.Init = cmp.Or(l.Init, i)
 	return l
 }
 
-func (l SqueezeExcite) functions() (activation, gate Layer) {
+func (l SqueezeExcite) activationAndGate() (activation, gate Layer) {
 	activation, gate = ReLU{}, Sigmoid{}
 	if l.SiLU {
 		activation = SiLU{}
@@ -55,7 +55,7 @@ func (l SqueezeExcite) functions() (activation, gate Layer) {
 
 // Excitation returns the layers that compute the factors of some channels from their means.
 func (l SqueezeExcite) Excitation(channels int) Chain {
-	activation, gate := l.functions()
+	activation, gate := l.activationAndGate()
 	return Chain{
 		Named{cmp.Or(l.FC1, "fc1"), Conv{Out: l.Hidden, Kernel: 1, Init: l.Init}},
 		Named{"activation", activation},
@@ -64,65 +64,65 @@ func (l SqueezeExcite) Excitation(channels int) Chain {
 	}
 }
 
-func (l SqueezeExcite) bind(b *binder, in Shape) (operator, error) {
+func (l SqueezeExcite) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if l.Hidden < 1 {
-		return nil, fmt.Errorf("layer %s (%s), input %v: %d hidden channels: want at least 1", b.name(), l, in, l.Hidden)
+		return nil, fmt.Errorf("layer %s (%s), input %v: %d hidden channels: want at least 1", b.layerName(), l, in, l.Hidden)
 	}
-	b.field = b.field.after(Sides{in.H, in.W}, both(1))
-	excitation, err := l.Excitation(in.C).chain(b, Shape{in.C, 1, 1})
+	b.receptiveField = b.receptiveField.afterKernel(Sides{in.H, in.W}, squareSides(1))
+	excitation, err := l.Excitation(in.C).buildChain(b, Shape{in.C, 1, 1})
 	if err != nil {
 		return nil, err
 	}
-	b.list(l, Info{Out: in})
-	return newSqueezeExcite(in, excitation), nil
+	b.addToSummary(l, Info{Out: in})
+	return newSqueezeExciteOp(in, excitation), nil
 }
 
-func newSqueezeExcite(in Shape, excitation *chain) *squeezeExcite {
-	return &squeezeExcite{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.pixels()), excitation: excitation}
+func newSqueezeExciteOp(in Shape, excitation *opChain) *squeezeExciteOp {
+	return &squeezeExciteOp{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.numPixels()), excitation: excitation}
 }
 
-type squeezeExcite struct {
+type squeezeExciteOp struct {
 	epilogue
-	unstored
-	upstream
+	deferredResults
+	fusedProducer
 	plan       *kernels.Gate
-	excitation *chain
+	excitation *opChain
 
-	means, factors, gmeans, gfactors []float32 // [N][C]
+	channelMeans, channelScales, gradChannelMeans, gradChannelScales []float32 // [N][C]
 }
 
-// vectors returns a value for each channel of each example.
-func (s *squeezeExcite) vectors(r *run, buffer *[]float32) kernels.Maps {
-	return r.maps(buffer, s.excitation.out())
+// perChannelMaps returns a value for each channel of each example.
+func (s *squeezeExciteOp) perChannelMaps(r *runContext, buffer *[]float32) kernels.Maps {
+	return r.mapsInBuffer(buffer, s.excitation.outShape())
 }
 
-func (s *squeezeExcite) memory(cuts []int) (packed, activations int) {
+func (s *squeezeExciteOp) memoryBytes(cuts []int) (packed, activations int) {
 	n := cuts[len(cuts)-1]
-	return s.plan.Bytes(n), 4 * floatBytes * n * s.shape.C
+	return s.plan.Bytes(n), 4 * bytesPerFloat * n * s.shape.C
 }
 
-func (s *squeezeExcite) forward(r *run, x, y kernels.Maps) {
-	means, factors := s.vectors(r, &s.means), s.vectors(r, &s.factors)
+func (s *squeezeExciteOp) forward(r *runContext, x, y kernels.Maps) {
+	means, factors := s.perChannelMaps(r, &s.channelMeans), s.perChannelMaps(r, &s.channelScales)
 	s.plan.Means(r.pool, x, means.V)
 	s.excitation.forward(r, means, factors)
-	if s.supplies {
-		s.y = s.plan.Output(factors.V, s.activation, x)
+	if s.defersOutput {
+		s.lazyOutput = s.plan.Output(factors.V, s.activation, x)
 	} else {
 		s.plan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
 	}
 }
 
-func (s *squeezeExcite) outputGradient(r *run, x, gy kernels.Maps) kernels.Sink {
-	return s.plan.OutputGradient(s.vectors(r, &s.factors).V, s.activation, x, gy)
+func (s *squeezeExciteOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
+	return s.plan.OutputGradient(s.perChannelMaps(r, &s.channelScales).V, s.activation, x, gy)
 }
 
-func (s *squeezeExcite) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
-	means, factors := s.vectors(r, &s.means), s.vectors(r, &s.factors)
-	gmeans, gfactors := s.vectors(r, &s.gmeans), s.vectors(r, &s.gfactors)
+func (s *squeezeExciteOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
+	means, factors := s.perChannelMaps(r, &s.channelMeans), s.perChannelMaps(r, &s.channelScales)
+	gmeans, gfactors := s.perChannelMaps(r, &s.gradChannelMeans), s.perChannelMaps(r, &s.gradChannelScales)
 	s.plan.BackwardFactors(r.pool, factors.V, s.activation, x, s.shortcut, gy, gfactors.V)
 	s.excitation.backward(r, means, factors, gfactors, gmeans, false)
-	if gx.V != nil && s.excitation.wantsInput {
-		kernels.Divide(gmeans.V, gmeans.V, float32(s.shape.pixels()))
-		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.inputGradient(r, gx), add)
+	if gx.V != nil && s.excitation.needsInputGrad {
+		kernels.Divide(gmeans.V, gmeans.V, float32(s.shape.numPixels()))
+		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.gradInputSink(r, gx), add)
 	}
 }

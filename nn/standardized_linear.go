@@ -24,21 +24,21 @@ type StandardizedLinear struct {
 }
 
 func (l StandardizedLinear) String() string { return fmt.Sprintf("Linear %d, standardised", l.Out) }
-func (StandardizedLinear) kind() string     { return "standardized_linear" }
+func (StandardizedLinear) typeName() string { return "standardized_linear" }
 
-var standardizedLinearForm = newForm(StandardizedLinear{Out: 5}, Shape{7, 1, 1},
+var standardizedLinearSchema = newLayerSchema(StandardizedLinear{Out: 5}, Shape{7, 1, 1},
 	"A last fully connected layer that standardises its inputs by their mean and variance over all training steps.",
-	channels("out", func(l *StandardizedLinear) *int { return &l.Out }, "Number of outputs."),
+	channelsAttribute("out", func(l *StandardizedLinear) *int { return &l.Out }, "Number of outputs."),
 )
 
-func (l StandardizedLinear) bind(b *binder, in Shape) (operator, error) {
-	op, err := Linear{Out: l.Out, Init: Gaussian(0, 0)}.bind(b, in)
+func (l StandardizedLinear) buildOp(b *opBuilder, in Shape) (operator, error) {
+	op, err := Linear{Out: l.Out, Init: Gaussian(0, 0)}.buildOp(b, in)
 	if err != nil {
 		return nil, err
 	}
-	return &standardizedLinear{
-		linear: op.(*linear), scaler: kernels.NewChannelwise(in.C, 1),
-		mean: b.statistic("input_mean", 0, 0, in.C), variance: b.statistic("input_var", 1, 0, in.C),
+	return &standardizedLinearOp{
+		linear: op.(*linearOp), scaler: kernels.NewChannelwise(in.C, 1),
+		mean: b.addRunningStat("input_mean", 0, 0, in.C), variance: b.addRunningStat("input_var", 1, 0, in.C),
 	}, nil
 }
 
@@ -48,7 +48,7 @@ func (l StandardizedLinear) Fold(weights, bias, mean, variance []float32) (folde
 	for o, b := range bias {
 		sum := float64(b)
 		for i, w := range weights[o*len(mean):][:len(mean)] {
-			w *= inverseDeviation(variance[i])
+			w *= inverseStdDev(variance[i])
 			foldedWeights, sum = append(foldedWeights, w), sum-float64(float64(w)*float64(mean[i]))
 		}
 		foldedBias = append(foldedBias, float32(sum))
@@ -56,66 +56,66 @@ func (l StandardizedLinear) Fold(weights, bias, mean, variance []float32) (folde
 	return foldedWeights, foldedBias
 }
 
-func inverseDeviation(variance float32) float32 {
+func inverseStdDev(variance float32) float32 {
 	return float32(1 / math.Sqrt(float64(variance)+defaultEpsilon))
 }
 
-type standardizedLinear struct {
-	linear         *linear
-	mean, variance window
-	scaler         *kernels.Channelwise
-	factors, zeros []float32
-	scaled         []float32   // the input of linear
-	sums           [][]float32 // of a node of micro-batches, and of each level below it
+type standardizedLinearOp struct {
+	linear                *linearOp
+	mean, variance        paramRange
+	scaler                *kernels.Channelwise
+	inverseStdDevs, zeros []float32
+	standardisedInput     []float32   // the input of linear
+	treeSumBuffers        [][]float32 // of a node of micro-batches, and of each level below it
 }
 
-func (s *standardizedLinear) out() Shape       { return s.linear.out() }
-func (s *standardizedLinear) traits() traits   { return traits{} }
-func (s *standardizedLinear) describe(i *Info) { s.linear.describe(i) }
+func (s *standardizedLinearOp) outShape() Shape  { return s.linear.outShape() }
+func (s *standardizedLinearOp) traits() opTraits { return opTraits{} }
+func (s *standardizedLinearOp) fillInfo(i *Info) { s.linear.fillInfo(i) }
 
-func (s *standardizedLinear) memory(cuts []int) (packed, activations int) {
-	packed, _ = s.linear.memory(cuts)
-	return packed, 4 * s.linear.s.I * cuts[len(cuts)-1]
+func (s *standardizedLinearOp) memoryBytes(cuts []int) (packed, activations int) {
+	packed, _ = s.linear.memoryBytes(cuts)
+	return packed, 4 * s.linear.geometry.I * cuts[len(cuts)-1]
 }
 
-func (s *standardizedLinear) pack(r *run) {
-	s.linear.pack(r)
-	s.factors, s.zeros = floats.Grown(s.factors, s.linear.s.I), floats.Grown(s.zeros, s.linear.s.I)
-	for i, variance := range s.variance.of(r.params) {
-		s.factors[i], s.zeros[i] = inverseDeviation(variance), 0
+func (s *standardizedLinearOp) packWeights(r *runContext) {
+	s.linear.packWeights(r)
+	s.inverseStdDevs, s.zeros = floats.Grown(s.inverseStdDevs, s.linear.geometry.I), floats.Grown(s.zeros, s.linear.geometry.I)
+	for i, variance := range s.variance.slice(r.params) {
+		s.inverseStdDevs[i], s.zeros[i] = inverseStdDev(variance), 0
 	}
-	s.scaler.Set(s.mean.of(r.params), s.factors, s.zeros)
+	s.scaler.Set(s.mean.slice(r.params), s.inverseStdDevs, s.zeros)
 }
 
-func (s *standardizedLinear) input(r *run) kernels.Maps {
-	return r.maps(&s.scaled, Shape{s.linear.s.I, 1, 1})
+func (s *standardizedLinearOp) standardisedInputMaps(r *runContext) kernels.Maps {
+	return r.mapsInBuffer(&s.standardisedInput, Shape{s.linear.geometry.I, 1, 1})
 }
 
-func (s *standardizedLinear) forward(r *run, x, y kernels.Maps) {
-	s.scaler.Forward(r.pool, r.n, kernels.FusedActivation{}, x, kernels.Maps{}, s.input(r))
-	s.linear.forward(r, s.input(r), y)
+func (s *standardizedLinearOp) forward(r *runContext, x, y kernels.Maps) {
+	s.scaler.Forward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, s.standardisedInputMaps(r))
+	s.linear.forward(r, s.standardisedInputMaps(r), y)
 }
 
-func (s *standardizedLinear) backward(r *run, x, y, gy, gx kernels.Maps, _ bool) {
+func (s *standardizedLinearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
 	if !s.mean.frozen {
-		s.measure(r, x)
+		s.writeInputStats(r, x)
 	}
-	s.linear.backward(r, s.input(r), y, gy, gx, false)
-	if s.linear.below {
-		s.scaler.Backward(r.pool, r.n, kernels.FusedActivation{}, x, kernels.Maps{}, gx, gx, false)
+	s.linear.backward(r, s.standardisedInputMaps(r), y, gy, gx, false)
+	if s.linear.needsInputGrad {
+		s.scaler.Backward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, gx, gx, false)
 	}
 }
 
-// measure writes the sums of the inputs, and of their squared distances from the mean.
-func (s *standardizedLinear) measure(r *run, x kernels.Maps) {
-	mean, variance := s.mean.of(r.params), s.variance.of(r.params)
-	n, all := len(mean), tree.Node{High: len(r.cuts) - 1}
-	for len(s.sums) < bits.Len(uint(all.High)) {
-		s.sums = append(s.sums, make([]float32, 2*n))
+// writeInputStats writes the sums of the inputs, and of their squared distances from the mean.
+func (s *standardizedLinearOp) writeInputStats(r *runContext, x kernels.Maps) {
+	mean, variance := s.mean.slice(r.params), s.variance.slice(r.params)
+	n, all := len(mean), tree.Node{High: len(r.microBatchCuts) - 1}
+	for len(s.treeSumBuffers) < bits.Len(uint(all.High)) {
+		s.treeSumBuffers = append(s.treeSumBuffers, make([]float32, 2*n))
 	}
-	tree.Sum(all, s.sums[0], s.sums[1:], func(m int, sums []float32) bool {
+	tree.Sum(all, s.treeSumBuffers[0], s.treeSumBuffers[1:], func(m int, sums []float32) bool {
 		clear(sums)
-		for e := r.cuts[m]; e < r.cuts[m+1]; e++ {
+		for e := r.microBatchCuts[m]; e < r.microBatchCuts[m+1]; e++ {
 			for i, v := range x.V[e*x.Pitch:][:n] {
 				square := variance[i]
 				if mean[i] != 0 {
@@ -124,8 +124,8 @@ func (s *standardizedLinear) measure(r *run, x kernels.Maps) {
 				sums[i], sums[n+i] = sums[i]+v, sums[n+i]+square
 			}
 		}
-		return r.cuts[m] < r.cuts[m+1]
+		return r.microBatchCuts[m] < r.microBatchCuts[m+1]
 	})
-	copy(r.gradientOf(s.mean), s.sums[0][:n])
-	copy(r.gradientOf(s.variance), s.sums[0][n:])
+	copy(r.paramGrad(s.mean), s.treeSumBuffers[0][:n])
+	copy(r.paramGrad(s.variance), s.treeSumBuffers[0][n:])
 }

@@ -15,18 +15,18 @@ type StochasticDepth struct {
 }
 
 func (l StochasticDepth) String() string { return fmt.Sprintf("StochasticDepth %v", l.Rate) }
-func (StochasticDepth) kind() string     { return "stochastic_depth" }
+func (StochasticDepth) typeName() string { return "stochastic_depth" }
 
-var stochasticDepthForm = newForm(StochasticDepth{Rate: 0.4}, Shape{5, 2, 3}, "Stochastic depth (DropPath): zeroes random examples during training, except after frozen layers. Put it last in a residual block's layers.",
-	dropRate(func(l *StochasticDepth) *float32 { return &l.Rate }, "Probability that an example is dropped."),
+var stochasticDepthSchema = newLayerSchema(StochasticDepth{Rate: 0.4}, Shape{5, 2, 3}, "Stochastic depth (DropPath): zeroes random examples during training, except after frozen layers. Put it last in a residual block's layers.",
+	dropRateAttribute(func(l *StochasticDepth) *float32 { return &l.Rate }, "Probability that an example is dropped."),
 )
 
-func (l StochasticDepth) bind(b *binder, in Shape) (operator, error) {
-	if err := checkRate(l.Rate); err != nil {
+func (l StochasticDepth) buildOp(b *opBuilder, in Shape) (operator, error) {
+	if err := checkDropRate(l.Rate); err != nil {
 		return nil, err
 	}
-	if frozen := b.params > 0 && !b.below; frozen {
+	if frozen := b.numParams > 0 && !b.needsInputGrad; frozen {
 		l.Rate = 0
 	}
-	return newRandomFactors(b, in, l.Rate, 1)
+	return newStructuredDropoutOp(b, in, l.Rate, 1)
 }

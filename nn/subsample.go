@@ -24,71 +24,73 @@ func (l Subsample) String() string {
 	return "Subsample 2×2"
 }
 
-func (Subsample) kind() string { return "subsample" }
+func (Subsample) typeName() string { return "subsample" }
 
-var subsampleForm = newForm(Subsample{}, Shape{3, 5, 6}, "Sum of each 2×2 window times a trained coefficient, plus a trained bias.",
-	truth("max", func(l *Subsample) *bool { return &l.Max }, "Takes the maximum instead of the sum."),
+var subsampleSchema = newLayerSchema(Subsample{}, Shape{3, 5, 6}, "Sum of each 2×2 window times a trained coefficient, plus a trained bias.",
+	boolAttribute("max", func(l *Subsample) *bool { return &l.Max }, "Takes the maximum instead of the sum."),
 )
 
-func (l Subsample) initialised(i Init) Layer {
+func (l Subsample) withDefaultInit(i Init) Layer {
 	l.Init = cmp.Or(l.Init, i)
 	return l
 }
 
-func (l Subsample) bind(b *binder, in Shape) (operator, error) {
+func (l Subsample) buildOp(b *opBuilder, in Shape) (operator, error) {
 	geometry := AvgPool{Kernel: 2}.Geometry(in)
 	if err := geometry.Check(); err != nil {
 		return nil, err
 	}
-	s := &subsample{shape: Shape{in.C, in.H / 2, in.W / 2}, factor: 4}
-	s.pooling = &avgPool{s: geometry}
+	s := &subsampleOp{shape: Shape{in.C, in.H / 2, in.W / 2}, coefficientMultiplier: 4}
+	s.pooling = &avgPoolOp{geometry: geometry}
 	if l.Max {
-		s.pooling, s.factor = &maxPool{s: geometry, below: b.below}, 1
+		s.pooling, s.coefficientMultiplier = &maxPoolOp{geometry: geometry, needsInputGrad: b.needsInputGrad}, 1
 	}
-	w, z := l.Init.of(4, 1)
-	s.scale, s.shift = b.param("weight", gradient.Scale, w, in.C), b.param("bias", gradient.Bias, z, in.C)
-	s.scales = make([]float32, in.C)
+	w, z := l.Init.initializersFor(4, 1)
+	s.scale, s.shift = b.addParam("weight", gradient.Scale, w, in.C), b.addParam("bias", gradient.Bias, z, in.C)
+	s.scaledCoefficients = make([]float32, in.C)
 	return s, nil
 }
 
-// subsample uses the windows' means instead of their sums, and four times the
+// subsampleOp uses the windows' means instead of their sums, and four times the
 // coefficients. Both are exact, because 4 is a power of two.
-type subsample struct {
-	shape        Shape // the output's shape
-	pooling      operator
-	factor       float32 // multiplies the coefficients
-	scale, shift window
+type subsampleOp struct {
+	shape                 Shape // the output's shape
+	pooling               operator
+	coefficientMultiplier float32 // multiplies the coefficients
+	scale, shift          paramRange
 
-	scales []float32 // factor times the coefficients
-	pooled []float32
-	taken  kernels.Maps // the windows' means or maxima
+	scaledCoefficients []float32 // factor times the coefficients
+	pooledBuffer       []float32
+	pooledMaps         kernels.Maps // the windows' means or maxima
 }
 
-func (s *subsample) out() Shape             { return s.shape }
-func (s *subsample) traits() traits         { return traits{windows: true, adds: true} }
-func (s *subsample) window() (Sides, Sides) { return both(2), both(2) }
+func (s *subsampleOp) outShape() Shape { return s.shape }
+func (s *subsampleOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
+}
+func (s *subsampleOp) kernelAndStride() (Sides, Sides) { return squareSides(2), squareSides(2) }
 
-func (s *subsample) memory(cuts []int) (packed, activations int) {
-	if h, ok := s.pooling.(holder); ok {
-		packed, activations = h.memory(cuts)
+func (s *subsampleOp) memoryBytes(cuts []int) (packed, activations int) {
+	if h, ok := s.pooling.(memoryReporter); ok {
+		packed, activations = h.memoryBytes(cuts)
 	}
-	return packed, activations + floatBytes*cuts[len(cuts)-1]*s.shape.Len()
+	return packed, activations + bytesPerFloat*cuts[len(cuts)-1]*s.shape.Len()
 }
 
-func (s *subsample) forward(r *run, x, y kernels.Maps) {
-	s.taken = r.maps(&s.pooled, s.shape)
-	s.pooling.forward(r, x, s.taken)
-	for i, v := range s.scale.of(r.params) {
-		s.scales[i] = s.factor * v
+func (s *subsampleOp) forward(r *runContext, x, y kernels.Maps) {
+	s.pooledMaps = r.mapsInBuffer(&s.pooledBuffer, s.shape)
+	s.pooling.forward(r, x, s.pooledMaps)
+	for i, v := range s.scale.slice(r.params) {
+		s.scaledCoefficients[i] = s.coefficientMultiplier * v
 	}
-	kernels.AffineForward(r.pool, r.n*s.shape.pixels(), s.shape.C, s.taken, s.scales, s.shift.of(r.params), y)
+	kernels.AffineForward(r.pool, r.numExamples*s.shape.numPixels(), s.shape.C, s.pooledMaps, s.scaledCoefficients, s.shift.slice(r.params), y)
 }
 
-func (s *subsample) backward(r *run, x, _, gy, gx kernels.Maps, add bool) {
-	scale := r.gradientOf(s.scale)
-	kernels.AffineBackward(r.pool, s.shape.pixels(), s.shape.C, s.taken, gy, s.scales, r.cuts, gy, scale, r.gradientOf(s.shift))
+func (s *subsampleOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
+	scale := r.paramGrad(s.scale)
+	kernels.AffineBackward(r.pool, s.shape.numPixels(), s.shape.C, s.pooledMaps, gy, s.scaledCoefficients, r.microBatchCuts, gy, scale, r.paramGrad(s.shift))
 	for i := range scale {
-		scale[i] *= s.factor
+		scale[i] *= s.coefficientMultiplier
 	}
-	s.pooling.backward(r, x, s.taken, gy, gx, add)
+	s.pooling.backward(r, x, s.pooledMaps, gy, gx, add)
 }

@@ -33,8 +33,8 @@ func (t Table) checkRows(out int) error {
 	return nil
 }
 
-// check returns an error if t does not fit a convolution.
-func (t Table) check(in, out int) error {
+// checkChannelCounts returns an error if t does not fit a convolution.
+func (t Table) checkChannelCounts(in, out int) error {
 	if len(t) != in {
 		return fmt.Errorf("its table has %d rows for %d channels of the input", len(t), in)
 	}
@@ -44,80 +44,80 @@ func (t Table) check(in, out int) error {
 		}
 	}
 	for o := range out {
-		if t.inputs(o) == 0 {
+		if t.countInputs(o) == 0 {
 			return fmt.Errorf("output %d sees no channel: give its column of the table an X", o)
 		}
 	}
 	return nil
 }
 
-// sees reports whether output o sees channel c.
-func (t Table) sees(o, c int) bool { return t[c][o] == 'X' }
+// isConnected reports whether output o sees channel c.
+func (t Table) isConnected(o, c int) bool { return t[c][o] == 'X' }
 
-// inputs returns how many channels output o sees, outputs how many outputs see channel c.
-func (t Table) inputs(o int) (n int) {
+// countInputs returns how many channels output o sees, outputs how many outputs see channel c.
+func (t Table) countInputs(o int) (n int) {
 	for c := range t {
-		if t.sees(o, c) {
+		if t.isConnected(o, c) {
 			n++
 		}
 	}
 	return n
 }
 
-func (t Table) outputs(c int) int { return strings.Count(t[c], "X") }
+func (t Table) countOutputs(c int) int { return strings.Count(t[c], "X") }
 
-// connections are the connected kernels, in the order of outputs and then of channels.
+// sparseConnections are the connected kernels, in the order of outputs and then of channels.
 // Only these are parameters. The arithmetic also uses the others, which are 0.
-type connections struct {
-	kernels []int // output · channels + channel
-	size    int   // weights per kernel
-	all     int   // weights of all kernels
+type sparseConnections struct {
+	connectedKernelIndices []int // output · channels + channel
+	weightsPerKernel       int   // weights per kernel
+	numDenseWeights        int   // weights of all kernels
 
-	weights, grad []float32 // of all kernels, from their first use on
+	denseWeights, denseGrad []float32 // of all kernels, from their first use on
 }
 
-// connect returns the connections for kernels of a size, and their initial values.
-func (t Table) connect(out, size int, i Init) (*connections, initializer) {
-	c := &connections{size: size, all: out * len(t) * size}
-	weights, outputs := initializer{block: size}, make([]int, len(t))
+// buildConnections returns the connections for kernels of a size, and their initial values.
+func (t Table) buildConnections(out, size int, i Init) (*sparseConnections, initializer) {
+	c := &sparseConnections{weightsPerKernel: size, numDenseWeights: out * len(t) * size}
+	weights, outputs := initializer{valuesPerBlock: size}, make([]int, len(t))
 	for channel := range t {
-		outputs[channel] = t.outputs(channel)
+		outputs[channel] = t.countOutputs(channel)
 	}
 	for o := range out {
-		inputs := t.inputs(o)
+		inputs := t.countInputs(o)
 		for channel := range t {
-			if t.sees(o, channel) {
-				w, _ := i.of(inputs*size, outputs[channel]*size)
-				weights.distribution, weights.scales = w.distribution, append(weights.scales, w.scale)
-				c.kernels = append(c.kernels, o*len(t)+channel)
+			if t.isConnected(o, channel) {
+				w, _ := i.initializersFor(inputs*size, outputs[channel]*size)
+				weights.distribution, weights.blockScales = w.distribution, append(weights.blockScales, w.scale)
+				c.connectedKernelIndices = append(c.connectedKernelIndices, o*len(t)+channel)
 			}
 		}
 	}
 	return c, weights
 }
 
-// expand returns the weights of all kernels.
-func (c *connections) expand(connected []float32) []float32 {
-	if c.weights == nil {
-		c.weights = make([]float32, c.all)
+// expandToDense returns the weights of all kernels.
+func (c *sparseConnections) expandToDense(connected []float32) []float32 {
+	if c.denseWeights == nil {
+		c.denseWeights = make([]float32, c.numDenseWeights)
 	}
-	for i, k := range c.kernels {
-		copy(c.weights[k*c.size:][:c.size], connected[i*c.size:])
+	for i, k := range c.connectedKernelIndices {
+		copy(c.denseWeights[k*c.weightsPerKernel:][:c.weightsPerKernel], connected[i*c.weightsPerKernel:])
 	}
-	return c.weights
+	return c.denseWeights
 }
 
-// gather copies the gradients of the connected kernels from c.grad.
-func (c *connections) gather(connected []float32) {
-	for i, k := range c.kernels {
-		copy(connected[i*c.size:][:c.size], c.grad[k*c.size:])
+// gatherConnectedGrad copies the gradients of the connected kernels from c.grad.
+func (c *sparseConnections) gatherConnectedGrad(connected []float32) {
+	for i, k := range c.connectedKernelIndices {
+		copy(connected[i*c.weightsPerKernel:][:c.weightsPerKernel], c.denseGrad[k*c.weightsPerKernel:])
 	}
 }
 
-// bytes returns the memory of the kernels, 0 without a table.
-func (c *connections) bytes() int {
+// memoryBytes returns the memory of the kernels, 0 without a table.
+func (c *sparseConnections) memoryBytes() int {
 	if c == nil {
 		return 0
 	}
-	return 2 * floatBytes * c.all
+	return 2 * bytesPerFloat * c.numDenseWeights
 }

@@ -46,7 +46,7 @@ func TestTableIsZeros(t *testing.T) {
 			at := weights.Offset
 			for o := range 3 {
 				for c := range 3 {
-					if table.sees(o, c) {
+					if table.isConnected(o, c) {
 						copy(full[weights.Offset+(o*3+c)*9:][:9], v[at:])
 						at += 9
 					}

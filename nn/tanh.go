@@ -5,11 +5,11 @@ import "convoy/kernels"
 // Tanh is the hyperbolic tangent.
 type Tanh struct{}
 
-func (Tanh) String() string { return "Tanh" }
-func (Tanh) kind() string   { return "tanh" }
+func (Tanh) String() string   { return "Tanh" }
+func (Tanh) typeName() string { return "tanh" }
 
-var tanhForm = newForm(Tanh{}, Shape{2, 3, 4}, "Hyperbolic tangent.")
+var tanhSchema = newLayerSchema(Tanh{}, Shape{2, 3, 4}, "Hyperbolic tangent.")
 
-func (Tanh) bind(_ *binder, in Shape) (operator, error) {
-	return &elementwise{in, values, kernels.TanhForward, kernels.TanhBackward}, nil
+func (Tanh) buildOp(_ *opBuilder, in Shape) (operator, error) {
+	return &elementwiseOp{in, backwardNeedsOutputValues, kernels.TanhForward, kernels.TanhBackward}, nil
 }

@@ -20,10 +20,10 @@ type Targets struct {
 	// is nil, such a loss takes the label itself for all outputs.
 	Numbers []float32
 
-	scale float64 // see Batch.Scale
+	lossScale float64 // see Batch.Scale
 }
 
-func (t *Targets) number(label int32, output, outputs int) float64 {
+func (t *Targets) regressionTarget(label int32, output, outputs int) float64 {
 	if t.Numbers == nil {
 		return float64(label)
 	}
@@ -36,27 +36,27 @@ func (p *Pass) SetTargets(t Targets) {
 	if t.Weights != nil && len(t.Weights) != p.net.Classes() {
 		panic(fmt.Sprintf("nn: %d weights for %d classes", len(t.Weights), p.net.Classes()))
 	}
-	if _, binary := plainLoss(p.net.loss).(BinaryCrossEntropy); t.Sets != nil && !binary {
+	if _, binary := unwrapCriterion(p.net.loss).(BinaryCrossEntropy); t.Sets != nil && !binary {
 		panic(fmt.Sprintf("nn: sets of classes with the loss %s: want %s", p.net.loss, BinaryCrossEntropy{}))
 	}
-	if _, numeric := plainLoss(p.net.loss).(Regression); t.Numbers != nil && !numeric {
+	if _, numeric := unwrapCriterion(p.net.loss).(Regression); t.Numbers != nil && !numeric {
 		panic(fmt.Sprintf("nn: numeric targets with the loss %s: want one such as %s", p.net.loss, SquaredError))
 	}
-	*p.run.given = t
+	*p.run.sharedTargets = t
 }
 
-// targets returns the targets of this pass.
-func (r *run) targets() Targets {
+// currentTargets returns the targets of this pass.
+func (r *runContext) currentTargets() Targets {
 	if r.training {
-		t := *r.given
-		t.scale = r.scale
+		t := *r.sharedTargets
+		t.lossScale = r.lossScale
 		return t
 	}
-	return Targets{Sets: r.given.Sets, Numbers: r.given.Numbers}
+	return Targets{Sets: r.sharedTargets.Sets, Numbers: r.sharedTargets.Numbers}
 }
 
-// oneClass adds the weights of classes to a kernel such as kernels.SoftmaxCrossEntropy.
-func oneClass(kernel func(*kernels.Pool, int, []float32, []int32, []float64, []float32) kernels.Hits) lossFunc {
+// withClassWeights adds the weights of classes to a kernel such as kernels.SoftmaxCrossEntropy.
+func withClassWeights(kernel func(*kernels.Pool, int, []float32, []int32, []float64, []float32) kernels.Hits) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		hits := kernel(p, classes, y, labels, losses, gy)
 		if t.Weights == nil {

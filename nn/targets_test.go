@@ -115,7 +115,7 @@ func TestTargetsReachAllClassifiersAndThreads(t *testing.T) {
 func TestScoredGetsTheScoresOfExamine(t *testing.T) {
 	for _, last := range []Layer{Linear{Out: 3}, RBF{Out: 3, Codes: codes(3, 4)}} {
 		net := build(t, Chain{Flatten{}, Linear{Out: 4}, last}, Shape{1, 3, 3})
-		params, b := initial(net), batchOf(net, evaluationPiece+9, 2)
+		params, b := initial(net), batchOf(net, maxEvalSubBatchExamples+9, 2)
 		for _, views := range []Views{{}, {Flip: true}} {
 			for _, threads := range []int{1, 3} {
 				v, want, got := net.NewPass(pool(t, threads)).Viewer(views), make([]float32, 3*len(b.Labels)), make([]float32, 3*len(b.Labels))

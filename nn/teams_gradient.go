@@ -10,157 +10,157 @@ import (
 	"convoy/kernels"
 )
 
-// A nodeGradient is the gradient of a batch whose nodes are computed by teams. The bits are those of
+// A splitGradient is the gradient of a batch whose nodes are computed by teams. The bits are those of
 // the undivided batch, because a node of the tree is the sum of its halves.
-type nodeGradient struct {
-	pass  *Pass
-	batch Batch
-	whole target
-	nodes []node
-	adds  []addition // of the tree above the nodes, in order; the last leaves the sum in whole
+type splitGradient struct {
+	pass      *Pass
+	batch     Batch
+	totalGrad gradBuffer
+	blocks    []batchBlock
+	additions []blockAddition // of the tree above the nodes, in order; the last leaves the sum in whole
 
-	lock     sync.Mutex // of the team that adds and reports what is final
-	added    int        // whole has the sum from this element on
-	reported int        // see Batch.Final
-	low      int        // the current run adds elements [low, added)
-	chunk    int        // elements of its tasks
+	mu                 sync.Mutex // of the team that adds and reports what is final
+	summedFromOffset   int        // whole has the sum from this element on
+	reportedFromOffset int        // see Batch.Final
+	sumStartOffset     int        // the current run adds elements [low, added)
+	elementsPerTask    int        // elements of its tasks
 }
 
-// A node is some micro-batches of a batch, and their gradient.
-type node struct {
-	batch  Batch
-	grad   target
-	buffer []float32 // for its sums, unless it is the first with examples
-	sums   Sums
-	first  atomic.Int64 // the gradients of the parameters from this one on are final
+// A batchBlock is some micro-batches of a batch, and their gradient.
+type batchBlock struct {
+	batch             Batch
+	grad              gradBuffer
+	gradStorage       []float32 // for its sums, unless it is the first with examples
+	metrics           Sums
+	completeFromParam atomic.Int64 // the gradients of the parameters from this one on are final
 }
 
-type addition struct{ to, from *node }
+type blockAddition struct{ to, from *batchBlock }
 
-// compute is Pass.Gradient after begin.
-func (g *nodeGradient) compute(p *Pass, nodes int, b Batch, grad target) Sums {
-	g.pass, g.batch, g.whole = p, b, grad
-	g.added, g.reported = len(grad.sums), len(grad.sums)+len(grad.rows)
-	g.divide(nodes)
-	defer g.release()
-	p.inTeams(nodes, nodes, p.op.start, len(p.op.links), g)
-	g.add(p.pool, 0)
-	for _, a := range g.adds {
-		a.to.sums.add(a.from.sums)
+// computeGradient is Pass.Gradient after begin.
+func (g *splitGradient) computeGradient(p *Pass, blocks int, b Batch, grad gradBuffer) Sums {
+	g.pass, g.batch, g.totalGrad = p, b, grad
+	g.summedFromOffset, g.reportedFromOffset = len(grad.summedGrads), len(grad.summedGrads)+len(grad.factorRows)
+	g.splitIntoBlocks(blocks)
+	defer g.releaseCallerBuffers()
+	p.runInTeams(blocks, blocks, p.ops.firstForwardNode, len(p.ops.nodes), g)
+	g.sumBlockGrads(p.pool, 0)
+	for _, a := range g.additions {
+		a.to.metrics.add(a.from.metrics)
 	}
-	return g.root(0, nodes, false).sums
+	return g.accumulatorBlock(0, blocks, false).metrics
 }
 
-// divide gives each node its examples and its gradient, and lists the additions.
-func (g *nodeGradient) divide(nodes int) {
-	if cap(g.nodes) < nodes {
-		g.nodes = make([]node, nodes)
+// splitIntoBlocks gives each node its examples and its gradient, and lists the additions.
+func (g *splitGradient) splitIntoBlocks(blocks int) {
+	if cap(g.blocks) < blocks {
+		g.blocks = make([]batchBlock, blocks)
 	}
-	g.nodes, g.adds = g.nodes[:nodes], g.adds[:0]
-	width := (len(g.batch.Cuts) - 1) / nodes
-	for i := range g.nodes {
-		n, cuts := &g.nodes[i], g.batch.Cuts[i*width:][:width+1]
-		low, high, own := cuts[0], cuts[width], n.batch.Cuts[:0]
+	g.blocks, g.additions = g.blocks[:blocks], g.additions[:0]
+	width := (len(g.batch.Cuts) - 1) / blocks
+	for i := range g.blocks {
+		block, cuts := &g.blocks[i], g.batch.Cuts[i*width:][:width+1]
+		low, high, blockCuts := cuts[0], cuts[width], block.batch.Cuts[:0]
 		for _, c := range cuts {
-			own = append(own, c-low)
+			blockCuts = append(blockCuts, c-low)
 		}
-		n.batch, n.grad = g.batch.Slice(low, high), g.whole.examples(low, high)
-		n.batch.Cuts = own
-		n.first.Store(0)
+		block.batch, block.grad = g.batch.Slice(low, high), g.totalGrad.sliceExamples(low, high)
+		block.batch.Cuts = blockCuts
+		block.completeFromParam.Store(0)
 		if low < high {
-			n.first.Store(int64(g.pass.net.params))
+			block.completeFromParam.Store(int64(g.pass.net.numParams))
 		}
 		if 0 < low && low < high {
-			n.buffer = floats.GrownAligned(n.buffer, len(g.whole.sums))
-			n.grad.sums = n.buffer
+			block.gradStorage = floats.GrownAligned(block.gradStorage, len(g.totalGrad.summedGrads))
+			block.grad.summedGrads = block.gradStorage
 		}
 	}
-	g.root(0, nodes, true)
+	g.accumulatorBlock(0, blocks, true)
 }
 
-// root returns the node that gets the sum of nodes [low, high), or nil if they have no examples.
-func (g *nodeGradient) root(low, high int, list bool) *node {
+// accumulatorBlock returns the node that gets the sum of nodes [low, high), or nil if they have no examples.
+func (g *splitGradient) accumulatorBlock(low, high int, recordAdditions bool) *batchBlock {
 	if high-low == 1 {
-		if n := &g.nodes[low]; len(n.batch.Labels) > 0 {
-			return n
+		if block := &g.blocks[low]; len(block.batch.Labels) > 0 {
+			return block
 		}
 		return nil
 	}
-	left, right := g.root(low, (low+high)/2, list), g.root((low+high)/2, high, list)
-	if list && left != nil && right != nil {
-		g.adds = append(g.adds, addition{left, right})
+	left, right := g.accumulatorBlock(low, (low+high)/2, recordAdditions), g.accumulatorBlock((low+high)/2, high, recordAdditions)
+	if recordAdditions && left != nil && right != nil {
+		g.additions = append(g.additions, blockAddition{left, right})
 	}
 	return cmp.Or(left, right)
 }
 
-// release drops the caller's memory.
-func (g *nodeGradient) release() {
-	g.batch, g.whole = Batch{}, target{}
-	for i := range g.nodes {
-		n := &g.nodes[i]
-		n.batch, n.grad = Batch{Cuts: n.batch.Cuts}, target{}
+// releaseCallerBuffers drops the caller's memory.
+func (g *splitGradient) releaseCallerBuffers() {
+	g.batch, g.totalGrad = Batch{}, gradBuffer{}
+	for i := range g.blocks {
+		block := &g.blocks[i]
+		block.batch, block.grad = Batch{Cuts: block.batch.Cuts}, gradBuffer{}
 	}
 }
 
-func (g *nodeGradient) item(team *Pass, i int) {
-	n := &g.nodes[i]
-	if len(n.batch.Labels) == 0 {
+func (g *splitGradient) computeItem(team *Pass, i int) {
+	block := &g.blocks[i]
+	if len(block.batch.Labels) == 0 {
 		return
 	}
-	team.run.progress = progress{}
+	team.run.progressReporter = backwardProgress{}
 	if g.batch.Final != nil {
-		team.run.progress = progress{g, n}
+		team.run.progressReporter = backwardProgress{g, block}
 	}
-	n.sums = team.gradient(n.batch, n.grad)
+	block.metrics = team.gradientOnOneTeam(block.batch, block.grad)
 }
 
-// progress is where a team reports its backward pass, if the gradient is streamed.
-type progress struct {
-	of   *nodeGradient
-	node *node
+// backwardProgress is where a team reports its backward pass, if the gradient is streamed.
+type backwardProgress struct {
+	splitGradient *splitGradient
+	block         *batchBlock
 }
 
-// final notes that a node's gradient is final from a parameter on. The last team to get there adds
+// onBlockProgress notes that a node's gradient is final from a parameter on. The last team to get there adds
 // that part, and reports it.
-func (g *nodeGradient) final(n *node, first int, team *kernels.Pool) {
-	n.first.Store(int64(first))
-	if !g.lock.TryLock() {
+func (g *splitGradient) onBlockProgress(block *batchBlock, first int, team *kernels.Pool) {
+	block.completeFromParam.Store(int64(first))
+	if !g.mu.TryLock() {
 		return // a later layer reports this one too
 	}
-	defer g.lock.Unlock()
-	for i := range g.nodes {
-		first = max(first, int(g.nodes[i].first.Load()))
+	defer g.mu.Unlock()
+	for i := range g.blocks {
+		first = max(first, int(g.blocks[i].completeFromParam.Load()))
 	}
-	from := g.whole.final(first)
-	if from >= g.reported {
+	from := g.totalGrad.completeGradOffset(first)
+	if from >= g.reportedFromOffset {
 		return
 	}
-	g.add(team, min(from, g.added))
-	g.reported = from
+	g.sumBlockGrads(team, min(from, g.summedFromOffset))
+	g.reportedFromOffset = from
 	whole := (*threads.Pool)(g.pass.pool)
 	whole.Delegate((*threads.Pool)(team)) // Final may use the pool
 	defer whole.Delegate(nil)
 	g.batch.Final(from)
 }
 
-// Tasks add between leastAdded and mostAdded elements of all nodes, which stay in the cache.
-const leastAdded, mostAdded = 1 << 10, 8 << 10
+// Tasks add between minSumTaskElements and maxSumTaskElements elements of all nodes, which stay in the cache.
+const minSumTaskElements, maxSumTaskElements = 1 << 10, 8 << 10
 
-// add adds the nodes' gradients from an element on, as far as that has not been done.
-func (g *nodeGradient) add(pool *kernels.Pool, low int) {
-	p, n := (*threads.Pool)(pool), g.added-low
+// sumBlockGrads adds the nodes' gradients from an element on, as far as that has not been done.
+func (g *splitGradient) sumBlockGrads(pool *kernels.Pool, low int) {
+	p, n := (*threads.Pool)(pool), g.summedFromOffset-low
 	p.Begin("sum of the teams' gradients", "")
-	g.low, g.chunk = low, min(max(n/(2*p.Threads())&^15, leastAdded), mostAdded)
-	p.Run((n+g.chunk-1)/g.chunk, g)
-	g.added = low
+	g.sumStartOffset, g.elementsPerTask = low, min(max(n/(2*p.Threads())&^15, minSumTaskElements), maxSumTaskElements)
+	p.Run((n+g.elementsPerTask-1)/g.elementsPerTask, g)
+	g.summedFromOffset = low
 }
 
 // Do is a task of add.
-func (g *nodeGradient) Do(th *threads.Thread, task int) {
-	low := g.low + task*g.chunk
-	n := min(g.chunk, g.added-low)
-	part := func(of *node) kernels.Maps { return kernels.Maps{V: of.grad.sums[low:][:n], Pitch: n} }
-	for _, a := range g.adds {
+func (g *splitGradient) Do(th *threads.Thread, task int) {
+	low := g.sumStartOffset + task*g.elementsPerTask
+	n := min(g.elementsPerTask, g.summedFromOffset-low)
+	part := func(of *batchBlock) kernels.Maps { return kernels.Maps{V: of.grad.summedGrads[low:][:n], Pitch: n} }
+	for _, a := range g.additions {
 		kernels.AddMaps((*kernels.Pool)(th.Alone()), 1, n, part(a.from), part(a.to))
 	}
 }

@@ -10,31 +10,31 @@ import (
 type Unflatten struct{ Height, Width int }
 
 func (l Unflatten) String() string { return fmt.Sprintf("Unflatten to %d×%d", l.Height, l.Width) }
-func (Unflatten) kind() string     { return "unflatten" }
+func (Unflatten) typeName() string { return "unflatten" }
 
-var unflattenForm = newForm(Unflatten{Height: 2, Width: 3}, Shape{12, 1, 1}, "Reads a flat vector as feature maps, like x.view(n, -1, height, width).",
-	integer("height", 1, maxChannels, func(l *Unflatten) *int { return &l.Height }, "Rows of each map."),
-	integer("width", 1, maxChannels, func(l *Unflatten) *int { return &l.Width }, "Columns of each map."),
+var unflattenSchema = newLayerSchema(Unflatten{Height: 2, Width: 3}, Shape{12, 1, 1}, "Reads a flat vector as feature maps, like x.view(n, -1, height, width).",
+	intAttribute("height", 1, maxChannels, func(l *Unflatten) *int { return &l.Height }, "Rows of each map."),
+	intAttribute("width", 1, maxChannels, func(l *Unflatten) *int { return &l.Width }, "Columns of each map."),
 )
 
-func (l Unflatten) bind(_ *binder, in Shape) (operator, error) {
+func (l Unflatten) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	pixels := l.Height * l.Width
-	if in.pixels() != 1 || min(l.Height, l.Width) < 1 || in.C%pixels != 0 {
+	if in.numPixels() != 1 || min(l.Height, l.Width) < 1 || in.C%pixels != 0 {
 		return nil, fmt.Errorf("it takes a flat vector whose length is a multiple of %d", pixels)
 	}
-	return unflatten{flatten{Shape{in.C / pixels, l.Height, l.Width}}}, nil
+	return unflattenOp{flattenOp{Shape{in.C / pixels, l.Height, l.Width}}}, nil
 }
 
-type unflatten struct{ inverse flatten }
+type unflattenOp struct{ inverse flattenOp }
 
-func (u unflatten) out() Shape     { return u.inverse.in }
-func (u unflatten) traits() traits { return u.inverse.traits() }
+func (u unflattenOp) outShape() Shape  { return u.inverse.inShape }
+func (u unflattenOp) traits() opTraits { return u.inverse.traits() }
 
-func (u unflatten) forward(r *run, x, y kernels.Maps) {
+func (u unflattenOp) forward(r *runContext, x, y kernels.Maps) {
 	u.inverse.backward(r, y, x, x, y, false)
 }
 
-func (u unflatten) backward(r *run, _, _, gy, gx kernels.Maps, _ bool) {
+func (u unflattenOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
 		u.inverse.forward(r, gy, gx)
 	}

@@ -13,24 +13,24 @@ type Whiten struct {
 	Kernel int // height and width
 }
 
-func (l Whiten) String() string { return "Whiten " + both(l.Kernel).area() }
-func (Whiten) kind() string     { return "whiten" }
+func (l Whiten) String() string { return "Whiten " + squareSides(l.Kernel).formatHxW() }
+func (Whiten) typeName() string { return "whiten" }
 
-// maxPatch limits the values of a patch: the time for its eigenvectors grows with their cube.
-const maxPatch = 256
+// maxWhitenPatchValues limits the values of a patch: the time for its eigenvectors grows with their cube.
+const maxWhitenPatchValues = 256
 
-var whitenForm = newForm(Whiten{Kernel: 2}, Shape{1, 3, 4}, "A first convolution that decorrelates patches of the training images; it is not trained.",
-	integer("kernel", 1, 16, func(l *Whiten) *int { return &l.Kernel }, "Side of a patch."),
+var whitenSchema = newLayerSchema(Whiten{Kernel: 2}, Shape{1, 3, 4}, "A first convolution that decorrelates patches of the training images; it is not trained.",
+	intAttribute("kernel", 1, 16, func(l *Whiten) *int { return &l.Kernel }, "Side of a patch."),
 )
 
-func (l Whiten) bind(b *binder, in Shape) (operator, error) {
+func (l Whiten) buildOp(b *opBuilder, in Shape) (operator, error) {
 	patch := in.C * l.Kernel * l.Kernel
 	switch {
-	case len(b.infos) > 0:
+	case len(b.layerInfos) > 0:
 		return nil, errors.New("it whitens the images themselves: make it the first layer")
-	case patch > maxPatch:
-		return nil, fmt.Errorf("its patches have %d values, at most %d can be whitened: take a smaller kernel", patch, maxPatch)
+	case patch > maxWhitenPatchValues:
+		return nil, fmt.Errorf("its patches have %d values, at most %d can be whitened: take a smaller kernel", patch, maxWhitenPatchValues)
 	}
-	b.frozen[b.name()] = true
-	return Conv{Out: 2 * patch, Kernel: l.Kernel, NoBias: true}.bind(b, in)
+	b.frozenNames[b.layerName()] = true
+	return Conv{Out: 2 * patch, Kernel: l.Kernel, NoBias: true}.buildOp(b, in)
 }

@@ -15,37 +15,37 @@ type Widen struct {
 }
 
 func (l Widen) String() string {
-	return fmt.Sprintf("Widen %d%s", l.Out, both(l.Stride).setting("stride", both(1)))
+	return fmt.Sprintf("Widen %d%s", l.Out, squareSides(l.Stride).formatSetting("stride", squareSides(1)))
 }
-func (Widen) kind() string { return "widen" }
+func (Widen) typeName() string { return "widen" }
 
-var widenForm = newForm(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "A shortcut without parameters: skips rows and columns, and adds channels of zeros.",
-	channels("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
-	integer("stride", 1, maxWindow, func(l *Widen) *int { return &l.Stride }, "Keeps every Nth row and column.").or(func(l *Widen) { l.Stride = 1 }),
+var widenSchema = newLayerSchema(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "A shortcut without parameters: skips rows and columns, and adds channels of zeros.",
+	channelsAttribute("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
+	intAttribute("stride", 1, maxWindowSize, func(l *Widen) *int { return &l.Stride }, "Keeps every Nth row and column.").withDefault(func(l *Widen) { l.Stride = 1 }),
 )
 
-func (l Widen) bind(_ *binder, in Shape) (operator, error) {
+func (l Widen) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	if l.Out < in.C {
 		return nil, fmt.Errorf("it cannot remove channels: give it at least %d", in.C)
 	}
 	s := AvgPool{Kernel: 1, Stride: l.Stride}.Geometry(in)
-	return &widen{avgPool{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
+	return &widenOp{avgPoolOp{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
 }
 
-// widen pools windows of one pixel into a window of its output's channels.
-type widen struct {
-	avgPool
-	channels, first int
+// widenOp pools windows of one pixel into a window of its output's channels.
+type widenOp struct {
+	avgPoolOp
+	outChannels, firstInputChannel int
 }
 
-func (w *widen) out() Shape     { return Shape{w.channels, w.s.OutH(), w.s.OutW()} }
-func (w *widen) traits() traits { return traits{adds: true} }
+func (w *widenOp) outShape() Shape  { return Shape{w.outChannels, w.geometry.OutH(), w.geometry.OutW()} }
+func (w *widenOp) traits() opTraits { return opTraits{canAccumulateGradInput: true} }
 
-func (w *widen) forward(r *run, x, y kernels.Maps) {
-	clear(y.V[:r.n*w.out().Len()])
-	w.avgPool.forward(r, x, y.Window(w.first))
+func (w *widenOp) forward(r *runContext, x, y kernels.Maps) {
+	clear(y.V[:r.numExamples*w.outShape().Len()])
+	w.avgPoolOp.forward(r, x, y.Window(w.firstInputChannel))
 }
 
-func (w *widen) backward(r *run, x, y, gy, gx kernels.Maps, add bool) {
-	w.avgPool.backward(r, x, y, gy.Window(w.first), gx, add)
+func (w *widenOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+	w.avgPoolOp.backward(r, x, y, gy.Window(w.firstInputChannel), gx, add)
 }

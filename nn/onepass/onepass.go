@@ -16,20 +16,20 @@ import (
 // Inference is an nn.Inference with its last layer.
 type Inference struct {
 	*nn.Inference
-	head *nn.Inference // nil if two passes are needed
+	classifierHead *nn.Inference // nil if two passes are needed
 }
 
 // New is net.NewInference.
 func New(net *nn.Net, params []float32, views nn.Views) Inference {
 	f := Inference{Inference: net.NewInference(params, views)}
 	if views == (nn.Views{}) {
-		f.head = headOf(net, params)
+		f.classifierHead = newHeadInference(net, params)
 	}
 	return f
 }
 
-// headOf returns the last layer as a network, or nil if that would not give the same scores.
-func headOf(net *nn.Net, params []float32) *nn.Inference {
+// newHeadInference returns the last layer as a network, or nil if that would not give the same scores.
+func newHeadInference(net *nn.Net, params []float32) *nn.Inference {
 	layers := net.Layers()
 	last := layers[len(layers)-1]
 	if slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
@@ -54,14 +54,14 @@ func headOf(net *nn.Net, params []float32) *nn.Inference {
 // A Run is an nn.Run that can compute both results.
 type Run struct {
 	*nn.Run
-	head *nn.Run
+	classifierHead *nn.Run
 }
 
 // NewRun returns a Run that computes on pool.
 func (f Inference) NewRun(pool *kernels.Pool) Run {
 	r := Run{Run: f.Inference.NewRun(pool)}
-	if f.head != nil {
-		r.head = f.head.NewRun(pool)
+	if f.classifierHead != nil {
+		r.classifierHead = f.classifierHead.NewRun(pool)
 	}
 	return r
 }
@@ -69,8 +69,8 @@ func (f Inference) NewRun(pool *kernels.Pool) Run {
 // Both is Scores and Features.
 func (r Run) Both(images, scores, features []float32) {
 	r.Features(images, features)
-	if r.head != nil {
-		r.head.Scores(features, scores)
+	if r.classifierHead != nil {
+		r.classifierHead.Scores(features, scores)
 	} else {
 		r.Scores(images, scores)
 	}

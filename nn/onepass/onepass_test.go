@@ -47,8 +47,8 @@ func TestBothHasTheBitsOfTwoPasses(t *testing.T) {
 		run.Both(images, got[:split], got[split:])
 		run.Scores(images, want[:split])
 		run.Features(images, want[split:])
-		if !slices.Equal(floats.Bytes(got), floats.Bytes(want)) || (f.head != nil) != c.onePass {
-			t.Errorf("%s: scores %v, want %v; in one pass: %t", name, got[:split], want[:split], f.head != nil)
+		if !slices.Equal(floats.Bytes(got), floats.Bytes(want)) || (f.classifierHead != nil) != c.onePass {
+			t.Errorf("%s: scores %v, want %v; in one pass: %t", name, got[:split], want[:split], f.classifierHead != nil)
 		}
 	}
 }
