@@ -7,13 +7,18 @@ import (
 	"convoy/kernels"
 )
 
-// Attention is multi-head self-attention among the pixels of an example, its tokens (Vaswani et al.,
-// "Attention is all you need", 2017, section 3.2). Its four fully connected layers keep the number
-// of channels. They are named as in Transformers: attentionOp.query, attentionOp.key, attentionOp.value
-// and output.dense.
+// Attention is multi-head self-attention, in which the pixels of an example are
+// the tokens (Vaswani et al., "Attention is all you need", 2017, section 3.2).
+// Its four fully connected layers keep the number of channels. They are named
+// as in Hugging Face Transformers: attention.query, attention.key,
+// attention.value and output.dense.
 type Attention struct {
-	Heads int  // which divide the channels among them
-	Init  Init // unset: Xavier
+	// Heads is the number of attention heads. It must divide the number of
+	// channels.
+	Heads int
+	// Init selects the weight initialisation of the attention's projections.
+	// The zero value is Xavier.
+	Init Init
 }
 
 func (l Attention) String() string { return fmt.Sprintf("Attention, %d heads", l.Heads) }
@@ -29,7 +34,8 @@ func (l Attention) withDefaultInit(i Init) Layer {
 	return l
 }
 
-// maxTokens keeps a thread's work space and the count of multiply-adds within bounds.
+// maxTokens limits the number of tokens in an Attention layer. It bounds each
+// thread's scratch memory and the count of multiply-adds.
 const maxTokens = 1 << 16
 
 func (l Attention) buildOp(b *opBuilder, in Shape) (operator, error) {
@@ -46,7 +52,9 @@ func (l Attention) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}.buildOp(b, in)
 }
 
-// dotProductAttention is the part of Attention between its fully connected layers.
+// dotProductAttention is the inner layer of Attention, between the query, key
+// and value projections and the output projection. Its input is the three
+// projections, concatenated by channels.
 type dotProductAttention struct{ attention Attention }
 
 func (l dotProductAttention) String() string   { return l.attention.String() }
@@ -65,10 +73,10 @@ type attentionOp struct {
 func (a *attentionOp) outShape() Shape  { return a.shape }
 func (a *attentionOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
 func (a *attentionOp) kernelAndStride() (Sides, Sides) {
-	return squareSides(globalKernelSize(a.shape)), squareSides(1)
+	return squareSides(fullImageKernelSize(a.shape)), squareSides(1)
 }
 
-func (a *attentionOp) fillInfo(i *Info) {
+func (a *attentionOp) fillSummaryInfo(i *Info) {
 	i.MACs, i.Algorithm = 2*a.shape.numPixels()*a.shape.Len(), "matrix product"
 }
 
@@ -82,9 +90,11 @@ func (a *attentionOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool)
 	}
 }
 
-// globalKernelSize returns the window of an operator that reads all pixels. A row of tokens counts as
-// one pixel: its receptive field is the whole image already.
-func globalKernelSize(s Shape) int {
+// fullImageKernelSize returns the kernel size to assume for the receptive field
+// of an operator that reads all pixels of its input, such as attention. A row
+// of tokens counts as one pixel, because its receptive field is already the
+// whole image.
+func fullImageKernelSize(s Shape) int {
 	if s.H == 1 {
 		return 1
 	}

@@ -8,12 +8,17 @@ import (
 	"convoy/kernels"
 )
 
-// Auxiliary passes its input on unchanged. During training it also feeds it to a
-// classifier of its own. The classifier's loss times Weight is added to the network's
-// (Szegedy et al., "Going deeper with convolutions", 2015, section 5).
+// Auxiliary is an auxiliary classifier, as in GoogLeNet (Szegedy et al., "Going
+// deeper with convolutions", 2015, section 5). The layer passes its input on
+// unchanged. During training it also feeds the input to a separate classifier,
+// whose loss is multiplied by Weight and added to the network's loss.
 type Auxiliary struct {
-	Chain  Chain   // ends in as many values as the network
-	Weight float32 // above 0
+	// Chain holds the layers of the auxiliary classifier. It must have as many
+	// outputs as the main network.
+	Chain Chain
+	// Weight multiplies the auxiliary classifier's loss. It must be greater
+	// than 0.
+	Weight float32
 }
 
 func (l Auxiliary) String() string { return fmt.Sprintf("Auxiliary, weight %v", l.Weight) }
@@ -26,12 +31,12 @@ func (l Auxiliary) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Weight > 0) || math.IsInf(float64(l.Weight), 0) {
 		return nil, fmt.Errorf("layer %s (%s): want a finite weight above 0", b.layerName(), l)
 	}
-	below, field, first := b.needsInputGrad, b.receptiveField, len(b.layerInfos)
+	inputNeedsGrad, field, first := b.needsInputGrad, b.receptiveField, len(b.layerInfos)
 	chain, err := l.Chain.buildChain(b, in)
 	if err != nil {
 		return nil, err
 	}
-	b.needsInputGrad, b.receptiveField = below, field
+	b.needsInputGrad, b.receptiveField = inputNeedsGrad, field
 	for _, info := range b.layerInfos[first:] {
 		info.Auxiliary = true
 	}
@@ -43,8 +48,9 @@ func (l Auxiliary) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return a, nil
 }
 
-// auxiliaryOp runs its classifier forward and backward during the network's backward
-// pass. So an evaluation never computes it.
+// auxiliaryOp is the operator of an auxiliary classifier. It runs both the
+// classifier's forward and backward pass during the main network's backward
+// pass, so an evaluation never computes the classifier.
 type auxiliaryOp struct {
 	layerName   string
 	shape       Shape
@@ -52,11 +58,14 @@ type auxiliaryOp struct {
 	lossWeight  float32
 	computeLoss lossFunc
 
-	logits, gradLogits []float32 // the classifier's output and its gradient
+	// logits holds the auxiliary classifier's outputs, and gradLogits the
+	// gradient of the loss with respect to them.
+	logits, gradLogits []float32
 	exampleLosses      []float64
 }
 
-// checkOutputShape returns an error unless the classifier ends in as many values as the network.
+// checkOutputShape returns an error unless the auxiliary classifier's output
+// has the same shape as the main network's output.
 func (a *auxiliaryOp) checkOutputShape(network Shape) error {
 	if end := a.classifier.outShape(); end != network {
 		return fmt.Errorf("the auxiliary classifier at layer %s ends in %v, the network in %v: they must be equal", a.layerName, end, network)
@@ -69,8 +78,8 @@ func (a *auxiliaryOp) traits() opTraits {
 	return opTraits{outputAliasesInput: true, backwardNeeds: backwardNeedsOutputValues}
 }
 
-func (a *auxiliaryOp) memoryBytes(cuts []int) (packed, activations int) {
-	return 0, 2 * bytesPerFloat * cuts[len(cuts)-1] * a.classifier.outShape().Len()
+func (a *auxiliaryOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return 0, 2 * bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * a.classifier.outShape().Len()
 }
 
 func (a *auxiliaryOp) forward(r *runContext, x, y kernels.Maps) {

@@ -9,18 +9,26 @@ import (
 	"convoy/kernels"
 )
 
-// BatchNorm normalises each channel to mean 0 and variance 1, then scales and shifts it (Ioffe
-// and Szegedy, "Batch normalization", 2015). An activation that follows is fused with it.
+// BatchNorm normalises each channel to mean 0 and variance 1, then scales and
+// shifts it (Ioffe and Szegedy, "Batch normalization", 2015). An activation
+// that follows is fused with it.
 //
-// Training normalises each micro-batch by itself (ghost batch normalisation), so the result does
-// not depend on which worker computes a micro-batch. With one micro-batch this is PyTorch's
-// BatchNorm2d. Evaluations, and layers whose statistics are frozen, use running averages of mean
-// and variance. These are tensors with the role gradient.Statistic: their "gradient" is what the
-// micro-batches measured, times their examples.
+// Training normalises each micro-batch by itself (ghost batch normalisation),
+// so the result does not depend on which worker computes a micro-batch. With
+// one micro-batch this is PyTorch's BatchNorm2d. Evaluations, and layers whose
+// statistics are frozen, use the running mean and variance. Those are tensors
+// with the role gradient.Statistic. Their elements in the gradient vector hold
+// the sum of each micro-batch's statistics times its number of examples.
 type BatchNorm struct {
-	Epsilon  float32 // added to the variance; unset: 1e-5
-	Momentum float32 // the weight of a step in the running averages; unset: 0.1
-	NoScale  bool    // only shift the result
+	// Epsilon is added to the variance to avoid a division by zero. Zero means
+	// 1e-5.
+	Epsilon float32
+	// Momentum is the weight of each training step's statistics in the running
+	// mean and variance. Zero means 0.1.
+	Momentum float32
+	// NoScale omits the trained per-channel scale, so that the normalised
+	// values are only shifted.
+	NoScale bool
 }
 
 const defaultBatchNormMomentum = 0.1
@@ -50,7 +58,9 @@ func (l BatchNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}, nil
 }
 
-// batchNormOp either measures its statistics, or applies the running averages.
+// batchNormOp is the operator of a BatchNorm layer. In training it normalises
+// with the statistics of each micro-batch. In evaluations, or if its statistics
+// are frozen, it uses the running mean and variance.
 type batchNormOp struct {
 	*normOp
 	runningMean, runningVar paramRange
@@ -90,17 +100,21 @@ func (n *batchNormOp) forward(r *runContext, x, y kernels.Maps) {
 	switch pixels := r.numExamples * n.geometry.Pixels; {
 	case n.usesBatchStats(r):
 		n.normOp.forward(r, x, y)
-		if n.shift.frozen { // the backward pass may end before it
+		// The backward pass may stop before it reaches this frozen layer, so
+		// write the batch statistics in the forward pass.
+		if n.shift.frozen {
 			n.writeBatchStats(r)
 		}
 	case n.defersOutput:
-		n.lazyOutput = n.runningStatsPlan.Output(pixels, n.activation, x)
+		n.deferredOutput = n.runningStatsPlan.Output(pixels, n.activation, x)
 	default:
 		n.runningStatsPlan.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
 	}
 }
 
-// writeBatchStats writes what the micro-batches have measured into the gradient.
+// writeBatchStats writes the micro-batches' means and variances into the
+// gradient vector, at the positions of the running mean and variance. The
+// update step computes the new running statistics from them.
 func (n *batchNormOp) writeBatchStats(r *runContext) {
 	n.plan.Statistics(n.runningVar.slice(r.params), r.paramGrad(n.runningMean), r.paramGrad(n.runningVar))
 }
@@ -112,16 +126,16 @@ func (n *batchNormOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.
 	return kernels.Sink{Maps: gy}
 }
 
-func (n *batchNormOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
-	n.lazyGradInput = kernels.Source{Maps: gx}
+func (n *batchNormOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
+	n.deferredGradInput = kernels.Source{Maps: gx}
 	switch {
 	case n.usesBatchStats(r):
-		n.normOp.backward(r, x, y, gy, gx, add)
+		n.normOp.backward(r, x, y, gy, gx, accumulate)
 		n.writeBatchStats(r)
 	case n.shift.frozen:
-		n.runningStatsPlan.Backward(r.pool, r.numExamples*n.geometry.Pixels, n.activation, x, n.shortcut, gy, gx, add)
+		n.runningStatsPlan.Backward(r.pool, r.numExamples*n.geometry.Pixels, n.activation, x, n.shortcut, gy, gx, accumulate)
 	default:
-		n.plan.BackwardGiven(r.pool, r.microBatchCuts, n.runningStatsPlan, n.runningVar.slice(r.params), n.activation, x, n.shortcut, gy, gx, add)
+		n.plan.BackwardGiven(r.pool, r.microBatchOffsets, n.runningStatsPlan, n.runningVar.slice(r.params), n.activation, x, n.shortcut, gy, gx, accumulate)
 		n.plan.Gradients(r.paramGrad(n.scale), r.paramGrad(n.shift))
 	}
 }

@@ -2,8 +2,9 @@ package nn
 
 import "fmt"
 
-// Block groups layers under one name, like a torch.nn.Sequential inside another: layer j of
-// block i is named i.j. It changes nothing else.
+// Block groups layers under one name, like a torch.nn.Sequential inside
+// another: layer j of block i is named i.j. The grouping does not affect the
+// computation.
 type Block struct{ Layers Chain }
 
 func (l Block) String() string { return fmt.Sprintf("Block of %d", len(l.Layers)) }

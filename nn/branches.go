@@ -20,7 +20,8 @@ func (l Branches) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return l.buildBranches(b, in, func(i int, bind func() error) error { return b.withNameScope(strconv.Itoa(i), bind) })
 }
 
-// namedBranches are Branches whose layers have names of their own.
+// namedBranches is like Branches, but does not prefix layer names with the
+// branch number, because each branch's layers are explicitly named.
 type namedBranches Branches
 
 func (l namedBranches) String() string { return Branches(l).String() }
@@ -31,18 +32,22 @@ func (l namedBranches) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return Branches(l).buildBranches(b, in, func(_ int, bind func() error) error { return bind() })
 }
 
-// buildBranches binds the branches. within calls bind with the name of branch i.
-func (l Branches) buildBranches(b *opBuilder, in Shape, within func(i int, build func() error) error) (operator, error) {
+// buildBranches builds the operator that runs the parallel branches and
+// concatenates their outputs. inBranchScope must call build within the name
+// scope of branch i.
+func (l Branches) buildBranches(b *opBuilder, in Shape, inBranchScope func(i int, build func() error) error) (operator, error) {
 	if len(l) == 0 {
 		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.layerName(), l)
 	}
 	br := &branchesOp{}
-	below, field := b.needsInputGrad, b.receptiveField // of the input
-	learned, widest := below, field
+	// Every branch starts from the same input, so save the builder's state
+	// for that input.
+	inputNeedsGrad, field := b.needsInputGrad, b.receptiveField
+	outputNeedsGrad, widest := inputNeedsGrad, field
 	for i, c := range l {
-		b.needsInputGrad, b.receptiveField = below, field
+		b.needsInputGrad, b.receptiveField = inputNeedsGrad, field
 		var chain *opChain
-		err := within(i, func() (err error) { chain, err = c.buildChain(b, in); return err })
+		err := inBranchScope(i, func() (err error) { chain, err = c.buildChain(b, in); return err })
 		if err != nil {
 			return nil, err
 		}
@@ -53,18 +58,20 @@ func (l Branches) buildBranches(b *opBuilder, in Shape, within func(i int, build
 		}
 		br.chains = append(br.chains, chain)
 		br.shape = Shape{br.shape.C + s.C, s.H, s.W}
-		learned = learned || b.needsInputGrad
+		outputNeedsGrad = outputNeedsGrad || b.needsInputGrad
 		widest = widest.union(b.receptiveField)
 	}
-	b.needsInputGrad, b.receptiveField = learned, widest
+	b.needsInputGrad, b.receptiveField = outputNeedsGrad, widest
 	return br, nil
 }
 
-// branchesOp copies nothing: each branch writes into its window of the output's
-// channels and reads its gradient from there.
+// branchesOp runs parallel branches and concatenates their outputs without
+// copying. Each branch writes directly into its range of the output's channels,
+// and reads its output gradient from the same range.
 type branchesOp struct {
 	chains []*opChain
-	shape  Shape // the output's shape
+	// shape is the shape of the concatenated output of all branches.
+	shape Shape
 }
 
 func (b *branchesOp) outShape() Shape { return b.shape }
@@ -85,11 +92,12 @@ func (b *branchesOp) forward(r *runContext, x, y kernels.Maps) {
 	}
 }
 
-// backward adds the branches' gradients of the input in the order of the branches.
-func (b *branchesOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+// backward runs each branch's backward pass, and sums the branches' input
+// gradients into gx in branch order.
+func (b *branchesOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	first := 0
 	for i, c := range b.chains {
-		c.backward(r, x, y.Window(first), gy.Window(first), gx, add || i > 0)
+		c.backward(r, x, y.Window(first), gy.Window(first), gx, accumulate || i > 0)
 		first += c.outShape().C
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"convoy/kernels"
 )
 
-// Chain runs layers one after another. They are numbered from 0, as in
-// torch.nn.Sequential, unless they are Named. The layers of a Chain in a Chain are
-// numbered as if they were written in the outer one.
+// A Chain runs layers one after another. The layers are numbered from 0, as in
+// torch.nn.Sequential, unless they are Named. The layers of a nested Chain are
+// numbered as if they were written in the outer Chain.
 type Chain []Layer
 
 func (l Chain) String() string {
@@ -21,7 +21,8 @@ func (l Chain) String() string {
 
 func (Chain) typeName() string { return "chain" }
 
-// namedLayers returns the layers with their names, those of inner chains included.
+// namedLayers returns the chain's layers, with nested Chains flattened. Each
+// layer has its explicit name, or else its position as its name.
 func (l Chain) namedLayers() (members []Named) {
 	l.forEachLayer("", func(layer Layer, name string) {
 		members = append(members, Named{cmp.Or(name, strconv.Itoa(len(members))), layer})
@@ -29,7 +30,8 @@ func (l Chain) namedLayers() (members []Named) {
 	return members
 }
 
-// flattenBlocks returns the members and their names, with each Block replaced by its layers.
+// flattenBlocks returns the chain's layers and their dotted names, with each
+// Block replaced recursively by the layers inside it.
 func (l Chain) flattenBlocks() (layers []Layer, names []string) {
 	for _, m := range l.namedLayers() {
 		block, ok := m.Layer.(Block)
@@ -45,10 +47,11 @@ func (l Chain) flattenBlocks() (layers []Layer, names []string) {
 	return layers, names
 }
 
-// A layerSequence is a layer that stands for several layers of a chain.
+// A layerSequence is a wrapper, namely a Chain or a Named, whose layers are
+// inlined into the enclosing Chain.
 type layerSequence interface {
-	// forEachLayer calls f with each layer and its name. A layer without a name of its own gets
-	// the given one.
+	// forEachLayer calls f with each layer of the sequence and that layer's
+	// name. Layers without an explicit name get the name argument.
 	forEachLayer(name string, f func(l Layer, name string))
 }
 
@@ -64,7 +67,8 @@ func (l Chain) forEachLayer(name string, f func(l Layer, name string)) {
 
 func (l Chain) buildOp(b *opBuilder, in Shape) (operator, error) { return l.buildChain(b, in) }
 
-// buildChain binds the layers to plain operators.
+// buildChain builds an unfused operator for each layer of the chain, for inputs
+// of shape in.
 func (l Chain) buildChain(b *opBuilder, in Shape) (*opChain, error) {
 	layers, names := l.flattenBlocks()
 	if len(layers) == 0 {
@@ -89,51 +93,103 @@ func (l Chain) buildChain(b *opBuilder, in Shape) (*opChain, error) {
 	return c, nil
 }
 
-// A opChain runs operators one after another and owns the memory between them. Each
-// operator's output has a buffer, because backward needs it. The gradients alternate
-// between two buffers, which all chains of one depth share.
+// An opChain runs operators one after another and owns the buffers between
+// them. Each operator's output has a buffer, because the backward pass needs
+// it. The activation gradients alternate between two buffers, which all chains
+// of the same nesting depth share.
+//
+// An opChain belongs to one Pass or one inference engine, and is not safe for
+// concurrent use. It has at least one node, and each node's input shape is the
+// output shape of the node before it.
 type opChain struct {
-	nodes             []*opNode
-	nestingDepth      int
-	needsInputGrad    bool   // the gradient of the chain's input is needed
-	firstForwardNode  int    // forward begins here, with x as this operator's input
-	firstBackwardNode int    // backward ends here: no operator before it is trained
-	gradBufferLens    [2]int // values of an example's largest gradient in each of the two buffers
+	nodes        []*opNode
+	nestingDepth int
+	// needsInputGrad is true if the backward pass must compute the gradient of
+	// the chain's input.
+	needsInputGrad bool
+	// firstForwardNode is the index of the node at which the forward pass
+	// starts. It is above 0 if the input is cached features of the frozen first
+	// layers.
+	firstForwardNode int
+	// firstBackwardNode is the lowest index of a node that the backward pass
+	// visits. No operator before that node is trained.
+	firstBackwardNode int
+	// gradBufferLens holds, for each of the two alternating gradient buffers,
+	// the number of floats per example that this chain needs in that buffer.
+	gradBufferLens [2]int
 }
 
-// A opNode is an operator at its place in a chain.
+// An opNode is one element of an opChain: an operator, together with its
+// shapes, its parameter range and its assigned buffers. After fusion, one node
+// can compute several layers.
 type opNode struct {
-	op                operator
-	forwardOnlyOp     forwardOnlyFusedOp // for op and the next link's operator, or nil
-	innerChains       []*opChain         // that op runs
-	firstLayer        Layer              // the first that op computes; nil if it is only a part of a composite
-	layerInfos        []*Info            // all that op computes
-	appliedRewrites   []*graphRewrite    // that have changed the link
+	op operator
+	// forwardOnlyOp is a fused operator that replaces the operators of this
+	// node and the next node in passes where neither runs backward. It is nil
+	// if there is none.
+	forwardOnlyOp forwardOnlyFusedOp
+	// innerChains are the operator chains nested in this node's operator, such
+	// as the branches of a residual block.
+	innerChains []*opChain
+	// firstLayer is the first of the layers that this node computes. It is nil
+	// for a helper node inside a composite layer, such as a residual block's
+	// addition.
+	firstLayer Layer
+	// layerInfos holds the model-summary entries of all layers that this node
+	// computes.
+	layerInfos []*Info
+	// appliedRewrites lists the graph rewrites that have changed this node.
+	appliedRewrites   []*graphRewrite
 	inShape, outShape Shape
 
-	paramOffset         int // the offset of its first parameter in the flat vector
-	numParams           int // how many it has
-	forwardMACs         int // multiply-adds of one example's forward pass
-	requiresGrad        bool
-	updatesRunningStats bool // training changes its running statistics
-	usesRNG             bool // it draws random numbers in training, as dropout does
-	hasWeights          bool // it has weights, not only scales and biases, and is no auxiliary classifier
+	// paramOffset is the index of the node's first parameter in the flat
+	// parameter vector.
+	paramOffset int
+	numParams   int
+	// forwardMACs is the number of multiply-adds in the node's forward pass for
+	// one example.
+	forwardMACs  int
+	requiresGrad bool
+	// updatesRunningStats is true if training changes running statistics in
+	// this node, such as a BatchNorm's running mean.
+	updatesRunningStats bool
+	// usesRNG is true if the node draws random numbers in training, as dropout
+	// does.
+	usesRNG bool
+	// hasWeights is true if the node has a weight tensor, not only per-channel
+	// scales and biases. It is false for an auxiliary classifier.
+	hasWeights bool
 
-	traits               opTraits
-	skipsOutputBuffer    bool // its output overwrites its input, or is not stored
-	writesIntoNextOutput bool // its output is the first channels of the next link's output, and likewise its gradient
-	gradBufferIndex      int  // which of the two buffers (0 or 1) gets its input's gradient, or canRunInPlace
+	traits opTraits
+	// skipsOutputBuffer is true if the node needs no output buffer, because its
+	// output overwrites its input or is never stored.
+	skipsOutputBuffer bool
+	// writesIntoNextOutput is true if the node writes its output directly into
+	// the first channels of the next node's output, which saves a dense block a
+	// copy. The two output gradients share memory in the same way.
+	writesIntoNextOutput bool
+	// gradBufferIndex selects which of the two alternating gradient buffers (0
+	// or 1) receives the node's input gradient. The value inPlaceGradBuffer
+	// means that the input gradient overwrites the output gradient.
+	gradBufferIndex int
 
-	input, output kernels.Maps // input and output; set by forward and read by backward
-	outputBuffer  *[]float32   // for y; an Inference shares it among links
+	// input and output are the node's feature maps in the current pass. The
+	// forward pass sets them, and the backward pass reads them.
+	input, output kernels.Maps
+	// outputBuffer is the storage for the node's output. Nodes that never run
+	// backward, as in inference, may share one buffer.
+	outputBuffer *[]float32
 }
 
-// usesForwardOnlyOp reports whether the link's stand-in computes in a pass.
+// usesForwardOnlyOp reports whether the current pass runs the node's fused
+// forward-only operator instead of the operators of this node and the next
+// node.
 func (node *opNode) usesForwardOnlyOp(r *runContext) bool {
 	return node.forwardOnlyOp != nil && node.forwardOnlyOp.appliesToPass(r)
 }
 
-// walkChains calls f with the chain, and then with all chains inside it.
+// walkChains calls f with this operator chain, and then recursively with every
+// chain nested in its nodes.
 func (c *opChain) walkChains(f func(c *opChain)) {
 	f(c)
 	for _, node := range c.nodes {
@@ -143,7 +199,9 @@ func (c *opChain) walkChains(f func(c *opChain)) {
 	}
 }
 
-// findFirstBackwardNode returns the link at which the backward pass ends.
+// findFirstBackwardNode returns the lowest index of a node that the backward
+// pass must visit. That is 0 if the chain's input gradient is needed, and
+// otherwise the first trainable node, or len(c.nodes) if there is none.
 func (c *opChain) findFirstBackwardNode() (i int) {
 	for !c.needsInputGrad && i < len(c.nodes) && !c.nodes[i].requiresGrad {
 		i++
@@ -151,8 +209,9 @@ func (c *opChain) findFirstBackwardNode() (i int) {
 	return i
 }
 
-// lastWeightedNode returns the last link with weights, or 0.
-func (c *opChain) lastWeightedNode() int {
+// lastNodeWithWeights returns the index of the chain's last node that has a
+// weight tensor, or 0 if no node has one.
+func (c *opChain) lastNodeWithWeights() int {
 	i := len(c.nodes) - 1
 	for i > 0 && !c.nodes[i].hasWeights {
 		i--
@@ -160,8 +219,9 @@ func (c *opChain) lastWeightedNode() int {
 	return i
 }
 
-// planBuffers decides which operators work in place, where backward ends, and which buffers
-// the gradients use. The links must be final.
+// planBuffers decides which operators work in place, where the backward pass
+// stops, and which buffer each activation gradient uses. Call it after all
+// graph rewrites.
 func (c *opChain) planBuffers() {
 	for i, node := range c.nodes {
 		for _, inner := range node.innerChains {
@@ -175,17 +235,20 @@ func (c *opChain) planBuffers() {
 	}
 }
 
-// canRunInPlace is the side of a gradient that overwrites the gradient it is computed from.
+// inPlaceGradBuffer is the opNode.gradBufferIndex of a node whose input
+// gradient overwrites its output gradient, and so needs no buffer.
 const inPlaceGradBuffer = -1
 
 func (c *opChain) planGradBuffers() {
-	side, strided := 0, c.nestingDepth > 0 // window: the present gradient may be a window of channels
+	// strided is true while the current gradient may be a channel range of
+	// wider feature maps, and therefore not contiguous.
+	bufferIndex, strided := 0, c.nestingDepth > 0
 	take := func(s Shape) (taken int) {
-		c.gradBufferLens[side] = max(c.gradBufferLens[side], s.Len())
-		side, strided = side^1, false
-		return side ^ 1
+		c.gradBufferLens[bufferIndex] = max(c.gradBufferLens[bufferIndex], s.Len())
+		bufferIndex, strided = bufferIndex^1, false
+		return bufferIndex ^ 1
 	}
-	if c.needsContiguousOutput() {
+	if c.requiresContiguousOutput() {
 		take(c.outShape())
 	}
 	for i := len(c.nodes) - 1; i >= c.firstBackwardNode; i-- {
@@ -204,41 +267,46 @@ func (c *opChain) planGradBuffers() {
 	}
 }
 
-// canOverwriteInput reports whether operator i may write over its input. It may if an operator
-// of this chain wrote the input and backward does not need it.
-func (c *opChain) canOverwriteInput(i int) bool {
-	t := c.nodes[i].traits
+// canOverwriteInput reports whether the node at nodeIndex may write its output
+// over its input. That requires that an earlier operator of this chain produced
+// the input, and that no backward pass needs the overwritten values.
+func (c *opChain) canOverwriteInput(nodeIndex int) bool {
+	t := c.nodes[nodeIndex].traits
 	if t.outputAliasesInput {
 		return true
 	}
-	for i--; t.canRunInPlace && i >= 0; i-- {
-		if need := c.nodes[i].traits.backwardNeeds; need == backwardNeedsOutputValues || need == backwardNeedsOutputSigns && !t.keepsPositiveInputsPositive {
+	for nodeIndex--; t.canRunInPlace && nodeIndex >= 0; nodeIndex-- {
+		if need := c.nodes[nodeIndex].traits.backwardNeeds; need == backwardNeedsOutputValues || need == backwardNeedsOutputSigns && !t.keepsPositiveInputsPositive {
 			return false
 		}
-		if !c.nodes[i].skipsOutputBuffer {
+		if !c.nodes[nodeIndex].skipsOutputBuffer {
 			return true
 		}
 	}
 	return false
 }
 
-// needsContiguousOutput reports whether the chain's output and its gradient must be copied if they are
-// a window of other maps.
-func (c *opChain) needsContiguousOutput() bool {
+// requiresContiguousOutput reports whether this is a nested chain whose last
+// operator cannot write strided feature maps. If the caller passes a channel
+// range of wider maps, such a chain must copy its output and its output
+// gradient.
+func (c *opChain) requiresContiguousOutput() bool {
 	return c.nestingDepth > 0 && !c.nodes[len(c.nodes)-1].traits.acceptsStridedOutput
 }
 
-// hasOutputBuffer reports whether operator i's output has memory of its own.
-func (c *opChain) hasOutputBuffer(i int) bool {
-	if node := c.nodes[i]; i < len(c.nodes)-1 || node.traits.outputAliasesInput {
+// hasOutputBuffer reports whether the node at nodeIndex writes its output to a
+// buffer of its own, rather than in place or into memory that the caller
+// provides.
+func (c *opChain) hasOutputBuffer(nodeIndex int) bool {
+	if node := c.nodes[nodeIndex]; nodeIndex < len(c.nodes)-1 || node.traits.outputAliasesInput {
 		return !node.skipsOutputBuffer && !node.writesIntoNextOutput
 	}
-	return c.needsContiguousOutput()
+	return c.requiresContiguousOutput()
 }
 
 func (c *opChain) outShape() Shape { return c.nodes[len(c.nodes)-1].outShape }
 
-// lastOp is the operator whose output is the chain's.
+// lastOp returns the chain's last operator, which produces the chain's output.
 func (c *opChain) lastOp() operator { return c.nodes[len(c.nodes)-1].op }
 
 func (c *opChain) traits() opTraits {
@@ -252,14 +320,17 @@ func (c *opChain) traits() opTraits {
 	return t
 }
 
-// needsNHWCConversion reports whether images must be turned into maps. With one channel or one
-// pixel both orders are the same.
+// needsNHWCConversion reports whether the NCHW input images must be converted
+// to NHWC for the first operator. With one channel or one pixel, both layouts
+// are the same.
 func (c *opChain) needsNHWCConversion() bool {
 	in := c.nodes[0].inShape
 	return !c.nodes[0].traits.takesNCHWInput && in.C > 1 && in.numPixels() > 1
 }
 
-// toInputLayout returns images as the first operator takes them, in a buffer if that is another order.
+// toInputLayout returns the NCHW images in the layout that the chain's first
+// operator reads. If that needs a conversion to NHWC, the result is stored in
+// buffer.
 func (c *opChain) toInputLayout(r *runContext, images []float32, buffer *[]float32) kernels.Maps {
 	in := c.nodes[0].inShape
 	if !c.needsNHWCConversion() {
@@ -277,10 +348,11 @@ func (c *opChain) forward(r *runContext, x, y kernels.Maps) {
 	}
 }
 
-// forwardRange runs operators [first, end) and returns their output, unless the pass is abandoned.
-// Only the chain's last operator uses y.
-func (c *opChain) forwardRange(first, end int, r *runContext, x, y kernels.Maps) (_ kernels.Maps, ok bool) {
-	for i := first; i < end; i++ {
+// forwardRange runs the forward pass of nodes [firstNode, endNode) on the input
+// x, and returns the last output. ok is false if the pass was cancelled. Only
+// the chain's last operator writes to y.
+func (c *opChain) forwardRange(firstNode, endNode int, r *runContext, x, y kernels.Maps) (_ kernels.Maps, ok bool) {
+	for i := firstNode; i < endNode; i++ {
 		if c.nestingDepth == 0 && r.isCancelled() {
 			return x, false
 		}
@@ -300,7 +372,9 @@ func (c *opChain) forwardRange(first, end int, r *runContext, x, y kernels.Maps)
 	return x, true
 }
 
-// assignInputAndOutput sets the input and the output of link i, and returns the output. y is the chain's.
+// assignInputAndOutput records x as the input of node i, chooses the memory for
+// that node's output, and returns the output maps. y is the output of the whole
+// chain.
 func (c *opChain) assignInputAndOutput(i int, r *runContext, x, y kernels.Maps) kernels.Maps {
 	node := c.nodes[i]
 	node.input = x
@@ -317,11 +391,11 @@ func (c *opChain) assignInputAndOutput(i int, r *runContext, x, y kernels.Maps) 
 	return node.output
 }
 
-func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	if c.firstBackwardNode == len(c.nodes) {
 		return
 	}
-	if out := c.outShape(); c.needsContiguousOutput() && gy.Pitch != out.C {
+	if out := c.outShape(); c.requiresContiguousOutput() && gy.Pitch != out.C {
 		strided := gy
 		gy = r.activationGradMaps(c.nestingDepth, 0, out)
 		kernels.CopyMaps(r.pool, r.numExamples*out.numPixels(), out.C, strided, gy)
@@ -335,8 +409,8 @@ func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
 		to, adds := kernels.Maps{}, false
 		switch {
 		case i == c.firstBackwardNode && !c.needsInputGrad:
-		case i == 0 && (node.traits.canAccumulateGradInput || !add):
-			to, adds = gx, add
+		case i == 0 && (node.traits.canAccumulateGradInput || !accumulate):
+			to, adds = gx, accumulate
 		case node.traits.outputAliasesInput:
 			to = kernels.Maps{V: gy.V, Pitch: node.inShape.C}
 		case node.gradBufferIndex == inPlaceGradBuffer:
@@ -348,7 +422,7 @@ func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
 		if c.nestingDepth == 0 && node.requiresGrad {
 			r.reportGradComplete(node.paramOffset)
 		}
-		if i == 0 && add && !adds && c.needsInputGrad {
+		if i == 0 && accumulate && !adds && c.needsInputGrad {
 			kernels.AddMaps(r.pool, r.numExamples*node.inShape.numPixels(), node.inShape.C, to, gx)
 		}
 		gy = to

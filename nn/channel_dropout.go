@@ -5,7 +5,8 @@ import "fmt"
 // ChannelDropout is Dropout of whole channels, PyTorch's Dropout2d (Tompson, Goroshin, Jain, LeCun and
 // Bregler, "Efficient object localization using convolutional networks", 2015).
 type ChannelDropout struct {
-	Rate float32 // from 0 to below 1
+	// Rate is the probability that a channel is dropped, in [0, 1).
+	Rate float32
 }
 
 func (l ChannelDropout) String() string { return fmt.Sprintf("ChannelDropout %v", l.Rate) }

@@ -9,7 +9,9 @@ import (
 // ChannelShuffle interleaves groups of channels: first comes the first channel of each group, then
 // the second, and so on (Zhang, Zhou, Lin and Sun, "ShuffleNet", 2018).
 type ChannelShuffle struct {
-	Groups int // divides the channels
+	// Groups is the number of channel groups to interleave. It must divide the
+	// number of channels.
+	Groups int
 }
 
 func (l ChannelShuffle) String() string { return fmt.Sprintf("ChannelShuffle, groups %d", l.Groups) }

@@ -1,6 +1,8 @@
 package nn
 
-// Concat is Branches as a job file writes it: each of Layers, usually a Block, is one branch.
+// Concat runs parallel branches on one input and concatenates their outputs by
+// channels. It is the job-file form of Branches: each element of Layers,
+// usually a Block, is one branch.
 type Concat struct{ Layers Chain }
 
 func (Concat) String() string   { return "Concat" }
@@ -11,7 +13,8 @@ var concatSchema = newLayerSchema(Concat{Chain{Linear{Out: 2}, Block{Chain{SiLU{
 	layersAttribute("layers", func(l *Concat) *Chain { return &l.Layers }, "The branches, usually blocks. Each receives the input. A slice without attributes passes it on."),
 )
 
-// Branches returns a chain for each branch.
+// Branches converts the Concat to Branches, with one chain for each of its
+// layers.
 func (l Concat) Branches() (all Branches) {
 	for _, member := range l.Layers.namedLayers() {
 		all = append(all, Chain{member})

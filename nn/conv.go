@@ -9,28 +9,41 @@ import (
 	"convoy/kernels"
 )
 
-// Conv is a two-dimensional convolution (cross-correlation) with weights
-// [Out][C/Groups][height][width], or with a Table
-// [connections][height][width]. A ReLU that follows is fused with it.
+// Conv is a two-dimensional convolution (cross-correlation). Its weights are
+// [Out][C/Groups][height][width], or [connections][height][width] if it has a
+// connection Table. A ReLU that follows is fused with the convolution.
 type Conv struct {
-	Out    int // output channels
-	Kernel int // height and width
-	Stride int // unset: 1
-	Pad    int // zeros added on every side
-	// Groups divides the channels of input and output into groups. Each group of the
-	// output sees only its own group of the input (Krizhevsky et al., 2012, section
-	// 3.5). Unset: 1.
+	// Out is the number of the convolution's output channels.
+	Out int
+	// Kernel is the height and width of the convolution's kernel.
+	Kernel int
+	// Stride is the convolution's stride in both directions. Zero means 1.
+	Stride int
+	// Pad is the number of rows or columns of zeros added on every side of the
+	// input.
+	Pad int
+	// Groups divides the input and output channels into this many groups. Each
+	// output group reads only the corresponding input group (Krizhevsky et al.,
+	// 2012, section 3.5). Zero means 1.
 	Groups int
-	// Table says which channels of the input each output sees. Unset: all.
-	Table  Table
-	NoBias bool // as usual before a normalisation
-	Init   Init // unset: Xavier
-	// Matrix gives the weights of a 1×1 kernel the dimensions [Out][C/Groups], as in a
-	// torch.nn.Linear that is applied to each pixel.
+	// Table says which input channels each output channel is connected to, as
+	// in LeNet-5. Nil connects all channels.
+	Table Table
+	// NoBias omits the convolution's bias, as is usual before a normalisation
+	// layer.
+	NoBias bool
+	// Init selects the convolution's weight initialisation. The zero value is
+	// Xavier.
+	Init Init
+	// Matrix stores the weights of a 1×1 convolution with the dimensions
+	// [Out][C/Groups], as in a torch.nn.Linear that is applied to each pixel.
 	Matrix bool
-	// Dilation is the distance between the kernel's taps. Unset: 1.
+	// Dilation is the distance in pixels between the taps of the convolution's
+	// kernel. Zero means 1.
 	Dilation int
 
+	// KernelHW, StrideHW, PadHW and DilationHW give separate values for height
+	// and width. If nonzero, they override Kernel, Stride, Pad and Dilation.
 	KernelHW, StrideHW, PadHW, DilationHW Sides
 }
 
@@ -69,7 +82,8 @@ var convSchema = newLayerSchema(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D con
 	sidesAttribute("dilation", 1, func(l *Conv) (*int, *Sides) { return &l.Dilation, &l.DilationHW }, "Distance between the kernel's taps.").withImpliedDefault("1"),
 )
 
-// Geometry describes the convolution of an input to the kernels.
+// Geometry returns the convolution's dimensions for an input of shape in, in
+// the form that package kernels takes.
 func (l Conv) Geometry(in Shape) kernels.Conv {
 	kernel, stride, pad, dilation := l.kernelSize(), l.strideSize(), l.padSize(), l.dilationSize()
 	return kernels.Conv{
@@ -79,7 +93,8 @@ func (l Conv) Geometry(in Shape) kernels.Conv {
 	}
 }
 
-// checkInputShape returns an error if the layer does not take inputs of a shape.
+// checkInputShape returns an error if the convolution's settings or its
+// connection table do not fit an input of shape in.
 func (l Conv) checkInputShape(in Shape) error {
 	if err := l.Geometry(in).Check(); err != nil || l.Table == nil {
 		return err
@@ -90,8 +105,8 @@ func (l Conv) checkInputShape(in Shape) error {
 	return l.Table.checkChannelCounts(in.C, l.Out)
 }
 
-// convParams are the windows of the weights and the bias. table is nil unless the layer
-// has a Table.
+// convParams locates a convolution's weights and bias in the flat parameter
+// vector. sparseTable is nil unless the convolution has a connection Table.
 type convParams struct {
 	weights, bias paramRange
 	sparseTable   *sparseConnections
@@ -121,7 +136,9 @@ func (l Conv) addParams(b *opBuilder, in Shape) (p convParams) {
 	return p
 }
 
-// denseWeights returns the weights with those that a table leaves out, which are 0.
+// denseWeights returns the convolution's full weight tensor. If the convolution
+// has a connection table, the weights of unconnected channel pairs are filled
+// in as zeros.
 func (p *convParams) denseWeights(params []float32) []float32 {
 	w := p.weights.slice(params)
 	if p.sparseTable != nil {
@@ -130,8 +147,10 @@ func (p *convParams) denseWeights(params []float32) []float32 {
 	return w
 }
 
-// weightGradBuffer returns where the kernels write the gradient of the weights. Afterwards,
-// gathered copies it to its place if the layer has a table.
+// weightGradBuffer returns the buffer into which the kernels write the
+// convolution's weight gradient. With a connection table this is a temporary
+// dense buffer, from which gatherSparseGrad then copies the connected weights'
+// gradients.
 func (p *convParams) weightGradBuffer(r *runContext) []float32 {
 	if p.sparseTable != nil {
 		p.sparseTable.denseGrad = floats.Grown(p.sparseTable.denseGrad, p.sparseTable.numDenseWeights)
@@ -146,7 +165,8 @@ func (p *convParams) gatherSparseGrad(r *runContext) {
 	}
 }
 
-// countMACs is the number of multiplications, without those that a table leaves out.
+// countMACs returns the convolution's multiply-adds for one example. Channel
+// pairs that a connection table leaves unconnected do not count.
 func (p *convParams) countMACs(s kernels.Conv) int {
 	if p.sparseTable != nil {
 		return p.weights.size() * s.OutH() * s.OutW()
@@ -162,7 +182,8 @@ func (l Conv) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return &convOp{geometry: s, plan: b.options.newConvPlan(s), needsInputGrad: b.needsInputGrad, convParams: l.addParams(b, in)}, nil
 }
 
-// newConvPlan plans s.
+// newConvPlan chooses the kernels for the convolution s, according to the
+// options Mixed and Direct.
 func (o Options) newConvPlan(s kernels.Conv) *kernels.Convolution {
 	if o.Mixed {
 		return kernels.NewMixedConvolution(s, o.Direct)
@@ -170,13 +191,22 @@ func (o Options) newConvPlan(s kernels.Conv) *kernels.Convolution {
 	return kernels.NewConvolution(s, o.Direct)
 }
 
+// convOp is the operator of a Conv layer. Graph rewrites can fuse a ReLU and
+// the work of neighbouring operators into it.
 type convOp struct {
 	geometry kernels.Conv
 	plan     *kernels.Convolution
 	convParams
-	needsInputGrad        bool // the gradient of the input is needed
-	fusesReLU             bool // a ReLU is fused
-	nextOpAppliesReLUGrad bool // the next operator applies the derivative of the ReLU
+	// needsInputGrad is true if the convolution's backward pass must compute
+	// the input gradient.
+	needsInputGrad bool
+	// fusesReLU is true if the convolution's kernel also applies the ReLU that
+	// follows it.
+	fusesReLU bool
+	// nextOpAppliesReLUGrad is true if the following max pooling applies the
+	// derivative of the fused ReLU, so that the convolution's backward pass
+	// skips it.
+	nextOpAppliesReLUGrad bool
 	fusedNeighbours
 }
 
@@ -187,12 +217,12 @@ func (c *convOp) kernelAndStride() (kernel, stride Sides) {
 	return kernel, Sides{c.geometry.StrideH, c.geometry.StrideW}
 }
 
-func (c *convOp) fillInfo(i *Info) {
+func (c *convOp) fillSummaryInfo(i *Info) {
 	i.Conv, i.MACs, i.Algorithm, i.Sparse = &c.geometry, c.countMACs(c.geometry), c.plan.Algorithm(), c.sparseTable != nil
 }
 
-func (c *convOp) memoryBytes(cuts []int) (packed, activations int) {
-	return c.plan.Bytes(cuts) + c.sparseTable.memoryBytes(), 0
+func (c *convOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return c.plan.Bytes(microBatchOffsets) + c.sparseTable.memoryBytes(), 0
 }
 
 func (c *convOp) traits() opTraits {
@@ -212,7 +242,7 @@ func (c *convOp) forward(r *runContext, x, y kernels.Maps) {
 	c.plan.ForwardStrips(r.pool, r.numExamples, deferredOrStoredMaps(c.deferredInput, x), c.bias.slice(r.params), c.fusesReLU, c.outputSink(r, y))
 }
 
-func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	if c.fusesReLU && !c.nextOpAppliesReLUGrad {
 		kernels.ReLUBackward(r.pool, r.numExamples*c.outShape().numPixels(), c.geometry.O, y, gy, gy)
 	}
@@ -224,7 +254,7 @@ func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
 	if c.needsInputGrad {
 		to = c.gradInputSink(r, gx)
 	}
-	c.plan.BackwardStrips(r.pool, deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy), r.microBatchCuts, gw, gb, to, add)
+	c.plan.BackwardStrips(r.pool, deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy), r.microBatchOffsets, gw, gb, to, accumulate)
 	if !c.weights.frozen {
 		c.gatherSparseGrad(r)
 	}

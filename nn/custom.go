@@ -10,39 +10,49 @@ import (
 	"convoy/kernels"
 )
 
-// Custom is a layer that another program defines.
+// Custom is a user-defined layer, whose forward and backward functions are
+// supplied by a program that imports this package.
 type Custom struct {
-	Name string // for errors and summaries
-	// Build returns what the layer computes from inputs of shape in, or an error if it
-	// does not take them.
+	// Name identifies the custom layer in error messages and model summaries.
+	Name string
+	// Build returns the custom layer's forward and backward functions for
+	// inputs of shape in, or an error if the layer does not support that shape.
 	Build func(in Shape) (Function, error)
 }
 
-// A Function computes one example at a time. Its values are [C][H][W].
+// A Function implements a Custom layer for one input shape. It computes one
+// example at a time, in the layout [C][H][W].
 //
-// Several goroutines call Forward and Backward concurrently. If both depend only
-// on their arguments, the network is deterministic for any number of goroutines
-// and workers. For bit-identical results on all machines, write float32(a*b) + c
-// for sums of products: Go otherwise rounds them once on some machines and twice
-// on others.
+// Several goroutines call Forward and Backward concurrently. If both depend
+// only on their arguments, the network is deterministic for any number of
+// goroutines and workers. For bit-identical results on all machines, write
+// float32(a*b) + c for sums of products. Otherwise Go uses a fused multiply-add
+// on some machines, which rounds differently.
 type Function struct {
-	Out    Shape // the shape of the output
+	// Out is the shape of the custom layer's output for one example.
+	Out    Shape
 	Params []Param
-	// Forward writes the output for x to y. params has the values of each of Params,
-	// which neither function may change.
+	// Forward computes the output y for one example's input x. params holds the
+	// values of each tensor in Params. Neither Forward nor Backward may change
+	// params.
 	Forward func(params [][]float32, x, y []float32)
-	// Backward gets the gradient gy of the output y. It writes the gradient of x to gx,
-	// which is 0 before, and adds those of the parameters to grads.
+	// Backward receives the gradient gy of one example's output y. It writes
+	// the gradient of the input x to gx, which starts as zeros, and adds the
+	// parameter gradients to grads.
 	Backward func(params [][]float32, x, y, gy, gx []float32, grads [][]float32)
 }
 
-// A Param is a trainable tensor of a Function.
+// A Param declares a trainable tensor of a Custom layer.
 type Param struct {
-	Name string // the tensor's name follows the layer's: 3.slope
-	Dims []int  // row-major
+	// Name is appended to the layer's name to form the tensor's name: "slope"
+	// in layer 3 gives "3.slope".
+	Name string
+	// Dims are the tensor's dimensions in row-major order.
+	Dims []int
 	Role gradient.Role
-	// Start is the initial value of all elements. If Spread is not 0, they begin
-	// uniform in ±Spread instead; ±√(6/(inputs+outputs)) is Xavier's.
+	// Start is the initial value of all elements of the tensor. If Spread is
+	// not 0, the elements are drawn uniformly from ±Spread instead. A Spread of
+	// √(6/(inputs+outputs)) is Xavier initialisation.
 	Start, Spread float64
 }
 
@@ -59,7 +69,7 @@ func (l Custom) buildOp(b *opBuilder, in Shape) (operator, error) {
 	case f.Forward == nil || f.Backward == nil:
 		return nil, errors.New("it has no Forward or no Backward")
 	}
-	c := &customOp{function: f, inShape: in, paramValues: make([][]float32, len(f.Params)), allParamsRange: paramRange{start: b.numParams, frozen: b.frozenNames[b.layerName()]}}
+	c := &customOp{function: f, inShape: in, paramValues: make([][]float32, len(f.Params)), allParamsRange: paramRange{start: b.numParams, frozen: b.frozenLayerNames[b.layerName()]}}
 	for _, p := range f.Params {
 		init := initializer{scale: p.Start}
 		if p.Spread != 0 {
@@ -72,36 +82,48 @@ func (l Custom) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return c, nil
 }
 
-// customOp copies maps to the examples that a Function takes, and back. Each
-// micro-batch has a gradient of its own; the tree adds them.
+// customOp is the operator of a Custom layer. It converts NHWC feature maps to
+// the NCHW examples that the user's Function takes, and back. Each micro-batch
+// accumulates its own parameter gradient, and the fixed reduction tree then
+// sums those gradients.
 type customOp struct {
-	function       Function
-	inShape        Shape
-	allParamsRange paramRange // covers all of the layer's parameters
+	function Function
+	inShape  Shape
+	// allParamsRange is the range of the flat parameter vector that covers all
+	// of the custom layer's tensors.
+	allParamsRange paramRange
 	paramRanges    []paramRange
-	paramValues    [][]float32 // each Param's values in the current pass
+	// paramValues holds the values of each of the custom layer's tensors in the
+	// current pass.
+	paramValues [][]float32
 
-	activeRun                                            *runContext // while tasks run
+	// activeRun gives the parallel backward tasks access to the current pass.
+	// It is nil outside the backward pass.
+	activeRun                                            *runContext
 	inputNCHW, outputNCHW, gradOutputNCHW, gradInputNCHW []float32
 	microBatchGrads                                      []microBatchGrad
-	treeSumScratch                                       [][]float32 // partial sums in the tree of micro-batches
-	forwardTask                                          func(example int)
-	backwardTask                                         func(m int)
-	copyGradTask                                         func(m int, dst []float32) bool
+	// treeSumScratch holds the partial sums while the micro-batches' gradients
+	// are added in the reduction tree.
+	treeSumScratch [][]float32
+	forwardTask    func(example int)
+	backwardTask   func(m int)
+	copyGradTask   func(m int, dst []float32) bool
 }
 
-// A microBatchGrad is the gradient of the parameters over one micro-batch.
+// A microBatchGrad is the gradient of a custom layer's parameters, summed over
+// the examples of one micro-batch.
 type microBatchGrad struct {
-	flatGrad     []float32
-	gradsByParam [][]float32 // the slice of v for each Param
+	flatGrad []float32
+	// gradsByParam divides flatGrad into one slice for each parameter tensor.
+	gradsByParam [][]float32
 }
 
 func (c *customOp) outShape() Shape  { return c.function.Out }
 func (c *customOp) traits() opTraits { return opTraits{} }
 
-func (c *customOp) memoryBytes(cuts []int) (packed, activations int) {
-	m := len(cuts) - 1
-	return bytesPerFloat * (m + bits.Len(uint(m)) - 1) * c.allParamsRange.size(), 2 * bytesPerFloat * cuts[m] * (c.inShape.Len() + c.function.Out.Len())
+func (c *customOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	m := len(microBatchOffsets) - 1
+	return bytesPerFloat * (m + bits.Len(uint(m)) - 1) * c.allParamsRange.size(), 2 * bytesPerFloat * microBatchOffsets[m] * (c.inShape.Len() + c.function.Out.Len())
 }
 
 func (c *customOp) packWeights(r *runContext) {
@@ -110,8 +132,9 @@ func (c *customOp) packWeights(r *runContext) {
 	}
 }
 
-// sliceExample is the part of a buffer that belongs to example i.
-func sliceExample(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
+// exampleValues returns the slice of the batch buffer v that holds example i.
+// Each example has shape s.
+func exampleValues(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
 
 func (c *customOp) forward(r *runContext, x, y kernels.Maps) {
 	in, out := c.inShape, c.function.Out
@@ -122,11 +145,11 @@ func (c *customOp) forward(r *runContext, x, y kernels.Maps) {
 }
 
 func (c *customOp) forwardExample(i int) {
-	c.function.Forward(c.paramValues, sliceExample(c.inputNCHW, i, c.inShape), sliceExample(c.outputNCHW, i, c.function.Out))
+	c.function.Forward(c.paramValues, exampleValues(c.inputNCHW, i, c.inShape), exampleValues(c.outputNCHW, i, c.function.Out))
 }
 
 func (c *customOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
-	in, out, m := c.inShape, c.function.Out, len(r.microBatchCuts)-1
+	in, out, m := c.inShape, c.function.Out, len(r.microBatchOffsets)-1
 	kernels.MapsToNCHW(r.pool, r.numExamples, out.C, out.numPixels(), gy, r.mapsInBuffer(&c.gradOutputNCHW, out).V)
 	r.mapsInBuffer(&c.gradInputNCHW, in)
 	c.growGradBuffers(m)
@@ -141,32 +164,35 @@ func (c *customOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	}
 }
 
-// growGradBuffers makes room for the gradients of m micro-batches.
-func (c *customOp) growGradBuffers(m int) {
-	for len(c.microBatchGrads) < m {
+// growGradBuffers allocates any missing buffers for the parameter gradients of
+// numMicroBatches micro-batches, and for their partial sums.
+func (c *customOp) growGradBuffers(numMicroBatches int) {
+	for len(c.microBatchGrads) < numMicroBatches {
 		g := microBatchGrad{flatGrad: make([]float32, c.allParamsRange.size())}
 		for _, w := range c.paramRanges {
 			g.gradsByParam = append(g.gradsByParam, paramRange{start: w.start - c.allParamsRange.start, end: w.end - c.allParamsRange.start}.slice(g.flatGrad))
 		}
 		c.microBatchGrads = append(c.microBatchGrads, g)
 	}
-	for 1<<len(c.treeSumScratch) < m {
+	for 1<<len(c.treeSumScratch) < numMicroBatches {
 		c.treeSumScratch = append(c.treeSumScratch, make([]float32, c.allParamsRange.size()))
 	}
 }
 
-func (c *customOp) backwardMicroBatch(m int) {
-	g := c.microBatchGrads[m]
+func (c *customOp) backwardMicroBatch(microBatch int) {
+	g := c.microBatchGrads[microBatch]
 	clear(g.flatGrad)
-	for i := c.activeRun.microBatchCuts[m]; i < c.activeRun.microBatchCuts[m+1]; i++ {
-		gx := sliceExample(c.gradInputNCHW, i, c.inShape)
+	for i := c.activeRun.microBatchOffsets[microBatch]; i < c.activeRun.microBatchOffsets[microBatch+1]; i++ {
+		gx := exampleValues(c.gradInputNCHW, i, c.inShape)
 		clear(gx)
-		c.function.Backward(c.paramValues, sliceExample(c.inputNCHW, i, c.inShape), sliceExample(c.outputNCHW, i, c.function.Out), sliceExample(c.gradOutputNCHW, i, c.function.Out), gx, g.gradsByParam)
+		c.function.Backward(c.paramValues, exampleValues(c.inputNCHW, i, c.inShape), exampleValues(c.outputNCHW, i, c.function.Out), exampleValues(c.gradOutputNCHW, i, c.function.Out), gx, g.gradsByParam)
 	}
 }
 
-// copyMicroBatchGrad is the leaf of tree.Sum.
-func (c *customOp) copyMicroBatchGrad(m int, dst []float32) bool {
-	copy(dst, c.microBatchGrads[m].flatGrad)
-	return c.activeRun.microBatchCuts[m] < c.activeRun.microBatchCuts[m+1]
+// copyMicroBatchGrad copies one micro-batch's parameter gradient to dst, and
+// reports whether that micro-batch has any examples. It supplies the leaves of
+// the reduction tree to tree.Sum.
+func (c *customOp) copyMicroBatchGrad(microBatch int, dst []float32) bool {
+	copy(dst, c.microBatchGrads[microBatch].flatGrad)
+	return c.activeRun.microBatchOffsets[microBatch] < c.activeRun.microBatchOffsets[microBatch+1]
 }

@@ -7,9 +7,11 @@ import (
 	"convoy/kernels"
 )
 
-// DenseBlock is the block of Huang, Liu, van der Maaten and Weinberger, "Densely connected
-// convolutional networks", 2017. Each of Layers, usually a Block, sees the input and the
-// outputs of all layers before it, concatenated by channels. The output is all of them.
+// DenseBlock is DenseNet's block (Huang, Liu, van der Maaten and Weinberger,
+// "Densely connected convolutional networks", 2017). Each element of Layers,
+// usually a Block, receives the block's input and the outputs of all earlier
+// layers, concatenated by channels. The block's output is the concatenation of
+// its input and all layers' outputs.
 type DenseBlock struct{ Layers Chain }
 
 func (DenseBlock) String() string   { return "Dense block" }
@@ -29,7 +31,9 @@ func (l DenseBlock) buildOp(b *opBuilder, in Shape) (operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, ok := c.nodes[0].op.(opWithEpilogue); !ok { // other operators take no window
+		// Only operators with an epilogue can read a channel range of the
+		// block's output. All other operators need a contiguous copy.
+		if _, ok := c.nodes[0].op.(opWithEpilogue); !ok {
 			c.nodes = slices.Insert(c.nodes, 0, b.newIdentityNode("copy", d.shape))
 		}
 		s := c.outShape()
@@ -45,12 +49,16 @@ func (l DenseBlock) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return d, nil
 }
 
-// denseBlockOp copies at most its input. Each chain reads the first channels of the output and writes the
-// next ones (Pleiss et al., "Memory-efficient implementation of DenseNets", 2017).
+// denseBlockOp computes a DenseNet block in one shared output buffer, and
+// copies at most its input. Each layer reads the channels written so far and
+// writes the next channels (Pleiss et al., "Memory-efficient implementation of
+// DenseNets", 2017).
 type denseBlockOp struct {
-	layerChains       []*opChain
-	inShape, shape    Shape
-	onChannelsWritten func(r *runContext, y kernels.Maps, first, end int) // sees each new range of channels
+	layerChains    []*opChain
+	inShape, shape Shape
+	// onChannelsWritten is called in the forward pass each time the channels
+	// [first, end) of the dense block's output y have been written.
+	onChannelsWritten func(r *runContext, y kernels.Maps, first, end int)
 }
 
 func (d *denseBlockOp) outShape() Shape { return d.shape }

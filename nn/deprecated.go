@@ -5,7 +5,8 @@ package nn
 // Deprecated: use DenseBlock.
 type Dense = DenseBlock
 
-// Losses is LossesFor with the Sets of Targets.
+// Losses calls LossesFor with Targets{Sets: sets}, where sets lists the classes
+// of each multi-label target.
 //
 // Deprecated: use LossesFor.
 func (r *Run) Losses(scores []float32, labels []int32, sets [][]int32, losses []float64) {

@@ -13,7 +13,8 @@ import (
 // networks from overfitting", 2014). Which values are dropped depends only on the seed,
 // the step, the example's position in the batch, and the value's place in the network.
 type Dropout struct {
-	Rate float32 // from 0 to below 1
+	// Rate is the probability that a value is dropped, in [0, 1).
+	Rate float32
 }
 
 func (l Dropout) String() string { return fmt.Sprintf("Dropout %v", l.Rate) }
@@ -23,7 +24,8 @@ var dropoutSchema = newLayerSchema(Dropout{Rate: 0.4}, Shape{5, 2, 3}, "Dropout:
 	dropRateAttribute(func(l *Dropout) *float32 { return &l.Rate }, "Probability that a value is dropped."),
 )
 
-// dropRateAttribute is the attribute that says how often a layer drops values.
+// dropRateAttribute defines the job-file attribute "rate" of a dropout layer:
+// the drop probability, in [0, 1).
 func dropRateAttribute[L Layer](field func(*L) *float32, meaning string) attributeSchema[L] {
 	return floatAttribute("rate", "from 0 to below 1", func(v float32) bool { return checkDropRate(v) == nil }, field, meaning)
 }
@@ -35,7 +37,8 @@ func checkDropRate(rate float32) error {
 	return nil
 }
 
-// dropRateResolution is the resolution of a rate: each value uses 16 random bits.
+// dropRateResolution is the number of steps to which a dropout rate is
+// quantised. Each keep-or-drop decision uses 16 random bits.
 const dropRateResolution = 1 << 16
 
 func (l Dropout) buildOp(b *opBuilder, in Shape) (operator, error) {
@@ -43,23 +46,33 @@ func (l Dropout) buildOp(b *opBuilder, in Shape) (operator, error) {
 		return nil, err
 	}
 	words := (in.Len() + 1) / 2
-	if words > rng.MaxWords-b.dropoutRNGWords { // all layers share an example's stream
-		return nil, fmt.Errorf("the dropout layers up to this one have %d values, the limit is %d: put them after poolings, or take fewer", 2*b.dropoutRNGWords+in.Len(), 2*rng.MaxWords)
+	// All dropout layers draw from one random stream per example, and that
+	// stream has a limited length.
+	if words > rng.MaxWords-b.numDropoutRNGWords {
+		return nil, fmt.Errorf("the dropout layers up to this one have %d values, the limit is %d: put them after poolings, or take fewer", 2*b.numDropoutRNGWords+in.Len(), 2*rng.MaxWords)
 	}
-	d := &dropoutOp{shape: in, rate: l.Rate, keepThreshold: uint32(l.Rate * dropRateResolution), rngWordOffset: b.dropoutRNGWords}
+	d := &dropoutOp{shape: in, rate: l.Rate, keepThreshold: uint32(l.Rate * dropRateResolution), rngWordOffset: b.numDropoutRNGWords}
 	d.drawMaskTask = d.drawMask
-	b.dropoutRNGWords += words
+	b.numDropoutRNGWords += words
 	return d, nil
 }
 
 type dropoutOp struct {
-	shape         Shape
-	rate          float32
-	keepThreshold uint32 // a value stays if its random bits are at least this
-	rngWordOffset int    // random words for each example that earlier layers use
+	shape Shape
+	rate  float32
+	// keepThreshold is the dropout rate scaled to 16 bits. A value is kept if
+	// its 16 random bits are at least keepThreshold.
+	keepThreshold uint32
+	// rngWordOffset is the number of 32-bit words of each example's random
+	// stream that earlier dropout layers consume. This layer skips those words.
+	rngWordOffset int
 
-	keepMask     []uint8     // whether a value stays, in the order of the maps
-	activeRun    *runContext // while the mask is drawn
+	// keepMask is the dropout mask of the current pass, in NHWC order: 1 for a
+	// value that is kept, and 0 for a value that is dropped.
+	keepMask []uint8
+	// activeRun gives the parallel tasks that draw the dropout mask access to
+	// the current pass. It is nil at all other times.
+	activeRun    *runContext
 	drawMaskTask func(example int)
 }
 
@@ -68,8 +81,8 @@ func (d *dropoutOp) traits() opTraits {
 	return opTraits{canRunInPlace: true, keepsPositiveInputsPositive: true}
 }
 
-func (d *dropoutOp) memoryBytes(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * d.shape.Len()
+func (d *dropoutOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return 0, microBatchOffsets[len(microBatchOffsets)-1] * d.shape.Len()
 }
 
 func (d *dropoutOp) forward(r *runContext, x, y kernels.Maps) {
@@ -85,7 +98,8 @@ func (d *dropoutOp) forward(r *runContext, x, y kernels.Maps) {
 	}
 }
 
-// drawMask computes one example's mask.
+// drawMask draws the dropout mask of one example, from a random stream that
+// depends only on the seed, the step and the example's position in the batch.
 func (d *dropoutOp) drawMask(example int) {
 	n, r := d.shape.Len(), d.activeRun
 	s := rng.At(r.seed, rng.Dropout, uint64(r.step), uint64(r.firstExampleIndex+example))
@@ -93,14 +107,14 @@ func (d *dropoutOp) drawMask(example int) {
 	keep := d.keepMask[example*n : (example+1)*n]
 	for i := 0; i < n; i += 2 {
 		bits := s.Uint32()
-		keep[i] = keepFlag(bits%dropRateResolution, d.keepThreshold)
+		keep[i] = dropoutKeepFlag(bits%dropRateResolution, d.keepThreshold)
 		if i+1 < n {
-			keep[i+1] = keepFlag(bits/dropRateResolution, d.keepThreshold)
+			keep[i+1] = dropoutKeepFlag(bits/dropRateResolution, d.keepThreshold)
 		}
 	}
 }
 
-func keepFlag(bits, threshold uint32) uint8 {
+func dropoutKeepFlag(bits, threshold uint32) uint8 {
 	if bits >= threshold {
 		return 1
 	}

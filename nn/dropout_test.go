@@ -77,7 +77,7 @@ func TestDropoutLayersDiffer(t *testing.T) {
 			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropoutOp).rngWordOffset, want, err)
 		}
 	}
-	b.dropoutRNGWords = rng.MaxWords - 12
+	b.numDropoutRNGWords = rng.MaxWords - 12
 	if _, err := (Dropout{Rate: 0.5}).buildOp(b, Shape{25, 1, 1}); err == nil {
 		t.Error("more random numbers than a stream has")
 	}

@@ -9,34 +9,44 @@ import (
 	"convoy/kernels"
 )
 
-// Limits of how many examples an evaluation computes at a time. They change no bits,
-// because an example's loss depends only on that example.
+// An evaluation computes its examples in sub-batches. These constants limit the
+// number of examples in a sub-batch, and the memory for its activations. They
+// do not affect the results, because an example's loss depends only on that
+// example.
 const (
 	maxEvalSubBatchExamples = 128
 	maxEvalActivationBytes  = 256 << 20
 )
 
-// Piece returns how many examples an evaluation computes at a time.
+// Piece returns the sub-batch size of evaluations: the maximum number of
+// examples that one forward pass computes at a time.
 func (p *Pass) Piece() int { return p.evalSubBatchSize }
 
-// EvaluatedAtOnce returns how many examples an evaluation with the given threads holds at a time,
-// unless it is limited.
-func (n *Net) EvaluatedAtOnce(threads int) int {
-	piece := n.NewPass(nil).evalSubBatchSize
-	teams, examples := n.forwardTeamLimits(threads, piece)
-	if n.fitsInCache() {
-		return max(piece, teams*examples)
+// EvaluatedAtOnce returns how many examples an evaluation with numThreads
+// threads holds in memory at a time, unless Pass.LimitEvaluation lowers that
+// number.
+func (n *Net) EvaluatedAtOnce(numThreads int) int {
+	subBatchSize := n.NewPass(nil).evalSubBatchSize
+	teams, examples := n.forwardTeamLimits(numThreads, subBatchSize)
+	if n.paramsFitInCache() {
+		return max(subBatchSize, teams*examples)
 	}
-	return piece + (teams-1)*examples // the first team's maps grow to a piece if it computes alone
+	// The first thread team's buffers grow to a full sub-batch whenever
+	// that team computes without the other teams.
+	return subBatchSize + (teams-1)*examples
 }
 
-// LimitEvaluation makes evaluations hold at most that many examples at a time, at least one. The
-// pass then also does without SplitMemory. That saves memory and changes no bits.
-func (p *Pass) LimitEvaluation(examples int) {
-	p.evalSubBatchSize, p.memoryLimited = max(1, min(p.evalSubBatchSize, examples)), true
+// LimitEvaluation makes evaluations hold at most maxExamples examples in memory
+// at a time, but at least one. The Pass then also avoids the extra memory for
+// thread teams that Net.SplitMemory reports. The limit saves memory and does
+// not change any result.
+func (p *Pass) LimitEvaluation(maxExamples int) {
+	p.evalSubBatchSize, p.memoryLimited = max(1, min(p.evalSubBatchSize, maxExamples)), true
 }
 
-// Evaluate computes the sums that Gradient returns, without dropout.
+// Evaluate runs the forward pass on a batch in evaluation mode, without
+// dropout. It returns the summed loss and the counts of correct predictions, as
+// Gradient does.
 func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 	n := p.checkBatch(params, b)
 	p.beginPass(params, false)
@@ -46,22 +56,24 @@ func (p *Pass) Evaluate(params []float32, b Batch) Sums {
 	return p.sumMetrics(hits, b.Cuts)
 }
 
-// EvaluateBlocks is Evaluate for more examples than fit into memory. blocks yields
-// them in order, in batches whose Cuts are ignored. cuts are the Cuts of all examples
-// together.
-func (p *Pass) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batch]) Sums {
-	return p.Viewer(Views{}).EvaluateBlocks(params, cuts, blocks)
+// EvaluateBlocks is like Evaluate, for more examples than fit into memory.
+// batches yields the examples in order, and each batch's Cuts are ignored.
+// microBatchOffsets gives the micro-batch boundaries of all examples together,
+// in the format of Batch.Cuts.
+func (p *Pass) EvaluateBlocks(params []float32, microBatchOffsets []int, batches iter.Seq[Batch]) Sums {
+	return p.Viewer(Views{}).EvaluateBlocks(params, microBatchOffsets, batches)
 }
 
-// EvaluateBlocks is Pass.EvaluateBlocks for the mean outputs.
-func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Batch]) Sums {
-	p, n := v.pass, cuts[len(cuts)-1]
-	p.checkCuts(params, cuts, n)
+// EvaluateBlocks is like Pass.EvaluateBlocks, but averages each example's
+// outputs over the test-time augmentations before it computes the loss.
+func (v *Viewer) EvaluateBlocks(params []float32, microBatchOffsets []int, batches iter.Seq[Batch]) Sums {
+	p, n := v.pass, microBatchOffsets[len(microBatchOffsets)-1]
+	p.checkParamsAndOffsets(params, microBatchOffsets, n)
 	p.beginPass(params, false)
 	p.exampleLosses = floats.Grown(p.exampleLosses, n)
 	var hits kernels.Hits
 	at, size := 0, v.valuesPerExample()
-	for b := range blocks {
+	for b := range batches {
 		end := at + len(b.Labels)
 		if end > n || len(b.Images) != len(b.Labels)*size {
 			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.inputShape()))
@@ -73,20 +85,25 @@ func (v *Viewer) EvaluateBlocks(params []float32, cuts []int, blocks iter.Seq[Ba
 		panic(fmt.Sprintf("nn: blocks of %d examples, the cuts divide %d", at, n))
 	}
 	p.run.params = nil
-	return p.sumMetrics(hits, cuts)
+	return p.sumMetrics(hits, microBatchOffsets)
 }
 
-// An evaluationState is the state of a call of evaluate.
+// An evaluationState holds the inputs and results of one call of Pass.evaluate,
+// which all thread teams share. hitsMu guards hits. Each team writes a separate
+// range of exampleLosses.
 type evaluationState struct {
 	views         Views
 	batch         Batch
 	exampleLosses []float64
 	hitsMu        sync.Mutex
 	hits          kernels.Hits
-	evaluateFunc  func(team *Pass, low, high int) // compute, bound once
+	// evaluateFunc caches the method value of evaluateSubBatch, so that an
+	// evaluation does not allocate a closure.
+	evaluateFunc func(team *Pass, low, high int)
 }
 
-// evaluate computes the losses of some examples.
+// evaluate runs the forward pass on batch b in sub-batches. It writes each
+// example's loss to losses, and returns the top-1 and top-5 counts.
 func (p *Pass) evaluate(views Views, b Batch, losses []float64) kernels.Hits {
 	e := &p.evaluation
 	if e.evaluateFunc == nil {
@@ -101,14 +118,15 @@ func (p *Pass) evaluate(views Views, b Batch, losses []float64) kernels.Hits {
 func (e *evaluationState) evaluateSubBatch(team *Pass, low, high int) {
 	b := e.batch.Slice(low, high)
 	b.waitForExamples(team.run.pool)
-	outputs, hits := team.forwardViews(e.views, b.Images, b.Labels, e.exampleLosses[low:high])
+	outputs, hits := team.forwardAveragingViews(e.views, b.Images, b.Labels, e.exampleLosses[low:high])
 	team.reportScores(b, outputs)
 	e.hitsMu.Lock()
 	defer e.hitsMu.Unlock()
 	e.hits.Add(hits)
 }
 
-// reportScores calls b.Scored with the outputs of b's examples, which it may change.
+// reportScores passes each example's class scores to the callback b.Scored, if
+// that is set. It converts outputs to scores in place.
 func (p *Pass) reportScores(b Batch, outputs []float32) {
 	if b.Scored == nil {
 		return

@@ -6,24 +6,29 @@ import (
 	"slices"
 )
 
-// maxSaliencyMapSide limits the rows and columns of a map of evidence: each cell costs a pass through
-// the layers after the last maps.
+// maxSaliencyMapSide limits the number of rows and columns of a saliency map,
+// because each cell costs one forward pass through the layers after the last
+// feature maps.
 const maxSaliencyMapSide = 16
 
-// Evidence returns a saliency map [height][width] of how much each part of an image [C][H][W]
-// supports a class. A value says how far the class's score falls if one cell of the network's
-// last maps is set to 0, times the number of cells.
+// Evidence returns a saliency map [height][width] of how much each part of an
+// image [C][H][W] supports a class. Each value is the drop in the class's score
+// when one cell of the network's last feature maps is set to 0, times the
+// number of cells.
 //
-// If the network ends in global average pooling and a linear layer or 1×1 convolution, this is the
-// class activation map (Zhou et al., "Learning deep features for discriminative localization",
-// 2016): its mean plus the bias is the score. For other networks it is occlusion (Zeiler and
-// Fergus, "Visualizing and understanding convolutional networks", 2014) of the last maps. A cell
-// is one pixel of these maps, or several if they have more than 16 rows or columns. Views do not
+// If the network ends in global average pooling and a linear layer or 1×1
+// convolution, the result is the class activation map (Zhou et al., "Learning
+// deep features for discriminative localization", 2016): its mean plus the bias
+// is the score. For other networks it is an occlusion analysis (Zeiler and
+// Fergus, "Visualizing and understanding convolutional networks", 2014) of the
+// last feature maps. A cell is one pixel of those maps, or several pixels if
+// the maps have more than 16 rows or columns. Test-time augmentation does not
 // apply.
 //
-// In a vision transformer the cells are the tokens of the patches. The class token has no place,
-// so its share is spread evenly: the map's mean is the score.
-func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, width int, err error) {
+// In a vision transformer the cells are the patch tokens. The class token has
+// no position in the image, so its contribution is spread evenly, and the map's
+// mean is the score.
+func (r *Run) Evidence(image []float32, class int) (saliencyMap []float32, height, width int, err error) {
 	e := r.runExposingFeatures().teamEngines[0]
 	f := e.inference
 	switch {
@@ -38,33 +43,35 @@ func (r *Run) Evidence(image []float32, class int) (evidence []float32, height, 
 	grid := e.ops.spatialGridOf(s)
 	classTokenLen := s.Len() - grid.Len()
 	height, width = min(grid.H, maxSaliencyMapSide), min(grid.W, maxSaliencyMapSide)
-	evidence = make([]float32, height*width)
+	saliencyMap = make([]float32, height*width)
 	y, ok := e.forward(0, f.lastSpatialNodeIndex, 1, e.prepareInput(augmentedView{}, image, 1))
 	if !ok {
-		return evidence, height, width, nil
+		return saliencyMap, height, width, nil
 	}
 	maps := slices.Clone(y.V[:s.Len()])
 	var fullScore [1]float32
 	e.scoreOccluded(maps, s, fullScore[:], class, func(int, []float32) {})
 	for row := range height {
-		e.scoreOccluded(maps, s, evidence[row*width:][:width], class, func(column int, maps []float32) {
+		e.scoreOccluded(maps, s, saliencyMap[row*width:][:width], class, func(column int, maps []float32) {
 			left, right := column*grid.W/width, (column+1)*grid.W/width
 			for y := row * grid.H / height; y < (row+1)*grid.H/height; y++ {
 				clear(maps[classTokenLen+(y*grid.W+left)*s.C:][:(right-left)*s.C])
 			}
 		})
 	}
-	for i, without := range evidence {
-		evidence[i] = (fullScore[0] - without) * float32(len(evidence))
+	for i, without := range saliencyMap {
+		saliencyMap[i] = (fullScore[0] - without) * float32(len(saliencyMap))
 	}
 	if classTokenLen > 0 {
-		shiftToMean(evidence, fullScore[0])
+		shiftToMean(saliencyMap, fullScore[0])
 	}
-	return evidence, height, width, nil
+	return saliencyMap, height, width, nil
 }
 
-// spatialGridOf returns how the pixels of maps lie in the image. For tokens, that is the shape of the
-// patches, which follow the class token.
+// spatialGridOf returns the two-dimensional grid that feature maps of the given
+// shape form over the image. For a vision transformer's row of tokens, that is
+// the grid of patches, without the class token. For other feature maps it is
+// their own shape.
 func (c *opChain) spatialGridOf(maps Shape) Shape {
 	grid := maps
 	c.walkChains(func(c *opChain) {
@@ -77,7 +84,8 @@ func (c *opChain) spatialGridOf(maps Shape) Shape {
 	return grid
 }
 
-// shiftToMean shifts values to a mean.
+// shiftToMean adds the same constant to all values, so that their average
+// becomes mean.
 func shiftToMean(values []float32, mean float32) {
 	var sum float64
 	for _, v := range values {
@@ -89,14 +97,15 @@ func shiftToMean(values []float32, mean float32) {
 	}
 }
 
-// scoreOccluded computes a class's score for each of several copies of the last maps, which
-// occlude changes first.
+// scoreOccluded makes len(scores) copies of the last feature maps, and lets
+// occlude mask a part of each copy. It then runs the remaining layers, and
+// writes each copy's score for class to scores.
 func (e *inferenceEngine) scoreOccluded(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
 	e.run.numExamples = len(scores)
-	x := e.run.mapsInBuffer(&e.lateStageInput, s)
+	x := e.run.mapsInBuffer(&e.lateLayersInput, s)
 	for i := range scores {
-		copy(sliceExample(x.V, i, s), maps)
-		occlude(i, sliceExample(x.V, i, s))
+		copy(exampleValues(x.V, i, s), maps)
+		occlude(i, exampleValues(x.V, i, s))
 	}
 	y, ok := e.forward(e.inference.lastSpatialNodeIndex, len(e.ops.nodes), len(scores), x)
 	if !ok {

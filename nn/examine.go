@@ -6,18 +6,23 @@ import (
 	"convoy/kernels"
 )
 
-// Examine computes the loss and the scores of each example: images are [N][C][H][W],
-// losses N long, scores [N][Classes]. Evaluate adds up exactly these losses. A score is
-// the class's output, or minus the output if outputs are penalties. The greatest score
-// is the answer, the first one if several are equal. The softmax of the scores gives
-// the classes' probabilities (for penalties, those of equation 9 in LeCun et al., 1998,
-// without the class of rubbish). With BinaryCrossEntropy, each score's sigmoid does. For
-// scores only, labels and losses are nil.
+// Examine computes the loss and the class scores of each example. images is
+// [N][C][H][W], losses is [N], and scores is [N][Classes]. Evaluate sums
+// exactly these losses. To get only the scores, pass nil for labels and losses.
+//
+// A score is the network's output for a class, negated if the outputs are the
+// distances of an RBF layer. The predicted class has the highest score, and
+// ties go to the first class. The softmax of the scores gives the class
+// probabilities. For an RBF layer, these are the probabilities of equation 9 in
+// LeCun et al., 1998, without the "rubbish" class. With BinaryCrossEntropy,
+// each score's sigmoid is that class's probability.
 func (p *Pass) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
 	p.Viewer(Views{}).Examine(params, images, labels, losses, scores)
 }
 
-// Examine is Pass.Examine for the mean outputs.
+// Examine is like Pass.Examine: it computes each example's loss and class
+// scores. But it first averages the network's outputs over the test-time
+// augmentations.
 func (v *Viewer) Examine(params, images []float32, labels []int32, losses []float64, scores []float32) {
 	p := v.pass
 	size, classes := p.net.inShape.Len(), p.net.Classes()
@@ -31,14 +36,16 @@ func (v *Viewer) Examine(params, images []float32, labels []int32, losses []floa
 	}
 	p.beginPass(params, false)
 	p.forEachSubBatch(n, p.ops.firstForwardNode, len(p.ops.nodes), func(team *Pass, low, high int) {
-		outputs, _ := team.forwardViews(v.views, images[low*size:high*size], labels[low:high], losses[low:high])
+		outputs, _ := team.forwardAveragingViews(v.views, images[low*size:high*size], labels[low:high], losses[low:high])
 		copy(scores[low*classes:], outputs)
 	})
 	p.run.params = nil
 	p.ops.outputsToScores(scores)
 }
 
-// outputsToScores turns outputs into scores.
+// outputsToScores converts the network's outputs in place to scores, for which
+// higher is better. It negates the distances of a final RBF layer, and leaves
+// logits unchanged.
 func (c *opChain) outputsToScores(outputs []float32) {
 	if c.lastOp().traits().lowestOutputIsBest {
 		for i := range outputs {
@@ -47,9 +54,11 @@ func (c *opChain) outputsToScores(outputs []float32) {
 	}
 }
 
-// SumLosses adds the losses of a whole step as the ledger does: first in each
-// micro-batch in the order of the examples, then in the tree. cuts are those of Batch.
-func SumLosses(losses []float64, cuts []int) float64 {
+// SumLosses sums the per-example losses of a training step in the same order as
+// the cluster does, so the result matches the recorded loss bit for bit. It
+// sums each micro-batch in example order, and then adds the micro-batches in
+// the fixed reduction tree. microBatchOffsets has the format of Batch.Cuts.
+func SumLosses(losses []float64, microBatchOffsets []int) float64 {
 	p := &Pass{exampleLosses: losses}
-	return p.sumMetrics(kernels.Hits{}, cuts).Loss
+	return p.sumMetrics(kernels.Hits{}, microBatchOffsets).Loss
 }

@@ -8,21 +8,33 @@ import (
 	"convoy/kernels"
 )
 
-// A Cut is a boundary after frozen first layers that exactly one tensor crosses. The feature cache
-// stores that tensor. An example's values there, its features, depend only on the example, on
-// those layers' parameters, and on whether the pass trains or evaluates. The zero value is the
-// network's input.
+// A Cut is a position in a network, after some frozen first layers, where
+// exactly one tensor flows to the remaining layers. The feature cache stores
+// that tensor, so that training need not recompute the frozen layers. An
+// example's features at the Cut depend only on the example, on the frozen
+// layers' parameters, and on whether the pass trains or evaluates. The zero Cut
+// is the network's input.
 //
-// Networks of one model that freeze different layers have the same operators. So a Cut of one
-// network is valid for another, with the same features, unless the other's own Cut lies earlier.
+// Networks that are built from the same model have the same operators, even if
+// they freeze different layers. So one network's Cut is valid for another
+// network, and gives the same features, unless that network's own Cut lies
+// earlier.
 type Cut struct {
-	Operators int   // the number of operators before the cut; fused layers count as one
-	Shape     Shape // the shape of the features, which are in the order [H][W][C]
-	MACs      int   // multiply-adds before it, for one example
+	// Operators is the number of frozen operators before the cut, whose output
+	// is cached. Fused layers count as one operator.
+	Operators int
+	// Shape is the shape of one example's cached features. The features are
+	// stored in the order [H][W][C].
+	Shape Shape
+	// MACs is the number of multiply-adds per example in the frozen layers
+	// before the cut, which the feature cache saves.
+	MACs int
 }
 
-// Cut returns the last Cut before the first layer that is trained or measures statistics. For training
-// it also lies before the first dropout, or stochastic depth that drops examples.
+// Cut returns the latest position at which the network's features can be
+// cached: before the first layer that is trained or updates running statistics.
+// If training is true, the position also lies before the first layer that drops
+// values at random, such as dropout or stochastic depth.
 func (n *Net) Cut(training bool) Cut { return n.planOps(forTraining).lastFrozenCut(training) }
 
 func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
@@ -31,7 +43,9 @@ func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
 		end = i
 	}
 	if end > 0 && c.nodes[end-1].forwardOnlyOp != nil {
-		end-- // evaluations compute the two as one
+		// Evaluations fuse this node with the next node, so the cut must not
+		// lie between the two.
+		end--
 	}
 	for _, node := range c.nodes[:end] {
 		cut = Cut{cut.Operators + 1, node.outShape, cut.MACs + node.forwardMACs}
@@ -39,8 +53,9 @@ func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
 	return cut
 }
 
-// shareFrozenBuffers lets the blocks before the first trained layer use the same buffers inside. No backward
-// pass reads those, and the maps then stay in the cache.
+// shareFrozenBuffers makes the frozen blocks before the first trained layer
+// share their internal activation buffers. No backward pass reads those
+// buffers, and reusing them keeps the feature maps in the CPU cache.
 func (c *opChain) shareFrozenBuffers() {
 	var buffers []*[]float32
 	for _, block := range c.nodes[:c.firstBackwardNode] {
@@ -61,23 +76,34 @@ func (c *opChain) shareFrozenBuffers() {
 	}
 }
 
-// frozenPrefixState is what the caller of a Pass has said about the frozen first layers.
+// frozenPrefixState holds the settings with which a Pass avoids repeated work
+// in the network's frozen first layers. Pass.StartAt and Pass.HoldFrozen change
+// it, and all thread teams share it.
 type frozenPrefixState struct {
-	startCut        Cut // see StartAt
-	holdFrozenCalls int // calls of HoldFrozen
+	// startCut is the position after the frozen layers at which forward passes
+	// start, from cached features. The zero value is the network's input.
+	// Pass.StartAt sets it.
+	startCut Cut
+	// numHoldFrozenCalls counts the calls of Pass.HoldFrozen, and serves as a
+	// version number of the frozen layers' parameters. While it is 0, every
+	// pass packs the frozen weights again.
+	numHoldFrozenCalls int
 }
 
-// HoldFrozen promises that the parameters of the frozen first layers stay the same until the next
-// call. So p packs them once instead of in every pass. Training and evaluations may have
-// different ones.
-func (p *Pass) HoldFrozen() { p.frozenPrefix.holdFrozenCalls++ }
+// HoldFrozen promises that the parameters of the frozen first layers stay the
+// same until HoldFrozen is called again. The Pass then packs those weights
+// once, instead of in every pass. Training passes and evaluations may use
+// different frozen parameters.
+func (p *Pass) HoldFrozen() { p.frozenPrefix.numHoldFrozenCalls++ }
 
-// StartAt makes p skip the layers before a cut, which must be no later than the network's own.
-// From then on a Batch's Images are the features at the cut; for a Viewer, those of each of an
-// example's views. The results do not change.
+// StartAt makes the Pass skip the frozen layers before c, which must lie no
+// later than the result of Net.Cut. From then on, Batch.Images holds the cached
+// features at c instead of images. For a Viewer, it holds the features of every
+// augmented view of each example. The results do not change.
 func (p *Pass) StartAt(c Cut) { p.frozenPrefix.startCut = c }
 
-// inputShape is the shape of what p takes for an example.
+// inputShape returns the shape of one example that the Pass takes as input: the
+// cached features if StartAt has set a cut, and otherwise the image.
 func (p *Pass) inputShape() Shape {
 	if p.frozenPrefix.startCut.Operators > 0 {
 		return p.frozenPrefix.startCut.Shape
@@ -85,12 +111,16 @@ func (p *Pass) inputShape() Shape {
 	return p.net.inShape
 }
 
-// Features computes the features of each view of a batch's images, as training does or as an
-// evaluation does. The cuts are in ascending order. For each of them, example and view it calls
-// see, with values that are valid during the call. Once the pass is abandoned, it
-// calls see no more. No backward pass follows, so it holds only as many examples as an evaluation.
-// The blocks of EvaluateBlocks may call it while they are made.
-func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, see func(cut, example, view int, values []float32)) {
+// Features runs the frozen first layers on every augmented view of a batch's
+// images, in training or evaluation mode, to fill a feature cache. cuts lists
+// the positions in the network to capture, in ascending order. Features calls
+// visit for each cut, example and view, with values that are valid only during
+// that call. It stops calling visit once the pass is cancelled.
+//
+// No backward pass follows, so Features holds only as many examples in memory
+// as an evaluation does. The iterator that is passed to EvaluateBlocks may call
+// Features while it produces a batch.
+func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, visit func(cut, example, view int, values []float32)) {
 	p, r, size := v.pass, &v.pass.run, v.pass.net.inShape.Len()
 	if len(params) != p.net.numParams || len(b.Images) != len(b.Labels)*size {
 		panic(fmt.Sprintf("nn: features of %d values for %d labels with %d parameters, want %v each and %d", len(b.Images), len(b.Labels), len(params), p.net.inShape, p.net.numParams))
@@ -98,8 +128,8 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	defer func(before []float32) { r.params = before }(r.params)
 	r.params, r.training = params, training
 	p.packNodeWeights(0, cuts[len(cuts)-1].Operators)
-	teams, piece := p.planSubBatches(len(b.Labels))
-	rounds, views := (len(b.Labels)+teams*piece-1)/(teams*piece), v.views.enumerate()
+	teams, subBatchSize := p.planSubBatches(len(b.Labels))
+	rounds, views := (len(b.Labels)+teams*subBatchSize-1)/(teams*subBatchSize), v.views.enumerate()
 	for low, n := 0, 0; rounds > 0; low, rounds = low+n, rounds-1 {
 		n = (len(b.Labels) - low + rounds - 1) / rounds
 		values := p.computeFeatures(b.Slice(low, low+n), views, cuts)
@@ -109,7 +139,7 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 					return
 				}
 				for i := range n {
-					see(c, low+i, k, sliceExample(values, i, cut.Shape))
+					visit(c, low+i, k, exampleValues(values, i, cut.Shape))
 				}
 				values = values[n*cut.Shape.Len():]
 			}
@@ -117,7 +147,9 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	}
 }
 
-// computeFeatures returns those of a batch as [view][cut][example].
+// computeFeatures runs the frozen first layers on each augmented view of batch
+// b. It returns the feature maps at each of the given cuts, in the order
+// [view][cut][example].
 func (p *Pass) computeFeatures(b Batch, views []augmentedView, cuts []Cut) []float32 {
 	n, each := len(b.Labels), 0
 	for _, cut := range cuts {
@@ -125,12 +157,12 @@ func (p *Pass) computeFeatures(b Batch, views []augmentedView, cuts []Cut) []flo
 	}
 	p.featureBuffer = floats.Grown(p.featureBuffer, len(views)*n*each)
 	p.forEachSubBatch(n, 0, cuts[len(cuts)-1].Operators, func(team *Pass, low, high int) {
-		r, piece, to := &team.run, b.Slice(low, high), p.featureBuffer
-		piece.waitForExamples(r.pool)
-		r.numExamples, r.singleMicroBatchCuts[1], r.microBatchCuts = high-low, high-low, r.singleMicroBatchCuts[:]
-		defer func() { r.microBatchCuts = nil }()
-		for _, w := range views {
-			x, first := team.toInputLayout(team.applyView(w, piece.Images, r.numExamples)), 0
+		r, subBatch, to := &team.run, b.Slice(low, high), p.featureBuffer
+		subBatch.waitForExamples(r.pool)
+		r.numExamples, r.singleMicroBatchOffsets[1], r.microBatchOffsets = high-low, high-low, r.singleMicroBatchOffsets[:]
+		defer func() { r.microBatchOffsets = nil }()
+		for _, view := range views {
+			x, first := team.toInputLayout(team.applyView(view, subBatch.Images, r.numExamples)), 0
 			for _, cut := range cuts {
 				x, _ = team.ops.forwardRange(first, cut.Operators, r, x, kernels.Maps{})
 				if r.isCancelled() {

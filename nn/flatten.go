@@ -2,7 +2,8 @@ package nn
 
 import "convoy/kernels"
 
-// Flatten makes one vector of an image, in the order [C][H][W], as PyTorch's does.
+// Flatten reshapes each example's feature maps into one vector, in the order
+// [C][H][W], as torch.nn.Flatten does.
 type Flatten struct{}
 
 func (Flatten) String() string   { return "Flatten" }
@@ -18,11 +19,13 @@ func (f flattenOp) outShape() Shape { return Shape{f.inShape.Len(), 1, 1} }
 func (f flattenOp) traits() opTraits {
 	return opTraits{outputAliasesInput: f.inShape.C == 1 || f.inShape.numPixels() == 1}
 }
+
 func (f flattenOp) kernelAndStride() (Sides, Sides) {
 	return Sides{f.inShape.H, f.inShape.W}, squareSides(1)
 }
 
-// forward copies nothing if the values already have the vector's order.
+// forward reorders the NHWC input x into NCHW vectors. It copies nothing if y
+// aliases x, which happens only if both layouts are the same.
 func (f flattenOp) forward(r *runContext, x, y kernels.Maps) {
 	if !sharesMemory(x, y) {
 		kernels.MapsToNCHW(r.pool, r.numExamples, f.inShape.C, f.inShape.numPixels(), x, y.V)

@@ -6,12 +6,15 @@ import (
 	"convoy/gradient"
 )
 
-// Backbone is the name for all layers before the last one with weights.
+// Backbone is a name that Net.Freeze accepts. It selects all layers before the
+// network's last layer with weights.
 const Backbone = gradient.Backbone
 
-// Freeze returns the network with some layers frozen. gradient.Freeze describes the names. The
-// gradient of a frozen tensor is 0, and a Form leaves it out. A frozen BatchNorm normalises by
-// its running averages. The backward pass ends at the first layer that is trained.
+// Freeze returns a copy of the network in which the named layers are not
+// trained. gradient.Freeze describes the valid names. The gradient of a frozen
+// tensor is 0, and a gradient.Form omits it. A frozen BatchNorm normalises with
+// its running statistics. The backward pass stops at the first layer that is
+// trained.
 func (n *Net) Freeze(names ...string) (*Net, error) {
 	layout, err := gradient.Freeze(n.Layout(), names...)
 	if err != nil {
@@ -20,10 +23,14 @@ func (n *Net) Freeze(names ...string) (*Net, error) {
 	return n.WithLayout(layout)
 }
 
-// WithLayout returns the network in which the frozen tensors of a changed Layout are frozen. They
-// must be whole layers, or the statistics of a BatchNorm. Such a layer normalises by its running
-// averages, as in PyTorch's eval mode, and trains its scale and shift. A BatchNorm of which only those
-// two are frozen measures its micro-batches, as in PyTorch without requires_grad.
+// WithLayout returns a copy of the network that freezes the tensors marked
+// Frozen in layout, which is a modified result of Layout. The frozen tensors
+// must be whole layers, or the running statistics of a BatchNorm.
+//
+// If only its running statistics are frozen, a BatchNorm normalises with them,
+// as in PyTorch's eval mode, and trains its scale and shift. If only its scale
+// and shift are frozen, a BatchNorm uses the statistics of each micro-batch, as
+// in PyTorch without requires_grad.
 func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
 	frozen := map[string]bool{}
 	for _, t := range layout {
@@ -38,14 +45,16 @@ func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
 	return buildNet(n.model, n.inShape, n.options, frozen)
 }
 
-// nameCoversLayer reports whether name is a layer's name, or that of a block around it.
+// nameCoversLayer reports whether name equals the dotted layer name layer, or
+// names a block that contains that layer. For example, "3" covers "3.1".
 func nameCoversLayer(name, layer string) bool {
 	return layer == name || strings.HasPrefix(layer, name+".")
 }
 
-// zeroFrozenGrads writes the zeros of frozen tensors into a gradient that has a place for them.
+// zeroFrozenGrads sets the gradients of frozen tensors to 0 in g. It does
+// nothing if g's layout omits the frozen tensors.
 func (n *Net) zeroFrozenGrads(g gradBuffer) {
-	if len(n.frozenNames) == 0 || g.form != nil && g.form.Sums < g.form.Params {
+	if len(n.frozenLayerNames) == 0 || g.form != nil && g.form.Sums < g.form.Params {
 		return
 	}
 	for _, t := range n.tensors {

@@ -6,12 +6,15 @@ import (
 	"convoy/kernels"
 )
 
-// Gate multiplies its input, or the output of Shortcut, by the output of Layers. For maps of C×H×W,
-// Layers end in a factor for each channel (C×1×1), for each pixel (1×H×W) or for each value.
-// Its layers are named like those of a Residual.
+// Gate multiplies its input, or the output of Shortcut, by the output of
+// Layers, as in channel or spatial attention. For feature maps of C×H×W, Layers
+// must produce one factor per channel (C×1×1), per pixel (1×H×W) or per value.
+// The inner layers are named like those of a Residual.
 type Gate struct {
-	Layers   Chain
-	Shortcut Chain // unset: the input itself
+	Layers Chain
+	// Shortcut holds the layers whose output the gate multiplies. If it is
+	// empty, the gate multiplies its input.
+	Shortcut Chain
 }
 
 func (Gate) String() string   { return "Gate" }
@@ -52,13 +55,21 @@ func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
 }
 
 type gateOp struct {
-	gateBranch, shortcut *opChain // shortcut may be nil
+	// gateBranch computes the gate's multipliers, and shortcut computes the
+	// values that they multiply. shortcut is nil if the gate multiplies its
+	// input.
+	gateBranch, shortcut *opChain
 	shape                Shape
-	perChannelPlan       *kernels.Gate // nil unless there is a factor for each channel
+	// perChannelPlan is the kernel for a gate with one multiplier per channel.
+	// It is nil for a gate with multipliers per pixel or per value.
+	perChannelPlan *kernels.Gate
 
 	gateValues, gradGateValues []float32
-	shortcutOutput             []float32 // the shortcut's output
-	broadcastBuffer            []float32 // the factors of pixels in each channel, and then their gradient
+	shortcutOutput             []float32
+	// broadcastBuffer holds a spatial gate's per-pixel multipliers, repeated
+	// for every channel. The backward pass also uses it for the gradient of
+	// those repeated multipliers.
+	broadcastBuffer []float32
 }
 
 func (g *gateOp) outShape() Shape { return g.shape }
@@ -67,8 +78,8 @@ func (g *gateOp) traits() opTraits {
 }
 func (g *gateOp) isPerPixel() bool { return g.gateBranch.outShape().C < g.shape.C }
 
-func (g *gateOp) memoryBytes(cuts []int) (packed, activations int) {
-	n, values := cuts[len(cuts)-1], 2*g.gateBranch.outShape().Len()
+func (g *gateOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	n, values := microBatchOffsets[len(microBatchOffsets)-1], 2*g.gateBranch.outShape().Len()
 	if g.shortcut != nil {
 		values += g.shape.Len()
 	}
@@ -76,12 +87,13 @@ func (g *gateOp) memoryBytes(cuts []int) (packed, activations int) {
 		values += g.shape.Len()
 	}
 	if g.perChannelPlan != nil {
-		packed = g.perChannelPlan.Bytes(n)
+		packedBytes = g.perChannelPlan.Bytes(n)
 	}
-	return packed, bytesPerFloat * n * values
+	return packedBytes, bytesPerFloat * n * values
 }
 
-// operands returns the two sides of the product.
+// operands returns the two feature maps that the gate multiplies. values is the
+// input x or the shortcut's output, and factors is the gate branch's output.
 func (g *gateOp) operands(r *runContext, x kernels.Maps) (values, factors kernels.Maps) {
 	if g.shortcut != nil {
 		x = r.mapsInBuffer(&g.shortcutOutput, g.shape)
@@ -111,7 +123,7 @@ func (g *gateOp) applyGate(r *runContext, values, factors, y kernels.Maps) {
 	kernels.MultiplyMaps(r.pool, r.numExamples*g.shape.numPixels(), g.shape.C, values, factors, y)
 }
 
-func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
+func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	values, factors := g.operands(r, x)
 	gfactors, pixels := r.mapsInBuffer(&g.gradGateValues, g.gateBranch.outShape()), r.numExamples*g.shape.numPixels()
 	switch {
@@ -125,7 +137,7 @@ func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
 		kernels.MultiplyMaps(r.pool, pixels, g.shape.C, gy, values, gfactors)
 	}
 	g.applyGate(r, gy, factors, gy)
-	g.gateBranch.backward(r, x, factors, gfactors, gx, add)
+	g.gateBranch.backward(r, x, factors, gfactors, gx, accumulate)
 	switch {
 	case g.shortcut != nil:
 		g.shortcut.backward(r, x, values, gy, gx, true)

@@ -86,7 +86,7 @@ func TestChannelDropoutDropsWholeChannels(t *testing.T) {
 	if got := float64(dropped) / float64(n*in.C); math.Abs(got-rate) > 0.03 {
 		t.Errorf("%v of the channels are dropped, want %v", got, rate)
 	}
-	if first := sliceExample(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, sliceExample(y, 1, in)) {
+	if first := exampleValues(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, exampleValues(y, 1, in)) {
 		t.Error("channels or examples share their random numbers")
 	}
 	if !slices.Equal(gx, y) {

@@ -2,10 +2,12 @@ package nn
 
 import "convoy/kernels"
 
-// GELU is x·Φ(x), with the normal distribution Φ (Hendrycks and Gimpel, "Gaussian error
-// linear units", 2016).
+// GELU is the activation x·Φ(x), where Φ is the standard normal CDF (Hendrycks
+// and Gimpel, "Gaussian error linear units", 2016).
 type GELU struct {
-	Tanh bool // approximate Φ by the paper's formula with tanh
+	// Tanh selects the tanh approximation of GELU, like approximate="tanh" in
+	// PyTorch.
+	Tanh bool
 }
 
 func (l GELU) String() string {

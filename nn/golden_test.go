@@ -87,7 +87,7 @@ func TestGoldenNoticesChanges(t *testing.T) {
 func compareLayer(t *testing.T, c golden.Case, l Layer) {
 	b, _ := bindInBranch(t, l, shapeOf(c), true)
 	r, op := bound(t, l, shapeOf(c), true)
-	r.microBatchCuts = []int{0, 1, c.Dims("x")[0]}
+	r.microBatchOffsets = []int{0, 1, c.Dims("x")[0]}
 	for i, p := range b.tensors {
 		p.Name = strings.TrimPrefix(p.Name, ".") // the layer itself has no name
 		b.tensors[i] = p

@@ -74,7 +74,7 @@ const difference = 1.0 / 128 // exact in float32
 func checkGradient(t *testing.T, layer Layer, in Shape) {
 	const n = 3
 	m, op := bound(t, layer, in, true)
-	m.numExamples, m.microBatchCuts = n, []int{0, 2, 3}
+	m.numExamples, m.microBatchOffsets = n, []int{0, 2, 3}
 	m.labels, m.exampleLosses = []int32{1, 0, 1}, make([]float64, n)
 	x, gy := kernels.Maps{V: spread(n * in.Len()), Pitch: in.C}, uniform(n*op.outShape().Len(), 3)
 	y := kernels.Maps{V: make([]float32, len(gy)), Pitch: op.outShape().C}
@@ -120,7 +120,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	}
 	// Without the input's gradient the parameters' is the same.
 	alone, op := bound(t, layer, in, false)
-	alone.numExamples, alone.microBatchCuts, alone.labels, alone.exampleLosses = m.numExamples, m.microBatchCuts, m.labels, m.exampleLosses
+	alone.numExamples, alone.microBatchOffsets, alone.labels, alone.exampleLosses = m.numExamples, m.microBatchOffsets, m.labels, m.exampleLosses
 	op.packWeights(alone)
 	op.forward(alone, x, y)
 	op.backward(alone, x, y, kernels.Maps{V: gy, Pitch: y.Pitch}, kernels.Maps{}, false)
@@ -136,7 +136,7 @@ type branch struct {
 }
 
 func (b branch) packWeights(r *runContext) {
-	new(weightPackingJob).packAll(b.chain.appendPackers(nil, 0, 1, r), r)
+	new(weightPackingJob).packAll(b.chain.appendWeightPackers(nil, 0, 1, r), r)
 }
 
 // bindInBranch binds and plans a layer as a part of a network. below says that the gradient of its

@@ -6,8 +6,12 @@ import "fmt"
 // it scales and shifts each channel (Wu and He, "Group normalization", 2018). It does not
 // depend on the batch. An activation that follows is fused with it.
 type GroupNorm struct {
-	Groups  int     // divides the channels
-	Epsilon float32 // added to the variance; unset: 1e-5
+	// Groups is the number of channel groups that are normalised separately. It
+	// must divide the number of channels.
+	Groups int
+	// Epsilon is added to the variance to avoid a division by zero. Zero means
+	// 1e-5.
+	Epsilon float32
 }
 
 func (l GroupNorm) String() string { return fmt.Sprintf("GroupNorm, groups %d", l.Groups) }

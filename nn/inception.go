@@ -2,14 +2,23 @@ package nn
 
 import "fmt"
 
-// Inception is the block of Szegedy et al., "Going deeper with convolutions", 2015,
-// figure 2b: four branches with a ReLU behind each convolution. The fields are the
-// columns of table 1, numbers of channels.
+// Inception is GoogLeNet's module (Szegedy et al., "Going deeper with
+// convolutions", 2015, figure 2b): four parallel branches, with a ReLU after
+// each convolution. The fields are numbers of channels, and correspond to the
+// columns of the paper's table 1.
 type Inception struct {
-	Conv1          int // #1×1
-	Reduce3, Conv3 int // #3×3 reduce, #3×3
-	Reduce5, Conv5 int // #5×5 reduce, #5×5
-	Proj           int // pool proj
+	// Conv1 is the number of output channels of the Inception module's 1×1
+	// branch.
+	Conv1 int
+	// Reduce3 and Conv3 are the output channels of the 1×1 reduction and of the
+	// 3×3 convolution in the Inception module's 3×3 branch.
+	Reduce3, Conv3 int
+	// Reduce5 and Conv5 are the output channels of the 1×1 reduction and of the
+	// 5×5 convolution in the Inception module's 5×5 branch.
+	Reduce5, Conv5 int
+	// Proj is the number of output channels of the 1×1 projection in the
+	// Inception module's max-pooling branch.
+	Proj int
 }
 
 func (l Inception) String() string {
@@ -28,7 +37,7 @@ var inceptionSchema = newLayerSchema(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}
 	channelsAttribute("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
 )
 
-// branches is what the block consists of.
+// branches returns the layers of the Inception module's four parallel branches.
 func (l Inception) branches() Branches {
 	return Branches{
 		{Conv{Out: l.Conv1, Kernel: 1}, ReLU{}},

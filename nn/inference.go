@@ -9,47 +9,64 @@ import (
 	"convoy/kernels"
 )
 
-// Inference is a network with fixed parameters, prepared for the forward pass only. Its scores
-// are bit-identical to those of Viewer.Examine, for any number of images and threads. Goroutines
-// may share it; each computes with a Run of its own.
+// An Inference is a network with fixed parameters, optimised for the forward
+// pass only. Its scores are bit-identical to those of Viewer.Examine, for any
+// number of images and threads. Goroutines may share an Inference, but each
+// goroutine needs its own Run.
 type Inference struct {
-	net    *Net
-	params []float32
-	views  []augmentedView
+	net            *Net
+	params         []float32
+	augmentedViews []augmentedView
 
-	weightOwners []weightPacker // own the packed weights that all Runs read; they never compute
-	packOnce     sync.Once
-	batching     inferenceBatching
+	// packedWeightOwners are operators that own the packed weights, which all
+	// Runs share and only read. These operators never run a forward pass
+	// themselves.
+	packedWeightOwners []weightPacker
+	packOnce           sync.Once
+	batching           inferenceBatching
 
-	headNodeIndex        int   // the last operator with weights
-	featureShape         Shape // the shape of the head's input
-	headIsFullInputConv  bool  // the head is a convolution whose kernel covers its whole input
-	lastSpatialNodeIndex int   // the last operator whose input has several pixels, or -1
-	// unfusedVariant is the same network without the lanes, if they hide its features or its last maps.
+	// headNodeIndex is the index of the classifier head: the network's last
+	// node that has weights.
+	headNodeIndex int
+	// featureShape is the shape of the classifier head's input, from which the
+	// embeddings are taken.
+	featureShape Shape
+	// headIsFullInputConv is true if the classifier head is a convolution whose
+	// kernel covers its whole input.
+	headIsFullInputConv bool
+	// lastSpatialNodeIndex is the index of the network's last node whose input
+	// has more than one pixel, or -1 if there is none. Saliency maps are
+	// computed on that input.
+	lastSpatialNodeIndex int
+	// unfusedVariant returns the same network without the fused operator that
+	// vectorises the first layers across images. It is nil unless that operator
+	// hides the embeddings or the last feature maps, which Run.Features and
+	// Run.Evidence need.
 	unfusedVariant func() *Inference
 }
 
-// NewInference prepares the network for parameters, which must not change afterwards. Scores and
-// features are averaged over the views.
+// NewInference prepares the network for prediction with the given parameters,
+// which must not change afterwards. Scores and embeddings are averaged over the
+// test-time augmentations in views.
 func (n *Net) NewInference(params []float32, views Views) *Inference {
 	if len(params) != n.numParams {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.numParams))
 	}
-	f := &Inference{net: n, params: params, views: views.enumerate(), lastSpatialNodeIndex: -1}
+	f := &Inference{net: n, params: params, augmentedViews: views.enumerate(), lastSpatialNodeIndex: -1}
 	op, packers := n.planInference()
-	f.weightOwners, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastWeightedNode()
+	f.packedWeightOwners, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastNodeWithWeights()
 	if g := &f.batching; n.options.Int16 {
-		g.maxLateBatchSize = max(g.earlyBatchSize, min(g.maxLateBatchSize, n.int16SubBatchSize()))
+		g.maxLateLayersBatchSize = max(g.earlyLayersBatchSize, min(g.maxLateLayersBatchSize, n.int16SubBatchSize()))
 	}
-	links := op.nodes
-	for i, node := range links {
+	nodes := op.nodes
+	for i, node := range nodes {
 		if node.inShape.numPixels() > 1 {
 			f.lastSpatialNodeIndex = i
 		}
 	}
-	f.featureShape = links[f.headNodeIndex].inShape
-	_, f.headIsFullInputConv = links[f.headNodeIndex].op.(*fullInputConvOp)
-	if _, hides := links[0].op.(*simdLanesOp); hides && min(f.headNodeIndex, f.lastSpatialNodeIndex) <= 0 {
+	f.featureShape = nodes[f.headNodeIndex].inShape
+	_, f.headIsFullInputConv = nodes[f.headNodeIndex].op.(*fullInputConvOp)
+	if _, hides := nodes[0].op.(*imagePerLaneConvsOp); hides && min(f.headNodeIndex, f.lastSpatialNodeIndex) <= 0 {
 		unfused := *n
 		unfused.options.Freezable = true
 		f.unfusedVariant = sync.OnceValue(func() *Inference { return unfused.NewInference(params, views) })
@@ -57,57 +74,68 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 	return f
 }
 
-// FeatureLen returns the number of values that Run.Features gives for an image.
-func (f *Inference) FeatureLen() int {
+// FeatureLen returns the length of the embedding vector that Run.Features
+// computes for one image.
+func (inf *Inference) FeatureLen() int {
 	switch {
-	case f.unfusedVariant != nil:
-		return f.unfusedVariant().FeatureLen()
-	case f.headIsFullInputConv:
-		return f.featureShape.Len()
+	case inf.unfusedVariant != nil:
+		return inf.unfusedVariant().FeatureLen()
+	case inf.headIsFullInputConv:
+		return inf.featureShape.Len()
 	}
-	return f.featureShape.C
+	return inf.featureShape.C
 }
 
-// A Run computes with an Inference. It serves one caller at a time, and allocates nothing once its
+// A Run holds the buffers and the thread pool with which one caller runs an
+// Inference. It is not safe for concurrent use, and allocates nothing once its
 // buffers have grown.
 //
-// If there are many images, teams of threads take some of them through the whole network, and wait
-// for no other team.
+// For many images, the pool's threads form teams. Each team takes its own
+// images through the whole network, and does not wait for other teams.
 type Run struct {
-	inference   *Inference
-	pool        *kernels.Pool
-	teamEngines []*inferenceEngine // for each team; all but the first are nil until they are used
-	unfusedRun  *Run               // the Run of Inference.unfusedVariant; nil until needed
-	cancelCh    <-chan struct{}
+	inference *Inference
+	pool      *kernels.Pool
+	// teamEngines holds one inference engine for each thread team. All but the
+	// first are nil until their team first runs.
+	teamEngines []*inferenceEngine
+	// unfusedRun runs Inference.unfusedVariant, the less fused network that
+	// exposes embeddings and feature maps. It is nil until it is first needed.
+	unfusedRun *Run
+	cancelCh   <-chan struct{}
 
-	// The state of the current call.
+	// request holds the input images and the result buffer of the inference
+	// call in progress.
 	request                   inferenceRequest
 	numImages, numImageGroups int
 }
 
-// NewRun returns a Run that computes on pool. Several can share one pool if only one computes at
-// a time. The first call packs the weights, on pool.
-func (f *Inference) NewRun(pool *kernels.Pool) *Run {
-	f.packOnce.Do(func() {
-		r := &runContext{pool: pool, params: f.params}
-		for _, p := range f.weightOwners {
+// NewRun returns a Run that computes on the thread pool. Several Runs can share
+// one pool if only one of them computes at a time. The first call of NewRun
+// packs the weights, using pool.
+func (inf *Inference) NewRun(pool *kernels.Pool) *Run {
+	inf.packOnce.Do(func() {
+		r := &runContext{pool: pool, params: inf.params}
+		for _, p := range inf.packedWeightOwners {
 			if _, ok := p.(packedWeightSharer); ok {
 				p.packWeights(r)
 			}
 		}
 	})
-	r := &Run{inference: f, pool: pool, teamEngines: make([]*inferenceEngine, pool.Threads())}
-	r.teamEngines[0] = f.newEngine(pool)
+	r := &Run{inference: inf, pool: pool, teamEngines: make([]*inferenceEngine, pool.Threads())}
+	r.teamEngines[0] = inf.newEngine(pool)
 	return r
 }
 
-// AbandonWhen makes r skip all further layers while done is closed. The results of such a call
-// are undefined. Another channel, or nil, makes r usable again.
+// AbandonWhen sets the Run's cancellation channel. While done is closed, calls
+// skip all remaining layers, and their results are undefined. Setting another
+// channel, or nil, makes the Run usable again.
 func (r *Run) AbandonWhen(done <-chan struct{}) {
 	r.cancelCh, r.teamEngines[0].run.cancelCh = done, done
 }
 
-// runExposingFeatures returns the Run in which features and last maps are visible.
+// runExposingFeatures returns a Run that stores the embeddings and the last
+// feature maps in memory. That is r itself, unless a fused operator hides those
+// values. Then it is a Run of the less fused network.
 func (r *Run) runExposingFeatures() *Run {
 	if r.inference.unfusedVariant == nil {
 		return r
@@ -119,24 +147,30 @@ func (r *Run) runExposingFeatures() *Run {
 	return r.unfusedRun
 }
 
-// Scores computes the scores [N][Classes] of images [N][C][H][W]. Pass.Examine says what they mean.
+// Scores computes the class scores [N][Classes] of images [N][C][H][W].
+// Pass.Examine defines the scores.
 func (r *Run) Scores(images, scores []float32) {
 	op := r.teamEngines[0].ops
 	r.serveRequest(inferenceRequest{images: images, results: scores, endNodeIndex: len(op.nodes), resultsPerImage: op.outShape().C})
 	op.outputsToScores(scores)
 }
 
-// LossesFor computes the loss of each example from its Scores, bit for bit as Pass.Examine does.
+// LossesFor computes each example's loss from the class scores that Scores
+// returned, and writes it to losses. The losses are bit-identical to those of
+// Pass.Examine.
 func (r *Run) LossesFor(scores []float32, labels []int32, t Targets, losses []float64) {
 	t.Weights = nil
 	outputs := slices.Clone(scores)
-	r.teamEngines[0].ops.outputsToScores(outputs) // which is its own inverse
+	// Converting outputs to scores at most negates them, so the same call
+	// converts the scores back to outputs.
+	r.teamEngines[0].ops.outputsToScores(outputs)
 	r.inference.net.computeLoss(r.pool, r.inference.net.Classes(), outputs, labels, t, losses, nil)
 }
 
-// Features computes the embeddings: the input of the last layer with weights, [N][FeatureLen], for
-// images [N][C][H][W]. If that layer is a convolution that slides over maps, they are each
-// channel's mean.
+// Features computes the embeddings [N][FeatureLen] of images [N][C][H][W]. An
+// embedding is the input of the network's last layer with weights. If that
+// layer is a convolution that slides over feature maps, the embedding is the
+// mean of each input channel.
 func (r *Run) Features(images, features []float32) {
 	r = r.runExposingFeatures()
 	r.serveRequest(inferenceRequest{images: images, results: features, endNodeIndex: r.inference.headNodeIndex, resultsPerImage: r.inference.FeatureLen(), wantsFeatures: true})
@@ -148,14 +182,15 @@ func (r *Run) serveRequest(q inferenceRequest) {
 		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.results), in, q.resultsPerImage))
 	}
 	teams := max(min(r.pool.Threads(), n/g.minImagesPerTeam), 1)
-	r.request, r.numImages, r.numImageGroups = q, n, min((n+teams*g.maxLateBatchSize-1)/(teams*g.maxLateBatchSize)*teams, n)
+	r.request, r.numImages, r.numImageGroups = q, n, min((n+teams*g.maxLateLayersBatchSize-1)/(teams*g.maxLateLayersBatchSize)*teams, n)
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("teams", "")
 	pool.Teams(teams, r.numImageGroups, (*imageGroupJob)(r))
 	r.request, r.teamEngines[0].run.pool = inferenceRequest{}, r.pool
 }
 
-// A imageGroupJob computes a group of images per item.
+// An imageGroupJob adapts a Run to threads.TeamJob. Each work item is one group
+// of the request's images, which one thread team takes through the network.
 type imageGroupJob Run
 
 func (j *imageGroupJob) Item(pool *threads.Pool, team, i int) {

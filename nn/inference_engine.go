@@ -5,32 +5,43 @@ import (
 	"convoy/kernels"
 )
 
-// An inferenceEngine is one plan of an Inference with its buffers. It computes on one pool.
+// An inferenceEngine is one instance of an Inference's operators, with its own
+// activation buffers. One thread team uses it at a time. All engines of an
+// Inference share the packed weights.
 type inferenceEngine struct {
 	inference *Inference
 	ops       *opChain
 	run       runContext
 
-	augmentedImages, imagesNHWC []float32 // a view of some images, and the same as maps
-	lateStageInput              []float32 // the input of the late operators, or of a probe
-	outputBuffer                []float32
+	// augmentedImages holds the input images after a test-time shift or flip.
+	// imagesNHWC holds the input images converted to NHWC.
+	augmentedImages, imagesNHWC []float32
+	// lateLayersInput collects the early layers' outputs for a group of images,
+	// as the input of the late layers. Saliency maps also use this buffer, for
+	// the occluded feature maps.
+	lateLayersInput []float32
+	outputBuffer    []float32
 }
 
-func (f *Inference) newEngine(pool *kernels.Pool) *inferenceEngine {
-	op, packers := f.net.planInference()
-	e := &inferenceEngine{inference: f, ops: op, run: runContext{pool: pool, params: f.params}}
+func (inf *Inference) newEngine(pool *kernels.Pool) *inferenceEngine {
+	op, packers := inf.net.planInference()
+	e := &inferenceEngine{inference: inf, ops: op, run: runContext{pool: pool, params: inf.params}}
 	for i, p := range packers {
-		shareOrPackWeights(p, f.weightOwners[i], &e.run)
+		shareOrPackWeights(p, inf.packedWeightOwners[i], &e.run)
 	}
 	return e
 }
 
-// planInference returns the operators for the forward pass only, and those among them that prepare
-// weights, in the same order in every call. Nothing reads a map after the next operator, so all
-// chains of one depth write into the same few buffers, which stay in the cache.
+// planInference builds the network's operators for the forward pass only. It
+// also returns the operators that pack weights, in the same order in every
+// call. In inference, only the next operator reads an output. So all chains of
+// one nesting depth write into the same few buffers, which stay in the CPU
+// cache.
 func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 	type buffers struct {
-		sides    [2][]float32 // for the outputs of operators, in turn
+		// Consecutive operators write their outputs to these two buffers
+		// alternately.
+		sides    [2][]float32
 		shortcut []float32
 	}
 	var depths []*buffers
@@ -48,7 +59,9 @@ func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 			case *residualOp:
 				op.shortcutBuffer = &shared.shortcut
 			case *auxiliaryOp:
-				node.innerChains = nil // only backward runs it
+				// An auxiliary classifier runs only in the backward pass, so inference
+				// drops it.
+				node.innerChains = nil
 			case weightPacker:
 				packers = append(packers, op)
 			}
@@ -57,74 +70,81 @@ func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 	return op, packers
 }
 
-// A inferenceRequest is what a call of a Run asks for: size values for each image, from the output of the
-// operators before end.
+// An inferenceRequest describes one call of Run.Scores or Run.Features: run the
+// nodes before endNodeIndex on the images, and write resultsPerImage values for
+// each image to results.
 type inferenceRequest struct {
 	images, results               []float32
 	endNodeIndex, resultsPerImage int
 	wantsFeatures                 bool
 }
 
-// computeImageGroup answers a request for images [low, high), which are at most a group.
+// computeImageGroup computes the results for the request's images [low, high),
+// averaged over the test-time augmentations. The range holds at most
+// maxLateLayersBatchSize images.
 func (e *inferenceEngine) computeImageGroup(q *inferenceRequest, low, high int) {
 	f, size := e.inference, e.inference.net.inShape.Len()
 	mean := q.results[low*q.resultsPerImage : high*q.resultsPerImage]
 	clear(mean)
-	for _, w := range f.views {
-		y, ok := e.forwardInStages(w, q.images[low*size:high*size], high-low, q.endNodeIndex)
+	for _, view := range f.augmentedViews {
+		y, ok := e.forwardEarlyAndLateLayers(view, q.images[low*size:high*size], high-low, q.endNodeIndex)
 		if !ok {
 			return
 		}
 		if q.wantsFeatures {
 			y = e.toFeatureVectors(y)
 		}
-		if len(f.views) == 1 {
+		if len(f.augmentedViews) == 1 {
 			copy(mean, y.V)
 			return
 		}
 		for i := range mean {
-			mean[i] += float32(w.weightInMean * y.V[i])
+			mean[i] += float32(view.weightInMean * y.V[i])
 		}
 	}
 }
 
-// forwardInStages runs the operators before end on a view of n images: the early ones on a few images at a
-// time, and the late ones on all.
-func (e *inferenceEngine) forwardInStages(w augmentedView, images []float32, n, end int) (kernels.Maps, bool) {
+// forwardEarlyAndLateLayers runs the nodes before endNode on one augmented view
+// of the images. The early layers take a few images at a time, so that their
+// large feature maps stay in the CPU cache. The late layers take all images
+// together. The second result is false if the run was cancelled.
+func (e *inferenceEngine) forwardEarlyAndLateLayers(view augmentedView, images []float32, numImages, endNode int) (kernels.Maps, bool) {
 	g, size := e.inference.batching, e.inference.net.inShape.Len()
-	if n <= g.earlyBatchSize {
-		return e.forward(0, end, n, e.prepareInput(w, images, n))
+	if numImages <= g.earlyLayersBatchSize {
+		return e.forward(0, endNode, numImages, e.prepareInput(view, images, numImages))
 	}
-	late := min(g.firstLateNode, end)
+	late := min(g.firstLateLayerNode, endNode)
 	s := e.ops.inputShapeAt(late)
-	e.run.numExamples = n
-	all := e.run.mapsInBuffer(&e.lateStageInput, s)
-	for low := 0; low < n; low += g.earlyBatchSize {
-		k := min(g.earlyBatchSize, n-low)
-		y, ok := e.forward(0, late, k, e.prepareInput(w, images[low*size:][:k*size], k))
+	e.run.numExamples = numImages
+	all := e.run.mapsInBuffer(&e.lateLayersInput, s)
+	for low := 0; low < numImages; low += g.earlyLayersBatchSize {
+		k := min(g.earlyLayersBatchSize, numImages-low)
+		y, ok := e.forward(0, late, k, e.prepareInput(view, images[low*size:][:k*size], k))
 		if !ok {
 			return y, false
 		}
 		copy(all.V[low*s.Len():], y.V[:k*s.Len()])
 	}
-	return e.forward(late, end, n, all)
+	return e.forward(late, endNode, numImages, all)
 }
 
-// inputShapeAt returns the shape between operators i−1 and i.
-func (c *opChain) inputShapeAt(i int) Shape {
-	if i == len(c.nodes) {
+// inputShapeAt returns the input shape of the node at nodeIndex. For nodeIndex
+// == len(c.nodes), it returns the chain's output shape.
+func (c *opChain) inputShapeAt(nodeIndex int) Shape {
+	if nodeIndex == len(c.nodes) {
 		return c.outShape()
 	}
-	return c.nodes[i].inShape
+	return c.nodes[nodeIndex].inShape
 }
 
-// prepareInput returns a view of n images as the first operator takes it.
-func (e *inferenceEngine) prepareInput(w augmentedView, images []float32, n int) kernels.Maps {
+// prepareInput applies a test-time shift or flip to n images, and returns them
+// in the layout that the network's first operator reads.
+func (e *inferenceEngine) prepareInput(view augmentedView, images []float32, n int) kernels.Maps {
 	in := e.inference.net.inShape
-	if w.shiftPixels != 0 || w.flip {
+	if view.shiftPixels != 0 || view.flip {
 		e.augmentedImages = floats.Grown(e.augmentedImages, len(images))
 		for i := range n {
-			w.transformImage(sliceExample(e.augmentedImages, i, in), sliceExample(images, i, in), in)
+			view.transformImage(exampleValues(e.augmentedImages, i, in), exampleValues(images, i, in), in)
 		}
 		images = e.augmentedImages
 	}
@@ -132,13 +152,17 @@ func (e *inferenceEngine) prepareInput(w augmentedView, images []float32, n int)
 	return e.ops.toInputLayout(&e.run, images, &e.imagesNHWC)
 }
 
-// forward runs operators [first, end) on n images, unless the run is abandoned.
-func (e *inferenceEngine) forward(first, end, n int, x kernels.Maps) (kernels.Maps, bool) {
-	e.run.numExamples = n
-	return e.ops.forwardRange(first, end, &e.run, x, e.run.mapsInBuffer(&e.outputBuffer, e.ops.outShape()))
+// forward runs the nodes [firstNode, endNode) on the input x of numImages
+// images, and returns their output. The second result is false if the run was
+// cancelled.
+func (e *inferenceEngine) forward(firstNode, endNode, numImages int, x kernels.Maps) (kernels.Maps, bool) {
+	e.run.numExamples = numImages
+	return e.ops.forwardRange(firstNode, endNode, &e.run, x, e.run.mapsInBuffer(&e.outputBuffer, e.ops.outShape()))
 }
 
-// toFeatureVectors turns the input of the last layer with weights into vectors.
+// toFeatureVectors turns x, the input of the classifier head, into one
+// embedding vector per image. It flattens x if the head's kernel covers its
+// whole input, and otherwise averages each channel.
 func (e *inferenceEngine) toFeatureVectors(x kernels.Maps) kernels.Maps {
 	r, s := &e.run, e.inference.featureShape
 	y := r.mapsInBuffer(&e.outputBuffer, Shape{e.inference.FeatureLen(), 1, 1})

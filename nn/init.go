@@ -11,10 +11,13 @@ import (
 	"convoy/kernels"
 )
 
-// Init is the rule for a layer's initial weights and biases. The zero value is Xavier.
+// An Init is a scheme for initialising a layer's weights and biases. The zero
+// value is Xavier initialisation.
 type Init struct {
-	rule      initScheme
-	deviation float64 // of Gaussian weights
+	rule initScheme
+	// deviation is the standard deviation of the initial weights in the
+	// Gaussian scheme. Other schemes ignore it.
+	deviation float64
 	bias      float64
 }
 
@@ -31,35 +34,44 @@ const (
 )
 
 var (
-	// Xavier: weights uniform in ±√(6/(fanIn+fanOut)), biases 0 (Glorot and Bengio,
-	// "Understanding the difficulty of training deep feedforward neural networks", 2010,
-	// equation 16).
+	// Xavier draws weights uniformly from ±√(6/(fanIn+fanOut)), and sets biases
+	// to 0 (Glorot and Bengio, "Understanding the difficulty of training deep
+	// feedforward neural networks", 2010, equation 16).
 	Xavier = Init{rule: schemeXavier}
 
-	// He: weights normally distributed with variance 2/fanIn, biases 0 (He, Zhang, Ren and
-	// Sun, "Delving deep into rectifiers", 2015, equation 10).
+	// He draws weights from a normal distribution with variance 2/fanIn, and
+	// sets biases to 0 (He, Zhang, Ren and Sun, "Delving deep into rectifiers",
+	// 2015, equation 10).
 	He = Init{rule: schemeHe}
 
-	// LeCun: weights uniform in ±2.4/fanIn, biases 0 (LeCun, Bottou, Bengio and Haffner,
-	// "Gradient-based learning applied to document recognition", 1998, appendix A).
+	// LeCun draws weights uniformly from ±2.4/fanIn, and sets biases to 0
+	// (LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
+	// document recognition", 1998, appendix A).
 	LeCun = Init{rule: schemeLeCun}
 
-	// HeFanOut is He with the variance 2/fanOut (equation 14), as in torchvision's networks.
+	// HeFanOut is He initialisation with the variance 2/fanOut (He et al.,
+	// 2015, equation 14), as in torchvision's networks.
 	HeFanOut = Init{rule: schemeHeFanOut}
 
-	// Uniform: weights uniform in ±1/√fanIn, which is PyTorch's default; biases 0.
+	// Uniform draws weights uniformly from ±1/√fanIn, which is PyTorch's
+	// default, and sets biases to 0.
 	Uniform = Init{rule: schemeUniform}
 
-	// Identity is Uniform, but the first outputs of a convolution without groups pass its inputs
-	// on unchanged (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU", 2024, section 3.3).
+	// Identity initialises weights like Uniform, except in a convolution
+	// without groups. There the first output channels get identity (Dirac)
+	// kernels, which pass the input channels on unchanged (Jordan, "94% on
+	// CIFAR-10 in 3.29 seconds on a single GPU", 2024, section 3.3).
 	Identity = Init{rule: schemeIdentity}
 )
 
-// Gaussian returns the rule of weights normally distributed around 0 and equal biases.
-func Gaussian(deviation, bias float64) Init { return Init{schemeGaussian, deviation, bias} }
+// Gaussian returns an initialisation scheme that draws weights from a normal
+// distribution with mean 0 and standard deviation weightStdDev, and sets all
+// biases to bias.
+func Gaussian(weightStdDev, bias float64) Init { return Init{schemeGaussian, weightStdDev, bias} }
 
-// initializersFor returns the initial values of weights and biases: each output has fanIn inputs,
-// and each input goes to fanOut outputs.
+// initializersFor returns the initializers for the weights and the bias of a
+// layer, in which each output has fanIn inputs and each input feeds fanOut
+// outputs.
 func (i Init) initializersFor(fanIn, fanOut int) (weights, bias initializer) {
 	switch i.rule {
 	case schemeHe:
@@ -78,7 +90,8 @@ func (i Init) initializersFor(fanIn, fanOut int) (weights, bias initializer) {
 	return weights, initializer{scale: i.bias}
 }
 
-// Initialised returns the chain with i for all layers that have no Init of their own.
+// Initialised returns a copy of the chain in which every layer without its own
+// Init, nested layers included, uses the initialisation scheme i.
 func (l Chain) Initialised(i Init) Chain {
 	c := slices.Clone(l)
 	for j, layer := range l {
@@ -115,107 +128,131 @@ func (l Linear) withDefaultInit(i Init) Layer {
 	return l
 }
 
-// An initializer makes the initial values of a parameter.
+// An initializer generates the initial values of one parameter tensor: a
+// constant, random numbers or preset values.
 type initializer struct {
 	distribution distribution
-	scale        float64 // the constant, the bound, or the standard deviation
-	// blockScales replace scale if not nil: one for each block of values.
+	// scale is the value of a constant initializer, the bound of a uniform
+	// distribution, or the standard deviation of a normal distribution.
+	scale float64
+	// blockScales, if not nil, replaces scale with a separate scale for each
+	// run of valuesPerBlock elements. Convolutions with a connection table need
+	// that, because their kernels differ in fan-in and fan-out.
 	blockScales    []float64
 	valuesPerBlock int
 	presetValues   []float32
 	dirac          diracInit
 }
 
-// diracInit describes the kernels of a convolution whose first outputs are its inputs. The zero
-// value stands for no such outputs.
+// diracInit describes the identity (Dirac) initialisation of a convolution, in
+// which output channel c copies input channel c. The zero value initialises no
+// channels.
 type diracInit struct {
 	inChannels int
 	kernelSize Sides
 }
 
-// writeIdentityKernels overwrites the weights of those outputs.
-func (p diracInit) writeIdentityKernels(weights []float32) {
-	taps := p.kernelSize.H * p.kernelSize.W
-	for c := 0; c < p.inChannels && len(weights) > 0; c++ {
-		clear(weights[:p.inChannels*taps])
-		weights[c*taps+p.kernelSize.H/2*p.kernelSize.W+p.kernelSize.W/2] = 1
-		weights = weights[p.inChannels*taps:]
+// writeIdentityKernels overwrites the weights of a convolution's first output
+// channels, so that output channel c copies input channel c.
+func (d diracInit) writeIdentityKernels(weights []float32) {
+	taps := d.kernelSize.H * d.kernelSize.W
+	for c := 0; c < d.inChannels && len(weights) > 0; c++ {
+		clear(weights[:d.inChannels*taps])
+		weights[c*taps+d.kernelSize.H/2*d.kernelSize.W+d.kernelSize.W/2] = 1
+		weights = weights[d.inChannels*taps:]
 	}
 }
 
-// scaleAt returns the scale of value i.
-func (n initializer) scaleAt(i int) float64 {
-	if n.blockScales != nil {
-		return n.blockScales[i/n.valuesPerBlock]
+// scaleAt returns the initializer's scale (the constant, uniform bound or
+// standard deviation) for element i of the tensor.
+func (ini initializer) scaleAt(i int) float64 {
+	if ini.blockScales != nil {
+		return ini.blockScales[i/ini.valuesPerBlock]
 	}
-	return n.scale
+	return ini.scale
 }
 
 type distribution int
 
 const (
-	distConstant     distribution = iota // to scale
-	distUniform                          // in [−scale, scale]
-	distNormal                           // around 0
-	distPresetValues                     // from values
+	// distConstant initialises every element of a tensor to the initializer's
+	// scale.
+	distConstant distribution = iota
+	// distUniform draws a tensor's initial values uniformly from [−scale,
+	// scale].
+	distUniform
+	// distNormal draws a tensor's initial values from a normal distribution
+	// with mean 0 and standard deviation scale.
+	distNormal
+	// distPresetValues copies a tensor's initial values from
+	// initializer.presetValues.
+	distPresetValues
 )
 
-// fillTensor writes the elements of a tensor from element first on, a multiple of rngWordsPerBlock.
-// place is the tensor's number in the network.
-func (n initializer) fillTensor(v []float32, seed, tensorIndex uint64, first int) {
-	if n.distribution == distPresetValues {
-		copy(v, n.presetValues[first:])
+// fillTensor writes a tensor's initial values to v, beginning with the tensor's
+// element first, which must be a multiple of rngWordsPerBlock. tensorIndex is
+// the tensor's position in the network, and selects the random stream together
+// with seed.
+func (ini initializer) fillTensor(v []float32, seed, tensorIndex uint64, first int) {
+	if ini.distribution == distPresetValues {
+		copy(v, ini.presetValues[first:])
 		return
 	}
-	if n.distribution == distConstant {
+	if ini.distribution == distConstant {
 		for j := range v {
-			v[j] = float32(n.scaleAt(first + j))
+			v[j] = float32(ini.scaleAt(first + j))
 		}
 		return
 	}
 	for j := 0; j < len(v); j += rngWordsPerBlock {
 		s := rng.At(seed, rng.Initial, tensorIndex, uint64((first+j)/rngWordsPerBlock))
-		n.drawRandomValues(v[j:min(j+rngWordsPerBlock, len(v))], first+j, &s)
+		ini.drawRandomValues(v[j:min(j+rngWordsPerBlock, len(v))], first+j, &s)
 	}
 }
 
-// drawRandomValues fills v with random numbers: at most rngWordsPerBlock values, from element first of a
-// tensor on.
-func (n initializer) drawRandomValues(v []float32, first int, s *rng.Stream) {
+// drawRandomValues fills v with uniform or normal initial values from the
+// random stream s. v holds at most rngWordsPerBlock elements of a tensor,
+// beginning with element first.
+func (ini initializer) drawRandomValues(v []float32, first int, s *rng.Stream) {
 	for k := 0; k < len(v); k++ {
-		if n.distribution == distUniform {
-			v[k] = float32(n.scaleAt(first+k) * (float64(2*s.Float32()) - 1))
+		if ini.distribution == distUniform {
+			v[k] = float32(ini.scaleAt(first+k) * (float64(2*s.Float32()) - 1))
 			continue
 		}
 		x, y := s.Normals()
-		v[k] = float32(n.scaleAt(first+k) * x)
+		v[k] = float32(ini.scaleAt(first+k) * x)
 		if k++; k < len(v) {
-			v[k] = float32(n.scaleAt(first+k) * y)
+			v[k] = float32(ini.scaleAt(first+k) * y)
 		}
 	}
 }
 
 const (
-	rngWordsPerBlock    = 4       // numbers that the generator makes at a time
-	initElementsPerTask = 1 << 16 // elements of a task, a multiple of rngWordsPerBlock
+	// rngWordsPerBlock is the number of 32-bit words that the counter-based
+	// random number generator produces at a time.
+	rngWordsPerBlock = 4
+	// initElementsPerTask is the number of tensor elements that one parallel
+	// task initialises. It must be a multiple of rngWordsPerBlock.
+	initElementsPerTask = 1 << 16
 )
 
-// Init writes the initial parameters into dst, which is NumParams long. Each value
-// depends only on seed, the tensor's place in Tensors and the element's place in the
-// tensor.
+// Init writes the network's initial parameters into dst, which has NumParams
+// elements. Each value depends only on seed, on the tensor's index in Tensors,
+// and on the element's index in the tensor.
 func (n *Net) Init(seed uint64, dst []float32) {
 	n.InitSome(seed, dst, func(Tensor) bool { return true })
 }
 
-// InitSome is Init for the tensors that are wanted. It leaves the others in dst as they are.
-func (n *Net) InitSome(seed uint64, dst []float32, wanted func(Tensor) bool) {
+// InitSome is like Init, but initialises only the parameter tensors for which
+// shouldInit returns true. The other tensors in dst stay unchanged.
+func (n *Net) InitSome(seed uint64, dst []float32, shouldInit func(Tensor) bool) {
 	if len(dst) != n.numParams {
 		panic(fmt.Sprintf("nn: initial parameters into %d elements, want %d", len(dst), n.numParams))
 	}
 	pool := kernels.NewPool(threads.Cores())
 	defer pool.Close()
 	for i, p := range n.tensors {
-		if !wanted(p.Tensor) {
+		if !shouldInit(p.Tensor) {
 			continue
 		}
 		v := dst[p.Offset : p.Offset+p.Len]

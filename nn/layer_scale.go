@@ -10,16 +10,21 @@ import (
 	"convoy/kernels"
 )
 
-// LayerScale multiplies each channel by a trained factor, the tensor gamma. With small initial
-// factors at the end of its layers, a Residual begins as the identity (Touvron, Cord, Sablayrolles,
-// Synnaeve and Jégou, "Going deeper with image transformers", 2021). The sum of that Residual and
-// an activation that follows are fused with it.
+// LayerScale multiplies each channel by a trained factor, the tensor gamma. If
+// a Residual's main branch ends in a LayerScale with small initial factors, the
+// Residual starts close to the identity (Touvron, Cord, Sablayrolles, Synnaeve
+// and Jégou, "Going deeper with image transformers", 2021). The residual
+// addition and a following activation are fused with the LayerScale.
 type LayerScale struct {
-	Initial float32 // the initial value of all factors; unset: 1e-6
-	// OfBlock names the tensor after the Residual around the layer, as in timm's ConvNeXt:
-	// i.gamma instead of i.j.gamma.
+	// Initial is the initial value of every channel's scale factor. Zero means
+	// 1e-6.
+	Initial float32
+	// OfBlock names the LayerScale's tensor after the enclosing Residual, as in
+	// timm's ConvNeXt: i.gamma instead of i.j.gamma.
 	OfBlock bool
-	Tensor  string // another name for the tensor
+	// Tensor is the name of the LayerScale's parameter tensor. Empty means
+	// "gamma".
+	Tensor string
 }
 
 const defaultLayerScale = 1e-6
@@ -47,16 +52,20 @@ func (l LayerScale) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}, nil
 }
 
-// layerScaleOp is a normalisation by the given mean 0 and variance 1, without a shift.
+// layerScaleOp multiplies each channel by a trained factor. It reuses the
+// normalisation kernels, with a fixed mean of 0, a fixed variance of 1 and no
+// shift.
 type layerScaleOp struct {
 	*channelAffineOp
 	backwardPlan *kernels.Normalisation
 	gamma        paramRange
-	zeros, ones  []float32 // made at their first use
+	// zeros and ones are per-channel constants that the normalisation kernels
+	// take as mean, shift and variance. They are allocated on first use.
+	zeros, ones []float32
 }
 
-func (s *layerScaleOp) memoryBytes(cuts []int) (packed, activations int) {
-	return s.backwardPlan.Bytes(cuts), 0
+func (s *layerScaleOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return s.backwardPlan.Bytes(microBatchOffsets), 0
 }
 
 func (s *layerScaleOp) packWeights(r *runContext) {
@@ -66,11 +75,11 @@ func (s *layerScaleOp) packWeights(r *runContext) {
 	s.plan.Set(s.zeros, s.gamma.slice(r.params), s.zeros)
 }
 
-func (s *layerScaleOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+func (s *layerScaleOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	if s.gamma.frozen {
-		s.channelAffineOp.backward(r, x, y, gy, gx, add)
+		s.channelAffineOp.backward(r, x, y, gy, gx, accumulate)
 		return
 	}
-	s.backwardPlan.BackwardGiven(r.pool, r.microBatchCuts, s.plan, s.ones, s.activation, x, s.shortcut, gy, gx, add)
+	s.backwardPlan.BackwardGiven(r.pool, r.microBatchOffsets, s.plan, s.ones, s.activation, x, s.shortcut, gy, gx, accumulate)
 	s.backwardPlan.Gradients(r.paramGrad(s.gamma), nil)
 }

@@ -12,7 +12,9 @@ import (
 // Then it scales and shifts each channel (Ba, Kiros and Hinton, "Layer normalization", 2016). It
 // is timm's LayerNorm2d, and does not depend on the batch.
 type LayerNorm struct {
-	Epsilon float32 // added to the variance; unset: 1e-5
+	// Epsilon is added to the variance to avoid a division by zero. Zero means
+	// 1e-5.
+	Epsilon float32
 }
 
 func (LayerNorm) String() string   { return "LayerNorm" }
@@ -44,8 +46,8 @@ func (n *layerNormOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canOverwriteGradOutput: true}
 }
 
-func (n *layerNormOp) memoryBytes(cuts []int) (packed, activations int) {
-	return n.plan.Bytes(n.shape.numPixels(), cuts), 0
+func (n *layerNormOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return n.plan.Bytes(n.shape.numPixels(), microBatchOffsets), 0
 }
 
 func (n *layerNormOp) forward(r *runContext, x, y kernels.Maps) {
@@ -56,5 +58,5 @@ func (n *layerNormOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool)
 	if gx.V == nil {
 		gx = gy
 	}
-	n.plan.Backward(r.pool, n.shape.numPixels(), r.microBatchCuts, n.scale.slice(r.params), x, gy, gx, r.paramGrad(n.scale), r.paramGrad(n.shift))
+	n.plan.Backward(r.pool, n.shape.numPixels(), r.microBatchOffsets, n.scale.slice(r.params), x, gy, gx, r.paramGrad(n.scale), r.paramGrad(n.shift))
 }

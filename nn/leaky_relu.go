@@ -9,7 +9,9 @@ import (
 // LeakyReLU is x for x > 0, else Slope·x (Maas, Hannun and Ng, "Rectifier nonlinearities
 // improve neural network acoustic models", 2013).
 type LeakyReLU struct {
-	Slope float32 // a job file's default is 0.01
+	// Slope is the factor by which LeakyReLU multiplies negative inputs. In job
+	// files it defaults to 0.01.
+	Slope float32
 }
 
 func (l LeakyReLU) String() string { return fmt.Sprintf("LeakyReLU %v", l.Slope) }

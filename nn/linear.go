@@ -7,12 +7,15 @@ import (
 	"convoy/kernels"
 )
 
-// Linear is a fully connected layer with weights [Out][In]. Its input is flat.
-// A ReLU that follows is fused with it.
+// Linear is a fully connected layer with weights [Out][In]. Its input must be a
+// flat vector. A ReLU that follows is fused with the layer.
 type Linear struct {
-	Out    int // values
+	// Out is the number of outputs of the fully connected layer.
+	Out    int
 	NoBias bool
-	Init   Init // unset: Xavier
+	// Init selects the fully connected layer's weight initialisation. The zero
+	// value is Xavier.
+	Init Init
 }
 
 func (l Linear) String() string {
@@ -44,21 +47,25 @@ func (l Linear) buildOp(b *opBuilder, in Shape) (operator, error) {
 }
 
 type linearOp struct {
-	geometry       kernels.Linear
-	plan           *kernels.FullyConnected
-	weights, bias  paramRange
-	needsInputGrad bool // the gradient of the input is needed
-	fusesReLU      bool // a ReLU is fused
+	geometry      kernels.Linear
+	plan          *kernels.FullyConnected
+	weights, bias paramRange
+	// needsInputGrad is true if the fully connected layer's backward pass must
+	// compute the input gradient.
+	needsInputGrad bool
+	// fusesReLU is true if the fully connected layer's kernel also applies the
+	// ReLU that follows it.
+	fusesReLU bool
 }
 
 func (l *linearOp) outShape() Shape { return Shape{l.geometry.O, 1, 1} }
 
-func (l *linearOp) fillInfo(i *Info) {
+func (l *linearOp) fillSummaryInfo(i *Info) {
 	i.Linear, i.MACs, i.Algorithm = &l.geometry, l.geometry.FLOPs()/2, "matrix product"
 }
 
-func (l *linearOp) memoryBytes(cuts []int) (packed, activations int) {
-	return l.plan.Bytes(cuts[len(cuts)-1]), 0
+func (l *linearOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return l.plan.Bytes(microBatchOffsets[len(microBatchOffsets)-1]), 0
 }
 
 func (l *linearOp) traits() opTraits {
@@ -82,7 +89,7 @@ func (l *linearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
 	if p := r.grad.factoredLayerOf(l.weights); p != nil {
 		r.writeGradFactors(p, x, gy)
 	} else if !l.weights.frozen {
-		l.plan.BackwardWeights(r.pool, x.V, gy.V, r.microBatchCuts, r.paramGrad(l.weights), r.paramGrad(l.bias))
+		l.plan.BackwardWeights(r.pool, x.V, gy.V, r.microBatchOffsets, r.paramGrad(l.weights), r.paramGrad(l.bias))
 	}
 	if l.needsInputGrad {
 		l.plan.BackwardData(r.pool, r.numExamples, gy.V, l.weights.slice(r.params), gx.V)

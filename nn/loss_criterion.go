@@ -10,26 +10,38 @@ import (
 	"convoy/kernels"
 )
 
-// Criterion is another Loss in the form that PyTorch gives it. Use it as a pointer. A Pass knows only its
-// own examples, so a reduction that depends on the whole batch also needs Batch.Scale.
+// A Criterion wraps a Loss and gives it the options and the reduction of the
+// corresponding PyTorch loss module. Use it as a pointer. A Pass sees only its
+// own part of the batch, so a reduction that depends on the whole batch also
+// needs Batch.Scale.
 type Criterion struct {
-	Of Loss // CrossEntropy, BinaryCrossEntropy or a Regression
-	// Weight multiplies the term of each output, and PosWeight only the positive part of a binary term.
-	// They have a number for each output, or one for all, or none.
+	// Of is the wrapped loss: CrossEntropy, BinaryCrossEntropy or a Regression.
+	Of Loss
+	// Weight multiplies each output's loss term, and PosWeight multiplies only
+	// the positive part of a binary cross-entropy term, as in PyTorch. Each
+	// slice has one number per output, or one number for all outputs, or is
+	// empty.
 	Weight, PosWeight []float32
-	// Sum adds the losses of an example's outputs, which are otherwise averaged. Batch.Scale then changes
-	// only the gradient, so that a loss stays that of one example.
+	// Sum adds the loss terms of an example's outputs instead of averaging
+	// them. Batch.Scale then multiplies only the gradient, so that the reported
+	// loss stays the loss of one example.
 	Sum bool
-	// Relative says that Batch.Scale divides by the batch's weights. Evaluations have no batches, so they
-	// leave Weight out.
+	// Relative is true if Batch.Scale divides the loss by the sum of the
+	// batch's class weights, as in PyTorch's weighted mean. Evaluations have no
+	// such batches, so they then ignore Weight.
 	Relative bool
-	Delta    float32 // where Huber becomes linear; unset: 1
-	Softmax  bool    // CrossEntropy takes the softmax of the outputs for its logits
+	// Delta is the absolute error at which the Huber loss changes from
+	// quadratic to linear. Zero means 1.
+	Delta float32
+	// Softmax applies an extra softmax to the network's outputs, and passes the
+	// resulting probabilities to CrossEntropy as its logits.
+	Softmax bool
 }
 
 func (l *Criterion) String() string { return l.Of.String() }
 
-// unwrapCriterion returns a loss without its Criterion.
+// unwrapCriterion returns the wrapped loss if l is a *Criterion, and l itself
+// otherwise.
 func unwrapCriterion(l Loss) Loss {
 	if c, ok := l.(*Criterion); ok {
 		return c.Of
@@ -37,11 +49,12 @@ func unwrapCriterion(l Loss) Loss {
 	return l
 }
 
-// An exampleLossFunc returns the loss of one example's outputs z, and replaces them by its gradient.
+// An exampleLossFunc returns the loss of one example, whose network outputs are
+// z. It overwrites z with the gradient of that loss.
 type exampleLossFunc func(z []float64, label int32, t Targets, weights []float32) float64
 
-func (l *Criterion) buildLossFunc(end operator) (lossFunc, error) {
-	plain, err := l.Of.buildLossFunc(end)
+func (l *Criterion) buildLossFunc(lastOp operator) (lossFunc, error) {
+	plain, err := l.Of.buildLossFunc(lastOp)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +69,9 @@ func (l *Criterion) buildLossFunc(end operator) (lossFunc, error) {
 	return nil, fmt.Errorf("PyTorch has no such loss: take one such as %s", CrossEntropy{})
 }
 
-// withArgmaxHitsIfSingleLabel counts the greatest output as the answer if each example has one class.
+// withArgmaxHitsIfSingleLabel wraps a binary cross-entropy loss function whose
+// accuracy counts are wanted. For single-label data, the wrapper counts an
+// example as correct if its class has the highest output.
 func withArgmaxHitsIfSingleLabel(binary lossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		if t.Sets == nil {
@@ -66,10 +81,12 @@ func withArgmaxHitsIfSingleLabel(binary lossFunc) lossFunc {
 	}
 }
 
-// newLossFunc returns a lossFunc with the hits of another one.
-func (l *Criterion) newLossFunc(counting lossFunc, each exampleLossFunc) lossFunc {
+// newLossFunc returns a loss function for a batch. That function takes each
+// example's loss and gradient from exampleLoss, scaled by the class weight and
+// Batch.Scale, and takes the top-1 and top-5 counts from countHits.
+func (l *Criterion) newLossFunc(countHits lossFunc, exampleLoss exampleLossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
-		hits := counting(p, classes, y, labels, Targets{Sets: t.Sets, Numbers: t.Numbers}, losses, nil)
+		hits := countHits(p, classes, y, labels, Targets{Sets: t.Sets, Numbers: t.Numbers}, losses, nil)
 		z, weights, scale := make([]float64, classes), l.Weight, cmp.Or(t.lossScale, 1)
 		if l.Relative && gy == nil {
 			weights = nil
@@ -78,30 +95,32 @@ func (l *Criterion) newLossFunc(counting lossFunc, each exampleLossFunc) lossFun
 			for j := range z {
 				z[j] = float64(y[i*classes+j])
 			}
-			ofClass := 1.0
+			classWeight := 1.0
 			if t.Sets == nil {
-				ofClass = weightAt(t.Weights, int(label))
+				classWeight = outputWeightOrOne(t.Weights, int(label))
 			}
-			losses[i] = ofClass * each(z, label, t, weights)
+			losses[i] = classWeight * exampleLoss(z, label, t, weights)
 			if !l.Sum {
 				losses[i] *= scale
 			}
 			for j := range min(classes, len(gy)) {
-				gy[i*classes+j] = float32(ofClass * scale * z[j])
+				gy[i*classes+j] = float32(classWeight * scale * z[j])
 			}
 		}
 		return hits
 	}
 }
 
-func weightAt(weights []float32, output int) float64 {
+func outputWeightOrOne(weights []float32, output int) float64 {
 	if len(weights) == 0 {
 		return 1
 	}
 	return float64(weights[output%len(weights)])
 }
 
-// crossEntropy is an exampleLossFunc. As in PyTorch, each share of a smoothed target has its own class's weight.
+// crossEntropy returns the softmax cross-entropy of one example's logits z, and
+// overwrites z with the gradient. With label smoothing, each class's share of
+// the target is multiplied by that class's weight, as in PyTorch.
 func (l *Criterion) crossEntropy(z []float64, label int32, _ Targets, weights []float32) (loss float64) {
 	var probabilities []float64
 	if l.Softmax {
@@ -117,7 +136,7 @@ func (l *Criterion) crossEntropy(z []float64, label int32, _ Targets, weights []
 		if j == int(label) {
 			share += 1 - smoothing
 		}
-		return float64(share * weightAt(weights, j))
+		return float64(share * outputWeightOrOne(weights, j))
 	}
 	all, mass := logSumExp(z), 0.0
 	for j := range z {
@@ -131,7 +150,9 @@ func (l *Criterion) crossEntropy(z []float64, label int32, _ Targets, weights []
 	return loss
 }
 
-// softmaxBackward turns the gradient of some probabilities, which may be none, into that of their logits.
+// softmaxBackward converts the gradient with respect to softmax probabilities,
+// in place, to the gradient with respect to their logits. It does nothing if
+// probabilities is empty.
 func softmaxBackward(probabilities, gradient []float64) {
 	mean := 0.0
 	for j, p := range probabilities {
@@ -142,11 +163,13 @@ func softmaxBackward(probabilities, gradient []float64) {
 	}
 }
 
-// reduceOverOutputs returns the exampleLossFunc that has a term for each output j.
+// reduceOverOutputs returns a per-example loss function that evaluates term for
+// each output j, and weights the terms. It sums the terms if l.Sum is set, and
+// averages them otherwise.
 func (l *Criterion) reduceOverOutputs(term func(z []float64, j int, label int32, t Targets) (loss, slope float64)) exampleLossFunc {
 	return func(z []float64, label int32, t Targets, weights []float32) (sum float64) {
 		for j := range z {
-			w := weightAt(weights, j)
+			w := outputWeightOrOne(weights, j)
 			if !l.Sum {
 				w /= float64(len(z))
 			}
@@ -159,10 +182,10 @@ func (l *Criterion) reduceOverOutputs(term func(z []float64, j int, label int32,
 }
 
 func (l *Criterion) binaryCrossEntropyTerm(z []float64, j int, label int32, t Targets) (loss, slope float64) {
-	has, positive := j == int(label), weightAt(l.PosWeight, j)
+	has, positive := j == int(label), outputWeightOrOne(l.PosWeight, j)
 	if t.Sets != nil {
 		_, has = slices.BinarySearch(t.Sets[label], int32(j))
-		positive *= weightAt(t.Weights, j)
+		positive *= outputWeightOrOne(t.Weights, j)
 	}
 	yes := float64(float64(l.Of.(BinaryCrossEntropy).Smoothing) / 2)
 	if has {

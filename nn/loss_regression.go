@@ -8,32 +8,41 @@ import (
 	"convoy/kernels"
 )
 
-// Regression is a loss for numeric targets: see Targets.Numbers. An example's loss is the mean over its
-// targets, as in PyTorch. No answer counts as correct.
+// Regression is a loss for numeric targets (see Targets.Numbers). An example's
+// loss is the mean over its outputs, as in PyTorch. The counts of correct
+// predictions are always 0.
 type Regression int
 
-// These are the losses of a residual r, the output minus the target.
+// These constants select the regression loss. Each is a function of the
+// residual r, which is the output minus the target.
 const (
-	SquaredError  Regression = iota // r², as MSELoss
-	AbsoluteError                   // |r|, as L1Loss
-	Huber                           // r²/2 up to |r| = 1, and |r| − ½ beyond, as HuberLoss
+	// SquaredError is the square of the residual, like PyTorch's MSELoss.
+	SquaredError Regression = iota
+	// AbsoluteError is the absolute value of the residual, like PyTorch's
+	// L1Loss.
+	AbsoluteError
+	// Huber is r²/2 for a residual |r| ≤ 1, and |r| − ½ for larger residuals,
+	// like PyTorch's HuberLoss.
+	Huber
 )
 
 func (l Regression) String() string {
 	return map[Regression]string{SquaredError: "squared-error", AbsoluteError: "absolute-error", Huber: "huber"}[l]
 }
 
-func (l Regression) buildLossFunc(end operator) (lossFunc, error) {
+func (l Regression) buildLossFunc(lastOp operator) (lossFunc, error) {
 	switch {
 	case l.String() == "":
 		return nil, fmt.Errorf("number %d is not a regression loss", int(l))
-	case end.traits().lowestOutputIsBest:
+	case lastOp.traits().lowestOutputIsBest:
 		return nil, errors.New("the network ends in an RBF layer, which chooses one class: for regression, take a network that ends in a linear layer")
 	}
 	return l.computeLosses, nil
 }
 
-// computeLosses is a lossFunc. It has too little work for a second thread.
+// computeLosses computes each example's regression loss, and the gradient gy of
+// the outputs unless gy is nil. It uses only one thread, because the work is
+// too small to divide.
 func (l Regression) computeLosses(_ *kernels.Pool, outputs int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 	for i, label := range labels {
 		sum := 0.0
@@ -49,16 +58,17 @@ func (l Regression) computeLosses(_ *kernels.Pool, outputs int, y []float32, lab
 	return kernels.Hits{}
 }
 
-// lossAndDerivative returns the loss of a residual, and its derivative. A NaN stays one in both.
-func (l Regression) lossAndDerivative(r float64) (loss, slope float64) {
-	switch size := math.Abs(r); {
+// lossAndDerivative returns the regression loss of a residual (output minus
+// target), and the loss's derivative. A NaN residual gives NaN for both.
+func (l Regression) lossAndDerivative(residual float64) (loss, slope float64) {
+	switch size := math.Abs(residual); {
 	case l == SquaredError:
-		return float64(r * r), 2 * r
+		return float64(residual * residual), 2 * residual
 	case l == Huber && size <= 1, size == 0:
-		return float64(r * r / 2), r
+		return float64(residual * residual / 2), residual
 	case l == Huber:
-		return size - 0.5, r / size
+		return size - 0.5, residual / size
 	default:
-		return size, r / size
+		return size, residual / size
 	}
 }

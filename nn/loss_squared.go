@@ -2,17 +2,20 @@ package nn
 
 import "convoy/kernels"
 
-// SquaredDistance is the squared Euclidean distance between the outputs and a target,
-// which is 1 for the label and 0 for the other classes. The greatest output is the
-// answer. After an RBF layer it is the layer's output for the label: the distance of the
-// layer's input to the label's code (LeCun et al., 1998, equation 8, the "mean squared
-// error"). Then the least output is the answer.
+// SquaredDistance is a classification loss: the squared Euclidean distance
+// between the outputs and the label's one-hot vector. The predicted class has
+// the highest output.
+//
+// After an RBF layer, the loss is that layer's output for the label: the
+// squared distance between the layer's input and the class's centre (LeCun et
+// al., 1998, equation 8, the "mean squared error"). The predicted class then
+// has the lowest output.
 type SquaredDistance struct{}
 
 func (SquaredDistance) String() string { return "squared-distance" }
 
-func (SquaredDistance) buildLossFunc(end operator) (lossFunc, error) {
-	if end.traits().lowestOutputIsBest {
+func (SquaredDistance) buildLossFunc(lastOp operator) (lossFunc, error) {
+	if lastOp.traits().lowestOutputIsBest {
 		return withClassWeights(kernels.RightPenalty), nil
 	}
 	return withClassWeights(kernels.SquaredDistance), nil

@@ -10,7 +10,9 @@ import (
 // Hinton, "ImageNet classification with deep convolutional neural networks",
 // 2012, section 3.3), with alpha divided by the size as PyTorch has it.
 type LRN struct {
-	Size           int // channels taken together
+	// Size is the number of neighbouring channels over which the local response
+	// is normalised.
+	Size           int
 	Alpha, Beta, K float32
 }
 

@@ -6,7 +6,7 @@ import (
 	"convoy/kernels"
 )
 
-// Multiply multiplies all values by a constant.
+// Multiply is a layer that multiplies all input values by the constant Factor.
 type Multiply struct{ Factor float32 }
 
 func (l Multiply) String() string { return fmt.Sprintf("Multiply by %v", l.Factor) }

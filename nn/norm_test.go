@@ -51,7 +51,7 @@ func TestGoldenBatchNorm(t *testing.T) {
 	golden.Each(t, "batchnorm_*", func(t *testing.T, c golden.Case) {
 		momentum := float32(c.Float("momentum"))
 		r, op := bound(t, BatchNorm{Epsilon: float32(c.Float("eps")), Momentum: momentum}, shapeOf(c), true)
-		r.microBatchCuts, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
+		r.microBatchOffsets, r.params = c.Ints("cuts"), slices.Concat(c.F32("weight"), c.F32("bias"), c.F32("running_mean0"), c.F32("running_var0"))
 		y, gx := through(r, op, c.F32("x"), c.F32("gy"))
 		n := op.operator.(*batchNormOp)
 		c.Near(t, "y", y, 2e-6)

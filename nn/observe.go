@@ -7,13 +7,15 @@ import (
 	"convoy/kernels"
 )
 
-// Observe computes one image's forward pass, without dropout. It returns the shape and
-// the values, [C][H][W], of a layer's output. name is the layer's name in Layers, or the
-// part of it that names a block. image is [C][H][W], params NumParams long.
+// Observe runs the forward pass on one image, without dropout, and returns the
+// shape and the values [C][H][W] of one layer's output. layerName is a name
+// from Layers, or a prefix that names a block. image is [C][H][W], and params
+// has NumParams elements.
 //
-// Observe fuses no layers, so that each of them has an output. After layers that training
-// computes in the lanes, the last bits can differ from those of training.
-func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) (Shape, []float32, error) {
+// Observe fuses no layers, so that every layer has an output. Training may
+// vectorise the first layers across images, which rounds differently, so the
+// observed values can differ from training's in the last bits.
+func (n *Net) Observe(pool *kernels.Pool, params, image []float32, layerName string) (Shape, []float32, error) {
 	if len(params) != n.numParams || len(image) != n.inShape.Len() {
 		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.numParams, n.inShape))
 	}
@@ -24,7 +26,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 	var shape Shape
 	var values []float32
 	p.run.forwardHook = func(layer string, s Shape, y kernels.Maps) {
-		if nameCoversLayer(name, layer) {
+		if nameCoversLayer(layerName, layer) {
 			shape, values = s, make([]float32, s.Len())
 			kernels.MapsToNCHW(pool, 1, s.C, s.numPixels(), y, values)
 		}
@@ -32,12 +34,13 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, name string) 
 	p.beginPass(params, false)
 	p.ops.forward(&p.run, p.inputMaps(image), p.run.mapsInBuffer(&p.logits, n.outShape))
 	if values == nil {
-		return shape, nil, n.unknownLayerError(name)
+		return shape, nil, n.unknownLayerError(layerName)
 	}
 	return shape, values, nil
 }
 
-// unknownLayerError returns the error for an unknown layer, which lists all layers.
+// unknownLayerError returns the error for a layer name that the network does
+// not have. The message lists the valid layer names.
 func (n *Net) unknownLayerError(name string) error {
 	var list []string
 	for _, info := range n.Layers() {

@@ -7,7 +7,7 @@ import (
 	"convoy/kernels"
 )
 
-// Offset adds a constant to all values.
+// Offset is a layer that adds the constant Value to all input values.
 type Offset struct{ Value float32 }
 
 func (l Offset) String() string { return fmt.Sprintf("Offset by %v", l.Value) }
@@ -23,8 +23,11 @@ func (l Offset) buildOp(_ *opBuilder, in Shape) (operator, error) {
 
 type offsetOp struct {
 	*channelAffineOp
-	value           float32
-	planInitialised bool // the plan has its constants; binding allocates none
+	value float32
+	// planInitialised is true once the kernel plan has received its per-channel
+	// constants. They are set on first use, so that building a network does not
+	// allocate them.
+	planInitialised bool
 }
 
 func (o *offsetOp) packWeights(*runContext) {

@@ -7,31 +7,36 @@ import (
 	"convoy/kernels"
 )
 
-// A nodePacker is a packer with its link.
-type nodePacker struct {
+// A nodeWeightPacker is an operator that packs weights, together with its node,
+// which gives the layer's name and parameter count.
+type nodeWeightPacker struct {
 	weightPacker
 	node *opNode
 }
 
-// appendPackers appends those that links [first, end) and the chains inside them use in a pass.
-func (c *opChain) appendPackers(list []nodePacker, first, end int, r *runContext) []nodePacker {
-	for i := first; i < end; i++ {
+// appendWeightPackers appends to list the operators that must pack weights for
+// the current pass, from the nodes [firstNode, endNode) and the chains nested
+// in them.
+func (c *opChain) appendWeightPackers(list []nodeWeightPacker, firstNode, endNode int, r *runContext) []nodeWeightPacker {
+	for i := firstNode; i < endNode; i++ {
 		node := c.nodes[i]
 		op := node.op
 		if node.usesForwardOnlyOp(r) {
 			op = node.forwardOnlyOp
 		}
 		if p, ok := op.(weightPacker); ok && (i == 0 || !c.nodes[i-1].usesForwardOnlyOp(r)) {
-			list = append(list, nodePacker{p, node})
+			list = append(list, nodeWeightPacker{p, node})
 		}
 		for _, inner := range node.innerChains {
-			list = inner.appendPackers(list, 0, len(inner.nodes), r)
+			list = inner.appendWeightPackers(list, 0, len(inner.nodes), r)
 		}
 	}
 	return list
 }
 
-// shareOrPackWeights prepares a packer with what the same one of another plan has packed, if it can use that.
+// shareOrPackWeights prepares the weights of operator dst. If dst supports
+// sharing, it reuses the packed weights of from, its counterpart in another
+// instance of the network. Otherwise dst packs its own weights.
 func shareOrPackWeights(dst, from weightPacker, r *runContext) {
 	if s, ok := dst.(packedWeightSharer); ok {
 		s.sharePackedWeights(from)
@@ -40,40 +45,49 @@ func shareOrPackWeights(dst, from weightPacker, r *runContext) {
 	}
 }
 
-// A packedWeightsVersion says when and for what weights were packed.
+// A packedWeightsVersion identifies the version of the frozen parameters, and
+// the mode (training or evaluation), for which a frozen node's weights were
+// packed. The node packs again only if either changes.
 type packedWeightsVersion struct {
-	holdFrozenCalls   int
-	packedForTraining bool
+	numHoldFrozenCalls int
+	packedForTraining  bool
 }
 
-// packNodeWeights packs the weights of links [first, end), except those that are held.
-func (p *Pass) packNodeWeights(first, end int) {
-	now, list := packedWeightsVersion{p.frozenPrefix.holdFrozenCalls, p.run.training}, p.packers[:0]
-	for i := first; i < end; i++ {
-		frozen := i < len(p.frozenPackVersions)
-		if frozen && now.holdFrozenCalls > 0 && p.frozenPackVersions[i] == now {
+// packNodeWeights packs the weights of the nodes [firstNode, endNode) into the
+// kernels' layout. It skips frozen nodes whose packed weights are still valid
+// (see HoldFrozen).
+func (p *Pass) packNodeWeights(firstNode, endNode int) {
+	version, list := packedWeightsVersion{p.frozenPrefix.numHoldFrozenCalls, p.run.training}, p.activeWeightPackers[:0]
+	for i := firstNode; i < endNode; i++ {
+		frozen := i < len(p.packedVersionByFrozenNode)
+		if frozen && version.numHoldFrozenCalls > 0 && p.packedVersionByFrozenNode[i] == version {
 			continue
 		}
-		list = p.ops.appendPackers(list, i, i+1, &p.run)
+		list = p.ops.appendWeightPackers(list, i, i+1, &p.run)
 		if frozen {
-			p.frozenPackVersions[i] = now
+			p.packedVersionByFrozenNode[i] = version
 		}
 	}
-	p.packers = list
+	p.activeWeightPackers = list
 	p.packingJob.packAll(list, &p.run)
 }
 
-// A weightPackingJob packs many layers. All threads share each of the large ones. Then each thread takes
-// whole small ones, which would have too few tasks.
+// A weightPackingJob packs the weights of many layers in parallel. First all
+// threads cooperate on each large layer. Then each thread packs whole small
+// layers, because a small layer has too little work to divide.
 type weightPackingJob struct {
-	smallLayers    []nodePacker
-	threadContexts []runContext // for each thread
+	smallLayers []nodeWeightPacker
+	// threadContexts holds a separate runContext for each thread, so that
+	// threads which pack small layers do not share scratch memory.
+	threadContexts []runContext
 }
 
-// minParamsForParallelPacking is how many parameters a layer has at least if several threads pack it.
+// minParamsForParallelPacking is the parameter count that a layer must exceed
+// before several threads cooperate on packing its weights. A smaller layer
+// would yield too few tasks.
 const minParamsForParallelPacking = 1 << 16
 
-func (j *weightPackingJob) packAll(list []nodePacker, r *runContext) {
+func (j *weightPackingJob) packAll(list []nodeWeightPacker, r *runContext) {
 	n, total := r.pool.Threads(), 0
 	for _, p := range list {
 		total += p.node.numParams
@@ -87,7 +101,7 @@ func (j *weightPackingJob) packAll(list []nodePacker, r *runContext) {
 			j.smallLayers = append(j.smallLayers, p)
 		}
 	}
-	slices.SortFunc(j.smallLayers, func(a, b nodePacker) int { return b.node.numParams - a.node.numParams })
+	slices.SortFunc(j.smallLayers, func(a, b nodeWeightPacker) int { return b.node.numParams - a.node.numParams })
 	if len(j.threadContexts) < n {
 		j.threadContexts = make([]runContext, n)
 	}
@@ -102,7 +116,8 @@ func (j *weightPackingJob) packAll(list []nodePacker, r *runContext) {
 	}
 }
 
-// Do packs a small layer.
+// Do packs the weights of the small layer with index task, using only the
+// calling thread. The thread pool calls it.
 func (j *weightPackingJob) Do(th *threads.Thread, task int) {
 	r := &j.threadContexts[th.Index]
 	r.pool = (*kernels.Pool)(th.Alone())

@@ -7,16 +7,19 @@ import (
 	"convoy/kernels"
 )
 
-// Pad adds rows and columns around the maps, like torch.nn.functional.pad. A negative side crops.
+// Pad adds rows and columns around the feature maps, like
+// torch.nn.functional.pad. A negative amount crops that side.
 type Pad struct {
 	Top, Bottom, Left, Right int
 	Mode                     PadMode
 }
 
-// A PadMode says which values the new pixels have.
+// A PadMode selects how a Pad layer fills the added pixels: with zeros, or by
+// reflecting, replicating or wrapping the input.
 type PadMode kernels.PadMode
 
-// The modes are PyTorch's.
+// These padding modes behave like the modes constant (with zeros), reflect,
+// replicate and circular of torch.nn.functional.pad.
 const (
 	PadZeros     = PadMode(kernels.PadZeros)
 	PadReflect   = PadMode(kernels.PadReflect)
@@ -35,10 +38,11 @@ func (m PadMode) String() string {
 	return padModeNames[m]
 }
 
-// MarshalText returns the mode's name in job files.
+// MarshalText returns the padding mode's name in job files, such as "reflect".
 func (m PadMode) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
-// UnmarshalText reads the output of MarshalText.
+// UnmarshalText parses the name of a padding mode, such as "reflect". It
+// returns an error for an unknown name.
 func (m *PadMode) UnmarshalText(text []byte) error {
 	i := slices.Index(padModeNames, string(text))
 	if i < 0 {
@@ -84,6 +88,7 @@ type padOp struct {
 }
 
 func (p *padOp) outShape() Shape { return Shape{p.geometry.C, p.geometry.OutH(), p.geometry.OutW()} }
+
 func (p *padOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
@@ -92,8 +97,8 @@ func (p *padOp) forward(r *runContext, x, y kernels.Maps) {
 	p.plan.Forward(r.pool, r.numExamples, x, y)
 }
 
-func (p *padOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+func (p *padOp) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	if gx.V != nil {
-		p.plan.Backward(r.pool, r.numExamples, gy, gx, add)
+		p.plan.Backward(r.pool, r.numExamples, gy, gx, accumulate)
 	}
 }

@@ -10,44 +10,62 @@ import (
 	"convoy/kernels"
 )
 
-// Batch has the examples of one node of the tree of micro-batches.
+// A Batch holds the examples that one call of Pass.Gradient or Pass.Evaluate
+// computes. They form one block of a step's global batch: an aligned range of
+// micro-batches, which is a subtree of the fixed gradient reduction tree.
 type Batch struct {
-	Images []float32 // [N][C][H][W]
-	Labels []int32   // [N], from 0 to Classes−1, or indices into the Targets
-	// Second is nil, or has the second label of each mixed example. Evaluations ignore it.
+	// Images holds the batch's input images, in the layout [N][C][H][W].
+	Images []float32
+	// Labels holds one label for each example: a class from 0 to Classes−1, or
+	// an index into the label sets or regression values of Targets.
+	Labels []int32
+	// Second holds each example's second label for mixup or cutmix, or is nil
+	// if the examples are not mixed. Evaluations ignore it.
 	Second []SecondLabel
-	// Teaching is nil, or has a teacher's answers. Evaluations ignore it.
+	// Teaching holds a teacher model's logits for knowledge distillation, or is
+	// nil. Evaluations ignore it.
 	Teaching *Teaching
-	// Scale multiplies the loss of a Criterion; 0 means 1. Evaluations ignore it.
+	// Scale multiplies the loss if the network's loss is a Criterion, to
+	// implement reductions over the global batch. Zero means 1. Evaluations
+	// ignore it.
 	Scale float64
-	// Cuts divides the examples into the node's micro-batches: micro-batch m has examples
-	// Cuts[m] up to Cuts[m+1], and is absent if the two are equal. The first cut is 0, the
-	// last is N. The number of micro-batches is a power of two.
+	// Cuts holds the boundaries of the batch's micro-batches: micro-batch m has
+	// the examples [Cuts[m], Cuts[m+1]), and may be empty. The first element is
+	// 0, and the last is the number of examples. The number of micro-batches
+	// must be a power of two.
 	Cuts []int
-	// Seed, Step and First select the random numbers of training. First is the position
-	// of the first example in the step's whole batch.
+	// Seed, Step and First select the random numbers for dropout in training.
+	// First is the position of this batch's first example in the step's global
+	// batch.
 	Seed  uint64
 	Step  int
 	First int
-	Form  *gradient.Form // the gradient's layout; nil: no layer has factors
-	// Ready returns once the examples at positions [low, high) of the step's whole batch
-	// are in Images and Labels. Several goroutines call it. nil: all are there.
+	// Form is the layout of the gradient vector. If it is nil, the gradient has
+	// the same layout as the parameters.
+	Form *gradient.Form
+	// Ready blocks until the examples at positions [low, high) of the step's
+	// global batch have been loaded into Images and Labels. Several goroutines
+	// call it concurrently. If Ready is nil, all examples are already loaded.
 	Ready func(low, high int)
-	// Final is called during the backward pass: the gradient is final from element from
-	// on. It is not called with 0, since Gradient returns then. Calls do not overlap, but may come
-	// from any goroutine. May be nil, which is faster.
+	// Final is called during the backward pass to report that the gradient
+	// vector is complete from the offset from to its end, so that the caller
+	// can start sending it. It is never called with 0, because Gradient returns
+	// at that point. Calls do not overlap, but may come from any goroutine.
+	// Final may be nil, which is faster.
 	Final func(from int)
-	// Scored is called during an evaluation with the scores of the example at each position of the
-	// step's whole batch, as Examine gives them. They are valid during the call. Several goroutines
-	// call it. May be nil.
+	// Scored is called during an evaluation with each example's position in the
+	// step's global batch and its class scores, as Pass.Examine defines them.
+	// The scores are valid only during the call. Several goroutines call Scored
+	// concurrently. It may be nil.
 	Scored func(position int, scores []float32)
 }
 
-// AtOnce is the most examples that one call of Ready asks for. Large images come in fewer.
+// AtOnce is the maximum number of examples that one call of Batch.Ready asks
+// the data loader for. For large images, each call asks for fewer.
 const AtOnce = 16
 
-// Slice returns the batch of examples [low, high) of b, which must not be empty. The caller sets
-// its Cuts.
+// Slice returns a batch with the examples [low, high) of b, which must not be
+// empty. The caller must set the result's micro-batch boundaries, Cuts.
 func (b Batch) Slice(low, high int) Batch {
 	size := len(b.Images) / len(b.Labels)
 	b.Images, b.Labels, b.First = b.Images[low*size:high*size], b.Labels[low:high], b.First+low
@@ -57,7 +75,9 @@ func (b Batch) Slice(low, high int) Batch {
 	return b
 }
 
-// waitForExamples waits for all examples, which the pool's goroutines prepare.
+// waitForExamples blocks until all examples of the batch are loaded. It calls
+// b.Ready from the pool's threads, so that they prepare the examples in
+// parallel.
 func (b *Batch) waitForExamples(pool *kernels.Pool) {
 	if b.Ready == nil {
 		return
@@ -67,15 +87,20 @@ func (b *Batch) waitForExamples(pool *kernels.Pool) {
 	pool.Run((n+each-1)/each, func(i int) { ready(first+i*each, first+min((i+1)*each, n)) })
 }
 
-// Sums are the sums over examples besides the gradient.
+// Sums holds the loss and the counts of correct predictions, summed over the
+// examples of a batch.
 type Sums struct {
-	Loss     float64
-	Correct  int // kernels.Hits.Top1
-	Top5     int // kernels.Hits.Top5
+	Loss float64
+	// Correct is the number of examples whose top-1 prediction is correct.
+	Correct int
+	// Top5 is the number of examples whose true class is among the five best
+	// predictions.
+	Top5     int
 	Examples int
 }
 
-// add adds the sums of a sibling.
+// add adds the loss and the prediction counts of t, which covers other
+// examples, to s.
 func (s *Sums) add(t Sums) {
 	s.Loss += t.Loss
 	s.Correct += t.Correct
@@ -83,42 +108,69 @@ func (s *Sums) add(t Sums) {
 	s.Examples += t.Examples
 }
 
-// runContext has what operators share during one pass.
+// A runContext holds the state that all operators share during one forward and
+// backward pass: the thread pool, the parameters, the gradient buffer and the
+// batch's metadata. Each thread team has its own runContext. During a pass,
+// only the goroutine that runs the team's operators changes it.
 type runContext struct {
-	pool                    *kernels.Pool
-	params                  []float32
-	grad                    gradBuffer
-	numExamples             int // examples
-	microBatchCuts          []int
-	training                bool             // backward follows
-	onGradComplete          func(from int)   // see Batch
-	progressReporter        backwardProgress // takes the place of final if teams compute
+	pool              *kernels.Pool
+	params            []float32
+	grad              gradBuffer
+	numExamples       int
+	microBatchOffsets []int
+	// training is true in a training pass, and false in evaluation and
+	// inference.
+	training bool
+	// onGradComplete is the caller's Batch.Final, or nil. The backward pass
+	// calls it with the offset from which the gradient vector is complete.
+	onGradComplete func(from int)
+	// progressReporter receives the progress of the backward pass instead of
+	// onGradComplete, if several thread teams compute the batch.
+	progressReporter        backwardProgressReporter
 	seed                    uint64
 	step, firstExampleIndex int
-	labels                  []int32                                     // one for each example; set only during a training pass
-	exampleLosses           []float64                                   // one for each example; set only during a training pass
-	forwardHook             func(layer string, s Shape, y kernels.Maps) // sees every output, or nil
-	cancelCh                <-chan struct{}                             // see AbandonWhen
+	// labels holds each example's label. It is set only during a training pass.
+	labels []int32
+	// exampleLosses holds each example's loss, to which auxiliary classifiers
+	// add their own. It is set only during a training pass.
+	exampleLosses []float64
+	// forwardHook, if not nil, is called with each operator's output during the
+	// forward pass, like a forward hook in PyTorch.
+	forwardHook func(layer string, s Shape, y kernels.Maps)
+	// cancelCh cancels the pass: once it is closed, the remaining layers are
+	// skipped. AbandonWhen sets it.
+	cancelCh <-chan struct{}
 
-	sharedTargets         *Targets // set by SetTargets, and shared with the other teams' passes
-	lossScale             float64  // see Batch
-	mixup                 mixupState
-	distillation          distillationState
-	activationGradBuffers [][2][]float32 // by depth of the chain and side
-	scratch               []float32      // for one operator at a time
-	singleMicroBatchCuts  [2]int
+	// sharedTargets holds the class weights, label sets and regression targets
+	// from Pass.SetTargets. All thread teams of a Pass point to the same value.
+	sharedTargets *Targets
+	// lossScale is the current batch's Batch.Scale, which multiplies the loss
+	// of a Criterion. Zero means 1.
+	lossScale    float64
+	mixup        mixupState
+	distillation distillationState
+	// activationGradBuffers holds two alternating buffers for activation
+	// gradients, for each nesting depth of operator chains.
+	activationGradBuffers [][2][]float32
+	// scratch is temporary memory for the operator that is running. The next
+	// operator may overwrite it.
+	scratch                 []float32
+	singleMicroBatchOffsets [2]int
 }
 
-// effectiveMicroBatchCuts returns the cuts. The examples of an evaluation count as one micro-batch.
-func (r *runContext) effectiveMicroBatchCuts() []int {
+// effectiveMicroBatchOffsets returns the micro-batch boundaries of the current
+// pass. In an evaluation, all examples count as one micro-batch.
+func (r *runContext) effectiveMicroBatchOffsets() []int {
 	if r.training {
-		return r.microBatchCuts
+		return r.microBatchOffsets
 	}
-	r.singleMicroBatchCuts[1] = r.numExamples
-	return r.singleMicroBatchCuts[:]
+	r.singleMicroBatchOffsets[1] = r.numExamples
+	return r.singleMicroBatchOffsets[:]
 }
 
-// beginPhase is called before a link computes. Threads of other teams may join the pool here.
+// beginPhase tells the thread pool that a node is about to start a phase such
+// as "forward" or "backward". The pool uses this point to record timings, and
+// to add idle threads of other teams to this team.
 func (r *runContext) beginPhase(node *opNode, phase string) {
 	(*threads.Pool)(r.pool).Begin(node.layerInfos[0].Name, phase)
 }
@@ -132,18 +184,22 @@ func (r *runContext) isCancelled() bool {
 	}
 }
 
-// reportGradComplete calls Batch.Final: the gradients of all parameters from first on are final.
-func (r *runContext) reportGradComplete(first int) {
+// reportGradComplete reports that the backward pass has finished the gradients
+// of all parameters from firstCompleteParam on. It calls Batch.Final, or
+// notifies the splitGradient if several thread teams compute the batch.
+func (r *runContext) reportGradComplete(firstCompleteParam int) {
 	switch {
-	case first == 0 || r.isCancelled():
+	case firstCompleteParam == 0 || r.isCancelled():
 	case r.progressReporter.splitGradient != nil:
-		r.progressReporter.splitGradient.onBlockProgress(r.progressReporter.block, first, r.pool)
+		r.progressReporter.splitGradient.onBlockProgress(r.progressReporter.block, firstCompleteParam, r.pool)
 	case r.onGradComplete != nil:
-		r.onGradComplete(r.grad.completeGradOffset(first))
+		r.onGradComplete(r.grad.completeGradOffset(firstCompleteParam))
 	}
 }
 
-// mapsInBuffer returns maps for the pass's examples in a buffer, which it enlarges if needed.
+// mapsInBuffer returns contiguous feature maps of shape s for all examples of
+// the current pass, backed by *buffer. It reallocates the buffer if the buffer
+// is too small.
 func (r *runContext) mapsInBuffer(buffer *[]float32, s Shape) kernels.Maps {
 	n := r.numExamples * s.Len()
 	if cap(*buffer) < n {
@@ -152,67 +208,99 @@ func (r *runContext) mapsInBuffer(buffer *[]float32, s Shape) kernels.Maps {
 	return kernels.Maps{V: (*buffer)[:n], Pitch: s.C}
 }
 
-// activationGradMaps returns one of the two gradient buffers for chains of a depth.
-func (r *runContext) activationGradMaps(depth, side int, s Shape) kernels.Maps {
-	for len(r.activationGradBuffers) <= depth {
+// activationGradMaps returns feature maps of shape s for an activation
+// gradient. They are backed by one of the two buffers that all operator chains
+// of the given nesting depth share.
+func (r *runContext) activationGradMaps(nestingDepth, bufferIndex int, s Shape) kernels.Maps {
+	for len(r.activationGradBuffers) <= nestingDepth {
 		r.activationGradBuffers = append(r.activationGradBuffers, [2][]float32{})
 	}
-	return r.mapsInBuffer(&r.activationGradBuffers[depth][side], s)
+	return r.mapsInBuffer(&r.activationGradBuffers[nestingDepth][bufferIndex], s)
 }
 
-// sharesMemory reports whether two maps begin at the same address.
+// sharesMemory reports whether the feature maps x and y begin at the same
+// address, as they do when an operator works in place.
 func sharesMemory(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 
-// Pass runs a network's forward and backward passes. Its buffers grow to the largest
-// batch and are used again. It serves one caller at a time.
+// A Pass runs a network's forward and backward passes, for training and
+// evaluation. It owns the operators, the packed weights and the activation
+// buffers, which grow to the largest batch and are reused. The caller supplies
+// the parameters in each call. A Pass is not safe for concurrent use.
 type Pass struct {
-	net                                  *Net
-	ops                                  *opChain
-	pool                                 *kernels.Pool // all threads; run has those of the first team while there are teams
-	run                                  runContext
-	evalSubBatchSize                     int  // see Piece
-	memoryLimited                        bool // see LimitEvaluation
-	exampleLosses                        []float64
-	imagesNHWC                           []float32 // the input converted to NHWC, if that differs from NCHW
-	logits                               []float32
-	gradLogits                           []float32
-	featureBuffer                        []float32 // see features
-	augmentedInputs, meanLogitsOverViews []float32 // a view of the inputs, and the outputs' mean over the views
+	net *Net
+	ops *opChain
+	// pool is the whole thread pool of the Pass. While the threads are divided
+	// into teams, run.pool holds only the first team's threads.
+	pool *kernels.Pool
+	run  runContext
+	// evalSubBatchSize is the maximum number of examples that one forward pass
+	// of an evaluation computes at a time.
+	evalSubBatchSize int
+	// memoryLimited is true after LimitEvaluation. The Pass then does not
+	// divide its threads into teams, which need extra memory, except for the
+	// gradients of small networks.
+	memoryLimited bool
+	exampleLosses []float64
+	// imagesNHWC holds the input images converted to NHWC. It is unused if the
+	// first operator needs no conversion.
+	imagesNHWC []float32
+	logits     []float32
+	gradLogits []float32
+	// featureBuffer holds the outputs of the frozen first layers that
+	// computeFeatures returns.
+	featureBuffer []float32
+	// augmentedInputs holds one test-time augmentation of the input examples.
+	// meanLogitsOverViews holds the logits averaged over all augmentations.
+	augmentedInputs, meanLogitsOverViews []float32
 
-	frozenPrefix       *frozenPrefixState     // the state of the frozen first layers, shared with the other teams' passes
-	frozenPackVersions []packedWeightsVersion // for each link of the frozen first layers, how it last packed
-	packers            []nodePacker           // of the current call
-	packingJob         weightPackingJob
+	// frozenPrefix says where the forward pass starts, and when the frozen
+	// first layers' weights must be packed again. All thread teams of the Pass
+	// share it.
+	frozenPrefix *frozenPrefixState
+	// packedVersionByFrozenNode records, for each node of the frozen first
+	// layers, the parameter version and mode for which its weights were last
+	// packed.
+	packedVersionByFrozenNode []packedWeightsVersion
+	// activeWeightPackers lists the operators whose packed weights the current
+	// call prepares or uses.
+	activeWeightPackers []nodeWeightPacker
+	packingJob          weightPackingJob
 
-	teams         threadTeams
-	splitGradient splitGradient
-	forwardWork   subBatchWorkload
-	evaluation    evaluationState
+	teams           threadTeams
+	splitGradient   splitGradient
+	forwardWorkload subBatchWorkload
+	evaluation      evaluationState
 }
 
-// NewPass returns a Pass that computes on pool. Several can share one pool if only one
-// computes at a time.
+// NewPass returns a Pass that trains or evaluates the network on the given
+// thread pool. Several Passes can share one pool if only one of them computes
+// at a time.
 func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	op := n.planOps(forTraining)
 	op.shareFrozenBuffers()
 	_, activations := op.memoryBytes([]int{0, 1})
-	piece := max(1, min(maxEvalSubBatchExamples, maxEvalActivationBytes/max(1, activations)))
+	subBatchSize := max(1, min(maxEvalSubBatchExamples, maxEvalActivationBytes/max(1, activations)))
 	return &Pass{
-		net: n, ops: op, pool: pool, evalSubBatchSize: piece, frozenPrefix: &frozenPrefixState{}, frozenPackVersions: make([]packedWeightsVersion, op.lastFrozenCut(false).Operators),
+		net: n, ops: op, pool: pool, evalSubBatchSize: subBatchSize, frozenPrefix: &frozenPrefixState{}, packedVersionByFrozenNode: make([]packedWeightsVersion, op.lastFrozenCut(false).Operators),
 		run: runContext{pool: pool, sharedTargets: &Targets{}},
 	}
 }
 
-// AbandonWhen makes p skip all further layers once done is closed. From then on its results
-// are undefined. Call it before p computes.
+// AbandonWhen sets the cancellation channel of the Pass. Once done is closed,
+// the Pass skips all remaining layers, and its results are undefined. Call
+// AbandonWhen before the Pass computes.
 func (p *Pass) AbandonWhen(done <-chan struct{}) { p.run.cancelCh = done }
 
-// Gradient returns the sums over the node's examples and overwrites grad with the sum of
-// their gradients, not divided by their number. It adds up each micro-batch, then adds
-// the micro-batches in tree order. So the two halves of a node, computed separately and
-// added, give the same bits. params is NumParams long, and so is grad unless the batch
-// has a Form. For a batch without examples Gradient returns zero Sums and does not
-// change grad: such a node is left out of the tree.
+// Gradient runs the forward and backward pass on batch b. It overwrites grad
+// with the sum, not the mean, of the examples' gradients, and returns the
+// summed loss and prediction counts. params has NumParams elements, and so has
+// grad unless the batch has a Form.
+//
+// Gradient sums each micro-batch, and then adds the micro-batches in the fixed
+// reduction tree. So computing the two halves of a batch separately and adding
+// them gives a bit-identical result. For an empty batch, Gradient returns zero
+// Sums and leaves grad unchanged, because the reduction tree skips empty
+// subtrees.
 func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 	n := p.checkBatch(params, b)
 	to := newGradBuffer(b.Form, grad, p.net.numParams, n)
@@ -221,19 +309,21 @@ func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 	}
 	p.beginPass(params, true)
 	defer func() { p.run.params, p.run.onGradComplete = nil, nil }()
-	if blocks := p.blockCountFor(b); blocks > 1 {
+	if blocks := p.numBatchBlocks(b); blocks > 1 {
 		return p.splitGradient.computeGradient(p, blocks, b, to)
 	}
-	p.run.onGradComplete, p.run.progressReporter = b.Final, backwardProgress{}
+	p.run.onGradComplete, p.run.progressReporter = b.Final, backwardProgressReporter{}
 	return p.gradientOnOneTeam(b, to)
 }
 
-// gradientOnOneTeam is Gradient of at least one example by one team, whose weights are packed.
+// gradientOnOneTeam runs the forward and backward pass of batch b on a single
+// thread team, and writes the gradient to grad. The batch must not be empty,
+// and the weights must already be packed.
 func (p *Pass) gradientOnOneTeam(b Batch, grad gradBuffer) Sums {
 	n := len(b.Labels)
 	r := &p.run
 	b.waitForExamples(r.pool)
-	r.grad, r.microBatchCuts, r.lossScale = grad, b.Cuts, b.Scale
+	r.grad, r.microBatchOffsets, r.lossScale = grad, b.Cuts, b.Scale
 	p.net.zeroFrozenGrads(r.grad)
 	r.seed, r.step, r.firstExampleIndex = b.Seed, b.Step, b.First
 	p.gradLogits = floats.Grown(p.gradLogits, n*p.net.Classes())
@@ -242,19 +332,21 @@ func (p *Pass) gradientOnOneTeam(b Batch, grad gradBuffer) Sums {
 	r.distillation.Teaching, r.distillation.studentLoss = b.Teaching, unwrapCriterion(p.net.loss)
 	hits := p.forward(b.Images, b.Labels, p.exampleLosses, p.gradLogits)
 	p.ops.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gradLogits, Pitch: p.net.Classes()}, kernels.Maps{}, false)
-	r.grad, r.microBatchCuts, r.labels, r.exampleLosses, r.mixup.secondLabels, r.distillation.Teaching = gradBuffer{}, nil, nil, nil, nil, nil
+	r.grad, r.microBatchOffsets, r.labels, r.exampleLosses, r.mixup.secondLabels, r.distillation.Teaching = gradBuffer{}, nil, nil, nil, nil, nil
 	return p.sumMetrics(hits, b.Cuts)
 }
 
-// beginPass sets the parameters of a pass and packs the weights.
+// beginPass sets the parameters and the mode (training or evaluation) for the
+// next forward pass, and packs the weights into the kernels' layout.
 func (p *Pass) beginPass(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
 	p.ops.firstForwardNode = p.frozenPrefix.startCut.Operators
 	p.packNodeWeights(p.ops.firstForwardNode, len(p.ops.nodes))
 }
 
-// forward computes the losses of some examples and, unless gy is nil, the gradients of
-// their logits.
+// forward runs the network on images, and writes each example's loss to losses.
+// Unless gy is nil, it writes the gradient of the logits to gy. It returns the
+// top-1 and top-5 counts.
 func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	r := &p.run
 	r.numExamples = len(labels)
@@ -264,7 +356,9 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 	return r.computeLoss(p.net.computeLoss, p.net.Classes(), y.V, labels, losses, gy)
 }
 
-// inputMaps turns what p takes into maps.
+// inputMaps returns a batch's input values as feature maps for the first
+// operator that runs. Cached features are already NHWC, whereas images may need
+// a conversion.
 func (p *Pass) inputMaps(values []float32) kernels.Maps {
 	if start := p.frozenPrefix.startCut; start.Operators > 0 {
 		return kernels.Maps{V: values, Pitch: start.Shape.C}
@@ -272,12 +366,14 @@ func (p *Pass) inputMaps(values []float32) kernels.Maps {
 	return p.toInputLayout(values)
 }
 
-// toInputLayout turns images into maps.
+// toInputLayout returns NCHW images in the layout that the network's first
+// operator reads, which is usually NHWC.
 func (p *Pass) toInputLayout(images []float32) kernels.Maps {
 	return p.ops.toInputLayout(&p.run, images, &p.imagesNHWC)
 }
 
-// checkBatch panics unless the lengths fit, and returns the number of examples.
+// checkBatch returns the number of examples in b. It panics if the lengths of
+// params or of the batch's slices do not match the network and each other.
 func (p *Pass) checkBatch(params []float32, b Batch) int {
 	n := len(b.Labels)
 	if len(b.Images) != n*p.inputShape().Len() {
@@ -286,40 +382,44 @@ func (p *Pass) checkBatch(params []float32, b Batch) int {
 	if b.Second != nil && len(b.Second) != n {
 		panic(fmt.Sprintf("nn: %d second labels for %d labels", len(b.Second), n))
 	}
-	p.checkCuts(params, b.Cuts, n)
+	p.checkParamsAndOffsets(params, b.Cuts, n)
 	return n
 }
 
-// checkCuts panics unless there are as many parameters as the network has and
-// the cuts divide n examples.
-func (p *Pass) checkCuts(params []float32, cuts []int, n int) {
-	m := len(cuts) - 1
+// checkParamsAndOffsets panics unless params has the network's number of
+// parameters, and microBatchOffsets divides numExamples examples into a
+// power-of-two number of micro-batches.
+func (p *Pass) checkParamsAndOffsets(params []float32, microBatchOffsets []int, numExamples int) {
+	m := len(microBatchOffsets) - 1
 	if len(params) != p.net.numParams {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), p.net.numParams))
 	}
-	if m < 1 || !(tree.Node{Low: 0, High: m}).Valid(m) || cuts[0] != 0 || cuts[m] != n {
-		panic(fmt.Sprintf("nn: cuts %v do not divide %d examples into a power of two of micro-batches", cuts, n))
+	if m < 1 || !(tree.Node{Low: 0, High: m}).Valid(m) || microBatchOffsets[0] != 0 || microBatchOffsets[m] != numExamples {
+		panic(fmt.Sprintf("nn: cuts %v do not divide %d examples into a power of two of micro-batches", microBatchOffsets, numExamples))
 	}
 }
 
-// sumMetrics adds the losses: first in each micro-batch in the order of the examples, then in
-// the tree.
-func (p *Pass) sumMetrics(hits kernels.Hits, cuts []int) Sums {
-	loss, _ := p.treeSumLosses(tree.Node{Low: 0, High: len(cuts) - 1}, cuts)
+// sumMetrics returns the batch's total loss, together with the prediction
+// counts in hits. It sums the losses in a fixed order: within each micro-batch
+// by example, and then across micro-batches in the reduction tree.
+func (p *Pass) sumMetrics(hits kernels.Hits, microBatchOffsets []int) Sums {
+	loss, _ := p.treeSumLosses(tree.Node{Low: 0, High: len(microBatchOffsets) - 1}, microBatchOffsets)
 	return Sums{Loss: loss, Correct: hits.Top1, Top5: hits.Top5, Examples: len(p.exampleLosses)}
 }
 
-// treeSumLosses is tree.Sum for one float64. ok is false if all micro-batches of n are absent.
-func (p *Pass) treeSumLosses(n tree.Node, cuts []int) (loss float64, ok bool) {
+// treeSumLosses sums the examples' losses over the subtree n of the micro-batch
+// reduction tree, in the same order as tree.Sum. ok is false if all
+// micro-batches of n are empty.
+func (p *Pass) treeSumLosses(n tree.Node, microBatchOffsets []int) (loss float64, ok bool) {
 	if n.Leaf() {
-		for _, l := range p.exampleLosses[cuts[n.Low]:cuts[n.High]] {
+		for _, l := range p.exampleLosses[microBatchOffsets[n.Low]:microBatchOffsets[n.High]] {
 			loss += l
 		}
-		return loss, cuts[n.Low] < cuts[n.High]
+		return loss, microBatchOffsets[n.Low] < microBatchOffsets[n.High]
 	}
 	left, right := n.Children()
-	a, hasLeft := p.treeSumLosses(left, cuts)
-	b, hasRight := p.treeSumLosses(right, cuts)
+	a, hasLeft := p.treeSumLosses(left, microBatchOffsets)
+	b, hasRight := p.treeSumLosses(right, microBatchOffsets)
 	switch {
 	case !hasLeft:
 		return b, hasRight

@@ -6,13 +6,16 @@ import (
 	"convoy/kernels"
 )
 
-// A fusableActivation layer is an activation that an epilogue can compute.
+// A fusableActivation is an activation layer that the preceding operator can
+// apply in its epilogue.
 type fusableActivation interface {
 	fusedActivation() kernels.FusedActivation
 }
 
-// fuseActivation moves an activation into the epilogue before it. One that follows a residual moves
-// to the end of its main branch, where it finds the epilogue of the sum.
+// fuseActivation is the graph rewrite that moves an activation into the
+// epilogue of the preceding operator. An activation after a residual block
+// first moves to the end of the block's main branch, where it is fused with the
+// residual addition.
 var fuseActivation = graphRewrite{
 	name: "activation", modes: forTrainingAndInference,
 	description: "a normalisation, scaling or sum computes the activation behind it",

@@ -13,16 +13,18 @@ var fuseConvEpilogue = graphRewrite{
 	},
 }
 
-// convEpilogueOp is a convolution that applies an epilogue while its output is in the cache.
+// convEpilogueOp is a convolution that adds a residual shortcut or applies an
+// activation while its output is still in the CPU cache. Only inference uses
+// it.
 type convEpilogueOp struct {
 	*convOp
 	epilogue *epilogue
 }
 
-func (a convEpilogueOp) sharePackedWeights(from weightPacker) {
-	a.convOp.sharePackedWeights(from.(convEpilogueOp).convOp)
+func (op convEpilogueOp) sharePackedWeights(from weightPacker) {
+	op.convOp.sharePackedWeights(from.(convEpilogueOp).convOp)
 }
 
-func (a convEpilogueOp) forward(r *runContext, x, y kernels.Maps) {
-	a.plan.ForwardFused(r.pool, r.numExamples, x, a.bias.slice(r.params), a.epilogue.activation, a.epilogue.shortcut, y)
+func (op convEpilogueOp) forward(r *runContext, x, y kernels.Maps) {
+	op.plan.ForwardFused(r.pool, r.numExamples, x, op.bias.slice(r.params), op.epilogue.activation, op.epilogue.shortcut, y)
 }

@@ -28,7 +28,8 @@ var fuseConvPool = graphRewrite{
 	},
 }
 
-// A poolableConv is a convolution, with or without a folded normalisation.
+// A poolableConv is a convolution operator that can be fused with a following
+// max pooling. It may have a batch normalisation folded into its weights.
 type poolableConv interface {
 	operator
 	weightPacker
@@ -36,10 +37,11 @@ type poolableConv interface {
 	biasValues(r *runContext) []float32
 }
 
-func (c *convOp) biasValues(r *runContext) []float32        { return c.bias.slice(r.params) }
-func (f *convBatchNormOp) biasValues(*runContext) []float32 { return f.foldedBias }
+func (c *convOp) biasValues(r *runContext) []float32         { return c.bias.slice(r.params) }
+func (op *convBatchNormOp) biasValues(*runContext) []float32 { return op.foldedBias }
 
-// convMaxPoolOp is a convolution with at most a ReLU, and a max pooling.
+// convMaxPoolOp fuses a convolution, an optional ReLU and a max pooling into
+// one operator for inference.
 type convMaxPoolOp struct {
 	poolableConv
 	fusesReLU bool
@@ -47,11 +49,11 @@ type convMaxPoolOp struct {
 	shape     Shape
 }
 
-func (p convMaxPoolOp) outShape() Shape { return p.shape }
-func (p convMaxPoolOp) sharePackedWeights(from weightPacker) {
-	p.poolableConv.sharePackedWeights(from.(convMaxPoolOp).poolableConv)
+func (op convMaxPoolOp) outShape() Shape { return op.shape }
+func (op convMaxPoolOp) sharePackedWeights(from weightPacker) {
+	op.poolableConv.sharePackedWeights(from.(convMaxPoolOp).poolableConv)
 }
 
-func (p convMaxPoolOp) forward(r *runContext, x, y kernels.Maps) {
-	p.plan.Forward(r.pool, r.numExamples, x, p.biasValues(r), p.fusesReLU, y)
+func (op convMaxPoolOp) forward(r *runContext, x, y kernels.Maps) {
+	op.plan.Forward(r.pool, r.numExamples, x, op.biasValues(r), op.fusesReLU, y)
 }

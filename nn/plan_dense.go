@@ -1,7 +1,10 @@
 package nn
 
-// elideDenseBlockInputCopy saves the copies of a dense block's input and of its gradient. It leaves out the network's
-// own chain, where cuts and inference take the maps between any two links.
+// elideDenseBlockInputCopy is the graph rewrite that lets the operator before a
+// DenseNet block write directly into the block's output. That saves copying the
+// block's input and its gradient. The rewrite skips the top-level chain, where
+// the feature cache and inference may read the feature maps between any two
+// nodes.
 var elideDenseBlockInputCopy = graphRewrite{
 	name: "dense-input", modes: forTrainingAndInference,
 	description: "the layer before an inner dense block writes into the block's output",

@@ -5,9 +5,11 @@ import (
 	"convoy/kernels"
 )
 
-// foldBatchNormIntoConv folds a batch normalisation's running averages into the weights of the convolution
-// before it. That is possible if no backward pass needs the convolution's output, so in a plan for
-// training the folded convolution is only a stand-in.
+// foldBatchNormIntoConv is the graph rewrite that folds a batch normalisation's
+// running statistics into the weights of the preceding convolution. That is
+// valid only if no backward pass needs the convolution's output. So a training
+// network keeps both operators, and uses the folded operator only in
+// evaluations and in frozen first layers.
 var foldBatchNormIntoConv = graphRewrite{
 	name: "fold-norm", modes: forTrainingAndInference, changesRounding: true,
 	description: "a batch normalisation becomes part of the convolution's weights; in training only for evaluations and frozen first layers",
@@ -21,44 +23,55 @@ var foldBatchNormIntoConv = graphRewrite{
 			s.fuseNodes(2, f)
 			return
 		}
-		next := epilogueWithoutActivation(s.nodeAt(2).op) // a residual's sum may need the backward pass for its shortcut
+		// If a residual addition follows, its shortcut may still need this
+		// operator's backward pass. Training must then not use the folded
+		// operator.
+		next := epilogueWithoutActivation(s.nodeAt(2).op)
 		f.appliesInTraining = !c.needsInputGrad && c.weights.frozen && n.shift.frozen && n.runningMean.frozen && (next == nil || !next.addsShortcut)
 		s.nodes[s.nodeIndex].forwardOnlyOp = f
 		s.recordRewrite(2)
 	},
 }
 
-// convBatchNormOp is a convolution with a normalisation in its weights and bias, and with that
-// normalisation's epilogue.
+// convBatchNormOp is a convolution with a batch normalisation folded into its
+// weights and bias. It also applies the normalisation's epilogue: the residual
+// addition and the activation.
 type convBatchNormOp struct {
 	*batchNormOp
-	conv              *convOp
-	appliesInTraining bool                 // it also serves training, because both and all layers before them are frozen
-	epiloguePlan      *kernels.Channelwise // computes the epilogue if the convolution cannot
-	foldedBias        []float32
+	conv *convOp
+	// appliesInTraining is true if training uses the folded convolution too,
+	// because the convolution, the batch normalisation and all earlier layers
+	// are frozen.
+	appliesInTraining bool
+	// epiloguePlan applies the residual addition and the activation in a
+	// separate pass, if the convolution's kernel cannot fuse them.
+	epiloguePlan *kernels.Channelwise
+	foldedBias   []float32
 }
 
-func (f *convBatchNormOp) appliesToPass(r *runContext) bool {
-	return !r.training || f.appliesInTraining
+func (op *convBatchNormOp) appliesToPass(r *runContext) bool {
+	return !r.training || op.appliesInTraining
 }
 
-func (f *convBatchNormOp) packWeights(r *runContext) {
-	f.conv.plan.Pack(r.pool, f.foldWeightsAndBias(r), false)
+func (op *convBatchNormOp) packWeights(r *runContext) {
+	op.conv.plan.Pack(r.pool, op.foldWeightsAndBias(r), false)
 }
 
-func (f *convBatchNormOp) sharePackedWeights(from weightPacker) {
-	f.foldedBias = from.(*convBatchNormOp).foldedBias
-	f.conv.sharePackedWeights(from.(*convBatchNormOp).conv)
+func (op *convBatchNormOp) sharePackedWeights(from weightPacker) {
+	op.foldedBias = from.(*convBatchNormOp).foldedBias
+	op.conv.sharePackedWeights(from.(*convBatchNormOp).conv)
 }
 
-// foldWeightsAndBias computes the bias, and returns the convolution's weights times the factors in r.scratch.
-func (f *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
-	f.computeChannelScales(r)
-	weights, bias := f.conv.denseWeights(r.params), f.conv.bias.slice(r.params)
-	mean, shift := f.runningMean.slice(r.params), f.shift.slice(r.params)
-	r.scratch, f.foldedBias = floats.Grown(r.scratch, len(weights)), floats.Grown(f.foldedBias, f.geometry.C)
-	size := len(weights) / f.geometry.C
-	for c, factor := range f.channelScales {
+// foldWeightsAndBias folds the batch normalisation into the convolution. It
+// stores the resulting bias in op.foldedBias, and returns the weights
+// multiplied by each output channel's scale. The returned slice is r.scratch.
+func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
+	op.computeChannelScales(r)
+	weights, bias := op.conv.denseWeights(r.params), op.conv.bias.slice(r.params)
+	mean, shift := op.runningMean.slice(r.params), op.shift.slice(r.params)
+	r.scratch, op.foldedBias = floats.Grown(r.scratch, len(weights)), floats.Grown(op.foldedBias, op.geometry.C)
+	size := len(weights) / op.geometry.C
+	for c, factor := range op.channelScales {
 		scaled := r.scratch[c*size:][:size]
 		for i, w := range weights[c*size:][:size] {
 			scaled[i] = factor * w
@@ -67,23 +80,25 @@ func (f *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
 		if bias != nil {
 			offset += bias[c]
 		}
-		f.foldedBias[c] = float32(factor*offset) + shift[c]
+		op.foldedBias[c] = float32(factor*offset) + shift[c]
 	}
 	return r.scratch
 }
 
-// forward always stores y. If the normalisation is a supplier, y is the convolution's buffer.
-func (f *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
-	plan, in := f.conv.plan, deferredOrStoredMaps(f.conv.deferredInput, x)
-	f.lazyOutput = kernels.Source{Maps: y}
-	relu := f.activation.Kind == kernels.FusedReLU && !f.addsShortcut
-	finishes := f.addsShortcut || !relu && f.activation.Kind != kernels.FusedIdentity
-	if finishes && in.Stored() && plan.Fuses(f.activation) {
-		plan.ForwardFused(r.pool, r.numExamples, in.Maps, f.foldedBias, f.activation, f.shortcut, y)
+// forward runs the folded convolution and its epilogue. It always stores the
+// output in y, even if the unfolded normalisation defers its output to the next
+// convolution. In that case y is the buffer of the convolution's node.
+func (op *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
+	plan, in := op.conv.plan, deferredOrStoredMaps(op.conv.deferredInput, x)
+	op.deferredOutput = kernels.Source{Maps: y}
+	relu := op.activation.Kind == kernels.FusedReLU && !op.addsShortcut
+	finishes := op.addsShortcut || !relu && op.activation.Kind != kernels.FusedIdentity
+	if finishes && in.Stored() && plan.Fuses(op.activation) {
+		plan.ForwardFused(r.pool, r.numExamples, in.Maps, op.foldedBias, op.activation, op.shortcut, y)
 		return
 	}
-	plan.ForwardStrips(r.pool, r.numExamples, in, f.foldedBias, relu, kernels.Sink{Maps: y})
+	plan.ForwardStrips(r.pool, r.numExamples, in, op.foldedBias, relu, kernels.Sink{Maps: y})
 	if finishes {
-		f.epiloguePlan.Forward(r.pool, r.numExamples*f.geometry.Pixels, f.activation, y, f.shortcut, y)
+		op.epiloguePlan.Forward(r.pool, r.numExamples*op.geometry.Pixels, op.activation, y, op.shortcut, y)
 	}
 }

@@ -2,9 +2,11 @@ package nn
 
 import "convoy/kernels"
 
-// foldPadIntoConv saves the copies of TensorFlow's "same" padding, which has one more row below than above.
-// A depthwise convolution takes about as long as those copies. It also becomes the neighbour of the layer
-// before the padding, so that later rewrites can join the two.
+// foldPadIntoConv is the graph rewrite that merges a zero-padding layer into
+// the depthwise convolution after it. That saves the copies for TensorFlow's
+// asymmetric "same" padding, which take about as long as the convolution
+// itself. The convolution also becomes adjacent to the layer before the
+// padding, so later rewrites can fuse the two.
 var foldPadIntoConv = graphRewrite{
 	name: "fold-pad", modes: forTrainingAndInference,
 	description: "a depthwise convolution adds the zeros of the padding before it",
@@ -24,7 +26,9 @@ var foldPadIntoConv = graphRewrite{
 	},
 }
 
-// foldPaddingIntoGeometry returns the convolution that includes the padding of its input, if the kernels have one.
+// foldPaddingIntoGeometry returns the geometry of convolution s with the
+// preceding padding p included. The second result reports whether the kernels
+// support that geometry.
 func foldPaddingIntoGeometry(s kernels.Conv, p kernels.Pad2D) (kernels.Conv, bool) {
 	s.H, s.PadH, s.ExtraH = p.H, s.PadH+p.Top, p.Bottom-p.Top
 	s.W, s.PadW, s.ExtraW = p.W, s.PadW+p.Left, p.Right-p.Left

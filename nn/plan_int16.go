@@ -2,8 +2,10 @@ package nn
 
 import "convoy/kernels"
 
-// quantiseConvToInt16 quantises the inputs and weights of 1×1 convolutions to 16 bits, in the passes whose
-// gradient does not reach them. It leaves out the convolutions that foldBatchNormIntoConv has taken.
+// quantiseConvToInt16 is the graph rewrite that quantises the inputs and
+// weights of 1×1 convolutions to 16-bit integers, in passes where no gradient
+// reaches those convolutions. It skips convolutions into which a batch
+// normalisation has been folded.
 var quantiseConvToInt16 = graphRewrite{
 	name: "int16", modes: forTrainingAndInference, changesRounding: true,
 	description: "a 1×1 convolution multiplies 16-bit integers; in training only for evaluations and frozen first layers",
@@ -20,22 +22,26 @@ var quantiseConvToInt16 = graphRewrite{
 	},
 }
 
-// int16ConvOp is a convolution with a second plan.
+// int16ConvOp is a 1×1 convolution with two implementations. It uses 16-bit
+// integer kernels if no backward pass reaches it, and the float32 convolution
+// otherwise.
 type int16ConvOp struct {
-	floatConv         *convOp
-	plan              *kernels.IntegerConvolution
-	appliesInTraining bool // the plan also serves training, because this and all layers before it are frozen
+	floatConv *convOp
+	plan      *kernels.IntegerConvolution
+	// appliesInTraining is true if training uses the 16-bit integer kernels
+	// too, because this convolution and all earlier layers are frozen.
+	appliesInTraining bool
 }
 
 func (c *int16ConvOp) outShape() Shape                  { return c.floatConv.outShape() }
 func (c *int16ConvOp) traits() opTraits                 { return c.floatConv.traits() }
 func (c *int16ConvOp) appliesToPass(r *runContext) bool { return !r.training || c.appliesInTraining }
 
-func (c *int16ConvOp) memoryBytes(cuts []int) (packed, activations int) {
+func (c *int16ConvOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	if !c.appliesInTraining {
-		packed, activations = c.floatConv.memoryBytes(cuts)
+		packedBytes, activationBytes = c.floatConv.memoryBytes(microBatchOffsets)
 	}
-	return packed + c.plan.Bytes(), activations
+	return packedBytes + c.plan.Bytes(), activationBytes
 }
 
 func (c *int16ConvOp) packWeights(r *runContext) {
@@ -59,14 +65,17 @@ func (c *int16ConvOp) forward(r *runContext, x, y kernels.Maps) {
 	}
 }
 
-func (c *int16ConvOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
-	c.floatConv.backward(r, x, y, gy, gx, add)
+func (c *int16ConvOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
+	c.floatConv.backward(r, x, y, gy, gx, accumulate)
 }
 
-// int16SubBatchSize returns how many examples a forward pass with Options.Int16 takes at a time. Its weights
-// are half as large and its products faster, so it gains more from maps that stay in the cache than
-// from sharing the weights among many examples.
+// int16SubBatchSize returns how many examples a forward pass with Options.Int16
+// computes at a time. 16-bit weights are half as large and multiply faster. So
+// keeping the feature maps in the CPU cache gains more than amortising the
+// weights over many examples.
 func (n *Net) int16SubBatchSize() int {
-	const products = 256 // for each weight
+	// products is the number of multiply-adds per weight that one sub-batch
+	// should reach, to amortise reading the weights.
+	const products = 256
 	return products*n.numParams/max(n.MACs(), 1) + 1
 }

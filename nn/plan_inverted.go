@@ -7,10 +7,15 @@ import (
 	"convoy/kernels"
 )
 
-// fuseInvertedResidual joins the folded convolutions of each inverted residual block.
-// kernels.InvertedResidual says which layers form such a block. If two depthwise layers compete for
-// the convolution between them, that with the larger input gets it: its maps gain most by staying in
-// the cache. So the first site of a chain decides for all.
+// fuseInvertedResidual is the graph rewrite that fuses the convolutions of each
+// MobileNet-style inverted residual block, after their batch normalisations
+// have been folded. kernels.InvertedResidual defines which layers form such a
+// block.
+//
+// Two depthwise convolutions may compete for the convolution between them. The
+// one with the larger input wins, because its feature maps gain most from
+// staying in the CPU cache. So the rewrite handles a whole chain when it visits
+// the chain's first node.
 var fuseInvertedResidual = graphRewrite{
 	name: "inverted", modes: forInference,
 	description: "a depthwise convolution and those around it run together, strip by strip",
@@ -29,9 +34,12 @@ var fuseInvertedResidual = graphRewrite{
 	},
 }
 
-// fuseAroundDepthwise makes the largest block around link i, which is −1 if another block has taken it.
-func fuseAroundDepthwise(s rewriteSite, i int) {
-	for _, span := range [][2]int{{i - 1, 3}, {i - 1, 2}, {i, 2}} {
+// fuseAroundDepthwise fuses the depthwise convolution at index depthwiseNode
+// with as many adjacent convolutions as form an inverted residual block.
+// depthwiseNode is −1 if the convolution already belongs to another fused
+// block.
+func fuseAroundDepthwise(s rewriteSite, depthwiseNode int) {
+	for _, span := range [][2]int{{depthwiseNode - 1, 3}, {depthwiseNode - 1, 2}, {depthwiseNode, 2}} {
 		first, n := span[0], span[1]
 		s.nodeIndex = first
 		if first < 0 || first+n > len(s.nodes) || s.wouldFuseHeadLayer(n) {
@@ -44,19 +52,23 @@ func fuseAroundDepthwise(s rewriteSite, i int) {
 	}
 }
 
-// newInvertedResidualOp returns the block that the links form, or nil.
-func newInvertedResidualOp(links []*opNode, mixed bool) *invertedResidualOp {
+// newInvertedResidualOp returns one operator that computes the given
+// convolution nodes as an inverted residual block. It returns nil if the nodes
+// do not form such a block.
+func newInvertedResidualOp(nodes []*opNode, mixedPrecision bool) *invertedResidualOp {
 	var layers []*convBatchNormOp
 	var stages []kernels.Stage
-	for _, node := range links {
+	for _, node := range nodes {
 		f, ok := node.op.(*convBatchNormOp)
-		if !ok || !f.conv.plan.Direct() { // another algorithm has other bits
+		// The fused kernel matches direct convolution bit for bit. Replacing
+		// another algorithm, such as Winograd's, would change the rounding.
+		if !ok || !f.conv.plan.Direct() {
 			return nil
 		}
 		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.geometry, Activation: f.activation})
 	}
 	last, newPlan := layers[len(layers)-1], kernels.NewInvertedResidual
-	if mixed {
+	if mixedPrecision {
 		newPlan = kernels.NewMixedInvertedResidual
 	}
 	if plan := newPlan(stages, last.addsShortcut); plan != nil {
@@ -65,24 +77,29 @@ func newInvertedResidualOp(links []*opNode, mixed bool) *invertedResidualOp {
 	return nil
 }
 
-// invertedResidualOp computes two or three folded convolutions in strips of rows.
+// invertedResidualOp computes the two or three convolutions of an inverted
+// residual block, each with its batch normalisation folded in. It works on a
+// few rows at a time, so that the intermediate feature maps stay in the CPU
+// cache.
 type invertedResidualOp struct {
-	*convBatchNormOp // the last one, whose shortcut a residual sets
-	convs            []*convBatchNormOp
-	plan             *kernels.InvertedResidual
+	// The embedded operator is the block's last convolution. An enclosing
+	// residual block sets the shortcut in that operator's epilogue.
+	*convBatchNormOp
+	convs []*convBatchNormOp
+	plan  *kernels.InvertedResidual
 }
 
-func (v *invertedResidualOp) sharePackedWeights(from weightPacker) {
-	v.plan = from.(*invertedResidualOp).plan
+func (op *invertedResidualOp) sharePackedWeights(from weightPacker) {
+	op.plan = from.(*invertedResidualOp).plan
 }
 
-func (v *invertedResidualOp) packWeights(r *runContext) {
-	for i, l := range v.convs {
+func (op *invertedResidualOp) packWeights(r *runContext) {
+	for i, l := range op.convs {
 		weights := l.foldWeightsAndBias(r)
-		v.plan.Pack(r.pool, i, weights, l.foldedBias)
+		op.plan.Pack(r.pool, i, weights, l.foldedBias)
 	}
 }
 
-func (v *invertedResidualOp) forward(r *runContext, x, y kernels.Maps) {
-	v.plan.Forward(r.pool, r.numExamples, x, v.shortcut, y)
+func (op *invertedResidualOp) forward(r *runContext, x, y kernels.Maps) {
+	op.plan.Forward(r.pool, r.numExamples, x, op.shortcut, y)
 }

@@ -2,18 +2,21 @@ package nn
 
 import "convoy/kernels"
 
-// useSIMDLanes takes the first layers of a network: convolutions for which kernels.LaneStage.Fits, each
-// with its activation and 2×2 pooling (after a Subsample also a second activation), and a Flatten
-// after the last. Its operator takes images as they come, [C][H][W]. It computes no gradient of its
-// input, so only a whole network can begin with it.
-var useSIMDLanes = graphRewrite{
+// vectoriseConvsAcrossImages is the graph rewrite that fuses a network's first
+// narrow convolutions into one operator, which computes one image in each SIMD
+// lane. It takes each convolution that satisfies kernels.LaneStage.Fits, with
+// its activation and 2×2 pooling, and with a second activation after a
+// Subsample. It also takes a Flatten after the last convolution. The fused
+// operator reads NCHW images and computes no input gradient, so it can only be
+// the first operator of the whole network.
+var vectoriseConvsAcrossImages = graphRewrite{
 	name: "lanes", modes: forTrainingAndInference, changesRounding: true,
 	description: "the first narrow convolutions compute 16 images at a time, one in each lane of the vectors",
 	apply: func(s rewriteSite) {
-		if o := s.net.options; s.nodeIndex > 0 || s.nestingDepth > 0 || o.Direct || o.Freezable || len(s.net.frozenNames) > 0 {
+		if o := s.net.options; s.nodeIndex > 0 || s.nestingDepth > 0 || o.Direct || o.Freezable || len(s.net.frozenLayerNames) > 0 {
 			return
 		}
-		op, taken := &simdLanesOp{}, 0
+		op, taken := &imagePerLaneConvsOp{}, 0
 		var stages []kernels.LaneStage
 		var convs []*Info
 		for stage, params, n := matchLaneStage(s.nodes); n > 0; stage, params, n = matchLaneStage(s.nodes[taken:]) {
@@ -36,32 +39,40 @@ var useSIMDLanes = graphRewrite{
 	},
 }
 
-// matchLaneStage returns the stage that the first links form, its parameters, and the number of those
-// links. That is 0 unless they begin with a convolution that has a bias, and the stage fits.
-func matchLaneStage(links []*opNode) (s kernels.LaneStage, p convParams, n int) {
-	for _, node := range links {
-		if c, ok := node.op.(*convOp); ok && n == 0 && !c.geometry.NoBias {
+// matchLaneStage matches the first nodes against one stage of the
+// image-per-lane kernels: a convolution with a bias, and its activation and
+// pooling. It returns the stage, its parameters and the number of matched
+// nodes. numNodes is 0 if the nodes form no stage that those kernels support.
+func matchLaneStage(nodes []*opNode) (s kernels.LaneStage, p convParams, numNodes int) {
+	for _, node := range nodes {
+		if c, ok := node.op.(*convOp); ok && numNodes == 0 && !c.geometry.NoBias {
 			s.Conv, p = c.geometry, c.convParams
-		} else if n == 0 || !tryAddToLaneStage(&s, node.firstLayer) {
+		} else if numNodes == 0 || !tryAddToLaneStage(&s, node.firstLayer) {
 			break
 		}
 		if sub, ok := node.op.(*subsampleOp); ok {
-			p.bias.end = sub.shift.end // the kernels take its parameters with the bias
+			// The kernels expect the Subsample layer's scale and shift directly
+			// after the convolution's bias, in one slice.
+			p.bias.end = sub.shift.end
 		}
-		n++
+		numNodes++
 	}
 	if !s.Fits() {
 		return s, p, 0
 	}
-	return s, p, n
+	return s, p, numNodes
 }
 
-// laneActivations are the activations that the lanes compute, by the layer's kind.
+// laneActivations maps a layer's type name to the corresponding activation of
+// the image-per-lane convolution kernels. Those kernels support no other
+// activations.
 var laneActivations = map[string]kernels.Activation{
 	"relu": kernels.ReLU, "sigmoid": kernels.Sigmoid, "tanh": kernels.Tanh, "scaled_tanh": kernels.ScaledTanh,
 }
 
-// tryAddToLaneStage adds a layer to a convolution's stage, and reports whether it has a place there.
+// tryAddToLaneStage fuses the activation or pooling layer l into s, a
+// convolution stage of the image-per-lane kernels. It returns false if the
+// stage cannot compute l at this position.
 func tryAddToLaneStage(s *kernels.LaneStage, l Layer) bool {
 	activation, activates := laneActivations[l.typeName()]
 	switch pooling := lanePoolingOf(l); {
@@ -77,7 +88,9 @@ func tryAddToLaneStage(s *kernels.LaneStage, l Layer) bool {
 	return true
 }
 
-// lanePoolingOf returns Unpooled unless a layer pools by squares of 2×2 side by side.
+// lanePoolingOf returns the kind of pooling with which the image-per-lane
+// kernels compute layer l. It returns kernels.Unpooled unless l is a supported
+// 2×2 pooling with stride 2.
 func lanePoolingOf(l Layer) kernels.Pooling {
 	switch l {
 	case MaxPool{Kernel: 2}, MaxPool{Kernel: 2, Stride: 2}:
@@ -91,48 +104,59 @@ func lanePoolingOf(l Layer) kernels.Pooling {
 	return kernels.Unpooled
 }
 
-// simdLanesOp is the operator for the layers that useSIMDLanes takes.
-type simdLanesOp struct {
-	plan  *kernels.Lanes
-	shape Shape // the output's shape
+// imagePerLaneConvsOp computes a network's first narrow convolutions, with
+// their activations and poolings, as one fused operator. It vectorises across
+// the batch: each SIMD lane computes a different image.
+type imagePerLaneConvsOp struct {
+	plan *kernels.Lanes
+	// shape is the output shape of the last fused layer.
+	shape Shape
 	convs []convParams
 
-	stageWeights, stageBiases, stageWeightGrads, stageBiasGrads [][]float32 // each stage's weights, biases and their gradients in the current pass
-	outputNCHW, gradOutputNCHW                                  []float32   // in the kernels' order, [C][H][W]
+	// These slices hold the weights, the biases and their gradients in the
+	// current pass, with one element for each fused convolution.
+	stageWeights, stageBiases, stageWeightGrads, stageBiasGrads [][]float32
+	// outputNCHW and gradOutputNCHW hold the operator's output and output
+	// gradient in the kernels' NCHW layout, if that differs from NHWC.
+	outputNCHW, gradOutputNCHW []float32
 }
 
-func (o *simdLanesOp) outShape() Shape  { return o.shape }
-func (o *simdLanesOp) traits() opTraits { return opTraits{takesNCHWInput: true} }
+func (o *imagePerLaneConvsOp) outShape() Shape  { return o.shape }
+func (o *imagePerLaneConvsOp) traits() opTraits { return opTraits{takesNCHWInput: true} }
 
-func (o *simdLanesOp) memoryBytes(cuts []int) (packed, activations int) {
-	n := cuts[len(cuts)-1]
-	activations = o.plan.Bytes(n)
+func (o *imagePerLaneConvsOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	n := microBatchOffsets[len(microBatchOffsets)-1]
+	activationBytes = o.plan.Bytes(n)
 	if o.needsLayoutConversion() {
-		activations += 2 * bytesPerFloat * n * o.shape.Len()
+		activationBytes += 2 * bytesPerFloat * n * o.shape.Len()
 	}
 	for i := range o.convs {
-		packed += o.convs[i].sparseTable.memoryBytes()
+		packedBytes += o.convs[i].sparseTable.memoryBytes()
 	}
-	return packed, activations
+	return packedBytes, activationBytes
 }
 
-// needsLayoutConversion reports whether the kernels and the chain order the output differently.
-func (o *simdLanesOp) needsLayoutConversion() bool { return o.shape.C > 1 && o.shape.numPixels() > 1 }
+// needsLayoutConversion reports whether the kernels' NCHW output must be
+// converted to NHWC for the next operator. With one channel or one pixel, both
+// layouts are the same.
+func (o *imagePerLaneConvsOp) needsLayoutConversion() bool {
+	return o.shape.C > 1 && o.shape.numPixels() > 1
+}
 
-func (o *simdLanesOp) packWeights(r *runContext) {
+func (o *imagePerLaneConvsOp) packWeights(r *runContext) {
 	for i := range o.convs {
 		o.stageWeights[i], o.stageBiases[i] = o.convs[i].denseWeights(r.params), o.convs[i].bias.slice(r.params)
 	}
 	o.plan.Pack(o.stageWeights, r.training)
 }
 
-func (o *simdLanesOp) sharePackedWeights(from weightPacker) {
-	o.plan.Share(from.(*simdLanesOp).plan)
-	copy(o.stageBiases, from.(*simdLanesOp).stageBiases)
+func (o *imagePerLaneConvsOp) sharePackedWeights(from weightPacker) {
+	o.plan.Share(from.(*imagePerLaneConvsOp).plan)
+	copy(o.stageBiases, from.(*imagePerLaneConvsOp).stageBiases)
 }
 
-func (o *simdLanesOp) forward(r *runContext, x, y kernels.Maps) {
-	cuts := r.effectiveMicroBatchCuts()
+func (o *imagePerLaneConvsOp) forward(r *runContext, x, y kernels.Maps) {
+	cuts := r.effectiveMicroBatchOffsets()
 	if !o.needsLayoutConversion() {
 		o.plan.Forward(r.pool, cuts, x.V, o.stageBiases, y.V)
 		return
@@ -142,7 +166,7 @@ func (o *simdLanesOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.NCHWToMaps(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), planes.V, y)
 }
 
-func (o *simdLanesOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
+func (o *imagePerLaneConvsOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
 	if o.needsLayoutConversion() {
 		planes := r.mapsInBuffer(&o.gradOutputNCHW, o.shape)
 		kernels.MapsToNCHW(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), gy, planes.V)

@@ -2,8 +2,10 @@ package nn
 
 import "convoy/kernels"
 
-// shareDenseBlockStats finds the batch normalisations that read the first channels of a dense block's output:
-// at the start of its layers, and behind it. The block measures each new channel for all of them.
+// shareDenseBlockStats is the graph rewrite that lets a DenseNet block compute
+// each channel's mean and variance only once. The batch normalisations at the
+// start of the block's layers and directly after the block read the same
+// channels, so they share those statistics.
 var shareDenseBlockStats = graphRewrite{
 	name: "shared-moments", modes: forTraining,
 	description: "a dense block measures each channel once for all its batch normalisations",
@@ -24,28 +26,35 @@ var shareDenseBlockStats = graphRewrite{
 	},
 }
 
-// denseBlockNorms are the normalisations of one block.
+// denseBlockNorms lists the batch normalisations that read the channels of one
+// DenseNet block, and that share those channels' statistics.
 type denseBlockNorms struct {
-	norms       []*batchNormOp
-	activePlans []*kernels.Normalisation // of the current call
+	norms []*batchNormOp
+	// activePlans is a reusable list of the normalisation kernels that need the
+	// channel statistics being computed.
+	activePlans []*kernels.Normalisation
 }
 
-func (m *denseBlockNorms) addIfBatchNorm(op operator) {
+func (d *denseBlockNorms) addIfBatchNorm(op operator) {
 	if n, ok := op.(*batchNormOp); ok {
-		m.norms = append(m.norms, n)
+		d.norms = append(d.norms, n)
 	}
 }
 
-// computeChannelStats measures new channels for all normalisations that will read them.
-func (m *denseBlockNorms) computeChannelStats(r *runContext, y kernels.Maps, first, end int) {
-	if r.labels == nil { // Features may stop before the last normalisation
+// computeChannelStats computes the mean and variance of the newly written
+// channels [firstChannel, endChannel) of a dense block's output y. It passes
+// them to all batch normalisations that will read those channels.
+func (d *denseBlockNorms) computeChannelStats(r *runContext, y kernels.Maps, firstChannel, endChannel int) {
+	// Share statistics only in a full training pass, which has labels.
+	// Viewer.Features may stop before the last normalisation uses them.
+	if r.labels == nil {
 		return
 	}
-	m.activePlans = m.activePlans[:0]
-	for _, n := range m.norms {
-		if n.geometry.C >= end && n.usesBatchStats(r) {
-			m.activePlans = append(m.activePlans, n.plan)
+	d.activePlans = d.activePlans[:0]
+	for _, n := range d.norms {
+		if n.geometry.C >= endChannel && n.usesBatchStats(r) {
+			d.activePlans = append(d.activePlans, n.plan)
 		}
 	}
-	kernels.MeasureChannels(r.pool, m.activePlans, r.microBatchCuts, y, first, end)
+	kernels.MeasureChannels(r.pool, d.activePlans, r.microBatchOffsets, y, firstChannel, endChannel)
 }

@@ -1,8 +1,9 @@
 package nn
 
-// moveAvgPoolBeforeConv exchanges a 1×1 convolution without a bias and the average pooling behind it, as between
-// DenseNet's blocks. Both are linear, so the function is the same, and the convolution has fewer
-// pixels to compute.
+// moveAvgPoolBeforeConv is the graph rewrite that swaps a bias-free 1×1
+// convolution with the average pooling after it, as in DenseNet's transition
+// layers. Both layers are linear, so the function stays the same, and the
+// convolution has fewer pixels to compute.
 var moveAvgPoolBeforeConv = graphRewrite{
 	name: "pool-first", modes: forTrainingAndInference, changesRounding: true,
 	description: "average pooling runs before the 1×1 convolution that it follows",

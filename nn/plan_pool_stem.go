@@ -5,7 +5,10 @@ import (
 	"convoy/kernels"
 )
 
-// fuseStemConvPool saves four passes over a network's largest maps. Both operators keep their links for evaluations.
+// fuseStemConvPool is the graph rewrite that fuses a network's first
+// convolution with its max pooling in training. That saves four passes over the
+// network's largest feature maps. Both operators keep their nodes, because
+// evaluations run them separately.
 var fuseStemConvPool = graphRewrite{
 	name: "pool-stem", modes: forTraining,
 	description: "the first convolution and its max pooling store neither the maps between them nor their gradient",
@@ -21,7 +24,9 @@ var fuseStemConvPool = graphRewrite{
 	},
 }
 
-// stemConvOp is a convolution that leaves training to the stemPoolOp behind it.
+// stemConvOp is a network's first convolution after fusion with its max
+// pooling. It runs only in evaluations. In training, the following stemPoolOp
+// computes both layers.
 type stemConvOp struct{ *convOp }
 
 func (c stemConvOp) sharePackedWeights(from weightPacker) {
@@ -36,10 +41,15 @@ func (c stemConvOp) forward(r *runContext, x, y kernels.Maps) {
 
 func (stemConvOp) backward(_ *runContext, _, _, _, _ kernels.Maps, _ bool) {}
 
+// stemPoolOp computes a network's first convolution together with its max
+// pooling in training, without storing the feature maps between them. In
+// evaluations it computes only the pooling.
 type stemPoolOp struct {
 	*maxPoolOp
-	conv     *convOp
-	convNode *opNode // of conv
+	conv *convOp
+	// convNode is the node of the fused first convolution, from which the
+	// pooling operator takes the convolution's input.
+	convNode *opNode
 	plan     *kernels.PooledConvolution
 }
 
@@ -53,6 +63,6 @@ func (p stemPoolOp) forward(r *runContext, x, y kernels.Maps) {
 }
 
 func (p stemPoolOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
-	p.plan.BackwardWeights(r.pool, p.convNode.input, gy, p.argmaxIndices, r.microBatchCuts, p.conv.weightGradBuffer(r), r.paramGrad(p.conv.bias))
+	p.plan.BackwardWeights(r.pool, p.convNode.input, gy, p.argmaxIndices, r.microBatchOffsets, p.conv.weightGradBuffer(r), r.paramGrad(p.conv.bias))
 	p.conv.gatherSparseGrad(r)
 }

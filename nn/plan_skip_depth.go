@@ -2,8 +2,10 @@ package nn
 
 import "convoy/kernels"
 
-// skipStochasticDepth leaves out the stochastic depth at the end of a residual's main branch where it drops
-// nothing, if the operator before it can compute the sum instead.
+// skipStochasticDepth is the graph rewrite that bypasses the stochastic depth
+// at the end of a residual block's main branch in evaluation and inference,
+// where it drops nothing. The rewrite applies only if the preceding operator
+// can take over the residual addition.
 var skipStochasticDepth = graphRewrite{
 	name: "skip-depth", modes: forTrainingAndInference,
 	description: "stochastic depth is left out; in training only for evaluations",
@@ -21,14 +23,17 @@ var skipStochasticDepth = graphRewrite{
 	},
 }
 
-// stochasticDepthResidualOp does what fuseAddIntoPreviousOp does, but only for the length of an evaluation's forward pass.
+// stochasticDepthResidualOp is a residual block whose main branch ends in
+// stochastic depth. During an evaluation's forward pass, it temporarily removes
+// the stochastic depth and moves the residual addition into the preceding
+// operator. Training runs the whole block.
 type stochasticDepthResidualOp struct{ *residualOp }
 
 func (s stochasticDepthResidualOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
-		links, sum, e := s.mainBranch.nodes, s.addEpilogue, s.epilogueBeforeAdd()
-		defer func(own epilogue) { s.mainBranch.nodes, s.addEpilogue, *e = links, sum, own }(*e)
-		s.mainBranch.nodes, s.addEpilogue, *e = links[:len(links)-1], e, *sum
+		nodes, sum, e := s.mainBranch.nodes, s.addEpilogue, s.epilogueBeforeAdd()
+		defer func(own epilogue) { s.mainBranch.nodes, s.addEpilogue, *e = nodes, sum, own }(*e)
+		s.mainBranch.nodes, s.addEpilogue, *e = nodes[:len(nodes)-1], e, *sum
 	}
 	s.residualOp.forward(r, x, y)
 }

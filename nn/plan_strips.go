@@ -2,8 +2,11 @@ package nn
 
 import "convoy/kernels"
 
-// fuseNeighboursIntoConv lets convolutions run the passes of their neighbours. It takes only pairs that the
-// backward pass reaches, so no Cut parts one.
+// fuseNeighboursIntoConv is the graph rewrite that fuses normalisations and
+// squeeze-and-excitation gates into adjacent convolutions in training. The
+// convolution does its neighbours' work one strip of pixels at a time, while
+// the strip is in the CPU cache. The rewrite fuses only nodes that the backward
+// pass reaches, so the feature cache's Cut never separates a fused pair.
 var fuseNeighboursIntoConv = graphRewrite{
 	name: "strips", modes: forTraining,
 	description: "a convolution runs the passes of the normalisations and gates around it while the maps are in the cache",
@@ -16,13 +19,18 @@ var fuseNeighboursIntoConv = graphRewrite{
 			c.fusedProducer, c.deferredInput, before.skipsOutputBuffer = fusedProducer{from, before}, from.deferOutput(), true
 			s.recordRewrite(2)
 		}
-		if from, gate, ok := matchOpPair[fusableProducer, *squeezeExciteOp](s); ok { // it reads its input too often to compute it each time
+		// Squeeze-and-excitation reads its input too often to recompute that
+		// input each time. So the producer still stores its output, and only
+		// the backward pass is fused.
+		if from, gate, ok := matchOpPair[fusableProducer, *squeezeExciteOp](s); ok {
 			gate.fusedProducer = fusedProducer{from, before}
 			s.recordRewrite(2)
 		}
 		if c, to, ok := matchOpPair[*convOp, fusableConsumer](s); ok {
 			c.consumer = to
-			if !c.fusesReLU { // whose derivative needs a stored gradient
+			// The derivative of a fused ReLU needs the output gradient in memory,
+			// so that gradient can be deferred only without a ReLU.
+			if !c.fusesReLU {
 				c.deferredGradOutput = to.deferGradInput()
 			}
 			s.recordRewrite(2)
@@ -30,29 +38,40 @@ var fuseNeighboursIntoConv = graphRewrite{
 	},
 }
 
-// A fusableProducer is an operator whose output the convolution behind it can compute strip by strip,
-// while it loads its input. The convolution also begins the supplier's backward pass.
+// A fusableProducer is an operator, such as a normalisation, whose output the
+// next convolution can compute strip by strip while that convolution loads its
+// input. The convolution also runs the first part of the producer's backward
+// pass.
 type fusableProducer interface {
-	// deferOutput stops the operator from storing its output, and returns where forward leaves it instead.
+	// deferOutput makes the operator stop storing its output. Its forward pass
+	// instead fills in the returned Source, from which the next convolution
+	// computes that output on demand.
 	deferOutput() *kernels.Source
 	gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink
 }
 
-// A fusableConsumer is an operator whose forward pass the convolution before it can begin, and whose
-// backward pass that convolution can finish.
+// A fusableConsumer is an operator, such as a normalisation, that shares work
+// with the preceding convolution. The convolution runs the first part of the
+// consumer's forward pass, and the last part of the consumer's backward pass.
 type fusableConsumer interface {
-	// deferGradInput stops the operator from storing gx, and returns where backward leaves it instead.
+	// deferGradInput makes the operator stop storing its input gradient. Its
+	// backward pass instead fills in the returned Source, from which the
+	// preceding convolution computes that gradient on demand.
 	deferGradInput() *kernels.Source
 	inputSink(r *runContext, x kernels.Maps) kernels.Sink
 }
 
-// An fusedProducer is the supplier before an operator, if there is one.
+// A fusedProducer refers to the preceding operator and its node, if that
+// operator's backward pass is partly fused into the operator that embeds this
+// struct. Both fields are nil otherwise.
 type fusedProducer struct {
 	producer     fusableProducer
 	producerNode *opNode
 }
 
-// fusedNeighbours are the operators whose passes a convolution runs. Each may be nil.
+// fusedNeighbours refers to the operators before and after a convolution whose
+// work is fused into that convolution, and to their lazily computed results.
+// Each field is nil if that fusion does not apply.
 type fusedNeighbours struct {
 	fusedProducer
 	deferredInput      *kernels.Source
@@ -60,7 +79,9 @@ type fusedNeighbours struct {
 	deferredGradOutput *kernels.Source
 }
 
-// deferredOrStoredMaps returns what a neighbour left in place of m, if there is a neighbour.
+// deferredOrStoredMaps returns the source from which a convolution reads
+// feature maps. That is *deferred if a fused neighbour provides the maps
+// lazily, and the stored maps m if deferred is nil.
 func deferredOrStoredMaps(deferred *kernels.Source, m kernels.Maps) kernels.Source {
 	if deferred != nil {
 		return *deferred
@@ -75,25 +96,30 @@ func (n *fusedNeighbours) outputSink(r *runContext, y kernels.Maps) kernels.Sink
 	return kernels.Sink{Maps: y}
 }
 
-func (u *fusedProducer) gradInputSink(r *runContext, gx kernels.Maps) kernels.Sink {
-	if u.producer != nil {
-		return u.producer.gradOutputSink(r, u.producerNode.input, gx)
+func (p *fusedProducer) gradInputSink(r *runContext, gx kernels.Maps) kernels.Sink {
+	if p.producer != nil {
+		return p.producer.gradOutputSink(r, p.producerNode.input, gx)
 	}
 	return kernels.Sink{Maps: gx}
 }
 
-// deferredResults has the results that an operator leaves to the convolutions around it.
+// deferredResults lets an operator skip storing its output or its input
+// gradient. An adjacent convolution then computes those values lazily, one
+// strip of pixels at a time.
 type deferredResults struct {
 	defersOutput, defersGradInput bool
-	lazyOutput, lazyGradInput     kernels.Source // of this pass
+	// deferredOutput and deferredGradInput tell the adjacent convolutions how
+	// to compute the operator's output and input gradient lazily in the current
+	// pass.
+	deferredOutput, deferredGradInput kernels.Source
 }
 
-func (u *deferredResults) deferOutput() *kernels.Source {
-	u.defersOutput = true
-	return &u.lazyOutput
+func (d *deferredResults) deferOutput() *kernels.Source {
+	d.defersOutput = true
+	return &d.deferredOutput
 }
 
-func (u *deferredResults) deferGradInput() *kernels.Source {
-	u.defersGradInput = true
-	return &u.lazyGradInput
+func (d *deferredResults) deferGradInput() *kernels.Source {
+	d.defersGradInput = true
+	return &d.deferredGradInput
 }

@@ -10,18 +10,22 @@ var fuseResidualAdd = graphRewrite{
 	},
 }
 
-// epilogueBeforeAdd returns the epilogue that could take over from the last operator of main, or nil.
-func (s *residualOp) epilogueBeforeAdd() *epilogue {
-	if n := len(s.mainBranch.nodes); n > 1 {
-		return epilogueWithoutActivation(s.mainBranch.nodes[n-2].op)
+// epilogueBeforeAdd returns the epilogue of the main branch's second-to-last
+// operator, if that epilogue can take over the residual addition from the last
+// operator. Otherwise it returns nil.
+func (op *residualOp) epilogueBeforeAdd() *epilogue {
+	if n := len(op.mainBranch.nodes); n > 1 {
+		return epilogueWithoutActivation(op.mainBranch.nodes[n-2].op)
 	}
 	return nil
 }
 
-// fuseAddIntoPreviousOp moves the sum to epilogueBeforeAdd, and removes the operator that had it.
-func (s *residualOp) fuseAddIntoPreviousOp(at rewriteSite) {
-	e := s.epilogueBeforeAdd()
-	*e, s.addEpilogue = *s.addEpilogue, e
-	at.opChain, at.nodeIndex = s.mainBranch, len(s.mainBranch.nodes)-2
+// fuseAddIntoPreviousOp moves the residual addition into the epilogue of the
+// main branch's second-to-last operator, and removes the last operator, which
+// did the addition.
+func (op *residualOp) fuseAddIntoPreviousOp(at rewriteSite) {
+	e := op.epilogueBeforeAdd()
+	*e, op.addEpilogue = *op.addEpilogue, e
+	at.opChain, at.nodeIndex = op.mainBranch, len(op.mainBranch.nodes)-2
 	at.fuseNodes(2, at.nodeAt(0).op)
 }

@@ -2,9 +2,10 @@ package nn
 
 import "convoy/kernels"
 
-// fullInputConvToLinear replaces a convolution whose kernel is as large as its input, as in LeNet-5's C5.
-// Such a convolution is a fully connected layer, whose kernels are many times faster than those of
-// a convolution with one output pixel.
+// fullInputConvToLinear is the graph rewrite that turns a convolution whose
+// kernel is as large as its input, such as LeNet-5's C5, into a fully connected
+// layer. The GEMM of that layer is many times faster than a convolution with
+// one output pixel.
 var fullInputConvToLinear = graphRewrite{
 	name: "whole-conv", modes: forTrainingAndInference, changesRounding: true,
 	description: "a convolution whose kernel covers its input is a matrix product",
@@ -17,48 +18,53 @@ var fullInputConvToLinear = graphRewrite{
 		flat := kernels.Linear{I: l.inShape.Len(), O: c.geometry.O}
 		w := &fullInputConvOp{linearOp: linearOp{geometry: flat, plan: kernels.NewFullyConnected(flat), needsInputGrad: c.needsInputGrad, weights: c.weights, bias: c.bias}, inShape: l.inShape}
 		l.layerInfos[0].Conv = nil
-		w.fillInfo(l.layerInfos[0])
+		w.fillSummaryInfo(l.layerInfos[0])
 		s.fuseNodes(1, w)
 	},
 }
 
-// kernelCoversInput reports whether a kernel has one tap for each of several pixels. Without padding, it then
-// has no room for a dilation.
+// kernelCoversInput reports whether convolution s has no padding, and a kernel
+// exactly as large as its input, which has more than one pixel. Such a kernel
+// cannot be dilated, so the dilation needs no check.
 func kernelCoversInput(s kernels.Conv) bool {
 	return s.PadH == 0 && s.PadW == 0 && s.KH == s.H && s.KW == s.W && s.H*s.W > 1
 }
 
-// fullInputConvOp flattens its input, as Flatten does: the weights have that order.
+// fullInputConvOp computes a convolution whose kernel covers its whole input as
+// a fully connected layer. It first flattens the input to the order [C][H][W],
+// which is the order of the weights.
 type fullInputConvOp struct {
 	linearOp
 	inShape Shape
 
 	flatInputBuffer, flatGradInputBuffer []float32
-	flatInput                            kernels.Maps // x, in this pass
+	// flatInput is the flattened input of the current pass, which the backward
+	// pass needs for the weight gradient.
+	flatInput kernels.Maps
 }
 
-func (w *fullInputConvOp) sharePackedWeights(from weightPacker) {
-	w.plan.Share(from.(*fullInputConvOp).plan)
+func (op *fullInputConvOp) sharePackedWeights(from weightPacker) {
+	op.plan.Share(from.(*fullInputConvOp).plan)
 }
 
-func (w *fullInputConvOp) memoryBytes(cuts []int) (packed, activations int) {
-	packed, _ = w.linearOp.memoryBytes(cuts)
-	return packed, 2 * bytesPerFloat * cuts[len(cuts)-1] * w.inShape.Len()
+func (op *fullInputConvOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	packedBytes, _ = op.linearOp.memoryBytes(microBatchOffsets)
+	return packedBytes, 2 * bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * op.inShape.Len()
 }
 
-func (w *fullInputConvOp) forward(r *runContext, x, y kernels.Maps) {
-	w.flatInput = r.mapsInBuffer(&w.flatInputBuffer, flattenOp{w.inShape}.outShape())
-	kernels.MapsToNCHW(r.pool, r.numExamples, w.inShape.C, w.inShape.numPixels(), x, w.flatInput.V)
-	w.linearOp.forward(r, w.flatInput, y)
+func (op *fullInputConvOp) forward(r *runContext, x, y kernels.Maps) {
+	op.flatInput = r.mapsInBuffer(&op.flatInputBuffer, flattenOp{op.inShape}.outShape())
+	kernels.MapsToNCHW(r.pool, r.numExamples, op.inShape.C, op.inShape.numPixels(), x, op.flatInput.V)
+	op.linearOp.forward(r, op.flatInput, y)
 }
 
-func (w *fullInputConvOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
+func (op *fullInputConvOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
 	var vector kernels.Maps
-	if w.needsInputGrad {
-		vector = r.mapsInBuffer(&w.flatGradInputBuffer, flattenOp{w.inShape}.outShape())
+	if op.needsInputGrad {
+		vector = r.mapsInBuffer(&op.flatGradInputBuffer, flattenOp{op.inShape}.outShape())
 	}
-	w.linearOp.backward(r, w.flatInput, y, gy, vector, false)
-	if w.needsInputGrad {
-		kernels.NCHWToMaps(r.pool, r.numExamples, w.inShape.C, w.inShape.numPixels(), vector.V, gx)
+	op.linearOp.backward(r, op.flatInput, y, gy, vector, false)
+	if op.needsInputGrad {
+		kernels.NCHWToMaps(r.pool, r.numExamples, op.inShape.C, op.inShape.numPixels(), vector.V, gx)
 	}
 }

@@ -7,14 +7,21 @@ import (
 	"convoy/kernels"
 )
 
-// MaxPool takes the maximum of each window. Padding is never the maximum. If several
-// values are equal, the first in row-major order gets the gradient.
+// MaxPool takes the maximum of each pooling window. Padding is never the
+// maximum. If several values equal the maximum, the first in row-major order
+// gets the gradient.
 type MaxPool struct {
-	Kernel int // height and width
-	Stride int // unset: Kernel
-	Pad    int // on every side, at most half the kernel
-	// Ceil rounds the output's size up: a last window may reach past the padding, if it begins before
-	// the input ends.
+	// Kernel is the height and width of the pooling window.
+	Kernel int
+	// Stride is the distance in pixels between pooling windows. Zero means the
+	// window size.
+	Stride int
+	// Pad is the padding on every side of the input, in pixels. It may be at
+	// most half the pooling window.
+	Pad int
+	// Ceil rounds the output size up, like ceil_mode in PyTorch. The last
+	// pooling window may then extend past the padding, provided that it begins
+	// inside the input.
 	Ceil bool
 
 	KernelHW, StrideHW, PadHW Sides
@@ -27,7 +34,8 @@ var maxPoolSchema = newLayerSchema(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{
 	poolAttributes((*MaxPool).poolFieldPointers)...,
 )
 
-// poolFields are the settings that MaxPool and AvgPool share.
+// poolFields points to the settings that MaxPool and AvgPool have in common, so
+// that one implementation can read and set them for both layers.
 type poolFields struct {
 	kernel, stride, pad       *int
 	kernelHW, strideHW, padHW *Sides
@@ -60,7 +68,8 @@ func (f poolFields) geometry(in Shape) kernels.Pool2D {
 	}
 }
 
-// poolAttributes returns the attributes of a layer's poolFields, followed by its own.
+// poolAttributes returns the job-file attributes that all pooling layers share
+// (kernel, stride, padding and ceil_mode), followed by extra.
 func poolAttributes[L Layer](fields func(*L) poolFields, extra ...attributeSchema[L]) []attributeSchema[L] {
 	stride := sidesAttribute("stride", 1, func(l *L) (*int, *Sides) { return fields(l).stride, fields(l).strideHW }, "Step between windows.")
 	stride.defaultFromAttribute = "kernel"
@@ -76,7 +85,8 @@ func poolAttributes[L Layer](fields func(*L) poolFields, extra ...attributeSchem
 	}, extra...)
 }
 
-// Geometry describes the pooling of an input to the kernels.
+// Geometry returns the max pooling's dimensions for an input of shape in, in
+// the form that package kernels takes.
 func (l MaxPool) Geometry(in Shape) kernels.Pool2D { return l.poolFieldPointers().geometry(in) }
 
 func (l MaxPool) buildOp(b *opBuilder, in Shape) (operator, error) {
@@ -92,9 +102,12 @@ func poolKernelAndStride(s kernels.Pool2D) (kernel, stride Sides) {
 }
 
 type maxPoolOp struct {
-	geometry       kernels.Pool2D
-	argmaxIndices  []uint8
-	needsInputGrad bool // the gradient of the input is needed
+	geometry      kernels.Pool2D
+	argmaxIndices []uint8
+	// needsInputGrad is true if the max pooling's backward pass must compute
+	// the input gradient. Only then does the forward pass save the positions of
+	// the maxima.
+	needsInputGrad bool
 }
 
 func (m *maxPoolOp) outShape() Shape {
@@ -106,8 +119,8 @@ func (m *maxPoolOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
 
-func (m *maxPoolOp) memoryBytes(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * m.geometry.ArgBytes()
+func (m *maxPoolOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return 0, microBatchOffsets[len(microBatchOffsets)-1] * m.geometry.ArgBytes()
 }
 
 func (m *maxPoolOp) forward(r *runContext, x, y kernels.Maps) {
@@ -119,19 +132,28 @@ func (m *maxPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.MaxPoolForward(r.pool, m.geometry, r.numExamples, x, y, arg)
 }
 
-func (m *maxPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+func (m *maxPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	if gx.V != nil && m.needsInputGrad {
-		kernels.MaxPoolBackward(r.pool, m.geometry, r.numExamples, gy, m.argmaxIndices, gx, add)
+		kernels.MaxPoolBackward(r.pool, m.geometry, r.numExamples, gy, m.argmaxIndices, gx, accumulate)
 	}
 }
 
-// AvgPool takes the mean of each window.
+// AvgPool takes the mean of each pooling window, like torch.nn.AvgPool2d.
 type AvgPool struct {
-	Kernel     int  // height and width
-	Stride     int  // unset: Kernel
-	Pad        int  // zeros on every side, at most half the kernel
-	Ceil       bool // as in MaxPool; what lies past the padding never counts in the mean
-	ExcludePad bool // the padding's zeros do not count in the mean
+	// Kernel is the height and width of the pooling window.
+	Kernel int
+	// Stride is the distance in pixels between pooling windows. Zero means the
+	// window size.
+	Stride int
+	// Pad is the zero padding on every side of the input, in pixels. It may be
+	// at most half the pooling window.
+	Pad int
+	// Ceil rounds the output size up, like ceil_mode in PyTorch. Positions of a
+	// pooling window beyond the padding never count in the mean.
+	Ceil bool
+	// ExcludePad leaves the padding's zeros out of each window's mean, like
+	// count_include_pad=False in PyTorch.
+	ExcludePad bool
 
 	KernelHW, StrideHW, PadHW Sides
 }
@@ -152,7 +174,8 @@ var avgPoolSchema = newLayerSchema(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{
 	)...,
 )
 
-// Geometry describes the pooling of an input to the kernels.
+// Geometry returns the average pooling's dimensions for an input of shape in,
+// in the form that package kernels takes.
 func (l AvgPool) Geometry(in Shape) kernels.Pool2D {
 	s := l.poolFieldPointers().geometry(in)
 	s.CountPad = !l.ExcludePad
@@ -190,6 +213,7 @@ type avgPoolOp struct{ geometry kernels.Pool2D }
 func (a *avgPoolOp) outShape() Shape {
 	return Shape{a.geometry.C, a.geometry.OutH(), a.geometry.OutW()}
 }
+
 func (a *avgPoolOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
@@ -199,8 +223,8 @@ func (a *avgPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.AvgPoolForward(r.pool, a.geometry, r.numExamples, x, y)
 }
 
-func (a *avgPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+func (a *avgPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	if gx.V != nil {
-		kernels.AvgPoolBackward(r.pool, a.geometry, r.numExamples, gy, gx, add)
+		kernels.AvgPoolBackward(r.pool, a.geometry, r.numExamples, gy, gx, accumulate)
 	}
 }

@@ -5,14 +5,19 @@ import (
 	"convoy/kernels"
 )
 
-// AdaptiveAvgPool takes the means of as many windows as give an output of a fixed size, like
-// torch.nn.AdaptiveAvgPool2d. The output may be larger than the input.
+// AdaptiveAvgPool is average pooling whose windows are chosen to give an output
+// of a fixed size, like torch.nn.AdaptiveAvgPool2d. The output may be larger
+// than the input.
 type AdaptiveAvgPool struct {
-	Size   int // the output's height and width
+	// Size is the height and width of the adaptive pooling's output. A nonzero
+	// SizeHW overrides it.
+	Size   int
 	SizeHW Sides
 }
 
-// AdaptiveMaxPool takes the maxima of AdaptiveAvgPool's windows. With Size 1 it is global max pooling.
+// AdaptiveMaxPool is max pooling whose windows are chosen to give an output of
+// a fixed size, like torch.nn.AdaptiveMaxPool2d. With Size 1 it is global max
+// pooling.
 type AdaptiveMaxPool AdaptiveAvgPool
 
 func (l AdaptiveAvgPool) String() string {
@@ -34,13 +39,15 @@ var adaptiveMaxPoolSchema = newLayerSchema(AdaptiveMaxPool{Size: 3}, Shape{2, 2,
 	sidesAttribute("size", 1, func(l *AdaptiveMaxPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output; 1 is global max pooling."),
 )
 
-// Geometry describes the pooling of an input to the kernels.
+// Geometry returns the adaptive average pooling's dimensions for an input of
+// shape in, in the form that package kernels takes.
 func (l AdaptiveAvgPool) Geometry(in Shape) kernels.AdaptivePool2D {
 	size := l.SizeHW.orSquare(l.Size)
 	return kernels.AdaptivePool2D{C: in.C, H: in.H, W: in.W, OutH: size.H, OutW: size.W}
 }
 
-// Geometry describes the pooling of an input to the kernels.
+// Geometry returns the adaptive max pooling's dimensions for an input of shape
+// in, in the form that package kernels takes.
 func (l AdaptiveMaxPool) Geometry(in Shape) kernels.AdaptivePool2D {
 	s := AdaptiveAvgPool(l).Geometry(in)
 	s.Max = true
@@ -68,11 +75,15 @@ func (b *opBuilder) buildAdaptivePool(s kernels.AdaptivePool2D) (operator, error
 	return &adaptivePoolOp{geometry: s, needsInputGrad: b.needsInputGrad}, nil
 }
 
-// adaptivePoolOp has windows whose sizes or distances differ.
+// adaptivePoolOp computes an adaptive pooling whose windows vary in size or
+// spacing. Adaptive poolings with regular windows use the ordinary pooling
+// operators.
 type adaptivePoolOp struct {
-	geometry       kernels.AdaptivePool2D
-	argmaxIndices  []uint8
-	needsInputGrad bool // the gradient of the input is needed
+	geometry      kernels.AdaptivePool2D
+	argmaxIndices []uint8
+	// needsInputGrad is true if the adaptive pooling's backward pass must
+	// compute the input gradient.
+	needsInputGrad bool
 }
 
 func (a *adaptivePoolOp) outShape() Shape {
@@ -92,8 +103,8 @@ func (a *adaptivePoolOp) kernelAndStride() (kernel, stride Sides) {
 	return Sides{largest(s.H, s.OutH), largest(s.W, s.OutW)}, Sides{(s.H + s.OutH - 1) / s.OutH, (s.W + s.OutW - 1) / s.OutW}
 }
 
-func (a *adaptivePoolOp) memoryBytes(cuts []int) (packed, activations int) {
-	return 0, cuts[len(cuts)-1] * a.geometry.ArgBytes()
+func (a *adaptivePoolOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return 0, microBatchOffsets[len(microBatchOffsets)-1] * a.geometry.ArgBytes()
 }
 
 func (a *adaptivePoolOp) forward(r *runContext, x, y kernels.Maps) {

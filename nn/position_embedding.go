@@ -7,14 +7,19 @@ import (
 	"convoy/kernels"
 )
 
-// PositionEmbedding turns maps of patches into one row of tokens: a trained class token, and then the
-// patches row by row. It adds a trained vector for its position to each (Dosovitskiy et al., "An
-// image is worth 16x16 words", 2021, equation 1). The vectors belong to a square of patches. For
-// other maps they are interpolated bicubically, as in Transformers.
+// PositionEmbedding turns a vision transformer's grid of patch embeddings into
+// one row of tokens: a trained class token, and then the patches row by row. It
+// adds a trained position vector to each token (Dosovitskiy et al., "An image
+// is worth 16x16 words", 2021, equation 1). The position vectors belong to a
+// grid of Side×Side patches. For other grid sizes they are interpolated
+// bicubically, as in Hugging Face Transformers.
 //
-// Its tensors are cls_token [1][1][C] and position_embeddings [1][1 + Side²][C].
+// The layer's tensors are cls_token [1][1][C] and position_embeddings [1][1 +
+// Side²][C].
 type PositionEmbedding struct {
-	Side int // of the square
+	// Side is the number of patches along each side of the square grid for
+	// which position embeddings are stored.
+	Side int
 }
 
 func (l PositionEmbedding) String() string {
@@ -54,8 +59,8 @@ func (e *positionEmbeddingOp) kernelAndStride() (Sides, Sides) {
 	return squareSides(max(e.patchGrid.H, e.patchGrid.W)), squareSides(1)
 }
 
-func (e *positionEmbeddingOp) memoryBytes(cuts []int) (packed, activations int) {
-	return e.plan.Bytes(cuts), 0
+func (e *positionEmbeddingOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	return e.plan.Bytes(microBatchOffsets), 0
 }
 
 func (e *positionEmbeddingOp) packWeights(r *runContext) {
@@ -68,7 +73,7 @@ func (e *positionEmbeddingOp) forward(r *runContext, x, y kernels.Maps) {
 
 func (e *positionEmbeddingOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if !e.positionEmbeddings.frozen {
-		sums := e.plan.Backward(r.microBatchCuts, gy)
+		sums := e.plan.Backward(r.microBatchOffsets, gy)
 		copy(r.paramGrad(e.classToken), sums)
 		copy(r.paramGrad(e.positionEmbeddings), sums)
 	}
@@ -77,5 +82,6 @@ func (e *positionEmbeddingOp) backward(r *runContext, _, _, gy, gx kernels.Maps,
 	}
 }
 
-// mapsFromPixel returns the maps from a pixel on.
+// mapsFromPixel returns a view of the NHWC feature maps m that begins at the
+// given pixel. Pixels are counted across all examples.
 func mapsFromPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }

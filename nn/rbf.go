@@ -7,14 +7,20 @@ import (
 	"convoy/kernels"
 )
 
-// RBF is an output layer of Euclidean radial basis functions. Output i is a penalty: the
-// squared distance of the input, a flat vector, to the code of class i (LeCun, Bottou,
-// Bengio and Haffner, "Gradient-based learning applied to document recognition", 1998,
-// section II.B, equation 7). The codes are constants unless Trainable is set.
+// RBF is an output layer of Euclidean radial basis functions, as in LeNet-5
+// (LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
+// document recognition", 1998, section II.B, equation 7). Output i is a
+// penalty: the squared distance between the flat input vector and the centre,
+// or code, of class i. The centres are constants unless Trainable is set.
 type RBF struct {
-	Out       int         // classes
-	Codes     [][]float32 // one for each class, as long as the input
-	Trainable bool        // the codes are weights [Out][In] with the initial values Codes
+	// Out is the number of classes, each of which has one RBF unit.
+	Out int
+	// Codes holds the centre of each class's RBF unit. Each centre is as long
+	// as the layer's input.
+	Codes [][]float32
+	// Trainable makes the RBF centres trained weights [Out][In], whose initial
+	// values are Codes.
+	Trainable bool
 }
 
 func (l RBF) String() string { return fmt.Sprintf("RBF %d", l.Out) }
@@ -42,22 +48,27 @@ func (l RBF) buildOp(b *opBuilder, in Shape) (operator, error) {
 }
 
 type rbfOp struct {
-	geometry         kernels.RBF
-	fixedCentres     []float32
-	trainableCentres *paramRange // the codes as parameters; nil if they are constants
-	needsInputGrad   bool        // the gradient of the input is needed
+	geometry     kernels.RBF
+	fixedCentres []float32
+	// trainableCentres locates the RBF centres in the flat parameter vector. It
+	// is nil if the centres are constants.
+	trainableCentres *paramRange
+	// needsInputGrad is true if the RBF layer's backward pass must compute the
+	// input gradient.
+	needsInputGrad bool
 }
 
 func (r *rbfOp) outShape() Shape  { return Shape{r.geometry.O, 1, 1} }
 func (r *rbfOp) traits() opTraits { return opTraits{lowestOutputIsBest: true} }
 
-func (r *rbfOp) fillInfo(i *Info) {
+func (r *rbfOp) fillSummaryInfo(i *Info) {
 	if r.trainableCentres == nil {
 		i.Fixed = len(r.fixedCentres)
 	}
 }
 
-// currentCentres returns the codes of this pass.
+// currentCentres returns the RBF centres for the current pass: the trained
+// parameters if the layer is trainable, and the constants otherwise.
 func (r *rbfOp) currentCentres(run *runContext) []float32 {
 	if r.trainableCentres != nil {
 		return r.trainableCentres.slice(run.params)
@@ -71,7 +82,7 @@ func (r *rbfOp) forward(run *runContext, x, y kernels.Maps) {
 
 func (r *rbfOp) backward(run *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	if r.trainableCentres != nil {
-		kernels.RBFBackwardWeights(run.pool, r.geometry, x.V, r.currentCentres(run), gy.V, run.microBatchCuts, run.paramGrad(*r.trainableCentres))
+		kernels.RBFBackwardWeights(run.pool, r.geometry, x.V, r.currentCentres(run), gy.V, run.microBatchOffsets, run.paramGrad(*r.trainableCentres))
 	}
 	if r.needsInputGrad {
 		kernels.RBFBackwardData(run.pool, r.geometry, run.numExamples, x.V, r.currentCentres(run), gy.V, gx.V)

@@ -17,10 +17,14 @@ func (ReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &elementwiseOp{in, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
 }
 
-// elementwiseOp is a function of each value whose derivative follows from its result.
+// elementwiseOp applies an element-wise activation whose derivative can be
+// computed from its output, such as ReLU, sigmoid or tanh. So the operator can
+// run in place.
 type elementwiseOp struct {
-	shape          Shape
-	backwardNeeds  backwardOutputNeed // what the derivative reads of the result
+	shape Shape
+	// backwardNeeds says whether the activation's derivative needs the output's
+	// values or only their signs.
+	backwardNeeds  backwardOutputNeed
 	forwardKernel  func(p *kernels.Pool, pixels, c int, x, y kernels.Maps)
 	backwardKernel func(p *kernels.Pool, pixels, c int, y, gy, gx kernels.Maps)
 }

@@ -6,16 +6,20 @@ import (
 	"convoy/kernels"
 )
 
-// Residual adds its input to the output of Layers (He, Zhang, Ren and Sun, "Deep residual
-// learning for image recognition", 2015). If the two have different shapes, Shortcut converts
-// the input. A normalisation at the end of Layers, the sum, and an activation that follows the
-// Residual are computed in one pass.
+// Residual adds its input to the output of Layers (He, Zhang, Ren and Sun,
+// "Deep residual learning for image recognition", 2015). If the two shapes
+// differ, Shortcut must convert the input. A normalisation at the end of
+// Layers, the addition, and an activation after the Residual are fused into one
+// operator.
 //
-// Layer j of residual i is named i.j. In the shortcut it is i.downsample.j, as in torchvision,
-// unless the shortcut begins with a Named layer.
+// Layer j of residual block i is named i.j. In the shortcut it is named
+// i.downsample.j, as in torchvision, unless the shortcut begins with a Named
+// layer.
 type Residual struct {
-	Layers   Chain
-	Shortcut Chain // unset: the input itself
+	Layers Chain
+	// Shortcut holds the layers of the skip connection. If it is empty, the
+	// skip connection is the identity.
+	Shortcut Chain
 }
 
 func (Residual) String() string   { return "Residual" }
@@ -42,7 +46,9 @@ func (l Residual) buildOp(b *opBuilder, in Shape) (operator, error) {
 	res.addEpilogue.addsShortcut = true
 	if shortcut != nil {
 		added = shortcut.outShape()
-		add.requiresGrad = b.needsInputGrad // the shortcut needs the sum's backward pass
+		// If the shortcut needs a gradient, the addition's backward pass must
+		// run, even if the main branch is frozen.
+		add.requiresGrad = b.needsInputGrad
 	}
 	if added != main.outShape() {
 		return nil, fmt.Errorf("layer %s (%s), input %v: its layers end in %v, its shortcut in %v: give it a shortcut that ends in the same shape, such as a 1×1 convolution with their stride",
@@ -52,21 +58,26 @@ func (l Residual) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return res, nil
 }
 
-// buildBranches binds both branches. shortcut is nil if it has no layers.
+// buildBranches builds the operators of the residual block's main branch and of
+// its skip connection. shortcut is nil if the skip connection is the identity.
 func (l Residual) buildBranches(b *opBuilder, in Shape) (main, shortcut *opChain, err error) {
-	below, field := b.needsInputGrad, b.receptiveField // of the input
+	// Both branches start from the same input, so save the builder's state
+	// for that input.
+	inputNeedsGrad, field := b.needsInputGrad, b.receptiveField
 	main, err = l.Layers.buildChain(b, in)
 	if err != nil || len(l.Shortcut) == 0 {
 		return main, nil, err
 	}
-	learned, widest := b.needsInputGrad, b.receptiveField
-	b.needsInputGrad, b.receptiveField = below, field
+	outputNeedsGrad, widest := b.needsInputGrad, b.receptiveField
+	b.needsInputGrad, b.receptiveField = inputNeedsGrad, field
 	shortcut, err = l.namedShortcut().buildChain(b, in)
-	b.needsInputGrad, b.receptiveField = b.needsInputGrad || learned, widest.union(b.receptiveField)
+	b.needsInputGrad, b.receptiveField = b.needsInputGrad || outputNeedsGrad, widest.union(b.receptiveField)
 	return main, shortcut, err
 }
 
-// namedShortcut returns the shortcut with its name.
+// namedShortcut returns the layers of the skip connection inside a block named
+// "downsample", as in torchvision. If the first of those layers is already
+// Named, it returns them unchanged.
 func (l Residual) namedShortcut() Chain {
 	if _, named := l.Shortcut[0].(Named); named {
 		return l.Shortcut
@@ -74,43 +85,49 @@ func (l Residual) namedShortcut() Chain {
 	return Chain{Named{"downsample", Block{l.Shortcut}}}
 }
 
-// residualOp leaves the sum to the last operator of main. That operator's backward pass leaves the
-// shortcut's gradient in gy. Without a shortcut, main can add its own gradient right there.
+// residualOp computes a residual block. The last operator of the main branch
+// adds the shortcut in its epilogue, and its backward pass leaves the
+// shortcut's gradient in the output-gradient buffer. With an identity shortcut,
+// the main branch can accumulate its input gradient directly in that buffer.
 type residualOp struct {
-	mainBranch, shortcut *opChain // shortcut may be nil
+	// mainBranch and shortcut are the two branches of the residual block.
+	// shortcut is nil for an identity skip connection.
+	mainBranch, shortcut *opChain
 	addEpilogue          *epilogue
-	shortcutBuffer       *[]float32 // the shortcut's output
+	// shortcutBuffer stores the output of the skip connection's layers until
+	// the main branch adds it.
+	shortcutBuffer *[]float32
 }
 
-func (s *residualOp) outShape() Shape { return s.mainBranch.outShape() }
+func (op *residualOp) outShape() Shape { return op.mainBranch.outShape() }
 
-func (s *residualOp) traits() opTraits {
-	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true, canOverwriteGradOutput: s.shortcut == nil}
+func (op *residualOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true, canOverwriteGradOutput: op.shortcut == nil}
 }
 
-func (s *residualOp) memoryBytes(cuts []int) (packed, activations int) {
-	if s.shortcut == nil {
+func (op *residualOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	if op.shortcut == nil {
 		return 0, 0
 	}
-	return 0, bytesPerFloat * cuts[len(cuts)-1] * s.outShape().Len()
+	return 0, bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * op.outShape().Len()
 }
 
-func (s *residualOp) forward(r *runContext, x, y kernels.Maps) {
-	s.addEpilogue.shortcut = x
-	if s.shortcut != nil {
-		s.addEpilogue.shortcut = r.mapsInBuffer(s.shortcutBuffer, s.outShape())
-		s.shortcut.forward(r, x, s.addEpilogue.shortcut)
+func (op *residualOp) forward(r *runContext, x, y kernels.Maps) {
+	op.addEpilogue.shortcut = x
+	if op.shortcut != nil {
+		op.addEpilogue.shortcut = r.mapsInBuffer(op.shortcutBuffer, op.outShape())
+		op.shortcut.forward(r, x, op.addEpilogue.shortcut)
 	}
-	s.mainBranch.forward(r, x, y)
+	op.mainBranch.forward(r, x, y)
 }
 
-func (s *residualOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
+func (op *residualOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	over := gx.V != nil && sharesMemory(gy, gx)
-	s.mainBranch.backward(r, x, y, gy, gx, add || over)
+	op.mainBranch.backward(r, x, y, gy, gx, accumulate || over)
 	switch {
-	case s.shortcut != nil:
-		s.shortcut.backward(r, x, s.addEpilogue.shortcut, gy, gx, true)
+	case op.shortcut != nil:
+		op.shortcut.backward(r, x, op.addEpilogue.shortcut, gy, gx, true)
 	case gx.V != nil && !over:
-		kernels.AddMaps(r.pool, r.numExamples*s.outShape().numPixels(), s.outShape().C, gy, gx)
+		kernels.AddMaps(r.pool, r.numExamples*op.outShape().numPixels(), op.outShape().C, gy, gx)
 	}
 }

@@ -6,16 +6,19 @@ import (
 	"strconv"
 )
 
-// Sides is a setting with one number for the height and one for the width. A layer has it beside the
-// plain number, as KernelHW beside Kernel, and uses it in place of that number unless both sides are 0.
+// Sides holds separate values for the height and the width of a layer setting,
+// such as a 1×7 kernel. Layers have a Sides field next to the single-number
+// field, such as KernelHW next to Kernel. A nonzero Sides overrides the single
+// number.
 type Sides struct{ H, W int }
 
 func squareSides(n int) Sides { return Sides{n, n} }
 
-// orSquare returns n for both sides if s is unset.
+// orSquare returns s, or a height and width of n if s is the zero value.
 func (s Sides) orSquare(n int) Sides { return cmp.Or(s, squareSides(n)) }
 
-// String returns the sides as a job file writes them: "3" or "[1, 7]".
+// String formats the height and width as a job file does: "3" if they are
+// equal, and otherwise like "[1, 7]".
 func (s Sides) String() string {
 	if s.H == s.W {
 		return strconv.Itoa(s.H)
@@ -23,10 +26,11 @@ func (s Sides) String() string {
 	return fmt.Sprintf("[%d, %d]", s.H, s.W)
 }
 
-// formatHxW formats the sides as "1×7".
+// formatHxW formats the height and width like "1×7".
 func (s Sides) formatHxW() string { return fmt.Sprintf("%d×%d", s.H, s.W) }
 
-// formatSetting formats a setting for a summary, as ", stride 2", unless it is unset or has its default.
+// formatSetting formats a layer setting for the model summary, such as ",
+// stride 2". It returns an empty string if s is zero or equals the default.
 func (s Sides) formatSetting(name string, byDefault Sides) string {
 	if s == (Sides{}) || s == byDefault {
 		return ""
@@ -34,10 +38,13 @@ func (s Sides) formatSetting(name string, byDefault Sides) string {
 	return fmt.Sprintf(", %s %v", name, s)
 }
 
-// Sides returns the value of an attribute that has HW.
+// Sides returns the height and width of an attribute that accepts either one
+// number or [height, width]. a.HW must not be nil.
 func (a Attribute) Sides() Sides { return a.HW.orSquare(*a.Value.(*int)) }
 
-// SetSides sets an attribute that has HW. Equal sides become the plain number.
+// SetSides sets the height and width of an attribute that accepts either one
+// number or [height, width]. Equal values are stored as one number. a.HW must
+// not be nil.
 func (a Attribute) SetSides(s Sides) {
 	if number := a.Value.(*int); s.H == s.W {
 		*number, *a.HW = s.H, Sides{}
@@ -46,7 +53,9 @@ func (a Attribute) SetSides(s Sides) {
 	}
 }
 
-// sidesAttribute is an attribute that is a number or [height, width], each from low to maxWindowSize.
+// sidesAttribute defines a layer attribute, such as a kernel size, that is
+// either one number or [height, width]. Each value must be from low to
+// maxWindowSize.
 func sidesAttribute[L Layer](name string, low int, fields func(*L) (*int, *Sides), meaning string) attributeSchema[L] {
 	a := intAttribute(name, low, maxWindowSize, func(l *L) *int { n, _ := fields(l); return n }, meaning)
 	a.validValuesText += ", or [height, width]"

@@ -7,10 +7,13 @@ import (
 	"convoy/kernels"
 )
 
-// Slice keeps the channels from Start up to End, like x[:, start:end] in PyTorch.
+// Slice is a layer that keeps the channels [Start, End), like x[:, start:end]
+// in PyTorch.
 type Slice struct {
 	Start int
-	End   int // unset: all remaining channels
+	// End is the index after the last channel to keep. Zero keeps all channels
+	// from Start on.
+	End int
 }
 
 func (l Slice) String() string {
@@ -49,10 +52,10 @@ func (s *channelSliceOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.CopyMaps(r.pool, r.numExamples*s.inShape.numPixels(), s.numChannels, x.Window(s.firstChannel), y)
 }
 
-func (s *channelSliceOp) backward(r *runContext, _, _, gy, gx kernels.Maps, add bool) {
+func (s *channelSliceOp) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	switch pixels := r.numExamples * s.inShape.numPixels(); {
 	case gx.V == nil:
-	case add:
+	case accumulate:
 		kernels.AddMaps(r.pool, pixels, s.numChannels, gy, gx.Window(s.firstChannel))
 	default:
 		if s.numChannels < s.inShape.C {

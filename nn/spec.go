@@ -9,8 +9,9 @@ import (
 	"convoy/internal/lists"
 )
 
-// layerSchemas lists the layers that a job file can have, in the order in which errors and
-// docs name them. A new layer adds its line here.
+// layerSchemas lists the types of layers that a job file can use, in the order
+// in which error messages and docs name them. Add the schema of each new type
+// of layer here.
 var layerSchemas = []layerSchema{
 	convSchema, linearSchema, maxPoolSchema, avgPoolSchema, globalAvgPoolSchema, lrnSchema, inceptionSchema, dropoutSchema,
 	flattenSchema, reluSchema, sigmoidSchema, tanhSchema, scaledTanhSchema, subsampleSchema,
@@ -23,16 +24,23 @@ var layerSchemas = []layerSchema{
 	adaptiveAvgPoolSchema, adaptiveMaxPoolSchema, padSchema,
 }
 
-// A Spec is a layer as a job file writes it: a type, and attributes with names.
+// A Spec describes a layer in the terms of a job file: a layer type, and a list
+// of named attributes that can be read and set.
 type Spec struct {
-	Type       string
-	Name       string      // see Named; "" if the layer has its number
-	Meaning    string      // one line
-	Attributes []Attribute // in the order in which a job file is written
+	Type string
+	// Name is the layer's explicit name (see Named). It is empty if the layer
+	// is identified by its position.
+	Name string
+	// Meaning is a one-line description of the layer type, for documentation.
+	Meaning string
+	// Attributes are the layer's settings, in the order in which they are
+	// written to a job file.
+	Attributes []Attribute
 	buildLayer func() Layer
 }
 
-// Layer returns the layer with the attributes' present values.
+// Layer returns the layer that the Spec describes, with the current values of
+// its attributes.
 func (s *Spec) Layer() Layer {
 	if s.Name != "" {
 		return Named{s.Name, s.buildLayer()}
@@ -40,54 +48,67 @@ func (s *Spec) Layer() Layer {
 	return s.buildLayer()
 }
 
-// An Attribute is one setting of a Spec's layer.
+// An Attribute is one named setting of a layer in a job file, such as a
+// convolution's stride, with its default and its validation.
 type Attribute struct {
-	Name    string
-	Meaning string // one line
-	// Value points to the setting. It is an *int, a *float32, a *bool, an *Off or a *Chain,
-	// or an encoding.TextUnmarshaler that is an encoding.TextMarshaler too.
+	Name string
+	// Meaning is a one-line description of the attribute, for documentation.
+	Meaning string
+	// Value points to the layer's field that stores the attribute. It is an
+	// *int, a *float32, a *bool, an *Off or a *Chain, or it implements both
+	// encoding.TextUnmarshaler and encoding.TextMarshaler.
 	Value any
-	// Want describes the valid values.
+	// Want describes the attribute's valid values in words, such as "true or
+	// false".
 	Want string
-	// Default sets Value if the job file leaves the attribute out. Call it after all
-	// given attributes are set. It is nil if the attribute is required.
+	// Default sets the attribute to its default value, for a job file that
+	// omits the attribute. Call it after all attributes in the job file are
+	// set. Default is nil if the attribute is required.
 	Default func()
-	// DefaultFrom names the attribute whose value Default copies, if any.
+	// DefaultFrom names another attribute whose value is this attribute's
+	// default, as a pooling's stride defaults to its kernel size. It is empty
+	// if there is none.
 	DefaultFrom string
-	// Check returns an error if Value is out of range. Its text follows the name, as
-	// in "0: want 1 to 4096".
+	// Check returns an error if the attribute's value is out of range. The
+	// error text is meant to follow the attribute's name, as in "0: want 1 to
+	// 4096".
 	Check func() error
-	// HW is nil unless the attribute also takes [height, width]. Then Value is an *int, and
-	// Sides and SetSides access both.
+	// HW points to the attribute's separate height and width. It is nil unless
+	// the attribute accepts [height, width] as well as a single number. If HW
+	// is set, Value is an *int, and the methods Sides and SetSides access both
+	// forms.
 	HW *Sides
-	// Implied is the default of an attribute that recipes and written job files have only with
-	// another value, as a job file writes it. A zero Value stands for it. It is "" for other attributes.
+	// Implied is the attribute's default, in job-file syntax, if the attribute
+	// is omitted from stored jobs and written job files while it has that
+	// default. A zero Value stands for that default. Implied is empty for all
+	// other attributes.
 	Implied string
 }
 
-// IsZero reports whether the setting is 0, false or none.
+// IsZero reports whether the attribute has its zero value: 0, false or nil.
 func (a Attribute) IsZero() bool {
 	return reflect.ValueOf(a.Value).Elem().IsZero() && (a.HW == nil || *a.HW == Sides{})
 }
 
-// Types lists the types of layers that a job file can have.
+// Types returns the names of all layer types that a job file can use.
 func Types() []string {
 	return lists.Map(layerSchemas, func(f layerSchema) string { return f.typeName })
 }
 
-// NewSpec returns the Spec of a type of layer, with all settings 0, or nil if there
-// is no such type.
-func NewSpec(kind string) *Spec {
+// NewSpec returns a Spec for the named layer type, with all attributes at their
+// zero values. It returns nil if the type is unknown.
+func NewSpec(typeName string) *Spec {
 	for _, f := range layerSchemas {
-		if f.typeName == kind {
+		if f.typeName == typeName {
 			return f.specOf(nil)
 		}
 	}
 	return nil
 }
 
-// SpecOf returns the Spec of a layer. It returns nil if a job file has no such layer,
-// or has no attribute for one of its settings.
+// SpecOf returns the job-file description of a layer. It returns nil if job
+// files do not support the layer's type, or have no attribute for a setting
+// that the layer uses.
 func SpecOf(l Layer) *Spec {
 	named, ok := l.(Named)
 	if !ok {
@@ -113,19 +134,23 @@ func SpecOf(l Layer) *Spec {
 	return nil
 }
 
-// A layerSchema is how a job file writes one type of layer.
+// A layerSchema defines the name and the attributes of one layer type in job
+// files.
 type layerSchema struct {
 	typeName string
-	// specOf returns the Spec of a layer, or nil if the layer is of another type. No layer
-	// stands for one with all settings 0.
+	// specOf returns the Spec of layer l, or nil if l is not of this schema's
+	// type. If l is nil, it returns a Spec whose attributes all have their zero
+	// values.
 	specOf func(l Layer) *Spec
 
-	// The gradient test runs example on an input of shape in.
+	// exampleLayer is a sample layer of this type. The gradient test runs it on
+	// an input of shape exampleInShape.
 	exampleLayer   Layer
 	exampleInShape Shape
 }
 
-// newLayerSchema declares how a job file writes layers of type L.
+// newLayerSchema returns the job-file schema for layers of type L. The gradient
+// test runs the example layer on an input of shape in.
 func newLayerSchema[L Layer](example L, in Shape, meaning string, attributes ...attributeSchema[L]) layerSchema {
 	of := func(l Layer) *Spec {
 		given, ok := l.(L)
@@ -140,14 +165,18 @@ func newLayerSchema[L Layer](example L, in Shape, meaning string, attributes ...
 	return layerSchema{typeName: example.typeName(), specOf: of, exampleLayer: example, exampleInShape: in}
 }
 
-// An attributeSchema is an Attribute of any layer of type L.
+// An attributeSchema defines one job-file attribute for all layers of type L:
+// its name, field, validation and default. bindToLayer turns it into the
+// Attribute of one layer.
 type attributeSchema[L Layer] struct {
 	name, validValuesText, description, defaultFromAttribute string
 	fieldPointer                                             func(*L) any
 	validate                                                 func(*L) error
-	setDefault                                               func(*L) // sets the default; nil if the attribute is required
-	sidesPointer                                             func(*L) *Sides
-	impliedDefault                                           string
+	// setDefault sets the attribute to its default in a layer. It is nil if the
+	// attribute is required.
+	setDefault     func(*L)
+	sidesPointer   func(*L) *Sides
+	impliedDefault string
 }
 
 func (a attributeSchema[L]) bindToLayer(l *L) Attribute {
@@ -161,17 +190,21 @@ func (a attributeSchema[L]) bindToLayer(l *L) Attribute {
 	return b
 }
 
-// withDefault makes an attribute optional: unset sets its default.
+// withDefault returns a copy of the attribute that is optional in job files.
+// setDefault sets the value if a job file omits the attribute.
 func (a attributeSchema[L]) withDefault(setDefault func(*L)) attributeSchema[L] {
 	a.setDefault = setDefault
 	return a
 }
 
-// withZeroDefault makes an attribute optional with the default 0, false or none.
+// withZeroDefault returns a copy of the attribute that is optional in job
+// files, and defaults to its zero value.
 func (a attributeSchema[L]) withZeroDefault() attributeSchema[L] { return a.withDefault(func(*L) {}) }
 
-// withImpliedDefault makes an attribute optional with a default that is never written. So a released type of
-// layer can get the attribute, and its recipes and job files stay the same.
+// withImpliedDefault returns a copy of the attribute that is optional, and is
+// never written out while it has the default value text. So an attribute can be
+// added to a released layer type without changing existing job files or stored
+// jobs.
 func (a attributeSchema[L]) withImpliedDefault(text string) attributeSchema[L] {
 	given := a
 	a.impliedDefault = text
@@ -184,14 +217,18 @@ func (a attributeSchema[L]) withImpliedDefault(text string) attributeSchema[L] {
 	return a.withZeroDefault()
 }
 
-// Bounds of attributes. Recipes come over the network: within these bounds no size
-// overflows an int, and bind checks the shapes that follow.
+// These constants are upper limits for the attributes of layers. Job
+// definitions arrive over the network, and within these limits no size
+// overflows an int. Each layer's buildOp checks the resulting shapes.
 const (
-	maxChannels   = 1 << 16
-	maxWindowSize = 1 << 12 // of kernels, strides, paddings and dilations
+	maxChannels = 1 << 16
+	// maxWindowSize limits a layer's kernel size, stride, padding and dilation,
+	// in pixels.
+	maxWindowSize = 1 << 12
 )
 
-// intAttribute is an attribute from low to high.
+// intAttribute defines an integer attribute of a layer, whose valid values
+// range from low to high inclusive.
 func intAttribute[L Layer](name string, low, high int, field func(*L) *int, meaning string) attributeSchema[L] {
 	want := fmt.Sprintf("whole number from %d to %d", low, high)
 	return attributeSchema[L]{name: name, validValuesText: want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(l *L) error {
@@ -202,13 +239,15 @@ func intAttribute[L Layer](name string, low, high int, field func(*L) *int, mean
 	}}
 }
 
-// channelsAttribute is a number of channels.
+// channelsAttribute defines a layer attribute that counts channels, from 1 to
+// maxChannels.
 func channelsAttribute[L Layer](name string, field func(*L) *int, meaning string) attributeSchema[L] {
 	return intAttribute(name, 1, maxChannels, field, meaning)
 }
 
-// floatAttribute is a finite attribute for which fine holds; want says in words what fine
-// asks for.
+// floatAttribute defines a floating-point attribute of a layer. Its value must
+// be finite and satisfy isValid. want describes the valid values in words, for
+// error messages.
 func floatAttribute[L Layer](name, want string, isValid func(float32) bool, field func(*L) *float32, meaning string) attributeSchema[L] {
 	return attributeSchema[L]{name: name, validValuesText: "number, " + want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(l *L) error {
 		if v := *field(l); !isValid(v) || math.IsInf(float64(v), 0) || math.IsNaN(float64(v)) {
@@ -218,19 +257,22 @@ func floatAttribute[L Layer](name, want string, isValid func(float32) bool, fiel
 	}}
 }
 
-// boolAttribute is an optional attribute that is true or false. An Off is true by default.
+// boolAttribute defines an optional boolean attribute of a layer. It defaults
+// to false if the field is a bool, and to true if the field is an Off.
 func boolAttribute[L Layer, V bool | Off](name string, field func(*L) *V, meaning string) attributeSchema[L] {
 	return uncheckedAttribute(name, "true or false", field, meaning).withZeroDefault()
 }
 
-// Off is the value of an attribute that is true unless it is switched off, as by bias: false.
-// Its JSON is that of the attribute.
+// Off stores a boolean layer attribute that defaults to true, in negated form:
+// `bias: false` in a job file is Off(true). Its JSON encoding is the
+// attribute's value, not the negation.
 type Off bool
 
-// MarshalJSON writes false if o is set.
+// MarshalJSON encodes the negation of o, so an attribute that is switched off
+// is written as false.
 func (o Off) MarshalJSON() ([]byte, error) { return json.Marshal(!bool(o)) }
 
-// UnmarshalJSON reads the output of MarshalJSON.
+// UnmarshalJSON decodes a JSON boolean and stores its negation in o.
 func (o *Off) UnmarshalJSON(text []byte) error {
 	on := true
 	err := json.Unmarshal(text, &on)
@@ -238,12 +280,15 @@ func (o *Off) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// layersAttribute is an attribute that lists layers. They have checks of their own.
+// layersAttribute defines an attribute whose value is a list of nested layers.
+// It validates nothing, because each nested layer's own attributes are
+// validated.
 func layersAttribute[L Layer](name string, field func(*L) *Chain, meaning string) attributeSchema[L] {
 	return uncheckedAttribute(name, "list of layers", field, meaning)
 }
 
-// uncheckedAttribute is an attribute that takes all values of its type.
+// uncheckedAttribute defines a layer attribute that needs no validation,
+// because every value of its Go type is valid.
 func uncheckedAttribute[L Layer, V any](name, want string, field func(*L) *V, meaning string) attributeSchema[L] {
 	return attributeSchema[L]{name: name, validValuesText: want, description: meaning, fieldPointer: func(l *L) any { return field(l) }, validate: func(*L) error { return nil }}
 }

@@ -7,20 +7,32 @@ import (
 	"convoy/kernels"
 )
 
-// SqueezeExcite multiplies each channel by a factor from 0 to 1, which it computes from the means
-// of all channels of the example (Hu, Shen and Sun, "Squeeze-and-excitation networks", 2018):
+// SqueezeExcite multiplies each channel by a factor from 0 to 1, which it
+// computes from the means of all channels of the example (Hu, Shen and Sun,
+// "Squeeze-and-excitation networks", 2018):
 //
 //	y = x · gate(fc2(activation(fc1(mean(x)))))
 //
-// fc1 and fc2 are 1×1 convolutions with biases, named as in torchvision. timm calls them
-// conv_reduce and conv_expand. A residual's sum and an activation that follow are fused with it.
+// fc1 and fc2 are 1×1 convolutions with biases, named as in torchvision. timm
+// calls them conv_reduce and conv_expand. A following residual addition and
+// activation are fused with the layer.
 type SqueezeExcite struct {
-	Hidden int  // outputs of fc1
-	SiLU   bool // the activation is SiLU, as in EfficientNet; unset: ReLU
-	Hard   bool // the gate is HardSigmoid, as in MobileNetV3; unset: Sigmoid
-	Init   Init // unset: Xavier
+	// Hidden is the number of channels in the squeeze-and-excitation
+	// bottleneck, the output of fc1.
+	Hidden int
+	// SiLU selects SiLU instead of ReLU as the activation in the
+	// squeeze-and-excitation bottleneck, as in EfficientNet.
+	SiLU bool
+	// Hard selects HardSigmoid instead of Sigmoid as the squeeze-and-excitation
+	// gate, as in MobileNetV3.
+	Hard bool
+	// Init selects the weight initialisation of the two 1×1 convolutions. The
+	// zero value is Xavier.
+	Init Init
 
-	FC1, FC2 string // other names for these layers
+	// FC1 and FC2 are the layer names of the two 1×1 convolutions. Empty
+	// strings mean "fc1" and "fc2".
+	FC1, FC2 string
 }
 
 func (l SqueezeExcite) String() string {
@@ -53,7 +65,9 @@ func (l SqueezeExcite) activationAndGate() (activation, gate Layer) {
 	return activation, gate
 }
 
-// Excitation returns the layers that compute the factors of some channels from their means.
+// Excitation returns the layers that turn the channel means into the
+// per-channel scale factors: fc1, the activation, fc2 and the gate. channels is
+// the number of input channels.
 func (l SqueezeExcite) Excitation(channels int) Chain {
 	activation, gate := l.activationAndGate()
 	return Chain{
@@ -88,16 +102,19 @@ type squeezeExciteOp struct {
 	plan       *kernels.Gate
 	excitation *opChain
 
-	channelMeans, channelScales, gradChannelMeans, gradChannelScales []float32 // [N][C]
+	// These buffers hold each channel's mean and scale factor, and their
+	// gradients, for every example of the current pass: [N][C].
+	channelMeans, channelScales, gradChannelMeans, gradChannelScales []float32
 }
 
-// perChannelMaps returns a value for each channel of each example.
+// perChannelMaps returns 1×1 feature maps that are backed by buffer, with one
+// value for each channel of each example.
 func (s *squeezeExciteOp) perChannelMaps(r *runContext, buffer *[]float32) kernels.Maps {
 	return r.mapsInBuffer(buffer, s.excitation.outShape())
 }
 
-func (s *squeezeExciteOp) memoryBytes(cuts []int) (packed, activations int) {
-	n := cuts[len(cuts)-1]
+func (s *squeezeExciteOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	n := microBatchOffsets[len(microBatchOffsets)-1]
 	return s.plan.Bytes(n), 4 * bytesPerFloat * n * s.shape.C
 }
 
@@ -106,7 +123,7 @@ func (s *squeezeExciteOp) forward(r *runContext, x, y kernels.Maps) {
 	s.plan.Means(r.pool, x, means.V)
 	s.excitation.forward(r, means, factors)
 	if s.defersOutput {
-		s.lazyOutput = s.plan.Output(factors.V, s.activation, x)
+		s.deferredOutput = s.plan.Output(factors.V, s.activation, x)
 	} else {
 		s.plan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
 	}
@@ -116,13 +133,13 @@ func (s *squeezeExciteOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kern
 	return s.plan.OutputGradient(s.perChannelMaps(r, &s.channelScales).V, s.activation, x, gy)
 }
 
-func (s *squeezeExciteOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
+func (s *squeezeExciteOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	means, factors := s.perChannelMaps(r, &s.channelMeans), s.perChannelMaps(r, &s.channelScales)
 	gmeans, gfactors := s.perChannelMaps(r, &s.gradChannelMeans), s.perChannelMaps(r, &s.gradChannelScales)
 	s.plan.BackwardFactors(r.pool, factors.V, s.activation, x, s.shortcut, gy, gfactors.V)
 	s.excitation.backward(r, means, factors, gfactors, gmeans, false)
 	if gx.V != nil && s.excitation.needsInputGrad {
 		kernels.Divide(gmeans.V, gmeans.V, float32(s.shape.numPixels()))
-		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.gradInputSink(r, gx), add)
+		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.gradInputSink(r, gx), accumulate)
 	}
 }

@@ -10,17 +10,20 @@ import (
 	"convoy/kernels"
 )
 
-// StandardizedLinear is a fully connected layer that first brings each input to mean 0 and
-// variance 1. As the head of a frozen backbone it is scikit-learn's StandardScaler followed by
-// LogisticRegression, so one penalty and one learning rate suit all features and data sets. Its
-// weights start at 0, which suits only a network's last layer.
+// StandardizedLinear is a fully connected layer that first standardises each
+// input to mean 0 and variance 1. As the head of a frozen backbone, it is
+// scikit-learn's StandardScaler followed by LogisticRegression. So one weight
+// penalty and one learning rate suit all features and data sets. Its weights
+// start at 0, which suits only a network's last layer.
 //
-// Unlike BatchNorm it never uses the statistics of a micro-batch, so training and evaluation
-// compute the same function. The tensors input_mean and input_var are averages over all steps so
-// far. A step measures the variance about the mean of the steps before it. While a mean is still
-// 0, its variance stays as it is.
+// Unlike BatchNorm, the layer never normalises with the statistics of a
+// micro-batch, so training and evaluation compute the same function. The
+// tensors input_mean and input_var are averages over all steps so far. Each
+// step measures the variance about the mean of the earlier steps. While an
+// input's mean is still 0, its variance stays unchanged.
 type StandardizedLinear struct {
-	Out int // values
+	// Out is the number of outputs of the fully connected layer.
+	Out int
 }
 
 func (l StandardizedLinear) String() string { return fmt.Sprintf("Linear %d, standardised", l.Out) }
@@ -42,8 +45,9 @@ func (l StandardizedLinear) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}, nil
 }
 
-// Fold returns the weights and the bias of the Linear layer that computes the same, except for
-// rounding. Its arguments are the layer's four tensors.
+// Fold folds the input standardisation into the weights and the bias. A plain
+// Linear layer with the results computes the same function, except for
+// rounding. The arguments are the StandardizedLinear layer's four tensors.
 func (l StandardizedLinear) Fold(weights, bias, mean, variance []float32) (foldedWeights, foldedBias []float32) {
 	for o, b := range bias {
 		sum := float64(b)
@@ -65,17 +69,22 @@ type standardizedLinearOp struct {
 	mean, variance        paramRange
 	scaler                *kernels.Channelwise
 	inverseStdDevs, zeros []float32
-	standardisedInput     []float32   // the input of linear
-	treeSumBuffers        [][]float32 // of a node of micro-batches, and of each level below it
+	// standardisedInput holds the input after standardisation to mean 0 and
+	// variance 1, which the fully connected operator reads.
+	standardisedInput []float32
+	// treeSumBuffers holds the input statistics while they are summed over the
+	// micro-batches. The first buffer gets the total, and each further buffer
+	// serves one level of the reduction tree.
+	treeSumBuffers [][]float32
 }
 
-func (s *standardizedLinearOp) outShape() Shape  { return s.linear.outShape() }
-func (s *standardizedLinearOp) traits() opTraits { return opTraits{} }
-func (s *standardizedLinearOp) fillInfo(i *Info) { s.linear.fillInfo(i) }
+func (s *standardizedLinearOp) outShape() Shape         { return s.linear.outShape() }
+func (s *standardizedLinearOp) traits() opTraits        { return opTraits{} }
+func (s *standardizedLinearOp) fillSummaryInfo(i *Info) { s.linear.fillSummaryInfo(i) }
 
-func (s *standardizedLinearOp) memoryBytes(cuts []int) (packed, activations int) {
-	packed, _ = s.linear.memoryBytes(cuts)
-	return packed, 4 * s.linear.geometry.I * cuts[len(cuts)-1]
+func (s *standardizedLinearOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+	packedBytes, _ = s.linear.memoryBytes(microBatchOffsets)
+	return packedBytes, 4 * s.linear.geometry.I * microBatchOffsets[len(microBatchOffsets)-1]
 }
 
 func (s *standardizedLinearOp) packWeights(r *runContext) {
@@ -106,16 +115,18 @@ func (s *standardizedLinearOp) backward(r *runContext, x, y, gy, gx kernels.Maps
 	}
 }
 
-// writeInputStats writes the sums of the inputs, and of their squared distances from the mean.
+// writeInputStats sums the inputs x, and their squared deviations from the
+// running mean, over all examples. It writes the sums into the gradient vector,
+// from which the update step computes the new running mean and variance.
 func (s *standardizedLinearOp) writeInputStats(r *runContext, x kernels.Maps) {
 	mean, variance := s.mean.slice(r.params), s.variance.slice(r.params)
-	n, all := len(mean), tree.Node{High: len(r.microBatchCuts) - 1}
+	n, all := len(mean), tree.Node{High: len(r.microBatchOffsets) - 1}
 	for len(s.treeSumBuffers) < bits.Len(uint(all.High)) {
 		s.treeSumBuffers = append(s.treeSumBuffers, make([]float32, 2*n))
 	}
 	tree.Sum(all, s.treeSumBuffers[0], s.treeSumBuffers[1:], func(m int, sums []float32) bool {
 		clear(sums)
-		for e := r.microBatchCuts[m]; e < r.microBatchCuts[m+1]; e++ {
+		for e := r.microBatchOffsets[m]; e < r.microBatchOffsets[m+1]; e++ {
 			for i, v := range x.V[e*x.Pitch:][:n] {
 				square := variance[i]
 				if mean[i] != 0 {
@@ -124,7 +135,7 @@ func (s *standardizedLinearOp) writeInputStats(r *runContext, x kernels.Maps) {
 				sums[i], sums[n+i] = sums[i]+v, sums[n+i]+square
 			}
 		}
-		return r.microBatchCuts[m] < r.microBatchCuts[m+1]
+		return r.microBatchOffsets[m] < r.microBatchOffsets[m+1]
 	})
 	copy(r.paramGrad(s.mean), s.treeSumBuffers[0][:n])
 	copy(r.paramGrad(s.variance), s.treeSumBuffers[0][n:])

@@ -2,16 +2,21 @@ package nn
 
 import "fmt"
 
-// StochasticDepth sets all values of an example to 0 with probability Rate during training, and
-// divides those of the other examples by 1 − Rate. At the end of a Residual's layers it drops
-// that branch (Huang et al., "Deep networks with stochastic depth", 2016). It is torchvision's
-// StochasticDepth in mode "row", and timm's DropPath. Which examples are dropped depends only on
-// the seed, the step, the example's position in the batch, and the layer's place in the network.
+// StochasticDepth sets all values of an example to 0 with probability Rate
+// during training, and divides the other examples by 1 − Rate. At the end of a
+// Residual's layers, it drops that branch (Huang et al., "Deep networks with
+// stochastic depth", 2016). It is torchvision's StochasticDepth in mode "row",
+// and timm's DropPath. Which examples are dropped depends only on the seed, the
+// step, the example's position in the batch, and the layer's position in the
+// network.
 //
-// If the layers before it are all frozen, it drops nothing. Like their normalisations, it then
-// works as in an evaluation, so a frozen backbone gives an image the same features in every step.
+// If all earlier layers are frozen, StochasticDepth drops nothing. Like the
+// frozen normalisations, it then works as in an evaluation, so a frozen
+// backbone gives an image the same features in every step.
 type StochasticDepth struct {
-	Rate float32 // from 0 to below 1
+	// Rate is the probability that stochastic depth drops an example, in [0,
+	// 1).
+	Rate float32
 }
 
 func (l StochasticDepth) String() string { return fmt.Sprintf("StochasticDepth %v", l.Rate) }

@@ -7,14 +7,18 @@ import (
 	"convoy/kernels"
 )
 
-// Subsample multiplies the sum of each 2×2 window by a coefficient and adds a bias. Each
-// channel has one of each, and both are trained (LeCun, Bottou, Bengio and Haffner,
-// "Gradient-based learning applied to document recognition", 1998, section II.B, layer
-// S2). The paper's squashing function is a layer of its own. An odd last row or column is
-// left out.
+// Subsample is LeNet-5's trainable pooling (LeCun, Bottou, Bengio and Haffner,
+// "Gradient-based learning applied to document recognition", 1998, section
+// II.B, layer S2). It multiplies the sum of each 2×2 window by a coefficient
+// and adds a bias. Each channel has its own trained coefficient and bias. The
+// paper's activation is a separate layer. An odd last row or column of the
+// input is ignored.
 type Subsample struct {
-	Max  bool // use the window's maximum instead of its sum
-	Init Init // initialises the coefficients, as for 4 inputs and 1 output; unset: Xavier
+	// Max takes the maximum of each 2×2 pooling window instead of its sum.
+	Max bool
+	// Init selects the initialisation of the per-channel pooling coefficients,
+	// with a fan-in of 4 and a fan-out of 1. The zero value is Xavier.
+	Init Init
 }
 
 func (l Subsample) String() string {
@@ -51,17 +55,26 @@ func (l Subsample) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return s, nil
 }
 
-// subsampleOp uses the windows' means instead of their sums, and four times the
-// coefficients. Both are exact, because 4 is a power of two.
+// subsampleOp computes LeNet-5's trainable 2×2 pooling. Instead of each
+// window's sum, it takes the window's mean and multiplies the coefficient by 4.
+// Both steps are exact, because 4 is a power of two.
 type subsampleOp struct {
-	shape                 Shape // the output's shape
-	pooling               operator
-	coefficientMultiplier float32 // multiplies the coefficients
+	// shape is the shape of the pooled output.
+	shape   Shape
+	pooling operator
+	// coefficientMultiplier scales the trained coefficients. It is 4 with
+	// average pooling, to turn a 2×2 window's mean into its sum, and 1 with max
+	// pooling.
+	coefficientMultiplier float32
 	scale, shift          paramRange
 
-	scaledCoefficients []float32 // factor times the coefficients
+	// scaledCoefficients holds each channel's trained coefficient times
+	// coefficientMultiplier.
+	scaledCoefficients []float32
 	pooledBuffer       []float32
-	pooledMaps         kernels.Maps // the windows' means or maxima
+	// pooledMaps holds the mean or maximum of each pooling window, which the
+	// backward pass needs for the coefficients' gradient.
+	pooledMaps kernels.Maps
 }
 
 func (s *subsampleOp) outShape() Shape { return s.shape }
@@ -70,11 +83,11 @@ func (s *subsampleOp) traits() opTraits {
 }
 func (s *subsampleOp) kernelAndStride() (Sides, Sides) { return squareSides(2), squareSides(2) }
 
-func (s *subsampleOp) memoryBytes(cuts []int) (packed, activations int) {
+func (s *subsampleOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	if h, ok := s.pooling.(memoryReporter); ok {
-		packed, activations = h.memoryBytes(cuts)
+		packedBytes, activationBytes = h.memoryBytes(microBatchOffsets)
 	}
-	return packed, activations + bytesPerFloat*cuts[len(cuts)-1]*s.shape.Len()
+	return packedBytes, activationBytes + bytesPerFloat*microBatchOffsets[len(microBatchOffsets)-1]*s.shape.Len()
 }
 
 func (s *subsampleOp) forward(r *runContext, x, y kernels.Maps) {
@@ -86,11 +99,11 @@ func (s *subsampleOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.AffineForward(r.pool, r.numExamples*s.shape.numPixels(), s.shape.C, s.pooledMaps, s.scaledCoefficients, s.shift.slice(r.params), y)
 }
 
-func (s *subsampleOp) backward(r *runContext, x, _, gy, gx kernels.Maps, add bool) {
+func (s *subsampleOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	scale := r.paramGrad(s.scale)
-	kernels.AffineBackward(r.pool, s.shape.numPixels(), s.shape.C, s.pooledMaps, gy, s.scaledCoefficients, r.microBatchCuts, gy, scale, r.paramGrad(s.shift))
+	kernels.AffineBackward(r.pool, s.shape.numPixels(), s.shape.C, s.pooledMaps, gy, s.scaledCoefficients, r.microBatchOffsets, gy, scale, r.paramGrad(s.shift))
 	for i := range scale {
 		scale[i] *= s.coefficientMultiplier
 	}
-	s.pooling.backward(r, x, s.pooledMaps, gy, gx, add)
+	s.pooling.backward(r, x, s.pooledMaps, gy, gx, accumulate)
 }

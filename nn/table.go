@@ -5,16 +5,19 @@ import (
 	"strings"
 )
 
-// Table says which channels of its input each output of a convolution sees: row c
-// has an X for each output that sees channel c and a dot for the others, as table
-// I of LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
-// document recognition", 1998, is printed.
+// A Table is a convolution's connection table, which says which input channels
+// each output channel reads. Row c has one character per output channel: X if
+// that output reads input channel c, and a dot otherwise. That is the format of
+// table I in LeCun, Bottou, Bengio and Haffner, "Gradient-based learning
+// applied to document recognition", 1998.
 type Table []string
 
-// MarshalText writes the rows with slashes between them, as a job file does.
+// MarshalText joins the rows of the connection table with slashes, which is the
+// format in job files.
 func (t Table) MarshalText() ([]byte, error) { return []byte(strings.Join(t, "/")), nil }
 
-// UnmarshalText reads what MarshalText writes. An empty text means no table.
+// UnmarshalText parses a connection table whose rows are separated by slashes.
+// An empty text gives a nil table.
 func (t *Table) UnmarshalText(text []byte) error {
 	*t = nil
 	if len(text) > 0 {
@@ -23,17 +26,20 @@ func (t *Table) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// checkRows returns an error unless each row has a sign for each output.
-func (t Table) checkRows(out int) error {
+// checkRows returns an error unless each row of the connection table has
+// exactly one X or dot for each output channel.
+func (t Table) checkRows(outChannels int) error {
 	for _, row := range t {
-		if len(row) != out || strings.Trim(row, "X.") != "" {
-			return fmt.Errorf("%.40q: want rows of %d characters, X or a dot for each output, with slashes between them", strings.Join(t, "/"), out)
+		if len(row) != outChannels || strings.Trim(row, "X.") != "" {
+			return fmt.Errorf("%.40q: want rows of %d characters, X or a dot for each output, with slashes between them", strings.Join(t, "/"), outChannels)
 		}
 	}
 	return nil
 }
 
-// checkChannelCounts returns an error if t does not fit a convolution.
+// checkChannelCounts returns an error if the connection table does not fit a
+// convolution with the given numbers of input and output channels, or if it
+// leaves an output channel unconnected.
 func (t Table) checkChannelCounts(in, out int) error {
 	if len(t) != in {
 		return fmt.Errorf("its table has %d rows for %d channels of the input", len(t), in)
@@ -51,43 +57,56 @@ func (t Table) checkChannelCounts(in, out int) error {
 	return nil
 }
 
-// isConnected reports whether output o sees channel c.
-func (t Table) isConnected(o, c int) bool { return t[c][o] == 'X' }
+// isConnected reports whether the connection table connects the input channel
+// to the output channel.
+func (t Table) isConnected(outChannel, inChannel int) bool { return t[inChannel][outChannel] == 'X' }
 
-// countInputs returns how many channels output o sees, outputs how many outputs see channel c.
-func (t Table) countInputs(o int) (n int) {
+// countInputs returns the number of input channels that the connection table
+// connects to outChannel.
+func (t Table) countInputs(outChannel int) (n int) {
 	for c := range t {
-		if t.isConnected(o, c) {
+		if t.isConnected(outChannel, c) {
 			n++
 		}
 	}
 	return n
 }
 
-func (t Table) countOutputs(c int) int { return strings.Count(t[c], "X") }
+func (t Table) countOutputs(inChannel int) int { return strings.Count(t[inChannel], "X") }
 
-// sparseConnections are the connected kernels, in the order of outputs and then of channels.
-// Only these are parameters. The arithmetic also uses the others, which are 0.
+// sparseConnections converts between the stored weights of a convolution with a
+// connection table and a dense weight tensor. Only the kernels of connected
+// channel pairs are parameters, ordered by output channel and then by input
+// channel. The convolution computes with the dense tensor, in which all other
+// kernels are 0.
 type sparseConnections struct {
-	connectedKernelIndices []int // output · channels + channel
-	weightsPerKernel       int   // weights per kernel
-	numDenseWeights        int   // weights of all kernels
+	// connectedKernelIndices holds the index in the dense weight tensor of each
+	// connected channel pair's kernel: outChannel·numInChannels + inChannel.
+	connectedKernelIndices []int
+	weightsPerKernel       int
+	// numDenseWeights is the size of the dense weight tensor, including the
+	// kernels of unconnected channel pairs.
+	numDenseWeights int
 
-	denseWeights, denseGrad []float32 // of all kernels, from their first use on
+	// denseWeights and denseGrad hold the dense weight tensor and its gradient,
+	// including unconnected channel pairs. They are allocated on first use.
+	denseWeights, denseGrad []float32
 }
 
-// buildConnections returns the connections for kernels of a size, and their initial values.
-func (t Table) buildConnections(out, size int, i Init) (*sparseConnections, initializer) {
-	c := &sparseConnections{weightsPerKernel: size, numDenseWeights: out * len(t) * size}
-	weights, outputs := initializer{valuesPerBlock: size}, make([]int, len(t))
+// buildConnections returns the sparse weight layout of a convolution with this
+// connection table, and the initializer for its weights. Each kernel is
+// initialised with the fan-in and fan-out of its own channel pair.
+func (t Table) buildConnections(outChannels, weightsPerKernel int, i Init) (*sparseConnections, initializer) {
+	c := &sparseConnections{weightsPerKernel: weightsPerKernel, numDenseWeights: outChannels * len(t) * weightsPerKernel}
+	weights, outputs := initializer{valuesPerBlock: weightsPerKernel}, make([]int, len(t))
 	for channel := range t {
 		outputs[channel] = t.countOutputs(channel)
 	}
-	for o := range out {
+	for o := range outChannels {
 		inputs := t.countInputs(o)
 		for channel := range t {
 			if t.isConnected(o, channel) {
-				w, _ := i.initializersFor(inputs*size, outputs[channel]*size)
+				w, _ := i.initializersFor(inputs*weightsPerKernel, outputs[channel]*weightsPerKernel)
 				weights.distribution, weights.blockScales = w.distribution, append(weights.blockScales, w.scale)
 				c.connectedKernelIndices = append(c.connectedKernelIndices, o*len(t)+channel)
 			}
@@ -96,7 +115,9 @@ func (t Table) buildConnections(out, size int, i Init) (*sparseConnections, init
 	return c, weights
 }
 
-// expandToDense returns the weights of all kernels.
+// expandToDense scatters the kernels of the connected channel pairs into a
+// dense convolution weight tensor, and returns that tensor. All other kernels
+// are 0.
 func (c *sparseConnections) expandToDense(connected []float32) []float32 {
 	if c.denseWeights == nil {
 		c.denseWeights = make([]float32, c.numDenseWeights)
@@ -107,14 +128,17 @@ func (c *sparseConnections) expandToDense(connected []float32) []float32 {
 	return c.denseWeights
 }
 
-// gatherConnectedGrad copies the gradients of the connected kernels from c.grad.
+// gatherConnectedGrad copies the weight gradients of the connected channel
+// pairs from the dense gradient c.denseGrad into connected.
 func (c *sparseConnections) gatherConnectedGrad(connected []float32) {
 	for i, k := range c.connectedKernelIndices {
 		copy(connected[i*c.weightsPerKernel:][:c.weightsPerKernel], c.denseGrad[k*c.weightsPerKernel:])
 	}
 }
 
-// memoryBytes returns the memory of the kernels, 0 without a table.
+// memoryBytes returns the size of the dense weight tensor and its gradient, in
+// bytes. It returns 0 for a nil receiver, which is a convolution without a
+// connection table.
 func (c *sparseConnections) memoryBytes() int {
 	if c == nil {
 		return 0

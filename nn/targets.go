@@ -6,21 +6,27 @@ import (
 	"convoy/kernels"
 )
 
-// Targets say what the labels of a Pass stand for. With the zero value, a label is a class, and all
-// classes weigh the same.
+// Targets define how a Pass interprets the integer labels of its batches: as
+// classes, or as indices of multi-label sets or of regression targets. With the
+// zero value, each label is a class, and all classes have the same weight.
 type Targets struct {
-	// Sets has the classes of each label in ascending order, like data.Manifest.LabelSets. It needs
-	// the loss BinaryCrossEntropy.
+	// Sets maps each label to its classes in ascending order, for multi-label
+	// classification, like data.Manifest.LabelSets. It requires the loss
+	// BinaryCrossEntropy.
 	Sets [][]int32
-	// Weights is nil, or has a weight for each class. Evaluations ignore them. An example's loss is
-	// multiplied by the weight of its class. BinaryCrossEntropy multiplies only the terms of the
-	// classes that an example has, like pos_weight in PyTorch.
+	// Weights holds a loss weight for each class, or is nil. An example's
+	// training loss is multiplied by the weight of its class.
+	// BinaryCrossEntropy multiplies only the terms of the example's positive
+	// classes, like pos_weight in PyTorch. Evaluations ignore the weights.
 	Weights []float32
-	// Numbers has the wanted outputs for each label, [labels][Classes]. It needs a Regression loss. If it
-	// is nil, such a loss takes the label itself for all outputs.
+	// Numbers holds the regression targets of each label, in the layout
+	// [labels][Classes]. It requires a Regression loss. If Numbers is nil, a
+	// Regression loss uses the label's own value as the target of all outputs.
 	Numbers []float32
 
-	lossScale float64 // see Batch.Scale
+	// lossScale passes the current batch's Batch.Scale to the loss function,
+	// where it multiplies the loss of a Criterion. Zero means 1.
+	lossScale float64
 }
 
 func (t *Targets) regressionTarget(label int32, output, outputs int) float64 {
@@ -30,8 +36,9 @@ func (t *Targets) regressionTarget(label int32, output, outputs int) float64 {
 	return float64(t.Numbers[int(label)*outputs+output])
 }
 
-// SetTargets sets the targets of all further computations. p keeps the slices. It panics if they do
-// not suit the network.
+// SetTargets sets the class weights, label sets or regression targets for all
+// later calls. The Pass keeps t's slices without copying them. SetTargets
+// panics if t does not suit the network's classes or loss.
 func (p *Pass) SetTargets(t Targets) {
 	if t.Weights != nil && len(t.Weights) != p.net.Classes() {
 		panic(fmt.Sprintf("nn: %d weights for %d classes", len(t.Weights), p.net.Classes()))
@@ -45,7 +52,9 @@ func (p *Pass) SetTargets(t Targets) {
 	*p.run.sharedTargets = t
 }
 
-// currentTargets returns the targets of this pass.
+// currentTargets returns the Targets for the loss of the current pass. Training
+// gets the class weights and the batch's loss scale, whereas an evaluation gets
+// neither.
 func (r *runContext) currentTargets() Targets {
 	if r.training {
 		t := *r.sharedTargets
@@ -55,7 +64,9 @@ func (r *runContext) currentTargets() Targets {
 	return Targets{Sets: r.sharedTargets.Sets, Numbers: r.sharedTargets.Numbers}
 }
 
-// withClassWeights adds the weights of classes to a kernel such as kernels.SoftmaxCrossEntropy.
+// withClassWeights wraps a loss kernel, such as kernels.SoftmaxCrossEntropy, so
+// that each example's loss and gradient are multiplied by the weight of its
+// class.
 func withClassWeights(kernel func(*kernels.Pool, int, []float32, []int32, []float64, []float32) kernels.Hits) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		hits := kernel(p, classes, y, labels, losses, gy)

@@ -5,151 +5,204 @@ import (
 	"convoy/kernels"
 )
 
-// If all threads share each operator, they meet hundreds of times a step, and small operators have
-// too few tasks. So the threads form teams, which take different examples through the whole network,
-// and divide operators only among themselves. Each team has a Pass with its own maps. All read the
-// weights that the first one has packed. Teams change no bits.
+// If all threads cooperate on every operator, they synchronise hundreds of
+// times per step, and small operators have too few tasks for all threads. So
+// the threads form teams. Each team takes different examples through the whole
+// network, and divides each operator only among its own threads. Each team has
+// a Pass with its own feature maps. All teams read the weights that the first
+// team has packed. The number of teams does not affect the results.
 //
-// This file has the rules for how many teams pay. teams_gradient.go computes a gradient with them,
-// and teams_forward.go the passes that no backward pass follows.
+// This file has the heuristics that choose the number of teams.
+// teams_gradient.go computes gradients with teams, and teams_forward.go
+// computes forward-only passes.
 
-// Each node of a gradient reads all weights, and writes a gradient that must be added. So a node is halved
-// only if each half has enough multiply-adds for each weight, in its forward pass. The larger its team,
-// the more the halves gain. A single thread gains only that their maps are smaller.
-var minMACsPerParamToSplit = [...]int{2048, 2048, 512, 512, 256} // by the team's threads; the last is for all above
+// minMACsPerParamToSplit is the number of forward multiply-adds per parameter
+// that each half must have before a block of a batch is split in two. Splitting
+// has a cost, because each block reads all weights and writes a gradient that
+// must be summed.
+//
+// The index is the number of threads that would compute the unsplit block, and
+// the last element covers all larger teams. Larger teams gain more from a
+// split. A single thread gains only from the smaller feature maps.
+var minMACsPerParamToSplit = [...]int{2048, 2048, 512, 512, 256}
 
-// If weights and gradients fit into an L3 cache, two threads gain from halves with far fewer.
-const maxL3ResidentParams, minMACsPerParamInL3 = 3 << 20, 64
-
-// forwardMACsPerParam is the same for a piece of a forward pass.
-const forwardMACsPerParam = 1024
-
-// A small network's weights and gradients stay in the cache, so nodes cost next to nothing. The maps
-// of smallNetSubBatchSize examples stay there too.
 const (
-	maxSmallNetParams    = 1 << 17
-	smallNetSubBatchSize = 32
-	maxSmallNetBlocks    = 32 // bounds their gradients' memory, unless there are more threads
+	// maxL3ResidentParams is the largest number of parameters for which a
+	// network's weights and gradients are assumed to fit into the L3 cache.
+	maxL3ResidentParams = 3 << 20
+	// minMACsPerParamToSplitInL3 is the number of multiply-adds per parameter
+	// that each half of a batch needs before two threads compute one half each,
+	// if the weights and gradients fit into the L3 cache. Reading the weights
+	// twice is then cheap, so it is far below minMACsPerParamToSplit.
+	minMACsPerParamToSplitInL3 = 64
 )
 
-func (n *Net) fitsInCache() bool { return n.numParams <= maxSmallNetParams }
+// targetForwardMACsPerParam sets the sub-batch size of forward-only passes.
+// Each thread team takes enough examples to reach this many multiply-adds per
+// parameter, which amortises reading the weights.
+const targetForwardMACsPerParam = 1024
 
-// blockCountFor returns into how many nodes to divide a batch. Each is computed by one team.
-func (p *Pass) blockCountFor(b Batch) int {
-	if p.memoryLimited && !p.net.fitsInCache() {
+const (
+	// maxSmallNetParams is the largest number of parameters of a small network.
+	// Such a network's weights and gradients stay in the CPU cache, so
+	// splitting its batches among thread teams costs almost nothing.
+	maxSmallNetParams = 1 << 17
+	// smallNetSubBatchSize is the number of examples that a thread team should
+	// compute at a time in a small network. The feature maps of that many
+	// examples stay in the CPU cache.
+	smallNetSubBatchSize = 32
+	// maxSmallNetBatchBlocks limits the number of blocks into which a small
+	// network's batch is split, unless there are more threads than that. It
+	// bounds memory, because each block has its own gradient buffer.
+	maxSmallNetBatchBlocks = 32
+)
+
+func (n *Net) paramsFitInCache() bool { return n.numParams <= maxSmallNetParams }
+
+// numBatchBlocks returns the number of blocks (aligned ranges of micro-batches)
+// into which Gradient splits batch b. One thread team computes each block.
+func (p *Pass) numBatchBlocks(b Batch) int {
+	if p.memoryLimited && !p.net.paramsFitInCache() {
 		return 1
 	}
-	return p.net.chooseBlockCount(len(b.Labels), len(b.Cuts)-1, p.pool.Threads(), p.net.MACs()-p.frozenPrefix.startCut.MACs, b.Final != nil)
+	return p.net.chooseNumBatchBlocks(len(b.Labels), len(b.Cuts)-1, p.pool.Threads(), p.net.MACs()-p.frozenPrefix.startCut.MACs, b.Final != nil)
 }
 
-// chooseBlockCount returns into how many nodes to divide examples of macs products each. More nodes than threads
-// pay because their maps are smaller. But only the last ones' backward passes finish parts of the
-// gradient, so a gradient that is streamed has one node for each team.
-func (n *Net) chooseBlockCount(examples, microBatches, threads, macs int, streamed bool) int {
+// chooseNumBatchBlocks returns the number of blocks (aligned ranges of
+// micro-batches) into which to split a batch among thread teams. The result is
+// a power of two. More blocks than threads can be faster, because each block
+// has smaller feature maps. But then no part of the gradient is complete until
+// the last blocks run backward. So a gradient that is streamed during the
+// backward pass gets one block per team.
+func (n *Net) chooseNumBatchBlocks(examples, microBatches, threads, macsPerExample int, streamsGradient bool) int {
 	blocks := 1
 	for ; blocks < microBatches; blocks *= 2 {
 		half, team := examples/(2*blocks), threads/blocks
 		minMACsPerParam := minMACsPerParamToSplit[min(team, len(minMACsPerParamToSplit)-1)]
 		if team == 2 && n.numParams <= maxL3ResidentParams {
-			minMACsPerParam = minMACsPerParamInL3
+			minMACsPerParam = minMACsPerParamToSplitInL3
 		}
-		worthSplitting := half*macs >= minMACsPerParam*n.numParams && 2*blocks <= max(4*threads, 8)
-		if n.fitsInCache() {
-			worthSplitting = blocks < threads || half >= smallNetSubBatchSize && blocks < maxSmallNetBlocks
+		worthSplitting := half*macsPerExample >= minMACsPerParam*n.numParams && 2*blocks <= max(4*threads, 8)
+		if n.paramsFitInCache() {
+			worthSplitting = blocks < threads || half >= smallNetSubBatchSize && blocks < maxSmallNetBatchBlocks
 		}
-		if !worthSplitting || streamed && team < 2 && !n.fitsInCache() {
+		if !worthSplitting || streamsGradient && team < 2 && !n.paramsFitInCache() {
 			break
 		}
 	}
 	return blocks
 }
 
-// maxForwardTeams bounds the maps that an evaluation holds, unless the network is small.
-const maxForwardTeams = 8
+// maxForwardThreadTeams limits the number of thread teams in an evaluation,
+// because each team holds its own feature maps in memory. The limit does not
+// apply to small networks.
+const maxForwardThreadTeams = 8
 
-// forwardTeamLimits returns how many teams compute a forward pass at most, and how many examples each takes
-// at a time. A piece is what one Pass may hold.
-func (n *Net) forwardTeamLimits(threads, piece int) (teams, examples int) {
+// forwardTeamLimits returns the maximum number of thread teams for a
+// forward-only pass, and the number of examples that each team computes at a
+// time. maxSubBatchSize is the number of examples that one Pass may hold in
+// memory.
+func (n *Net) forwardTeamLimits(threads, maxSubBatchSize int) (maxTeams, examplesPerTeam int) {
 	switch {
-	case n.options.Int16 && !n.fitsInCache() && piece > 1:
-		return min(threads, maxForwardTeams), min(n.int16SubBatchSize(), piece/2)
-	case threads == 1 || piece == 1:
-		return 1, piece
-	case n.fitsInCache():
-		return threads, min(smallNetSubBatchSize, piece/2)
+	case n.options.Int16 && !n.paramsFitInCache() && maxSubBatchSize > 1:
+		return min(threads, maxForwardThreadTeams), min(n.int16SubBatchSize(), maxSubBatchSize/2)
+	case threads == 1 || maxSubBatchSize == 1:
+		return 1, maxSubBatchSize
+	case n.paramsFitInCache():
+		return threads, min(smallNetSubBatchSize, maxSubBatchSize/2)
 	}
-	return min(threads, maxForwardTeams), min(forwardMACsPerParam*n.numParams/max(n.MACs(), 1)+1, piece/2)
+	return min(threads, maxForwardThreadTeams), min(targetForwardMACsPerParam*n.numParams/max(n.MACs(), 1)+1, maxSubBatchSize/2)
 }
 
-// SplitMemory returns the bytes that a Pass with some threads may use besides Memory, unless
-// LimitEvaluation was called. Its threads form teams. Together these hold no more maps than Memory
-// counts, but each node of the batch has a gradient. For small networks that is too little to count.
-func (n *Net) SplitMemory(examples, microBatches, threads int) int {
-	if n.fitsInCache() {
+// SplitMemory returns the bytes that a Pass may need in addition to Net.Memory,
+// because it splits a batch among teams of its numThreads threads. Together the
+// teams hold no more feature maps than Memory counts, but each block of the
+// batch has its own gradient buffer. The result is 0 for small networks, where
+// the amount is negligible. After LimitEvaluation, a Pass does not use this
+// memory.
+func (n *Net) SplitMemory(examples, microBatches, numThreads int) int {
+	if n.paramsFitInCache() {
 		return 0
 	}
-	blocks := n.chooseBlockCount(examples, microBatches, threads, n.MACs(), false)
-	teams := max(min(blocks, threads), min(threads, maxForwardTeams))
-	return (blocks-1)*bytesPerFloat*n.Form(examples).Sums + (teams-1)*teamBytesPerLayer*len(n.layerInfos)
+	blocks := n.chooseNumBatchBlocks(examples, microBatches, numThreads, n.MACs(), false)
+	teams := max(min(blocks, numThreads), min(numThreads, maxForwardThreadTeams))
+	return (blocks-1)*bytesPerFloat*n.Form(examples).Sums + (teams-1)*teamOverheadBytesPerLayer*len(n.layerInfos)
 }
 
-// teamBytesPerLayer is about what a team needs for a layer, besides maps and weights: its plan and tables.
-const teamBytesPerLayer = 32 << 10
+// teamOverheadBytesPerLayer estimates the memory that each additional thread
+// team needs per layer for kernel plans and lookup tables, apart from feature
+// maps and weights.
+const teamOverheadBytesPerLayer = 32 << 10
 
-// A teamWorkload is what the teams of a Pass do in one call.
+// A teamWorkload is the work of one call of a Pass, divided into independent
+// items that thread teams compute in parallel.
 type teamWorkload interface {
-	// computeItem computes item i with a team's Pass, whose weights are ready.
+	// computeItem computes work item i with the Pass of one thread team. That
+	// Pass's weights are already packed.
 	computeItem(team *Pass, i int)
 }
 
-// threadTeams are the passes of the teams of a Pass.
+// threadTeams holds one Pass for each team of threads, so that the teams can
+// compute different examples in parallel. It belongs to the first team's Pass.
+// While the teams run, each team changes only its own elements of the slices.
 type threadTeams struct {
-	passes           []*Pass // the first is the Pass itself
-	hasPackedWeights []bool  // for each, whether it has the weights of the current call
+	// passes holds the Pass of each thread team. The first element is the Pass
+	// that owns this struct.
+	passes []*Pass
+	// hasPackedWeights says for each thread team whether its operators already
+	// have the packed weights of the current call.
+	hasPackedWeights []bool
 
-	work               teamWorkload
-	firstNode, endNode int // the links that it computes
+	workload teamWorkload
+	// firstNode and endNode delimit the range [firstNode, endNode) of the
+	// network's operators that the current workload runs.
+	firstNode, endNode int
 }
 
-// runInTeams lets teams compute items, which use links [first, end). p has packed those.
-func (p *Pass) runInTeams(teams, items, first, end int, work teamWorkload) {
+// runInTeams divides the pool's threads into numTeams teams, which compute the
+// workload's numItems items in parallel. The items run the nodes [firstNode,
+// endNode), whose weights p must already have packed.
+func (p *Pass) runInTeams(numTeams, numItems, firstNode, endNode int, work teamWorkload) {
 	t := &p.teams
 	if t.passes == nil {
 		t.passes, t.hasPackedWeights = []*Pass{p}, []bool{true}
 	}
-	for len(t.passes) < min(teams, items, p.pool.Threads()) {
+	for len(t.passes) < min(numTeams, numItems, p.pool.Threads()) {
 		t.passes, t.hasPackedWeights = append(t.passes, p.newTeamPass()), append(t.hasPackedWeights, false)
 	}
-	p.packers = p.ops.appendPackers(p.packers[:0], first, end, &p.run)
+	p.activeWeightPackers = p.ops.appendWeightPackers(p.activeWeightPackers[:0], firstNode, endNode, &p.run)
 	for _, q := range t.passes[1:] {
 		q.run.params, q.run.training, q.run.cancelCh, q.ops.firstForwardNode = p.run.params, p.run.training, p.run.cancelCh, p.ops.firstForwardNode
 	}
-	t.work, t.firstNode, t.endNode = work, first, end
+	t.workload, t.firstNode, t.endNode = work, firstNode, endNode
 	defer func() {
-		t.work, p.run.pool = nil, p.pool
+		t.workload, p.run.pool = nil, p.pool
 		for k, q := range t.passes[1:] {
 			q.run.params, t.hasPackedWeights[k+1] = nil, false
 		}
 	}()
 	pool := (*threads.Pool)(p.pool)
 	pool.Begin("teams", "")
-	pool.Teams(teams, items, t)
+	pool.Teams(numTeams, numItems, t)
 }
 
-// newTeamPass returns a Pass for another team.
+// newTeamPass returns a Pass for an additional thread team. It has its own
+// operators and buffers, and shares p's targets and frozen-layer state.
 func (p *Pass) newTeamPass() *Pass {
 	return &Pass{net: p.net, ops: p.net.planOps(forTraining), frozenPrefix: p.frozenPrefix, run: runContext{sharedTargets: p.run.sharedTargets}}
 }
 
-// Item is threads.TeamJob.
+// Item implements threads.TeamJob: it computes work item i on the given thread
+// team. Before a team's first item, it gives that team's operators the packed
+// weights of the first team.
 func (t *threadTeams) Item(pool *threads.Pool, team, i int) {
 	q := t.passes[team]
 	q.run.pool = (*kernels.Pool)(pool)
 	if !t.hasPackedWeights[team] {
-		t.hasPackedWeights[team], q.packers = true, q.ops.appendPackers(q.packers[:0], t.firstNode, t.endNode, &q.run)
-		for k, p := range q.packers {
-			shareOrPackWeights(p.weightPacker, t.passes[0].packers[k].weightPacker, &q.run)
+		t.hasPackedWeights[team], q.activeWeightPackers = true, q.ops.appendWeightPackers(q.activeWeightPackers[:0], t.firstNode, t.endNode, &q.run)
+		for k, p := range q.activeWeightPackers {
+			shareOrPackWeights(p.weightPacker, t.passes[0].activeWeightPackers[k].weightPacker, &q.run)
 		}
 	}
-	t.work.computeItem(q, i)
+	t.workload.computeItem(q, i)
 }

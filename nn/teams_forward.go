@@ -1,6 +1,7 @@
 package nn
 
-// A subBatchWorkload is a forward pass over examples that do not depend on each other.
+// A subBatchWorkload divides a forward-only pass into sub-batches of nearly
+// equal size, which thread teams compute independently.
 type subBatchWorkload struct {
 	numExamples, numSubBatches int
 	computeSubBatch            func(team *Pass, low, high int)
@@ -10,30 +11,34 @@ func (w *subBatchWorkload) computeItem(team *Pass, i int) {
 	w.computeSubBatch(team, i*w.numExamples/w.numSubBatches, (i+1)*w.numExamples/w.numSubBatches)
 }
 
-// planSubBatches returns how many teams compute a forward pass over n examples, and how many of those each
-// takes at a time.
-func (p *Pass) planSubBatches(n int) (teams, size int) {
-	maxTeams, size := p.net.forwardTeamLimits(p.pool.Threads(), p.evalSubBatchSize)
+// planSubBatches returns how many thread teams compute a forward-only pass over
+// numExamples examples, and how many examples each team takes at a time.
+func (p *Pass) planSubBatches(numExamples int) (numTeams, subBatchSize int) {
+	maxTeams, subBatchSize := p.net.forwardTeamLimits(p.pool.Threads(), p.evalSubBatchSize)
 	if p.pool.Threads() == 1 {
-		return 1, size
+		return 1, subBatchSize
 	}
-	if maxTeams = min(maxTeams, n/((size+1)/2)); maxTeams <= 1 || p.memoryLimited {
+	if maxTeams = min(maxTeams, numExamples/((subBatchSize+1)/2)); maxTeams <= 1 || p.memoryLimited {
 		return 1, p.evalSubBatchSize
 	}
-	for teams = maxTeams; 2*teams > maxTeams; teams-- { // equal teams finish together
-		if p.pool.Threads()%teams == 0 {
-			return teams, size
+	// Prefer a number of teams that divides the number of threads, because
+	// teams of equal size finish at the same time.
+	for numTeams = maxTeams; 2*numTeams > maxTeams; numTeams-- {
+		if p.pool.Threads()%numTeams == 0 {
+			return numTeams, subBatchSize
 		}
 	}
-	return maxTeams, size
+	return maxTeams, subBatchSize
 }
 
-// forEachSubBatch calls compute for pieces of n examples, several at a time. They use links [first, end), which
-// p has packed.
-func (p *Pass) forEachSubBatch(n, first, end int, compute func(team *Pass, low, high int)) {
-	teams, size := p.planSubBatches(n)
-	rounds := (n + teams*size - 1) / (teams * size)
-	p.forwardWork = subBatchWorkload{n, min(n, rounds*teams), compute}
-	defer func() { p.forwardWork.computeSubBatch = nil }()
-	p.runInTeams(teams, p.forwardWork.numSubBatches, first, end, &p.forwardWork)
+// forEachSubBatch divides numExamples examples into sub-batches, and calls
+// compute for each range [low, high) on one of several parallel thread teams.
+// compute may run the nodes [firstNode, endNode), whose weights p must already
+// have packed.
+func (p *Pass) forEachSubBatch(numExamples, firstNode, endNode int, compute func(team *Pass, low, high int)) {
+	teams, size := p.planSubBatches(numExamples)
+	rounds := (numExamples + teams*size - 1) / (teams * size)
+	p.forwardWorkload = subBatchWorkload{numExamples, min(numExamples, rounds*teams), compute}
+	defer func() { p.forwardWorkload.computeSubBatch = nil }()
+	p.runInTeams(teams, p.forwardWorkload.numSubBatches, firstNode, endNode, &p.forwardWorkload)
 }

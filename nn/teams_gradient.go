@@ -10,54 +10,88 @@ import (
 	"convoy/kernels"
 )
 
-// A splitGradient is the gradient of a batch whose nodes are computed by teams. The bits are those of
-// the undivided batch, because a node of the tree is the sum of its halves.
+// A splitGradient computes the gradient of a batch that is split into blocks
+// (aligned ranges of micro-batches), which thread teams compute in parallel. It
+// adds the blocks' gradients in the order of the fixed reduction tree, so the
+// result is bit-identical to that of the unsplit batch.
+//
+// It belongs to one Pass, which reuses it for every batch. While the teams run,
+// each team writes only its own block, and mu guards the summation.
 type splitGradient struct {
 	pass      *Pass
 	batch     Batch
 	totalGrad gradBuffer
 	blocks    []batchBlock
-	additions []blockAddition // of the tree above the nodes, in order; the last leaves the sum in whole
+	// treeAdditions lists the additions of block gradients in the order of the
+	// reduction tree. The last addition leaves the sum of all blocks in
+	// totalGrad.
+	treeAdditions []blockGradAddition
 
-	mu                 sync.Mutex // of the team that adds and reports what is final
-	summedFromOffset   int        // whole has the sum from this element on
-	reportedFromOffset int        // see Batch.Final
-	sumStartOffset     int        // the current run adds elements [low, added)
-	elementsPerTask    int        // elements of its tasks
+	// mu is held by the thread team that sums the completed part of the blocks'
+	// gradients and reports it to Batch.Final. While the teams run, mu guards
+	// the offsets of the summation and elementsPerTask.
+	mu sync.Mutex
+	// summedFromOffset is the offset from which totalGrad holds the sum of all
+	// blocks' gradients. It decreases as the backward pass proceeds.
+	summedFromOffset int
+	// reportedFromOffset is the lowest offset from which the gradient vector
+	// has been reported as complete to Batch.Final.
+	reportedFromOffset int
+	// sumStartOffset is the first gradient element of the summation in
+	// progress, which adds the elements [sumStartOffset, summedFromOffset) of
+	// all blocks.
+	sumStartOffset int
+	// elementsPerTask is the number of gradient elements that each parallel
+	// task of the summation in progress adds.
+	elementsPerTask int
 }
 
-// A batchBlock is some micro-batches of a batch, and their gradient.
+// A batchBlock is an aligned range of a batch's micro-batches that one thread
+// team computes, together with that range's gradient, loss and prediction
+// counts.
 type batchBlock struct {
-	batch             Batch
-	grad              gradBuffer
-	gradStorage       []float32 // for its sums, unless it is the first with examples
-	metrics           Sums
-	completeFromParam atomic.Int64 // the gradients of the parameters from this one on are final
+	batch Batch
+	grad  gradBuffer
+	// gradStorage is the block's private buffer for its gradient. The first
+	// non-empty block does not use it, and writes directly into the caller's
+	// gradient vector.
+	gradStorage []float32
+	metrics     Sums
+	// firstCompleteGradParam is the progress of the block's backward pass: the
+	// gradients of all parameters from this index on are complete. Other thread
+	// teams read it.
+	firstCompleteGradParam atomic.Int64
 }
 
-type blockAddition struct{ to, from *batchBlock }
+// A blockGradAddition is one step of the reduction tree over a batch's blocks:
+// it adds the gradient of block src to the gradient of block dst.
+type blockGradAddition struct{ dst, src *batchBlock }
 
-// computeGradient is Pass.Gradient after begin.
-func (g *splitGradient) computeGradient(p *Pass, blocks int, b Batch, grad gradBuffer) Sums {
+// computeGradient splits batch b into numBlocks blocks, computes them on
+// parallel thread teams, and sums their gradients into grad. It returns the
+// summed loss and prediction counts. p must already have packed the weights.
+func (g *splitGradient) computeGradient(p *Pass, numBlocks int, b Batch, grad gradBuffer) Sums {
 	g.pass, g.batch, g.totalGrad = p, b, grad
 	g.summedFromOffset, g.reportedFromOffset = len(grad.summedGrads), len(grad.summedGrads)+len(grad.factorRows)
-	g.splitIntoBlocks(blocks)
+	g.splitIntoBlocks(numBlocks)
 	defer g.releaseCallerBuffers()
-	p.runInTeams(blocks, blocks, p.ops.firstForwardNode, len(p.ops.nodes), g)
+	p.runInTeams(numBlocks, numBlocks, p.ops.firstForwardNode, len(p.ops.nodes), g)
 	g.sumBlockGrads(p.pool, 0)
-	for _, a := range g.additions {
-		a.to.metrics.add(a.from.metrics)
+	for _, a := range g.treeAdditions {
+		a.dst.metrics.add(a.src.metrics)
 	}
-	return g.accumulatorBlock(0, blocks, false).metrics
+	return g.accumulatorBlock(0, numBlocks, false).metrics
 }
 
-// splitIntoBlocks gives each node its examples and its gradient, and lists the additions.
-func (g *splitGradient) splitIntoBlocks(blocks int) {
-	if cap(g.blocks) < blocks {
-		g.blocks = make([]batchBlock, blocks)
+// splitIntoBlocks divides the batch's micro-batches evenly among numBlocks
+// blocks, and assigns each block a gradient buffer. It also lists the additions
+// that sum the blocks' gradients.
+func (g *splitGradient) splitIntoBlocks(numBlocks int) {
+	if cap(g.blocks) < numBlocks {
+		g.blocks = make([]batchBlock, numBlocks)
 	}
-	g.blocks, g.additions = g.blocks[:blocks], g.additions[:0]
-	width := (len(g.batch.Cuts) - 1) / blocks
+	g.blocks, g.treeAdditions = g.blocks[:numBlocks], g.treeAdditions[:0]
+	width := (len(g.batch.Cuts) - 1) / numBlocks
 	for i := range g.blocks {
 		block, cuts := &g.blocks[i], g.batch.Cuts[i*width:][:width+1]
 		low, high, blockCuts := cuts[0], cuts[width], block.batch.Cuts[:0]
@@ -66,19 +100,22 @@ func (g *splitGradient) splitIntoBlocks(blocks int) {
 		}
 		block.batch, block.grad = g.batch.Slice(low, high), g.totalGrad.sliceExamples(low, high)
 		block.batch.Cuts = blockCuts
-		block.completeFromParam.Store(0)
+		block.firstCompleteGradParam.Store(0)
 		if low < high {
-			block.completeFromParam.Store(int64(g.pass.net.numParams))
+			block.firstCompleteGradParam.Store(int64(g.pass.net.numParams))
 		}
 		if 0 < low && low < high {
 			block.gradStorage = floats.GrownAligned(block.gradStorage, len(g.totalGrad.summedGrads))
 			block.grad.summedGrads = block.gradStorage
 		}
 	}
-	g.accumulatorBlock(0, blocks, true)
+	g.accumulatorBlock(0, numBlocks, true)
 }
 
-// accumulatorBlock returns the node that gets the sum of nodes [low, high), or nil if they have no examples.
+// accumulatorBlock returns the block whose buffer receives the summed gradient
+// of the blocks [low, high). That is the first non-empty block, or nil if all
+// are empty. If recordAdditions is true, it also appends the reduction tree's
+// additions to g.treeAdditions.
 func (g *splitGradient) accumulatorBlock(low, high int, recordAdditions bool) *batchBlock {
 	if high-low == 1 {
 		if block := &g.blocks[low]; len(block.batch.Labels) > 0 {
@@ -88,12 +125,13 @@ func (g *splitGradient) accumulatorBlock(low, high int, recordAdditions bool) *b
 	}
 	left, right := g.accumulatorBlock(low, (low+high)/2, recordAdditions), g.accumulatorBlock((low+high)/2, high, recordAdditions)
 	if recordAdditions && left != nil && right != nil {
-		g.additions = append(g.additions, blockAddition{left, right})
+		g.treeAdditions = append(g.treeAdditions, blockGradAddition{left, right})
 	}
 	return cmp.Or(left, right)
 }
 
-// releaseCallerBuffers drops the caller's memory.
+// releaseCallerBuffers drops all references to the caller's batch and gradient
+// vector, so that the Pass does not keep them alive after the call.
 func (g *splitGradient) releaseCallerBuffers() {
 	g.batch, g.totalGrad = Batch{}, gradBuffer{}
 	for i := range g.blocks {
@@ -107,60 +145,80 @@ func (g *splitGradient) computeItem(team *Pass, i int) {
 	if len(block.batch.Labels) == 0 {
 		return
 	}
-	team.run.progressReporter = backwardProgress{}
+	team.run.progressReporter = backwardProgressReporter{}
 	if g.batch.Final != nil {
-		team.run.progressReporter = backwardProgress{g, block}
+		team.run.progressReporter = backwardProgressReporter{g, block}
 	}
 	block.metrics = team.gradientOnOneTeam(block.batch, block.grad)
 }
 
-// backwardProgress is where a team reports its backward pass, if the gradient is streamed.
-type backwardProgress struct {
+// A backwardProgressReporter says where a thread team reports the progress of
+// its block's backward pass. It is the zero value unless several teams compute
+// a gradient that is streamed through Batch.Final.
+type backwardProgressReporter struct {
 	splitGradient *splitGradient
 	block         *batchBlock
 }
 
-// onBlockProgress notes that a node's gradient is final from a parameter on. The last team to get there adds
-// that part, and reports it.
-func (g *splitGradient) onBlockProgress(block *batchBlock, first int, team *kernels.Pool) {
-	block.completeFromParam.Store(int64(first))
+// onBlockProgress records that a block's backward pass has finished all
+// parameters from firstCompleteParam on. Once all blocks have finished a part
+// of the gradient, the last thread team to finish sums that part and reports it
+// to Batch.Final.
+func (g *splitGradient) onBlockProgress(block *batchBlock, firstCompleteParam int, team *kernels.Pool) {
+	block.firstCompleteGradParam.Store(int64(firstCompleteParam))
 	if !g.mu.TryLock() {
-		return // a later layer reports this one too
+		// Another thread team is summing gradients. A later call covers this
+		// layer's gradient too, so do not wait.
+		return
 	}
 	defer g.mu.Unlock()
 	for i := range g.blocks {
-		first = max(first, int(g.blocks[i].completeFromParam.Load()))
+		firstCompleteParam = max(firstCompleteParam, int(g.blocks[i].firstCompleteGradParam.Load()))
 	}
-	from := g.totalGrad.completeGradOffset(first)
+	from := g.totalGrad.completeGradOffset(firstCompleteParam)
 	if from >= g.reportedFromOffset {
 		return
 	}
 	g.sumBlockGrads(team, min(from, g.summedFromOffset))
 	g.reportedFromOffset = from
 	whole := (*threads.Pool)(g.pass.pool)
-	whole.Delegate((*threads.Pool)(team)) // Final may use the pool
+	// The callback Batch.Final may submit work to the whole thread pool, so
+	// let this team's threads run that work.
+	whole.Delegate((*threads.Pool)(team))
 	defer whole.Delegate(nil)
 	g.batch.Final(from)
 }
 
-// Tasks add between minSumTaskElements and maxSumTaskElements elements of all nodes, which stay in the cache.
-const minSumTaskElements, maxSumTaskElements = 1 << 10, 8 << 10
+const (
+	// minSumTaskElements is the minimum number of gradient elements that one
+	// parallel task sums across the blocks of a batch. It keeps a short
+	// gradient from being divided into tiny tasks.
+	minSumTaskElements = 1 << 10
+	// maxSumTaskElements is the maximum number of gradient elements that one
+	// parallel task sums across the blocks of a batch, so that the task's
+	// elements of all blocks stay in the CPU cache.
+	maxSumTaskElements = 8 << 10
+)
 
-// sumBlockGrads adds the nodes' gradients from an element on, as far as that has not been done.
-func (g *splitGradient) sumBlockGrads(pool *kernels.Pool, low int) {
-	p, n := (*threads.Pool)(pool), g.summedFromOffset-low
+// sumBlockGrads adds the blocks' gradients into totalGrad, in parallel on pool.
+// It sums the elements from startOffset up to the part that earlier calls have
+// already summed.
+func (g *splitGradient) sumBlockGrads(pool *kernels.Pool, startOffset int) {
+	p, n := (*threads.Pool)(pool), g.summedFromOffset-startOffset
 	p.Begin("sum of the teams' gradients", "")
-	g.sumStartOffset, g.elementsPerTask = low, min(max(n/(2*p.Threads())&^15, minSumTaskElements), maxSumTaskElements)
+	g.sumStartOffset, g.elementsPerTask = startOffset, min(max(n/(2*p.Threads())&^15, minSumTaskElements), maxSumTaskElements)
 	p.Run((n+g.elementsPerTask-1)/g.elementsPerTask, g)
-	g.summedFromOffset = low
+	g.summedFromOffset = startOffset
 }
 
-// Do is a task of add.
+// Do sums one range of gradient elements across all blocks of the batch, in the
+// order of the reduction tree. The thread pool calls it for each task of
+// sumBlockGrads.
 func (g *splitGradient) Do(th *threads.Thread, task int) {
 	low := g.sumStartOffset + task*g.elementsPerTask
 	n := min(g.elementsPerTask, g.summedFromOffset-low)
 	part := func(of *batchBlock) kernels.Maps { return kernels.Maps{V: of.grad.summedGrads[low:][:n], Pitch: n} }
-	for _, a := range g.additions {
-		kernels.AddMaps((*kernels.Pool)(th.Alone()), 1, n, part(a.from), part(a.to))
+	for _, a := range g.treeAdditions {
+		kernels.AddMaps((*kernels.Pool)(th.Alone()), 1, n, part(a.src), part(a.dst))
 	}
 }

@@ -48,7 +48,7 @@ func TestNodesOfABatch(t *testing.T) {
 		if c.streamed {
 			b.Final = func(int) {}
 		}
-		if got := net.NewPass(pool(t, c.threads)).blockCountFor(b); got != c.want {
+		if got := net.NewPass(pool(t, c.threads)).numBatchBlocks(b); got != c.want {
 			t.Errorf("%s: %d nodes, want %d", c.why, got, c.want)
 		}
 	}
@@ -73,7 +73,7 @@ func TestTeamsKeepTheBits(t *testing.T) {
 			for _, cuts := range [][]int{{0, 4, 8, 12, 16}, {0, 2}, {0, 0, 0, 0, 5, 9, 9, 9, 16}, {0, 1, 1, 16, 16}} {
 				b := batchOf(net, cuts[len(cuts)-1], 1)
 				b.Cuts, params[0] = cuts, params[0]+1
-				if nodes := p.blockCountFor(b); (nodes > 1) != (len(cuts) > 2) {
+				if nodes := p.numBatchBlocks(b); (nodes > 1) != (len(cuts) > 2) {
 					t.Fatalf("%d threads: cuts %v give %d nodes", threads, cuts, nodes)
 				}
 				want, sums := undivided(t, net, params, b, len(params))
@@ -90,8 +90,8 @@ func TestTeamsAllocateNothing(t *testing.T) {
 	net := convolutions(t, 128, 16)
 	params, b, p := initial(net), batchOf(net, 16, 4), net.NewPass(pool(t, 2))
 	grad := make([]float32, len(params))
-	if n := allocs.Few(func() { p.Gradient(params, b, grad) }); n != 0 || p.blockCountFor(b) < 2 {
-		t.Errorf("%v allocations a pass in %d nodes, want none in several", n, p.blockCountFor(b))
+	if n := allocs.Few(func() { p.Gradient(params, b, grad) }); n != 0 || p.numBatchBlocks(b) < 2 {
+		t.Errorf("%v allocations a pass in %d nodes, want none in several", n, p.numBatchBlocks(b))
 	}
 }
 
@@ -126,8 +126,8 @@ func TestTeamsStreamTheGradient(t *testing.T) {
 				}
 			})
 		}
-		if p.blockCountFor(b) < 2 || b.Form.Row == 0 {
-			t.Fatalf("%d nodes and rows of %d, want teams and factors", p.blockCountFor(b), b.Form.Row)
+		if p.numBatchBlocks(b) < 2 || b.Form.Row == 0 {
+			t.Fatalf("%d nodes and rows of %d, want teams and factors", p.numBatchBlocks(b), b.Form.Row)
 		}
 		p.Gradient(params, b, got)
 		if slices.Reverse(reports); len(reports) < 2 || !slices.IsSorted(reports) || !sameBits(got, want) {
@@ -154,7 +154,7 @@ func TestALimitedPassDoesWithoutSplitMemory(t *testing.T) {
 		net := convolutions(t, c.width, 32)
 		p := net.NewPass(pool(t, 2))
 		p.LimitEvaluation(8)
-		if got, bytes := p.blockCountFor(batchOf(net, 128, 8)), net.SplitMemory(128, 8, 2); got != c.nodes || (bytes == 0) != (got > 1) {
+		if got, bytes := p.numBatchBlocks(batchOf(net, 128, 8)), net.SplitMemory(128, 8, 2); got != c.nodes || (bytes == 0) != (got > 1) {
 			t.Errorf("width %d: %d nodes, want %d; teams take %d bytes", c.width, got, c.nodes, bytes)
 		}
 	}

@@ -6,9 +6,10 @@ import (
 	"convoy/kernels"
 )
 
-// TokenPool makes a flat vector of a row of tokens: the class token, which is the first, and then
-// the mean of the others. These are the features of the linear evaluation in Oquab et al., "DINOv2:
-// learning robust visual features without supervision", 2023.
+// TokenPool turns a vision transformer's row of tokens into a flat vector: the
+// class token, followed by the mean of the patch tokens. These are the features
+// of the linear evaluation in Oquab et al., "DINOv2: learning robust visual
+// features without supervision", 2023.
 type TokenPool struct{}
 
 func (TokenPool) String() string   { return "TokenPool" }

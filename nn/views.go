@@ -7,25 +7,32 @@ import (
 	"convoy/kernels"
 )
 
-// Views configure test-time augmentation. They are the versions of an input over which an
-// evaluation averages the network's outputs, as in airbench (Jordan, "94% on CIFAR-10 in 3.29
-// seconds on a single GPU", 2024). The zero value is only the input itself.
+// Views configures test-time augmentation. A view is a shifted or mirrored
+// version of an input image, and an evaluation averages the network's outputs
+// over all views, as in airbench (Jordan, "94% on CIFAR-10 in 3.29 seconds on a
+// single GPU", 2024). The zero value uses only the original image.
 type Views struct {
-	// Flip adds the mirror image of each view.
+	// Flip adds a horizontally mirrored copy of each view to the test-time
+	// augmentation.
 	Flip bool
-	// Shift adds two views, moved by this many pixels up and down the diagonal, with repeated
-	// edges. Together they weigh as much as the input in place.
+	// Shift adds two views to the test-time augmentation, which move the image
+	// by this many pixels in both directions along its diagonal and replicate
+	// its edges. Together the two views have the same weight as the unshifted
+	// image. Zero adds no views.
 	Shift int
 }
 
-// A augmentedView is one version of an input, with its weight in the average.
+// An augmentedView is one test-time augmentation of an image: a diagonal shift
+// and an optional horizontal flip, with its weight in the average of the
+// network's outputs.
 type augmentedView struct {
 	shiftPixels  int
 	flip         bool
 	weightInMean float32
 }
 
-// Len returns the number of views. The first is the input itself.
+// Len returns the number of views of each image that test-time augmentation
+// evaluates. The first view is the original image.
 func (v Views) Len() int { return len(v.enumerate()) }
 
 func (v Views) enumerate() []augmentedView {
@@ -42,28 +49,31 @@ func (v Views) enumerate() []augmentedView {
 	return list
 }
 
-// Each calls see with the weight of each view of an image, and with the image's rows and columns in
-// the order in which the view shows them.
-func (v Views) Each(s Shape, see func(weight float32, rows, columns []int)) {
-	for _, w := range v.enumerate() {
+// Each calls visit once for each test-time augmentation of an image of shape s,
+// with that view's weight in the average. Pixel (y, x) of the view is pixel
+// (rows[y], columns[x]) of the original image.
+func (v Views) Each(s Shape, visit func(weight float32, rows, columns []int)) {
+	for _, view := range v.enumerate() {
 		rows, columns := make([]int, s.H), make([]int, s.W)
 		for y := range rows {
-			rows[y] = w.shiftedIndex(y, s.H)
+			rows[y] = view.shiftedIndex(y, s.H)
 		}
 		for x := range columns {
-			columns[x] = w.shiftedIndex(x, s.W)
+			columns[x] = view.shiftedIndex(x, s.W)
 		}
-		if w.flip {
+		if view.flip {
 			slices.Reverse(columns)
 		}
-		see(w.weightInMean, rows, columns)
+		visit(view.weightInMean, rows, columns)
 	}
 }
 
-// shiftedIndex returns the row or column, out of n, that the shift brings to i.
+// shiftedIndex returns the source row or column for position i of a shifted
+// image. The result is clamped to [0, n), which replicates the image's edges.
 func (v augmentedView) shiftedIndex(i, n int) int { return min(max(i+v.shiftPixels, 0), n-1) }
 
-// transformImage sets dst to the view of the image src.
+// transformImage writes the shifted and possibly flipped copy of the image src
+// to dst. Both images are [C][H][W] with shape s.
 func (v augmentedView) transformImage(dst, src []float32, s Shape) {
 	for row := range s.C * s.H {
 		y := row % s.H
@@ -79,16 +89,20 @@ func (v augmentedView) transformImage(dst, src []float32, s Shape) {
 	}
 }
 
-// A Viewer evaluates with a Pass, and averages the outputs over views.
+// A Viewer evaluates a network with test-time augmentation: it runs a Pass on
+// each shifted or mirrored view of an image, and averages the outputs. It uses
+// the buffers of its Pass, so it is not safe for concurrent use.
 type Viewer struct {
 	pass  *Pass
 	views Views
 }
 
-// Viewer returns a Viewer that computes with p.
+// Viewer returns a Viewer that evaluates with p and with the test-time
+// augmentations v.
 func (p *Pass) Viewer(v Views) *Viewer { return &Viewer{pass: p, views: v} }
 
-// valuesPerExample is the number of values that the Viewer takes for an example.
+// valuesPerExample returns the number of input floats per example that the
+// Viewer expects: one image, or the cached features of every augmented view.
 func (v *Viewer) valuesPerExample() int {
 	size := v.pass.inputShape().Len()
 	if v.pass.frozenPrefix.startCut.Operators > 0 && v.views != (Views{}) {
@@ -97,30 +111,34 @@ func (v *Viewer) valuesPerExample() int {
 	return size
 }
 
-// applyView returns a view of n images.
-func (p *Pass) applyView(w augmentedView, images []float32, n int) []float32 {
-	if w.shiftPixels == 0 && !w.flip {
+// applyView returns n images with the view's test-time shift and flip applied.
+// If the view changes nothing, it returns images itself.
+func (p *Pass) applyView(view augmentedView, images []float32, n int) []float32 {
+	if view.shiftPixels == 0 && !view.flip {
 		return images
 	}
 	in := p.net.inShape
 	p.augmentedInputs = floats.Grown(p.augmentedInputs, n*in.Len())
 	drawn := p.augmentedInputs
-	p.run.pool.Run(n, func(i int) { w.transformImage(drawn[i*in.Len():], images[i*in.Len():], in) })
+	p.run.pool.Run(n, func(i int) { view.transformImage(drawn[i*in.Len():], images[i*in.Len():], in) })
 	return drawn
 }
 
-// gatherViewFeatures returns the features of view k from those of all views of n examples.
-func (p *Pass) gatherViewFeatures(k int, features []float32, n int) []float32 {
-	size, all := p.inputShape().Len(), len(features)/n
-	p.augmentedInputs = floats.Grown(p.augmentedInputs, n*size)
-	for i := range n {
-		copy(p.augmentedInputs[i*size:][:size], features[i*all+k*size:])
+// gatherViewFeatures copies the cached features of one augmented view into a
+// contiguous batch. features holds all views, in the order [example][view].
+func (p *Pass) gatherViewFeatures(viewIndex int, features []float32, numExamples int) []float32 {
+	size, all := p.inputShape().Len(), len(features)/numExamples
+	p.augmentedInputs = floats.Grown(p.augmentedInputs, numExamples*size)
+	for i := range numExamples {
+		copy(p.augmentedInputs[i*size:][:size], features[i*all+viewIndex*size:])
 	}
 	return p.augmentedInputs
 }
 
-// forwardViews computes the mean outputs [N][Classes] of a piece, and their losses.
-func (p *Pass) forwardViews(views Views, images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
+// forwardAveragingViews runs the network on each test-time augmentation of a
+// sub-batch. It returns the averaged outputs [N][Classes] and their top-1 and
+// top-5 counts, and writes the losses of those averages to losses.
+func (p *Pass) forwardAveragingViews(views Views, images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
 	n, classes := len(labels), p.net.Classes()
 	if views == (Views{}) {
 		hits := p.forward(images, labels, losses, nil)
@@ -128,14 +146,14 @@ func (p *Pass) forwardViews(views Views, images []float32, labels []int32, losse
 	}
 	p.meanLogitsOverViews = floats.Grown(p.meanLogitsOverViews, n*classes)
 	clear(p.meanLogitsOverViews)
-	for k, w := range views.enumerate() {
+	for k, view := range views.enumerate() {
 		if p.frozenPrefix.startCut.Operators > 0 {
 			p.forward(p.gatherViewFeatures(k, images, n), labels, losses, nil)
 		} else {
-			p.forward(p.applyView(w, images, n), labels, losses, nil)
+			p.forward(p.applyView(view, images, n), labels, losses, nil)
 		}
 		for i := range p.meanLogitsOverViews {
-			p.meanLogitsOverViews[i] += float32(w.weightInMean * p.logits[i])
+			p.meanLogitsOverViews[i] += float32(view.weightInMean * p.logits[i])
 		}
 	}
 	return p.meanLogitsOverViews, p.run.computeLoss(p.net.computeLoss, classes, p.meanLogitsOverViews, labels, losses, nil)

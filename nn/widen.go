@@ -6,12 +6,17 @@ import (
 	"convoy/kernels"
 )
 
-// Widen is a shortcut without parameters, option A of He et al., "Deep residual learning for
-// image recognition", 2015. It keeps every Stride-th row and column, and adds channels of zeros:
-// half of them, rounded down, before the others.
+// Widen is a residual shortcut without parameters, option A of He et al., "Deep
+// residual learning for image recognition", 2015. It keeps every Stride-th row
+// and column, and pads the channels with zeros. Half of the zero channels,
+// rounded down, come before the input's channels, and the rest come after.
 type Widen struct {
-	Out    int // channels
-	Stride int // unset: 1
+	// Out is the number of output channels, including the added channels of
+	// zeros.
+	Out int
+	// Stride subsamples the input, by keeping every Stride-th row and column.
+	// Zero means 1.
+	Stride int
 }
 
 func (l Widen) String() string {
@@ -32,7 +37,9 @@ func (l Widen) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &widenOp{avgPoolOp{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
 }
 
-// widenOp pools windows of one pixel into a window of its output's channels.
+// widenOp computes ResNet's parameter-free shortcut. It zeroes its output, and
+// then copies the subsampled input into a range of the output's channels, by
+// means of a strided 1×1 average pooling.
 type widenOp struct {
 	avgPoolOp
 	outChannels, firstInputChannel int
@@ -46,6 +53,6 @@ func (w *widenOp) forward(r *runContext, x, y kernels.Maps) {
 	w.avgPoolOp.forward(r, x, y.Window(w.firstInputChannel))
 }
 
-func (w *widenOp) backward(r *runContext, x, y, gy, gx kernels.Maps, add bool) {
-	w.avgPoolOp.backward(r, x, y, gy.Window(w.firstInputChannel), gx, add)
+func (w *widenOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
+	w.avgPoolOp.backward(r, x, y, gy.Window(w.firstInputChannel), gx, accumulate)
 }

@@ -1,9 +1,12 @@
-// Package onepass computes the scores and the features of images together. Both are bit-identical to
-// those of nn.Run.
+// Package onepass computes the class scores and the embeddings (features) of
+// images in one forward pass. Both results are bit-identical to those of
+// nn.Run. Create an Inference with New, and give each goroutine its own Run.
 //
-// Most networks end in a fully connected layer that takes their features. For them the pass stops at
-// the features, and a network of only that layer gives the scores. Other networks, and those that
-// average several views, need two passes.
+// Most networks end in a fully connected layer whose input is the embedding.
+// For such a network, the forward pass stops at the embedding, and a second
+// network that consists of only the last layer computes the scores. Other
+// networks, and networks that use test-time augmentation, need two forward
+// passes.
 package onepass
 
 import (
@@ -13,13 +16,19 @@ import (
 	"convoy/nn"
 )
 
-// Inference is an nn.Inference with its last layer.
+// An Inference extends nn.Inference with a separate copy of the network's last
+// layer, which computes class scores from embeddings. Goroutines may share an
+// Inference.
 type Inference struct {
 	*nn.Inference
-	classifierHead *nn.Inference // nil if two passes are needed
+	// classifierHead is the network's last layer as a network of its own. It is
+	// nil if scores and embeddings need separate forward passes.
+	classifierHead *nn.Inference
 }
 
-// New is net.NewInference.
+// New prepares net for prediction with the given parameters and test-time
+// augmentations, like net.NewInference. Where possible, it also prepares the
+// last layer for computing scores from embeddings.
 func New(net *nn.Net, params []float32, views nn.Views) Inference {
 	f := Inference{Inference: net.NewInference(params, views)}
 	if views == (nn.Views{}) {
@@ -28,12 +37,16 @@ func New(net *nn.Net, params []float32, views nn.Views) Inference {
 	return f
 }
 
-// newHeadInference returns the last layer as a network, or nil if that would not give the same scores.
+// newHeadInference returns a network that consists of only net's final fully
+// connected layer. It returns nil if running such a layer on the embeddings
+// would not reproduce net's scores bit for bit.
 func newHeadInference(net *nn.Net, params []float32) *nn.Inference {
 	layers := net.Layers()
 	last := layers[len(layers)-1]
 	if slices.ContainsFunc(layers, func(l nn.Info) bool { return l.Stages != nil }) {
-		return nil // features are computed without the lanes, which round differently
+		// This network's scores use kernels that are vectorised across images.
+		// Its embeddings may use other kernels, which round differently.
+		return nil
 	}
 	var layer nn.Layer
 	switch last.Type {
@@ -51,13 +64,15 @@ func newHeadInference(net *nn.Net, params []float32) *nn.Inference {
 	return head.NewInference(params[len(params)-head.NumParams():], nn.Views{})
 }
 
-// A Run is an nn.Run that can compute both results.
+// A Run extends nn.Run with a method that computes class scores and embeddings
+// together. It is not safe for concurrent use.
 type Run struct {
 	*nn.Run
 	classifierHead *nn.Run
 }
 
-// NewRun returns a Run that computes on pool.
+// NewRun returns a Run with its own buffers, which computes scores and
+// embeddings on the given thread pool.
 func (f Inference) NewRun(pool *kernels.Pool) Run {
 	r := Run{Run: f.Inference.NewRun(pool)}
 	if f.classifierHead != nil {
@@ -66,7 +81,9 @@ func (f Inference) NewRun(pool *kernels.Pool) Run {
 	return r
 }
 
-// Both is Scores and Features.
+// Both computes the class scores and the embeddings of images, with the same
+// results as calling Scores and Features. It runs the backbone only once if the
+// network allows that.
 func (r Run) Both(images, scores, features []float32) {
 	r.Features(images, features)
 	if r.classifierHead != nil {

@@ -5,27 +5,35 @@ import (
 	"convoy/kernels"
 )
 
-// A SecondLabel is the other class of an example that is a mixture of two, as in mixup and cutmix.
-// With any Loss, the example's loss is
+// A SecondLabel is the second class of an example that is a mixture of two
+// examples, as in mixup and cutmix. With any Loss, the example's loss is
 //
 //	(1 − Weight)·loss(first label) + Weight·loss(Label)
 //
-// For CrossEntropy and BinaryCrossEntropy that is the cross-entropy with the mixed target. Only the first label counts as
-// a correct answer.
+// For CrossEntropy and BinaryCrossEntropy, that equals the cross-entropy with
+// the mixed target. Only the first label counts as a correct prediction.
 type SecondLabel struct {
-	Label  int32
-	Weight float32 // 0 to 1
+	Label int32
+	// Weight is the second label's share of a mixed example's loss, from 0 to
+	// 1.
+	Weight float32
 }
 
-// mixupState holds the second labels of a training pass, and the memory for their losses.
+// mixupState holds the second labels of the mixup or cutmix examples in a
+// training pass, and the buffers for those labels' losses and gradients.
 type mixupState struct {
-	secondLabels          []SecondLabel // nil if the examples have one label
+	// secondLabels holds the second class and mixing weight of each example. It
+	// is nil if the batch uses neither mixup nor cutmix.
+	secondLabels          []SecondLabel
 	secondClassIDs        []int32
 	secondLabelLosses     []float64
 	secondLabelGradLogits []float32
 }
 
-// computeLoss calls f, and adds the share of the second labels to losses and gy. gy must not be y.
+// computeLoss computes each example's loss and the gradient gy of the outputs
+// y, with the loss function f. It blends in the distillation loss if the batch
+// has a teacher, and the second labels' loss if the batch uses mixup. gy must
+// not alias y.
 func (r *runContext) computeLoss(f lossFunc, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	m, t := &r.mixup, r.currentTargets()
 	if r.distillation.Teaching != nil {

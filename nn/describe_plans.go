@@ -8,7 +8,9 @@ import (
 
 func init() { netplan.Of = func(net any) *netplan.Plan { return net.(*Net).describePlans() } }
 
-// describePlans describes the network's plans, and the rewrites that made them.
+// describePlans lists the fused operators that the network runs in training and
+// in inference, and the graph rewrites that produced them. `model summary
+// --plan` prints the result.
 func (n *Net) describePlans() *netplan.Plan {
 	inference, _ := n.planInference()
 	p := &netplan.Plan{Training: n.planOps(forTraining).describeOps(), Inference: inference.describeOps(), Rewrites: []netplan.Rewrite{}}
@@ -21,7 +23,8 @@ func (n *Net) describePlans() *netplan.Plan {
 	return p
 }
 
-// describeOps lists the chain's operators, each followed by those inside it.
+// describeOps returns a description of each operator in the chain, for `model
+// summary --plan`. Nested operators follow the operator that contains them.
 func (c *opChain) describeOps() (list []netplan.Operator) {
 	for _, node := range c.nodes {
 		o := netplan.Operator{Depth: c.nestingDepth, Algorithms: []string{}, Rewrites: []string{}}
