@@ -12,341 +12,393 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// backwardJob is the job of Backward. A task takes one group from the last stage to the
-// first. Each lane has its own sums.
+// A backwardJob is a Plan whose thread pool tasks compute the backward pass.
+// Each task takes one group of 16 examples from the last stage to the first.
+// Each SIMD lane sums the parameter gradients of its own example.
 type backwardJob Plan
 
 func (l *backwardJob) Do(th *threads.Thread, task int) {
-	task = len(l.groups) - 1 - task // the groups that forward computed last are still in the cache
-	t := locals.Of(th)
-	small, large, more := (*Plan)(l).backwardSizes()
-	space := th.Space(small + large + more)
+	// reverse order: the forward pass's last examples are still in the
+	// cache
+	task = len(l.exampleGroups) - 1 - task
+	t := argsByThread.Of(th)
+	gyFloats, gFloats, toomCookFloats := (*Plan)(l).backwardScratchFloats()
+	space := th.Space(gyFloats + gFloats + toomCookFloats)
 	for i := len(l.stages) - 1; i >= 0; i-- {
 		s := l.stages[i]
-		t.gy, t.g = s.gOut, s.grad
-		t.gy.v, t.g.v = space[:small], space[small:small+large]
+		t.gy, t.convScratch = s.outputGradShape, s.convGradShape
+		t.gy.data, t.convScratch.data = space[:gyFloats], space[gyFloats:gyFloats+gFloats]
 		if i == len(l.stages)-1 {
-			t.gy.move(&t.blocks, 0, &l.groups[task], l.jobs.gy, noExample[:], true)
+			t.gy.transposeExamples(&t.transposeArgs, 0, &l.exampleGroups[task], l.callArgs.gy, zeroExample[:], true)
 		}
-		b := lanePass{stage: s, local: t, group: task}
-		b.weights()
-		if s.across > 0 {
-			b.values = s.backwardPoints()
-			b.values.take(space[small+large:])
-			b.sumPoints()
+		b := stageBackwardPass{stagePlan: s, threadArgs: t, groupIndex: task}
+		b.computeConvAndParamGrads()
+		if s.toomCookTilesPerRow > 0 {
+			b.toomCookBuffers = s.toomCookBackwardLayout()
+			b.toomCookBuffers.useScratch(space[gyFloats+gFloats:])
+			b.computeWeightGradToomCook()
 		}
 		if i > 0 {
-			t.gx = l.stages[i-1].gOut
-			t.gx.v = space[:small]
-			if s.across > 0 {
-				b.dataPoints()
+			t.gx = l.stages[i-1].outputGradShape
+			t.gx.data = space[:gyFloats]
+			if s.toomCookTilesPerRow > 0 {
+				b.computeInputGradToomCook()
 			} else {
-				b.data()
+				b.computeInputGrad()
 			}
 		}
 	}
 }
 
-// backwardSizes returns the scratch floats for gy, which gx overwrites, for g, and for the
-// values at points.
-func (l *Plan) backwardSizes() (small, large, more int) {
+// backwardScratchFloats returns the sizes of a backward task's three scratch
+// buffers, in floats. The first buffer holds a stage's output gradient gy,
+// which the input gradient gx later overwrites. The second holds g, the
+// gradient of the convolution's output. The third holds the Toom-Cook
+// transforms.
+func (l *Plan) backwardScratchFloats() (gyFloats, gFloats, toomCookFloats int) {
 	for _, s := range l.stages {
-		small, large = max(small, s.gOut.floats()*lane), max(large, s.grad.floats()*lane)
-		if s.across > 0 {
-			m := s.backwardPoints()
-			more = max(more, m.floats()*lane)
+		gyFloats, gFloats = max(gyFloats, s.outputGradShape.floatsPerExample()*numLanes), max(gFloats, s.convGradShape.floatsPerExample()*numLanes)
+		if s.toomCookTilesPerRow > 0 {
+			m := s.toomCookBackwardLayout()
+			toomCookFloats = max(toomCookFloats, m.floatsPerExample()*numLanes)
 		}
 	}
-	return small, large, more
+	return gyFloats, gFloats, toomCookFloats
 }
 
-// lanePass is the backward pass through one stage for one group.
-type lanePass struct {
-	*stage
-	*local
-	group  int
-	values backwardPoints // if the stage computes at points
+// A stageBackwardPass computes the backward pass of one convolution stage for
+// one group of 16 examples. It combines the stage's weights and saved
+// activations with the scratch memory of the thread that runs it.
+type stageBackwardPass struct {
+	*stagePlan
+	*threadArgs
+	groupIndex int
+	// toomCookBuffers holds the transformed operands of the backward pass. It
+	// is empty unless the stage uses Toom-Cook convolution.
+	toomCookBuffers toomCookBackwardBuffers
 }
 
-// weights computes g and sums the gradients of the weights and biases. For some outputs at a
-// time, it takes the rows piece by piece, so that a piece stays in the first-level cache.
-func (b *lanePass) weights() {
-	if b.g.padH > 0 {
-		b.clearBorder()
+// computeConvAndParamGrads computes the gradient of the convolution's output,
+// and from it each example's gradients of the biases and the weights. For a few
+// output channels at a time, it processes the rows K block by K block, so that
+// a K block stays in the L1 cache. A Toom-Cook stage leaves the weight gradient
+// to computeWeightGradToomCook.
+func (b *stageBackwardPass) computeConvAndParamGrads() {
+	if b.convScratch.padH > 0 {
+		b.clearConvGradPadding()
 	}
 	if b.Pooling == Subsampled {
-		b.subsampled()
+		b.subsampleBackward()
 	}
-	taps := split.Even(b.Conv.KW, laneTaps)
+	taps := split.Even(b.Conv.KW, maxTapsPerCall)
 	panels := split.Even(b.Conv.O, loops.Active().laneSumMost[taps.Longest()])
 	for i := range panels.Parts {
 		o, outputs := panels.Part(i)
-		for j := range b.pieces.Parts {
-			row, rows := b.pieces.Part(j)
-			r := laneRows{row: row, rows: rows, o: o, outputs: outputs, add: uintptr(min(j, 1))}
-			if b.pooled() {
-				r.row, r.rows = 2*row, 2*rows
+		for j := range b.weightGradKBlocks.Parts {
+			row, rows := b.weightGradKBlocks.Part(j)
+			r := weightGradKBlock{firstRow: row, numRows: rows, firstChannel: o, numChannels: outputs, accumulate: uintptr(min(j, 1))}
+			if b.hasPooling() {
+				r.firstRow, r.numRows = 2*row, 2*rows
 			}
-			if b.g.padH > 0 {
-				r.at = r.row
+			if b.convScratch.padH > 0 {
+				r.firstScratchRow = r.firstRow
 			}
-			b.spread(r)
-			b.sumBias(r)
-			if b.across > 0 {
+			b.computeConvGrad(r)
+			b.accumulateBiasGrad(r)
+			if b.toomCookTilesPerRow > 0 {
 				continue
 			}
 			for k := range taps.Parts {
 				kw, n := taps.Part(k)
-				b.sumWeights(r, kw, n)
+				b.accumulateWeightGrad(r, kw, n)
 			}
 		}
 	}
 }
 
-// laneRows is a piece of the rows of a convolution's output for some outputs.
-type laneRows struct {
-	row, rows, o, outputs int
-	at                    int     // first row in g
-	add                   uintptr // 0 for the first piece, else 1
+// A weightGradKBlock is one K block of the weight gradient's sum: a range of
+// rows of the convolution's output, for a range of output channels.
+type weightGradKBlock struct {
+	firstRow, numRows, firstChannel, numChannels int
+	// firstScratchRow is the row of the scratch maps convScratch at which the K
+	// block's output gradient begins. It is 0 in the first stage, whose scratch
+	// maps hold only one K block.
+	firstScratchRow int
+	// accumulate is 0 for the first K block, which overwrites the parameter
+	// gradients. It is 1 for the later K blocks, which add to them.
+	accumulate uintptr
 }
 
-func (s *stage) pooled() bool { return s.Pooling != Unpooled }
+func (s *stagePlan) hasPooling() bool { return s.Pooling != Unpooled }
 
-// spread computes g from gy.
-func (b *lanePass) spread(r laneRows) {
-	gy, g := &b.gy, &b.g
-	for o := r.o; o < r.o+r.outputs; o++ {
+// computeConvGrad backpropagates the stage's output gradient gy through the
+// pooling and the activation, for the rows and channels of one K block. It
+// writes the gradient of the convolution's output to convScratch.
+func (b *stageBackwardPass) computeConvGrad(r weightGradKBlock) {
+	gy, g := &b.gy, &b.convScratch
+	for o := r.firstChannel; o < r.firstChannel+r.numChannels; o++ {
 		switch b.Pooling {
 		case Unpooled:
-			b.derivative(b.Activation, b.y, gy.at(0, o, r.row, 0), gy, g.at(0, o, r.at, 0), g, o, r.row, r.rows)
+			b.activationBackward(b.Activation, b.output, gy.pixelAddress(0, o, r.firstRow, 0), gy, g.pixelAddress(0, o, r.firstScratchRow, 0), g, o, r.firstRow, r.numRows)
 			continue
 		case MaxPooled:
-			p := gy.at(0, o, r.row/2, 0)
-			b.derivative(b.Activation, b.y, p, gy, p, gy, o, r.row/2, r.rows/2)
+			p := gy.pixelAddress(0, o, r.firstRow/2, 0)
+			b.activationBackward(b.Activation, b.output, p, gy, p, gy, o, r.firstRow/2, r.numRows/2)
 		}
-		b.windowsOf(b.local, gy.at(0, o, r.row/2, 0), gy, g.at(0, o, r.at, 0), g, r.rows/2)
+		b.setPoolingArgs(b.threadArgs, gy.pixelAddress(0, o, r.firstRow/2, 0), gy, g.pixelAddress(0, o, r.firstScratchRow, 0), g, r.numRows/2)
 		if b.Pooling == MaxPooled {
-			b.windows.arg = b.arg.at(b.group, o, r.row/2, 0)
-			loops.Active().laneRoute(&b.windows)
+			b.poolingArgs.arg = b.argmax.pixelAddress(b.groupIndex, o, r.firstRow/2, 0)
+			loops.Active().laneRoute(&b.poolingArgs)
 			continue
 		}
-		b.windows.y, b.windows.yRow = b.full.at(b.group, o, r.row, 0), uintptr(b.full.rowBytes())
-		loops.Active().laneScatter[b.Activation](&b.windows)
+		b.poolingArgs.y, b.poolingArgs.yRow = b.activatedConv.pixelAddress(b.groupIndex, o, r.firstRow, 0), uintptr(b.activatedConv.rowBytes())
+		loops.Active().laneScatter[b.Activation](&b.poolingArgs)
 	}
 }
 
-// clearBorder sets the border of g to zero.
-func (b *lanePass) clearBorder() {
-	row := b.g.rowBytes() / 4
-	for rest := b.g.v[:b.g.floats()*lane]; len(rest) > 0; {
-		plane := rest[:b.g.planeBytes()/4]
+// clearConvGradPadding zeroes the one-pixel padding around each channel of the
+// scratch maps that hold the gradient of the convolution's output.
+func (b *stageBackwardPass) clearConvGradPadding() {
+	row := b.convScratch.rowBytes() / 4
+	for rest := b.convScratch.data[:b.convScratch.floatsPerExample()*numLanes]; len(rest) > 0; {
+		plane := rest[:b.convScratch.planeBytes()/4]
 		rest = rest[len(plane):]
-		clear(plane[:row+lane])
-		for y := 1; y <= b.g.h; y++ {
-			clear(plane[(y+1)*row-lane : (y+1)*row+lane])
+		clear(plane[:row+numLanes])
+		for y := 1; y <= b.convScratch.h; y++ {
+			clear(plane[(y+1)*row-numLanes : (y+1)*row+numLanes])
 		}
-		clear(plane[len(plane)-row+lane:])
+		clear(plane[len(plane)-row+numLanes:])
 	}
 }
 
-// derivative computes gx = gy · act′(y) for n rows of output o, beginning with row from of the
-// group's activated values y.
-func (b *lanePass) derivative(a elementwise.Activation, y *laneMaps, gy unsafe.Pointer, gyMaps *laneMaps, gx unsafe.Pointer, gxMaps *laneMaps, o, from, n int) {
-	b.rows = elementwise.Rows{
-		X: y.at(b.group, o, from, 0), XRow: uintptr(y.rowBytes()),
+// activationBackward computes the backward pass of the activation a, gx = gy ·
+// a′(y), for numRows rows of channel o. y holds the activation's saved outputs,
+// and is read from firstRow on. gy and gx point to the first row of each
+// gradient, and gyMaps and gxMaps give their row strides.
+func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *laneMaps, gy unsafe.Pointer, gyMaps *laneMaps, gx unsafe.Pointer, gxMaps *laneMaps, o, firstRow, numRows int) {
+	b.elementwiseArgs = elementwise.Rows{
+		X: y.pixelAddress(b.groupIndex, o, firstRow, 0), XRow: uintptr(y.rowBytes()),
 		G: gy, GRow: uintptr(gyMaps.rowBytes()), Y: gx, YRow: uintptr(gxMaps.rowBytes()),
-		Rows: uintptr(n), N: uintptr(y.w * lane),
+		Rows: uintptr(numRows), N: uintptr(y.w * numLanes),
 	}
 	if a != elementwise.Identity {
-		elementwise.Loops.Active()[a.Backward()](&b.rows)
+		elementwise.Loops.Active()[a.Backward()](&b.elementwiseArgs)
 	} else if gx != gy {
-		for r := range uintptr(n) {
-			copy(unsafe.Slice(isa.At(gx, r*b.rows.YRow, 0), b.rows.N), unsafe.Slice(isa.At(gy, r*b.rows.GRow, 0), b.rows.N))
+		for r := range uintptr(numRows) {
+			copy(unsafe.Slice(isa.At(gx, r*b.elementwiseArgs.YRow, 0), b.elementwiseArgs.N), unsafe.Slice(isa.At(gy, r*b.elementwiseArgs.GRow, 0), b.elementwiseArgs.N))
 		}
 	}
 }
 
-// sumBias sums a piece of g. With max pooling it sums gy instead, which has the same values
-// without the zeros of g.
-func (b *lanePass) sumBias(r laneRows) {
-	g, row := &b.g, r.at
+// accumulateBiasGrad adds one K block of the convolution's output gradient to
+// each example's bias gradient. With max pooling it sums the gradient of the
+// pooled output instead, which has the same values without the zeros of the
+// positions that were not a maximum.
+func (b *stageBackwardPass) accumulateBiasGrad(r weightGradKBlock) {
+	g, row := &b.convScratch, r.firstScratchRow
 	if b.Pooling == MaxPooled {
-		g, row, r.rows = &b.gy, r.row/2, r.rows/2
+		g, row, r.numRows = &b.gy, r.firstRow/2, r.numRows/2
 	}
-	s := &b.sum
+	s := &b.weightGradArgs
 	*s = laneSum{
-		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*laneBytes),
-		rows: uintptr(r.rows), cols: uintptr(g.w), outO: laneBytes, add: r.add,
-		x: unsafe.Pointer(&gemm.One), g: g.at(0, r.o, row, 0), out: b.gradients(b.Conv.Weights() + r.o),
+		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*vectorBytes),
+		rows: uintptr(r.numRows), cols: uintptr(g.w), outO: vectorBytes, add: r.accumulate,
+		x: unsafe.Pointer(&gemm.One), g: g.pixelAddress(0, r.firstChannel, row, 0), out: b.paramGradAddress(b.Conv.Weights() + r.firstChannel),
 	}
-	s.each(loops.Active().laneSum[1][r.outputs])
+	s.runOnAllLanes(loops.Active().laneSum[1][r.numChannels])
 }
 
-// sumWeights sums the products of a piece of g with the group's inputs, for some taps of each
-// row of the kernel, from kw on.
-func (b *lanePass) sumWeights(r laneRows, kw, taps int) {
-	c, g, s, f := b.Conv, &b.g, &b.sum, loops.Active().laneSum[taps][r.outputs]
-	step, row := c.StrideW*laneBytes, c.StrideH*b.in.rowBytes()
+// accumulateWeightGrad adds one K block to each example's weight gradient: the
+// products of the convolution's output gradient with its input. In each kernel
+// row, it covers the given number of taps, beginning with column kw.
+func (b *stageBackwardPass) accumulateWeightGrad(r weightGradKBlock, kw, taps int) {
+	c, g, s, f := b.Conv, &b.convScratch, &b.weightGradArgs, loops.Active().laneSum[taps][r.numChannels]
+	step, row := c.StrideW*vectorBytes, c.StrideH*b.paddedInput.rowBytes()
 	*s = laneSum{
 		xStep: uintptr(step), xRowSkip: uintptr(row - g.w*step),
-		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*laneBytes),
-		rows: uintptr(r.rows), cols: uintptr(g.w), outO: uintptr(c.C * c.KH * c.KW * laneBytes), add: r.add,
+		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*vectorBytes),
+		rows: uintptr(r.numRows), cols: uintptr(g.w), outO: uintptr(c.C * c.KH * c.KW * vectorBytes), add: r.accumulate,
 	}
 	for k := range c.C * c.KH {
 		ch, kh := k/c.KH, k%c.KH
-		s.x = b.in.at(b.group, ch, r.row*c.StrideH+kh-c.PadH, kw-c.PadW)
-		s.g, s.out = g.at(0, r.o, r.at, 0), b.gradients((r.o*c.C*c.KH+k)*c.KW+kw)
-		s.each(f)
+		s.x = b.paddedInput.pixelAddress(b.groupIndex, ch, r.firstRow*c.StrideH+kh-c.PadH, kw-c.PadW)
+		s.g, s.out = g.pixelAddress(0, r.firstChannel, r.firstScratchRow, 0), b.paramGradAddress((r.firstChannel*c.C*c.KH+k)*c.KW+kw)
+		s.runOnAllLanes(f)
 	}
 }
 
-// gradients returns where the group's sums for weight i begin, or for bias i − Weights.
-func (b *lanePass) gradients(i int) unsafe.Pointer {
-	return unsafe.Pointer(&b.sums[(b.group*b.gradient+i)*lane])
+// paramGradAddress returns the address of the vector that holds the gradient of
+// one parameter for the current 16 examples. paramIndex counts the stage's
+// weights first, and then its biases.
+func (b *stageBackwardPass) paramGradAddress(paramIndex int) unsafe.Pointer {
+	return unsafe.Pointer(&b.paramGradsByLane[(b.groupIndex*b.numParams+paramIndex)*numLanes])
 }
 
-// data computes the gradient of the stage's input.
-func (b *lanePass) data() {
+// computeInputGrad computes gx, the gradient of the stage's input, by direct
+// convolution over the gradient of the convolution's output. It handles each
+// pair of a row phase and a column phase of the stride separately.
+func (b *stageBackwardPass) computeInputGrad() {
 	c, gx := b.Conv, &b.gx
-	if !b.covered {
-		clear(gx.v[:gx.floats()*lane])
+	if !b.allInputsGetGradient {
+		clear(gx.data[:gx.floatsPerExample()*numLanes])
 	}
-	b.tile = laneTile{
-		xNext: 2 * laneBytes, low: tensor.NoLow, bias: unsafe.Pointer(&noBias),
-		yNext: uintptr(2 * c.StrideW * laneBytes), yO: uintptr(gx.planeBytes()),
+	b.tileArgs = laneTile{
+		xNext: 2 * vectorBytes, low: tensor.NoLow, bias: unsafe.Pointer(&negativeZeroBias),
+		yNext: uintptr(2 * c.StrideW * vectorBytes), yO: uintptr(gx.planeBytes()),
 	}
 	at := 0
-	for _, ph := range b.phases[0] {
-		for _, pw := range b.phases[1] {
-			for _, p := range b.dataPanels {
-				b.dataPhase(ph, pw, p, at)
-				at += c.O * ph.Taps * pw.Taps * p.outputs
+	for _, ph := range b.inputGradPhases[0] {
+		for _, pw := range b.inputGradPhases[1] {
+			for _, p := range b.inputGradPanels {
+				b.computeInputGradPhase(ph, pw, p, at)
+				at += c.O * ph.Taps * pw.Taps * p.numChannels
 			}
 		}
 	}
 }
 
-// dataPhase computes the pixels of a pair of phases for a panel of channels, whose weights
-// begin at at. Successive pairs of columns that the same taps reach go in one call.
-func (b *lanePass) dataPhase(ph, pw lanePhase, p lanePanel, at int) {
-	t, gx, row := &b.tile, &b.gx, b.g.rowBytes()
-	t.xRow, t.yRow = uintptr(row), uintptr(ph.stride*gx.rowBytes())
-	if ph.N == 1 {
+// computeInputGradPhase computes the input gradient for the pixels of one row
+// phase and one column phase of the stride, and for one panel of input
+// channels. The panel's packed weights begin at weightOffset. Adjacent 2×2
+// tiles that need the same kernel taps share one call of the micro-kernel.
+func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase, p weightPanel, weightOffset int) {
+	t, gx, row := &b.tileArgs, &b.gx, b.convScratch.rowBytes()
+	t.xRow, t.yRow = uintptr(row), uintptr(rowPhase.stride*gx.rowBytes())
+	if rowPhase.N == 1 {
 		t.xRow, t.yRow = 0, 0
 	}
-	t.xCol, t.yCol = laneBytes, uintptr(pw.stride*laneBytes)
-	if pw.N == 1 {
+	t.xCol, t.yCol = vectorBytes, uintptr(colPhase.stride*vectorBytes)
+	if colPhase.N == 1 {
 		t.xCol, t.yCol = 0, 0
 	}
-	for i := 0; i < ph.N; i += 2 {
-		i := max(0, min(i, ph.N-2))
-		top, bottom := ph.pair(i)
+	for i := 0; i < rowPhase.N; i += 2 {
+		i := max(0, min(i, rowPhase.N-2))
+		top, bottom := rowPhase.tapRangeOfPixelPair(i)
 		if top >= bottom {
 			continue
 		}
 		t.rows = uintptr(bottom - top)
-		t.xPlaneSkip = uintptr(b.g.planeBytes() - (bottom-top)*row)
-		t.wPlaneSkip = uintptr(4 * (ph.Taps - bottom + top) * pw.Taps * p.outputs)
-		for j := 0; j < pw.N; {
-			first := max(0, min(j, pw.N-2))
-			left, right := pw.pair(first)
+		t.xPlaneSkip = uintptr(b.convScratch.planeBytes() - (bottom-top)*row)
+		t.wPlaneSkip = uintptr(4 * (rowPhase.Taps - bottom + top) * colPhase.Taps * p.numChannels)
+		for j := 0; j < colPhase.N; {
+			first := max(0, min(j, colPhase.N-2))
+			left, right := colPhase.tapRangeOfPixelPair(first)
 			t.tiles, j = 1, j+2
-			for l, r := pw.pair(j); j+2 <= pw.N && l == left && r == right; l, r = pw.pair(j) {
+			for l, r := colPhase.tapRangeOfPixelPair(j); j+2 <= colPhase.N && l == left && r == right; l, r = colPhase.tapRangeOfPixelPair(j) {
 				t.tiles, j = t.tiles+1, j+2
 			}
 			if left >= right {
 				continue
 			}
 			t.taps = uintptr(right - left)
-			t.xRowSkip = uintptr(row - (right-left)*laneBytes)
-			t.wRowSkip = uintptr(4 * (pw.Taps - right + left) * p.outputs)
-			t.y = gx.at(0, p.first, ph.To+i*ph.stride, pw.To+first*pw.stride)
-			b.dataTiles(p, ph.First+i+top, pw.First+first+left, at+(top*pw.Taps+left)*p.outputs, ph.Taps*pw.Taps*p.outputs)
+			t.xRowSkip = uintptr(row - (right-left)*vectorBytes)
+			t.wRowSkip = uintptr(4 * (colPhase.Taps - right + left) * p.numChannels)
+			t.y = gx.pixelAddress(0, p.firstChannel, rowPhase.To+i*rowPhase.stride, colPhase.To+first*colPhase.stride)
+			b.runInputGradKBlocks(p, rowPhase.First+i+top, colPhase.First+first+left, weightOffset+(top*colPhase.Taps+left)*p.numChannels, rowPhase.Taps*colPhase.Taps*p.numChannels)
 		}
 	}
 }
 
-// dataTiles runs b.tile from a pixel of g on, piece by piece. The weights of successive
-// outputs are apart floats apart.
-func (b *lanePass) dataTiles(p lanePanel, row, col, weights, apart int) {
-	t, outputs, y := &b.tile, b.pieceChannels(), b.tile.y
+// runInputGradKBlocks runs the convolution micro-kernel on the prepared tiles
+// of the input gradient, once for each K block of output channels. The tiles
+// read the convolution's output gradient from pixel (row, col) on. Their packed
+// weights begin at weightOffset, and those of successive output channels are
+// weightStride floats apart.
+func (b *stageBackwardPass) runInputGradKBlocks(p weightPanel, row, col, weightOffset, weightStride int) {
+	t, outputs, y := &b.tileArgs, b.channelsPerKBlock(), b.tileArgs.y
 	for o := 0; o < b.Conv.O; o += outputs {
 		t.planes, t.add = uintptr(min(outputs, b.Conv.O-o)), 0
 		if o > 0 {
 			t.add = 1
 		}
-		t.x, t.w, t.y = b.g.at(0, o, row, col), unsafe.Pointer(&b.dataWeights[weights+o*apart]), y
-		t.each(loops.Active().laneTile[p.outputs])
+		t.x, t.w, t.y = b.convScratch.pixelAddress(0, o, row, col), unsafe.Pointer(&b.inputGradWeights[weightOffset+o*weightStride]), y
+		t.runOnAllLanes(loops.Active().laneTile[p.numChannels])
 	}
 }
 
-// laneChunk is how many gradients a task of reduceJob sums at most.
-const laneChunk = 128
+// maxParamsPerReduceTask is the highest number of parameters whose gradients
+// one task sums over the batch. It determines the number of tasks and their
+// scratch memory, and does not affect the results.
+const maxParamsPerReduceTask = 128
 
-// reduceJob is the job that sums the groups' gradients. A task is some weights
-// or biases of a stage.
-type reduceJob Plan
+// A reduceGradientsJob is a Plan whose thread pool tasks sum the examples'
+// parameter gradients over the batch. Each task handles a range of the weights
+// and biases of one stage.
+type reduceGradientsJob Plan
 
-// chunks returns the number of tasks.
-func (l *Plan) chunks() int {
+// numReduceTasks returns the number of tasks that sum the parameter gradients
+// of all stages over the batch.
+func (l *Plan) numReduceTasks() int {
 	n := 0
 	for _, s := range l.stages {
-		n += s.chunks()
+		n += s.numReduceTasks()
 	}
 	return n
 }
 
-func (s *stage) chunks() int { return (s.gradient + laneChunk - 1) / laneChunk }
+func (s *stagePlan) numReduceTasks() int {
+	return (s.numParams + maxParamsPerReduceTask - 1) / maxParamsPerReduceTask
+}
 
-// reduceSpace returns the scratch floats of a task: for the sums of groups, and
-// for a slice at each level of the tree.
-func (l *Plan) reduceSpace() int { return laneChunk * (lane + bits.Len(uint(len(l.micros)))) }
+// reduceScratchFloats returns how many floats of scratch memory a task needs to
+// sum parameter gradients over the batch. The task needs 16 lanes for each
+// parameter to add groups of examples, and one float for each parameter at each
+// level of the tree of micro-batches.
+func (l *Plan) reduceScratchFloats() int {
+	return maxParamsPerReduceTask * (numLanes + bits.Len(uint(len(l.microBatches))))
+}
 
-func (l *reduceJob) Do(th *threads.Thread, task int) {
-	space := th.Space((*Plan)(l).reduceSpace())
-	sum, space := space[:laneChunk*lane], space[laneChunk*lane:]
+func (l *reduceGradientsJob) Do(th *threads.Thread, task int) {
+	space := th.Space((*Plan)(l).reduceScratchFloats())
+	sum, space := space[:maxParamsPerReduceTask*numLanes], space[maxParamsPerReduceTask*numLanes:]
 	for i, s := range l.stages {
-		if n := s.chunks(); task >= n {
+		if n := s.numReduceTasks(); task >= n {
 			task -= n
 			continue
 		}
-		low := task * laneChunk
-		dst := space[:min(laneChunk, s.gradient-low)]
-		r := laneSumTree{l, locals.Of(th), s, low, sum}
-		r.node(0, len(l.micros), dst, space[laneChunk:])
+		low := task * maxParamsPerReduceTask
+		dst := space[:min(maxParamsPerReduceTask, s.numParams-low)]
+		r := gradientTreeReducer{l, argsByThread.Of(th), s, low, sum}
+		r.sumMicroBatches(0, len(l.microBatches), dst, space[maxParamsPerReduceTask:])
 		weights := s.Conv.Weights()
 		if low < weights {
-			copy(l.jobs.gw[i][low:], dst)
+			copy(l.callArgs.gw[i][low:], dst)
 		}
 		if low+len(dst) > weights {
 			skip := max(0, weights-low)
-			copy(l.jobs.gb[i][low+skip-weights:], dst[skip:])
+			copy(l.callArgs.gb[i][low+skip-weights:], dst[skip:])
 		}
 		return
 	}
 }
 
-// laneSumTree sums the gradients of a stage from low on.
-type laneSumTree struct {
-	*reduceJob
-	*local
-	stage *stage
-	low   int
-	sum   []float32 // of groups
+// A gradientTreeReducer sums the examples' gradients over the batch, for a
+// range of one stage's parameters that begins at firstParam. It adds the
+// examples of each micro-batch, and then adds the micro-batches in the fixed
+// binary tree.
+type gradientTreeReducer struct {
+	*reduceGradientsJob
+	*threadArgs
+	stage      *stagePlan
+	firstParam int
+	// groupSumScratch holds the lane-by-lane sum of the gradients of a
+	// micro-batch that spans several groups of 16 examples.
+	groupSumScratch []float32
 }
 
-// node computes tree.Sum over micro-batches low to high−1, and reports whether
-// any has examples.
-func (t laneSumTree) node(low, high int, dst, space []float32) bool {
+// sumMicroBatches writes the sum of the gradients of the micro-batches [low,
+// high) to dst, adding them in the fixed binary tree of tree.Sum. It returns
+// false, and leaves dst unchanged, if all these micro-batches are empty.
+func (r gradientTreeReducer) sumMicroBatches(low, high int, dst, scratch []float32) bool {
 	if high-low == 1 {
-		return t.leaf(&t.micros[low], dst)
+		return r.sumOneMicroBatch(&r.microBatches[low], dst)
 	}
 	mid := (low + high) / 2
-	if !t.node(low, mid, dst, space) {
-		return t.node(mid, high, dst, space)
+	if !r.sumMicroBatches(low, mid, dst, scratch) {
+		return r.sumMicroBatches(mid, high, dst, scratch)
 	}
-	other := space[:len(dst)]
-	if t.node(mid, high, other, space[laneChunk:]) {
+	other := scratch[:len(dst)]
+	if r.sumMicroBatches(mid, high, other, scratch[maxParamsPerReduceTask:]) {
 		for i, v := range other {
 			dst[i] += v
 		}
@@ -354,51 +406,57 @@ func (t laneSumTree) node(low, high int, dst, space []float32) bool {
 	return true
 }
 
-// leaf sums one micro-batch, and reports whether it has examples.
-func (t laneSumTree) leaf(m *laneMicro, dst []float32) bool {
-	if m.examples == 0 {
+// sumOneMicroBatch writes the sum of the gradients of the examples in
+// micro-batch m to dst. It returns false, and leaves dst unchanged, if the
+// micro-batch is empty.
+func (r gradientTreeReducer) sumOneMicroBatch(m *microBatchPlacement, dst []float32) bool {
+	if m.numExamples == 0 {
 		return false
 	}
-	x := t.lanes(m.group, len(dst))
-	if m.examples > lane {
-		x = t.addGroups(m, len(dst))
+	x := r.paramGradsOfGroup(m.firstGroup, len(dst))
+	if m.numExamples > numLanes {
+		x = r.addExampleGroups(m, len(dst))
 	}
-	present := min(m.examples, lane)
+	present := min(m.numExamples, numLanes)
 	whole := 0
 	if log := bits.Len(uint(present)) - 1; present == 1<<log && log >= 2 {
 		if whole = len(dst) &^ 3; whole > 0 {
-			t.fold = laneFold{x: unsafe.Pointer(&x[m.first]), y: unsafe.Pointer(&dst[0]), n: uintptr(whole)}
-			loops.Active().laneFold[log](&t.fold)
+			r.laneReduceArgs = laneFold{x: unsafe.Pointer(&x[m.firstLane]), y: unsafe.Pointer(&dst[0]), n: uintptr(whole)}
+			loops.Active().laneFold[log](&r.laneReduceArgs)
 		}
 	}
 	for i := whole; i < len(dst); i++ {
-		v := laneValues(x[i*lane:])
-		dst[i] = sumLanes(&v, m.first, present)
+		v := laneVector(x[i*numLanes:])
+		dst[i] = sumLanesAsTree(&v, m.firstLane, present)
 	}
 	return true
 }
 
-// lanes returns a group's sums of n gradients.
-func (t laneSumTree) lanes(group, n int) []float32 {
-	return t.stage.sums[(group*t.stage.gradient+t.low)*lane:][:n*lane]
+// paramGradsOfGroup returns the gradients of count parameters, beginning with
+// firstParam, for one group of 16 examples. Each parameter has 16 floats, one
+// for each example.
+func (r gradientTreeReducer) paramGradsOfGroup(group, count int) []float32 {
+	return r.stage.paramGradsByLane[(group*r.stage.numParams+r.firstParam)*numLanes:][:count*numLanes]
 }
 
-// addGroups adds a micro-batch's groups in order.
-func (t laneSumTree) addGroups(m *laneMicro, n int) []float32 {
-	sum := t.sum[:n*lane]
-	x := t.lanes(m.group, n)
-	for rest, group := m.examples-lane, m.group+1; rest > 0; rest, group = rest-lane, group+1 {
-		more := t.lanes(group, n)
-		if rest >= lane {
-			t.rows = elementwise.Rows{
-				X: unsafe.Pointer(&more[0]), G: unsafe.Pointer(&x[0]), Y: unsafe.Pointer(&sum[0]), Rows: 1, N: uintptr(n * lane),
+// addExampleGroups adds the gradients of count parameters over a micro-batch's
+// groups of 16 examples, lane by lane and in the order of the groups. The
+// result has 16 partial sums for each parameter.
+func (r gradientTreeReducer) addExampleGroups(m *microBatchPlacement, count int) []float32 {
+	sum := r.groupSumScratch[:count*numLanes]
+	x := r.paramGradsOfGroup(m.firstGroup, count)
+	for rest, group := m.numExamples-numLanes, m.firstGroup+1; rest > 0; rest, group = rest-numLanes, group+1 {
+		more := r.paramGradsOfGroup(group, count)
+		if rest >= numLanes {
+			r.elementwiseArgs = elementwise.Rows{
+				X: unsafe.Pointer(&more[0]), G: unsafe.Pointer(&x[0]), Y: unsafe.Pointer(&sum[0]), Rows: 1, N: uintptr(count * numLanes),
 			}
-			elementwise.Loops.Active()[elementwise.OpAdd](&t.rows)
+			elementwise.Loops.Active()[elementwise.OpAdd](&r.elementwiseArgs)
 		} else {
 			copy(sum, x)
-			for i := range n {
+			for i := range count {
 				for l := range rest {
-					sum[i*lane+l] += more[i*lane+l]
+					sum[i*numLanes+l] += more[i*numLanes+l]
 				}
 			}
 		}
@@ -407,10 +465,11 @@ func (t laneSumTree) addGroups(m *laneMicro, n int) []float32 {
 	return sum
 }
 
-// sumLanes adds n lanes from first on as a binary tree, without the lanes after
-// them.
-func sumLanes(v *laneValues, first, n int) float32 {
-	if n == lane {
+// sumLanesAsTree returns the sum of the n lanes of the vector v that begin at
+// lane first. It adds them pairwise as a binary tree, and ignores all other
+// lanes. It may overwrite these n lanes.
+func sumLanesAsTree(v *laneVector, first, n int) float32 {
+	if n == numLanes {
 		return (((v[0] + v[1]) + (v[2] + v[3])) + ((v[4] + v[5]) + (v[6] + v[7]))) +
 			(((v[8] + v[9]) + (v[10] + v[11])) + ((v[12] + v[13]) + (v[14] + v[15])))
 	}

@@ -8,272 +8,309 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// forwardJob is the job of Forward. A task takes one group through all stages.
+// A forwardJob is a Plan whose thread pool tasks compute the forward pass. Each
+// task takes one group of 16 examples through all stages.
 type forwardJob Plan
 
 func (l *forwardJob) Do(th *threads.Thread, task int) {
-	g := &l.groups[task]
-	t := locals.Of(th)
-	l.stages[0].in.move(&t.blocks, task, g, l.jobs.x, noExample[:], true)
+	g := &l.exampleGroups[task]
+	t := argsByThread.Of(th)
+	l.stages[0].paddedInput.transposeExamples(&t.transposeArgs, task, g, l.callArgs.x, zeroExample[:], true)
 	for _, s := range l.stages {
-		s.forward(t, task, th.Space(s.forwardSpace()))
+		s.forward(t, task, th.Space(s.forwardScratchFloats()))
 	}
-	l.out.move(&t.blocks, task, g, l.jobs.y, th.Space(l.out.floats()), false)
+	l.lastOutput.transposeExamples(&t.transposeArgs, task, g, l.callArgs.y, th.Space(l.lastOutput.floatsPerExample()), false)
 }
 
-// forwardSpace returns the scratch floats that forward needs, for sums that wait for their
-// maxima and for the values at points.
-func (s *stage) forwardSpace() int {
-	if s.across > 0 {
-		m := s.forwardPoints()
-		return (m.floats() + s.rawFloats()) * lane
+// forwardScratchFloats returns how many floats of scratch memory the stage's
+// forward pass needs for 16 examples. The scratch memory holds the
+// convolution's output before max pooling, and the Toom-Cook transforms of the
+// input and the output.
+func (s *stagePlan) forwardScratchFloats() int {
+	if s.toomCookTilesPerRow > 0 {
+		m := s.toomCookForwardLayout()
+		return (m.floatsPerExample() + s.maxPoolInputFloats()) * numLanes
 	}
-	return s.rawFloats() * lane
+	return s.maxPoolInputFloats() * numLanes
 }
 
-// rawFloats returns how many sums of an example wait for their maxima.
-func (s *stage) rawFloats() int {
+// maxPoolInputFloats returns how many outputs of the convolution each example
+// buffers in scratch memory until max pooling reads them. It returns 0 if the
+// stage has no max pooling, or if the micro-kernel pools in registers.
+func (s *stagePlan) maxPoolInputFloats() int {
 	switch {
 	case s.Pooling != MaxPooled:
 		return 0
-	case s.across > 0:
-		return s.Conv.O * s.h * s.w
-	case s.onePiece():
+	case s.toomCookTilesPerRow > 0:
+		return s.Conv.O * s.convH * s.convW
+	case s.hasSingleKBlock():
 		return 0
 	}
-	return s.Conv.O * 2 * s.w
+	return s.Conv.O * 2 * s.convW
 }
 
-// onePiece reports whether the sums of the forward pass have one piece.
-func (s *stage) onePiece() bool { return s.Conv.C <= s.pieceChannels() }
+// hasSingleKBlock reports whether the forward convolution's sum over the input
+// channels and kernel taps fits into one K block.
+func (s *stagePlan) hasSingleKBlock() bool { return s.Conv.C <= s.channelsPerKBlock() }
 
-// forward computes one group's outputs from its inputs. It computes two rows of the
-// convolution at a time, so that the next steps find them in the first-level cache. At points
-// it computes all rows together.
-func (s *stage) forward(t *local, group int, scratch []float32) {
+// forward computes the stage's convolution, activation and pooling for one
+// group of 16 examples. The direct convolution computes two rows at a time, so
+// that the activation and the pooling find these rows in the L1 cache. The
+// Toom-Cook convolution computes all rows at once.
+func (s *stagePlan) forward(t *threadArgs, group int, scratch []float32) {
 	band := 2
-	if s.across > 0 {
-		band = s.h
+	if s.toomCookTilesPerRow > 0 {
+		band = s.convH
 	}
-	for i := 0; i < s.h; i += band {
-		row := max(0, min(i, s.h-band))
+	for i := 0; i < s.convH; i += band {
+		row := max(0, min(i, s.convH-band))
 		switch {
 		case s.Pooling == Unpooled:
-			s.band(t, group, row, s.y, group, row, scratch, false)
-			s.activate(t, s.behind(), s.y, group, row, min(band, s.h))
-		case s.averages():
-			s.band(t, group, row, &s.full, group, row, scratch, false)
+			s.convolveRowBand(t, group, row, s.output, group, row, scratch, false)
+			s.activateRows(t, s.unfusedActivation(), s.output, group, row, min(band, s.convH))
+		case s.usesAveragePooling():
+			s.convolveRowBand(t, group, row, &s.activatedConv, group, row, scratch, false)
 			for o := range s.Conv.O {
-				s.windowsOf(t, s.means().at(group, o, row/2, 0), s.means(), s.full.at(group, o, row, 0), &s.full, band/2)
-				loops.Active().laneAverage[s.behind()](&t.windows)
+				s.setPoolingArgs(t, s.averagePoolOutput().pixelAddress(group, o, row/2, 0), s.averagePoolOutput(), s.activatedConv.pixelAddress(group, o, row, 0), &s.activatedConv, band/2)
+				loops.Active().laneAverage[s.unfusedActivation()](&t.poolingArgs)
 			}
 			if s.Pooling == Subsampled {
 				for r := range band / 2 {
-					s.subsample(t, group, row/2+r)
+					s.subsampleRow(t, group, row/2+r)
 				}
 			}
-		case s.across == 0 && s.onePiece():
-			s.convolveMax(t, group, row/2)
-			s.activate(t, s.behind(), s.y, group, row/2, 1)
+		case s.toomCookTilesPerRow == 0 && s.hasSingleKBlock():
+			s.convolveAndMaxPoolRow(t, group, row/2)
+			s.activateRows(t, s.unfusedActivation(), s.output, group, row/2, 1)
 		default:
-			t.g = laneMaps{c: s.Conv.O, h: band, w: s.w, v: scratch}
-			s.band(t, group, row, &t.g, 0, 0, scratch, true)
+			t.convScratch = laneMaps{c: s.Conv.O, h: band, w: s.convW, data: scratch}
+			s.convolveRowBand(t, group, row, &t.convScratch, 0, 0, scratch, true)
 			for o := range s.Conv.O {
-				s.windowsOf(t, s.y.at(group, o, row/2, 0), s.y, t.g.at(0, o, 0, 0), &t.g, band/2)
-				t.windows.arg = s.arg.at(group, o, row/2, 0)
-				t.windows.bias, t.windows.low = s.bias[o], s.low()
-				loops.Active().lanePool(&t.windows)
+				s.setPoolingArgs(t, s.output.pixelAddress(group, o, row/2, 0), s.output, t.convScratch.pixelAddress(0, o, 0, 0), &t.convScratch, band/2)
+				t.poolingArgs.arg = s.argmax.pixelAddress(group, o, row/2, 0)
+				t.poolingArgs.bias, t.poolingArgs.low = s.bias[o], s.lowerClamp()
+				loops.Active().lanePool(&t.poolingArgs)
 			}
-			s.activate(t, s.behind(), s.y, group, row/2, band/2)
+			s.activateRows(t, s.unfusedActivation(), s.output, group, row/2, band/2)
 		}
 	}
 }
 
-// band computes a band of rows of one group's sums and writes it to y from row at on. Unless
-// raw, it includes bias and ReLU.
-func (s *stage) band(t *local, group, row int, y *laneMaps, to, at int, scratch []float32, raw bool) {
-	if s.across > 0 {
-		s.convolvePoints(t, group, y, to, scratch[s.rawFloats()*lane:], raw)
+// convolveRowBand computes a band of the convolution's output rows for one
+// group of 16 examples: two rows beginning with row, or all rows with
+// Toom-Cook. It writes the band to group yGroup of y, beginning with row yRow.
+// Unless skipEpilogue is true, it also adds the bias and applies the stage's
+// ReLU, if any.
+func (s *stagePlan) convolveRowBand(t *threadArgs, group, row int, y *laneMaps, yGroup, yRow int, scratch []float32, skipEpilogue bool) {
+	if s.toomCookTilesPerRow > 0 {
+		s.convolveToomCook(t, group, y, yGroup, scratch[s.maxPoolInputFloats()*numLanes:], skipEpilogue)
 		return
 	}
-	s.convolve(t, group, row, y, to, at, raw)
+	s.convolveRowPair(t, group, row, y, yGroup, yRow, skipEpilogue)
 }
 
-// low returns the least value of a convolution's output.
-func (s *stage) low() float32 { return tensor.LowOf(s.Activation == elementwise.ReLU) }
+// lowerClamp returns the value to which the micro-kernels clamp the
+// convolution's output from below: 0 if the stage's activation is ReLU, and −∞
+// otherwise.
+func (s *stagePlan) lowerClamp() float32 { return tensor.LowOf(s.Activation == elementwise.ReLU) }
 
-// start sets the fields that all tiles of a convolution have in common.
-func (s *stage) start(t *laneTile) {
+// initTileArgs resets the micro-kernel argument t, and sets the input strides
+// and the kernel size, which are the same for all tiles of the stage's forward
+// convolution.
+func (s *stagePlan) initTileArgs(t *laneTile) {
 	c := s.Conv
-	row, plane := s.in.rowBytes(), s.in.planeBytes()
+	row, plane := s.paddedInput.rowBytes(), s.paddedInput.planeBytes()
 	*t = laneTile{
-		xCol: uintptr(c.StrideW * laneBytes), xRow: uintptr(c.StrideH * row), xNext: uintptr(2 * c.StrideW * laneBytes),
-		xRowSkip: uintptr(row - c.KW*laneBytes), xPlaneSkip: uintptr(plane - c.KH*row),
+		xCol: uintptr(c.StrideW * vectorBytes), xRow: uintptr(c.StrideH * row), xNext: uintptr(2 * c.StrideW * vectorBytes),
+		xRowSkip: uintptr(row - c.KW*vectorBytes), xPlaneSkip: uintptr(plane - c.KH*row),
 		taps: uintptr(c.KW), rows: uintptr(c.KH),
 		one: 1, two: 2, three: 3,
 	}
 }
 
-// convolve computes two rows of one group's sums and writes them to y from row at on. Unless
-// raw, it includes bias and ReLU.
-func (s *stage) convolve(thread *local, group, row int, y *laneMaps, to, at int, raw bool) {
-	t := &thread.tile
-	s.start(t)
+// convolveRowPair computes two output rows of the direct convolution, beginning
+// with row, for one group of 16 examples. It writes them to group yGroup of y,
+// beginning with row yRow. Unless skipEpilogue is true, it also adds the bias
+// and applies the stage's ReLU, if any.
+func (s *stagePlan) convolveRowPair(thread *threadArgs, group, row int, y *laneMaps, yGroup, yRow int, skipEpilogue bool) {
+	t := &thread.tileArgs
+	s.initTileArgs(t)
 	t.yRow, t.yO = uintptr(y.rowBytes()), uintptr(y.planeBytes())
-	if s.h == 1 {
+	if s.convH == 1 {
 		t.xRow, t.yRow = 0, 0
 	}
-	for _, p := range s.panels {
-		t.yCol, t.yNext = laneBytes, 2*laneBytes
-		if t.tiles = uintptr(s.w / 2); t.tiles > 0 {
-			s.tiles(t, p, group, row, 0, y.at(to, p.first, at, 0), raw)
+	for _, p := range s.forwardPanels {
+		t.yCol, t.yNext = vectorBytes, 2*vectorBytes
+		if t.tiles = uintptr(s.convW / 2); t.tiles > 0 {
+			s.runForwardKBlocks(t, p, group, row, 0, y.pixelAddress(yGroup, p.firstChannel, yRow, 0), skipEpilogue)
 		}
-		if s.w%2 == 0 {
+		if s.convW%2 == 0 {
 			continue
 		}
 		t.tiles = 1
-		if s.w > 1 {
-			s.tiles(t, p, group, row, s.w-2, y.at(to, p.first, at, s.w-2), raw)
+		if s.convW > 1 {
+			s.runForwardKBlocks(t, p, group, row, s.convW-2, y.pixelAddress(yGroup, p.firstChannel, yRow, s.convW-2), skipEpilogue)
 			continue
 		}
 		t.xCol, t.yCol = 0, 0
-		s.tiles(t, p, group, row, 0, y.at(to, p.first, at, 0), raw)
+		s.runForwardKBlocks(t, p, group, row, 0, y.pixelAddress(yGroup, p.firstChannel, yRow, 0), skipEpilogue)
 	}
 }
 
-// tiles runs t from pixel (row, col) on, piece by piece.
-func (s *stage) tiles(t *laneTile, p lanePanel, group, row, col int, y unsafe.Pointer, raw bool) {
-	channels := s.pieceChannels()
+// runForwardKBlocks runs the convolution micro-kernel on the tiles of t, which
+// begin at the output pixel (row, col), once for each K block of input
+// channels. The K blocks accumulate in y. Unless skipEpilogue is true, the last
+// K block also applies the bias and the ReLU clamp.
+func (s *stagePlan) runForwardKBlocks(t *laneTile, p weightPanel, group, row, col int, y unsafe.Pointer, skipEpilogue bool) {
+	channels := s.channelsPerKBlock()
 	for c := 0; c < s.Conv.C; c += channels {
 		last := c+channels >= s.Conv.C
-		t.planes, t.low, t.add, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoLow, 0, unsafe.Pointer(&noBias)
+		t.planes, t.low, t.add, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoLow, 0, unsafe.Pointer(&negativeZeroBias)
 		if c > 0 {
 			t.add = 1
 		}
-		if last && !raw {
-			t.low, t.bias = s.low(), unsafe.Pointer(&s.bias[p.first])
+		if last && !skipEpilogue {
+			t.low, t.bias = s.lowerClamp(), unsafe.Pointer(&s.bias[p.firstChannel])
 		}
-		t.w = unsafe.Pointer(&s.weights[p.at+c*s.Conv.KH*s.Conv.KW*p.outputs])
-		t.x = s.in.at(group, c, row*s.Conv.StrideH-s.Conv.PadH, col*s.Conv.StrideW-s.Conv.PadW)
+		t.w = unsafe.Pointer(&s.forwardWeights[p.weightOffset+c*s.Conv.KH*s.Conv.KW*p.numChannels])
+		t.x = s.paddedInput.pixelAddress(group, c, row*s.Conv.StrideH-s.Conv.PadH, col*s.Conv.StrideW-s.Conv.PadW)
 		t.y = y
-		t.each(loops.Active().laneTile[p.outputs])
+		t.runOnAllLanes(loops.Active().laneTile[p.numChannels])
 	}
 }
 
-// convolveMax computes one row of a group's maxima in registers, from sums that have one
-// piece.
-func (s *stage) convolveMax(thread *local, group, row int) {
-	t, y := &thread.tile, s.y
-	s.start(t)
-	t.yNext, t.yO, t.argO = laneBytes, uintptr(y.planeBytes()), uintptr(s.arg.planeBytes())
+// convolveAndMaxPoolRow computes one row of the max-pooled output for one group
+// of 16 examples. The micro-kernel pools each 2×2 window of the convolution in
+// registers, so the convolution's sum must have a single K block.
+func (s *stagePlan) convolveAndMaxPoolRow(thread *threadArgs, group, row int) {
+	t, y := &thread.tileArgs, s.output
+	s.initTileArgs(t)
+	t.yNext, t.yO, t.argO = vectorBytes, uintptr(y.planeBytes()), uintptr(s.argmax.planeBytes())
 	t.tiles, t.planes = uintptr(y.w), uintptr(s.Conv.C)
-	t.low = s.low()
-	for _, p := range s.panels {
-		t.w, t.bias = unsafe.Pointer(&s.weights[p.at]), unsafe.Pointer(&s.bias[p.first])
-		t.x = s.in.at(group, 0, 2*row*s.Conv.StrideH-s.Conv.PadH, -s.Conv.PadW)
-		t.y, t.arg = y.at(group, p.first, row, 0), s.arg.at(group, p.first, row, 0)
-		t.each(loops.Active().laneTileMax[p.outputs])
+	t.low = s.lowerClamp()
+	for _, p := range s.forwardPanels {
+		t.w, t.bias = unsafe.Pointer(&s.forwardWeights[p.weightOffset]), unsafe.Pointer(&s.bias[p.firstChannel])
+		t.x = s.paddedInput.pixelAddress(group, 0, 2*row*s.Conv.StrideH-s.Conv.PadH, -s.Conv.PadW)
+		t.y, t.arg = y.pixelAddress(group, p.firstChannel, row, 0), s.argmax.pixelAddress(group, p.firstChannel, row, 0)
+		t.runOnAllLanes(loops.Active().laneTileMax[p.numChannels])
 	}
 }
 
-// windowsOf sets t.windows to some rows of windows. Their values begin at small in the maps m,
-// and their pixels at big in the maps b.
-func (s *stage) windowsOf(t *local, small unsafe.Pointer, m *laneMaps, big unsafe.Pointer, b *laneMaps, rows int) {
-	t.windows = laneWindows{
-		small: small, smallRow: uintptr(m.rowBytes()), big: big, bigRow: uintptr(b.rowBytes()),
-		rows: uintptr(rows), cols: uintptr(m.w), quarter: 0.25, one: 1, two: 2, three: 3,
+// setPoolingArgs prepares the thread's argument of the pooling loops for the
+// given number of rows of 2×2 windows. pooled is the address of the first
+// window's pooled value in pooledMaps. unpooled is the address of the first
+// window's top-left pixel in unpooledMaps.
+func (s *stagePlan) setPoolingArgs(t *threadArgs, pooled unsafe.Pointer, pooledMaps *laneMaps, unpooled unsafe.Pointer, unpooledMaps *laneMaps, rows int) {
+	t.poolingArgs = laneWindows{
+		small: pooled, smallRow: uintptr(pooledMaps.rowBytes()), big: unpooled, bigRow: uintptr(unpooledMaps.rowBytes()),
+		rows: uintptr(rows), cols: uintptr(pooledMaps.w), quarter: 0.25, one: 1, two: 2, three: 3,
 	}
 }
 
-// behind returns the activation that remains after the convolution, which includes ReLU.
-func (s *stage) behind() elementwise.Activation {
+// unfusedActivation returns the activation that must still be applied after the
+// convolution's micro-kernel. The micro-kernel applies ReLU itself, so the
+// result for ReLU is the identity.
+func (s *stagePlan) unfusedActivation() elementwise.Activation {
 	if s.Activation == elementwise.ReLU {
 		return elementwise.Identity
 	}
 	return s.Activation
 }
 
-// activate applies an activation to some rows of a group's maps.
-func (s *stage) activate(t *local, a elementwise.Activation, y *laneMaps, group, from, n int) {
+// activateRows applies the activation a in place to numRows rows of all
+// channels of y, beginning with firstRow, for one group of 16 examples.
+func (s *stagePlan) activateRows(t *threadArgs, a elementwise.Activation, y *laneMaps, group, firstRow, numRows int) {
 	if a == elementwise.Identity {
 		return
 	}
 	op := a.Forward()
 	for c := range y.c {
-		p, row := y.at(group, c, from, 0), uintptr(y.rowBytes())
-		t.rows = elementwise.Rows{X: p, XRow: row, Y: p, YRow: row, Rows: uintptr(n), N: uintptr(y.w * lane)}
-		elementwise.Loops.Active()[op](&t.rows)
+		p, row := y.pixelAddress(group, c, firstRow, 0), uintptr(y.rowBytes())
+		t.elementwiseArgs = elementwise.Rows{X: p, XRow: row, Y: p, YRow: row, Rows: uintptr(numRows), N: uintptr(y.w * numLanes)}
+		elementwise.Loops.Active()[op](&t.elementwiseArgs)
 	}
 }
 
-// windowValues is the number of pixels of a window. It is a power of two, so
-// the mean times windowValues is the sum without another rounding.
-const windowValues = 4
+// pixelsPerPoolingWindow is the number of pixels in a 2×2 pooling window. It is
+// a power of two, so multiplying a window's mean by it gives the window's sum
+// without another rounding.
+const pixelsPerPoolingWindow = 4
 
-// averages reports whether the stage computes means of windows.
-func (s *stage) averages() bool { return s.Pooling == AveragePooled || s.Pooling == Subsampled }
+// usesAveragePooling reports whether the stage computes the means of 2×2
+// windows, either for average pooling or for LeNet's subsampling.
+func (s *stagePlan) usesAveragePooling() bool {
+	return s.Pooling == AveragePooled || s.Pooling == Subsampled
+}
 
-// means returns the maps for the means of the windows: the output, or the maps
-// that subsampling reads.
-func (s *stage) means() *laneMaps {
+// averagePoolOutput returns the feature maps to which average pooling writes
+// the means of its windows. These are the stage's output, or an intermediate
+// buffer if LeNet's subsampling scales and shifts the means afterwards.
+func (s *stagePlan) averagePoolOutput() *laneMaps {
 	if s.Pooling == Subsampled {
-		return &s.mean
+		return &s.windowMeans
 	}
-	return s.y
+	return s.output
 }
 
-// coefficient returns what output o multiplies the mean of a window by, and
-// what it then adds.
-func (s *stage) coefficient(o int) (scale, shift float32) {
-	return windowValues * s.bias[s.Conv.O+o], s.bias[2*s.Conv.O+o]
+// subsampleScaleAndShift returns the constants of LeNet's subsampling, y =
+// scale·mean + shift, for output channel o. The trainable coefficient applies
+// to the sum of a 2×2 window, so scale is four times that coefficient.
+func (s *stagePlan) subsampleScaleAndShift(o int) (scale, shift float32) {
+	return pixelsPerPoolingWindow * s.bias[s.Conv.O+o], s.bias[2*s.Conv.O+o]
 }
 
-// subsample computes a row of a group's outputs from the means.
-func (s *stage) subsample(t *local, group, row int) {
+// subsampleRow computes one output row of LeNet's subsampling for one group of
+// 16 examples. It scales and shifts the mean of each pooling window, and then
+// applies the stage's second activation.
+func (s *stagePlan) subsampleRow(t *threadArgs, group, row int) {
 	for o := range s.Conv.O {
-		scale, shift := s.coefficient(o)
-		y := s.y.row(group, o, row)
-		for i, v := range s.mean.row(group, o, row) {
+		scale, shift := s.subsampleScaleAndShift(o)
+		y := s.output.row(group, o, row)
+		for i, v := range s.windowMeans.row(group, o, row) {
 			y[i] = float32(scale*v) + shift
 		}
 	}
-	s.activate(t, s.After, s.y, group, row, 1)
+	s.activateRows(t, s.After, s.output, group, row, 1)
 }
 
-// subsampled sums the gradients of the coefficients and the shifts in each
-// lane, and turns gy into the gradient of the means.
-func (b *lanePass) subsampled() {
+// subsampleBackward computes the backward pass of LeNet's subsampling for one
+// group of 16 examples. It stores each example's gradients of the coefficients
+// and the shifts. It overwrites the output gradient gy with the gradient of the
+// pooling windows' means.
+func (b *stageBackwardPass) subsampleBackward() {
 	for o := range b.Conv.O {
-		p := b.gy.at(0, o, 0, 0)
-		b.derivative(b.After, b.y, p, &b.gy, p, &b.gy, o, 0, b.gy.h)
-		scale, _ := b.coefficient(o)
-		var products, plain laneValues
+		p := b.gy.pixelAddress(0, o, 0, 0)
+		b.activationBackward(b.After, b.output, p, &b.gy, p, &b.gy, o, 0, b.gy.h)
+		scale, _ := b.subsampleScaleAndShift(o)
+		var products, plain laneVector
 		for row := range b.gy.h {
-			rowProducts, rowPlain := laneProducts(b.gy.row(0, o, row), b.mean.row(b.group, o, row), scale)
+			rowProducts, rowPlain := subsampleBackwardRow(b.gy.row(0, o, row), b.windowMeans.row(b.groupIndex, o, row), scale)
 			if row > 0 {
-				rowProducts, rowPlain = plusLanes(&products, &rowProducts), plusLanes(&plain, &rowPlain)
+				rowProducts, rowPlain = addVectors(&products, &rowProducts), addVectors(&plain, &rowPlain)
 			}
 			products, plain = rowProducts, rowPlain
 		}
 		for l := range products {
-			products[l] *= windowValues
+			products[l] *= pixelsPerPoolingWindow
 		}
-		sums := b.sums[(b.group*b.gradient+b.Conv.Weights())*lane:]
-		copy(sums[(b.Conv.O+o)*lane:], products[:])
-		copy(sums[(2*b.Conv.O+o)*lane:], plain[:])
+		sums := b.paramGradsByLane[(b.groupIndex*b.numParams+b.Conv.Weights())*numLanes:]
+		copy(sums[(b.Conv.O+o)*numLanes:], products[:])
+		copy(sums[(2*b.Conv.O+o)*numLanes:], plain[:])
 	}
 }
 
-// laneProducts returns Σ g·m and Σ g of a row, lane by lane, and multiplies g by
-// scale.
-func laneProducts(g, m []float32, scale float32) (products, plain laneValues) {
-	for ; len(g) > 0; g, m = g[lane:], m[lane:] {
-		g, m := (*laneValues)(g), (*laneValues)(m)
+// subsampleBackwardRow computes the backward pass of y = scale·mean + shift for
+// one row with 16 examples in the lanes. For each lane, it returns the
+// gradients of scale and shift, Σ g·mean and Σ g. It also multiplies the output
+// gradient g in place by scale, which gives the gradient of the means.
+func subsampleBackwardRow(g, means []float32, scale float32) (scaleGrad, shiftGrad laneVector) {
+	for ; len(g) > 0; g, means = g[numLanes:], means[numLanes:] {
+		g, means := (*laneVector)(g), (*laneVector)(means)
 		for l, v := range g {
-			products[l] += float32(v * m[l])
-			plain[l] += v
+			scaleGrad[l] += float32(v * means[l])
+			shiftGrad[l] += v
 			g[l] = v * scale
 		}
 	}
-	return products, plain
+	return scaleGrad, shiftGrad
 }

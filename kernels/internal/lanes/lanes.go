@@ -1,5 +1,21 @@
-// Package lanes computes the first stages of a network with few channels, with 16 examples in the
-// lanes of the vectors.
+// Package lanes computes the first convolutions of a network with few channels,
+// together with their activations and 2×2 pooling. It vectorises over the
+// batch: each of the 16 lanes of a vector holds a different example. Up to 16
+// examples that share their vectors are an example group, and one task takes an
+// example group through all stages. kernels.Lanes documents the exported
+// methods, the formulas and the reduction order.
+//
+// Start with Plan, and with stagePlan, which holds the packed weights and the
+// buffers of one Stage. In the backward pass, gy is the gradient of a stage's
+// output, gx is the gradient of its input, and g is the gradient of its
+// convolution's output before the activation. The other files are:
+//
+//	maps.go           the memory layout of feature maps, and the assignment of examples to lanes
+//	forward.go        the forward pass, and LeNet's subsampling in both directions
+//	backward.go       the backward pass, and the reduction of gradients over the examples
+//	toomcook.go       Toom-Cook convolution for kernels that are 5 wide
+//	toomcook_pack.go  the transform and packing of weights for Toom-Cook convolution
+//	microkernels.go   the arguments of the micro-kernels, and their generic versions in Go
 package lanes
 
 import (
@@ -13,10 +29,13 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Pooling is how a stage pools its activated convolution.
+// Pooling selects the 2×2 pooling that a Stage applies after its convolution
+// and activation.
 type Pooling uint8
 
-// The poolings, in the order of kernels.Pooling.
+// The kinds of 2×2 pooling that can follow a convolution. Their values must
+// equal those of kernels.Pooling. Subsampled is LeNet's average pooling with a
+// trainable coefficient and shift.
 const (
 	Unpooled Pooling = iota
 	MaxPooled
@@ -24,12 +43,15 @@ const (
 	Subsampled
 )
 
-// A Stage is a convolution, the activation and the pooling that follow it.
+// A Stage describes one convolution, together with the activation and the
+// pooling that follow the convolution.
 type Stage struct {
 	Conv       tensor.Conv
 	Activation elementwise.Activation
 	Pooling    Pooling
-	After      elementwise.Activation // after Subsampled
+	// After is the stage's second activation, which follows the pooling. It
+	// applies only if the pooling is Subsampled.
+	After elementwise.Activation
 }
 
 func (s Stage) Biases() int {
@@ -39,22 +61,26 @@ func (s Stage) Biases() int {
 	return s.Conv.O
 }
 
-// Limits of the stages that Lanes accepts.
 const (
-	laneChannels = 16      // of the input and of the output
-	laneFloats   = 1 << 14 // that an example keeps in a stage: 1 MiB for all lanes
+	// maxChannels is the highest number of input channels, and of output
+	// channels, of a convolution that this package accepts.
+	maxChannels = 16
+	// maxStageFloatsPerExample limits the floats that one example keeps in one
+	// stage: its padded input and its convolution's output. 16 examples then
+	// need at most 1 MiB, and stay in the L2 cache.
+	maxStageFloatsPerExample = 1 << 14
 )
 
 func (s Stage) Fits() bool {
 	c := s.Conv
-	if c.GroupCount() > 1 || c.C > laneChannels || c.O > laneChannels || c.KH*c.KW > split.Piece || c.OutW() > split.Piece {
+	if c.GroupCount() > 1 || c.C > maxChannels || c.O > maxChannels || c.KH*c.KW > split.Piece || c.OutW() > split.Piece {
 		return false
 	}
 	kept := c.Out()
 	if s.Pooling == MaxPooled {
 		kept /= 4
 	}
-	return c.C*(c.H+2*c.PadH)*(c.W+2*c.PadW)+kept <= laneFloats && (s.Pooling == Unpooled || c.OutH() >= 2 && c.OutW() >= 2)
+	return c.C*(c.H+2*c.PadH)*(c.W+2*c.PadW)+kept <= maxStageFloatsPerExample && (s.Pooling == Unpooled || c.OutH() >= 2 && c.OutW() >= 2)
 }
 
 func (s Stage) Out() (o, h, w int) {
@@ -65,14 +91,19 @@ func (s Stage) Out() (o, h, w int) {
 	return s.Conv.O, h, w
 }
 
-// A Plan computes some stages. kernels.Lanes says how it rounds.
+// A Plan computes the forward and backward pass of a sequence of convolution
+// stages, with 16 examples in the lanes of each vector. It holds the packed
+// weights, and the activations that Forward saves for Backward. A Plan is not
+// safe for concurrent use. kernels.Lanes documents the reduction order.
 type Plan struct {
-	stages []*stage
-	out    laneMaps // the last stage's output
-	groups []laneGroup
-	micros []laneMicro
-	n      int
-	jobs   struct {
+	stages []*stagePlan
+	// lastOutput holds the feature maps that the last stage computes, before
+	// Forward transposes them to the caller's NCHW layout.
+	lastOutput    laneMaps
+	exampleGroups []exampleIndexByLane
+	microBatches  []microBatchPlacement
+	numExamples   int
+	callArgs      struct {
 		x, y   []float32
 		gy     []float32
 		gw, gb [][]float32
@@ -92,13 +123,13 @@ func New(stages []Stage) *Plan {
 				panic(fmt.Sprintf("kernels: Lanes: stage %d takes %d×%d×%d, the one before it gives %d×%d×%d", i, c.C, c.H, c.W, o, h, w))
 			}
 		}
-		l.stages = append(l.stages, newStage(s, i == 0))
+		l.stages = append(l.stages, newStagePlan(s, i == 0))
 	}
 	if len(stages) == 0 {
 		panic("kernels: Lanes of no stages")
 	}
 	o, h, w := stages[len(stages)-1].Out()
-	l.out = laneMaps{c: o, h: h, w: w}
+	l.lastOutput = laneMaps{c: o, h: h, w: w}
 	return l
 }
 
@@ -106,13 +137,13 @@ func (l *Plan) Pack(w [][]float32, backward bool) {
 	tensor.Length("Lanes.Pack", "w", len(w), len(l.stages))
 	for i, s := range l.stages {
 		tensor.Length("Lanes.Pack", "w", len(w[i]), s.Conv.Weights())
-		if s.across > 0 {
-			s.packPoints(w[i], backward)
+		if s.toomCookTilesPerRow > 0 {
+			s.packToomCookWeights(w[i], backward)
 			continue
 		}
-		s.pack(w[i])
+		s.packForwardWeights(w[i])
 		if backward && i > 0 {
-			s.packBackward(w[i])
+			s.packInputGradWeights(w[i])
 		}
 	}
 }
@@ -124,7 +155,7 @@ func (l *Plan) Share(from *Plan) {
 		if s.Stage != packed.Stage {
 			panic(fmt.Sprintf("kernels: Lanes.Share: %+v cannot use the weights of %+v", s.Stage, packed.Stage))
 		}
-		s.panels, s.weights, s.dataPanels, s.dataWeights = packed.panels, packed.weights, packed.dataPanels, packed.dataWeights
+		s.forwardPanels, s.forwardWeights, s.inputGradPanels, s.inputGradWeights = packed.forwardPanels, packed.forwardWeights, packed.inputGradPanels, packed.inputGradWeights
 	}
 }
 
@@ -133,262 +164,331 @@ func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, 
 	first := l.stages[0].Conv
 	n := tensor.LastCut(op, cuts)
 	tensor.Length(op, "x", len(x), n*first.In())
-	tensor.Length(op, "y", len(y), n*l.out.floats())
+	tensor.Length(op, "y", len(y), n*l.lastOutput.floatsPerExample())
 	tensor.Length(op, "b", len(b), len(l.stages))
 	for i, s := range l.stages {
 		tensor.Length(op, "b", len(b[i]), s.Biases())
 		s.bias = append(s.bias[:0], b[i]...)
 	}
-	l.divide(cuts)
-	l.reserve(p)
-	l.jobs.x, l.jobs.y = x, y
-	p.Run(len(l.groups), (*forwardJob)(l))
-	l.jobs.x, l.jobs.y = nil, nil
+	l.assignExamplesToLanes(cuts)
+	l.reserveForwardBuffers(p)
+	l.callArgs.x, l.callArgs.y = x, y
+	p.Run(len(l.exampleGroups), (*forwardJob)(l))
+	l.callArgs.x, l.callArgs.y = nil, nil
 }
 
 func (l *Plan) Backward(p *threads.Pool, gy []float32, gw, gb [][]float32) {
 	const op = "Lanes.Backward"
-	tensor.Length(op, "gy", len(gy), l.n*l.out.floats())
+	tensor.Length(op, "gy", len(gy), l.numExamples*l.lastOutput.floatsPerExample())
 	tensor.Length(op, "gw", len(gw), len(l.stages))
 	tensor.Length(op, "gb", len(gb), len(l.stages))
 	for i, s := range l.stages {
 		tensor.Length(op, "gw", len(gw[i]), s.Conv.Weights())
 		tensor.Length(op, "gb", len(gb[i]), s.Biases())
-		s.sums = floats.GrownAligned(s.sums, len(l.groups)*s.gradient*lane)
+		s.paramGradsByLane = floats.GrownAligned(s.paramGradsByLane, len(l.exampleGroups)*s.numParams*numLanes)
 	}
-	small, large, more := l.backwardSizes()
-	p.Reserve(small + large + more)
-	l.jobs.gy = gy
-	p.Run(len(l.groups), (*backwardJob)(l))
-	l.jobs.gw, l.jobs.gb = gw, gb
-	p.Reserve(l.reduceSpace())
-	p.Run(l.chunks(), (*reduceJob)(l))
-	l.jobs.gy, l.jobs.gw, l.jobs.gb = nil, nil, nil
+	gyFloats, gFloats, toomCookFloats := l.backwardScratchFloats()
+	p.Reserve(gyFloats + gFloats + toomCookFloats)
+	l.callArgs.gy = gy
+	p.Run(len(l.exampleGroups), (*backwardJob)(l))
+	l.callArgs.gw, l.callArgs.gb = gw, gb
+	p.Reserve(l.reduceScratchFloats())
+	p.Run(l.numReduceTasks(), (*reduceGradientsJob)(l))
+	l.callArgs.gy, l.callArgs.gw, l.callArgs.gb = nil, nil, nil
 }
 
-func (l *Plan) Bytes(n int) int {
-	groups := (n + lane - 1) / lane
-	per := l.out.floats()
+func (l *Plan) Bytes(numExamples int) int {
+	groups := (numExamples + numLanes - 1) / numLanes
+	floatsPerExample := l.lastOutput.floatsPerExample()
 	for _, s := range l.stages {
-		per += s.in.floats() + s.full.floats() + s.mean.floats() + s.arg.floats() + s.gradient
+		floatsPerExample += s.paddedInput.floatsPerExample() + s.activatedConv.floatsPerExample() + s.windowMeans.floatsPerExample() + s.argmax.floatsPerExample() + s.numParams
 	}
-	return 4 * lane * groups * per
+	return 4 * numLanes * groups * floatsPerExample
 }
 
-// reserve allocates the buffers of all groups.
-func (l *Plan) reserve(p *threads.Pool) {
-	groups := len(l.groups)
+// reserveForwardBuffers allocates each stage's feature maps for all groups of
+// 16 examples, and the threads' scratch memory for the forward pass. It also
+// points each stage's output at the next stage's input.
+func (l *Plan) reserveForwardBuffers(p *threads.Pool) {
+	groups := len(l.exampleGroups)
 	for i, s := range l.stages {
-		s.in.reserve(groups)
-		s.full.reserve(groups)
-		s.mean.reserve(groups)
-		s.arg.reserve(groups)
-		s.y = &l.out
+		s.paddedInput.allocateGroups(groups)
+		s.activatedConv.allocateGroups(groups)
+		s.windowMeans.allocateGroups(groups)
+		s.argmax.allocateGroups(groups)
+		s.output = &l.lastOutput
 		if i+1 < len(l.stages) {
-			s.y = &l.stages[i+1].in
+			s.output = &l.stages[i+1].paddedInput
 		}
 	}
-	l.out.reserve(groups)
-	space := l.out.floats()
+	l.lastOutput.allocateGroups(groups)
+	space := l.lastOutput.floatsPerExample()
 	for _, s := range l.stages {
-		space = max(space, s.forwardSpace())
+		space = max(space, s.forwardScratchFloats())
 	}
 	p.Reserve(space)
 }
 
-// local holds what one thread's tasks pass by address: the arguments of micro-kernels,
-// and the maps of the gradients of one group.
-type local struct {
-	tile    laneTile
-	sum     laneSum
-	windows laneWindows
-	blocks  laneBlocks
-	fold    laneFold
-	points  lanePoints
-	rows    elementwise.Rows
+// A threadArgs holds the structs that one thread's tasks pass by address: the
+// arguments of the micro-kernels, and the descriptors of the thread's scratch
+// feature maps. Only that thread uses them.
+type threadArgs struct {
+	tileArgs        laneTile
+	weightGradArgs  laneSum
+	poolingArgs     laneWindows
+	transposeArgs   laneBlocks
+	laneReduceArgs  laneFold
+	toomCookArgs    lanePoints
+	elementwiseArgs elementwise.Rows
 
-	gy, gx, g laneMaps
+	// gy and gx are the gradients of the current stage's output and input, for
+	// one group of 16 examples. Both use the same scratch memory, so gx
+	// overwrites gy.
+	gy, gx laneMaps
+	// convScratch holds scratch feature maps at the resolution of the
+	// convolution's output. The forward pass keeps the convolution's sums there
+	// until max pooling. The backward pass keeps the gradient of the
+	// convolution's output there.
+	convScratch laneMaps
 }
 
-var locals = threads.NewLocal[local]()
+var argsByThread = threads.NewLocal[threadArgs]()
 
-// stage is a stage with its packed weights and with what forward keeps for
-// backward, for all groups.
-type stage struct {
+// A stagePlan holds the state of one convolution stage: its packed weights, and
+// the feature maps of all examples that the forward pass saves for the backward
+// pass. Concurrent tasks write only the parts that belong to their own group of
+// 16 examples.
+type stagePlan struct {
 	Stage
-	in   laneMaps // padded
-	full laneMaps // activated convolution, kept for averages
-	mean laneMaps // averages, kept for subsampling
-	arg  laneMaps // places of the maxima
-	y    *laneMaps
-	grad laneMaps // the shape of the convolution's gradient: with a border, or one piece in the first stage
-	gOut laneMaps // the shape of gy
+	paddedInput laneMaps
+	// activatedConv holds the convolution's output after the activation, for the
+	// backward pass of average pooling and subsampling. It is empty in other
+	// stages.
+	activatedConv laneMaps
+	// windowMeans holds the mean of each 2×2 pooling window, for LeNet's
+	// subsampling. It is empty in other stages.
+	windowMeans laneMaps
+	// argmax holds the position, 0 to 3, of the maximum in each 2×2 window of
+	// max pooling. It is empty in other stages.
+	argmax laneMaps
+	output *laneMaps
+	// convGradShape is the shape of the scratch maps for the gradient of the
+	// convolution's output. These maps have one pixel of zero padding on each
+	// side. The first stage computes no input gradient, so its maps are unpadded
+	// and hold only the rows of one K block.
+	convGradShape   laneMaps
+	outputGradShape laneMaps
 
-	gradient int // number of weights, biases, coefficients and shifts
+	// numParams is the number of the stage's trainable parameters: weights,
+	// biases, and the coefficients and shifts of subsampling.
+	numParams int
 
-	h, w   int             // the convolution's output size, without pixels that no pooling window covers
-	across int             // tiles of a row if sums are computed at points, else 0
-	pieces split.Partition // the K blocks of the weight gradient, in rows or rows of windows
+	// convH and convW are the height and width of the convolution's output. They
+	// exclude a last odd row or column that no 2×2 pooling window covers.
+	convH, convW int
+	// toomCookTilesPerRow is the number of 5-pixel Toom-Cook tiles in a row of
+	// the convolution's output. It is 0 if the stage uses direct convolution
+	// instead.
+	toomCookTilesPerRow int
+	// weightGradKBlocks divides the weight gradient's sum over the output rows
+	// into K blocks. It counts rows of the convolution's output, or rows of 2×2
+	// windows if the stage has pooling.
+	weightGradKBlocks split.Partition
 
-	panels      []lanePanel // forward
-	weights     []float32
-	bias        []float32      // followed by coefficients and shifts
-	phases      [2][]lanePhase // backward data: of rows and of columns
-	covered     bool           // outputs reach every pixel of the input
-	dataPanels  []lanePanel
-	dataWeights []float32
+	forwardPanels  []weightPanel
+	forwardWeights []float32
+	// bias holds the bias of each output channel. With LeNet's subsampling, the
+	// channels' coefficients and then their shifts follow the biases.
+	bias []float32
+	// inputGradPhases lists the stride phases into which the backward-data pass
+	// splits the convolution's input. Element 0 has the phases of the rows, and
+	// element 1 has the phases of the columns.
+	inputGradPhases [2][]stridePhase
+	// allInputsGetGradient is true if the backward-data micro-kernels write
+	// every pixel of the input gradient. Otherwise the input gradient must be
+	// zeroed first.
+	allInputsGetGradient bool
+	inputGradPanels      []weightPanel
+	inputGradWeights     []float32
 
-	// If sums are computed at points:
-	values           []float32 // of the kernels' rows, [o][c][kh][point]
-	order, dataOrder []int32   // for each packed weight, its place in values
+	// transformedWeights holds each kernel row evaluated at the nine Toom-Cook
+	// points, in the layout [o][c][kh][point]. It is nil if the stage uses
+	// direct convolution.
+	transformedWeights []float32
+	// forwardPackIndices and inputGradPackIndices are the gather tables that
+	// pack Toom-Cook weights. For each element of forwardWeights and
+	// inputGradWeights, they hold its index in transformedWeights.
+	forwardPackIndices, inputGradPackIndices []int32
 
-	sums []float32 // [group][weights and biases][16]
+	// paramGradsByLane holds each example's gradients of the stage's parameters,
+	// before the reduction over the batch. Its layout is [group of 16
+	// examples][weights, then biases][16 lanes].
+	paramGradsByLane []float32
 }
 
-// A lanePanel is the outputs that one call of a micro-kernel computes, and
-// where their weights begin.
-type lanePanel struct{ first, outputs, at int }
+// A weightPanel describes one panel of packed weights: the range of channels
+// that one call of a micro-kernel computes, and the offset of the panel's first
+// weight in the packed buffer.
+type weightPanel struct{ firstChannel, numChannels, weightOffset int }
 
-// noBias is a bias that changes nothing: v + −0 is v, for −0 as well.
-var noBias = func() (v [laneChannels]float32) {
+// negativeZeroBias is a bias of −0 for each channel, which the micro-kernels
+// get when no bias should be added. Adding −0 changes no value, whereas adding
+// +0 would turn a sum of −0 into +0.
+var negativeZeroBias = func() (v [maxChannels]float32) {
 	for i := range v {
 		v[i] = float32(math.Copysign(0, -1))
 	}
 	return v
 }()
 
-// lanePiece is how many products a piece of a gradient's sums has at most,
-// unless a single row has more. With so few, g and the inputs of a piece stay
-// in the first-level cache.
-const lanePiece = 112
+// maxWeightGradKBlockProducts is the highest number of products in one K block
+// of a weight gradient's sum, unless a single row has more. With so few
+// products, the output gradient and the inputs of a K block stay in the L1
+// cache. Changing the limit changes the results' bits.
+const maxWeightGradKBlockProducts = 112
 
-func newStage(s Stage, first bool) *stage {
+func newStagePlan(s Stage, isFirstStage bool) *stagePlan {
 	c := s.Conv
 	o, h, w := s.Out()
-	st := &stage{Stage: s, h: h, w: w}
-	st.gradient = c.Weights() + st.Biases()
-	st.in = laneMaps{c: c.C, h: c.H, w: c.W, padH: c.PadH, padW: c.PadW}
-	st.gOut = laneMaps{c: o, h: h, w: w}
+	st := &stagePlan{Stage: s, convH: h, convW: w}
+	st.numParams = c.Weights() + st.Biases()
+	st.paddedInput = laneMaps{c: c.C, h: c.H, w: c.W, padH: c.PadH, padW: c.PadW}
+	st.outputGradShape = laneMaps{c: o, h: h, w: w}
 	if s.Pooling != Unpooled {
-		st.h, st.w = 2*h, 2*w
+		st.convH, st.convW = 2*h, 2*w
 	}
-	if st.averages() {
-		st.full = laneMaps{c: o, h: st.h, w: st.w}
+	if st.usesAveragePooling() {
+		st.activatedConv = laneMaps{c: o, h: st.convH, w: st.convW}
 	}
 	switch s.Pooling {
 	case Subsampled:
-		st.mean = laneMaps{c: o, h: h, w: w}
+		st.windowMeans = laneMaps{c: o, h: h, w: w}
 	case MaxPooled:
-		st.arg = laneMaps{c: o, h: h, w: w}
+		st.argmax = laneMaps{c: o, h: h, w: w}
 	}
-	if st.pooled() {
-		st.pieces = split.Even(h, max(1, lanePiece/(2*st.w)))
+	if st.hasPooling() {
+		st.weightGradKBlocks = split.Even(h, max(1, maxWeightGradKBlockProducts/(2*st.convW)))
 	} else {
-		st.pieces = split.Even(h, max(1, lanePiece/st.w))
+		st.weightGradKBlocks = split.Even(h, max(1, maxWeightGradKBlockProducts/st.convW))
 	}
-	st.grad = laneMaps{c: o, h: st.h, w: st.w, padH: 1, padW: 1}
-	if first {
-		st.grad = laneMaps{c: o, h: st.pieces.Longest() * (st.h / h), w: st.w}
+	st.convGradShape = laneMaps{c: o, h: st.convH, w: st.convW, padH: 1, padW: 1}
+	if isFirstStage {
+		st.convGradShape = laneMaps{c: o, h: st.weightGradKBlocks.Longest() * (st.convH / h), w: st.convW}
 	}
-	if !first && s.atPoints() {
-		st.across = st.w / pointOutputs
+	if !isFirstStage && s.suitsToomCook() {
+		st.toomCookTilesPerRow = st.convW / toomCookTileWidth
 	}
-	rows, allRows := lanePhases(c.H, c.KH, c.StrideH, c.PadH, st.h)
-	columns, allColumns := lanePhases(c.W, c.KW, c.StrideW, c.PadW, st.w)
-	st.phases, st.covered = [2][]lanePhase{rows, columns}, allRows && allColumns
+	rows, allRows := stridePhases(c.H, c.KH, c.StrideH, c.PadH, st.convH)
+	columns, allColumns := stridePhases(c.W, c.KW, c.StrideW, c.PadW, st.convW)
+	st.inputGradPhases, st.allInputsGetGradient = [2][]stridePhase{rows, columns}, allRows && allColumns
 	return st
 }
 
-// pieceChannels returns how many channels make up a piece: of the convolution's
-// input in the forward pass, of its output in the backward pass.
-func (s *stage) pieceChannels() int { return split.Piece / (s.Conv.KH * s.Conv.KW) }
+// channelsPerKBlock returns how many channels one K block of the convolution's
+// sum covers. These are input channels in the forward pass, and output channels
+// in the backward-data pass.
+func (s *stagePlan) channelsPerKBlock() int { return split.Piece / (s.Conv.KH * s.Conv.KW) }
 
-// lanePanels divides outputs among calls of micro-kernels, at most most for
-// each. Each output has weights weights.
-func lanePanels(panels []lanePanel, outputs, most, weights int) []lanePanel {
+// splitIntoPanels divides the channels evenly into weight panels of at most
+// maxPerPanel channels, one panel for each call of a micro-kernel. Each channel
+// takes weightsPerChannel floats in the packed buffer. The result reuses the
+// memory of panels.
+func splitIntoPanels(panels []weightPanel, channels, maxPerPanel, weightsPerChannel int) []weightPanel {
 	panels = panels[:0]
-	parts := split.Even(outputs, most)
+	parts := split.Even(channels, maxPerPanel)
 	for i := range parts.Parts {
 		first, n := parts.Part(i)
-		panels = append(panels, lanePanel{first, n, first * weights})
+		panels = append(panels, weightPanel{first, n, first * weightsPerChannel})
 	}
 	return panels
 }
 
-// pack puts the weights in panels, [panel][c][kh][kw][o].
-func (s *stage) pack(w []float32) {
+// packForwardWeights packs the weights w for the forward pass of the direct
+// convolution, in panels of output channels. The packed layout is
+// [panel][c][kh][kw][o].
+func (s *stagePlan) packForwardWeights(w []float32) {
 	c := s.Conv
 	taps := c.C * c.KH * c.KW
-	s.panels = lanePanels(s.panels, c.O, loops.Active().laneMost, taps)
-	s.weights = floats.GrownAligned(s.weights, len(w))
-	for _, p := range s.panels {
-		to := s.weights[p.at:]
-		for o := range p.outputs {
-			for k, f := range w[(p.first+o)*taps:][:taps] {
-				to[k*p.outputs+o] = f
+	s.forwardPanels = splitIntoPanels(s.forwardPanels, c.O, loops.Active().laneMost, taps)
+	s.forwardWeights = floats.GrownAligned(s.forwardWeights, len(w))
+	for _, p := range s.forwardPanels {
+		to := s.forwardWeights[p.weightOffset:]
+		for o := range p.numChannels {
+			for k, f := range w[(p.firstChannel+o)*taps:][:taps] {
+				to[k*p.numChannels+o] = f
 			}
 		}
 	}
 }
 
-// A lanePhase is the rows (or columns) of the input with one remainder modulo
-// the stride. Pixel i of them is row To + i·stride. The outputs oh = First+i
-// … First+i+Taps−1 reach it through the kernel's rows LastTap, LastTap−stride, ….
-type lanePhase struct {
+// A stridePhase is one phase of a strided convolution's backward-data pass: the
+// input rows (or columns) that have the same remainder modulo the stride.
+// Element i of the phase is input row To + i·stride. The output rows First+i …
+// First+i+Taps−1 contribute to its gradient, through the kernel rows LastTap,
+// LastTap−stride, and so on.
+type stridePhase struct {
 	tensor.PhaseOf
-	stride, out int // out is the rows of the output
+	stride     int
+	outputSize int // number of rows (or columns) of the convolution's output
 }
 
-// lanePhases returns the phases that have taps, and whether some output reaches each pair of pixels.
-func lanePhases(size, kernel, stride, pad, out int) (phases []lanePhase, covered bool) {
-	lines := tensor.PhaseLines(size, kernel, stride, pad)
-	covered = len(lines) == min(stride, size)
+// stridePhases splits one axis of a strided convolution's input into phases for
+// the backward-data pass, and omits the phases without a kernel tap.
+// allPixelsReached reports whether every pair of pixels, which the micro-kernel
+// computes together, receives a gradient from some output.
+func stridePhases(inputSize, kernel, stride, pad, outputSize int) (phases []stridePhase, allPixelsReached bool) {
+	lines := tensor.PhaseLines(inputSize, kernel, stride, pad)
+	allPixelsReached = len(lines) == min(stride, inputSize)
 	for _, line := range lines {
-		p := lanePhase{line, stride, out}
+		p := stridePhase{line, stride, outputSize}
 		for i := 0; i < p.N; i += 2 {
-			low, high := p.pair(max(0, min(i, p.N-2)))
-			covered = covered && low < high
+			low, high := p.tapRangeOfPixelPair(max(0, min(i, p.N-2)))
+			allPixelsReached = allPixelsReached && low < high
 		}
 		phases = append(phases, p)
 	}
-	return phases, covered
+	return phases, allPixelsReached
 }
 
-// pair returns the taps, low to high−1, that reach pixel i or i+1 of the phase.
-func (p lanePhase) pair(i int) (low, high int) {
+// tapRangeOfPixelPair returns the range [low, high) of the stride phase's
+// kernel taps that connect its input pixel i or i+1 with an existing output
+// pixel.
+func (p stridePhase) tapRangeOfPixelPair(i int) (low, high int) {
 	at := p.First + i
-	return max(0, -1-at), max(0, min(p.Taps, p.out-at))
+	return max(0, -1-at), max(0, min(p.Taps, p.outputSize-at))
 }
 
-// packBackward puts the weights in panels of input channels for each pair of
-// phases, [row phase][column phase][panel][o][tap row][tap column][c], taps in
-// the order of the outputs that they come from.
-func (s *stage) packBackward(w []float32) {
+// packInputGradWeights packs the weights w for the backward-data pass, in
+// panels of input channels for each pair of stride phases. The packed layout is
+// [row phase][column phase][panel][o][tap row][tap column][c]. The kernel taps
+// are reversed, so that they have the order of the output pixels that they
+// multiply.
+func (s *stagePlan) packInputGradWeights(w []float32) {
 	c := s.Conv
-	s.dataPanels = lanePanels(s.dataPanels, c.C, loops.Active().laneMost, 0)
-	s.dataWeights = floats.GrownAligned(s.dataWeights, len(w))
+	s.inputGradPanels = splitIntoPanels(s.inputGradPanels, c.C, loops.Active().laneMost, 0)
+	s.inputGradWeights = floats.GrownAligned(s.inputGradWeights, len(w))
 	at := 0
-	for _, ph := range s.phases[0] {
-		for _, pw := range s.phases[1] {
-			for _, p := range s.dataPanels {
+	for _, ph := range s.inputGradPhases[0] {
+		for _, pw := range s.inputGradPhases[1] {
+			for _, p := range s.inputGradPanels {
 				for o := range c.O {
-					at = s.packTaps(at, w[o*c.C*c.KH*c.KW:], ph, pw, p)
+					at = s.packPhaseTaps(at, w[o*c.C*c.KH*c.KW:], ph, pw, p)
 				}
 			}
 		}
 	}
 }
 
-func (s *stage) packTaps(at int, w []float32, ph, pw lanePhase, p lanePanel) int {
+func (s *stagePlan) packPhaseTaps(offset int, w []float32, rowPhase, colPhase stridePhase, panel weightPanel) int {
 	c := s.Conv
-	for i := range ph.Taps {
-		for j := range pw.Taps {
-			tap := (ph.LastTap-i*ph.stride)*c.KW + pw.LastTap - j*pw.stride
-			for ch := range p.outputs {
-				s.dataWeights[at] = w[(p.first+ch)*c.KH*c.KW+tap]
-				at++
+	for i := range rowPhase.Taps {
+		for j := range colPhase.Taps {
+			tap := (rowPhase.LastTap-i*rowPhase.stride)*c.KW + colPhase.LastTap - j*colPhase.stride
+			for ch := range panel.numChannels {
+				s.inputGradWeights[offset] = w[(panel.firstChannel+ch)*c.KH*c.KW+tap]
+				offset++
 			}
 		}
 	}
-	return at
+	return offset
 }

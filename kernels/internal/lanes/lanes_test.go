@@ -84,8 +84,8 @@ func TestLanes(t *testing.T) {
 
 // There is a loop for each number of outputs and taps.
 func TestEachLaneLoop(t *testing.T) {
-	for outputs := 1; outputs <= laneOutputs; outputs++ {
-		for taps := 1; taps <= laneTaps; taps++ {
+	for outputs := 1; outputs <= maxChannelsPerCall; outputs++ {
+		for taps := 1; taps <= maxTapsPerCall; taps++ {
 			stages := laneStages(1, 3, 3+taps, []elementwise.Activation{elementwise.Identity}, []Pooling{MaxPooled}, [7]int{outputs, 2, taps, 1, 1, 0, 0})
 			t.Run(fmt.Sprintf("%d×%d", outputs, taps), func(t *testing.T) { checkLanes(t, laneCase{stages: stages, cuts: []int{0, 3}}, 1) })
 		}
@@ -169,7 +169,7 @@ func TestLanesKeepNaN(t *testing.T) {
 			if y[0] == y[0] {
 				t.Errorf("the maximum of %v is %v", x, y[0])
 			}
-			if arg := l.stages[0].arg.row(0, 0, 0)[0]; arg != float32(place) {
+			if arg := l.stages[0].argmax.row(0, 0, 0)[0]; arg != float32(place) {
 				t.Errorf("the place of the maximum of %v is %v", x, arg)
 			}
 		}

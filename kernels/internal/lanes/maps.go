@@ -7,112 +7,138 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// laneMaps are feature maps of groups of examples, [group][c][padded h][padded
-// w][16]. The padding stays zero.
+// A laneMaps holds feature maps in a blocked layout with 16 examples innermost,
+// one in each SIMD lane: [group of 16 examples][c][padded h][padded w][16]. The
+// spatial padding always stays zero.
 type laneMaps struct {
 	c, h, w, padH, padW int
-	v                   []float32
+	data                []float32
 }
 
-// rowBytes and planeBytes return the bytes from one row to the next and from
-// one channel to the next.
-func (m *laneMaps) rowBytes() int   { return (m.w + 2*m.padW) * laneBytes }
+// rowBytes returns the stride between two rows of the feature maps in bytes,
+// including the padding.
+func (m *laneMaps) rowBytes() int { return (m.w + 2*m.padW) * vectorBytes }
+
+// planeBytes returns the stride between two channels of the feature maps in
+// bytes, including the padding.
 func (m *laneMaps) planeBytes() int { return (m.h + 2*m.padH) * m.rowBytes() }
 
-// floats returns the number of values of one example, padding included.
-func (m *laneMaps) floats() int { return m.c * m.planeBytes() / laneBytes }
+// floatsPerExample returns the number of floats in the feature maps of one
+// example, including the padding.
+func (m *laneMaps) floatsPerExample() int { return m.c * m.planeBytes() / vectorBytes }
 
-// reserve allocates memory for some groups. New memory is zero, and so is the
-// padding.
-func (m *laneMaps) reserve(groups int) { m.v = floats.GrownAligned(m.v, groups*m.floats()*lane) }
-
-// at returns the address of channel c at row y and column x of a group's maps.
-// The place may lie in the padding.
-func (m *laneMaps) at(group, c, y, x int) unsafe.Pointer {
-	at := (group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + (x+m.padW)*laneBytes
-	return unsafe.Pointer(&m.v[at/4])
+// allocateGroups makes room in the feature maps for the given number of groups
+// of 16 examples. Newly allocated memory is zero, so the padding is zero too.
+func (m *laneMaps) allocateGroups(groups int) {
+	m.data = floats.GrownAligned(m.data, groups*m.floatsPerExample()*numLanes)
 }
 
-// row returns row y of a channel, without its padding.
+// pixelAddress returns the address of the 16-lane vector for channel c, row y
+// and column x in the feature maps of one group of examples. The position may
+// lie in the padding.
+func (m *laneMaps) pixelAddress(group, c, y, x int) unsafe.Pointer {
+	at := (group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + (x+m.padW)*vectorBytes
+	return unsafe.Pointer(&m.data[at/4])
+}
+
+// row returns row y of channel c in the feature maps of one group of 16
+// examples. The row has 16 floats for each pixel, and excludes the padding.
 func (m *laneMaps) row(group, c, y int) []float32 {
-	at := ((group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + m.padW*laneBytes) / 4
-	return m.v[at : at+m.w*lane]
+	at := ((group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + m.padW*vectorBytes) / 4
+	return m.data[at : at+m.w*numLanes]
 }
 
-// A laneGroup has the example in each of the 16 lanes, or −1 for none.
-type laneGroup [lane]int
+// An exampleIndexByLane describes a group of up to 16 examples that are
+// computed together. For each SIMD lane, it holds the example's index in the
+// batch, or −1 if the lane is unused.
+type exampleIndexByLane [numLanes]int
 
-// A laneMicro says where the examples of a micro-batch are: from lane first of
-// group on, and in the lanes and groups that follow.
-type laneMicro struct {
-	examples, group, first int
+// A microBatchPlacement says which SIMD lanes hold the examples of a
+// micro-batch. The first example is in lane firstLane of the example group
+// firstGroup. The other examples fill the following lanes, and then the
+// following groups.
+type microBatchPlacement struct {
+	numExamples, firstGroup, firstLane int
 }
 
-// divide assigns the examples to lanes of groups. Each micro-batch has its own
-// lanes. If none has more than 8, 4, 2 or 1 examples, several share a group.
-func (l *Plan) divide(cuts []int) {
-	most := 0
+// assignExamplesToLanes distributes the batch's examples over groups of 16 SIMD
+// lanes. Each micro-batch gets its own consecutive lanes. If no micro-batch has
+// more than 8, 4, 2 or 1 examples, then 2, 4, 8 or 16 micro-batches share one
+// group.
+func (l *Plan) assignExamplesToLanes(cuts []int) {
+	maxExamples := 0
 	for m := range len(cuts) - 1 {
-		most = max(most, cuts[m+1]-cuts[m])
+		maxExamples = max(maxExamples, cuts[m+1]-cuts[m])
 	}
-	width := 1 // of a micro-batch in a group
-	for width < min(most, lane) {
+	// lanes that a micro-batch gets in a group of 16 examples: a power of
+	// two
+	width := 1
+	for width < min(maxExamples, numLanes) {
 		width *= 2
 	}
-	l.groups, l.micros, l.n = l.groups[:0], l.micros[:0], cuts[len(cuts)-1]
-	free := lane // the first free lane of the last group
+	l.exampleGroups, l.microBatches, l.numExamples = l.exampleGroups[:0], l.microBatches[:0], cuts[len(cuts)-1]
+	// first lane of the latest micro-batch in the last group of 16 examples
+	slotFirstLane := numLanes
 	for m := range len(cuts) - 1 {
 		n := cuts[m+1] - cuts[m]
-		micro := laneMicro{examples: n}
+		micro := microBatchPlacement{numExamples: n}
 		for i := range n {
 			if i%width == 0 {
-				if free += width; free > lane-width {
-					l.groups = append(l.groups, laneGroup{-1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1})
-					free = 0
+				if slotFirstLane += width; slotFirstLane > numLanes-width {
+					l.exampleGroups = append(l.exampleGroups, exampleIndexByLane{-1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1})
+					slotFirstLane = 0
 				}
 			}
 			if i == 0 {
-				micro.group, micro.first = len(l.groups)-1, free
+				micro.firstGroup, micro.firstLane = len(l.exampleGroups)-1, slotFirstLane
 			}
-			l.groups[len(l.groups)-1][free+i%width] = cuts[m] + i
+			l.exampleGroups[len(l.exampleGroups)-1][slotFirstLane+i%width] = cuts[m] + i
 		}
-		l.micros = append(l.micros, micro)
+		l.microBatches = append(l.microBatches, micro)
 	}
 }
 
-// noExample is only read.
-var noExample [laneFloats]float32
+// zeroExample is an all-zero example that is loaded into the SIMD lanes that
+// have no real example. It must never be written.
+var zeroExample [maxStageFloatsPerExample]float32
 
-// move copies a group's examples from v, [N][c][h][w], to the maps, without their padding, and sets
-// lanes without an example to zero. Unless load is set it copies them back. absent stands for a missing
-// example: noExample for a load, and else scratch memory.
-func (m *laneMaps) move(b *laneBlocks, group int, g *laneGroup, v, absent []float32, load bool) {
+// transposeExamples copies one group of 16 examples between the NCHW tensor
+// nchw and the feature maps m, which have one example in each SIMD lane. It
+// copies into m if toLanes is true, and out of m otherwise. It does not touch
+// the padding of m.
+//
+// placeholder stands in for the example of an unused lane. Pass zeroExample
+// when copying into m, so that unused lanes become zero, and scratch memory
+// when copying out of m.
+func (m *laneMaps) transposeExamples(b *laneBlocks, group int, g *exampleIndexByLane, nchw, placeholder []float32, toLanes bool) {
 	rows, width := m.c*m.h, m.w
 	if m.padH == 0 && m.padW == 0 {
-		rows, width = 1, m.c*m.h*m.w // the rows are contiguous
+		// without padding, all pixels of an example form one contiguous row
+		rows, width = 1, m.c*m.h*m.w
 	}
-	for l := 0; l < lane; l += 4 {
-		e := [4][]float32{absent, absent, absent, absent}
+	for l := 0; l < numLanes; l += 4 {
+		e := [4][]float32{placeholder, placeholder, placeholder, placeholder}
 		for i, example := range g[l : l+4] {
 			if example >= 0 {
-				e[i] = v[example*rows*width:]
+				e[i] = nchw[example*rows*width:]
 			}
 		}
 		whole := width / 4 * 4
 		if whole > 0 {
-			m.moveBlocks(b, group, l, &e, rows, width, load)
+			m.transpose4x4Blocks(b, group, l, &e, rows, width, toLanes)
 		}
 		if whole < width {
-			m.moveSingly(group, l, &e, rows, width, whole, load)
+			m.transposeRowTails(group, l, &e, rows, width, whole, toLanes)
 		}
 	}
 }
 
-// moveBlocks moves the whole blocks of 4 pixels of the rows of 4 examples e,
-// which are in the lanes from first on.
-func (m *laneMaps) moveBlocks(b *laneBlocks, group, first int, e *[4][]float32, rows, width int, load bool) {
+// transpose4x4Blocks copies four examples between their NCHW slices and the
+// four SIMD lanes that begin at firstLane. It transposes blocks of 4 pixels × 4
+// examples, and skips the last width%4 pixels of each row.
+func (m *laneMaps) transpose4x4Blocks(b *laneBlocks, group, firstLane int, examples *[4][]float32, rows, width int, toLanes bool) {
 	f := loops.Active().laneSave
-	if load {
+	if toLanes {
 		f = loops.Active().laneLoad
 	}
 	perPlane := m.h
@@ -120,24 +146,26 @@ func (m *laneMaps) moveBlocks(b *laneBlocks, group, first int, e *[4][]float32, 
 		perPlane = 1
 	}
 	*b = laneBlocks{rows: uintptr(perPlane), cols: uintptr(width / 4), exampleSkip: uintptr(4 * (width % 4))}
-	b.lanesSkip = uintptr((width%4 + 2*m.padW) * laneBytes)
+	b.lanesSkip = uintptr((width%4 + 2*m.padW) * vectorBytes)
 	for c := 0; c < rows; c += perPlane {
-		b.lanes = moved(m.at(group, c/perPlane, 0, 0), 4*first)
-		for i, example := range e {
+		b.lanes = advanceUnlessNil(m.pixelAddress(group, c/perPlane, 0, 0), 4*firstLane)
+		for i, example := range examples {
 			b.examples[i] = unsafe.Pointer(&example[c*width])
 		}
 		f(b)
 	}
 }
 
-// moveSingly moves the pixels of each row from column from on, one by one.
-func (m *laneMaps) moveSingly(group, first int, e *[4][]float32, rows, width, from int, load bool) {
+// transposeRowTails copies the pixels that do not fill a 4×4 block between four
+// NCHW examples and their SIMD lanes. It copies each row from firstColumn to
+// its end, one float at a time.
+func (m *laneMaps) transposeRowTails(group, firstLane int, examples *[4][]float32, rows, width, firstColumn int, toLanes bool) {
 	for r := range rows {
-		at := m.at(group, r/m.h, r%m.h, 0)
-		for i, example := range e {
-			for x := from; x < width; x++ {
-				p := isa.At(at, uintptr(x*laneBytes), first+i)
-				if load {
+		at := m.pixelAddress(group, r/m.h, r%m.h, 0)
+		for i, example := range examples {
+			for x := firstColumn; x < width; x++ {
+				p := isa.At(at, uintptr(x*vectorBytes), firstLane+i)
+				if toLanes {
 					*p = example[r*width+x]
 				} else {
 					example[r*width+x] = *p

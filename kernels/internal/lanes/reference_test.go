@@ -76,7 +76,7 @@ func pixelOf(c tensor.Conv, x []float32, ch, ih, iw int) float32 {
 	return x[(ch*c.H+ih)*c.W+iw]
 }
 
-func (r *laneReference) atPoints(stage int) bool { return stage > 0 && r.stages[stage].atPoints() }
+func (r *laneReference) atPoints(stage int) bool { return stage > 0 && r.stages[stage].suitsToomCook() }
 
 // forward computes one stage of one example.
 func (r *laneReference) forward(i int, x []float32) laneTrace {
@@ -323,9 +323,9 @@ func (r *laneReference) run(cuts []int, x, gy []float32) (y []float32, gw, gb []
 // laneTreeOf sums gradient i of a micro-batch's examples.
 func laneTreeOf(micro [][]float32, i int, dst []float32) {
 	scratch := [][]float32{make([]float32, 1), make([]float32, 1), make([]float32, 1), make([]float32, 1)}
-	tree.Sum(tree.Node{Low: 0, High: lane}, dst[i:i+1], scratch, func(l int, to []float32) bool {
+	tree.Sum(tree.Node{Low: 0, High: numLanes}, dst[i:i+1], scratch, func(l int, to []float32) bool {
 		var t laneTotal
-		for e := l; e < len(micro); e += lane {
+		for e := l; e < len(micro); e += numLanes {
 			t.add(micro[e][i])
 		}
 		to[0] = t.total

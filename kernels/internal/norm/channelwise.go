@@ -7,133 +7,147 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Channelwise is the plan of a function of each value with constants for each channel.
+// A Channelwise is the plan of a per-channel affine transform with a fused
+// residual addition and activation: y = activation((x − mean[c])·scale[c] +
+// shift[c] + z). It is not safe for concurrent use.
 type Channelwise struct {
-	folding
-	scale float32
-	table []float32 // made at its first use
+	rowLayout
+	initialScale float32
+	// coefficients is the table of each channel's mean, scale and shift. It is
+	// nil until its first use.
+	coefficients []float32
 
-	// The state of the current call.
-	all    int // pixels
-	passes []columnPass
+	// numPixels and passes describe the running Forward or Backward call: the
+	// size of its feature maps, and the loops that it runs over them.
+	numPixels int
+	passes    []channelwisePass
 
-	whole  span // of Output
-	output stripPass
+	// outputSpan covers all pixels of the lazily computed result that Output returns.
+	outputSpan pixelSpan
+	lazyOutput fusedStripPass
 }
 
-func NewChannelwise(c int, scale float32) *Channelwise {
-	return &Channelwise{folding: newFolding(c), scale: scale}
+func NewChannelwise(channels int, scale float32) *Channelwise {
+	return &Channelwise{rowLayout: newRowLayout(channels), initialScale: scale}
 }
 
-func (w *Channelwise) prepare() {
-	if w.table != nil {
+func (w *Channelwise) ensureCoefficients() {
+	if w.coefficients != nil {
 		return
 	}
-	w.table = floats.Aligned(columnPlanes * w.plane)
-	for i := range w.width() {
-		w.table[planeScale*w.plane+i] = w.scale
+	w.coefficients = floats.Aligned(numCoefficientPlanes * w.planeStride)
+	for i := range w.floatsPerRow() {
+		w.coefficients[planeScale*w.planeStride+i] = w.initialScale
 	}
 }
 
 func (w *Channelwise) Set(mean, scale, shift []float32) {
-	w.prepare()
+	w.ensureCoefficients()
 	for plane, v := range [...][]float32{planeMean: mean, planeScale: scale, planeShift: shift} {
-		tensor.Length("Channelwise.Set", "a vector", len(v), w.c)
-		copy(w.of(w.table, plane), v)
+		tensor.Length("Channelwise.Set", "a vector", len(v), w.numChannels)
+		copy(w.coefficientPlane(w.coefficients, plane), v)
 	}
-	w.repeat(w.table, planeMean, planeShift)
+	w.replicateAcrossRow(w.coefficients, planeMean, planeShift)
 }
 
-func (w *Channelwise) Forward(p *threads.Pool, pixels int, c Activation, x, z, y tensor.Maps) {
-	y.Check("Channelwise.Forward", "y", pixels, w.c)
-	w.passes = append(w.passes, w.forward(c, x, z, y))
-	w.run(p, "Channelwise.Forward", pixels)
+func (w *Channelwise) Forward(p *threads.Pool, pixels int, activation Activation, x, z, y tensor.Maps) {
+	y.Check("Channelwise.Forward", "y", pixels, w.numChannels)
+	w.passes = append(w.passes, w.forwardPass(activation, x, z, y))
+	w.runPasses(p, "Channelwise.Forward", pixels)
 }
 
-func (w *Channelwise) Output(pixels int, c Activation, x tensor.Maps) strips.Input {
-	x.Check("Channelwise.Output", "x", pixels, w.c)
-	w.prepare()
-	w.whole = span{high: pixels, table: w.table}
-	w.output = stripPass{w.forward(c, x, tensor.Maps{}, tensor.Maps{}), append(w.output.spans[:0], &w.whole)}
-	return w.output.input()
+func (w *Channelwise) Output(pixels int, activation Activation, x tensor.Maps) strips.Input {
+	x.Check("Channelwise.Output", "x", pixels, w.numChannels)
+	w.ensureCoefficients()
+	w.outputSpan = pixelSpan{endPixel: pixels, coefficients: w.coefficients}
+	w.lazyOutput = fusedStripPass{w.forwardPass(activation, x, tensor.Maps{}, tensor.Maps{}), append(w.lazyOutput.spans[:0], &w.outputSpan)}
+	return w.lazyOutput.asLazyInput()
 }
 
-func (w *Channelwise) Backward(p *threads.Pool, pixels int, c Activation, x, z, gy, gx tensor.Maps, add bool) {
-	gy.Check("Channelwise.Backward", "gy", pixels, w.c)
-	slope, input := w.backward(c, x, z, gy, gx, add)
-	if c.Kind != Identity {
-		w.passes = append(w.passes, slope)
+func (w *Channelwise) Backward(p *threads.Pool, pixels int, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
+	gy.Check("Channelwise.Backward", "gy", pixels, w.numChannels)
+	activationGrad, inputGrad := w.backwardPasses(activation, x, z, gy, gx, add)
+	if activation.Kind != Identity {
+		w.passes = append(w.passes, activationGrad)
 	}
 	if gx.V != nil {
-		w.passes = append(w.passes, input)
+		w.passes = append(w.passes, inputGrad)
 	}
-	w.run(p, "Channelwise.Backward", pixels)
+	w.runPasses(p, "Channelwise.Backward", pixels)
 }
 
-func (w *Channelwise) run(p *threads.Pool, op string, pixels int) {
+func (w *Channelwise) runPasses(p *threads.Pool, op string, pixels int) {
 	defer func() {
 		clear(w.passes)
 		w.passes = w.passes[:0]
 	}()
-	w.prepare()
+	w.ensureCoefficients()
 	for i := range w.passes {
-		w.passes[i].check(op, pixels)
-		w.passes[i].table = w.table
+		w.passes[i].checkOperandSizes(op, pixels)
+		w.passes[i].coefficients = w.coefficients
 	}
-	w.all = pixels
-	p.Reserve(2 * w.plane)
-	p.Run(w.pieces(pixels), (*channelwiseJob)(w))
+	w.numPixels = pixels
+	p.Reserve(2 * w.planeStride)
+	p.Run(w.numPixelBlocks(pixels), (*channelwiseJob)(w))
 }
 
-// A channelwiseJob runs all passes over one piece per task, while the piece is in the cache.
+// A channelwiseJob is a Channelwise whose thread pool tasks each process one
+// block of pixels. A task runs all passes of the call over its block while the
+// block is in the cache.
 type channelwiseJob Channelwise
 
 func (j *channelwiseJob) Do(th *threads.Thread, task int) {
-	unused := th.Space(2 * j.plane)
+	unused := th.Space(2 * j.planeStride)
 	for i := range j.passes {
-		j.passes[i].run(th, task*j.piece, min((task+1)*j.piece, j.all), unused)
+		j.passes[i].runPixels(th, task*j.pixelsPerBlock, min((task+1)*j.pixelsPerBlock, j.numPixels), unused)
 	}
 }
 
-// An Activator adds a shortcut to a convolution's outputs and applies an activation while they are in
-// the cache, as a Channelwise of scale 1 does.
-type Activator struct{ pass columnPass }
+// An Activator adds a residual input to a convolution's output and applies an
+// activation, while each finished strip of the output is still in the cache. It
+// is a strips.Listener, and computes the same result as a Channelwise of scale
+// 1.
+type Activator struct{ pass channelwisePass }
 
-// NewActivator returns the activator for up to the given number of channels.
+// NewActivator returns an Activator, which applies activations in place, for
+// feature maps with at most the given number of channels.
 func NewActivator(channels int) *Activator {
 	identity := NewChannelwise(channels, 1)
-	identity.prepare()
-	return &Activator{columnPass{folding: identity.folding, table: identity.table}}
+	identity.ensureCoefficients()
+	return &Activator{channelwisePass{rowLayout: identity.rowLayout, coefficients: identity.coefficients}}
 }
 
-// Sink returns y with the activator as its listener, for an algorithm that reports all strips. z may
-// be empty. Call forget when y is written.
-func (a *Activator) Sink(f Activation, z, y tensor.Maps) strips.Sink {
-	a.pass.form, a.pass.activation, a.pass.maps = formValue.or(z.V != nil), f, [columnMaps]tensor.Maps{y, z, {}, y}
+// Sink wraps a convolution's output y in a strips.Sink that adds the residual
+// input z and applies the activation to each finished strip. z may be empty.
+// The convolution must report all strips of y. Call Forget after y is written.
+func (a *Activator) Sink(activation Activation, z, y tensor.Maps) strips.Sink {
+	a.pass.formula, a.pass.activation, a.pass.operands = formValue.variantIf(z.V != nil), activation, [numOperands]tensor.Maps{y, z, {}, y}
 	return strips.Sink{Maps: y, Read: z, Listener: a}
 }
 
-// Forget drops the maps of the sink.
-func (a *Activator) Forget() { a.pass.maps = [columnMaps]tensor.Maps{} }
+// Forget drops the Activator's references to the feature maps that were passed
+// to Sink.
+func (a *Activator) Forget() { a.pass.operands = [numOperands]tensor.Maps{} }
 
 func (*Activator) Begin() {}
 
 func (a *Activator) Finished(th *threads.Thread, s strips.Strip) {
 	pass := a.pass
-	if s.Channels < pass.c {
-		pass.c, pass.pixels = s.Channels, 1
-		for i, m := range pass.maps {
+	if s.Channels < pass.numChannels {
+		pass.numChannels, pass.pixelsPerRow = s.Channels, 1
+		for i, m := range pass.operands {
 			if m.V != nil {
-				pass.maps[i] = m.Window(s.Channel)
+				pass.operands[i] = m.Window(s.Channel)
 			}
 		}
 	}
-	pass.run(th, s.Pixel, s.Pixel+s.Pixels, nil)
+	pass.runPixels(th, s.Pixel, s.Pixel+s.Pixels, nil)
 }
 
-// Apply applies f to the first channels of some pixels of y. Several threads may call it at a time.
-func (a *Activator) Apply(th *threads.Thread, f Activation, y tensor.Maps, pixels, channels int) {
-	pass := a.pass.forward(f, y, tensor.Maps{}, y)
-	pass.c, pass.pixels, pass.table = channels, 1, a.pass.table
-	pass.run(th, 0, pixels, nil)
+// Apply applies the activation in place to the given numbers of pixels and
+// leading channels of y. Several threads may call Apply concurrently.
+func (a *Activator) Apply(th *threads.Thread, activation Activation, y tensor.Maps, pixels, channels int) {
+	pass := a.pass.forwardPass(activation, y, tensor.Maps{}, y)
+	pass.numChannels, pass.pixelsPerRow, pass.coefficients = channels, 1, a.pass.coefficients
+	pass.runPixels(th, 0, pixels, nil)
 }

@@ -12,90 +12,127 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// columns is the argument of the inner loops of Channelwise and Normalisation. They walk
-// rows of n values. Each column has its own coefficients and sums. internal/gen depends on
-// the layout.
+// A columns is the argument of the inner loops of Channelwise, Normalisation
+// and Gate. A loop treats its feature maps as a matrix of rows × n floats. A
+// column is a channel, and has its own coefficients and sums. internal/gen
+// depends on the names and the layout of the fields.
 type columns struct {
-	maps        [columnMaps]unsafe.Pointer
-	skips       [columnMaps]uintptr // bytes from the end of a row to the next row
+	maps  [numOperands]unsafe.Pointer
+	skips [numOperands]uintptr // for each operand, the bytes between the end of a row and the next row
+	// table points to the per-channel coefficients, such as mean, scale and
+	// shift. sums points to the two per-channel accumulators of a reduction.
+	// Each coefficient and accumulator is a separate array.
 	table, sums unsafe.Pointer
-	plane       uintptr // bytes from one coefficient or sum of a column to the next
-	rows, n     uintptr
-	slope       float32
-	fetch       unsafe.Pointer // the thread's strips.LineFetch
+	plane       uintptr        // stride between the per-channel arrays within table and sums, in bytes
+	rows, n     uintptr        // number of rows that the loop processes, and number of floats in each row
+	slope       float32        // the negative slope of a leaky ReLU
+	fetch       unsafe.Pointer // the thread's software prefetch queue, a *strips.LineFetch
 }
 
-// set makes maps an operand, from a place on. Rows of a.n values are pitch floats apart.
-func (a *columns) set(operand int, first unsafe.Pointer, pitch int) {
+// setOperand points one operand of the inner loop at the address first, with
+// rows that are pitch floats apart. The row length a.n must already be set.
+func (a *columns) setOperand(operand int, first unsafe.Pointer, pitch int) {
 	a.maps[operand], a.skips[operand] = first, 4*(uintptr(pitch)-a.n)
 }
 
-// The operands of a loop. Only y is written, or g by the forms of slopes.
+// These constants index the feature maps of a normalisation's inner loop: the
+// input x, the residual input z, the gradient g and the result y. A loop writes
+// only y, except that the loops of the activation's backward pass overwrite g.
+// internal/gen depends on the order.
 const (
-	columnX = iota
-	columnZ
-	columnG
-	columnY
-	columnMaps
+	operandX = iota
+	operandResidual
+	operandGrad
+	operandResult
+	numOperands
 )
 
-// The coefficients of a column, in the order of their planes.
+// These constants index the per-channel arrays (planes) of a normalisation's
+// coefficient table. The forward pass computes (x − mean)·scale + shift. The
+// input gradient is g·scale + (x − mean)·inputGradSlope + inputGradOffset.
+// internal/gen depends on the order.
 const (
 	planeMean = iota
 	planeScale
 	planeShift
-	planeTilt
-	planeLift
-	columnPlanes
+	planeInputGradSlope
+	planeInputGradOffset
+	numCoefficientPlanes
 )
 
-// columnForm says what a loop computes. With d = x − mean and u = FMA(d, scale, shift):
-type columnForm int
+// A loopFormula selects what an inner loop of a normalisation computes for each
+// element: the statistics, the forward result, the activation's gradient or the
+// input gradient. The generated files loops_*.go use the names of its
+// constants.
+type loopFormula int
 
 const (
-	formMoments    columnForm = iota // sums d and d·d
-	formValue                        // y = activation(u)
-	formValueOfSum                   // y = activation(u + z)
-	formSlope                        // g = g·activation'(u), and sums g and g·d; the identity writes nothing
-	formSlopeOfSum                   // the same with u + z
-	formInput                        // y = FMA(g, scale, FMA(d, tilt, lift))
-	formInputAdded                   // adds that to y
-	columnForms    = iota
+	// formMoments is the reduction for a normalisation's mean and variance. With
+	// d = x − mean, it sums d and d² for each channel.
+	formMoments loopFormula = iota
+	// formValue is a normalisation's forward loop: y = activation(FMA(x − mean,
+	// scale, shift)).
+	formValue
+	// formValueOfSum is a normalisation's forward loop with a residual input z:
+	// y = activation(FMA(x − mean, scale, shift) + z).
+	formValueOfSum
+	// formSlope is the backward loop of the activation after a normalisation. It
+	// multiplies the gradient g in place by the activation's derivative, and
+	// sums the new g and g·(x − mean) for each channel. For the identity
+	// activation it only sums, and does not write g.
+	formSlope
+	// formSlopeOfSum is the backward loop of an activation whose argument
+	// includes a residual input z. Like formSlope, it multiplies the gradient g
+	// by the activation's derivative, and sums g and g·(x − mean).
+	formSlopeOfSum
+	// formInput is the loop that computes a normalisation's input gradient from
+	// the gradient g: y = FMA(g, scale, FMA(x − mean, inputGradSlope,
+	// inputGradOffset)).
+	formInput
+	// formInputAdded computes a normalisation's input gradient as formInput
+	// does, but adds the gradient to the existing values of y.
+	formInputAdded
+	numLoopFormulas = iota
 )
 
-// or returns the variant that follows f if variant is set.
-func (f columnForm) or(variant bool) columnForm {
-	if variant {
+// variantIf returns f if addsOperand is false. Otherwise it returns the next
+// constant, which is the variant of the loop f that adds one more operand: the
+// residual input, or the existing input gradient.
+func (f loopFormula) variantIf(addsOperand bool) loopFormula {
+	if addsOperand {
 		return f + 1
 	}
 	return f
 }
 
-// columnVectors are the loops by form and activation. Some forms have only the identity.
-type columnVectors [columnForms][Kinds]struct {
-	whole  func(a *columns) // for an n that is a multiple of tensor.VectorGroup
-	ragged func(a *columns) // for any n
+// A columnLoopTable holds one instruction set's inner loops of normalisation,
+// indexed by formula and by activation. The formulas for the statistics and for
+// the input gradient need only the identity activation.
+type columnLoopTable [numLoopFormulas][Kinds]struct {
+	whole  func(a *columns) // the loop for rows whose length is a multiple of 16 floats
+	ragged func(a *columns) // the loop for rows of any length, which handles a partial last SIMD vector
 }
 
 var (
-	columnLoops = isa.Table[columnVectors]{isa.Generic: genericColumns()}
-	columnArgs  = threads.NewLocal[columns]()
+	columnLoops        = isa.Table[columnLoopTable]{isa.Generic: genericColumnLoops()}
+	columnArgsByThread = threads.NewLocal[columns]()
 )
 
-// columnsOf returns the argument for a thread's loops.
-func columnsOf(th *threads.Thread) *columns {
-	a := columnArgs.Of(th)
+// columnArgsOfThread returns the thread's reusable argument struct for the
+// normalisation loops, with the thread's prefetch queue already set in it.
+func columnArgsOfThread(th *threads.Thread) *columns {
+	a := columnArgsByThread.Of(th)
 	a.fetch = unsafe.Pointer(strips.LineFetchOf(th))
 	return a
 }
 
-func genericColumns() (v columnVectors) {
-	for f := range columnForm(columnForms) {
+func genericColumnLoops() (v columnLoopTable) {
+	for f := range loopFormula(numLoopFormulas) {
 		for kind := range Kind(Kinds) {
 			v[f][kind].whole = func(a *columns) {
 				for i := range a.rows {
 					for j := range int(a.n) {
-						a.compute(f, Activation{kind, a.slope}, i, j)
+						a.computeElementGeneric(f, Activation{kind, a.slope}, i, j)
 					}
 				}
 			}
@@ -105,26 +142,33 @@ func genericColumns() (v columnVectors) {
 	return v
 }
 
-// run calls the active loops. It may change a.
-func (a *columns) run(f columnForm, kind Kind) {
+// runActiveLoop runs the inner loop for the formula f and the activation kind
+// on a, with the instruction set in use. It may modify the pointers and lengths
+// in a.
+func (a *columns) runActiveLoop(f loopFormula, kind Kind) {
 	loops, rest := &columnLoops.Active()[f][kind], a.n%tensor.VectorGroup
 	switch {
 	case rest == 0:
 		loops.whole(a)
-	case isa.Active == isa.AVX2 && kind >= SiLU && a.n > rest: // only its whole loops interleave long formulas
+	case isa.Active == isa.AVX2 && kind >= SiLU && a.n > rest:
+		// On AVX2, only the loop for whole vectors interleaves the long
+		// instruction chains of activations such as SiLU and GELU. So that loop
+		// computes all columns except the remainder of each row.
 		whole := a.n - rest
-		a.narrow(0, whole)
+		a.restrictToColumns(0, whole)
 		loops.whole(a)
-		a.narrow(whole, rest)
+		a.restrictToColumns(whole, rest)
 		loops.ragged(a)
 	default:
 		loops.ragged(a)
 	}
 }
 
-// narrow makes the rows n columns long, from the present column first on.
-func (a *columns) narrow(first, n uintptr) {
-	for _, p := range [...]*unsafe.Pointer{&a.maps[columnX], &a.maps[columnZ], &a.maps[columnG], &a.maps[columnY], &a.table, &a.sums} {
+// restrictToColumns changes the loop argument a so that the loop processes only
+// n columns of each row. It advances all pointers by first columns from their
+// current position.
+func (a *columns) restrictToColumns(first, n uintptr) {
+	for _, p := range [...]*unsafe.Pointer{&a.maps[operandX], &a.maps[operandResidual], &a.maps[operandGrad], &a.maps[operandResult], &a.table, &a.sums} {
 		if *p != nil {
 			*p = unsafe.Add(*p, 4*first)
 		}
@@ -135,11 +179,13 @@ func (a *columns) narrow(first, n uintptr) {
 	a.n = n
 }
 
-// compute computes column j of row i.
-func (a *columns) compute(f columnForm, c Activation, i uintptr, j int) {
+// computeElementGeneric computes the loop formula f for the element in row i
+// and column j, in pure Go. It is the reference for the assembly loops of
+// normalisation.
+func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i uintptr, j int) {
 	value := func(m int) *float32 { return isa.At(a.maps[m], i*(4*a.n+a.skips[m]), j) }
 	coefficient := func(plane uintptr) float32 { return *isa.At(a.table, plane*a.plane, j) }
-	d := *value(columnX) - coefficient(planeMean)
+	d := *value(operandX) - coefficient(planeMean)
 	sum := func(v float32) {
 		*isa.At(a.sums, 0, j) += v
 		products := isa.At(a.sums, a.plane, j)
@@ -147,158 +193,198 @@ func (a *columns) compute(f columnForm, c Activation, i uintptr, j int) {
 	}
 	u := isa.FMA(d, coefficient(planeScale), coefficient(planeShift))
 	if f == formValueOfSum || f == formSlopeOfSum {
-		u += *value(columnZ)
+		u += *value(operandResidual)
 	}
 	switch f {
 	case formMoments:
 		sum(d)
 	case formValue, formValueOfSum:
-		*value(columnY) = c.at(u)
+		*value(operandResult) = activation.apply(u)
 	case formSlope, formSlopeOfSum:
-		g := c.backward(u, *value(columnG))
+		g := activation.backward(u, *value(operandGrad))
 		sum(g)
-		if c.Kind != Identity {
-			*value(columnG) = g
+		if activation.Kind != Identity {
+			*value(operandGrad) = g
 		}
 	default:
-		g := isa.FMA(*value(columnG), coefficient(planeScale), isa.FMA(d, coefficient(planeTilt), coefficient(planeLift)))
+		g := isa.FMA(*value(operandGrad), coefficient(planeScale), isa.FMA(d, coefficient(planeInputGradSlope), coefficient(planeInputGradOffset)))
 		if f == formInputAdded {
-			g += *value(columnY)
+			g += *value(operandResult)
 		}
-		*value(columnY) = g
+		*value(operandResult) = g
 	}
 }
 
-// A folding lays several pixels of c channels side by side in a row, so that rows consist of
-// whole vectors, and of enough of them to hide the latency of the sums.
-type folding struct {
-	c, pixels int // channels per pixel, and pixels per row
-	plane     int // floats of a plane: a row and a gap, so that planes share no set of a cache
-	piece     int // pixels of a task; sums are cut there
+// A rowLayout says how the normalisation loops view NHWC feature maps as a
+// matrix. It puts several adjacent pixels into one row, so that a row consists
+// of whole SIMD vectors, and of enough vectors to hide the latency of the sums.
+// It depends only on the number of channels, and determines the reduction
+// order.
+type rowLayout struct {
+	numChannels  int
+	pixelsPerRow int
+	// planeStride is the stride between the per-channel arrays of a table of
+	// coefficients or sums, in floats. It is the length of a row plus a gap, so
+	// that the arrays do not share cache sets.
+	planeStride int
+	// pixelsPerBlock is the number of pixels that one task processes. Each such
+	// block of pixels has its own float32 partial sums, so the value affects the
+	// results' bits.
+	pixelsPerBlock int
 }
 
-func newFolding(c int) folding {
-	f := folding{c: c, pixels: 1}
-	for f.width()%tensor.VectorGroup != 0 || f.width() < 4*tensor.VectorGroup {
-		f.pixels++
+func newRowLayout(channels int) rowLayout {
+	f := rowLayout{numChannels: channels, pixelsPerRow: 1}
+	for f.floatsPerRow()%tensor.VectorGroup != 0 || f.floatsPerRow() < 4*tensor.VectorGroup {
+		f.pixelsPerRow++
 	}
-	f.plane = f.width() + tensor.VectorGroup
-	f.piece = f.pixels * min(max(4*threads.TaskFloats/f.width(), split.Piece/4), split.Piece)
+	f.planeStride = f.floatsPerRow() + tensor.VectorGroup
+	f.pixelsPerBlock = f.pixelsPerRow * min(max(4*threads.TaskFloats/f.floatsPerRow(), split.Piece/4), split.Piece)
 	return f
 }
 
-func (f folding) width() int { return f.c * f.pixels }
+func (layout rowLayout) floatsPerRow() int { return layout.numChannels * layout.pixelsPerRow }
 
-// pieces returns the number of tasks for some pixels.
-func (f folding) pieces(pixels int) int { return (pixels + f.piece - 1) / f.piece }
+// numPixelBlocks returns how many blocks of pixelsPerBlock pixels are needed to
+// cover the given number of pixels. Each block is one task.
+func (layout rowLayout) numPixelBlocks(pixels int) int {
+	return (pixels + layout.pixelsPerBlock - 1) / layout.pixelsPerBlock
+}
 
-// of returns the channels' coefficients in a plane of a table.
-func (f folding) of(table []float32, plane int) []float32 { return table[plane*f.plane:][:f.c] }
+// coefficientPlane returns one per-channel array of a coefficient table, such
+// as the means or the scales. The result has one element for each channel.
+func (layout rowLayout) coefficientPlane(table []float32, plane int) []float32 {
+	return table[plane*layout.planeStride:][:layout.numChannels]
+}
 
-// repeat copies the coefficients of planes first to last to the other pixels of a row.
-func (f folding) repeat(table []float32, first, last int) {
-	for plane := first; plane <= last; plane++ {
-		for pixel := 1; pixel < f.pixels; pixel++ {
-			copy(table[plane*f.plane+pixel*f.c:], f.of(table, plane))
+// replicateAcrossRow repeats per-channel coefficients for each pixel of a row,
+// because the inner loops process several adjacent pixels as one row. It does
+// so for the table's arrays from firstPlane to lastPlane, inclusive.
+func (layout rowLayout) replicateAcrossRow(table []float32, firstPlane, lastPlane int) {
+	for plane := firstPlane; plane <= lastPlane; plane++ {
+		for pixel := 1; pixel < layout.pixelsPerRow; pixel++ {
+			copy(table[plane*layout.planeStride+pixel*layout.numChannels:], layout.coefficientPlane(table, plane))
 		}
 	}
 }
 
-// A columnPass is one loop over maps. Operands that its form does not use may be empty.
-type columnPass struct {
-	folding
-	form       columnForm
-	activation Activation
-	maps       [columnMaps]tensor.Maps
-	table      []float32
+// A channelwisePass describes one pass over feature maps with per-channel
+// coefficients: the formula, the activation, the operands and the coefficient
+// table. Operands that the formula does not use may be empty.
+type channelwisePass struct {
+	rowLayout
+	formula      loopFormula
+	activation   Activation
+	operands     [numOperands]tensor.Maps
+	coefficients []float32
 }
 
-// sums reports whether the pass has sums.
-func (p *columnPass) sums() bool {
-	return p.form == formMoments || p.form == formSlope || p.form == formSlopeOfSum
+// isReduction reports whether the pass accumulates per-channel sums, either for
+// the statistics or for the backward pass.
+func (p *channelwisePass) isReduction() bool {
+	return p.formula == formMoments || p.formula == formSlope || p.formula == formSlopeOfSum
 }
 
-// run computes pixels [low, high), and overwrites sums, which has two planes or is nil.
-func (p *columnPass) run(th *threads.Thread, low, high int, sums []float32) {
+// runPixels runs the pass over the pixels [low, high), with per-channel sums
+// that start at zero. sums has room for the two arrays of sums, or is nil if
+// the pass is not a reduction.
+func (p *channelwisePass) runPixels(th *threads.Thread, low, high int, sums []float32) {
 	clear(sums)
-	p.add(th, low, high, sums)
+	p.runPixelsAccumulating(th, low, high, sums)
 }
 
-// add is run, but continues the sums. low is the first pixel of a row.
-func (p *columnPass) add(th *threads.Thread, low, high int, sums []float32) {
-	a, dense := columnsOf(th), true
-	for _, m := range p.maps {
-		dense = dense && (m.V == nil || m.Pitch == p.c)
+// runPixelsAccumulating runs the pass over the pixels [low, high), and adds to
+// the existing per-channel sums. low must be the first pixel of a row of the
+// rowLayout, so that each pixel adds to its usual accumulators.
+func (p *channelwisePass) runPixelsAccumulating(th *threads.Thread, low, high int, sums []float32) {
+	a, dense := columnArgsOfThread(th), true
+	for _, m := range p.operands {
+		dense = dense && (m.V == nil || m.Pitch == p.numChannels)
 	}
 	n := high - low
 	switch {
 	case dense:
-		rest := n % p.pixels
-		p.rows(a, strips.Strip{Pixel: low, Pixels: n / p.pixels, Channels: p.width()}, p.pixels, sums)
-		p.rows(a, strips.Strip{Pixel: high - rest, Pixels: 1, Channels: rest * p.c}, 0, sums)
-	case p.sums():
-		for i := range p.pixels {
-			p.rows(a, strips.Strip{Pixel: low + i, Pixels: (n - i + p.pixels - 1) / p.pixels, Channel: i * p.c, Channels: p.c}, p.pixels, sums)
+		rest := n % p.pixelsPerRow
+		p.runRows(a, strips.Strip{Pixel: low, Pixels: n / p.pixelsPerRow, Channels: p.floatsPerRow()}, p.pixelsPerRow, sums)
+		p.runRows(a, strips.Strip{Pixel: high - rest, Pixels: 1, Channels: rest * p.numChannels}, 0, sums)
+	case p.isReduction():
+		for i := range p.pixelsPerRow {
+			p.runRows(a, strips.Strip{Pixel: low + i, Pixels: (n - i + p.pixelsPerRow - 1) / p.pixelsPerRow, Channel: i * p.numChannels, Channels: p.numChannels}, p.pixelsPerRow, sums)
 		}
 	default:
-		p.rows(a, strips.Strip{Pixel: low, Pixels: n, Channels: p.c}, 1, nil)
+		p.runRows(a, strips.Strip{Pixel: low, Pixels: n, Channels: p.numChannels}, 1, nil)
 	}
 	*a = columns{}
 }
 
-// rows computes the rows of s, which are step pixels apart. Each begins with the first channel of
-// a pixel, and has the sums from column s.Channel on.
-func (p *columnPass) rows(a *columns, s strips.Strip, step int, sums []float32) {
+// runRows calls the pass's inner loop once, on s.Pixels rows of s.Channels
+// floats. The first row begins at channel 0 of pixel s.Pixel, and the rows are
+// pixelStep pixels apart. The loop accumulates into sums from column s.Channel
+// on.
+func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sums []float32) {
 	if s.Pixels*s.Channels == 0 {
 		return
 	}
-	*a = columns{table: unsafe.Pointer(&p.table[0]), plane: uintptr(4 * p.plane), rows: uintptr(s.Pixels), n: uintptr(s.Channels), slope: p.activation.Slope, fetch: a.fetch}
+	*a = columns{table: unsafe.Pointer(&p.coefficients[0]), plane: uintptr(4 * p.planeStride), rows: uintptr(s.Pixels), n: uintptr(s.Channels), slope: p.activation.Slope, fetch: a.fetch}
 	if sums != nil {
 		a.sums = unsafe.Pointer(&sums[s.Channel])
 	}
-	for i := range p.maps {
-		if m := &p.maps[i]; m.V != nil {
-			a.set(i, m.At(s.Pixel, 0), step*m.Pitch)
+	for i := range p.operands {
+		if m := &p.operands[i]; m.V != nil {
+			a.setOperand(i, m.At(s.Pixel, 0), pixelStep*m.Pitch)
 		}
 	}
-	a.run(p.form, p.activation.Kind)
+	a.runActiveLoop(p.formula, p.activation.Kind)
 }
 
-// check panics unless all operands have room for the pixels.
-func (p *columnPass) check(op string, pixels int) {
+// checkOperandSizes panics unless the pass's input x, and each other operand
+// that is not empty, is large enough for the given number of pixels. op names
+// the operation in the message.
+func (p *channelwisePass) checkOperandSizes(op string, pixels int) {
 	for i, name := range [...]string{"x", "z", "gy", "the result"} {
-		if m := p.maps[i]; m.V != nil || i == columnX {
-			m.Check(op, name, pixels, p.c)
+		if m := p.operands[i]; m.V != nil || i == operandX {
+			m.Check(op, name, pixels, p.numChannels)
 		}
 	}
 }
 
-// moments is the pass that sums x.
-func (f folding) moments(x tensor.Maps) columnPass {
-	return columnPass{folding: f, form: formMoments, maps: [columnMaps]tensor.Maps{x}}
+// momentsPass returns the pass that computes the per-channel sums of x − mean
+// and of its square, from which the mean and the variance of x follow.
+func (layout rowLayout) momentsPass(x tensor.Maps) channelwisePass {
+	return channelwisePass{rowLayout: layout, formula: formMoments, operands: [numOperands]tensor.Maps{x}}
 }
 
-// forward is the pass that computes y. z may be empty.
-func (f folding) forward(c Activation, x, z, y tensor.Maps) columnPass {
-	return columnPass{folding: f, form: formValue.or(z.V != nil), activation: c, maps: [columnMaps]tensor.Maps{x, z, {}, y}}
+// forwardPass returns the pass that computes y = activation((x − mean)·scale +
+// shift + z). The residual input z may be empty.
+func (layout rowLayout) forwardPass(activation Activation, x, z, y tensor.Maps) channelwisePass {
+	return channelwisePass{rowLayout: layout, formula: formValue.variantIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, {}, y}}
 }
 
-// backward is the pass that multiplies gy by the activation's derivative, and the one that computes gx.
-func (f folding) backward(c Activation, x, z, gy, gx tensor.Maps, add bool) (slope, input columnPass) {
-	return columnPass{folding: f, form: formSlope.or(z.V != nil), activation: c, maps: [columnMaps]tensor.Maps{x, z, gy}},
-		columnPass{folding: f, form: formInput.or(add), maps: [columnMaps]tensor.Maps{x, {}, gy, gx}}
+// backwardPasses returns the two passes of a normalisation's backward
+// computation. activationGrad multiplies the output gradient gy in place by the
+// activation's derivative, and computes per-channel sums. inputGrad then writes
+// the input gradient to gx, or adds it to gx if add is true.
+func (layout rowLayout) backwardPasses(activation Activation, x, z, gy, gx tensor.Maps, add bool) (activationGrad, inputGrad channelwisePass) {
+	return channelwisePass{rowLayout: layout, formula: formSlope.variantIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, gy}},
+		channelwisePass{rowLayout: layout, formula: formInput.variantIf(add), operands: [numOperands]tensor.Maps{x, {}, gy, gx}}
 }
 
-// An Activation is the activation of a last pass. Its derivative is computed from its argument u.
+// An Activation is an activation function that is fused into the last pass of a
+// normalisation. The backward pass computes the derivative from the
+// activation's input u, not from its output.
 type Activation struct {
-	Kind  Kind
-	Slope float32 // the negative slope, for FusedLeaky
+	Kind Kind
+	// Slope is the factor by which a leaky ReLU multiplies negative inputs. The
+	// other activations ignore it.
+	Slope float32
 }
 
-// Kind names the function of an Activation. internal/gen depends on the order.
+// Kind selects the function of an Activation, such as ReLU or GELU.
+// internal/gen depends on the order of its constants.
 type Kind uint8
 
-// The kinds, in the order of kernels.FusedKind, which has their formulas.
+// These are the activation functions that a normalisation can fuse. Their
+// values must equal those of kernels.FusedKind, which documents their formulas.
 const (
 	Identity Kind = iota
 	ReLU
@@ -312,21 +398,23 @@ const (
 	Kinds = iota
 )
 
-// Clamp returns the low and high of a tile that computes the activation, if a tile can.
-// Otherwise they are those of the identity.
-func (c Activation) Clamp() (low, high float32, ok bool) {
-	switch c.Kind {
+// Clamp returns the lower and upper bound with which the epilogue of a GEMM
+// micro-kernel computes the activation. A high of 0 means no upper bound. ok is
+// true only for the identity, ReLU and ReLU6. For other activations, the bounds
+// clamp nothing.
+func (a Activation) Clamp() (low, high float32, ok bool) {
+	switch a.Kind {
 	case ReLU:
 		return 0, 0, true
 	case ReLU6:
 		return 0, 6, true
 	}
-	return tensor.NoLow, 0, c.Kind == Identity
+	return tensor.NoLow, 0, a.Kind == Identity
 }
 
-// at returns the activation's value.
-func (c Activation) at(u float32) float32 {
-	switch c.Kind {
+// apply returns the value of the activation function for the input u.
+func (a Activation) apply(u float32) float32 {
+	switch a.Kind {
 	case Identity:
 		return u
 	case ReLU:
@@ -337,18 +425,19 @@ func (c Activation) at(u float32) float32 {
 		}
 		return elementwise.ReLUOf(u, 0)
 	case Leaky:
-		return c.backward(u, u)
+		return a.backward(u, u)
 	}
-	gate, _ := c.gate(u)
-	if c.Kind == HardSigmoid {
+	gate, _ := a.gateAndDerivative(u)
+	if a.Kind == HardSigmoid {
 		return gate
 	}
 	return u * gate
 }
 
-// backward returns g times the activation's derivative.
-func (c Activation) backward(u, g float32) float32 {
-	switch c.Kind {
+// backward returns the output gradient g multiplied by the activation's
+// derivative at the input u.
+func (a Activation) backward(u, g float32) float32 {
+	switch a.Kind {
 	case Identity:
 		return g
 	case ReLU:
@@ -359,43 +448,48 @@ func (c Activation) backward(u, g float32) float32 {
 		if u > 0 {
 			return g
 		}
-		return float32(c.Slope * g)
+		return float32(a.Slope * g)
 	}
-	gate, slope := c.gate(u)
-	if c.Kind == HardSigmoid {
+	gate, slope := a.gateAndDerivative(u)
+	if a.Kind == HardSigmoid {
 		return float32(g * slope)
 	}
 	return float32(g * isa.FMA(u, slope, gate))
 }
 
-// gate returns the factor of u in an activation u·gate(u), and that factor's derivative.
-func (c Activation) gate(u float32) (gate, slope float32) {
-	switch c.Kind {
+// gateAndDerivative returns gate(u) and its derivative, for an activation of
+// the form u·gate(u): SiLU, GELU or hard swish. For the hard sigmoid, gate(u)
+// is the activation itself.
+func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
+	switch a.Kind {
 	case SiLU:
 		gate = elementwise.SigmoidOf(u, 0)
 		return gate, gate * (1 - gate)
 	case HardSigmoid, HardSwish:
 		if u > -3 && u < 3 {
-			slope = 1.0 / 6
+			derivative = 1.0 / 6
 		}
-		return float32(Activation{Kind: ReLU6}.at(u+3) * (1.0 / 6)), slope
+		return float32(Activation{Kind: ReLU6}.apply(u+3) * (1.0 / 6)), derivative
 	case GELUTanh:
 		square := float32(u * u)
-		gate = elementwise.SigmoidOf(float32(u*isa.FMA(geluCubic, square, geluLinear)), 0)
-		return gate, float32(gate*(1-gate)) * isa.FMA(3*geluCubic, square, geluLinear)
+		gate = elementwise.SigmoidOf(float32(u*isa.FMA(geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)), 0)
+		return gate, float32(gate*(1-gate)) * isa.FMA(3*geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)
 	}
 	return Gaussian(u)
 }
 
-// The gate of FusedGELUTanh is sigmoid(geluLinear·u + geluCubic·u³).
+// These are the constants of GELU's tanh approximation, which is computed as
+// u·sigmoid(linear·u + cubic·u³).
 const (
-	geluLinear = 2 * math.Sqrt2 / math.SqrtPi
-	geluCubic  = 0.044715 * geluLinear
+	geluTanhLinearCoefficient = 2 * math.Sqrt2 / math.SqrtPi
+	geluTanhCubicCoefficient  = 0.044715 * geluTanhLinearCoefficient
 )
 
-// Gaussian returns the normal distribution at u and its density, by formula 26.2.17 of
-// Abramowitz and Stegun, "Handbook of Mathematical Functions", 1964, whose error is below
-// 7.5e-8. Beyond ±8.9 the density is 0, so that no subnormal numbers slow down later layers.
+// Gaussian returns the cumulative distribution function and the density of the
+// standard normal distribution at u. It uses formula 26.2.17 of Abramowitz and
+// Stegun, "Handbook of Mathematical Functions", 1964, whose error is below
+// 7.5e-8. Beyond ±8.9 it returns a density of 0, so that no subnormal numbers
+// slow down later layers.
 func Gaussian(u float32) (distribution, density float32) {
 	if exponent := float32(float32(u*u) * -0.5); exponent > -40 {
 		scale, p := elementwise.ExpParts(exponent)

@@ -8,147 +8,175 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Gate is the plan of a product of maps with a factor for each example and channel.
+// A Gate is the plan of a multiplication of feature maps by a factor for each
+// example and channel, as in squeeze-and-excitation: y =
+// activation(x·factors[n][c] + z). It is not safe for concurrent use.
 type Gate struct {
-	folding
-	area    int       // pixels of an example
-	spans   []*span   // one for each example, with its factors
-	partial []float32 // [N][pieces][C]
-	pass    stripPass // of the call, or of the sink
-	listens bool      // a sink has begun the next BackwardFactors
-	output  stripPass
+	rowLayout
+	pixelsPerExample int
+	// exampleSpans has one pixel range for each example. Its coefficient table
+	// holds the example's gate factors.
+	exampleSpans []*pixelSpan
+	// sumsByPixelBlock holds the per-channel partial sums of each block of
+	// pixels, in the layout [example][pixel block][channel].
+	sumsByPixelBlock []float32
+	// currentPass is the loop over the feature maps that the running call
+	// executes, or that a fused neighbouring layer executes through the sink
+	// from OutputGradient.
+	currentPass fusedStripPass
+	// backwardStartedBySink is true if OutputGradient has returned a sink
+	// through which the following layer begins the work of the next
+	// BackwardFactors.
+	backwardStartedBySink bool
+	lazyOutput            fusedStripPass
 
-	// The state of the current call.
-	to strips.Sink // has the pass's y
+	// inputGradSink is the destination of the input gradient during
+	// BackwardData, and is notified of each finished block of pixels. It is
+	// empty in all other calls.
+	inputGradSink strips.Sink
 }
 
-func NewGate(c, pixels int) *Gate { return &Gate{folding: newFolding(c), area: pixels} }
+func NewGate(channels, pixels int) *Gate {
+	return &Gate{rowLayout: newRowLayout(channels), pixelsPerExample: pixels}
+}
 
-func (g *Gate) Bytes(n int) int { return 4 * n * g.plane * (columnPlanes + 3*g.pieces(g.area)) }
+func (g *Gate) Bytes(numExamples int) int {
+	return 4 * numExamples * g.planeStride * (numCoefficientPlanes + 3*g.numPixelBlocks(g.pixelsPerExample))
+}
 
 func (g *Gate) Means(p *threads.Pool, x tensor.Maps, means []float32) {
-	g.begin("Gate.Means", g.moments(x), means)
-	g.sum(p, means)
-	elementwise.WithScalar("Divide", elementwise.OpDivide, means, means, float32(g.area))
+	g.beginPass("Gate.Means", g.momentsPass(x), means)
+	g.runReduction(p, means)
+	elementwise.WithScalar("Divide", elementwise.OpDivide, means, means, float32(g.pixelsPerExample))
 }
 
 func (g *Gate) Forward(p *threads.Pool, factors []float32, a Activation, x, z, y tensor.Maps) {
-	g.begin("Gate.Forward", g.forward(a, x, z, y), factors)
-	g.set(planeScale, factors)
-	g.run(p)
+	g.beginPass("Gate.Forward", g.forwardPass(a, x, z, y), factors)
+	g.setCoefficients(planeScale, factors)
+	g.runPass(p)
 }
 
 func (g *Gate) Output(factors []float32, a Activation, x tensor.Maps) strips.Input {
-	g.begin("Gate.Output", g.forward(a, x, tensor.Maps{}, tensor.Maps{}), factors)
-	g.set(planeScale, factors)
-	g.output = g.pass
-	return g.output.input()
+	g.beginPass("Gate.Output", g.forwardPass(a, x, tensor.Maps{}, tensor.Maps{}), factors)
+	g.setCoefficients(planeScale, factors)
+	g.lazyOutput = g.currentPass
+	return g.lazyOutput.asLazyInput()
 }
 
 func (g *Gate) OutputGradient(factors []float32, a Activation, x, gy tensor.Maps) strips.Sink {
-	g.beginFactors("Gate.OutputGradient", factors, a, x, tensor.Maps{}, gy)
-	g.listens = true
-	return strips.Sink{Maps: gy, Read: x, Listener: &g.pass}
+	g.beginFactorGradPass("Gate.OutputGradient", factors, a, x, tensor.Maps{}, gy)
+	g.backwardStartedBySink = true
+	return strips.Sink{Maps: gy, Read: x, Listener: &g.currentPass}
 }
 
-func (g *Gate) beginFactors(op string, factors []float32, a Activation, x, z, gy tensor.Maps) {
-	slope, _ := g.backward(a, x, z, gy, tensor.Maps{}, false)
-	g.begin(op, slope, factors)
-	g.set(planeScale, factors)
+func (g *Gate) beginFactorGradPass(op string, factors []float32, a Activation, x, z, gy tensor.Maps) {
+	activationGrad, _ := g.backwardPasses(a, x, z, gy, tensor.Maps{}, false)
+	g.beginPass(op, activationGrad, factors)
+	g.setCoefficients(planeScale, factors)
 }
 
 func (g *Gate) BackwardFactors(p *threads.Pool, factors []float32, a Activation, x, z, gy tensor.Maps, gfactors []float32) {
 	const op = "Gate.BackwardFactors"
-	if !g.listens {
-		g.beginFactors(op, factors, a, x, z, gy)
+	if !g.backwardStartedBySink {
+		g.beginFactorGradPass(op, factors, a, x, z, gy)
 	}
-	g.listens = false
+	g.backwardStartedBySink = false
 	if gfactors == nil {
-		g.run(p)
+		g.runPass(p)
 		return
 	}
 	tensor.Length(op, "gfactors", len(gfactors), len(factors))
-	g.sum(p, gfactors)
+	g.runReduction(p, gfactors)
 }
 
-func (g *Gate) BackwardData(p *threads.Pool, factors, lifts []float32, gy tensor.Maps, gx strips.Sink, add bool) {
-	if lifts != nil {
-		tensor.Length("Gate.BackwardData", "lifts", len(lifts), len(factors))
+func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tensor.Maps, gx strips.Sink, add bool) {
+	if offsets != nil {
+		tensor.Length("Gate.BackwardData", "lifts", len(offsets), len(factors))
 	}
-	_, input := g.backward(Activation{}, gy, tensor.Maps{}, gy, gx.Maps, add) // the tilt is 0, so gy can stand for x
-	g.begin("Gate.BackwardData", input, factors)
-	g.set(planeScale, factors)
-	g.set(planeLift, lifts)
-	g.to = gx
-	g.run(p)
+	// The input-gradient loop multiplies its operand x by a coefficient that is
+	// 0 for a gate, so gy can stand in for x.
+	_, inputGrad := g.backwardPasses(Activation{}, gy, tensor.Maps{}, gy, gx.Maps, add)
+	g.beginPass("Gate.BackwardData", inputGrad, factors)
+	g.setCoefficients(planeScale, factors)
+	g.setCoefficients(planeInputGradOffset, offsets)
+	g.inputGradSink = gx
+	g.runPass(p)
 }
 
-// begin sets the pass, for the examples of a vector [N][C].
-func (g *Gate) begin(op string, pass columnPass, vector []float32) {
-	n := tensor.Examples(op, "a vector", len(vector), g.c)
-	pass.check(op, n*g.area)
-	for i := len(g.spans); i < n; i++ {
-		g.spans = append(g.spans, &span{table: floats.Aligned(columnPlanes * g.plane)})
-		g.spans[i].place(g.folding, i*g.area, (i+1)*g.area)
+// beginPass checks the sizes of pass's operands, and makes pass the gate's
+// current loop over the feature maps. It derives the number of examples from
+// the length of perExampleChannels, which has the shape [N][C].
+func (g *Gate) beginPass(op string, pass channelwisePass, perExampleChannels []float32) {
+	n := tensor.Examples(op, "a vector", len(perExampleChannels), g.numChannels)
+	pass.checkOperandSizes(op, n*g.pixelsPerExample)
+	for i := len(g.exampleSpans); i < n; i++ {
+		g.exampleSpans = append(g.exampleSpans, &pixelSpan{coefficients: floats.Aligned(numCoefficientPlanes * g.planeStride)})
+		g.exampleSpans[i].setPixelRange(g.rowLayout, i*g.pixelsPerExample, (i+1)*g.pixelsPerExample)
 	}
-	g.pass, g.listens = stripPass{pass, g.spans[:n]}, false
-	g.pass.restart()
+	g.currentPass, g.backwardStartedBySink = fusedStripPass{pass, g.exampleSpans[:n]}, false
+	g.currentPass.resetProgress()
 }
 
-// set copies v, which is [N][C] or nil for zeros, to a plane of the examples' tables.
-func (g *Gate) set(to int, v []float32) {
-	for i, u := range g.pass.spans {
-		if v == nil {
-			clear(g.of(u.table, to))
+// setCoefficients copies values into the given plane of each example's table of
+// per-channel coefficients. values has the shape [N][C], or is nil for zeros.
+func (g *Gate) setCoefficients(plane int, values []float32) {
+	for i, u := range g.currentPass.spans {
+		if values == nil {
+			clear(g.coefficientPlane(u.coefficients, plane))
 		} else {
-			copy(g.of(u.table, to), v[i*g.c:])
+			copy(g.coefficientPlane(u.coefficients, plane), values[i*g.numChannels:])
 		}
-		g.repeat(u.table, to, to)
+		g.replicateAcrossRow(u.coefficients, plane, plane)
 	}
 }
 
-func (g *Gate) run(p *threads.Pool) {
-	tasks := len(g.pass.spans) * g.pieces(g.area)
-	if g.pass.sums() {
-		g.partial = floats.GrownAligned(g.partial, tasks*g.c)
+func (g *Gate) runPass(p *threads.Pool) {
+	tasks := len(g.currentPass.spans) * g.numPixelBlocks(g.pixelsPerExample)
+	if g.currentPass.isReduction() {
+		g.sumsByPixelBlock = floats.GrownAligned(g.sumsByPixelBlock, tasks*g.numChannels)
 	}
 	p.Run(tasks, (*gateJob)(g))
-	g.pass, g.to = stripPass{}, strips.Sink{}
+	g.currentPass, g.inputGradSink = fusedStripPass{}, strips.Sink{}
 }
 
-// sum runs a pass that sums, and adds the pieces of each example.
-func (g *Gate) sum(p *threads.Pool, totals []float32) {
-	g.run(p)
-	for i := range len(totals) / g.c {
-		addRows(p.Caller(), tensor.Plane(totals, i, g.c), tensor.Plane(g.partial, i, g.pieces(g.area)*g.c))
+// runReduction runs the gate's current pass, which must compute per-channel
+// sums. It then adds the pixel blocks of each example in order, and writes the
+// results to totals, which has the shape [N][C].
+func (g *Gate) runReduction(p *threads.Pool, totals []float32) {
+	g.runPass(p)
+	for i := range len(totals) / g.numChannels {
+		sumRowsInto(p.Caller(), tensor.Plane(totals, i, g.numChannels), tensor.Plane(g.sumsByPixelBlock, i, g.numPixelBlocks(g.pixelsPerExample)*g.numChannels))
 	}
 }
 
-// addRows sets sum to the first row of its length, and adds the others in order.
-func addRows(th *threads.Thread, sum, rows []float32) {
+// sumRowsInto treats rows as a matrix with len(sum) columns, and overwrites sum
+// with the sum of its rows. It adds the rows in order.
+func sumRowsInto(th *threads.Thread, sum, rows []float32) {
 	for rows = rows[copy(sum, rows):]; len(rows) > 0; rows = rows[len(sum):] {
 		elementwise.AddTo(th, sum, rows[:len(sum)])
 	}
 }
 
-// A gateJob computes one piece of one example per task.
+// A gateJob is a Gate whose thread pool tasks each run the current pass over
+// one block of one example's pixels.
 type gateJob Gate
 
 func (j *gateJob) Do(th *threads.Thread, task int) {
-	pieces := j.pieces(j.area)
-	u, i := j.pass.spans[task/pieces], task%pieces
-	if !j.pass.sums() {
-		pass, low := j.pass.columnPass, u.low+i*j.piece
-		high := min(low+j.piece, u.high)
-		pass.table = u.table
-		pass.run(th, low, high, nil)
-		j.to.Finished(th, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: j.c})
+	numBlocks := j.numPixelBlocks(j.pixelsPerExample)
+	u, i := j.currentPass.spans[task/numBlocks], task%numBlocks
+	if !j.currentPass.isReduction() {
+		pass, low := j.currentPass.channelwisePass, u.firstPixel+i*j.pixelsPerBlock
+		high := min(low+j.pixelsPerBlock, u.endPixel)
+		pass.coefficients = u.coefficients
+		pass.runPixels(th, low, high, nil)
+		j.inputGradSink.Finished(th, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: j.numChannels})
 		return
 	}
-	j.pass.advance(th, u, i, j.piece)
-	sums := tensor.Plane(u.pieces, i, 2*j.plane)
-	if j.pass.form != formMoments {
-		sums = sums[j.plane:] // of the products
+	j.currentPass.advanceBlockSums(th, u, i, j.pixelsPerBlock)
+	sums := tensor.Plane(u.blockSums, i, 2*j.planeStride)
+	if j.currentPass.formula != formMoments {
+		// the gradient of the gate's factors is the second plane of sums, Σ g·x
+		sums = sums[j.planeStride:]
 	}
-	addRows(th, tensor.Plane(j.partial, task, j.c), sums[:j.width()])
+	sumRowsInto(th, tensor.Plane(j.sumsByPixelBlock, task, j.numChannels), sums[:j.floatsPerRow()])
 }

@@ -13,225 +13,271 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A LayerNormalisation is the plan of a normalisation of each pixel over its channels.
+// A LayerNormalisation is the plan of a layer normalisation, which normalises
+// each pixel over its channels. It keeps no statistics: the backward pass
+// computes each pixel's mean and variance again. It is not safe for concurrent
+// use.
 type LayerNormalisation struct {
-	c, width int // width is c, padded to whole vectors
-	epsilon  float32
-	piece    int       // pixels of a task; the sums of the parameters' gradients are cut there
-	table    []float32 // made at its first use
+	numChannels    int
+	paddedChannels int // numChannels rounded up to a multiple of 16, to fill whole SIMD vectors
+	epsilon        float32
+	// pixelsPerBlock is the number of pixels that one task processes. Each such
+	// block of pixels has its own float32 partial sums of the gradients of scale
+	// and shift.
+	pixelsPerBlock int
+	// coefficients is the table of each channel's mask, scale and shift. It is
+	// nil until its first use.
+	coefficients []float32
 
-	// The state of the current call.
-	x, gy, out tensor.Maps // gy is empty in the forward pass
-	pieces     [][2]int    // pixels from, to
+	// x, gy and out are the input, the output gradient and the result of the
+	// running call. In the forward pass gy is empty, and in the backward pass
+	// out receives the input gradient.
+	x, gy, out tensor.Maps
+	// pixelBlocks holds the pixel range [low, high) of each task of the running call.
+	pixelBlocks [][2]int
 
-	sums   []float32 // each piece's gradients of scale and shift
-	totals split.ExampleSums
+	// paramGradsByBlock holds, for each block of pixels, the partial gradients
+	// of scale and then of shift.
+	paramGradsByBlock []float32
+	microBatchTreeSum split.ExampleSums
 }
 
-func NewLayerNormalisation(c int, epsilon float32) *LayerNormalisation {
-	if c < 1 {
-		panic(fmt.Sprintf("kernels: layer normalisation of %d channels", c))
+func NewLayerNormalisation(numChannels int, epsilon float32) *LayerNormalisation {
+	if numChannels < 1 {
+		panic(fmt.Sprintf("kernels: layer normalisation of %d channels", numChannels))
 	}
-	width := tensor.Round16(c)
-	return &LayerNormalisation{c: c, width: width, epsilon: epsilon, piece: min(max(4*threads.TaskFloats/width, split.Piece/16), split.Piece)}
+	width := tensor.Round16(numChannels)
+	return &LayerNormalisation{numChannels: numChannels, paddedChannels: width, epsilon: epsilon, pixelsPerBlock: min(max(4*threads.TaskFloats/width, split.Piece/16), split.Piece)}
 }
 
 func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int {
-	pieces := cuts[len(cuts)-1]*pixels/n.piece + len(cuts)
-	return 4 * n.width * (pixelPlanes + 2*pieces + 4 + 2*split.StackDepth(cuts))
+	numBlocks := cuts[len(cuts)-1]*pixels/n.pixelsPerBlock + len(cuts)
+	return 4 * n.paddedChannels * (numLayerNormPlanes + 2*numBlocks + 4 + 2*split.StackDepth(cuts))
 }
 
 func (n *LayerNormalisation) Forward(p *threads.Pool, pixels int, scale, shift []float32, x, y tensor.Maps) {
 	const op = "LayerNormalisation.Forward"
-	x.Check(op, "x", pixels, n.c)
-	y.Check(op, "y", pixels, n.c)
-	n.set(op, pixelScale, scale)
-	n.set(op, pixelShift, shift)
-	n.pieces = n.pieces[:0]
-	n.cut(0, pixels)
+	x.Check(op, "x", pixels, n.numChannels)
+	y.Check(op, "y", pixels, n.numChannels)
+	n.setCoefficients(op, layerNormPlaneScale, scale)
+	n.setCoefficients(op, layerNormPlaneShift, shift)
+	n.pixelBlocks = n.pixelBlocks[:0]
+	n.appendPixelBlocks(0, pixels)
 	n.run(p, x, tensor.Maps{}, y)
 }
 
 func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, scale []float32, x, gy, gx tensor.Maps, gscale, gshift []float32) {
 	const op = "LayerNormalisation.Backward"
 	all := tensor.LastCut(op, cuts) * pixels
-	x.Check(op, "x", all, n.c)
-	gy.Check(op, "gy", all, n.c)
-	gx.Check(op, "gx", all, n.c)
-	tensor.Length(op, "gscale", len(gscale), n.c)
-	tensor.Length(op, "gshift", len(gshift), n.c)
-	n.set(op, pixelScale, scale)
-	n.pieces = n.pieces[:0]
+	x.Check(op, "x", all, n.numChannels)
+	gy.Check(op, "gy", all, n.numChannels)
+	gx.Check(op, "gx", all, n.numChannels)
+	tensor.Length(op, "gscale", len(gscale), n.numChannels)
+	tensor.Length(op, "gshift", len(gshift), n.numChannels)
+	n.setCoefficients(op, layerNormPlaneScale, scale)
+	n.pixelBlocks = n.pixelBlocks[:0]
 	for m, end := range cuts[1:] {
-		n.cut(cuts[m]*pixels, end*pixels)
+		n.appendPixelBlocks(cuts[m]*pixels, end*pixels)
 	}
-	width := 2 * n.width
-	n.sums = floats.GrownAligned(n.sums, width*len(n.pieces))
+	width := 2 * n.paddedChannels
+	n.paramGradsByBlock = floats.GrownAligned(n.paramGradsByBlock, width*len(n.pixelBlocks))
 	n.run(p, x, gy, gx)
 
 	next := 0
-	sums := n.totals.Sum(cuts, width, func(_, end int, total []float64) {
-		for ; next < len(n.pieces) && n.pieces[next][1] <= end*pixels; next++ {
-			for i, v := range tensor.Plane(n.sums, next, width) {
+	sums := n.microBatchTreeSum.Sum(cuts, width, func(_, end int, total []float64) {
+		for ; next < len(n.pixelBlocks) && n.pixelBlocks[next][1] <= end*pixels; next++ {
+			for i, v := range tensor.Plane(n.paramGradsByBlock, next, width) {
 				total[i] += float64(v)
 			}
 		}
 	})
 	copy(gscale, sums)
-	copy(gshift, sums[n.width:])
+	copy(gshift, sums[n.paddedChannels:])
 }
 
-// set copies a vector of parameters into a plane of the table.
-func (n *LayerNormalisation) set(op string, to int, v []float32) {
-	tensor.Length(op, "a vector of parameters", len(v), n.c)
-	if n.table == nil {
-		n.table = floats.Aligned(pixelPlanes * n.width)
-		for c := range n.c {
-			n.table[pixelPresent*n.width+c] = 1
+// setCoefficients copies the per-channel scale or shift in values into the
+// given plane of the layer normalisation's coefficient table. The first call
+// allocates the table.
+func (n *LayerNormalisation) setCoefficients(op string, plane int, values []float32) {
+	tensor.Length(op, "a vector of parameters", len(values), n.numChannels)
+	if n.coefficients == nil {
+		n.coefficients = floats.Aligned(numLayerNormPlanes * n.paddedChannels)
+		for c := range n.numChannels {
+			n.coefficients[layerNormPlaneChannelMask*n.paddedChannels+c] = 1
 		}
 	}
-	copy(tensor.Plane(n.table, to, n.width), v)
+	copy(tensor.Plane(n.coefficients, plane, n.paddedChannels), values)
 }
 
-// cut appends the pieces of pixels [low, high).
-func (n *LayerNormalisation) cut(low, high int) {
-	for ; low < high; low += n.piece {
-		n.pieces = append(n.pieces, [2]int{low, min(low+n.piece, high)})
+// appendPixelBlocks divides the pixels [low, high) into blocks of at most
+// pixelsPerBlock pixels, one for each task, and appends their ranges to
+// pixelBlocks.
+func (n *LayerNormalisation) appendPixelBlocks(low, high int) {
+	for ; low < high; low += n.pixelsPerBlock {
+		n.pixelBlocks = append(n.pixelBlocks, [2]int{low, min(low+n.pixelsPerBlock, high)})
 	}
 }
 
-// paddedPixels is how many pixels are padded at a time, so that they stay in the first-level cache.
-const paddedPixels = 16
+// pixelsPerPaddedCopy is the number of pixels that layer normalisation copies
+// to a zero-padded buffer at a time, if the channels do not fill whole SIMD
+// vectors. It is small, so that the copies stay in the L1 cache.
+const pixelsPerPaddedCopy = 16
 
 func (n *LayerNormalisation) run(p *threads.Pool, x, gy, out tensor.Maps) {
 	n.x, n.gy, n.out = x, gy, out
-	if n.c < n.width {
-		p.Reserve(3 * paddedPixels * n.width)
+	if n.numChannels < n.paddedChannels {
+		p.Reserve(3 * pixelsPerPaddedCopy * n.paddedChannels)
 	}
-	p.Run(len(n.pieces), (*layerNormJob)(n))
+	p.Run(len(n.pixelBlocks), (*layerNormJob)(n))
 	n.x, n.gy, n.out = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
 }
 
-// A layerNormJob computes one piece per task.
+// A layerNormJob is a LayerNormalisation whose thread pool tasks each compute
+// the forward or backward pass for one block of pixels.
 type layerNormJob LayerNormalisation
 
 func (j *layerNormJob) Do(th *threads.Thread, task int) {
-	low, high := j.pieces[task][0], j.pieces[task][1]
-	a := pixelArgs.Of(th)
-	*a = pixelRows{table: unsafe.Pointer(&j.table[0]), plane: uintptr(4 * j.width), channels: float32(j.c), epsilon: j.epsilon, one: 1}
-	loop, gy := pixelLoops.Active().normalisePixels, j.x // which the forward loop does not read
+	low, high := j.pixelBlocks[task][0], j.pixelBlocks[task][1]
+	a := layerNormArgsByThread.Of(th)
+	*a = pixelRows{table: unsafe.Pointer(&j.coefficients[0]), plane: uintptr(4 * j.paddedChannels), channels: float32(j.numChannels), epsilon: j.epsilon, one: 1}
+	// The forward loop does not read the output gradient gy, so the input x
+	// serves as a placeholder.
+	loop, gy := pixelLoops.Active().normalisePixels, j.x
 	if j.gy.V != nil {
-		sums := tensor.Plane(j.sums, task, 2*j.width)
+		sums := tensor.Plane(j.paramGradsByBlock, task, 2*j.paddedChannels)
 		clear(sums)
 		loop, gy, a.sums = pixelLoops.Active().differentiatePixels, j.gy, unsafe.Pointer(&sums[0])
 	}
-	if j.c == j.width {
-		a.over(high-low, j.x.From(low), gy.From(low), j.out.From(low))
+	if j.numChannels == j.paddedChannels {
+		a.setOperands(high-low, j.x.From(low), gy.From(low), j.out.From(low))
 		loop(a)
 	} else {
-		j.padded(th, low, high, loop)
+		j.runOnPaddedCopies(th, low, high, loop)
 	}
 	*a = pixelRows{}
 }
 
-// padded runs a loop on copies of pixels [low, high), with zeros behind their channels.
-func (j *layerNormJob) padded(th *threads.Thread, low, high int, loop func(*pixelRows)) {
-	a, size := pixelArgs.Of(th), paddedPixels*j.width
+// runOnPaddedCopies runs a layer normalisation loop on copies of the pixels
+// [low, high), whose channels are padded with zeros to whole SIMD vectors. It
+// copies the results to the output without the padding.
+func (j *layerNormJob) runOnPaddedCopies(th *threads.Thread, low, high int, loop func(*pixelRows)) {
+	a, size := layerNormArgsByThread.Of(th), pixelsPerPaddedCopy*j.paddedChannels
 	space := th.Space(3 * size)
 	clear(space[:2*size])
-	x, gy, out := tensor.Maps{V: space, Pitch: j.width}, tensor.Maps{V: space[size:], Pitch: j.width}, tensor.Maps{V: space[2*size:], Pitch: j.width}
-	for ; low < high; low += paddedPixels {
-		pixels := min(paddedPixels, high-low)
-		elementwise.Copy(th, pixels, j.c, j.x.From(low), x)
+	x, gy, out := tensor.Maps{V: space, Pitch: j.paddedChannels}, tensor.Maps{V: space[size:], Pitch: j.paddedChannels}, tensor.Maps{V: space[2*size:], Pitch: j.paddedChannels}
+	for ; low < high; low += pixelsPerPaddedCopy {
+		pixels := min(pixelsPerPaddedCopy, high-low)
+		elementwise.Copy(th, pixels, j.numChannels, j.x.From(low), x)
 		if j.gy.V != nil {
-			elementwise.Copy(th, pixels, j.c, j.gy.From(low), gy)
+			elementwise.Copy(th, pixels, j.numChannels, j.gy.From(low), gy)
 		}
-		a.over(pixels, x, gy, out)
+		a.setOperands(pixels, x, gy, out)
 		loop(a)
-		elementwise.Copy(th, pixels, j.c, out, j.out.From(low))
+		elementwise.Copy(th, pixels, j.numChannels, out, j.out.From(low))
 	}
 }
 
-// pixelRows is the argument of the inner loops of LayerNormalisation. A row is a pixel, padded to
-// a multiple of tensor.VectorGroup. internal/gen depends on the layout.
+// A pixelRows is the argument of the inner loops of layer normalisation. Each
+// row holds the channels of one pixel, padded to a multiple of 16. internal/gen
+// depends on the names and the layout of the fields.
 type pixelRows struct {
-	x, g, y                unsafe.Pointer // g is the gradient of the output, and y the result
-	xRow, gRow, yRow       uintptr        // bytes from one row to the next
-	table, sums            unsafe.Pointer // sums has a plane for the scale and one for the shift
-	plane                  uintptr        // bytes of a row, and of a plane
-	rows                   uintptr
-	channels, epsilon, one float32
+	// x is the layer normalisation's input, and g is its output gradient. y
+	// receives the result: the output in the forward pass, and the input
+	// gradient in the backward pass.
+	x, g, y          unsafe.Pointer
+	xRow, gRow, yRow uintptr // strides between the pixels of x, g and y, in bytes
+	// table points to the layer normalisation's per-channel mask, scale and
+	// shift. sums points to the per-channel accumulators for the gradient of the
+	// scale, followed by those for the shift.
+	table, sums unsafe.Pointer
+	// plane is the size of one pixel's padded channels in bytes. It is also the
+	// stride between the per-channel arrays within table and sums.
+	plane    uintptr
+	rows     uintptr
+	channels float32 // number of channels without padding, the divisor of each pixel's mean and variance
+	epsilon  float32
+	one      float32 // the constant 1, which the assembly divides by the standard deviation
 }
 
-// The coefficients of a channel, in the order of their planes. All are 0 in the padding.
+// These constants index the per-channel arrays (planes) of a layer
+// normalisation's coefficient table. All arrays hold 0 for the channels that
+// only pad a SIMD vector.
 const (
-	pixelPresent = iota // 1
-	pixelScale
-	pixelShift
-	pixelPlanes
+	// layerNormPlaneChannelMask is the array that holds 1 for each real channel
+	// and 0 for each padding channel. It keeps the padding out of the variance.
+	layerNormPlaneChannelMask = iota
+	layerNormPlaneScale
+	layerNormPlaneShift
+	numLayerNormPlanes
 )
 
-// over sets the operands.
-func (a *pixelRows) over(rows int, x, g, y tensor.Maps) {
+// setOperands points the layer normalisation loop at the given number of pixels
+// of the input x, the output gradient g and the result y.
+func (a *pixelRows) setOperands(rows int, x, g, y tensor.Maps) {
 	a.x, a.g, a.y, a.rows = x.At(0, 0), g.At(0, 0), y.At(0, 0), uintptr(rows)
 	a.xRow, a.gRow, a.yRow = uintptr(4*x.Pitch), uintptr(4*g.Pitch), uintptr(4*y.Pitch)
 }
 
-// pixelVectors are the forward and the backward loop.
-type pixelVectors struct {
+// A layerNormLoopTable holds one instruction set's inner loops of layer
+// normalisation: normalisePixels for the forward pass, and differentiatePixels
+// for the backward pass.
+type layerNormLoopTable struct {
 	normalisePixels, differentiatePixels func(a *pixelRows)
 }
 
 var (
-	pixelLoops = isa.Table[pixelVectors]{isa.Generic: {(*pixelRows).normalise, (*pixelRows).differentiate}}
-	pixelArgs  = threads.NewLocal[pixelRows]()
+	pixelLoops            = isa.Table[layerNormLoopTable]{isa.Generic: {(*pixelRows).layerNormForwardGeneric, (*pixelRows).layerNormBackwardGeneric}}
+	layerNormArgsByThread = threads.NewLocal[pixelRows]()
 )
 
-// row returns row or plane i of an operand.
-func (a *pixelRows) row(p unsafe.Pointer, i, pitch uintptr) []float32 {
-	return unsafe.Slice(isa.At(p, i*pitch, 0), a.plane/4)
+// rowAt returns row i of the matrix at p, whose rows are strideBytes apart. A
+// row has one float for each padded channel, and is a pixel or a per-channel
+// array of coefficients or sums.
+func (a *pixelRows) rowAt(p unsafe.Pointer, i, strideBytes uintptr) []float32 {
+	return unsafe.Slice(isa.At(p, i*strideBytes, 0), a.plane/4)
 }
 
-// measure returns the mean of a row and 1/√(variance + epsilon).
-func (a *pixelRows) measure(x []float32) (mean, inverse float32) {
+// meanAndInvStdDev returns the mean of one pixel's channels x, and their
+// inverse standard deviation, 1/√(variance + epsilon).
+func (a *pixelRows) meanAndInvStdDev(x []float32) (mean, invStdDev float32) {
 	var sums, squares tensor.LaneSums
 	for c, v := range x {
 		sums[c%tensor.VectorGroup] += v
 	}
 	mean = sums.Total() / a.channels
-	for c, present := range a.row(a.table, pixelPresent, a.plane) {
+	for c, present := range a.rowAt(a.table, layerNormPlaneChannelMask, a.plane) {
 		d := isa.FMA(-mean, present, x[c])
 		squares[c%tensor.VectorGroup] = isa.FMA(d, d, squares[c%tensor.VectorGroup])
 	}
 	return mean, a.one / float32(math.Sqrt(float64(squares.Total()/a.channels+a.epsilon)))
 }
 
-func (a *pixelRows) normalise() {
-	scale, shift := a.row(a.table, pixelScale, a.plane), a.row(a.table, pixelShift, a.plane)
+func (a *pixelRows) layerNormForwardGeneric() {
+	scale, shift := a.rowAt(a.table, layerNormPlaneScale, a.plane), a.rowAt(a.table, layerNormPlaneShift, a.plane)
 	for i := range a.rows {
-		x, y := a.row(a.x, i, a.xRow), a.row(a.y, i, a.yRow)
-		mean, inverse := a.measure(x)
+		x, y := a.rowAt(a.x, i, a.xRow), a.rowAt(a.y, i, a.yRow)
+		mean, inverse := a.meanAndInvStdDev(x)
 		for c, v := range x {
 			y[c] = isa.FMA(float32((v-mean)*inverse), scale[c], shift[c])
 		}
 	}
 }
 
-func (a *pixelRows) differentiate() {
-	scale, gscale, gshift := a.row(a.table, pixelScale, a.plane), a.row(a.sums, 0, a.plane), a.row(a.sums, 1, a.plane)
+func (a *pixelRows) layerNormBackwardGeneric() {
+	scale, gscale, gshift := a.rowAt(a.table, layerNormPlaneScale, a.plane), a.rowAt(a.sums, 0, a.plane), a.rowAt(a.sums, 1, a.plane)
 	for i := range a.rows {
-		x, g, y := a.row(a.x, i, a.xRow), a.row(a.g, i, a.gRow), a.row(a.y, i, a.yRow)
-		mean, inverse := a.measure(x)
-		var lifts, tilts tensor.LaneSums
+		x, g, y := a.rowAt(a.x, i, a.xRow), a.rowAt(a.g, i, a.gRow), a.rowAt(a.y, i, a.yRow)
+		mean, inverse := a.meanAndInvStdDev(x)
+		var gradSums, productSums tensor.LaneSums
 		for c, v := range x {
 			h, scaled := float32((v-mean)*inverse), float32(g[c]*scale[c])
 			gscale[c], gshift[c] = isa.FMA(g[c], h, gscale[c]), gshift[c]+g[c]
-			lifts[c%tensor.VectorGroup] += scaled
-			tilts[c%tensor.VectorGroup] = isa.FMA(scaled, h, tilts[c%tensor.VectorGroup])
+			gradSums[c%tensor.VectorGroup] += scaled
+			productSums[c%tensor.VectorGroup] = isa.FMA(scaled, h, productSums[c%tensor.VectorGroup])
 		}
-		lift, tilt := lifts.Total()/a.channels, tilts.Total()/a.channels
+		meanGrad, meanProduct := gradSums.Total()/a.channels, productSums.Total()/a.channels
 		for c, v := range x {
-			y[c] = isa.FMA(-float32((v-mean)*inverse), tilt, float32(g[c]*scale[c])-lift) * inverse
+			y[c] = isa.FMA(-float32((v-mean)*inverse), meanProduct, float32(g[c]*scale[c])-meanGrad) * inverse
 		}
 	}
 }

@@ -10,89 +10,104 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// LRN is local response normalisation, as kernels.LRN describes it.
+// LRN holds the parameters of local response normalisation across channels: y =
+// x / (K + Alpha/Size · Σ x²)^Beta. It has the same fields as kernels.LRN.
 type LRN struct {
-	Size           int // channels in each sum
+	// Size is the number of neighbouring channels whose squares local response
+	// normalisation sums for each value.
+	Size           int
 	Alpha, Beta, K float32
 }
 
-// lrnJob is the job of LRNForward and LRNBackward. A task is some pixels.
+// An lrnJob is the thread pool job of local response normalisation, forward or
+// backward. Each task computes a range of pixels. In the backward pass, y
+// receives the input gradient; in the forward pass, gy is empty.
 type lrnJob struct {
-	l         LRN
-	pixels, c int
-	x, gy, y  tensor.Maps
-	batch     int
+	params                 LRN
+	numPixels, numChannels int
+	x, gy, y               tensor.Maps
+	pixelsPerTask          int
 }
 
 var (
-	lrnJobs = threads.NewLocal[lrnJob]()
-	lrnArgs = threads.NewLocal[channels]()
+	lrnJobByThread  = threads.NewLocal[lrnJob]()
+	lrnArgsByThread = threads.NewLocal[channels]()
 )
 
-// RunLRN computes y from x, or the gradient of x unless gy is empty.
-func RunLRN(p *threads.Pool, l LRN, pixels, c int, x, gy, y tensor.Maps) {
-	if c < 1 {
+// RunLRN computes local response normalisation on the thread pool. If the
+// output gradient gy is empty, it writes the normalised x to y. Otherwise it
+// runs the backward pass, and writes the gradient of x to y.
+func RunLRN(p *threads.Pool, l LRN, pixels, numChannels int, x, gy, y tensor.Maps) {
+	if numChannels < 1 {
 		panic("kernels: normalisation of no channels")
 	}
-	j := lrnJobs.Of(p.Caller())
-	*j = lrnJob{l: l, pixels: pixels, c: c, x: x, gy: gy, y: y, batch: max(1, threads.TaskFloats/2/c)}
-	p.Reserve(lrnRows * j.row())
-	p.Run((j.pixels+j.batch-1)/j.batch, j)
+	j := lrnJobByThread.Of(p.Caller())
+	*j = lrnJob{params: l, numPixels: pixels, numChannels: numChannels, x: x, gy: gy, y: y, pixelsPerTask: max(1, threads.TaskFloats/2/numChannels)}
+	p.Reserve(numLRNScratchRows * j.scratchRowFloats())
+	p.Run((j.numPixels+j.pixelsPerTask-1)/j.pixelsPerTask, j)
 	*j = lrnJob{}
 }
 
-// whole returns the number of channels, rounded up to whole vectors.
-func (j *lrnJob) whole() int { return tensor.Round16(j.c) }
+// paddedChannels returns the number of channels, rounded up to a multiple of 16
+// so that they fill whole SIMD vectors.
+func (j *lrnJob) paddedChannels() int { return tensor.Round16(j.numChannels) }
 
-// row returns how many floats a row of scratch has: the channels, with zeros before and after
-// them.
-func (j *lrnJob) row() int { return j.whole() + tensor.Round16(2*j.taps()) }
+// scratchRowFloats returns the length of one scratch row of local response
+// normalisation. A row holds the channels of one pixel, with enough zeros
+// before and after them for the sliding window over the channels.
+func (j *lrnJob) scratchRowFloats() int { return j.paddedChannels() + tensor.Round16(2*j.windowSize()) }
 
-// taps returns how many terms a sum has. A larger Size would only add zeros.
-func (j *lrnJob) taps() int { return min(j.l.Size, 2*j.whole()) }
+// windowSize returns the number of channels in each sum of local response
+// normalisation. It is the parameter Size, limited to twice the padded number
+// of channels, because a larger window would only add zeros.
+func (j *lrnJob) windowSize() int { return min(j.params.Size, 2*j.paddedChannels()) }
 
-// lrnRows is how many rows of scratch LRN has: x, gy, the result, r and gy/d^Beta.
-const lrnRows = 5
+// numLRNScratchRows is the number of per-channel scratch rows of local response
+// normalisation. The rows hold the input x, the output gradient gy, the result,
+// and the backward pass's two intermediate terms, channels.r and channels.q.
+const numLRNScratchRows = 5
 
 func (j *lrnJob) Do(th *threads.Thread, task int) {
-	scratch := th.Space(lrnRows * j.row())
+	scratch := th.Space(numLRNScratchRows * j.scratchRowFloats())
 	clear(scratch)
-	var rows [lrnRows][]float32
+	var rows [numLRNScratchRows][]float32
 	for i := range rows {
-		rows[i] = tensor.Plane(scratch, i, j.row())
+		rows[i] = tensor.Plane(scratch, i, j.scratchRowFloats())
 	}
-	a := lrnArgs.Of(th)
-	low := task * j.batch
-	for i := low; i < min(low+j.batch, j.pixels); i++ {
-		j.pixel(a, &rows, i)
+	a := lrnArgsByThread.Of(th)
+	low := task * j.pixelsPerTask
+	for i := low; i < min(low+j.pixelsPerTask, j.numPixels); i++ {
+		j.computePixel(a, &rows, i)
 	}
 }
 
-// pixel computes pixel i. The loops work on whole vectors. If the channels do not fill them,
-// they work on copies that are padded with zeros.
-func (j *lrnJob) pixel(a *channels, rows *[lrnRows][]float32, i int) {
-	size := j.taps()
-	copy(rows[0][size:], j.x.V[i*j.x.Pitch:][:j.c])
+// computePixel computes local response normalisation, or its gradient, for all
+// channels of pixel i. The inner loops process whole SIMD vectors. If the
+// channels do not fill these vectors, the loops work on copies that are padded
+// with zeros.
+func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i int) {
+	size := j.windowSize()
+	copy(rows[0][size:], j.x.V[i*j.x.Pitch:][:j.numChannels])
 	*a = channels{
 		x: unsafe.Pointer(&rows[0][size]), xTaps: unsafe.Pointer(&rows[0][size-size/2]),
 		r: unsafe.Pointer(&rows[3][size]), rTaps: unsafe.Pointer(&rows[3][size-(size-1)/2]),
 		q: unsafe.Pointer(&rows[4][0]),
-		n: j.whole(), taps: size,
-		share: j.l.Alpha / float32(j.l.Size), k: j.l.K, factor: -2 * float32(j.l.Alpha*j.l.Beta) / float32(j.l.Size),
-		l: &j.l,
+		n: j.paddedChannels(), taps: size,
+		share: j.params.Alpha / float32(j.params.Size), k: j.params.K, factor: -2 * float32(j.params.Alpha*j.params.Beta) / float32(j.params.Size),
+		lrnParams: &j.params,
 	}
-	y := j.y.V[i*j.y.Pitch:][:j.c]
+	y := j.y.V[i*j.y.Pitch:][:j.numChannels]
 	a.y = unsafe.Pointer(&y[0])
-	if j.c != j.whole() {
+	if j.numChannels != j.paddedChannels() {
 		a.y = unsafe.Pointer(&rows[2][0])
 	}
 	loops := lrnLoops.Active()
-	if j.l.Beta != 0.75 {
+	if j.params.Beta != 0.75 {
 		loops = &lrnLoops[isa.Generic]
 	}
 	if j.gy.V != nil {
-		gy := j.gy.V[i*j.gy.Pitch:][:j.c]
-		if j.c != j.whole() {
+		gy := j.gy.V[i*j.gy.Pitch:][:j.numChannels]
+		if j.numChannels != j.paddedChannels() {
 			copy(rows[1], gy)
 			gy = rows[1]
 		}
@@ -102,44 +117,68 @@ func (j *lrnJob) pixel(a *channels, rows *[lrnRows][]float32, i int) {
 	} else {
 		loops[lrnForward](a)
 	}
-	if j.c != j.whole() {
+	if j.numChannels != j.paddedChannels() {
 		copy(y, rows[2])
 	}
 }
 
-// channels is the argument of an inner loop of LRN, which computes n channels of one pixel in
-// whole vectors. internal/gen depends on its layout.
+// A channels is the argument of an inner loop of local response normalisation
+// (LRN), which computes n channels of one pixel in whole SIMD vectors. Below, d
+// is the base of the denominator, K + Alpha/Size · Σ x². internal/gen depends
+// on the names and the layout of the fields.
 type channels struct {
-	x, xTaps         unsafe.Pointer // channel 0, and the first channel of its sum
-	gy, y            unsafe.Pointer
-	r, rTaps         unsafe.Pointer
-	q                unsafe.Pointer // gy/d^Beta
-	n, taps          int
-	share, k, factor float32 // Alpha/Size, K, −2·Alpha·Beta/Size
-	l                *LRN    // for the generic loops
+	// x points to channel 0 of the LRN's input. xTaps points to the start of
+	// channel 0's sliding window over the channels, which lies in the zero
+	// padding before x.
+	x, xTaps unsafe.Pointer
+	gy, y    unsafe.Pointer
+	// r points to the terms gy·x/d^(Beta+1) that the LRN's backward pass sums
+	// over neighbouring channels, where d^Beta is the LRN's denominator. rTaps
+	// points to the start of channel 0's window over them.
+	r, rTaps unsafe.Pointer
+	// q points to the first term of the LRN's input gradient: gy divided by the
+	// LRN's denominator.
+	q      unsafe.Pointer
+	n      int     // number of channels that the LRN loop computes, a multiple of 16
+	taps   int     // number of neighbouring channels in each of the LRN's sums
+	share  float32 // Alpha/Size, the factor of the sum of squares in the LRN's denominator
+	k      float32 // K, the additive constant in the LRN's denominator
+	factor float32 // −2·Alpha·Beta/Size, the factor of the cross-channel term in the LRN's input gradient
+	// lrnParams gives the generic Go loops the LRN's exponent Beta. The assembly
+	// assumes a Beta of 0.75.
+	lrnParams *LRN
 }
 
-// The loops of LRN.
+// These constants index the inner loops of local response normalisation in an
+// lrnLoopTable.
 const (
-	lrnForward   = iota // y
-	lrnGradients        // r and q
-	lrnBackward         // y, which is gx
-	lrnForms
+	// lrnForward is the loop that computes the output of local response normalisation.
+	lrnForward = iota
+	// lrnGradients is the first backward loop of local response normalisation.
+	// It computes the per-channel terms r and q, which lrnBackward combines into
+	// the input gradient.
+	lrnGradients
+	// lrnBackward is the second backward loop of local response normalisation.
+	// It sums the terms r over neighbouring channels, and writes the input
+	// gradient to y.
+	lrnBackward
+	numLRNLoops
 )
 
-// lrnVectors are the inner loops of LRN. The generated ones need a Beta of 0.75.
-type lrnVectors [lrnForms]func(a *channels)
+// An lrnLoopTable holds one instruction set's inner loops of local response
+// normalisation. The assembly loops support only the exponent Beta = 0.75.
+type lrnLoopTable [numLRNLoops]func(a *channels)
 
-var lrnLoops = isa.Table[lrnVectors]{isa.Generic: {
+var lrnLoops = isa.Table[lrnLoopTable]{isa.Generic: {
 	lrnForward: func(a *channels) {
 		for c := range a.n {
-			_, power := a.denominator(c)
+			_, power := a.lrnDenominator(c)
 			*isa.At(a.y, 0, c) = *isa.At(a.x, 0, c) / power
 		}
 	},
 	lrnGradients: func(a *channels) {
 		for c := range a.n {
-			d, power := a.denominator(c)
+			d, power := a.lrnDenominator(c)
 			gy := *isa.At(a.gy, 0, c)
 			*isa.At(a.r, 0, c) = float32(gy*(*isa.At(a.x, 0, c)/power)) / d
 			*isa.At(a.q, 0, c) = gy / power
@@ -156,18 +195,21 @@ var lrnLoops = isa.Table[lrnVectors]{isa.Generic: {
 	},
 }}
 
-// denominator returns d[c] and d[c]^Beta.
-func (a *channels) denominator(c int) (d, power float32) {
+// lrnDenominator returns d = K + Alpha/Size · Σ x², summed over the neighbours
+// of channel c, and d^Beta, by which local response normalisation divides that
+// channel.
+func (a *channels) lrnDenominator(c int) (d, power float32) {
 	var sum float32
 	for i := range a.taps {
 		v := *isa.At(a.xTaps, 0, c+i)
 		sum = isa.FMA(v, v, sum)
 	}
 	d = isa.FMA(a.share, sum, a.k)
-	return d, a.l.Power(d)
+	return d, a.lrnParams.Power(d)
 }
 
-// Power is d^Beta.
+// Power returns d raised to the exponent Beta of the local response
+// normalisation. For a Beta of 0.75 it computes √d·√√d, as the assembly does.
 func (l *LRN) Power(d float32) float32 {
 	if l.Beta == 0.75 {
 		root := sqrt(d)
@@ -176,5 +218,5 @@ func (l *LRN) Power(d float32) float32 {
 	return float32(fmath.Exp(float64(l.Beta) * fmath.Log(float64(d))))
 }
 
-// sqrt is correctly rounded.
+// sqrt returns the square root of x, correctly rounded to float32.
 func sqrt(x float32) float32 { return float32(math.Sqrt(float64(x))) }

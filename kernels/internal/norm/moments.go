@@ -10,61 +10,70 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// MeasureChannels does the summing pass of several batch normalisations for channels [first, end) of x.
+// MeasureChannels computes the sums for the batch statistics of the channels
+// [first, end) of x, for several batch normalisations that share this input.
+// planOf returns the Normalisation of each element of layers.
 //
-// The channels are read from memory once. Their sums are computed once for each order: a plan's
-// folding, and so its rounding, depends on its number of channels. Plans of 64 to 256 channels in
-// multiples of 16 have one order, and so have those from 1,024 on.
-func MeasureChannels[P any](p *threads.Pool, of []P, plan func(P) *Normalisation, cuts []int, x tensor.Maps, first, end int) {
+// MeasureChannels reads the channels from memory once, and computes their sums
+// once for each reduction order. A plan's rowLayout, and so its reduction
+// order, depends on its number of channels. Plans of 64 to 256 channels in
+// multiples of 16 share one order, and plans in such multiples from 1,024
+// channels on share another.
+func MeasureChannels[P any](p *threads.Pool, layers []P, planOf func(P) *Normalisation, cuts []int, x tensor.Maps, first, end int) {
 	const op = "MeasureChannels"
-	if len(of) == 0 {
+	if len(layers) == 0 {
 		return
 	}
-	j := momentsJobs.Of(p.Caller())
+	j := momentsJobByThread.Of(p.Caller())
 	plans := j.plans[:0]
-	for _, n := range of {
-		plans = append(plans, plan(n))
+	for _, n := range layers {
+		plans = append(plans, planOf(n))
 	}
-	pixels, longest := tensor.LastCut(op, cuts)*plans[0].s.Pixels, 0
+	pixels, longest := tensor.LastCut(op, cuts)*plans[0].shape.Pixels, 0
 	x.Check(op, "x", pixels, end)
 	for _, n := range plans {
 		if first == 0 {
-			n.divide(cuts)
+			n.divideIntoUnits(cuts)
 		}
-		n.measured, longest = end == n.c, max(longest, n.piece)
+		n.momentsPrecomputed, longest = end == n.numChannels, max(longest, n.pixelsPerBlock)
 	}
-	units, largest := plans[0].units, 0
+	units, largest := plans[0].statsUnits, 0
 	for i := range units {
-		largest = max(largest, units[i].high-units[i].low)
+		largest = max(largest, units[i].endPixel-units[i].firstPixel)
 	}
-	*j = momentsJob{plans: plans, x: x, first: first, end: end, strips: split.Even(end-first, stripChannels).Parts}
-	j.spans = split.Even(largest, 4*longest).Parts
-	j.spans *= p.Parts(len(units)*j.strips*j.spans, 4)
-	j.floats = stripChannels * min(largest, largest/j.spans+1+longest)
-	p.Reserve(j.floats)
-	p.Run(len(units)*j.spans*j.strips, j)
+	*j = sharedMomentsJob{plans: plans, x: x, firstChannel: first, endChannel: end, numChannelStrips: split.Even(end-first, channelsPerStrip).Parts}
+	j.pixelRangesPerUnit = split.Even(largest, 4*longest).Parts
+	j.pixelRangesPerUnit *= p.Parts(len(units)*j.numChannelStrips*j.pixelRangesPerUnit, 4)
+	j.scratchFloatsPerTask = channelsPerStrip * min(largest, largest/j.pixelRangesPerUnit+1+longest)
+	p.Reserve(j.scratchFloatsPerTask)
+	p.Run(len(units)*j.pixelRangesPerUnit*j.numChannelStrips, j)
 	clear(plans)
-	*j = momentsJob{plans: plans}
+	*j = sharedMomentsJob{plans: plans}
 }
 
-// stripChannels is how many channels a task of a momentsJob has at most.
-const stripChannels = 32
+// channelsPerStrip is the highest number of channels whose batch statistics one
+// task of MeasureChannels sums. The inner loop keeps the sums of all these
+// channels in registers.
+const channelsPerStrip = 32
 
-// stripSums is the argument of a loop that sums as formMoments does, over at least one row of a
-// strip. internal/gen depends on the layout.
+// A stripSums is the argument of the inner loop that computes batch statistics
+// for 32 channels. With d = x − mean, the loop sums d into sums and d² into
+// products, in the same order as formMoments. internal/gen depends on the names
+// and the layout of the fields.
 type stripSums struct {
-	mean, sums, products [stripChannels]float32
+	mean, sums, products [channelsPerStrip]float32
 	x                    unsafe.Pointer
-	rows, step           uintptr // step is in bytes
+	rows                 uintptr // number of pixels that the statistics loop sums, at least 1
+	step                 uintptr // stride between the pixels that the statistics loop reads from x, in bytes
 }
 
 var (
-	momentLoops = isa.Table[func(*stripSums)]{isa.Generic: (*stripSums).compute}
-	momentArgs  = threads.NewLocal[stripSums]()
-	momentsJobs = threads.NewLocal[momentsJob]()
+	momentLoops        = isa.Table[func(*stripSums)]{isa.Generic: (*stripSums).computeGeneric}
+	momentArgsByThread = threads.NewLocal[stripSums]()
+	momentsJobByThread = threads.NewLocal[sharedMomentsJob]()
 )
 
-func (s *stripSums) compute() {
+func (s *stripSums) computeGeneric() {
 	for c, mean := range s.mean {
 		var sum, products float32
 		for i := range s.rows {
@@ -75,62 +84,73 @@ func (s *stripSums) compute() {
 	}
 }
 
-// A momentsJob sums a strip of channels per task, for the pieces that begin in a span of a unit.
-type momentsJob struct {
-	plans         []*Normalisation
-	x             tensor.Maps
-	first, end    int
-	strips, spans int
-	floats        int // of a task
+// A sharedMomentsJob is the thread pool job that computes the sums for the
+// batch statistics of several normalisations with the same input. Each task
+// handles up to 32 channels and one range of a micro-batch's pixels. It sums
+// the pixel blocks that begin in this range.
+type sharedMomentsJob struct {
+	plans                                []*Normalisation
+	x                                    tensor.Maps
+	firstChannel, endChannel             int
+	numChannelStrips, pixelRangesPerUnit int
+	scratchFloatsPerTask                 int
 }
 
-// A momentsStrip is the work of a task. It has a copy of its pixels, because those of wide maps
-// would use few sets of the cache.
-type momentsStrip struct {
+// A sharedMomentsTask is the state of one task that sums up to 32 channels for
+// shared batch statistics. The task first packs its pixels into a contiguous
+// copy, because the strided pixels of feature maps with many channels would use
+// only a few cache sets.
+type sharedMomentsTask struct {
 	*stripSums
-	channel, channels int
-	low, high         int // of the span, counted from the unit's first pixel
-	copied            []float32
+	firstChannel, numChannels int
+	// firstPixel and endPixel are the task's half-open range of pixels, counted
+	// from the first pixel of the micro-batch.
+	firstPixel, endPixel int
+	packedPixels         []float32
 }
 
-func (j *momentsJob) Do(th *threads.Thread, task int) {
-	strip, span, unit := task%j.strips, task/j.strips%j.spans, task/j.strips/j.spans
-	u := &j.plans[0].units[unit]
-	spans := split.Partition{N: u.high - u.low, Parts: j.spans}
-	s := momentsStrip{stripSums: momentArgs.Of(th), channel: j.first + strip*stripChannels, low: spans.From(span), high: spans.From(span + 1)}
-	s.channels = min(stripChannels, j.end-s.channel)
-	reach := s.low
+func (j *sharedMomentsJob) Do(th *threads.Thread, task int) {
+	strip, span, unit := task%j.numChannelStrips, task/j.numChannelStrips%j.pixelRangesPerUnit, task/j.numChannelStrips/j.pixelRangesPerUnit
+	u := &j.plans[0].statsUnits[unit]
+	spans := split.Partition{N: u.endPixel - u.firstPixel, Parts: j.pixelRangesPerUnit}
+	s := sharedMomentsTask{stripSums: momentArgsByThread.Of(th), firstChannel: j.firstChannel + strip*channelsPerStrip, firstPixel: spans.From(span), endPixel: spans.From(span + 1)}
+	s.numChannels = min(channelsPerStrip, j.endChannel-s.firstChannel)
+	reach := s.firstPixel
 	for _, n := range j.plans {
-		reach = max(reach, min(n.pieces(s.high)*n.piece, spans.N))
+		reach = max(reach, min(n.numPixelBlocks(s.endPixel)*n.pixelsPerBlock, spans.N))
 	}
-	x := j.x.Window(s.channel)
-	u.guess(x, s.mean[:s.channels])
-	s.copied = th.Space(j.floats)
-	gemm.Active().GatherPanel(th, s.copied, x.From(u.low+s.low), reach-s.low, s.channels, stripChannels)
-	var twin *normUnit
+	x := j.x.Window(s.firstChannel)
+	u.estimateMeans(x, s.mean[:s.numChannels])
+	s.packedPixels = th.Space(j.scratchFloatsPerTask)
+	gemm.Active().GatherPanel(th, s.packedPixels, x.From(u.firstPixel+s.firstPixel), reach-s.firstPixel, s.numChannels, channelsPerStrip)
+	var sameLayoutUnit *statisticsUnit
 	for _, n := range j.plans {
-		if twin != nil && (twin.n.pixels != n.pixels || twin.n.piece != n.piece) {
-			twin = nil
+		if sameLayoutUnit != nil && (sameLayoutUnit.plan.pixelsPerRow != n.pixelsPerRow || sameLayoutUnit.plan.pixelsPerBlock != n.pixelsPerBlock) {
+			sameLayoutUnit = nil
 		}
-		s.measure(&n.units[unit], twin)
-		twin = &n.units[unit]
+		s.writeBlockSums(&n.statsUnits[unit], sameLayoutUnit)
+		sameLayoutUnit = &n.statsUnits[unit]
 	}
 	*s.stripSums = stripSums{}
 }
 
-// measure writes the strip's sums to the pieces of u. It copies those of twin, unless that is nil.
-func (s *momentsStrip) measure(u, twin *normUnit) {
-	n := u.n
-	for i := n.pieces(s.low); i < n.pieces(s.high); i++ {
-		for pixel := range n.pixels {
-			of := func(u *normUnit, plane int) []float32 {
-				return u.pieces[(2*i+plane)*u.n.plane+pixel*u.n.c+s.channel:][:s.channels]
+// writeBlockSums writes the sums for the mean and the variance of the task's
+// channels to each pixel block of u that begins in the task's range.
+// sameLayoutUnit is nil, or the same micro-batch in another normalisation with
+// the same reduction order. If it is not nil, writeBlockSums copies its sums
+// instead of computing them again.
+func (s *sharedMomentsTask) writeBlockSums(u, sameLayoutUnit *statisticsUnit) {
+	n := u.plan
+	for i := n.numPixelBlocks(s.firstPixel); i < n.numPixelBlocks(s.endPixel); i++ {
+		for pixel := range n.pixelsPerRow {
+			of := func(u *statisticsUnit, plane int) []float32 {
+				return u.blockSums[(2*i+plane)*u.plan.planeStride+pixel*u.plan.numChannels+s.firstChannel:][:s.numChannels]
 			}
 			sums, products := s.sums[:], s.products[:]
-			if twin != nil {
-				sums, products = of(twin, 0), of(twin, 1)
+			if sameLayoutUnit != nil {
+				sums, products = of(sameLayoutUnit, 0), of(sameLayoutUnit, 1)
 			} else {
-				s.sum(i*n.piece+pixel, min((i+1)*n.piece, u.high-u.low), n.pixels)
+				s.sumStridedPixels(i*n.pixelsPerBlock+pixel, min((i+1)*n.pixelsPerBlock, u.endPixel-u.firstPixel), n.pixelsPerRow)
 			}
 			copy(of(u, 0), sums)
 			copy(of(u, 1), products)
@@ -138,14 +158,15 @@ func (s *momentsStrip) measure(u, twin *normUnit) {
 	}
 }
 
-// sum sums every step-th pixel of [low, high).
-func (s *momentsStrip) sum(low, high, step int) {
+// sumStridedPixels computes the per-channel sums of x − mean and of its square
+// over every step-th pixel of [low, high). It overwrites s.sums and s.products.
+func (s *sharedMomentsTask) sumStridedPixels(low, high, step int) {
 	if low >= high {
 		clear(s.sums[:])
 		clear(s.products[:])
 		return
 	}
-	s.x = unsafe.Pointer(&s.copied[(low-s.low)*stripChannels])
-	s.rows, s.step = uintptr((high-low+step-1)/step), uintptr(4*step*stripChannels)
+	s.x = unsafe.Pointer(&s.packedPixels[(low-s.firstPixel)*channelsPerStrip])
+	s.rows, s.step = uintptr((high-low+step-1)/step), uintptr(4*step*channelsPerStrip)
 	(*momentLoops.Active())(s.stripSums)
 }

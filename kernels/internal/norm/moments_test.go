@@ -17,9 +17,9 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 	random := kerneltest.Noise(3)
 	x, shift := tensor.Maps{V: random.Floats(5 * area * pitch), Pitch: pitch}, random.Floats(pitch)
 	results := func(p *threads.Pool, n *Normalisation) []float32 {
-		y, statistics := kerneltest.Stale(5*area*n.c), kerneltest.Stale(2*n.c)
-		n.Forward(p, cuts, nil, shift[:n.c], Activation{}, x, tensor.Maps{}, tensor.Maps{V: y, Pitch: n.c})
-		n.Statistics(nil, statistics[:n.c], statistics[n.c:])
+		y, statistics := kerneltest.Stale(5*area*n.numChannels), kerneltest.Stale(2*n.numChannels)
+		n.Forward(p, cuts, nil, shift[:n.numChannels], Activation{}, x, tensor.Maps{}, tensor.Maps{V: y, Pitch: n.numChannels})
+		n.Statistics(nil, statistics[:n.numChannels], statistics[n.numChannels:])
 		return append(y, statistics...)
 	}
 	plan := func(c int) *Normalisation { return NewNormalisation(Shape{C: c, Pixels: area, Epsilon: 1e-5}) }
@@ -37,7 +37,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 		}
 		for i, end := range ends {
 			MeasureChannels(p, plans[i:], func(n *Normalisation) *Normalisation { return n }, cuts, x, first, end)
-			if !plans[i].measured {
+			if !plans[i].momentsPrecomputed {
 				t.Errorf("the plan of %d channels would measure again", end)
 			}
 			kerneltest.SameBits(t, fmt.Sprint(end), results(p, plans[i]), want[i])

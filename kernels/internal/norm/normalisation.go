@@ -1,6 +1,30 @@
-// Package norm computes normalisations and gates, with the residual sum and the activation that
-// follow them in the same pass. Most of them share the inner loops of columns.go. The types of the
-// same names in package kernels document the exported methods.
+// Package norm computes batch, group, layer and local response normalisation,
+// per-channel affine transforms, and gates, on NHWC feature maps.
+// Normalisation, Channelwise and Gate fuse the residual addition and the
+// activation that follow them. The types of the same names in package kernels
+// document the exported methods.
+//
+// Start with Normalisation, and with channelwisePass in columns.go, whose inner
+// loops these three types share. The loops treat feature maps as a matrix. A
+// row is one pixel, or several adjacent pixels if that fills the SIMD vectors
+// better (rowLayout). Each column has its own coefficients and sums. A table of
+// coefficients or sums consists of planes: a plane is an array with one value
+// for each column. A pixel block is a fixed number of consecutive pixels. It is
+// the work of one task, and sums are cut at its end, like a GEMM's sums at the
+// end of a K block. The other files are:
+//
+//	unit.go         the statistics of one micro-batch or example, and the coefficients that follow from them
+//	moments.go      batch statistics that several normalisations share, as in a DenseNet block
+//	channelwise.go  per-channel affine transforms and activations
+//	gate.go         multiplication by a factor for each example and channel
+//	strips.go       fusion of these passes with the neighbouring convolutions
+//	sweeps.go       inner loops for that fusion, which a convolution calls for 16 channels at a time
+//	layer.go        layer normalisation
+//	lrn.go          local response normalisation
+//
+// Most tests are in package kernels. To run all:
+//
+//	go test ./kernels ./kernels/internal/norm
 package norm
 
 import (
@@ -13,234 +37,287 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Shape is the shape of a normalisation, as kernels.Norm describes it.
+// Shape describes a batch or group normalisation of examples with C channels
+// and Pixels pixels. Groups is 0 for batch normalisation. Shape has the same
+// fields as kernels.Norm.
 type Shape struct {
 	C, Pixels, Groups int
 	Epsilon           float32
 }
 
-// A Normalisation is the plan of a batch or group normalisation. Each direction passes twice over a
-// unit, which is a micro-batch or an example: once for the sums and once for the result.
+// A Normalisation is the plan of a batch or group normalisation. It divides the
+// batch into units with their own statistics: micro-batches for batch
+// normalisation, and examples for group normalisation. The forward and the
+// backward pass each read a unit twice: a reduction pass computes per-channel
+// sums, and a result pass writes the output or the input gradient. Backward
+// uses the statistics of the preceding Forward. A Normalisation is not safe for
+// concurrent use.
 type Normalisation struct {
-	s Shape
-	folding
-	cuts  []int
-	units []normUnit
-	spans []*span // one for each unit
-	// measured says that MeasureChannels has summed the units' pieces for the next Forward.
-	measured bool
+	shape Shape
+	rowLayout
+	cuts       []int
+	statsUnits []statisticsUnit
+	// unitSpans points to the pixel range and the coefficients of each element
+	// of statsUnits, in order.
+	unitSpans []*pixelSpan
+	// momentsPrecomputed is true if MeasureChannels has already computed the
+	// sums for the mean and the variance, so that the next Forward skips its
+	// reduction pass.
+	momentsPrecomputed bool
 
-	// The state of the current call.
-	scale, shift []float32
-	summing      stripPass
-	final        columnPass
-	shared       *normUnit       // the unit that all threads work on
-	channels     split.Partition // divides its channels among the tasks that measure
-	channelGroup int             // the unit of channels
-	given        []float32       // the coefficients of given statistics, or nil
+	// The fields from scale to frozenCoefficients hold the state of the running
+	// forward or backward call.
+	scale, shift  []float32
+	reductionPass fusedStripPass
+	resultPass    channelwisePass
+	// sharedUnit is the micro-batch or example that all threads are normalising
+	// together.
+	sharedUnit *statisticsUnit
+	// channelBlocksByTask divides the channels of sharedUnit among the tasks
+	// that turn its sums into coefficients. It counts blocks of channelsPerBlock
+	// channels.
+	channelBlocksByTask split.Partition
+	channelsPerBlock    int
+	// frozenCoefficients is the table of per-channel mean, scale and shift of a
+	// batch normalisation with frozen running statistics. It is nil except
+	// during BackwardGiven.
+	frozenCoefficients []float32
 
-	// The state of the sinks and inputs.
-	listens bool // a sink has begun the summing pass of the next call
-	samples []int
-	output  stripPass
-	stored  storeJob
+	// reductionStartedBySink is true if a neighbouring layer has begun the
+	// reduction pass of the next forward or backward call, by writing its result
+	// through a strips.Sink of this normalisation.
+	reductionStartedBySink bool
+	meanSamplePixels       []int
+	lazyOutput             fusedStripPass
+	lazyInputGrad          materialiseJob
 
-	totals split.ExampleSums
+	microBatchTreeSum split.ExampleSums
 }
 
 func NewNormalisation(s Shape) *Normalisation {
 	if s.C < 1 || s.Pixels < 1 || s.Groups < 0 || s.C%max(s.Groups, 1) != 0 {
 		panic(fmt.Sprintf("kernels: normalisation %+v", s))
 	}
-	return &Normalisation{s: s, folding: newFolding(s.C)}
+	return &Normalisation{shape: s, rowLayout: newRowLayout(s.C)}
 }
 
 func (n *Normalisation) Bytes(cuts []int) int {
 	examples, units := cuts[len(cuts)-1], len(cuts)-1
-	if n.s.Groups > 0 {
+	if n.shape.Groups > 0 {
 		units = examples
 	}
-	sums := 2 * n.c * (8 + 4*split.StackDepth(cuts)) // total and stack
-	return 4*n.plane*(units*(columnPlanes+2)+2*n.pieces(examples*n.s.Pixels)) + 8*units*unitVectors*n.c + sums
+	// bytes of the float64 accumulators and the float32 stack that sum over
+	// micro-batches
+	sums := 2 * n.numChannels * (8 + 4*split.StackDepth(cuts))
+	return 4*n.planeStride*(units*(numCoefficientPlanes+2)+2*n.numPixelBlocks(examples*n.shape.Pixels)) + 8*units*numUnitChannelArrays*n.numChannels + sums
 }
 
-func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []float32, c Activation, x, z, y tensor.Maps) {
+func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []float32, activation Activation, x, z, y tensor.Maps) {
 	const op = "Normalisation.Forward"
-	y.Check(op, "y", tensor.LastCut(op, cuts)*n.s.Pixels, n.c)
-	n.normalise(p, op, cuts, scale, shift, n.forward(c, x, z, y))
+	y.Check(op, "y", tensor.LastCut(op, cuts)*n.shape.Pixels, n.numChannels)
+	n.runForward(p, op, cuts, scale, shift, n.forwardPass(activation, x, z, y))
 }
 
-// normalise measures, and then runs the final pass if that has a y.
-func (n *Normalisation) normalise(p *threads.Pool, op string, cuts []int, scale, shift []float32, final columnPass) {
+// runForward computes the mean and the variance of each micro-batch or example,
+// and the normalisation's coefficients. It then runs resultPass to write the
+// normalised output, unless that pass has no output maps.
+func (n *Normalisation) runForward(p *threads.Pool, op string, cuts []int, scale, shift []float32, resultPass channelwisePass) {
 	tensor.LastCut(op, cuts)
-	tensor.Length(op, "shift", len(shift), n.c)
+	tensor.Length(op, "shift", len(shift), n.numChannels)
 	if scale != nil {
-		tensor.Length(op, "scale", len(scale), n.c)
+		tensor.Length(op, "scale", len(scale), n.numChannels)
 	}
-	n.divide(cuts)
-	n.resume(n.moments(final.maps[columnX]))
-	n.final, n.scale, n.shift = final, scale, shift
-	n.run(p, op)
-	n.measured = false
+	n.divideIntoUnits(cuts)
+	n.beginOrResumeReduction(n.momentsPass(resultPass.operands[operandX]))
+	n.resultPass, n.scale, n.shift = resultPass, scale, shift
+	n.runPasses(p, op)
+	n.momentsPrecomputed = false
 }
 
-// beginSums begins a summing pass.
-func (n *Normalisation) beginSums(pass columnPass) {
-	n.summing = stripPass{pass, n.spans}
-	n.summing.restart()
+// beginReduction makes pass the normalisation's current reduction pass, which
+// computes per-channel sums, and marks all pixels as not yet summed.
+func (n *Normalisation) beginReduction(pass channelwisePass) {
+	n.reductionPass = fusedStripPass{pass, n.unitSpans}
+	n.reductionPass.resetProgress()
 }
 
-// resume is beginSums, unless a sink has begun the pass.
-func (n *Normalisation) resume(pass columnPass) {
-	if !n.listens || n.summing.form != pass.form {
-		n.beginSums(pass)
+// beginOrResumeReduction begins a new pass that computes per-channel sums. If a
+// fused neighbouring layer has already begun the same kind of pass through a
+// strips.Sink, it keeps that pass and its partial sums instead.
+func (n *Normalisation) beginOrResumeReduction(pass channelwisePass) {
+	if !n.reductionStartedBySink || n.reductionPass.formula != pass.formula {
+		n.beginReduction(pass)
 	}
-	n.listens = false
+	n.reductionStartedBySink = false
 }
 
-func (n *Normalisation) Backward(p *threads.Pool, c Activation, x, z, gy, gx tensor.Maps, add bool) {
+func (n *Normalisation) Backward(p *threads.Pool, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.Backward"
-	gy.Check(op, "gy", tensor.LastCut(op, n.cuts)*n.s.Pixels, n.c)
-	slope, input := n.backward(c, x, z, gy, gx, add)
-	n.resume(slope)
-	n.final = input
-	n.run(p, op)
+	gy.Check(op, "gy", tensor.LastCut(op, n.cuts)*n.shape.Pixels, n.numChannels)
+	activationGrad, inputGrad := n.backwardPasses(activation, x, z, gy, gx, add)
+	n.beginOrResumeReduction(activationGrad)
+	n.resultPass = inputGrad
+	n.runPasses(p, op)
 }
 
-func (n *Normalisation) BackwardGiven(p *threads.Pool, cuts []int, forward *Channelwise, variance []float32, c Activation, x, z, gy, gx tensor.Maps, add bool) {
+func (n *Normalisation) BackwardGiven(p *threads.Pool, cuts []int, forward *Channelwise, variance []float32, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.BackwardGiven"
-	gy.Check(op, "gy", tensor.LastCut(op, cuts)*n.s.Pixels, n.c)
-	tensor.Length(op, "variance", len(variance), n.c)
-	n.divide(cuts)
-	inverse := n.units[0].inverse
+	gy.Check(op, "gy", tensor.LastCut(op, cuts)*n.shape.Pixels, n.numChannels)
+	tensor.Length(op, "variance", len(variance), n.numChannels)
+	n.divideIntoUnits(cuts)
+	inverse := n.statsUnits[0].invStdDev
 	for c, v := range variance {
-		inverse[c] = 1 / math.Sqrt(float64(v)+float64(n.s.Epsilon))
+		inverse[c] = 1 / math.Sqrt(float64(v)+float64(n.shape.Epsilon))
 	}
-	for i := range n.units {
-		copy(n.units[i].inverse, inverse)
+	for i := range n.statsUnits {
+		copy(n.statsUnits[i].invStdDev, inverse)
 	}
-	n.summing.columnPass, n.final = n.backward(c, x, z, gy, gx, add)
-	n.given = forward.table
-	n.run(p, op)
-	n.given = nil
+	n.reductionPass.channelwisePass, n.resultPass = n.backwardPasses(activation, x, z, gy, gx, add)
+	n.frozenCoefficients = forward.coefficients
+	n.runPasses(p, op)
+	n.frozenCoefficients = nil
 }
 
 func (n *Normalisation) Gradients(gscale, gshift []float32) {
-	n.sum(gscale, gshift, func(u *normUnit, gscale, gshift []float64) {
+	n.sumOverUnits(gscale, gshift, func(u *statisticsUnit, gscale, gshift []float64) {
 		for c := range gscale {
-			gscale[c] += float64(u.products[c] * u.inverse[c])
-			gshift[c] += u.sums[c]
+			gscale[c] += float64(u.channelProductSums[c] * u.invStdDev[c])
+			gshift[c] += u.channelSums[c]
 		}
 	})
 }
 
-func (n *Normalisation) Statistics(assumed, mean, variance []float32) {
-	n.sum(mean, variance, func(u *normUnit, mean, variance []float64) {
-		values := float64(u.high - u.low)
-		examples := values / float64(n.s.Pixels)
+func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
+	n.sumOverUnits(mean, variance, func(u *statisticsUnit, mean, variance []float64) {
+		values := float64(u.endPixel - u.firstPixel)
+		examples := values / float64(n.shape.Pixels)
 		unbiased := examples * values / max(values-1, 1)
-		for c, m := range n.of(u.table, planeMean) {
+		for c, m := range n.coefficientPlane(u.coefficients, planeMean) {
 			mean[c], variance[c] = examples*float64(m), unbiased*u.variance[c]
 			if values == 1 {
-				variance[c] = float64(assumed[c])
+				variance[c] = float64(fallbackVariance[c])
 			}
 		}
 	})
 }
 
-// sum adds two vectors of each unit: in order within a micro-batch, then in the tree.
-func (n *Normalisation) sum(first, second []float32, add func(u *normUnit, first, second []float64)) {
+// sumOverUnits sums two per-channel vectors over the batch, and writes the
+// totals to first and second. add must add the contribution of one statistics
+// unit, which is a micro-batch or an example. The units of a micro-batch are
+// added in order, and the micro-batches are added in the fixed binary tree.
+func (n *Normalisation) sumOverUnits(first, second []float32, add func(u *statisticsUnit, first, second []float64)) {
 	next := 0
-	sums := n.totals.Sum(n.cuts, 2*n.c, func(_, end int, total []float64) {
-		for ; next < len(n.units) && n.units[next].high <= end*n.s.Pixels; next++ {
-			add(&n.units[next], total[:n.c], total[n.c:])
+	sums := n.microBatchTreeSum.Sum(n.cuts, 2*n.numChannels, func(_, end int, total []float64) {
+		for ; next < len(n.statsUnits) && n.statsUnits[next].endPixel <= end*n.shape.Pixels; next++ {
+			add(&n.statsUnits[next], total[:n.numChannels], total[n.numChannels:])
 		}
 	})
-	copy(first, sums[:n.c])
-	copy(second, sums[n.c:])
+	copy(first, sums[:n.numChannels])
+	copy(second, sums[n.numChannels:])
 }
 
-// divide cuts the examples into units.
-func (n *Normalisation) divide(cuts []int) {
-	n.cuts, n.units = append(n.cuts[:0], cuts...), n.units[:0]
+// divideIntoUnits divides the batch into the units that have their own mean and
+// variance: the non-empty micro-batches for batch normalisation, and the
+// examples for group normalisation. cuts are the boundaries of the
+// micro-batches.
+func (n *Normalisation) divideIntoUnits(cuts []int) {
+	n.cuts, n.statsUnits = append(n.cuts[:0], cuts...), n.statsUnits[:0]
 	for m, end := range cuts[1:] {
 		size := end - cuts[m]
-		if n.s.Groups > 0 {
+		if n.shape.Groups > 0 {
 			size = 1
 		}
 		for low := cuts[m]; low < end; low += size {
-			i := len(n.units)
-			n.units = slices.Grow(n.units, 1)[:i+1]
-			n.units[i].place(n, low*n.s.Pixels, (low+size)*n.s.Pixels)
+			i := len(n.statsUnits)
+			n.statsUnits = slices.Grow(n.statsUnits, 1)[:i+1]
+			n.statsUnits[i].setPixelRange(n, low*n.shape.Pixels, (low+size)*n.shape.Pixels)
 		}
 	}
-	n.spans = n.spans[:0]
-	for i := range n.units {
-		n.spans = append(n.spans, &n.units[i].span)
+	n.unitSpans = n.unitSpans[:0]
+	for i := range n.statsUnits {
+		n.unitSpans = append(n.unitSpans, &n.statsUnits[i].pixelSpan)
 	}
 }
 
-// run gives each thread whole units, as long as there is one for each. All threads share each
-// of the remaining units.
-func (n *Normalisation) run(p *threads.Pool, op string) {
-	pixels := n.units[len(n.units)-1].high
-	n.summing.check(op, pixels)
-	n.final.check(op, pixels)
-	whole := len(n.units)
-	if pixels/whole > n.piece {
+// runPasses runs the reduction pass and the result pass over all statistics
+// units (micro-batches or examples). Threads take whole units as long as there
+// is one unit for each thread. All threads then work together on each remaining
+// unit, unless the units are too small to divide.
+func (n *Normalisation) runPasses(p *threads.Pool, op string) {
+	pixels := n.statsUnits[len(n.statsUnits)-1].endPixel
+	n.reductionPass.checkOperandSizes(op, pixels)
+	n.resultPass.checkOperandSizes(op, pixels)
+	whole := len(n.statsUnits)
+	if pixels/whole > n.pixelsPerBlock {
 		whole -= whole % p.Threads()
 	}
-	p.Run(whole, (*unitsJob)(n))
-	for i := whole; i < len(n.units); i++ {
-		n.shared = &n.units[i]
-		n.shared.compute(func(pieces int) { p.Run(pieces, (*sharedUnitJob)(n)) }, func() { n.measureShared(p) })
+	p.Run(whole, (*unitPerTaskJob)(n))
+	for i := whole; i < len(n.statsUnits); i++ {
+		n.sharedUnit = &n.statsUnits[i]
+		n.sharedUnit.runPasses(func(numBlocks int) { p.Run(numBlocks, (*sharedUnitJob)(n)) }, func() { n.finalizeSharedUnit(p) })
 	}
-	n.scale, n.shift, n.summing, n.final = nil, nil, stripPass{}, columnPass{}
+	n.scale, n.shift, n.reductionPass, n.resultPass = nil, nil, fusedStripPass{}, channelwisePass{}
 }
 
-// A unitsJob computes one unit per task.
-type unitsJob Normalisation
+// A unitPerTaskJob is a Normalisation whose thread pool tasks each run both
+// passes over one whole statistics unit (a micro-batch or an example).
+type unitPerTaskJob Normalisation
 
-func (j *unitsJob) Do(th *threads.Thread, task int) {
-	u := &j.units[task]
-	u.compute(func(pieces int) {
-		for i := range pieces {
-			u.computePiece(th, i)
+func (j *unitPerTaskJob) Do(th *threads.Thread, task int) {
+	u := &j.statsUnits[task]
+	u.runPasses(func(numBlocks int) {
+		for i := range numBlocks {
+			u.computePixelBlock(th, i)
 		}
-	}, func() { u.measure(0, j.c) })
+	}, func() { u.finalizeChannels(0, j.numChannels) })
 }
 
-// A sharedUnitJob computes one piece of a unit per task.
+// A sharedUnitJob is a Normalisation whose thread pool tasks divide a single
+// micro-batch or example among them. Each task runs the current pass over one
+// block of its pixels.
 type sharedUnitJob Normalisation
 
-func (j *sharedUnitJob) Do(th *threads.Thread, task int) { j.shared.computePiece(th, task) }
+func (j *sharedUnitJob) Do(th *threads.Thread, task int) { j.sharedUnit.computePixelBlock(th, task) }
 
-// measureShared measures the unit that all threads work on.
-func (n *Normalisation) measureShared(p *threads.Pool) {
-	size := max(lineChannels/n.together(), 1) * n.together()
-	groups := split.Even(n.c, size).Parts
-	n.channels = split.Partition{N: groups, Parts: min(groups, p.Threads(), (len(n.shared.pieces)+channelCost*n.c)/measuredFloats+1)}
-	n.channelGroup = size
-	p.Run(n.channels.Parts, (*measureJob)(n))
+// finalizeSharedUnit turns the per-channel sums of the micro-batch or example
+// that all threads share into the normalisation's coefficients. It divides the
+// channels among parallel tasks.
+func (n *Normalisation) finalizeSharedUnit(p *threads.Pool) {
+	size := max(float64sPerCacheLine/n.channelsPerNormGroup(), 1) * n.channelsPerNormGroup()
+	groups := split.Even(n.numChannels, size).Parts
+	n.channelBlocksByTask = split.Partition{N: groups, Parts: min(groups, p.Threads(), (len(n.sharedUnit.blockSums)+channelCostInAdditions*n.numChannels)/minAdditionsPerFinalizeTask+1)}
+	n.channelsPerBlock = size
+	p.Run(n.channelBlocksByTask.Parts, (*finalizeChannelsJob)(n))
 }
 
 const (
-	lineChannels   = 8       // whose totals fill a cache line
-	measuredFloats = 4 << 10 // sums that a task adds at least
-	channelCost    = 16      // sums that take as long as a channel's coefficients
+	// float64sPerCacheLine is the number of channels whose float64 sums fill a
+	// cache line. Parallel tasks divide the channels in blocks of about this
+	// size.
+	float64sPerCacheLine = 8
+	// minAdditionsPerFinalizeTask is the amount of work, in additions of partial
+	// sums, that justifies one more parallel task for turning a normalisation's
+	// sums into coefficients.
+	minAdditionsPerFinalizeTask = 4 << 10
+	// channelCostInAdditions estimates the time to compute one channel's
+	// normalisation coefficients, as a number of additions of partial sums.
+	channelCostInAdditions = 16
 )
 
-// together returns how many channels are measured together.
-func (n *Normalisation) together() int {
-	if n.s.Groups > 0 {
-		return n.c / n.s.Groups
+// channelsPerNormGroup returns how many channels share one mean and variance:
+// the size of a group for group normalisation, and 1 for batch normalisation.
+func (n *Normalisation) channelsPerNormGroup() int {
+	if n.shape.Groups > 0 {
+		return n.numChannels / n.shape.Groups
 	}
 	return 1
 }
 
-// A measureJob measures some channels per task.
-type measureJob Normalisation
+// A finalizeChannelsJob is a Normalisation whose thread pool tasks turn the
+// sums of one micro-batch or example into normalisation coefficients. Each task
+// handles a range of channels.
+type finalizeChannelsJob Normalisation
 
-func (j *measureJob) Do(_ *threads.Thread, task int) {
-	j.shared.measure(j.channelGroup*j.channels.From(task), min(j.channelGroup*j.channels.From(task+1), j.c))
+func (j *finalizeChannelsJob) Do(_ *threads.Thread, task int) {
+	j.sharedUnit.finalizeChannels(j.channelsPerBlock*j.channelBlocksByTask.From(task), min(j.channelsPerBlock*j.channelBlocksByTask.From(task+1), j.numChannels))
 }

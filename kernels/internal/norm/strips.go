@@ -13,60 +13,83 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A span is successive pixels that have one table of coefficients, and sums of their own.
-type span struct {
-	low, high int
-	table     []float32
-	pieces    []float32  // two planes of sums for each piece
-	progress  []progress // of each piece
+// A pixelSpan is a range of consecutive pixels that share one table of
+// per-channel coefficients, such as a micro-batch or an example. It is divided
+// into pixel blocks, and holds each block's partial sums.
+type pixelSpan struct {
+	firstPixel, endPixel int
+	coefficients         []float32
+	// blockSums holds the float32 partial sums of a reduction: two per-channel
+	// arrays for each block of the span's pixels.
+	blockSums       []float32
+	progressByBlock []pixelBlockProgress
 }
 
-// A progress is how far a piece has come.
-type progress struct {
-	front  atomic.Int64 // its first pixels that are finished; the whole rows among them are summed
-	values atomic.Int64 // that were reported
-	swept  int          // the end of the last strip whose sweeps sum it
+// A pixelBlockProgress records how much of one block of pixels a fused
+// convolution has written, and how much of the block is already included in the
+// per-channel sums. Several threads may report parts of the same block
+// concurrently.
+type pixelBlockProgress struct {
+	// finishedPrefixPixels is the number of pixels at the start of the block
+	// whose values are final. The block's sums include all complete rows of the
+	// rowLayout among these pixels.
+	finishedPrefixPixels atomic.Int64
+	// numReportedValues counts the block's floats (pixels × channels) that the
+	// convolution has reported as finished, in any order.
+	numReportedValues atomic.Int64
+	// sweepSummedEndPixel is the end of the last pixel range that the
+	// convolution's own loops sum through strips.Sweep, counted from the start
+	// of the block. Finished must not sum that range again.
+	sweepSummedEndPixel int
 }
 
-// place sets the span's pixels and makes room for its sums.
-func (u *span) place(f folding, low, high int) {
-	n := f.pieces(high - low)
-	u.low, u.high = low, high
-	u.pieces, u.progress = floats.GrownAligned(u.pieces, 2*f.plane*n), slices.Grow(u.progress[:0], n)[:n]
+// setPixelRange assigns the pixels [low, high) to the span, and makes room for
+// the partial sums and the progress of each of its pixel blocks.
+func (s *pixelSpan) setPixelRange(f rowLayout, low, high int) {
+	n := f.numPixelBlocks(high - low)
+	s.firstPixel, s.endPixel = low, high
+	s.blockSums, s.progressByBlock = floats.GrownAligned(s.blockSums, 2*f.planeStride*n), slices.Grow(s.progressByBlock[:0], n)[:n]
 }
 
-// A stripPass is a columnPass that other operations run strip by strip. It is the formula of a
-// strips.Input if it computes y, and the listener of a Sink if it sums.
-type stripPass struct {
-	columnPass
-	spans []*span // in order, without gaps; their tables replace the pass's
+// A fusedStripPass is a pass of a normalisation or a gate that a neighbouring
+// convolution can run strip by strip, on small ranges of pixels in the cache. A
+// pass that computes a result is the Formula of a strips.Input. A pass that
+// computes per-channel sums is the Listener of a strips.Sink.
+type fusedStripPass struct {
+	channelwisePass
+	// spans divides the pass's pixels into ranges, in order and without gaps.
+	// The pass uses each range's own coefficient table instead of
+	// channelwisePass.coefficients.
+	spans []*pixelSpan
 }
 
-// from returns the spans from the one that has a pixel on.
-func (p *stripPass) from(pixel int) []*span {
-	return p.spans[sort.Search(len(p.spans), func(i int) bool { return pixel < p.spans[i].high }):]
+// spansFromPixel returns the pass's pixel spans, beginning with the span that
+// contains the given pixel.
+func (p *fusedStripPass) spansFromPixel(pixel int) []*pixelSpan {
+	return p.spans[sort.Search(len(p.spans), func(i int) bool { return pixel < p.spans[i].endPixel }):]
 }
 
-// input returns the pass's y.
-func (p *stripPass) input() strips.Input {
-	if p.form == formInput {
-		return strips.Input{Maps: p.maps[columnG], Second: p.maps[columnX], Formula: p}
+// asLazyInput returns the result of the pass as a strips.Input, which a
+// convolution computes lazily whenever it loads a strip of pixels.
+func (p *fusedStripPass) asLazyInput() strips.Input {
+	if p.formula == formInput {
+		return strips.Input{Maps: p.operands[operandGrad], Second: p.operands[operandX], Formula: p}
 	}
-	return strips.Input{Maps: p.maps[columnX], Formula: p}
+	return strips.Input{Maps: p.operands[operandX], Formula: p}
 }
 
-func (p *stripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
-	a, g := columnsOf(th), p.maps[columnG]
-	dense := s.Channels == p.c && dst.Pitch == p.c && p.maps[columnX].Pitch == p.c && (g.V == nil || g.Pitch == p.c)
-	for spans, end := p.from(s.Pixel), s.Pixel+s.Pixels; s.Pixel < end; spans = spans[1:] {
+func (p *fusedStripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
+	a, g := columnArgsOfThread(th), p.operands[operandGrad]
+	dense := s.Channels == p.numChannels && dst.Pitch == p.numChannels && p.operands[operandX].Pitch == p.numChannels && (g.V == nil || g.Pitch == p.numChannels)
+	for spans, end := p.spansFromPixel(s.Pixel), s.Pixel+s.Pixels; s.Pixel < end; spans = spans[1:] {
 		u := spans[0]
-		n := min(end, u.high) - s.Pixel
+		n := min(end, u.endPixel) - s.Pixel
 		if dense {
-			rest := n % p.pixels
-			p.write(a, u.table, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n / p.pixels, Channel: 0, Channels: p.width()}, p.pixels)
-			p.write(a, u.table, dst, n-rest, strips.Strip{Pixel: s.Pixel + n - rest, Pixels: 1, Channel: 0, Channels: rest * p.c}, 0)
+			rest := n % p.pixelsPerRow
+			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n / p.pixelsPerRow, Channel: 0, Channels: p.floatsPerRow()}, p.pixelsPerRow)
+			p.fillRows(a, u.coefficients, dst, n-rest, strips.Strip{Pixel: s.Pixel + n - rest, Pixels: 1, Channel: 0, Channels: rest * p.numChannels}, 0)
 		} else {
-			p.write(a, u.table, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n, Channel: s.Channel, Channels: s.Channels}, 1)
+			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n, Channel: s.Channel, Channels: s.Channels}, 1)
 		}
 		if s.Pixel += n; s.Pixel < end {
 			dst = dst.From(n)
@@ -75,166 +98,200 @@ func (p *stripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
 	*a = columns{}
 }
 
-// write computes the rows of s, which are step pixels apart, from a pixel of dst on.
-func (p *stripPass) write(a *columns, table []float32, dst tensor.Maps, pixel int, s strips.Strip, step int) {
+// fillRows calls the pass's inner loop once, on s.Pixels rows of s.Channels
+// floats that are pixelStep pixels apart. The first row begins at channel
+// s.Channel of pixel s.Pixel. fillRows writes the results to dst, beginning
+// with pixel dstPixel.
+func (p *fusedStripPass) fillRows(a *columns, coefficients []float32, dst tensor.Maps, dstPixel int, s strips.Strip, pixelStep int) {
 	if s.Pixels*s.Channels == 0 {
 		return
 	}
-	a.plane, a.rows, a.slope = uintptr(4*p.plane), uintptr(s.Pixels), p.activation.Slope
-	a.table, a.n = unsafe.Pointer(&table[s.Channel]), uintptr(s.Channels)
-	for _, i := range [...]int{columnX, columnG} {
-		if m := &p.maps[i]; m.V != nil {
-			a.set(i, m.At(s.Pixel, s.Channel), step*m.Pitch)
+	a.plane, a.rows, a.slope = uintptr(4*p.planeStride), uintptr(s.Pixels), p.activation.Slope
+	a.table, a.n = unsafe.Pointer(&coefficients[s.Channel]), uintptr(s.Channels)
+	for _, i := range [...]int{operandX, operandGrad} {
+		if m := &p.operands[i]; m.V != nil {
+			a.setOperand(i, m.At(s.Pixel, s.Channel), pixelStep*m.Pitch)
 		}
 	}
-	a.set(columnY, dst.At(pixel, 0), step*dst.Pitch)
-	a.run(p.form, p.activation.Kind)
+	a.setOperand(operandResult, dst.At(dstPixel, 0), pixelStep*dst.Pitch)
+	a.runActiveLoop(p.formula, p.activation.Kind)
 }
 
-// restart forgets all sums.
-func (p *stripPass) restart() {
+// resetProgress marks all pixel blocks as not yet summed, so that the pass's
+// next reduction starts from zero.
+func (p *fusedStripPass) resetProgress() {
 	for _, u := range p.spans {
-		clear(u.progress)
+		clear(u.progressByBlock)
 	}
 }
 
-func (*stripPass) Begin() {}
+func (*fusedStripPass) Begin() {}
 
-// Finished sums a strip immediately if it continues its piece. Otherwise the thread that completes
-// the piece sums it. Either way a piece is summed in the order of its pixels.
-func (p *stripPass) Finished(th *threads.Thread, s strips.Strip) {
-	for q := range p.parts(s.Pixel, s.Pixels) {
-		at := &q.span.progress[q.piece]
-		switch continues := s.Channels == p.c && at.front.Load() == int64(q.low); {
-		case continues && at.swept == q.high:
-			at.front.Store(int64(q.high))
+// Finished adds a finished strip of a convolution's output to the per-channel
+// sums. It sums the strip immediately if the strip has all channels and
+// directly follows the summed part of its pixel block. Otherwise the thread
+// that reports the block's last values sums the rest of the block. Either way,
+// each block is summed in the order of its pixels, so the result is
+// deterministic.
+func (p *fusedStripPass) Finished(th *threads.Thread, s strips.Strip) {
+	for q := range p.splitAtPixelBlocks(s.Pixel, s.Pixels) {
+		at := &q.span.progressByBlock[q.blockIndex]
+		switch continues := s.Channels == p.numChannels && at.finishedPrefixPixels.Load() == int64(q.startInBlock); {
+		case continues && at.sweepSummedEndPixel == q.endInBlock:
+			at.finishedPrefixPixels.Store(int64(q.endInBlock))
 		case continues:
-			p.advance(th, q.span, q.piece, q.high)
+			p.advanceBlockSums(th, q.span, q.blockIndex, q.endInBlock)
 		}
-		// On amd64, an atomic operation also completes the sweeps' stores past the cache.
-		if at.values.Add(int64((q.high-q.low)*s.Channels)) == int64(q.size*p.c) {
-			p.advance(th, q.span, q.piece, q.size)
+		// On amd64, this atomic addition also acts as a fence for the
+		// non-temporal stores of the strips.Sweep loops, so that the thread
+		// that sums the block sees their values.
+		if at.numReportedValues.Add(int64((q.endInBlock-q.startInBlock)*s.Channels)) == int64(q.blockPixels*p.numChannels) {
+			p.advanceBlockSums(th, q.span, q.blockIndex, q.blockPixels)
 		}
 	}
 }
 
-// A part is the pixels of a strip that lie in one piece.
-type part struct {
-	span               *span
-	piece, first, size int // its index in the span, its first pixel and its length
-	low, high          int // counted from first
+// A pixelBlockSegment is the intersection of a range of pixels with one pixel
+// block, which is the unit that has its own partial sums.
+type pixelBlockSegment struct {
+	span            *pixelSpan
+	blockIndex      int // index of the pixel block within its span
+	blockFirstPixel int // index of the pixel block's first pixel among all pixels of the batch
+	blockPixels     int // number of pixels in the whole pixel block
+	// startInBlock and endInBlock are the segment's half-open range of pixels,
+	// counted from the first pixel of its block.
+	startInBlock, endInBlock int
 }
 
-// parts cuts some pixels where pieces end.
-func (p *stripPass) parts(pixel, pixels int) iter.Seq[part] {
-	return func(yield func(part) bool) {
-		for spans, end := p.from(pixel), pixel+pixels; pixel < end; {
-			q := part{span: spans[0], piece: (pixel - spans[0].low) / p.piece}
-			q.first = q.span.low + q.piece*p.piece
-			q.size = min(p.piece, q.span.high-q.first)
-			q.low, q.high = pixel-q.first, min(end-q.first, q.size)
+// splitAtPixelBlocks splits the range [pixel, pixel+pixels) at the boundaries
+// of the pixel blocks, and yields one segment for each block that the range
+// overlaps.
+func (p *fusedStripPass) splitAtPixelBlocks(pixel, pixels int) iter.Seq[pixelBlockSegment] {
+	return func(yield func(pixelBlockSegment) bool) {
+		for spans, end := p.spansFromPixel(pixel), pixel+pixels; pixel < end; {
+			q := pixelBlockSegment{span: spans[0], blockIndex: (pixel - spans[0].firstPixel) / p.pixelsPerBlock}
+			q.blockFirstPixel = q.span.firstPixel + q.blockIndex*p.pixelsPerBlock
+			q.blockPixels = min(p.pixelsPerBlock, q.span.endPixel-q.blockFirstPixel)
+			q.startInBlock, q.endInBlock = pixel-q.blockFirstPixel, min(end-q.blockFirstPixel, q.blockPixels)
 			if !yield(q) {
 				return
 			}
-			if pixel = q.first + q.high; pixel == q.span.high {
+			if pixel = q.blockFirstPixel + q.endInBlock; pixel == q.span.endPixel {
 				spans = spans[1:]
 			}
 		}
 	}
 }
 
-// advance continues the sums of piece i of u. Its first n pixels are finished, or all if it has fewer.
-func (p *stripPass) advance(th *threads.Thread, u *span, i, n int) {
-	first, front := u.low+i*p.piece, &u.progress[i].front
-	size, low := min(p.piece, u.high-first), int(front.Load())
-	if n = min(n, size); low == n {
+// advanceBlockSums extends the per-channel sums of one pixel block of u to the
+// block's first finishedPixels pixels, whose values must be final.
+// finishedPixels may exceed the block's size. Until the block is complete, only
+// whole rows of the rowLayout are summed.
+func (p *fusedStripPass) advanceBlockSums(th *threads.Thread, u *pixelSpan, block, finishedPixels int) {
+	first, front := u.firstPixel+block*p.pixelsPerBlock, &u.progressByBlock[block].finishedPrefixPixels
+	size, low := min(p.pixelsPerBlock, u.endPixel-first), int(front.Load())
+	if finishedPixels = min(finishedPixels, size); low == finishedPixels {
 		return
 	}
-	sums, high := tensor.Plane(u.pieces, i, 2*p.plane), n
+	sums, high := tensor.Plane(u.blockSums, block, 2*p.planeStride), finishedPixels
 	if low == 0 {
 		clear(sums)
 	}
-	if n < size {
-		high -= n % p.pixels
+	if finishedPixels < size {
+		high -= finishedPixels % p.pixelsPerRow
 	}
-	pass := p.columnPass
-	pass.table = u.table
-	pass.add(th, first+low-low%p.pixels, first+high, sums)
-	front.Store(int64(n))
+	pass := p.channelwisePass
+	pass.coefficients = u.coefficients
+	pass.runPixelsAccumulating(th, first+low-low%p.pixelsPerRow, first+high, sums)
+	front.Store(int64(finishedPixels))
 }
 
-// The rest of this file lets the convolutions around a Normalisation run its passes.
+// The rest of this file fuses a Normalisation with the convolutions before and
+// after it, which then run the normalisation's passes on strips of pixels in
+// the cache.
 
-// sampledPixels is from how many pixels of a unit on it pays to compute the samples twice.
-const sampledPixels = 2048
+// minUnitPixelsForFusedMoments is the average number of pixels in a micro-batch
+// (or in an example, for group normalisation) from which the preceding
+// convolution sums the normalisation's statistics. For this fusion, the
+// convolution must compute the sample pixels that estimate the mean twice,
+// which does not pay for fewer pixels.
+const minUnitPixelsForFusedMoments = 2048
 
 func (n *Normalisation) Input(cuts []int, x tensor.Maps) strips.Sink {
-	pixels := tensor.LastCut("Normalisation.Input", cuts) * n.s.Pixels
-	x.Check("Normalisation.Input", "x", pixels, n.c)
-	n.divide(cuts)
-	if n.listens = pixels >= sampledPixels*len(n.units); !n.listens {
+	pixels := tensor.LastCut("Normalisation.Input", cuts) * n.shape.Pixels
+	x.Check("Normalisation.Input", "x", pixels, n.numChannels)
+	n.divideIntoUnits(cuts)
+	if n.reductionStartedBySink = pixels >= minUnitPixelsForFusedMoments*len(n.statsUnits); !n.reductionStartedBySink {
 		return strips.Sink{Maps: x}
 	}
-	n.beginSums(n.moments(x))
-	n.samples = n.samples[:0]
-	for i := range n.units {
-		samples := n.units[i].samples()
-		n.samples = append(n.samples, samples[:]...)
+	n.beginReduction(n.momentsPass(x))
+	n.meanSamplePixels = n.meanSamplePixels[:0]
+	for i := range n.statsUnits {
+		samples := n.statsUnits[i].meanSamplePixels()
+		n.meanSamplePixels = append(n.meanSamplePixels, samples[:]...)
 	}
-	return strips.Sink{Maps: x, Samples: n.samples, Listener: (*momentsListener)(n)}
+	return strips.Sink{Maps: x, Samples: n.meanSamplePixels, Listener: (*momentsListener)(n)}
 }
 
-// A momentsListener guesses the means before it sums.
+// A momentsListener is a Normalisation in the role of a strips.Listener on the
+// preceding convolution's output. It first estimates each channel's mean from a
+// few sample pixels. It then adds each finished strip to the sums for the mean
+// and the variance.
 type momentsListener Normalisation
 
 func (m *momentsListener) Begin() {
-	for i := range m.units {
-		m.units[i].guessMeans()
+	for i := range m.statsUnits {
+		m.statsUnits[i].setEstimatedMeans()
 	}
 }
 
-func (m *momentsListener) Finished(th *threads.Thread, s strips.Strip) { m.summing.Finished(th, s) }
-
-func (n *Normalisation) Output(p *threads.Pool, cuts []int, scale, shift []float32, c Activation, x tensor.Maps) strips.Input {
-	n.normalise(p, "Normalisation.Output", cuts, scale, shift, n.forward(c, x, tensor.Maps{}, tensor.Maps{}))
-	n.output = stripPass{n.forward(c, x, tensor.Maps{}, tensor.Maps{}), n.spans}
-	return n.output.input()
+func (m *momentsListener) Finished(th *threads.Thread, s strips.Strip) {
+	m.reductionPass.Finished(th, s)
 }
 
-func (n *Normalisation) OutputGradient(c Activation, x, gy tensor.Maps) strips.Sink {
-	slope, _ := n.backward(c, x, tensor.Maps{}, gy, tensor.Maps{}, false)
-	slope.check("Normalisation.OutputGradient", n.units[len(n.units)-1].high)
-	n.beginSums(slope)
-	n.listens = true
-	return strips.Sink{Maps: gy, Read: x, Listener: &n.summing}
+func (n *Normalisation) Output(p *threads.Pool, cuts []int, scale, shift []float32, activation Activation, x tensor.Maps) strips.Input {
+	n.runForward(p, "Normalisation.Output", cuts, scale, shift, n.forwardPass(activation, x, tensor.Maps{}, tensor.Maps{}))
+	n.lazyOutput = fusedStripPass{n.forwardPass(activation, x, tensor.Maps{}, tensor.Maps{}), n.unitSpans}
+	return n.lazyOutput.asLazyInput()
 }
 
-func (n *Normalisation) InputGradient(p *threads.Pool, c Activation, x, z, gy, gx tensor.Maps) strips.Input {
-	_, input := n.backward(c, x, z, gy, gx, false)
-	input.check("Normalisation.InputGradient", tensor.LastCut("Normalisation.InputGradient", n.cuts)*n.s.Pixels)
-	n.Backward(p, c, x, z, gy, tensor.Maps{}, false)
-	n.stored = storeJob{stripPass: stripPass{input, n.spans}}
-	gradient := n.stored.input()
-	gradient.Store = &n.stored
+func (n *Normalisation) OutputGradient(activation Activation, x, gy tensor.Maps) strips.Sink {
+	activationGrad, _ := n.backwardPasses(activation, x, tensor.Maps{}, gy, tensor.Maps{}, false)
+	activationGrad.checkOperandSizes("Normalisation.OutputGradient", n.statsUnits[len(n.statsUnits)-1].endPixel)
+	n.beginReduction(activationGrad)
+	n.reductionStartedBySink = true
+	return strips.Sink{Maps: gy, Read: x, Listener: &n.reductionPass}
+}
+
+func (n *Normalisation) InputGradient(p *threads.Pool, activation Activation, x, z, gy, gx tensor.Maps) strips.Input {
+	_, inputGrad := n.backwardPasses(activation, x, z, gy, gx, false)
+	inputGrad.checkOperandSizes("Normalisation.InputGradient", tensor.LastCut("Normalisation.InputGradient", n.cuts)*n.shape.Pixels)
+	n.Backward(p, activation, x, z, gy, tensor.Maps{}, false)
+	n.lazyInputGrad = materialiseJob{fusedStripPass: fusedStripPass{inputGrad, n.unitSpans}}
+	gradient := n.lazyInputGrad.asLazyInput()
+	gradient.Store = &n.lazyInputGrad
 	return gradient
 }
 
-// A storeJob runs a pass that computes y, one piece per task.
-type storeJob struct{ stripPass }
+// A materialiseJob is the thread pool job that stores a normalisation's input
+// gradient in memory, for a convolution that does not compute the gradient
+// lazily. Each task computes one block of pixels.
+type materialiseJob struct{ fusedStripPass }
 
-// Store returns y.
-func (j *storeJob) Store(p *threads.Pool) tensor.Maps {
-	p.Run(j.pieces(j.spans[len(j.spans)-1].high), j)
-	return j.maps[columnY]
+// Store computes the normalisation's whole input gradient on the thread pool,
+// and returns the feature maps that hold it. It implements strips.Storer.
+func (j *materialiseJob) Store(p *threads.Pool) tensor.Maps {
+	p.Run(j.numPixelBlocks(j.spans[len(j.spans)-1].endPixel), j)
+	return j.operands[operandResult]
 }
 
-func (j *storeJob) Do(th *threads.Thread, task int) {
-	pass, low, high := j.columnPass, task*j.piece, (task+1)*j.piece
-	for _, u := range j.from(low) {
-		if u.low >= high {
+func (j *materialiseJob) Do(th *threads.Thread, task int) {
+	pass, low, high := j.channelwisePass, task*j.pixelsPerBlock, (task+1)*j.pixelsPerBlock
+	for _, u := range j.spansFromPixel(low) {
+		if u.firstPixel >= high {
 			return
 		}
-		pass.table = u.table
-		pass.run(th, max(low, u.low), min(high, u.high), nil)
+		pass.coefficients = u.coefficients
+		pass.runPixels(th, max(low, u.firstPixel), min(high, u.endPixel), nil)
 	}
 }

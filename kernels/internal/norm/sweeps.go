@@ -10,78 +10,92 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file makes a stripPass a strips.Sweeper.
+// This file implements strips.Sweeper for fusedStripPass, so that a convolution
+// can call the inner loops of a normalisation or a gate from its own loops, 16
+// channels at a time.
 
-// sweepLoops has some of columnLoops for 16 columns, and only for AVX2. The result of a formula is local.
-// So is the operand that a listener sums, and its loop stores that to the first maps.
-var sweepLoops isa.Table[[columnForms][Kinds]func(s *strips.Sweep)]
+// sweepLoops holds versions of some normalisation loops (columnLoops) that
+// process only 16 channels, for fusion into a convolution's loops. They exist
+// only for AVX2. A loop that computes the convolution's input writes to the
+// convolution's local buffer. A loop that sums the convolution's output reads
+// that buffer, and also stores its values to the first feature maps of the
+// strips.Sweep.
+var sweepLoops isa.Table[[numLoopFormulas][Kinds]func(s *strips.Sweep)]
 
-func (p *stripPass) CanSweep() bool {
-	for _, m := range p.sweptMaps() {
-		if m.Pitch != p.c || uintptr(m.At(0, 0))%floats.Alignment != 0 {
+func (p *fusedStripPass) CanSweep() bool {
+	for _, m := range p.sweepOperands() {
+		if m.Pitch != p.numChannels || uintptr(m.At(0, 0))%floats.Alignment != 0 {
 			return false
 		}
 	}
-	return p.c%tensor.VectorGroup == 0 && sweepLoops.Active()[p.form][p.activation.Kind] != nil
+	return p.numChannels%tensor.VectorGroup == 0 && sweepLoops.Active()[p.formula][p.activation.Kind] != nil
 }
 
-// sweptMaps returns the maps of a sweep. A form that has only one has it twice.
-func (p *stripPass) sweptMaps() [2]*tensor.Maps {
-	if p.maps[columnG].V != nil {
-		return [2]*tensor.Maps{&p.maps[columnG], &p.maps[columnX]}
+// sweepOperands returns the two feature maps that the pass's strips.Sweep loops
+// access: the gradient and the input x. A pass without a gradient operand
+// returns x twice.
+func (p *fusedStripPass) sweepOperands() [2]*tensor.Maps {
+	if p.operands[operandGrad].V != nil {
+		return [2]*tensor.Maps{&p.operands[operandGrad], &p.operands[operandX]}
 	}
-	return [2]*tensor.Maps{&p.maps[columnX], &p.maps[columnX]}
+	return [2]*tensor.Maps{&p.operands[operandX], &p.operands[operandX]}
 }
 
-func (p *stripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
-	// add appends a sweep of every step-th pixel of [low, high).
-	add := func(u *span, low, high, step int) *strips.Sweep {
-		m := p.sweptMaps()
+func (p *fusedStripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
+	// add appends to list a strips.Sweep loop that processes every step-th
+	// pixel of [low, high), with the coefficients of u.
+	add := func(u *pixelSpan, low, high, step int) *strips.Sweep {
+		m := p.sweepOperands()
 		list = append(list, strips.Sweep{
-			Loop: sweepLoops.Active()[p.form][p.activation.Kind], Maps: [2]unsafe.Pointer{m[0].At(low, 0), m[1].At(low, 0)},
-			Memory: unsafe.Pointer(&local[(low-pixel)*tensor.VectorGroup]), MapStep: uintptr(4 * step * p.c), LocalStep: uintptr(4 * step * tensor.VectorGroup),
-			Pixels: uintptr((high - low + step - 1) / step), Table: unsafe.Pointer(&u.table[0]), Plane: uintptr(4 * p.plane),
+			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], Maps: [2]unsafe.Pointer{m[0].At(low, 0), m[1].At(low, 0)},
+			Memory: unsafe.Pointer(&local[(low-pixel)*tensor.VectorGroup]), MapStep: uintptr(4 * step * p.numChannels), LocalStep: uintptr(4 * step * tensor.VectorGroup),
+			Pixels: uintptr((high - low + step - 1) / step), Table: unsafe.Pointer(&u.coefficients[0]), Plane: uintptr(4 * p.planeStride),
 			Fetch: strips.LineFetchOf(th),
 		})
 		return &list[len(list)-1]
 	}
-	if !p.sums() {
-		for spans, low := p.from(pixel), pixel; low < pixel+pixels; spans, low = spans[1:], spans[0].high {
-			add(spans[0], low, min(pixel+pixels, spans[0].high), 1)
+	if !p.isReduction() {
+		for spans, low := p.spansFromPixel(pixel), pixel; low < pixel+pixels; spans, low = spans[1:], spans[0].endPixel {
+			add(spans[0], low, min(pixel+pixels, spans[0].endPixel), 1)
 		}
 		return list
 	}
-	for q := range p.parts(pixel, pixels) {
-		at, low, high := &q.span.progress[q.piece], q.first+q.low, q.first+q.high
-		if at.front.Load() != int64(q.low) || q.low%p.pixels != 0 || q.high%p.pixels != 0 && q.high < q.size {
-			s := add(q.span, low, high, 1) // it cannot continue the sums, so it only stores
-			s.Loop, s.Sums = sweepLoops.Active()[formMoments][Identity], unusedSums(th, p.plane)
+	for q := range p.splitAtPixelBlocks(pixel, pixels) {
+		at, low, high := &q.span.progressByBlock[q.blockIndex], q.blockFirstPixel+q.startInBlock, q.blockFirstPixel+q.endInBlock
+		if at.finishedPrefixPixels.Load() != int64(q.startInBlock) || q.startInBlock%p.pixelsPerRow != 0 || q.endInBlock%p.pixelsPerRow != 0 && q.endInBlock < q.blockPixels {
+			// These pixels cannot continue the pixel block's running sums in
+			// order. So the loop only stores the pixels, and its sums are
+			// discarded. Finished sums the pixels later.
+			s := add(q.span, low, high, 1)
+			s.Loop, s.Sums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.planeStride)
 			continue
 		}
-		sums := tensor.Plane(q.span.pieces, q.piece, 2*p.plane)
-		at.swept = q.high
-		if q.low == 0 {
+		sums := tensor.Plane(q.span.blockSums, q.blockIndex, 2*p.planeStride)
+		at.sweepSummedEndPixel = q.endInBlock
+		if q.startInBlock == 0 {
 			clear(sums)
 		}
-		for i := range min(p.pixels, high-low) {
-			s := add(q.span, low+i, high, p.pixels)
-			s.Sums = unsafe.Pointer(&sums[i*p.c])
+		for i := range min(p.pixelsPerRow, high-low) {
+			s := add(q.span, low+i, high, p.pixelsPerRow)
+			s.Sums = unsafe.Pointer(&sums[i*p.numChannels])
 		}
 	}
 	return list
 }
 
-func (m *momentsListener) CanSweep() bool { return m.summing.CanSweep() }
+func (m *momentsListener) CanSweep() bool { return m.reductionPass.CanSweep() }
 
 func (m *momentsListener) Sweeps(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
-	return m.summing.Sweeps(th, list, local, pixel, pixels)
+	return m.reductionPass.Sweeps(th, list, local, pixel, pixels)
 }
 
-var unusedPlanes = threads.NewLocal[[]float32]()
+var discardedSumsByThread = threads.NewLocal[[]float32]()
 
-// unusedSums returns two planes of a thread that nothing reads.
-func unusedSums(th *threads.Thread, plane int) unsafe.Pointer {
-	planes := unusedPlanes.Of(th)
-	*planes = floats.GrownAligned(*planes, 2*plane)
+// discardedSumsBuffer returns a per-thread dummy buffer for two planes of
+// per-channel sums. Loops write to it when their sums are not needed, and no
+// caller reads it.
+func discardedSumsBuffer(th *threads.Thread, planeStride int) unsafe.Pointer {
+	planes := discardedSumsByThread.Of(th)
+	*planes = floats.GrownAligned(*planes, 2*planeStride)
 	return unsafe.Pointer(&(*planes)[0])
 }

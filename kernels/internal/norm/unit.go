@@ -8,109 +8,136 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A normUnit is the pixels over which a Normalisation measures, with what it measured.
-type normUnit struct {
-	n *Normalisation
-	span
-	summed bool // the call's summing pass is done
+// A statisticsUnit is a range of pixels over which a Normalisation computes its
+// mean and variance: a micro-batch for batch normalisation, or an example for
+// group normalisation. It holds the range's sums, statistics and coefficients.
+// Concurrent tasks work on different pixel blocks or different channels of a
+// unit.
+type statisticsUnit struct {
+	plan *Normalisation
+	pixelSpan
+	// reductionDone is true once the running call has computed the unit's
+	// per-channel sums, so that the next pass over the unit's pixels writes the
+	// result.
+	reductionDone bool
 
-	// For each channel:
-	sums, products    []float64 // of the last summing pass
-	variance, inverse []float64 // inverse is 1/√(variance + ε)
+	// channelSums and channelProductSums hold each channel's totals from the
+	// last reduction pass. With d = x − mean, they are Σ d and Σ d² in the
+	// forward pass, and Σ g and Σ g·d in the backward pass.
+	channelSums, channelProductSums []float64
+	// variance holds each channel's biased variance, and invStdDev holds
+	// 1/√(variance + ε).
+	variance, invStdDev []float64
 }
 
-// unitVectors is the number of a unit's vectors of float64.
-const unitVectors = 4
+// numUnitChannelArrays is the number of per-channel float64 arrays in a
+// statisticsUnit: two sums, the variance and the inverse standard deviation.
+// They share one allocation.
+const numUnitChannelArrays = 4
 
-// place sets the unit's pixels and makes room for its sums.
-func (u *normUnit) place(n *Normalisation, low, high int) {
-	if u.n == nil {
-		v := make([]float64, unitVectors*n.c)
-		u.sums, u.products, u.variance, u.inverse = tensor.Plane(v, 0, n.c), tensor.Plane(v, 1, n.c), tensor.Plane(v, 2, n.c), tensor.Plane(v, 3, n.c)
-		u.n, u.table = n, floats.Aligned(columnPlanes*n.plane)
+// setPixelRange assigns the pixels [low, high) to the unit, and allocates the
+// unit's sums, statistics and coefficients if necessary.
+func (u *statisticsUnit) setPixelRange(n *Normalisation, low, high int) {
+	if u.plan == nil {
+		v := make([]float64, numUnitChannelArrays*n.numChannels)
+		u.channelSums, u.channelProductSums, u.variance, u.invStdDev = tensor.Plane(v, 0, n.numChannels), tensor.Plane(v, 1, n.numChannels), tensor.Plane(v, 2, n.numChannels), tensor.Plane(v, 3, n.numChannels)
+		u.plan, u.coefficients = n, floats.Aligned(numCoefficientPlanes*n.planeStride)
 	}
-	u.span.place(n.folding, low, high)
+	u.pixelSpan.setPixelRange(n.rowLayout, low, high)
 }
 
-// compute runs both passes of the plan's call. each calls computePiece for all pieces, and measure
-// calls the method of that name for all channels.
-func (u *normUnit) compute(each func(pieces int), measure func()) {
-	n := u.n
-	if n.given != nil {
-		each(n.pieces(u.high - u.low))
-		measure()
+// runPasses runs the current forward or backward call on one micro-batch or
+// example: the reduction pass, the computation of the coefficients, and the
+// result pass. The callbacks decide whether the work runs in parallel.
+// computeAllBlocks must call computePixelBlock for each of the given number of
+// pixel blocks, and finalizeAllChannels must call finalizeChannels for all
+// channels.
+func (u *statisticsUnit) runPasses(computeAllBlocks func(numBlocks int), finalizeAllChannels func()) {
+	n := u.plan
+	if n.frozenCoefficients != nil {
+		computeAllBlocks(n.numPixelBlocks(u.endPixel - u.firstPixel))
+		finalizeAllChannels()
 		return
 	}
-	forward := n.summing.form == formMoments
+	forward := n.reductionPass.formula == formMoments
 	if forward {
-		u.guessMeans()
+		u.setEstimatedMeans()
 	}
-	u.summed = false
-	if !forward || !n.measured {
-		each(len(u.progress))
+	u.reductionDone = false
+	if !forward || !n.momentsPrecomputed {
+		computeAllBlocks(len(u.progressByBlock))
 	}
-	u.summed = true
-	measure()
+	u.reductionDone = true
+	finalizeAllChannels()
 	if forward {
-		copy(n.of(u.table, planeShift), n.shift)
-		n.repeat(u.table, planeMean, planeShift)
+		copy(n.coefficientPlane(u.coefficients, planeShift), n.shift)
+		n.replicateAcrossRow(u.coefficients, planeMean, planeShift)
 	} else {
-		n.repeat(u.table, planeTilt, planeLift)
+		n.replicateAcrossRow(u.coefficients, planeInputGradSlope, planeInputGradOffset)
 	}
-	if n.final.maps[columnY].V != nil {
-		each(len(u.progress))
+	if n.resultPass.operands[operandResult].V != nil {
+		computeAllBlocks(len(u.progressByBlock))
 	}
 }
 
-// computePiece runs the unit's pass over a piece. The summing pass goes from the last piece to
-// the first, so that each pass begins with the pixels that are still in the cache.
-func (u *normUnit) computePiece(th *threads.Thread, i int) {
-	n := u.n
-	if n.given != nil {
-		u.computeGiven(th, i)
+// computePixelBlock runs the normalisation's current pass over the i-th block
+// of the unit's pixels. The reduction pass counts the blocks from last to
+// first, and the result pass from first to last. So each pass begins with the
+// pixels that are still in the cache.
+func (u *statisticsUnit) computePixelBlock(th *threads.Thread, i int) {
+	n := u.plan
+	if n.frozenCoefficients != nil {
+		u.backwardFrozenPixelBlock(th, i)
 		return
 	}
-	if !u.summed {
-		n.summing.advance(th, &u.span, len(u.progress)-1-i, n.piece)
+	if !u.reductionDone {
+		n.reductionPass.advanceBlockSums(th, &u.pixelSpan, len(u.progressByBlock)-1-i, n.pixelsPerBlock)
 		return
 	}
-	low, final := u.low+i*n.piece, n.final
-	final.table = u.table
-	final.run(th, low, min(low+n.piece, u.high), nil)
+	low, final := u.firstPixel+i*n.pixelsPerBlock, n.resultPass
+	final.coefficients = u.coefficients
+	final.runPixels(th, low, min(low+n.pixelsPerBlock, u.endPixel), nil)
 }
 
-// computeGiven runs both passes over a piece, while it is in the cache.
-func (u *normUnit) computeGiven(th *threads.Thread, i int) {
-	n := u.n
-	low := u.low + i*n.piece
-	high, summing, final := min(low+n.piece, u.high), n.summing.columnPass, n.final
-	summing.table, final.table = n.given, n.given
-	summing.run(th, low, high, tensor.Plane(u.pieces, i, 2*n.plane))
-	if final.maps[columnY].V != nil {
-		final.run(th, low, high, nil)
+// backwardFrozenPixelBlock computes the backward pass of a batch normalisation
+// with frozen statistics for block i of the unit's pixels. It computes the
+// per-channel sums and then the input gradient, while the block is in the
+// cache.
+func (u *statisticsUnit) backwardFrozenPixelBlock(th *threads.Thread, i int) {
+	n := u.plan
+	low := u.firstPixel + i*n.pixelsPerBlock
+	high, summing, final := min(low+n.pixelsPerBlock, u.endPixel), n.reductionPass.channelwisePass, n.resultPass
+	summing.coefficients, final.coefficients = n.frozenCoefficients, n.frozenCoefficients
+	summing.runPixels(th, low, high, tensor.Plane(u.blockSums, i, 2*n.planeStride))
+	if final.operands[operandResult].V != nil {
+		final.runPixels(th, low, high, nil)
 	}
 }
 
-// guessMeans takes the mean of four pixels. Sums of the differences to it give the variance
-// in one pass, and little cancels even if the mean is far from 0 (Chan, Golub and LeVeque,
-// "Algorithms for computing the sample variance", 1983, section 3). The places avoid the
-// corners of images, whose values are the least typical.
-func (u *normUnit) guessMeans() {
-	u.guess(u.n.summing.maps[columnX], u.n.of(u.table, planeMean))
-	u.n.repeat(u.table, planeMean, planeMean)
+// setEstimatedMeans estimates each channel's mean from four sample pixels, and
+// stores it in the unit's coefficients. Summing the differences from this
+// estimate gives the variance in one pass, with little cancellation even if the
+// mean is far from 0 (Chan, Golub and LeVeque, "Algorithms for computing the
+// sample variance", 1983, section 3).
+func (u *statisticsUnit) setEstimatedMeans() {
+	u.estimateMeans(u.plan.reductionPass.operands[operandX], u.plan.coefficientPlane(u.coefficients, planeMean))
+	u.plan.replicateAcrossRow(u.coefficients, planeMean, planeMean)
 }
 
-// samples returns the pixels of the guess.
-func (u *normUnit) samples() (pixels [4]int) {
+// meanSamplePixels returns the indices of the four pixels from which each
+// channel's mean is estimated before the reduction pass. The positions avoid
+// the corners of images, whose values are the least typical.
+func (u *statisticsUnit) meanSamplePixels() (pixels [4]int) {
 	for i, percent := range [...]int{17, 41, 59, 83} {
-		pixels[i] = u.low + (u.high-u.low)*percent/101
+		pixels[i] = u.firstPixel + (u.endPixel-u.firstPixel)*percent/101
 	}
 	return pixels
 }
 
-// guess writes the guesses for the first channels of x to mean.
-func (u *normUnit) guess(x tensor.Maps, mean []float32) {
-	samples := u.samples()
+// estimateMeans writes the average of the unit's four sample pixels to mean,
+// for the first len(mean) channels of x.
+func (u *statisticsUnit) estimateMeans(x tensor.Maps, mean []float32) {
+	samples := u.meanSamplePixels()
 	pixel := func(i int) []float32 { return x.From(samples[i]).V[:len(mean)] }
 	a, b, c, d := pixel(0), pixel(1), pixel(2), pixel(3)
 	for i := range mean {
@@ -118,27 +145,31 @@ func (u *normUnit) guess(x tensor.Maps, mean []float32) {
 	}
 }
 
-// measure turns the sums of the pieces into the coefficients of channels [low, high), unless these are given.
-func (u *normUnit) measure(low, high int) {
-	u.addPieces(low, high)
+// finalizeChannels adds up the partial sums of all pixel blocks for the
+// channels [low, high). From the totals it computes the coefficients of the
+// normalisation's output or input gradient, unless the statistics are frozen.
+func (u *statisticsUnit) finalizeChannels(low, high int) {
+	u.addBlockSums(low, high)
 	switch {
-	case u.n.given != nil:
-	case u.n.summing.form == formMoments:
-		u.normalise(low, high)
+	case u.plan.frozenCoefficients != nil:
+	case u.plan.reductionPass.formula == formMoments:
+		u.computeForwardCoefficients(low, high)
 	default:
-		u.differentiate(low, high)
+		u.computeInputGradCoefficients(low, high)
 	}
 }
 
-// addPieces adds the sums of all pieces and of all pixels of a row, for channels [low, high).
-func (u *normUnit) addPieces(low, high int) {
-	n, sums, products := u.n, u.sums[low:high], u.products[low:high]
+// addBlockSums computes the float64 totals of the channels [low, high) from
+// their float32 partial sums. Each block of pixels has a partial sum for each
+// pixel position in a row, and addBlockSums adds all of them in order.
+func (u *statisticsUnit) addBlockSums(low, high int) {
+	n, sums, products := u.plan, u.channelSums[low:high], u.channelProductSums[low:high]
 	clear(sums)
 	clear(products)
-	for first := low; first < len(u.pieces); first += 2 * n.plane {
-		for pixel := range n.pixels {
-			row := u.pieces[first+pixel*n.c:]
-			a, b := row[:len(sums)], row[n.plane:][:len(sums)]
+	for first := low; first < len(u.blockSums); first += 2 * n.planeStride {
+		for pixel := range n.pixelsPerRow {
+			row := u.blockSums[first+pixel*n.numChannels:]
+			a, b := row[:len(sums)], row[n.planeStride:][:len(sums)]
 			for c := range sums {
 				sums[c] += float64(a[c])
 				products[c] += float64(b[c])
@@ -147,25 +178,27 @@ func (u *normUnit) addPieces(low, high int) {
 	}
 }
 
-// normalise turns the sums of d and d² into the coefficients of the forward pass.
-func (u *normUnit) normalise(low, high int) {
-	n, size := u.n, u.n.together()
-	means, scales := n.of(u.table, planeMean), n.of(u.table, planeScale)
-	perPixel, perChannel := 1/float64(u.high-u.low), 1/float64(size)
+// computeForwardCoefficients computes the mean, the variance and the forward
+// pass's scale for the channels [low, high). It derives them from the sums of d
+// and d², where d is the difference between x and the estimated mean.
+func (u *statisticsUnit) computeForwardCoefficients(low, high int) {
+	n, size := u.plan, u.plan.channelsPerNormGroup()
+	means, scales := n.coefficientPlane(u.coefficients, planeMean), n.coefficientPlane(u.coefficients, planeScale)
+	perPixel, perChannel := 1/float64(u.endPixel-u.firstPixel), 1/float64(size)
 	for first := low; first < high; first += size {
 		var mean, variance float64
 		for c := first; c < first+size; c++ {
-			mean += float64(means[c]) + float64(u.sums[c]*perPixel)
+			mean += float64(means[c]) + float64(u.channelSums[c]*perPixel)
 		}
 		mean = float64(mean * perChannel)
 		for c := first; c < first+size; c++ {
 			missed := mean - float64(means[c])
-			variance += float64((u.products[c]-float64(2*missed*u.sums[c]))*perPixel) + float64(missed*missed)
+			variance += float64((u.channelProductSums[c]-float64(2*missed*u.channelSums[c]))*perPixel) + float64(missed*missed)
 		}
 		variance = max(float64(variance*perChannel), 0)
-		inverse := 1 / math.Sqrt(variance+float64(n.s.Epsilon))
+		inverse := 1 / math.Sqrt(variance+float64(n.shape.Epsilon))
 		for c := first; c < first+size; c++ {
-			means[c], scales[c], u.variance[c], u.inverse[c] = float32(mean), float32(inverse), variance, inverse
+			means[c], scales[c], u.variance[c], u.invStdDev[c] = float32(mean), float32(inverse), variance, inverse
 			if n.scale != nil {
 				scales[c] = float32(inverse * float64(n.scale[c]))
 			}
@@ -173,22 +206,25 @@ func (u *normUnit) normalise(low, high int) {
 	}
 }
 
-// differentiate turns the sums of g and g·d into the coefficients of the input's gradient.
-// With the forward pass's factor a = scale·inverse, and means over all that is measured together:
+// computeInputGradCoefficients computes the slope and the offset of the
+// normalisation's input gradient for the channels [low, high). It derives them
+// from the sums of g and g·d, where g is the gradient before the activation and
+// d = x − mean. With a = scale·invStdDev, and with means over all values that
+// share their statistics, the input gradient is
 //
-//	gx = a·g − mean(a·g) − d·inverse²·mean(a·g·d)
-func (u *normUnit) differentiate(low, high int) {
-	n, size := u.n, u.n.together()
-	scales, tilts, lifts := n.of(u.table, planeScale), n.of(u.table, planeTilt), n.of(u.table, planeLift)
-	share := -1 / float64(size*(u.high-u.low))
+//	gx = a·g − mean(a·g) − d·invStdDev²·mean(a·g·d)
+func (u *statisticsUnit) computeInputGradCoefficients(low, high int) {
+	n, size := u.plan, u.plan.channelsPerNormGroup()
+	scales, slopes, offsets := n.coefficientPlane(u.coefficients, planeScale), n.coefficientPlane(u.coefficients, planeInputGradSlope), n.coefficientPlane(u.coefficients, planeInputGradOffset)
+	share := -1 / float64(size*(u.endPixel-u.firstPixel))
 	for first := low; first < high; first += size {
-		var lift, tilt float64
+		var offset, slope float64
 		for c := first; c < first+size; c++ {
-			lift += float64(float64(scales[c]) * u.sums[c])
-			tilt += float64(float64(scales[c]) * u.products[c])
+			offset += float64(float64(scales[c]) * u.channelSums[c])
+			slope += float64(float64(scales[c]) * u.channelProductSums[c])
 		}
 		for c := first; c < first+size; c++ {
-			lifts[c], tilts[c] = float32(share*lift), float32(share*tilt*u.inverse[c]*u.inverse[c])
+			offsets[c], slopes[c] = float32(share*offset), float32(share*slope*u.invStdDev[c]*u.invStdDev[c])
 		}
 	}
 }

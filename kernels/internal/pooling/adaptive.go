@@ -8,51 +8,64 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Adaptive is the shape of an adaptive pooling, as kernels.AdaptivePool2D describes it.
+// Adaptive describes an adaptive max or average pooling of one example, from
+// H×W to OutH×OutW pixels. It has the same fields as kernels.AdaptivePool2D,
+// which documents them.
 type Adaptive struct {
 	C, H, W, OutH, OutW int
 	Max                 bool
 }
 
-// AdaptiveWindow returns the inputs [low, high) of output i along an axis.
+// AdaptiveWindow returns the input positions [low, high) that adaptive pooling
+// combines into output i along one axis. inputs and outputs are the lengths of
+// that axis.
 func AdaptiveWindow(i, inputs, outputs int) (low, high int) {
 	return i * inputs / outputs, ((i+1)*inputs + outputs - 1) / outputs
 }
 
 func (s Adaptive) ArgBytes() int {
 	if s.Max {
-		return wideArg * s.C * s.OutH * s.OutW
+		return wideArgmaxBytes * s.C * s.OutH * s.OutW
 	}
 	return 0
 }
 
-// adaptiveJob is the job of both directions. Windows overlap, so a task is some channels of a whole example.
+// An adaptiveJob is the thread pool job of adaptive pooling's forward or
+// backward pass. The pooling windows may overlap, so the tasks do not divide
+// the pixels: each task computes a range of channels of one whole example.
 type adaptiveJob struct {
 	Adaptive
-	in, out  tensor.Maps // the pooling's input and output, or their gradients
-	arg      []uint8
+	// in and out are the adaptive pooling's input and output feature maps. In
+	// the backward pass they are the gradients of the input and of the output.
+	in, out  tensor.Maps
+	argmax   []uint8
 	backward bool
 }
 
-const taskChannels = 128
+const maxChannelsPerAdaptiveTask = 128
 
-var adaptiveJobs = threads.NewLocal[adaptiveJob]()
+var adaptiveJobByThread = threads.NewLocal[adaptiveJob]()
 
-// Run computes out from in for n examples. Backward, it computes in from out, and both are gradients.
-func (s Adaptive) Run(p *threads.Pool, n int, in, out tensor.Maps, arg []uint8, backward bool) {
-	j := adaptiveJobs.Of(p.Caller())
-	*j = adaptiveJob{s, in, out, arg, backward}
-	p.Run(n*j.tasksPerExample(), j)
+// Run computes the adaptive pooling of numExamples examples from in to out. If
+// backward is true, it instead reads the output gradient from out, and writes
+// the input gradient to in. argmax holds the positions of the maxima, and may
+// be nil if no backward pass of max pooling needs them.
+func (s Adaptive) Run(p *threads.Pool, numExamples int, in, out tensor.Maps, argmax []uint8, backward bool) {
+	j := adaptiveJobByThread.Of(p.Caller())
+	*j = adaptiveJob{s, in, out, argmax, backward}
+	p.Run(numExamples*j.tasksPerExample(), j)
 	*j = adaptiveJob{}
 }
 
-func (j *adaptiveJob) tasksPerExample() int { return (j.C + taskChannels - 1) / taskChannels }
+func (j *adaptiveJob) tasksPerExample() int {
+	return (j.C + maxChannelsPerAdaptiveTask - 1) / maxChannelsPerAdaptiveTask
+}
 
-func (j *adaptiveJob) loop() (Op, variant) {
+func (j *adaptiveJob) chooseLoop() (Op, loopVariant) {
 	switch {
 	case j.Max && j.backward:
 		return MaxSpread, wide
-	case j.Max && j.arg != nil:
+	case j.Max && j.argmax != nil:
 		return MaxArg, wide
 	case j.Max:
 		return Max, plain
@@ -63,13 +76,13 @@ func (j *adaptiveJob) loop() (Op, variant) {
 }
 
 func (j *adaptiveJob) Do(th *threads.Thread, task int) {
-	example, first := task/j.tasksPerExample(), task%j.tasksPerExample()*taskChannels
-	in, channels := j.in.From(example*j.H*j.W).Window(first), min(taskChannels, j.C-first)
+	example, first := task/j.tasksPerExample(), task%j.tasksPerExample()*maxChannelsPerAdaptiveTask
+	in, channels := j.in.From(example*j.H*j.W).Window(first), min(maxChannelsPerAdaptiveTask, j.C-first)
 	if j.backward {
 		in.Clear(0, j.H*j.W, channels)
 	}
-	op, v := j.loop()
-	a := &spaces.Of(th).windows
+	op, v := j.chooseLoop()
+	a := &scratchByThread.Of(th).loopArgs
 	for oh := range j.OutH {
 		h0, h1 := AdaptiveWindow(oh, j.H, j.OutH)
 		for ow := range j.OutW {
@@ -81,9 +94,9 @@ func (j *adaptiveJob) Do(th *threads.Thread, task int) {
 				kCol: 1, count: float32((h1 - h0) * (w1 - w0)), add: isa.Flag(j.backward),
 			}
 			if v == wide {
-				a.arg = unsafe.Pointer(&j.arg[wideArg*(pixel*j.C+first)])
+				a.arg = unsafe.Pointer(&j.argmax[wideArgmaxBytes*(pixel*j.C+first)])
 			}
-			a.apply(op, v)
+			a.runLoop(op, v)
 		}
 	}
 }

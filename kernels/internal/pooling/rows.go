@@ -8,24 +8,32 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file lets a convolution compute max pooling for a few rows at a time, on the calling thread.
+// This file lets a convolution fuse the max pooling after it. The functions
+// compute a few rows at a time, on the calling thread.
 
-// MaxRows computes the first rows of one example. arg may be nil.
-func MaxRows(th *threads.Thread, s Shape, rows int, x, y tensor.Maps, arg []uint8) {
-	j := job{s: s, in: x, out: y, arg: arg, op: Max, outW: s.OutW()}
+// MaxRows computes max pooling for the first numRows output rows of one
+// example, on the calling thread. It writes the positions of the maxima to
+// argmax, unless argmax is nil.
+func MaxRows(th *threads.Thread, s Shape, numRows int, x, y tensor.Maps, argmax []uint8) {
+	j := poolingJob{shape: s, in: x, out: y, argmax: argmax, op: Max, outW: s.OutW()}
 	j.chooseLoop()
-	for row := range rows {
-		j.windowsRow(&spaces.Of(th).windows, 0, row)
+	for row := range numRows {
+		j.runWindowRow(&scratchByThread.Of(th).loopArgs, 0, row)
 	}
 }
 
-// SpreadsRows reports whether a MaxGradient can compute s.
+// SpreadsRows reports whether a MaxGradient can compute the input gradient of
+// the max pooling s row by row. The windows must tile the input without
+// padding, must all be complete, and must have one-byte argmax indices.
 func (s Shape) SpreadsRows() bool {
 	whole := s.PadH == 0 && s.PadW == 0 && s.OutH()*s.KH <= s.H && s.OutW()*s.KW <= s.W
-	return s.tiles() && whole && !s.Wide()
+	return s.windowsTileInput() && whole && !s.Wide()
 }
 
-// A MaxGradient is the gradient of the input, as a strips.Formula for strips of whole rows.
+// A MaxGradient lazily computes the input gradient of max pooling from the
+// output gradient Gy and the argmax indices Arg. It is a strips.Formula, so a
+// convolution can read that gradient without storing it. Each requested strip
+// must consist of whole image rows.
 type MaxGradient struct {
 	Shape
 	Gy  tensor.Maps
@@ -33,7 +41,7 @@ type MaxGradient struct {
 }
 
 func (g *MaxGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
-	a, outH, outW, pitch := &spaces.Of(th).windows, g.OutH(), g.OutW(), uintptr(4*dst.Pitch)
+	a, outH, outW, pitch := &scratchByThread.Of(th).loopArgs, g.OutH(), g.OutW(), uintptr(4*dst.Pitch)
 	for done := 0; done < s.Pixels; {
 		row := (s.Pixel + done) / g.W
 		oh, kh := row%g.H/g.KH, row%g.H%g.KH
@@ -47,7 +55,7 @@ func (g *MaxGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) 
 				arg: unsafe.Pointer(&g.Arg[pixel*g.C+s.Channel]), argStep: uintptr(g.C),
 				rows: rows, cols: g.KW, pixels: outW, n: s.Channels, k: int32(kh * g.KW), kCol: 1,
 			}
-			a.apply(MaxSpread, a.variant(MaxSpread, plain))
+			a.runLoop(MaxSpread, a.fastestVariant(MaxSpread, plain))
 		}
 		for range rows {
 			dst.Clear(done+covered, done+g.W, s.Channels)

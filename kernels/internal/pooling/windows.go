@@ -8,83 +8,133 @@ import (
 	"convoy/kernels/internal/split"
 )
 
-// windows is the argument of a pooling inner loop. The loop computes n channels of each of
-// some pixels of y, from a window of rows × cols pixels of x for each. Steps are in bytes. Col
-// is from one column to the next. Seg is added after the last column to reach the next row.
-// Step is from one pixel's window to the next. internal/gen depends on the layout.
+// A windows is the argument of a pooling inner loop. The loop processes a run
+// of pixels of y, with n channels each. Each pixel of y corresponds to a window
+// of rows × cols pixels of x.
+//
+// In the forward pass, x is the pooling's input and y is its output. The
+// scattering backward loops read the output gradient from y, and write the
+// input gradient to x. The gathering backward loops read the output gradient
+// from x, and write the input gradient to y.
+//
+// All strides are in bytes. internal/gen depends on the names and the layout of
+// the fields.
 type windows struct {
-	x                       unsafe.Pointer
-	xCol, xSeg, xStep       uintptr
-	below                   uintptr // from a window to the one below it
-	y                       unsafe.Pointer
-	yStep                   uintptr
-	arg                     unsafe.Pointer // a position for each float of the pooling's output
+	x     unsafe.Pointer
+	xCol  uintptr // stride between the columns of a pooling window in x, in bytes
+	xSeg  uintptr // bytes that x skips after the last column of a pooling window's row, to reach its next row
+	xStep uintptr // stride between successive pooling windows in x, in bytes
+	below uintptr // byte offset from a pooling window to the window below it, which the 2×2 loops prefetch
+	y     unsafe.Pointer
+	yStep uintptr
+	// arg is the argmax buffer of max pooling. For each element of the pooling's
+	// output, it holds the position of the maximum within the window, kh·KW +
+	// kw.
+	arg unsafe.Pointer
+	// argCol, argSeg and argStep are the byte strides of the argmax buffer:
+	// between the columns of a window, after the last column of a window's row,
+	// and between windows.
 	argCol, argSeg, argStep uintptr
 	rows, cols              int
-	pixels, n               int
-	k, kCol, kSeg           int32   // the window's first position, and how it changes
-	none                    int32   // forward: or-ed to arg unless y > 0
-	add                     uintptr // backward: 1 to add to the result, 0 to overwrite it
-	count                   float32
+	pixels                  int // number of pooling windows, and so of pixels of y, that one call processes
+	n                       int // number of channels that the pooling loop processes in each pixel
+	// k is the argmax index, kh·KW + kw, of the first pixel that the pooling
+	// loop visits in a window. The loop adds kCol to the index after each pixel,
+	// and also kSeg after each row.
+	k, kCol, kSeg int32
+	// none is a mask that max pooling ORs into the argmax of each output that is
+	// not positive. It has all argmax bits set if the backward pass includes a
+	// preceding ReLU, and is 0 otherwise.
+	none  int32
+	add   uintptr // 1 if pooling's backward pass adds to the existing input gradient, 0 if it overwrites it
+	count float32 // the divisor of average pooling: the number of pixels that a window counts
 }
 
-// Op names a pooling inner loop.
+// Op selects a pooling inner loop: max or average pooling, forward or backward.
 type Op int
 
-// The loops that spread are the backward pass of windows that do not overlap. They read y, and write the
-// windows in x. The other backward loops take the outputs that cover a pixel as its window.
+// These are the inner loops of pooling. The generated files loops_*.go use
+// their names.
 const (
+	// Max is the forward loop of max pooling that stores only the maxima.
 	Max Op = iota
+	// MaxArg is the forward loop of max pooling that also stores the position of
+	// each maximum (argmax).
 	MaxArg
+	// MaxBackward is the gathering backward loop of max pooling. Each input
+	// pixel sums the gradients of the covering windows whose maximum it was.
 	MaxBackward
+	// MaxSpread is the scattering backward loop of max pooling. It writes each
+	// window's gradient to the position of the window's maximum, and zero to the
+	// other positions.
 	MaxSpread
+	// Avg is the forward loop of average pooling.
 	Avg
-	AvgBackward // only sums: x is already divided by the counts
+	// AvgBackward is the gathering backward loop of average pooling. Each input
+	// pixel sums the gradients of the covering windows, which must already be
+	// divided by the windows' sizes.
+	AvgBackward
+	// AvgSpread is the scattering backward loop of average pooling. It gives
+	// each pixel of a window an equal share of the window's gradient.
 	AvgSpread
-	poolingOps = iota
+	numOps = iota
 )
 
-// A variant is a version of a loop.
-type variant int
+// A loopVariant selects a specialised version of a pooling inner loop. The
+// generated files loops_*.go use the names of its constants.
+type loopVariant int
 
 const (
-	plain    variant = iota
-	streamed         // non-temporal stores: the result is whole aligned vectors, and nothing is added
-	wide             // a position has wideArg bytes instead of one
-	square           // whole windows of 2×2, to which nothing is added
-	variants = iota
+	// plain is the general version of a pooling loop, with ordinary stores and
+	// one-byte argmax indices.
+	plain loopVariant = iota
+	// streamed is the version of a backward pooling loop that uses non-temporal
+	// stores. The result must consist of whole aligned vectors, and is
+	// overwritten rather than added to.
+	streamed
+	// wide is the version of a max pooling loop whose argmax indices have four
+	// bytes instead of one.
+	wide
+	// square is the unrolled version of a pooling loop for complete 2×2 windows.
+	// It overwrites the result, and cannot add to it.
+	square
+	numLoopVariants = iota
 )
 
-// poolingVectors are the inner loops of pooling.
-type poolingVectors [poolingOps][variants]func(w *windows)
+// A loopTable holds one instruction set's pooling inner loops, indexed by
+// operation and by variant.
+type loopTable [numOps][numLoopVariants]func(w *windows)
 
-var loops = isa.Table[poolingVectors]{isa.Generic: genericLoops()}
+var loops = isa.Table[loopTable]{isa.Generic: genericLoops()}
 
-func genericLoops() (all poolingVectors) {
-	for v := range variant(variants) {
-		all[Max][v] = func(w *windows) { w.maxima(v) }
+func genericLoops() (all loopTable) {
+	for v := range loopVariant(numLoopVariants) {
+		all[Max][v] = func(w *windows) { w.maxPoolGeneric(v) }
 		all[MaxArg][v] = all[Max][v]
-		all[MaxBackward][v] = func(w *windows) { w.sums((*windows).chosen) }
-		all[MaxSpread][v] = func(w *windows) { w.spread(v) }
-		all[Avg][v] = func(w *windows) { w.sums((*windows).mean) }
-		all[AvgBackward][v] = func(w *windows) { w.sums((*windows).total) }
+		all[MaxBackward][v] = func(w *windows) { w.reduceEachWindow((*windows).sumGradsWithMatchingArgmax) }
+		all[MaxSpread][v] = func(w *windows) { w.scatterGradientsGeneric(v) }
+		all[Avg][v] = func(w *windows) { w.reduceEachWindow((*windows).windowMean) }
+		all[AvgBackward][v] = func(w *windows) { w.reduceEachWindow((*windows).windowSum) }
 		all[AvgSpread][v] = all[MaxSpread][v]
 	}
 	return all
 }
 
-// variant returns square in place of v, if a loop that visits whole windows can take it.
-func (w *windows) variant(op Op, v variant) variant {
+// fastestVariant returns square, the pooling loop that is unrolled for 2×2
+// windows, if v is plain and that loop can compute op on w. Otherwise it
+// returns v. op must not be a gathering backward loop.
+func (w *windows) fastestVariant(op Op, v loopVariant) loopVariant {
 	if v == plain && op != Avg && w.rows == 2 && w.cols == 2 && w.kSeg == 0 && w.add == 0 {
 		return square
 	}
 	return v
 }
 
-// apply computes w with the active loop.
-func (w *windows) apply(op Op, v variant) { loops.Active()[op][v](w) }
+// runLoop runs the pooling loop for op and v of the instruction set in use,
+// with w as its argument.
+func (w *windows) runLoop(op Op, v loopVariant) { loops.Active()[op][v](w) }
 
-func (w *windows) maxima(of variant) {
+func (w *windows) maxPoolGeneric(variant loopVariant) {
 	for i := range w.pixels {
 		for c := range w.n {
 			at, k := uintptr(i)*w.xStep, w.k
@@ -102,37 +152,41 @@ func (w *windows) maxima(of variant) {
 				if !(best > 0) {
 					where |= w.none
 				}
-				w.setPosition(of, i, c, where)
+				w.storeArgmax(variant, i, c, where)
 			}
 			*isa.At(w.y, uintptr(i)*w.yStep, c) = best
 		}
 	}
 }
 
-func (w *windows) argOf(offset int) *uint8 { return (*uint8)(unsafe.Add(w.arg, offset)) }
+func (w *windows) argmaxByteAt(offset int) *uint8 { return (*uint8)(unsafe.Add(w.arg, offset)) }
 
-// position returns the arg of channel c of pixel i of y.
-func (w *windows) position(of variant, i, c int) int32 {
-	if of == wide {
-		return int32(binary.LittleEndian.Uint32(w.wideArgOf(i, c)))
+// loadArgmax returns the stored position of the maximum within pooling window
+// i, for channel c.
+func (w *windows) loadArgmax(variant loopVariant, i, c int) int32 {
+	if variant == wide {
+		return int32(binary.LittleEndian.Uint32(w.wideArgmaxSlice(i, c)))
 	}
-	return int32(*w.argOf(i*int(w.argStep) + c))
+	return int32(*w.argmaxByteAt(i*int(w.argStep) + c))
 }
 
-func (w *windows) setPosition(of variant, i, c int, k int32) {
-	if of == wide {
-		binary.LittleEndian.PutUint32(w.wideArgOf(i, c), uint32(k))
+func (w *windows) storeArgmax(variant loopVariant, i, c int, k int32) {
+	if variant == wide {
+		binary.LittleEndian.PutUint32(w.wideArgmaxSlice(i, c), uint32(k))
 	} else {
-		*w.argOf(i*int(w.argStep) + c) = uint8(k)
+		*w.argmaxByteAt(i*int(w.argStep) + c) = uint8(k)
 	}
 }
 
-func (w *windows) wideArgOf(i, c int) []uint8 {
-	return unsafe.Slice(w.argOf(i*int(w.argStep)+wideArg*c), wideArg)
+func (w *windows) wideArgmaxSlice(i, c int) []uint8 {
+	return unsafe.Slice(w.argmaxByteAt(i*int(w.argStep)+wideArgmaxBytes*c), wideArgmaxBytes)
 }
 
-// spread gives each gradient to the position in arg, or without arg a share of it to all positions.
-func (w *windows) spread(of variant) {
+// scatterGradientsGeneric is the scattering backward loop of pooling in pure
+// Go. For max pooling, it gives each window's gradient to the position in the
+// argmax buffer. Without an argmax buffer it computes average pooling, and
+// gives each position an equal share.
+func (w *windows) scatterGradientsGeneric(variant loopVariant) {
 	for i := range w.pixels {
 		at, k := uintptr(i)*w.xStep, w.k
 		for range w.rows {
@@ -141,10 +195,10 @@ func (w *windows) spread(of variant) {
 					var sum float32
 					if g := *isa.At(w.y, uintptr(i)*w.yStep, c); w.arg == nil {
 						sum += g / w.count
-					} else if w.position(of, i, c) == k {
+					} else if w.loadArgmax(variant, i, c) == k {
 						sum += g
 					}
-					w.write(isa.At(w.x, at, c), sum)
+					w.storeOrAccumulate(isa.At(w.x, at, c), sum)
 				}
 				at, k = at+w.xCol, k+w.kCol
 			}
@@ -153,26 +207,27 @@ func (w *windows) spread(of variant) {
 	}
 }
 
-func (w *windows) write(result *float32, v float32) {
+func (w *windows) storeOrAccumulate(result *float32, v float32) {
 	if w.add != 0 {
 		v += *result
 	}
 	*result = v
 }
 
-// sums computes each pixel and channel with f.
-func (w *windows) sums(f func(w *windows, pixel, c int) float32) {
+// reduceEachWindow calls f to reduce each pooling window and channel to one
+// value. It stores the value in y, or adds it to y if w.add is set.
+func (w *windows) reduceEachWindow(f func(w *windows, pixel, c int) float32) {
 	for i := range w.pixels {
 		for c := range w.n {
-			w.write(isa.At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
+			w.storeOrAccumulate(isa.At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
 		}
 	}
 }
 
-func (w *windows) mean(i, c int) float32 { return w.total(i, c) / w.count }
+func (w *windows) windowMean(i, c int) float32 { return w.windowSum(i, c) / w.count }
 
-func (w *windows) total(i, c int) float32 {
-	var sum sum
+func (w *windows) windowSum(i, c int) float32 {
+	var sum blockedSum
 	at := uintptr(i) * w.xStep
 	for range w.rows {
 		for range w.cols {
@@ -184,12 +239,12 @@ func (w *windows) total(i, c int) float32 {
 	return sum.total()
 }
 
-func (w *windows) chosen(i, c int) float32 {
-	var sum sum
+func (w *windows) sumGradsWithMatchingArgmax(i, c int) float32 {
+	var sum blockedSum
 	at, arg, k := uintptr(i)*w.xStep, i*int(w.argStep)+c, w.k
 	for range w.rows {
 		for range w.cols {
-			if int32(*w.argOf(arg)) == k {
+			if int32(*w.argmaxByteAt(arg)) == k {
 				sum.add(*isa.At(w.x, at, c))
 			}
 			at, arg, k = at+w.xCol, arg+int(w.argCol), k+w.kCol
@@ -199,30 +254,32 @@ func (w *windows) chosen(i, c int) float32 {
 	return sum.total()
 }
 
-// A sum adds its terms in pieces of 256.
-type sum struct {
-	whole, part float32
-	terms       int // terms in the current piece
-	pieces      int // finished pieces
+// A blockedSum adds floats in blocks of 256 terms, to limit the rounding error.
+// Each block starts at +0, and the blocks' sums are added in order. The zero
+// value is an empty sum.
+type blockedSum struct {
+	finishedBlocksSum, currentBlockSum float32
+	numTermsInBlock                    int
+	numFinishedBlocks                  int
 }
 
-func (s *sum) add(v float32) {
-	if s.terms == split.Piece {
-		s.cut()
+func (s *blockedSum) add(v float32) {
+	if s.numTermsInBlock == split.Piece {
+		s.finishBlock()
 	}
-	s.part += v
-	s.terms++
+	s.currentBlockSum += v
+	s.numTermsInBlock++
 }
 
-func (s *sum) cut() {
-	s.whole = s.total()
-	s.part, s.terms = 0, 0
-	s.pieces++
+func (s *blockedSum) finishBlock() {
+	s.finishedBlocksSum = s.total()
+	s.currentBlockSum, s.numTermsInBlock = 0, 0
+	s.numFinishedBlocks++
 }
 
-func (s *sum) total() float32 {
-	if s.pieces == 0 {
-		return s.part
+func (s *blockedSum) total() float32 {
+	if s.numFinishedBlocks == 0 {
+		return s.currentBlockSum
 	}
-	return s.whole + s.part
+	return s.finishedBlocksSum + s.currentBlockSum
 }

@@ -18,16 +18,16 @@ type pointReference struct {
 }
 
 // row is one row of a tile of some maps at the points; a row outside of them is 0.
-func (r pointReference) row(t *pointTable, maps []float32, ch, h, w, row, tile, n int) [points]float32 {
+func (r pointReference) row(t *toomCookMatrix, maps []float32, ch, h, w, row, tile, n int) [numToomCookPoints]float32 {
 	if row < 0 || row >= h {
-		return [points]float32{}
+		return [numToomCookPoints]float32{}
 	}
-	return t.evaluate(maps[(ch*h+row)*w+tile*pointOutputs:][:n])
+	return t.evaluate(maps[(ch*h+row)*w+tile*toomCookTileWidth:][:n])
 }
 
-func (r pointReference) kernel(o, ch, kh int) [points]float32 {
-	var v [points]float32
-	kernelValues(&v, (*[pointTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*pointTaps:]))
+func (r pointReference) kernel(o, ch, kh int) [numToomCookPoints]float32 {
+	var v [numToomCookPoints]float32
+	evaluateKernelRow(&v, (*[toomCookTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*toomCookTaps:]))
 	return v
 }
 
@@ -35,14 +35,14 @@ func (r pointReference) kernel(o, ch, kh int) [points]float32 {
 func (r pointReference) each(channels, rows int, f func(ch, row, tile int)) {
 	for ch := range channels {
 		for row := range rows {
-			for tile := range r.OutW() / pointOutputs {
+			for tile := range r.OutW() / toomCookTileWidth {
 				f(ch, row, tile)
 			}
 		}
 	}
 }
 
-func multiplyAdd(sums *[points]float32, x, y [points]float32) {
+func multiplyAdd(sums *[numToomCookPoints]float32, x, y [numToomCookPoints]float32) {
 	for i := range sums {
 		sums[i] = isa.FMA(x[i], y[i], sums[i])
 	}
@@ -52,13 +52,13 @@ func (r pointReference) sums(x []float32) []float32 {
 	h, w := r.OutH(), r.OutW()
 	y := make([]float32, r.Out())
 	r.each(r.O, h, func(o, row, tile int) {
-		var sums [points]float32
+		var sums [numToomCookPoints]float32
 		for ch := range r.C {
 			for kh := range r.KH {
-				multiplyAdd(&sums, r.row(&inputPoints, x, ch, r.H, r.W, row+kh, tile, points), r.kernel(o, ch, kh))
+				multiplyAdd(&sums, r.row(&inputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints), r.kernel(o, ch, kh))
 			}
 		}
-		outputPoints.interpolate(&sums, y[(o*h+row)*w+tile*pointOutputs:][:pointOutputs])
+		outputTransform.interpolate(&sums, y[(o*h+row)*w+tile*toomCookTileWidth:][:toomCookTileWidth])
 	})
 	return y
 }
@@ -66,15 +66,15 @@ func (r pointReference) sums(x []float32) []float32 {
 func (r pointReference) data(g []float32) []float32 {
 	gx := make([]float32, r.In())
 	r.each(r.C, r.H, func(ch, row, tile int) {
-		var sums [points]float32
+		var sums [numToomCookPoints]float32
 		for o := range r.O {
 			for kh := r.KH - 1; kh >= 0; kh-- {
-				multiplyAdd(&sums, r.row(&outputPoints, g, o, r.OutH(), r.OutW(), row-kh, tile, pointOutputs), r.kernel(o, ch, kh))
+				multiplyAdd(&sums, r.row(&outputTransform, g, o, r.OutH(), r.OutW(), row-kh, tile, toomCookTileWidth), r.kernel(o, ch, kh))
 			}
 		}
-		v := make([]float32, points)
-		inputPoints.interpolate(&sums, v)
-		kerneltest.AddInto(gx[(ch*r.H+row)*r.W+tile*pointOutputs:][:points], v)
+		v := make([]float32, numToomCookPoints)
+		inputTransform.interpolate(&sums, v)
+		kerneltest.AddInto(gx[(ch*r.H+row)*r.W+tile*toomCookTileWidth:][:numToomCookPoints], v)
 	})
 	return gx
 }
@@ -83,14 +83,14 @@ func (r pointReference) weights(x, g []float32) []float32 {
 	gw := make([]float32, r.Weights())
 	for i := range r.O * r.C * r.KH {
 		o, ch, kh := i/(r.C*r.KH), i/r.KH%r.C, i%r.KH
-		var sums [points]float32
-		for tile := range r.OutW() / pointOutputs {
+		var sums [numToomCookPoints]float32
+		for tile := range r.OutW() / toomCookTileWidth {
 			for row := range r.OutH() {
-				multiplyAdd(&sums, r.row(&outputPoints, g, o, r.OutH(), r.OutW(), row, tile, pointOutputs),
-					r.row(&inputPoints, x, ch, r.H, r.W, row+kh, tile, points))
+				multiplyAdd(&sums, r.row(&outputTransform, g, o, r.OutH(), r.OutW(), row, tile, toomCookTileWidth),
+					r.row(&inputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints))
 			}
 		}
-		kernelPoints.interpolate(&sums, gw[i*pointTaps:][:pointTaps])
+		kernelTransform.interpolate(&sums, gw[i*toomCookTaps:][:toomCookTaps])
 	}
 	return gw
 }

@@ -1,0 +1,501 @@
+package lanes
+
+import (
+	"unsafe"
+
+	"convoy/kernels/internal/isa"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/tensor"
+)
+
+// The Toom-Cook algorithm multiplies two polynomials by evaluating them at a
+// few points, multiplying the values, and interpolating. Here one polynomial is
+// a kernel row of 5 taps, and the other is a tile of 5 pixels in a row of the
+// convolution's output. Nine products replace the 25 of a direct convolution.
+// In Winograd's notation this is F(5,5). F(2×2,5×5) saves as many products, but
+// its output transform must process five times as many values.
+const (
+	toomCookTaps      = 5
+	toomCookTileWidth = 5
+	numToomCookPoints = toomCookTaps + toomCookTileWidth - 1
+	numPointPairs     = 4 // number of pairs ±p among the Toom-Cook points; the ninth point is 0
+)
+
+// positiveToomCookPoints are the four positive evaluation points of the
+// Toom-Cook convolution. The other five points are their negatives and 0. Among
+// the multiples of 1/8 up to 9/4, these points give about the smallest rounding
+// error, some five times that of a direct convolution. All their powers that
+// the transforms use are exact in floating point.
+var positiveToomCookPoints = [numPointPairs]float64{0.375, 0.875, 1.5, 2.25}
+
+// A toomCookMatrix is a transform matrix of the Toom-Cook convolution. It turns
+// a polynomial's coefficients into values at the evaluation points, and its
+// transpose turns values into coefficients. Row 0 belongs to the point 0, and
+// each other row to a pair of points ±p. isNonZeroTransformEntry says which
+// entries are used; all others are 0.
+type toomCookMatrix [numPointPairs + 1][numToomCookPoints]float32
+
+// These are the transform matrices of the Toom-Cook convolution. inputTransform
+// applies to input pixels and their gradients; it is the transpose of the
+// interpolation matrix, without its denominators. outputTransform applies to
+// outputs and their gradients; it evaluates a polynomial at the points.
+// kernelTransform applies to weight gradients; it is outputTransform divided by
+// the denominators of the Lagrange interpolation. inverseLagrangeDenominators
+// holds the reciprocals of these denominators.
+var inputTransform, outputTransform, kernelTransform, inverseLagrangeDenominators = newToomCookMatrices()
+
+func newToomCookMatrices() (inputs, outputs, kernels toomCookMatrix, scales [numPointPairs + 1]float64) {
+	for pair := range numPointPairs + 1 {
+		p, denominator := 0.0, 1.0
+		// coefficients of the polynomial Π (x² − q²) over all other point pairs
+		// ±q, by powers of x²
+		factors := []float64{1}
+		if pair > 0 {
+			p = positiveToomCookPoints[pair-1]
+			denominator = float64(2 * p * p)
+		}
+		for i, q := range positiveToomCookPoints {
+			if i == pair-1 {
+				continue
+			}
+			denominator *= float64(p*p) - float64(q*q)
+			factors = append(factors, 0)
+			for k := len(factors) - 1; k >= 0; k-- {
+				factors[k] = -float64(factors[k] * float64(q*q))
+				if k > 0 {
+					factors[k] += factors[k-1]
+				}
+			}
+		}
+		for k, f := range factors {
+			if pair == 0 {
+				inputs[pair][2*k] = float32(f)
+				continue
+			}
+			inputs[pair][2*k+1], inputs[pair][2*k+2] = float32(f*p), float32(f)
+		}
+		scales[pair] = 1 / denominator
+		power := 1.0
+		for i := range toomCookTaps {
+			outputs[pair][i], kernels[pair][i] = float32(power), float32(power/denominator)
+			power *= p
+		}
+	}
+	return inputs, outputs, kernels, scales
+}
+
+// These constants index the Toom-Cook transform loops by size. lanePoints5
+// transforms 5 coefficients (kernel taps or output pixels), and lanePoints9
+// transforms 9 coefficients (input pixels).
+const (
+	lanePoints5 = iota
+	lanePoints9
+	numTransformSizes
+)
+
+// A lanePoints is the argument of the Toom-Cook transform loops. A loop applies
+// n transforms between a polynomial's coefficients and its values at nine
+// points, with one example in each SIMD lane. For each pair q of points ±p,
+// e[q] sums the even powers and o[q] the odd powers. With t[q] as row q of the
+// matrix table, laneEvaluate computes
+//
+//	e[q] = Σ t[q][i]·x[i] over even i, o[q] = Σ t[q][i]·x[i] over odd i
+//	y[0] = e[0], y[2q−1] = e[q] + o[q], y[2q] = e[q] − o[q]
+//
+// laneInterpolate computes the transposed transform,
+//
+//	e[0] = x[0], e[q] = x[2q−1] + x[2q], o[q] = x[2q−1] − x[2q]
+//	v[i] = Σ t[q][i]·(e[q] for even i, o[q] for odd i)
+//
+// and then stores y[i] = max(low, v[i] + bias) for 5 coefficients, or y[i] =
+// v[i] + y[i] for 9. The first product of each sum is rounded, and the others
+// are added by an FMA chain. All strides are in bytes. internal/gen depends on
+// the names and the layout of the fields.
+type lanePoints struct {
+	x unsafe.Pointer
+	// xStep is the byte stride between the input elements of one Toom-Cook
+	// transform. xNext is the byte stride between the inputs of successive
+	// transforms.
+	xStep, xNext uintptr
+	y            unsafe.Pointer
+	// yStep is the byte stride between the output elements of one Toom-Cook
+	// transform. yNext is the byte stride between the outputs of successive
+	// transforms.
+	yStep, yNext uintptr
+	n            uintptr // number of Toom-Cook transforms that one call computes, at least 1
+	table        *toomCookMatrix
+	bias, low    float32
+}
+
+func (p *lanePoints) runOnAllLanes(f func(p *lanePoints)) {
+	f(p)
+	for done := loops.Active().laneWidth; done < numLanes; done += loops.Active().laneWidth {
+		p.x, p.y = advanceUnlessNil(p.x, 4*loops.Active().laneWidth), advanceUnlessNil(p.y, 4*loops.Active().laneWidth)
+		f(p)
+	}
+}
+
+// isNonZeroTransformEntry reports whether a Toom-Cook transform matrix for
+// numCoefficients coefficients has a non-zero entry for coefficient i at the
+// given pair of points. Pair 0 is the point 0.
+func isNonZeroTransformEntry(numCoefficients, pair, i int) bool {
+	if pair == 0 {
+		return i == 0 || numCoefficients == numToomCookPoints && i%2 == 0
+	}
+	return i > 0 || numCoefficients < numToomCookPoints
+}
+
+// An fmaChain accumulates a sum of products in the same order as the assembly:
+// the first product is a rounded multiplication, and each later product is
+// added by a fused multiply-add.
+type fmaChain struct {
+	sum      float32
+	hasTerms bool
+}
+
+func (s *fmaChain) addProduct(x, y float32) {
+	if !s.hasTerms {
+		s.sum, s.hasTerms = float32(x*y), true
+		return
+	}
+	s.sum = isa.FMA(x, y, s.sum)
+}
+
+func (t *toomCookMatrix) evaluate(x []float32) (y [numToomCookPoints]float32) {
+	for pair, row := range t {
+		var sums [2]fmaChain
+		for i, v := range x {
+			if isNonZeroTransformEntry(len(x), pair, i) {
+				sums[i%2].addProduct(row[i], v)
+			}
+		}
+		if pair == 0 {
+			y[0] = sums[0].sum
+			continue
+		}
+		y[2*pair-1], y[2*pair] = sums[0].sum+sums[1].sum, sums[0].sum-sums[1].sum
+	}
+	return y
+}
+
+func (t *toomCookMatrix) interpolate(x *[numToomCookPoints]float32, y []float32) {
+	for i := range y {
+		var s fmaChain
+		for pair, row := range t {
+			if !isNonZeroTransformEntry(len(y), pair, i) {
+				continue
+			}
+			v := x[0]
+			if pair > 0 {
+				v = x[2*pair]
+				if i%2 == 1 {
+					v = -v
+				}
+				v = x[2*pair-1] + v
+			}
+			s.addProduct(row[i], v)
+		}
+		y[i] = s.sum
+	}
+}
+
+func (p *lanePoints) genericEvaluate(numCoefficients int) {
+	x := make([]float32, numCoefficients)
+	for i := range p.n {
+		for l := range numLanes {
+			for k := range x {
+				x[k] = *isa.At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+			}
+			for k, v := range p.table.evaluate(x) {
+				*isa.At(p.y, i*p.yNext+uintptr(k)*p.yStep, l) = v
+			}
+		}
+	}
+}
+
+func (p *lanePoints) genericInterpolate(numCoefficients int) {
+	var x [numToomCookPoints]float32
+	y := make([]float32, numCoefficients)
+	for i := range p.n {
+		for l := range numLanes {
+			for k := range x {
+				x[k] = *isa.At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+			}
+			p.table.interpolate(&x, y)
+			for k, v := range y {
+				to := isa.At(p.y, i*p.yNext+uintptr(k)*p.yStep, l)
+				if numCoefficients == numToomCookPoints {
+					*to = v + *to
+					continue
+				}
+				if v += p.bias; p.low > v {
+					v = p.low
+				}
+				*to = v
+			}
+		}
+	}
+}
+
+// toomCookTilesPerCall is the number of adjacent 5-pixel Toom-Cook tiles of an
+// image row that one call of the convolution micro-kernel computes.
+const toomCookTilesPerCall = 2
+
+// minToomCookProductsPerSum is the lowest value of input channels × kernel rows
+// for which a stage uses Toom-Cook convolution. With shorter sums, the saved
+// multiplications do not pay for the transforms.
+const minToomCookProductsPerSum = 16
+
+// suitsToomCook reports whether the stage uses Toom-Cook convolution, provided
+// that it is not the first stage. Among other conditions, the kernels must be 5
+// wide, without stride or padding. The output must consist of whole blocks of 2
+// rows and 10 columns, as that of LeNet's second convolution does.
+func (s Stage) suitsToomCook() bool {
+	c := s.Conv
+	h, w := c.OutH(), c.OutW()
+	return c.KW == toomCookTaps && c.StrideH == 1 && c.StrideW == 1 && c.PadH == 0 && c.PadW == 0 &&
+		h%2 == 0 && c.H%2 == 0 && w%(toomCookTilesPerCall*toomCookTileWidth) == 0 &&
+		c.C*c.KH >= minToomCookProductsPerSum && max(c.C, c.O)*c.KH <= split.Piece && h*w/toomCookTileWidth <= split.Piece
+}
+
+// newToomCookMaps returns the layout, without memory, of a buffer for
+// Toom-Cook-transformed feature maps of 16 examples. The layout is
+// [point][channel][tile][image row]. The nine evaluation points are outermost,
+// because the micro-kernels finish the sums of one point before they start the
+// next.
+func newToomCookMaps(channels, tiles, rows int) laneMaps {
+	m := laneMaps{c: numToomCookPoints, h: channels * tiles, w: rows}
+	if m.planeBytes()%cacheAliasingStrideBytes == 0 {
+		m.padH = 1
+	}
+	return m
+}
+
+// cacheAliasingStrideBytes is a stride that the Toom-Cook buffers avoid by
+// padding. If the stride between the planes of the nine evaluation points were
+// a multiple of it, an element's nine values would share a few sets of the L1
+// cache and evict one another.
+const cacheAliasingStrideBytes = 1 << 10
+
+// useScratch makes the beginning of scratch the memory of the feature maps m,
+// for one group of 16 examples. It returns the unused rest of scratch.
+func (m *laneMaps) useScratch(scratch []float32) (rest []float32) {
+	n := m.floatsPerExample() * numLanes
+	m.data = scratch[:n]
+	return scratch[n:]
+}
+
+// A toomCookForwardBuffers holds the scratch buffers of a Toom-Cook
+// convolution's forward pass, for 16 examples. They hold the transformed input,
+// and the sums of one panel of output channels before the output transform.
+type toomCookForwardBuffers struct{ transformedInput, transformedOutput laneMaps }
+
+func (s *stagePlan) toomCookForwardLayout() toomCookForwardBuffers {
+	return toomCookForwardBuffers{
+		transformedInput:  newToomCookMaps(s.Conv.C, s.toomCookTilesPerRow, s.Conv.H),
+		transformedOutput: newToomCookMaps(min(s.Conv.O, loops.Active().laneMost), s.toomCookTilesPerRow, s.convH),
+	}
+}
+
+func (m *toomCookForwardBuffers) floatsPerExample() int {
+	return m.transformedInput.floatsPerExample() + m.transformedOutput.floatsPerExample()
+}
+
+// A toomCookBackwardBuffers holds the scratch buffers of a Toom-Cook
+// convolution's backward pass, for 16 examples. All their values are in the
+// transformed domain, at the nine evaluation points.
+type toomCookBackwardBuffers struct {
+	transformedInput laneMaps
+	// transformedConvGrad holds the Toom-Cook transform of the convolution's
+	// output gradient, with one row of zero padding above and below.
+	transformedConvGrad laneMaps
+	// transformedInputGrad holds the input gradient of one panel of input
+	// channels, before the Toom-Cook interpolation.
+	transformedInputGrad laneMaps
+	// transformedWeightGrad holds the weight gradient of one panel of output
+	// channels, before the Toom-Cook interpolation. Its layout is [output
+	// channel][input channel][point][kernel row].
+	transformedWeightGrad laneMaps
+}
+
+func (s *stagePlan) toomCookBackwardLayout() toomCookBackwardBuffers {
+	c := s.Conv
+	return toomCookBackwardBuffers{
+		transformedInput:      newToomCookMaps(c.C, s.toomCookTilesPerRow, c.H),
+		transformedConvGrad:   newToomCookMaps(c.O, s.toomCookTilesPerRow, s.convH+2),
+		transformedInputGrad:  newToomCookMaps(min(c.C, loops.Active().laneMost), s.toomCookTilesPerRow, c.H),
+		transformedWeightGrad: laneMaps{c: min(c.O, maxChannelsPerCall) * c.C, h: numToomCookPoints, w: c.KH},
+	}
+}
+
+func (m *toomCookBackwardBuffers) floatsPerExample() int {
+	return m.transformedInput.floatsPerExample() + m.transformedConvGrad.floatsPerExample() + m.transformedInputGrad.floatsPerExample() + m.transformedWeightGrad.floatsPerExample()
+}
+
+func (m *toomCookBackwardBuffers) useScratch(scratch []float32) {
+	m.transformedWeightGrad.useScratch(m.transformedInputGrad.useScratch(m.transformedConvGrad.useScratch(m.transformedInput.useScratch(scratch))))
+}
+
+// transformInputs applies the Toom-Cook input transform to the stage's input
+// for one group of 16 examples, and writes the result to values.
+func (s *stagePlan) transformInputs(t *threadArgs, group int, values *laneMaps) {
+	p := &t.toomCookArgs
+	*p = lanePoints{
+		xStep: vectorBytes, xNext: uintptr(s.paddedInput.rowBytes()), yStep: uintptr(values.planeBytes()), yNext: vectorBytes,
+		n: uintptr(s.paddedInput.h), table: &inputTransform,
+	}
+	for i := range values.h {
+		p.x, p.y = s.paddedInput.pixelAddress(group, i/s.toomCookTilesPerRow, 0, i%s.toomCookTilesPerRow*toomCookTileWidth), values.pixelAddress(0, 0, i, 0)
+		p.runOnAllLanes(loops.Active().laneEvaluate[lanePoints9])
+	}
+}
+
+// convolveToomCook computes all output rows of the convolution by the Toom-Cook
+// algorithm, for one group of 16 examples, and writes them to group yGroup of
+// y. Unless skipEpilogue is true, it also adds the bias and applies the stage's
+// ReLU, if any.
+func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps, yGroup int, scratch []float32, skipEpilogue bool) {
+	c, m, t, p := s.Conv, s.toomCookForwardLayout(), &thread.tileArgs, &thread.toomCookArgs
+	m.transformedOutput.useScratch(m.transformedInput.useScratch(scratch))
+	s.transformInputs(thread, group, &m.transformedInput)
+	*t = laneTile{
+		xCol: vectorBytes, xRow: uintptr(m.transformedInput.rowBytes()), xNext: 2 * vectorBytes,
+		xPlaneSkip: uintptr(s.toomCookTilesPerRow*m.transformedInput.rowBytes() - c.KH*vectorBytes),
+		taps:       uintptr(c.KH), rows: 1, planes: uintptr(c.C), tiles: uintptr(s.convH / 2),
+		yCol: vectorBytes, yRow: uintptr(m.transformedOutput.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(s.toomCookTilesPerRow * m.transformedOutput.rowBytes()),
+		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoLow,
+	}
+	for _, panel := range s.forwardPanels {
+		for i := range numToomCookPoints {
+			for tile := 0; tile < s.toomCookTilesPerRow; tile += toomCookTilesPerCall {
+				t.w = unsafe.Pointer(&s.forwardWeights[panel.weightOffset+i*c.C*c.KH*panel.numChannels])
+				t.x, t.y = m.transformedInput.pixelAddress(0, i, tile, 0), m.transformedOutput.pixelAddress(0, i, tile, 0)
+				t.runOnAllLanes(loops.Active().laneTile[panel.numChannels])
+			}
+		}
+		*p = lanePoints{
+			xStep: uintptr(m.transformedOutput.planeBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: uintptr(y.rowBytes()),
+			n: uintptr(s.convH), table: &outputTransform, bias: negativeZeroBias[0], low: tensor.NoLow,
+		}
+		for i := range panel.numChannels * s.toomCookTilesPerRow {
+			o := panel.firstChannel + i/s.toomCookTilesPerRow
+			if !skipEpilogue {
+				p.bias, p.low = s.bias[o], s.lowerClamp()
+			}
+			p.x, p.y = m.transformedOutput.pixelAddress(0, 0, i, 0), y.pixelAddress(yGroup, o, 0, i%s.toomCookTilesPerRow*toomCookTileWidth)
+			p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints5])
+		}
+	}
+}
+
+// computeWeightGradToomCook computes each example's weight gradient by the
+// Toom-Cook algorithm. It transforms the convolution's input and output
+// gradient, sums their products at each of the nine points, and interpolates
+// the sums.
+func (b *stageBackwardPass) computeWeightGradToomCook() {
+	m, p := &b.toomCookBuffers, &b.toomCookArgs
+	b.transformInputs(b.threadArgs, b.groupIndex, &m.transformedInput)
+	*p = lanePoints{
+		xStep: vectorBytes, xNext: uintptr(b.convScratch.rowBytes()), yStep: uintptr(m.transformedConvGrad.planeBytes()), yNext: vectorBytes,
+		n: uintptr(b.convH + 2), table: &outputTransform,
+	}
+	// the output gradient's padding rows are zero, so their transforms are
+	// too
+	for i := range m.transformedConvGrad.h {
+		p.x, p.y = b.convScratch.pixelAddress(0, i/b.toomCookTilesPerRow, -1, i%b.toomCookTilesPerRow*toomCookTileWidth), m.transformedConvGrad.pixelAddress(0, 0, i, 0)
+		p.runOnAllLanes(loops.Active().laneEvaluate[lanePoints5])
+	}
+	taps := split.Even(b.Conv.KH, maxTapsPerCall)
+	panels := split.Even(b.Conv.O, loops.Active().laneSumMost[taps.Longest()])
+	for i := range panels.Parts {
+		o, outputs := panels.Part(i)
+		for j := range numToomCookPoints {
+			for k := range taps.Parts {
+				kh, n := taps.Part(k)
+				b.sumWeightGradAtPoint(j, o, outputs, kh, n)
+			}
+		}
+		b.interpolateWeightGrad(o, outputs)
+	}
+}
+
+// sumWeightGradAtPoint sums the products of the transformed input and the
+// transformed output gradient at one Toom-Cook point. It covers numChannels
+// output channels beginning with o, and numKernelRows kernel rows beginning
+// with kh.
+func (b *stageBackwardPass) sumWeightGradAtPoint(point, o, numChannels, kh, numKernelRows int) {
+	c, m, s, f := b.Conv, &b.toomCookBuffers, &b.weightGradArgs, loops.Active().laneSum[numKernelRows][numChannels]
+	*s = laneSum{
+		xStep: vectorBytes, xRowSkip: uintptr(m.transformedInput.rowBytes() - b.convH*vectorBytes),
+		gO: uintptr(b.toomCookTilesPerRow * m.transformedConvGrad.rowBytes()), gRowSkip: uintptr(m.transformedConvGrad.rowBytes() - b.convH*vectorBytes),
+		rows: uintptr(b.toomCookTilesPerRow), cols: uintptr(b.convH), outO: uintptr(c.C * m.transformedWeightGrad.planeBytes()),
+	}
+	for ch := range c.C {
+		s.x, s.g = m.transformedInput.pixelAddress(0, point, ch*b.toomCookTilesPerRow, kh), m.transformedConvGrad.pixelAddress(0, point, o*b.toomCookTilesPerRow, 1)
+		s.out = m.transformedWeightGrad.pixelAddress(0, ch, point, kh)
+		s.runOnAllLanes(f)
+	}
+}
+
+// interpolateWeightGrad turns the sums at the nine Toom-Cook points into each
+// example's weight gradient, for numChannels output channels beginning with o.
+func (b *stageBackwardPass) interpolateWeightGrad(o, numChannels int) {
+	c, m, p := b.Conv, &b.toomCookBuffers, &b.toomCookArgs
+	*p = lanePoints{
+		xStep: uintptr(m.transformedWeightGrad.rowBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: toomCookTaps * vectorBytes,
+		n: uintptr(c.KH), table: &kernelTransform, bias: negativeZeroBias[0], low: tensor.NoLow,
+	}
+	for i := range numChannels * c.C {
+		p.x, p.y = m.transformedWeightGrad.pixelAddress(0, i, 0, 0), b.paramGradAddress((o*c.C+i)*c.KH*toomCookTaps)
+		p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints5])
+	}
+}
+
+// computeInputGradToomCook computes the gradient of the stage's input by the
+// Toom-Cook algorithm. It reads the transformed output gradient, so
+// computeWeightGradToomCook must have run first.
+func (b *stageBackwardPass) computeInputGradToomCook() {
+	c, m, t, p, gx := b.Conv, &b.toomCookBuffers, &b.tileArgs, &b.toomCookArgs, &b.gx
+	clear(gx.data[:gx.floatsPerExample()*numLanes])
+	*t = laneTile{
+		xCol: vectorBytes, xRow: uintptr(m.transformedConvGrad.rowBytes()), xNext: 2 * vectorBytes, rows: 1, planes: uintptr(c.O),
+		yCol: vectorBytes, yRow: uintptr(m.transformedInputGrad.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(b.toomCookTilesPerRow * m.transformedInputGrad.rowBytes()),
+		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoLow,
+	}
+	for _, panel := range b.inputGradPanels {
+		for i := range numToomCookPoints {
+			b.sumInputGradAtPoint(i, panel)
+		}
+		*p = lanePoints{
+			xStep: uintptr(m.transformedInputGrad.planeBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: uintptr(gx.rowBytes()),
+			n: uintptr(c.H), table: &inputTransform,
+		}
+		for i := range panel.numChannels * b.toomCookTilesPerRow {
+			p.x, p.y = m.transformedInputGrad.pixelAddress(0, 0, i, 0), gx.pixelAddress(0, panel.firstChannel+i/b.toomCookTilesPerRow, 0, i%b.toomCookTilesPerRow*toomCookTileWidth)
+			p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints9])
+		}
+	}
+}
+
+// sumInputGradAtPoint computes the transformed input gradient at one Toom-Cook
+// point, for all rows of one panel of input channels. Successive pairs of rows
+// that need the same kernel rows share one call of the micro-kernel.
+func (b *stageBackwardPass) sumInputGradAtPoint(point int, panel weightPanel) {
+	c, t, m, rows := b.Conv, &b.tileArgs, &b.toomCookBuffers, b.inputGradPhases[0][0]
+	for row := 0; row < c.H; {
+		first := row
+		top, bottom := rows.tapRangeOfPixelPair(row)
+		t.tiles = 0
+		for low, high := top, bottom; row < c.H && low == top && high == bottom; low, high = rows.tapRangeOfPixelPair(row) {
+			t.tiles, row = t.tiles+1, row+2
+		}
+		t.taps = uintptr(bottom - top)
+		t.xPlaneSkip = uintptr(b.toomCookTilesPerRow*m.transformedConvGrad.rowBytes() - (bottom-top)*vectorBytes)
+		t.wPlaneSkip = uintptr(4 * (c.KH - bottom + top) * panel.numChannels)
+		for tile := 0; tile < b.toomCookTilesPerRow; tile += toomCookTilesPerCall {
+			t.w = unsafe.Pointer(&b.inputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
+			t.x, t.y = m.transformedConvGrad.pixelAddress(0, point, tile, 1+rows.First+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
+			t.runOnAllLanes(loops.Active().laneTile[panel.numChannels])
+		}
+	}
+}
