@@ -8,139 +8,152 @@ import (
 	"strings"
 )
 
-// Operations on lanes as integers, on bytes, and constants.
+// This file adds instructions to the assembler: integer arithmetic,
+// comparisons, loads and stores of bytes, and loads from constant pools.
 
-// shiftRight divides p, which is not negative, by 2ⁿ.
-func (a *asm) shiftRight(p ptr, n int) { a.either("SHRQ $%d, %s", "LSR $%d, %s, %[2]s", n, p) }
+// shiftRight divides the general-purpose register p by 2ⁿ. p must not be
+// negative.
+func (a *assembler) shiftRight(p intReg, n int) {
+	a.emitPerArch("SHRQ $%d, %s", "LSR $%d, %s, %[2]s", n, p)
+}
 
-// addArgument adds the integer at an offset of the argument struct to p.
-func (a *asm) addArgument(p ptr, offset int) {
-	if a.arm() {
-		t := a.argument(offset)
-		a.add(p, t)
-		a.free(t)
+// addArg adds the 64-bit field at argOffset of the kernel's argument struct to
+// the register dst.
+func (a *assembler) addArg(dst intReg, argOffset int) {
+	if a.isARM64() {
+		t := a.loadArg(argOffset)
+		a.addInt(dst, t)
+		a.releaseIntRegs(t)
 	} else {
-		a.line("ADDQ %d(%s), %s", offset, a.args, p)
+		a.emitLine("ADDQ %d(%s), %s", argOffset, a.argStructPtr, dst)
 	}
 }
 
-// atMost computes v = top if top < v, else v. It overwrites t on some targets.
-func (a *asm) atMost(v, top, t vec) {
-	if a.arm() {
-		a.word(0x6ea0e400, t, v, top) // FCMGT t, v, top
-		a.word(0x6ea01c00, v, top, t) // BIT v, top, t
+// clampMax replaces each lane of v by upperBound if upperBound < v, so a NaN in
+// v stays. On NEON it overwrites tmp.
+func (a *assembler) clampMax(v, upperBound, tmp vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(0x6ea0e400, tmp, v, upperBound) // NEON FCMGT: tmp = v > upperBound
+		a.emitARM64Word(0x6ea01c00, v, upperBound, tmp) // NEON BIT: v = upperBound where tmp is set
 	} else {
-		a.line("VMINPS %s, %s, %s", a.reg(v), a.reg(top), a.reg(v))
+		a.emitLine("VMINPS %s, %s, %s", a.vecRegName(v), a.vecRegName(upperBound), a.vecRegName(v))
 	}
 }
 
-// jumpIfBelowZero jumps to label if p is negative.
-func (a *asm) jumpIfBelowZero(p ptr, label string) {
-	a.either("TESTQ %s, %[1]s; JLT %s", "TBNZ $63, %s, %s", p, label)
+// jumpIfNegative jumps to label if the general-purpose register p is negative.
+func (a *assembler) jumpIfNegative(p intReg, label string) {
+	a.emitPerArch("TESTQ %s, %[1]s; JLT %s", "TBNZ $63, %s, %s", p, label)
 }
 
-// equalInts sets k in the lanes in which x = y as integers.
-func (a *asm) equalInts(k mask, x, y vec) {
-	if a.arm() {
-		a.word(0x6ea08c00, vec(k), x, y) // CMEQ
+// compareEqualInts sets the mask dst in the lanes in which x and y are equal as
+// 32-bit integers.
+func (a *assembler) compareEqualInts(dst maskReg, x, y vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(0x6ea08c00, vecReg(dst), x, y) // NEON CMEQ: compares integer lanes for equality
 	} else {
-		a.line("VPCMPEQD %s, %s, %s", a.reg(y), a.reg(x), a.maskName(k))
+		a.emitLine("VPCMPEQD %s, %s, %s", a.vecRegName(y), a.vecRegName(x), a.maskRegName(dst))
 	}
 }
 
-// notAbove sets k in the lanes in which v is neither greater than best nor a
-// NaN. It overwrites t.
-func (a *asm) notAbove(k mask, v, best vec, t mask) {
+// compareKeepsMax sets the mask dst in the lanes in which the running maximum
+// stays unchanged: candidate is not greater than currentMax, and candidate is
+// not a NaN. It overwrites tmp.
+func (a *assembler) compareKeepsMax(dst maskReg, candidate, currentMax vecReg, tmp maskReg) {
 	const ordered, notGreater = 7, 0x1a
 	switch a.lanes {
 	case 16:
-		a.line("VCMPPS $%d, %s, %s, K%d", ordered, a.reg(v), a.reg(v), t)
-		a.line("VCMPPS $%d, %s, %s, K%d, K%d", notGreater, a.reg(best), a.reg(v), t, k)
+		a.emitLine("VCMPPS $%d, %s, %s, K%d", ordered, a.vecRegName(candidate), a.vecRegName(candidate), tmp)
+		a.emitLine("VCMPPS $%d, %s, %s, K%d, K%d", notGreater, a.vecRegName(currentMax), a.vecRegName(candidate), tmp, dst)
 	case 8:
-		a.line("VCMPPS $%d, %s, %s, %s", ordered, a.reg(v), a.reg(v), a.reg(vec(t)))
-		a.line("VCMPPS $%d, %s, %s, %s", notGreater, a.reg(best), a.reg(v), a.reg(vec(k)))
-		a.and(vec(k), vec(k), vec(t))
+		a.emitLine("VCMPPS $%d, %s, %s, %s", ordered, a.vecRegName(candidate), a.vecRegName(candidate), a.vecRegName(vecReg(tmp)))
+		a.emitLine("VCMPPS $%d, %s, %s, %s", notGreater, a.vecRegName(currentMax), a.vecRegName(candidate), a.vecRegName(vecReg(dst)))
+		a.and(vecReg(dst), vecReg(dst), vecReg(tmp))
 	default:
-		a.compare(k, "gt", v, best)
-		a.compare(t, "eq", v, v)
-		a.word(0x4e601c00, vec(k), vec(t), vec(k)) // BIC: t and not k
+		a.compare(dst, "gt", candidate, currentMax)
+		a.compare(tmp, "eq", candidate, candidate)
+		a.emitARM64Word(0x4e601c00, vecReg(dst), vecReg(tmp), vecReg(dst)) // NEON BIC: dst = tmp and not dst
 	}
 }
 
-// loadBytes loads a byte into each lane.
-func (a *asm) loadBytes(v vec, m mem) {
-	if a.arm() {
-		a.line("FMOVS %v, F%d", m, v)
-		a.line("VUSHLL $0, V%d.B8, V%d.H8", v, v)
-		a.line("VUSHLL $0, V%d.H4, V%d.S4", v, v)
+// loadBytesToLanes loads one byte for each lane of v from the address m, and
+// zero-extends the bytes to 32 bits.
+func (a *assembler) loadBytesToLanes(v vecReg, m memOperand) {
+	if a.isARM64() {
+		a.emitLine("FMOVS %v, F%d", m, v)
+		a.emitLine("VUSHLL $0, V%d.B8, V%d.H8", v, v)
+		a.emitLine("VUSHLL $0, V%d.H4, V%d.S4", v, v)
 	} else {
-		a.line("VPMOVZXBD %v, %s", m, a.reg(v))
+		a.emitLine("VPMOVZXBD %v, %s", m, a.vecRegName(v))
 	}
 }
 
-// storeBytes stores each lane, which is at most 255, as a byte. It overwrites v
-// and t on some targets.
-func (a *asm) storeBytes(v vec, m mem, t vec) {
+// storeLanesAsBytes stores each 32-bit lane of v as one byte, at the address m.
+// No lane may exceed 255. It may overwrite v and tmp.
+func (a *assembler) storeLanesAsBytes(v vecReg, m memOperand, tmp vecReg) {
 	switch a.lanes {
 	case 16:
-		a.line("VPMOVDB %s, %v", a.reg(v), m)
+		a.emitLine("VPMOVDB %s, %v", a.vecRegName(v), m)
 	case 8:
-		a.line("VEXTRACTI128 $1, Y%d, X%d", v, t)
-		a.line("VPACKUSDW X%d, X%d, X%d", t, v, v)
-		a.line("VPACKUSWB X%d, X%d, X%d", v, v, v)
-		a.line("VMOVQ X%d, %v", v, m)
+		a.emitLine("VEXTRACTI128 $1, Y%d, X%d", v, tmp)
+		a.emitLine("VPACKUSDW X%d, X%d, X%d", tmp, v, v)
+		a.emitLine("VPACKUSWB X%d, X%d, X%d", v, v, v)
+		a.emitLine("VMOVQ X%d, %v", v, m)
 	default:
-		a.word(0x0e612800, v, v, 0) // XTN to 16 bits
-		a.word(0x0e212800, v, v, 0) // XTN to 8 bits
-		a.line("FMOVS F%d, %v", v, m)
+		a.emitARM64Word(0x0e612800, v, v, 0) // NEON XTN: narrows the lanes from 32 to 16 bits
+		a.emitARM64Word(0x0e212800, v, v, 0) // NEON XTN: narrows the lanes from 16 to 8 bits
+		a.emitLine("FMOVS F%d, %v", v, m)
 	}
 }
 
-// horner computes p = p·x + c, rounded once. It overwrites t on some targets.
-func (a *asm) horner(p, x, c, t vec) {
-	if a.arm() {
-		a.copy(t, c)
-		a.fma(t, p, x)
-		a.copy(p, t)
+// hornerStep emits one step of Horner's rule, acc = acc·x + coefficient, as a
+// fused multiply-add. On NEON it overwrites tmp.
+func (a *assembler) hornerStep(acc, x, coefficient, tmp vecReg) {
+	if a.isARM64() {
+		a.copyVec(tmp, coefficient)
+		a.fma(tmp, acc, x)
+		a.copyVec(acc, tmp)
 	} else {
-		a.line("VFMADD213PS %s, %s, %s", a.reg(c), a.reg(x), a.reg(p))
+		a.emitLine("VFMADD213PS %s, %s, %s", a.vecRegName(coefficient), a.vecRegName(x), a.vecRegName(acc))
 	}
 }
 
-// A pool is the constants of one assembly file in read-only memory.
-type pool struct {
-	name  string
-	index map[string]int
+// A constantPool is a table of named 32-bit constants in the read-only data of
+// an assembly file.
+type constantPool struct {
+	symbol       string
+	offsetByName map[string]int
 }
 
-// pool writes constants, given as name and float32 or uint32 in turn, into the
-// file.
-func (w *writer) pool(name string, constants ...any) *pool {
-	p := &pool{name + w.suffix, map[string]int{}}
+// emitConstantPool writes a table of read-only constants into the assembly
+// file. In namesAndValues, each name is followed by its value, a float32 or a
+// uint32.
+func (w *groupWriter) emitConstantPool(name string, namesAndValues ...any) *constantPool {
+	p := &constantPool{name + w.funcNameSuffix, map[string]int{}}
 	var text strings.Builder
-	for i := 0; i < len(constants); i += 2 {
-		bits, ok := constants[i+1].(uint32)
+	for i := 0; i < len(namesAndValues); i += 2 {
+		bits, ok := namesAndValues[i+1].(uint32)
 		if !ok {
-			bits = math.Float32bits(constants[i+1].(float32))
+			bits = math.Float32bits(namesAndValues[i+1].(float32))
 		}
-		p.index[constants[i].(string)] = 2 * i
-		fmt.Fprintf(&text, "DATA %s<>+%d(SB)/4, $0x%08x\n", p.name, 2*i, bits)
+		p.offsetByName[namesAndValues[i].(string)] = 2 * i
+		fmt.Fprintf(&text, "DATA %s<>+%d(SB)/4, $0x%08x\n", p.symbol, 2*i, bits)
 	}
-	fmt.Fprintf(&w.code, "\n%sGLOBL %s<>(SB), RODATA|NOPTR, $%d\n", text.String(), p.name, 2*len(constants))
+	fmt.Fprintf(&w.assembly, "\n%sGLOBL %s<>(SB), RODATA|NOPTR, $%d\n", text.String(), p.symbol, 2*len(namesAndValues))
 	return p
 }
 
-// poolAddress loads the address of a pool into p.
-func (a *asm) poolAddress(p ptr, from *pool) {
-	a.either("LEAQ %s<>(SB), %s", "MOVD $%s<>(SB), %s", from.name, p)
+// loadPoolAddress loads the address of a constant pool into the register dst.
+func (a *assembler) loadPoolAddress(dst intReg, pool *constantPool) {
+	a.emitPerArch("LEAQ %s<>(SB), %s", "MOVD $%s<>(SB), %s", pool.symbol, dst)
 }
 
-// constant loads a pool's constant into all lanes of v and returns v.
-func (a *asm) constant(v vec, address ptr, from *pool, name string) vec {
-	offset, ok := from.index[name]
+// broadcastConstant loads the named constant of a constant pool into all lanes
+// of v, and returns v. poolPtr must hold the pool's address.
+func (a *assembler) broadcastConstant(v vecReg, poolPtr intReg, pool *constantPool, name string) vecReg {
+	offset, ok := pool.offsetByName[name]
 	if !ok {
-		panic(a.name + ": no constant " + name)
+		panic(a.funcName + ": no constant " + name)
 	}
-	a.broadcast(v, at(address, offset))
+	a.broadcast(v, memAt(poolPtr, offset))
 	return v
 }

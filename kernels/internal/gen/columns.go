@@ -10,202 +10,252 @@ import (
 	"strings"
 )
 
-// columnOperands names the maps of the struct columns.
-const columnOperands = "xzgy"
+// channelwiseOperandLetters names the operands of the per-channel kernels, in
+// the order in which their argument struct lists them: the input x, the
+// residual input z, the gradient g and the result y.
+const channelwiseOperandLetters = "xzgy"
 
-// columnsAhead is how many bytes ahead of a loop its maps are fetched. The processor's own
-// prefetcher stops at the end of each page.
-const columnsAhead = 2048
+// channelwisePrefetchDistanceBytes is how far ahead the per-channel kernels
+// prefetch their feature maps. They need software prefetching because the
+// hardware prefetcher stops at the end of each page.
+const channelwisePrefetchDistanceBytes = 2048
 
-// columnLoops emits the loops of Channelwise and Normalisation.
-func columnLoops(w *writer) {
-	constants := expPool(w, fusedConstants...)
+// emitChannelwiseKernels emits the per-channel kernels of package norm, such as
+// those of batch normalisation: the statistics, the forward pass with a fused
+// activation, and both passes of the gradient.
+func emitChannelwiseKernels(w *groupWriter) {
+	constants := emitExpConstantPool(w, fusedActivationConstants...)
 	for _, f := range []struct {
 		name, operands   string
 		fusedActivations []fusedActivation
 		summing          bool
-		body             func(g rowGroup)
+		body             func(g interleavedRows)
 	}{
-		{"Moments", "x", fusedActivations[:1], true, rowGroup.moments},
-		{"Value", "xy", fusedActivations, false, rowGroup.value},
-		{"ValueOfSum", "xzy", fusedActivations, false, rowGroup.value},
-		{"Slope", "xg", fusedActivations, true, rowGroup.slope},
-		{"SlopeOfSum", "xzg", fusedActivations, true, rowGroup.slope},
-		{"Input", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(false) }},
-		{"InputAdded", "xgy", fusedActivations[:1], false, func(g rowGroup) { g.input(true) }},
+		{"Moments", "x", fusedActivations[:1], true, interleavedRows.accumulateMoments},
+		{"Value", "xy", fusedActivations, false, interleavedRows.normaliseAndActivate},
+		{"ValueOfSum", "xzy", fusedActivations, false, interleavedRows.normaliseAndActivate},
+		{"Slope", "xg", fusedActivations, true, interleavedRows.activationBackwardAndSums},
+		{"SlopeOfSum", "xzg", fusedActivations, true, interleavedRows.activationBackwardAndSums},
+		{"Input", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.inputGradient(false) }},
+		{"InputAdded", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.inputGradient(true) }},
 	} {
 		for kind, c := range f.fusedActivations {
-			kernel := func(rows string, emit func(k *columnKernel)) {
-				w.kernel(fmt.Sprintf("[form%s][%d].%s", f.name, kind, rows), rows+"Columns"+f.name+c.name, "a *columns", func(a *asm) {
-					emit(&columnKernel{fusedKernel: newFusedKernel(a, constants, c), part: a.wholeVector(), operands: f.operands, summing: f.summing, body: f.body})
+			kernel := func(rows string, emit func(k *channelwiseKernel)) {
+				w.emitKernel(fmt.Sprintf("[form%s][%d].%s", f.name, kind, rows), rows+"Columns"+f.name+c.name, "a *columns", func(a *assembler) {
+					emit(&channelwiseKernel{activationEmitter: newActivationEmitter(a, constants, c), access: a.fullVectorAccess(), operandLetters: f.operands, accumulatesSums: f.summing, emitFormula: f.body})
 				})
 			}
-			kernel("whole", (*columnKernel).emit)
-			kernel("ragged", (*columnKernel).emitRagged)
+			kernel("whole", (*channelwiseKernel).emit)
+			kernel("ragged", (*channelwiseKernel).emitForAnyRowLength)
 		}
 	}
 }
 
-// A columnKernel is the registers of one loop. An iteration computes 16 columns.
-type columnKernel struct {
-	*fusedKernel
-	operands                      string
-	summing                       bool
-	moves                         bool // it stores the summed operand to y, past the cache
-	body                          func(g rowGroup)
-	maps, pitches                 map[rune]ptr
-	coefficients, plane, p, count ptr
-	sums, threePlanes             ptr     // one of them
-	single                        bool    // the loop has no groups of rows
-	offset                        int     // bytes of the present vector in the iteration
-	part                          portion // of the present vector in the maps
-	row                           int     // in its group
-	d                             vec     // x − mean
-	ahead                         lineFetcher
-	pinned                        map[mem]vec // coefficients and sums that stay in registers
-	lastSums                      []vec       // of a row's partial vector
+// A channelwiseKernel emits one per-channel kernel, such as a pass of batch
+// normalisation, and holds its register assignment. The kernel walks the rows
+// of a matrix, 16 columns in each iteration. Each column has its own
+// coefficients (such as mean, scale and shift) and its own sums. A plane is the
+// array that holds one coefficient or sum for all columns.
+type channelwiseKernel struct {
+	*activationEmitter
+	operandLetters  string
+	accumulatesSums bool
+	// copiesInputToY is true if the kernel also writes the operand that it sums
+	// to the output y, with non-temporal stores.
+	copiesInputToY                                    bool
+	emitFormula                                       func(g interleavedRows)
+	ptrByOperand, rowStrideByOperand                  map[rune]intReg
+	coefficientsPtr, planeStride, tmpPtr, loopCounter intReg
+	// sumsPtr points to the per-channel sums. planeStrideTimes3 holds the byte
+	// offset of the fourth array of coefficients. A kernel allocates at most
+	// one of these two registers.
+	sumsPtr, planeStrideTimes3 intReg
+	// oneRowAtATime is true if the kernel does not interleave the instructions
+	// of several rows.
+	oneRowAtATime bool
+	// vectorByteOffset is the offset of the vector being emitted, within the 16
+	// columns of a loop iteration.
+	vectorByteOffset int
+	// access loads and stores the current vector of the feature maps. It is
+	// masked for the tail of a row.
+	access fullOrMaskedAccess
+	// rowInGroup is the index of the row being emitted, among the rows whose
+	// instructions are interleaved.
+	rowInGroup int
+	// xMinusMean holds the current input vector minus its per-channel means.
+	xMinusMean vecReg
+	prefetcher queuePrefetcher
+	// pinnedRegByAddress has the per-channel coefficients and sums that stay in
+	// vector registers throughout the loop, by their address in memory.
+	pinnedRegByAddress map[memOperand]vecReg
+	// tailVectorSums holds the two per-channel sums for the partial vector at
+	// the end of each row. They stay in registers throughout the loop.
+	tailVectorSums []vecReg
 }
 
-// A rowGroup is successive rows that are computed together, each with its own registers. They share
-// the loads of coefficients, constants and sums, and hide each other's latencies. Only AVX2 has groups of
-// several rows: for sums, which are in the cache, and for long activations, whose constants it has no
-// registers to keep. The other loops wait for memory, which delivers one row after the other faster.
-// For a long activation, a group has both vectors of an iteration of each row, because three chains
-// leave the core waiting.
-type rowGroup []*columnKernel
+// interleavedRows is a group of consecutive rows whose instructions a
+// per-channel kernel interleaves. Each row has its own registers. The rows
+// share the loads of coefficients, constants and sums, and hide each other's
+// latencies.
+//
+// Only AVX2 interleaves several rows, and only in two cases: for the
+// per-channel sums, which work in the cache, and for expensive activations,
+// whose constants do not fit in its registers. The other kernels are
+// memory-bound, and memory delivers the rows faster one after another. For an
+// expensive activation, the group has both vectors of each row's 16 columns,
+// because three dependency chains would leave the core waiting.
+type interleavedRows []*channelwiseKernel
 
-// maxGroup is how many rows an address can reach with a pitch and its double.
-const maxGroup = 3
+// maxInterleavedRows is the most rows that a per-channel kernel computes
+// together. An x86 address can reach three rows from one pointer: base, base +
+// stride and base + 2·stride.
+const maxInterleavedRows = 3
 
-func operandField(field string, o rune) int {
-	return offsetOf("columns."+field) + 8*strings.IndexRune(columnOperands, o)
+func operandFieldOffset(field string, operand rune) int {
+	return offsetOf("columns."+field) + 8*strings.IndexRune(channelwiseOperandLetters, operand)
 }
 
-// begin allocates the registers of a loop over columns, and returns the one that counts its rows.
-func (k *columnKernel) begin() (rows ptr) {
-	k.maps, k.pitches = map[rune]ptr{}, map[rune]ptr{}
-	for _, o := range k.operands {
-		k.maps[o] = k.argument(operandField("maps", o))
+// initRegisters allocates the registers of a per-channel kernel, and loads its
+// operand pointers. It returns the register that holds the number of rows.
+func (k *channelwiseKernel) initRegisters() (rowCounter intReg) {
+	k.ptrByOperand, k.rowStrideByOperand = map[rune]intReg{}, map[rune]intReg{}
+	for _, operand := range k.operandLetters {
+		k.ptrByOperand[operand] = k.loadArg(operandFieldOffset("maps", operand))
 	}
-	rows = k.argument(offsetOf("columns.rows"))
-	k.count, k.coefficients = k.pointer(), k.pointer()
-	k.plane, k.p, k.d = k.argument(offsetOf("columns.plane")), k.pointer(), k.vector()
-	if k.summing {
-		k.sums = k.pointer()
+	rowCounter = k.loadArg(offsetOf("columns.rows"))
+	k.loopCounter, k.coefficientsPtr = k.allocIntReg(), k.allocIntReg()
+	k.planeStride, k.tmpPtr, k.xMinusMean = k.loadArg(offsetOf("columns.plane")), k.allocIntReg(), k.allocVecReg()
+	if k.accumulatesSums {
+		k.sumsPtr = k.allocIntReg()
 	} else {
-		k.loadThreePlanes()
+		k.initPlaneStrideTimes3()
 	}
-	return rows
+	return rowCounter
 }
 
-// emit emits the loop for rows of a multiple of 16 columns.
-func (k *columnKernel) emit() {
-	rows := k.begin()
-	k.single = k.target.name != "avx2" || !k.fusedActivation.long() && !k.summing || len(k.freePointers) < len(k.operands)
-	if !k.single {
-		for _, o := range k.operands {
-			k.pitches[o] = k.argument(offsetOf("columns.n"))
-			k.shiftLeft(k.pitches[o], 2)
-			k.addArgument(k.pitches[o], operandField("skips", o))
+// emit emits a per-channel kernel for rows whose length is a multiple of 16
+// columns.
+func (k *channelwiseKernel) emit() {
+	rows := k.initRegisters()
+	k.oneRowAtATime = k.targetISA.name != "avx2" || !k.activation.isExpensive() && !k.accumulatesSums || len(k.freeIntRegs) < len(k.operandLetters)
+	if !k.oneRowAtATime {
+		for _, operand := range k.operandLetters {
+			k.rowStrideByOperand[operand] = k.loadArg(offsetOf("columns.n"))
+			k.shiftLeft(k.rowStrideByOperand[operand], 2)
+			k.addArg(k.rowStrideByOperand[operand], operandFieldOffset("skips", operand))
 		}
 	}
-	k.ahead = k.beginLineFetch(offsetOf("columns.fetch"))
-	if k.single {
-		k.loop(rows, func() { k.rows(1) })
+	k.prefetcher = k.newQueuePrefetcher(offsetOf("columns.fetch"))
+	if k.oneRowAtATime {
+		k.countedLoop(rows, func() { k.computeRows(1) })
 	} else {
-		k.groups(rows, maxGroup, func() { k.rows(maxGroup) }, func(int) {})
-		k.unrolledAs(rows, 2, func() { k.rows(2) }, func(int) { k.rows(1) }, func(int) {})
+		k.unrolledMainLoop(rows, maxInterleavedRows, func() { k.computeRows(maxInterleavedRows) }, func(int) {})
+		k.unrolledLoopWithMainBody(rows, 2, func() { k.computeRows(2) }, func(int) { k.computeRows(1) }, func(int) {})
 	}
-	k.ahead.finish()
+	k.prefetcher.saveAndRelease()
 }
 
-// loadThreePlanes sets threePlanes, if the loop needs it.
-func (k *columnKernel) loadThreePlanes() {
-	if strings.Contains(k.operands, "g") && !k.arm() {
-		k.threePlanes = k.pointer()
-		k.line("LEAQ %v, %s", mem{base: k.plane, index: k.plane, scale: 2}, k.threePlanes)
-	}
-}
-
-// beginRow goes to the first column, and sets count to the row's iterations of some columns each.
-func (k *columnKernel) beginRow(columns int) {
-	k.loadPointer(k.coefficients, k.args, offsetOf("columns.table"))
-	if k.summing {
-		k.loadPointer(k.sums, k.args, offsetOf("columns.sums"))
-	}
-	k.loadPointer(k.count, k.args, offsetOf("columns.n"))
-	k.shiftRight(k.count, bits.TrailingZeros(uint(columns)))
-}
-
-// advance prefetches after an iteration over n rows, and moves along them by some bytes.
-func (k *columnKernel) advance(n, bytes int) {
-	for _, o := range k.operands {
-		k.fetchAhead(o, n)
-		k.addConst(k.maps[o], bytes)
-	}
-	k.addConst(k.coefficients, bytes)
-	if k.summing {
-		k.addConst(k.sums, bytes)
+// initPlaneStrideTimes3 computes the byte offset of the fourth array of
+// per-channel coefficients. Only gradient kernels on amd64 need a register for
+// it, because an x86 address cannot scale an index by 3.
+func (k *channelwiseKernel) initPlaneStrideTimes3() {
+	if strings.Contains(k.operandLetters, "g") && !k.isARM64() {
+		k.planeStrideTimes3 = k.allocIntReg()
+		k.emitLine("LEAQ %v, %s", memOperand{base: k.planeStride, index: k.planeStride, scale: 2}, k.planeStrideTimes3)
 	}
 }
 
-// rows computes a group of n rows, and advances to the next.
-func (k *columnKernel) rows(n int) {
+// beginRow resets the pointers to the per-channel coefficients and sums to the
+// first column. It sets loopCounter to the row's length divided by
+// columnsPerIteration.
+func (k *channelwiseKernel) beginRow(columnsPerIteration int) {
+	k.loadInt(k.coefficientsPtr, k.argStructPtr, offsetOf("columns.table"))
+	if k.accumulatesSums {
+		k.loadInt(k.sumsPtr, k.argStructPtr, offsetOf("columns.sums"))
+	}
+	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("columns.n"))
+	k.shiftRight(k.loopCounter, bits.TrailingZeros(uint(columnsPerIteration)))
+}
+
+// prefetchAndAdvanceColumns ends a loop iteration over numRows rows. It
+// prefetches each operand, and advances the pointers to the operands,
+// coefficients and sums by the given number of bytes.
+func (k *channelwiseKernel) prefetchAndAdvanceColumns(numRows, bytes int) {
+	for _, operand := range k.operandLetters {
+		k.prefetchOperand(operand, numRows)
+		k.addConst(k.ptrByOperand[operand], bytes)
+	}
+	k.addConst(k.coefficientsPtr, bytes)
+	if k.accumulatesSums {
+		k.addConst(k.sumsPtr, bytes)
+	}
+}
+
+// computeRows emits the loop over all columns of numRows consecutive rows, and
+// then advances the operand pointers to the row after them.
+func (k *channelwiseKernel) computeRows(numRows int) {
 	k.beginRow(16)
-	k.loop(k.count, func() {
-		text := k.captured(func() { k.iteration(n) })
-		k.text.WriteString(text)
-		// A cycle has about 2.5 instructions. Long formulas need no more than a line for each of their own.
-		k.ahead.advance(min(strings.Count(text, "\n")*2/5+2, n*lineCycles))
-		k.advance(n, cacheLine)
+	k.countedLoop(k.loopCounter, func() {
+		text := k.captureCode(func() { k.compute16Columns(numRows) })
+		k.code.WriteString(text)
+		// Pace the prefetches by the iteration's estimated cycles, at about 2.5
+		// instructions in a cycle. Even a long iteration prefetches at most one
+		// cache line for each row that it computes.
+		k.prefetcher.prefetchForCycles(min(strings.Count(text, "\n")*2/5+2, numRows*memoryCyclesPerCacheLine))
+		k.prefetchAndAdvanceColumns(numRows, cacheLineBytes)
 	})
-	for _, o := range k.operands {
-		k.addArgument(k.maps[o], operandField("skips", o))
-		each(n-1, func(int) { k.add(k.maps[o], k.pitches[o]) })
+	for _, operand := range k.operandLetters {
+		k.addArg(k.ptrByOperand[operand], operandFieldOffset("skips", operand))
+		forEachIndex(numRows-1, func(int) { k.addInt(k.ptrByOperand[operand], k.rowStrideByOperand[operand]) })
 	}
 }
 
-// fetchAhead prefetches a line of an operand for each of n rows.
-func (k *columnKernel) fetchAhead(o rune, n int) {
-	if n > 1 {
-		k.line("LEAQ %v, %s", mem{base: k.maps[o], index: k.pitches[o], scale: maxGroup + 1}, k.p)
-		each(n, func(row int) { k.prefetch(k.inRow(k.p, o, row, 0)) })
+// prefetchOperand prefetches one upcoming cache line of an operand into the L1
+// cache, for each of the numRows rows that are computed together.
+func (k *channelwiseKernel) prefetchOperand(operand rune, numRows int) {
+	if numRows > 1 {
+		k.emitLine("LEAQ %v, %s", memOperand{base: k.ptrByOperand[operand], index: k.rowStrideByOperand[operand], scale: maxInterleavedRows + 1}, k.tmpPtr)
+		forEachIndex(numRows, func(row int) { k.prefetchL1(k.addressInRow(k.tmpPtr, operand, row, 0)) })
 		return
 	}
-	k.prefetch(at(k.maps[o], columnsAhead))
+	k.prefetchL1(memAt(k.ptrByOperand[operand], channelwisePrefetchDistanceBytes))
 }
 
-// iteration computes 16 columns of n rows.
-func (k *columnKernel) iteration(n int) {
-	if k.single {
-		for k.offset = 0; k.offset < cacheLine; k.offset += k.bytes() {
-			k.body(rowGroup{k})
+// compute16Columns emits one loop iteration of a per-channel kernel, which
+// applies the kernel's formula to 16 columns of numRows rows.
+func (k *channelwiseKernel) compute16Columns(numRows int) {
+	if k.oneRowAtATime {
+		for k.vectorByteOffset = 0; k.vectorByteOffset < cacheLineBytes; k.vectorByteOffset += k.vectorBytes() {
+			k.emitFormula(interleavedRows{k})
 		}
 		return
 	}
-	g := make(rowGroup, n*cacheLine/k.bytes())
+	g := make(interleavedRows, numRows*cacheLineBytes/k.vectorBytes())
 	for i := range g {
-		g[i] = k.virtualRow(i, i%n, i/n*k.bytes())
+		g[i] = k.cloneRowWithVirtualRegs(i, i%numRows, i/numRows*k.vectorBytes())
 	}
-	if k.fusedActivation.long() {
-		n = len(g)
+	if k.activation.isExpensive() {
+		numRows = len(g)
 	}
-	for part := range slices.Chunk(g, n) {
-		k.allocated(k.spare(), k.p, func() { k.body(part) })
+	for part := range slices.Chunk(g, numRows) {
+		k.withRegisterAllocation(k.scratchVecRegs(), k.tmpPtr, func() { k.emitFormula(part) })
 	}
 }
 
-// virtualRow returns copy i of k, with virtual registers, for one vector of a row.
-func (k *columnKernel) virtualRow(i, row, offset int) *columnKernel {
+// cloneRowWithVirtualRegs returns a copy of the kernel that emits one vector of
+// one row, at the given byte offset. Each copyIndex has its own virtual
+// registers, so that the copies' instructions can be interleaved.
+func (k *channelwiseKernel) cloneRowWithVirtualRegs(copyIndex, row, offset int) *channelwiseKernel {
 	c := *k
-	c.fusedKernel, c.row, c.offset, c.d = k.virtual(i), row, offset, virtual(k.d, i)
+	c.activationEmitter, c.rowInGroup, c.vectorByteOffset, c.xMinusMean = k.cloneWithVirtualRegs(copyIndex), row, offset, virtualRegister(k.xMinusMean, copyIndex)
 	return &c
 }
 
-// spare returns the registers that hold nothing from one iteration to the next.
-func (k *columnKernel) spare() (free []vec) {
-	held := slices.Concat([]vec{k.nought}, slices.Collect(maps.Values(k.kept)), slices.Collect(maps.Values(k.pinned)))
-	for v := range vec(k.vectors) {
+// scratchVecRegs returns the vector registers that hold no value from one loop
+// iteration to the next, and so are available to the register allocator.
+func (k *channelwiseKernel) scratchVecRegs() (free []vecReg) {
+	held := slices.Concat([]vecReg{k.zeroVec}, slices.Collect(maps.Values(k.regByConstant)), slices.Collect(maps.Values(k.pinnedRegByAddress)))
+	for v := range vecReg(k.numVecRegs) {
 		if !slices.Contains(held, v) {
 			free = append(free, v)
 		}
@@ -213,193 +263,216 @@ func (k *columnKernel) spare() (free []vec) {
 	return free
 }
 
-func (k *columnKernel) operand(o rune) mem { return k.inRow(k.maps[o], o, k.row, k.offset) }
+func (k *channelwiseKernel) operandAddress(operand rune) memOperand {
+	return k.addressInRow(k.ptrByOperand[operand], operand, k.rowInGroup, k.vectorByteOffset)
+}
 
-// inRow returns a place some rows of an operand behind base.
-func (k *columnKernel) inRow(base ptr, o rune, row, offset int) mem {
+// addressInRow returns the address base + row·stride + offset, where stride is
+// the operand's row stride in bytes.
+func (k *channelwiseKernel) addressInRow(base intReg, operand rune, row, offset int) memOperand {
 	if row == 0 {
-		return at(base, offset)
+		return memAt(base, offset)
 	}
-	return mem{base, k.pitches[o], row, offset}
+	return memOperand{base, k.rowStrideByOperand[operand], row, offset}
 }
 
-// inPlane returns the place of the present vector in a plane. It is valid until the next call.
-func (k *columnKernel) inPlane(base ptr, plane int) mem {
+// addressInPlane returns the address of the current vector in one plane, which
+// is an array of per-channel coefficients or sums. base points into plane 0.
+// The address is valid only until the next call, because arm64 computes it in a
+// temporary register.
+func (k *channelwiseKernel) addressInPlane(base intReg, plane int) memOperand {
 	if plane == 0 {
-		return at(base, k.offset)
+		return memAt(base, k.vectorByteOffset)
 	}
-	if !k.arm() && plane == 3 {
-		return mem{base, k.threePlanes, 1, k.offset}
+	if !k.isARM64() && plane == 3 {
+		return memOperand{base, k.planeStrideTimes3, 1, k.vectorByteOffset}
 	}
-	if !k.arm() {
-		return mem{base, k.plane, plane, k.offset}
+	if !k.isARM64() {
+		return memOperand{base, k.planeStride, plane, k.vectorByteOffset}
 	}
-	k.move(k.p, base)
-	each(plane, func(int) { k.add(k.p, k.plane) })
-	return at(k.p, k.offset)
+	k.moveInt(k.tmpPtr, base)
+	forEachIndex(plane, func(int) { k.addInt(k.tmpPtr, k.planeStride) })
+	return memAt(k.tmpPtr, k.vectorByteOffset)
 }
 
-// withCoefficient emits op with the coefficients of a plane in memory, or registers with their load, which
-// the rows of a group share.
-func (k *columnKernel) withCoefficient(op string, plane int, d, x vec, registers func(d, x, y vec)) {
-	if k.single && !k.arm() {
-		k.line("%s %v, %s, %s", op, k.inPlane(k.coefficients, plane), k.reg(x), k.reg(d))
+// applyCoefficient emits a vector operation on x and the per-channel
+// coefficients of one plane, with the result in dst. If rows are not
+// interleaved, amd64 uses amd64Mnemonic with a memory operand. Otherwise
+// registerOp gets the coefficients in a register, whose load the interleaved
+// rows share.
+func (k *channelwiseKernel) applyCoefficient(amd64Mnemonic string, plane int, dst, x vecReg, registerOp func(dst, x, y vecReg)) {
+	if k.oneRowAtATime && !k.isARM64() {
+		k.emitLine("%s %v, %s, %s", amd64Mnemonic, k.addressInPlane(k.coefficientsPtr, plane), k.vecRegName(x), k.vecRegName(dst))
 		return
 	}
-	registers(d, x, k.fromPlane(k.coefficients, plane))
+	registerOp(dst, x, k.loadFromPlane(k.coefficientsPtr, plane))
 }
 
-// fromPlane returns a register with the present vector of a plane: its own, or t[0].
-func (k *columnKernel) fromPlane(base ptr, plane int) vec {
-	m := k.inPlane(base, plane)
-	if v, ok := k.pinned[m]; ok {
+// loadFromPlane returns a register with the current vector of one array of
+// per-channel coefficients. If that vector is not pinned to a register, it is
+// loaded into tmp[0].
+func (k *channelwiseKernel) loadFromPlane(base intReg, plane int) vecReg {
+	m := k.addressInPlane(base, plane)
+	if v, ok := k.pinnedRegByAddress[m]; ok {
 		return v
 	}
-	k.load(k.t[0], m)
-	return k.t[0]
+	k.load(k.tmp[0], m)
+	return k.tmp[0]
 }
 
-// affine computes u = FMA(d, a, b), with a and b from two planes that follow each other.
-func (k *columnKernel) affine(plane int) {
-	if k.single {
-		k.load(k.u, k.inPlane(k.coefficients, plane+1))
-		k.withCoefficient("VFMADD231PS", plane, k.u, k.d, k.fma)
+// scaleAndShift computes preActivation = (x − mean)·scale + shift with one FMA,
+// and adds the residual input if the kernel has one. The per-channel scales are
+// in the coefficient array scalePlane, and the shifts are in the next array.
+func (k *channelwiseKernel) scaleAndShift(scalePlane int) {
+	if k.oneRowAtATime {
+		k.load(k.preActivation, k.addressInPlane(k.coefficientsPtr, scalePlane+1))
+		k.applyCoefficient("VFMADD231PS", scalePlane, k.preActivation, k.xMinusMean, k.fma)
 	} else {
-		factor := k.fromPlane(k.coefficients, plane)
-		if v, ok := k.pinned[k.inPlane(k.coefficients, plane+1)]; ok {
-			k.copy(k.u, v)
+		factor := k.loadFromPlane(k.coefficientsPtr, scalePlane)
+		if v, ok := k.pinnedRegByAddress[k.addressInPlane(k.coefficientsPtr, scalePlane+1)]; ok {
+			k.copyVec(k.preActivation, v)
 		} else {
-			k.load(k.u, k.inPlane(k.coefficients, plane+1))
+			k.load(k.preActivation, k.addressInPlane(k.coefficientsPtr, scalePlane+1))
 		}
-		k.fma(k.u, k.d, factor)
+		k.fma(k.preActivation, k.xMinusMean, factor)
 	}
-	if _, ok := k.maps['z']; ok {
-		k.part.addMem(k.u, k.u, k.operand('z'), k.t[0])
+	if _, ok := k.ptrByOperand['z']; ok {
+		k.access.addMem(k.preActivation, k.preActivation, k.operandAddress('z'), k.tmp[0])
 	}
 }
 
-// difference computes d.
-func (k *columnKernel) difference() {
-	k.part.load(k.d, k.operand('x'))
-	if k.moves && !strings.Contains(k.operands, "g") {
-		k.storeStream(k.d, k.operand('y'))
+// subtractMean loads the current input vector, and subtracts the per-channel
+// means into the register xMinusMean.
+func (k *channelwiseKernel) subtractMean() {
+	k.access.load(k.xMinusMean, k.operandAddress('x'))
+	if k.copiesInputToY && !strings.Contains(k.operandLetters, "g") {
+		k.storeNonTemporal(k.xMinusMean, k.operandAddress('y'))
 	}
-	k.withCoefficient("VSUBPS", 0, k.d, k.d, k.subv)
+	k.applyCoefficient("VSUBPS", 0, k.xMinusMean, k.xMinusMean, k.subVec)
 }
 
-// each computes d and then f, for all rows in turn.
-func (g rowGroup) each(f func(k *columnKernel)) {
-	g[0].interleaved(len(g), func(i int) {
-		g[i].difference()
+// subtractMeanAndApply computes x − mean and then emits f, for each row of the
+// group. It interleaves the rows' instructions.
+func (g interleavedRows) subtractMeanAndApply(f func(k *channelwiseKernel)) {
+	g[0].interleaveInstructions(len(g), func(i int) {
+		g[i].subtractMean()
 		f(g[i])
 	})
 }
 
-// heldSums returns the registers with both sums of the present vector, or nil if the sums are in memory.
-func (k *columnKernel) heldSums() []vec {
-	if !k.part.whole() {
-		return k.lastSums
+// sumsInRegisters returns the two registers that hold the per-channel sums of
+// the current vector, or nil if these sums are in memory.
+func (k *channelwiseKernel) sumsInRegisters() []vecReg {
+	if !k.access.isFullVector() {
+		return k.tailVectorSums
 	}
-	if sum, ok := k.pinned[k.inPlane(k.sums, 0)]; ok {
-		return []vec{sum, k.pinned[k.inPlane(k.sums, 1)]}
+	if sum, ok := k.pinnedRegByAddress[k.addressInPlane(k.sumsPtr, 0)]; ok {
+		return []vecReg{sum, k.pinnedRegByAddress[k.addressInPlane(k.sumsPtr, 1)]}
 	}
 	return nil
 }
 
-// sum adds v and v·d of the rows to the sums, in order.
-func (g rowGroup) sum(v func(k *columnKernel) vec) {
-	if next := slices.IndexFunc(g, func(k *columnKernel) bool { return k.offset != g[0].offset }); next > 0 {
-		g[:next].sum(v)
-		g[next:].sum(v)
+// accumulateSums updates two per-channel sums: it adds v to the first, and v·(x
+// − mean) to the second. It adds the group's rows in order, so interleaving
+// does not change the reduction order.
+func (g interleavedRows) accumulateSums(v func(k *channelwiseKernel) vecReg) {
+	if next := slices.IndexFunc(g, func(k *channelwiseKernel) bool { return k.vectorByteOffset != g[0].vectorByteOffset }); next > 0 {
+		g[:next].accumulateSums(v)
+		g[next:].accumulateSums(v)
 		return
 	}
-	k, s := g[0], g[0].t[0]
-	if held := k.heldSums(); held != nil {
-		k.addv(held[0], v(k), held[0])
-		k.fma(held[1], v(k), k.d)
+	k, s := g[0], g[0].tmp[0]
+	if held := k.sumsInRegisters(); held != nil {
+		k.addVec(held[0], v(k), held[0])
+		k.fma(held[1], v(k), k.xMinusMean)
 		return
 	}
-	k.addMem(s, v(k), k.inPlane(k.sums, 0), s)
+	k.addMem(s, v(k), k.addressInPlane(k.sumsPtr, 0), s)
 	for _, row := range g[1:] {
-		k.addv(s, v(row), s)
+		k.addVec(s, v(row), s)
 	}
-	k.store(s, k.inPlane(k.sums, 0))
-	products := k.inPlane(k.sums, 1)
+	k.store(s, k.addressInPlane(k.sumsPtr, 0))
+	products := k.addressInPlane(k.sumsPtr, 1)
 	k.load(s, products)
 	for _, row := range g {
-		k.fma(s, v(row), row.d)
+		k.fma(s, v(row), row.xMinusMean)
 	}
 	k.store(s, products)
 }
 
-func (g rowGroup) moments() {
-	g.each(func(*columnKernel) {})
-	g.sum(func(k *columnKernel) vec { return k.d })
+func (g interleavedRows) accumulateMoments() {
+	g.subtractMeanAndApply(func(*channelwiseKernel) {})
+	g.accumulateSums(func(k *channelwiseKernel) vecReg { return k.xMinusMean })
 }
 
-func (g rowGroup) value() {
-	g.each(func(k *columnKernel) {
-		k.affine(1)
-		if k.fusedActivation.at != nil {
-			k.fusedActivation.at(k.fusedKernel)
+func (g interleavedRows) normaliseAndActivate() {
+	g.subtractMeanAndApply(func(k *channelwiseKernel) {
+		k.scaleAndShift(1)
+		if k.activation.forward != nil {
+			k.activation.forward(k.activationEmitter)
 		}
-		k.part.store(k.u, k.operand('y'))
+		k.access.store(k.preActivation, k.operandAddress('y'))
 	})
 }
 
-func (g rowGroup) slope() {
-	g.each(func(k *columnKernel) {
-		k.part.load(k.g, k.operand('g'))
-		if k.fusedActivation.backward != nil {
-			k.affine(1)
-			k.fusedActivation.backward(k.fusedKernel)
+func (g interleavedRows) activationBackwardAndSums() {
+	g.subtractMeanAndApply(func(k *channelwiseKernel) {
+		k.access.load(k.grad, k.operandAddress('g'))
+		if k.activation.backward != nil {
+			k.scaleAndShift(1)
+			k.activation.backward(k.activationEmitter)
 		}
-		if k.moves {
-			k.storeStream(k.g, k.operand('y'))
-		} else if k.fusedActivation.backward != nil {
-			k.part.store(k.g, k.operand('g'))
+		if k.copiesInputToY {
+			k.storeNonTemporal(k.grad, k.operandAddress('y'))
+		} else if k.activation.backward != nil {
+			k.access.store(k.grad, k.operandAddress('g'))
 		}
 	})
-	if len(g) > 1 && g[0].fusedActivation.long() {
-		g.each(func(*columnKernel) {}) // the formulas leave no registers to keep d
+	if len(g) > 1 && g[0].activation.isExpensive() {
+		// Compute x − mean again, because an expensive activation leaves no
+		// registers to keep it.
+		g.subtractMeanAndApply(func(*channelwiseKernel) {})
 	}
-	g.sum(func(k *columnKernel) vec { return k.g })
+	g.accumulateSums(func(k *channelwiseKernel) vecReg { return k.grad })
 }
 
-func (g rowGroup) input(add bool) {
-	g.each(func(k *columnKernel) {
-		k.affine(3)
-		k.part.load(k.g, k.operand('g'))
-		k.withCoefficient("VFMADD231PS", 1, k.u, k.g, k.fma)
-		if add {
-			k.part.addMem(k.u, k.u, k.operand('y'), k.t[0])
+func (g interleavedRows) inputGradient(addToOutput bool) {
+	g.subtractMeanAndApply(func(k *channelwiseKernel) {
+		k.scaleAndShift(3)
+		k.access.load(k.grad, k.operandAddress('g'))
+		k.applyCoefficient("VFMADD231PS", 1, k.preActivation, k.grad, k.fma)
+		if addToOutput {
+			k.access.addMem(k.preActivation, k.preActivation, k.operandAddress('y'), k.tmp[0])
 		}
-		k.part.store(k.u, k.operand('y'))
+		k.access.store(k.preActivation, k.operandAddress('y'))
 	})
 }
 
-// stripMoments emits the loop of a momentsStrip. Its sums stay in registers.
-func stripMoments(w *writer) {
-	w.kernel("", "stripMoments", "s *stripSums", func(a *asm) {
+// emitMomentsKernel emits the kernel that sums x − mean and its square over all
+// rows, for 32 channels. The sums stay in registers throughout the loop.
+func emitMomentsKernel(w *groupWriter) {
+	w.emitKernel("", "stripMoments", "s *stripSums", func(a *assembler) {
 		n := 32 / a.lanes
-		means, sums, products, d := a.take(n), a.take(n), a.take(n), a.vector()
-		field := func(name string, i int) mem { return at(a.args, offsetOf("stripSums."+name)+i*a.bytes()) }
-		each(n, func(i int) {
+		means, sums, products, centred := a.allocVecRegs(n), a.allocVecRegs(n), a.allocVecRegs(n), a.allocVecReg()
+		field := func(name string, i int) memOperand {
+			return memAt(a.argStructPtr, offsetOf("stripSums."+name)+i*a.vectorBytes())
+		}
+		forEachIndex(n, func(i int) {
 			a.load(means[i], field("mean", i))
 			a.zero(sums[i])
 			a.zero(products[i])
 		})
-		x, step := a.argument(offsetOf("stripSums.x")), a.argument(offsetOf("stripSums.step"))
-		a.loop(a.argument(offsetOf("stripSums.rows")), func() {
-			each(n, func(i int) {
-				a.load(d, at(x, i*a.bytes()))
-				a.subv(d, d, means[i])
-				a.addv(sums[i], d, sums[i])
-				a.fma(products[i], d, d)
+		x, step := a.loadArg(offsetOf("stripSums.x")), a.loadArg(offsetOf("stripSums.step"))
+		a.countedLoop(a.loadArg(offsetOf("stripSums.rows")), func() {
+			forEachIndex(n, func(i int) {
+				a.load(centred, memAt(x, i*a.vectorBytes()))
+				a.subVec(centred, centred, means[i])
+				a.addVec(sums[i], centred, sums[i])
+				a.fma(products[i], centred, centred)
 			})
-			a.add(x, step)
+			a.addInt(x, step)
 		})
-		each(n, func(i int) {
+		forEachIndex(n, func(i int) {
 			a.store(sums[i], field("sums", i))
 			a.store(products[i], field("products", i))
 		})

@@ -2,81 +2,90 @@
 
 package main
 
-// copies emits the loops between planes and maps. They copy squares of 4×4,
-// which every target transposes in registers of four floats.
-func copies(w *writer) {
-	w.kernel(".toMaps", "planesToMaps", "a *transposed", func(a *asm) { transposeMaps(a, true) })
-	w.kernel(".fromMaps", "mapsToPlanes", "a *transposed", func(a *asm) { transposeMaps(a, false) })
+// emitLayoutConversionKernels emits the kernels that convert feature maps
+// between NCHW and NHWC. They copy blocks of 4 channels × 4 pixels, which every
+// instruction set can transpose in 128-bit registers.
+func emitLayoutConversionKernels(w *groupWriter) {
+	w.emitKernel(".toMaps", "planesToMaps", "a *transposed", func(a *assembler) { emitLayoutConversion(a, true) })
+	w.emitKernel(".fromMaps", "mapsToPlanes", "a *transposed", func(a *assembler) { emitLayoutConversion(a, false) })
 }
 
-func transposeMaps(a *asm, toMaps bool) {
-	planes, maps := a.argument(offsetOf("transposed.planes")), a.argument(offsetOf("transposed.maps"))
-	planeStep, pixelStep := a.argument(offsetOf("transposed.planeStep")), a.argument(offsetOf("transposed.pixelStep"))
-	plane, pixel, p, count := a.pointer(), a.pointer(), a.pointer(), a.pointer()
-	square := a.take(4)
-	// side moves the square's rows between registers and memory: f at m, m+step …
-	side := func(m, step ptr, f func(v vec, m mem)) {
-		a.move(p, m)
-		for i, v := range square {
-			f(v, at(p, 0))
+func emitLayoutConversion(a *assembler, toNHWC bool) {
+	planes, maps := a.loadArg(offsetOf("transposed.planes")), a.loadArg(offsetOf("transposed.maps"))
+	planeStep, pixelStep := a.loadArg(offsetOf("transposed.planeStep")), a.loadArg(offsetOf("transposed.pixelStep"))
+	plane, pixel, p, count := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocIntReg()
+	block := a.allocVecRegs(4)
+	// moveBlock loads or stores the four rows of a 4×4 block. It calls f with
+	// each row's register and address. The rows begin at m, and are step bytes
+	// apart.
+	moveBlock := func(m, step intReg, f func(v vecReg, m memOperand)) {
+		a.moveInt(p, m)
+		for i, v := range block {
+			f(v, memAt(p, 0))
 			if i < 3 {
-				a.add(p, step)
+				a.addInt(p, step)
 			}
 		}
 	}
-	a.loop(a.argument(offsetOf("transposed.channels")), func() {
-		a.move(plane, planes)
-		a.move(pixel, maps)
-		a.loadPointer(count, a.args, offsetOf("transposed.pixels"))
-		a.loop(count, func() {
-			if toMaps {
-				side(plane, planeStep, a.load4)
-				a.transpose4(square)
-				side(pixel, pixelStep, a.store4)
+	a.countedLoop(a.loadArg(offsetOf("transposed.channels")), func() {
+		a.moveInt(plane, planes)
+		a.moveInt(pixel, maps)
+		a.loadInt(count, a.argStructPtr, offsetOf("transposed.pixels"))
+		a.countedLoop(count, func() {
+			if toNHWC {
+				moveBlock(plane, planeStep, a.load4Floats)
+				a.transpose4x4(block)
+				moveBlock(pixel, pixelStep, a.store4Floats)
 			} else {
-				side(pixel, pixelStep, a.load4)
-				a.transpose4(square)
-				side(plane, planeStep, a.store4)
+				moveBlock(pixel, pixelStep, a.load4Floats)
+				a.transpose4x4(block)
+				moveBlock(plane, planeStep, a.store4Floats)
 			}
 			a.addConst(plane, 16)
 			for range 4 {
-				a.add(pixel, pixelStep)
+				a.addInt(pixel, pixelStep)
 			}
 		})
 		for range 4 {
-			a.add(planes, planeStep)
+			a.addInt(planes, planeStep)
 		}
 		a.addConst(maps, 16)
 	})
 }
 
-// load4 and store4 move four floats.
-func (a *asm) load4(v vec, m mem) { a.either("VMOVUPS %v, X%d", "FMOVQ %v, F%d", m, v) }
+// load4Floats loads four floats into the lowest 128 bits of the vector register
+// v.
+func (a *assembler) load4Floats(v vecReg, m memOperand) {
+	a.emitPerArch("VMOVUPS %v, X%d", "FMOVQ %v, F%d", m, v)
+}
 
-func (a *asm) store4(v vec, m mem) { a.either("VMOVUPS X%d, %v", "FMOVQ F%d, %v", v, m) }
+func (a *assembler) store4Floats(v vecReg, m memOperand) {
+	a.emitPerArch("VMOVUPS X%d, %v", "FMOVQ F%d, %v", v, m)
+}
 
-// transpose4 transposes the square of four floats in each of four registers.
-func (a *asm) transpose4(v []vec) {
-	t := a.take(4)
-	defer a.release(t...)
+// transpose4x4 transposes a 4×4 block of floats in place. Each of the four
+// registers v holds one row in its lowest 128 bits.
+func (a *assembler) transpose4x4(v []vecReg) {
+	tmp := a.allocVecRegs(4)
+	defer a.releaseVecRegs(tmp...)
 	for i := range 2 {
-		x, y, low, high := v[2*i], v[2*i+1], t[2*i], t[2*i+1]
-		if a.arm() {
-			a.line("VZIP1 V%d.S4, V%d.S4, V%d.S4", y, x, low)
-			a.line("VZIP2 V%d.S4, V%d.S4, V%d.S4", y, x, high)
+		x, y, low, high := v[2*i], v[2*i+1], tmp[2*i], tmp[2*i+1]
+		if a.isARM64() {
+			a.emitLine("VZIP1 V%d.S4, V%d.S4, V%d.S4", y, x, low)
+			a.emitLine("VZIP2 V%d.S4, V%d.S4, V%d.S4", y, x, high)
 		} else {
-			a.line("VUNPCKLPS X%d, X%d, X%d", y, x, low)
-			a.line("VUNPCKHPS X%d, X%d, X%d", y, x, high)
+			a.emitLine("VUNPCKLPS X%d, X%d, X%d", y, x, low)
+			a.emitLine("VUNPCKHPS X%d, X%d, X%d", y, x, high)
 		}
 	}
 	for i := range 2 {
-		x, y := t[i], t[2+i] // halves of rows 2i and 2i+1
-		if a.arm() {
-			a.line("VZIP1 V%d.D2, V%d.D2, V%d.D2", y, x, v[2*i])
-			a.line("VZIP2 V%d.D2, V%d.D2, V%d.D2", y, x, v[2*i+1])
+		x, y := tmp[i], tmp[2+i] // x and y each hold half of the transposed rows 2i and 2i+1
+		if a.isARM64() {
+			a.emitLine("VZIP1 V%d.D2, V%d.D2, V%d.D2", y, x, v[2*i])
+			a.emitLine("VZIP2 V%d.D2, V%d.D2, V%d.D2", y, x, v[2*i+1])
 		} else {
-			a.line("VMOVLHPS X%d, X%d, X%d", y, x, v[2*i])
-			a.line("VMOVHLPS X%d, X%d, X%d", x, y, v[2*i+1])
+			a.emitLine("VMOVLHPS X%d, X%d, X%d", y, x, v[2*i])
+			a.emitLine("VMOVHLPS X%d, X%d, X%d", x, y, v[2*i+1])
 		}
 	}
 }

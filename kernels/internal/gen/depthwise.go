@@ -4,291 +4,324 @@ package main
 
 import "fmt"
 
-// These are MaxTile and MaxLines of package depthwise.
 const (
-	depthwiseTile  = 8
-	depthwiseLines = 5
+	// maxDepthwiseTilePixels is the most output pixels in one register tile of
+	// a depthwise convolution. It must equal the limit in package depthwise.
+	maxDepthwiseTilePixels = 8
+	// maxDepthwiseKernelRowsPerCall is the most filter rows whose weight
+	// gradients one call of a depthwise kernel accumulates. It must equal the
+	// limit in package depthwise.
+	maxDepthwiseKernelRowsPerCall = 5
 )
 
-// depthwise emits the loops of depthwise convolutions. Even numbers of columns are for the phases of
-// backward-data with a stride of 2.
-func depthwise(w *writer) {
-	w.set(".lanes", w.lanes)
-	w.kernel(".fetchPixels", "fetchPixels", "a *pixelFetch", fetchPixels)
+// emitDepthwiseKernels emits the kernels of depthwise convolutions, for each
+// supported filter width and stride. The even widths serve the input gradient
+// of a convolution with stride 2, which is split into phases that each use
+// every second filter tap.
+func emitDepthwiseKernels(w *groupWriter) {
+	w.setTableEntry(".lanes", w.lanes)
+	w.emitKernel(".fetchPixels", "fetchPixels", "a *pixelFetch", emitPixelPrefetch)
 	for _, columns := range []int{1, 2, 3, 4, 5, 7, 9, 11} {
-		depthwiseLoops(w, columns, 1)
+		emitDepthwiseKernelsForShape(w, columns, 1)
 		if columns == 3 || columns == 5 || columns == 7 {
-			depthwiseLoops(w, columns, 2)
+			emitDepthwiseKernelsForShape(w, columns, 2)
 		}
 	}
 }
 
-func depthwiseLoops(w *writer, columns, stride int) {
-	name, entry := fmt.Sprintf("depthwise%dStride%d", columns, stride), fmt.Sprintf(".depthwise[%d][%d]", columns, stride)
-	for pixels := 1; pixels <= depthwiseTile; pixels++ {
-		w.kernel(fmt.Sprintf("%s.filter[%d]", entry, pixels), fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *asm) {
-			newFilterKernel(a, columns, stride, pixels).emit()
+func emitDepthwiseKernelsForShape(w *groupWriter, kernelWidth, stride int) {
+	name, entry := fmt.Sprintf("depthwise%dStride%d", kernelWidth, stride), fmt.Sprintf(".depthwise[%d][%d]", kernelWidth, stride)
+	for pixels := 1; pixels <= maxDepthwiseTilePixels; pixels++ {
+		w.emitKernel(fmt.Sprintf("%s.filter[%d]", entry, pixels), fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *assembler) {
+			newDepthwiseConvKernel(a, kernelWidth, stride, pixels).emit()
 		})
 	}
-	most := 0
-	for lines := 1; columns%2 == 1 && lines <= depthwiseLines && (columns == 1 || lines <= columns); lines++ {
-		if tile := sumsTile(w.target, columns, stride, lines); tile > 0 {
-			w.kernel(fmt.Sprintf("%s.sums[%d]", entry, lines), fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *asm) {
-				newSumsKernel(a, columns, stride, lines).emit(tile)
+	maxLines := 0
+	for lines := 1; kernelWidth%2 == 1 && lines <= maxDepthwiseKernelRowsPerCall && (kernelWidth == 1 || lines <= kernelWidth); lines++ {
+		if tile := depthwiseWeightGradTilePixels(w.targetISA, kernelWidth, stride, lines); tile > 0 {
+			w.emitKernel(fmt.Sprintf("%s.sums[%d]", entry, lines), fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *assembler) {
+				newDepthwiseWeightGradKernel(a, kernelWidth, stride, lines).emit(tile)
 			})
-			most = lines
+			maxLines = lines
 		}
 	}
-	w.set(entry+".mostLines", most)
+	w.setTableEntry(entry+".mostLines", maxLines)
 }
 
-func fetchPixels(a *asm) {
-	pixel, p, lines := a.argument(offsetOf("pixelFetch.at")), a.pointer(), a.pointer()
-	a.loop(a.argument(offsetOf("pixelFetch.pixels")), func() {
-		a.move(p, pixel)
-		a.loadPointer(lines, a.args, offsetOf("pixelFetch.lines"))
-		a.loop(lines, func() {
-			a.prefetchSecond(at(p, 0))
-			a.addConst(p, cacheLine)
+func emitPixelPrefetch(a *assembler) {
+	pixel, p, lines := a.loadArg(offsetOf("pixelFetch.at")), a.allocIntReg(), a.allocIntReg()
+	a.countedLoop(a.loadArg(offsetOf("pixelFetch.pixels")), func() {
+		a.moveInt(p, pixel)
+		a.loadInt(lines, a.argStructPtr, offsetOf("pixelFetch.lines"))
+		a.countedLoop(lines, func() {
+			a.prefetchL2(memAt(p, 0))
+			a.addConst(p, cacheLineBytes)
 		})
-		a.addArgument(pixel, offsetOf("pixelFetch.pitch"))
+		a.addArg(pixel, offsetOf("pixelFetch.pitch"))
 	})
 }
 
-// fetchLines advances the LineFetch that an argument points to, after a tile of some pixels with some
-// products each. The loops with the most lines have no registers for it.
-func (a *asm) fetchLines(field, pixels, products int) {
-	f := a.beginLineFetch(field)
-	f.advance(pixels * (products + 4) / 2) // two products in a cycle, and about two cycles for the rest
-	f.finish()
+// prefetchAfterTile advances the thread's prefetch queue by as many bytes as
+// memory delivers while a depthwise tile is computed. The field at
+// queueArgOffset of the argument struct points to the queue. The kernels with
+// the most filter rows have no free registers for this, and do not prefetch.
+func (a *assembler) prefetchAfterTile(queueArgOffset, pixels, productsPerPixel int) {
+	f := a.newQueuePrefetcher(queueArgOffset)
+	// Estimate the tile's time as two multiply-adds in a cycle, plus about
+	// two cycles of overhead for each pixel.
+	f.prefetchForCycles(pixels * (productsPerPixel + 4) / 2)
+	f.saveAndRelease()
 }
 
-// A filterKernel is the registers of a loop of depthwiseFilter. It computes all rows for one vector
-// of channels after the other.
-type filterKernel struct {
-	*asm
-	columns, stride int
-	sums, taps      []vec // taps for which AVX2 has no registers stay in memory
-	x               vec
+// A depthwiseConvKernel emits one kernel of a depthwise convolution, and holds
+// its register assignment. The SIMD lanes hold channels. The kernel computes
+// all output rows for one vector of channels, and then moves to the next
+// vector.
+type depthwiseConvKernel struct {
+	*assembler
+	kernelWidth, stride int
+	// accumulators has a register for each output pixel of the tile. tapWeights
+	// has the weights of one filter row. Weights that do not fit in AVX2's
+	// registers are read from memory.
+	accumulators, tapWeights []vecReg
+	input                    vecReg
 
-	channel, weights  ptr // of the vector; channel is in bytes
-	lines             ptr // of the row
-	in, out           ptr // of the tile
-	p                 ptr
-	inPixel, outPixel ptr
+	// channelByteOffset is the offset of the current vector of channels within
+	// a pixel. weightsPtr points to these channels' weights.
+	channelByteOffset, weightsPtr intReg
+	// inputRowOffsetsPtr points to the byte offsets of the input rows that the
+	// current output row reads.
+	inputRowOffsetsPtr intReg
+	// inputPtr and outputPtr point to the current tile of pixels in the input
+	// and output feature maps.
+	inputPtr, outputPtr                 intReg
+	tmpPtr                              intReg
+	inputPixelStride, outputPixelStride intReg
 }
 
-func filterField(name string) int { return offsetOf("depthwiseFilter." + name) }
+func depthwiseConvFieldOffset(name string) int { return offsetOf("depthwiseFilter." + name) }
 
-func newFilterKernel(a *asm, columns, stride, pixels int) *filterKernel {
-	return &filterKernel{
-		asm: a, columns: columns, stride: stride, sums: a.take(pixels), taps: a.take(min(columns, a.vectors-pixels-1)), x: a.vector(),
-		channel: a.pointer(), weights: a.argument(filterField("weights")), lines: a.pointer(),
-		in: a.pointer(), out: a.pointer(), p: a.pointer(),
-		inPixel: a.argument(filterField("inPixel")), outPixel: a.argument(filterField("outPixel")),
+func newDepthwiseConvKernel(a *assembler, kernelWidth, stride, tilePixels int) *depthwiseConvKernel {
+	return &depthwiseConvKernel{
+		assembler: a, kernelWidth: kernelWidth, stride: stride, accumulators: a.allocVecRegs(tilePixels), tapWeights: a.allocVecRegs(min(kernelWidth, a.numVecRegs-tilePixels-1)), input: a.allocVecReg(),
+		channelByteOffset: a.allocIntReg(), weightsPtr: a.loadArg(depthwiseConvFieldOffset("weights")), inputRowOffsetsPtr: a.allocIntReg(),
+		inputPtr: a.allocIntReg(), outputPtr: a.allocIntReg(), tmpPtr: a.allocIntReg(),
+		inputPixelStride: a.loadArg(depthwiseConvFieldOffset("inPixel")), outputPixelStride: a.loadArg(depthwiseConvFieldOffset("outPixel")),
 	}
 }
 
-func (k *filterKernel) emit() {
-	rows, tiles, again := k.pointer(), k.pointer(), k.label()
-	k.sub(k.channel, k.channel)
-	k.place(again)
-	k.ofChannel(k.out, "out")
-	k.loadPointer(k.lines, k.args, filterField("lines"))
-	k.loadPointer(rows, k.args, filterField("rows"))
-	k.loop(rows, func() {
-		k.ofChannel(k.in, "in")
-		k.loadPointer(tiles, k.args, filterField("tiles"))
-		k.loop(tiles, func() {
-			k.multiply()
-			k.fetchLines(filterField("fetch"), len(k.sums), k.columns*k.columns)
-			k.finish()
-			k.addArgument(k.in, filterField("inTile"))
+func (k *depthwiseConvKernel) emit() {
+	rows, tiles, again := k.allocIntReg(), k.allocIntReg(), k.newLabel()
+	k.subInt(k.channelByteOffset, k.channelByteOffset)
+	k.placeLabel(again)
+	k.loadChannelPtr(k.outputPtr, "out")
+	k.loadInt(k.inputRowOffsetsPtr, k.argStructPtr, depthwiseConvFieldOffset("lines"))
+	k.loadInt(rows, k.argStructPtr, depthwiseConvFieldOffset("rows"))
+	k.countedLoop(rows, func() {
+		k.loadChannelPtr(k.inputPtr, "in")
+		k.loadInt(tiles, k.argStructPtr, depthwiseConvFieldOffset("tiles"))
+		k.countedLoop(tiles, func() {
+			k.accumulateTile()
+			k.prefetchAfterTile(depthwiseConvFieldOffset("fetch"), len(k.accumulators), k.kernelWidth*k.kernelWidth)
+			k.epilogue()
+			k.addArg(k.inputPtr, depthwiseConvFieldOffset("inTile"))
 		})
-		k.addArgument(k.out, filterField("outSkip"))
-		k.addArgument(k.lines, filterField("linesRow"))
+		k.addArg(k.outputPtr, depthwiseConvFieldOffset("outSkip"))
+		k.addArg(k.inputRowOffsetsPtr, depthwiseConvFieldOffset("linesRow"))
 	})
-	k.addArgument(k.weights, filterField("vector"))
-	k.addConst(k.channel, k.bytes())
-	k.ifBelow(k.channel, filterField("channels"), func() { k.jump(again) })
+	k.addArg(k.weightsPtr, depthwiseConvFieldOffset("vector"))
+	k.addConst(k.channelByteOffset, k.vectorBytes())
+	k.ifBelowArg(k.channelByteOffset, depthwiseConvFieldOffset("channels"), func() { k.jump(again) })
 }
 
-// ofChannel sets p to the present vector of the maps in a field.
-func (k *filterKernel) ofChannel(p ptr, field string) {
-	k.loadPointer(p, k.args, filterField(field))
-	k.add(p, k.channel)
+// loadChannelPtr points dst at the current vector of channels in a feature map.
+// field names the feature map's pointer in the argument struct.
+func (k *depthwiseConvKernel) loadChannelPtr(dst intReg, field string) {
+	k.loadInt(dst, k.argStructPtr, depthwiseConvFieldOffset(field))
+	k.addInt(dst, k.channelByteOffset)
 }
 
-// multiply computes the sums of a tile.
-func (k *filterKernel) multiply() {
-	w, line, depth := k.pointer(), k.pointer(), k.argument(filterField("depth"))
-	defer k.free(w, line, depth)
-	k.move(w, k.weights)
-	k.move(line, k.lines)
-	k.zero(k.sums...)
-	k.loop(depth, func() {
-		k.loadPointer(k.p, line, 0)
-		k.add(k.p, k.in)
-		for column := range (len(k.sums)-1)*k.stride + k.columns {
+// accumulateTile zeroes the accumulators, and sums the products of all filter
+// taps for one tile of output pixels of a depthwise convolution.
+func (k *depthwiseConvKernel) accumulateTile() {
+	w, line, depth := k.allocIntReg(), k.allocIntReg(), k.loadArg(depthwiseConvFieldOffset("depth"))
+	defer k.releaseIntRegs(w, line, depth)
+	k.moveInt(w, k.weightsPtr)
+	k.moveInt(line, k.inputRowOffsetsPtr)
+	k.zero(k.accumulators...)
+	k.countedLoop(depth, func() {
+		k.loadInt(k.tmpPtr, line, 0)
+		k.addInt(k.tmpPtr, k.inputPtr)
+		for column := range (len(k.accumulators)-1)*k.stride + k.kernelWidth {
 			if column > 0 {
-				k.add(k.p, k.inPixel)
+				k.addInt(k.tmpPtr, k.inputPixelStride)
 			}
-			if column < len(k.taps) {
-				k.load(k.taps[column], at(w, column*k.bytes()))
+			if column < len(k.tapWeights) {
+				k.load(k.tapWeights[column], memAt(w, column*k.vectorBytes()))
 			}
-			k.load(k.x, at(k.p, 0))
-			for q, sum := range k.sums {
-				if j := column - q*k.stride; j >= 0 && j < len(k.taps) {
-					k.fma(sum, k.x, k.taps[j])
-				} else if j >= 0 && j < k.columns {
-					k.fmaMem(sum, k.x, at(w, j*k.bytes()), k.x)
+			k.load(k.input, memAt(k.tmpPtr, 0))
+			for q, sum := range k.accumulators {
+				if j := column - q*k.stride; j >= 0 && j < len(k.tapWeights) {
+					k.fma(sum, k.input, k.tapWeights[j])
+				} else if j >= 0 && j < k.kernelWidth {
+					k.fmaMem(sum, k.input, memAt(w, j*k.vectorBytes()), k.input)
 				}
 			}
 		}
-		k.addConst(w, k.columns*k.bytes())
+		k.addConst(w, k.kernelWidth*k.vectorBytes())
 		k.addConst(line, 8)
 	})
 }
 
-// outputs emits access for each sum of the tile, while p advances from one output to the next. The last
-// vector of the channels may be partial.
-func (k *filterKernel) outputs(p ptr, access func(part portion, sum vec)) {
-	all := func(part portion) {
-		for _, v := range k.sums {
+// forEachOutput calls access with each accumulator of the tile, and advances
+// the pointer p by one output pixel after each call. It emits one variant for
+// full vectors, and a masked variant for a partial last vector of channels.
+func (k *depthwiseConvKernel) forEachOutput(p intReg, access func(part fullOrMaskedAccess, sum vecReg)) {
+	all := func(part fullOrMaskedAccess) {
+		for _, v := range k.accumulators {
 			access(part, v)
-			k.add(p, k.outPixel)
+			k.addInt(p, k.outputPixelStride)
 		}
 	}
-	done := k.label()
-	k.ifBelow(k.channel, filterField("whole"), func() {
-		all(k.wholeVector())
+	done := k.newLabel()
+	k.ifBelowArg(k.channelByteOffset, depthwiseConvFieldOffset("whole"), func() {
+		all(k.fullVectorAccess())
 		k.jump(done)
 	})
-	k.release(k.x) // for the mask
-	count := k.argument(filterField("channels"))
+	k.releaseVecRegs(k.input) // frees a vector register for the mask of the channel tail
+	count := k.loadArg(depthwiseConvFieldOffset("channels"))
 	k.shiftRight(count, 2)
-	last := k.lastVector(count)
+	last := k.tailVectorAccess(count)
 	all(last)
-	last.drop()
-	k.x = k.vector()
-	k.place(done)
+	last.releaseRegisters()
+	k.input = k.allocVecReg()
+	k.placeLabel(done)
 }
 
-// finish adds init to the sums, applies the bounds, and stores them.
-func (k *filterKernel) finish() {
-	t, bias, bounds, store := k.taps[0], k.label(), k.label(), k.label()
-	k.jumpIfUnset(k.p, filterField("add"), bias)
-	k.move(k.p, k.out)
-	k.outputs(k.p, func(part portion, sum vec) { part.addMem(sum, sum, at(k.p, 0), t) })
+// epilogue adds the old output or the bias to the depthwise convolution's
+// accumulators, clamps the results if the argument struct has bounds, and
+// stores them.
+func (k *depthwiseConvKernel) epilogue() {
+	tmp, bias, bounds, store := k.tapWeights[0], k.newLabel(), k.newLabel(), k.newLabel()
+	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("add"), bias)
+	k.moveInt(k.tmpPtr, k.outputPtr)
+	k.forEachOutput(k.tmpPtr, func(part fullOrMaskedAccess, sum vecReg) { part.addMem(sum, sum, memAt(k.tmpPtr, 0), tmp) })
 	k.jump(bounds)
-	k.place(bias)
-	k.jumpIfUnset(k.p, filterField("bias"), bounds)
-	k.add(k.p, k.channel)
-	k.load(t, at(k.p, 0))
-	for _, v := range k.sums {
-		k.addv(v, v, t)
+	k.placeLabel(bias)
+	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("bias"), bounds)
+	k.addInt(k.tmpPtr, k.channelByteOffset)
+	k.load(tmp, memAt(k.tmpPtr, 0))
+	for _, v := range k.accumulators {
+		k.addVec(v, v, tmp)
 	}
-	k.place(bounds)
-	k.jumpIfUnset(k.p, filterField("bounded"), store)
-	k.broadcast(t, at(k.args, filterField("low")))
-	for _, v := range k.sums {
-		k.atLeast(v, t, k.x)
+	k.placeLabel(bounds)
+	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("bounded"), store)
+	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("low")))
+	for _, v := range k.accumulators {
+		k.clampMin(v, tmp, k.input)
 	}
-	k.broadcast(t, at(k.args, filterField("high")))
-	for _, v := range k.sums {
-		k.atMost(v, t, k.x)
+	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("high")))
+	for _, v := range k.accumulators {
+		k.clampMax(v, tmp, k.input)
 	}
-	k.place(store)
-	k.outputs(k.out, func(part portion, sum vec) { part.store(sum, at(k.out, 0)) })
+	k.placeLabel(store)
+	k.forEachOutput(k.outputPtr, func(part fullOrMaskedAccess, sum vecReg) { part.store(sum, memAt(k.outputPtr, 0)) })
 }
 
-// A sumsKernel is the registers of a loop of depthwiseSums.
-type sumsKernel struct {
-	*asm
-	columns, stride int
-	sums            []vec
-	bias, x         vec
-	g               []vec // the gradients that a column of x meets, in turn
+// A depthwiseWeightGradKernel emits a kernel that accumulates the weight and
+// bias gradients of a depthwise convolution for one vector of channels. It
+// holds that kernel's register assignment.
+type depthwiseWeightGradKernel struct {
+	*assembler
+	kernelWidth, stride int
+	accumulators        []vecReg
+	biasGrad, input     vecReg
+	// outputGrads is a ring of registers with the latest output gradients:
+	// those that are multiplied by the current input column.
+	outputGrads []vecReg
 
-	lines           []ptr
-	gy              ptr
-	xPixel, gyPixel ptr
+	inputRowPtrs                            []intReg
+	outputGradPtr                           intReg
+	inputPixelStride, outputGradPixelStride intReg
 }
 
-func sumsField(name string) int { return offsetOf("depthwiseSums." + name) }
+func depthwiseWeightGradFieldOffset(name string) int { return offsetOf("depthwiseSums." + name) }
 
-// sumsTile returns how many pixels a tile of sums has, or 0 if the registers are too few.
-func sumsTile(t *target, columns, stride, lines int) int {
-	switch free := t.vectors - lines*columns - 2; {
-	case free >= (columns+stride-1)/stride:
+// depthwiseWeightGradTilePixels returns how many output pixels the depthwise
+// weight gradient kernel processes in one unrolled iteration. It returns 0 if
+// the instruction set has too few registers for that many filter rows.
+func depthwiseWeightGradTilePixels(t *targetISA, kernelWidth, stride, kernelRows int) int {
+	switch free := t.numVecRegs - kernelRows*kernelWidth - 2; {
+	case free >= (kernelWidth+stride-1)/stride:
 		return 7
-	case free >= 4, lines == 1:
+	case free >= 4, kernelRows == 1:
 		return free
 	}
 	return 0
 }
 
-func newSumsKernel(a *asm, columns, stride, lines int) *sumsKernel {
-	k := &sumsKernel{
-		asm: a, columns: columns, stride: stride, sums: a.take(lines * columns), bias: a.vector(), x: a.vector(),
-		gy: a.pointer(), xPixel: a.argument(sumsField("xPixel")), gyPixel: a.argument(sumsField("gyPixel")),
+func newDepthwiseWeightGradKernel(a *assembler, kernelWidth, stride, kernelRows int) *depthwiseWeightGradKernel {
+	k := &depthwiseWeightGradKernel{
+		assembler: a, kernelWidth: kernelWidth, stride: stride, accumulators: a.allocVecRegs(kernelRows * kernelWidth), biasGrad: a.allocVecReg(), input: a.allocVecReg(),
+		outputGradPtr: a.allocIntReg(), inputPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("xPixel")), outputGradPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("gyPixel")),
 	}
-	k.g = a.take(min(len(a.freeVectors), columns))
-	for range lines {
-		k.lines = append(k.lines, a.pointer())
+	k.outputGrads = a.allocVecRegs(min(len(a.freeVecRegs), kernelWidth))
+	for range kernelRows {
+		k.inputRowPtrs = append(k.inputRowPtrs, a.allocIntReg())
 	}
 	return k
 }
 
-func (k *sumsKernel) emit(tile int) {
-	k.eachSum(k.load)
-	lines, gyLines, pixels := k.argument(sumsField("lines")), k.argument(sumsField("gyLines")), k.pointer()
-	k.loop(k.argument(sumsField("rows")), func() {
-		for i, p := range k.lines {
-			k.loadPointer(p, lines, 8*i)
-			k.addArgument(p, sumsField("x"))
+func (k *depthwiseWeightGradKernel) emit(tilePixels int) {
+	k.forEachAccumulator(k.load)
+	lines, gyLines, pixels := k.loadArg(depthwiseWeightGradFieldOffset("lines")), k.loadArg(depthwiseWeightGradFieldOffset("gyLines")), k.allocIntReg()
+	k.countedLoop(k.loadArg(depthwiseWeightGradFieldOffset("rows")), func() {
+		for i, p := range k.inputRowPtrs {
+			k.loadInt(p, lines, 8*i)
+			k.addArg(p, depthwiseWeightGradFieldOffset("x"))
 		}
-		k.loadPointer(k.gy, gyLines, 0)
-		k.addArgument(k.gy, sumsField("gy"))
-		k.loadPointer(pixels, k.args, sumsField("pixels"))
-		k.unrolledAs(pixels, tile, func() {
-			k.tile(tile)
-			k.fetchLines(sumsField("fetch"), tile, len(k.sums))
-		}, func(int) { k.tile(1) }, func(int) {
-			for _, p := range k.lines {
-				k.addArgument(p, sumsField("xBack"))
+		k.loadInt(k.outputGradPtr, gyLines, 0)
+		k.addArg(k.outputGradPtr, depthwiseWeightGradFieldOffset("gy"))
+		k.loadInt(pixels, k.argStructPtr, depthwiseWeightGradFieldOffset("pixels"))
+		k.unrolledLoopWithMainBody(pixels, tilePixels, func() {
+			k.accumulateTile(tilePixels)
+			k.prefetchAfterTile(depthwiseWeightGradFieldOffset("fetch"), tilePixels, len(k.accumulators))
+		}, func(int) { k.accumulateTile(1) }, func(int) {
+			for _, p := range k.inputRowPtrs {
+				k.addArg(p, depthwiseWeightGradFieldOffset("xBack"))
 			}
 		})
-		k.addArgument(lines, sumsField("linesRow"))
+		k.addArg(lines, depthwiseWeightGradFieldOffset("linesRow"))
 		k.addConst(gyLines, 8)
 	})
-	k.eachSum(k.store)
+	k.forEachAccumulator(k.store)
 }
 
-func (k *sumsKernel) eachSum(f func(v vec, m mem)) {
-	k.loadPointer(k.gy, k.args, sumsField("sums"))
-	for i, v := range k.sums {
-		f(v, at(k.gy, i*k.bytes()))
+func (k *depthwiseWeightGradKernel) forEachAccumulator(f func(v vecReg, m memOperand)) {
+	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("sums"))
+	for i, v := range k.accumulators {
+		f(v, memAt(k.outputGradPtr, i*k.vectorBytes()))
 	}
-	k.loadPointer(k.gy, k.args, sumsField("bias"))
-	f(k.bias, at(k.gy, 0))
+	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("bias"))
+	f(k.biasGrad, memAt(k.outputGradPtr, 0))
 }
 
-// tile adds the products of some pixels. It takes all lines column by column, so that all chains
-// advance together.
-func (k *sumsKernel) tile(pixels int) {
-	for column := range (pixels-1)*k.stride + k.columns {
+// accumulateTile adds the products of some consecutive output pixels to the
+// depthwise weight gradients. It visits the input column by column, across all
+// filter rows, so that all FMA chains advance together.
+func (k *depthwiseWeightGradKernel) accumulateTile(pixels int) {
+	for column := range (pixels-1)*k.stride + k.kernelWidth {
 		if q := column / k.stride; column%k.stride == 0 && q < pixels {
-			k.load(k.g[q%len(k.g)], at(k.gy, 0))
-			k.add(k.gy, k.gyPixel)
-			k.addv(k.bias, k.bias, k.g[q%len(k.g)])
+			k.load(k.outputGrads[q%len(k.outputGrads)], memAt(k.outputGradPtr, 0))
+			k.addInt(k.outputGradPtr, k.outputGradPixelStride)
+			k.addVec(k.biasGrad, k.biasGrad, k.outputGrads[q%len(k.outputGrads)])
 		}
-		for i, p := range k.lines {
-			k.load(k.x, at(p, 0))
-			k.add(p, k.xPixel)
+		for i, p := range k.inputRowPtrs {
+			k.load(k.input, memAt(p, 0))
+			k.addInt(p, k.inputPixelStride)
 			for q := range pixels {
-				if j := column - q*k.stride; j >= 0 && j < k.columns {
-					k.fma(k.sums[i*k.columns+j], k.x, k.g[q%len(k.g)])
+				if j := column - q*k.stride; j >= 0 && j < k.kernelWidth {
+					k.fma(k.accumulators[i*k.kernelWidth+j], k.input, k.outputGrads[q%len(k.outputGrads)])
 				}
 			}
 		}

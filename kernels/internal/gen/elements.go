@@ -7,346 +7,376 @@ import (
 	"strings"
 )
 
-// elements emits the elementwise loops.
-func elements(w *writer) {
-	exp := expPool(w)
-	emitAt := func(index, name, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
-		w.kernel("["+index+"]", name+"Rows", "r *Rows", func(a *asm) {
-			k := &rowsKernel{asm: a, part: a.wholeVector(), operands: operands, exp: exp}
+// emitElementwiseKernels emits the kernels of package elementwise: activations
+// and their gradients, arithmetic, dropout and the optimizers' updates.
+func emitElementwiseKernels(w *groupWriter) {
+	exp := emitExpConstantPool(w)
+	emitAt := func(index, name, operands string, unroll int, setup func(k *elementwiseKernel) func(u int)) {
+		w.emitKernel("["+index+"]", name+"Rows", "r *Rows", func(a *assembler) {
+			k := &elementwiseKernel{assembler: a, access: a.fullVectorAccess(), operandLetters: operands, expConstantPool: exp}
 			k.emit(unroll, setup)
 		})
 	}
-	emit := func(op, operands string, unroll int, setup func(k *rowsKernel) func(u int)) {
+	emit := func(op, operands string, unroll int, setup func(k *elementwiseKernel) func(u int)) {
 		emitAt("Op"+op, op, operands, unroll, setup)
 	}
-	emitAt("0", "ReLU", "xy", 4, (*rowsKernel).relu)
-	emitAt("1", "ReLUBackward", "xgy", 4, (*rowsKernel).reluBackward)
-	for _, f := range activations {
-		index := "2 * (" + f.name + " - ReLU)" // as in Activation.forward
-		emitAt(index, f.name, "xy", 4, func(k *rowsKernel) func(u int) { return k.activate(&f, 4) })
-		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *rowsKernel) func(u int) { return k.activateBackward(&f) })
+	emitAt("0", "ReLU", "xy", 4, (*elementwiseKernel).setupReLU)
+	emitAt("1", "ReLUBackward", "xgy", 4, (*elementwiseKernel).setupReLUBackward)
+	for _, f := range expActivations {
+		// The index in the dispatch table must match
+		// elementwise.Activation.Forward.
+		index := "2 * (" + f.name + " - ReLU)"
+		emitAt(index, f.name, "xy", 4, func(k *elementwiseKernel) func(u int) { return k.setupActivation(&f, 4) })
+		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *elementwiseKernel) func(u int) { return k.setupActivationBackward(&f) })
 	}
-	emit("Add", "xgy", 4, (*rowsKernel).plus)
-	emit("Multiply", "xgy", 4, (*rowsKernel).times)
-	emit("Copy", "xy", 4, (*rowsKernel).duplicate)
-	emit("Dropout", "xgy", 4, (*rowsKernel).dropout)
-	emit("Divide", "xy", 2, (*rowsKernel).divide)
-	for _, u := range []update{
+	emit("Add", "xgy", 4, (*elementwiseKernel).setupAdd)
+	emit("Multiply", "xgy", 4, (*elementwiseKernel).setupMultiply)
+	emit("Copy", "xy", 4, (*elementwiseKernel).setupCopy)
+	emit("Dropout", "xgy", 4, (*elementwiseKernel).setupDropout)
+	emit("Divide", "xy", 2, (*elementwiseKernel).setupDivide)
+	for _, u := range []sgdVariant{
 		{},
-		{decay: true},
-		{momentum: true},
-		{momentum: true, decay: true},
-		{momentum: true, nesterov: true},
-		{momentum: true, nesterov: true, decay: true},
+		{hasWeightDecay: true},
+		{hasMomentum: true},
+		{hasMomentum: true, hasWeightDecay: true},
+		{hasMomentum: true, isNesterov: true},
+		{hasMomentum: true, isNesterov: true, hasWeightDecay: true},
 	} {
 		emit(u.name(), "xgy", 2, u.setup)
 	}
-	emit("Adam", "xgyz", 2, (*rowsKernel).adam)
-	emit("Adadelta", "xgyz", 2, (*rowsKernel).adadelta)
-	emit("Approach", "xy", 4, (*rowsKernel).approach)
+	emit("Adam", "xgyz", 2, (*elementwiseKernel).setupAdam)
+	emit("Adadelta", "xgyz", 2, (*elementwiseKernel).setupAdadelta)
+	emit("Approach", "xy", 4, (*elementwiseKernel).setupLerp)
 }
 
-// A rowsKernel is the registers of one elementwise loop. The function that setup returns emits
-// the u-th vector of an iteration.
-type rowsKernel struct {
-	*asm
-	operands   string // of x, g, y and z
-	exp        *pool
-	x, g, y, z ptr     // of the vectors of this iteration
-	part       portion // of the present vector
-	oneByte    bool    // g is bytes
-	together   func()  // emits all vectors of an iteration together; nil: one after another
+// An elementwiseKernel emits one elementwise kernel (see elementwise.Rows), and
+// holds its register assignment. Each setup method allocates the registers of
+// one operation, and returns a function that emits the operation for one vector
+// of the unrolled loop.
+type elementwiseKernel struct {
+	*assembler
+	// operandLetters lists the operands that the elementwise kernel uses, as
+	// some of the letters x, g, y and z. They stand for the matrices of
+	// elementwise.Rows.
+	operandLetters  string
+	expConstantPool *constantPool
+	// xPtr, gradPtr, yPtr and optimizerState2Ptr point to the first vector of
+	// the current loop iteration, in the operands X, G, Y and Z of
+	// elementwise.Rows.
+	xPtr, gradPtr, yPtr, optimizerState2Ptr intReg
+	// access loads and stores the current vector of each operand. It is masked
+	// for the tail of a row.
+	access fullOrMaskedAccess
+	// gradIsByteMask is true if the operand g has one byte for each element
+	// instead of a float, as dropout's mask does.
+	gradIsByteMask bool
+	// emitUnrolledBody emits all vectors of an unrolled loop iteration
+	// together. If it is nil, the vectors are emitted one after another.
+	emitUnrolledBody func()
 }
 
-func (k *rowsKernel) emit(unroll int, setup func(k *rowsKernel) func(u int)) {
+func (k *elementwiseKernel) emit(unrollFactor int, setup func(k *elementwiseKernel) func(vectorIndex int)) {
 	body := setup(k)
-	groups, rows, count := k.argument(offsetOf("rows.n")), k.argument(offsetOf("rows.rows")), k.pointer()
+	groups, rows, count := k.loadArg(offsetOf("rows.n")), k.loadArg(offsetOf("rows.rows")), k.allocIntReg()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 	type operand struct {
-		first   ptr
-		current *ptr
+		first   intReg
+		current *intReg
 		row     int
 		bytes   int
 	}
 	var list []operand
-	for _, o := range k.operands {
-		current, size := map[rune]*ptr{'x': &k.x, 'g': &k.g, 'y': &k.y, 'z': &k.z}[o], k.bytes()
-		if o == 'g' && k.oneByte {
+	for _, o := range k.operandLetters {
+		current, size := map[rune]*intReg{'x': &k.xPtr, 'g': &k.gradPtr, 'y': &k.yPtr, 'z': &k.optimizerState2Ptr}[o], k.vectorBytes()
+		if o == 'g' && k.gradIsByteMask {
 			size = k.lanes
 		}
-		*current = k.pointer()
-		row := strings.Replace(string(o), "z", "x", 1) + "Row" // z has the rows of x
-		list = append(list, operand{k.argument(offsetOf("rows." + string(o))), current, offsetOf("rows." + row), size})
+		*current = k.allocIntReg()
+		row := strings.Replace(string(o), "z", "x", 1) + "Row" // the operand z uses the row stride of the operand x
+		list = append(list, operand{k.loadArg(offsetOf("rows." + string(o))), current, offsetOf("rows." + row), size})
 	}
-	k.loop(rows, func() {
-		k.move(count, groups)
+	k.countedLoop(rows, func() {
+		k.moveInt(count, groups)
 		for _, o := range list {
-			k.move(*o.current, o.first)
+			k.moveInt(*o.current, o.first)
 		}
-		whole := k.together
+		whole := k.emitUnrolledBody
 		if whole == nil {
-			whole = func() { each(unroll, body) }
+			whole = func() { forEachIndex(unrollFactor, body) }
 		}
-		k.unrolledAs(count, unroll, whole, body, func(n int) {
+		k.unrolledLoopWithMainBody(count, unrollFactor, whole, body, func(n int) {
 			for _, o := range list {
 				k.addConst(*o.current, n*o.bytes)
 			}
 		})
-		k.loadPointer(count, k.args, offsetOf("rows.n"))
-		k.part = k.lastVector(count) // only here, because whole vectors may need the register of its mask
-		k.part.unlessEmpty(func() { body(0) })
+		k.loadInt(count, k.argStructPtr, offsetOf("rows.n"))
+		// Allocate the mask for the row's tail only after the main loop, which
+		// may need that register.
+		k.access = k.tailVectorAccess(count)
+		k.access.ifAnyLanes(func() { body(0) })
 		for _, o := range list {
-			k.addArgument(o.first, o.row)
+			k.addArg(o.first, o.row)
 		}
 	})
 }
 
-// vectorOf returns the place of the u-th vector of an iteration.
-func (k *rowsKernel) vectorOf(p ptr, u int) mem { return at(p, u*k.bytes()) }
+// vectorAt returns the address that lies vectorIndex full vectors after the
+// pointer p.
+func (k *elementwiseKernel) vectorAt(p intReg, vectorIndex int) memOperand {
+	return memAt(p, vectorIndex*k.vectorBytes())
+}
 
-func (k *rowsKernel) relu() func(u int) {
-	low, v, t := k.vector(), k.vector(), k.vector()
+func (k *elementwiseKernel) setupReLU() func(vectorIndex int) {
+	low, v, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
 	k.zero(low)
-	return func(u int) {
-		k.part.load(v, k.vectorOf(k.x, u))
-		k.atLeast(v, low, t)
-		k.part.store(v, k.vectorOf(k.y, u))
+	return func(vectorIndex int) {
+		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+		k.clampMin(v, low, tmp)
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) reluBackward() func(u int) {
-	zero, y, g, above := k.vector(), k.vector(), k.vector(), k.mask()
+func (k *elementwiseKernel) setupReLUBackward() func(vectorIndex int) {
+	zero, y, g, above := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocMaskReg()
 	k.zero(zero)
-	return func(u int) {
-		k.part.load(y, k.vectorOf(k.x, u))
-		k.part.load(g, k.vectorOf(k.g, u))
+	return func(vectorIndex int) {
+		k.access.load(y, k.vectorAt(k.xPtr, vectorIndex))
+		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
 		k.compare(above, "gt", y, zero)
-		k.keep(g, above, g)
-		k.part.store(g, k.vectorOf(k.y, u))
+		k.copyMaskedOrZero(g, above, g)
+		k.access.store(g, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-// activate applies f to several vectors of an iteration together.
-func (k *rowsKernel) activate(f *activation, vectors int) func(u int) {
-	e, x := k.exponential(k.exp, k.keeps(f.constants)...), k.take(vectors)
-	some := func(x []vec) {
-		for u, v := range x {
-			k.part.load(v, k.vectorOf(k.x, u))
+// setupActivation prepares the forward loop of the activation function f. The
+// unrolled loop interleaves the given number of vectors. The returned function
+// emits a single vector, for the remainder of a row.
+func (k *elementwiseKernel) setupActivation(f *expActivation, vectors int) func(vectorIndex int) {
+	e, x := k.newExpEmitter(k.expConstantPool, k.constantsToKeepInRegisters(f.constantNames)...), k.allocVecRegs(vectors)
+	some := func(x []vecReg) {
+		for vectorIndex, v := range x {
+			k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
 		}
-		f.apply(e, x)
-		for u, v := range x {
-			k.part.store(v, k.vectorOf(k.y, u))
+		f.applyInPlace(e, x)
+		for vectorIndex, v := range x {
+			k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 		}
 	}
-	k.together = func() { some(x) }
+	k.emitUnrolledBody = func() { some(x) }
 	return func(int) { some(x[:1]) }
 }
 
-// activateBackward multiplies the gradient by f's derivative.
-func (k *rowsKernel) activateBackward(f *activation) func(u int) {
-	e, y, t := k.exponential(k.exp, f.slopeConstants...), k.vector(), k.vector()
-	return func(u int) {
-		k.part.load(y, k.vectorOf(k.x, u))
-		f.slope(e, y, t)
-		k.part.load(t, k.vectorOf(k.g, u))
-		k.mulv(y, t, y)
-		k.part.store(y, k.vectorOf(k.y, u))
+// setupActivationBackward returns a function that emits the backward pass of
+// the activation f for one vector. It multiplies the output gradient by f's
+// derivative, which it computes from f's output.
+func (k *elementwiseKernel) setupActivationBackward(f *expActivation) func(vectorIndex int) {
+	e, y, tmp := k.newExpEmitter(k.expConstantPool, f.derivativeConstantNames...), k.allocVecReg(), k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(y, k.vectorAt(k.xPtr, vectorIndex))
+		f.derivativeFromOutput(e, y, tmp)
+		k.access.load(tmp, k.vectorAt(k.gradPtr, vectorIndex))
+		k.mulVec(y, tmp, y)
+		k.access.store(y, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) plus() func(u int) {
-	v, t := k.vector(), k.vector()
-	return func(u int) {
-		k.part.load(v, k.vectorOf(k.g, u))
-		k.part.addMem(v, v, k.vectorOf(k.x, u), t)
-		k.part.store(v, k.vectorOf(k.y, u))
+func (k *elementwiseKernel) setupAdd() func(vectorIndex int) {
+	v, tmp := k.allocVecReg(), k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(v, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.addMem(v, v, k.vectorAt(k.xPtr, vectorIndex), tmp)
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) times() func(u int) {
-	v, factor := k.vector(), k.vector()
-	return func(u int) {
-		k.part.load(v, k.vectorOf(k.x, u))
-		k.part.load(factor, k.vectorOf(k.g, u))
-		k.mulv(v, v, factor)
-		k.part.store(v, k.vectorOf(k.y, u))
+func (k *elementwiseKernel) setupMultiply() func(vectorIndex int) {
+	v, factor := k.allocVecReg(), k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+		k.access.load(factor, k.vectorAt(k.gradPtr, vectorIndex))
+		k.mulVec(v, v, factor)
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) duplicate() func(u int) {
-	v := k.vector()
-	return func(u int) {
-		k.part.load(v, k.vectorOf(k.x, u))
-		k.part.store(v, k.vectorOf(k.y, u))
+func (k *elementwiseKernel) setupCopy() func(vectorIndex int) {
+	v := k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) dropout() func(u int) {
-	k.oneByte = true
-	zero, scale, v, b, dropped := k.vector(), k.vector(), k.vector(), k.vector(), k.mask()
+func (k *elementwiseKernel) setupDropout() func(vectorIndex int) {
+	k.gradIsByteMask = true
+	zero, scale, v, b, dropped := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocMaskReg()
 	k.zero(zero)
-	k.broadcast(scale, at(k.args, offsetOf("rows.s")))
-	return func(u int) {
-		k.part.loadBytes(b, at(k.g, u*k.lanes))
-		k.part.load(v, k.vectorOf(k.x, u))
-		k.equalInts(dropped, b, zero)
-		k.mulv(v, v, scale)
-		k.choose(v, dropped, zero, v)
-		k.part.store(v, k.vectorOf(k.y, u))
+	k.broadcast(scale, memAt(k.argStructPtr, offsetOf("rows.s")))
+	return func(vectorIndex int) {
+		k.access.loadBytesToLanes(b, memAt(k.gradPtr, vectorIndex*k.lanes))
+		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+		k.compareEqualInts(dropped, b, zero)
+		k.mulVec(v, v, scale)
+		k.blend(v, dropped, zero, v)
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) divide() func(u int) {
-	n, v := k.vector(), k.vector()
-	k.broadcast(n, at(k.args, offsetOf("rows.s")))
-	return func(u int) {
-		k.part.load(v, k.vectorOf(k.x, u))
-		k.divv(v, v, n)
-		k.part.store(v, k.vectorOf(k.y, u))
+func (k *elementwiseKernel) setupDivide() func(vectorIndex int) {
+	n, v := k.allocVecReg(), k.allocVecReg()
+	k.broadcast(n, memAt(k.argStructPtr, offsetOf("rows.s")))
+	return func(vectorIndex int) {
+		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+		k.divVec(v, v, n)
+		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-// An update is one variant of Descend. x is the velocity, g the gradient and y the parameters.
-type update struct{ momentum, decay, nesterov bool }
+// An sgdVariant selects the options of an SGD update kernel (see
+// kernels.Descend). The kernel's operand x is the momentum buffer, g is the
+// gradient, and y has the parameters.
+type sgdVariant struct{ hasMomentum, hasWeightDecay, isNesterov bool }
 
-func (o update) name() string {
+func (s sgdVariant) name() string {
 	name := "Update"
 	switch {
-	case o.nesterov:
+	case s.isNesterov:
 		name += "Nesterov"
-	case o.momentum:
+	case s.hasMomentum:
 		name += "Momentum"
 	}
-	if o.decay {
+	if s.hasWeightDecay {
 		name += "Decay"
 	}
 	return name
 }
 
-func (o update) setup(k *rowsKernel) func(u int) {
-	if !o.momentum {
-		k.operands = "gy"
+func (s sgdVariant) setup(k *elementwiseKernel) func(vectorIndex int) {
+	if !s.hasMomentum {
+		k.operandLetters = "gy"
 	}
-	lr, decay, momentum, scale := k.vector(), k.vector(), k.vector(), k.vector()
-	for i, v := range []vec{lr, decay, momentum, scale} {
-		k.broadcast(v, at(k.args, offsetOf("rows.s")+4*i))
+	lr, decay, momentum, scale := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	for i, v := range []vecReg{lr, decay, momentum, scale} {
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
 	}
-	p, g, v := k.vector(), k.vector(), k.vector()
-	return func(u int) {
-		k.part.load(g, k.vectorOf(k.g, u))
-		k.mulv(g, scale, g)
-		k.part.load(p, k.vectorOf(k.y, u))
-		if o.decay {
-			k.mulv(v, decay, p)
-			k.addv(g, g, v)
+	p, g, v := k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.mulVec(g, scale, g)
+		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
+		if s.hasWeightDecay {
+			k.mulVec(v, decay, p)
+			k.addVec(g, g, v)
 		}
 		step := g
-		if o.momentum {
-			k.part.load(v, k.vectorOf(k.x, u))
-			k.mulv(v, momentum, v)
-			k.addv(v, v, g)
-			k.part.store(v, k.vectorOf(k.x, u))
+		if s.hasMomentum {
+			k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
+			k.mulVec(v, momentum, v)
+			k.addVec(v, v, g)
+			k.access.store(v, k.vectorAt(k.xPtr, vectorIndex))
 			step = v
-			if o.nesterov {
-				k.mulv(v, momentum, v)
-				k.addv(v, g, v)
+			if s.isNesterov {
+				k.mulVec(v, momentum, v)
+				k.addVec(v, g, v)
 			}
 		}
-		k.mulv(step, lr, step)
-		k.subv(p, p, step)
-		k.part.store(p, k.vectorOf(k.y, u))
+		k.mulVec(step, lr, step)
+		k.subVec(p, p, step)
+		k.access.store(p, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-// adam emits Adam's step. x and z are the first and second moments, g the gradient and y the
-// parameters.
-func (k *rowsKernel) adam() func(u int) {
-	s := k.take(9)
+// setupAdam returns a function that emits Adam's update for one vector. The
+// operands x and z are the first and second moments, g is the gradient, and y
+// has the parameters.
+func (k *elementwiseKernel) setupAdam() func(vectorIndex int) {
+	s := k.allocVecRegs(9)
 	for i, v := range s {
-		k.broadcast(v, at(k.args, offsetOf("rows.s")+4*i))
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
 	}
 	rate, decay, keep, scale, new1, old2, new2, unbias, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6], s[7], s[8]
-	p, g, m, v, t := k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
-	return func(u int) {
-		k.part.load(g, k.vectorOf(k.g, u))
-		k.part.load(p, k.vectorOf(k.y, u))
-		k.mulv(g, scale, g)
-		k.mulv(t, decay, p)
-		k.addv(g, g, t)
+	p, g, m, v, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	return func(vectorIndex int) {
+		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
+		k.mulVec(g, scale, g)
+		k.mulVec(tmp, decay, p)
+		k.addVec(g, g, tmp)
 
-		k.part.load(m, k.vectorOf(k.x, u))
-		k.subv(t, g, m)
-		k.mulv(t, new1, t)
-		k.addv(m, m, t)
-		k.part.store(m, k.vectorOf(k.x, u))
+		k.access.load(m, k.vectorAt(k.xPtr, vectorIndex))
+		k.subVec(tmp, g, m)
+		k.mulVec(tmp, new1, tmp)
+		k.addVec(m, m, tmp)
+		k.access.store(m, k.vectorAt(k.xPtr, vectorIndex))
 
-		k.part.load(v, k.vectorOf(k.z, u))
-		k.mulv(v, old2, v)
-		k.mulv(t, new2, g)
-		k.mulv(t, t, g)
-		k.addv(v, v, t)
-		k.part.store(v, k.vectorOf(k.z, u))
+		k.access.load(v, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		k.mulVec(v, old2, v)
+		k.mulVec(tmp, new2, g)
+		k.mulVec(tmp, tmp, g)
+		k.addVec(v, v, tmp)
+		k.access.store(v, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
 
 		k.sqrt(v, v)
-		k.mulv(v, unbias, v)
-		k.addv(v, v, epsilon)
-		k.mulv(m, rate, m)
-		k.divv(m, m, v)
-		k.mulv(p, keep, p)
-		k.subv(p, p, m)
-		k.part.store(p, k.vectorOf(k.y, u))
+		k.mulVec(v, unbias, v)
+		k.addVec(v, v, epsilon)
+		k.mulVec(m, rate, m)
+		k.divVec(m, m, v)
+		k.mulVec(p, keep, p)
+		k.subVec(p, p, m)
+		k.access.store(p, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-// adadelta emits Adadelta's step. x and z are the mean squares of the gradient g and of the steps, and y
-// the parameters.
-func (k *rowsKernel) adadelta() func(u int) {
-	s := k.take(7)
+// setupAdadelta returns a function that emits Adadelta's update for one vector.
+// The operands x and z are the running means of the squared gradients and of
+// the squared updates. g is the gradient, and y has the parameters.
+func (k *elementwiseKernel) setupAdadelta() func(vectorIndex int) {
+	s := k.allocVecRegs(7)
 	for i, v := range s {
-		k.broadcast(v, at(k.args, offsetOf("rows.s")+4*i))
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
 	}
-	lr, decay, least, scale, old, fresh, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6]
-	p, g, squares, steps, t := k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
-	addSquare := func(mean vec, place mem) {
-		k.mulv(mean, old, mean)
-		k.mulv(t, fresh, g)
-		k.mulv(t, t, g)
-		k.addv(mean, mean, t)
-		k.atLeast(mean, least, t)
-		k.part.store(mean, place)
+	lr, decay, minMeanSquare, scale, old, fresh, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6]
+	p, g, squares, steps, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	addSquare := func(mean vecReg, place memOperand) {
+		k.mulVec(mean, old, mean)
+		k.mulVec(tmp, fresh, g)
+		k.mulVec(tmp, tmp, g)
+		k.addVec(mean, mean, tmp)
+		k.clampMin(mean, minMeanSquare, tmp)
+		k.access.store(mean, place)
 	}
-	return func(u int) {
-		k.part.load(g, k.vectorOf(k.g, u))
-		k.part.load(p, k.vectorOf(k.y, u))
-		k.mulv(g, scale, g)
-		k.mulv(t, decay, p)
-		k.addv(g, g, t)
+	return func(vectorIndex int) {
+		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
+		k.mulVec(g, scale, g)
+		k.mulVec(tmp, decay, p)
+		k.addVec(g, g, tmp)
 
-		k.part.load(squares, k.vectorOf(k.x, u))
-		k.part.load(steps, k.vectorOf(k.z, u))
-		addSquare(squares, k.vectorOf(k.x, u))
-		k.addv(squares, squares, epsilon)
-		k.addv(t, steps, epsilon)
-		k.divv(t, t, squares)
-		k.sqrt(t, t)
-		k.mulv(g, t, g)
-		addSquare(steps, k.vectorOf(k.z, u))
+		k.access.load(squares, k.vectorAt(k.xPtr, vectorIndex))
+		k.access.load(steps, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		addSquare(squares, k.vectorAt(k.xPtr, vectorIndex))
+		k.addVec(squares, squares, epsilon)
+		k.addVec(tmp, steps, epsilon)
+		k.divVec(tmp, tmp, squares)
+		k.sqrt(tmp, tmp)
+		k.mulVec(g, tmp, g)
+		addSquare(steps, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
 
-		k.mulv(g, lr, g)
-		k.subv(p, p, g)
-		k.part.store(p, k.vectorOf(k.y, u))
+		k.mulVec(g, lr, g)
+		k.subVec(p, p, g)
+		k.access.store(p, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }
 
-func (k *rowsKernel) approach() func(u int) {
-	share, x, y := k.vector(), k.vector(), k.vector()
-	k.broadcast(share, at(k.args, offsetOf("rows.s")))
-	return func(u int) {
-		k.part.load(x, k.vectorOf(k.x, u))
-		k.part.load(y, k.vectorOf(k.y, u))
-		k.subv(x, x, y)
-		k.mulv(x, share, x)
-		k.addv(y, y, x)
-		k.part.store(y, k.vectorOf(k.y, u))
+func (k *elementwiseKernel) setupLerp() func(vectorIndex int) {
+	share, x, y := k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	k.broadcast(share, memAt(k.argStructPtr, offsetOf("rows.s")))
+	return func(vectorIndex int) {
+		k.access.load(x, k.vectorAt(k.xPtr, vectorIndex))
+		k.access.load(y, k.vectorAt(k.yPtr, vectorIndex))
+		k.subVec(x, x, y)
+		k.mulVec(x, share, x)
+		k.addVec(y, y, x)
+		k.access.store(y, k.vectorAt(k.yPtr, vectorIndex))
 	}
 }

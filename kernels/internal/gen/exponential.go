@@ -4,22 +4,23 @@ package main
 
 import "math"
 
-// An exponential computes the functions that need exp on whole registers, as
-// activation.go in package elementwise does. Kernels of any group may use it. Its
-// constants stay in registers if there are enough. Otherwise each use reads
-// them from memory.
-type exponential struct {
-	*asm
-	pool  *pool
-	table ptr
-	kept  map[string]vec
+// An expEmitter emits exp, sigmoid and tanh on vector registers, for use in any
+// kernel. The results are bit-identical to those of the pure Go versions in
+// package elementwise. The functions' constants stay in registers if enough
+// registers are free. Otherwise each use loads its constant from memory.
+type expEmitter struct {
+	*assembler
+	pool          *constantPool
+	poolPtr       intReg
+	regByConstant map[string]vecReg
 }
 
-// expPool writes the constants of exponentials into a group's file, once for
-// each target. more are further names and values.
-func expPool(w *writer, more ...any) *pool {
+// emitExpConstantPool writes the constants of exp, sigmoid and tanh into the
+// assembly file, followed by the caller's further constants. A group of kernels
+// calls it once for each instruction set.
+func emitExpConstantPool(w *groupWriter, extraNamesAndValues ...any) *constantPool {
 	const ln2High = 0x1.62e43p-1
-	return w.pool("exponential", append([]any{
+	return w.emitConstantPool("exponential", append([]any{
 		"sign", uint32(1 << 31),
 		"sigmoidLow", float32(-87),
 		"sigmoidTop", float32(89),
@@ -38,159 +39,172 @@ func expPool(w *writer, more ...any) *pool {
 		"tanhHeight", float32(1.7159),
 		"tanhWidth", float32(2.0 / 3),
 		"tanhSlope", float32(2 / (3 * 1.7159)),
-	}, more...)...)
+	}, extraNamesAndValues...)...)
 }
 
-// exponential allocates an integer register for the address of the constants,
-// and a vector for each constant of keep.
-func (a *asm) exponential(p *pool, keep ...string) *exponential {
-	e := &exponential{asm: a, pool: p, table: a.pointer(), kept: map[string]vec{}}
-	a.poolAddress(e.table, p)
-	for _, name := range keep {
-		v := a.vector()
-		a.constant(v, e.table, p, name)
-		e.kept[name] = v
+// newExpEmitter loads the address of the constant pool p into a general-purpose
+// register. It also broadcasts each constant of constantsInRegisters into its
+// own vector register.
+func (a *assembler) newExpEmitter(p *constantPool, constantsInRegisters ...string) *expEmitter {
+	e := &expEmitter{assembler: a, pool: p, poolPtr: a.allocIntReg(), regByConstant: map[string]vecReg{}}
+	a.loadPoolAddress(e.poolPtr, p)
+	for _, name := range constantsInRegisters {
+		v := a.allocVecReg()
+		a.broadcastConstant(v, e.poolPtr, p, name)
+		e.regByConstant[name] = v
 	}
 	return e
 }
 
-// keeps returns the constants to keep in registers: all of names if the target
-// has 32 vectors, else none.
-func (a *asm) keeps(names []string) []string {
-	if a.vectors == 32 {
+// constantsToKeepInRegisters returns which of the named constants get their own
+// vector registers: all of them if the instruction set has 32 such registers,
+// and otherwise none.
+func (a *assembler) constantsToKeepInRegisters(names []string) []string {
+	if a.numVecRegs == 32 {
 		return names
 	}
 	return nil
 }
 
 var (
-	partsConstants      = []string{"log2e", "magic", "ln2High", "ln2Low", "exp6", "exp5", "exp4", "exp3", "exp2"}
-	sigmoidConstants    = append([]string{"sign", "sigmoidLow", "sigmoidTop", "one"}, partsConstants...)
-	scaledTanhConstants = append([]string{"tanhHeight", "tanhWidth"}, tanhConstants...)
-	tanhConstants       = append([]string{"sign", "tanhLow", "one", "two"}, partsConstants...)
+	expConstantNames        = []string{"log2e", "magic", "ln2High", "ln2Low", "exp6", "exp5", "exp4", "exp3", "exp2"}
+	sigmoidConstantNames    = append([]string{"sign", "sigmoidLow", "sigmoidTop", "one"}, expConstantNames...)
+	scaledTanhConstantNames = append([]string{"tanhHeight", "tanhWidth"}, tanhConstantNames...)
+	tanhConstantNames       = append([]string{"sign", "tanhLow", "one", "two"}, expConstantNames...)
 )
 
-// get returns a register with a constant: the constant's own register, or v.
-func (e *exponential) get(v vec, name string) vec {
-	if k, ok := e.kept[name]; ok {
+// constantReg returns a vector register with the named constant in all lanes.
+// If the constant has no register of its own, it is loaded into tmp.
+func (e *expEmitter) constantReg(tmp vecReg, name string) vecReg {
+	if k, ok := e.regByConstant[name]; ok {
 		return k
 	}
-	return e.constant(v, e.table, e.pool, name)
+	return e.broadcastConstant(tmp, e.poolPtr, e.pool, name)
 }
 
-// set puts a constant into v.
-func (e *exponential) set(v vec, name string) { e.copy(v, e.get(v, name)) }
+// loadConstant sets all lanes of dst to the named constant.
+func (e *expEmitter) loadConstant(dst vecReg, name string) { e.copyVec(dst, e.constantReg(dst, name)) }
 
-// parts is ExpParts. v has x before and p afterwards. t[0] becomes the scale,
-// and the others are overwritten.
-func (e *exponential) parts(v vec, t []vec) {
-	shifted, k, p, c := t[0], t[1], t[1], t[2]
-	e.set(shifted, "magic")
-	e.fma(shifted, v, e.get(c, "log2e"))
-	e.subv(k, shifted, e.get(c, "magic"))
-	e.shl(shifted, shifted, 23)
-	e.fms(v, k, e.get(c, "ln2High"))
-	e.fms(v, k, e.get(c, "ln2Low"))
-	e.set(p, "exp6")
+// expScaleAndPolynomial computes scale and p such that exp(x) = scale·(1 + p),
+// as elementwise.ExpParts does. v holds x before, and p afterwards. tmp[0]
+// receives scale, which is a power of two. The other registers of tmp are
+// overwritten.
+func (e *expEmitter) expScaleAndPolynomial(v vecReg, tmp []vecReg) {
+	shifted, k, p, c := tmp[0], tmp[1], tmp[1], tmp[2]
+	e.loadConstant(shifted, "magic")
+	e.fma(shifted, v, e.constantReg(c, "log2e"))
+	e.subVec(k, shifted, e.constantReg(c, "magic"))
+	e.shiftLanesLeft(shifted, shifted, 23)
+	e.fusedMultiplySubtract(v, k, e.constantReg(c, "ln2High"))
+	e.fusedMultiplySubtract(v, k, e.constantReg(c, "ln2Low"))
+	e.loadConstant(p, "exp6")
 	for _, name := range []string{"exp5", "exp4", "exp3", "exp2"} {
-		e.horner(p, v, e.get(c, name), t[len(t)-1])
+		e.hornerStep(p, v, e.constantReg(c, name), tmp[len(tmp)-1])
 	}
-	e.mulv(c, v, v)
+	e.mulVec(c, v, v)
 	e.fma(v, c, p)
 }
 
-// sigmoid replaces x by its sigmoid.
-func (e *exponential) sigmoid(x vec, t []vec) { e.sigmoidOf(x, x, t) }
+// sigmoidInPlace replaces each lane of x by its sigmoid. It overwrites tmp.
+func (e *expEmitter) sigmoidInPlace(x vecReg, tmp []vecReg) { e.sigmoid(x, x, tmp) }
 
-// sigmoidOf sets x to the sigmoid of u.
-func (e *exponential) sigmoidOf(x, u vec, t []vec) {
-	scale, c := t[0], t[1]
-	e.xor(x, u, e.get(c, "sign"))
-	e.atLeast(x, e.get(c, "sigmoidLow"), scale)
-	e.atMost(x, e.get(c, "sigmoidTop"), scale)
-	e.parts(x, t)
-	one := e.get(c, "one")
-	e.addv(x, x, one)
-	e.horner(x, scale, one, t[len(t)-1])
-	e.divv(x, one, x)
+// sigmoid computes dst = 1/(1 + exp(−src)) in each lane. It overwrites tmp.
+func (e *expEmitter) sigmoid(dst, src vecReg, tmp []vecReg) {
+	scale, c := tmp[0], tmp[1]
+	e.xor(dst, src, e.constantReg(c, "sign"))
+	e.clampMin(dst, e.constantReg(c, "sigmoidLow"), scale)
+	e.clampMax(dst, e.constantReg(c, "sigmoidTop"), scale)
+	e.expScaleAndPolynomial(dst, tmp)
+	one := e.constantReg(c, "one")
+	e.addVec(dst, dst, one)
+	e.hornerStep(dst, scale, one, tmp[len(tmp)-1])
+	e.divVec(dst, one, dst)
 }
 
-// tanh replaces x by its hyperbolic tangent.
-func (e *exponential) tanh(x vec, t []vec) {
-	v, scale, c := t[3], t[0], t[1]
-	e.or(v, x, e.get(c, "sign"))
-	e.atLeast(v, e.get(c, "tanhLow"), scale)
-	e.addv(v, v, v)
-	e.parts(v, t)
-	e.subv(t[2], scale, e.get(c, "one"))
-	e.fma(t[2], scale, v)
-	e.addv(scale, t[2], e.get(c, "two"))
-	e.divv(v, t[2], scale) // −tanh |x|
-	s := e.get(c, "sign")
+// tanhInPlace replaces each lane of x by its hyperbolic tangent. It overwrites
+// tmp.
+func (e *expEmitter) tanhInPlace(x vecReg, tmp []vecReg) {
+	v, scale, c := tmp[3], tmp[0], tmp[1]
+	e.or(v, x, e.constantReg(c, "sign"))
+	e.clampMin(v, e.constantReg(c, "tanhLow"), scale)
+	e.addVec(v, v, v)
+	e.expScaleAndPolynomial(v, tmp)
+	e.subVec(tmp[2], scale, e.constantReg(c, "one"))
+	e.fma(tmp[2], scale, v)
+	e.addVec(scale, tmp[2], e.constantReg(c, "two"))
+	e.divVec(v, tmp[2], scale) // v is −tanh(|x|); the code below restores the sign of x
+	s := e.constantReg(c, "sign")
 	e.and(x, x, s)
 	e.or(v, v, s)
 	e.xor(v, v, s)
 	e.or(x, x, v)
 }
 
-// scaledTanh replaces x by its scaled hyperbolic tangent.
-func (e *exponential) scaledTanh(x vec, t []vec) {
-	e.mulv(x, x, e.get(t[0], "tanhWidth"))
-	e.tanh(x, t)
-	e.mulv(x, x, e.get(t[0], "tanhHeight"))
+// scaledTanhInPlace replaces each lane of x by the scaled hyperbolic tangent
+// 1.7159·tanh(2x/3). It overwrites tmp.
+func (e *expEmitter) scaledTanhInPlace(x vecReg, tmp []vecReg) {
+	e.mulVec(x, x, e.constantReg(tmp[0], "tanhWidth"))
+	e.tanhInPlace(x, tmp)
+	e.mulVec(x, x, e.constantReg(tmp[0], "tanhHeight"))
 }
 
-// An activation is a function that needs exp, with its derivative. Both work on registers.
-// They are emitted into loops over rows and over windows of the lanes.
-type activation struct {
-	name      string // its name in package elementwise
-	constants []string
-	temporary int // vectors that forward overwrites; one more on arm64
-	forward   func(e *exponential, x vec, t []vec)
-	// slope replaces y by the derivative at y, and overwrites t.
-	slope          func(e *exponential, y, t vec)
-	slopeConstants []string
+// An expActivation emits an activation function that is based on exp, and its
+// derivative, on vector registers. The elementwise kernels use it, and so do
+// the pooling kernels that have 16 examples in their SIMD lanes.
+type expActivation struct {
+	// name is the activation's identifier in package elementwise, such as
+	// Sigmoid.
+	name          string
+	constantNames []string
+	// numTmpRegs is the number of temporary vector registers that the forward
+	// function overwrites on amd64. arm64 needs one more.
+	numTmpRegs int
+	forward    func(e *expEmitter, x vecReg, tmp []vecReg)
+	// derivativeFromOutput replaces the activation's output y by the derivative
+	// at that point. It overwrites tmp.
+	derivativeFromOutput    func(e *expEmitter, y, tmp vecReg)
+	derivativeConstantNames []string
 }
 
-var activations = []activation{
-	{"Sigmoid", sigmoidConstants, 3, (*exponential).sigmoid, (*exponential).sigmoidSlope, []string{"one"}},
-	{"Tanh", tanhConstants, 4, (*exponential).tanh, (*exponential).tanhSlope, []string{"one"}},
-	{"ScaledTanh", scaledTanhConstants, 4, (*exponential).scaledTanh, (*exponential).scaledTanhSlope, []string{"tanhHeight", "tanhSlope"}},
+var expActivations = []expActivation{
+	{"Sigmoid", sigmoidConstantNames, 3, (*expEmitter).sigmoidInPlace, (*expEmitter).sigmoidDerivative, []string{"one"}},
+	{"Tanh", tanhConstantNames, 4, (*expEmitter).tanhInPlace, (*expEmitter).tanhDerivative, []string{"one"}},
+	{"ScaledTanh", scaledTanhConstantNames, 4, (*expEmitter).scaledTanhInPlace, (*expEmitter).scaledTanhDerivative, []string{"tanhHeight", "tanhSlope"}},
 }
 
-// apply replaces each vector of x by its activation. It computes as many at a time as there
-// are registers for.
-func (f *activation) apply(e *exponential, x []vec) {
-	each, together := f.temporary, len(x)
-	if e.arm() {
+// applyInPlace applies the activation function to each vector of x. It
+// interleaves the instructions of as many vectors as the free registers allow.
+func (f *expActivation) applyInPlace(e *expEmitter, x []vecReg) {
+	each, together := f.numTmpRegs, len(x)
+	if e.isARM64() {
 		each++
 	}
-	for together*each > len(e.freeVectors) {
+	for together*each > len(e.freeVecRegs) {
 		together /= 2
 	}
-	t := e.take(together * each)
+	tmp := e.allocVecRegs(together * each)
 	for ; len(x) > 0; x = x[together:] {
-		e.interleaved(together, func(i int) { f.forward(e, x[i], t[i*each:][:each]) })
+		e.interleaveInstructions(together, func(i int) { f.forward(e, x[i], tmp[i*each:][:each]) })
 	}
-	e.release(t...)
+	e.releaseVecRegs(tmp...)
 }
 
-func (e *exponential) sigmoidSlope(y, t vec) {
-	e.subv(t, e.kept["one"], y)
-	e.mulv(y, y, t)
+func (e *expEmitter) sigmoidDerivative(y, tmp vecReg) {
+	e.subVec(tmp, e.regByConstant["one"], y)
+	e.mulVec(y, y, tmp)
 }
 
-func (e *exponential) tanhSlope(y, t vec) {
-	one := e.kept["one"]
-	e.subv(t, one, y)
-	e.addv(y, one, y)
-	e.mulv(y, t, y)
+func (e *expEmitter) tanhDerivative(y, tmp vecReg) {
+	one := e.regByConstant["one"]
+	e.subVec(tmp, one, y)
+	e.addVec(y, one, y)
+	e.mulVec(y, tmp, y)
 }
 
-func (e *exponential) scaledTanhSlope(y, t vec) {
-	height := e.kept["tanhHeight"]
-	e.subv(t, height, y)
-	e.addv(y, height, y)
-	e.mulv(y, t, y)
-	e.mulv(y, e.kept["tanhSlope"], y)
+func (e *expEmitter) scaledTanhDerivative(y, tmp vecReg) {
+	height := e.regByConstant["tanhHeight"]
+	e.subVec(tmp, height, y)
+	e.addVec(y, height, y)
+	e.mulVec(y, tmp, y)
+	e.mulVec(y, e.regByConstant["tanhSlope"], y)
 }

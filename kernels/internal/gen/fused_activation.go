@@ -7,48 +7,53 @@ import (
 	"slices"
 )
 
-// A fusedActivation emits the methods of norm.Activation. at replaces u by
-// the value. backward multiplies g by the derivative at u. Both are nil for the identity.
+// A fusedActivation emits an activation function that is fused into a
+// normalisation kernel (see norm.Activation). forward replaces the
+// pre-activation value by the activation's output. backward multiplies the
+// gradient by the derivative at the pre-activation value. Both functions are
+// nil for the identity.
 type fusedActivation struct {
-	name         string
-	constants    []string
-	at, backward func(k *fusedKernel)
+	name              string
+	constantNames     []string
+	forward, backward func(k *activationEmitter)
 }
 
-// fusedActivations has the order of norm.Kind.
+// fusedActivations lists the activations that normalisation kernels can fuse.
+// The order must match the constants of norm.Kind, because the index selects
+// the entry in the dispatch table.
 var fusedActivations = []fusedActivation{
 	{},
-	{"ReLU", nil, (*fusedKernel).rectify, func(k *fusedKernel) { k.passIf(k.u, k.nought) }},
-	{"ReLU6", []string{"six"}, func(k *fusedKernel) {
-		k.rectify()
-		k.atMost(k.u, k.get(k.t[0], "six"), k.t[1])
-	}, func(k *fusedKernel) {
-		k.passIf(k.u, k.nought)
-		k.passIf(k.get(k.t[0], "six"), k.u)
+	{"ReLU", nil, (*activationEmitter).relu, func(k *activationEmitter) { k.zeroGradUnlessGreater(k.preActivation, k.zeroVec) }},
+	{"ReLU6", []string{"six"}, func(k *activationEmitter) {
+		k.relu()
+		k.clampMax(k.preActivation, k.constantReg(k.tmp[0], "six"), k.tmp[1])
+	}, func(k *activationEmitter) {
+		k.zeroGradUnlessGreater(k.preActivation, k.zeroVec)
+		k.zeroGradUnlessGreater(k.constantReg(k.tmp[0], "six"), k.preActivation)
 	}},
-	{"Leaky", nil, func(k *fusedKernel) { k.leak(k.u) }, func(k *fusedKernel) { k.leak(k.g) }},
-	gated("SiLU", sigmoidConstants, (*fusedKernel).logistic),
-	gated("GELU", append([]string{"sign", "one", "minusHalf", "normalLow", "density", "b1", "b2", "b3", "b4"}, partsConstants...), (*fusedKernel).gaussian),
-	gated("GELUTanh", append([]string{"geluLinear"}, sigmoidConstants...), (*fusedKernel).cubicLogistic),
-	{"HardSigmoid", rampConstants, func(k *fusedKernel) {
-		k.ramp(false)
-		k.copy(k.u, k.gate)
-	}, func(k *fusedKernel) {
-		k.rampSlope()
-		k.mulv(k.g, k.g, k.gateSlope)
+	{"Leaky", nil, func(k *activationEmitter) { k.applyLeakySlope(k.preActivation) }, func(k *activationEmitter) { k.applyLeakySlope(k.grad) }},
+	gatedActivation("SiLU", sigmoidConstantNames, (*activationEmitter).siluGate),
+	gatedActivation("GELU", append([]string{"sign", "one", "minusHalf", "normalLow", "density", "b1", "b2", "b3", "b4"}, expConstantNames...), (*activationEmitter).normalCDFGate),
+	gatedActivation("GELUTanh", append([]string{"geluLinear"}, sigmoidConstantNames...), (*activationEmitter).geluTanhGate),
+	{"HardSigmoid", hardSigmoidConstantNames, func(k *activationEmitter) {
+		k.hardSigmoidGate(false)
+		k.copyVec(k.preActivation, k.gate)
+	}, func(k *activationEmitter) {
+		k.hardSigmoidDerivative()
+		k.mulVec(k.grad, k.grad, k.gateDerivative)
 	}},
-	gated("HardSwish", rampConstants, (*fusedKernel).ramp),
+	gatedActivation("HardSwish", hardSigmoidConstantNames, (*activationEmitter).hardSigmoidGate),
 }
 
-var rampConstants = []string{"three", "minusThree", "six", "sixth"}
+var hardSigmoidConstantNames = []string{"three", "minusThree", "six", "sixth"}
 
-const geluLinear = 2 * math.Sqrt2 / math.SqrtPi
+const geluTanhLinearCoefficient = 2 * math.Sqrt2 / math.SqrtPi
 
-var fusedConstants = []any{
+var fusedActivationConstants = []any{
 	"six", float32(6),
-	"geluLinear", float32(geluLinear),
-	"geluCubic", float32(0.044715 * geluLinear),
-	"geluCubic3", float32(3 * 0.044715 * geluLinear),
+	"geluLinear", float32(geluTanhLinearCoefficient),
+	"geluCubic", float32(0.044715 * geluTanhLinearCoefficient),
+	"geluCubic3", float32(3 * 0.044715 * geluTanhLinearCoefficient),
 	"minusHalf", float32(-0.5),
 	"normalLow", float32(-40),
 	"density", float32(1 / (math.Sqrt2 * math.SqrtPi)),
@@ -63,135 +68,147 @@ var fusedConstants = []any{
 	"sixth", float32(1.0 / 6),
 }
 
-// A fusedKernel is the registers of a fused activation.
-type fusedKernel struct {
-	*exponential
-	fusedActivation fusedActivation
-	u, g, nought    vec
-	gate, gateSlope vec
-	t               []vec
-	holds           mask
+// An activationEmitter holds the registers with which a kernel computes a fused
+// activation function and its derivative.
+type activationEmitter struct {
+	*expEmitter
+	activation                   fusedActivation
+	preActivation, grad, zeroVec vecReg
+	gate, gateDerivative         vecReg
+	tmp                          []vecReg
+	compareMask                  maskReg
 }
 
-func newFusedKernel(a *asm, constants *pool, c fusedActivation) *fusedKernel {
-	kept := c.constants
-	if c.long() {
-		kept = a.keeps(kept)
+func newActivationEmitter(a *assembler, constants *constantPool, activation fusedActivation) *activationEmitter {
+	kept := activation.constantNames
+	if activation.isExpensive() {
+		kept = a.constantsToKeepInRegisters(kept)
 	}
-	k := &fusedKernel{
-		exponential: a.exponential(constants, kept...), fusedActivation: c,
-		u: a.vector(), g: a.vector(), nought: a.vector(), gate: a.vector(), gateSlope: a.vector(), t: a.take(4), holds: a.mask(),
+	k := &activationEmitter{
+		expEmitter: a.newExpEmitter(constants, kept...), activation: activation,
+		preActivation: a.allocVecReg(), grad: a.allocVecReg(), zeroVec: a.allocVecReg(), gate: a.allocVecReg(), gateDerivative: a.allocVecReg(), tmp: a.allocVecRegs(4), compareMask: a.allocMaskReg(),
 	}
-	k.zero(k.nought)
+	k.zero(k.zeroVec)
 	return k
 }
 
-// long reports whether the activation is a long formula, not a bound or two.
-func (c fusedActivation) long() bool { return len(c.constants) > 1 }
+// isExpensive reports whether the activation needs a long sequence of
+// instructions, as GELU does, rather than one or two clamps, as ReLU does.
+func (c fusedActivation) isExpensive() bool { return len(c.constantNames) > 1 }
 
-// virtual returns copy i of k, with virtual registers.
-func (k *fusedKernel) virtual(i int) *fusedKernel {
-	c := *k
-	c.t, c.holds = slices.Clone(k.t), mask(virtual(vec(k.holds), i))
-	for _, v := range []*vec{&c.u, &c.g, &c.gate, &c.gateSlope, &c.t[0], &c.t[1], &c.t[2], &c.t[3]} {
-		*v = virtual(*v, i)
+// cloneWithVirtualRegs returns a copy of the emitter whose working registers
+// are virtual. Each copyIndex has its own registers, so that the copies'
+// instructions can be interleaved.
+func (e *activationEmitter) cloneWithVirtualRegs(copyIndex int) *activationEmitter {
+	c := *e
+	c.tmp, c.compareMask = slices.Clone(e.tmp), maskReg(virtualRegister(vecReg(e.compareMask), copyIndex))
+	for _, v := range []*vecReg{&c.preActivation, &c.grad, &c.gate, &c.gateDerivative, &c.tmp[0], &c.tmp[1], &c.tmp[2], &c.tmp[3]} {
+		*v = virtualRegister(*v, copyIndex)
 	}
 	return &c
 }
 
-func (k *fusedKernel) rectify() { k.atLeast(k.u, k.nought, k.t[0]) }
+func (e *activationEmitter) relu() { e.clampMin(e.preActivation, e.zeroVec, e.tmp[0]) }
 
-// passIf sets g to 0 unless x > y.
-func (k *fusedKernel) passIf(x, y vec) {
-	k.compare(k.holds, "gt", x, y)
-	k.keep(k.g, k.holds, k.g)
+// zeroGradUnlessGreater sets the gradient register to 0, except in the lanes in
+// which x > y.
+func (e *activationEmitter) zeroGradUnlessGreater(x, y vecReg) {
+	e.compare(e.compareMask, "gt", x, y)
+	e.copyMaskedOrZero(e.grad, e.compareMask, e.grad)
 }
 
-// leak multiplies v by the slope unless u > 0.
-func (k *fusedKernel) leak(v vec) {
-	k.broadcast(k.t[0], at(k.args, offsetOf("columns.slope")))
-	k.mulv(k.t[0], k.t[0], v)
-	k.compare(k.holds, "gt", k.u, k.nought)
-	k.choose(v, k.holds, v, k.t[0])
+// applyLeakySlope multiplies v by leaky ReLU's negative slope, except in the
+// lanes in which the pre-activation value is positive.
+func (e *activationEmitter) applyLeakySlope(v vecReg) {
+	e.broadcast(e.tmp[0], memAt(e.argStructPtr, offsetOf("columns.slope")))
+	e.mulVec(e.tmp[0], e.tmp[0], v)
+	e.compare(e.compareMask, "gt", e.preActivation, e.zeroVec)
+	e.blend(v, e.compareMask, v, e.tmp[0])
 }
 
-// gated is the activation u·gate(u). f computes the gate and, if asked, its slope.
-func gated(name string, constants []string, f func(k *fusedKernel, slope bool)) fusedActivation {
-	return fusedActivation{name, constants, func(k *fusedKernel) {
-		f(k, false)
-		k.mulv(k.u, k.u, k.gate)
-	}, func(k *fusedKernel) {
-		f(k, true)
-		k.fma(k.gate, k.u, k.gateSlope)
-		k.mulv(k.g, k.g, k.gate)
+// gatedActivation returns an activation of the form u·gate(u), such as SiLU or
+// GELU. emitGate computes gate(u) and, on request, the gate's derivative.
+func gatedActivation(name string, constantNames []string, emitGate func(k *activationEmitter, withDerivative bool)) fusedActivation {
+	return fusedActivation{name, constantNames, func(k *activationEmitter) {
+		emitGate(k, false)
+		k.mulVec(k.preActivation, k.preActivation, k.gate)
+	}, func(k *activationEmitter) {
+		emitGate(k, true)
+		k.fma(k.gate, k.preActivation, k.gateDerivative)
+		k.mulVec(k.grad, k.grad, k.gate)
 	}}
 }
 
-// ramp is the gate of the hard sigmoid.
-func (k *fusedKernel) ramp(slope bool) {
-	k.addv(k.gate, k.u, k.get(k.t[0], "three"))
-	k.atLeast(k.gate, k.nought, k.t[0])
-	k.atMost(k.gate, k.get(k.t[0], "six"), k.t[1])
-	k.mulv(k.gate, k.gate, k.get(k.t[0], "sixth"))
-	if slope {
-		k.rampSlope()
+// hardSigmoidGate sets the register gate to the hard sigmoid of the
+// pre-activation value u, which is clamp(u + 3, 0, 6)/6. On request, it also
+// computes the derivative.
+func (e *activationEmitter) hardSigmoidGate(withDerivative bool) {
+	e.addVec(e.gate, e.preActivation, e.constantReg(e.tmp[0], "three"))
+	e.clampMin(e.gate, e.zeroVec, e.tmp[0])
+	e.clampMax(e.gate, e.constantReg(e.tmp[0], "six"), e.tmp[1])
+	e.mulVec(e.gate, e.gate, e.constantReg(e.tmp[0], "sixth"))
+	if withDerivative {
+		e.hardSigmoidDerivative()
 	}
 }
 
-func (k *fusedKernel) rampSlope() {
-	k.compare(k.holds, "gt", k.u, k.get(k.t[0], "minusThree"))
-	k.keep(k.gateSlope, k.holds, k.get(k.t[0], "sixth"))
-	k.compare(k.holds, "gt", k.get(k.t[0], "three"), k.u)
-	k.keep(k.gateSlope, k.holds, k.gateSlope)
+func (e *activationEmitter) hardSigmoidDerivative() {
+	e.compare(e.compareMask, "gt", e.preActivation, e.constantReg(e.tmp[0], "minusThree"))
+	e.copyMaskedOrZero(e.gateDerivative, e.compareMask, e.constantReg(e.tmp[0], "sixth"))
+	e.compare(e.compareMask, "gt", e.constantReg(e.tmp[0], "three"), e.preActivation)
+	e.copyMaskedOrZero(e.gateDerivative, e.compareMask, e.gateDerivative)
 }
 
-func (k *fusedKernel) logistic(slope bool) { k.squash(k.u, slope) }
+func (e *activationEmitter) siluGate(withDerivative bool) {
+	e.sigmoidGate(e.preActivation, withDerivative)
+}
 
-// squash sets the gate to the sigmoid of v.
-func (k *fusedKernel) squash(v vec, slope bool) {
-	k.sigmoidOf(k.gate, v, k.t)
-	if slope {
-		k.subv(k.gateSlope, k.get(k.t[0], "one"), k.gate)
-		k.mulv(k.gateSlope, k.gate, k.gateSlope)
+// sigmoidGate sets the register gate to the sigmoid of v. On request, it also
+// sets gateDerivative to gate·(1 − gate).
+func (e *activationEmitter) sigmoidGate(v vecReg, withDerivative bool) {
+	e.sigmoid(e.gate, v, e.tmp)
+	if withDerivative {
+		e.subVec(e.gateDerivative, e.constantReg(e.tmp[0], "one"), e.gate)
+		e.mulVec(e.gateDerivative, e.gate, e.gateDerivative)
 	}
 }
 
-func (k *fusedKernel) cubicLogistic(slope bool) {
-	parabola := func(factor string) vec {
-		k.mulv(k.t[0], k.u, k.u)
-		k.horner(k.t[0], k.get(k.t[1], factor), k.get(k.t[2], "geluLinear"), k.t[3])
-		return k.t[0]
+func (e *activationEmitter) geluTanhGate(withDerivative bool) {
+	parabola := func(factor string) vecReg {
+		e.mulVec(e.tmp[0], e.preActivation, e.preActivation)
+		e.hornerStep(e.tmp[0], e.constantReg(e.tmp[1], factor), e.constantReg(e.tmp[2], "geluLinear"), e.tmp[3])
+		return e.tmp[0]
 	}
-	k.mulv(k.gate, k.u, parabola("geluCubic"))
-	k.squash(k.gate, slope)
-	if slope {
-		k.mulv(k.gateSlope, k.gateSlope, parabola("geluCubic3"))
+	e.mulVec(e.gate, e.preActivation, parabola("geluCubic"))
+	e.sigmoidGate(e.gate, withDerivative)
+	if withDerivative {
+		e.mulVec(e.gateDerivative, e.gateDerivative, parabola("geluCubic3"))
 	}
 }
 
-func (k *fusedKernel) gaussian(bool) {
-	density, tail, t, c, spare := k.gateSlope, k.gate, k.t[0], k.t[1], k.t[3]
-	k.mulv(density, k.u, k.u)
-	k.mulv(density, density, k.get(c, "minusHalf"))
-	low := k.get(c, "normalLow")
-	k.compare(k.holds, "gt", density, low)
-	k.atLeast(density, low, spare)
-	k.parts(density, k.t)
-	k.horner(density, t, t, spare)
-	k.mulv(density, density, k.get(c, "density"))
-	k.keep(density, k.holds, density)
+func (e *activationEmitter) normalCDFGate(bool) {
+	density, tail, tmp, c, spare := e.gateDerivative, e.gate, e.tmp[0], e.tmp[1], e.tmp[3]
+	e.mulVec(density, e.preActivation, e.preActivation)
+	e.mulVec(density, density, e.constantReg(c, "minusHalf"))
+	low := e.constantReg(c, "normalLow")
+	e.compare(e.compareMask, "gt", density, low)
+	e.clampMin(density, low, spare)
+	e.expScaleAndPolynomial(density, e.tmp)
+	e.hornerStep(density, tmp, tmp, spare)
+	e.mulVec(density, density, e.constantReg(c, "density"))
+	e.copyMaskedOrZero(density, e.compareMask, density)
 
-	one := k.get(k.t[2], "one")
-	k.or(t, k.u, k.get(c, "sign"))
-	k.horner(t, k.get(c, "minusP"), one, spare)
-	k.divv(t, one, t)
-	k.set(tail, "b5")
+	one := e.constantReg(e.tmp[2], "one")
+	e.or(tmp, e.preActivation, e.constantReg(c, "sign"))
+	e.hornerStep(tmp, e.constantReg(c, "minusP"), one, spare)
+	e.divVec(tmp, one, tmp)
+	e.loadConstant(tail, "b5")
 	for _, name := range []string{"b4", "b3", "b2", "b1"} {
-		k.horner(tail, t, k.get(c, name), spare)
+		e.hornerStep(tail, tmp, e.constantReg(c, name), spare)
 	}
-	k.mulv(tail, tail, t)
-	k.mulv(tail, tail, density)
-	k.subv(t, one, tail)
-	k.compare(k.holds, "gt", k.u, k.nought)
-	k.choose(k.gate, k.holds, t, tail)
+	e.mulVec(tail, tail, tmp)
+	e.mulVec(tail, tail, density)
+	e.subVec(tmp, one, tail)
+	e.compare(e.compareMask, "gt", e.preActivation, e.zeroVec)
+	e.blend(e.gate, e.compareMask, tmp, tail)
 }

@@ -4,161 +4,185 @@ package main
 
 import "fmt"
 
-// indirectUnrolled is that of package gemm.
-const indirectUnrolled = 4
+// indirectGEMMUnrollFactor is the number of steps of k in one iteration of an
+// indirect GEMM micro-kernel's loop. It must equal the unroll factor that
+// package gemm assumes.
+const indirectGEMMUnrollFactor = 4
 
-// indirectTiles emits the micro-kernels for gemm.IndirectTile. Each row takes an integer register.
-func indirectTiles(w *writer) {
+// emitIndirectGEMMKernels emits the indirect GEMM micro-kernels, which address
+// A through tables of offsets (see gemm.IndirectTile). Each row of a tile
+// occupies a general-purpose register for its pointer.
+func emitIndirectGEMMKernels(w *groupWriter) {
 	rows, widest := 8, 3
-	if w.vectors < 32 {
+	if w.numVecRegs < 32 {
 		rows, widest = 6, 2
 	}
-	w.set(".Lanes", w.lanes)
-	w.set(".Rows", rows)
-	w.set(".Vectors", widest)
+	w.setTableEntry(".Lanes", w.lanes)
+	w.setTableEntry(".Rows", rows)
+	w.setTableEntry(".Vectors", widest)
 	for log := 0; 1<<log <= w.lanes; log++ {
 		for width := 1; width <= widest; width++ {
 			for half := range 2 {
 				entry, name := fmt.Sprintf(".tiles[%d][%d][%d]", log, width, half), fmt.Sprintf("indirect%dx%dBy%d", rows>>half, width*w.lanes, 1<<log)
-				w.kernel(entry, name, "t *IndirectTile", func(a *asm) { newIndirectKernel(a, rows>>half, width, 1<<log).emit() })
+				w.emitKernel(entry, name, "t *IndirectTile", func(a *assembler) { newIndirectGEMMKernel(a, rows>>half, width, 1<<log).emit() })
 			}
 		}
 	}
 }
 
-// An indirectKernel is the registers of one micro-kernel.
-type indirectKernel struct {
-	tileKernel
-	floats          int // of an element of A
-	product, offset ptr // the next entry of the table of products, and its value
+// An indirectGEMMKernel emits one indirect GEMM micro-kernel, which addresses A
+// through tables of offsets, and holds its register assignment.
+type indirectGEMMKernel struct {
+	gemmKernel
+	// floatsPerAElement is the number of floats in one element of the operand
+	// A. The micro-kernel repeats these floats across the lanes of a vector.
+	floatsPerAElement int
+	// offsetTablePtr points to the next entry in the table that gives the byte
+	// offset in A for each step of k. aByteOffset holds that offset. Outside
+	// the loop over k, both registers serve as temporaries.
+	offsetTablePtr, aByteOffset intReg
 }
 
-func newIndirectKernel(a *asm, rows, width, floats int) *indirectKernel {
-	k := &indirectKernel{tileKernel: tileKernel{asm: a, rows: rows, width: width}, floats: floats}
-	k.sums, k.b, k.t = a.take(rows*width), a.take(width), a.take(2)
-	each(rows, func(int) { k.rowPtrs = append(k.rowPtrs, a.pointer()) })
-	k.product, k.offset = a.pointer(), a.pointer()
+func newIndirectGEMMKernel(a *assembler, rows, vectorsPerRow, floatsPerAElement int) *indirectGEMMKernel {
+	k := &indirectGEMMKernel{gemmKernel: gemmKernel{assembler: a, tileRows: rows, vectorsPerRow: vectorsPerRow}, floatsPerAElement: floatsPerAElement}
+	k.accumulators, k.bVectors, k.tmp = a.allocVecRegs(rows*vectorsPerRow), a.allocVecRegs(vectorsPerRow), a.allocVecRegs(2)
+	forEachIndex(rows, func(int) { k.aRowPtrs = append(k.aRowPtrs, a.allocIntReg()) })
+	k.offsetTablePtr, k.aByteOffset = a.allocIntReg(), a.allocIntReg()
 	return k
 }
 
-func (k *indirectKernel) emit() {
-	again, done := k.label(), k.label()
-	k.beginFetches()
-	k.place(again)
-	k.zero(k.sums...)
-	k.ifSet("indirectTile.resume", func() {
-		k.locate("tile.c", "indirectRow.c")
-		k.eachSum(k.load)
+func (k *indirectGEMMKernel) emit() {
+	again, done := k.newLabel(), k.newLabel()
+	k.loadPrefetchStreamPtrs()
+	k.placeLabel(again)
+	k.zero(k.accumulators...)
+	k.ifArgNonZero("indirectTile.resume", func() {
+		k.loadRowPtrs("tile.c", "indirectRow.c")
+		k.forEachAccumulator(k.load)
 	})
-	k.multiply()
-	k.storeSums()
-	k.jumpIfUnset(k.offset, offsetOf("tile.below"), done)
-	k.addConst(k.offset, -1)
-	k.setArgument(offsetOf("tile.below"), k.offset)
-	k.addConst(k.product, k.rows*sizeOf("indirectRow"))
-	k.setArgument(offsetOf("indirectTile.rows"), k.product)
+	k.accumulateTile()
+	k.indirectEpilogue()
+	k.loadArgJumpIfZero(k.aByteOffset, offsetOf("tile.below"), done)
+	k.addConst(k.aByteOffset, -1)
+	k.storeArg(offsetOf("tile.below"), k.aByteOffset)
+	k.addConst(k.offsetTablePtr, k.tileRows*sizeOf("indirectRow"))
+	k.storeArg(offsetOf("indirectTile.rows"), k.offsetTablePtr)
 	k.jump(again)
-	k.place(done)
-	k.endFetches()
+	k.placeLabel(done)
+	k.savePrefetchStreamPtrs()
 }
 
-// ifSet emits body, to run if a field is not 0. offset then has the field.
-func (k *indirectKernel) ifSet(field string, body func()) {
-	skip := k.label()
-	k.jumpIfUnset(k.offset, offsetOf(field), skip)
+// ifArgNonZero emits body behind a branch. The code runs only if the named
+// field of the argument struct is not 0, and finds the field's value in the
+// register aByteOffset.
+func (k *indirectGEMMKernel) ifArgNonZero(field string, body func()) {
+	skip := k.newLabel()
+	k.loadArgJumpIfZero(k.aByteOffset, offsetOf(field), skip)
 	body()
-	k.place(skip)
+	k.placeLabel(skip)
 }
 
-// locate points the rows' registers into a matrix. It leaves the table of rows in product.
-func (k *indirectKernel) locate(matrix, field string) {
-	k.loadPointer(k.product, k.args, offsetOf("indirectTile.rows"))
-	k.loadPointer(k.offset, k.args, offsetOf(matrix))
-	for i, p := range k.rowPtrs {
-		k.loadPointer(p, k.product, i*sizeOf("indirectRow")+offsetOf(field))
-		k.add(p, k.offset)
+// loadRowPtrs points the tile's row registers into the matrix A or C, by adding
+// each row's entry in the table of row offsets to the matrix's address. It
+// leaves the address of that table in offsetTablePtr.
+func (k *indirectGEMMKernel) loadRowPtrs(matrixField, rowOffsetField string) {
+	k.loadInt(k.offsetTablePtr, k.argStructPtr, offsetOf("indirectTile.rows"))
+	k.loadInt(k.aByteOffset, k.argStructPtr, offsetOf(matrixField))
+	for i, p := range k.aRowPtrs {
+		k.loadInt(p, k.offsetTablePtr, i*sizeOf("indirectRow")+offsetOf(rowOffsetField))
+		k.addInt(p, k.aByteOffset)
 	}
 }
 
-func (k *indirectKernel) eachSum(f func(v vec, m mem)) {
-	for i, v := range k.sums {
-		f(v, at(k.rowPtrs[i/k.width], i%k.width*k.bytes()))
+func (k *indirectGEMMKernel) forEachAccumulator(f func(v vecReg, m memOperand)) {
+	for i, v := range k.accumulators {
+		f(v, memAt(k.aRowPtrs[i/k.vectorsPerRow], i%k.vectorsPerRow*k.vectorBytes()))
 	}
 }
 
-func (k *indirectKernel) multiply() {
-	k.locate("tile.a", "indirectRow.a")
-	k.bPtr = k.argument(offsetOf("tile.b"))
-	defer k.free(k.bPtr)
-	k.loadPointer(k.product, k.args, offsetOf("indirectTile.products"))
+func (k *indirectGEMMKernel) accumulateTile() {
+	k.loadRowPtrs("tile.a", "indirectRow.a")
+	k.bPtr = k.loadArg(offsetOf("tile.b"))
+	defer k.releaseIntRegs(k.bPtr)
+	k.loadInt(k.offsetTablePtr, k.argStructPtr, offsetOf("indirectTile.products"))
 	until := func(end string, n int, first func()) {
-		again := k.label()
-		k.place(again)
-		k.ifBelow(k.product, offsetOf(end), func() {
+		again := k.newLabel()
+		k.placeLabel(again)
+		k.ifBelowArg(k.offsetTablePtr, offsetOf(end), func() {
 			first()
-			each(n, k.addProduct)
-			k.addConst(k.product, 8*n)
+			forEachIndex(n, k.accumulateIndirectKStep)
+			k.addConst(k.offsetTablePtr, 8*n)
 			k.jump(again)
 		})
 	}
-	until("indirectTile.wholeEnd", indirectUnrolled, k.fetches)
-	k.ifBelow(k.product, offsetOf("indirectTile.end"), func() {
-		k.fetches()
+	until("indirectTile.wholeEnd", indirectGEMMUnrollFactor, k.advancePrefetchStreams)
+	k.ifBelowArg(k.offsetTablePtr, offsetOf("indirectTile.end"), func() {
+		k.advancePrefetchStreams()
 		until("indirectTile.end", 1, func() {})
 	})
 }
 
-// addProduct adds the products of entry u of the table.
-func (k *indirectKernel) addProduct(u int) {
-	k.loadPointer(k.offset, k.product, 8*u)
-	for j, v := range k.b {
-		k.load(v, at(k.bPtr, j*k.bytes()))
+// accumulateIndirectKStep emits one step of k in an indirect GEMM. It reads the
+// step's offset in A from entry kOffset of the offset table, and adds the
+// products with a row of B to the accumulators.
+func (k *indirectGEMMKernel) accumulateIndirectKStep(kOffset int) {
+	k.loadInt(k.aByteOffset, k.offsetTablePtr, 8*kOffset)
+	for j, v := range k.bVectors {
+		k.load(v, memAt(k.bPtr, j*k.vectorBytes()))
 	}
-	k.addArgument(k.bPtr, offsetOf("tile.bStep"))
-	for i, row := range k.rowPtrs {
-		k.indexed(row, k.offset, func(m mem) { k.repeatFloats(k.t[i%2], m, k.floats) })
-		for j, b := range k.b {
-			k.fma(k.sums[i*k.width+j], k.t[i%2], b)
+	k.addArg(k.bPtr, offsetOf("tile.bStep"))
+	for i, row := range k.aRowPtrs {
+		k.withIndexedAddress(row, k.aByteOffset, func(m memOperand) { k.broadcastFloatTuple(k.tmp[i%2], m, k.floatsPerAElement) })
+		for j, b := range k.bVectors {
+			k.fma(k.accumulators[i*k.vectorsPerRow+j], k.tmp[i%2], b)
 		}
 	}
 }
 
-// storeSums loads all of C before it stores any, because the last rows may be the same.
-func (k *indirectKernel) storeSums() {
-	k.locate("tile.c", "indirectRow.c")
-	added := k.label()
-	k.ifSet("indirectTile.add", func() {
-		k.eachSum(k.addTo)
+// indirectEpilogue adds the old output or the bias to the accumulators, clamps
+// the results, and stores them in C. It loads all rows of C before it stores
+// any, because a padded tile repeats its last row.
+func (k *indirectGEMMKernel) indirectEpilogue() {
+	k.loadRowPtrs("tile.c", "indirectRow.c")
+	added := k.newLabel()
+	k.ifArgNonZero("indirectTile.add", func() {
+		k.forEachAccumulator(k.addMemToAccumulator)
 		k.jump(added)
 	})
-	k.ifSet("tile.init", func() { k.eachSum(func(v vec, m mem) { k.addTo(v, at(k.offset, m.offset)) }) })
-	k.place(added)
-	k.clamp()
-	k.eachSum(k.store)
+	k.ifArgNonZero("tile.init", func() {
+		k.forEachAccumulator(func(v vecReg, m memOperand) { k.addMemToAccumulator(v, memAt(k.aByteOffset, m.offset)) })
+	})
+	k.placeLabel(added)
+	k.clampAccumulators()
+	k.forEachAccumulator(k.store)
 }
 
-// indexed emits f with the place offset bytes after base.
-func (a *asm) indexed(base, offset ptr, f func(m mem)) {
-	if !a.arm() {
-		f(mem{base: base, index: offset, scale: 1})
+// withIndexedAddress calls f with the memory operand at the sum of the
+// registers base and offset. On arm64, it computes the sum in a temporary
+// register.
+func (a *assembler) withIndexedAddress(base, offset intReg, f func(m memOperand)) {
+	if !a.isARM64() {
+		f(memOperand{base: base, index: offset, scale: 1})
 		return
 	}
-	p := a.pointer()
-	a.line("ADD %s, %s, %s", offset, base, p)
-	f(at(p, 0))
-	a.free(p)
+	p := a.allocIntReg()
+	a.emitLine("ADD %s, %s, %s", offset, base, p)
+	f(memAt(p, 0))
+	a.releaseIntRegs(p)
 }
 
-// repeatFloats fills a vector with copies of n floats, a power of two. It costs no more than a load.
-func (a *asm) repeatFloats(v vec, m mem, n int) {
+// broadcastFloatTuple fills the vector v with copies of the tupleLength
+// consecutive floats at the address m. tupleLength must be a power of two. The
+// broadcast costs no more than a plain load.
+func (a *assembler) broadcastFloatTuple(v vecReg, m memOperand, tupleLength int) {
 	switch {
-	case n == a.lanes:
+	case tupleLength == a.lanes:
 		a.load(v, m)
-	case a.arm():
-		a.line("VLD1R %v, [V%d.%s]", m, v, map[int]string{1: "S4", 2: "D2"}[n])
-	case a.lanes == 8 && n == 4:
-		a.line("VBROADCASTF128 %v, %s", m, a.reg(v))
+	case a.isARM64():
+		a.emitLine("VLD1R %v, [V%d.%s]", m, v, map[int]string{1: "S4", 2: "D2"}[tupleLength])
+	case a.lanes == 8 && tupleLength == 4:
+		a.emitLine("VBROADCASTF128 %v, %s", m, a.vecRegName(v))
 	default:
-		a.line("VBROADCAST%s %v, %s", map[int]string{1: "SS", 2: "SD", 4: "F32X4", 8: "F32X8"}[n], m, a.reg(v))
+		a.emitLine("VBROADCAST%s %v, %s", map[int]string{1: "SS", 2: "SD", 4: "F32X4", 8: "F32X8"}[tupleLength], m, a.vecRegName(v))
 	}
 }

@@ -4,209 +4,235 @@ package main
 
 import "fmt"
 
-// integerTiles emits the micro-kernels of gemm.Integers.
-func integerTiles(w *writer) { emitIntegerTiles(w, "integer", false) }
+// emitInt16GEMMKernels emits the GEMM micro-kernels for operands that are
+// quantised to 16-bit integers (see gemm.Integers). These micro-kernels do not
+// need VNNI.
+func emitInt16GEMMKernels(w *groupWriter) { emitInt16GEMMVariant(w, "integer", false) }
 
-// vnniTiles emits them again for the processors with VNNI. Go's assembler has only its AVX-512 encoding.
-func vnniTiles(w *writer) {
+// emitVNNIGEMMKernels emits the 16-bit integer GEMM micro-kernels for
+// processors with VNNI. They exist only for AVX-512, because Go's assembler has
+// only that encoding of VNNI.
+func emitVNNIGEMMKernels(w *groupWriter) {
 	if w.name == "avx512" {
-		emitIntegerTiles(w, "vnni", true)
+		emitInt16GEMMVariant(w, "vnni", true)
 	}
 }
 
-// integerSizes are the tallest integer tiles of each target, for 16 columns and for 32.
-var integerSizes = map[string][]int{"avx512": {12, 12}, "avx2": {6, 3}, "neon": {3}}
+// maxInt16TileRowsByISA gives the height of each instruction set's tallest
+// 16-bit integer GEMM tile: first for 16 columns, then for 32 columns.
+var maxInt16TileRowsByISA = map[string][]int{"avx512": {12, 12}, "avx2": {6, 3}, "neon": {3}}
 
-func emitIntegerTiles(w *writer, name string, vnni bool) {
-	for _, form := range []tileForm{ofRows, ofColumns} {
-		for i, rows := range integerSizes[w.name] {
+func emitInt16GEMMVariant(w *groupWriter, namePrefix string, useVNNI bool) {
+	for _, layout := range []matrixALayout{layoutRowMajor, layoutColumnMajor} {
+		for i, rows := range maxInt16TileRowsByISA[w.name] {
 			for c, r := i+1, 1; r <= rows; r++ {
-				w.kernel(fmt.Sprintf(".Tile%s[%d][%d]", form, c, r), fmt.Sprintf("%s%s%dx%d", name, form, r, 16*c), "t *Tile", func(a *asm) {
-					k := newIntegerKernel(a, r, c, form, vnni)
-					k.repeat(k.tile)
+				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", layout, c, r), fmt.Sprintf("%s%s%dx%d", namePrefix, layout, r, 16*c), "t *Tile", func(a *assembler) {
+					k := newInt16GEMMKernel(a, r, c, layout, useVNNI)
+					k.loopOverTiles(k.computeTile)
 				})
 			}
 		}
 	}
 }
 
-// An integerKernel is the registers of one micro-kernel. It has more instructions for a k than those of
-// float32, so many that a core can hardly issue them. Therefore its pointers advance only every few k.
-type integerKernel struct {
-	*tileKernel
-	vnni bool
-	// NEON adds the two products of a pair only at the end. sums has the lower half of the columns.
-	upperSums []vec
-	// wide says that the sums leave no registers for B. The products read it from memory, and b holds
-	// the rows of A instead.
-	wide   bool
-	triple ptr // three times aStep
+// An int16GEMMKernel emits one GEMM micro-kernel for 16-bit integers, and holds
+// its register assignment. A step of k needs more instructions than with
+// float32, almost more than a core can issue. To save instructions, the
+// micro-kernel advances its pointers only every few steps.
+type int16GEMMKernel struct {
+	*gemmKernel
+	useVNNI bool
+	// upperHalfAccumulators is used only on NEON, which keeps separate sums for
+	// the two products of an int16 pair until the end. So a vector of columns
+	// needs two registers: accumulators has the lower half of the columns, and
+	// this field has the upper half.
+	upperHalfAccumulators []vecReg
+	// readsBFromMemory is true if the accumulators leave no registers for the
+	// GEMM operand B. The multiplications then read B as memory operands, and
+	// bVectors holds the broadcast elements of A instead.
+	readsBFromMemory bool
+	// aStrideTimes3 holds three times the stride of column-major A, which an
+	// amd64 address cannot scale by 3.
+	aStrideTimes3 intReg
 }
 
-func newIntegerKernel(a *asm, rows, columns16 int, form tileForm, vnni bool) *integerKernel {
-	k := &integerKernel{tileKernel: newTileSums(a, rows, columns16, form), vnni: vnni, wide: a.lanes == 8 && columns16 == 2}
-	if k.wide {
-		k.t = k.b[len(k.b)-1:]
+func newInt16GEMMKernel(a *assembler, rows, columnsDiv16 int, layout matrixALayout, useVNNI bool) *int16GEMMKernel {
+	k := &int16GEMMKernel{gemmKernel: newGEMMKernelWithoutTemporaries(a, rows, columnsDiv16, layout), useVNNI: useVNNI, readsBFromMemory: a.lanes == 8 && columnsDiv16 == 2}
+	if k.readsBFromMemory {
+		k.tmp = k.bVectors[len(k.bVectors)-1:]
 	} else {
-		k.t = a.take(2)
+		k.tmp = a.allocVecRegs(2)
 	}
-	if a.arm() {
-		k.upperSums = a.take(len(k.sums))
+	if a.isARM64() {
+		k.upperHalfAccumulators = a.allocVecRegs(len(k.accumulators))
 	}
 	return k
 }
 
-func (k *integerKernel) tile() {
-	k.prefetchShortcut()
-	k.zero(k.sums...)
-	k.zero(k.upperSums...)
-	k.loadOperands()
-	k.beginPrefetches()
-	count := k.pointer()
-	k.spreadRows(count)
-	k.triple = k.bStep
-	if k.form == ofColumns && !k.arm() {
-		k.line("LEAQ (%s)(%[1]s*2), %s", k.aStep, k.triple)
+func (k *int16GEMMKernel) computeTile() {
+	k.prefetchResidual()
+	k.zero(k.accumulators...)
+	k.zero(k.upperHalfAccumulators...)
+	k.loadOperandPtrsAndStrides()
+	k.initPrefetching()
+	count := k.allocIntReg()
+	k.deriveARowPtrs(count)
+	k.aStrideTimes3 = k.bStride
+	if k.aLayout == layoutColumnMajor && !k.isARM64() {
+		k.emitLine("LEAQ (%s)(%[1]s*2), %s", k.aStride, k.aStrideTimes3)
 	}
-	k.loadPointer(count, k.args, offsetOf("tile.k"))
-	_, columns := k.tileSize()
+	k.loadInt(count, k.argStructPtr, offsetOf("tile.k"))
+	_, columns := k.tallestTileShape()
 	n := 8 / columns
 	advance := func(n int) {
-		k.advance(n)
-		k.addConst(k.bPtr, n*k.width*k.bytes())
+		k.advanceARowPtrs(n)
+		k.addConst(k.bPtr, n*k.vectorsPerRow*k.vectorBytes())
 	}
-	k.groups(count, n, func() {
-		k.prefetches()
-		each(n, func(u int) { k.step(u, n) })
+	k.unrolledMainLoop(count, n, func() {
+		k.prefetchForIteration()
+		forEachIndex(n, func(kOffset int) { k.accumulateKStep(kOffset, n) })
 	}, advance)
-	k.rest(count, k.prefetches, func(int) { k.step(0, 1) }, advance)
-	k.endFetches()
-	k.free(count)
-	k.convertSums()
-	if k.form == ofRows {
-		k.fuseInit()
-		k.storeResults()
+	k.remainderLoop(count, k.prefetchForIteration, func(int) { k.accumulateKStep(0, 1) }, advance)
+	k.savePrefetchStreamPtrs()
+	k.releaseIntRegs(count)
+	k.convertAndApplyRowScales()
+	if k.aLayout == layoutRowMajor {
+		k.applyColumnScalesAndAddInit()
+		k.addResidualClampAndStore()
 	} else {
-		k.scaleColumns()
-		k.finish()
+		k.applyColumnScales()
+		k.epilogue()
 	}
 }
 
-// left returns the place of A's row i at pair u of an iteration, and right that of B's vector j.
-func (k *integerKernel) left(i, u int) mem {
-	m := k.element(i, u)
+// addressInA returns the address of a pair of int16 in the GEMM operand A: in
+// the given row, at step kOffset of the unrolled loop iteration.
+func (k *int16GEMMKernel) addressInA(row, kOffset int) memOperand {
+	m := k.elementOfA(row, kOffset)
 	switch {
-	case k.form == ofRows || k.arm() || u%4 == 0:
-	case u%4 == 3:
-		m.index, m.scale = k.triple, 1
+	case k.aLayout == layoutRowMajor || k.isARM64() || kOffset%4 == 0:
+	case kOffset%4 == 3:
+		m.index, m.scale = k.aStrideTimes3, 1
 	default:
-		m.index, m.scale = k.aStep, u%4
+		m.index, m.scale = k.aStride, kOffset%4
 	}
 	return m
 }
 
-func (k *integerKernel) right(j, u int) mem { return at(k.bPtr, (u*k.width+j)*k.bytes()) }
+func (k *int16GEMMKernel) addressInB(vectorIndex, kOffset int) memOperand {
+	return memAt(k.bPtr, (kOffset*k.vectorsPerRow+vectorIndex)*k.vectorBytes())
+}
 
-// step adds the products of pair u of an iteration of n.
-func (k *integerKernel) step(u, n int) {
-	if k.wide {
-		k.addWideProducts(u)
+// accumulateKStep emits step kOffset of an integer GEMM loop that is unrolled
+// unrollFactor times. A step multiplies one pair of int16 for each output, and
+// adds both products to the accumulator.
+func (k *int16GEMMKernel) accumulateKStep(kOffset, unrollFactor int) {
+	if k.readsBFromMemory {
+		k.accumulateWithBInMemory(kOffset)
 	} else {
-		k.addProducts(u)
+		k.accumulateWithBInRegisters(kOffset)
 	}
 	switch {
-	case k.form == ofRows:
-	case k.arm() || n == 1:
-		k.add(k.rowPtrs[0], k.aStep)
-	case u%4 == 3:
-		k.line("LEAQ (%s)(%s*4), %[1]s", k.rowPtrs[0], k.aStep)
+	case k.aLayout == layoutRowMajor:
+	case k.isARM64() || unrollFactor == 1:
+		k.addInt(k.aRowPtrs[0], k.aStride)
+	case kOffset%4 == 3:
+		k.emitLine("LEAQ (%s)(%s*4), %[1]s", k.aRowPtrs[0], k.aStride)
 	}
 }
 
-func (k *integerKernel) addProducts(u int) {
-	each(k.width, func(j int) { k.load(k.b[j], k.right(j, u)) })
-	for i := range k.rows {
-		k.broadcast(k.t[1], k.left(i, u))
-		k.addRow(i, k.t[1])
+func (k *int16GEMMKernel) accumulateWithBInRegisters(kOffset int) {
+	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.bVectors[j], k.addressInB(j, kOffset)) })
+	for i := range k.tileRows {
+		k.broadcast(k.tmp[1], k.addressInA(i, kOffset))
+		k.accumulateRow(i, k.tmp[1])
 	}
 }
 
-// addRow adds the products of the pairs in x and in b to the sums of row i. On Zen 3, other orders
-// of these instructions are up to a tenth slower.
-func (k *integerKernel) addRow(i int, x vec) {
-	first := i * k.width
-	for j, b := range k.b {
+// accumulateRow multiplies the broadcast int16 pair aPair by the pairs of B,
+// and adds the products to the accumulators of one tile row. On Zen 3, other
+// orders of these instructions are up to 10% slower.
+func (k *int16GEMMKernel) accumulateRow(row int, aPair vecReg) {
+	first := row * k.vectorsPerRow
+	for j, b := range k.bVectors {
 		switch {
-		case k.arm():
-			k.word(0x0e608000, k.sums[first+j], x, b)      // SMLAL
-			k.word(0x4e608000, k.upperSums[first+j], x, b) // SMLAL2
-		case k.vnni:
-			k.binary("VPDPWSSD", 0, k.sums[first+j], x, b)
+		case k.isARM64():
+			k.emitARM64Word(0x0e608000, k.accumulators[first+j], aPair, b)          // NEON SMLAL: widening multiply-add of the lower int16 lanes
+			k.emitARM64Word(0x4e608000, k.upperHalfAccumulators[first+j], aPair, b) // NEON SMLAL2: widening multiply-add of the upper int16 lanes
+		case k.useVNNI:
+			k.binaryOp("VPDPWSSD", 0, k.accumulators[first+j], aPair, b)
 		default:
-			k.binary("VPMADDWD", 0, k.t[j], x, b)
+			k.binaryOp("VPMADDWD", 0, k.tmp[j], aPair, b)
 		}
 	}
-	if !k.arm() && !k.vnni {
-		each(k.width, func(j int) { k.addi(k.sums[first+j], k.sums[first+j], k.t[j]) })
+	if !k.isARM64() && !k.useVNNI {
+		forEachIndex(k.vectorsPerRow, func(j int) { k.addInt32Lanes(k.accumulators[first+j], k.accumulators[first+j], k.tmp[j]) })
 	}
 }
 
-func (k *integerKernel) addWideProducts(u int) {
-	each(k.rows, func(i int) { k.broadcast(k.b[i], k.left(i, u)) })
-	for j := range k.width {
-		for i := range k.rows {
-			sum := k.sums[i*k.width+j]
-			k.line("VPMADDWD %v, %s, %s", k.right(j, u), k.reg(k.b[i]), k.reg(k.t[0]))
-			k.addi(sum, sum, k.t[0])
+func (k *int16GEMMKernel) accumulateWithBInMemory(kOffset int) {
+	forEachIndex(k.tileRows, func(i int) { k.broadcast(k.bVectors[i], k.addressInA(i, kOffset)) })
+	for j := range k.vectorsPerRow {
+		for i := range k.tileRows {
+			sum := k.accumulators[i*k.vectorsPerRow+j]
+			k.emitLine("VPMADDWD %v, %s, %s", k.addressInB(j, kOffset), k.vecRegName(k.bVectors[i]), k.vecRegName(k.tmp[0]))
+			k.addInt32Lanes(sum, sum, k.tmp[0])
 		}
 	}
 }
 
-// convertSums multiplies the sums by the units of A, and loads those of B. Both follow the last k.
-func (k *integerKernel) convertSums() {
-	for i, v := range k.sums {
-		if i%k.width == 0 {
-			k.broadcast(k.t[0], k.left(i/k.width, 0))
+// convertAndApplyRowScales converts the integer accumulators to float32, and
+// multiplies them by the dequantisation scales of A's rows. It also loads the
+// scales of B's columns into bVectors. In both operands, the scales follow the
+// last k.
+func (k *int16GEMMKernel) convertAndApplyRowScales() {
+	for i, v := range k.accumulators {
+		if i%k.vectorsPerRow == 0 {
+			k.broadcast(k.tmp[0], k.addressInA(i/k.vectorsPerRow, 0))
 		}
-		if k.arm() {
-			k.word(0x4ea0bc00, v, v, k.upperSums[i]) // ADDP
+		if k.isARM64() {
+			k.emitARM64Word(0x4ea0bc00, v, v, k.upperHalfAccumulators[i]) // NEON ADDP: adds each pair of adjacent integer lanes
 		}
-		k.convert("VCVTDQ2PS", 0x4e21d800, v) // SCVTF
-		k.mulv(v, v, k.t[0])
+		k.convertLanes("VCVTDQ2PS", 0x4e21d800, v) // the NEON opcode is SCVTF: converts int32 to float32
+		k.mulVec(v, v, k.tmp[0])
 	}
-	each(k.width, func(j int) { k.load(k.b[j], k.right(j, 0)) })
+	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.bVectors[j], k.addressInB(j, 0)) })
 }
 
-func (k *integerKernel) scaleColumns() {
-	for i, v := range k.sums {
-		k.mulv(v, v, k.b[i%k.width])
+func (k *int16GEMMKernel) applyColumnScales() {
+	for i, v := range k.accumulators {
+		k.mulVec(v, v, k.bVectors[i%k.vectorsPerRow])
 	}
 }
 
-// fuseInit is scaleColumns and the addition of init, rounded once.
-func (k *integerKernel) fuseInit() {
-	done, i := k.label(), 0
-	k.withOperand("tile.init", func(p, row ptr) {
-		k.eachRow(p, row, func(v vec, m mem) {
-			if unit := k.b[i%k.width]; k.arm() {
-				k.load(k.t[0], m)
-				k.horner(v, unit, k.t[0], k.t[1])
+// applyColumnScalesAndAddInit multiplies the accumulators by the dequantisation
+// scales of B's columns, and adds the tile's initial values in the same FMA. If
+// Tile.Init is nil, it only multiplies.
+func (k *int16GEMMKernel) applyColumnScalesAndAddInit() {
+	done, i := k.newLabel(), 0
+	k.ifOperandNotNil("tile.init", func(p, row intReg) {
+		k.forEachTileVector(p, row, func(v vecReg, m memOperand) {
+			if unit := k.bVectors[i%k.vectorsPerRow]; k.isARM64() {
+				k.load(k.tmp[0], m)
+				k.hornerStep(v, unit, k.tmp[0], k.tmp[1])
 			} else {
-				k.line("VFMADD213PS %v, %s, %s", m, k.reg(unit), k.reg(v))
+				k.emitLine("VFMADD213PS %v, %s, %s", m, k.vecRegName(unit), k.vecRegName(v))
 			}
 			i++
 		})
 		k.jump(done)
 	})
-	k.scaleColumns()
-	k.place(done)
+	k.applyColumnScales()
+	k.placeLabel(done)
 }
 
-// convert emits a conversion between floats and integers, in place. It rounds to the nearest, and ties to even.
-func (a *asm) convert(amd64 string, arm64 uint32, v vec) {
-	if a.arm() {
-		a.word(arm64, v, v, 0)
+// convertLanes emits an instruction that converts the lanes of v between
+// float32 and int32, in place. The conversion rounds to nearest, with ties to
+// even.
+func (a *assembler) convertLanes(amd64Mnemonic string, arm64Opcode uint32, v vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(arm64Opcode, v, v, 0)
 	} else {
-		a.line("%s %s, %[2]s", amd64, a.reg(v))
+		a.emitLine("%s %s, %[2]s", amd64Mnemonic, a.vecRegName(v))
 	}
 }

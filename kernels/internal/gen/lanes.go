@@ -4,373 +4,399 @@ package main
 
 import "fmt"
 
-// laneBytes is the size of one value of all 16 examples.
-const laneBytes = 64
+// bytesPer16Lanes is the size of one element in the layout that has 16 examples
+// in the SIMD lanes: one float32 for each example.
+const bytesPer16Lanes = 64
 
-const laneTaps = 5
+// maxLaneWeightGradTaps is the most adjacent filter taps whose weight gradients
+// one micro-kernel of package lanes computes. It must equal the limit in that
+// package.
+const maxLaneWeightGradTaps = 5
 
-// lanes emits the inner loops on 16 examples in the lanes.
-func lanes(w *writer) {
-	most := 6
-	if w.vectors == 16 {
-		most = 3
+// emitBatchInLanesKernels emits the convolution and pooling kernels of package
+// lanes, whose SIMD lanes hold 16 examples of a batch.
+func emitBatchInLanesKernels(w *groupWriter) {
+	maxOutputs := 6
+	if w.numVecRegs == 16 {
+		maxOutputs = 3
 	}
-	w.set(".laneWidth", w.lanes)
-	w.set(".laneMost", most)
+	w.setTableEntry(".laneWidth", w.lanes)
+	w.setTableEntry(".laneMost", maxOutputs)
 	for _, pooled := range []string{"", "Max"} {
-		for o := 1; o <= most; o++ {
-			w.kernel(fmt.Sprintf(".laneTile%s[%d]", pooled, o), fmt.Sprintf("laneTile%s%d", pooled, o), "t *laneTile", func(a *asm) { newLaneTile(a, o).emit(pooled != "") })
+		for o := 1; o <= maxOutputs; o++ {
+			w.emitKernel(fmt.Sprintf(".laneTile%s[%d]", pooled, o), fmt.Sprintf("laneTile%s%d", pooled, o), "t *laneTile", func(a *assembler) { newLaneConvKernel(a, o).emit(pooled != "") })
 		}
 	}
-	w.laneSums()
-	w.laneWindows()
+	w.emitLaneWeightGradKernels()
+	w.emitLanePoolingKernels()
 	for _, op := range []string{"Load", "Save"} {
-		w.kernel(".lane"+op, "lane"+op, "b *laneBlocks", func(a *asm) { laneBlocks(a, op == "Load") })
+		w.emitKernel(".lane"+op, "lane"+op, "b *laneBlocks", func(a *assembler) { emitBatchLaneTranspose(a, op == "Load") })
 	}
-	w.lanePoints()
+	w.emitToomCookKernels()
 	for log := 2; log <= 4; log++ {
-		w.kernel(fmt.Sprintf(".laneFold[%d]", log), fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *asm) { laneFold(a, 1<<log) })
+		w.emitKernel(fmt.Sprintf(".laneFold[%d]", log), fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *assembler) { emitLaneSumReduction(a, 1<<log) })
 	}
 }
 
-// pixels are the places of the four pixels of a square: on amd64 two pointers
-// and an index, on arm64 four pointers.
-type pixels struct {
-	*asm
-	p   []ptr
-	col ptr
+// pixelPtrs2x2 holds the registers that address a 2×2 block of pixels. amd64
+// uses two row pointers, with the column stride as index register. arm64 uses
+// four pointers.
+type pixelPtrs2x2 struct {
+	*assembler
+	ptrs         []intReg
+	columnStride intReg
 }
 
-func (a *asm) pixels() *pixels {
-	s := &pixels{asm: a, col: a.pointer()}
+func (a *assembler) newPixelPtrs2x2() *pixelPtrs2x2 {
+	s := &pixelPtrs2x2{assembler: a, columnStride: a.allocIntReg()}
 	n := 2
-	if a.arm() {
+	if a.isARM64() {
 		n = 4
 	}
 	for range n {
-		s.p = append(s.p, a.pointer())
+		s.ptrs = append(s.ptrs, a.allocIntReg())
 	}
 	return s
 }
 
-// start sets the square's upper left pixel to p. The arguments have the
-// strides.
-func (s *pixels) start(p ptr, colOffset, rowOffset int) {
-	s.loadPointer(s.col, s.args, colOffset)
-	s.loadPointer(s.p[1], s.args, rowOffset)
-	s.move(s.p[0], p)
-	s.add(s.p[1], p)
-	if s.arm() {
-		s.move(s.p[2], s.p[1]) // below
-		s.move(s.p[1], p)
-		s.add(s.p[1], s.col)
-		s.move(s.p[3], s.p[2])
-		s.add(s.p[3], s.col)
+// setTopLeft points the registers at the 2×2 block whose top left pixel is at
+// the address p. It reads the column and row strides from the given offsets of
+// the kernel's argument struct.
+func (s *pixelPtrs2x2) setTopLeft(p intReg, columnStrideArgOffset, rowStrideArgOffset int) {
+	s.loadInt(s.columnStride, s.argStructPtr, columnStrideArgOffset)
+	s.loadInt(s.ptrs[1], s.argStructPtr, rowStrideArgOffset)
+	s.moveInt(s.ptrs[0], p)
+	s.addInt(s.ptrs[1], p)
+	if s.isARM64() {
+		s.moveInt(s.ptrs[2], s.ptrs[1]) // ptrs[2] points to the bottom left pixel of the 2×2 block
+		s.moveInt(s.ptrs[1], p)
+		s.addInt(s.ptrs[1], s.columnStride)
+		s.moveInt(s.ptrs[3], s.ptrs[2])
+		s.addInt(s.ptrs[3], s.columnStride)
 	}
 }
 
-// at returns the place of pixel q.
-func (s *pixels) at(q int) mem {
+// pixelAddress returns the address of one pixel of the 2×2 block. The pixels
+// are numbered 0 to 3, in row-major order.
+func (s *pixelPtrs2x2) pixelAddress(pixel int) memOperand {
 	switch {
-	case s.arm():
-		return at(s.p[q], 0)
-	case q&1 == 0:
-		return at(s.p[q/2], 0)
+	case s.isARM64():
+		return memAt(s.ptrs[pixel], 0)
+	case pixel&1 == 0:
+		return memAt(s.ptrs[pixel/2], 0)
 	}
-	return mem{base: s.p[q/2], index: s.col, scale: 1}
+	return memOperand{base: s.ptrs[pixel/2], index: s.columnStride, scale: 1}
 }
 
-func (s *pixels) moveBy(n int) {
-	for _, p := range s.p {
-		s.addConst(p, n)
-	}
-}
-
-func (s *pixels) moveOn(by ptr) {
-	for _, p := range s.p {
-		s.add(p, by)
+func (s *pixelPtrs2x2) advanceByConst(bytes int) {
+	for _, p := range s.ptrs {
+		s.addConst(p, bytes)
 	}
 }
 
-// A laneTile is the registers of a micro-kernel of correlation.
-type laneTile struct {
-	*asm
-	outputs int
-	sums    []vec // [output][pixel]
-	w       []vec
-	t       []vec
-	x       *pixels
-	wPtr    ptr
-	tmp     ptr
+func (s *pixelPtrs2x2) advanceByReg(bytes intReg) {
+	for _, p := range s.ptrs {
+		s.addInt(p, bytes)
+	}
 }
 
-func newLaneTile(a *asm, outputs int) *laneTile {
-	k := &laneTile{asm: a, outputs: outputs}
-	k.sums, k.w = a.take(4*outputs), a.take(outputs)
-	k.t = a.take(min(2, len(a.freeVectors)))
+// A laneConvKernel emits a convolution micro-kernel whose SIMD lanes hold
+// different examples, and holds its register assignment. A tile is a few output
+// channels of a 2×2 block of pixels.
+type laneConvKernel struct {
+	*assembler
+	numOutputChannels int
+	// accumulators holds the tile's sums, indexed by 4·(output channel) +
+	// pixel.
+	accumulators []vecReg
+	weights      []vecReg
+	tmp          []vecReg
+	pixelPtrs    *pixelPtrs2x2
+	weightsPtr   intReg
+	tmpIntReg    intReg
+}
+
+func newLaneConvKernel(a *assembler, numOutputChannels int) *laneConvKernel {
+	k := &laneConvKernel{assembler: a, numOutputChannels: numOutputChannels}
+	k.accumulators, k.weights = a.allocVecRegs(4*numOutputChannels), a.allocVecRegs(numOutputChannels)
+	k.tmp = a.allocVecRegs(min(2, len(a.freeVecRegs)))
 	return k
 }
 
-func (k *laneTile) emit(pooled bool) {
-	start, y, tiles := k.argument(offsetOf("laneTile.x")), k.argument(offsetOf("laneTile.y")), k.argument(offsetOf("laneTile.tiles"))
-	var arg ptr
-	if pooled {
-		arg = k.argument(offsetOf("laneTile.arg"))
+func (k *laneConvKernel) emit(fuseMaxPool bool) {
+	start, y, tiles := k.loadArg(offsetOf("laneTile.x")), k.loadArg(offsetOf("laneTile.y")), k.loadArg(offsetOf("laneTile.tiles"))
+	var arg intReg
+	if fuseMaxPool {
+		arg = k.loadArg(offsetOf("laneTile.arg"))
 	}
-	k.x, k.wPtr, k.tmp = k.pixels(), k.pointer(), k.pointer()
-	planes, rows, taps := k.pointer(), k.pointer(), k.tmp
-	k.loop(tiles, func() {
-		k.zero(k.sums...)
-		k.x.start(start, offsetOf("laneTile.xCol"), offsetOf("laneTile.xRow"))
-		k.loadPointer(k.wPtr, k.args, offsetOf("laneTile.w"))
-		k.loadPointer(planes, k.args, offsetOf("laneTile.planes"))
-		k.loop(planes, func() {
-			k.loadPointer(rows, k.args, offsetOf("laneTile.rows"))
-			k.loop(rows, func() {
-				k.loadPointer(taps, k.args, offsetOf("laneTile.taps"))
-				k.loop(taps, k.step)
-				k.skip(offsetOf("laneTile.xRowSkip"), offsetOf("laneTile.wRowSkip"))
+	k.pixelPtrs, k.weightsPtr, k.tmpIntReg = k.newPixelPtrs2x2(), k.allocIntReg(), k.allocIntReg()
+	planes, rows, taps := k.allocIntReg(), k.allocIntReg(), k.tmpIntReg
+	k.countedLoop(tiles, func() {
+		k.zero(k.accumulators...)
+		k.pixelPtrs.setTopLeft(start, offsetOf("laneTile.xCol"), offsetOf("laneTile.xRow"))
+		k.loadInt(k.weightsPtr, k.argStructPtr, offsetOf("laneTile.w"))
+		k.loadInt(planes, k.argStructPtr, offsetOf("laneTile.planes"))
+		k.countedLoop(planes, func() {
+			k.loadInt(rows, k.argStructPtr, offsetOf("laneTile.rows"))
+			k.countedLoop(rows, func() {
+				k.loadInt(taps, k.argStructPtr, offsetOf("laneTile.taps"))
+				k.countedLoop(taps, k.accumulateTap)
+				k.advanceInputAndWeightPtrs(offsetOf("laneTile.xRowSkip"), offsetOf("laneTile.wRowSkip"))
 			})
-			k.skip(offsetOf("laneTile.xPlaneSkip"), offsetOf("laneTile.wPlaneSkip"))
+			k.advanceInputAndWeightPtrs(offsetOf("laneTile.xPlaneSkip"), offsetOf("laneTile.wPlaneSkip"))
 		})
-		k.addArgument(start, offsetOf("laneTile.xNext"))
-		if pooled {
-			k.finishMax(y, arg, planes, rows)
-			k.addConst(arg, laneBytes)
+		k.addArg(start, offsetOf("laneTile.xNext"))
+		if fuseMaxPool {
+			k.maxPoolEpilogue(y, arg, planes, rows)
+			k.addConst(arg, bytesPer16Lanes)
 		} else {
-			k.finish(y, planes)
+			k.epilogue(y, planes)
 		}
-		k.addArgument(y, offsetOf("laneTile.yNext"))
+		k.addArg(y, offsetOf("laneTile.yNext"))
 	})
 }
 
-// addArgument adds an argument to p.
-func (k *laneTile) addArgument(p ptr, offset int) {
-	k.loadPointer(k.tmp, k.args, offset)
-	k.add(p, k.tmp)
+// addArg adds the field at argOffset of the kernel's argument struct to the
+// register dst. It overwrites tmpIntReg instead of allocating a register.
+func (k *laneConvKernel) addArg(dst intReg, argOffset int) {
+	k.loadInt(k.tmpIntReg, k.argStructPtr, argOffset)
+	k.addInt(dst, k.tmpIntReg)
 }
 
-func (k *laneTile) skip(x, w int) {
-	k.loadPointer(k.tmp, k.args, x)
-	k.x.moveOn(k.tmp)
-	k.addArgument(k.wPtr, w)
+func (k *laneConvKernel) advanceInputAndWeightPtrs(inputSkipArgOffset, weightSkipArgOffset int) {
+	k.loadInt(k.tmpIntReg, k.argStructPtr, inputSkipArgOffset)
+	k.pixelPtrs.advanceByReg(k.tmpIntReg)
+	k.addArg(k.weightsPtr, weightSkipArgOffset)
 }
 
-// step adds one tap's products.
-func (k *laneTile) step() {
-	for o, w := range k.w {
-		k.broadcast(w, at(k.wPtr, 4*o))
+// accumulateTap adds the products of one filter tap to the accumulators of all
+// pixels and output channels, and advances the input and weight pointers to the
+// next tap.
+func (k *laneConvKernel) accumulateTap() {
+	for o, w := range k.weights {
+		k.broadcast(w, memAt(k.weightsPtr, 4*o))
 	}
 	for q := range 4 {
-		t := k.t[q%len(k.t)]
-		k.load(t, k.x.at(q))
-		for o, w := range k.w {
-			k.fma(k.sums[4*o+q], t, w)
+		tmp := k.tmp[q%len(k.tmp)]
+		k.load(tmp, k.pixelPtrs.pixelAddress(q))
+		for o, w := range k.weights {
+			k.fma(k.accumulators[4*o+q], tmp, w)
 		}
 	}
-	k.x.moveBy(laneBytes)
-	k.addConst(k.wPtr, 4*k.outputs)
+	k.pixelPtrs.advanceByConst(bytesPer16Lanes)
+	k.addConst(k.weightsPtr, 4*k.numOutputChannels)
 }
 
-// eachPixel emits f for the place of each output and pixel in y.
-func (k *laneTile) eachPixel(y ptr, f func(o, q int, m mem)) {
-	k.x.start(y, offsetOf("laneTile.yCol"), offsetOf("laneTile.yRow"))
-	for o := range k.outputs {
+// forEachOutputPixel calls f for each output channel o and each pixel q of the
+// 2×2 tile, with its address in the output tile at y.
+func (k *laneConvKernel) forEachOutputPixel(y intReg, f func(o, q int, m memOperand)) {
+	k.pixelPtrs.setTopLeft(y, offsetOf("laneTile.yCol"), offsetOf("laneTile.yRow"))
+	for o := range k.numOutputChannels {
 		for q := range 4 {
-			f(o, q, k.x.at(q))
+			f(o, q, k.pixelPtrs.pixelAddress(q))
 		}
-		if o < k.outputs-1 {
-			k.loadPointer(k.tmp, k.args, offsetOf("laneTile.yO"))
-			k.x.moveOn(k.tmp)
+		if o < k.numOutputChannels-1 {
+			k.loadInt(k.tmpIntReg, k.argStructPtr, offsetOf("laneTile.yO"))
+			k.pixelPtrs.advanceByReg(k.tmpIntReg)
 		}
 	}
 }
 
-func (k *laneTile) finish(y, p ptr) {
-	whole := k.label()
-	k.jumpIfUnset(p, offsetOf("laneTile.add"), whole)
-	k.eachPixel(y, func(o, q int, m mem) { k.addMem(k.sums[4*o+q], k.sums[4*o+q], m, k.t[0]) })
-	k.place(whole)
-	k.loadPointer(p, k.args, offsetOf("laneTile.bias"))
-	for o := range k.outputs {
-		k.broadcast(k.t[0], at(p, 4*o))
-		for _, v := range k.sums[4*o : 4*o+4] {
-			k.addv(v, v, k.t[0])
+func (k *laneConvKernel) epilogue(outputPtr, tmpPtr intReg) {
+	whole := k.newLabel()
+	k.loadArgJumpIfZero(tmpPtr, offsetOf("laneTile.add"), whole)
+	k.forEachOutputPixel(outputPtr, func(o, q int, m memOperand) { k.addMem(k.accumulators[4*o+q], k.accumulators[4*o+q], m, k.tmp[0]) })
+	k.placeLabel(whole)
+	k.loadInt(tmpPtr, k.argStructPtr, offsetOf("laneTile.bias"))
+	for o := range k.numOutputChannels {
+		k.broadcast(k.tmp[0], memAt(tmpPtr, 4*o))
+		for _, v := range k.accumulators[4*o : 4*o+4] {
+			k.addVec(v, v, k.tmp[0])
 		}
 	}
-	low := k.w[0]
-	k.broadcast(low, at(k.args, offsetOf("laneTile.low")))
-	k.eachPixel(y, func(o, q int, m mem) {
-		k.atLeast(k.sums[4*o+q], low, k.t[0])
-		k.store(k.sums[4*o+q], m)
+	low := k.weights[0]
+	k.broadcast(low, memAt(k.argStructPtr, offsetOf("laneTile.low")))
+	k.forEachOutputPixel(outputPtr, func(o, q int, m memOperand) {
+		k.clampMin(k.accumulators[4*o+q], low, k.tmp[0])
+		k.store(k.accumulators[4*o+q], m)
 	})
 }
 
-func (k *laneTile) finishMax(y, arg, yo, argo ptr) {
-	k.release(k.w...)
-	k.release(k.t...)
-	bias := k.wPtr
-	k.loadPointer(bias, k.args, offsetOf("laneTile.bias"))
-	k.move(yo, y)
-	k.move(argo, arg)
-	constant, t, won := k.vector(), k.vector(), k.mask()
-	for o := range k.outputs {
-		v := k.sums[4*o : 4*o+4]
-		k.largest(v, constant, won, t, offsetOf("laneTile.one"))
-		k.broadcast(constant, at(bias, 4*o))
-		k.addv(v[0], v[0], constant)
-		k.broadcast(constant, at(k.args, offsetOf("laneTile.low")))
-		k.atLeast(v[0], constant, t)
-		k.store(v[0], at(yo, 0))
-		k.store(v[1], at(argo, 0))
-		if o < k.outputs-1 {
-			k.addArgument(yo, offsetOf("laneTile.yO"))
-			k.addArgument(argo, offsetOf("laneTile.argO"))
+func (k *laneConvKernel) maxPoolEpilogue(outputPtr, argmaxPtr, outputCursor, argmaxCursor intReg) {
+	k.releaseVecRegs(k.weights...)
+	k.releaseVecRegs(k.tmp...)
+	bias := k.weightsPtr
+	k.loadInt(bias, k.argStructPtr, offsetOf("laneTile.bias"))
+	k.moveInt(outputCursor, outputPtr)
+	k.moveInt(argmaxCursor, argmaxPtr)
+	constant, tmp, won := k.allocVecReg(), k.allocVecReg(), k.allocMaskReg()
+	for o := range k.numOutputChannels {
+		v := k.accumulators[4*o : 4*o+4]
+		k.maxAndArgmaxOf4(v, constant, won, tmp, offsetOf("laneTile.one"))
+		k.broadcast(constant, memAt(bias, 4*o))
+		k.addVec(v[0], v[0], constant)
+		k.broadcast(constant, memAt(k.argStructPtr, offsetOf("laneTile.low")))
+		k.clampMin(v[0], constant, tmp)
+		k.store(v[0], memAt(outputCursor, 0))
+		k.store(v[1], memAt(argmaxCursor, 0))
+		if o < k.numOutputChannels-1 {
+			k.addArg(outputCursor, offsetOf("laneTile.yO"))
+			k.addArg(argmaxCursor, offsetOf("laneTile.argO"))
 		}
 	}
-	k.unmask(won)
-	k.release(constant, t)
-	k.w, k.t = k.take(len(k.w)), k.take(len(k.t))
+	k.releaseMaskRegs(won)
+	k.releaseVecRegs(constant, tmp)
+	k.weights, k.tmp = k.allocVecRegs(len(k.weights)), k.allocVecRegs(len(k.tmp))
 }
 
-// largest sets v[0] to the first maximum of the four vectors v, and v[1] to its
-// place. one is the offset of the floats 1, 2 and 3 in the arguments.
-func (a *asm) largest(v []vec, constant vec, won mask, t vec, one int) {
-	a.beats(won, v[1], v[0], t)
-	a.choose(v[0], won, v[1], v[0])
-	a.broadcast(constant, at(a.args, one))
-	a.keep(v[1], won, constant)
-	a.beats(won, v[3], v[2], t)
-	a.choose(v[2], won, v[3], v[2])
-	a.broadcast(v[3], at(a.args, one+4))
-	a.broadcast(constant, at(a.args, one+8))
-	a.choose(v[3], won, constant, v[3])
-	a.beats(won, v[2], v[0], t)
-	a.choose(v[0], won, v[2], v[0])
-	a.choose(v[1], won, v[3], v[1])
+// maxAndArgmaxOf4 sets each lane of v[0] to the maximum of the four vectors v,
+// and of v[1] to the index of the first maximum, as a float. The kernel's
+// argument struct must have the floats 1, 2 and 3 at indexFloatsArgOffset.
+func (a *assembler) maxAndArgmaxOf4(v []vecReg, tmpConstant vecReg, tmpMask maskReg, tmp vecReg, indexFloatsArgOffset int) {
+	a.compareReplacesMax(tmpMask, v[1], v[0], tmp)
+	a.blend(v[0], tmpMask, v[1], v[0])
+	a.broadcast(tmpConstant, memAt(a.argStructPtr, indexFloatsArgOffset))
+	a.copyMaskedOrZero(v[1], tmpMask, tmpConstant)
+	a.compareReplacesMax(tmpMask, v[3], v[2], tmp)
+	a.blend(v[2], tmpMask, v[3], v[2])
+	a.broadcast(v[3], memAt(a.argStructPtr, indexFloatsArgOffset+4))
+	a.broadcast(tmpConstant, memAt(a.argStructPtr, indexFloatsArgOffset+8))
+	a.blend(v[3], tmpMask, tmpConstant, v[3])
+	a.compareReplacesMax(tmpMask, v[2], v[0], tmp)
+	a.blend(v[0], tmpMask, v[2], v[0])
+	a.blend(v[1], tmpMask, v[3], v[1])
 }
 
-// laneSums emits the micro-kernels of gradients for every number of taps and as
-// many outputs as there are registers for.
-func (w *writer) laneSums() {
-	for taps := 1; taps <= laneTaps; taps++ {
-		outputs := min(6, (w.vectors-1)/taps-1)
-		if w.vectors == 32 {
-			outputs = min(6, (w.vectors-2)/taps-1)
+// emitLaneWeightGradKernels emits the micro-kernels for a convolution's weight
+// gradient with examples in the SIMD lanes. There is one for each number of
+// filter taps, and each number of output channels that fits in the registers.
+func (w *groupWriter) emitLaneWeightGradKernels() {
+	for taps := 1; taps <= maxLaneWeightGradTaps; taps++ {
+		outputs := min(6, (w.numVecRegs-1)/taps-1)
+		if w.numVecRegs == 32 {
+			outputs = min(6, (w.numVecRegs-2)/taps-1)
 		}
-		w.set(fmt.Sprintf(".laneSumMost[%d]", taps), outputs)
+		w.setTableEntry(fmt.Sprintf(".laneSumMost[%d]", taps), outputs)
 		for o := 1; o <= outputs; o++ {
-			w.kernel(fmt.Sprintf(".laneSum[%d][%d]", taps, o), fmt.Sprintf("laneSum%dx%d", o, taps), "s *laneSum", func(a *asm) { newLaneSum(a, o, taps).emit() })
+			w.emitKernel(fmt.Sprintf(".laneSum[%d][%d]", taps, o), fmt.Sprintf("laneSum%dx%d", o, taps), "s *laneSum", func(a *assembler) { newLaneWeightGradKernel(a, o, taps).emit() })
 		}
 	}
 }
 
-// A laneSum is the registers of a micro-kernel of gradients.
-type laneSum struct {
-	*asm
-	outputs, taps int
-	sums          []vec // [output][tap]
-	x, t          []vec
-	g             []ptr // amd64: of outputs 0 and 3; arm64: of each
-	gO            ptr
+// A laneWeightGradKernel emits a micro-kernel for a convolution's weight
+// gradient whose SIMD lanes hold different examples, and holds its register
+// assignment.
+type laneWeightGradKernel struct {
+	*assembler
+	numOutputChannels, numTaps int
+	// accumulators holds the weight gradients, indexed by (output
+	// channel)·numTaps + tap.
+	accumulators []vecReg
+	inputs, tmp  []vecReg
+	// outputGradPtrs point to the output gradient: to the channels 0 and 3 on
+	// amd64, and to every channel on arm64.
+	outputGradPtrs          []intReg
+	outputGradChannelStride intReg
 }
 
-func newLaneSum(a *asm, outputs, taps int) *laneSum {
-	k := &laneSum{asm: a, outputs: outputs, taps: taps}
-	k.sums, k.x = a.take(outputs*taps), a.take(taps)
-	k.t = a.take(min(2, len(a.freeVectors)))
+func newLaneWeightGradKernel(a *assembler, numOutputChannels, numTaps int) *laneWeightGradKernel {
+	k := &laneWeightGradKernel{assembler: a, numOutputChannels: numOutputChannels, numTaps: numTaps}
+	k.accumulators, k.inputs = a.allocVecRegs(numOutputChannels*numTaps), a.allocVecRegs(numTaps)
+	k.tmp = a.allocVecRegs(min(2, len(a.freeVecRegs)))
 	return k
 }
 
-func (k *laneSum) emit() {
-	k.zero(k.sums...)
-	out, outO := k.argument(offsetOf("laneSum.out")), k.argument(offsetOf("laneSum.outO"))
-	k.eachSum(out, outO, func(_ vec, m mem) { k.prefetch(m) })
-	k.free(out, outO)
-	x, step := k.argument(offsetOf("laneSum.x")), k.argument(offsetOf("laneSum.xStep"))
-	k.spread()
-	rows, cols, tmp := k.argument(offsetOf("laneSum.rows")), k.pointer(), k.pointer()
-	k.loop(rows, func() {
-		k.loadPointer(cols, k.args, offsetOf("laneSum.cols"))
-		k.loop(cols, func() {
-			for i, v := range k.x {
-				k.load(v, at(x, laneBytes*i))
+func (k *laneWeightGradKernel) emit() {
+	k.zero(k.accumulators...)
+	outPtr, channelStride := k.loadArg(offsetOf("laneSum.out")), k.loadArg(offsetOf("laneSum.outO"))
+	k.forEachAccumulator(outPtr, channelStride, func(_ vecReg, m memOperand) { k.prefetchL1(m) })
+	k.releaseIntRegs(outPtr, channelStride)
+	x, step := k.loadArg(offsetOf("laneSum.x")), k.loadArg(offsetOf("laneSum.xStep"))
+	k.loadOutputGradPtrs()
+	rows, cols, tmp := k.loadArg(offsetOf("laneSum.rows")), k.allocIntReg(), k.allocIntReg()
+	k.countedLoop(rows, func() {
+		k.loadInt(cols, k.argStructPtr, offsetOf("laneSum.cols"))
+		k.countedLoop(cols, func() {
+			for i, v := range k.inputs {
+				k.load(v, memAt(x, bytesPer16Lanes*i))
 			}
-			for o := range k.outputs {
-				t := k.t[o%len(k.t)]
-				k.load(t, k.gAt(o))
-				for i, v := range k.x {
-					k.fma(k.sums[o*k.taps+i], t, v)
+			for o := range k.numOutputChannels {
+				tmp := k.tmp[o%len(k.tmp)]
+				k.load(tmp, k.outputGradAddress(o))
+				for i, v := range k.inputs {
+					k.fma(k.accumulators[o*k.numTaps+i], tmp, v)
 				}
 			}
-			k.add(x, step)
-			for _, p := range k.g {
-				k.addConst(p, laneBytes)
+			k.addInt(x, step)
+			for _, p := range k.outputGradPtrs {
+				k.addConst(p, bytesPer16Lanes)
 			}
 		})
-		k.loadPointer(tmp, k.args, offsetOf("laneSum.xRowSkip"))
-		k.add(x, tmp)
-		k.loadPointer(tmp, k.args, offsetOf("laneSum.gRowSkip"))
-		for _, p := range k.g {
-			k.add(p, tmp)
+		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.xRowSkip"))
+		k.addInt(x, tmp)
+		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.gRowSkip"))
+		for _, p := range k.outputGradPtrs {
+			k.addInt(p, tmp)
 		}
 	})
-	k.finish(tmp, rows, cols)
+	k.storeAccumulators(tmp, rows, cols)
 }
 
-// spread loads the pointers to the outputs' gradients.
-func (k *laneSum) spread() {
-	k.g, k.gO = []ptr{k.argument(offsetOf("laneSum.g"))}, k.argument(offsetOf("laneSum.gO"))
-	next := func(from ptr) ptr {
-		p := k.pointer()
-		k.move(p, from)
-		k.add(p, k.gO)
+// loadOutputGradPtrs allocates and sets the registers that address the channels
+// of the output gradient.
+func (k *laneWeightGradKernel) loadOutputGradPtrs() {
+	k.outputGradPtrs, k.outputGradChannelStride = []intReg{k.loadArg(offsetOf("laneSum.g"))}, k.loadArg(offsetOf("laneSum.gO"))
+	next := func(from intReg) intReg {
+		p := k.allocIntReg()
+		k.moveInt(p, from)
+		k.addInt(p, k.outputGradChannelStride)
 		return p
 	}
-	if k.arm() {
-		for len(k.g) < k.outputs {
-			k.g = append(k.g, next(k.g[len(k.g)-1]))
+	if k.isARM64() {
+		for len(k.outputGradPtrs) < k.numOutputChannels {
+			k.outputGradPtrs = append(k.outputGradPtrs, next(k.outputGradPtrs[len(k.outputGradPtrs)-1]))
 		}
-	} else if k.outputs > 3 {
-		third := next(k.g[0])
-		k.add(third, k.gO)
-		k.add(third, k.gO)
-		k.g = append(k.g, third)
+	} else if k.numOutputChannels > 3 {
+		third := next(k.outputGradPtrs[0])
+		k.addInt(third, k.outputGradChannelStride)
+		k.addInt(third, k.outputGradChannelStride)
+		k.outputGradPtrs = append(k.outputGradPtrs, third)
 	}
 }
 
-// gAt returns the place of output o's gradient.
-func (k *laneSum) gAt(o int) mem {
+// outputGradAddress returns the address of the current pixel in one channel of
+// the output gradient.
+func (k *laneWeightGradKernel) outputGradAddress(channel int) memOperand {
 	switch {
-	case k.arm():
-		return at(k.g[o], 0)
-	case o == 0:
-		return at(k.g[0], 0)
-	case o == 3:
-		return at(k.g[1], 0)
-	case o == 5:
-		return mem{base: k.g[1], index: k.gO, scale: 2}
+	case k.isARM64():
+		return memAt(k.outputGradPtrs[channel], 0)
+	case channel == 0:
+		return memAt(k.outputGradPtrs[0], 0)
+	case channel == 3:
+		return memAt(k.outputGradPtrs[1], 0)
+	case channel == 5:
+		return memOperand{base: k.outputGradPtrs[1], index: k.outputGradChannelStride, scale: 2}
 	}
-	return mem{base: k.g[0], index: k.gO, scale: o}
+	return memOperand{base: k.outputGradPtrs[0], index: k.outputGradChannelStride, scale: channel}
 }
 
-func (k *laneSum) finish(out, outO, add ptr) {
-	whole := k.label()
-	k.loadPointer(outO, k.args, offsetOf("laneSum.outO"))
-	k.jumpIfUnset(add, offsetOf("laneSum.add"), whole)
-	k.eachSum(out, outO, func(v vec, m mem) { k.addMem(v, v, m, k.t[0]) })
-	k.place(whole)
-	k.eachSum(out, outO, k.store)
+func (k *laneWeightGradKernel) storeAccumulators(outPtr, channelStride, tmp intReg) {
+	whole := k.newLabel()
+	k.loadInt(channelStride, k.argStructPtr, offsetOf("laneSum.outO"))
+	k.loadArgJumpIfZero(tmp, offsetOf("laneSum.add"), whole)
+	k.forEachAccumulator(outPtr, channelStride, func(v vecReg, m memOperand) { k.addMem(v, v, m, k.tmp[0]) })
+	k.placeLabel(whole)
+	k.forEachAccumulator(outPtr, channelStride, k.store)
 }
 
-func (k *laneSum) eachSum(out, outO ptr, f func(v vec, m mem)) {
-	k.loadPointer(out, k.args, offsetOf("laneSum.out"))
-	for o := range k.outputs {
-		for i := range k.taps {
-			f(k.sums[o*k.taps+i], at(out, laneBytes*i))
+func (k *laneWeightGradKernel) forEachAccumulator(outPtr, channelStride intReg, f func(v vecReg, m memOperand)) {
+	k.loadInt(outPtr, k.argStructPtr, offsetOf("laneSum.out"))
+	for o := range k.numOutputChannels {
+		for i := range k.numTaps {
+			f(k.accumulators[o*k.numTaps+i], memAt(outPtr, bytesPer16Lanes*i))
 		}
-		if o < k.outputs-1 {
-			k.add(out, outO)
+		if o < k.numOutputChannels-1 {
+			k.addInt(outPtr, channelStride)
 		}
 	}
 }

@@ -15,14 +15,17 @@ import (
 	"sync"
 )
 
-// sizes lays structs out. All targets have the same sizes and alignments.
-var sizes = types.SizesFor("gc", "amd64")
+// typeSizes computes the memory layout of the kernels' argument structs. amd64
+// and arm64 have the same sizes and alignments.
+var typeSizes = types.SizesFor("gc", "amd64")
 
-// structs has the types of the internal packages by name, among them the arguments of the loops.
-// Errors are ignored: a package need not compile before its generated files are written.
-var structs = sync.OnceValue(func() map[string][]types.Type {
+// typesByLowercaseName parses the packages in kernels/internal once, and
+// returns their types, which include the kernels' argument structs. It ignores
+// type errors, because a package need not compile before its generated files
+// are written.
+var typesByLowercaseName = sync.OnceValue(func() map[string][]types.Type {
 	all := map[string][]types.Type{}
-	folders, _ := filepath.Glob("internal/*") // the patterns are valid
+	folders, _ := filepath.Glob("internal/*") // Glob fails only if the pattern is malformed
 	for _, folder := range folders {
 		paths, _ := filepath.Glob(folder + "/*.go")
 		positions := token.NewFileSet()
@@ -32,7 +35,7 @@ var structs = sync.OnceValue(func() map[string][]types.Type {
 				files = append(files, file)
 			}
 		}
-		config := types.Config{IgnoreFuncBodies: true, Importer: onlyUnsafe{}, Error: func(error) {}}
+		config := types.Config{IgnoreFuncBodies: true, Importer: unsafeOnlyImporter{}, Error: func(error) {}}
 		checked, _ := config.Check(folder, positions, files, nil)
 		for _, name := range checked.Scope().Names() {
 			if t, ok := checked.Scope().Lookup(name).(*types.TypeName); ok {
@@ -43,47 +46,54 @@ var structs = sync.OnceValue(func() map[string][]types.Type {
 	return all
 })
 
-type onlyUnsafe struct{}
+// An unsafeOnlyImporter is a types.Importer that can import only package
+// unsafe. So an argument struct of a kernel cannot embed or contain a type from
+// another package.
+type unsafeOnlyImporter struct{}
 
-func (onlyUnsafe) Import(path string) (*types.Package, error) {
+func (unsafeOnlyImporter) Import(path string) (*types.Package, error) {
 	if path != "unsafe" {
 		return nil, errors.ErrUnsupported
 	}
 	return types.Unsafe, nil
 }
 
-// layouts caches layoutOf, which most instructions need.
-var layouts = map[string]map[string]int{}
+// fieldOffsetsByStruct caches the results of structFieldOffsets, because most
+// emitted instructions look up a field offset.
+var fieldOffsetsByStruct = map[string]map[string]int{}
 
-// layoutOf returns the offsets of a struct's fields by name, and its size under "".
-func layoutOf(name string) map[string]int {
-	if layout, ok := layouts[name]; ok {
+// structFieldOffsets returns the byte offsets of a struct's fields, by their
+// names in lower case. The key "" has the struct's size. It panics unless
+// exactly one type in the kernels' internal packages has the name.
+func structFieldOffsets(structName string) map[string]int {
+	if layout, ok := fieldOffsetsByStruct[structName]; ok {
 		return layout
 	}
-	found := structs()[strings.ToLower(name)]
+	found := typesByLowercaseName()[strings.ToLower(structName)]
 	if len(found) != 1 {
-		panic(fmt.Sprintf("want one struct %s, found %v", name, found))
+		panic(fmt.Sprintf("want one struct %s, found %v", structName, found))
 	}
 	t := found[0].Underlying().(*types.Struct)
 	if strings.Contains(t.String(), "invalid type") {
-		panic("struct " + name + " has a field of another package, whose size is unknown: " + t.String())
+		panic("struct " + structName + " has a field of another package, whose size is unknown: " + t.String())
 	}
-	layout := map[string]int{"": int(sizes.Sizeof(t))}
-	for i, offset := range sizes.Offsetsof(slices.Collect(t.Fields())) {
+	layout := map[string]int{"": int(typeSizes.Sizeof(t))}
+	for i, offset := range typeSizes.Offsetsof(slices.Collect(t.Fields())) {
 		layout[strings.ToLower(t.Field(i).Name())] = int(offset)
 	}
-	layouts[name] = layout
+	fieldOffsetsByStruct[structName] = layout
 	return layout
 }
 
-// offsetOf returns the offset of a field, such as tile.aRow. Case does not matter.
-func offsetOf(path string) int {
-	name, field, _ := strings.Cut(path, ".")
-	offset, ok := layoutOf(name)[strings.ToLower(field)]
+// offsetOf returns the byte offset of a field in a kernel's argument struct,
+// given a name such as "tile.aRow". The name is case-insensitive.
+func offsetOf(structDotField string) int {
+	name, field, _ := strings.Cut(structDotField, ".")
+	offset, ok := structFieldOffsets(name)[strings.ToLower(field)]
 	if !ok {
-		panic("no struct has the field " + path)
+		panic("no struct has the field " + structDotField)
 	}
 	return offset
 }
 
-func sizeOf(name string) int { return layoutOf(name)[""] }
+func sizeOf(structName string) int { return structFieldOffsets(structName)[""] }

@@ -7,321 +7,352 @@ import (
 	"math/bits"
 )
 
-// linear emits the loops that fully connected layers need beside the tiles: transposition, and
-// sums over micro-batches.
-func linear(w *writer) {
-	w.kernel(".transpose", "transpose", "m *matrices", transpose)
-	w.kernel(".gather", "gatherPanels", "p *PanelGather", gatherPanels)
-	rows, columns := w.tileSize()
+// emitPackingAndTreeGEMMKernels emits the kernels that fully connected layers
+// need besides the plain GEMM: matrix transposition, packing into panels, and
+// the micro-kernels that sum weight gradients over micro-batches in a fixed
+// tree.
+func emitPackingAndTreeGEMMKernels(w *groupWriter) {
+	w.emitKernel(".transpose", "transpose", "m *matrices", emitMatrixTranspose)
+	w.emitKernel(".gather", "gatherPanels", "p *PanelGather", emitPanelPacking)
+	rows, columns := w.tallestTileShape()
 	for c := 1; c <= columns; c++ {
 		for r := 1; r <= rows; r++ {
-			w.kernel(fmt.Sprintf(".trees[%d][%d]", c, r), fmt.Sprintf("tree%dx%d", r, 16*c), "t *TreeTile", func(a *asm) { treeKernel(a, r, c) })
+			w.emitKernel(fmt.Sprintf(".trees[%d][%d]", c, r), fmt.Sprintf("tree%dx%d", r, 16*c), "t *TreeTile", func(a *assembler) { emitTreeReductionGEMM(a, r, c) })
 		}
 	}
 }
 
-// transpose emits the transposition of a matrix, a square of vectors at a time.
-func transpose(a *asm) {
-	src, dst := a.argument(offsetOf("matrices.src")), a.argument(offsetOf("matrices.dst"))
-	srcRow, dstRow := a.argument(offsetOf("matrices.srcRow")), a.argument(offsetOf("matrices.dstRow"))
-	columns := a.argument(offsetOf("matrices.columns"))
-	squares := bits.Len(uint(16/a.lanes)) - 1 // log2 of vectors in 16 floats
+// emitMatrixTranspose emits a kernel that transposes a matrix in square blocks,
+// whose side is the length of a SIMD vector.
+func emitMatrixTranspose(a *assembler) {
+	src, dst := a.loadArg(offsetOf("matrices.src")), a.loadArg(offsetOf("matrices.dst"))
+	srcRow, dstRow := a.loadArg(offsetOf("matrices.srcRow")), a.loadArg(offsetOf("matrices.dstRow"))
+	columns := a.loadArg(offsetOf("matrices.columns"))
+	squares := bits.Len(uint(16/a.lanes)) - 1 // log₂ of the number of vectors that hold 16 floats
 	if squares > 0 {
 		a.shiftLeft(columns, squares)
 	}
-	rows, s, d, p := a.pointer(), a.pointer(), a.pointer(), a.pointer()
-	v, t := a.take(a.lanes), a.take(a.lanes)
-	a.loop(columns, func() {
-		a.move(s, src)
-		a.move(d, dst)
-		a.loadPointer(rows, a.args, offsetOf("matrices.rows"))
+	rows, s, d, p := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocIntReg()
+	v, tmp := a.allocVecRegs(a.lanes), a.allocVecRegs(a.lanes)
+	a.countedLoop(columns, func() {
+		a.moveInt(s, src)
+		a.moveInt(d, dst)
+		a.loadInt(rows, a.argStructPtr, offsetOf("matrices.rows"))
 		if squares > 0 {
 			a.shiftLeft(rows, squares)
 		}
-		a.loop(rows, func() {
+		a.countedLoop(rows, func() {
 			for _, r := range v {
-				a.load(r, at(s, 0))
-				a.add(s, srcRow)
+				a.load(r, memAt(s, 0))
+				a.addInt(s, srcRow)
 			}
-			out := a.square(v, t)
-			a.move(p, d)
+			out := a.transposeSquareBlock(v, tmp)
+			a.moveInt(p, d)
 			for _, r := range out {
-				a.store(r, at(p, 0))
-				a.add(p, dstRow)
+				a.store(r, memAt(p, 0))
+				a.addInt(p, dstRow)
 			}
-			a.addConst(d, a.bytes())
+			a.addConst(d, a.vectorBytes())
 		})
-		a.addConst(src, a.bytes())
-		a.move(p, dstRow)
+		a.addConst(src, a.vectorBytes())
+		a.moveInt(p, dstRow)
 		a.shiftLeft(p, bits.Len(uint(a.lanes))-1)
-		a.add(dst, p)
+		a.addInt(dst, p)
 	})
 }
 
-// square transposes the square of the vectors v with the help of as many others, and returns
-// the vectors that hold the result.
-func (a *asm) square(v, t []vec) []vec {
-	for i := 0; i < len(v); i += 2 { // pairs of rows
-		a.interleave("PS", false, t[i], v[i], v[i+1])
-		a.interleave("PS", true, t[i+1], v[i], v[i+1])
+// transposeSquareBlock transposes a square block of floats that has one vector
+// register for each row. tmp must have as many registers as rows. It overwrites
+// both sets, and returns the set that holds the result.
+func (a *assembler) transposeSquareBlock(rows, tmp []vecReg) []vecReg {
+	// The transposition first interleaves the floats of each pair of
+	// adjacent rows.
+	for i := 0; i < len(rows); i += 2 {
+		a.unpackLanes("PS", false, tmp[i], rows[i], rows[i+1])
+		a.unpackLanes("PS", true, tmp[i+1], rows[i], rows[i+1])
 	}
-	for i := 0; i < len(v); i += 4 { // v[i+j] has column j of each quarter, rows i to i+3
-		a.interleave("PD", false, v[i], t[i], t[i+2])
-		a.interleave("PD", true, v[i+1], t[i], t[i+2])
-		a.interleave("PD", false, v[i+2], t[i+1], t[i+3])
-		a.interleave("PD", true, v[i+3], t[i+1], t[i+3])
+	// The second stage completes a 4×4 transposition within each 128-bit
+	// lane. There, rows[i+j] then holds column j of the original rows i to
+	// i+3.
+	for i := 0; i < len(rows); i += 4 {
+		a.unpackLanes("PD", false, rows[i], tmp[i], tmp[i+2])
+		a.unpackLanes("PD", true, rows[i+1], tmp[i], tmp[i+2])
+		a.unpackLanes("PD", false, rows[i+2], tmp[i+1], tmp[i+3])
+		a.unpackLanes("PD", true, rows[i+3], tmp[i+1], tmp[i+3])
 	}
 	switch a.lanes {
 	case 8:
 		for j := range 4 {
-			a.line("VPERM2F128 $0x20, %s, %s, %s", a.reg(v[4+j]), a.reg(v[j]), a.reg(t[j]))
-			a.line("VPERM2F128 $0x31, %s, %s, %s", a.reg(v[4+j]), a.reg(v[j]), a.reg(t[4+j]))
+			a.emitLine("VPERM2F128 $0x20, %s, %s, %s", a.vecRegName(rows[4+j]), a.vecRegName(rows[j]), a.vecRegName(tmp[j]))
+			a.emitLine("VPERM2F128 $0x31, %s, %s, %s", a.vecRegName(rows[4+j]), a.vecRegName(rows[j]), a.vecRegName(tmp[4+j]))
 		}
-		return t
+		return tmp
 	case 16:
-		quarters := func(select4 int, d, x, y vec) {
-			a.line("VSHUFF32X4 $0x%02x, %s, %s, %s", select4, a.reg(y), a.reg(x), a.reg(d))
+		quarters := func(select4 int, dst, x, y vecReg) {
+			a.emitLine("VSHUFF32X4 $0x%02x, %s, %s, %s", select4, a.vecRegName(y), a.vecRegName(x), a.vecRegName(dst))
 		}
 		for j := range 4 {
-			quarters(0x44, t[j], v[j], v[4+j])
-			quarters(0xee, t[4+j], v[j], v[4+j])
-			quarters(0x44, t[8+j], v[8+j], v[12+j])
-			quarters(0xee, t[12+j], v[8+j], v[12+j])
+			quarters(0x44, tmp[j], rows[j], rows[4+j])
+			quarters(0xee, tmp[4+j], rows[j], rows[4+j])
+			quarters(0x44, tmp[8+j], rows[8+j], rows[12+j])
+			quarters(0xee, tmp[12+j], rows[8+j], rows[12+j])
 		}
 		for j := range 4 {
-			quarters(0x88, v[j], t[j], t[8+j])
-			quarters(0xdd, v[4+j], t[j], t[8+j])
-			quarters(0x88, v[8+j], t[4+j], t[12+j])
-			quarters(0xdd, v[12+j], t[4+j], t[12+j])
+			quarters(0x88, rows[j], tmp[j], tmp[8+j])
+			quarters(0xdd, rows[4+j], tmp[j], tmp[8+j])
+			quarters(0x88, rows[8+j], tmp[4+j], tmp[12+j])
+			quarters(0xdd, rows[12+j], tmp[4+j], tmp[12+j])
 		}
 	}
-	return v
+	return rows
 }
 
-// interleave takes elements of x and y in turn, from the lower or the upper half
-// of each quarter of 128 bits: floats for PS, pairs of floats for PD.
-func (a *asm) interleave(size string, upper bool, d, x, y vec) {
-	if a.arm() {
-		op := uint32(0x4e803800) // ZIP1, of four
-		if size == "PD" {
+// unpackLanes interleaves the elements of x and y into dst, like UNPCKL and
+// UNPCKH on x86. It takes the lower or the upper half of each 128-bit lane. The
+// elements are floats if elementSuffix is "PS", and pairs of floats if it is
+// "PD".
+func (a *assembler) unpackLanes(elementSuffix string, upperHalf bool, dst, x, y vecReg) {
+	if a.isARM64() {
+		op := uint32(0x4e803800) // NEON ZIP1: interleaves the lower 32-bit lanes of two vectors
+		if elementSuffix == "PD" {
 			op |= 0x00400000
 		}
-		if upper {
+		if upperHalf {
 			op |= 0x00004000
 		}
-		a.word(op, d, x, y)
+		a.emitARM64Word(op, dst, x, y)
 		return
 	}
 	half := "L"
-	if upper {
+	if upperHalf {
 		half = "H"
 	}
-	a.line("VUNPCK%s%s %s, %s, %s", half, size, a.reg(y), a.reg(x), a.reg(d))
+	a.emitLine("VUNPCK%s%s %s, %s, %s", half, elementSuffix, a.vecRegName(y), a.vecRegName(x), a.vecRegName(dst))
 }
 
-// gatherPanels emits the copy of a matrix to panels, row by row. Rows are too far apart for
-// the processor to predict the next one, so the loop prefetches the eighth from here.
-func gatherPanels(a *asm) {
-	src, srcRow := a.argument(offsetOf("panelGather.src")), a.argument(offsetOf("panelGather.srcRow"))
-	dst, dstPanel := a.argument(offsetOf("panelGather.dst")), a.argument(offsetOf("panelGather.dstPanel"))
-	rows, panels, width := a.argument(offsetOf("panelGather.rows")), a.pointer(), a.pointer()
-	from, to, p, ahead := a.pointer(), a.pointer(), a.pointer(), a.pointer()
-	v := a.take(16 / a.lanes)
-	a.loop(rows, func() {
-		a.move(from, src)
-		a.move(ahead, srcRow)
+// emitPanelPacking emits the kernel that packs a matrix into GEMM panels, row
+// by row. The rows are too far apart for the hardware prefetcher, so the kernel
+// prefetches eight rows ahead.
+func emitPanelPacking(a *assembler) {
+	src, srcRow := a.loadArg(offsetOf("panelGather.src")), a.loadArg(offsetOf("panelGather.srcRow"))
+	dst, dstPanel := a.loadArg(offsetOf("panelGather.dst")), a.loadArg(offsetOf("panelGather.dstPanel"))
+	rows, panels, width := a.loadArg(offsetOf("panelGather.rows")), a.allocIntReg(), a.allocIntReg()
+	from, to, p, ahead := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocIntReg()
+	v := a.allocVecRegs(16 / a.lanes)
+	a.countedLoop(rows, func() {
+		a.moveInt(from, src)
+		a.moveInt(ahead, srcRow)
 		a.shiftLeft(ahead, 3)
-		a.add(ahead, src)
-		a.move(to, dst)
-		a.loadPointer(panels, a.args, offsetOf("panelGather.panels"))
-		a.loop(panels, func() {
-			a.move(p, to)
-			a.loadPointer(width, a.args, offsetOf("panelGather.width"))
-			a.loop(width, func() {
-				a.prefetchSecond(at(ahead, 0))
+		a.addInt(ahead, src)
+		a.moveInt(to, dst)
+		a.loadInt(panels, a.argStructPtr, offsetOf("panelGather.panels"))
+		a.countedLoop(panels, func() {
+			a.moveInt(p, to)
+			a.loadInt(width, a.argStructPtr, offsetOf("panelGather.width"))
+			a.countedLoop(width, func() {
+				a.prefetchL2(memAt(ahead, 0))
 				a.addConst(ahead, 64)
 				for i, r := range v {
-					a.load(r, at(from, i*a.bytes()))
+					a.load(r, memAt(from, i*a.vectorBytes()))
 				}
 				for i, r := range v {
-					a.store(r, at(p, i*a.bytes()))
+					a.store(r, memAt(p, i*a.vectorBytes()))
 				}
 				a.addConst(from, 64)
 				a.addConst(p, 64)
 			})
-			a.add(to, dstPanel)
+			a.addInt(to, dstPanel)
 		})
-		a.add(src, srcRow)
-		a.loadPointer(width, a.args, offsetOf("panelGather.width"))
+		a.addInt(src, srcRow)
+		a.loadInt(width, a.argStructPtr, offsetOf("panelGather.width"))
 		a.shiftLeft(width, 6)
-		a.add(dst, width)
+		a.addInt(dst, width)
 	})
 }
 
-// treeKernel emits the sums of a tile over the leaves of a tree. The sums of a leaf are in
-// registers. The sums that wait for their sibling are on a stack.
-func treeKernel(a *asm, rows, columns16 int) {
-	k := newTileKernel(a, rows, columns16, ofColumns)
-	ap, b := k.rowPtrs[0], a.argument(offsetOf("treeTile.b"))
-	k.bPtr, k.bStep, k.aStep = a.pointer(), a.argument(offsetOf("treeTile.bStep")), a.argument(offsetOf("treeTile.aStep"))
-	c, groups := a.argument(offsetOf("treeTile.c")), a.argument(offsetOf("treeTile.groups"))
-	t := treeRegisters{leaf: a.pointer(), left: a.pointer(), stack: a.pointer(), count: a.pointer()}
-	if t.prefetches = rows > 8 && columns16 == 2; t.prefetches {
-		t.next = a.argument(offsetOf("treeTile.next"))
-		a.add(t.next, b)
+// emitTreeReductionGEMM emits a GEMM micro-kernel for weight gradients, which
+// adds the K blocks of all micro-batches in a fixed summation tree (see
+// gemm.TreeTile). The sums of the current leaf are in registers. Partial sums
+// that wait for their sibling in the tree are on a stack in memory.
+func emitTreeReductionGEMM(a *assembler, rows, columnsDiv16 int) {
+	k := newGEMMKernel(a, rows, columnsDiv16, layoutColumnMajor)
+	ap, b := k.aRowPtrs[0], a.loadArg(offsetOf("treeTile.b"))
+	k.bPtr, k.bStride, k.aStride = a.allocIntReg(), a.loadArg(offsetOf("treeTile.bStep")), a.loadArg(offsetOf("treeTile.aStep"))
+	c, groups := a.loadArg(offsetOf("treeTile.c")), a.loadArg(offsetOf("treeTile.groups"))
+	tree := treeReductionRegs{leafPtr: a.allocIntReg(), numLeavesRemaining: a.allocIntReg(), stackTopPtr: a.allocIntReg(), loopCounter: a.allocIntReg()}
+	if tree.prefetchesNextB = rows > 8 && columnsDiv16 == 2; tree.prefetchesNextB {
+		tree.nextBPrefetchPtr = a.loadArg(offsetOf("treeTile.next"))
+		a.addInt(tree.nextBPrefetchPtr, b)
 	}
-	a.loop(groups, func() {
-		k.prefetchAhead(c, t)
-		a.move(k.bPtr, b)
-		a.loadPointer(ap, a.args, offsetOf("treeTile.a"))
-		a.loadPointer(t.leaf, a.args, offsetOf("treeTile.leaves"))
-		a.loadPointer(t.left, a.args, offsetOf("treeTile.count"))
-		a.loadPointer(t.stack, a.args, offsetOf("treeTile.stack"))
-		if n := len(k.sums); n <= len(a.freeVectors) {
-			second := a.take(n)
-			k.pairedLeaves(t, second)
-			a.release(second...)
+	a.countedLoop(groups, func() {
+		k.prefetchMatricesUsedNext(c, tree)
+		a.moveInt(k.bPtr, b)
+		a.loadInt(ap, a.argStructPtr, offsetOf("treeTile.a"))
+		a.loadInt(tree.leafPtr, a.argStructPtr, offsetOf("treeTile.leaves"))
+		a.loadInt(tree.numLeavesRemaining, a.argStructPtr, offsetOf("treeTile.count"))
+		a.loadInt(tree.stackTopPtr, a.argStructPtr, offsetOf("treeTile.stack"))
+		if n := len(k.accumulators); n <= len(a.freeVecRegs) {
+			second := a.allocVecRegs(n)
+			k.reduceLeavesWithTopInRegisters(tree, second)
+			a.releaseVecRegs(second...)
 		} else {
-			k.leaves(t)
+			k.reduceLeaves(tree)
 		}
-		k.storeTree(c, t.leaf, t.left)
-		a.addConst(b, k.width*a.bytes())
-		a.addConst(c, k.width*a.bytes())
+		k.storeReducedTile(c, tree.leafPtr, tree.numLeavesRemaining)
+		a.addConst(b, k.vectorsPerRow*a.vectorBytes())
+		a.addConst(c, k.vectorsPerRow*a.vectorBytes())
 	})
-	cached := a.label()
-	a.jumpIfUnset(t.count, offsetOf("treeTile.stream"), cached)
-	a.fence()
-	a.place(cached)
+	cached := a.newLabel()
+	a.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.stream"), cached)
+	a.storeFence()
+	a.placeLabel(cached)
 }
 
-// treeRegisters hold the position of a kernel in the tree: its leaf, the number of leaves
-// left, the end of the stack, and a counter.
-type treeRegisters struct {
-	leaf, left, stack, count ptr
-	prefetches               bool // only the large tiles of AVX-512 have the time to
-	next                     ptr
+// treeReductionRegs holds the registers that track a GEMM micro-kernel's
+// progress through the summation tree: the current leaf, the number of
+// remaining leaves, the end of the stack of partial sums, and a loop counter.
+type treeReductionRegs struct {
+	leafPtr, numLeavesRemaining, stackTopPtr, loopCounter intReg
+	// prefetchesNextB is true if the micro-kernel prefetches the operand B of a
+	// later call. Only the large AVX-512 tiles have enough time for that.
+	prefetchesNextB  bool
+	nextBPrefetchPtr intReg
 }
 
-// prefetchAhead prefetches two other matrices, which are used next, in the place of the tile
-// that begins at c.
-func (k *tileKernel) prefetchAhead(c ptr, t treeRegisters) {
+// prefetchMatricesUsedNext prefetches parts of up to two matrices that the
+// caller uses after the GEMM, such as the parameters to update
+// (gemm.TreeTile.Ahead). It prefetches the elements that correspond to the
+// output tile at cTilePtr.
+func (k *gemmKernel) prefetchMatricesUsedNext(cTilePtr intReg, tree treeReductionRegs) {
 	const line = 64
-	none := k.label()
-	p, row := t.leaf, t.left
+	none := k.newLabel()
+	p, row := tree.leafPtr, tree.numLeavesRemaining
 	for _, matrix := range []int{offsetOf("treeTile.ahead"), offsetOf("treeTile.ahead") + 8} {
-		k.jumpIfUnset(p, matrix, none)
-		k.loadPointer(row, k.args, offsetOf("treeTile.c"))
-		k.add(p, c)
-		k.sub(p, row)
-		k.loadPointer(row, k.args, offsetOf("treeTile.aheadRow"))
-		for i := range k.rows {
-			for j := 0; j < k.width*k.bytes(); j += line {
-				k.prefetchSecond(at(p, j))
+		k.loadArgJumpIfZero(p, matrix, none)
+		k.loadInt(row, k.argStructPtr, offsetOf("treeTile.c"))
+		k.addInt(p, cTilePtr)
+		k.subInt(p, row)
+		k.loadInt(row, k.argStructPtr, offsetOf("treeTile.aheadRow"))
+		for i := range k.tileRows {
+			for j := 0; j < k.vectorsPerRow*k.vectorBytes(); j += line {
+				k.prefetchL2(memAt(p, j))
 			}
-			if i < k.rows-1 {
-				k.add(p, row)
+			if i < k.tileRows-1 {
+				k.addInt(p, row)
 			}
 		}
 	}
-	k.place(none)
+	k.placeLabel(none)
 }
 
-// leaves pushes the sums of each leaf on the stack when the next one begins.
-func (k *tileKernel) leaves(t treeRegisters) {
-	first, next, whole := k.label(), k.label(), k.label()
+// reduceLeaves emits the loop over the leaves of the summation tree. For each
+// leaf, the loop computes the leaf's sums, and then pops and adds the partial
+// sums that the tree combines with them. It pushes the result on the stack if
+// another leaf follows.
+func (k *gemmKernel) reduceLeaves(tree treeReductionRegs) {
+	first, next, whole := k.newLabel(), k.newLabel(), k.newLabel()
 	k.jump(first)
-	k.place(next)
-	k.push(t)
-	k.place(first)
-	k.leafSums(t)
-	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
-	k.jumpIfZero(t.count, whole)
-	k.loop(t.count, func() { k.addTop(t) })
-	k.place(whole)
-	k.addConst(t.leaf, sizeOf("treeLeaf"))
-	k.countDown(t.left, 1, next, true)
+	k.placeLabel(next)
+	k.pushAccumulators(tree)
+	k.placeLabel(first)
+	k.accumulateLeaf(tree)
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.jumpIfZero(tree.loopCounter, whole)
+	k.countedLoop(tree.loopCounter, func() { k.popAndAddToAccumulators(tree) })
+	k.placeLabel(whole)
+	k.addConst(tree.leafPtr, sizeOf("treeLeaf"))
+	k.decrementAndJump(tree.numLeavesRemaining, 1, next, true)
 }
 
-// pairedLeaves keeps the top of the stack in registers. The sums of a leaf that is added to it
-// are in second.
-func (k *tileKernel) pairedLeaves(t treeRegisters, second []vec) {
-	first, next, apart, done, more := k.label(), k.label(), k.label(), k.label(), k.label()
+// reduceLeavesWithTopInRegisters emits the loop over the leaves of the
+// summation tree, and keeps the top of the stack of partial sums in the
+// accumulator registers. A leaf that is added to that top is computed in a
+// second set of registers, leafAccumulators.
+func (k *gemmKernel) reduceLeavesWithTopInRegisters(tree treeReductionRegs, leafAccumulators []vecReg) {
+	first, next, apart, done, more := k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel()
 	k.jump(first)
-	k.place(apart)
-	k.push(t)
-	k.place(first)
-	k.leafSums(t)
-	k.place(next)
-	k.addConst(t.leaf, sizeOf("treeLeaf"))
-	k.countDown(t.left, 1, more, true)
+	k.placeLabel(apart)
+	k.pushAccumulators(tree)
+	k.placeLabel(first)
+	k.accumulateLeaf(tree)
+	k.placeLabel(next)
+	k.addConst(tree.leafPtr, sizeOf("treeLeaf"))
+	k.decrementAndJump(tree.numLeavesRemaining, 1, more, true)
 	k.jump(done)
-	k.place(more)
-	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
-	k.jumpIfZero(t.count, apart)
-	k.sums, second = second, k.sums
-	k.leafSums(t)
-	k.sums, second = second, k.sums
-	for i, v := range k.sums {
-		k.addv(v, v, second[i])
+	k.placeLabel(more)
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.jumpIfZero(tree.loopCounter, apart)
+	k.accumulators, leafAccumulators = leafAccumulators, k.accumulators
+	k.accumulateLeaf(tree)
+	k.accumulators, leafAccumulators = leafAccumulators, k.accumulators
+	for i, v := range k.accumulators {
+		k.addVec(v, v, leafAccumulators[i])
 	}
-	k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.additions"))
-	k.addConst(t.count, -1)
-	k.jumpIfZero(t.count, next)
-	k.loop(t.count, func() { k.addTop(t) })
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.addConst(tree.loopCounter, -1)
+	k.jumpIfZero(tree.loopCounter, next)
+	k.countedLoop(tree.loopCounter, func() { k.popAndAddToAccumulators(tree) })
 	k.jump(next)
-	k.place(done)
+	k.placeLabel(done)
 }
 
-// leafSums sums the products of a leaf.
-func (k *tileKernel) leafSums(t treeRegisters) {
-	k.zero(k.sums...)
+// accumulateLeaf zeroes the GEMM accumulators, and then sums the products of
+// the current leaf of the summation tree, which is one K block.
+func (k *gemmKernel) accumulateLeaf(tree treeReductionRegs) {
+	k.zero(k.accumulators...)
 	sum := func(step func(u int)) {
-		k.loadPointer(t.count, t.leaf, offsetOf("treeLeaf.k"))
-		k.unrolled(t.count, 4, step, k.advance)
+		k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.k"))
+		k.unrolledLoop(tree.loopCounter, 4, step, k.advanceARowPtrs)
 	}
-	if !t.prefetches {
-		sum(k.step)
+	if !tree.prefetchesNextB {
+		sum(k.accumulateKStep)
 		return
 	}
-	plain, done := k.label(), k.label()
-	k.jumpIfUnset(t.count, offsetOf("treeTile.nextStep"), plain)
+	plain, done := k.newLabel(), k.newLabel()
+	k.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.nextStep"), plain)
 	sum(func(u int) {
-		k.prefetchSecond(at(t.next, 0))
-		k.line("ADDQ %d(%s), %s", offsetOf("treeTile.nextStep"), k.args, t.next) // no register is left
-		k.step(u)
+		k.prefetchL2(memAt(tree.nextBPrefetchPtr, 0))
+		// Read the prefetch stride from memory, because no register is free to
+		// hold it.
+		k.emitLine("ADDQ %d(%s), %s", offsetOf("treeTile.nextStep"), k.argStructPtr, tree.nextBPrefetchPtr)
+		k.accumulateKStep(u)
 	})
 	k.jump(done)
-	k.place(plain)
-	sum(k.step)
-	k.place(done)
+	k.placeLabel(plain)
+	sum(k.accumulateKStep)
+	k.placeLabel(done)
 }
 
-// push pushes the sums on the stack.
-func (k *tileKernel) push(t treeRegisters) {
-	for i, v := range k.sums {
-		k.store(v, at(t.stack, i*k.bytes()))
+// pushAccumulators pushes the GEMM accumulators on the summation tree's stack
+// of partial sums.
+func (k *gemmKernel) pushAccumulators(tree treeReductionRegs) {
+	for i, v := range k.accumulators {
+		k.store(v, memAt(tree.stackTopPtr, i*k.vectorBytes()))
 	}
-	k.addConst(t.stack, len(k.sums)*k.bytes())
+	k.addConst(tree.stackTopPtr, len(k.accumulators)*k.vectorBytes())
 }
 
-// addTop pops the top of the stack and adds it to the sums.
-func (k *tileKernel) addTop(t treeRegisters) {
-	k.addConst(t.stack, -len(k.sums)*k.bytes())
-	for i, v := range k.sums {
-		k.addMem(v, v, at(t.stack, i*k.bytes()), k.t[0])
+// popAndAddToAccumulators pops a tile of partial sums from the summation tree's
+// stack, and adds it to the GEMM accumulators.
+func (k *gemmKernel) popAndAddToAccumulators(tree treeReductionRegs) {
+	k.addConst(tree.stackTopPtr, -len(k.accumulators)*k.vectorBytes())
+	for i, v := range k.accumulators {
+		k.addMem(v, v, memAt(tree.stackTopPtr, i*k.vectorBytes()), k.tmp[0])
 	}
 }
 
-// storeTree stores the sums of a tile to c; p and t are registers for it.
-func (k *tileKernel) storeTree(c, p, t ptr) {
-	stored, plain := k.label(), k.label()
-	k.move(p, c)
-	k.jumpIfUnset(t, offsetOf("treeTile.stream"), plain)
-	k.loadPointer(t, k.args, offsetOf("treeTile.cRow"))
-	k.eachRow(p, t, k.storeStream)
+// storeReducedTile stores the finished accumulators in the output tile at
+// cTilePtr, with non-temporal stores if the argument struct requests them. It
+// overwrites tmpPtr and tmp.
+func (k *gemmKernel) storeReducedTile(cTilePtr, tmpPtr, tmp intReg) {
+	stored, plain := k.newLabel(), k.newLabel()
+	k.moveInt(tmpPtr, cTilePtr)
+	k.loadArgJumpIfZero(tmp, offsetOf("treeTile.stream"), plain)
+	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRow"))
+	k.forEachTileVector(tmpPtr, tmp, k.storeNonTemporal)
 	k.jump(stored)
-	k.place(plain)
-	k.loadPointer(t, k.args, offsetOf("treeTile.cRow"))
-	k.eachRow(p, t, k.store)
-	k.place(stored)
+	k.placeLabel(plain)
+	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRow"))
+	k.forEachTileVector(tmpPtr, tmp, k.store)
+	k.placeLabel(stored)
 }

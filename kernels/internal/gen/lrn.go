@@ -4,106 +4,111 @@ package main
 
 import "math/bits"
 
-// normalisations emits the loops of local response normalisation.
-func normalisations(w *writer) {
+// emitLRNKernels emits the forward and backward kernels of local response
+// normalisation (LRN).
+func emitLRNKernels(w *groupWriter) {
 	for _, form := range []string{"lrnForward", "lrnGradients", "lrnBackward"} {
-		w.kernel("["+form+"]", form, "a *channels", func(a *asm) {
-			k := &lrnKernel{asm: a, form: form}
+		w.emitKernel("["+form+"]", form, "a *channels", func(a *assembler) {
+			k := &lrnKernel{assembler: a, passName: form}
 			k.emit()
 		})
 	}
 }
 
-// An lrnKernel is the registers of one loop of LRN.
+// An lrnKernel emits one kernel of local response normalisation (LRN), and
+// holds its register assignment. The kernel computes the channels of one pixel.
 type lrnKernel struct {
-	*asm
-	form               string
-	taps, count, tap   ptr
-	share, factor, k   vec
-	sum, t, root, x, g vec
+	*assembler
+	passName                                      string
+	windowStartPtr, loopCounter, windowCursor     intReg
+	alphaOverSize, backwardScale, biasK           vecReg
+	windowSum, tmp, sqrtOfBase, input, outputGrad vecReg
 }
 
 func (k *lrnKernel) emit() {
-	k.share, k.factor, k.k = k.vector(), k.vector(), k.vector()
-	k.broadcast(k.share, at(k.args, offsetOf("channels.share")))
-	k.broadcast(k.factor, at(k.args, offsetOf("channels.factor")))
-	k.broadcast(k.k, at(k.args, offsetOf("channels.k")))
-	k.sum, k.t, k.root, k.x, k.g = k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
-	k.taps = k.argument(offsetOf("channels.xTaps"))
-	moving := []ptr{k.taps, k.argument(offsetOf("channels.x"))}
-	operand := func(offset int) ptr {
-		p := k.argument(offset)
+	k.alphaOverSize, k.backwardScale, k.biasK = k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	k.broadcast(k.alphaOverSize, memAt(k.argStructPtr, offsetOf("channels.share")))
+	k.broadcast(k.backwardScale, memAt(k.argStructPtr, offsetOf("channels.factor")))
+	k.broadcast(k.biasK, memAt(k.argStructPtr, offsetOf("channels.k")))
+	k.windowSum, k.tmp, k.sqrtOfBase, k.input, k.outputGrad = k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	k.windowStartPtr = k.loadArg(offsetOf("channels.xTaps"))
+	moving := []intReg{k.windowStartPtr, k.loadArg(offsetOf("channels.x"))}
+	operand := func(offset int) intReg {
+		p := k.loadArg(offset)
 		moving = append(moving, p)
 		return p
 	}
 	var body func()
-	switch k.form {
+	switch k.passName {
 	case "lrnForward":
 		y := operand(offsetOf("channels.y"))
 		body = func() {
-			k.denominator(moving[1])
-			k.divv(k.x, k.x, k.t)
-			k.store(k.x, at(y, 0))
+			k.computeDenominator(moving[1])
+			k.divVec(k.input, k.input, k.tmp)
+			k.store(k.input, memAt(y, 0))
 		}
 	case "lrnGradients":
 		gy, r, q := operand(offsetOf("channels.gy")), operand(offsetOf("channels.r")), operand(offsetOf("channels.q"))
 		body = func() {
-			k.denominator(moving[1])
-			k.load(k.g, at(gy, 0))
-			k.divv(k.x, k.x, k.t)
-			k.mulv(k.x, k.g, k.x)
-			k.divv(k.x, k.x, k.sum)
-			k.store(k.x, at(r, 0))
-			k.divv(k.g, k.g, k.t)
-			k.store(k.g, at(q, 0))
+			k.computeDenominator(moving[1])
+			k.load(k.outputGrad, memAt(gy, 0))
+			k.divVec(k.input, k.input, k.tmp)
+			k.mulVec(k.input, k.outputGrad, k.input)
+			k.divVec(k.input, k.input, k.windowSum)
+			k.store(k.input, memAt(r, 0))
+			k.divVec(k.outputGrad, k.outputGrad, k.tmp)
+			k.store(k.outputGrad, memAt(q, 0))
 		}
 	case "lrnBackward":
-		k.loadPointer(k.taps, k.args, offsetOf("channels.rTaps"))
+		k.loadInt(k.windowStartPtr, k.argStructPtr, offsetOf("channels.rTaps"))
 		y, q := operand(offsetOf("channels.y")), operand(offsetOf("channels.q"))
 		body = func() {
-			k.zero(k.sum)
-			k.eachTap(func() { k.addMem(k.sum, k.sum, at(k.tap, 0), k.t) })
-			k.load(k.x, at(moving[1], 0))
-			k.mulv(k.x, k.factor, k.x)
-			k.load(k.t, at(q, 0))
-			k.fma(k.t, k.x, k.sum)
-			k.store(k.t, at(y, 0))
+			k.zero(k.windowSum)
+			k.loopOverChannelWindow(func() { k.addMem(k.windowSum, k.windowSum, memAt(k.windowCursor, 0), k.tmp) })
+			k.load(k.input, memAt(moving[1], 0))
+			k.mulVec(k.input, k.backwardScale, k.input)
+			k.load(k.tmp, memAt(q, 0))
+			k.fma(k.tmp, k.input, k.windowSum)
+			k.store(k.tmp, memAt(y, 0))
 		}
 	}
-	groups := k.argument(offsetOf("channels.n"))
-	k.count, k.tap = k.pointer(), k.pointer()
+	groups := k.loadArg(offsetOf("channels.n"))
+	k.loopCounter, k.windowCursor = k.allocIntReg(), k.allocIntReg()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
-	k.loop(groups, func() {
+	k.countedLoop(groups, func() {
 		body()
 		for _, p := range moving {
-			k.addConst(p, k.bytes())
+			k.addConst(p, k.vectorBytes())
 		}
 	})
 }
 
-// eachTap emits body for each float of a sum, at tap.
-func (k *lrnKernel) eachTap(body func()) {
-	k.move(k.tap, k.taps)
-	k.loadPointer(k.count, k.args, offsetOf("channels.taps"))
-	k.loop(k.count, func() {
+// loopOverChannelWindow emits a loop over the window of neighbouring channels
+// that LRN sums. In each iteration, body finds the address of the current
+// neighbour in windowCursor.
+func (k *lrnKernel) loopOverChannelWindow(body func()) {
+	k.moveInt(k.windowCursor, k.windowStartPtr)
+	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("channels.taps"))
+	k.countedLoop(k.loopCounter, func() {
 		body()
-		k.addConst(k.tap, 4)
+		k.addConst(k.windowCursor, 4)
 	})
 }
 
-// denominator computes d in k.sum and d^0.75 in k.t, and loads the pixel's
-// channels at x into k.x.
-func (k *lrnKernel) denominator(x ptr) {
-	k.zero(k.sum)
-	k.eachTap(func() {
-		k.load(k.x, at(k.tap, 0))
-		k.fma(k.sum, k.x, k.x)
+// computeDenominator computes LRN's d = K + Alpha/Size·Σx² into windowSum, and
+// the denominator d^0.75 into tmp. It also loads the current channels from
+// inputPtr into the register input.
+func (k *lrnKernel) computeDenominator(inputPtr intReg) {
+	k.zero(k.windowSum)
+	k.loopOverChannelWindow(func() {
+		k.load(k.input, memAt(k.windowCursor, 0))
+		k.fma(k.windowSum, k.input, k.input)
 	})
-	k.copy(k.t, k.k)
-	k.fma(k.t, k.share, k.sum)
-	k.copy(k.sum, k.t)
-	k.sqrt(k.root, k.sum)
-	k.sqrt(k.t, k.root)
-	k.mulv(k.t, k.root, k.t)
-	k.load(k.x, at(x, 0))
+	k.copyVec(k.tmp, k.biasK)
+	k.fma(k.tmp, k.alphaOverSize, k.windowSum)
+	k.copyVec(k.windowSum, k.tmp)
+	k.sqrt(k.sqrtOfBase, k.windowSum)
+	k.sqrt(k.tmp, k.sqrtOfBase)
+	k.mulVec(k.tmp, k.sqrtOfBase, k.tmp)
+	k.load(k.input, memAt(inputPtr, 0))
 }

@@ -1,15 +1,42 @@
 //go:build generator
 
-// Command gen writes the assembly of package kernels; go generate runs it there.
+// Command gen generates the SIMD assembly of package kernels. Run it with go
+// generate ./kernels. It is built only with the tag generator.
 //
-// A kernel is a Go function that emits instructions through an asm. It is written once, on
-// vectors and pointers, and emitted for every target: AVX-512, AVX2 and NEON. A group of kernels
-// has a file here, and becomes an assembly file in package simd for each architecture. Each
-// architecture also gets a file there that declares the functions, and a file loops_*.go in each
-// package that uses them, which enters them into its tables.
+// Each kernel is written once, as a Go function that emits instructions through
+// an assembler. gen runs that function for each target instruction set (ISA):
+// AVX-512, AVX2 and NEON. So a comment which says that a function here "loads"
+// or "computes" describes the code that the function emits.
 //
-// Elements that do not fill a vector go through partial loads and stores (partial.go), or through a
-// padded tile.
+// The kernels are divided into groups. For each architecture, gen writes:
+//
+//   - an assembly file in package simd for each group;
+//   - a Go file in package simd that declares all assembly functions;
+//   - a file loops_*.go in each package that uses the kernels, which enters
+//     them into the package's dispatch tables (isa.Table).
+//
+// A kernel takes one pointer, to an argument struct of the package that uses
+// it. The comment of that struct defines what the kernel computes. gen reads
+// the struct's layout from the source code, and refers to the fields by name in
+// strings such as "tile.aRow". So renaming such a struct or field requires a
+// change here.
+//
+// Start with kernelGroups (main.go), then read assembler.go, and softmax.go as
+// a short example. These files are shared by all groups:
+//
+//	assembler.go  registers, integer instructions and loops
+//	vector.go     memory operands and vector instructions
+//	bits.go       further instructions, and constant pools
+//	partial.go    masked loads and stores for the tail of a row
+//	layout.go     offsets of the fields of argument structs
+//	regalloc.go   register allocation for interleaved AVX2 code
+//
+// Most other files have the name of the assembly file that they generate. The
+// GEMM micro-kernels are in tile.go. Elements that do not fill a vector are
+// handled by masked loads and stores, or by a padded tile.
+//
+// gen has no tests of its own. The tests of the kernels compare the assembly
+// with the pure Go versions, bit for bit: go test ./kernels/...
 package main
 
 import (
@@ -20,65 +47,70 @@ import (
 	"strings"
 )
 
-// A group is what goes into one assembly file for each architecture.
-type group struct {
-	name          string
-	folder, table string          // the package that uses the kernels, and its isa.Table for them
-	emit          func(w *writer) // for one target
+// A kernelGroup is a set of related SIMD kernels. The generator writes each
+// group into one assembly file for each architecture.
+type kernelGroup struct {
+	name string
+	// packageDir is the directory of the package that calls the group's
+	// kernels, relative to kernels. isaTableName names that package's dispatch
+	// table for them.
+	packageDir, isaTableName string
+	// emit emits all kernels of the group for one instruction set.
+	emit func(w *groupWriter)
 }
 
-var groups = []group{
-	{"elements", "internal/elementwise", "Loops", elements},
-	{"linear", "internal/gemm", "matrixLoops", linear},
-	{"pooling", "internal/pooling", "loops", poolings},
-	{"lrn", "internal/norm", "lrnLoops", normalisations},
-	{"columns", "internal/norm", "columnLoops", columnLoops},
-	{"sweeps", "internal/norm", "sweepLoops", sweepLoops},
-	{"pixels", "internal/norm", "pixelLoops", pixelLoops},
-	{"copies", "internal/elementwise", "copyLoops", copies},
-	{"peak", ".", "peaks", peaks},
-	{"moments", "internal/norm", "momentLoops", stripMoments},
-	{"tile", "internal/gemm", "tileLoops", tiles},
-	{"indirect", "internal/gemm", "indirectLoops", indirectTiles},
-	{"shuffle", "internal/interleaved", "shuffleLoops", shuffles},
-	{"winograd", "internal/winograd", "loops", transforms},
-	{"sparse", "internal/gemm", "sparseLoops", sparse},
-	{"lanes", "internal/lanes", "loops", lanes},
-	{"depthwise", "internal/depthwise", "loops", depthwise},
-	{"softmax", "internal/attention", "softmaxLoops", softmaxLoops},
-	{"integer", "internal/gemm", "integerTiles", integerTiles},
-	{"vnni", "internal/gemm", "vnniTiles", vnniTiles},
-	{"rounding", "internal/integer", "loops", roundingLoops},
+var kernelGroups = []kernelGroup{
+	{"elements", "internal/elementwise", "Loops", emitElementwiseKernels},
+	{"linear", "internal/gemm", "matrixLoops", emitPackingAndTreeGEMMKernels},
+	{"pooling", "internal/pooling", "loops", emitPoolingKernels},
+	{"lrn", "internal/norm", "lrnLoops", emitLRNKernels},
+	{"columns", "internal/norm", "columnLoops", emitChannelwiseKernels},
+	{"sweeps", "internal/norm", "sweepLoops", emitSweepKernels},
+	{"pixels", "internal/norm", "pixelLoops", emitLayerNormKernels},
+	{"copies", "internal/elementwise", "copyLoops", emitLayoutConversionKernels},
+	{"peak", ".", "peaks", emitPeakBenchmarks},
+	{"moments", "internal/norm", "momentLoops", emitMomentsKernel},
+	{"tile", "internal/gemm", "tileLoops", emitGEMMKernels},
+	{"indirect", "internal/gemm", "indirectLoops", emitIndirectGEMMKernels},
+	{"shuffle", "internal/interleaved", "shuffleLoops", emitChannelShuffleKernel},
+	{"winograd", "internal/winograd", "loops", emitWinogradKernels},
+	{"sparse", "internal/gemm", "sparseLoops", emitSparseGEMMKernels},
+	{"lanes", "internal/lanes", "loops", emitBatchInLanesKernels},
+	{"depthwise", "internal/depthwise", "loops", emitDepthwiseKernels},
+	{"softmax", "internal/attention", "softmaxLoops", emitSoftmaxKernels},
+	{"integer", "internal/gemm", "integerTiles", emitInt16GEMMKernels},
+	{"vnni", "internal/gemm", "vnniTiles", emitVNNIGEMMKernels},
+	{"rounding", "internal/integer", "loops", emitQuantisationKernels},
 }
 
 func main() {
 	for _, arch := range []string{"amd64", "arm64"} {
-		if err := write(arch); err != nil {
+		if err := writeFilesForArch(arch); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
 	}
 }
 
-const head = "// Code generated by internal/gen. DO NOT EDIT.\n\n//go:build !purego\n\n"
+const generatedFileHeader = "// Code generated by internal/gen. DO NOT EDIT.\n\n//go:build !purego\n\n"
 
-func write(arch string) error {
+func writeFilesForArch(arch string) error {
 	declarations, tables := "package simd\nimport \"unsafe\"\n", map[string]string{}
-	for _, g := range groups {
+	for _, g := range kernelGroups {
 		code := ""
-		for i := range targets {
-			if targets[i].arch == arch {
-				w := &writer{target: &targets[i], table: g.table}
+		for i := range targetISAs {
+			if targetISAs[i].goarch == arch {
+				w := &groupWriter{targetISA: &targetISAs[i], isaTableName: g.isaTableName}
 				g.emit(w)
-				tables[g.folder] += w.entries.String()
-				code += w.code.String()
-				declarations += w.declarations.String()
+				tables[g.packageDir] += w.tableAssignments.String()
+				code += w.assembly.String()
+				declarations += w.goDeclarations.String()
 			}
 		}
 		if code == "" {
 			continue
 		}
-		code = head + "#include \"textflag.h\"\n" + code
+		code = generatedFileHeader + "#include \"textflag.h\"\n" + code
 		if err := os.WriteFile("internal/simd/"+g.name+"_"+arch+".s", []byte(code), 0o644); err != nil {
 			return err
 		}
@@ -90,48 +122,54 @@ func write(arch string) error {
 				text += "\"convoy/kernels/internal/" + name + "\"\n"
 			}
 		}
-		if err := writeGo(folder+"/loops_"+arch+".go", text+")\nfunc init() {\n"+entries+"}\n"); err != nil {
+		if err := writeFormattedGoFile(folder+"/loops_"+arch+".go", text+")\nfunc init() {\n"+entries+"}\n"); err != nil {
 			return err
 		}
 	}
-	return writeGo("internal/simd/simd_"+arch+".go", declarations)
+	return writeFormattedGoFile("internal/simd/simd_"+arch+".go", declarations)
 }
 
-func writeGo(file, text string) error {
-	source, err := format.Source([]byte(head + text))
+func writeFormattedGoFile(file, text string) error {
+	source, err := format.Source([]byte(generatedFileHeader + text))
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	return os.WriteFile(file, source, 0o644)
 }
 
-// A writer collects the kernels of one group for one target.
-type writer struct {
-	*target
-	table                       string
-	code, declarations, entries strings.Builder
+// A groupWriter collects the generated source of one group of kernels for one
+// instruction set: the assembly, the Go declarations of its functions, and the
+// assignments that fill the dispatch table.
+type groupWriter struct {
+	*targetISA
+	isaTableName                               string
+	assembly, goDeclarations, tableAssignments strings.Builder
 }
 
-// set sets an entry of the target's part of the group's table, such as ".trees[1][4]".
-func (w *writer) set(entry string, value any) {
-	fmt.Fprintf(&w.entries, "%s[isa.%s]%s = %v\n", w.table, w.suffix, entry, value)
+// setTableEntry generates a Go statement that assigns value to an entry of this
+// instruction set's dispatch table. entry is a selector such as ".trees[1][4]".
+func (w *groupWriter) setTableEntry(entry string, value any) {
+	fmt.Fprintf(&w.tableAssignments, "%s[isa.%s]%s = %v\n", w.isaTableName, w.funcNameSuffix, entry, value)
 }
 
-// kernel emits one function, and sets an entry of the table to it. The target's suffix completes its
-// name. parameter is its parameter in the table's package, one pointer, such as "t *Tile".
-func (w *writer) kernel(entry, name, parameter string, body func(a *asm)) {
-	function := strings.ToUpper(name[:1]) + name[1:] + w.suffix
-	a := newAsm(w.target, function)
+// emitKernel emits one assembly function, whose instructions come from body,
+// and assigns the function to tableEntry in the dispatch table. The function's
+// name is name plus the instruction set's suffix. parameter declares the
+// function's only parameter as the calling package sees it: a pointer, such as
+// "t *Tile".
+func (w *groupWriter) emitKernel(tableEntry, name, parameter string, body func(a *assembler)) {
+	function := strings.ToUpper(name[:1]) + name[1:] + w.funcNameSuffix
+	a := newAssembler(w.targetISA, function)
 	argument, pointee, _ := strings.Cut(parameter, " *")
-	a.args = a.pointer()
-	a.loadFrame(a.args, argument+"+0(FP)")
+	a.argStructPtr = a.allocIntReg()
+	a.loadIntOperand(a.argStructPtr, argument+"+0(FP)")
 	body(a)
-	a.end()
+	a.emitReturn()
 	frame := "NOSPLIT, $0"
-	if a.frame > 0 {
-		frame = fmt.Sprintf("$%d", a.frame)
+	if a.stackFrameBytes > 0 {
+		frame = fmt.Sprintf("$%d", a.stackFrameBytes)
 	}
-	fmt.Fprintf(&w.code, "\n// func %s(%s)\nTEXT ·%s(SB), %s-8\n%s", function, parameter, function, frame, a.text.String())
-	fmt.Fprintf(&w.declarations, "\n//go:noescape\nfunc %s(%s unsafe.Pointer)\n", function, argument)
-	w.set(entry, fmt.Sprintf("isa.Typed[%s](simd.%s)", pointee, function))
+	fmt.Fprintf(&w.assembly, "\n// func %s(%s)\nTEXT ·%s(SB), %s-8\n%s", function, parameter, function, frame, a.code.String())
+	fmt.Fprintf(&w.goDeclarations, "\n//go:noescape\nfunc %s(%s unsafe.Pointer)\n", function, argument)
+	w.setTableEntry(tableEntry, fmt.Sprintf("isa.Typed[%s](simd.%s)", pointee, function))
 }

@@ -4,45 +4,49 @@ package main
 
 import "slices"
 
-// peakSums is how many independent sums the peak's loop has. That is more than
-// the latency of an FMA times how many begin in a cycle, on any processor so
-// far.
-const peakSums = 12
+// numPeakBenchmarkAccumulators is the number of independent FMA chains in the
+// benchmark of peak throughput. To keep the FMA units busy, it must exceed the
+// FMA latency times the number of FMAs issued in a cycle. 12 does so on every
+// processor so far.
+const numPeakBenchmarkAccumulators = 12
 
-// clockAdds is how many additions the clock's loop has. Each needs the result
-// of the one before.
-const clockAdds = 64
+// clockBenchmarkAddsPerIteration is the number of integer additions in one
+// iteration of the loop that measures the CPU's clock frequency. Each addition
+// depends on the previous one, so it takes one cycle.
+const clockBenchmarkAddsPerIteration = 64
 
-// peaks emits the loops of Peak and IntegerPeak.
-func peaks(w *writer) {
-	w.kernel(".fma", "peakFMA", "n *uintptr", func(a *asm) {
-		sums, x, y := a.take(peakSums), a.vector(), a.vector()
+// emitPeakBenchmarks emits the micro-benchmarks with which kernels.Peak and
+// kernels.IntegerPeak measure a core's peak arithmetic throughput and its clock
+// frequency.
+func emitPeakBenchmarks(w *groupWriter) {
+	w.emitKernel(".fma", "peakFMA", "n *uintptr", func(a *assembler) {
+		sums, x, y := a.allocVecRegs(numPeakBenchmarkAccumulators), a.allocVecReg(), a.allocVecReg()
 		a.zero(append(sums, x, y)...)
-		a.loop(a.argument(0), func() {
+		a.countedLoop(a.loadArg(0), func() {
 			for _, v := range sums {
 				a.fma(v, x, y)
 			}
 		})
 	})
-	integers := func(entry, name string, vnni bool) {
-		w.kernel(entry, name, "n *uintptr", func(a *asm) {
-			k := newIntegerKernel(a, peakSums/(16/a.lanes), 1, ofRows, vnni)
-			k.zero(slices.Concat(k.sums, k.upperSums, k.b, k.t)...)
-			a.loop(a.argument(0), func() { each(k.rows, func(i int) { k.addRow(i, k.b[0]) }) })
+	integers := func(entry, name string, useVNNI bool) {
+		w.emitKernel(entry, name, "n *uintptr", func(a *assembler) {
+			k := newInt16GEMMKernel(a, numPeakBenchmarkAccumulators/(16/a.lanes), 1, layoutRowMajor, useVNNI)
+			k.zero(slices.Concat(k.accumulators, k.upperHalfAccumulators, k.bVectors, k.tmp)...)
+			a.countedLoop(a.loadArg(0), func() { forEachIndex(k.tileRows, func(i int) { k.accumulateRow(i, k.bVectors[0]) }) })
 		})
 	}
 	integers(".integers", "peakIntegers", false)
 	if w.name == "avx512" {
 		integers(".vnni", "peakVNNI", true)
 	}
-	w.kernel(".clock", "peakClock", "n *uintptr", func(a *asm) {
-		p, q := a.argument(0), a.argument(0)
-		a.loop(a.argument(0), func() {
-			for range clockAdds {
-				a.add(p, q)
+	w.emitKernel(".clock", "peakClock", "n *uintptr", func(a *assembler) {
+		p, q := a.loadArg(0), a.loadArg(0)
+		a.countedLoop(a.loadArg(0), func() {
+			for range clockBenchmarkAddsPerIteration {
+				a.addInt(p, q)
 			}
 		})
 	})
-	w.set(".flops", 2*peakSums*w.lanes)
-	w.set(".cycles", clockAdds)
+	w.setTableEntry(".flops", 2*numPeakBenchmarkAccumulators*w.lanes)
+	w.setTableEntry(".cycles", clockBenchmarkAddsPerIteration)
 }

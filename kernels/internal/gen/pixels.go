@@ -2,176 +2,198 @@
 
 package main
 
-// pixelsAhead is how many bytes ahead of a loop its maps are fetched.
-const pixelsAhead = 1024
+// layerNormPrefetchDistanceBytes is how far ahead the layer normalisation
+// kernels prefetch their input and the output gradient.
+const layerNormPrefetchDistanceBytes = 1024
 
-// pixelLoops emits the loops of LayerNormalisation.
-func pixelLoops(w *writer) {
-	w.kernel(".normalisePixels", "normalisePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).normalise) })
-	w.kernel(".differentiatePixels", "differentiatePixels", "a *pixelRows", func(a *asm) { emitPixels(a, (*pixelKernel).differentiate) })
+// emitLayerNormKernels emits the forward and backward kernels of layer
+// normalisation, which normalises the channels of each pixel.
+func emitLayerNormKernels(w *groupWriter) {
+	w.emitKernel(".normalisePixels", "normalisePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).forward) })
+	w.emitKernel(".differentiatePixels", "differentiatePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).backward) })
 }
 
-// A pixelKernel is the registers of a loop that passes several times over each row.
-type pixelKernel struct {
-	*asm
-	x, g, y, present, scale, plane ptr
-	count                          ptr
-	channels, mean, inverse        vec   // the same in all lanes
-	h, t, u                        vec   // temporary
-	sums                           []vec // 16 lanes
+// A layerNormKernel emits a kernel of layer normalisation, and holds its
+// register assignment. A row is the channels of one pixel, and the kernel makes
+// several passes over each row.
+type layerNormKernel struct {
+	*assembler
+	inputPtr, outputGradPtr, resultPtr, validChannelMaskPtr, scalePtr, rowBytes intReg
+	loopCounter                                                                 intReg
+	// numChannels, mean and invStdDev hold the current row's length and
+	// statistics, broadcast to all lanes.
+	numChannels, mean, invStdDev vecReg
+	// xHat holds the normalised input (x − mean)·invStdDev of the current
+	// vector. tmp1 and tmp2 are temporary registers.
+	xHat, tmp1, tmp2 vecReg
+	// accumulators holds 16 partial sums over a row, one in each lane, in as
+	// many vectors as the instruction set needs.
+	accumulators []vecReg
 }
 
-func emitPixels(a *asm, body func(k *pixelKernel)) {
+func emitLayerNormLoop(a *assembler, body func(k *layerNormKernel)) {
 	field := func(name string) int { return offsetOf("pixelRows." + name) }
-	k := &pixelKernel{
-		asm: a, x: a.argument(field("x")), g: a.argument(field("g")), y: a.argument(field("y")),
-		present: a.argument(field("table")), scale: a.argument(field("table")), plane: a.argument(field("plane")), count: a.pointer(),
-		channels: a.vector(), mean: a.vector(), inverse: a.vector(), h: a.vector(), t: a.vector(), u: a.vector(), sums: a.take(16 / a.lanes),
+	k := &layerNormKernel{
+		assembler: a, inputPtr: a.loadArg(field("x")), outputGradPtr: a.loadArg(field("g")), resultPtr: a.loadArg(field("y")),
+		validChannelMaskPtr: a.loadArg(field("table")), scalePtr: a.loadArg(field("table")), rowBytes: a.loadArg(field("plane")), loopCounter: a.allocIntReg(),
+		numChannels: a.allocVecReg(), mean: a.allocVecReg(), invStdDev: a.allocVecReg(), xHat: a.allocVecReg(), tmp1: a.allocVecReg(), tmp2: a.allocVecReg(), accumulators: a.allocVecRegs(16 / a.lanes),
 	}
-	k.add(k.scale, k.plane)
-	k.broadcast(k.channels, at(a.args, field("channels")))
-	k.loop(a.argument(field("rows")), func() {
-		k.measure()
+	k.addInt(k.scalePtr, k.rowBytes)
+	k.broadcast(k.numChannels, memAt(a.argStructPtr, field("channels")))
+	k.countedLoop(a.loadArg(field("rows")), func() {
+		k.computeMeanAndInvStdDev()
 		body(k)
-		k.addArgument(k.x, field("xRow"))
-		k.addArgument(k.g, field("gRow"))
-		k.addArgument(k.y, field("yRow"))
+		k.addArg(k.inputPtr, field("xRow"))
+		k.addArg(k.outputGradPtr, field("gRow"))
+		k.addArg(k.resultPtr, field("yRow"))
 	})
 }
 
-// along emits a pass over the row. body computes vector i of 16 columns, offset bytes after the
-// moving pointers. Afterwards these point to the beginning of the row again.
-func (k *pixelKernel) along(body func(i, offset int), moving ...ptr) {
-	k.move(k.count, k.plane)
-	k.shiftRight(k.count, 6)
-	k.loop(k.count, func() {
-		each(len(k.sums), func(i int) { body(i, i*k.bytes()) })
-		for _, p := range moving {
+// loopOverRow emits one pass over a row of channels, 16 channels in each
+// iteration. body computes the iteration's vector i, which lies offset bytes
+// after each pointer in advancedPtrs. After the pass, these pointers are reset
+// to the start of the row.
+func (k *layerNormKernel) loopOverRow(body func(i, offset int), advancedPtrs ...intReg) {
+	k.moveInt(k.loopCounter, k.rowBytes)
+	k.shiftRight(k.loopCounter, 6)
+	k.countedLoop(k.loopCounter, func() {
+		forEachIndex(len(k.accumulators), func(i int) { body(i, i*k.vectorBytes()) })
+		for _, p := range advancedPtrs {
 			k.addConst(p, 64)
 		}
 	})
-	for _, p := range moving {
-		k.sub(p, k.plane)
+	for _, p := range advancedPtrs {
+		k.subInt(p, k.rowBytes)
 	}
 }
 
-// average sets all lanes of d to the total of sums, divided by the channels.
-func (k *pixelKernel) average(d vec, sums []vec) { k.divv(d, k.total(sums, k.t), k.channels) }
+// meanOverChannels adds the 16 partial sums in sums, divides the total by the
+// number of channels, and puts the result in all lanes of dst.
+func (k *layerNormKernel) meanOverChannels(dst vecReg, sums []vecReg) {
+	k.divVec(dst, k.horizontalSum16(sums, k.tmp1), k.numChannels)
+}
 
-// total adds 16 lanes as tensor.LaneSums.Total does. It returns the first vector, which then has the
-// result in all lanes. It overwrites t.
-func (a *asm) total(sums []vec, t vec) vec {
+// horizontalSum16 adds the 16 lanes of sums, in the same reduction order as
+// tensor.LaneSums.Total. It returns sums[0], which then has the total in all
+// lanes. It overwrites tmp.
+func (a *assembler) horizontalSum16(sums []vecReg, tmp vecReg) vecReg {
 	for half := len(sums) / 2; half > 0; half /= 2 {
-		each(half, func(i int) { a.addv(sums[i], sums[i], sums[half+i]) })
+		forEachIndex(half, func(i int) { a.addVec(sums[i], sums[i], sums[half+i]) })
 	}
 	for half := a.lanes / 2; half > 0; half /= 2 {
-		a.exchange(t, sums[0], half)
-		a.addv(sums[0], sums[0], t)
+		a.butterflyShuffle(tmp, sums[0], half)
+		a.addVec(sums[0], sums[0], tmp)
 	}
 	return sums[0]
 }
 
-// exchange sets lane i of d to lane i xor distance of x. distance is a power of two.
-func (a *asm) exchange(d, x vec, distance int) {
-	order := map[int]int{1: 0xb1, 2: 0x4e, 4: 0xb1, 8: 0x4e}[distance] // of floats, or of quarters
+// butterflyShuffle sets each lane i of dst to lane (i XOR distance) of x.
+// distance must be a power of two.
+func (a *assembler) butterflyShuffle(dst, x vecReg, distance int) {
+	// order is the shuffle's immediate operand. It permutes floats for the
+	// distances 1 and 2, and 128-bit lanes for 4 and 8.
+	order := map[int]int{1: 0xb1, 2: 0x4e, 4: 0xb1, 8: 0x4e}[distance]
 	switch {
-	case a.arm() && distance == 1:
-		a.line("VREV64 V%d.S4, V%d.S4", x, d)
-	case a.arm():
-		a.line("VEXT $8, V%d.B16, V%d.B16, V%d.B16", x, x, d)
+	case a.isARM64() && distance == 1:
+		a.emitLine("VREV64 V%d.S4, V%d.S4", x, dst)
+	case a.isARM64():
+		a.emitLine("VEXT $8, V%d.B16, V%d.B16, V%d.B16", x, x, dst)
 	case distance < 4:
-		a.line("VPERMILPS $0x%02x, %s, %s", order, a.reg(x), a.reg(d))
+		a.emitLine("VPERMILPS $0x%02x, %s, %s", order, a.vecRegName(x), a.vecRegName(dst))
 	case a.lanes == 8:
-		a.line("VPERM2F128 $1, %s, %s, %s", a.reg(x), a.reg(x), a.reg(d))
+		a.emitLine("VPERM2F128 $1, %s, %s, %s", a.vecRegName(x), a.vecRegName(x), a.vecRegName(dst))
 	default:
-		a.line("VSHUFF32X4 $0x%02x, %s, %s, %s", order, a.reg(x), a.reg(x), a.reg(d))
+		a.emitLine("VSHUFF32X4 $0x%02x, %s, %s, %s", order, a.vecRegName(x), a.vecRegName(x), a.vecRegName(dst))
 	}
 }
 
-// measure computes mean and inverse.
-func (k *pixelKernel) measure() {
-	k.zero(k.sums...)
-	k.along(func(i, offset int) {
+// computeMeanAndInvStdDev computes the mean of the current row, and then
+// 1/√(variance + epsilon) in a second pass over the row.
+func (k *layerNormKernel) computeMeanAndInvStdDev() {
+	k.zero(k.accumulators...)
+	k.loopOverRow(func(i, offset int) {
 		if i == 0 {
-			k.prefetch(at(k.x, pixelsAhead))
+			k.prefetchL1(memAt(k.inputPtr, layerNormPrefetchDistanceBytes))
 		}
-		k.addMem(k.sums[i], k.sums[i], at(k.x, offset), k.t)
-	}, k.x)
-	k.average(k.mean, k.sums)
-	k.zero(k.sums...)
-	k.along(func(i, offset int) {
-		k.load(k.h, at(k.x, offset))
-		k.load(k.t, at(k.present, offset))
-		k.fms(k.h, k.mean, k.t)
-		k.fma(k.sums[i], k.h, k.h)
-	}, k.x, k.present)
-	k.average(k.u, k.sums)
-	k.broadcast(k.t, at(k.args, offsetOf("pixelRows.epsilon")))
-	k.addv(k.u, k.u, k.t)
-	k.sqrt(k.u, k.u)
-	k.broadcast(k.t, at(k.args, offsetOf("pixelRows.one")))
-	k.divv(k.inverse, k.t, k.u)
+		k.addMem(k.accumulators[i], k.accumulators[i], memAt(k.inputPtr, offset), k.tmp1)
+	}, k.inputPtr)
+	k.meanOverChannels(k.mean, k.accumulators)
+	k.zero(k.accumulators...)
+	k.loopOverRow(func(i, offset int) {
+		k.load(k.xHat, memAt(k.inputPtr, offset))
+		k.load(k.tmp1, memAt(k.validChannelMaskPtr, offset))
+		k.fusedMultiplySubtract(k.xHat, k.mean, k.tmp1)
+		k.fma(k.accumulators[i], k.xHat, k.xHat)
+	}, k.inputPtr, k.validChannelMaskPtr)
+	k.meanOverChannels(k.tmp2, k.accumulators)
+	k.broadcast(k.tmp1, memAt(k.argStructPtr, offsetOf("pixelRows.epsilon")))
+	k.addVec(k.tmp2, k.tmp2, k.tmp1)
+	k.sqrt(k.tmp2, k.tmp2)
+	k.broadcast(k.tmp1, memAt(k.argStructPtr, offsetOf("pixelRows.one")))
+	k.divVec(k.invStdDev, k.tmp1, k.tmp2)
 }
 
-// normalised computes h.
-func (k *pixelKernel) normalised(offset int) {
-	k.load(k.h, at(k.x, offset))
-	k.subv(k.h, k.h, k.mean)
-	k.mulv(k.h, k.h, k.inverse)
+// loadAndNormalise loads the input vector at the given byte offset, and
+// computes xHat = (x − mean)·invStdDev.
+func (k *layerNormKernel) loadAndNormalise(offset int) {
+	k.load(k.xHat, memAt(k.inputPtr, offset))
+	k.subVec(k.xHat, k.xHat, k.mean)
+	k.mulVec(k.xHat, k.xHat, k.invStdDev)
 }
 
-// planeAfter allocates a register for the plane that follows p's.
-func (k *pixelKernel) planeAfter(p ptr) ptr {
-	next := k.pointer()
-	k.move(next, p)
-	k.add(next, k.plane)
+// allocNextPlanePtr allocates a register that points to the per-channel array
+// after the one at p, such as the shifts after the scales.
+func (k *layerNormKernel) allocNextPlanePtr(p intReg) intReg {
+	next := k.allocIntReg()
+	k.moveInt(next, p)
+	k.addInt(next, k.rowBytes)
 	return next
 }
 
-func (k *pixelKernel) normalise() {
-	shift := k.planeAfter(k.scale)
-	k.along(func(_, offset int) {
-		k.normalised(offset)
-		k.load(k.u, at(shift, offset))
-		k.fmaMem(k.u, k.h, at(k.scale, offset), k.t)
-		k.store(k.u, at(k.y, offset))
-	}, k.x, k.y, k.scale, shift)
+func (k *layerNormKernel) forward() {
+	shift := k.allocNextPlanePtr(k.scalePtr)
+	k.loopOverRow(func(_, offset int) {
+		k.loadAndNormalise(offset)
+		k.load(k.tmp2, memAt(shift, offset))
+		k.fmaMem(k.tmp2, k.xHat, memAt(k.scalePtr, offset), k.tmp1)
+		k.store(k.tmp2, memAt(k.resultPtr, offset))
+	}, k.inputPtr, k.resultPtr, k.scalePtr, shift)
 }
 
-func (k *pixelKernel) differentiate() {
-	gscale := k.argument(offsetOf("pixelRows.sums"))
-	gshift, lifts, tilts := k.planeAfter(gscale), k.sums, k.take(len(k.sums))
+func (k *layerNormKernel) backward() {
+	gscale := k.loadArg(offsetOf("pixelRows.sums"))
+	gshift, gradSums, gradXHatSums := k.allocNextPlanePtr(gscale), k.accumulators, k.allocVecRegs(len(k.accumulators))
 	scaled := func(offset int) {
-		k.load(k.t, at(k.scale, offset))
-		k.mulv(k.u, k.u, k.t)
+		k.load(k.tmp1, memAt(k.scalePtr, offset))
+		k.mulVec(k.tmp2, k.tmp2, k.tmp1)
 	}
-	k.zero(lifts...)
-	k.zero(tilts...)
-	k.along(func(i, offset int) {
+	k.zero(gradSums...)
+	k.zero(gradXHatSums...)
+	k.loopOverRow(func(i, offset int) {
 		if i == 0 {
-			k.prefetch(at(k.g, pixelsAhead))
+			k.prefetchL1(memAt(k.outputGradPtr, layerNormPrefetchDistanceBytes))
 		}
-		k.normalised(offset)
-		k.load(k.u, at(k.g, offset))
-		k.load(k.t, at(gscale, offset))
-		k.fma(k.t, k.u, k.h)
-		k.store(k.t, at(gscale, offset))
-		k.addMem(k.t, k.u, at(gshift, offset), k.t)
-		k.store(k.t, at(gshift, offset))
+		k.loadAndNormalise(offset)
+		k.load(k.tmp2, memAt(k.outputGradPtr, offset))
+		k.load(k.tmp1, memAt(gscale, offset))
+		k.fma(k.tmp1, k.tmp2, k.xHat)
+		k.store(k.tmp1, memAt(gscale, offset))
+		k.addMem(k.tmp1, k.tmp2, memAt(gshift, offset), k.tmp1)
+		k.store(k.tmp1, memAt(gshift, offset))
 		scaled(offset)
-		k.addv(lifts[i], lifts[i], k.u)
-		k.fma(tilts[i], k.u, k.h)
-	}, k.x, k.g, k.scale, gscale, gshift)
-	lift, tilt := lifts[0], tilts[0]
-	k.average(lift, lifts)
-	k.average(tilt, tilts)
-	k.along(func(_, offset int) {
-		k.normalised(offset)
-		k.load(k.u, at(k.g, offset))
+		k.addVec(gradSums[i], gradSums[i], k.tmp2)
+		k.fma(gradXHatSums[i], k.tmp2, k.xHat)
+	}, k.inputPtr, k.outputGradPtr, k.scalePtr, gscale, gshift)
+	meanGrad, meanGradXHat := gradSums[0], gradXHatSums[0]
+	k.meanOverChannels(meanGrad, gradSums)
+	k.meanOverChannels(meanGradXHat, gradXHatSums)
+	k.loopOverRow(func(_, offset int) {
+		k.loadAndNormalise(offset)
+		k.load(k.tmp2, memAt(k.outputGradPtr, offset))
 		scaled(offset)
-		k.subv(k.u, k.u, lift)
-		k.fms(k.u, k.h, tilt)
-		k.mulv(k.u, k.u, k.inverse)
-		k.store(k.u, at(k.y, offset))
-	}, k.x, k.g, k.y, k.scale)
+		k.subVec(k.tmp2, k.tmp2, meanGrad)
+		k.fusedMultiplySubtract(k.tmp2, k.xHat, meanGradXHat)
+		k.mulVec(k.tmp2, k.tmp2, k.invStdDev)
+		k.store(k.tmp2, memAt(k.resultPtr, offset))
+	}, k.inputPtr, k.outputGradPtr, k.resultPtr, k.scalePtr)
 }

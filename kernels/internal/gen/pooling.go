@@ -4,352 +4,408 @@ package main
 
 import "math/bits"
 
-// poolingPiece is split.Piece: after how many terms a sum is cut.
-const poolingPiece = 256
+// maxPoolingTermsPerPartialSum is the number of terms after which average
+// pooling starts a new partial sum, to limit the rounding error. It must equal
+// split.Piece, the size of a K block.
+const maxPoolingTermsPerPartialSum = 256
 
-// poolings emits the loops of pooling.
-func poolings(w *writer) {
-	for _, k := range []windowsKernel{
-		{op: "Max", max: true},
-		{op: "MaxArg", max: true, arg: true},
-		{op: "MaxBackward", arg: true, backward: true},
-		{op: "MaxSpread", arg: true, backward: true, spreads: true},
-		{op: "Avg"},
-		{op: "AvgBackward", backward: true},
-		{op: "AvgSpread", backward: true, spreads: true},
+// emitPoolingKernels emits the forward and backward kernels of max and average
+// pooling on NHWC feature maps.
+func emitPoolingKernels(w *groupWriter) {
+	for _, k := range []poolingKernel{
+		{opName: "Max", computesMax: true},
+		{opName: "MaxArg", computesMax: true, usesArgmax: true},
+		{opName: "MaxBackward", usesArgmax: true, isBackward: true},
+		{opName: "MaxSpread", usesArgmax: true, isBackward: true, scattersGradient: true},
+		{opName: "Avg"},
+		{opName: "AvgBackward", isBackward: true},
+		{opName: "AvgSpread", isBackward: true, scattersGradient: true},
 	} {
 		emit := func(variant string) {
-			w.kernel("["+k.op+"]["+variant+"]", variant+"Pool"+k.op, "w *windows", func(a *asm) {
-				k.asm, k.stream, k.wide, k.square = a, variant == "streamed", variant == "wide", variant == "square"
+			w.emitKernel("["+k.opName+"]["+variant+"]", variant+"Pool"+k.opName, "w *windows", func(a *assembler) {
+				k.assembler, k.usesNonTemporalStores, k.argmaxIs32Bit, k.windowIs2x2 = a, variant == "streamed", variant == "wide", variant == "square"
 				k.emit()
 			})
 		}
 		emit("plain")
-		if k.max || k.spreads {
+		if k.computesMax || k.scattersGradient {
 			emit("square")
 		}
-		if k.backward {
+		if k.isBackward {
 			emit("streamed")
 		}
-		if k.arg && k.op != "MaxBackward" {
+		if k.usesArgmax && k.opName != "MaxBackward" {
 			emit("wide")
 		}
 	}
 }
 
-// A windowsKernel is the registers of one loop of pooling.
-type windowsKernel struct {
-	*asm
-	op       string
-	max      bool // the result is a maximum, else a sum
-	arg      bool // it reads or writes arg, and knows the position in the window
-	wide     bool // a position has four bytes
-	square   bool // the windows are 2×2, and nothing is added
-	backward bool
-	spreads  bool // it reads y, and writes the windows in x
-	stream   bool // writes the results past the cache, and adds nothing
+// A poolingKernel emits one forward or backward kernel of max or average
+// pooling, and holds its options and register assignment. The SIMD lanes hold
+// channels. The kernel pairs each pixel of one feature map with a window of
+// pixels in another.
+type poolingKernel struct {
+	*assembler
+	opName string
+	// computesMax is true if the kernel reduces each pooling window to its
+	// maximum rather than its sum.
+	computesMax bool
+	// usesArgmax is true if the pooling kernel reads or writes the positions of
+	// the maxima. The kernel then tracks each pixel's index within the window.
+	usesArgmax bool
+	// argmaxIs32Bit is true if the position of each maximum is stored in four
+	// bytes instead of one.
+	argmaxIs32Bit bool
+	// windowIs2x2 is true for the unrolled pooling kernels for 2×2 windows.
+	// They always overwrite their destination, and never add to it.
+	windowIs2x2 bool
+	isBackward  bool
+	// scattersGradient is true for the backward kernels of pooling windows that
+	// do not overlap. They read one output gradient, and write the input
+	// gradient of its whole window.
+	scattersGradient bool
+	// usesNonTemporalStores is true if the kernel's stores bypass the cache.
+	// Such a kernel always overwrites its destination, and never adds to it.
+	usesNonTemporalStores bool
 
-	x, y, a              ptr // the first channel of the pixel, or of its window
-	offset, argOffset    ptr // of the channels of this block, in bytes
-	px, pa, rows, cols   ptr
-	sums, where          []vec // of the block
-	position, kCol, kSeg vec
-	value, t             vec
-	m, m2                mask
-	part, last           portion // of the present vectors, and of a pixel's last vector
-	terms                ptr     // that the present piece of a sum still takes; empty if sums are not cut
-	totals               []vec   // of the finished pieces
+	// windowPtr, pixelPtr and argmaxPtr point to channel 0 of the current
+	// pooling window, of the pixel that belongs to this window, and of the
+	// positions of the maxima.
+	windowPtr, pixelPtr, argmaxPtr intReg
+	// channelByteOffset and argmaxByteOffset locate the current block of
+	// channels within a pixel, in the feature maps and in the positions of the
+	// maxima.
+	channelByteOffset, argmaxByteOffset                   intReg
+	windowCursor, argmaxCursor, rowCounter, columnCounter intReg
+	// accumulators holds the running maximum or sum for each vector of the
+	// current block of channels. argmax holds the positions of the maxima.
+	accumulators, argmax                                 []vecReg
+	indexInWindow, indexStepPerColumn, indexSkipAtRowEnd vecReg
+	pixelValue, tmp                                      vecReg
+	compareMask, tmpMask                                 maskReg
+	// access loads and stores the vectors of channels that are being emitted.
+	// tailAccess is the masked access for a pixel's partial last vector.
+	access, tailAccess fullOrMaskedAccess
+	// termsLeftInPartialSum counts down the window pixels that still fit in the
+	// current partial sum. It is "" for kernels that do not split their sums.
+	termsLeftInPartialSum intReg
+	// partialSumTotals holds the total of a pooling window's finished partial
+	// sums, for each vector of channels.
+	partialSumTotals []vecReg
 }
 
-// block returns how many vectors of channels are computed at a time.
-func (k *windowsKernel) block() int {
-	if k.vectors == 32 {
+// vectorsPerChannelBlock returns how many vectors of channels the pooling
+// kernel computes together, in one pass over a window.
+func (k *poolingKernel) vectorsPerChannelBlock() int {
+	if k.numVecRegs == 32 {
 		return 4
 	}
 	return 2
 }
 
-func (k *windowsKernel) emit() {
-	k.sums, k.value, k.t, k.m, k.m2 = k.take(k.block()), k.vector(), k.vector(), k.mask(), k.mask()
-	k.last = k.lastVector(k.argument(offsetOf("windows.n")))
-	if !k.max && !k.arg && !k.spreads {
-		k.terms, k.totals = k.pointer(), k.take(k.block())
+func (k *poolingKernel) emit() {
+	k.accumulators, k.pixelValue, k.tmp, k.compareMask, k.tmpMask = k.allocVecRegs(k.vectorsPerChannelBlock()), k.allocVecReg(), k.allocVecReg(), k.allocMaskReg(), k.allocMaskReg()
+	k.tailAccess = k.tailVectorAccess(k.loadArg(offsetOf("windows.n")))
+	if !k.computesMax && !k.usesArgmax && !k.scattersGradient {
+		k.termsLeftInPartialSum, k.partialSumTotals = k.allocIntReg(), k.allocVecRegs(k.vectorsPerChannelBlock())
 	}
-	if k.arg {
-		k.where = k.take(k.block())
-		k.position, k.kCol, k.kSeg = k.vector(), k.vector(), k.vector()
-		k.broadcast(k.kCol, at(k.args, offsetOf("windows.kCol")))
-		k.broadcast(k.kSeg, at(k.args, offsetOf("windows.kSeg")))
+	if k.usesArgmax {
+		k.argmax = k.allocVecRegs(k.vectorsPerChannelBlock())
+		k.indexInWindow, k.indexStepPerColumn, k.indexSkipAtRowEnd = k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+		k.broadcast(k.indexStepPerColumn, memAt(k.argStructPtr, offsetOf("windows.kCol")))
+		k.broadcast(k.indexSkipAtRowEnd, memAt(k.argStructPtr, offsetOf("windows.kSeg")))
 	}
-	k.x, k.y = k.argument(offsetOf("windows.x")), k.argument(offsetOf("windows.y"))
-	if k.arg {
-		k.a, k.argOffset, k.pa = k.argument(offsetOf("windows.arg")), k.pointer(), k.pointer()
+	k.windowPtr, k.pixelPtr = k.loadArg(offsetOf("windows.x")), k.loadArg(offsetOf("windows.y"))
+	if k.usesArgmax {
+		k.argmaxPtr, k.argmaxByteOffset, k.argmaxCursor = k.loadArg(offsetOf("windows.arg")), k.allocIntReg(), k.allocIntReg()
 	}
-	k.offset, k.px, k.rows, k.cols = k.pointer(), k.pointer(), k.pointer(), k.pointer()
-	pixels, groups := k.argument(offsetOf("windows.pixels")), k.pointer()
-	k.loop(pixels, func() {
-		k.loadPointer(groups, k.args, offsetOf("windows.n"))
+	k.channelByteOffset, k.windowCursor, k.rowCounter, k.columnCounter = k.allocIntReg(), k.allocIntReg(), k.allocIntReg(), k.allocIntReg()
+	pixels, groups := k.loadArg(offsetOf("windows.pixels")), k.allocIntReg()
+	k.countedLoop(pixels, func() {
+		k.loadInt(groups, k.argStructPtr, offsetOf("windows.n"))
 		k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
-		k.blocks(groups)
-		k.addArgument(k.x, offsetOf("windows.xStep"))
-		k.addArgument(k.y, offsetOf("windows.yStep"))
-		if k.arg {
-			k.addArgument(k.a, offsetOf("windows.argStep"))
+		k.loopOverChannels(groups)
+		k.addArg(k.windowPtr, offsetOf("windows.xStep"))
+		k.addArg(k.pixelPtr, offsetOf("windows.yStep"))
+		if k.usesArgmax {
+			k.addArg(k.argmaxPtr, offsetOf("windows.argStep"))
 		}
 	})
-	if k.stream {
-		k.fence()
+	if k.usesNonTemporalStores {
+		k.storeFence()
 	}
 }
 
-// blocks computes the channels of one pixel.
-func (k *windowsKernel) blocks(groups ptr) {
-	k.move(k.offset, groups)
-	k.sub(k.offset, groups)
-	if k.arg {
-		k.move(k.argOffset, k.offset)
+// loopOverChannels computes all channels of one pooling window: first in blocks
+// of several vectors, then in single vectors, and last in a masked partial
+// vector. vectorCounter must hold the number of full vectors.
+func (k *poolingKernel) loopOverChannels(vectorCounter intReg) {
+	k.moveInt(k.channelByteOffset, vectorCounter)
+	k.subInt(k.channelByteOffset, vectorCounter)
+	if k.usesArgmax {
+		k.moveInt(k.argmaxByteOffset, k.channelByteOffset)
 	}
-	done, few, many := k.label(), k.label(), k.label()
-	next := func(n int) {
-		k.addConst(k.offset, n*k.bytes())
-		if k.arg {
-			k.addConst(k.argOffset, n*k.argBytes())
+	done, few, many := k.newLabel(), k.newLabel(), k.newLabel()
+	next := func(numVectors int) {
+		k.addConst(k.channelByteOffset, numVectors*k.vectorBytes())
+		if k.usesArgmax {
+			k.addConst(k.argmaxByteOffset, numVectors*k.argmaxBytesPerVector())
 		}
 	}
-	n := k.block()
-	k.part = k.wholeVector()
-	k.addConst(groups, -n)
-	k.jumpIfBelowZero(groups, few)
-	k.place(many)
-	k.windows(n)
-	next(n)
-	k.countDown(groups, n, many, false)
-	k.place(few)
-	k.addConst(groups, n)
-	k.jumpIfZero(groups, done)
-	k.loop(groups, func() {
-		k.windows(1)
+	numVectors := k.vectorsPerChannelBlock()
+	k.access = k.fullVectorAccess()
+	k.addConst(vectorCounter, -numVectors)
+	k.jumpIfNegative(vectorCounter, few)
+	k.placeLabel(many)
+	k.computeWindow(numVectors)
+	next(numVectors)
+	k.decrementAndJump(vectorCounter, numVectors, many, false)
+	k.placeLabel(few)
+	k.addConst(vectorCounter, numVectors)
+	k.jumpIfZero(vectorCounter, done)
+	k.countedLoop(vectorCounter, func() {
+		k.computeWindow(1)
 		next(1)
 	})
-	k.place(done)
-	if !k.stream {
-		k.part = k.last
-		k.last.unlessEmpty(func() { k.windows(1) })
+	k.placeLabel(done)
+	if !k.usesNonTemporalStores {
+		k.access = k.tailAccess
+		k.tailAccess.ifAnyLanes(func() { k.computeWindow(1) })
 	}
 }
 
-// argBytes is the size of the positions of a vector.
-func (k *windowsKernel) argBytes() int {
-	if k.wide {
-		return k.bytes()
+// argmaxBytesPerVector returns how many bytes store the positions of the maxima
+// for one vector of channels.
+func (k *poolingKernel) argmaxBytesPerVector() int {
+	if k.argmaxIs32Bit {
+		return k.vectorBytes()
 	}
 	return k.lanes
 }
 
-// windows computes the window of one pixel for n vectors of channels.
-func (k *windowsKernel) windows(n int) {
-	k.begin(n)
-	if k.square {
-		k.visitSquare(n)
+// computeWindow emits the forward or backward pass over one pooling window, for
+// numVectors vectors of channels.
+func (k *poolingKernel) computeWindow(numVectors int) {
+	k.beginWindow(numVectors)
+	if k.windowIs2x2 {
+		k.visit2x2Window(numVectors)
 	} else {
-		k.visitAll(n)
+		k.loopOverWindow(numVectors)
 	}
-	if !k.spreads {
-		k.finish(n)
+	if !k.scattersGradient {
+		k.storeWindowResults(numVectors)
 	}
 }
 
-func (k *windowsKernel) visitAll(n int) {
-	none := k.label()
-	k.jumpIfUnset(k.rows, offsetOf("windows.rows"), none)
-	k.loop(k.rows, func() {
-		k.loadPointer(k.cols, k.args, offsetOf("windows.cols"))
-		k.loop(k.cols, func() {
-			for u := range n {
-				k.visit(u)
+func (k *poolingKernel) loopOverWindow(numVectors int) {
+	none := k.newLabel()
+	k.loadArgJumpIfZero(k.rowCounter, offsetOf("windows.rows"), none)
+	k.countedLoop(k.rowCounter, func() {
+		k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.cols"))
+		k.countedLoop(k.columnCounter, func() {
+			for vectorIndex := range numVectors {
+				k.visitWindowPixel(vectorIndex)
 			}
-			k.countTerm(n)
-			k.step(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.kCol)
+			k.flushPartialSumIfFull(numVectors)
+			k.advanceInWindow(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.indexStepPerColumn)
 		})
-		k.step(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.kSeg)
+		k.advanceInWindow(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.indexSkipAtRowEnd)
 	})
-	k.place(none)
+	k.placeLabel(none)
 }
 
-// visitSquare is visitAll without loops. It prefetches the window below.
-func (k *windowsKernel) visitSquare(n int) {
-	k.loadPointer(k.cols, k.args, offsetOf("windows.below"))
+// visit2x2Window visits the four pixels of a 2×2 pooling window without a loop.
+// It also prefetches the window below into the L2 cache.
+func (k *poolingKernel) visit2x2Window(numVectors int) {
+	k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.below"))
 	for i := range 4 {
-		for u := range n {
-			if u*k.bytes()%cacheLine == 0 {
-				k.indexed(k.px, k.cols, func(m mem) {
-					m.offset = u * k.bytes()
-					k.prefetchSecond(m)
+		for vectorIndex := range numVectors {
+			if vectorIndex*k.vectorBytes()%cacheLineBytes == 0 {
+				k.withIndexedAddress(k.windowCursor, k.columnCounter, func(m memOperand) {
+					m.offset = vectorIndex * k.vectorBytes()
+					k.prefetchL2(m)
 				})
 			}
-			if i > 0 || !k.max { // a maximum begins with the first
-				k.visit(u)
+			// Max pooling skips the window's first pixel, which is already the
+			// initial maximum.
+			if i > 0 || !k.computesMax {
+				k.visitWindowPixel(vectorIndex)
 			}
 		}
 		if i < 3 {
-			k.step(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.kCol)
+			k.advanceInWindow(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.indexStepPerColumn)
 		}
 		if i == 1 {
-			k.addArgument(k.px, offsetOf("windows.xSeg"))
+			k.addArg(k.windowCursor, offsetOf("windows.xSeg"))
 		}
 	}
 }
 
-func (k *windowsKernel) begin(n int) {
-	k.move(k.px, k.x)
-	k.add(k.px, k.offset)
-	if k.arg {
-		k.move(k.pa, k.a)
-		k.add(k.pa, k.argOffset)
+func (k *poolingKernel) beginWindow(numVectors int) {
+	k.moveInt(k.windowCursor, k.windowPtr)
+	k.addInt(k.windowCursor, k.channelByteOffset)
+	if k.usesArgmax {
+		k.moveInt(k.argmaxCursor, k.argmaxPtr)
+		k.addInt(k.argmaxCursor, k.argmaxByteOffset)
 	}
-	if k.arg {
-		k.broadcast(k.position, at(k.args, offsetOf("windows.k")))
+	if k.usesArgmax {
+		k.broadcast(k.indexInWindow, memAt(k.argStructPtr, offsetOf("windows.k")))
 	}
-	if !k.max && !k.arg {
-		k.broadcast(k.t, at(k.args, offsetOf("windows.count")))
+	if !k.computesMax && !k.usesArgmax {
+		k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.count")))
 	}
 	switch {
-	case k.spreads:
-		k.loadGradients(n)
-	case k.max:
-		for u := range n {
-			k.part.load(k.sums[u], at(k.px, u*k.bytes()))
-			if k.arg {
-				k.copy(k.where[u], k.position)
+	case k.scattersGradient:
+		k.loadGradients(numVectors)
+	case k.computesMax:
+		for vectorIndex := range numVectors {
+			k.access.load(k.accumulators[vectorIndex], memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
+			if k.usesArgmax {
+				k.copyVec(k.argmax[vectorIndex], k.indexInWindow)
 			}
 		}
-	case k.arg:
-		k.zero(k.sums[:n]...)
+	case k.usesArgmax:
+		k.zero(k.accumulators[:numVectors]...)
 	default:
-		k.zero(k.totals[:n]...)
-		k.beginPiece(n)
+		k.zero(k.partialSumTotals[:numVectors]...)
+		k.beginPartialSum(numVectors)
 	}
 }
 
-// loadGradients loads what a window spreads. Each gradient is a sum of one term, which starts at +0.
-func (k *windowsKernel) loadGradients(n int) {
-	k.move(k.rows, k.y)
-	k.add(k.rows, k.offset)
-	k.zero(k.value)
-	for u, sum := range k.sums[:n] {
-		k.part.load(sum, at(k.rows, u*k.bytes()))
-		switch arg := at(k.pa, u*k.argBytes()); {
-		case k.wide:
-			k.part.load(k.where[u], arg)
-		case k.arg:
-			k.part.loadBytes(k.where[u], arg)
+// loadGradients loads the output gradients that a backward kernel scatters over
+// a pooling window. Max pooling also loads the positions of the maxima, and
+// average pooling divides by the window's size. It adds each gradient to +0,
+// because an input gradient is defined as a sum that starts at +0.
+func (k *poolingKernel) loadGradients(numVectors int) {
+	k.moveInt(k.rowCounter, k.pixelPtr)
+	k.addInt(k.rowCounter, k.channelByteOffset)
+	k.zero(k.pixelValue)
+	for vectorIndex, sum := range k.accumulators[:numVectors] {
+		k.access.load(sum, memAt(k.rowCounter, vectorIndex*k.vectorBytes()))
+		switch arg := memAt(k.argmaxCursor, vectorIndex*k.argmaxBytesPerVector()); {
+		case k.argmaxIs32Bit:
+			k.access.load(k.argmax[vectorIndex], arg)
+		case k.usesArgmax:
+			k.access.loadBytesToLanes(k.argmax[vectorIndex], arg)
 		default:
-			k.divv(sum, sum, k.t)
+			k.divVec(sum, sum, k.tmp)
 		}
-		k.addv(sum, k.value, sum)
+		k.addVec(sum, k.pixelValue, sum)
 	}
 }
 
-func (k *windowsKernel) beginPiece(n int) {
-	k.zero(k.sums[:n]...)
-	k.either("MOVQ $%d, %s", "MOVD $%d, %s", poolingPiece, k.terms)
+func (k *poolingKernel) beginPartialSum(numVectors int) {
+	k.zero(k.accumulators[:numVectors]...)
+	k.emitPerArch("MOVQ $%d, %s", "MOVD $%d, %s", maxPoolingTermsPerPartialSum, k.termsLeftInPartialSum)
 }
 
-// countTerm cuts the sums if their piece is full. No piece is −0, so totals that start at +0 and an
-// empty last piece change no bits.
-func (k *windowsKernel) countTerm(n int) {
-	if k.terms == "" {
+// flushPartialSumIfFull counts one term of a pooling window's sum. If the
+// current partial sum is full, it adds that sum to the total and starts a new
+// one. A partial sum is never −0, so neither the total's initial +0 nor an
+// empty last partial sum changes any bit of the result.
+func (k *poolingKernel) flushPartialSumIfFull(numVectors int) {
+	if k.termsLeftInPartialSum == "" {
 		return
 	}
-	open := k.label()
-	k.countDown(k.terms, 1, open, true)
-	each(n, func(u int) { k.addv(k.totals[u], k.totals[u], k.sums[u]) })
-	k.beginPiece(n)
-	k.place(open)
+	open := k.newLabel()
+	k.decrementAndJump(k.termsLeftInPartialSum, 1, open, true)
+	forEachIndex(numVectors, func(vectorIndex int) {
+		k.addVec(k.partialSumTotals[vectorIndex], k.partialSumTotals[vectorIndex], k.accumulators[vectorIndex])
+	})
+	k.beginPartialSum(numVectors)
+	k.placeLabel(open)
 }
 
-// step advances to another pixel of the window.
-func (k *windowsKernel) step(x, arg int, position vec) {
-	k.addArgument(k.px, x)
-	if k.arg && k.backward && !k.spreads {
-		k.addArgument(k.pa, arg)
+// advanceInWindow moves the pooling kernel to another pixel of the window. It
+// adds strides from the argument struct to the cursors, and adds indexStep to
+// the pixel's index within the window.
+func (k *poolingKernel) advanceInWindow(strideArgOffset, argmaxStrideArgOffset int, indexStep vecReg) {
+	k.addArg(k.windowCursor, strideArgOffset)
+	if k.usesArgmax && k.isBackward && !k.scattersGradient {
+		k.addArg(k.argmaxCursor, argmaxStrideArgOffset)
 	}
-	if k.arg {
-		k.addi(k.position, k.position, position)
+	if k.usesArgmax {
+		k.addInt32Lanes(k.indexInWindow, k.indexInWindow, indexStep)
 	}
 }
 
-// visit includes the u-th vector of a pixel in the result, or spreads a gradient to it.
-func (k *windowsKernel) visit(u int) {
-	if k.spreads {
-		k.spread(u)
+// visitWindowPixel processes one vector of channels of the current pixel in a
+// pooling window. It updates the running maximum or sum. A kernel that scatters
+// gradients writes the pixel's gradient instead.
+func (k *poolingKernel) visitWindowPixel(vectorIndex int) {
+	if k.scattersGradient {
+		k.scatterGradient(vectorIndex)
 		return
 	}
-	k.part.load(k.value, at(k.px, u*k.bytes()))
+	k.access.load(k.pixelValue, memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
 	switch {
-	case k.max:
-		k.notAbove(k.m, k.value, k.sums[u], k.m2)
-		k.choose(k.sums[u], k.m, k.sums[u], k.value)
-		if k.arg {
-			k.choose(k.where[u], k.m, k.where[u], k.position)
+	case k.computesMax:
+		k.compareKeepsMax(k.compareMask, k.pixelValue, k.accumulators[vectorIndex], k.tmpMask)
+		k.blend(k.accumulators[vectorIndex], k.compareMask, k.accumulators[vectorIndex], k.pixelValue)
+		if k.usesArgmax {
+			k.blend(k.argmax[vectorIndex], k.compareMask, k.argmax[vectorIndex], k.indexInWindow)
 		}
 		return
-	case k.arg:
-		k.part.loadBytes(k.t, at(k.pa, u*k.lanes))
-		k.equalInts(k.m, k.t, k.position)
-		k.keep(k.value, k.m, k.value)
+	case k.usesArgmax:
+		k.access.loadBytesToLanes(k.tmp, memAt(k.argmaxCursor, vectorIndex*k.lanes))
+		k.compareEqualInts(k.compareMask, k.tmp, k.indexInWindow)
+		k.copyMaskedOrZero(k.pixelValue, k.compareMask, k.pixelValue)
 	}
-	k.addv(k.sums[u], k.sums[u], k.value)
+	k.addVec(k.accumulators[vectorIndex], k.accumulators[vectorIndex], k.pixelValue)
 }
 
-func (k *windowsKernel) spread(u int) {
-	if k.arg {
-		k.equalInts(k.m, k.where[u], k.position)
-		k.keep(k.value, k.m, k.sums[u])
+func (k *poolingKernel) scatterGradient(vectorIndex int) {
+	if k.usesArgmax {
+		k.compareEqualInts(k.compareMask, k.argmax[vectorIndex], k.indexInWindow)
+		k.copyMaskedOrZero(k.pixelValue, k.compareMask, k.accumulators[vectorIndex])
 	} else {
-		k.copy(k.value, k.sums[u])
+		k.copyVec(k.pixelValue, k.accumulators[vectorIndex])
 	}
-	k.write(k.value, at(k.px, u*k.bytes()))
+	k.storeOrAccumulate(k.pixelValue, memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
 }
 
-// finish stores the results.
-func (k *windowsKernel) finish(n int) {
-	k.move(k.px, k.y)
-	k.add(k.px, k.offset)
-	for u := range n {
-		if k.terms != "" {
-			k.addv(k.sums[u], k.totals[u], k.sums[u])
+// storeWindowResults stores the maxima or sums of one pooling window. Forward
+// average pooling first divides the sums by the window's size. Max pooling for
+// training also stores the positions of the maxima.
+func (k *poolingKernel) storeWindowResults(numVectors int) {
+	k.moveInt(k.windowCursor, k.pixelPtr)
+	k.addInt(k.windowCursor, k.channelByteOffset)
+	for vectorIndex := range numVectors {
+		if k.termsLeftInPartialSum != "" {
+			k.addVec(k.accumulators[vectorIndex], k.partialSumTotals[vectorIndex], k.accumulators[vectorIndex])
 		}
 		switch {
-		case k.max && k.arg:
-			k.broadcast(k.t, at(k.args, offsetOf("windows.none")))
-			k.or(k.t, k.t, k.where[u])
-			k.zero(k.value)
-			k.compare(k.m, "gt", k.sums[u], k.value)
-			k.choose(k.where[u], k.m, k.where[u], k.t)
-			if arg := at(k.pa, u*k.argBytes()); k.wide {
-				k.part.store(k.where[u], arg)
+		case k.computesMax && k.usesArgmax:
+			k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.none")))
+			k.or(k.tmp, k.tmp, k.argmax[vectorIndex])
+			k.zero(k.pixelValue)
+			k.compare(k.compareMask, "gt", k.accumulators[vectorIndex], k.pixelValue)
+			k.blend(k.argmax[vectorIndex], k.compareMask, k.argmax[vectorIndex], k.tmp)
+			if arg := memAt(k.argmaxCursor, vectorIndex*k.argmaxBytesPerVector()); k.argmaxIs32Bit {
+				k.access.store(k.argmax[vectorIndex], arg)
 			} else {
-				k.part.storeBytes(k.where[u], arg, k.t)
+				k.access.storeLanesAsBytes(k.argmax[vectorIndex], arg, k.tmp)
 			}
-		case !k.max && !k.backward:
-			k.divv(k.sums[u], k.sums[u], k.t)
+		case !k.computesMax && !k.isBackward:
+			k.divVec(k.accumulators[vectorIndex], k.accumulators[vectorIndex], k.tmp)
 		}
-		k.write(k.sums[u], at(k.px, u*k.bytes()))
+		k.storeOrAccumulate(k.accumulators[vectorIndex], memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
 	}
 }
 
-// write stores a result, or adds it if a backward loop is asked to.
-func (k *windowsKernel) write(v vec, m mem) {
-	if k.stream {
-		k.storeStream(v, m)
+// storeOrAccumulate stores the pooling result v at the address m. If a backward
+// kernel's argument struct requests accumulation, it adds v to the old value
+// instead.
+func (k *poolingKernel) storeOrAccumulate(v vecReg, m memOperand) {
+	if k.usesNonTemporalStores {
+		k.storeNonTemporal(v, m)
 		return
 	}
-	if k.backward && !k.square {
-		set := k.label()
-		k.jumpIfBelow(offsetOf("windows.add"), 1, set)
-		k.part.addMem(v, v, m, k.t)
-		k.place(set)
+	if k.isBackward && !k.windowIs2x2 {
+		set := k.newLabel()
+		k.jumpIfArgBelow(offsetOf("windows.add"), 1, set)
+		k.access.addMem(v, v, m, k.tmp)
+		k.placeLabel(set)
 	}
-	k.part.store(v, m)
+	k.access.store(v, m)
 }

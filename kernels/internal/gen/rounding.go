@@ -7,230 +7,255 @@ import (
 	"math"
 )
 
-// roundingLoops emits the loops of package integer.
-func roundingLoops(w *writer) {
-	constants := w.pool("rounding", "one", float32(1), "infinity", float32(math.Inf(1)), "lowHalf", uint32(0xffff))
-	kernel := func(entry, name string, body func(k roundingKernel)) {
-		w.kernel(entry, name, "a *rounding", func(a *asm) { body(roundingKernel{a, constants}) })
+// emitQuantisationKernels emits the kernels of package integer, which quantise
+// the rows or columns of a GEMM operand to 16-bit integers.
+func emitQuantisationKernels(w *groupWriter) {
+	constants := w.emitConstantPool("rounding", "one", float32(1), "infinity", float32(math.Inf(1)), "lowHalf", uint32(0xffff))
+	kernel := func(entry, name string, body func(k quantisationKernel)) {
+		w.emitKernel(entry, name, "a *rounding", func(a *assembler) { body(quantisationKernel{a, constants}) })
 	}
-	kernel(".measureRows", "measureRows", roundingKernel.measureRows)
-	kernel(".roundRows", "roundRows", roundingKernel.roundRows)
+	kernel(".measureRows", "measureRows", quantisationKernel.computeRowNormsAndScales)
+	kernel(".roundRows", "roundRows", quantisationKernel.quantiseRows)
 	for groups := 1; groups <= 2; groups++ {
 		vectors := 16 * groups / w.lanes
-		kernel(fmt.Sprintf(".measureColumns[%d]", groups), fmt.Sprint("measureColumns", 16*groups), func(k roundingKernel) { k.measureColumns(vectors) })
-		kernel(fmt.Sprintf(".roundColumns[%d]", groups), fmt.Sprint("roundColumns", 16*groups), func(k roundingKernel) { k.roundColumns(vectors) })
+		kernel(fmt.Sprintf(".measureColumns[%d]", groups), fmt.Sprint("measureColumns", 16*groups), func(k quantisationKernel) { k.computeColumnNormsAndScales(vectors) })
+		kernel(fmt.Sprintf(".roundColumns[%d]", groups), fmt.Sprint("roundColumns", 16*groups), func(k quantisationKernel) { k.quantiseColumns(vectors) })
 	}
 }
 
-type roundingKernel struct {
-	*asm
-	constants *pool
+// A quantisationKernel emits one kernel for the quantisation of a GEMM operand
+// to int16. One kind of kernel computes a scale from the norm of each row or
+// column. The other kind scales and rounds the elements.
+type quantisationKernel struct {
+	*assembler
+	constants *constantPool
 }
 
-func roundingField(name string) int { return offsetOf("rounding." + name) }
+func quantisationFieldOffset(name string) int { return offsetOf("rounding." + name) }
 
-func (k roundingKernel) field(name string) ptr { return k.argument(roundingField(name)) }
+func (k quantisationKernel) loadArgField(name string) intReg {
+	return k.loadArg(quantisationFieldOffset(name))
+}
 
-// results returns a copy of the argument's address, for a loop to move through its arrays.
-func (k roundingKernel) results() ptr {
-	p := k.pointer()
-	k.move(p, k.args)
+// copyArgStructPtr allocates a register with the address of the kernel's
+// argument struct. A loop can advance this copy through the struct's arrays of
+// norms and scales.
+func (k quantisationKernel) copyArgStructPtr() intReg {
+	p := k.allocIntReg()
+	k.moveInt(p, k.argStructPtr)
 	return p
 }
 
-func (k roundingKernel) storeLane(v vec, m mem) { k.either("VMOVSS X%d, %v", "FMOVS F%d, %v", v, m) }
-
-// along emits body for each group of some rows, and advances their pointers.
-func (k roundingKernel) along(rows []ptr, body func()) {
-	runs, groups := k.field("runs"), k.pointer()
-	k.loop(runs, func() {
-		k.loadPointer(groups, k.args, roundingField("groups"))
-		k.loop(groups, func() {
-			body()
-			each(len(rows), func(i int) { k.addConst(rows[i], 64) })
-		})
-		each(len(rows), func(i int) { k.addArgument(rows[i], roundingField("gap")) })
-	})
-	k.free(runs, groups)
+func (k quantisationKernel) storeFirstLane(v vecReg, m memOperand) {
+	k.emitPerArch("VMOVSS X%d, %v", "FMOVS F%d, %v", v, m)
 }
 
-// measureRows takes four rows at a time, because each has few FMA chains.
-func (k roundingKernel) measureRows() {
-	src, n, out, width := k.field("src"), k.field("n"), k.results(), 16/k.lanes
+// loopOverRowElements emits a loop along several source rows at once. The loop
+// runs body for each group of 16 floats, and advances rowPtrs. It skips the
+// gaps between a row's contiguous runs.
+func (k quantisationKernel) loopOverRowElements(rowPtrs []intReg, body func()) {
+	runs, groups := k.loadArgField("runs"), k.allocIntReg()
+	k.countedLoop(runs, func() {
+		k.loadInt(groups, k.argStructPtr, quantisationFieldOffset("groups"))
+		k.countedLoop(groups, func() {
+			body()
+			forEachIndex(len(rowPtrs), func(i int) { k.addConst(rowPtrs[i], 64) })
+		})
+		forEachIndex(len(rowPtrs), func(i int) { k.addArg(rowPtrs[i], quantisationFieldOffset("gap")) })
+	})
+	k.releaseIntRegs(runs, groups)
+}
+
+// computeRowNormsAndScales computes each row's sum of squares, and from it the
+// row's quantisation scales. It interleaves four rows, because one row has too
+// few FMA chains to hide their latency.
+func (k quantisationKernel) computeRowNormsAndScales() {
+	src, n, out, width := k.loadArgField("src"), k.loadArgField("n"), k.copyArgStructPtr(), 16/k.lanes
 	measure := func(rows int) {
-		var p []ptr
+		var p []intReg
 		for i := range rows {
-			p = append(p, k.pointer())
-			k.move(p[i], src)
-			k.addArgument(src, roundingField("srcStep"))
+			p = append(p, k.allocIntReg())
+			k.moveInt(p[i], src)
+			k.addArg(src, quantisationFieldOffset("srcStep"))
 		}
-		sums, x := k.take(rows*width), k.vector()
+		sums, x := k.allocVecRegs(rows*width), k.allocVecReg()
 		k.zero(sums...)
-		k.along(p, func() {
+		k.loopOverRowElements(p, func() {
 			for i, sum := range sums {
-				k.load(x, at(p[i/width], i%width*k.bytes()))
+				k.load(x, memAt(p[i/width], i%width*k.vectorBytes()))
 				k.fma(sum, x, x)
 			}
 		})
-		each(rows, func(i int) { k.storeLane(k.total(sums[i*width:][:width], x), at(out, roundingField("squares")+4*i)) })
-		k.free(p...)
-		k.release(append(sums, x)...)
+		forEachIndex(rows, func(i int) {
+			k.storeFirstLane(k.horizontalSum16(sums[i*width:][:width], x), memAt(out, quantisationFieldOffset("squares")+4*i))
+		})
+		k.releaseIntRegs(p...)
+		k.releaseVecRegs(append(sums, x)...)
 	}
-	k.unrolledAs(n, 4, func() { measure(4) }, func(int) { measure(1) }, func(rows int) { k.addConst(out, 4*rows) })
-	k.loadPointer(n, k.args, roundingField("n"))
+	k.unrolledLoopWithMainBody(n, 4, func() { measure(4) }, func(int) { measure(1) }, func(rows int) { k.addConst(out, 4*rows) })
+	k.loadInt(n, k.argStructPtr, quantisationFieldOffset("n"))
 	k.addConst(n, 15)
 	k.shiftRight(n, 4)
-	k.scale(func(group func()) { k.loop(n, group) })
+	k.computeScales(func(group func()) { k.countedLoop(n, group) })
 }
 
-// scale emits rounding.scale. repeat emits its argument for each group of 16.
-func (k roundingKernel) scale(repeat func(group func())) {
-	p, table, holds := k.results(), k.pointer(), k.mask()
-	least, radius, one, infinity, regular, v, t := k.vector(), k.vector(), k.vector(), k.vector(), k.vector(), k.vector(), k.vector()
-	k.poolAddress(table, k.constants)
-	k.constant(one, table, k.constants, "one")
-	k.constant(infinity, table, k.constants, "infinity")
-	k.broadcast(least, at(k.args, roundingField("leastSquares")))
-	k.broadcast(radius, at(k.args, roundingField("radius")))
+// computeScales derives the quantisation and dequantisation scales of rows or
+// columns from their sums of squares. It also counts the sums that have neither
+// underflowed nor overflowed. forEachGroupOf16 must repeat the code of its
+// argument for every 16 sums.
+func (k quantisationKernel) computeScales(forEachGroupOf16 func(group func())) {
+	p, table, holds := k.copyArgStructPtr(), k.allocIntReg(), k.allocMaskReg()
+	epsilon, radius, one, infinity, regular, v, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	k.loadPoolAddress(table, k.constants)
+	k.broadcastConstant(one, table, k.constants, "one")
+	k.broadcastConstant(infinity, table, k.constants, "infinity")
+	k.broadcast(epsilon, memAt(k.argStructPtr, quantisationFieldOffset("leastSquares")))
+	k.broadcast(radius, memAt(k.argStructPtr, quantisationFieldOffset("radius")))
 	k.zero(regular)
-	repeat(func() {
+	forEachGroupOf16(func() {
 		for range 16 / k.lanes {
-			k.load(v, at(p, roundingField("squares")))
-			k.compare(holds, "gt", v, least)
-			k.keep(t, holds, one)
+			k.load(v, memAt(p, quantisationFieldOffset("squares")))
+			k.compare(holds, "gt", v, epsilon)
+			k.copyMaskedOrZero(tmp, holds, one)
 			k.compare(holds, "gt", infinity, v)
-			k.keep(t, holds, t)
-			k.addv(regular, regular, t)
-			k.addv(v, v, least)
+			k.copyMaskedOrZero(tmp, holds, tmp)
+			k.addVec(regular, regular, tmp)
+			k.addVec(v, v, epsilon)
 			k.sqrt(v, v)
-			k.divv(t, radius, v)
-			k.store(t, at(p, roundingField("scales")))
-			k.divv(t, v, radius)
-			k.store(t, at(p, roundingField("units")))
-			k.addConst(p, k.bytes())
+			k.divVec(tmp, radius, v)
+			k.store(tmp, memAt(p, quantisationFieldOffset("scales")))
+			k.divVec(tmp, v, radius)
+			k.store(tmp, memAt(p, quantisationFieldOffset("units")))
+			k.addConst(p, k.vectorBytes())
 		}
 	})
-	k.storeLane(k.total([]vec{regular}, t), at(k.args, roundingField("regular")))
+	k.storeFirstLane(k.horizontalSum16([]vecReg{regular}, tmp), memAt(k.argStructPtr, quantisationFieldOffset("regular")))
 }
 
-// round sets v to the integers of the vector at m.
-func (k roundingKernel) round(v vec, m mem, scale vec) {
-	if k.arm() {
+// scaleAndRound multiplies the floats at the address m by scale, and rounds the
+// products to int32 in v.
+func (k quantisationKernel) scaleAndRound(v vecReg, m memOperand, scale vecReg) {
+	if k.isARM64() {
 		k.load(v, m)
-		k.mulv(v, v, scale)
+		k.mulVec(v, v, scale)
 	} else {
-		k.line("VMULPS %v, %s, %s", m, k.reg(scale), k.reg(v))
+		k.emitLine("VMULPS %v, %s, %s", m, k.vecRegName(scale), k.vecRegName(v))
 	}
-	k.convert("VCVTPS2DQ", 0x4e21a800, v) // FCVTNS
+	k.convertLanes("VCVTPS2DQ", 0x4e21a800, v) // the NEON opcode is FCVTNS: rounds float32 to int32
 }
 
-func (k roundingKernel) roundRows() {
-	src, dst, in, from, to := k.field("src"), k.field("dst"), k.results(), k.pointer(), k.pointer()
-	x, scale := k.take(16/k.lanes), k.vector()
-	k.loop(k.field("n"), func() {
-		k.move(from, src)
-		k.move(to, dst)
-		k.broadcast(scale, at(in, roundingField("scales")))
-		k.along([]ptr{from}, func() {
-			each(len(x), func(i int) { k.round(x[i], at(from, i*k.bytes()), scale) })
-			k.storeHalves(x, to)
+func (k quantisationKernel) quantiseRows() {
+	src, dst, in, from, to := k.loadArgField("src"), k.loadArgField("dst"), k.copyArgStructPtr(), k.allocIntReg(), k.allocIntReg()
+	x, scale := k.allocVecRegs(16/k.lanes), k.allocVecReg()
+	k.countedLoop(k.loadArgField("n"), func() {
+		k.moveInt(from, src)
+		k.moveInt(to, dst)
+		k.broadcast(scale, memAt(in, quantisationFieldOffset("scales")))
+		k.loopOverRowElements([]intReg{from}, func() {
+			forEachIndex(len(x), func(i int) { k.scaleAndRound(x[i], memAt(from, i*k.vectorBytes()), scale) })
+			k.storeAsInt16(x, to)
 			k.addConst(to, 32)
 		})
-		k.broadcast(scale, at(in, roundingField("units")))
-		k.storeLane(scale, at(to, 0))
+		k.broadcast(scale, memAt(in, quantisationFieldOffset("units")))
+		k.storeFirstLane(scale, memAt(to, 0))
 		k.addConst(in, 4)
-		k.addArgument(src, roundingField("srcStep"))
-		k.addArgument(dst, roundingField("dstStep"))
+		k.addArg(src, quantisationFieldOffset("srcStep"))
+		k.addArg(dst, quantisationFieldOffset("dstStep"))
 	})
 }
 
-// storeHalves stores 16 lanes as integers of 16 bits. It overwrites them.
-func (k roundingKernel) storeHalves(x []vec, dst ptr) {
+// storeAsInt16 narrows the 16 int32 lanes of x to int16, and stores them at
+// dst. It may overwrite x.
+func (k quantisationKernel) storeAsInt16(x []vecReg, dst intReg) {
 	switch k.lanes {
 	case 16:
-		k.line("VPMOVDW Z%d, %v", x[0], at(dst, 0))
+		k.emitLine("VPMOVDW Z%d, %v", x[0], memAt(dst, 0))
 	case 8:
-		k.line("VPACKSSDW Y%d, Y%d, Y%[2]d", x[1], x[0])
-		k.line("VPERMQ $0xd8, Y%d, Y%[1]d", x[0])
-		k.store(x[0], at(dst, 0))
+		k.emitLine("VPACKSSDW Y%d, Y%d, Y%[2]d", x[1], x[0])
+		k.emitLine("VPERMQ $0xd8, Y%d, Y%[1]d", x[0])
+		k.store(x[0], memAt(dst, 0))
 	default:
 		for i := 0; i < len(x); i += 2 {
-			k.line("VUZP1 V%d.H8, V%d.H8, V%[2]d.H8", x[i+1], x[i])
-			k.store(x[i], at(dst, 8*i))
+			k.emitLine("VUZP1 V%d.H8, V%d.H8, V%[2]d.H8", x[i+1], x[i])
+			k.store(x[i], memAt(dst, 8*i))
 		}
 	}
 }
 
-// down emits body for each pair of a column, with the addresses of its one or two elements.
-func (k roundingKernel) down(body func(elements []ptr)) {
-	src, offsets, n, p := k.field("src"), k.field("offsets"), k.field("n"), []ptr{k.pointer(), k.pointer()}
-	pair := func(elements []ptr) {
+// loopOverColumnPairs emits a loop down the columns of a matrix, two rows at a
+// time. body receives pointers to both rows, or to only one for an unpaired
+// last row.
+func (k quantisationKernel) loopOverColumnPairs(body func(elements []intReg)) {
+	src, offsets, n, p := k.loadArgField("src"), k.loadArgField("offsets"), k.loadArgField("n"), []intReg{k.allocIntReg(), k.allocIntReg()}
+	pair := func(elements []intReg) {
 		for i, e := range elements {
-			k.loadPointer(e, offsets, 8*i)
-			k.add(e, src)
+			k.loadInt(e, offsets, 8*i)
+			k.addInt(e, src)
 		}
 		body(elements)
 	}
-	k.unrolled(n, 1, func(int) { pair(p) }, func(int) { k.addConst(offsets, 16) })
-	even := k.label()
-	k.jumpIfUnset(n, roundingField("odd"), even)
+	k.unrolledLoop(n, 1, func(int) { pair(p) }, func(int) { k.addConst(offsets, 16) })
+	even := k.newLabel()
+	k.loadArgJumpIfZero(n, quantisationFieldOffset("odd"), even)
 	pair(p[:1])
-	k.place(even)
+	k.placeLabel(even)
 }
 
-func (k roundingKernel) measureColumns(vectors int) {
-	sums, seen, x := k.take(2*vectors), k.take(vectors), k.vector()
+func (k quantisationKernel) computeColumnNormsAndScales(vectorsPerRow int) {
+	sums, seen, x := k.allocVecRegs(2*vectorsPerRow), k.allocVecRegs(vectorsPerRow), k.allocVecReg()
 	k.zero(sums...)
 	k.zero(seen...)
-	k.down(func(elements []ptr) {
-		for i, sum := range sums[:len(elements)*vectors] {
-			k.load(x, at(elements[i/vectors], i%vectors*k.bytes()))
+	k.loopOverColumnPairs(func(elements []intReg) {
+		for i, sum := range sums[:len(elements)*vectorsPerRow] {
+			k.load(x, memAt(elements[i/vectorsPerRow], i%vectorsPerRow*k.vectorBytes()))
 			k.fma(sum, x, x)
-			k.or(seen[i%vectors], seen[i%vectors], x)
+			k.or(seen[i%vectorsPerRow], seen[i%vectorsPerRow], x)
 		}
 	})
-	table, empty, one := k.pointer(), k.mask(), k.vector()
-	k.poolAddress(table, k.constants)
-	k.constant(one, table, k.constants, "one")
+	table, empty, one := k.allocIntReg(), k.allocMaskReg(), k.allocVecReg()
+	k.loadPoolAddress(table, k.constants)
+	k.broadcastConstant(one, table, k.constants, "one")
 	k.zero(x)
-	for j, v := range sums[:vectors] {
-		k.addv(v, v, sums[vectors+j])
+	for j, v := range sums[:vectorsPerRow] {
+		k.addVec(v, v, sums[vectorsPerRow+j])
 		k.compare(empty, "eq", seen[j], x)
-		k.choose(v, empty, one, v)
-		k.store(v, at(k.args, roundingField("squares")+j*k.bytes()))
+		k.blend(v, empty, one, v)
+		k.store(v, memAt(k.argStructPtr, quantisationFieldOffset("squares")+j*k.vectorBytes()))
 	}
-	k.release(append(sums, x)...)
-	k.scale(func(group func()) { each(vectors*k.lanes/16, func(int) { group() }) })
+	k.releaseVecRegs(append(sums, x)...)
+	k.computeScales(func(group func()) { forEachIndex(vectorsPerRow*k.lanes/16, func(int) { group() }) })
 }
 
-func (k roundingKernel) roundColumns(vectors int) {
-	dst, step, table := k.field("dst"), k.field("dstStep"), k.pointer()
-	scales, first, second, lowHalf := k.take(vectors), k.take(vectors), k.vector(), k.vector()
-	k.poolAddress(table, k.constants)
-	k.constant(lowHalf, table, k.constants, "lowHalf")
-	each(vectors, func(j int) { k.load(scales[j], at(k.args, roundingField("scales")+j*k.bytes())) })
-	k.down(func(elements []ptr) {
+func (k quantisationKernel) quantiseColumns(vectorsPerRow int) {
+	dst, step, table := k.loadArgField("dst"), k.loadArgField("dstStep"), k.allocIntReg()
+	scales, first, second, lowHalf := k.allocVecRegs(vectorsPerRow), k.allocVecRegs(vectorsPerRow), k.allocVecReg(), k.allocVecReg()
+	k.loadPoolAddress(table, k.constants)
+	k.broadcastConstant(lowHalf, table, k.constants, "lowHalf")
+	forEachIndex(vectorsPerRow, func(j int) {
+		k.load(scales[j], memAt(k.argStructPtr, quantisationFieldOffset("scales")+j*k.vectorBytes()))
+	})
+	k.loopOverColumnPairs(func(elements []intReg) {
 		for j, v := range first {
-			k.round(v, at(elements[0], j*k.bytes()), scales[j])
+			k.scaleAndRound(v, memAt(elements[0], j*k.vectorBytes()), scales[j])
 			if len(elements) == 1 || k.lanes != 8 {
 				k.and(v, v, lowHalf)
 			}
 			if len(elements) == 1 {
 				continue
 			}
-			k.round(second, at(elements[1], j*k.bytes()), scales[j])
-			k.shl(second, second, 16)
+			k.scaleAndRound(second, memAt(elements[1], j*k.vectorBytes()), scales[j])
+			k.shiftLanesLeft(second, second, 16)
 			if k.lanes == 8 {
-				k.line("VPBLENDW $0xaa, Y%d, Y%d, Y%[2]d", second, v)
+				k.emitLine("VPBLENDW $0xaa, Y%d, Y%d, Y%[2]d", second, v)
 			} else {
 				k.or(v, v, second)
 			}
 		}
-		each(vectors, func(j int) { k.store(first[j], at(dst, j*k.bytes())) })
-		k.add(dst, step)
+		forEachIndex(vectorsPerRow, func(j int) { k.store(first[j], memAt(dst, j*k.vectorBytes())) })
+		k.addInt(dst, step)
 	})
-	for j := range vectors {
-		k.load(second, at(k.args, roundingField("units")+j*k.bytes()))
-		k.store(second, at(dst, j*k.bytes()))
+	for j := range vectorsPerRow {
+		k.load(second, memAt(k.argStructPtr, quantisationFieldOffset("units")+j*k.vectorBytes()))
+		k.store(second, memAt(dst, j*k.vectorBytes()))
 	}
 }

@@ -2,66 +2,76 @@
 
 package main
 
-// shufflePixels is how many pixels take each step of a shuffle together.
-const shufflePixels = 4
+// shufflePixelsPerIteration is how many pixels the channel shuffle kernel
+// permutes together. These pixels share each load of the permutation's indices.
+const shufflePixelsPerIteration = 4
 
-// shuffles emits the loop that reorders the channels of pixels. The last pixel fills the last four.
-func shuffles(w *writer) {
-	w.kernel("", "shuffleChannels", "s *shuffledPixels", func(a *asm) {
-		src, dst := []ptr{a.argument(offsetOf("shuffledPixels.src"))}, []ptr{a.argument(offsetOf("shuffledPixels.dst"))}
-		for len(src) < shufflePixels {
-			src, dst = append(src, a.pointer()), append(dst, a.pointer())
+// emitChannelShuffleKernel emits the kernel that permutes the channels of each
+// pixel, four pixels at a time. If fewer than four pixels remain, the kernel
+// repeats the last pixel.
+func emitChannelShuffleKernel(w *groupWriter) {
+	w.emitKernel("", "shuffleChannels", "s *shuffledPixels", func(a *assembler) {
+		src, dst := []intReg{a.loadArg(offsetOf("shuffledPixels.src"))}, []intReg{a.loadArg(offsetOf("shuffledPixels.dst"))}
+		for len(src) < shufflePixelsPerIteration {
+			src, dst = append(src, a.allocIntReg()), append(dst, a.allocIntReg())
 		}
-		// follow moves pixel i behind another one, and then emits more, unless the other is the last.
+		// follow points the source and destination registers i at the pixel
+		// after that of the registers other, and then emits more. If other is
+		// at the last pixel, i gets that same pixel, and the code of more is
+		// skipped.
 		follow := func(i, other int, more func()) {
-			a.move(src[i], src[other])
-			a.move(dst[i], dst[other])
-			a.ifBelow(src[i], offsetOf("shuffledPixels.last"), func() {
-				a.addArgument(src[i], offsetOf("shuffledPixels.srcPixel"))
-				a.addArgument(dst[i], offsetOf("shuffledPixels.dstPixel"))
+			a.moveInt(src[i], src[other])
+			a.moveInt(dst[i], dst[other])
+			a.ifBelowArg(src[i], offsetOf("shuffledPixels.last"), func() {
+				a.addArg(src[i], offsetOf("shuffledPixels.srcPixel"))
+				a.addArg(dst[i], offsetOf("shuffledPixels.dstPixel"))
 				more()
 			})
 		}
-		again := a.label()
-		a.place(again)
-		each(shufflePixels-1, func(i int) { follow(i+1, i, func() {}) })
-		shuffleSteps(a, src, dst)
-		follow(0, shufflePixels-1, func() { a.jump(again) })
+		again := a.newLabel()
+		a.placeLabel(again)
+		forEachIndex(shufflePixelsPerIteration-1, func(i int) { follow(i+1, i, func() {}) })
+		emitChannelShuffleSteps(a, src, dst)
+		follow(0, shufflePixelsPerIteration-1, func() { a.jump(again) })
 	})
 }
 
-// shuffleSteps takes all steps for some pixels.
-func shuffleSteps(a *asm, src, dst []ptr) {
-	results, index, t, taken := a.take(len(src)), a.vector(), a.vector(), a.mask()
-	step, offset := a.argument(offsetOf("shuffledPixels.steps")), a.pointer()
-	a.loop(a.argument(offsetOf("shuffledPixels.vectors")), func() {
-		more := a.label()
+// emitChannelShuffleSteps emits the loop that permutes all channels of a few
+// pixels. The loop assembles each output vector in one or more steps, each of
+// which takes some lanes from one source vector.
+func emitChannelShuffleSteps(a *assembler, srcPixelPtrs, dstPixelPtrs []intReg) {
+	results, index, tmp, taken := a.allocVecRegs(len(srcPixelPtrs)), a.allocVecReg(), a.allocVecReg(), a.allocMaskReg()
+	step, offset := a.loadArg(offsetOf("shuffledPixels.steps")), a.allocIntReg()
+	a.countedLoop(a.loadArg(offsetOf("shuffledPixels.vectors")), func() {
+		more := a.newLabel()
 		a.zero(results...)
-		a.place(more)
-		a.load(index, at(step, offsetOf("shuffleStep.index")))
-		a.loadPointer(offset, step, offsetOf("shuffleStep.from"))
+		a.placeLabel(more)
+		a.load(index, memAt(step, offsetOf("shuffleStep.index")))
+		a.loadInt(offset, step, offsetOf("shuffleStep.from"))
 		if a.lanes == 16 {
-			a.line("VPMOVD2M %s, K%d", a.reg(index), taken)
+			a.emitLine("VPMOVD2M %s, K%d", a.vecRegName(index), taken)
 		}
 		for i, v := range results {
-			a.indexed(src[i], offset, func(m mem) {
+			a.withIndexedAddress(srcPixelPtrs[i], offset, func(m memOperand) {
 				switch a.lanes {
 				case 16:
-					a.line("VPERMPS %v, %s, K%d, %s", m, a.reg(index), taken, a.reg(v))
+					a.emitLine("VPERMPS %v, %s, K%d, %s", m, a.vecRegName(index), taken, a.vecRegName(v))
 				case 8:
-					a.line("VPERMPS %v, %s, %s", m, a.reg(index), a.reg(t))
-					a.choose(v, mask(index), t, v)
+					a.emitLine("VPERMPS %v, %s, %s", m, a.vecRegName(index), a.vecRegName(tmp))
+					a.blend(v, maskReg(index), tmp, v)
 				default:
-					a.load(t, m)
-					a.word(0x4e001000, v, t, index) // TBX
+					a.load(tmp, m)
+					// NEON TBX: table lookup, which keeps the lanes of v whose index is out
+					// of range
+					a.emitARM64Word(0x4e001000, v, tmp, index)
 				}
 			})
 		}
-		a.loadPointer(offset, step, offsetOf("shuffleStep.to"))
+		a.loadInt(offset, step, offsetOf("shuffleStep.to"))
 		a.addConst(step, sizeOf("shuffleStep"))
-		a.jumpIfBelowZero(offset, more)
+		a.jumpIfNegative(offset, more)
 		for i, v := range results {
-			a.indexed(dst[i], offset, func(m mem) { a.store(v, m) })
+			a.withIndexedAddress(dstPixelPtrs[i], offset, func(m memOperand) { a.store(v, m) })
 		}
 	})
 }

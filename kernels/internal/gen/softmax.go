@@ -2,85 +2,92 @@
 
 package main
 
-// softmaxLoops emits the loops of attention's softmax.
-func softmaxLoops(w *writer) {
-	constants := expPool(w, "lowest", float32(-40))
-	w.kernel(".softmax", "softmax", "a *softmaxColumns", func(a *asm) { newSoftmaxKernel(a).forward(constants) })
-	w.kernel(".softmaxGradient", "softmaxGradient", "a *softmaxColumns", func(a *asm) { newSoftmaxKernel(a).backward() })
+// emitSoftmaxKernels emits the forward and backward kernels of the softmax in
+// scaled dot-product attention.
+func emitSoftmaxKernels(w *groupWriter) {
+	constants := emitExpConstantPool(w, "lowest", float32(-40))
+	w.emitKernel(".softmax", "softmax", "a *softmaxColumns", func(a *assembler) { newSoftmaxKernel(a).forward(constants) })
+	w.emitKernel(".softmaxGradient", "softmaxGradient", "a *softmaxColumns", func(a *assembler) { newSoftmaxKernel(a).backward() })
 }
 
-// A softmaxKernel is the registers of a loop that passes several times down 16 columns.
+// A softmaxKernel emits the forward or backward kernel of attention's softmax,
+// and holds its register assignment. The kernel makes several passes over the
+// rows (keys) of 16 columns (queries) of the score matrix.
 type softmaxKernel struct {
-	*asm
-	weights, scores, pitch, count ptr
-	scale                         vec
-	sums, x                       []vec // 16 lanes each
+	*assembler
+	attentionWeightsPtr, scoresPtr, rowStride, rowCounter intReg
+	scoreScale                                            vecReg
+	// columnSums has a running sum for each of the 16 columns. rowScores has
+	// the attention scores of these columns in the current row.
+	columnSums, rowScores []vecReg
 }
 
-func softmaxField(name string) int { return offsetOf("softmaxColumns." + name) }
+func softmaxFieldOffset(name string) int { return offsetOf("softmaxColumns." + name) }
 
-func newSoftmaxKernel(a *asm) *softmaxKernel {
+func newSoftmaxKernel(a *assembler) *softmaxKernel {
 	k := &softmaxKernel{
-		asm: a, weights: a.pointer(), scores: a.pointer(), pitch: a.argument(softmaxField("pitch")), count: a.pointer(),
-		scale: a.vector(), sums: a.take(16 / a.lanes), x: a.take(16 / a.lanes),
+		assembler: a, attentionWeightsPtr: a.allocIntReg(), scoresPtr: a.allocIntReg(), rowStride: a.loadArg(softmaxFieldOffset("pitch")), rowCounter: a.allocIntReg(),
+		scoreScale: a.allocVecReg(), columnSums: a.allocVecRegs(16 / a.lanes), rowScores: a.allocVecRegs(16 / a.lanes),
 	}
-	k.broadcast(k.scale, at(a.args, softmaxField("scale")))
-	k.zero(k.sums...)
+	k.broadcast(k.scoreScale, memAt(a.argStructPtr, softmaxFieldOffset("scale")))
+	k.zero(k.columnSums...)
 	return k
 }
 
-// down emits a pass over the rows. body computes vector i of a row, whose scores are in x[i].
-func (k *softmaxKernel) down(body func(i int, weights, scores mem)) {
-	k.loadPointer(k.weights, k.args, softmaxField("weights"))
-	k.loadPointer(k.scores, k.args, softmaxField("scores"))
-	k.loadPointer(k.count, k.args, softmaxField("rows"))
-	k.loop(k.count, func() {
-		k.interleaved(len(k.x), func(i int) {
-			k.load(k.x[i], at(k.scores, i*k.bytes()))
-			body(i, at(k.weights, i*k.bytes()), at(k.scores, i*k.bytes()))
+// loopOverRows emits one pass over all rows of the attention scores. It loads
+// vector i of each row into rowScores[i], and calls body with that vector's
+// addresses in the matrices of weights and scores.
+func (k *softmaxKernel) loopOverRows(body func(i int, weights, scores memOperand)) {
+	k.loadInt(k.attentionWeightsPtr, k.argStructPtr, softmaxFieldOffset("weights"))
+	k.loadInt(k.scoresPtr, k.argStructPtr, softmaxFieldOffset("scores"))
+	k.loadInt(k.rowCounter, k.argStructPtr, softmaxFieldOffset("rows"))
+	k.countedLoop(k.rowCounter, func() {
+		k.interleaveInstructions(len(k.rowScores), func(i int) {
+			k.load(k.rowScores[i], memAt(k.scoresPtr, i*k.vectorBytes()))
+			body(i, memAt(k.attentionWeightsPtr, i*k.vectorBytes()), memAt(k.scoresPtr, i*k.vectorBytes()))
 		})
-		k.add(k.weights, k.pitch)
-		k.add(k.scores, k.pitch)
+		k.addInt(k.attentionWeightsPtr, k.rowStride)
+		k.addInt(k.scoresPtr, k.rowStride)
 	})
 }
 
-func (k *softmaxKernel) forward(constants *pool) {
-	n, temporaries, kept := len(k.x), 3, []string{"lowest", "magic", "log2e"}
+func (k *softmaxKernel) forward(constants *constantPool) {
+	n, temporaries, kept := len(k.rowScores), 3, []string{"lowest", "magic", "log2e"}
 	switch {
-	case k.arm():
+	case k.isARM64():
 		temporaries++
-	case k.vectors == 32:
-		kept = append(kept[:1], partsConstants...)
+	case k.numVecRegs == 32:
+		kept = append(kept[:1], expConstantNames...)
 	}
-	e, largest, t := k.exponential(constants, kept...), k.take(n), k.take(n*temporaries)
-	k.loadPointer(k.scores, k.args, softmaxField("scores"))
-	each(n, func(i int) { k.load(largest[i], at(k.scores, i*k.bytes())) })
-	k.down(func(i int, _, _ mem) { k.atLeast(largest[i], k.x[i], t[i]) })
-	k.down(func(i int, _, scores mem) {
-		x, t := k.x[i], t[i*temporaries:][:temporaries]
-		k.subv(x, x, largest[i])
-		k.mulv(x, x, k.scale)
-		k.atLeast(x, e.kept["lowest"], t[0])
-		e.parts(x, t)
-		k.horner(x, t[0], t[0], t[1])
-		k.addv(k.sums[i], k.sums[i], x)
+	e, largest, tmp := k.newExpEmitter(constants, kept...), k.allocVecRegs(n), k.allocVecRegs(n*temporaries)
+	k.loadInt(k.scoresPtr, k.argStructPtr, softmaxFieldOffset("scores"))
+	forEachIndex(n, func(i int) { k.load(largest[i], memAt(k.scoresPtr, i*k.vectorBytes())) })
+	k.loopOverRows(func(i int, _, _ memOperand) { k.clampMin(largest[i], k.rowScores[i], tmp[i]) })
+	k.loopOverRows(func(i int, _, scores memOperand) {
+		x, tmp := k.rowScores[i], tmp[i*temporaries:][:temporaries]
+		k.subVec(x, x, largest[i])
+		k.mulVec(x, x, k.scoreScale)
+		k.clampMin(x, e.regByConstant["lowest"], tmp[0])
+		e.expScaleAndPolynomial(x, tmp)
+		k.hornerStep(x, tmp[0], tmp[0], tmp[1])
+		k.addVec(k.columnSums[i], k.columnSums[i], x)
 		k.store(x, scores)
 	})
-	each(n, func(i int) { k.divv(k.sums[i], e.get(t[0], "one"), k.sums[i]) })
-	k.down(func(i int, _, scores mem) {
-		k.mulv(k.x[i], k.x[i], k.sums[i])
-		k.store(k.x[i], scores)
+	forEachIndex(n, func(i int) { k.divVec(k.columnSums[i], e.constantReg(tmp[0], "one"), k.columnSums[i]) })
+	k.loopOverRows(func(i int, _, scores memOperand) {
+		k.mulVec(k.rowScores[i], k.rowScores[i], k.columnSums[i])
+		k.store(k.rowScores[i], scores)
 	})
 }
 
 func (k *softmaxKernel) backward() {
-	t := k.take(len(k.x))
-	k.down(func(i int, weights, _ mem) { k.fmaMem(k.sums[i], k.x[i], weights, t[i]) })
-	k.down(func(i int, weights, scores mem) {
-		k.subv(k.x[i], k.x[i], k.sums[i])
-		k.load(t[i], weights)
-		k.mulv(k.x[i], k.x[i], t[i])
-		k.mulv(k.x[i], k.x[i], k.scale)
-		k.store(k.x[i], scores)
+	tmp := k.allocVecRegs(len(k.rowScores))
+	k.loopOverRows(func(i int, weights, _ memOperand) { k.fmaMem(k.columnSums[i], k.rowScores[i], weights, tmp[i]) })
+	k.loopOverRows(func(i int, weights, scores memOperand) {
+		k.subVec(k.rowScores[i], k.rowScores[i], k.columnSums[i])
+		k.load(tmp[i], weights)
+		k.mulVec(k.rowScores[i], k.rowScores[i], tmp[i])
+		k.mulVec(k.rowScores[i], k.rowScores[i], k.scoreScale)
+		k.store(k.rowScores[i], scores)
 	})
 }

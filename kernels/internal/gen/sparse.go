@@ -4,306 +4,344 @@ package main
 
 import "fmt"
 
-// These are the constants of the same names in package gemm.
-const sparseDepth, sparseAhead = 64, 3
+const (
+	// sparseKStepsPerCall is how many steps of k a sparse GEMM micro-kernel
+	// handles in one call: one for each bit of a row's non-zero mask. It must
+	// equal gemm.SparseDepth.
+	sparseKStepsPerCall = 64
+	// sparsePrefetchDistanceRows is how many rows ahead a sparse GEMM
+	// micro-kernel prefetches its output. It must equal gemm.SparseAhead.
+	sparsePrefetchDistanceRows = 3
+)
 
-// sparse emits the loops for sparse rows, for amd64 alone.
-func sparse(w *writer) {
-	if w.arch != "amd64" {
+// emitSparseGEMMKernels emits the GEMM micro-kernels that skip the zeros of A,
+// and the loops that build their non-zero masks. These kernels exist only on
+// amd64.
+func emitSparseGEMMKernels(w *groupWriter) {
+	if w.goarch != "amd64" {
 		return
 	}
-	panel, fewest, most := 16, 3, 6
+	panel, minPanels, maxPanels := 16, 3, 6
 	if w.lanes == 16 {
-		panel, fewest, most = 64, 2, 2
+		panel, minPanels, maxPanels = 64, 2, 2
 	}
-	w.set(".SparsePanel", panel)
-	w.kernel(".MaskRows", "maskRows", "m *MaskScan", maskRows)
-	w.kernel(".MaskColumns", "maskColumns", "m *MaskScan", maskColumns)
-	w.kernel(".FindInfinite", "findInfinite", "m *MaskScan", findInfinite)
-	for _, form := range []tileForm{ofRows, ofColumns} {
-		for panels := fewest; panels <= most; panels++ {
-			w.kernel(fmt.Sprintf(".Sparse%s[%d]", form, panels), fmt.Sprintf("sparse%s%d", form, panels*panel), "s *SparseRows", func(a *asm) {
-				newSparseKernel(a, form, panels, panel).emit()
+	w.setTableEntry(".SparsePanel", panel)
+	w.emitKernel(".MaskRows", "maskRows", "m *MaskScan", emitRowNonZeroMasks)
+	w.emitKernel(".MaskColumns", "maskColumns", "m *MaskScan", emitColumnNonZeroMasks)
+	w.emitKernel(".FindInfinite", "findInfinite", "m *MaskScan", emitNonFiniteCheck)
+	for _, layout := range []matrixALayout{layoutRowMajor, layoutColumnMajor} {
+		for panels := minPanels; panels <= maxPanels; panels++ {
+			w.emitKernel(fmt.Sprintf(".Sparse%s[%d]", layout, panels), fmt.Sprintf("sparse%s%d", layout, panels*panel), "s *SparseRows", func(a *assembler) {
+				newSparseGEMMKernel(a, layout, panels, panel).emit()
 			})
 		}
 	}
 }
 
-func scanField(name string) int { return offsetOf("maskScan." + name) }
+func maskScanFieldOffset(name string) int { return offsetOf("maskScan." + name) }
 
-// The predicates of comparisons that hold for a NaN.
-const notEqual, unordered = 4, 3
+// vcmppsNotEqual and vcmppsUnordered are comparison predicates of the x86
+// instruction VCMPPS. Both are true if an operand is a NaN.
+const vcmppsNotEqual, vcmppsUnordered = 4, 3
 
-// laneBits sets a bit of p for each lane of k that is set.
-func (a *asm) laneBits(p ptr, k mask) {
+// moveMaskToInt copies the lane mask k into the general-purpose register dst,
+// as one bit for each lane.
+func (a *assembler) moveMaskToInt(dst intReg, k maskReg) {
 	if a.lanes == 16 {
-		a.line("KMOVW K%d, %s", k, p)
+		a.emitLine("KMOVW K%d, %s", k, dst)
 	} else {
-		a.line("VMOVMSKPS %s, %s", a.reg(vec(k)), p)
+		a.emitLine("VMOVMSKPS %s, %s", a.vecRegName(vecReg(k)), dst)
 	}
 }
 
-// eachVectorAt emits body for each vector of the groups of maskScan from x on, and then advance. It advances x.
-func (a *asm) eachVectorAt(x ptr, body func(i int, x mem), advance func()) {
-	groups := a.argument(scanField("groups"))
-	a.loop(groups, func() {
-		each(16/a.lanes, func(i int) { body(i, at(x, i*a.bytes())) })
-		a.addConst(x, cacheLine)
+// loopOverRowVectors emits a loop over the groups of 16 floats in a row that a
+// gemm.MaskScan describes. For each group, it emits body for each vector, moves
+// the row pointer x to the next group, and emits advance.
+func (a *assembler) loopOverRowVectors(x intReg, body func(i int, x memOperand), advance func()) {
+	groups := a.loadArg(maskScanFieldOffset("groups"))
+	a.countedLoop(groups, func() {
+		forEachIndex(16/a.lanes, func(i int) { body(i, memAt(x, i*a.vectorBytes())) })
+		a.addConst(x, cacheLineBytes)
 		advance()
 	})
 }
 
-func maskRows(a *asm) {
-	row, mask, x, to := a.argument(scanField("x")), a.argument(scanField("mask")), a.pointer(), a.pointer()
-	bits, zero, k := a.pointer(), a.vector(), a.mask()
+func emitRowNonZeroMasks(a *assembler) {
+	row, mask, x, to := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("mask")), a.allocIntReg(), a.allocIntReg()
+	bits, zero, k := a.allocIntReg(), a.allocVecReg(), a.allocMaskReg()
 	a.zero(zero)
-	a.loop(a.argument(scanField("rows")), func() {
-		a.move(x, row)
-		a.move(to, mask)
-		a.eachVectorAt(x, func(i int, x mem) {
-			a.line("VCMPPS $%d, %v, %s, %s", notEqual, x, a.reg(zero), a.maskName(k))
-			a.laneBits(bits, k)
-			a.line("%s %s, %v", map[int]string{8: "MOVB", 16: "MOVW"}[a.lanes], bits, at(to, i))
+	a.countedLoop(a.loadArg(maskScanFieldOffset("rows")), func() {
+		a.moveInt(x, row)
+		a.moveInt(to, mask)
+		a.loopOverRowVectors(x, func(i int, x memOperand) {
+			a.emitLine("VCMPPS $%d, %v, %s, %s", vcmppsNotEqual, x, a.vecRegName(zero), a.maskRegName(k))
+			a.moveMaskToInt(bits, k)
+			a.emitLine("%s %s, %v", map[int]string{8: "MOVB", 16: "MOVW"}[a.lanes], bits, memAt(to, i))
 		}, func() { a.addConst(to, 2) })
-		a.addArgument(row, scanField("xRow"))
-		a.addArgument(mask, scanField("maskStep"))
+		a.addArg(row, maskScanFieldOffset("xRow"))
+		a.addArg(mask, maskScanFieldOffset("maskStep"))
 	})
 }
 
-// findInfinite collects the bits of x − x, which is +0 for a finite x.
-func findInfinite(a *asm) {
-	found, v, bits, k := a.take(16/a.lanes), a.vector(), a.pointer(), a.mask()
+// emitNonFiniteCheck emits a kernel that detects infinities and NaNs in an
+// array. The kernel ORs the bits of x − x over all elements. That difference is
+// +0 for a finite x, and otherwise a NaN.
+func emitNonFiniteCheck(a *assembler) {
+	found, v, bits, k := a.allocVecRegs(16/a.lanes), a.allocVecReg(), a.allocIntReg(), a.allocMaskReg()
 	a.zero(found...)
-	a.eachVectorAt(a.argument(scanField("x")), func(i int, x mem) {
+	a.loopOverRowVectors(a.loadArg(maskScanFieldOffset("x")), func(i int, x memOperand) {
 		a.load(v, x)
-		a.subv(v, v, v)
+		a.subVec(v, v, v)
 		a.or(found[i], found[i], v)
 	}, func() {})
-	a.line("VCMPPS $%d, %s, %s, %s", unordered, a.reg(found[0]), a.reg(found[len(found)-1]), a.maskName(k))
-	a.laneBits(bits, k)
-	a.line("MOVL %s, %v", bits, at(a.args, scanField("infinite")))
+	a.emitLine("VCMPPS $%d, %s, %s, %s", vcmppsUnordered, a.vecRegName(found[0]), a.vecRegName(found[len(found)-1]), a.maskRegName(k))
+	a.moveMaskToInt(bits, k)
+	a.emitLine("MOVL %s, %v", bits, memAt(a.argStructPtr, maskScanFieldOffset("infinite")))
 }
 
-// maskColumns goes from the last row to the first, and shifts the mask of each in.
-func maskColumns(a *asm) {
-	x, mask, copies, offsets := a.argument(scanField("x")), a.argument(scanField("mask")), a.argument(scanField("copy")), a.argument(scanField("offsets"))
-	rows, from, to, words, v, zero, k := a.pointer(), a.pointer(), a.pointer(), a.take(16/a.lanes), a.vector(), a.vector(), a.mask()
+// emitColumnNonZeroMasks emits a kernel that builds a bit mask of the non-zero
+// elements in each column of a matrix, and also packs the columns. The kernel
+// visits the rows from last to first, and shifts each row's bit into the masks.
+func emitColumnNonZeroMasks(a *assembler) {
+	x, mask, copies, offsets := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("mask")), a.loadArg(maskScanFieldOffset("copy")), a.loadArg(maskScanFieldOffset("offsets"))
+	rows, from, to, words, v, zero, k := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocVecRegs(16/a.lanes), a.allocVecReg(), a.allocVecReg(), a.allocMaskReg()
 	a.zero(zero)
-	a.loop(a.argument(scanField("groups")), func() {
+	a.countedLoop(a.loadArg(maskScanFieldOffset("groups")), func() {
 		a.zero(words...)
-		a.loadPointer(rows, a.args, scanField("rows"))
-		a.move(to, rows)
+		a.loadInt(rows, a.argStructPtr, maskScanFieldOffset("rows"))
+		a.moveInt(to, rows)
 		a.shiftLeft(to, 6)
-		a.add(to, copies)
-		a.loop(rows, func() {
-			a.line("MOVQ %v, %s", mem{offsets, rows, 8, -8}, from)
-			a.add(from, x)
-			a.addConst(to, -cacheLine)
-			a.prefetch(at(from, 2*cacheLine))
+		a.addInt(to, copies)
+		a.countedLoop(rows, func() {
+			a.emitLine("MOVQ %v, %s", memOperand{offsets, rows, 8, -8}, from)
+			a.addInt(from, x)
+			a.addConst(to, -cacheLineBytes)
+			a.prefetchL1(memAt(from, 2*cacheLineBytes))
 			for i, word := range words {
-				a.load(v, at(from, i*a.bytes()))
-				a.store(v, at(to, i*a.bytes()))
-				a.line("VCMPPS $%d, %s, %s, %s", notEqual, a.reg(v), a.reg(zero), a.maskName(k))
-				minusOne := vec(k)
+				a.load(v, memAt(from, i*a.vectorBytes()))
+				a.store(v, memAt(to, i*a.vectorBytes()))
+				a.emitLine("VCMPPS $%d, %s, %s, %s", vcmppsNotEqual, a.vecRegName(v), a.vecRegName(zero), a.maskRegName(k))
+				minusOne := vecReg(k)
 				if a.lanes == 16 {
 					minusOne = v
-					a.line("VPMOVM2D K%d, %s", k, a.reg(v))
+					a.emitLine("VPMOVM2D K%d, %s", k, a.vecRegName(v))
 				}
-				a.addi(word, word, word)
-				a.binary("VPSUBD", 0, word, word, minusOne)
+				a.addInt32Lanes(word, word, word)
+				a.binaryOp("VPSUBD", 0, word, word, minusOne)
 			}
 		})
-		each(len(words), func(i int) { a.store(words[i], at(mask, i*a.bytes())) })
-		a.addConst(x, cacheLine)
-		a.addArgument(mask, scanField("maskStep"))
-		a.addArgument(copies, scanField("maskStep"))
+		forEachIndex(len(words), func(i int) { a.store(words[i], memAt(mask, i*a.vectorBytes())) })
+		a.addConst(x, cacheLineBytes)
+		a.addArg(mask, maskScanFieldOffset("maskStep"))
+		a.addArg(copies, maskScanFieldOffset("maskStep"))
 	})
 }
 
-// A sparseKernel computes a tile of one row after the other. It changes no argument but the prefetches.
-type sparseKernel struct {
-	*tileKernel
-	panel                        int // its vectors
-	row, x, nonZero, carry, base ptr // row counts from 0; base is that of B
+// A sparseGEMMKernel emits a GEMM micro-kernel that skips the zeros of A (see
+// gemm.SparseRows). The micro-kernel computes one row of the output at a time.
+// In its argument struct, it modifies only the prefetch streams.
+type sparseGEMMKernel struct {
+	*gemmKernel
+	// vectorsPerPanel is the width of a packed panel of B, in SIMD vectors.
+	vectorsPerPanel int
+	// rowIndex counts the rows of A from 0. The next three registers point to
+	// the current row's elements, non-zero mask and unfinished sums. bBasePtr
+	// points to the start of B.
+	rowIndex, aRowPtr, nonZeroMaskPtr, carriedSumsPtr, bBasePtr intReg
 }
 
-func sparseField(name string) int { return offsetOf("sparseRows." + name) }
+func sparseGEMMFieldOffset(name string) int { return offsetOf("sparseRows." + name) }
 
-func newSparseKernel(a *asm, form tileForm, panels, panel int) *sparseKernel {
-	k := &sparseKernel{tileKernel: &tileKernel{asm: a, rows: 1, width: panels * panel / a.lanes, form: form}, panel: panel / a.lanes}
-	k.sums, k.b, k.t = a.take(k.width), a.take(1), a.take(1)
-	k.row, k.x, k.base = a.pointer(), a.argument(offsetOf("tile.a")), a.argument(offsetOf("tile.b"))
-	k.nonZero, k.carry = a.argument(sparseField("mask")), a.argument(sparseField("carry"))
-	k.operands = k
+func newSparseGEMMKernel(a *assembler, layout matrixALayout, numPanels, panelColumns int) *sparseGEMMKernel {
+	k := &sparseGEMMKernel{gemmKernel: &gemmKernel{assembler: a, tileRows: 1, vectorsPerRow: numPanels * panelColumns / a.lanes, aLayout: layout}, vectorsPerPanel: panelColumns / a.lanes}
+	k.accumulators, k.bVectors, k.tmp = a.allocVecRegs(k.vectorsPerRow), a.allocVecRegs(1), a.allocVecRegs(1)
+	k.rowIndex, k.aRowPtr, k.bBasePtr = a.allocIntReg(), a.loadArg(offsetOf("tile.a")), a.loadArg(offsetOf("tile.b"))
+	k.nonZeroMaskPtr, k.carriedSumsPtr = a.loadArg(sparseGEMMFieldOffset("mask")), a.loadArg(sparseGEMMFieldOffset("carry"))
+	k.epilogueAddresser = k
 	return k
 }
 
-// first is nil for an operand that is nil, because its rows are 0 bytes apart.
-func (k *sparseKernel) first(field string) ptr {
-	p := k.argument(offsetOf(field + "Row"))
-	k.line("IMULQ %s, %s", k.row, p)
-	k.addArgument(p, offsetOf(field))
+// loadFirstRowPtr allocates a register that points to the current row of an
+// epilogue operand, such as the residual input. If the operand is nil, so is
+// the pointer, because the operand's row stride is then 0.
+func (k *sparseGEMMKernel) loadFirstRowPtr(operandField string) intReg {
+	p := k.loadArg(offsetOf(operandField + "Row"))
+	k.emitLine("IMULQ %s, %s", k.rowIndex, p)
+	k.addArg(p, offsetOf(operandField))
 	return p
 }
 
-func (k *sparseKernel) column(p ptr, j int) mem {
-	if k.form == ofRows {
-		return at(p, j*k.bytes())
+func (k *sparseGEMMKernel) vectorInRow(rowPtr intReg, vectorIndex int) memOperand {
+	if k.aLayout == layoutRowMajor {
+		return memAt(rowPtr, vectorIndex*k.vectorBytes())
 	}
-	if j > 0 && j%k.panel == 0 {
-		k.addArgument(p, sparseField("panel"))
+	if vectorIndex > 0 && vectorIndex%k.vectorsPerPanel == 0 {
+		k.addArg(rowPtr, sparseGEMMFieldOffset("panel"))
 	}
-	return at(p, j%k.panel*k.bytes())
+	return memAt(rowPtr, vectorIndex%k.vectorsPerPanel*k.vectorBytes())
 }
 
-func (k *sparseKernel) emit() {
-	again, exact, redo, ends, next, done := k.label(), k.label(), k.label(), k.label(), k.label(), k.label()
-	k.sub(k.row, k.row)
-	k.beginFetches()
-	k.place(again)
-	k.products(true)
-	k.ifNegativeZero(redo)
-	k.place(exact)
-	k.line("CMPQ %v, $0", at(k.args, offsetOf("tile.c")))
-	k.line("JNE %s", ends)
-	each(k.width, func(j int) { k.store(k.sums[j], at(k.carry, j*k.bytes())) })
-	k.place(next)
-	k.addArgument(k.x, offsetOf("tile.aRow"))
-	k.addArgument(k.nonZero, sparseField("maskRow"))
-	k.addConst(k.carry, k.width*k.bytes())
-	k.addConst(k.row, 1)
-	k.ifBelow(k.row, sparseField("rows"), func() { k.jump(again) })
+func (k *sparseGEMMKernel) emit() {
+	again, exact, redo, ends, next, done := k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel()
+	k.subInt(k.rowIndex, k.rowIndex)
+	k.loadPrefetchStreamPtrs()
+	k.placeLabel(again)
+	k.accumulateRow(true)
+	k.jumpIfAnySumIsNegativeZero(redo)
+	k.placeLabel(exact)
+	k.emitLine("CMPQ %v, $0", memAt(k.argStructPtr, offsetOf("tile.c")))
+	k.emitLine("JNE %s", ends)
+	forEachIndex(k.vectorsPerRow, func(j int) { k.store(k.accumulators[j], memAt(k.carriedSumsPtr, j*k.vectorBytes())) })
+	k.placeLabel(next)
+	k.addArg(k.aRowPtr, offsetOf("tile.aRow"))
+	k.addArg(k.nonZeroMaskPtr, sparseGEMMFieldOffset("maskRow"))
+	k.addConst(k.carriedSumsPtr, k.vectorsPerRow*k.vectorBytes())
+	k.addConst(k.rowIndex, 1)
+	k.ifBelowArg(k.rowIndex, sparseGEMMFieldOffset("rows"), func() { k.jump(again) })
 	k.jump(done)
 
-	k.place(ends)
+	k.placeLabel(ends)
 	k.prefetchOutputs()
-	k.finish()
+	k.epilogue()
 	k.jump(next)
 
-	k.place(redo)
-	k.products(false)
+	k.placeLabel(redo)
+	k.accumulateRow(false)
 	k.jump(exact)
-	k.place(done)
-	k.endFetches()
+	k.placeLabel(done)
+	k.savePrefetchStreamPtrs()
 }
 
-func (k *sparseKernel) loadMask(bits ptr) {
-	if k.form == ofRows {
-		k.loadPointer(bits, k.nonZero, 0)
+func (k *sparseGEMMKernel) loadNonZeroMask(dst intReg) {
+	if k.aLayout == layoutRowMajor {
+		k.loadInt(dst, k.nonZeroMaskPtr, 0)
 	} else {
-		high := k.pointer()
-		k.line("MOVL %v, %s", at(k.nonZero, 0), bits)
-		k.line("MOVL %v, %s", at(k.nonZero, cacheLine), high)
+		high := k.allocIntReg()
+		k.emitLine("MOVL %v, %s", memAt(k.nonZeroMaskPtr, 0), dst)
+		k.emitLine("MOVL %v, %s", memAt(k.nonZeroMaskPtr, cacheLineBytes), high)
 		k.shiftLeft(high, 32)
-		k.line("ORQ %s, %s", high, bits)
-		k.free(high)
+		k.emitLine("ORQ %s, %s", high, dst)
+		k.releaseIntRegs(high)
 	}
-	k.line("ANDQ %v, %s", at(k.args, sparseField("all")), bits)
+	k.emitLine("ANDQ %v, %s", memAt(k.argStructPtr, sparseGEMMFieldOffset("all")), dst)
 }
 
-// prefetchInputs fetches the inputs of a later row, and a row of the next B.
-func (k *sparseKernel) prefetchInputs() {
-	p := k.argument(sparseField("aAhead"))
-	defer k.free(p)
-	if k.form == ofColumns { // 16 rows fetch the next 16
-		r := k.pointer()
-		k.line("IMUL3Q $%d, %s, %s", 4*sparseDepth-4, k.row, r)
-		k.add(p, r)
-		k.free(r)
+// prefetchInputs prefetches a later row of the sparse GEMM's operand A, and
+// advances the prefetch streams. For row-major A, it also prefetches one row of
+// the next call's B.
+func (k *sparseGEMMKernel) prefetchInputs() {
+	p := k.loadArg(sparseGEMMFieldOffset("aAhead"))
+	defer k.releaseIntRegs(p)
+	// Column-major A is stored in blocks of 16 rows. Each row prefetches
+	// one sixteenth of the next block.
+	if k.aLayout == layoutColumnMajor {
+		r := k.allocIntReg()
+		k.emitLine("IMUL3Q $%d, %s, %s", 4*sparseKStepsPerCall-4, k.rowIndex, r)
+		k.addInt(p, r)
+		k.releaseIntRegs(r)
 	}
-	each(4*sparseDepth/cacheLine, func(i int) { k.prefetch(mem{k.x, p, 1, i * cacheLine}) })
-	k.fetches()
-	if k.form == ofColumns {
+	forEachIndex(4*sparseKStepsPerCall/cacheLineBytes, func(i int) { k.prefetchL1(memOperand{k.aRowPtr, p, 1, i * cacheLineBytes}) })
+	k.advancePrefetchStreams()
+	if k.aLayout == layoutColumnMajor {
 		return
 	}
-	k.ifBelow(k.row, sparseField("bRows"), func() {
-		k.line("IMUL3Q $%d, %s, %s", k.panel*k.bytes(), k.row, p)
-		k.addArgument(p, sparseField("bAhead"))
-		for range k.width / k.panel {
-			each(k.panel*k.bytes()/cacheLine, func(i int) { k.prefetchSecond(at(p, i*cacheLine)) })
-			k.addArgument(p, sparseField("panel"))
+	k.ifBelowArg(k.rowIndex, sparseGEMMFieldOffset("bRows"), func() {
+		k.emitLine("IMUL3Q $%d, %s, %s", k.vectorsPerPanel*k.vectorBytes(), k.rowIndex, p)
+		k.addArg(p, sparseGEMMFieldOffset("bAhead"))
+		for range k.vectorsPerRow / k.vectorsPerPanel {
+			forEachIndex(k.vectorsPerPanel*k.vectorBytes()/cacheLineBytes, func(i int) { k.prefetchL2(memAt(p, i*cacheLineBytes)) })
+			k.addArg(p, sparseGEMMFieldOffset("panel"))
 		}
 	})
 }
 
-// prefetchOutputs fetches C and the shortcut of a later row.
-func (k *sparseKernel) prefetchOutputs() {
-	fetch := func(p, step ptr) {
-		each(sparseAhead, func(int) { k.add(p, step) })
-		for j := 0; j < k.width; j += cacheLine / k.bytes() {
-			k.prefetch(k.column(p, j))
+// prefetchOutputs prefetches a later row of the sparse GEMM's output C, and of
+// its residual input.
+func (k *sparseGEMMKernel) prefetchOutputs() {
+	fetch := func(p, step intReg) {
+		forEachIndex(sparsePrefetchDistanceRows, func(int) { k.addInt(p, step) })
+		for j := 0; j < k.vectorsPerRow; j += cacheLineBytes / k.vectorBytes() {
+			k.prefetchL1(k.vectorInRow(p, j))
 		}
 	}
-	k.withOperand("tile.c", fetch)
-	if k.fuses() {
-		k.withOperand("tile.shortcut", fetch)
+	k.ifOperandNotNil("tile.c", fetch)
+	if k.supportsResidualAndUpperClamp() {
+		k.ifOperandNotNil("tile.shortcut", fetch)
 	}
 }
 
-// products begins the sums, and adds the products that the mask has, or all, from the first on.
-func (k *sparseKernel) products(masked bool) {
-	bits, i, p, panel := k.pointer(), k.pointer(), k.pointer(), k.pointer()
-	defer k.free(bits, i, p, panel)
-	again, begins, begun, done := k.label(), k.label(), k.label(), k.label()
-	if masked {
-		k.loadMask(bits)
+// accumulateRow computes the sums of one row of a sparse GEMM. The sums start
+// at +0, or continue from the previous call. The products are added in
+// ascending order of k. With skipZeros, only the k in the row's non-zero mask
+// are included.
+func (k *sparseGEMMKernel) accumulateRow(skipZeros bool) {
+	bits, i, p, panel := k.allocIntReg(), k.allocIntReg(), k.allocIntReg(), k.allocIntReg()
+	defer k.releaseIntRegs(bits, i, p, panel)
+	again, begins, begun, done := k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel()
+	if skipZeros {
+		k.loadNonZeroMask(bits)
 		k.prefetchInputs()
 	} else {
-		k.loadPointer(bits, k.args, sparseField("all"))
+		k.loadInt(bits, k.argStructPtr, sparseGEMMFieldOffset("all"))
 	}
-	k.jumpIfBelow(sparseField("continues"), 1, begins)
-	each(k.width, func(j int) { k.load(k.sums[j], at(k.carry, j*k.bytes())) })
+	k.jumpIfArgBelow(sparseGEMMFieldOffset("continues"), 1, begins)
+	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.accumulators[j], memAt(k.carriedSumsPtr, j*k.vectorBytes())) })
 	k.jump(begun)
-	k.place(begins)
-	each(k.width, func(j int) { k.zero(k.sums[j]) })
-	k.place(begun)
+	k.placeLabel(begins)
+	forEachIndex(k.vectorsPerRow, func(j int) { k.zero(k.accumulators[j]) })
+	k.placeLabel(begun)
 	k.jumpIfZero(bits, done)
-	k.loadPointer(panel, k.args, sparseField("panel"))
-	k.line("PCALIGN $32")
-	k.place(again)
-	k.line("TZCNTQ %s, %s", bits, i)
-	k.product(i, p, panel)
-	k.line("BLSRQ %s, %s", bits, bits)
-	k.line("JNE %s", again)
-	k.place(done)
+	k.loadInt(panel, k.argStructPtr, sparseGEMMFieldOffset("panel"))
+	k.emitLine("PCALIGN $32")
+	k.placeLabel(again)
+	k.emitLine("TZCNTQ %s, %s", bits, i)
+	k.accumulateSparseKStep(i, p, panel)
+	k.emitLine("BLSRQ %s, %s", bits, bits)
+	k.emitLine("JNE %s", again)
+	k.placeLabel(done)
 }
 
-// product adds product i. Addresses have no index, which costs an operation for each load.
-func (k *sparseKernel) product(i, p, panel ptr) {
-	run, x := k.panel, mem{base: k.x, index: i, scale: 4}
-	if k.form == ofColumns {
-		run, x.scale = k.width, 1
+// accumulateSparseKStep multiplies element kIndex of the current row of A by
+// row kIndex of B, and adds the products to the accumulators. It addresses B
+// without an index register, which would cost an extra micro-operation for each
+// load.
+func (k *sparseGEMMKernel) accumulateSparseKStep(kIndex, tmpPtr, panelStride intReg) {
+	run, x := k.vectorsPerPanel, memOperand{base: k.aRowPtr, index: kIndex, scale: 4}
+	if k.aLayout == layoutColumnMajor {
+		run, x.scale = k.vectorsPerRow, 1
 	}
-	k.line("IMUL3Q $%d, %s, %s", run*k.bytes(), i, p)
-	if k.form == ofColumns {
-		k.shiftLeft(i, 6)
+	k.emitLine("IMUL3Q $%d, %s, %s", run*k.vectorBytes(), kIndex, tmpPtr)
+	if k.aLayout == layoutColumnMajor {
+		k.shiftLeft(kIndex, 6)
 	}
-	k.broadcast(k.t[0], x)
-	k.add(p, k.base)
-	for j, sum := range k.sums {
+	k.broadcast(k.tmp[0], x)
+	k.addInt(tmpPtr, k.bBasePtr)
+	for j, sum := range k.accumulators {
 		if j > 0 && j%run == 0 {
-			k.add(p, panel)
+			k.addInt(tmpPtr, panelStride)
 		}
-		k.fmaMem(sum, k.t[0], at(p, j%run*k.bytes()), k.b[0])
+		k.fmaMem(sum, k.tmp[0], memAt(tmpPtr, j%run*k.vectorBytes()), k.bVectors[0])
 	}
 }
 
-// ifNegativeZero jumps to a label if a sum is −0. As an integer that is the least, and the only one whose
-// absolute value is negative.
-func (k *sparseKernel) ifNegativeZero(label string) {
-	least, bits := k.b[0], k.pointer()
-	defer k.free(bits)
-	k.binary("VPMINSD", 0, least, k.sums[0], k.sums[1])
-	for _, v := range k.sums[2:] {
-		k.binary("VPMINSD", 0, least, least, v)
+// jumpIfAnySumIsNegativeZero jumps to label if any lane of an accumulator is
+// −0. The bits of −0 are the smallest int32, which is the only int32 whose
+// absolute value is negative. So the code tests the sign of the absolute value
+// of the integer minimum.
+func (k *sparseGEMMKernel) jumpIfAnySumIsNegativeZero(label string) {
+	minimum, bits := k.bVectors[0], k.allocIntReg()
+	defer k.releaseIntRegs(bits)
+	k.binaryOp("VPMINSD", 0, minimum, k.accumulators[0], k.accumulators[1])
+	for _, v := range k.accumulators[2:] {
+		k.binaryOp("VPMINSD", 0, minimum, minimum, v)
 	}
-	k.line("VPABSD %s, %s", k.reg(least), k.reg(least))
-	signs := mask(least)
+	k.emitLine("VPABSD %s, %s", k.vecRegName(minimum), k.vecRegName(minimum))
+	signs := maskReg(minimum)
 	if k.lanes == 16 {
-		signs = k.mask()
-		k.line("VPMOVD2M %s, K%d", k.reg(least), signs)
+		signs = k.allocMaskReg()
+		k.emitLine("VPMOVD2M %s, K%d", k.vecRegName(minimum), signs)
 	}
-	k.laneBits(bits, signs)
-	k.line("TESTL %s, %s", bits, bits)
-	k.line("JNE %s", label)
+	k.moveMaskToInt(bits, signs)
+	k.emitLine("TESTL %s, %s", bits, bits)
+	k.emitLine("JNE %s", label)
 }

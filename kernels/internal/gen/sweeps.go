@@ -7,97 +7,114 @@ import (
 	"slices"
 )
 
-// sweepCycles is about how many cycles a sweep takes for a pixel.
-const sweepCycles = 6
+// sweepCyclesPerPixel is about how many CPU cycles a fused per-channel loop
+// (strips.Sweep) takes for 16 channels of one pixel. The loop paces its
+// software prefetches by this estimate.
+const sweepCyclesPerPixel = 6
 
-// sweepLoops emits the loops of a strips.Sweep, with the bodies of columnLoops. They were tuned only for
-// AVX2. They gain nothing with long activations, which do not wait for memory.
-func sweepLoops(w *writer) {
-	if w.target.name != "avx2" {
+// emitSweepKernels emits the per-channel loops that a convolution calls on 16
+// channels while they are in the L1 cache (see strips.Sweep). They compute the
+// same formulas as emitChannelwiseKernels. They exist only for AVX2, the only
+// instruction set for which they were tuned. Expensive activations are left
+// out: they are not memory-bound, and so would gain nothing.
+func emitSweepKernels(w *groupWriter) {
+	if w.targetISA.name != "avx2" {
 		return
 	}
-	constants := w.pool("sweeps", "six", float32(6))
+	constants := w.emitConstantPool("sweeps", "six", float32(6))
 	bounds := fusedActivations[:slices.IndexFunc(fusedActivations, func(c fusedActivation) bool { return c.name == "Leaky" })]
 	for _, f := range []struct {
-		name, operands   string // in the order of Sweep.Maps, and then the local one
-		summing          bool
-		planes           []int // of the coefficients that it uses
+		// operands has a letter for each operand: first for the feature maps,
+		// in the order of Sweep.Maps, and last for the local buffer.
+		name, operands string
+		summing        bool
+		// planes has the indices of the arrays of per-channel coefficients that
+		// the kernel reads.
+		planes           []int
 		fusedActivations []fusedActivation
-		body             func(g rowGroup)
+		body             func(g interleavedRows)
 	}{
-		{"Value", "xy", false, []int{0, 1, 2}, bounds, rowGroup.value},
-		{"Input", "gxy", false, []int{0, 1, 3, 4}, bounds[:1], func(g rowGroup) { g.input(false) }},
-		{"Moments", "yx", true, []int{0}, bounds[:1], rowGroup.moments},
-		{"Slope", "yxg", true, []int{0, 1, 2}, bounds, rowGroup.slope},
+		{"Value", "xy", false, []int{0, 1, 2}, bounds, interleavedRows.normaliseAndActivate},
+		{"Input", "gxy", false, []int{0, 1, 3, 4}, bounds[:1], func(g interleavedRows) { g.inputGradient(false) }},
+		{"Moments", "yx", true, []int{0}, bounds[:1], interleavedRows.accumulateMoments},
+		{"Slope", "yxg", true, []int{0, 1, 2}, bounds, interleavedRows.activationBackwardAndSums},
 	} {
 		for kind, c := range f.fusedActivations {
-			w.kernel(fmt.Sprintf("[form%s][%d]", f.name, kind), "sweep"+f.name+c.name, "s *strips.Sweep", func(a *asm) {
-				k := &columnKernel{fusedKernel: newFusedKernel(a, constants, c), part: a.wholeVector(), operands: f.operands, summing: f.summing, moves: f.summing, body: f.body}
-				k.emitSweep(f.planes)
+			w.emitKernel(fmt.Sprintf("[form%s][%d]", f.name, kind), "sweep"+f.name+c.name, "s *strips.Sweep", func(a *assembler) {
+				k := &channelwiseKernel{activationEmitter: newActivationEmitter(a, constants, c), access: a.fullVectorAccess(), operandLetters: f.operands, accumulatesSums: f.summing, copiesInputToY: f.summing, emitFormula: f.body}
+				k.emitLoopOverPixels(f.planes)
 			})
 		}
 	}
 }
 
-func sweepField(name string) int { return offsetOf("sweep." + name) }
+func sweepFieldOffset(name string) int { return offsetOf("sweep." + name) }
 
-// emitSweep emits a loop whose rows are the pixels. Coefficients and sums stay in registers.
-func (k *columnKernel) emitSweep(planes []int) {
-	k.maps, k.pitches, k.pinned = map[rune]ptr{}, map[rune]ptr{}, map[mem]vec{}
-	k.p, k.plane, k.d = k.argument(sweepField("channel")), k.argument(sweepField("plane")), k.vector()
-	ofChannel := func(field int) ptr {
-		p := k.argument(field)
-		k.add(p, k.p)
+// emitLoopOverPixels emits a per-channel kernel that processes the same 16
+// channels of many pixels. So the channels' coefficients and sums stay in
+// registers throughout the loop.
+func (k *channelwiseKernel) emitLoopOverPixels(coefficientPlanes []int) {
+	k.ptrByOperand, k.rowStrideByOperand, k.pinnedRegByAddress = map[rune]intReg{}, map[rune]intReg{}, map[memOperand]vecReg{}
+	k.tmpPtr, k.planeStride, k.xMinusMean = k.loadArg(sweepFieldOffset("channel")), k.loadArg(sweepFieldOffset("plane")), k.allocVecReg()
+	ofChannel := func(field int) intReg {
+		p := k.loadArg(field)
+		k.addInt(p, k.tmpPtr)
 		return p
 	}
-	last, mapStep := len(k.operands)-1, k.argument(sweepField("mapStep"))
-	for i, o := range k.operands[:last] {
-		k.maps[o], k.pitches[o] = ofChannel(sweepField("maps")+8*i), mapStep
+	last, mapStep := len(k.operandLetters)-1, k.loadArg(sweepFieldOffset("mapStep"))
+	for i, operand := range k.operandLetters[:last] {
+		k.ptrByOperand[operand], k.rowStrideByOperand[operand] = ofChannel(sweepFieldOffset("maps")+8*i), mapStep
 	}
-	local := rune(k.operands[last])
-	k.maps[local], k.pitches[local] = k.argument(sweepField("memory")), k.argument(sweepField("localStep"))
-	k.addArgument(k.maps[local], sweepField("local"))
+	local := rune(k.operandLetters[last])
+	k.ptrByOperand[local], k.rowStrideByOperand[local] = k.loadArg(sweepFieldOffset("memory")), k.loadArg(sweepFieldOffset("localStep"))
+	k.addArg(k.ptrByOperand[local], sweepFieldOffset("local"))
 
-	pin := func(m mem) {
-		k.pinned[m] = k.spare()[0]
-		k.load(k.pinned[m], m)
+	pin := func(m memOperand) {
+		k.pinnedRegByAddress[m] = k.scratchVecRegs()[0]
+		k.load(k.pinnedRegByAddress[m], m)
 	}
-	if k.summing {
-		k.sums = ofChannel(sweepField("sums"))
-		k.eachVector(k.sums, []int{0, 1}, pin)
+	if k.accumulatesSums {
+		k.sumsPtr = ofChannel(sweepFieldOffset("sums"))
+		k.forEachVectorInPlanes(k.sumsPtr, []int{0, 1}, pin)
 	} else {
-		k.loadThreePlanes()
+		k.initPlaneStrideTimes3()
 	}
-	k.coefficients = ofChannel(sweepField("table"))
-	k.eachVector(k.coefficients, planes, pin)
+	k.coefficientsPtr = ofChannel(sweepFieldOffset("table"))
+	k.forEachVectorInPlanes(k.coefficientsPtr, coefficientPlanes, pin)
 
-	k.count, k.ahead = k.argument(sweepField("pixels")), k.beginLineFetch(sweepField("fetch"))
-	k.unrolledAs(k.count, maxGroup, func() { k.pixels(maxGroup) }, func(int) { k.pixels(1) }, func(int) {})
-	k.ahead.finish()
-	if k.summing {
-		k.eachVector(k.sums, []int{0, 1}, func(m mem) { k.store(k.pinned[m], m) })
+	k.loopCounter, k.prefetcher = k.loadArg(sweepFieldOffset("pixels")), k.newQueuePrefetcher(sweepFieldOffset("fetch"))
+	k.unrolledLoopWithMainBody(k.loopCounter, maxInterleavedRows, func() { k.computePixels(maxInterleavedRows) }, func(int) { k.computePixels(1) }, func(int) {})
+	k.prefetcher.saveAndRelease()
+	if k.accumulatesSums {
+		k.forEachVectorInPlanes(k.sumsPtr, []int{0, 1}, func(m memOperand) { k.store(k.pinnedRegByAddress[m], m) })
 	}
 }
 
-// pixels computes n pixels of a sweep, and advances to the next. It stores one line after another.
-func (k *columnKernel) pixels(n int) {
+// computePixels applies the kernel's formula to 16 channels of n pixels, and
+// advances the operand pointers past these pixels. It finishes the stores to
+// one cache line before it starts the next line.
+func (k *channelwiseKernel) computePixels(n int) {
 	for row := range n {
-		for offset := 0; offset < cacheLine; offset += k.bytes() {
-			k.allocated(k.spare(), k.p, func() { k.body(rowGroup{k.virtualRow(0, row, offset)}) })
+		for offset := 0; offset < cacheLineBytes; offset += k.vectorBytes() {
+			k.withRegisterAllocation(k.scratchVecRegs(), k.tmpPtr, func() { k.emitFormula(interleavedRows{k.cloneRowWithVirtualRegs(0, row, offset)}) })
 		}
 	}
-	k.ahead.advance(n * sweepCycles)
-	for _, o := range k.operands {
-		each(n/2, func(int) { k.line("LEAQ %v, %s", k.inRow(k.maps[o], o, 2, 0), k.maps[o]) })
-		each(n%2, func(int) { k.add(k.maps[o], k.pitches[o]) })
+	k.prefetcher.prefetchForCycles(n * sweepCyclesPerPixel)
+	for _, operand := range k.operandLetters {
+		forEachIndex(n/2, func(int) {
+			k.emitLine("LEAQ %v, %s", k.addressInRow(k.ptrByOperand[operand], operand, 2, 0), k.ptrByOperand[operand])
+		})
+		forEachIndex(n%2, func(int) { k.addInt(k.ptrByOperand[operand], k.rowStrideByOperand[operand]) })
 	}
 }
 
-// eachVector calls f for the 16 columns of some planes.
-func (k *columnKernel) eachVector(base ptr, planes []int, f func(m mem)) {
+// forEachVectorInPlanes calls f with the address of each vector of the current
+// 16 channels, in each of the given arrays (planes) of per-channel coefficients
+// or sums.
+func (k *channelwiseKernel) forEachVectorInPlanes(base intReg, planes []int, f func(m memOperand)) {
 	for _, plane := range planes {
-		for k.offset = 0; k.offset < cacheLine; k.offset += k.bytes() {
-			f(k.inPlane(base, plane))
+		for k.vectorByteOffset = 0; k.vectorByteOffset < cacheLineBytes; k.vectorByteOffset += k.vectorBytes() {
+			f(k.addressInPlane(base, plane))
 		}
 	}
 }

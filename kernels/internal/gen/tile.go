@@ -4,377 +4,439 @@ package main
 
 import "fmt"
 
-const cacheLine = 64
+const cacheLineBytes = 64
 
-// maxPairs is that of package gemm.
-const maxPairs = 4
+// maxPrefetchLinePairs is the most pairs of cache lines that a GEMM
+// micro-kernel prefetches for one stream in one loop iteration. It must equal
+// the limit in package gemm.
+const maxPrefetchLinePairs = 4
 
-// A tileForm says how a micro-kernel reads A.
-type tileForm string
+// A matrixALayout says how a GEMM micro-kernel reads its operand A. gemm.Tile
+// describes the layouts. The string becomes part of the generated function's
+// name.
+type matrixALayout string
 
 const (
-	ofRows     tileForm = "Rows"
-	ofLongRows tileForm = "LongRows"
-	ofColumns  tileForm = "Columns"
-	ofChannels tileForm = "Channels"
-	ofHalves   tileForm = "Halves" // rows, without the last 8 columns
+	layoutRowMajor              matrixALayout = "Rows"
+	layoutLongRowMajor          matrixALayout = "LongRows"
+	layoutColumnMajor           matrixALayout = "Columns"
+	layoutPerChannel            matrixALayout = "Channels"
+	layoutRowMajorMinus8Columns matrixALayout = "Halves" // row-major A; the output tile omits its last 8 columns
 )
 
-// tileSize is the tallest tile of a target: rows, and columns of 16.
-func (t *target) tileSize() (rows, columns int) {
+// tallestTileShape returns the shape of the instruction set's tallest GEMM
+// tile: its number of rows, and its number of columns divided by 16.
+func (t *targetISA) tallestTileShape() (rows, columnsDiv16 int) {
 	if t.name == "avx512" {
 		return 14, 2
 	}
 	return 6, 1
 }
 
-// tiles emits the micro-kernels of all forms for every number of rows.
-func tiles(w *writer) {
-	rows, columns := w.tileSize()
-	for _, form := range []tileForm{ofRows, ofLongRows, ofColumns, ofChannels, ofHalves} {
+// emitGEMMKernels emits the float32 GEMM micro-kernels, one for each layout of
+// A and each supported tile size.
+func emitGEMMKernels(w *groupWriter) {
+	rows, columns := w.tallestTileShape()
+	for _, layout := range []matrixALayout{layoutRowMajor, layoutLongRowMajor, layoutColumnMajor, layoutPerChannel, layoutRowMajorMinus8Columns} {
 		widest := columns
-		if w.lanes == 16 && form != ofLongRows && form != ofHalves {
+		if w.lanes == 16 && layout != layoutLongRowMajor && layout != layoutRowMajorMinus8Columns {
 			widest = 4
 		}
 		for c := 1; c <= widest; c++ {
-			for r := 1; r <= min(rows, (w.vectors-2)/c-1); r++ {
-				w.kernel(fmt.Sprintf(".Tile%s[%d][%d]", form, c, r), fmt.Sprintf("tile%s%dx%d", form, r, 16*c), "t *Tile", func(a *asm) {
-					newTileKernel(a, r, c, form).emit()
+			for r := 1; r <= min(rows, (w.numVecRegs-2)/c-1); r++ {
+				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", layout, c, r), fmt.Sprintf("tile%s%dx%d", layout, r, 16*c), "t *Tile", func(a *assembler) {
+					newGEMMKernel(a, r, c, layout).emit()
 				})
 			}
 		}
 	}
 }
 
-// A tileKernel is the registers of one micro-kernel.
-type tileKernel struct {
-	*asm
-	rows, width int // width in vectors
-	form        tileForm
-	sums        []vec // row by row
-	b           []vec
-	t           []vec  // what A's elements are broadcast to
-	rowPtrs     []ptr  // amd64: of each third row; arm64: of each row; columns: the one
-	aStep       ptr    // columns: aStep; other forms: aRow
-	fetch       [2]ptr // where the prefetches are
-	cFetch      ptr    // the row of C to prefetch next
-	bPtr, bStep ptr
-	// paired says that the last vector of a row is half a vector. Until the sums are complete, that of
-	// an even row also holds the next row's, in the lanes of upper.
-	paired   bool
-	upper    mask
-	operands tileOperands
-	// If last is not whole, a row of C has only this many whole vectors, and then last.
-	wholeVectors int
-	last         portion
+// A gemmKernel emits one GEMM micro-kernel (see gemm.Tile), and holds its
+// register assignment. The accumulators of the output tile stay in vector
+// registers until the epilogue.
+type gemmKernel struct {
+	*assembler
+	// tileRows is the height of the output tile, and vectorsPerRow its width in
+	// SIMD vectors.
+	tileRows, vectorsPerRow int
+	aLayout                 matrixALayout
+	// accumulators holds the sums of the output tile, in row-major order.
+	accumulators []vecReg
+	bVectors     []vecReg
+	// tmp has temporary vector registers, into which the elements of A are
+	// broadcast.
+	tmp []vecReg
+	// aRowPtrs point to the tile's rows of A: to every third row on amd64, and
+	// to every row on arm64. Column-major A needs only one pointer.
+	aRowPtrs []intReg
+	// aStride holds the byte stride between the rows of A. For column-major A,
+	// it holds the stride between successive k.
+	aStride intReg
+	// prefetchPtrs hold the next address of each of the tile's two prefetch
+	// streams.
+	prefetchPtrs [2]intReg
+	// cPrefetchPtr points to the next row of the output matrix C to prefetch.
+	cPrefetchPtr  intReg
+	bPtr, bStride intReg
+	// rowsShareLastVector is true if each row of the GEMM tile ends with half a
+	// vector. Two rows then share one accumulator for these columns until the
+	// sums are complete. The even row has the lower lanes, and the next row has
+	// the lanes of upperHalfMask.
+	rowsShareLastVector bool
+	upperHalfMask       maskReg
+	epilogueAddresser   epilogueAddresser
+	// numFullVectorsInC applies if the output matrix C ends within the tile, so
+	// that tailAccess is partial. A row of C then has this many full vectors,
+	// followed by the lanes of tailAccess.
+	numFullVectorsInC int
+	tailAccess        fullOrMaskedAccess
 }
 
-// tileOperands say where C, init and the shortcut of a tile are.
-type tileOperands interface {
-	// first allocates a register with the first row of the operand in a field.
-	first(field string) ptr
-	// column returns the place of vector j in the row at p. It is called in the order of j, and may advance p.
-	column(p ptr, j int) mem
+// An epilogueAddresser computes the addresses that a GEMM micro-kernel's
+// epilogue accesses: in the output C, in the initial values (such as the bias),
+// and in the residual input.
+type epilogueAddresser interface {
+	// loadFirstRowPtr allocates a register that points to the tile's first row
+	// of an operand. operandField names the operand's field in the argument
+	// struct, such as "tile.c".
+	loadFirstRowPtr(operandField string) intReg
+	// vectorInRow returns the address of one vector in the operand's row at
+	// rowPtr. Callers must visit a row's vectors in ascending order, because
+	// vectorInRow may advance rowPtr.
+	vectorInRow(rowPtr intReg, vectorIndex int) memOperand
 }
 
-func (k *tileKernel) first(field string) ptr { return k.argument(offsetOf(field)) }
+func (k *gemmKernel) loadFirstRowPtr(operandField string) intReg {
+	return k.loadArg(offsetOf(operandField))
+}
 
-func (k *tileKernel) column(p ptr, j int) mem { return at(p, j*k.bytes()) }
+func (k *gemmKernel) vectorInRow(rowPtr intReg, vectorIndex int) memOperand {
+	return memAt(rowPtr, vectorIndex*k.vectorBytes())
+}
 
-func newTileKernel(a *asm, rows, columns16 int, form tileForm) *tileKernel {
-	k := newTileSums(a, rows, columns16, form)
-	k.t = a.take(2)
+func newGEMMKernel(a *assembler, rows, columnsDiv16 int, layout matrixALayout) *gemmKernel {
+	k := newGEMMKernelWithoutTemporaries(a, rows, columnsDiv16, layout)
+	k.tmp = a.allocVecRegs(2)
 	return k
 }
 
-// newTileSums is newTileKernel without t.
-func newTileSums(a *asm, rows, columns16 int, form tileForm) *tileKernel {
-	k := &tileKernel{asm: a, rows: rows, width: columns16 * 16 / a.lanes, form: form}
-	k.operands = k
-	if form == ofHalves {
-		k.width, k.paired = k.width-8/a.lanes, a.lanes == 16
+// newGEMMKernelWithoutTemporaries allocates a GEMM micro-kernel's registers for
+// the accumulators, B and the row pointers of A. The caller must allocate the
+// temporary vector registers.
+func newGEMMKernelWithoutTemporaries(a *assembler, rows, columnsDiv16 int, layout matrixALayout) *gemmKernel {
+	k := &gemmKernel{assembler: a, tileRows: rows, vectorsPerRow: columnsDiv16 * 16 / a.lanes, aLayout: layout}
+	k.epilogueAddresser = k
+	if layout == layoutRowMajorMinus8Columns {
+		k.vectorsPerRow, k.rowsShareLastVector = k.vectorsPerRow-8/a.lanes, a.lanes == 16
 	}
-	k.sums, k.b = a.take(rows*k.width), a.take(k.width)
+	k.accumulators, k.bVectors = a.allocVecRegs(rows*k.vectorsPerRow), a.allocVecRegs(k.vectorsPerRow)
 	n := 1
-	if form != ofColumns {
+	if layout != layoutColumnMajor {
 		n = (rows + 2) / 3
-		if a.arm() {
+		if a.isARM64() {
 			n = rows
 		}
 	}
 	for range n {
-		k.rowPtrs = append(k.rowPtrs, a.pointer())
+		k.aRowPtrs = append(k.aRowPtrs, a.allocIntReg())
 	}
 	return k
 }
 
-// fuses reports whether the micro-kernel has a shortcut and a high.
-func (k *tileKernel) fuses() bool { return k.form != ofLongRows && k.form != ofColumns }
-
-func (k *tileKernel) emit() { k.repeat(k.tile) }
-
-// repeat emits tile for the first tile, and for those below it.
-func (k *tileKernel) repeat(tile func()) {
-	again, done := k.label(), k.label()
-	k.place(again)
-	tile()
-	k.next(done)
-	k.jump(again)
-	k.place(done)
+// supportsResidualAndUpperClamp reports whether the GEMM micro-kernel's
+// epilogue can add a residual input, and clamp the result from above as ReLU6
+// does.
+func (k *gemmKernel) supportsResidualAndUpperClamp() bool {
+	return k.aLayout != layoutLongRowMajor && k.aLayout != layoutColumnMajor
 }
 
-// next moves the arguments on to the tile below, or jumps to done if there is none.
-func (k *tileKernel) next(done string) {
-	p, rows := k.rowPtrs[0], k.bPtr
-	k.jumpIfUnset(p, offsetOf("tile.below"), done)
+func (k *gemmKernel) emit() { k.loopOverTiles(k.computeTile) }
+
+// loopOverTiles emits a loop around emitTile, so that one call of the GEMM
+// micro-kernel computes a tile and the requested number of tiles below it.
+func (k *gemmKernel) loopOverTiles(emitTile func()) {
+	again, done := k.newLabel(), k.newLabel()
+	k.placeLabel(again)
+	emitTile()
+	k.advanceToTileBelow(done)
+	k.jump(again)
+	k.placeLabel(done)
+}
+
+// advanceToTileBelow moves the pointers in the GEMM micro-kernel's argument
+// struct down by the tile's height. If no further tile is requested, it jumps
+// to doneLabel instead.
+func (k *gemmKernel) advanceToTileBelow(doneLabel string) {
+	p, rows := k.aRowPtrs[0], k.bPtr
+	k.loadArgJumpIfZero(p, offsetOf("tile.below"), doneLabel)
 	k.addConst(p, -1)
-	k.setArgument(offsetOf("tile.below"), p)
+	k.storeArg(offsetOf("tile.below"), p)
 	fields := []string{"tile.a", "tile.c", "tile.init"}
-	if k.fuses() {
+	if k.supportsResidualAndUpperClamp() {
 		fields = append(fields, "tile.shortcut")
 	}
 	for _, field := range fields {
-		none := k.label()
-		k.jumpIfUnset(p, offsetOf(field), none)
-		k.allRows(rows, field+"Row")
-		k.add(p, rows)
-		k.setArgument(offsetOf(field), p)
-		k.place(none)
+		none := k.newLabel()
+		k.loadArgJumpIfZero(p, offsetOf(field), none)
+		k.loadTileHeightBytes(rows, field+"Row")
+		k.addInt(p, rows)
+		k.storeArg(offsetOf(field), p)
+		k.placeLabel(none)
 	}
 }
 
-// allRows sets p to the bytes of the tile's rows, from the field that has those of one.
-func (k *tileKernel) allRows(p ptr, field string) {
-	if !k.arm() {
-		k.line("IMUL3Q $%d, %v, %s", k.rows, at(k.args, offsetOf(field)), p)
+// loadTileHeightBytes sets dst to the tile's number of rows times an operand's
+// row stride in bytes. rowStrideField names the stride's field in the argument
+// struct.
+func (k *gemmKernel) loadTileHeightBytes(dst intReg, rowStrideField string) {
+	if !k.isARM64() {
+		k.emitLine("IMUL3Q $%d, %v, %s", k.tileRows, memAt(k.argStructPtr, offsetOf(rowStrideField)), dst)
 		return
 	}
-	rows := k.pointer()
-	k.loadPointer(p, k.args, offsetOf(field))
-	k.line("MOVD $%d, %s", k.rows, rows)
-	k.line("MUL %s, %s", rows, p)
-	k.free(rows)
+	rows := k.allocIntReg()
+	k.loadInt(dst, k.argStructPtr, offsetOf(rowStrideField))
+	k.emitLine("MOVD $%d, %s", k.tileRows, rows)
+	k.emitLine("MUL %s, %s", rows, dst)
+	k.releaseIntRegs(rows)
 }
 
-func (k *tileKernel) tile() {
-	if k.form != ofChannels { // its few products would not hide the wait
-		k.prefetchShortcut()
+func (k *gemmKernel) computeTile() {
+	// The per-channel layout does not prefetch the residual input, because
+	// its sums are too short to hide the memory latency.
+	if k.aLayout != layoutPerChannel {
+		k.prefetchResidual()
 	}
-	k.zero(k.sums...)
-	if k.paired {
-		k.upper = k.mask()
-		k.line("MOVL $0xff00, %s", k.rowPtrs[0])
-		k.line("KMOVW %s, K%d", k.rowPtrs[0], k.upper)
+	k.zero(k.accumulators...)
+	if k.rowsShareLastVector {
+		k.upperHalfMask = k.allocMaskReg()
+		k.emitLine("MOVL $0xff00, %s", k.aRowPtrs[0])
+		k.emitLine("KMOVW %s, K%d", k.aRowPtrs[0], k.upperHalfMask)
 	}
-	k.loadOperands()
-	k.beginPrefetches()
-	segs, count := k.argument(offsetOf("tile.segs")), k.pointer()
-	k.loop(segs, func() {
-		k.spreadRows(count)
-		k.loadPointer(count, k.args, offsetOf("tile.k"))
-		k.segment(count)
-		k.addArgument(k.rowPtrs[0], offsetOf("tile.aSeg"))
-		k.addArgument(k.bPtr, offsetOf("tile.bSeg"))
+	k.loadOperandPtrsAndStrides()
+	k.initPrefetching()
+	segs, count := k.loadArg(offsetOf("tile.segs")), k.allocIntReg()
+	k.countedLoop(segs, func() {
+		k.deriveARowPtrs(count)
+		k.loadInt(count, k.argStructPtr, offsetOf("tile.k"))
+		k.loopOverK(count)
+		k.addArg(k.aRowPtrs[0], offsetOf("tile.aSeg"))
+		k.addArg(k.bPtr, offsetOf("tile.bSeg"))
 	})
-	k.endFetches()
-	k.free(segs, count)
-	for i := 1; k.paired && i < k.rows; i += 2 {
-		k.line("VEXTRACTF32X8 $1, %s, Y%d", k.reg(k.sums[i*k.width-1]), k.sums[(i+1)*k.width-1])
+	k.savePrefetchStreamPtrs()
+	k.releaseIntRegs(segs, count)
+	for i := 1; k.rowsShareLastVector && i < k.tileRows; i += 2 {
+		k.emitLine("VEXTRACTF32X8 $1, %s, Y%d", k.vecRegName(k.accumulators[i*k.vectorsPerRow-1]), k.accumulators[(i+1)*k.vectorsPerRow-1])
 	}
-	if k.form == ofRows || k.form == ofHalves {
-		k.finishPresent()
+	if k.aLayout == layoutRowMajor || k.aLayout == layoutRowMajorMinus8Columns {
+		k.epilogueWithColumnTail()
 	} else {
-		k.finish()
+		k.epilogue()
 	}
 }
 
-func (k *tileKernel) prefetchShortcut() {
-	k.eachShortcut(func(_ vec, m mem) {
-		if m.offset%cacheLine == 0 {
-			k.prefetch(m)
+func (k *gemmKernel) prefetchResidual() {
+	k.forEachResidualVector(func(_ vecReg, m memOperand) {
+		if m.offset%cacheLineBytes == 0 {
+			k.prefetchL1(m)
 		}
 	})
 }
 
-// loadOperands loads the addresses and steps of A and B.
-func (k *tileKernel) loadOperands() {
-	k.loadPointer(k.rowPtrs[0], k.args, offsetOf("tile.a"))
-	k.bPtr, k.bStep = k.argument(offsetOf("tile.b")), k.argument(offsetOf("tile.bStep"))
-	if k.form == ofColumns {
-		k.aStep = k.argument(offsetOf("tile.aStep"))
+// loadOperandPtrsAndStrides loads the addresses and strides of the GEMM
+// operands A and B from the argument struct into registers.
+func (k *gemmKernel) loadOperandPtrsAndStrides() {
+	k.loadInt(k.aRowPtrs[0], k.argStructPtr, offsetOf("tile.a"))
+	k.bPtr, k.bStride = k.loadArg(offsetOf("tile.b")), k.loadArg(offsetOf("tile.bStep"))
+	if k.aLayout == layoutColumnMajor {
+		k.aStride = k.loadArg(offsetOf("tile.aStep"))
 	} else {
-		k.aStep = k.argument(offsetOf("tile.aRow"))
+		k.aStride = k.loadArg(offsetOf("tile.aRow"))
 	}
 }
 
-// segment adds count products, in the iterations that gemm.Kernels.Iterations counts. In
-// the form of channels, each product is an iteration.
-func (k *tileKernel) segment(count ptr) {
-	if k.form == ofChannels {
-		k.loop(count, func() {
-			k.prefetches()
-			k.step(0)
-			for _, p := range k.rowPtrs {
-				k.addArgument(p, offsetOf("tile.aStep"))
+// loopOverK emits the GEMM micro-kernel's inner loop. count is a register with
+// the number of steps of k to accumulate. The loop is unrolled, and its number
+// of iterations must match gemm.Kernels.Iterations. The per-channel layout is
+// not unrolled.
+func (k *gemmKernel) loopOverK(count intReg) {
+	if k.aLayout == layoutPerChannel {
+		k.countedLoop(count, func() {
+			k.prefetchForIteration()
+			k.accumulateKStep(0)
+			for _, p := range k.aRowPtrs {
+				k.addArg(p, offsetOf("tile.aStep"))
 			}
 		})
 		return
 	}
-	_, columns := k.tileSize()
+	_, columns := k.tallestTileShape()
 	n := 8 / columns
-	k.groups(count, n, func() {
-		k.prefetches()
+	k.unrolledMainLoop(count, n, func() {
+		k.prefetchForIteration()
 		for u := range n {
-			if k.form == ofColumns && !k.arm() { // each k of A is another cache line
-				k.prefetch(mem{base: k.rowPtrs[0], index: k.aStep, scale: 8, offset: 4 * (k.rows - 1)})
+			// Prefetch column-major A eight steps of k ahead, because each k lies
+			// in a different cache line.
+			if k.aLayout == layoutColumnMajor && !k.isARM64() {
+				k.prefetchL1(memOperand{base: k.aRowPtrs[0], index: k.aStride, scale: 8, offset: 4 * (k.tileRows - 1)})
 			}
-			k.step(u)
+			k.accumulateKStep(u)
 		}
-	}, k.advance)
-	k.rest(count, k.prefetches, k.step, k.advance)
+	}, k.advanceARowPtrs)
+	k.remainderLoop(count, k.prefetchForIteration, k.accumulateKStep, k.advanceARowPtrs)
 }
 
-// spreadRows computes the rows' pointers from the first one.
-func (k *tileKernel) spreadRows(t ptr) {
-	if len(k.rowPtrs) == 1 {
+// deriveARowPtrs computes the pointers to the tile's other rows of A from the
+// first row's pointer and the row stride. It may overwrite tmp.
+func (k *gemmKernel) deriveARowPtrs(tmp intReg) {
+	if len(k.aRowPtrs) == 1 {
 		return
 	}
-	step := k.aStep
-	if !k.arm() {
-		k.line("LEAQ (%s)(%s*2), %s", k.aStep, k.aStep, t)
-		step = t
+	step := k.aStride
+	if !k.isARM64() {
+		k.emitLine("LEAQ (%s)(%s*2), %s", k.aStride, k.aStride, tmp)
+		step = tmp
 	}
-	for i := 1; i < len(k.rowPtrs); i++ {
-		k.either("LEAQ (%s)(%s*1), %s", "ADD %[2]s, %[1]s, %[3]s", k.rowPtrs[i-1], step, k.rowPtrs[i])
+	for i := 1; i < len(k.aRowPtrs); i++ {
+		k.emitPerArch("LEAQ (%s)(%s*1), %s", "ADD %[2]s, %[1]s, %[3]s", k.aRowPtrs[i-1], step, k.aRowPtrs[i])
 	}
 }
 
-// element returns the place of A's row i, u steps of k further on.
-func (k *tileKernel) element(i, u int) mem {
+// elementOfA returns the address of the element of A in the given row of the
+// tile, kOffset steps after the current k. Column-major A ignores kOffset,
+// because its pointer advances with every step.
+func (k *gemmKernel) elementOfA(row, kOffset int) memOperand {
 	switch {
-	case k.form == ofColumns:
-		return at(k.rowPtrs[0], 4*i)
-	case k.arm():
-		return at(k.rowPtrs[i], 4*u)
-	case i%3 == 0:
-		return at(k.rowPtrs[i/3], 4*u)
+	case k.aLayout == layoutColumnMajor:
+		return memAt(k.aRowPtrs[0], 4*row)
+	case k.isARM64():
+		return memAt(k.aRowPtrs[row], 4*kOffset)
+	case row%3 == 0:
+		return memAt(k.aRowPtrs[row/3], 4*kOffset)
 	}
-	return mem{base: k.rowPtrs[i/3], index: k.aStep, scale: i % 3, offset: 4 * u}
+	return memOperand{base: k.aRowPtrs[row/3], index: k.aStride, scale: row % 3, offset: 4 * kOffset}
 }
 
-// step adds the products of one k.
-func (k *tileKernel) step(u int) {
-	if k.paired {
-		k.pairedStep(u)
+// accumulateKStep emits one step of k in a GEMM micro-kernel: it loads a row of
+// B, and adds its products with a column of A to the accumulators.
+func (k *gemmKernel) accumulateKStep(kOffset int) {
+	if k.rowsShareLastVector {
+		k.accumulateKStepForRowPairs(kOffset)
 		return
 	}
-	for j, v := range k.b {
-		k.load(v, at(k.bPtr, j*k.bytes()))
+	for j, v := range k.bVectors {
+		k.load(v, memAt(k.bPtr, j*k.vectorBytes()))
 	}
-	k.add(k.bPtr, k.bStep)
-	for i := range k.rows {
-		if k.form == ofChannels {
-			for j, b := range k.b {
-				k.fmaMem(k.sums[i*k.width+j], b, k.element(i, j*k.lanes), k.t[j%2])
+	k.addInt(k.bPtr, k.bStride)
+	for i := range k.tileRows {
+		if k.aLayout == layoutPerChannel {
+			for j, b := range k.bVectors {
+				k.fmaMem(k.accumulators[i*k.vectorsPerRow+j], b, k.elementOfA(i, j*k.lanes), k.tmp[j%2])
 			}
 			continue
 		}
-		if k.width == 1 {
-			k.fmaBroadcast(k.sums[i], k.b[0], k.element(i, u), k.t[i%2])
+		if k.vectorsPerRow == 1 {
+			k.fmaBroadcast(k.accumulators[i], k.bVectors[0], k.elementOfA(i, kOffset), k.tmp[i%2])
 			continue
 		}
-		t := k.t[i%2]
-		k.broadcast(t, k.element(i, u))
-		for j, b := range k.b {
-			k.fma(k.sums[i*k.width+j], t, b)
+		tmp := k.tmp[i%2]
+		k.broadcast(tmp, k.elementOfA(i, kOffset))
+		for j, b := range k.bVectors {
+			k.fma(k.accumulators[i*k.vectorsPerRow+j], tmp, b)
 		}
 	}
-	if k.form == ofColumns {
-		k.add(k.rowPtrs[0], k.aStep)
+	if k.aLayout == layoutColumnMajor {
+		k.addInt(k.aRowPtrs[0], k.aStride)
 	}
 }
 
-// pairedStep is step with one product for the last 8 columns of two rows.
-func (k *tileKernel) pairedStep(u int) {
-	last := k.width - 1
-	each(last, func(j int) { k.load(k.b[j], at(k.bPtr, j*k.bytes())) })
-	k.line("VBROADCASTF32X8 %v, %s", at(k.bPtr, last*k.bytes()), k.reg(k.b[last]))
-	k.add(k.bPtr, k.bStep)
-	for i := range k.rows {
-		k.broadcast(k.t[i%2], k.element(i, u))
-		each(last, func(j int) { k.fma(k.sums[i*k.width+j], k.t[i%2], k.b[j]) })
+// accumulateKStepForRowPairs emits one step of k for a GEMM tile whose rows end
+// with half a vector. One FMA computes the last 8 columns of two rows.
+func (k *gemmKernel) accumulateKStepForRowPairs(kOffset int) {
+	last := k.vectorsPerRow - 1
+	forEachIndex(last, func(j int) { k.load(k.bVectors[j], memAt(k.bPtr, j*k.vectorBytes())) })
+	k.emitLine("VBROADCASTF32X8 %v, %s", memAt(k.bPtr, last*k.vectorBytes()), k.vecRegName(k.bVectors[last]))
+	k.addInt(k.bPtr, k.bStride)
+	for i := range k.tileRows {
+		k.broadcast(k.tmp[i%2], k.elementOfA(i, kOffset))
+		forEachIndex(last, func(j int) { k.fma(k.accumulators[i*k.vectorsPerRow+j], k.tmp[i%2], k.bVectors[j]) })
 		if i%2 == 1 {
-			k.choose(k.t[0], k.upper, k.t[1], k.t[0])
+			k.blend(k.tmp[0], k.upperHalfMask, k.tmp[1], k.tmp[0])
 		}
-		if i%2 == 1 || i == k.rows-1 {
-			k.fma(k.sums[i&^1*k.width+last], k.t[0], k.b[last])
+		if i%2 == 1 || i == k.tileRows-1 {
+			k.fma(k.accumulators[i&^1*k.vectorsPerRow+last], k.tmp[0], k.bVectors[last])
 		}
 	}
 }
 
-// advance advances the rows' pointers by n steps of k.
-func (k *tileKernel) advance(n int) {
-	if k.form == ofColumns {
+// advanceARowPtrs advances the row pointers of A by kSteps floats. It emits
+// nothing for column-major A, whose pointer advances with every step of k.
+func (k *gemmKernel) advanceARowPtrs(kSteps int) {
+	if k.aLayout == layoutColumnMajor {
 		return
 	}
-	for _, p := range k.rowPtrs {
-		k.addConst(p, 4*n)
+	for _, p := range k.aRowPtrs {
+		k.addConst(p, 4*kSteps)
 	}
 }
 
-func (k *tileKernel) beginFetches() {
-	for i := range k.fetch {
-		k.fetch[i] = k.argument(offsetOf("tile.fetch") + i*sizeOf("prefetch") + offsetOf("prefetch.at"))
+func (k *gemmKernel) loadPrefetchStreamPtrs() {
+	for i := range k.prefetchPtrs {
+		k.prefetchPtrs[i] = k.loadArg(offsetOf("tile.fetch") + i*sizeOf("prefetch") + offsetOf("prefetch.at"))
 	}
 }
 
-func (k *tileKernel) endFetches() {
-	for i, p := range k.fetch {
-		k.setArgument(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
+func (k *gemmKernel) savePrefetchStreamPtrs() {
+	for i, p := range k.prefetchPtrs {
+		k.storeArg(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
 	}
 }
 
-func (k *tileKernel) beginPrefetches() {
-	k.beginFetches()
-	k.cFetch = k.argument(offsetOf("tile.c"))
-	end := k.pointer()
-	k.allRows(end, "tile.cRow")
-	k.add(end, k.cFetch)
-	k.setArgument(offsetOf("tile.cEnd"), end)
-	k.free(end)
+func (k *gemmKernel) initPrefetching() {
+	k.loadPrefetchStreamPtrs()
+	k.cPrefetchPtr = k.loadArg(offsetOf("tile.c"))
+	end := k.allocIntReg()
+	k.loadTileHeightBytes(end, "tile.cRow")
+	k.addInt(end, k.cPrefetchPtr)
+	k.storeArg(offsetOf("tile.cEnd"), end)
+	k.releaseIntRegs(end)
 }
 
-// prefetches emits those of an iteration. They include a row of C, which often is not in the cache.
-// Otherwise its stores would fill their queue and hold up the next tile.
-func (k *tileKernel) prefetches() {
-	k.ifBelow(k.cFetch, offsetOf("tile.cEnd"), func() {
-		for j := 0; j < k.width*k.bytes(); j += cacheLine {
-			k.prefetch(at(k.cFetch, j))
+// prefetchForIteration emits the prefetches for one iteration of the GEMM
+// micro-kernel's loop. They include one row of the output C, which often is not
+// in the cache. Without that prefetch, the stores to C would fill the store
+// buffer and stall the next tile.
+func (k *gemmKernel) prefetchForIteration() {
+	k.ifBelowArg(k.cPrefetchPtr, offsetOf("tile.cEnd"), func() {
+		for j := 0; j < k.vectorsPerRow*k.vectorBytes(); j += cacheLineBytes {
+			k.prefetchL1(memAt(k.cPrefetchPtr, j))
 		}
-		k.addArgument(k.cFetch, offsetOf("tile.cRow"))
+		k.addArg(k.cPrefetchPtr, offsetOf("tile.cRow"))
 	})
-	if k.form == ofLongRows {
-		const piece = 256
-		each(k.rows, func(i int) { k.prefetch(k.element(i, piece)) })
+	if k.aLayout == layoutLongRowMajor {
+		const kBlockSize = 256
+		forEachIndex(k.tileRows, func(i int) { k.prefetchL1(k.elementOfA(i, kBlockSize)) })
 		return
 	}
-	k.fetches()
+	k.advancePrefetchStreams()
 }
 
-// fetches emits an iteration of the tile's own prefetches.
-func (k *tileKernel) fetches() {
-	for i, p := range k.fetch {
+// advancePrefetchStreams emits one step of the tile's two prefetch streams
+// (gemm.Prefetch). Each unfinished stream prefetches some pairs of cache lines
+// into the L2 cache, and advances its address.
+func (k *gemmKernel) advancePrefetchStreams() {
+	for i, p := range k.prefetchPtrs {
 		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
-		k.ifBelow(p, f+offsetOf("prefetch.end"), func() {
-			done := k.label()
-			for pair := range maxPairs {
+		k.ifBelowArg(p, f+offsetOf("prefetch.end"), func() {
+			done := k.newLabel()
+			for pair := range maxPrefetchLinePairs {
 				if pair > 0 {
-					k.jumpIfBelow(f+offsetOf("prefetch.more"), pair, done)
+					k.jumpIfArgBelow(f+offsetOf("prefetch.more"), pair, done)
 				}
-				each(2, func(line int) { k.prefetchSecond(at(p, (2*pair+line)*cacheLine)) })
+				forEachIndex(2, func(line int) { k.prefetchL2(memAt(p, (2*pair+line)*cacheLineBytes)) })
 			}
-			k.place(done)
-			k.addArgument(p, f+offsetOf("prefetch.step"))
+			k.placeLabel(done)
+			k.addArg(p, f+offsetOf("prefetch.step"))
 		})
 	}
 }

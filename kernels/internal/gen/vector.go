@@ -4,19 +4,20 @@ package main
 
 import "fmt"
 
-// A mem is a place in memory: base + index·scale + offset bytes. NEON has no
-// index.
-type mem struct {
-	base   ptr
-	index  ptr
+// A memOperand is the memory operand of an instruction, with the address base +
+// index·scale + offset. NEON code must not use the index register.
+type memOperand struct {
+	base   intReg
+	index  intReg
 	scale  int
 	offset int
 }
 
-// at returns the place offset bytes after p.
-func at(p ptr, offset int) mem { return mem{base: p, offset: offset} }
+// memAt returns the memory operand at offset bytes after the address in the
+// register base.
+func memAt(base intReg, offset int) memOperand { return memOperand{base: base, offset: offset} }
 
-func (m mem) String() string {
+func (m memOperand) String() string {
 	s := fmt.Sprintf("(%s)", m.base)
 	if m.offset != 0 {
 		s = fmt.Sprintf("%d%s", m.offset, s)
@@ -27,8 +28,9 @@ func (m mem) String() string {
 	return s
 }
 
-// reg names a vector register.
-func (a *asm) reg(v vec) string {
+// vecRegName returns the assembly name of a vector register, such as Z3, Y3 or
+// V3.S4.
+func (a *assembler) vecRegName(v vecReg) string {
 	switch a.lanes {
 	case 16:
 		return fmt.Sprintf("Z%d", v)
@@ -38,268 +40,294 @@ func (a *asm) reg(v vec) string {
 	return fmt.Sprintf("V%d.S4", v)
 }
 
-// bytes is the size of a vector.
-func (a *asm) bytes() int { return 4 * a.lanes }
+// vectorBytes returns the size of the target's vector registers, in bytes.
+func (a *assembler) vectorBytes() int { return 4 * a.lanes }
 
-// load loads a vector.
-func (a *asm) load(v vec, m mem) {
-	a.either("VMOVUPS %[1]v, %[2]s", "FMOVQ %[1]v, F%[3]d", m, a.reg(v), v)
+// load loads a full vector from memory into v. The address need not be aligned.
+func (a *assembler) load(v vecReg, m memOperand) {
+	a.emitPerArch("VMOVUPS %[1]v, %[2]s", "FMOVQ %[1]v, F%[3]d", m, a.vecRegName(v), v)
 }
 
-// store stores a vector.
-func (a *asm) store(v vec, m mem) {
-	a.either("VMOVUPS %[1]s, %[2]v", "FMOVQ F%[3]d, %[2]v", a.reg(v), m, v)
+// store stores all lanes of v to memory. The address need not be aligned.
+func (a *assembler) store(v vecReg, m memOperand) {
+	a.emitPerArch("VMOVUPS %[1]s, %[2]v", "FMOVQ F%[3]d, %[2]v", a.vecRegName(v), m, v)
 }
 
-// prefetch loads the line at m into the first-level cache.
-func (a *asm) prefetch(m mem) { a.either("PREFETCHT0 %v", "PRFM %v, PLDL1KEEP", m) }
+// prefetchL1 prefetches the cache line at the address m into the L1 cache.
+func (a *assembler) prefetchL1(m memOperand) { a.emitPerArch("PREFETCHT0 %v", "PRFM %v, PLDL1KEEP", m) }
 
-// prefetchSecond loads the line at m into the second-level cache.
-func (a *asm) prefetchSecond(m mem) { a.either("PREFETCHT1 %v", "PRFM %v, PLDL2KEEP", m) }
+// prefetchL2 prefetches the cache line at the address m into the L2 cache.
+func (a *assembler) prefetchL2(m memOperand) { a.emitPerArch("PREFETCHT1 %v", "PRFM %v, PLDL2KEEP", m) }
 
-// storeStream stores a vector past the cache if the target can. The address
-// must be a multiple of the vector's size. fence must follow before the kernel
-// ends.
-func (a *asm) storeStream(v vec, m mem) {
-	if a.arm() {
+// storeNonTemporal stores a vector with a non-temporal store, which bypasses
+// the cache. On arm64 it emits an ordinary store. The address must be aligned
+// to the vector's size, and the kernel must emit storeFence before it returns.
+func (a *assembler) storeNonTemporal(v vecReg, m memOperand) {
+	if a.isARM64() {
 		a.store(v, m)
 	} else {
-		a.line("VMOVNTPS %s, %v", a.reg(v), m)
+		a.emitLine("VMOVNTPS %s, %v", a.vecRegName(v), m)
 	}
 }
 
-func (a *asm) fence() {
-	if !a.arm() {
-		a.line("SFENCE")
+func (a *assembler) storeFence() {
+	if !a.isARM64() {
+		a.emitLine("SFENCE")
 	}
 }
 
-// broadcast loads one float into all lanes.
-func (a *asm) broadcast(v vec, m mem) {
-	if a.arm() {
-		a.line("FMOVS %v, F%d", m, v)
-		a.line("VDUP V%d.S[0], V%d.S4", v, v)
+// broadcast loads the float at the address m into all lanes of v.
+func (a *assembler) broadcast(v vecReg, m memOperand) {
+	if a.isARM64() {
+		a.emitLine("FMOVS %v, F%d", m, v)
+		a.emitLine("VDUP V%d.S[0], V%d.S4", v, v)
 	} else {
-		a.line("VBROADCASTSS %v, %s", m, a.reg(v))
+		a.emitLine("VBROADCASTSS %v, %s", m, a.vecRegName(v))
 	}
 }
 
 // zero sets all lanes of the vectors to +0.
-func (a *asm) zero(vectors ...vec) {
+func (a *assembler) zero(vectors ...vecReg) {
 	for _, v := range vectors {
 		if a.lanes == 16 {
-			a.line("VPXORD Z%d, Z%d, Z%d", v, v, v)
+			a.emitLine("VPXORD Z%d, Z%d, Z%d", v, v, v)
 		} else {
-			a.either("VXORPS Y%d, Y%[1]d, Y%[1]d", "VEOR V%d.B16, V%[1]d.B16, V%[1]d.B16", v)
+			a.emitPerArch("VXORPS Y%d, Y%[1]d, Y%[1]d", "VEOR V%d.B16, V%[1]d.B16, V%[1]d.B16", v)
 		}
 	}
 }
 
-// copy copies a vector.
-func (a *asm) copy(to, from vec) {
+// copyVec copies one vector register to another. It emits nothing if both are
+// the same register.
+func (a *assembler) copyVec(to, from vecReg) {
 	switch {
 	case to == from:
-	case a.arm():
-		a.line("VORR V%d.B16, V%d.B16, V%d.B16", from, from, to)
+	case a.isARM64():
+		a.emitLine("VORR V%d.B16, V%d.B16, V%d.B16", from, from, to)
 	default:
-		a.line("VMOVAPS %s, %s", a.reg(from), a.reg(to))
+		a.emitLine("VMOVAPS %s, %s", a.vecRegName(from), a.vecRegName(to))
 	}
 }
 
-// word emits an instruction of arm64 that the assembler does not support: op
-// with the registers d, n and m in their places.
-func (a *asm) word(op uint32, d, n, m vec) {
-	a.line("WORD $0x%08x", op|uint32(m)<<16|uint32(n)<<5|uint32(d))
+// emitARM64Word emits, as a raw 32-bit word, an arm64 instruction that Go's
+// assembler does not support. It inserts the register numbers rd, rn and rm
+// into opcode.
+func (a *assembler) emitARM64Word(opcode uint32, rd, rn, rm vecReg) {
+	a.emitLine("WORD $0x%08x", opcode|uint32(rm)<<16|uint32(rn)<<5|uint32(rd))
 }
 
-// fma computes sum += x·y, rounded once.
-func (a *asm) fma(sum, x, y vec) {
-	a.either("VFMADD231PS %s, %s, %s", "VFMLA %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
+// fma emits a fused multiply-add, which computes sum += x·y in each lane with
+// one rounding.
+func (a *assembler) fma(sum, x, y vecReg) {
+	a.emitPerArch("VFMADD231PS %s, %s, %s", "VFMLA %s, %s, %s", a.vecRegName(y), a.vecRegName(x), a.vecRegName(sum))
 }
 
-// fmaBroadcast computes sum += x·(the float at m), rounded once. It overwrites
-// t if the target has no such operand.
-func (a *asm) fmaBroadcast(sum, x vec, m mem, t vec) {
+// fmaBroadcast computes sum += x·s with a fused multiply-add, where s is the
+// float at the address m, broadcast to all lanes. AVX2 and NEON have no
+// broadcast operand, so they overwrite tmp.
+func (a *assembler) fmaBroadcast(sum, x vecReg, m memOperand, tmp vecReg) {
 	if a.lanes == 16 {
-		a.line("VFMADD231PS.BCST %v, %s, %s", m, a.reg(x), a.reg(sum))
+		a.emitLine("VFMADD231PS.BCST %v, %s, %s", m, a.vecRegName(x), a.vecRegName(sum))
 		return
 	}
-	a.broadcast(t, m)
-	a.fma(sum, x, t)
+	a.broadcast(tmp, m)
+	a.fma(sum, x, tmp)
 }
 
-// fmaMem computes sum += x·(the vector at m), rounded once. It overwrites t if the target has
-// no such operand.
-func (a *asm) fmaMem(sum, x vec, m mem, t vec) {
-	if a.arm() {
-		a.load(t, m)
-		a.fma(sum, x, t)
+// fmaMem computes sum += x·y with a fused multiply-add, where y is the vector
+// at the address m. NEON has no memory operand, so it overwrites tmp.
+func (a *assembler) fmaMem(sum, x vecReg, m memOperand, tmp vecReg) {
+	if a.isARM64() {
+		a.load(tmp, m)
+		a.fma(sum, x, tmp)
 	} else {
-		a.line("VFMADD231PS %v, %s, %s", m, a.reg(x), a.reg(sum))
+		a.emitLine("VFMADD231PS %v, %s, %s", m, a.vecRegName(x), a.vecRegName(sum))
 	}
 }
 
-// fms computes sum −= x·y, rounded once.
-func (a *asm) fms(sum, x, y vec) {
-	a.either("VFNMADD231PS %s, %s, %s", "VFMLS %s, %s, %s", a.reg(y), a.reg(x), a.reg(sum))
+// fusedMultiplySubtract computes sum −= x·y in each lane, with one rounding.
+func (a *assembler) fusedMultiplySubtract(sum, x, y vecReg) {
+	a.emitPerArch("VFNMADD231PS %s, %s, %s", "VFMLS %s, %s, %s", a.vecRegName(y), a.vecRegName(x), a.vecRegName(sum))
 }
 
-// binary emits d = x op y: y is the second operand, as in Intel's manual.
-func (a *asm) binary(amd64 string, arm64 uint32, d, x, y vec) {
-	if a.arm() {
-		a.word(arm64, d, x, y)
+// binaryOp emits the vector instruction dst = x op y, given its amd64 mnemonic
+// and its arm64 opcode. y is the second source operand, as in Intel's manual.
+func (a *assembler) binaryOp(amd64Mnemonic string, arm64Opcode uint32, dst, x, y vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(arm64Opcode, dst, x, y)
 	} else {
-		a.line("%s %s, %s, %s", amd64, a.reg(y), a.reg(x), a.reg(d))
+		a.emitLine("%s %s, %s, %s", amd64Mnemonic, a.vecRegName(y), a.vecRegName(x), a.vecRegName(dst))
 	}
 }
 
-func (a *asm) addv(d, x, y vec) { a.binary("VADDPS", 0x4e20d400, d, x, y) }
-func (a *asm) subv(d, x, y vec) { a.binary("VSUBPS", 0x4ea0d400, d, x, y) } // x − y
-func (a *asm) mulv(d, x, y vec) { a.binary("VMULPS", 0x6e20dc00, d, x, y) }
-func (a *asm) divv(d, x, y vec) { a.binary("VDIVPS", 0x6e20fc00, d, x, y) } // x ÷ y
+func (a *assembler) addVec(dst, x, y vecReg) { a.binaryOp("VADDPS", 0x4e20d400, dst, x, y) }
+func (a *assembler) subVec(dst, x, y vecReg) { a.binaryOp("VSUBPS", 0x4ea0d400, dst, x, y) } // computes dst = x − y in each lane
+func (a *assembler) mulVec(dst, x, y vecReg) { a.binaryOp("VMULPS", 0x6e20dc00, dst, x, y) }
+func (a *assembler) divVec(dst, x, y vecReg) { a.binaryOp("VDIVPS", 0x6e20fc00, dst, x, y) } // computes dst = x ÷ y in each lane
 
-// sqrt computes d = √x, rounded correctly.
-func (a *asm) sqrt(d, x vec) {
-	if a.arm() {
-		a.word(0x6ea1f800, d, x, 0)
+// sqrt computes the correctly rounded square root dst = √x in each lane.
+func (a *assembler) sqrt(dst, x vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(0x6ea1f800, dst, x, 0)
 	} else {
-		a.line("VSQRTPS %s, %s", a.reg(x), a.reg(d))
+		a.emitLine("VSQRTPS %s, %s", a.vecRegName(x), a.vecRegName(dst))
 	}
 }
 
-// addMem computes d = x + (the vector at m). It overwrites t if the target has
-// no such operand.
-func (a *asm) addMem(d, x vec, m mem, t vec) {
-	if a.arm() {
-		a.load(t, m)
-		a.addv(d, x, t)
+// addMem computes dst = x + y, where y is the vector at the address m. NEON has
+// no memory operand, so it overwrites tmp.
+func (a *assembler) addMem(dst, x vecReg, m memOperand, tmp vecReg) {
+	if a.isARM64() {
+		a.load(tmp, m)
+		a.addVec(dst, x, tmp)
 	} else {
-		a.line("VADDPS %v, %s, %s", m, a.reg(x), a.reg(d))
+		a.emitLine("VADDPS %v, %s, %s", m, a.vecRegName(x), a.vecRegName(dst))
 	}
 }
 
-// atLeast computes v = low if low > v, else v. It overwrites t on some targets.
-func (a *asm) atLeast(v, low, t vec) {
-	if a.arm() {
-		a.word(0x6ea0e400, t, low, v) // FCMGT t, low, v
-		a.word(0x6ea01c00, v, low, t) // BIT v, low, t
+// clampMin replaces each lane of v by lowerBound if lowerBound > v, so a NaN in
+// v stays. On NEON it overwrites tmp.
+func (a *assembler) clampMin(v, lowerBound, tmp vecReg) {
+	if a.isARM64() {
+		a.emitARM64Word(0x6ea0e400, tmp, lowerBound, v) // NEON FCMGT: tmp = lowerBound > v
+		a.emitARM64Word(0x6ea01c00, v, lowerBound, tmp) // NEON BIT: v = lowerBound where tmp is set
 	} else {
-		a.line("VMAXPS %s, %s, %s", a.reg(v), a.reg(low), a.reg(v))
+		a.emitLine("VMAXPS %s, %s, %s", a.vecRegName(v), a.vecRegName(lowerBound), a.vecRegName(v))
 	}
 }
 
-// Bits of a vector as integers of 32 bits.
+// The following instructions treat the lanes of a vector as 32-bit integers.
 
-func (a *asm) integer(avx512, avx2 string, arm64 uint32, d, x, y vec) {
+func (a *assembler) integerBinaryOp(avx512Mnemonic, avx2Mnemonic string, arm64Opcode uint32, dst, x, y vecReg) {
 	if a.lanes == 16 {
-		a.binary(avx512, 0, d, x, y)
+		a.binaryOp(avx512Mnemonic, 0, dst, x, y)
 	} else {
-		a.binary(avx2, arm64, d, x, y)
+		a.binaryOp(avx2Mnemonic, arm64Opcode, dst, x, y)
 	}
 }
 
-func (a *asm) and(d, x, y vec)  { a.integer("VPANDD", "VPAND", 0x4e201c00, d, x, y) }
-func (a *asm) or(d, x, y vec)   { a.integer("VPORD", "VPOR", 0x4ea01c00, d, x, y) }
-func (a *asm) xor(d, x, y vec)  { a.integer("VPXORD", "VPXOR", 0x6e201c00, d, x, y) }
-func (a *asm) addi(d, x, y vec) { a.integer("VPADDD", "VPADDD", 0x4ea08400, d, x, y) }
-
-// shl shifts each lane left by n bits, 1 to 31.
-func (a *asm) shl(d, x vec, n int) {
-	a.either("VPSLLD $%d, %s, %s", "VSHL $%d, %s, %s", n, a.reg(x), a.reg(d))
+func (a *assembler) and(dst, x, y vecReg) {
+	a.integerBinaryOp("VPANDD", "VPAND", 0x4e201c00, dst, x, y)
 }
 
-// A mask holds one truth value for each lane: a mask register of AVX-512, a
-// vector register of ones and zeros elsewhere.
-type mask int
+func (a *assembler) or(dst, x, y vecReg) { a.integerBinaryOp("VPORD", "VPOR", 0x4ea01c00, dst, x, y) }
 
-// maskName names the register of k.
-func (a *asm) maskName(k mask) string {
+func (a *assembler) xor(dst, x, y vecReg) {
+	a.integerBinaryOp("VPXORD", "VPXOR", 0x6e201c00, dst, x, y)
+}
+
+func (a *assembler) addInt32Lanes(dst, x, y vecReg) {
+	a.integerBinaryOp("VPADDD", "VPADDD", 0x4ea08400, dst, x, y)
+}
+
+// shiftLanesLeft shifts each 32-bit lane of x left by n bits, into dst. n must
+// be from 1 to 31.
+func (a *assembler) shiftLanesLeft(dst, x vecReg, n int) {
+	a.emitPerArch("VPSLLD $%d, %s, %s", "VSHL $%d, %s, %s", n, a.vecRegName(x), a.vecRegName(dst))
+}
+
+// A maskReg is the number of a register that holds one boolean for each SIMD
+// lane. With AVX-512 it is a mask register (K1 to K7). With AVX2 and NEON it is
+// a vector register whose lanes are all ones or all zeros.
+type maskReg int
+
+// maskRegName returns the assembly name of the register that holds the lane
+// mask k.
+func (a *assembler) maskRegName(k maskReg) string {
 	if a.lanes == 16 {
 		return fmt.Sprintf("K%d", k)
 	}
-	return a.reg(vec(k))
+	return a.vecRegName(vecReg(k))
 }
 
-// mask allocates a mask.
-func (a *asm) mask() mask {
+// allocMaskReg allocates a register for a lane mask: a mask register with
+// AVX-512, and otherwise a vector register.
+func (a *assembler) allocMaskReg() maskReg {
 	if a.lanes != 16 {
-		return mask(a.vector())
+		return maskReg(a.allocVecReg())
 	}
-	if len(a.freeMasks) == 0 {
-		panic(a.name + ": out of mask registers")
+	if len(a.freeMaskRegs) == 0 {
+		panic(a.funcName + ": out of mask registers")
 	}
-	k := a.freeMasks[0]
-	a.freeMasks = a.freeMasks[1:]
+	k := a.freeMaskRegs[0]
+	a.freeMaskRegs = a.freeMaskRegs[1:]
 	return k
 }
 
-// unmask gives masks back.
-func (a *asm) unmask(masks ...mask) {
+// releaseMaskRegs returns the registers of lane masks to the assembler's free
+// lists.
+func (a *assembler) releaseMaskRegs(masks ...maskReg) {
 	for _, k := range masks {
 		if a.lanes != 16 {
-			a.release(vec(k))
+			a.releaseVecRegs(vecReg(k))
 		} else {
-			a.freeMasks = append([]mask{k}, a.freeMasks...)
+			a.freeMaskRegs = append([]maskReg{k}, a.freeMaskRegs...)
 		}
 	}
 }
 
-// compare sets k in the lanes in which the comparison holds: "gt" x > y, or "eq"
-// x = y. Neither holds if one of the two is a NaN.
-func (a *asm) compare(k mask, how string, x, y vec) {
-	if a.arm() {
-		op := map[string]uint32{"gt": 0x6ea0e400, "eq": 0x4e20e400}[how]
-		a.word(op, vec(k), x, y)
+// compare sets the mask dst in the lanes in which a relation between floats
+// holds: x > y for "gt", or x = y for "eq". Both relations are false if x or y
+// is a NaN.
+func (a *assembler) compare(dst maskReg, relation string, x, y vecReg) {
+	if a.isARM64() {
+		op := map[string]uint32{"gt": 0x6ea0e400, "eq": 0x4e20e400}[relation]
+		a.emitARM64Word(op, vecReg(dst), x, y)
 		return
 	}
-	// Predicates LT_OQ, with the operands exchanged, and EQ_OQ.
-	predicate := map[string]int{"gt": 0x11, "eq": 0x00}[how]
-	if how != "eq" {
+	// VCMPPS computes "gt" as the predicate LT_OQ with swapped operands, and
+	// "eq" as EQ_OQ.
+	predicate := map[string]int{"gt": 0x11, "eq": 0x00}[relation]
+	if relation != "eq" {
 		x, y = y, x
 	}
-	a.line("VCMPPS $%d, %s, %s, %s", predicate, a.reg(y), a.reg(x), a.maskName(k))
+	a.emitLine("VCMPPS $%d, %s, %s, %s", predicate, a.vecRegName(y), a.vecRegName(x), a.maskRegName(dst))
 }
 
-// beats sets k in the lanes in which v would replace m as the first maximum: m
-// ≥ v does not hold, and m is not a NaN. It overwrites t.
-func (a *asm) beats(k mask, v, m, t vec) {
+// compareReplacesMax sets the mask dst in the lanes in which candidate becomes
+// the new maximum: currentMax ≥ candidate is false, and currentMax is not a
+// NaN. So the first of equal values wins, and so does the first NaN. It may
+// overwrite tmp.
+func (a *assembler) compareReplacesMax(dst maskReg, candidate, currentMax, tmp vecReg) {
 	switch a.lanes {
 	case 16:
-		a.line("VCMPPS $0x19, Z%d, Z%d, K%d", v, m, k)         // NGE_UQ
-		a.line("VCMPPS $0x07, Z%d, Z%d, K%d, K%d", m, m, k, k) // ORD_Q
+		a.emitLine("VCMPPS $0x19, Z%d, Z%d, K%d", candidate, currentMax, dst)            // predicate NGE_UQ: not currentMax ≥ candidate
+		a.emitLine("VCMPPS $0x07, Z%d, Z%d, K%d, K%d", currentMax, currentMax, dst, dst) // predicate ORD_Q: currentMax is not a NaN
 	case 8:
-		a.line("VCMPPS $0x19, Y%d, Y%d, Y%d", v, m, k)
-		a.line("VCMPPS $0x07, Y%d, Y%d, Y%d", m, m, t)
-		a.and(vec(k), vec(k), t)
+		a.emitLine("VCMPPS $0x19, Y%d, Y%d, Y%d", candidate, currentMax, dst)
+		a.emitLine("VCMPPS $0x07, Y%d, Y%d, Y%d", currentMax, currentMax, tmp)
+		a.and(vecReg(dst), vecReg(dst), tmp)
 	default:
-		a.word(0x6e20e400, t, m, v)           // FCMGE
-		a.word(0x4e20e400, vec(k), m, m)      // FCMEQ
-		a.word(0x4e601c00, vec(k), vec(k), t) // BIC
+		a.emitARM64Word(0x6e20e400, tmp, currentMax, candidate)          // NEON FCMGE: tmp = currentMax ≥ candidate
+		a.emitARM64Word(0x4e20e400, vecReg(dst), currentMax, currentMax) // NEON FCMEQ: dst = currentMax is not a NaN
+		a.emitARM64Word(0x4e601c00, vecReg(dst), vecReg(dst), tmp)       // NEON BIC: dst = dst and not tmp
 	}
 }
 
-// choose computes d = yes in the lanes in which k is set, else no.
-func (a *asm) choose(d vec, k mask, yes, no vec) {
+// blend copies ifSet to dst in the lanes in which mask is set, and ifClear in
+// the other lanes.
+func (a *assembler) blend(dst vecReg, mask maskReg, ifSet, ifClear vecReg) {
 	switch a.lanes {
 	case 16:
-		a.line("VBLENDMPS %s, %s, K%d, %s", a.reg(yes), a.reg(no), k, a.reg(d))
+		a.emitLine("VBLENDMPS %s, %s, K%d, %s", a.vecRegName(ifSet), a.vecRegName(ifClear), mask, a.vecRegName(dst))
 	case 8:
-		a.line("VBLENDVPS %s, %s, %s, %s", a.reg(vec(k)), a.reg(yes), a.reg(no), a.reg(d))
+		a.emitLine("VBLENDVPS %s, %s, %s, %s", a.vecRegName(vecReg(mask)), a.vecRegName(ifSet), a.vecRegName(ifClear), a.vecRegName(dst))
 	default:
-		if d == yes && d != no {
-			a.word(0x6ee01c00, d, no, vec(k)) // BIF
+		if dst == ifSet && dst != ifClear {
+			a.emitARM64Word(0x6ee01c00, dst, ifClear, vecReg(mask)) // NEON BIF: dst = ifClear where mask is clear
 			return
 		}
-		a.copy(d, no)
-		a.word(0x6ea01c00, d, yes, vec(k)) // BIT
+		a.copyVec(dst, ifClear)
+		a.emitARM64Word(0x6ea01c00, dst, ifSet, vecReg(mask)) // NEON BIT: dst = ifSet where mask is set
 	}
 }
 
-// keep computes d = x in the lanes in which k is set, else +0.
-func (a *asm) keep(d vec, k mask, x vec) {
+// copyMaskedOrZero copies src to dst in the lanes in which mask is set, and
+// sets the other lanes of dst to +0.
+func (a *assembler) copyMaskedOrZero(dst vecReg, mask maskReg, src vecReg) {
 	if a.lanes == 16 {
-		a.line("VMOVAPS.Z %s, K%d, %s", a.reg(x), k, a.reg(d))
+		a.emitLine("VMOVAPS.Z %s, K%d, %s", a.vecRegName(src), mask, a.vecRegName(dst))
 	} else {
-		a.and(d, x, vec(k))
+		a.and(dst, src, vecReg(mask))
 	}
 }

@@ -9,358 +9,413 @@ import (
 	"strings"
 )
 
-// transforms emits Winograd's transforms.
-func transforms(w *writer) {
-	squares(w)
-	shortKernels(w)
-	emit := func(form string, s sequence) {
-		w.kernel(".transforms["+strings.ToUpper(form[:1])+form[1:]+"]", "transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *asm) {
+// emitWinogradKernels emits the kernels of Winograd convolutions: the input,
+// filter and output transforms, the 16×16 GEMMs, and the fused weight gradient.
+func emitWinogradKernels(w *groupWriter) {
+	emitWinogradGEMM16x16Kernels(w)
+	emitWinogradWeightGradKernels(w)
+	emit := func(form string, transform winogradTransform1D) {
+		w.emitKernel(".transforms["+strings.ToUpper(form[:1])+form[1:]+"]", "transform"+strings.ToUpper(form[:1])+form[1:], "t *transform", func(a *assembler) {
 			output := form == "outputs2" || form == "outputs4"
-			variant := func(outside ptr, emit func(k *transformKernel)) {
-				pointers, vectors := slices.Clone(a.freePointers), slices.Clone(a.freeVectors)
-				k := &transformKernel{asm: a, sequence: s, output: output, part: a.wholeVector(), constants: map[int]vec{}}
-				if k.output {
-					k.dstOutside = outside
+			variant := func(outside intReg, emit func(k *winogradTransformKernel)) {
+				pointers, vectors := slices.Clone(a.freeIntRegs), slices.Clone(a.freeVecRegs)
+				k := &winogradTransformKernel{assembler: a, winogradTransform1D: transform, hasEpilogue: output, access: a.fullVectorAccess(), regByConstantOffset: map[int]vecReg{}}
+				if k.hasEpilogue {
+					k.dstOutOfBoundsBits = outside
 				} else {
-					k.srcOutside = outside
+					k.srcOutOfBoundsBits = outside
 				}
 				emit(k)
-				a.freePointers, a.freeVectors = pointers, vectors
+				a.freeIntRegs, a.freeVecRegs = pointers, vectors
 			}
-			if s.in%2 == 0 && s.out%2 == 0 { // the forms that read or write maps
-				outside, inside := a.argument(offsetOf("transform.outside")), a.label()
+			// The transforms with even sizes read or write feature maps. So they
+			// need a variant for tiles that extend beyond the image's border.
+			if transform.numInputs%2 == 0 && transform.numOutputs%2 == 0 {
+				outside, inside := a.loadArg(offsetOf("transform.outside")), a.newLabel()
 				if output {
-					whole := a.label()
-					a.jumpIfBelow(offsetOf("transform.rest"), 1, whole)
-					variant(outside, (*transformKernel).emitRest)
-					a.end()
-					a.place(whole)
+					whole := a.newLabel()
+					a.jumpIfArgBelow(offsetOf("transform.rest"), 1, whole)
+					variant(outside, (*winogradTransformKernel).emitChannelTail)
+					a.emitReturn()
+					a.placeLabel(whole)
 				}
 				a.jumpIfZero(outside, inside)
-				variant(outside, (*transformKernel).emit)
-				a.end()
-				a.place(inside)
+				variant(outside, (*winogradTransformKernel).emit)
+				a.emitReturn()
+				a.placeLabel(inside)
 			}
-			variant("", (*transformKernel).emit)
+			variant("", (*winogradTransformKernel).emit)
 		})
 	}
-	emit("inputs6", inputSequence())
+	emit("inputs6", winogradInputTransform())
 	for n := 2; n <= 5; n++ {
-		emit(fmt.Sprintf("outputs%d", n), outputSequence(n))
-		emit(fmt.Sprintf("kernel%d", n), kernelSequence(n))
+		emit(fmt.Sprintf("outputs%d", n), winogradOutputTransform(n))
+		emit(fmt.Sprintf("kernel%d", n), winogradFilterTransform(n))
 	}
 }
 
-// A transformKernel is the registers of one transform.
+// A winogradTransformKernel emits one two-dimensional Winograd transform, and
+// holds its register assignment. The transform has a pass over a tile's
+// columns, and then a pass over its rows.
 //
-// Stores limit the speed of a transform. So with 32 vector registers, the results of the first pass
-// stay in them. If they are too many, both passes run for one half of the rows, and then for the
-// other. With 16 registers they go through temp.
-type transformKernel struct {
-	*asm
-	sequence
-	output       bool        // it has init, shortcut and low
-	constants    map[int]vec // those kept in registers, by offset
-	table, temp  ptr
-	offset       ptr // of the current channels, in bytes
-	spare        vec
-	part         portion // the current lanes of dst, init and the shortcut
-	intermediate [6][6]vec
+// Stores limit the speed of a transform. So with 32 vector registers, the
+// results of the column pass stay in registers. If there are too many results,
+// both passes run for one half of the rows, and then for the other half. With
+// 16 registers, the results go through scratch memory.
+type winogradTransformKernel struct {
+	*assembler
+	winogradTransform1D
+	// hasEpilogue is true for the Winograd output transforms that also add the
+	// initial values and the residual input, and apply the lower clamp.
+	hasEpilogue bool
+	// regByConstantOffset has the transform's constants that stay in vector
+	// registers, by their byte offset in the table of constants.
+	regByConstantOffset      map[int]vecReg
+	constantsPtr, scratchPtr intReg
+	// channelByteOffset is the offset of the vector of channels being
+	// transformed, within a pixel.
+	channelByteOffset intReg
+	tmp               vecReg
+	// access loads and stores the current vector of the destination, the
+	// initial values and the residual input. It is masked for a partial last
+	// vector of channels.
+	access            fullOrMaskedAccess
+	columnPassResults [6][6]vecReg
 
-	// The argument outside, if it applies to src or to dst.
-	srcOutside, dstOutside ptr
+	// srcOutOfBoundsBits and dstOutOfBoundsBits hold a bit for each row and
+	// column of the source or destination tile that lies outside the image. A
+	// register is "" if its tile needs no bounds checks.
+	srcOutOfBoundsBits, dstOutOfBoundsBits intReg
 }
 
-// residentResults is how many results of the first pass fit into 32 registers.
-const residentResults = 18
+// maxWinogradIntermediatesInRegisters is how many results of a Winograd
+// transform's column pass can stay in 32 vector registers. A transform with
+// more results runs in two halves.
+const maxWinogradIntermediatesInRegisters = 18
 
-func (k *transformKernel) resident() bool { return k.vectors == 32 }
+func (k *winogradTransformKernel) keepsIntermediatesInRegisters() bool { return k.numVecRegs == 32 }
 
-func (k *transformKernel) emit() {
-	groups := k.begin("transform.groups")
+func (k *winogradTransformKernel) emit() {
+	groups := k.initRegisters("transform.groups")
 	k.shiftLeft(groups, bits.TrailingZeros(uint(16/k.lanes)))
-	k.loop(groups, k.transformVector)
+	k.countedLoop(groups, k.transformChannelVector)
 }
 
-// emitRest is emit for channels that fill no group.
-func (k *transformKernel) emitRest() {
-	last := k.lastVector(k.argument(offsetOf("transform.rest")))
-	vectors := k.begin("transform.rest")
+// emitChannelTail emits the variant of a Winograd output transform for the last
+// channels of a pixel, which are fewer than 16. It masks the partial last
+// vector.
+func (k *winogradTransformKernel) emitChannelTail() {
+	last := k.tailVectorAccess(k.loadArg(offsetOf("transform.rest")))
+	vectors := k.initRegisters("transform.rest")
 	if k.lanes < 16 {
 		k.shiftRight(vectors, bits.TrailingZeros(uint(k.lanes)))
-		k.unrolled(vectors, 1, func(int) { k.transformVector() }, func(int) {})
+		k.unrolledLoop(vectors, 1, func(int) { k.transformChannelVector() }, func(int) {})
 	}
-	k.part = last
-	last.unlessEmpty(k.transformVector)
+	k.access = last
+	last.ifAnyLanes(k.transformChannelVector)
 }
 
-// begin loads the registers that all vectors share, and returns one with a field.
-func (k *transformKernel) begin(field string) ptr {
-	k.table, k.offset, k.spare = k.argument(offsetOf("transform.constants")), k.pointer(), k.vector()
-	k.sub(k.offset, k.offset)
-	if !k.resident() {
-		k.temp = k.argument(offsetOf("transform.temp"))
+// initRegisters sets up the registers that a Winograd transform uses for all
+// channels, including its constants. It returns a register with the value of
+// the argument struct's field countField.
+func (k *winogradTransformKernel) initRegisters(countField string) intReg {
+	k.constantsPtr, k.channelByteOffset, k.tmp = k.loadArg(offsetOf("transform.constants")), k.allocIntReg(), k.allocVecReg()
+	k.subInt(k.channelByteOffset, k.channelByteOffset)
+	if !k.keepsIntermediatesInRegisters() {
+		k.scratchPtr = k.loadArg(offsetOf("transform.temp"))
 	}
-	k.keepConstants()
-	return k.argument(offsetOf(field))
+	k.preloadConstants()
+	return k.loadArg(offsetOf(countField))
 }
 
-// transformVector transforms the channels at offset, and advances that.
-func (k *transformKernel) transformVector() {
-	parts := [][]int{k.all()}
-	if k.resident() && k.in*k.out > residentResults {
-		parts = k.halves
+// transformChannelVector applies the two-dimensional Winograd transform to one
+// vector of channels of a tile, and advances channelByteOffset to the next
+// vector.
+func (k *winogradTransformKernel) transformChannelVector() {
+	parts := [][]int{k.allOutputIndices()}
+	if k.keepsIntermediatesInRegisters() && k.numInputs*k.numOutputs > maxWinogradIntermediatesInRegisters {
+		parts = k.independentOutputSets
 	}
 	for _, rows := range parts {
-		k.columns(rows)
-		k.rows(rows)
+		k.transformColumns(rows)
+		k.transformRows(rows)
 	}
-	k.addConst(k.offset, k.bytes())
+	k.addConst(k.channelByteOffset, k.vectorBytes())
 }
 
-// keepConstants loads the constants of the sequence into the registers that its values leave free.
-func (k *transformKernel) keepConstants() {
-	terms, _ := k.terms(k.all())
-	values := k.registers()
-	for _, t := range terms {
-		if _, kept := k.constants[t.constant]; !kept && (t.op == termProduct || t.op == termFused) && len(k.freeVectors) > values {
-			k.constants[t.constant] = k.vector()
-			k.broadcast(k.constants[t.constant], at(k.table, t.constant))
+// preloadConstants broadcasts the Winograd transform's constants into those
+// vector registers that its arithmetic does not need. Constants that do not fit
+// are loaded at each use.
+func (k *winogradTransformKernel) preloadConstants() {
+	nodes, _ := k.nodesInEvaluationOrder(k.allOutputIndices())
+	values := k.numVecRegsNeeded()
+	for _, node := range nodes {
+		if _, kept := k.regByConstantOffset[node.constantOffset]; !kept && (node.op == exprMultiplyByConstant || node.op == exprFMA) && len(k.freeVecRegs) > values {
+			k.regByConstantOffset[node.constantOffset] = k.allocVecReg()
+			k.broadcast(k.regByConstantOffset[node.constantOffset], memAt(k.constantsPtr, node.constantOffset))
 		}
 	}
 }
 
-// constant returns a register with a constant in all lanes. It is valid until
-// the next call.
-func (k *transformKernel) constant(offset int) vec {
-	if v, ok := k.constants[offset]; ok {
+// constantReg returns a vector register with the Winograd constant at the given
+// byte offset in all lanes. A constant that is not preloaded goes into a
+// temporary register, which the next call may overwrite.
+func (k *winogradTransformKernel) constantReg(offset int) vecReg {
+	if v, ok := k.regByConstantOffset[offset]; ok {
 		return v
 	}
-	k.broadcast(k.spare, at(k.table, offset))
-	return k.spare
+	k.broadcast(k.tmp, memAt(k.constantsPtr, offset))
+	return k.tmp
 }
 
-// ifInside emits body for the element of row i and column j, to run unless that is outside.
-func (k *transformKernel) ifInside(outside ptr, i, j int, body func()) {
-	if outside == "" {
+// ifInBounds emits body behind a branch. The code runs only if the given row
+// and column of the Winograd tile lie inside the image. If outOfBoundsBits is
+// "", there is no branch.
+func (k *winogradTransformKernel) ifInBounds(outOfBoundsBits intReg, row, column int, body func()) {
+	if outOfBoundsBits == "" {
 		body()
 		return
 	}
-	k.unlessBits(outside, i, 8+j, body)
+	k.ifBothBitsClear(outOfBoundsBits, row, 8+column, body)
 }
 
-// A series is six places, step bytes apart.
-type series struct {
-	*asm
-	first, fourth, step ptr
-	t                   ptr // on arm64
+// stridedAddresses holds the registers that address six elements with a
+// constant stride, such as a row or column of a Winograd tile. Pointers to the
+// elements 0 and 3 reach the other elements by adding the stride once or twice.
+type stridedAddresses struct {
+	*assembler
+	element0Ptr, element3Ptr, stride intReg
+	// tmpPtr is used only on arm64, which computes an element's address in this
+	// register.
+	tmpPtr intReg
 }
 
-// newSeries returns the places from first on. The step is a field of the argument.
-func (a *asm) newSeries(first ptr, step string) series {
-	s := series{asm: a, first: first, fourth: a.pointer(), step: a.argument(offsetOf(step))}
-	if a.arm() {
-		s.t = a.pointer()
-		a.line("ADD %s<<1, %s, %s", s.step, s.step, s.fourth)
+// newStridedAddresses sets up the registers that address six equally spaced
+// elements, starting at the pointer first. strideField names the field of the
+// argument struct that has their distance in bytes.
+func (a *assembler) newStridedAddresses(first intReg, strideField string) stridedAddresses {
+	s := stridedAddresses{assembler: a, element0Ptr: first, element3Ptr: a.allocIntReg(), stride: a.loadArg(offsetOf(strideField))}
+	if a.isARM64() {
+		s.tmpPtr = a.allocIntReg()
+		a.emitLine("ADD %s<<1, %s, %s", s.stride, s.stride, s.element3Ptr)
 	} else {
-		a.line("LEAQ (%s)(%s*2), %s", s.step, s.step, s.fourth)
+		a.emitLine("LEAQ (%s)(%s*2), %s", s.stride, s.stride, s.element3Ptr)
 	}
-	a.add(s.fourth, first)
+	a.addInt(s.element3Ptr, first)
 	return s
 }
 
-// at returns place i. It is valid until the next call.
-func (s series) at(i int) mem {
-	base := []ptr{s.first, s.fourth}[i/3]
+// address returns the address of element i of the six strided elements. It is
+// valid only until the next call, because arm64 computes it in a temporary
+// register.
+func (s stridedAddresses) address(i int) memOperand {
+	base := []intReg{s.element0Ptr, s.element3Ptr}[i/3]
 	switch {
 	case i%3 == 0:
-		return at(base, 0)
-	case s.arm():
-		s.line("ADD %s<<%d, %s, %s", s.step, i%3-1, base, s.t)
-		return at(s.t, 0)
+		return memAt(base, 0)
+	case s.isARM64():
+		s.emitLine("ADD %s<<%d, %s, %s", s.stride, i%3-1, base, s.tmpPtr)
+		return memAt(s.tmpPtr, 0)
 	}
-	return mem{base: base, index: s.step, scale: i % 3}
+	return memOperand{base: base, index: s.stride, scale: i % 3}
 }
 
-// advance moves all places by p bytes.
-func (s series) advance(p ptr) {
-	s.add(s.first, p)
-	s.add(s.fourth, p)
+// advance moves the addresses of all six strided elements by the distance in
+// the register bytes.
+func (s stridedAddresses) advance(bytes intReg) {
+	s.addInt(s.element0Ptr, bytes)
+	s.addInt(s.element3Ptr, bytes)
 }
 
-// close frees the registers, first included.
-func (s series) close() {
-	s.free(s.first, s.fourth, s.step)
-	if s.arm() {
-		s.free(s.t)
+// releaseRegisters frees the address and stride registers, including the
+// pointer that the caller passed to newStridedAddresses.
+func (s stridedAddresses) releaseRegisters() {
+	s.releaseIntRegs(s.element0Ptr, s.element3Ptr, s.stride)
+	if s.isARM64() {
+		s.releaseIntRegs(s.tmpPtr)
 	}
 }
 
-// columns is the first pass, for some rows of its results.
-func (k *transformKernel) columns(rows []int) {
-	first, column := k.argument(offsetOf("transform.src")), k.argument(offsetOf("transform.srcColumn"))
-	k.add(first, k.offset)
-	if k.srcOutside != "" {
-		k.addArgument(first, offsetOf("transform.origin"))
+// transformColumns emits the first pass of a two-dimensional Winograd
+// transform, which transforms each column of the source tile. It computes only
+// the rows resultRows of the intermediate result.
+func (k *winogradTransformKernel) transformColumns(resultRows []int) {
+	first, column := k.loadArg(offsetOf("transform.src")), k.loadArg(offsetOf("transform.srcColumn"))
+	k.addInt(first, k.channelByteOffset)
+	if k.srcOutOfBoundsBits != "" {
+		k.addArg(first, offsetOf("transform.origin"))
 	}
-	src := k.newSeries(first, "transform.srcRow")
-	for j := range k.in {
-		results := k.compute(rows, func(i int) vec {
-			v := k.vector()
-			if k.srcOutside != "" {
+	src := k.newStridedAddresses(first, "transform.srcRow")
+	for j := range k.numInputs {
+		results := k.computeOutputs(resultRows, func(i int) vecReg {
+			v := k.allocVecReg()
+			if k.srcOutOfBoundsBits != "" {
 				k.zero(v)
 			}
-			k.ifInside(k.srcOutside, i, j, func() { k.loadSource(v, src.at(i)) })
+			k.ifInBounds(k.srcOutOfBoundsBits, i, j, func() { k.loadSource(v, src.address(i)) })
 			return v
 		})
-		for n, i := range rows {
-			k.intermediate[i][j] = results[n]
-			if !k.resident() {
-				k.store(results[n], at(k.temp, (i*k.in+j)*k.bytes()))
-				k.release(results[n])
+		for n, i := range resultRows {
+			k.columnPassResults[i][j] = results[n]
+			if !k.keepsIntermediatesInRegisters() {
+				k.store(results[n], memAt(k.scratchPtr, (i*k.numInputs+j)*k.vectorBytes()))
+				k.releaseVecRegs(results[n])
 			}
 		}
-		if j < k.in-1 {
+		if j < k.numInputs-1 {
 			src.advance(column)
 		}
 	}
-	src.close()
-	k.free(column)
+	src.releaseRegisters()
+	k.releaseIntRegs(column)
 }
 
-// loadSource loads a vector of src. With 16 registers a transform is too long for the core to reach the
-// next loads early, so it prefetches the next channels of maps and weights.
-func (k *transformKernel) loadSource(v vec, m mem) {
+// loadSource loads one vector of a Winograd transform's source tile. With 16
+// registers, a transform has too many instructions for out-of-order execution
+// to start the next loads early. So the input and filter transforms then also
+// prefetch the next channels.
+func (k *winogradTransformKernel) loadSource(v vecReg, m memOperand) {
 	k.load(v, m)
-	if !k.resident() && k.out == 6 {
-		m.offset = cacheLine
-		k.prefetch(m)
+	if !k.keepsIntermediatesInRegisters() && k.numOutputs == 6 {
+		m.offset = cacheLineBytes
+		k.prefetchL1(m)
 	}
 }
 
-// ahead is how many bytes ahead the memory of outputs is prefetched. The
-// processor does not recognize that many streams by itself.
-const ahead = 128
+// winogradOutputPrefetchDistanceBytes is how far ahead a Winograd transform
+// prefetches its destination. Each element of a tile is a separate stream of
+// addresses, and the hardware prefetcher cannot track that many streams.
+const winogradOutputPrefetchDistanceBytes = 128
 
-// rows is the second pass.
-func (k *transformKernel) rows(rows []int) {
-	first, row := k.argument(offsetOf("transform.dst")), k.argument(offsetOf("transform.dstRow"))
-	k.add(first, k.offset)
-	dst, current := k.newSeries(first, "transform.dstColumn"), 0
+// transformRows emits the second pass of a two-dimensional Winograd transform.
+// It transforms the given rows of the column pass's result, and stores them in
+// the destination.
+func (k *winogradTransformKernel) transformRows(rows []int) {
+	first, row := k.loadArg(offsetOf("transform.dst")), k.loadArg(offsetOf("transform.dstRow"))
+	k.addInt(first, k.channelByteOffset)
+	dst, current := k.newStridedAddresses(first, "transform.dstColumn"), 0
 	for _, i := range rows {
 		for ; current < i; current++ {
 			dst.advance(row)
 		}
-		u := k.compute(k.all(), func(j int) vec {
-			if k.resident() {
-				return k.intermediate[i][j]
+		u := k.computeOutputs(k.allOutputIndices(), func(j int) vecReg {
+			if k.keepsIntermediatesInRegisters() {
+				return k.columnPassResults[i][j]
 			}
-			v := k.vector()
-			k.load(v, at(k.temp, (i*k.in+j)*k.bytes()))
+			v := k.allocVecReg()
+			k.load(v, memAt(k.scratchPtr, (i*k.numInputs+j)*k.vectorBytes()))
 			return v
 		})
-		if k.output {
-			k.finish(i, u)
+		if k.hasEpilogue {
+			k.rowEpilogue(i, u)
 		}
 		for j, v := range u {
-			k.ifInside(k.dstOutside, i, j, func() {
-				m := dst.at(j)
-				k.part.store(v, m)
-				m.offset = ahead
-				k.prefetch(m)
+			k.ifInBounds(k.dstOutOfBoundsBits, i, j, func() {
+				m := dst.address(j)
+				k.access.store(v, m)
+				m.offset = winogradOutputPrefetchDistanceBytes
+				k.prefetchL1(m)
 			})
 		}
-		k.release(u...)
+		k.releaseVecRegs(u...)
 	}
-	dst.close()
-	k.free(row)
+	dst.releaseRegisters()
+	k.releaseIntRegs(row)
 }
 
-// finish applies init, the shortcut and low to row i of the outputs.
-func (k *transformKernel) finish(i int, u []vec) {
-	k.addRow("transform.init", i, u)
-	k.addRow("transform.shortcut", i, u)
-	t := k.vector()
-	k.broadcast(k.spare, at(k.args, offsetOf("transform.low")))
-	for _, v := range u {
-		k.atLeast(v, k.spare, t)
+// rowEpilogue adds the initial values and the residual input to one row of a
+// Winograd output tile, and applies the lower clamp, which implements ReLU.
+func (k *winogradTransformKernel) rowEpilogue(row int, outputs []vecReg) {
+	k.addOperandRow("transform.init", row, outputs)
+	k.addOperandRow("transform.shortcut", row, outputs)
+	tmp := k.allocVecReg()
+	k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("transform.low")))
+	for _, v := range outputs {
+		k.clampMin(v, k.tmp, tmp)
 	}
-	k.release(t)
+	k.releaseVecRegs(tmp)
 }
 
-// addRow adds row i of the initial values or of the shortcut to u, if that field is not nil.
-func (k *transformKernel) addRow(field string, i int, u []vec) {
-	none, p := k.label(), k.argument(offsetOf(field))
+// addOperandRow adds one row of the initial values or of the residual input to
+// a row of a Winograd output tile. operandField names the operand's pointer in
+// the argument struct. If that pointer is nil, the code adds nothing.
+func (k *winogradTransformKernel) addOperandRow(operandField string, row int, outputs []vecReg) {
+	none, p := k.newLabel(), k.loadArg(offsetOf(operandField))
 	k.jumpIfZero(p, none)
-	k.add(p, k.offset)
-	step := k.argument(offsetOf(field + "Row"))
-	for range i {
-		k.add(p, step)
+	k.addInt(p, k.channelByteOffset)
+	step := k.loadArg(offsetOf(operandField + "Row"))
+	for range row {
+		k.addInt(p, step)
 	}
-	k.loadPointer(step, k.args, offsetOf(field+"Column"))
-	for j, v := range u {
-		k.ifInside(k.dstOutside, i, j, func() { k.part.addMem(v, v, at(p, 0), k.spare) })
-		if j < len(u)-1 {
-			k.add(p, step)
+	k.loadInt(step, k.argStructPtr, offsetOf(operandField+"Column"))
+	for j, v := range outputs {
+		k.ifInBounds(k.dstOutOfBoundsBits, row, j, func() { k.access.addMem(v, v, memAt(p, 0), k.tmp) })
+		if j < len(outputs)-1 {
+			k.addInt(p, step)
 		}
 	}
-	k.free(p, step)
-	k.place(none)
+	k.releaseIntRegs(p, step)
+	k.placeLabel(none)
 }
 
-// squareSide is the channels and outputs of a square product, and squareLine their bytes.
 const (
-	squareSide = 16
-	squareLine = 4 * squareSide
+	// winogradBlockChannels is the number of input channels, and of output
+	// channels, in the square block of weights that the specialised Winograd
+	// kernels multiply.
+	winogradBlockChannels = 16
+	// winogradBlockRowBytes is the size of one row of a 16×16 block of float32.
+	winogradBlockRowBytes = 4 * winogradBlockChannels
 )
 
-// squareRows emits winogradVectors.squareRows. All steps are constants, and B stays in
-// registers if there are enough. So nearly every instruction is a product.
-func squareRows(a *asm) {
-	width, fetcher := squareSide/a.lanes, &tileKernel{asm: a}
+// emitRowMajorGEMM16x16 emits a GEMM kernel that multiplies contiguous rows of
+// 16 floats by a 16×16 matrix B. All strides are constants, and B stays in
+// registers if it fits. So nearly every instruction is an FMA.
+func emitRowMajorGEMM16x16(a *assembler) {
+	width, fetcher := winogradBlockChannels/a.lanes, &gemmKernel{assembler: a}
 	rows, resident := 6, width == 1
 	if resident {
 		rows = 8
 	}
-	pa, pb, pc := a.argument(offsetOf("tile.a")), a.argument(offsetOf("tile.b")), a.argument(offsetOf("tile.c"))
-	sums, t, b := a.take(rows*width), a.take(2), a.take(width)
+	pa, pb, pc := a.loadArg(offsetOf("tile.a")), a.loadArg(offsetOf("tile.b")), a.loadArg(offsetOf("tile.c"))
+	sums, tmp, b := a.allocVecRegs(rows*width), a.allocVecRegs(2), a.allocVecRegs(width)
 	if resident {
-		b = append(b, a.take(squareSide-1)...)
-		each(squareSide, func(k int) { a.load(b[k], at(pb, k*squareLine)) })
+		b = append(b, a.allocVecRegs(winogradBlockChannels-1)...)
+		forEachIndex(winogradBlockChannels, func(k int) { a.load(b[k], memAt(pb, k*winogradBlockRowBytes)) })
 	}
 	step := func(rows, k int) {
 		if resident {
-			each(rows, func(i int) { a.fmaBroadcast(sums[i], b[k], at(pa, i*squareLine+4*k), t[0]) })
+			forEachIndex(rows, func(i int) { a.fmaBroadcast(sums[i], b[k], memAt(pa, i*winogradBlockRowBytes+4*k), tmp[0]) })
 			return
 		}
-		each(width, func(j int) { a.load(b[j], at(pb, k*squareLine+j*a.bytes())) })
+		forEachIndex(width, func(j int) { a.load(b[j], memAt(pb, k*winogradBlockRowBytes+j*a.vectorBytes())) })
 		for i := range rows {
-			a.broadcast(t[i%2], at(pa, i*squareLine+4*k))
-			each(width, func(j int) { a.fma(sums[i*width+j], t[i%2], b[j]) })
+			a.broadcast(tmp[i%2], memAt(pa, i*winogradBlockRowBytes+4*k))
+			forEachIndex(width, func(j int) { a.fma(sums[i*width+j], tmp[i%2], b[j]) })
 		}
 	}
 	multiply := func(rows, iterations int) {
-		each(rows*width, func(i int) { a.zero(sums[i]) })
-		for k := range squareSide {
-			if k*iterations%squareSide < iterations {
-				fetcher.fetches()
+		forEachIndex(rows*width, func(i int) { a.zero(sums[i]) })
+		for k := range winogradBlockChannels {
+			if k*iterations%winogradBlockChannels < iterations {
+				fetcher.advancePrefetchStreams()
 			}
 			step(rows, k)
 		}
-		each(rows*width, func(i int) { a.store(sums[i], at(pc, i*a.bytes())) })
+		forEachIndex(rows*width, func(i int) { a.store(sums[i], memAt(pc, i*a.vectorBytes())) })
 	}
-	fetcher.beginFetches()
-	a.unrolledAs(a.argument(offsetOf("tile.k")), rows, func() { multiply(rows, 2) }, func(int) { multiply(1, 0) }, func(n int) {
-		a.addConst(pa, n*squareLine)
-		a.addConst(pc, n*squareLine)
+	fetcher.loadPrefetchStreamPtrs()
+	a.unrolledLoopWithMainBody(a.loadArg(offsetOf("tile.k")), rows, func() { multiply(rows, 2) }, func(int) { multiply(1, 0) }, func(n int) {
+		a.addConst(pa, n*winogradBlockRowBytes)
+		a.addConst(pc, n*winogradBlockRowBytes)
 	})
-	fetcher.endFetches()
+	fetcher.savePrefetchStreamPtrs()
 }
 
-// squares emits the products of 16 channels and 16 outputs.
-func squares(w *writer) {
-	w.kernel(".squareRows", "squareRows", "t *gemm.Tile", squareRows)
-	if w.lanes == squareSide {
-		w.kernel(".squareColumns", "squareColumns", "t *gemm.Tile", func(a *asm) { newTileKernel(a, squareSide, 1, ofColumns).emit() })
+// emitWinogradGEMM16x16Kernels emits the specialised GEMM kernels for Winograd
+// convolutions with 16 input channels and 16 output channels.
+func emitWinogradGEMM16x16Kernels(w *groupWriter) {
+	w.emitKernel(".squareRows", "squareRows", "t *gemm.Tile", emitRowMajorGEMM16x16)
+	if w.lanes == winogradBlockChannels {
+		w.emitKernel(".squareColumns", "squareColumns", "t *gemm.Tile", func(a *assembler) { newGEMMKernel(a, winogradBlockChannels, 1, layoutColumnMajor).emit() })
 	}
 }
