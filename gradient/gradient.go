@@ -1,16 +1,24 @@
-// Package gradient describes parameters and their gradients to the packages that do not import nn:
-// the role of each tensor, and the form in which a gradient is summed, sent and digested.
+// Package gradient describes a network's parameters and gradients for the
+// packages that do not import nn. A [Tensor] describes one tensor of the flat
+// parameter vector. A [Form] is the layout in which a job's gradients are
+// summed, sent and hashed, and a [Vector] is a gradient in that layout. Start
+// reading with Form in gradient.go; layers.go freezes layers and sets their
+// learning rates.
 //
-// A gradient is one flat vector. For large fully connected layers it has factors instead of
-// their product: each example's input x and output gradient gy. The sum of their outer
-// products is the gradient of the weights. With a batch of 32, the factors of AlexNet's first
-// such layer take 1.3 MB and their product 105 MB. Every process computes the same product
-// (Xie, Kim, Zhou, Ho, Kumar, Yu and Xing, "Lighter-communication distributed machine
-// learning via sufficient factor broadcasting", 2016). The form depends only on the layout
-// of the parameters and the recipe (job.Recipe.Form), so all processes of a job find the same one.
+// A gradient is one flat vector. For a large fully connected layer, the vector
+// holds factors instead of the weight gradient: each example's input x and
+// output gradient gy. The weight gradient is the sum of the outer products of
+// these factors. With a batch of 32, the factors of AlexNet's first fully
+// connected layer take 1.3 MB, and their product takes 105 MB. Every process
+// computes the same product (Xie, Kim, Zhou, Ho, Kumar, Yu and Xing,
+// "Lighter-communication distributed machine learning via sufficient factor
+// broadcasting", 2016). The Form depends only on the parameter layout and the
+// job's recipe (see job.Recipe.Form), so all processes of a job derive the same
+// Form.
 //
-// Batch normalisation's means and variances travel in the gradient too, as tensors with the role
-// [Statistic], so they need no separate message.
+// The means and variances that batch normalisation measures are sent in the
+// gradient vector too, as tensors with the role [Statistic], so they need no
+// separate message.
 package gradient
 
 import (
@@ -20,77 +28,115 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// A Form is the layout of the gradients of a job. The gradient over some examples is
+// A Form is the memory layout of a job's gradient vectors. Large fully
+// connected layers (Products) are stored as per-example factors: the layer's
+// input x and its output gradient gy. All other trainable parameters have a
+// dense gradient, summed over the examples. A gradient vector is
 //
-//	[Sums floats: sums over the examples, for all other parameters that are not frozen, in their order]
-//	[Row floats of the first example] [Row floats of the second] …
+//	[Sums floats: the dense gradients, in parameter order]
+//	[Row floats: the factors of the first example] [Row floats of the second] …
 //
-// A row has x, then gy, of each of Products. To join the gradients of two blocks of
-// examples, add their sums and append the rows of the second to those of the first.
+// Each example's row holds x, then gy, for each of Products. To combine the
+// gradients of two groups of examples, add their dense parts, and append the
+// second group's rows to the first group's.
+//
+// A Form does not change after construction, so goroutines may share it.
 type Form struct {
-	Params   int // number of parameters
-	Sums     int
-	Row      int
-	Products []Product // in the order of the parameters
-	// Statistics are the parts of the sums that belong to running means and variances.
+	// Params is the number of the network's parameters, including frozen ones.
+	Params int
+	// Sums is the number of floats in the dense part of a gradient vector,
+	// which is summed over the examples.
+	Sums int
+	// Row is the number of floats that each example adds to a gradient vector:
+	// the inputs and output gradients of all factored fully connected layers.
+	Row int
+	// Products lists, in parameter order, the fully connected layers whose
+	// gradient is stored as per-example inputs and output gradients.
+	Products []Product
+	// Statistics lists the ranges of the gradient vector that carry measured
+	// means and variances, such as batch normalisation's, instead of gradients.
 	Statistics []Span
 
-	frozen []gap // in the order of the parameters
+	// frozenSpans lists the ranges of frozen parameters in ascending order. A
+	// gradient vector has no elements for these parameters.
+	frozenSpans []frozenSpan
 }
 
-// A gap is a run of frozen parameters.
-type gap struct {
+// A frozenSpan is a range of consecutive frozen parameters in the parameter
+// vector.
+type frozenSpan struct {
 	Span
-	total int // frozen parameters up to its end
+	// cumulativeFrozenParams is the number of frozen parameters in this range
+	// and in all earlier ones.
+	cumulativeFrozenParams int
 }
 
-// A Span is elements [First, End) of a vector.
+// A Span is the half-open index range [First, End) of a vector.
 type Span struct{ First, End int }
 
-// A Product is a fully connected layer whose gradient travels as factors: each example's
-// input x and output gradient gy, instead of the sum of their outer products. Its weights
-// and its bias are one window of the parameters.
+// A Product describes a fully connected layer whose gradient is sent as
+// factors: each example's input x and output gradient gy, instead of the sum of
+// their outer products. The layer's weights and bias are contiguous in the
+// parameter vector.
 type Product struct {
-	First   int // offset of the weights [Out][In] among the parameters; the bias [Out] follows
+	// First is the offset of the layer's weights [Out][In] in the parameter
+	// vector. The bias [Out] follows the weights.
+	First   int
 	In, Out int
-	At      int // offset of x in a row; gy follows
+	// At is the offset of the layer's input x within each example's row of the
+	// gradient vector. The layer's output gradient gy follows x.
+	At int
 }
 
-// Len is the number of the product's weights and biases.
+// Len returns the number of weights and biases in the fully connected layer.
 func (p Product) Len() int { return p.Out * (p.In + 1) }
 
 const (
-	// minWeights is the smallest number of weights for which factors are sent.
-	minWeights = 1 << 16
-	// minSaving is by how much the factors must be smaller than their product. Every
-	// process computes the product again, which costs time.
-	minSaving = 8
-	// minLinkSaving is how many floats fewer a link must carry for that time to pay: 4 MB.
-	minLinkSaving = 1 << 20
+	// minWeightsForFactoring is the number of weights that a fully connected
+	// layer needs before its gradient may be sent as per-example inputs and
+	// output gradients instead of as a dense matrix.
+	minWeightsForFactoring = 1 << 16
+	// minFactorCompressionRatio is how many times smaller than the dense weight
+	// gradient a layer's per-example inputs and output gradients must be to be
+	// sent in its place. The saving must be large, because every process spends
+	// time recomputing the weight gradient.
+	minFactorCompressionRatio = 8
+	// minLinkFloatsSaved is the number of floats (4 MB) that sending a layer's
+	// gradient in factored form must save on a worker's network link in each
+	// step, to pay for the time that recomputing the weight gradient takes.
+	// Only ForLinks uses this limit.
+	minLinkFloatsSaved = 1 << 20
 )
 
-// New returns the form for a layout of parameters and steps of at most batch examples.
-// A layer has factors if they take at most an eighth of their product.
-func New(layout []Tensor, batch int) *Form {
-	return formWith(layout, func(t Tensor) bool { return saves(t, batch) })
+// New returns the gradient layout for the given tensors and for steps of at
+// most batchSize examples. A large fully connected layer is stored as
+// per-example inputs and output gradients if these take at most an eighth of
+// the size of its dense weight gradient.
+func New(layout []Tensor, batchSize int) *Form {
+	return newForm(layout, func(t Tensor) bool { return isWorthFactoring(t, batchSize) })
 }
 
-// ForLinks is New, but a layer also has factors if that saves a worker's link 4 MB of float32.
-// The link carries the rows of the whole batch once, and sums twice: as parts and as their total.
-func ForLinks(layout []Tensor, batch int) *Form {
-	return formWith(layout, func(t Tensor) bool {
-		return saves(t, batch) || (2*t.Len()-minLinkSaving)/(t.Dims[0]+t.Dims[1]) >= batch
+// ForLinks returns a gradient layout like New, but also stores a fully
+// connected layer as per-example inputs and output gradients if that saves 4 MB
+// of float32 traffic on a worker's network link. In each step, the link carries
+// the per-example data of the whole batch once, but a dense gradient twice: as
+// a partial gradient and as the total.
+func ForLinks(layout []Tensor, batchSize int) *Form {
+	return newForm(layout, func(t Tensor) bool {
+		return isWorthFactoring(t, batchSize) || (2*t.Len()-minLinkFloatsSaved)/(t.Dims[0]+t.Dims[1]) >= batchSize
 	})
 }
 
-// formWith returns the form in which the chosen fully connected layers have factors.
-func formWith(layout []Tensor, chosen func(weights Tensor) bool) *Form {
+// newForm builds the gradient layout for the given tensors. shouldFactor
+// selects the fully connected layers whose gradient is stored as per-example
+// inputs and output gradients.
+func newForm(layout []Tensor, shouldFactor func(weights Tensor) bool) *Form {
 	f, products := &Form{}, 0
 	for i, t := range layout {
 		switch {
 		case t.Frozen:
-			f.freeze(t.Len())
-		case t.Factors && !layout[i+1].Frozen && chosen(t):
+			f.appendFrozenParams(t.Len())
+		case t.Factors && !layout[i+1].Frozen && shouldFactor(t):
 			p := Product{First: f.Params, In: t.Dims[1], Out: t.Dims[0], At: f.Row}
 			f.Products = append(f.Products, p)
 			f.Row += p.In + p.Out
@@ -105,88 +151,109 @@ func formWith(layout []Tensor, chosen func(weights Tensor) bool) *Form {
 	return f
 }
 
-// freeze leaves out the n parameters that follow those of f.
-func (f *Form) freeze(n int) {
-	if len(f.frozen) == 0 || f.frozen[len(f.frozen)-1].End < f.Params {
-		f.frozen = append(f.frozen, gap{Span{f.Params, f.Params}, f.Params - f.Unfrozen(f.Params)})
+// appendFrozenParams records, while the Form is being built, that the next n
+// parameters are frozen and so have no gradient. The caller advances f.Params.
+func (f *Form) appendFrozenParams(n int) {
+	if len(f.frozenSpans) == 0 || f.frozenSpans[len(f.frozenSpans)-1].End < f.Params {
+		f.frozenSpans = append(f.frozenSpans, frozenSpan{Span{f.Params, f.Params}, f.Params - f.Unfrozen(f.Params)})
 	}
-	last := &f.frozen[len(f.frozen)-1]
-	last.End, last.total = last.End+n, last.total+n
+	last := &f.frozenSpans[len(f.frozenSpans)-1]
+	last.End, last.cumulativeFrozenParams = last.End+n, last.cumulativeFrozenParams+n
 }
 
-// Unfrozen counts the parameters before end that are not frozen.
-func (f *Form) Unfrozen(end int) int {
-	i := sort.Search(len(f.frozen), func(i int) bool { return f.frozen[i].First >= end })
+// Unfrozen returns how many of the parameters [0, endParam) are not frozen.
+func (f *Form) Unfrozen(endParam int) int {
+	i := sort.Search(len(f.frozenSpans), func(i int) bool { return f.frozenSpans[i].First >= endParam })
 	if i == 0 {
-		return end
+		return endParam
 	}
-	return max(end, f.frozen[i-1].End) - f.frozen[i-1].total
+	return max(endParam, f.frozenSpans[i-1].End) - f.frozenSpans[i-1].cumulativeFrozenParams
 }
 
-// Frozen returns the first run of frozen parameters among [low, high), or [high, high).
-func (f *Form) Frozen(low, high int) Span {
-	i := sort.Search(len(f.frozen), func(i int) bool { return f.frozen[i].End > low })
-	if i == len(f.frozen) {
-		return Span{high, high}
+// Frozen returns the first range of consecutive frozen parameters within
+// [firstParam, endParam). If there is none, Frozen returns the empty span at
+// endParam.
+func (f *Form) Frozen(firstParam, endParam int) Span {
+	i := sort.Search(len(f.frozenSpans), func(i int) bool { return f.frozenSpans[i].End > firstParam })
+	if i == len(f.frozenSpans) {
+		return Span{endParam, endParam}
 	}
-	return f.frozen[i].within(low, high)
+	return f.frozenSpans[i].clampTo(firstParam, endParam)
 }
 
-// within cuts a span that ends after low down to [low, high).
-func (s Span) within(low, high int) Span { return Span{min(high, max(low, s.First)), min(high, s.End)} }
+// clampTo returns the intersection of the span with [low, high). The span must
+// end after low.
+func (s Span) clampTo(low, high int) Span {
+	return Span{min(high, max(low, s.First)), min(high, s.End)}
+}
 
-// saves reports whether the factors of a fully connected layer are small enough to be sent.
-func saves(weights Tensor, batch int) bool {
+// isWorthFactoring reports whether a fully connected layer is large enough, and
+// the batch small enough, to send each example's input and output gradient
+// instead of the dense weight gradient.
+func isWorthFactoring(weights Tensor, batchSize int) bool {
 	n := weights.Len()
-	return n >= minWeights && n/minSaving/(weights.Dims[0]+weights.Dims[1]) >= batch
+	return n >= minWeightsForFactoring && n/minFactorCompressionRatio/(weights.Dims[0]+weights.Dims[1]) >= batchSize
 }
 
-// Len is the number of floats of a gradient over some examples.
-func (f *Form) Len(examples int) int { return f.Sums + examples*f.Row }
+// Len returns the number of floats in a gradient vector for numExamples
+// examples.
+func (f *Form) Len(numExamples int) int { return f.Sums + numExamples*f.Row }
 
-// Rows are the rows of a gradient of this form.
-func (f *Form) Rows(v []float32) []float32 { return v[f.Sums:] }
+// Rows returns the part of a gradient vector that follows the dense gradients:
+// one row per example, with the inputs and output gradients of the factored
+// fully connected layers.
+func (f *Form) Rows(grad []float32) []float32 { return grad[f.Sums:] }
 
-// Final returns the offset from which a gradient vector is complete, once the backward pass
-// has finished all parameters from first on. That pass runs from the last layer to the
-// first. Rows are complete when all products are. The offset is 0 if all parameters before
-// first are frozen.
-func (f *Form) Final(first, examples int) int {
-	if len(f.Products) > 0 && f.Products[0].First < first {
-		return f.Len(examples)
+// Final returns the offset from which a gradient vector is complete and can be
+// sent, once the backward pass has finished all parameters from
+// firstFinishedParam on. The backward pass runs from the last layer to the
+// first. The per-example rows at the end of the vector are complete only when
+// all factored layers are finished. The offset is 0 if all earlier parameters
+// are frozen.
+func (f *Form) Final(firstFinishedParam, numExamples int) int {
+	if len(f.Products) > 0 && f.Products[0].First < firstFinishedParam {
+		return f.Len(numExamples)
 	}
-	return f.Unfrozen(first) // no product stands before it
+	// All layers before firstFinishedParam have dense gradients, so the offset
+	// in the gradient vector is the number of earlier parameters that are not
+	// frozen.
+	return f.Unfrozen(firstFinishedParam)
 }
 
-// Statistic returns the first part of elements [low, high) of a gradient that belongs to a
-// statistic, or [high, high).
+// Statistic returns the first range within gradient elements [low, high) that
+// carries a measured mean or variance, such as batch normalisation's. If there
+// is none, Statistic returns the empty span at high.
 func (f *Form) Statistic(low, high int) Span {
 	i := sort.Search(len(f.Statistics), func(i int) bool { return f.Statistics[i].End > low })
 	if i == len(f.Statistics) {
 		return Span{high, high}
 	}
-	return f.Statistics[i].within(low, high)
+	return f.Statistics[i].clampTo(low, high)
 }
 
-// RoundBF16 rounds v, the elements of a gradient from first on, to bfloat16. Statistics
-// keep their bits.
-func (f *Form) RoundBF16(v []float32, first int) {
-	for at, end := first, first+len(v); at < end; {
+// RoundBF16 rounds v to bfloat16 in place, where v is the part of a gradient
+// vector that starts at offset. Elements that carry normalisation statistics
+// (means and variances) are not rounded.
+func (f *Form) RoundBF16(v []float32, offset int) {
+	for at, end := offset, offset+len(v); at < end; {
 		s := f.Statistic(at, end)
-		floats.RoundBF16(v[at-first : s.First-first])
+		floats.RoundBF16(v[at-offset : s.First-offset])
 		at = s.End
 	}
 }
 
-// A Vector is the gradient over some examples. Micro-batch m is examples Cuts[m] to
-// Cuts[m+1]. An evaluation has neither Cuts nor Data.
+// A Vector is the gradient of a batch of examples, with its layout. Data holds
+// the gradient's floats. Cuts holds the micro-batch boundaries: micro-batch m
+// consists of examples [Cuts[m], Cuts[m+1]). The Vector of an evaluation step
+// has neither Cuts nor Data.
 type Vector struct {
 	*Form
 	Cuts []int
 	Data []float32
 }
 
-// Examples is the number of examples.
+// Examples returns the number of examples from which the gradient was computed,
+// or 0 if the gradient has no micro-batch boundaries.
 func (v Vector) Examples() int {
 	if len(v.Cuts) == 0 {
 		return 0
@@ -194,22 +261,25 @@ func (v Vector) Examples() int {
 	return v.Cuts[len(v.Cuts)-1]
 }
 
-// Summed is a gradient without factors.
-func Summed(data []float32) Vector {
-	return Vector{Form: &Form{Params: len(data), Sums: len(data)}, Data: data}
+// Summed wraps a plain dense gradient, with one element for each parameter, in
+// a Vector.
+func Summed(denseGradient []float32) Vector {
+	return Vector{Form: &Form{Params: len(denseGradient), Sums: len(denseGradient)}, Data: denseGradient}
 }
 
-// Window returns the place of parameters [low, high) in a gradient. None of them may
-// belong to a Product. Frozen ones take no room.
-func (f *Form) Window(low, high int) (first, end int) {
+// Window returns the range [first, end) of the gradient vector that belongs to
+// parameters [firstParam, endParam). Frozen parameters have no gradient
+// elements. The parameters must not include a fully connected layer whose
+// gradient is factored (a Product).
+func (f *Form) Window(firstParam, endParam int) (first, end int) {
 	before := 0
 	for _, p := range f.Products {
 		switch {
-		case p.First < low:
+		case p.First < firstParam:
 			before += p.Len()
-		case p.First < high:
-			panic(fmt.Sprintf("gradient: parameters [%d,%d) have factors from %d on, not sums", low, high, p.First))
+		case p.First < endParam:
+			panic(fmt.Sprintf("gradient: parameters [%d,%d) have factors from %d on, not sums", firstParam, endParam, p.First))
 		}
 	}
-	return f.Unfrozen(low) - before, f.Unfrozen(high) - before
+	return f.Unfrozen(firstParam) - before, f.Unfrozen(endParam) - before
 }

@@ -10,39 +10,48 @@ import (
 	"convoy/internal/numeric/fmath"
 )
 
-// Backbone is the name for all layers before the last one with weights.
+// Backbone is the special layer name that selects everything but the network's
+// head: all layers before the last convolution or fully connected layer.
 const Backbone = "backbone"
 
-// Layer returns the name of the tensor's layer.
+// Layer returns the name of the layer that owns the tensor: the tensor's name
+// without its last component, such as "fc" for "fc.weight".
 func (t Tensor) Layer() string { return t.Name[:max(0, strings.LastIndexByte(t.Name, '.'))] }
 
-// weights reports whether the tensor is the kernels of a convolution or the matrix of a fully
-// connected layer.
-func (t Tensor) weights() bool { return len(t.Dims) > 1 }
+func (t Tensor) isConvOrLinearWeight() bool { return len(t.Dims) > 1 }
 
-// backbone returns the tensors before the last layer with weights.
-func backbone(layout []Tensor) []Tensor {
+// backboneTensors returns the tensors that precede the network's head, which is
+// its last convolution or fully connected layer.
+func backboneTensors(layout []Tensor) []Tensor {
 	for i, t := range slices.Backward(layout) {
-		if t.weights() {
+		if t.isConvOrLinearWeight() {
 			return layout[:i]
 		}
 	}
 	return nil
 }
 
-// Freeze returns a copy of a layout in which more layers are frozen. A name is that of a layer,
-// of a block that contains layers, or Backbone. It may also be a pattern, in which * stands for
-// any characters and ? for one. A pattern may begin behind any dot, so bn* matches layer1.0.bn1.
-// Two dots before a name add all earlier layers, as in ..layer3.
-func Freeze(layout []Tensor, names ...string) ([]Tensor, error) {
+// Freeze returns a copy of layout in which the named layers are frozen too. It
+// returns an error if a name matches no layer, or if nothing is left to train.
+// Each name is one of:
+//
+//   - the name of a layer, or of a module that contains layers;
+//   - Backbone, for all layers before the head;
+//   - a glob pattern, in which * matches any characters and ? matches one. A
+//     pattern may start after any dot, so bn* matches layer1.0.bn1.
+//
+// The prefix ".." also freezes all earlier layers, as in ..layer3.
+func Freeze(layout []Tensor, layerNames ...string) ([]Tensor, error) {
 	layout = slices.Clone(layout)
-	head := len(backbone(layout))
-	for _, name := range names {
+	head := len(backboneTensors(layout))
+	for _, name := range layerNames {
 		last, upTo := strings.CutPrefix(name, "..")
 		found := false
 		for i, t := range slices.Backward(layout) {
-			named := matches(last, t.Layer())
-			if last == Backbone { // a block of that name may contain the head
+			named := matchesLayerName(last, t.Layer())
+			// The name "backbone" selects layers by position, because a module that
+			// is itself named "backbone" may contain the head.
+			if last == Backbone {
 				named = i < head
 			}
 			if named || upTo && found {
@@ -50,7 +59,7 @@ func Freeze(layout []Tensor, names ...string) ([]Tensor, error) {
 			}
 		}
 		if !found {
-			return nil, unknownLayer(layout, name)
+			return nil, unknownLayerError(layout, name)
 		}
 	}
 	if !slices.ContainsFunc(layout, func(t Tensor) bool { return !t.Frozen }) {
@@ -59,11 +68,12 @@ func Freeze(layout []Tensor, names ...string) ([]Tensor, error) {
 	return layout, nil
 }
 
-func isPattern(name string) bool { return strings.ContainsAny(name, "*?") }
+func isGlobPattern(name string) bool { return strings.ContainsAny(name, "*?") }
 
-// matches reports whether a name or a pattern means a layer, or a block around it.
-func matches(name, layer string) bool {
-	if !isPattern(name) {
+// matchesLayerName reports whether name, which may be a glob pattern, selects
+// the layer or a module that contains the layer.
+func matchesLayerName(name, layer string) bool {
+	if !isGlobPattern(name) {
 		return layer == name || strings.HasPrefix(layer, name+".")
 	}
 	for _, pattern := range []string{name, name + ".*", "*." + name, "*." + name + ".*"} {
@@ -74,44 +84,47 @@ func matches(name, layer string) bool {
 	return false
 }
 
-func unknownLayer(layout []Tensor, name string) error {
+func unknownLayerError(layout []Tensor, name string) error {
 	var outer []string
 	for _, t := range layout {
 		first, _, _ := strings.Cut(t.Name, ".")
 		outer = append(outer, first)
 	}
 	cause := "has this name"
-	if isPattern(name) {
+	if isGlobPattern(name) {
 		cause = "matches this pattern"
 	}
 	return fmt.Errorf("cannot freeze %q: no layer with parameters %s; name one of %s, or %s for all before the last",
 		name, cause, strings.Join(slices.Compact(outer), ", "), Backbone)
 }
 
-// SpareBackbone exempts the backbone's tensors from weight decay.
+// SpareBackbone exempts all tensors before the network's head from weight
+// decay. It modifies layout in place.
 func SpareBackbone(layout []Tensor) {
-	for i := range backbone(layout) {
+	for i := range backboneTensors(layout) {
 		layout[i].NoDecay = true
 	}
 }
 
-// ByDepth implements layer-wise learning rate decay. It sets the LRFactor of the backbone's
-// tensors. Each layer with weights is one step deeper than the one before, and the normalisations
-// after it share its depth. The factors rise geometrically from first to last, which must be
-// above 0. A single layer has last.
-func ByDepth(layout []Tensor, first, last float32) {
-	layout, layers := backbone(layout), 0
+// ByDepth implements layer-wise learning rate decay: it sets the LRFactor of
+// all tensors before the network's head, in place. Each convolution or fully
+// connected layer is one level deeper than the previous one, and the
+// normalisation layers that follow it share its depth. The factors grow
+// geometrically from firstLRFactor to lastLRFactor, which must both be
+// positive. If there is only one layer, it gets lastLRFactor.
+func ByDepth(layout []Tensor, firstLRFactor, lastLRFactor float32) {
+	layout, layers := backboneTensors(layout), 0
 	for _, t := range layout {
-		if t.weights() {
+		if t.isConvOrLinearWeight() {
 			layers++
 		}
 	}
-	depth, factor, growth := 0, first, fmath.Log(float64(last)/float64(first))
+	depth, factor, growth := 0, firstLRFactor, fmath.Log(float64(lastLRFactor)/float64(firstLRFactor))
 	for i, t := range layout {
-		if t.weights() {
-			factor = last
+		if t.isConvOrLinearWeight() {
+			factor = lastLRFactor
 			if depth < layers-1 {
-				factor = float32(float64(first) * fmath.Exp(float64(growth*float64(depth))/float64(layers-1)))
+				factor = float32(float64(firstLRFactor) * fmath.Exp(float64(growth*float64(depth))/float64(layers-1)))
 			}
 			depth++
 		}

@@ -10,97 +10,115 @@ import (
 	"convoy/nn"
 )
 
-// balance changes a network's initial parameters to those of job.InitBalanced. It scales
-// weights to a mean square of gain ÷ inputs, so that values keep their scale through many
-// layers (He et al., "Delving deep into rectifiers", 2015, equation 10).
+// applyBalancedInit rescales a network's random initial parameters in place, to
+// implement job.InitBalanced. It scales each layer's weights to a mean square
+// of gain ÷ fan-in, so that activations keep their scale through many layers
+// (He et al., "Delving deep into rectifiers", 2015, equation 10).
 //
-// After a ReLU no input is negative, and through many such layers all images become
-// alike. To keep them apart, balance subtracts half of the mean of each output's weights.
-// Since sigmoid(x) = (1 + tanh(x/2))/2, weights before and after a sigmoid are doubled, and
-// biases subtract its mean output, ½. The last layer gets small weights, so that all
-// classes start equal.
-func balance(net *nn.Net, params []float32) {
+// After a ReLU, no input is negative, so the activations of all images become
+// alike over many layers. To keep them distinct, applyBalancedInit subtracts
+// half of the mean from each output unit's weights. Because sigmoid(x) = (1 +
+// tanh(x/2))/2, it doubles the weights before and after a sigmoid, and sets the
+// next biases to cancel the sigmoid's mean output of ½. The last layer gets
+// small weights, so that all classes start with equal scores.
+func applyBalancedInit(net *nn.Net, params []float32) {
 	var main, auxiliary []nn.Info
 	for _, l := range net.Layers() {
 		if l.Auxiliary {
 			auxiliary = append(auxiliary, l)
 			continue
 		}
-		balanceLayers(net, weighted(auxiliary, "relu"), params)
+		applyBalancedInitToLayers(net, collectWeightedLayers(auxiliary, "relu"), params)
 		main, auxiliary = append(main, l), nil
 	}
-	balanceLayers(net, weighted(main, ""), params)
+	applyBalancedInitToLayers(net, collectWeightedLayers(main, ""), params)
 }
 
-// weightedLayer is a convolution or a fully connected layer between others.
+// A weightedLayer is a convolution or a fully connected layer, together with
+// the activations before and after it, which determine the scale of its initial
+// weights.
 type weightedLayer struct {
 	nn.Info
-	before, after string // the relu or sigmoid next to it, or ""
+	// inputActivation and outputActivation are the activations before and after
+	// the layer: "relu", "sigmoid", or "" for any other activation or none.
+	inputActivation, outputActivation string
 }
 
-func weighted(layers []nn.Info, before string) (list []weightedLayer) {
+func collectWeightedLayers(layers []nn.Info, inputActivation string) (list []weightedLayer) {
 	for _, l := range layers {
 		switch l.Type {
 		case "conv", "linear":
-			list = append(list, weightedLayer{Info: l, before: before})
-			before = ""
+			list = append(list, weightedLayer{Info: l, inputActivation: inputActivation})
+			inputActivation = ""
 		case "relu", "sigmoid":
-			if n := len(list); n > 0 && list[n-1].after == "" {
-				list[n-1].after = l.Type
+			if n := len(list); n > 0 && list[n-1].outputActivation == "" {
+				list[n-1].outputActivation = l.Type
 			}
-			before = l.Type
+			inputActivation = l.Type
 		case "tanh", "scaled_tanh":
-			before = ""
+			inputActivation = ""
 		}
 	}
 	return list
 }
 
-func balanceLayers(net *nn.Net, layers []weightedLayer, params []float32) {
-	answer := len(layers) - 1
-	for ; answer > 0 && layers[answer].echoes(); answer-- {
-		weights, biases := parametersOf(net, layers[answer].Name, params)
+func applyBalancedInitToLayers(net *nn.Net, layers []weightedLayer, params []float32) {
+	outputLayer := len(layers) - 1
+	for ; outputLayer > 0 && layers[outputLayer].canInitAsIdentity(); outputLayer-- {
+		weights, biases := layerWeightsAndBiases(net, layers[outputLayer].Name, params)
 		clear(weights)
 		clear(biases)
 		for o := range biases {
 			weights[o*len(biases)+o] = 1
 		}
 	}
-	for i, l := range layers[:answer+1] {
-		gain, first := 1., 0.
+	for i, l := range layers[:outputLayer+1] {
+		gain, meanOutput := 1., 0.
 		switch {
-		case i == answer:
+		case i == outputLayer:
 			gain = 0.01
-			if l.after == "relu" {
-				first = 1 // a class that starts below 0 would never learn
+			if l.outputActivation == "relu" {
+				// The output layer is followed by a ReLU, so its outputs start at 1. A
+				// class whose score starts below 0 would get no gradient and never
+				// learn.
+				meanOutput = 1
 			}
-		case l.after == "relu":
+		case l.outputActivation == "relu":
 			gain = 2
-		case l.after == "sigmoid":
+		case l.outputActivation == "sigmoid":
 			gain = 4
 		}
-		l.begin(net, params, gain, first)
+		l.rescaleInitialParams(net, params, gain, meanOutput)
 	}
 }
 
-// echoes reports whether a layer can pass each class on unchanged: a 1×1 convolution with
-// as many outputs as inputs and a ReLU, as at the end of network in network.
-func (l weightedLayer) echoes() bool {
-	return l.after == "relu" && l.Params == l.Out.C*(l.Out.C+1)
+// canInitAsIdentity reports whether a final layer can be initialised to pass
+// each class score through unchanged. That holds for a 1×1 convolution with as
+// many outputs as inputs and a ReLU, as at the end of the Network in Network
+// architecture.
+func (l weightedLayer) canInitAsIdentity() bool {
+	return l.outputActivation == "relu" && l.Params == l.Out.C*(l.Out.C+1)
 }
 
-// begin scales a layer's weights by their gain, and sets the biases so that the mean output
-// is first.
-func (l weightedLayer) begin(net *nn.Net, params []float32, gain, first float64) {
-	weights, biases := parametersOf(net, l.Name, params)
+// rescaleInitialParams scales the layer's random weights to a mean square of
+// gain ÷ fan-in, corrected for the preceding activation. It sets the biases so
+// that the layer's mean output is meanOutput.
+func (l weightedLayer) rescaleInitialParams(net *nn.Net, params []float32, gain, meanOutput float64) {
+	weights, biases := layerWeightsAndBiases(net, l.Name, params)
 	inputs := len(weights) / len(biases)
-	common, mean := 0., 0. // the part of the weights' mean to subtract, and the mean input
-	switch l.before {
+	// centringFraction is the fraction of each output unit's mean weight
+	// that is subtracted from its weights. meanInput is the mean input
+	// value that the biases must cancel.
+	centringFraction, meanInput := 0., 0.
+	switch l.inputActivation {
 	case "relu":
-		common = 0.5
-		gain /= 1 - 3/(4*math.Pi) // of the inputs' mean square, 1/π is the square of their mean
+		centringFraction = 0.5
+		// After a ReLU, the squared mean of the inputs is 1/π of their mean
+		// square. Subtracting half of the mean weight removes ¾ of that
+		// contribution, so the gain is raised to compensate.
+		gain /= 1 - 3/(4*math.Pi)
 	case "sigmoid":
-		mean = 0.5
+		meanInput = 0.5
 		gain *= 4
 	}
 	var squares float64
@@ -109,21 +127,22 @@ func (l weightedLayer) begin(net *nn.Net, params []float32, gain, first float64)
 	}
 	scale := math.Sqrt(gain * float64(len(biases)) / squares)
 	for o := range biases {
-		of := weights[o*inputs : (o+1)*inputs]
+		row := weights[o*inputs : (o+1)*inputs]
 		var sum float64
-		for _, w := range of {
+		for _, w := range row {
 			sum += float64(w)
 		}
-		away := float64(common * sum / float64(inputs))
-		for k, w := range of {
-			of[k] = float32((float64(w) - away) * scale)
+		away := float64(centringFraction * sum / float64(inputs))
+		for k, w := range row {
+			row[k] = float32((float64(w) - away) * scale)
 		}
-		biases[o] = float32(first - float64(mean*sum*scale))
+		biases[o] = float32(meanOutput - float64(meanInput*sum*scale))
 	}
 }
 
-// parametersOf returns a layer's weights and biases.
-func parametersOf(net *nn.Net, layer string, params []float32) (weights, biases []float32) {
+// layerWeightsAndBiases returns the subslices of params that hold the named
+// layer's weights and biases. A result is nil if the layer has no such tensor.
+func layerWeightsAndBiases(net *nn.Net, layer string, params []float32) (weights, biases []float32) {
 	for _, t := range net.Tensors() {
 		if t.Name[:strings.LastIndexByte(t.Name, '.')] != layer {
 			continue
@@ -138,10 +157,15 @@ func parametersOf(net *nn.Net, layer string, params []float32) (weights, biases 
 	return weights, biases
 }
 
-// canBalance returns an error if balance does not support a network: one that ends in
-// penalties, one that keeps its scale by normalisation, one that lacks biases, one whose
-// scale depends on gates, or one with tables, where outputs have different numbers of inputs.
-func canBalance(net *nn.Net) error {
+// checkSupportsBalancedInit returns an error if the weight initialisation
+// job.InitBalanced does not support the network. It rejects networks with:
+//
+//   - RBF outputs, which are penalties instead of logits;
+//   - normalisation layers, which already keep the activations' scale;
+//   - layers without biases;
+//   - gates, on which the activations' scale depends;
+//   - convolutions with a connection table, whose outputs differ in fan-in.
+func checkSupportsBalancedInit(net *nn.Net) error {
 	tensors := map[string]bool{}
 	for _, t := range net.Tensors() {
 		tensors[t.Name] = true

@@ -5,71 +5,109 @@ import (
 	"convoy/nn"
 )
 
-// Budget says how a worker uses its memory for a job. Nothing in it changes the model's bits.
+// A Budget says how a worker divides its memory for one job. The budget affects
+// only speed: the trained model is bit-for-bit the same with any budget.
 type Budget struct {
-	Threads   int   // the number of compute threads
-	Widest    int   // micro-batches that it computes at a time
-	Evaluated int   // examples that an evaluation holds at a time; 0 means no limit, and room for a split
-	Ahead     int   // gradients beyond the next one that it has room for
-	Early     int   // likewise while it fetches the first state, and computes nothing yet
-	Copy      bool  // whether it has room for a second state
-	Features  int64 // the limit of the feature cache, in bytes
-	Data      int64 // bytes of the data set that it may hold
-	Bytes     int64 // about what all this takes, with ProcessBytes
+	// Threads is the number of compute threads for which the worker has scratch
+	// memory.
+	Threads int
+	// Widest is the maximum number of micro-batches that the worker computes at
+	// a time.
+	Widest int
+	// Evaluated is the maximum number of examples that the worker holds in
+	// memory at a time during an evaluation. 0 means no limit, and that the
+	// worker also has the memory to split a batch among teams of threads (see
+	// nn.Net.SplitMemory).
+	Evaluated int
+	// Ahead is the number of gradients of later steps that the worker can
+	// buffer, in addition to the next gradient that it will apply.
+	Ahead int
+	// Early is the number of gradients of later steps that the worker can
+	// buffer while it downloads its first training state. The worker computes
+	// nothing at that time, so Early can exceed Ahead.
+	Early int
+	// Copy is true if the worker has memory for a second copy of the training
+	// state.
+	Copy bool
+	// Features is the size limit, in bytes, of the worker's cache of
+	// frozen-layer outputs and teacher logits.
+	Features int64
+	// Data is the number of bytes of the data set that the worker may cache in
+	// memory.
+	Data int64
+	// Bytes is the estimated total memory of the worker under this budget,
+	// including the process baseline ProcessBytes.
+	Bytes int64
 }
 
-// leastAhead is the smallest Budget.Ahead, and mostAhead the largest.
-const leastAhead, mostAhead = 1, 8
+const (
+	// minBufferedGradients is the number of gradients of later steps that every worker can buffer. A
+	// worker's minimum memory includes them.
+	minBufferedGradients = 1
+	// maxBufferedGradients limits how many gradients of later steps a worker buffers, however much memory
+	// it has. It bounds Budget.Ahead and Budget.Early.
+	maxBufferedGradients = 8
+)
 
-// BudgetOf divides the memory of a worker with the given threads. Memory beyond Need.Worker goes
-// to the fields of Budget, in their order. With less, the result is that of Need.Worker.
-func BudgetOf(net *nn.Net, r job.Recipe, threads int, memory int64) Budget {
-	s := sizesOf(net, r)
-	need := s.need()
-	spare := max(0, memory-need.Worker)
-	b := Budget{Widest: s.recipe.MicroBatches, Bytes: need.Worker}
-	// take returns how many of most things fit, and counts them.
-	take := func(most int, each int64) int {
-		n := max(0, min(int64(most), spare/max(1, each)))
-		spare, b.Bytes = spare-n*each, b.Bytes+n*each
+// BudgetOf divides a worker's memory for the job with recipe r, using at most
+// the given number of threads. Memory beyond the job's minimum (Need.Worker)
+// goes to the fields of Budget in their declared order. With less memory than
+// the minimum, BudgetOf returns the budget for the minimum.
+func BudgetOf(net *nn.Net, r job.Recipe, threads int, memoryBytes int64) Budget {
+	e := newMemoryEstimator(net, r)
+	need := e.estimateNeed()
+	spare := max(0, memoryBytes-need.Worker)
+	b := Budget{Widest: e.recipe.MicroBatches, Bytes: need.Worker}
+	// take reserves the worker's spare memory for up to maxItems items of
+	// itemBytes each, and returns the number of items that fit.
+	take := func(maxItems int, itemBytes int64) int {
+		n := max(0, min(int64(maxItems), spare/max(1, itemBytes)))
+		spare, b.Bytes = spare-n*itemBytes, b.Bytes+n*itemBytes
 		return int(n)
 	}
-	b.Threads = min(threads, 2) + take(threads-2, s.workSpace())
-	for b.Widest > s.thrifty && take(1, s.computing(b.Widest)-s.least) == 0 {
+	b.Threads = min(threads, 2) + take(threads-2, e.scratchBytesPerThread())
+	for b.Widest > e.minMemoryMicroBatchesPerBlock && take(1, e.computeBytes(b.Widest)-e.minComputeBytes) == 0 {
 		b.Widest /= 2
 	}
-	included, wanted := max(1, s.examples(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), max(r.Data.Val, r.Data.Test))
-	split := int64(s.net.SplitMemory(s.examples(b.Widest), s.atOnce(b.Widest), b.Threads))
-	if n := included + take(wanted-included, s.evaluated()); n < wanted || split > 0 && take(1, split) == 0 {
+	included, wanted := max(1, e.examplesPerPass(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), max(r.Data.Val, r.Data.Test))
+	split := int64(e.net.SplitMemory(e.examplesPerPass(b.Widest), e.microBatchesPerPass(b.Widest), b.Threads))
+	if n := included + take(wanted-included, e.evalBytesPerExample()); n < wanted || split > 0 && take(1, split) == 0 {
 		b.Evaluated = n
 	}
-	b.Ahead = leastAhead + take(mostAhead-leastAhead, s.gradient)
-	b.Early = int(min(mostAhead, int64(b.Ahead)+max(0, s.computing(b.Widest)-s.state-2*s.gradient)/max(1, s.gradient)))
-	b.Copy = take(1, s.state) == 1
-	b.Features = min(s.features(), spare/2) // the rest of the machine needs memory too
+	b.Ahead = minBufferedGradients + take(maxBufferedGradients-minBufferedGradients, e.gradientBytes)
+	b.Early = int(min(maxBufferedGradients, int64(b.Ahead)+max(0, e.computeBytes(b.Widest)-e.stateBytes-2*e.gradientBytes)/max(1, e.gradientBytes)))
+	b.Copy = take(1, e.stateBytes) == 1
+	// The feature cache gets at most half of the spare memory, because the
+	// rest of the machine needs memory too.
+	b.Features = min(e.featureCacheBytes(), spare/2)
 	spare, b.Bytes = spare-b.Features, b.Bytes+b.Features
-	b.Data = held(need.Data, need.Set, spare)
+	b.Data = dataCacheLimitBytes(need.Data, need.Set, spare)
 	b.Bytes += min(spare, need.Set-need.Data)
 	return b
 }
 
-// held returns how many bytes of a data set may be held. least and whole are those of Need, and
-// spare is what is free beyond least. If the set does not fit, half of that stays free: the
-// system then keeps the files in memory.
-func held(least, whole, spare int64) int64 {
-	if least+spare >= whole {
-		return whole
+// dataCacheLimitBytes returns how many bytes of a data set a worker may cache.
+// minBytes and fullyCachedBytes are Need.Data and Need.Set, and spareBytes is
+// the free memory beyond minBytes. If the whole set does not fit, half of the
+// spare memory stays free for the operating system's page cache, which then
+// holds the data files.
+func dataCacheLimitBytes(minBytes, fullyCachedBytes, spareBytes int64) int64 {
+	if minBytes+spareBytes >= fullyCachedBytes {
+		return fullyCachedBytes
 	}
-	return least - min(least/2, 2*shardBytes) + spare/2
+	return minBytes - min(minBytes/2, 2*targetShardBytes) + spareBytes/2
 }
 
-// Widest returns how many micro-batches a worker with the given memory computes at a time. It
-// is never less than the recipe's unit.
-func Widest(net *nn.Net, r job.Recipe, memory int64) int { return BudgetOf(net, r, 1, memory).Widest }
+// Widest returns the maximum number of micro-batches that a worker with the
+// given memory computes at a time. The result is never less than r.Unit(), the
+// smallest number of micro-batches in a partial gradient.
+func Widest(net *nn.Net, r job.Recipe, memoryBytes int64) int {
+	return BudgetOf(net, r, 1, memoryBytes).Widest
+}
 
-// FitsCopy reports whether a worker that computes a number of micro-batches at a time has memory
-// left for a copy of the state.
-func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memory int64) bool {
-	s := sizesOf(net, r)
-	return s.need().Worker-s.least+s.computing(microBatches)+s.state <= memory
+// FitsCopy reports whether a worker that computes microBatches micro-batches at
+// a time has enough memory left for a second copy of the training state.
+func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memoryBytes int64) bool {
+	e := newMemoryEstimator(net, r)
+	return e.estimateNeed().Worker-e.minComputeBytes+e.computeBytes(microBatches)+e.stateBytes <= memoryBytes
 }

@@ -5,7 +5,8 @@ import (
 	"convoy/optim"
 )
 
-// Blank is a state of a network's shape, all zeros.
+// Blank allocates a training state for the network and an SGD optimizer, with
+// all parameters and optimizer state set to zero.
 //
 // Deprecated: use Zeros.
 func Blank(net *nn.Net, o optim.SGD) *optim.State { return Zeros(net, o) }

@@ -13,10 +13,10 @@ func TestGatesRuleOutSomeSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := canBalance(net); err == nil || !strings.Contains(err.Error(), "without squeeze_excite") {
+	if err := checkSupportsBalancedInit(net); err == nil || !strings.Contains(err.Error(), "without squeeze_excite") {
 		t.Errorf("init balanced: %v", err)
 	}
-	if err := checkEnd(net, job.Recipe{Data: job.Data{Target: job.TargetSeveral}}); err == nil || !strings.Contains(err.Error(), "(hard_sigmoid) does not work") {
+	if err := checkFinalActivations(net, job.Recipe{Data: job.Data{Target: job.TargetSeveral}}); err == nil || !strings.Contains(err.Error(), "(hard_sigmoid) does not work") {
 		t.Errorf("several labels: %v", err)
 	}
 }

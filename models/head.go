@@ -11,8 +11,9 @@ import (
 	"convoy/nn"
 )
 
-// head returns the last layer with parameters, and the layers after it.
-func head(net *nn.Net) (last nn.Info, after []nn.Info) {
+// findHeadLayer returns the network's last layer with parameters, and the
+// parameter-free layers that follow it. It ignores auxiliary classifiers.
+func findHeadLayer(net *nn.Net) (last nn.Info, after []nn.Info) {
 	for _, l := range net.Layers() {
 		switch {
 		case l.Auxiliary:
@@ -25,59 +26,74 @@ func head(net *nn.Net) (last nn.Info, after []nn.Info) {
 	return last, after
 }
 
-// A headRule is what a kind of target asks of a network's end.
+// A headRule holds the constraints and the initialisation for a network's final
+// layers that depend on the task: single-label classification, multi-label
+// classification or regression.
 type headRule struct {
-	refused []string // types of final layers whose range is too narrow
-	// start changes the head's initial parameters. It may be nil.
-	start func(net *nn.Net, params []float32)
+	// forbiddenFinalLayerTypes lists the activations that must not follow the
+	// network's head, because their output range is too narrow for the task.
+	forbiddenFinalLayerTypes []string
+	// initHeadParams adjusts the initial parameters of the network's head for
+	// the task. It is nil if the task needs no adjustment.
+	initHeadParams func(net *nn.Net, params []float32)
 }
 
-// These types of layers cannot give all values.
+// These activation types have a limited output range, so a network that ends in
+// one cannot produce every logit or regression value. Each of
+// boundedActivations is bounded at least from below.
 var (
-	neverNegative = []string{"relu", "relu6", "sigmoid", "hard_sigmoid"}
-	bounded       = append([]string{"tanh", "scaled_tanh", "gelu", "silu", "hard_swish"}, neverNegative...)
+	nonNegativeActivations = []string{"relu", "relu6", "sigmoid", "hard_sigmoid"}
+	boundedActivations     = append([]string{"tanh", "scaled_tanh", "gelu", "silu", "hard_swish"}, nonNegativeActivations...)
 )
 
 func headRuleOf(kind target.Kind) headRule {
-	return target.Choose(kind, headRule{}, headRule{neverNegative, expectFewLabels}, headRule{bounded, expectTheMean})
+	return target.Choose(kind, headRule{}, headRule{nonNegativeActivations, initMultiLabelPriorBias}, headRule{boundedActivations, zeroInitRegressionHead})
 }
 
-// checkEnd returns an error if a network cannot give all outputs that its targets need.
-func checkEnd(net *nn.Net, r job.Recipe) error {
+// checkFinalActivations returns an error if the network ends in an activation
+// whose output range is too narrow for the job's targets, such as a ReLU after
+// a regression head.
+func checkFinalActivations(net *nn.Net, r job.Recipe) error {
 	kind := r.Data.Kind()
-	if !r.Criterion.IsZero() { // it takes the outputs as they are, like PyTorch
+	// A job with a PyTorch-style criterion passes the network's outputs to
+	// the loss as they are, like PyTorch, so any final activation is
+	// allowed.
+	if !r.Criterion.IsZero() {
 		return nil
 	}
-	_, after := head(net)
+	_, after := findHeadLayer(net)
 	for _, l := range after {
 		final := fmt.Sprintf("the final layer %s (%s)", l.Name, l.Type)
 		switch {
-		case slices.Contains(headRuleOf(kind).refused, l.Type):
+		case slices.Contains(headRuleOf(kind).forbiddenFinalLayerTypes, l.Type):
 			return kind.Refuse(target.OwnLoss, final)
-		case slices.Contains(neverNegative, l.Type) && outputs.Count(net) < net.Classes():
+		case slices.Contains(nonNegativeActivations, l.Type) && outputs.Count(net) < net.Classes():
 			return fmt.Errorf("%s gives no negative values, but a single output needs them, as a logit or as a standardised target: remove that layer", final)
 		}
 	}
 	return nil
 }
 
-// expectTheMean clears a linear head, so that a regression starts with the constant guess. Random
-// weights would add noise of the targets' own size, which a short job does not unlearn.
-func expectTheMean(net *nn.Net, params []float32) {
-	last, _ := head(net)
+// zeroInitRegressionHead sets the weights and biases of a trainable linear head
+// to zero, so that a regression starts by predicting a constant: the mean of
+// the standardised targets. Random weights would add noise as large as the
+// targets, which a short job does not unlearn.
+func zeroInitRegressionHead(net *nn.Net, params []float32) {
+	last, _ := findHeadLayer(net)
 	if tensors := net.Tensors(); last.Out.C == net.Classes() && !tensors[len(tensors)-1].Frozen {
-		weights, biases := parametersOf(net, last.Name, params)
+		weights, biases := layerWeightsAndBiases(net, last.Name, params)
 		clear(weights)
 		clear(biases)
 	}
 }
 
-// expectFewLabels lowers the head's biases so that an example starts with about two labels (Lin et
-// al., "Focal loss for dense object detection", 2017, section 3.3). Otherwise the many absent classes
-// would make the first gradients large.
-func expectFewLabels(net *nn.Net, params []float32) {
-	last, _ := head(net)
-	if _, biases := parametersOf(net, last.Name, params); len(biases) == net.Classes() {
+// initMultiLabelPriorBias lowers the biases of a multi-label head, so that the
+// untrained network predicts about two labels per example (Lin et al., "Focal
+// loss for dense object detection", 2017, section 3.3). Otherwise the many
+// absent classes would make the first gradients large.
+func initMultiLabelPriorBias(net *nn.Net, params []float32) {
+	last, _ := findHeadLayer(net)
+	if _, biases := layerWeightsAndBiases(net, last.Name, params); len(biases) == net.Classes() {
 		for i := range biases {
 			biases[i] -= float32(fmath.Log(float64(len(biases)) / 2))
 		}

@@ -5,10 +5,12 @@ import (
 	"convoy/nn"
 )
 
-// InputOf returns how an image of the recipe's data set becomes the network's input. If
-// the recipe leaves normalisation to the model (job.NormalizeAuto), it is pixel value ÷
-// 255, or the model's own range. Models with a range of their own also add a border to
-// images that are smaller than Model.Input, unless the recipe sets one.
+// InputOf returns the preprocessing that turns an image of a job's data set
+// into the network's input, with the model's defaults filled in. If the job
+// leaves normalisation to the model (job.NormalizeAuto), pixel values are
+// mapped to the model's own range, or divided by 255 if the model defines no
+// range. A model with its own range also pads images that are smaller than
+// Model.Input, unless the job sets a padding.
 func InputOf(r job.Recipe) (job.Input, error) {
 	m, err := Of(r)
 	if err != nil {
@@ -28,7 +30,8 @@ func InputOf(r job.Recipe) (job.Input, error) {
 	return in, nil
 }
 
-// ShapeOf returns the shape of the network's input.
+// ShapeOf returns the shape (channels, height, width) of a job's network input,
+// after resizing and padding.
 func ShapeOf(r job.Recipe) (nn.Shape, error) {
 	in, err := InputOf(r)
 	h, w := in.Size(r.Data)

@@ -5,9 +5,11 @@ import (
 	"convoy/nn"
 )
 
-// modelOf finds the model that a recipe names, or makes one of the layers that it
-// lists. Such a model has as many classes as its last layer has values.
-func modelOf(r job.Recipe) (Model, error) {
+// baseModelForRecipe returns the built-in model that a job's recipe names or,
+// if the recipe lists its own layers, a model made of those layers. A model of
+// listed layers ignores the requested number of classes: its last layer
+// determines the number of outputs.
+func baseModelForRecipe(r job.Recipe) (Model, error) {
 	if len(r.Layers) == 0 {
 		return Lookup(r.Model)
 	}

@@ -10,32 +10,38 @@ import (
 	"convoy/nn"
 )
 
-// lossOf returns nil for the network's own loss.
-func lossOf(r job.Recipe) nn.Loss {
+// lossForRecipe returns a job's loss function, including the class weights and
+// reduction of a PyTorch-style criterion. It returns nil if the job uses the
+// network's default loss.
+func lossForRecipe(r job.Recipe) nn.Loss {
 	c := r.Criterion
 	if c.IsZero() {
-		return plainLossOf(r)
+		return unweightedLossForRecipe(r)
 	}
 	l := &nn.Criterion{
-		Of: cmp.Or[nn.Loss](plainLossOf(r), nn.CrossEntropy{}), Weight: c.Weight, PosWeight: c.PosWeight, Delta: c.Delta, Softmax: c.Softmax,
+		Of: cmp.Or[nn.Loss](unweightedLossForRecipe(r), nn.CrossEntropy{}), Weight: c.Weight, PosWeight: c.PosWeight, Delta: c.Delta, Softmax: c.Softmax,
 		Sum: c.Reduction == job.ReductionSum, Relative: c.Reduction == job.ReductionWeighted,
 	}
-	if positive, ok := outputs.LogitOf(r.Layers); ok && r.Loss == job.LossBinary { // its two terms are those of two classes
-		l.Of, l.Weight, l.PosWeight = nn.CrossEntropy{Smoothing: r.LabelSmoothing}, forTwo(c.Weight), nil
-		l.Weight[positive] *= forTwo(c.PosWeight)[positive]
+	// Binary cross-entropy on a single logit equals cross-entropy over two
+	// classes, so pos_weight becomes part of the positive class's weight.
+	if positive, ok := outputs.LogitOf(r.Layers); ok && r.Loss == job.LossBinary {
+		l.Of, l.Weight, l.PosWeight = nn.CrossEntropy{Smoothing: r.LabelSmoothing}, twoClassWeights(c.Weight), nil
+		l.Weight[positive] *= twoClassWeights(c.PosWeight)[positive]
 	}
 	return l
 }
 
-// forTwo returns a criterion's weight for each of two classes.
-func forTwo(weights []float32) []float32 {
+// twoClassWeights expands a loss's weight list to exactly two class weights. An
+// empty list gives both classes the weight 1, and a single weight applies to
+// both.
+func twoClassWeights(weights []float32) []float32 {
 	if len(weights) == 0 {
 		return []float32{1, 1}
 	}
 	return []float32{weights[0], weights[len(weights)-1]}
 }
 
-func plainLossOf(r job.Recipe) nn.Loss {
+func unweightedLossForRecipe(r job.Recipe) nn.Loss {
 	if kind := r.Data.Kind(); !kind.Has(target.OwnLoss) && !slices.Contains(kind.Losses(), r.Loss) {
 		r.Loss = kind.Losses()[0]
 	}
@@ -45,11 +51,12 @@ func plainLossOf(r job.Recipe) nn.Loss {
 	if r.LabelSmoothing != 0 {
 		return nn.CrossEntropy{Smoothing: r.LabelSmoothing}
 	}
-	return losses[r.Loss]
+	return lossByName[r.Loss]
 }
 
-// losses are those that a recipe can name; none is the network's own.
-var losses = map[string]nn.Loss{
+// lossByName maps the loss names of a job file to loss functions. A name that
+// is not listed yields nil, which selects the network's default loss.
+var lossByName = map[string]nn.Loss{
 	job.LossCrossEntropy:    nn.CrossEntropy{},
 	job.LossSquaredDistance: nn.SquaredDistance{},
 	job.LossRBF:             nn.Discriminative{},

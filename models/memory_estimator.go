@@ -11,211 +11,278 @@ import (
 
 const floatBytes = 4
 
-// sizes are the bytes of the things that a job's processes hold. All estimates of memory are
-// made from them.
-type sizes struct {
+// A memoryEstimator holds the sizes of a job's main data structures, from which
+// all memory estimates for coordinators and workers are derived. It does not
+// change after construction.
+//
+// In these estimates, a block is an aligned range of micro-batches that a
+// worker computes together. Each block yields one partial gradient, and is a
+// node of the fixed reduction tree that sums the step's gradient.
+type memoryEstimator struct {
 	net    *nn.Net
 	recipe job.Recipe
 
-	state    int64
-	gradient int64 // of a whole batch
-	partial  int64 // the sums of a node; the rows of all nodes together are those of a gradient
-	products int64 // of a gradient's factors, if they are worth keeping
-	matrices int64 // the work space of a thread for Muon's update
-	blocks   int   // the most nodes of a step
-	levels   int   // of the tree above them
+	stateBytes int64
+	// gradientBytes is the size of the gradient vector for a whole batch.
+	gradientBytes int64
+	// partialGradientBytes is the size of the dense part of one partial
+	// gradient. It excludes the per-example data of factored layers, which
+	// gradientBytes already counts once for the whole batch.
+	partialGradientBytes int64
+	// expandedGradientCacheBytes is the size of the optimizer's cache for the
+	// weight gradients that it computes from per-example inputs and output
+	// gradients. It is 0 if such a cache would not pay.
+	expandedGradientCacheBytes int64
+	// muonScratchBytes is the scratch memory that each thread needs for the
+	// Muon optimizer's matrix updates. It is 0 for other optimizers.
+	muonScratchBytes int64
+	// maxBlocksPerStep is the largest number of blocks (ranges of
+	// micro-batches, each with its own partial gradient) into which a step can
+	// be divided.
+	maxBlocksPerStep int
+	// reductionTreeDepth is the number of levels of additions in the binary
+	// tree that sums a step's partial gradients.
+	reductionTreeDepth int
 
-	thrifty int   // the micro-batches at a time with which a worker needs least
-	least   int64 // computing(thrifty)
+	// minMemoryMicroBatchesPerBlock is the number of micro-batches that a
+	// worker must compute at a time to need the least memory.
+	minMemoryMicroBatchesPerBlock int
+	// minComputeBytes is the least memory with which one worker can compute a
+	// whole batch: the result of computeBytes for
+	// minMemoryMicroBatchesPerBlock.
+	minComputeBytes int64
 }
 
-func sizesOf(net *nn.Net, r job.Recipe) sizes {
-	net = forAllStages(net, r.Stages)
+func newMemoryEstimator(net *nn.Net, r job.Recipe) memoryEstimator {
+	net = withCommonFrozenTensors(net, r.Stages)
 	form := r.Form(net.Layout())
 	r.MicroBatches = max(1, r.MicroBatches)
-	s := sizes{
-		net: net, recipe: r, blocks: max(1, r.MicroBatches/r.Unit()),
-		state:    floatBytes * stateFloats(form, r),
-		gradient: floatBytes * int64(form.Len(r.Batch)), partial: floatBytes * int64(form.Sums),
-		products: floatBytes * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
+	e := memoryEstimator{
+		net: net, recipe: r, maxBlocksPerStep: max(1, r.MicroBatches/r.Unit()),
+		stateBytes:    floatBytes * maxStateFloats(form, r),
+		gradientBytes: floatBytes * int64(form.Len(r.Batch)), partialGradientBytes: floatBytes * int64(form.Sums),
+		expandedGradientCacheBytes: floatBytes * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
 	}
 	_, scratch := optim.MatrixCost(optim.RuleOf(r.Optimizer), net.Layout())
-	s.matrices = floatBytes * int64(scratch)
-	s.levels = bits.Len(uint(s.blocks)) - 1
-	// Narrow nodes have fewer activations, but each keeps its result until the step ends.
+	e.muonScratchBytes = floatBytes * int64(scratch)
+	e.reductionTreeDepth = bits.Len(uint(e.maxBlocksPerStep)) - 1
+	// Computing fewer micro-batches at a time needs less memory for
+	// activations, but yields more partial gradients, which are all kept until
+	// the step ends. Try each size to find the minimum.
 	for width := r.MicroBatches; width >= min(r.Unit(), r.MicroBatches); width /= 2 {
-		if bytes := s.computing(width); s.thrifty == 0 || bytes < s.least {
-			s.thrifty, s.least = width, bytes
+		if bytes := e.computeBytes(width); e.minMemoryMicroBatchesPerBlock == 0 || bytes < e.minComputeBytes {
+			e.minMemoryMicroBatchesPerBlock, e.minComputeBytes = width, bytes
 		}
 	}
-	return s
+	return e
 }
 
-func (s sizes) need() Need {
-	nodes, fetched := s.recipe.MicroBatches/s.thrifty, 2*s.shard()
+func (e memoryEstimator) estimateNeed() Need {
+	nodes, fetched := e.recipe.MicroBatches/e.minMemoryMicroBatchesPerBlock, 2*e.maxShardBytes()
 	n := Need{
-		// The state, a copy that is being written or sent, and part of the next copy. A
-		// gradient that arrives, one that is applied, and one that is kept for others, and the products
-		// of its factors. Two threads' work space for Muon.
-		// The copies of a shard that is uploaded. An evaluation's answers: in partials, joined, and
-		// repeated by a second worker.
-		Coordinator: ProcessBytes + s.state*9/4 + 3*s.gradient + s.products + 2*s.matrices + 5*s.shard() + 3*s.answers(),
-		FirstWorker: int64(nodes-1) * s.partial,
-		// Each cut between two shares makes up to one more node on each level. A worker may also
-		// repeat a node of another, and fetch a shard.
-		EachWorker: int64(max(1, s.levels))*s.partial + fetched,
-		AllWorkers: int64(2*s.blocks-nodes)*s.partial + int64(s.blocks)*fetched,
-		Company:    s.company(),
+		// A coordinator's minimum memory covers:
+		//   - the training state, a copy that is being written or sent, and
+		//     part of the next copy;
+		//   - three gradients: one being received, one being applied, and one
+		//     kept for other processes;
+		//   - the cached weight gradients of factored layers;
+		//   - the Muon optimizer's scratch memory for two threads;
+		//   - the copies of a data shard that is being uploaded;
+		//   - an evaluation's outputs three times: as partial results, joined,
+		//     and recomputed by a second worker.
+		Coordinator: ProcessBytes + e.stateBytes*9/4 + 3*e.gradientBytes + e.expandedGradientCacheBytes + 2*e.muonScratchBytes + 5*e.maxShardBytes() + 3*e.evalOutputBytes(),
+		FirstWorker: int64(nodes-1) * e.partialGradientBytes,
+		// Each additional worker adds a boundary between two workers' ranges of
+		// micro-batches, which causes up to one more partial gradient on each
+		// level of the reduction tree. A worker may also recompute another
+		// worker's partial gradient, and download a data shard.
+		EachWorker: int64(max(1, e.reductionTreeDepth))*e.partialGradientBytes + fetched,
+		AllWorkers: int64(2*e.maxBlocksPerStep-nodes)*e.partialGradientBytes + int64(e.maxBlocksPerStep)*fetched,
+		Company:    e.multiWorkerOverheadBytes(),
 	}
-	n.Data, n.Set = s.data()
-	n.Worker = ProcessBytes + s.least + n.Company + n.Data + 2*s.answers() + s.balance() + s.teacher()
+	n.Data, n.Set = e.workerDataBytes()
+	n.Worker = ProcessBytes + e.minComputeBytes + n.Company + n.Data + 2*e.evalOutputBytes() + e.classBalancingBytes() + e.teacherModelBytes()
 	return n
 }
 
-// answers is the size of the largest evaluation's answers. A worker also holds them as messages.
-func (s sizes) answers() int64 {
-	d := s.recipe.Data
+// evalOutputBytes returns the size of the per-example predictions for the
+// larger of the validation and test sets. A worker holds these predictions a
+// second time as encoded messages.
+func (e memoryEstimator) evalOutputBytes() int64 {
+	d := e.recipe.Data
 	return floatBytes * int64(d.Answers().Row()) * int64(max(d.Val, d.Test))
 }
 
-// balance is about what a worker needs for the labels of all training examples, and for the lists of
-// each class's examples.
-func (s sizes) balance() int64 {
-	if !s.recipe.SamplesClasses() && s.recipe.ClassWeights.IsZero() && s.recipe.Criterion.Reduction != job.ReductionWeighted {
+// classBalancingBytes estimates a worker's memory for class-balanced sampling
+// and class weights: the labels of all training examples, and a list of each
+// class's examples. It returns 0 if the job uses neither.
+func (e memoryEstimator) classBalancingBytes() int64 {
+	if !e.recipe.SamplesClasses() && e.recipe.ClassWeights.IsZero() && e.recipe.Criterion.Reduction != job.ReductionWeighted {
 		return 0
 	}
-	return 16 * int64(s.recipe.Data.Train)
+	return 16 * int64(e.recipe.Data.Train)
 }
 
-// backlog is the size of the states that wait while a checkpoint is written: up to two, since no
-// step waits for a disk. There are none if the arithmetic between two checkpoints takes longer
-// than writing one, with 200·10⁹ multiply-adds and 100 MB a second.
-func (s sizes) backlog(every int) int64 {
-	r := s.recipe
+// checkpointBacklogBytes returns the memory for training states that queue up
+// while an earlier checkpoint is being written. Training never waits for the
+// disk, so up to two states can queue. The result is 0 if the computation
+// between two checkpoints takes longer than writing one, assuming 200·10⁹
+// multiply-adds and 100 MB of disk writes per second. An intervalSteps of 0
+// means one checkpoint per epoch.
+func (e memoryEstimator) checkpointBacklogBytes(intervalSteps int) int64 {
+	r := e.recipe
 	epoch := int64(r.Sequence().Train)
-	between := epoch // examples
-	if every > 0 {
-		between = max(1, int64(every)*int64(r.Batch))
+	between := epoch // number of training examples between two checkpoints
+	if intervalSteps > 0 {
+		between = max(1, int64(intervalSteps)*int64(r.Batch))
 	}
-	if 3*float64(between)*float64(s.net.MACs()) > 2000*float64(s.state) {
+	if 3*float64(between)*float64(e.net.MACs()) > 2000*float64(e.stateBytes) {
 		return 0
 	}
 	later := (int64(r.Epochs)*epoch - 1) / max(1, between)
-	return min(2, max(0, later)) * s.state
+	return min(2, max(0, later)) * e.stateBytes
 }
 
-// computing is what a worker needs to compute a whole batch by itself, some micro-batches at a
-// time.
-func (s sizes) computing(width int) int64 {
-	results := s.gradient + int64(s.recipe.MicroBatches/width-1)*s.partial
-	if s.recipe.Simulated() > 0 {
-		return s.state + s.gradient + results
+// computeBytes returns the memory that a single worker needs to compute the
+// gradient of a whole batch, microBatchesPerBlock micro-batches at a time.
+func (e memoryEstimator) computeBytes(microBatchesPerBlock int) int64 {
+	results := e.gradientBytes + int64(e.recipe.MicroBatches/microBatchesPerBlock-1)*e.partialGradientBytes
+	if e.recipe.Simulated() > 0 {
+		return e.stateBytes + e.gradientBytes + results
 	}
-	examples := s.examples(width)
-	m := s.net.Memory(examples, s.atOnce(width))
-	next := int64(examples) * s.input() // prepared meanwhile
-	// A fifth more covers the work space of two threads, an evaluation of a quarter as many
-	// examples, and garbage.
-	return (s.state+s.replica(width)+s.gradient+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
+	examples := e.examplesPerPass(microBatchesPerBlock)
+	m := e.net.Memory(examples, e.microBatchesPerPass(microBatchesPerBlock))
+	// The data loader prepares the next input images while the current ones
+	// are being computed.
+	next := int64(examples) * e.inputBytesPerExample()
+	// The 20% margin covers the scratch memory of two threads, an evaluation
+	// with a quarter as many examples at a time, and uncollected garbage.
+	return (e.stateBytes+e.localSGDBytes(microBatchesPerBlock)+e.gradientBytes+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
 }
 
-// atOnce is how many of a node's micro-batches pass the network together. Replicas take turns.
-func (s sizes) atOnce(width int) int {
-	if s.recipe.Local() {
+// microBatchesPerPass returns how many micro-batches go through one forward and
+// backward pass together. In local SGD that is 1, because each micro-batch has
+// its own model replica, and the replicas run one after another.
+func (e memoryEstimator) microBatchesPerPass(microBatchesPerBlock int) int {
+	if e.recipe.Local() {
 		return 1
 	}
-	return width
+	return microBatchesPerBlock
 }
 
-// replica is what the local steps of some micro-batches need: a copy of the parameters, the slots
-// of its optimizer, and a change for each level of their tree.
-func (s sizes) replica(width int) int64 {
-	if !s.recipe.Local() {
+// localSGDBytes returns a worker's extra memory for local SGD: a copy of the
+// parameters, the local optimizer's state, and one pseudo-gradient for each
+// level of the reduction tree over microBatchesPerBlock micro-batches. It
+// returns 0 for synchronous SGD.
+func (e memoryEstimator) localSGDBytes(microBatchesPerBlock int) int64 {
+	if !e.recipe.Local() {
 		return 0
 	}
-	vectors := len(optim.ReplicaRule(s.recipe).Slots()) + bits.Len(uint(width)) - 1
-	return floatBytes*int64(s.net.NumParams()) + int64(vectors)*s.partial
+	vectors := len(optim.ReplicaRule(e.recipe).Slots()) + bits.Len(uint(microBatchesPerBlock)) - 1
+	return floatBytes*int64(e.net.NumParams()) + int64(vectors)*e.partialGradientBytes
 }
 
-// company is what a worker needs because others work too: the nodes of an uneven share, the
-// addends of the chunks that it owns, and gradients that are ahead of it.
-func (s sizes) company() int64 {
-	nodes := s.recipe.MicroBatches / s.thrifty
-	uneven, addends := max(0, s.levels-nodes), min(s.blocks, nodes+s.levels)/2
-	return int64(uneven+addends)*s.partial + leastAhead*s.gradient
+// multiWorkerOverheadBytes returns the memory that a worker needs only if the
+// job has other workers. It covers the extra partial gradients of an unaligned
+// range of micro-batches, the other workers' contributions to the chunks that
+// this worker sums in an all-reduce, and buffered gradients of later steps.
+func (e memoryEstimator) multiWorkerOverheadBytes() int64 {
+	nodes := e.recipe.MicroBatches / e.minMemoryMicroBatchesPerBlock
+	uneven, addends := max(0, e.reductionTreeDepth-nodes), min(e.maxBlocksPerStep, nodes+e.reductionTreeDepth)/2
+	return int64(uneven+addends)*e.partialGradientBytes + minBufferedGradients*e.gradientBytes
 }
 
-// examples is the number of examples that a node of some micro-batches computes at a time.
-func (s sizes) examples(width int) int {
-	return max(1, (s.recipe.Batch*s.atOnce(width)+s.recipe.MicroBatches-1)/s.recipe.MicroBatches)
+// examplesPerPass returns the number of examples in one forward and backward
+// pass, if a worker computes microBatchesPerBlock micro-batches at a time.
+func (e memoryEstimator) examplesPerPass(microBatchesPerBlock int) int {
+	return max(1, (e.recipe.Batch*e.microBatchesPerPass(microBatchesPerBlock)+e.recipe.MicroBatches-1)/e.recipe.MicroBatches)
 }
 
-func (s sizes) input() int64 { return floatBytes * int64(s.net.Input().Len()) }
+func (e memoryEstimator) inputBytesPerExample() int64 { return floatBytes * int64(e.net.Input().Len()) }
 
-// workSpace is about what a thread needs. Most of it is for partial sums of a convolution's
-// weights: measured are 39 MiB for vgg11, 28 for resnet18, 11 for alexnet and 0.7 for resnet20.
-func (s sizes) workSpace() int64 {
+// scratchBytesPerThread estimates the scratch memory of one compute thread.
+// Most of it holds partial sums of a convolution's weight gradient. The
+// measured sizes are 39 MiB for vgg11, 28 MiB for resnet18, 11 MiB for alexnet
+// and 0.7 MiB for resnet20.
+func (e memoryEstimator) scratchBytesPerThread() int64 {
 	largest := 0
-	for _, t := range s.net.Layout() {
+	for _, t := range e.net.Layout() {
 		if len(t.Dims) == 4 {
 			largest = max(largest, t.Len())
 		}
 	}
-	for _, l := range s.net.Layers() {
-		if l.Conv != nil && l.Conv.KH == 1 { // its weights may be a matrix
+	for _, l := range e.net.Layers() {
+		// A 1×1 convolution may store its weights as a two-dimensional matrix,
+		// which the search for four-dimensional tensors above misses.
+		if l.Conv != nil && l.Conv.KH == 1 {
 			largest = max(largest, l.Conv.Weights())
 		}
 	}
-	return 2<<20 + 4*floatBytes*int64(largest) + s.matrices
+	return 2<<20 + 4*floatBytes*int64(largest) + e.muonScratchBytes
 }
 
-// evaluated is what an evaluation needs for each example that it holds: the activations, two
-// more blocks of inputs, and the mean of the outputs over the views.
-func (s sizes) evaluated() int64 {
-	one, two := s.net.Memory(1, 1), s.net.Memory(2, 1)
-	return int64(two.Activations-one.Activations) + 2*s.input() + floatBytes*int64(s.net.Classes())
+// evalBytesPerExample returns the memory that an evaluation needs for each
+// example that it processes at a time: the activations, two more input buffers,
+// and the mean of the outputs over the test-time augmentation views.
+func (e memoryEstimator) evalBytesPerExample() int64 {
+	one, two := e.net.Memory(1, 1), e.net.Memory(2, 1)
+	return int64(two.Activations-one.Activations) + 2*e.inputBytesPerExample() + floatBytes*int64(e.net.Classes())
 }
 
-// These describe how package data stores a set.
+// These constants mirror how package data stores a data set, for estimating its
+// memory.
 const (
-	shardBytes  = 4_000_000 // unless one image is larger
-	labelBytes  = 2
-	indexBytes  = 8 // of each example of a set that is not held whole
-	offsetBytes = 4 // more, for a photo
+	// targetShardBytes is the size of a data set's shards. A shard is larger
+	// only if a single image exceeds this size.
+	targetShardBytes = 4_000_000
+	labelBytes       = 2
+	// indexBytesPerExample is the size of each example's entry in the in-memory
+	// index of a data set that is not cached completely.
+	indexBytesPerExample = 8
+	// offsetBytesPerPhoto is the additional index memory for each example in a
+	// data set of photos, which stores each photo's offset.
+	offsetBytesPerPhoto = 4
 )
 
-func (s sizes) image() int64 {
-	d := s.recipe.Data
+func (e memoryEstimator) storedExampleBytes() int64 {
+	d := e.recipe.Data
 	return int64(d.Channels)*int64(d.Height)*int64(d.Width) + labelBytes
 }
 
-func (s sizes) set() int64 { return s.setExamples() * s.image() }
+func (e memoryEstimator) dataSetBytes() int64 { return e.numDataSetExamples() * e.storedExampleBytes() }
 
-func (s sizes) setExamples() int64 {
-	return int64(s.recipe.Data.Train) + int64(s.recipe.Data.Val) + int64(s.recipe.Data.Test)
+func (e memoryEstimator) numDataSetExamples() int64 {
+	return int64(e.recipe.Data.Train) + int64(e.recipe.Data.Val) + int64(e.recipe.Data.Test)
 }
 
-// shard is the size of the largest shard that travels.
-func (s sizes) shard() int64 {
-	if s.recipe.Data.Name == builtin.Name {
+// maxShardBytes returns the size of the largest data shard that is sent over
+// the network. It returns 0 for the built-in data set, which each worker
+// generates itself.
+func (e memoryEstimator) maxShardBytes() int64 {
+	if e.recipe.Data.Name == builtin.Name {
 		return 0
 	}
-	return min(s.set(), max(shardBytes, s.image()))
+	return min(e.dataSetBytes(), max(targetShardBytes, e.storedExampleBytes()))
 }
 
-// data returns what a worker needs for the data set: at least, and to hold all of it. Both
-// include two shards on their way.
-func (s sizes) data() (least, whole int64) {
-	switch drawn := s.recipe.Data.Name == builtin.Name; {
-	case drawn && s.recipe.Simulated() > 0:
+// workerDataBytes returns a worker's memory for the data set: the minimum, and
+// the amount needed to cache the whole set. Both figures include two shards in
+// transit.
+func (e memoryEstimator) workerDataBytes() (minBytes, fullyCachedBytes int64) {
+	switch isBuiltin := e.recipe.Data.Name == builtin.Name; {
+	case isBuiltin && e.recipe.Simulated() > 0:
 		return 0, 0
-	case drawn: // once, and kept
-		return s.set(), s.set()
+		// A worker generates the built-in data set once, and keeps all of it in
+		// memory.
+	case isBuiltin:
+		return e.dataSetBytes(), e.dataSetBytes()
 	}
-	whole = s.set()/8*9 + 2*s.shard() // the collector lets a tenth of garbage pile up
-	index := int64(indexBytes)
-	if s.recipe.Data.Photos != (job.Reduction{}) {
-		index += offsetBytes
+	// The extra eighth allows for Go's garbage collector, which lets about
+	// 10% of garbage accumulate.
+	fullyCachedBytes = e.dataSetBytes()/8*9 + 2*e.maxShardBytes()
+	index := int64(indexBytesPerExample)
+	if e.recipe.Data.Photos != (job.Reduction{}) {
+		index += offsetBytesPerPhoto
 	}
-	return min(whole, s.setExamples()*index+4*s.shard()), whole
+	return min(fullyCachedBytes, e.numDataSetExamples()*index+4*e.maxShardBytes()), fullyCachedBytes
 }

@@ -7,42 +7,68 @@ import (
 	"convoy/job"
 )
 
-// Need is the memory that a process needs in all while it runs a job, in bytes.
+// Need is an estimate of the total memory, in bytes, that a coordinator process
+// and a worker process need while they run a job.
 type Need struct {
-	Coordinator int64 // the minimum; see CoordinatorFor
-	Worker      int64 // the minimum; a worker with more memory is faster, see BudgetOf
+	// Coordinator is the minimum memory of a coordinator process, in bytes.
+	// CoordinatorFor adds the memory for pending checkpoints and for the
+	// workers' partial gradients.
+	Coordinator int64
+	// Worker is the minimum memory of a worker process, in bytes. A worker with
+	// more memory is faster; see BudgetOf.
+	Worker int64
 
-	Data    int64 // the part of Worker for the data set, which workers in one process share
-	Set     int64 // what Data would be with the whole set in memory
-	Company int64 // the part of Worker that is needed only if there are other workers
+	// Data is the part of a worker's minimum memory, in bytes, that holds
+	// training data. Workers in the same process share this memory.
+	Data int64
+	// Set is the memory, in bytes, that a worker needs to cache the whole data
+	// set. It is the upper counterpart of the minimum, Data.
+	Set int64
+	// Company is the part of a worker's minimum memory, in bytes, that is
+	// needed only if the job has other workers, for example for all-reduce
+	// buffers.
+	Company int64
 
-	Backlog     int64 // what a coordinator needs for states that wait for its disk
-	FirstWorker int64 // what a coordinator needs for the partials of a worker with little memory
-	EachWorker  int64 // what it needs for each further worker
-	AllWorkers  int64 // the most that it needs for all further workers
+	// Backlog is the coordinator memory, in bytes, for copies of the training
+	// state that wait to be written to disk as checkpoints.
+	Backlog int64
+	// FirstWorker is the coordinator memory, in bytes, for the partial
+	// gradients of a single worker that has little memory and so computes the
+	// batch in several parts.
+	FirstWorker int64
+	// EachWorker is the additional coordinator memory, in bytes, for each
+	// worker after the first.
+	EachWorker int64
+	// AllWorkers is an upper bound on the additional coordinator memory, in
+	// bytes, for all workers after the first, however many there are.
+	AllWorkers int64
 }
 
-// ProcessBytes is what a coordinator or worker needs without a job. Need includes it.
+// ProcessBytes is the baseline memory of a coordinator or worker process that
+// runs no job. The estimates Need.Coordinator and Need.Worker include it.
 const ProcessBytes = 48 << 20
 
-// NeedOf estimates what a recipe needs: about what the processes hold when memory is
-// short.
+// NeedOf estimates the minimum memory for the job with recipe r: roughly what
+// the coordinator and each worker use when memory is scarce. It assumes a
+// checkpoint after each epoch.
 func NeedOf(r job.Recipe) (Need, error) { return NeedWithCheckpoints(r, 0) }
 
-// NeedWithCheckpoints is NeedOf for a job with a checkpoint every N steps, where 0 means
-// after each epoch.
-func NeedWithCheckpoints(r job.Recipe, every int) (Need, error) {
+// NeedWithCheckpoints estimates a job's minimum memory like NeedOf, for a job
+// that writes a checkpoint every intervalSteps steps. An interval of 0 means a
+// checkpoint after each epoch.
+func NeedWithCheckpoints(r job.Recipe, intervalSteps int) (Need, error) {
 	net, err := ForRecipe(r)
 	if err != nil {
 		return Need{}, err
 	}
-	s := sizesOf(net, r)
-	n := s.need()
-	n.Backlog = s.backlog(every)
+	e := newMemoryEstimator(net, r)
+	n := e.estimateNeed()
+	n.Backlog = e.checkpointBacklogBytes(intervalSteps)
 	return n, nil
 }
 
-// Max returns what suffices for either of two jobs.
+// Max returns a memory estimate that is large enough for either of the two jobs
+// that n and o describe.
 func (n Need) Max(o Need) Need {
 	data, company := max(n.Data, o.Data), max(n.Company, o.Company)
 	return Need{
@@ -52,62 +78,75 @@ func (n Need) Max(o Need) Need {
 	}
 }
 
-// CoordinatorFor is what a coordinator needs if a number of workers send it their partials.
-// They do so whenever they cannot reach each other.
-func (n Need) CoordinatorFor(workers int) int64 {
-	return n.Coordinator + n.Backlog + n.FirstWorker + min(n.AllWorkers, int64(max(workers, 1)-1)*n.EachWorker)
+// CoordinatorFor returns the bytes of memory that a coordinator needs if
+// numWorkers workers send it their partial gradients. Workers do so whenever
+// they cannot reach each other for an all-reduce.
+func (n Need) CoordinatorFor(numWorkers int) int64 {
+	return n.Coordinator + n.Backlog + n.FirstWorker + min(n.AllWorkers, int64(max(numWorkers, 1)-1)*n.EachWorker)
 }
 
-// MostWorkers returns how many workers a coordinator's memory can serve, at least one. It is
-// 0 if there is no limit.
-func (n Need) MostWorkers(memory int64) int {
-	spare := memory - n.CoordinatorFor(1)
-	if memory == 0 || n.EachWorker == 0 || n.AllWorkers <= spare {
+// MostWorkers returns the maximum number of workers that a coordinator with the
+// given memory can serve, which is at least 1. It returns 0 if the memory is
+// unknown (0) or sets no limit.
+func (n Need) MostWorkers(coordinatorMemoryBytes int64) int {
+	spare := coordinatorMemoryBytes - n.CoordinatorFor(1)
+	if coordinatorMemoryBytes == 0 || n.EachWorker == 0 || n.AllWorkers <= spare {
 		return 0
 	}
 	return 1 + int(max(0, spare)/n.EachWorker)
 }
 
-// Together is what one process needs for a coordinator and its workers.
-func (n Need) Together(workers int) int64 {
-	return n.CoordinatorFor(workers) + n.Data + int64(workers)*(n.Worker-n.common(workers))
+// Together returns the minimum memory, in bytes, of a single process that runs
+// both a coordinator and numWorkers workers.
+func (n Need) Together(numWorkers int) int64 {
+	return n.CoordinatorFor(numWorkers) + n.Data + int64(numWorkers)*(n.Worker-n.unreplicatedWorkerBytes(numWorkers))
 }
 
-// common is the part of Worker that does not count for each of the workers in one process.
-func (n Need) common(workers int) int64 {
-	if workers == 1 {
+// unreplicatedWorkerBytes returns the part of a worker's minimum memory that is
+// not multiplied by the number of workers when they run in one process: the
+// process baseline and the shared data set. For a single worker, it also
+// includes the unused buffers for communicating with other workers.
+func (n Need) unreplicatedWorkerBytes(numWorkers int) int64 {
+	if numWorkers == 1 {
 		return ProcessBytes + n.Data + n.Company
 	}
 	return ProcessBytes + n.Data
 }
 
-// spare is what a process has beyond Together, and negative if it has less. In a sweep each
-// worker may have a job of its own, so their states are set aside too.
-func (n Need) spare(memory int64, workers int) int64 {
-	spare := memory - n.Together(workers)
-	return max(min(spare, 0), spare-int64(workers-1)*(n.Coordinator+n.Backlog-ProcessBytes))
+// spareBytes returns how far memoryBytes exceeds the minimum for one process
+// with a coordinator and numWorkers workers. The result is negative if the
+// memory is below that minimum. In a hyperparameter sweep, each worker may run
+// a separate job, so spareBytes also sets aside coordinator memory for those
+// jobs.
+func (n Need) spareBytes(memoryBytes int64, numWorkers int) int64 {
+	spare := memoryBytes - n.Together(numWorkers)
+	return max(min(spare, 0), spare-int64(numWorkers-1)*(n.Coordinator+n.Backlog-ProcessBytes))
 }
 
-// SharedData is how many bytes of data sets the workers may hold together, in a process that
-// is also the coordinator.
-func (n Need) SharedData(memory int64, workers int) int64 {
-	return held(n.Data, n.Set, max(0, n.spare(memory, workers))/2)
+// SharedData returns the size limit, in bytes, of the data set cache that the
+// workers share when they run in the coordinator's process. memoryBytes is the
+// memory of that process.
+func (n Need) SharedData(memoryBytes int64, numWorkers int) int64 {
+	return dataCacheLimitBytes(n.Data, n.Set, max(0, n.spareBytes(memoryBytes, numWorkers))/2)
 }
 
-// Share is the memory for each of the workers in a process that is also the coordinator. It
-// is at least Worker if Together fits, and leaves room for SharedData.
-func (n Need) Share(memory int64, workers int) int64 {
-	spare := n.spare(memory, workers)
-	return n.Worker + (spare-max(0, min(spare/2, n.Set-n.Data)))/int64(workers)
+// Share returns the memory budget, in bytes, of each worker when numWorkers
+// workers run in the coordinator's process. The budget leaves room for the
+// shared data set cache (SharedData). It is at least n.Worker if the process
+// has the minimum memory that Together returns.
+func (n Need) Share(memoryBytes int64, numWorkers int) int64 {
+	spare := n.spareBytes(memoryBytes, numWorkers)
+	return n.Worker + (spare-max(0, min(spare/2, n.Set-n.Data)))/int64(numWorkers)
 }
 
-// Fits returns an error with the figures and the remedies if a process, called who, has too
-// little memory for a job. A memory of 0 is unknown.
-func Fits(who string, need, memory int64) error {
-	if memory == 0 || need <= memory {
+// Fits returns an error if a job needs more memory than a process has. The
+// error names the process, gives both figures and suggests remedies. A
+// memoryBytes of 0 means unknown, and always passes.
+func Fits(processName string, neededBytes, memoryBytes int64) error {
+	if memoryBytes == 0 || neededBytes <= memoryBytes {
 		return nil
 	}
-	needs, has := host.BytesApart(need, memory)
+	needs, has := host.BytesApart(neededBytes, memoryBytes)
 	return fmt.Errorf("the job needs about %s of memory on %s, which has %s: take a smaller model, batch or input.resize, or give the process more (its container's limit, GOMEMLIMIT, or a larger machine)",
-		needs, who, has)
+		needs, processName, has)
 }

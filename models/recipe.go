@@ -17,32 +17,36 @@ import (
 	"convoy/optim"
 )
 
-// Of finds the model that a recipe names or lists, with its auxiliary classifiers
-// and its initial weights where the recipe asks for them.
+// Of returns the model that a job's recipe names or defines as a list of
+// layers. It adds the auxiliary classifiers and applies the weight
+// initialisation scheme, if the recipe asks for them.
 func Of(r job.Recipe) (Model, error) {
-	m, err := withAuxiliary(r)
+	m, err := modelWithAuxiliaryClassifiers(r)
 	if err != nil || r.Init == "" || r.Init == job.InitBalanced {
 		return m, err
 	}
 	return m.withInit(r.Init)
 }
 
-// inits are those that a recipe can name, beside job.InitBalanced.
-var inits = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
+// initByName maps the values of the job-file key model.init to weight
+// initialisation schemes. job.InitBalanced is not listed, because
+// applyBalancedInit implements it.
+var initByName = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
 
-// withInit returns the model with other initial weights than Xavier's. It rejects a model
-// whose layers prescribe their own.
+// withInit returns the model with the named weight initialisation scheme in
+// place of the default, Xavier. It returns an error for a built-in model whose
+// layers all prescribe their own initialisation.
 func (m Model) withInit(init string) (Model, error) {
 	layers := m.Layers
-	if own := layers(2); m.Name != job.Listed && reflect.DeepEqual(own, own.Initialised(inits[init])) {
+	if own := layers(2); m.Name != job.Listed && reflect.DeepEqual(own, own.Initialised(initByName[init])) {
 		return Model{}, fmt.Errorf("model %s has the initial weights of its authors: leave out model.init", m.Name)
 	}
-	m.Layers = func(classes int) nn.Chain { return layers(classes).Initialised(inits[init]) }
+	m.Layers = func(classes int) nn.Chain { return layers(classes).Initialised(initByName[init]) }
 	return m, nil
 }
 
-func withAuxiliary(r job.Recipe) (Model, error) {
-	m, err := modelOf(r)
+func modelWithAuxiliaryClassifiers(r job.Recipe) (Model, error) {
+	m, err := baseModelForRecipe(r)
 	if err != nil || !r.Auxiliary {
 		return m, err
 	}
@@ -53,7 +57,9 @@ func withAuxiliary(r job.Recipe) (Model, error) {
 	return m, nil
 }
 
-// ForRecipe builds the network that a recipe names for the recipe's data.
+// ForRecipe builds a job's network for the input shape and the classes of the
+// job's data set, and freezes the layers that the recipe r names. It returns an
+// error if the recipe's settings do not fit the network.
 func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	if err := optim.Check(r.Optimizer); err != nil {
 		return nil, err
@@ -68,9 +74,9 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 		return nil, err
 	}
 	net, err := model.Build(d.Classes, in, OptionsOf(r))
-	err = adviseResize(err, r.Input.Pad)
+	err = withResizeAdvice(err, r.Input.Pad)
 	if err == nil && len(r.Weights.Freeze) > 0 {
-		net, err = frozen(net, r)
+		net, err = freezeLayers(net, r)
 	}
 	if err == nil {
 		err = checkStages(net, r.Stages)
@@ -79,10 +85,10 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 		_, err = r.GroupsOf(net.Layout())
 	}
 	if err == nil {
-		err = checkEnd(net, r)
+		err = checkFinalActivations(net, r)
 	}
 	if err == nil && r.Init == job.InitBalanced {
-		err = canBalance(net)
+		err = checkSupportsBalancedInit(net)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("model %s on data set %s: %w", r.Model, d.Name, err)
@@ -94,9 +100,10 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 	return net, nil
 }
 
-// adviseResize adds the remedy to an error about the size of the input, and returns other errors as they
-// are. pad is the border that the job adds to each side of a resized image.
-func adviseResize(err error, pad int) error {
+// withResizeAdvice appends advice about --resize to an error that the input
+// image size caused, and returns other errors unchanged. pad is the padding, in
+// pixels, that the job adds to each side of a resized image.
+func withResizeAdvice(err error, pad int) error {
 	var refused inputsize.Error
 	switch {
 	case errors.As(err, &refused):
@@ -104,14 +111,18 @@ func adviseResize(err error, pad int) error {
 			h, w := max(1, in.H-2*pad), max(1, in.W-2*pad)
 			return "--resize " + strconv.Itoa(h) + text.If(w != h, "x"+strconv.Itoa(w))
 		}))
-	case tooSmall(err): // the network has another fault too, which hides the size that works
+		// The images are too small, but no working size can be suggested,
+		// because the network also fails to build for another reason.
+	case isInputTooSmall(err):
 		return fmt.Errorf("%w; enlarge the images with --resize; a job file has the key input.resize", err)
 	}
 	return err
 }
 
-// frozen applies model.freeze and model.update_statistics.
-func frozen(net *nn.Net, r job.Recipe) (*nn.Net, error) {
+// freezeLayers returns the network with the layers frozen that the job-file key
+// model.freeze names. Batch normalisation layers that model.update_statistics
+// names keep updating their running statistics.
+func freezeLayers(net *nn.Net, r job.Recipe) (*nn.Net, error) {
 	layout, err := gradient.Freeze(net.Layout(), r.Weights.Freeze...)
 	if err != nil {
 		return nil, err
@@ -128,16 +139,19 @@ func frozen(net *nn.Net, r job.Recipe) (*nn.Net, error) {
 	return net.WithLayout(layout)
 }
 
-// OptionsOf says how a network is computed under a recipe.
+// OptionsOf returns the options for building a job's network: the convolution
+// algorithm, the numeric precision, the loss, and whether a training stage
+// freezes layers.
 func OptionsOf(r job.Recipe) nn.Options {
 	return nn.Options{
 		Direct: r.Algorithm == job.AlgorithmDirect, Int16: r.Precision == job.PrecisionInt16, Mixed: r.Precision == job.PrecisionMixed,
-		Loss: lossOf(r), Freezable: slices.ContainsFunc(r.Stages, freezes),
+		Loss: lossForRecipe(r), Freezable: slices.ContainsFunc(r.Stages, stageFreezesTensors),
 	}
 }
 
-// Initial is state 0 of a recipe: the network's initial parameters and empty
-// optimizer slots. It is bit-for-bit reproducible on every machine.
+// Initial returns a job's training state before its first step: the network's
+// initial parameters and zeroed optimizer state. The result is bit-for-bit
+// reproducible on every machine.
 func Initial(r job.Recipe) (*optim.State, error) {
 	net, err := ForRecipe(r)
 	if err != nil {
@@ -145,35 +159,40 @@ func Initial(r job.Recipe) (*optim.State, error) {
 	}
 	s := ZerosOf(net, r)
 	net.Init(r.Seed, s.Params)
-	adjust(net, r, s.Params)
+	adjustInitialParams(net, r, s.Params)
 	return s, nil
 }
 
-// adjust changes a network's own initial parameters to those of a recipe.
-func adjust(net *nn.Net, r job.Recipe, params []float32) {
+// adjustInitialParams post-processes the randomly initialised parameters in
+// place. It rescales them if the job selects job.InitBalanced, and initialises
+// the head specially for multi-label and regression targets.
+func adjustInitialParams(net *nn.Net, r job.Recipe, params []float32) {
 	if r.Init == job.InitBalanced {
-		balance(net, params)
+		applyBalancedInit(net, params)
 	}
-	if start := headRuleOf(r.Data.Kind()).start; start != nil {
+	if start := headRuleOf(r.Data.Kind()).initHeadParams; start != nil {
 		start(net, params)
 	}
 }
 
-// Zeros is a state of a network and an optimizer, all zeros.
+// Zeros allocates a training state for the network and the update rule r, with
+// all parameters and optimizer state set to zero.
 func Zeros(net *nn.Net, r optim.Rule) *optim.State {
-	return optim.StateOf(r, layoutOf(net), floats.Make(net.NumParams()))
+	return optim.StateOf(r, optimizerLayout(net), floats.Make(net.NumParams()))
 }
 
-// ZerosOf is ZerosFor with the recipe's network at hand.
+// ZerosOf allocates a zeroed training state for a job. Unlike ZerosFor, it
+// takes the job's network, as ForRecipe has built it.
 func ZerosOf(net *nn.Net, r job.Recipe) *optim.State {
-	return optim.StateFor(r, layoutOf(net), floats.Make(net.NumParams()))
+	return optim.StateFor(r, optimizerLayout(net), floats.Make(net.NumParams()))
 }
 
-func layoutOf(net *nn.Net) []optim.Tensor {
+func optimizerLayout(net *nn.Net) []optim.Tensor {
 	return lists.Map(net.Layout(), func(t gradient.Tensor) optim.Tensor { return optim.Tensor(t) })
 }
 
-// ZerosFor is Zeros for a recipe: what a state of its job is read into.
+// ZerosFor builds a job's network, and allocates a zeroed training state into
+// which a checkpoint of that job can be loaded.
 func ZerosFor(r job.Recipe) (*optim.State, error) {
 	net, err := ForRecipe(r)
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 	"convoy/optim"
 )
 
-// ForStage returns a recipe's network as it trains in a stage. net comes from ForRecipe. Both
-// have the same parameters, and evaluate alike.
+// ForStage returns a job's network with the tensors frozen that training stage
+// s freezes. net must come from ForRecipe. Both networks have the same
+// parameters, and give the same results in evaluation.
 func ForStage(net *nn.Net, s job.Stage) (*nn.Net, error) {
-	if !freezes(s) {
+	if !stageFreezesTensors(s) {
 		return net, nil
 	}
 	layout, err := s.Layout(net.Layout())
@@ -24,12 +25,15 @@ func ForStage(net *nn.Net, s job.Stage) (*nn.Net, error) {
 	return net.WithLayout(layout)
 }
 
-func freezes(s job.Stage) bool { return len(s.Freeze) > 0 || s.Statistics != "" }
+func stageFreezesTensors(s job.Stage) bool { return len(s.Freeze) > 0 || s.Statistics != "" }
 
-// ErrStage marks the error of ForRecipe if a stage does not fit the network.
+// ErrStage matches, with errors.Is, the error that ForRecipe returns if a
+// training stage is invalid for the network, for example because it freezes an
+// unknown layer.
 var ErrStage = errors.New("a stage does not fit the network")
 
-// checkStages returns an error if a stage does not fit a recipe's network.
+// checkStages returns an error marked with ErrStage if a training stage is
+// invalid for the network, for example because it freezes an unknown layer.
 func checkStages(net *nn.Net, stages []job.Stage) error {
 	for i, s := range stages {
 		if _, err := s.Layout(net.Layout()); err != nil {
@@ -39,9 +43,10 @@ func checkStages(net *nn.Net, stages []job.Stage) error {
 	return nil
 }
 
-// forAllStages returns the network in which the tensors are frozen that all stages freeze. No
-// stage needs more memory than it does.
-func forAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
+// withCommonFrozenTensors returns the network with only those tensors frozen
+// that every training stage freezes. No stage needs more memory than this
+// network, so it gives an upper bound for memory estimates.
+func withCommonFrozenTensors(net *nn.Net, stages []job.Stage) *nn.Net {
 	if len(stages) == 0 {
 		return net
 	}
@@ -49,7 +54,9 @@ func forAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
 	for i, s := range stages {
 		layout, err := s.Layout(net.Layout())
 		if err != nil {
-			return net // ForRecipe refuses it
+			// The error is ignored here, because ForRecipe rejects a job with an
+			// invalid training stage.
+			return net
 		}
 		for j, t := range layout {
 			common[j].Frozen = t.Frozen && (i == 0 || common[j].Frozen)
@@ -61,14 +68,18 @@ func forAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
 	return net
 }
 
-// stateFloats is the size of a recipe's largest state. form is that of forAllStages.
-func stateFloats(form *gradient.Form, r job.Recipe) int64 {
+// maxStateFloats returns the number of floats in a job's largest training state
+// (parameters and optimizer state) over all its training stages. form must be
+// the gradient layout of the network that withCommonFrozenTensors returns.
+func maxStateFloats(form *gradient.Form, r job.Recipe) int64 {
 	params, slots := int64(form.Params), int64(len(optim.RuleFor(r).Slots()))
 	if len(r.Stages) == 0 {
 		return params * (1 + slots)
 	}
 	if r.Optimizer.Average != (job.Average{}) {
-		params *= 2 // evaluations join the average and the frozen parameters
+		// Evaluation needs a second parameter vector, which merges the frozen
+		// parameters with the moving average of the trained ones.
+		params *= 2
 	}
 	return params + slots*int64(form.Unfrozen(form.Params))
 }

@@ -155,7 +155,7 @@ func TestSplitMemory(t *testing.T) {
 	s.take()
 	got, m := heap()-before, s.net.Memory(examples, microBatches)
 	runtime.KeepAlive(s)
-	low, workSpace := m.Packed+m.Activations+m.Gradients, threads*int(sizes{net: s.net}.workSpace())
+	low, workSpace := m.Packed+m.Activations+m.Gradients, threads*int(memoryEstimator{net: s.net}.scratchBytesPerThread())
 	if high := low + s.net.SplitMemory(examples, microBatches, threads) + workSpace; got <= low || got > high {
 		t.Errorf("the heap grows by %d bytes, want between %d and %d", got, low, high)
 	}

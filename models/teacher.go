@@ -6,8 +6,10 @@ import (
 	"convoy/nn"
 )
 
-// TeacherAnswers returns the entry of the feature cache for the answers of a recipe's teacher: a logit
-// for each class, and whether the image is unfamiliar.
+// TeacherAnswers describes the part of the feature cache that holds the
+// teacher's outputs in a distillation job. For each training example, the cache
+// has one logit per class, and a flag that says whether the teacher finds the
+// image out of distribution.
 func TeacherAnswers(r job.Recipe) Features {
 	return Features{
 		Teacher: true, Cut: nn.Cut{Shape: nn.Shape{C: r.Data.Classes + 1, H: 1, W: 1}, MACs: 1e6 * r.Teacher.Loaded.MMACs},
@@ -15,10 +17,11 @@ func TeacherAnswers(r job.Recipe) Features {
 	}
 }
 
-// teacher is about what a worker needs for the teacher: its file, its parameters, the same in the
-// kernels' order, and the activations of a few images.
-func (s sizes) teacher() int64 {
+// teacherModelBytes estimates a worker's memory for the teacher network in
+// distillation: the teacher's file, its parameters, its packed weights, and the
+// activations of a few images.
+func (e memoryEstimator) teacherModelBytes() int64 {
 	const activationsPerMMAC = 16 << 10
-	l := s.recipe.Teacher.Loaded
+	l := e.recipe.Teacher.Loaded
 	return 3*int64(l.Bytes) + activationsPerMMAC*int64(l.MMACs)
 }

@@ -8,31 +8,36 @@ import (
 	"convoy/kernels"
 )
 
-// adaptive has what Adagrad and its two descendants share: they divide the gradient by a root of its past
-// squares, and correct no bias. In the formulas, g = clip·grad + weight_decay·p.
-type adaptive struct {
-	memory, epsilon       float32 // memory is the decay rate of the squares
-	weightDecay, clipNorm float32
-	weightsOnly           bool
+// adaptiveSettings holds the hyperparameters that Adagrad, Adadelta and RMSprop
+// share. These optimizers divide the gradient by the square root of its
+// accumulated squares, without bias correction. In their formulas, g =
+// clip·grad + weight_decay·p.
+type adaptiveSettings struct {
+	// squareAvgDecay is the decay rate of the moving average of squared
+	// gradients (RMSprop's alpha, Adadelta's rho). epsilon keeps the update's
+	// denominator above zero.
+	squareAvgDecay, epsilon float32
+	weightDecay, clipNorm   float32
+	decayWeightsOnly        bool
 }
 
-func newAdaptive(o job.Optimizer) adaptive {
-	a := adaptive{weightDecay: o.WeightDecay, clipNorm: o.ClipNorm, weightsOnly: !o.DecayBiases}
-	_, a.memory, a.epsilon = o.Moments()
+func newAdaptiveSettings(o job.Optimizer) adaptiveSettings {
+	a := adaptiveSettings{weightDecay: o.WeightDecay, clipNorm: o.ClipNorm, decayWeightsOnly: !o.DecayBiases}
+	_, a.squareAvgDecay, a.epsilon = o.Moments()
 	return a
 }
 
-func (a adaptive) MaxNorm() float32 { return a.clipNorm }
+func (a adaptiveSettings) MaxNorm() float32 { return a.clipNorm }
 
-func (a adaptive) At(s Step, r gradient.Role) kernels.Scalars {
-	return scalarsOf(s, r, a.weightDecay, a.weightsOnly)
+func (a adaptiveSettings) At(s Step, role gradient.Role) kernels.Scalars {
+	return baseScalars(s, role, a.weightDecay, a.decayWeightsOnly)
 }
 
 // adagrad is torch.optim.Adagrad (Duchi, Hazan and Singer, 2011):
 //
 //	sum = sum + g²
 //	p = p − lr·g/(√sum + epsilon)
-type adagrad struct{ adaptive }
+type adagrad struct{ adaptiveSettings }
 
 func (adagrad) Slots() []string { return []string{"sum"} }
 
@@ -40,32 +45,38 @@ func (o adagrad) Update(b *kernels.Block) {
 	for row := range b.Rows {
 		p, sum := b.Row(b.Params, row), b.Row(b.Slots[0], row)
 		for i, g := range b.Gradient(row) {
-			g = penalised(b, g, p[i])
+			g = scaledGradWithWeightDecay(b, g, p[i])
 			sum[i] += float32(g * g)
-			p[i] -= b.LR * g / (root(sum[i]) + o.epsilon)
+			p[i] -= b.LR * g / (sqrt32(sum[i]) + o.epsilon)
 		}
 	}
 }
 
-// adadelta is torch.optim.Adadelta (Zeiler, 2012). kernels.Adadelta has the formulas.
-type adadelta struct{ adaptive }
+// adadelta is the update rule of torch.optim.Adadelta (Zeiler, 2012). See
+// kernels.Adadelta for the formulas.
+type adadelta struct{ adaptiveSettings }
 
 func (adadelta) Slots() []string { return []string{"square_avg", "acc_delta"} }
 
-func (o adadelta) Update(b *kernels.Block) { kernels.Adadelta(b, o.memory, o.epsilon) }
+func (o adadelta) Update(b *kernels.Block) { kernels.Adadelta(b, o.squareAvgDecay, o.epsilon) }
 
-// rmsprop is torch.optim.RMSprop (Tieleman and Hinton, 2012). With the moving averages v of g² and,
-// if it is centered, m of g:
+// rmsprop is the update rule of torch.optim.RMSprop (Tieleman and Hinton,
+// 2012):
 //
 //	buffer = momentum·buffer + g/(√(v − m²) + epsilon)
 //	p = p − lr·buffer
+//
+// v is the moving average of the squared gradient g². m is the moving average
+// of g for centered RMSprop, and 0 otherwise.
 type rmsprop struct {
-	adaptive
+	adaptiveSettings
 	momentum float32
 	centered bool
 }
 
-// Slots has the buffer last, so that a group without momentum finds the others in their places.
+// Slots returns the names of RMSprop's state vectors. The momentum buffer comes
+// last, so that the other vectors have the same indices for a parameter group
+// without momentum.
 func (o rmsprop) Slots() []string {
 	slots := []string{"square_avg"}
 	if o.centered {
@@ -88,37 +99,40 @@ func (o rmsprop) Update(b *kernels.Block) {
 			buffer = b.Row(rest[0], row)
 		}
 		for i, g := range b.Gradient(row) {
-			g = penalised(b, g, p[i])
-			variance := averageInto(&v[i], float32(g*g), o.memory)
+			g = scaledGradWithWeightDecay(b, g, p[i])
+			variance := updateMovingAverage(&v[i], float32(g*g), o.squareAvgDecay)
 			if m != nil {
-				mean := averageInto(&m[i], g, o.memory)
+				mean := updateMovingAverage(&m[i], g, o.squareAvgDecay)
 				variance = max(0, variance-float32(mean*mean))
 			}
-			g /= root(variance) + o.epsilon
+			g /= sqrt32(variance) + o.epsilon
 			if buffer != nil {
 				g += float32(o.momentum * buffer[i])
-				buffer[i] = flushed(g)
+				buffer[i] = flushTinyToZero(g)
 			}
 			p[i] -= float32(b.LR * g)
 		}
 	}
 }
 
-// penalised returns an element of the gradient, clipped and with the L2 penalty of its parameter.
-func penalised(b *kernels.Block, grad, p float32) float32 {
+// scaledGradWithWeightDecay multiplies one gradient element by the clip factor,
+// and adds the L2 weight decay of its parameter p.
+func scaledGradWithWeightDecay(b *kernels.Block, grad, p float32) float32 {
 	return float32(b.Scale*grad) + float32(b.Decay*p)
 }
 
-// averageInto adds x to an exponential moving average, and returns the result.
-func averageInto(average *float32, x, memory float32) float32 {
-	x = *average + float32((1-memory)*(x-*average))
-	*average = flushed(x)
+// updateMovingAverage adds the sample x to an exponential moving average with
+// the given decay rate, and returns the new average.
+func updateMovingAverage(average *float32, x, decay float32) float32 {
+	x = *average + float32((1-decay)*(x-*average))
+	*average = flushTinyToZero(x)
 	return x
 }
 
-// flushed returns 0 for magnitudes below 2⁻¹⁰⁰. The slots of a dead unit would otherwise decay into
+// flushTinyToZero returns 0 if the magnitude of x is below 2⁻¹⁰⁰, and x
+// otherwise. Without it, the optimizer state of a dead unit would decay into
 // subnormal numbers, which some processors multiply very slowly.
-func flushed(x float32) float32 {
+func flushTinyToZero(x float32) float32 {
 	bits := math.Float32bits(x)
 	if bits<<1 < (127-100)<<24 {
 		bits = 0
@@ -126,4 +140,4 @@ func flushed(x float32) float32 {
 	return math.Float32frombits(bits)
 }
 
-func root(x float32) float32 { return float32(math.Sqrt(float64(x))) }
+func sqrt32(x float32) float32 { return float32(math.Sqrt(float64(x))) }

@@ -8,96 +8,115 @@ import (
 	"convoy/kernels"
 )
 
-// averageSlot names the slot that has the average of the parameters.
-const averageSlot = "average"
+// emaSlotName is the name of the optimizer state vector that holds the
+// exponential moving average (EMA) of the parameters.
+const emaSlotName = "average"
 
-// Model returns the parameters to evaluate and to export: their moving average if the
-// state has one, else Params. It shares the state's memory. Calls must not overlap.
+// Model returns the parameters to use for evaluation and export: their
+// exponential moving average if the state has one, and otherwise Params. The
+// result shares memory with the state. Model must not be called concurrently.
 func (s *State) Model() []float32 {
-	average := s.average()
+	average := s.emaParams()
 	switch {
 	case average == nil:
 		return s.Params
 	case len(average) == len(s.Params):
 		return average
-	case s.model == nil:
-		s.model = slices.Clone(s.Params)
+	case s.emaModelBuffer == nil:
+		s.emaModelBuffer = slices.Clone(s.Params)
 	}
-	s.spread(average, s.model)
-	return s.model
+	s.scatterSlotToParams(average, s.emaModelBuffer)
+	return s.emaModelBuffer
 }
 
-// average returns the slot of the average if it has values, else nil.
-func (s *State) average() []float32 {
-	if i := slices.Index(s.Names, averageSlot); i >= 0 && begun(s.Slots[i]) {
+// emaParams returns the exponential moving average (EMA) of the parameters. It
+// returns nil if the state has no EMA, or if no step has initialised the EMA
+// yet.
+func (s *State) emaParams() []float32 {
+	if i := slices.Index(s.Names, emaSlotName); i >= 0 && isEMAInitialised(s.Slots[i]) {
 		return s.Slots[i]
 	}
 	return nil
 }
 
-// begun reports whether an average has values. Like every slot it starts with zeros, wherever
-// the parameters come from. The next step then begins by copying the parameters.
-func begun(average []float32) bool {
+// isEMAInitialised reports whether the exponential moving average (EMA) of the
+// parameters has any non-zero value. Like all optimizer state, the EMA starts
+// as zeros, wherever the parameters come from. The first step initialises the
+// EMA by copying the parameters.
+func isEMAInitialised(average []float32) bool {
 	return slices.ContainsFunc(average, func(v float32) bool { return v != 0 })
 }
 
-// averaged is a rule whose last slot is the average that job.Average describes. The Optimizer
-// updates it, because it includes the statistics, which no rule sees.
-type averaged struct {
+// emaRule wraps an update rule, and appends one optimizer state vector for the
+// exponential moving average (EMA) of the parameters; see job.Average. The
+// Optimizer updates the EMA itself, because the EMA also covers running means
+// and variances, which update rules never see.
+type emaRule struct {
 	Rule
 	job.Average
 }
 
-func withAverage(r Rule, a job.Average) Rule {
+func withEMA(r Rule, a job.Average) Rule {
 	if a == (job.Average{}) {
 		return r
 	}
-	return averaged{r, a}
+	return emaRule{r, a}
 }
 
-func (a averaged) Slots() []string { return append(a.Rule.Slots(), averageSlot) }
+func (r emaRule) Slots() []string { return append(r.Rule.Slots(), emaSlotName) }
 
-// averaging is what one step does with the average. The zero value does nothing.
-type averaging struct {
-	begin     bool
-	share     float32 // the weight of the new parameters; 0: the average stays
-	lookahead bool
+// emaUpdate describes how one optimizer step changes the exponential moving
+// average (EMA) of the parameters. The zero value changes nothing.
+type emaUpdate struct {
+	needsInit bool
+	// newParamsWeight is the weight of the updated parameters in their
+	// exponential moving average, that is, 1 − decay. 0 leaves the average
+	// unchanged in this step.
+	newParamsWeight float32
+	isLookahead     bool
 }
 
-// averagingOf returns what a step does to s, which it must not have changed yet.
-func averagingOf(r Rule, s *State, at Step) averaging {
-	rule, ok := r.(averaged)
+// emaUpdateForStep returns how a step changes the exponential moving average of
+// the parameters in s. Call it before the step modifies s.
+func emaUpdateForStep(r Rule, s *State, step Step) emaUpdate {
+	rule, ok := r.(emaRule)
 	if !ok {
-		return averaging{}
+		return emaUpdate{}
 	}
-	a := averaging{begin: !begun(s.Slots[len(s.Slots)-1]), lookahead: rule.Lookahead}
-	// A round makes all updates that are due in it at once. Lookahead would take back a share of
-	// each stretch between them, which is that share of the round.
-	n, every := at.Before+max(1, at.Round), max(1, rule.Every)
-	due := n/every - at.Before/every
+	a := emaUpdate{needsInit: !isEMAInitialised(s.Slots[len(s.Slots)-1]), isLookahead: rule.Lookahead}
+	// A round of local SGD spans several steps, so it applies all EMA updates
+	// that fall due in those steps at once. Lookahead is applied at most once:
+	// separate updates would each undo the same fraction of their interval's
+	// progress, which adds up to that fraction of the whole round.
+	n, every := step.Before+max(1, step.Round), max(1, rule.Every)
+	due := n/every - step.Before/every
 	if rule.Lookahead {
 		due = min(due, 1)
 	}
-	ramp := fmath.Power(float64(n)/float64(max(n, at.Steps)), rule.Ramp)
-	a.share = float32(1 - fmath.Power(float64(float64(rule.Decay)*ramp), due))
+	ramp := fmath.Power(float64(n)/float64(max(n, step.Steps)), rule.Ramp)
+	a.newParamsWeight = float32(1 - fmath.Power(float64(float64(rule.Decay)*ramp), due))
 	return a
 }
 
-// before precedes the update of parameters [low, high), which are all frozen or all trained.
-func (a *averaging) before(s *State, low, high int) {
-	if a.begin {
-		copy(s.window(len(s.Slots), low, high), s.Params[low:])
+// initRangeIfNeeded copies parameters [low, high) into their exponential moving
+// average, if the average is not yet initialised. Call it before the optimizer
+// updates the range. The range must be entirely frozen or entirely trainable.
+func (u *emaUpdate) initRangeIfNeeded(s *State, low, high int) {
+	if u.needsInit {
+		copy(s.vectorRange(len(s.Slots), low, high), s.Params[low:])
 	}
 }
 
-// after follows the update of parameters [low, high).
-func (a *averaging) after(s *State, low, high int) {
-	if a.share == 0 {
+// updateRange moves the exponential moving average of parameters [low, high)
+// towards their new values. With Lookahead, it then resets the parameters to
+// the average. Call it after the optimizer has updated the range.
+func (u *emaUpdate) updateRange(s *State, low, high int) {
+	if u.newParamsWeight == 0 {
 		return
 	}
-	average := s.window(len(s.Slots), low, high)
-	kernels.Approach(s.Params[low:high], average, a.share)
-	if a.lookahead {
+	average := s.vectorRange(len(s.Slots), low, high)
+	kernels.Approach(s.Params[low:high], average, u.newParamsWeight)
+	if u.isLookahead {
 		copy(s.Params[low:high], average)
 	}
 }

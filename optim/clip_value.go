@@ -5,28 +5,30 @@ import (
 	"convoy/kernels"
 )
 
-// valueClipped is a rule whose gradient is clamped to ±limit, as by torch.nn.utils.clip_grad_value_.
-// That follows the clipping by norm, and precedes the weight decay.
-type valueClipped struct {
+// clipByValueRule wraps an update rule, and clamps each gradient element to
+// ±maxAbsGradient, like torch.nn.utils.clip_grad_value_. The clamping happens
+// after clipping by norm and before weight decay.
+type clipByValueRule struct {
 	Rule
-	limit float32
+	maxAbsGradient float32
 }
 
-// Update clamps a copy, because other processes may share the gradient.
-func (c valueClipped) Update(b *kernels.Block) {
-	clamped := written.Get().(*[]float32)
-	defer written.Put(clamped)
+// Update clamps the gradient and runs the wrapped update rule. It clamps a
+// copy, because the gradient's memory may be shared with other readers.
+func (c clipByValueRule) Update(b *kernels.Block) {
+	clamped := gradientScratchPool.Get().(*[]float32)
+	defer gradientScratchPool.Put(clamped)
 	*clamped = floats.Grown(*clamped, b.Rows*b.Len)
 	for row := range b.Rows {
-		clamp((*clamped)[row*b.Len:], b.Gradient(row), b.Scale, c.limit)
+		scaleAndClamp((*clamped)[row*b.Len:], b.Gradient(row), b.Scale, c.maxAbsGradient)
 	}
-	given := *b
+	original := *b
 	b.Grad, b.GradPitch, b.Scale = *clamped, b.Len, 1
 	c.Rule.Update(b)
-	*b = given
+	*b = original
 }
 
-func clamp(dst, grad []float32, scale, limit float32) {
+func scaleAndClamp(dst, grad []float32, scale, limit float32) {
 	dst = dst[:len(grad)]
 	for i, g := range grad {
 		switch g *= scale; {

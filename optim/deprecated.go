@@ -6,21 +6,25 @@ import (
 	"convoy/job"
 )
 
-// FromJob returns the optimizer that a recipe asks for.
+// FromJob converts a job's optimizer settings to an SGD update rule.
 //
 // Deprecated: use RuleOf.
 func FromJob(o job.Optimizer) SGD { return newSGD(o) }
 
-// NewState returns the state before the first step.
+// NewState returns the training state before the first step of SGD: the
+// parameters params and zeroed optimizer state. It infers each tensor's role
+// (weight or bias) from its shape.
 //
-// Deprecated: use StateOf, whose tensors have roles.
+// Deprecated: use StateOf, whose tensors declare their roles.
 func NewState(layout []Tensor, params []float32, o SGD) *State {
-	return StateOf(o, withRoles(layout), params)
+	return StateOf(o, withInferredRoles(layout), params)
 }
 
-// withRoles gives tensors without a role the one that their dimensions suggest: weights
-// have at least two, and those of a fully connected layer have two with the bias behind.
-func withRoles(layout []Tensor) []Tensor {
+// withInferredRoles returns a copy of layout in which tensors without a role
+// get one from their shape. A tensor with two or more dimensions is a weight,
+// and any other tensor is a bias. A two-dimensional weight that is followed by
+// a matching bias is marked as a fully connected layer.
+func withInferredRoles(layout []Tensor) []Tensor {
 	all := make([]Tensor, len(layout))
 	for i, t := range layout {
 		if t.Role == 0 {
@@ -35,48 +39,57 @@ func withRoles(layout []Tensor) []Tensor {
 	return all
 }
 
-// An Updater applies gradients with the SGD that each call names.
+// An Updater applies gradients with SGD. Unlike an Optimizer, it takes the SGD
+// hyperparameters as an argument of each call.
 //
 // Deprecated: use Optimizer.
 type Updater struct {
 	runner Runner
 	sgd    SGD
-	with   *Optimizer // of sgd
+	// optimizer does the Updater's work. It is replaced whenever a call passes
+	// SGD hyperparameters that differ from sgd.
+	optimizer *Optimizer
 }
 
-// NewUpdater returns an updater that divides its work among r's threads. If r is
-// nil, the caller's goroutine does all of it.
+// NewUpdater returns an SGD Updater that divides its work among r's threads. If
+// r is nil, all work runs on the calling goroutine.
 //
 // Deprecated: use New.
-func NewUpdater(r Runner) *Updater { return &Updater{runner: r, with: New(SGD{}, r)} }
+func NewUpdater(r Runner) *Updater { return &Updater{runner: r, optimizer: New(SGD{}, r)} }
 
-func (u *Updater) by(o SGD) *Optimizer {
+func (u *Updater) optimizerFor(o SGD) *Optimizer {
 	if u.sgd != o {
-		u.sgd, u.with = o, New(o, u.runner)
+		u.sgd, u.optimizer = o, New(o, u.runner)
 	}
-	return u.with
+	return u.optimizer
 }
 
-// Apply is Optimizer.Apply.
+// Apply performs one SGD step on the training state s with the gradient g, the
+// learning rate lr and the clip factor clip. See Optimizer.Apply.
 func (u *Updater) Apply(s *State, o SGD, g gradient.Vector, lr, clip float32, wantDigest bool) digest.Sum {
-	s.Layout = withRoles(s.Layout)
-	return u.by(o).Apply(s, g, Step{LR: lr, Clip: clip}, wantDigest)
+	s.Layout = withInferredRoles(s.Layout)
+	return u.optimizerFor(o).Apply(s, g, Step{LR: lr, Clip: clip}, wantDigest)
 }
 
-// Digest is s.Digest().
-func (u *Updater) Digest(s *State) digest.Sum { return u.with.Digest(s) }
+// Digest returns the same hash of the training state as s.Digest, but computes
+// it with the Updater's threads.
+func (u *Updater) Digest(s *State) digest.Sum { return u.optimizer.Digest(s) }
 
-// Gradient is Optimizer.Gradient.
+// Gradient returns the digest (hash) of the gradient g, and the factor that
+// clips g to the norm o.ClipNorm. See Optimizer.Gradient.
 func (u *Updater) Gradient(o SGD, g gradient.Vector, sums digest.Sums) (digest.Gradient, float32) {
-	return u.by(o).Gradient(g, sums)
+	return u.optimizerFor(o).Gradient(g, sums)
 }
 
-// Mean is Optimizer.Mean.
-func (u *Updater) Mean(o SGD, round bool, g gradient.Vector, total Total, sums digest.Sums) (digest.Gradient, float32, bool) {
-	return u.by(o).Mean(round, g, total, sums)
+// Mean divides a summed gradient by the number of examples. It returns the
+// mean's digest (hash), its clip factor, and whether it is finite. See
+// Optimizer.Mean.
+func (u *Updater) Mean(o SGD, roundToBF16 bool, g gradient.Vector, writeSum Total, sums digest.Sums) (digest.Gradient, float32, bool) {
+	return u.optimizerFor(o).Mean(roundToBF16, g, writeSum, sums)
 }
 
-// MeanPart is Optimizer.MeanPart.
-func (u *Updater) MeanPart(round bool, f *gradient.Form, part []float32, first int, total Total, examples int) bool {
-	return u.with.MeanPart(round, f, part, first, total, examples)
+// MeanPart writes one range of the mean gradient to dst, and reports whether
+// that range is finite. See Optimizer.MeanPart.
+func (u *Updater) MeanPart(roundToBF16 bool, f *gradient.Form, dst []float32, offset int, writeSum Total, numExamples int) bool {
+	return u.optimizer.MeanPart(roundToBF16, f, dst, offset, writeSum, numExamples)
 }

@@ -8,190 +8,240 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// ahead is an update that began before its gradient was whole. It has the tasks of Apply: some leaves
-// each, or with Muon only the blocks, which take nearly all of the time.
-type ahead struct {
-	state *State // nil: nothing is ahead
-	at    Step
-	rows  *float32    // the first factor, once the products are set to these rows
-	done  []bool      // by task
-	slice []int       // tasks of the current call
-	saved [][]float32 // parameters and slots of the tasks that are done, as they were
+// earlyUpdate tracks an optimizer step that Optimizer.Ahead began before the
+// whole gradient had been received, with the old values needed to undo it. The
+// step is divided into the same parallel tasks as in Optimizer.Apply. Each task
+// is a range of parameters. With Muon, the only early tasks are the row blocks
+// of weight matrices, which take nearly all of the time.
+//
+// An Optimizer has at most one early update in progress. Apply completes it,
+// and Undo reverts it.
+type earlyUpdate struct {
+	// state is the training state that Ahead has partly updated. It is nil if
+	// no early update is in progress.
+	state *State
+	step  Step
+	// loadedGradientFactorsAddr is the address of the gradient's per-example inputs and
+	// output gradients (its factors), once Ahead has loaded them into the fully
+	// connected layers' kernels. It is nil until then.
+	loadedGradientFactorsAddr *float32
+	// doneByTask says, for each parallel task of the optimizer step, whether
+	// Ahead has already updated the task's parameters.
+	doneByTask []bool
+	// selectedTasks lists the tasks (parameter ranges whose gradient has been
+	// received) that the current call of Ahead runs.
+	selectedTasks []int
+	// undoVectors holds the values that the parameters (index 0) and each
+	// optimizer state vector had before the early update, so that Undo can
+	// restore them. Only the ranges of finished tasks are valid.
+	undoVectors [][]float32
 }
 
-// Work is counted in multiply-adds, not by a clock, so that simulated clusters are deterministic.
+// The work in one call of Optimizer.Ahead is limited by a count of
+// multiply-adds (MACs), not by a clock, so that simulated clusters are
+// deterministic.
 const (
-	updateWork = 100         // takes about as long as saving and updating one parameter
-	sliceWork  = 200_000_000 // of a thread in one call of Ahead: about 5 ms
+	// updateMACsPerParam is the estimated cost of backing up and updating one
+	// parameter: 100 multiply-adds take about as long.
+	updateMACsPerParam = 100
+	// maxAheadMACsPerThread limits each thread's multiply-adds in one call of
+	// Optimizer.Ahead, so that the call returns after about 5 ms.
+	maxAheadMACsPerThread = 200_000_000
 )
 
-// Ahead begins Apply while g is still arriving, to overlap the update with communication. It
-// updates some of the parameters whose gradient is there, which takes about 5 ms, and
-// reports whether it could update more right away. have reports whether elements [first,
-// end) of g.Data have arrived. Ahead reads no others, and calls have only on the caller's
-// goroutine.
+// Ahead begins the optimizer step of Apply while the gradient g is still being
+// received, to overlap the update with communication. Each call spends about 5
+// ms updating parameters whose gradient has arrived, and reports whether more
+// such parameters are ready. hasArrived reports whether elements [first, end)
+// of g.Data have been received. Ahead reads no other elements, and calls
+// hasArrived only on the calling goroutine.
 //
-// s is then between two states. Do not read it or take a Snapshot until Apply, with the same
-// arguments, has done the rest, or Undo has restored it. The old values take the memory of
-// one more state. A rule that clips needs all of g, so Ahead then leaves s as it is. After
-// KeepProducts it multiplies the factors.
-func (o *Optimizer) Ahead(s *State, g gradient.Vector, at Step, have func(first, end int) bool) (more bool) {
+// After Ahead, s is partly updated. Do not read s or take a Snapshot until
+// Apply, called with the same arguments, has finished the step, or until Undo
+// has restored s. The backup for Undo takes as much memory as one more state.
+//
+// A rule that clips by norm needs the whole gradient, so with such a rule Ahead
+// does not modify s. If KeepProducts was called, Ahead then precomputes the
+// weight gradients of factored layers instead.
+func (o *Optimizer) Ahead(s *State, g gradient.Vector, step Step, hasArrived func(first, end int) bool) (hasMoreWork bool) {
 	if o.rule.MaxNorm() != 0 {
-		return o.squareAhead(s, g, have)
+		return o.computeGradientNormEarly(s, g, hasArrived)
 	}
-	o.begin(s, g, at)
-	defer o.end()
-	a := &o.ahead
-	if a.state == nil {
-		a.done = o.noneDone(a.done)
+	o.beginUpdate(s, g, step)
+	defer o.clearCallState()
+	u := &o.earlyUpdate
+	if u.state == nil {
+		u.doneByTask = o.resetTaskDoneFlags(u.doneByTask)
 	}
-	rows := len(g.Data) > g.Sums && have(g.Sums, len(g.Data))
-	more = o.chooseSlice(a.done, have, rows)
-	if len(a.slice) == 0 {
+	factorsArrived := len(g.Data) > g.Sums && hasArrived(g.Sums, len(g.Data))
+	hasMoreWork = o.selectReadyTasks(u.doneByTask, hasArrived, factorsArrived)
+	if len(u.selectedTasks) == 0 {
 		return false
 	}
-	a.state, a.at = s, at
-	if rows && !a.hasRows(g) {
-		o.factors.take(g)
-		a.rows = &g.Data[g.Sums]
+	u.state, u.step = s, step
+	if factorsArrived && !u.hasLoadedFactors(g) {
+		o.factoredLayers.loadFactors(g)
+		u.loadedGradientFactorsAddr = &g.Data[g.Sums]
 	}
-	a.saved = floats.Grown(a.saved, 1+o.slots)
-	for i, v := range a.saved {
-		if n := len(s.vector(i)); len(v) < n {
-			a.saved[i] = floats.Make(n)
+	u.undoVectors = floats.Grown(u.undoVectors, 1+o.numSlots)
+	for i, v := range u.undoVectors {
+		if n := len(s.paramsOrSlot(i)); len(v) < n {
+			u.undoVectors[i] = floats.Make(n)
 		}
 	}
-	o.digest = false
-	o.runTasks(len(a.slice), o.aheadTask)
-	return more
+	o.shouldHashState = false
+	o.runEarlyTasks(len(u.selectedTasks), o.earlyUpdateFunc)
+	return hasMoreWork
 }
 
-// aheadInBlocks reports whether the tasks of Ahead are blocks.
-func (o *Optimizer) aheadInBlocks() bool { return o.muon != nil && o.rule.MaxNorm() == 0 }
+// earlyTasksAreMuonBlocks reports whether each parallel task of Ahead is a row
+// block of a Muon weight matrix, rather than a fixed-size range of the
+// parameter vector.
+func (o *Optimizer) earlyTasksAreMuonBlocks() bool { return o.muon != nil && o.rule.MaxNorm() == 0 }
 
-// noneDone returns a flag for each task, all false, in the memory of done.
-func (o *Optimizer) noneDone(done []bool) []bool {
-	tasks := (digest.Leaves(o.factors.form.Params) + o.factors.span() - 1) / o.factors.span()
-	if o.aheadInBlocks() {
-		tasks = len(o.blocks)
+// resetTaskDoneFlags returns one false flag for each parallel task of an
+// optimizer step. It reuses the memory of done.
+func (o *Optimizer) resetTaskDoneFlags(done []bool) []bool {
+	tasks := (digest.Leaves(o.factoredLayers.form.Params) + o.factoredLayers.leavesPerTask() - 1) / o.factoredLayers.leavesPerTask()
+	if o.earlyTasksAreMuonBlocks() {
+		tasks = len(o.muonBlocks)
 	}
 	done = floats.Grown(done, tasks)
 	clear(done)
 	return done
 }
 
-// rangeOf returns the parameters of a task.
-func (o *Optimizer) rangeOf(task int) (low, high int) {
-	if o.aheadInBlocks() {
-		return o.blocks[task].low, o.blocks[task].high
+// taskParamRange returns the range [low, high) of the parameter vector that one
+// parallel task of Ahead processes.
+func (o *Optimizer) taskParamRange(task int) (low, high int) {
+	if o.earlyTasksAreMuonBlocks() {
+		return o.muonBlocks[task].firstParam, o.muonBlocks[task].endParam
 	}
-	return o.factors.part(task, o.factors.form.Params)
+	return o.factoredLayers.taskParamRange(task, o.factoredLayers.form.Params)
 }
 
-func (o *Optimizer) runTasks(count int, task func(int)) {
-	if o.aheadInBlocks() {
-		o.runBlocks(count, task)
+func (o *Optimizer) runEarlyTasks(count int, task func(int)) {
+	if o.earlyTasksAreMuonBlocks() {
+		o.runMuonBlockTasks(count, task)
 	} else {
-		o.run(count*o.factors.span(), o.factors.span(), task)
+		o.runLeafTasks(count*o.factoredLayers.leavesPerTask(), o.factoredLayers.leavesPerTask(), task)
 	}
 }
 
-// Undo restores the state that Ahead has changed. It does nothing if nothing is ahead.
+// Undo reverts the partial optimizer step that Ahead has applied, and restores
+// the parameters and the optimizer state. It does nothing if no such step is in
+// progress.
 func (o *Optimizer) Undo() {
-	a := &o.ahead
-	if a.state == nil {
+	u := &o.earlyUpdate
+	if u.state == nil {
 		return
 	}
-	o.runTasks(len(a.done), func(task int) {
-		if a.done[task] {
-			low, high := o.rangeOf(task)
-			for i := range a.saved {
-				copy(a.state.window(i, low, high), a.savedFrom(i, low))
+	o.runEarlyTasks(len(u.doneByTask), func(task int) {
+		if u.doneByTask[task] {
+			low, high := o.taskParamRange(task)
+			for i := range u.undoVectors {
+				copy(u.state.vectorRange(i, low, high), u.undoVectorFrom(i, low))
 			}
 		}
 	})
-	a.forget()
+	u.reset()
 }
 
-// chooseSlice lists the next tasks whose gradient has arrived, and reports whether it left
-// any out. Every thread gets as many.
-func (o *Optimizer) chooseSlice(done []bool, have func(first, end int) bool, rows bool) (more bool) {
-	a, total, threads := &o.ahead, 0, o.threads()
-	a.slice = a.slice[:0]
-	for task := range done {
-		if done[task] || o.state.fixed(o.rangeOf(task)) {
+// selectReadyTasks chooses the tasks for one call of Ahead, and stores them in
+// earlyUpdate.selectedTasks. It picks unfinished tasks whose gradient has been
+// received, up to the limit maxAheadMACsPerThread, and stops early only when
+// every thread has the same number of tasks. It reports whether the limit left
+// out a ready task.
+func (o *Optimizer) selectReadyTasks(doneByTask []bool, hasArrived func(first, end int) bool, factorsArrived bool) (hasMoreWork bool) {
+	u, total, threads := &o.earlyUpdate, 0, o.numThreads()
+	u.selectedTasks = u.selectedTasks[:0]
+	for task := range doneByTask {
+		if doneByTask[task] || o.state.isRangeFrozenInStage(o.taskParamRange(task)) {
 			continue
 		}
-		work, arrived := o.workOf(task, have, rows)
+		work, arrived := o.taskCostIfReady(task, hasArrived, factorsArrived)
 		if !arrived {
 			continue
 		}
-		if n := len(a.slice); n > 0 && n%threads == 0 && total/threads+work > sliceWork {
+		if n := len(u.selectedTasks); n > 0 && n%threads == 0 && total/threads+work > maxAheadMACsPerThread {
 			return true
 		}
-		a.slice, total = append(a.slice, task), total+work
+		u.selectedTasks, total = append(u.selectedTasks, task), total+work
 	}
 	return false
 }
 
-// workOf returns the work of a task if its gradient has arrived.
-func (o *Optimizer) workOf(task int, have func(first, end int) bool, rows bool) (work int, arrived bool) {
-	low, high := o.rangeOf(task)
-	work = (high - low) * updateWork
-	if o.aheadInBlocks() {
-		work += int(o.blocks[task].MACs(o.muon.matrices.Iterations))
+// taskCostIfReady reports whether the gradient for a task's parameter range has
+// been received and, if so, returns the estimated cost of the task in
+// multiply-adds. factorsArrived says whether the per-example factors of fully
+// connected layers have been received.
+func (o *Optimizer) taskCostIfReady(task int, hasArrived func(first, end int) bool, factorsArrived bool) (macs int, arrived bool) {
+	low, high := o.taskParamRange(task)
+	macs = (high - low) * updateMACsPerParam
+	if o.earlyTasksAreMuonBlocks() {
+		macs += int(o.muonBlocks[task].MACs(o.muon.matrixSettings.Iterations))
 	}
 	for low < high {
-		end, product := o.factors.next(low, high)
-		if product != nil {
-			work, arrived = work+(end-low)*o.grad.Examples(), rows
+		end, layer := o.factoredLayers.nextSegment(low, high)
+		if layer != nil {
+			macs, arrived = macs+(end-low)*o.grad.Examples(), factorsArrived
 		} else {
 			first, last := o.grad.Window(low, end)
-			arrived = first == last || have(first, last)
+			arrived = first == last || hasArrived(first, last)
 		}
 		if !arrived {
 			return 0, false
 		}
 		low = end
 	}
-	return work, true
+	return macs, true
 }
 
-// saveAndUpdate does task i of the slice.
-func (o *Optimizer) saveAndUpdate(i int) {
-	a := &o.ahead
-	task := a.slice[i]
-	low, high := o.rangeOf(task)
-	for i := range a.saved {
-		copy(a.savedFrom(i, low), a.state.window(i, low, high))
+// saveAndUpdateSelectedTask runs the i-th task that Ahead has selected: it
+// backs up the task's parameters and optimizer state for Undo, and then applies
+// the optimizer step to them.
+func (o *Optimizer) saveAndUpdateSelectedTask(i int) {
+	u := &o.earlyUpdate
+	task := u.selectedTasks[i]
+	low, high := o.taskParamRange(task)
+	for i := range u.undoVectors {
+		copy(u.undoVectorFrom(i, low), u.state.vectorRange(i, low, high))
 	}
-	if o.aheadInBlocks() {
-		o.updateBlock(task)
+	if o.earlyTasksAreMuonBlocks() {
+		o.updateMuonBlock(task)
 	} else {
-		o.stateLeaves(task)
+		o.updateAndHashTaskLeaves(task)
 	}
-	a.done[task] = true
+	u.doneByTask[task] = true
 }
 
-// savedFrom returns the saved elements of vector i from those of a parameter on.
-func (a *ahead) savedFrom(i, parameter int) []float32 {
-	if i > 0 {
-		parameter = a.state.slotAt(parameter)
+// undoVectorFrom returns the undo backup of the parameters (vectorIndex 0) or
+// of optimizer state vector vectorIndex−1, starting at the element that belongs
+// to the given parameter.
+func (u *earlyUpdate) undoVectorFrom(vectorIndex, parameter int) []float32 {
+	if vectorIndex > 0 {
+		parameter = u.state.slotOffset(parameter)
 	}
-	return a.saved[i][parameter:]
+	return u.undoVectors[vectorIndex][parameter:]
 }
 
-// did reports whether Ahead has done a task.
-func (a *ahead) did(task int) bool { return a.state != nil && a.done[task] }
+// isTaskDone reports whether Optimizer.Ahead has already updated the task's
+// parameters in the current step.
+func (u *earlyUpdate) isTaskDone(task int) bool { return u.state != nil && u.doneByTask[task] }
 
-// hasRows reports whether Ahead has set the products to the rows of g.
-func (a *ahead) hasRows(g gradient.Vector) bool { return a.rows != nil && a.rows == &g.Data[g.Sums] }
+// hasLoadedFactors reports whether Optimizer.Ahead has already loaded g's
+// per-example inputs and output gradients into the kernels that compute weight
+// gradients from them.
+func (u *earlyUpdate) hasLoadedFactors(g gradient.Vector) bool {
+	return u.loadedGradientFactorsAddr != nil && u.loadedGradientFactorsAddr == &g.Data[g.Sums]
+}
 
-// check panics if another update is ahead.
-func (a *ahead) check(s *State, at Step) {
-	if a.state != nil && (a.state != s || a.at != at) {
-		panic(fmt.Sprintf("optim: step %+v of state %p while step %+v of state %p is ahead: call Undo first", at, s, a.at, a.state))
+// panicIfOtherUpdatePending panics if Optimizer.Ahead has begun an update of a
+// different state or step, and that update is neither finished nor undone.
+func (u *earlyUpdate) panicIfOtherUpdatePending(s *State, step Step) {
+	if u.state != nil && (u.state != s || u.step != step) {
+		panic(fmt.Sprintf("optim: step %+v of state %p while step %+v of state %p is ahead: call Undo first", step, s, u.step, u.state))
 	}
 }
 
-func (a *ahead) forget() { a.state, a.rows = nil, nil }
+func (u *earlyUpdate) reset() { u.state, u.loadedGradientFactorsAddr = nil, nil }

@@ -6,75 +6,117 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// A rule that clips needs the products of the factors twice: for the gradient's norm, and then for
-// the update. Their work grows with the batch, and so with the cluster. An optimizer that has the
-// memory computes them once and keeps them, and can begin while the sums still arrive.
+// The gradient of a large fully connected layer is sent as factors: each
+// example's input and output gradient. Multiplying the factors expands them to
+// the weight gradient. With clipping by norm, the Optimizer needs the expanded
+// gradient twice: for the norm, and then for the update. The cost of expanding
+// grows with the batch size, and so with the cluster. If memory allows, the
+// Optimizer therefore expands the gradient once and caches it. It can then also
+// begin while the rest of the gradient is still arriving.
 
-// keepFrom is the smallest batch whose products are kept. Below it, computing them again takes
-// about as long as writing and reading them.
-const keepFrom = 256
+// minBatchForExpansionCache is the smallest batch size for which the Optimizer
+// caches the weight gradients that it computes from per-example inputs and
+// output gradients. For smaller batches, recomputing the weight gradients takes
+// about as long as writing and reading the cache.
+const minBatchForExpansionCache = 256
 
-// kept are the products of one gradient.
-type kept struct {
-	allowed  bool
-	rows     *float32  // the first factor of that gradient; nil: there is none
-	whole    bool      // all tasks are done, and the next gradient may have the same address
-	done     []bool    // by task: its products are here, and its squares are summed
-	first    int       // the parameter that products[0] belongs to
-	products []float32 // from the first product to the last
+// expandedGradientCache holds the weight gradients that the Optimizer computed
+// from one step's per-example inputs and output gradients (the factors) to find
+// the gradient norm. The update of the same step reuses them. The cache belongs
+// to one Optimizer, and holds at most one gradient.
+type expandedGradientCache struct {
+	enabled bool
+	// sourceFactorsAddr identifies the gradient that is cached, by the address
+	// of its first per-example factor. It is nil if the cache is empty.
+	sourceFactorsAddr *float32
+	// isComplete is true once the whole gradient has been expanded into the
+	// cache and its norm computed. The next norm computation then starts afresh
+	// even if its gradient has the same address, because gradient buffers are
+	// reused.
+	isComplete bool
+	// doneByTask says, for each parallel task, whether the task has cached its
+	// range of the weight gradient and summed the range's squares.
+	doneByTask []bool
+	// firstParam is the index, in the parameter vector, of the parameter whose
+	// gradient is cached in values[0].
+	firstParam int
+	// values holds the cached gradient, with one element for each parameter
+	// from the start of the first factored fully connected layer to the end of
+	// the last one.
+	values []float32
 }
 
-// KeepProducts lets the optimizer use KeptFloats more memory to save time. No bit changes. Apply
-// must then follow Gradient or Mean of the same gradient.
-func (o *Optimizer) KeepProducts() { o.kept.allowed = true }
+// KeepProducts lets the Optimizer cache the weight gradients that it computes
+// from per-example factors (see package gradient) for the gradient norm, and
+// reuse them in the update. The cache saves time, takes KeptFloats floats of
+// memory, and does not change results. After KeepProducts, each call of Apply
+// must follow a call of Gradient or Mean with the same gradient.
+func (o *Optimizer) KeepProducts() { o.expandedGradientCache.enabled = true }
 
-// KeptFloats is the memory that KeepProducts takes for a batch.
-func KeptFloats(r Rule, f *gradient.Form, batch int) int {
-	if r.MaxNorm() == 0 || len(f.Products) == 0 || batch < keepFrom {
+// KeptFloats returns the size, in floats, of the weight-gradient cache that
+// Optimizer.KeepProducts enables. The size is 0 if the rule does not clip by
+// norm, if no layer's gradient is factored, or if the batch is too small for
+// caching to pay.
+func KeptFloats(r Rule, f *gradient.Form, batchSize int) int {
+	if r.MaxNorm() == 0 || len(f.Products) == 0 || batchSize < minBatchForExpansionCache {
 		return 0
 	}
 	last := f.Products[len(f.Products)-1]
 	return last.First + last.Len() - f.Products[0].First
 }
 
-// keeps reports whether the products of g are to be kept.
-func (o *Optimizer) keeps(g gradient.Vector) bool {
-	return o.kept.allowed && KeptFloats(o.rule, g.Form, g.Examples()) > 0
+// shouldCacheExpandedGradient reports whether the Optimizer should cache the
+// weight gradients that it computes from g's per-example factors: KeepProducts
+// must have been called, and caching must pay for this gradient.
+func (o *Optimizer) shouldCacheExpandedGradient(g gradient.Vector) bool {
+	return o.expandedGradientCache.enabled && KeptFloats(o.rule, g.Form, g.Examples()) > 0
 }
 
-// of reports whether these are the products of g.
-func (k *kept) of(g gradient.Vector) bool { return len(g.Data) > g.Sums && k.rows == &g.Data[g.Sums] }
-
-// window returns the gradient of parameters [low, high).
-func (k *kept) window(low, high int) []float32 { return k.products[low-k.first : high-k.first] }
-
-// beginSquares prepares the tasks that sum the squares of g, unless squareAhead has.
-func (o *Optimizer) beginSquares(g gradient.Vector) {
-	k := &o.kept
-	if k.of(g) && !k.whole {
-		return
-	}
-	o.factors.take(g)
-	o.squares = floats.Grown(o.squares, digest.Leaves(g.Params))
-	k.rows, k.whole = nil, false
-	if !o.keeps(g) {
-		return
-	}
-	if n := KeptFloats(o.rule, g.Form, g.Examples()); len(k.products) < n {
-		k.products = floats.Make(n)
-	}
-	k.rows, k.first, k.done = &g.Data[g.Sums], g.Products[0].First, o.noneDone(k.done)
+// isForGradient reports whether the cached weight gradients were computed from
+// g, judging by g's address.
+func (c *expandedGradientCache) isForGradient(g gradient.Vector) bool {
+	return len(g.Data) > g.Sums && c.sourceFactorsAddr == &g.Data[g.Sums]
 }
 
-// squareAhead is Ahead for a rule that clips. It does not change s.
-func (o *Optimizer) squareAhead(s *State, g gradient.Vector, have func(first, end int) bool) (more bool) {
-	if !o.keeps(g) || !have(g.Sums, len(g.Data)) {
+// gradientRange returns the part of the cache that holds the gradient of
+// parameters [low, high).
+func (c *expandedGradientCache) gradientRange(low, high int) []float32 {
+	return c.values[low-c.firstParam : high-c.firstParam]
+}
+
+// prepareGradientNorm sets up the buffers for the parallel tasks that compute
+// the norm of the gradient g. It does nothing if computeGradientNormEarly has
+// already begun that computation for g.
+func (o *Optimizer) prepareGradientNorm(g gradient.Vector) {
+	c := &o.expandedGradientCache
+	if c.isForGradient(g) && !c.isComplete {
+		return
+	}
+	o.factoredLayers.loadFactors(g)
+	o.gradSquareSumByLeaf = floats.Grown(o.gradSquareSumByLeaf, digest.Leaves(g.Params))
+	c.sourceFactorsAddr, c.isComplete = nil, false
+	if !o.shouldCacheExpandedGradient(g) {
+		return
+	}
+	if n := KeptFloats(o.rule, g.Form, g.Examples()); len(c.values) < n {
+		c.values = floats.Make(n)
+	}
+	c.sourceFactorsAddr, c.firstParam, c.doneByTask = &g.Data[g.Sums], g.Products[0].First, o.resetTaskDoneFlags(c.doneByTask)
+}
+
+// computeGradientNormEarly implements Ahead for update rules that clip by norm,
+// which cannot update any parameter before the whole gradient is known. It does
+// a bounded amount of work on the norm of the partly received gradient g,
+// caches the weight gradients that it expands, and reports whether more work is
+// ready. It does not modify s.
+func (o *Optimizer) computeGradientNormEarly(s *State, g gradient.Vector, hasArrived func(first, end int) bool) (hasMoreWork bool) {
+	if !o.shouldCacheExpandedGradient(g) || !hasArrived(g.Sums, len(g.Data)) {
 		return false
 	}
 	o.state, o.grad = s, g
-	defer o.end()
-	o.beginSquares(g)
-	more = o.chooseSlice(o.kept.done, have, true)
-	o.run(len(o.ahead.slice)*o.factors.span(), o.factors.span(), func(i int) { o.squareLeaves(o.ahead.slice[i]) })
-	return more
+	defer o.clearCallState()
+	o.prepareGradientNorm(g)
+	hasMoreWork = o.selectReadyTasks(o.expandedGradientCache.doneByTask, hasArrived, true)
+	o.runLeafTasks(len(o.earlyUpdate.selectedTasks)*o.factoredLayers.leavesPerTask(), o.factoredLayers.leavesPerTask(), func(i int) { o.sumTaskSquaresOnce(o.earlyUpdate.selectedTasks[i]) })
+	return hasMoreWork
 }

@@ -9,120 +9,148 @@ import (
 	"convoy/kernels"
 )
 
-// factors are the layers whose gradient has factors. Their products are computed some leaves
-// at a time, where they are used.
-type factors struct {
-	form     *gradient.Form // of products
-	products []product
+// factoredLayers holds the fully connected layers whose gradient is sent in
+// factored form: as each example's input and output gradient (the factors),
+// instead of their summed outer product. The Optimizer multiplies the factors
+// on demand, for one range of weights at a time, so the full weight gradient
+// need not be stored.
+type factoredLayers struct {
+	// form is the gradient layout for which the list of factored layers was
+	// built.
+	form   *gradient.Form
+	layers []factoredLayer
 }
 
-type product struct {
+// A factoredLayer is a fully connected layer whose weight gradient is computed
+// on demand from each example's input and output gradient.
+type factoredLayer struct {
 	*kernels.LinearFactors
-	first, end int // among the parameters
+	// firstParam and endParam give the layer's weights and bias as the range
+	// [firstParam, endParam) of the network's parameter vector.
+	firstParam, endParam int
 }
 
-// factorSpan is how many leaves a task computes. With fewer, the layer's input would be read
+// factoredLeavesPerTask is the size of one parallel task, in 64 KiB leaves of
+// the parameter vector, when weight gradients must be computed from per-example
+// inputs and output gradients. Smaller tasks would re-read the layer's inputs
 // too often.
-const factorSpan = 16
+const factoredLeavesPerTask = 16
 
-// shape makes the products of a form.
-func (f *factors) shape(form *gradient.Form) {
+// setForm rebuilds the list of factored fully connected layers for the gradient
+// layout form. It does nothing if the layout has not changed.
+func (f *factoredLayers) setForm(form *gradient.Form) {
 	if f.form != form {
-		f.form, f.products = form, nil
+		f.form, f.layers = form, nil
 		for _, p := range form.Products {
 			layer := kernels.NewLinearFactors(kernels.Linear{I: p.In, O: p.Out})
-			f.products = append(f.products, product{layer, p.First, p.First + p.Len()})
+			f.layers = append(f.layers, factoredLayer{layer, p.First, p.First + p.Len()})
 		}
 	}
 }
 
-// take sets the factors of g.
-func (f *factors) take(g gradient.Vector) {
-	f.shape(g.Form)
+// loadFactors gives each factored fully connected layer its per-example inputs
+// and output gradients from g, so that the layer can compute its weight
+// gradient.
+func (f *factoredLayers) loadFactors(g gradient.Vector) {
+	f.setForm(g.Form)
 	for i, p := range g.Products {
-		f.products[i].Set(g.Rows(g.Data)[p.At:], g.Row, g.Cuts)
+		f.layers[i].Set(g.Rows(g.Data)[p.At:], g.Row, g.Cuts)
 	}
 }
 
-// span is the number of leaves of a task.
-func (f *factors) span() int {
-	if len(f.products) == 0 {
+// leavesPerTask returns the size of one parallel task, in 64 KiB leaves of the
+// parameter vector: 1 for a dense gradient, and factoredLeavesPerTask if any
+// layer's gradient is factored.
+func (f *factoredLayers) leavesPerTask() int {
+	if len(f.layers) == 0 {
 		return 1
 	}
-	return factorSpan
+	return factoredLeavesPerTask
 }
 
-// part returns the range of a task's parameters, of n in all.
-func (f *factors) part(task, n int) (low, high int) {
-	size := f.span() * digest.LeafFloats
-	return task * size, min((task+1)*size, n)
+// taskParamRange returns the range [low, high) of the parameter vector that a
+// parallel task processes. numParams is the length of the vector.
+func (f *factoredLayers) taskParamRange(task, numParams int) (low, high int) {
+	size := f.leavesPerTask() * digest.LeafFloats
+	return task * size, min((task+1)*size, numParams)
 }
 
-// next returns the product that parameter low belongs to, or nil, and the end of the
-// parameters up to high that belong to the same.
-func (f *factors) next(low, high int) (end int, p *product) {
-	for i := range f.products {
-		p := &f.products[i]
+// nextSegment returns the longest prefix [low, end) of the parameter range
+// [low, high) that lies either within one layer with a factored gradient, or
+// outside all such layers. p is that layer, or nil if the prefix has a dense
+// gradient.
+func (f *factoredLayers) nextSegment(low, high int) (end int, p *factoredLayer) {
+	for i := range f.layers {
+		p := &f.layers[i]
 		switch {
-		case low < p.first:
-			return min(high, p.first), nil
-		case low < p.end:
-			return min(high, p.end), p
+		case low < p.firstParam:
+			return min(high, p.firstParam), nil
+		case low < p.endParam:
+			return min(high, p.endParam), p
 		}
 	}
 	return high, nil
 }
 
-// written has parts of gradients, with products in place of factors.
-var written = sync.Pool{New: func() any { return new([]float32) }}
+// gradientScratchPool recycles temporary buffers that hold a range of a dense
+// gradient, such as a weight gradient computed from its factors or a clamped
+// copy.
+var gradientScratchPool = sync.Pool{New: func() any { return new([]float32) }}
 
-// squareLeaves sums the squares of a task's leaves of the gradient.
-func (o *Optimizer) squareLeaves(task int) {
-	if a := &o.arrived; a.of(o.grad) && a.squared[task] {
-		o.squares[task] = a.squares[task]
+// sumTaskSquaresOnce computes one task's contribution to the gradient norm: the
+// sums of squared gradient elements in the task's parameter range. It skips the
+// work if Arrived or Ahead did it while the gradient was being received.
+func (o *Optimizer) sumTaskSquaresOnce(task int) {
+	if d := &o.incrementalDigest; d.isForGradient(o.grad) && d.isLeafSquareSummed[task] {
+		o.gradSquareSumByLeaf[task] = d.squareSumByLeaf[task]
 		return
 	}
-	keeps := o.kept.rows != nil
-	if keeps {
-		if o.kept.done[task] {
+	cacheGradient := o.expandedGradientCache.sourceFactorsAddr != nil
+	if cacheGradient {
+		if o.expandedGradientCache.doneByTask[task] {
 			return
 		}
-		o.kept.done[task] = true
+		o.expandedGradientCache.doneByTask[task] = true
 	}
-	o.sumSquares(task, o.squares, keeps)
+	o.sumTaskSquares(task, o.gradSquareSumByLeaf, cacheGradient)
 }
 
-// sumSquares writes the sums of a task's leaves to squares, and keeps its products if asked.
-func (o *Optimizer) sumSquares(task int, squares []float64, keeps bool) {
-	low, high := o.factors.part(task, o.grad.Params)
+// sumTaskSquares sums the squared gradient elements of each 64 KiB leaf in a
+// task's parameter range, and stores the sums in squareSumByLeaf. It must
+// compute the weight gradients of factored layers for that. If cacheGradient is
+// true, it saves those weight gradients for the update.
+func (o *Optimizer) sumTaskSquares(task int, squareSumByLeaf []float64, cacheGradient bool) {
+	low, high := o.factoredLayers.taskParamRange(task, o.grad.Params)
 	if o.grad.Unfrozen(low) == o.grad.Unfrozen(high) {
-		clear(squares[low/digest.LeafFloats : digest.Leaves(high)])
+		clear(squareSumByLeaf[low/digest.LeafFloats : digest.Leaves(high)])
 		return
 	}
-	v := written.Get().(*[]float32)
+	v := gradientScratchPool.Get().(*[]float32)
 	*v = floats.Grown(*v, high-low)
 	for at := low; at < high; {
-		end, p := o.factors.next(at, high)
+		end, p := o.factoredLayers.nextSegment(at, high)
 		dst := (*v)[at-low : end-low]
 		if p == nil {
-			o.copySums(dst, at)
+			o.copyDenseGradient(dst, at)
 		} else {
-			p.Write(dst, at-p.first)
+			p.Write(dst, at-p.firstParam)
 		}
-		if p != nil && keeps {
-			copy(o.kept.window(at, end), dst)
+		if p != nil && cacheGradient {
+			copy(o.expandedGradientCache.gradientRange(at, end), dst)
 		}
 		at = end
 	}
 	for i := range digest.Leaves(high - low) {
-		squares[low/digest.LeafFloats+i] = kernels.SumOfSquares(digest.LeafAt(*v, i))
+		squareSumByLeaf[low/digest.LeafFloats+i] = kernels.SumOfSquares(digest.LeafAt(*v, i))
 	}
-	written.Put(v)
+	gradientScratchPool.Put(v)
 }
 
-// copySums writes the gradient of the parameters from low on, which have no factors, to dst.
-// Statistics and frozen parameters get zeros.
-func (o *Optimizer) copySums(dst []float32, low int) {
+// copyDenseGradient copies the gradient of len(dst) parameters, starting at
+// parameter low, to dst. It writes zeros for frozen parameters and for running
+// means and variances. The range must not include a layer whose gradient is
+// factored.
+func (o *Optimizer) copyDenseGradient(dst []float32, low int) {
 	for len(dst) > 0 {
 		frozen := o.grad.Frozen(low, low+len(dst))
 		first, last := o.grad.Window(low, frozen.First)

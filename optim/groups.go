@@ -6,77 +6,94 @@ import (
 	"convoy/kernels"
 )
 
-// grouped is a rule whose settings depend on the tensor or on the step. It has the slots of the job's
-// own rule. In each step, the Optimizer derives a rule for each parameter group.
-type grouped struct {
+// paramGroupRule marks an update rule whose hyperparameters vary by parameter
+// group, as in PyTorch's param_groups, or whose momentum follows a schedule.
+// The embedded Rule, the job's base optimizer, defines the optimizer state. In
+// each step, the Optimizer derives a separate rule for each parameter group
+// from the job's recipe.
+type paramGroupRule struct {
 	Rule
 	recipe *job.Recipe
 }
 
-// gradientRule returns the rule that applies a recipe's gradients, without the average.
-func gradientRule(r job.Recipe) Rule {
-	rule := withoutAverage(r.Optimizer)
+// recipeRuleWithoutEMA returns the update rule that applies a job's gradients,
+// including its parameter groups and momentum schedule, but without the
+// exponential moving average (EMA) of the parameters.
+func recipeRuleWithoutEMA(r job.Recipe) Rule {
+	rule := ruleWithoutEMA(r.Optimizer)
 	if len(r.ParameterGroups) == 0 && len(r.Schedule.Momentum) == 0 {
 		return rule
 	}
-	return grouped{rule, &r}
+	return paramGroupRule{rule, &r}
 }
 
-// groups are the updates of the current step.
-type groups struct {
-	recipe  *job.Recipe   // nil unless the rule is grouped
-	indices []int         // see job.Recipe.GroupsOf
-	updates []groupUpdate // first for the tensors without a group, then for each group
+// paramGroups holds the update rule and hyperparameters of each parameter group
+// for the current optimizer step.
+type paramGroups struct {
+	// recipe is the job configuration that defines the parameter groups. It is
+	// nil if the job has neither parameter groups nor a momentum schedule.
+	recipe *job.Recipe
+	// groupIndexByTensor holds each tensor's index in the recipe's
+	// ParameterGroups, or −1 for a tensor that is in no parameter group.
+	groupIndexByTensor []int
+	// updateByGroup[0] is the update rule for tensors that are in no parameter
+	// group, and updateByGroup[1+i] is the rule for parameter group i.
+	updateByGroup []paramGroupUpdate
 }
 
-// A groupUpdate is a group's rule, with its scalars by role.
-type groupUpdate struct {
-	rule    Rule
-	scalars [gradient.Statistic]kernels.Scalars
+// A paramGroupUpdate is one parameter group's update rule in the current step,
+// with the step's hyperparameters for each tensor role (weight, bias or scale).
+type paramGroupUpdate struct {
+	rule          Rule
+	scalarsByRole [gradient.Statistic]kernels.Scalars
 }
 
-func groupsOf(r Rule) groups {
-	if a, ok := r.(averaged); ok {
+func newParamGroups(r Rule) paramGroups {
+	if a, ok := r.(emaRule); ok {
 		r = a.Rule
 	}
-	g, _ := r.(grouped)
-	return groups{recipe: g.recipe}
+	g, _ := r.(paramGroupRule)
+	return paramGroups{recipe: g.recipe}
 }
 
-// prepare computes the updates of a step.
-func (g *groups) prepare(r Rule, s *State, at Step) {
-	g.updates = g.updates[:0]
+// prepareStep computes the update rule and hyperparameters of every parameter
+// group for one optimizer step.
+func (g *paramGroups) prepareStep(r Rule, s *State, step Step) {
+	g.updateByGroup = g.updateByGroup[:0]
 	if g.recipe == nil {
-		g.add(r, at)
+		g.addRuleUpdate(r, step)
 		return
 	}
-	if g.indices == nil {
-		g.indices, _ = g.recipe.GroupsOf(s.Tensors()) // models.ForRecipe reports the error
+	if g.groupIndexByTensor == nil {
+		// GroupsOf fails if a parameter group names an unknown tensor. The
+		// error is ignored here, because models.ForRecipe reports it.
+		g.groupIndexByTensor, _ = g.recipe.GroupsOf(s.Tensors())
 	}
-	g.derive(job.ParameterGroup{}, at)
+	g.addGroupUpdate(job.ParameterGroup{}, step)
 	for _, group := range g.recipe.ParameterGroups {
-		g.derive(group, at)
+		g.addGroupUpdate(group, step)
 	}
 }
 
-func (g *groups) derive(group job.ParameterGroup, at Step) {
-	o := g.recipe.OptimizerAt(group, at.Before, at.LR)
-	at.LR = o.LR
-	g.add(withoutAverage(o), at)
+func (g *paramGroups) addGroupUpdate(group job.ParameterGroup, step Step) {
+	o := g.recipe.OptimizerAt(group, step.Before, step.LR)
+	step.LR = o.LR
+	g.addRuleUpdate(ruleWithoutEMA(o), step)
 }
 
-func (g *groups) add(r Rule, at Step) {
-	u := groupUpdate{rule: r}
-	for role := range u.scalars {
-		u.scalars[role] = r.At(at, gradient.Role(role))
+func (g *paramGroups) addRuleUpdate(r Rule, step Step) {
+	u := paramGroupUpdate{rule: r}
+	for role := range u.scalarsByRole {
+		u.scalarsByRole[role] = r.At(step, gradient.Role(role))
 	}
-	g.updates = append(g.updates, u)
+	g.updateByGroup = append(g.updateByGroup, u)
 }
 
-// of returns the update of tensor i.
-func (g *groups) of(i int) *groupUpdate {
+// updateForTensor returns the update rule and hyperparameters of the parameter
+// group that contains tensor i.
+func (g *paramGroups) updateForTensor(i int) *paramGroupUpdate {
 	if g.recipe == nil {
-		return &g.updates[0]
+		return &g.updateByGroup[0]
 	}
-	return &g.updates[1+g.indices[i]]
+	return &g.updateByGroup[1+g.groupIndexByTensor[i]]
 }

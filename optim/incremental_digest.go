@@ -6,48 +6,64 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// arrived is what Arrived has done for the next call of Gradient.
-type arrived struct {
-	data    *float32 // the first element of the gradient; nil: nothing is done
-	hashed  []bool   // by leaf of the gradient
-	squared []bool   // by leaf of the parameters
-	leaves  []digest.Leaf
-	squares []float64
+// incrementalDigest holds the hashes and sums of squares that Optimizer.Arrived has
+// computed for the received parts of an incomplete gradient. The next call of
+// Optimizer.Gradient reuses them for the gradient's digest and norm.
+type incrementalDigest struct {
+	// gradientAddr identifies the gradient that the precomputed hashes belong
+	// to, by the address of its first element. It is nil if nothing has been
+	// precomputed.
+	gradientAddr *float32
+	// isLeafHashed says, for each 64 KiB leaf of the gradient vector, whether
+	// leafDigests holds the leaf's hash.
+	isLeafHashed []bool
+	// isLeafSquareSummed says, for each 64 KiB leaf of the parameter vector,
+	// whether squareSumByLeaf holds the sum of the squares of that leaf's
+	// gradient.
+	isLeafSquareSummed []bool
+	leafDigests        []digest.Leaf
+	squareSumByLeaf    []float64
 }
 
-// Arrived does the part of Gradient's work that is possible while g is still arriving, when its
-// elements are in the cache and no step waits for it. have is as for Ahead. Elements that have
-// arrived must not change before the next call of Gradient.
-func (o *Optimizer) Arrived(g gradient.Vector, have func(first, end int) bool) {
-	a := &o.arrived
-	if !a.of(g) {
+// Arrived hashes the received parts of a gradient, and sums their squares for
+// the gradient norm, while the rest is still arriving over the network. At that
+// time the data is in the CPU cache, and the work is off the step's critical
+// path. The next call of Gradient reuses the results, so received elements must
+// not change before that call. hasArrived reports whether elements [first, end)
+// of g.Data have been received.
+func (o *Optimizer) Arrived(g gradient.Vector, hasArrived func(first, end int) bool) {
+	d := &o.incrementalDigest
+	if !d.isForGradient(g) {
 		hashed, squared := digest.Leaves(len(g.Data)), digest.Leaves(g.Params)
-		a.data, a.hashed, a.squared = &g.Data[0], make([]bool, hashed), make([]bool, squared)
-		a.leaves, a.squares = floats.Grown(a.leaves, hashed), floats.Grown(a.squares, squared)
+		d.gradientAddr, d.isLeafHashed, d.isLeafSquareSummed = &g.Data[0], make([]bool, hashed), make([]bool, squared)
+		d.leafDigests, d.squareSumByLeaf = floats.Grown(d.leafDigests, hashed), floats.Grown(d.squareSumByLeaf, squared)
 	}
-	for i, done := range a.hashed {
-		if first := i * digest.LeafFloats; !done && have(first, min(first+digest.LeafFloats, len(g.Data))) {
-			a.hashed[i], a.leaves[i] = true, digest.LeafOf(digest.LeafAt(g.Data, i))
+	for i, done := range d.isLeafHashed {
+		if first := i * digest.LeafFloats; !done && hasArrived(first, min(first+digest.LeafFloats, len(g.Data))) {
+			d.isLeafHashed[i], d.leafDigests[i] = true, digest.LeafOf(digest.LeafAt(g.Data, i))
 		}
 	}
-	if o.rule.MaxNorm() == 0 || len(g.Products) > 0 { // squareAhead multiplies the factors
+	// The gradient norm is needed only for clipping. If a layer's gradient
+	// is factored, computeGradientNormEarly precomputes the norm instead.
+	if o.rule.MaxNorm() == 0 || len(g.Products) > 0 {
 		return
 	}
 	o.grad = g
-	defer o.end()
-	o.factors.shape(g.Form)
-	for i, done := range a.squared {
+	defer o.clearCallState()
+	o.factoredLayers.setForm(g.Form)
+	for i, done := range d.isLeafSquareSummed {
 		if done {
 			continue
 		}
-		if _, whole := o.workOf(i, have, false); whole {
-			o.sumSquares(i, a.squares, false)
-			a.squared[i] = true
+		if _, whole := o.taskCostIfReady(i, hasArrived, false); whole {
+			o.sumTaskSquares(i, d.squareSumByLeaf, false)
+			d.isLeafSquareSummed[i] = true
 		}
 	}
 }
 
-// of reports whether the work was done for g.
-func (a *arrived) of(g gradient.Vector) bool {
-	return len(g.Data) > 0 && a.data == &g.Data[0] && len(a.hashed) == digest.Leaves(len(g.Data))
+// isForGradient reports whether the precomputed hashes belong to the gradient
+// g, judging by g's address and length.
+func (d *incrementalDigest) isForGradient(g gradient.Vector) bool {
+	return len(g.Data) > 0 && d.gradientAddr == &g.Data[0] && len(d.isLeafHashed) == digest.Leaves(len(g.Data))
 }

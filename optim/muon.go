@@ -8,79 +8,96 @@ import (
 	"convoy/kernels/muon"
 )
 
-// muonRule is Muon. Package muon updates the weights of the hidden layers, as matrices of outputs ×
-// inputs (blocks.go). All other tensors get AdamW, at a share of the learning rate.
+// muonRule is the Muon optimizer. Package muon updates the weights of the
+// hidden layers, viewed as matrices of outputs × inputs (see muon_blocks.go).
+// All other tensors are updated by AdamW, at a fraction of the learning rate.
 type muonRule struct {
 	Adam
-	matrices  muon.Settings
-	blockRows int
+	matrixSettings muon.Settings
+	maxBlockRows   int
 }
 
 const (
-	// adamShare is AdamW's share of the rate.
-	adamShare = 0.25
-	// AdamW moves an output by its rate times the number of inputs. So the share falls for layers with
-	// more than usualInputs.
-	usualInputs = 128
-	// A matrix has at least minMatrixSide outputs and inputs.
-	minMatrixSide = 4
+	// muonAdamLRFactor multiplies the learning rate for the tensors that the
+	// Muon optimizer updates with AdamW, such as biases and the first and last
+	// layers.
+	muonAdamLRFactor = 0.25
+	// muonAdamReferenceFanIn is the fan-in above which the Muon optimizer
+	// lowers the learning rate of AdamW-updated weights in proportion. An AdamW
+	// step changes a layer's output by about the learning rate times the
+	// fan-in.
+	muonAdamReferenceFanIn = 128
+	// minMuonMatrixDim is the smallest number of rows and of columns that a
+	// weight matrix needs for Muon to orthogonalise it. Narrower matrices are
+	// updated by AdamW.
+	minMuonMatrixDim = 4
 )
 
 func newMuon(o job.Optimizer) Rule {
-	m := muonRule{Adam: newAdam(o), matrices: muon.Settings{Momentum: o.Momentum, Nesterov: o.Nesterov}}
+	m := muonRule{Adam: newAdam(o), matrixSettings: muon.Settings{Momentum: o.Momentum, Nesterov: o.Nesterov}}
 	m.Decoupled = true
-	m.matrices.Iterations, m.blockRows = o.Orthogonalisation()
+	m.matrixSettings.Iterations, m.maxBlockRows = o.Orthogonalisation()
 	return m
 }
 
-// Slots has other names than Adam's, because neither optimizer can continue the other's state. The
-// second slot of a matrix stays 0.
+// Slots returns the names of Muon's two state vectors. The names differ from
+// Adam's, because neither optimizer can continue from the other's state. The
+// second vector stays 0 for the matrices that Muon orthogonalises.
 func (muonRule) Slots() []string { return []string{"muon_momentum", "muon_exp_avg_sq"} }
 
-// muonOf finds Muon within the rules that RuleOf has put around it. It returns nil for other optimizers.
-func muonOf(r Rule) *muonRule {
+// unwrapMuonRule returns the Muon update rule inside the wrappers for the
+// moving average, parameter groups and per-role overrides. It returns nil for
+// other optimizers.
+func unwrapMuonRule(r Rule) *muonRule {
 	switch r := r.(type) {
 	case muonRule:
 		return &r
-	case averaged:
-		return muonOf(r.Rule)
-	case grouped:
-		return muonOf(r.Rule)
-	case byRole:
-		return muonOf(r.Rule)
+	case emaRule:
+		return unwrapMuonRule(r.Rule)
+	case paramGroupRule:
+		return unwrapMuonRule(r.Rule)
+	case roleOverrideRule:
+		return unwrapMuonRule(r.Rule)
 	}
 	return nil
 }
 
-func isWeight(t Tensor) bool { return t.Role == gradient.Weight && len(t.Dims) > 1 }
+func isMultiDimWeight(t Tensor) bool { return t.Role == gradient.Weight && len(t.Dims) > 1 }
 
-func shapeOf(t Tensor) muon.Shape { return muon.Shape{Rows: t.Dims[0], Columns: t.Len() / t.Dims[0]} }
+func matrixShape(t Tensor) muon.Shape {
+	return muon.Shape{Rows: t.Dims[0], Columns: t.Len() / t.Dims[0]}
+}
 
-// isMatrix reports whether Muon orthogonalises tensor i. That excludes the first and the last layer,
-// depthwise kernels, and the kernels of a connection table, which have three dimensions.
-func isMatrix(layout []Tensor, i int) bool {
+// isMuonMatrix reports whether Muon orthogonalises the update of tensor i. Muon
+// handles only the weights of hidden layers. It skips the first and last
+// layers, very narrow matrices, depthwise kernels, and the three-dimensional
+// kernels of a sparsely connected convolution (as in LeNet-5).
+func isMuonMatrix(layout []Tensor, i int) bool {
 	t := layout[i]
-	if !isWeight(t) || len(t.Dims) == 3 || t.Dims[1] == 1 {
+	if !isMultiDimWeight(t) || len(t.Dims) == 3 || t.Dims[1] == 1 {
 		return false
 	}
-	hidden := slices.ContainsFunc(layout[:i], isWeight) && slices.ContainsFunc(layout[i+1:], isWeight)
-	return hidden && min(shapeOf(t).Rows, shapeOf(t).Columns) >= minMatrixSide
+	hidden := slices.ContainsFunc(layout[:i], isMultiDimWeight) && slices.ContainsFunc(layout[i+1:], isMultiDimWeight)
+	return hidden && min(matrixShape(t).Rows, matrixShape(t).Columns) >= minMuonMatrixDim
 }
 
-// adamShareOf returns the share of the rate for a tensor that is no matrix.
-func adamShareOf(t Tensor) float32 {
-	if !isWeight(t) {
-		return adamShare
+// muonAdamLRFactorFor returns the learning-rate multiplier for a tensor that
+// the Muon optimizer updates with AdamW instead of orthogonalising it.
+func muonAdamLRFactorFor(t Tensor) float32 {
+	if !isMultiDimWeight(t) {
+		return muonAdamLRFactor
 	}
-	return adamShare * usualInputs / float32(max(usualInputs, shapeOf(t).Columns))
+	return muonAdamLRFactor * muonAdamReferenceFanIn / float32(max(muonAdamReferenceFanIn, matrixShape(t).Columns))
 }
 
-// cut returns the blocks of a matrix, which are orthogonalised separately. The work for each weight grows
-// with the shorter side of its block, so that is at most blockRows.
-func (m *muonRule) cut(s muon.Shape, yield func(firstRow int, block muon.Shape)) {
+// splitIntoRowBlocks divides a weight matrix into blocks of rows that Muon
+// orthogonalises separately, and calls yield for each block. The cost per
+// weight grows with the shorter side of its block, so the split keeps that side
+// at most maxBlockRows.
+func (m *muonRule) splitIntoRowBlocks(s muon.Shape, yield func(firstRow int, block muon.Shape)) {
 	parts := 1
-	if s.Columns > m.blockRows {
-		parts = (s.Rows + m.blockRows - 1) / m.blockRows
+	if s.Columns > m.maxBlockRows {
+		parts = (s.Rows + m.maxBlockRows - 1) / m.maxBlockRows
 	}
 	for i := range parts {
 		first, end := i*s.Rows/parts, (i+1)*s.Rows/parts
@@ -88,10 +105,11 @@ func (m *muonRule) cut(s muon.Shape, yield func(firstRow int, block muon.Shape))
 	}
 }
 
-// MatrixCost returns what Muon needs beyond AdamW: the multiply-adds of a step, and the floats of each
-// thread's work space. Both are 0 for other rules.
-func MatrixCost(r Rule, layout []gradient.Tensor) (macs int64, scratch int) {
-	m := muonOf(r)
+// MatrixCost returns the extra cost of the Muon optimizer compared with AdamW:
+// the multiply-adds per step, and the scratch floats per thread. Both are 0 for
+// other optimizers.
+func MatrixCost(r Rule, layout []gradient.Tensor) (macs int64, scratchFloats int) {
+	m := unwrapMuonRule(r)
 	if m == nil {
 		return 0, 0
 	}
@@ -100,17 +118,17 @@ func MatrixCost(r Rule, layout []gradient.Tensor) (macs int64, scratch int) {
 		tensors[i] = Tensor(t)
 	}
 	for i, t := range tensors {
-		if t.Frozen || !isMatrix(tensors, i) {
+		if t.Frozen || !isMuonMatrix(tensors, i) {
 			continue
 		}
-		m.cut(shapeOf(t), func(_ int, block muon.Shape) {
-			macs += block.MACs(m.matrices.Iterations)
+		m.splitIntoRowBlocks(matrixShape(t), func(_ int, block muon.Shape) {
+			macs += block.MACs(m.matrixSettings.Iterations)
 			floats := block.ScratchFloats()
 			if t.Factors {
 				floats += block.Rows * block.Columns
 			}
-			scratch = max(scratch, floats)
+			scratchFloats = max(scratchFloats, floats)
 		})
 	}
-	return macs, scratch
+	return macs, scratchFloats
 }

@@ -10,55 +10,66 @@ import (
 	"convoy/kernels/muon"
 )
 
-// A block is some rows of a matrix, which Muon updates together. Blocks are updated before all other
-// parameters, each by one thread. They follow from the recipe, so threads change no bit.
-type block struct {
+// A muonBlock is a range of rows of a weight matrix that the Muon optimizer
+// orthogonalises together. Each step updates these blocks before all other
+// parameters, each block on one thread. The division into blocks depends only
+// on the job's configuration, so the number of threads does not change the
+// result.
+type muonBlock struct {
 	muon.Shape
-	low, high int // its parameters
-	scalars   kernels.Scalars
+	// firstParam and endParam give the matrix rows of the Muon block as the
+	// range [firstParam, endParam) of the parameter vector.
+	firstParam, endParam int
+	scalars              kernels.Scalars
 }
 
-// addBlocks lists the blocks of a matrix that begins at a parameter.
-func (o *Optimizer) addBlocks(t Tensor, low int, scalars kernels.Scalars) {
-	o.muon.cut(shapeOf(t), func(row int, s muon.Shape) {
-		o.blocks = append(o.blocks, block{s, low + row*s.Columns, low + (row+s.Rows)*s.Columns, scalars})
+// addMuonBlocks splits the weight matrix t into row blocks for the Muon
+// optimizer, and appends them to o.muonBlocks. low is the matrix's offset in
+// the parameter vector.
+func (o *Optimizer) addMuonBlocks(t Tensor, low int, scalars kernels.Scalars) {
+	o.muon.splitIntoRowBlocks(matrixShape(t), func(row int, s muon.Shape) {
+		o.muonBlocks = append(o.muonBlocks, muonBlock{s, low + row*s.Columns, low + (row+s.Rows)*s.Columns, scalars})
 	})
 }
 
-// sortBlocks puts the largest blocks first, so that the threads end together.
-func (o *Optimizer) sortBlocks() {
-	slices.SortStableFunc(o.blocks, func(a, b block) int { return cmp.Compare(b.high-b.low, a.high-a.low) })
+// sortMuonBlocksLargestFirst orders Muon's matrix row blocks by decreasing
+// size, so that the threads that update them finish at about the same time.
+func (o *Optimizer) sortMuonBlocksLargestFirst() {
+	slices.SortStableFunc(o.muonBlocks, func(a, b muonBlock) int { return cmp.Compare(b.endParam-b.firstParam, a.endParam-a.firstParam) })
 }
 
-// runBlocks calls task for some blocks. Each of them is worth a thread.
-func (o *Optimizer) runBlocks(count int, task func(int)) {
-	o.run(count*sharedLeaves, sharedLeaves, task)
+// runMuonBlockTasks calls task(0) … task(count−1), one call for each Muon
+// matrix block. It always uses the thread pool, if there is one, because a
+// single block is enough work for a thread.
+func (o *Optimizer) runMuonBlockTasks(count int, task func(int)) {
+	o.runLeafTasks(count*minLeavesForParallelRun, minLeavesForParallelRun, task)
 }
 
-// updateBlock updates block i, unless Ahead has.
-func (o *Optimizer) updateBlock(i int) {
-	if o.ahead.did(i) {
+// updateMuonBlock applies the Muon step to matrix row block i, unless
+// Optimizer.Ahead has already updated that block.
+func (o *Optimizer) updateMuonBlock(i int) {
+	if o.earlyUpdate.isTaskDone(i) {
 		return
 	}
-	b, s := &o.blocks[i], o.state
-	for leaf := b.low / digest.LeafFloats; leaf < digest.Leaves(b.high); leaf++ {
-		s.keep(leaf)
+	b, s := &o.muonBlocks[i], o.state
+	for leaf := b.firstParam / digest.LeafFloats; leaf < digest.Leaves(b.endParam); leaf++ {
+		s.copyLeafToSnapshots(leaf)
 	}
 	var grad []float32
-	switch _, product := o.factors.next(b.low, b.high); {
-	case product == nil:
-		first, last := o.grad.Window(b.low, b.high)
+	switch _, layer := o.factoredLayers.nextSegment(b.firstParam, b.endParam); {
+	case layer == nil:
+		first, last := o.grad.Window(b.firstParam, b.endParam)
 		grad = o.grad.Data[first:last]
-	case o.kept.rows != nil:
-		grad = o.kept.window(b.low, b.high)
+	case o.expandedGradientCache.sourceFactorsAddr != nil:
+		grad = o.expandedGradientCache.gradientRange(b.firstParam, b.endParam)
 	default:
-		v := written.Get().(*[]float32)
-		defer written.Put(v)
-		*v = floats.Grown(*v, b.high-b.low)
+		v := gradientScratchPool.Get().(*[]float32)
+		defer gradientScratchPool.Put(v)
+		*v = floats.Grown(*v, b.endParam-b.firstParam)
 		grad = *v
-		product.Write(grad, b.low-product.first)
+		layer.Write(grad, b.firstParam-layer.firstParam)
 	}
-	o.averaging.before(s, b.low, b.high)
-	o.muon.matrices.Update(b.Shape, b.scalars, s.window(0, b.low, b.high), s.window(1, b.low, b.high), grad)
-	o.averaging.after(s, b.low, b.high)
+	o.ema.initRangeIfNeeded(s, b.firstParam, b.endParam)
+	o.muon.matrixSettings.Update(b.Shape, b.scalars, s.vectorRange(0, b.firstParam, b.endParam), s.vectorRange(1, b.firstParam, b.endParam), grad)
+	o.ema.updateRange(s, b.firstParam, b.endParam)
 }

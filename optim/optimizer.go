@@ -11,192 +11,241 @@ import (
 	"convoy/kernels"
 )
 
-// A Runner calls f(0) … f(tasks−1), several at a time if it can, and returns after the
-// last. kernels.Pool is one.
+// A Runner is a thread pool. Run calls f(0) … f(tasks−1), in parallel if
+// possible, and returns when all calls have finished. kernels.Pool implements
+// Runner.
 type Runner interface {
 	Run(tasks int, f func(task int))
 }
 
-// An Optimizer applies gradients to states by a rule, and computes the digests of both. It
-// works leaf by leaf, so that it digests what is still in the cache. It keeps its memory,
-// and serves one caller at a time.
+// An Optimizer applies gradients to training states according to a Rule, and
+// computes the digests (hashes) of gradients and states. It updates and hashes
+// one digest leaf (64 KiB of a vector) after another, so the hash reads data
+// that is still in the CPU cache.
+//
+// An Optimizer reuses its buffers between calls, and is not safe for concurrent
+// use. Its results do not depend on the number of threads.
 type Optimizer struct {
-	rule                               Rule
-	muon                               *muonRule // within rule; nil for other optimizers
-	slots                              int
-	runner                             Runner
-	gradientTask, squaresTask, updates func(task int)
-	meanPieces, updatePieces           func(i int)
-	aheadTask, blockTask               func(i int)
-	groups                             groups
-	ahead                              ahead
-	kept                               kept
-	arrived                            arrived
-	stageDigests                       stageDigests
+	rule Rule
+	// muon is the Muon update rule, unwrapped from the Optimizer's rule. It is
+	// nil if the optimizer is not Muon.
+	muon     *muonRule
+	numSlots int
+	runner   Runner
+	// hashGradientLeafFunc and the other fields that end in Func hold the
+	// Optimizer's methods that the thread pool runs. New binds the methods
+	// once, so that a training step allocates no closures.
+	hashGradientLeafFunc, sumSquaresFunc, updateAndHashStateFunc func(task int)
+	computeMeanPieceFunc, updateStatePieceFunc                   func(i int)
+	earlyUpdateFunc, updateMuonBlockFunc                         func(i int)
+	paramGroups                                                  paramGroups
+	earlyUpdate                                                  earlyUpdate
+	expandedGradientCache                                        expandedGradientCache
+	incrementalDigest                                            incrementalDigest
+	stageDigestCache                                             stageDigestCache
 
-	// The state of the current call.
-	state          *State
-	spans          []span // of its parameters
-	blocks         []block
-	averaging      averaging
-	grad           gradient.Vector
-	factors        factors // of grad
-	total          Total   // writes the sum that grad is the mean of; nil: grad holds it
-	divisor        float32 // divides that sum; 0: grad is a mean already
-	round          bool    // whether to round grad to bfloat16
-	infinite       atomic.Bool
-	update, digest bool
-	leaves         [][]digest.Leaf // of the parameters, or of grad, and of each slot
-	hashed         []digest.Hashed
-	squares        []float64 // sums of the squares of each leaf of the gradient
+	// state is the training state that the Optimizer's current call updates or
+	// hashes. This field and the following ones pass the arguments and results
+	// of that call to and from the thread pool's tasks.
+	state *State
+	// paramSpans divides the parameter vector into consecutive ranges that the
+	// current step updates with the same hyperparameters.
+	paramSpans []paramSpan
+	muonBlocks []muonBlock
+	ema        emaUpdate
+	grad       gradient.Vector
+	// factoredLayers computes the weight gradients of the fully connected
+	// layers for which the current gradient holds only per-example inputs and
+	// output gradients.
+	factoredLayers factoredLayers
+	// writeGradientSum writes the summed gradient that the Optimizer is
+	// averaging into grad. It is nil if grad already holds the sum.
+	writeGradientSum Total
+	// meanDivisor is the number of examples by which the Optimizer divides the
+	// summed gradient. It is 0 if the gradient is already a mean.
+	meanDivisor                        float32
+	roundToBF16                        bool
+	sawNonFinite                       atomic.Bool
+	shouldUpdateState, shouldHashState bool
+	// leafDigestsByVector holds the hash of each 64 KiB leaf of the vectors
+	// being hashed. Index 0 is for the parameters or the gradient, and index
+	// 1+i is for optimizer state vector i.
+	leafDigestsByVector [][]digest.Leaf
+	hashedVectors       []digest.Hashed
+	// gradSquareSumByLeaf holds the sum of the squared gradient elements for
+	// each 64 KiB leaf of the parameter vector. The sums add up to the squared
+	// gradient norm, which clipping needs.
+	gradSquareSumByLeaf []float64
 }
 
-// A Total writes the elements from first on of a sum of gradients into dst. It is
-// called for several parts at a time.
+// A Total is a callback that writes one range of a summed gradient into dst:
+// len(dst) elements, starting at index first. The Optimizer calls it
+// concurrently for different ranges.
 type Total func(dst []float32, first int)
 
-// sharedLeaves is the smallest number of leaves that is worth a few threads.
-const sharedLeaves = 8
+// minLeavesForParallelRun is the smallest amount of work, in 64 KiB leaves of a
+// vector, that is worth dividing among a few threads. Less work runs on the
+// calling goroutine, unless the thread pool is large.
+const minLeavesForParallelRun = 8
 
-// maxFactor is the power of 2 that no factor may reach. No sum of products of smaller
-// factors is infinite.
-const maxFactor = 50
+// factorMagnitudeLimitLog2 bounds the per-example inputs and output gradients
+// (the factors) that are sent in place of a fully connected layer's weight
+// gradient. A factor of magnitude 2^50 or more counts as not finite. Below that
+// limit, the sum of the factors' products cannot overflow float32.
+const factorMagnitudeLimitLog2 = 50
 
-// New returns an optimizer that divides its work among runner's threads. If runner is
-// nil, the caller's goroutine does all of it.
+// New returns an Optimizer for the update rule r that divides its work among
+// runner's threads. If runner is nil, all work runs on the calling goroutine.
 func New(r Rule, runner Runner) *Optimizer {
-	o := &Optimizer{rule: r, groups: groupsOf(r), slots: len(r.Slots()), runner: runner, leaves: make([][]digest.Leaf, 1)}
-	o.gradientTask, o.squaresTask, o.updates = o.gradientLeaf, o.squareLeaves, o.stateLeaves
-	o.aheadTask, o.meanPieces, o.updatePieces = o.saveAndUpdate, o.meanPiece, o.updatePiece
-	o.muon, o.blockTask = muonOf(r), o.updateBlock
+	o := &Optimizer{rule: r, paramGroups: newParamGroups(r), numSlots: len(r.Slots()), runner: runner, leafDigestsByVector: make([][]digest.Leaf, 1)}
+	o.hashGradientLeafFunc, o.sumSquaresFunc, o.updateAndHashStateFunc = o.averageAndHashGradientLeaf, o.sumTaskSquaresOnce, o.updateAndHashTaskLeaves
+	o.earlyUpdateFunc, o.computeMeanPieceFunc, o.updateStatePieceFunc = o.saveAndUpdateSelectedTask, o.computeMeanPiece, o.updateStatePiece
+	o.muon, o.updateMuonBlockFunc = unwrapMuonRule(r), o.updateMuonBlock
 	return o
 }
 
-// Apply updates s with a gradient, which it does not change. With wantDigest it returns
-// the digest of the new state. After Ahead it does only the rest.
-func (o *Optimizer) Apply(s *State, g gradient.Vector, at Step, wantDigest bool) (sum digest.Sum) {
-	o.begin(s, g, at)
-	defer o.end()
-	if !o.kept.whole || !o.kept.of(g) {
-		o.kept.rows = nil
+// Apply performs one optimizer step: it updates the training state s with the
+// mean gradient g, and does not modify g. If wantDigest is true, Apply returns
+// the digest (hash) of the new state. If Ahead has already updated some
+// parameters for this step, Apply updates only the remaining ones.
+func (o *Optimizer) Apply(s *State, g gradient.Vector, step Step, wantDigest bool) (stateDigest digest.Sum) {
+	o.beginUpdate(s, g, step)
+	defer o.clearCallState()
+	if !o.expandedGradientCache.isComplete || !o.expandedGradientCache.isForGradient(g) {
+		o.expandedGradientCache.sourceFactorsAddr = nil
 	}
-	if o.kept.rows == nil && !o.ahead.hasRows(g) {
-		o.factors.take(g)
+	if o.expandedGradientCache.sourceFactorsAddr == nil && !o.earlyUpdate.hasLoadedFactors(g) {
+		o.factoredLayers.loadFactors(g)
 	}
 	if o.muon != nil {
-		o.runBlocks(len(o.blocks), o.blockTask)
-		o.ahead.forget()
+		o.runMuonBlockTasks(len(o.muonBlocks), o.updateMuonBlockFunc)
+		o.earlyUpdate.reset()
 	}
-	o.digest = wantDigest && s.stage == nil
-	if n := len(s.Params); o.inPieces(n) && len(g.Products) == 0 && o.ahead.state == nil {
-		o.runner.Run(piecesOf(n), o.updatePieces)
-		o.update = false
+	o.shouldHashState = wantDigest && s.stage == nil
+	if n := len(s.Params); o.shouldSplitLeaves(n) && len(g.Products) == 0 && o.earlyUpdate.state == nil {
+		o.runner.Run(numLeafPieces(n), o.updateStatePieceFunc)
+		o.shouldUpdateState = false
 	}
-	if o.update || o.digest {
-		o.overState()
+	if o.shouldUpdateState || o.shouldHashState {
+		o.updateAndHashState()
 	}
-	o.ahead.forget()
-	o.kept.rows = nil
+	o.earlyUpdate.reset()
+	o.expandedGradientCache.sourceFactorsAddr = nil
 	if wantDigest {
-		sum = o.sum()
+		stateDigest = o.finishStateDigest()
 	}
-	return sum
+	return stateDigest
 }
 
-// begin prepares a call that updates s.
-func (o *Optimizer) begin(s *State, g gradient.Vector, at Step) {
-	if g.Params != len(s.Params) || len(g.Data) != g.Len(g.Examples()) || len(s.Slots) != o.slots {
-		panic(fmt.Sprintf("optim: a gradient of %d with %d floats for %d parameters, %d slots for %d", g.Params, len(g.Data), len(s.Params), len(s.Slots), o.slots))
+// beginUpdate stores the arguments of an optimizer step in the Optimizer, and
+// computes the step's hyperparameters. It panics if the sizes of the gradient,
+// the state and the update rule do not match.
+func (o *Optimizer) beginUpdate(s *State, g gradient.Vector, step Step) {
+	if g.Params != len(s.Params) || len(g.Data) != g.Len(g.Examples()) || len(s.Slots) != o.numSlots {
+		panic(fmt.Sprintf("optim: a gradient of %d with %d floats for %d parameters, %d slots for %d", g.Params, len(g.Data), len(s.Params), len(s.Slots), o.numSlots))
 	}
-	o.ahead.check(s, at)
-	o.state, o.grad, o.update = s, g, true
-	o.setScalars(at)
-	if o.ahead.state == nil {
-		o.averaging = averagingOf(o.rule, s, at)
+	o.earlyUpdate.panicIfOtherUpdatePending(s, step)
+	o.state, o.grad, o.shouldUpdateState = s, g, true
+	o.buildParamSpans(step)
+	if o.earlyUpdate.state == nil {
+		o.ema = emaUpdateForStep(o.rule, s, step)
 	}
-	o.factors.shape(g.Form)
-	s.forget()
+	o.factoredLayers.setForm(g.Form)
+	s.pruneSnapshots()
 }
 
-func (o *Optimizer) end() { o.state, o.grad = nil, gradient.Vector{} }
+func (o *Optimizer) clearCallState() { o.state, o.grad = nil, gradient.Vector{} }
 
-// Digest is s.Digest().
+// Digest returns the same hash of the training state as s.Digest, but computes
+// it with the Optimizer's threads and buffers.
 func (o *Optimizer) Digest(s *State) digest.Sum {
-	o.state, o.update, o.digest = s, false, s.stage == nil
-	if o.digest {
-		o.overState()
+	o.state, o.shouldUpdateState, o.shouldHashState = s, false, s.stage == nil
+	if o.shouldHashState {
+		o.updateAndHashState()
 	}
-	sum := o.sum()
+	sum := o.finishStateDigest()
 	o.state = nil
 	return sum
 }
 
-// Gradient returns digest.OfGradient of g, and the clip factor of the gradient.
-func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (sum digest.Gradient, clip float32) {
+// Gradient returns the digest (hash) of the mean gradient g, as
+// digest.OfGradient computes it, and the factor by which g must be multiplied
+// to clip its norm. The factor is 1 if g needs no clipping.
+func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (gradDigest digest.Gradient, clipFactor float32) {
 	o.grad = g
-	if !o.arrived.of(g) || o.divisor != 0 {
-		o.arrived.data = nil
+	if !o.incrementalDigest.isForGradient(g) || o.meanDivisor != 0 {
+		o.incrementalDigest.gradientAddr = nil
 	}
-	defer func() { o.arrived.data = nil }()
+	defer func() { o.incrementalDigest.gradientAddr = nil }()
 	count := digest.Leaves(len(g.Data))
-	o.leaves[0] = floats.Grown(o.leaves[0], count)
-	if o.divisor != 0 && o.inPieces(len(g.Data)) {
-		o.runner.Run(piecesOf(len(g.Data)), o.meanPieces)
-		o.divisor = 0
+	o.leafDigestsByVector[0] = floats.Grown(o.leafDigestsByVector[0], count)
+	if o.meanDivisor != 0 && o.shouldSplitLeaves(len(g.Data)) {
+		o.runner.Run(numLeafPieces(len(g.Data)), o.computeMeanPieceFunc)
+		o.meanDivisor = 0
 	}
-	o.run(count, 1, o.gradientTask)
+	o.runLeafTasks(count, 1, o.hashGradientLeafFunc)
 	o.grad = gradient.Vector{}
-	return digest.OfGradientLeaves(o.leaves[0], sums), o.clip(g, 1)
+	return digest.OfGradientLeaves(o.leafDigestsByVector[0], sums), o.clipNormFactor(g, 1)
 }
 
-// clip returns the factor that scales the gradient g ÷ divisor down to the rule's norm. It adds the
-// squares of g's leaves in order:
+// clipNormFactor returns the factor that scales the gradient g ÷ divisor down
+// to the update rule's maximum norm:
 //
-//	min(1, norm/(√Σ/divisor + 10⁻⁶))
+//	min(1, maxNorm/(√Σ/divisor + 10⁻⁶))
 //
-// in float64, rounded to float32.
-func (o *Optimizer) clip(g gradient.Vector, divisor int) float32 {
+// Σ is the sum of the squares of g. To be deterministic, clipNormFactor adds
+// the partial sums of g's 64 KiB leaves in order. It computes in float64, and
+// rounds the result to float32.
+func (o *Optimizer) clipNormFactor(g gradient.Vector, divisor int) float32 {
 	norm := o.rule.MaxNorm()
 	if norm == 0 || len(g.Data) == 0 {
 		return 1
 	}
 	o.grad = g
-	o.beginSquares(g)
-	o.run(len(o.squares), o.factors.span(), o.squaresTask)
-	o.grad, o.kept.whole = gradient.Vector{}, true
+	o.prepareGradientNorm(g)
+	o.runLeafTasks(len(o.gradSquareSumByLeaf), o.factoredLayers.leavesPerTask(), o.sumSquaresFunc)
+	o.grad, o.expandedGradientCache.isComplete = gradient.Vector{}, true
 	total := 0.0
-	for _, s := range o.squares {
+	for _, s := range o.gradSquareSumByLeaf {
 		total += s
 	}
 	return float32(min(1, float64(norm)/(math.Sqrt(total)/float64(divisor)+1e-6)))
 }
 
-// Mean divides the sums of a step's gradient by the number of examples, writes the mean to
-// g, and returns what Gradient returns for it. finite reports whether all elements, and all
-// products of factors, are finite. total writes the sum; nil: g holds it. With round the
-// mean is rounded to bfloat16.
-func (o *Optimizer) Mean(round bool, g gradient.Vector, total Total, sums digest.Sums) (sum digest.Gradient, clip float32, finite bool) {
-	o.divisor, o.total, o.round = float32(sums.Examples), total, round
-	o.infinite.Store(false)
-	sum, clip = o.Gradient(g, sums)
-	o.divisor, o.total = 0, nil
-	return sum, clip, !o.infinite.Load()
+// Mean divides a step's summed gradient by the number of examples, and stores
+// the mean gradient in g. writeSum supplies the sum; if writeSum is nil, g
+// already holds the sum. If roundToBF16 is true, Mean rounds the mean to
+// bfloat16.
+//
+// Mean returns the mean's digest and clip factor, as Gradient does. finite
+// reports whether all gradient elements are finite, including the weight
+// gradients that will be computed from per-example factors (see package
+// gradient).
+func (o *Optimizer) Mean(roundToBF16 bool, g gradient.Vector, writeSum Total, sums digest.Sums) (gradDigest digest.Gradient, clipFactor float32, finite bool) {
+	o.meanDivisor, o.writeGradientSum, o.roundToBF16 = float32(sums.Examples), writeSum, roundToBF16
+	o.sawNonFinite.Store(false)
+	gradDigest, clipFactor = o.Gradient(g, sums)
+	o.meanDivisor, o.writeGradientSum = 0, nil
+	return gradDigest, clipFactor, !o.sawNonFinite.Load()
 }
 
-// MeanPart writes the elements of Mean's result from first on to part, and reports whether
-// they are finite as Mean does.
-func (o *Optimizer) MeanPart(round bool, f *gradient.Form, part []float32, first int, total Total, examples int) (finite bool) {
-	o.divisor, o.total, o.round, o.grad = float32(examples), total, round, gradient.Vector{Form: f}
-	o.infinite.Store(false)
-	o.mean(part, first)
-	o.divisor, o.total, o.grad = 0, nil, gradient.Vector{}
-	return !o.infinite.Load()
+// MeanPart computes one range of the mean gradient that Mean would compute: it
+// writes len(dst) elements, starting at index offset, to dst. It reports
+// whether those elements are finite, by the same test as Mean.
+func (o *Optimizer) MeanPart(roundToBF16 bool, f *gradient.Form, dst []float32, offset int, writeSum Total, numExamples int) (finite bool) {
+	o.meanDivisor, o.writeGradientSum, o.roundToBF16, o.grad = float32(numExamples), writeSum, roundToBF16, gradient.Vector{Form: f}
+	o.sawNonFinite.Store(false)
+	o.computeMeanRange(dst, offset)
+	o.meanDivisor, o.writeGradientSum, o.grad = 0, nil, gradient.Vector{}
+	return !o.sawNonFinite.Load()
 }
 
-// run calls task for count leaves, span at a time.
-func (o *Optimizer) run(count, span int, task func(int)) {
-	tasks := (count + span - 1) / span
-	if o.runner != nil && (count >= sharedLeaves || tasks > 1 && o.threads() >= manyThreads) {
+// runLeafTasks divides numLeaves digest leaves (64 KiB pieces of a vector) into
+// tasks of leavesPerTask leaves, and calls task with each task's index. It uses
+// the thread pool only if there is enough work.
+func (o *Optimizer) runLeafTasks(numLeaves, leavesPerTask int, task func(int)) {
+	tasks := (numLeaves + leavesPerTask - 1) / leavesPerTask
+	if o.runner != nil && (numLeaves >= minLeavesForParallelRun || tasks > 1 && o.numThreads() >= minThreadsForSmallTasks) {
 		o.runner.Run(tasks, task)
 		return
 	}
@@ -205,85 +254,97 @@ func (o *Optimizer) run(count, span int, task func(int)) {
 	}
 }
 
-// gradientLeaf computes a leaf of the mean, if one is wanted, and its digest.
-func (o *Optimizer) gradientLeaf(i int) {
-	if a := &o.arrived; a.data != nil && a.hashed[i] {
-		o.leaves[0][i] = a.leaves[i]
+// averageAndHashGradientLeaf hashes leaf i (a 64 KiB piece) of the gradient. If
+// the gradient is still a sum, it first replaces the leaf by its mean. It
+// reuses the hash if Arrived has already computed it.
+func (o *Optimizer) averageAndHashGradientLeaf(i int) {
+	if d := &o.incrementalDigest; d.gradientAddr != nil && d.isLeafHashed[i] {
+		o.leafDigestsByVector[0][i] = d.leafDigests[i]
 		return
 	}
 	v := digest.LeafAt(o.grad.Data, i)
-	if o.divisor != 0 {
-		o.mean(v, i*digest.LeafFloats)
+	if o.meanDivisor != 0 {
+		o.computeMeanRange(v, i*digest.LeafFloats)
 	}
-	o.leaves[0][i] = digest.LeafOf(v)
+	o.leafDigestsByVector[0][i] = digest.LeafOf(v)
 }
 
-// mean writes the mean's elements from first on to v.
-func (o *Optimizer) mean(v []float32, first int) {
-	if o.total != nil {
-		o.total(v, first)
+// computeMeanRange writes len(dst) elements of the mean gradient, starting at
+// index offset, to dst. It sets sawNonFinite if an element is not finite.
+func (o *Optimizer) computeMeanRange(dst []float32, offset int) {
+	if o.writeGradientSum != nil {
+		o.writeGradientSum(dst, offset)
 	}
-	n := max(0, min(len(v), o.grad.Sums-first))
-	kernels.Divide(v[:n], v[:n], o.divisor)
-	if o.round {
-		o.grad.RoundBF16(v, first)
+	n := max(0, min(len(dst), o.grad.Sums-offset))
+	kernels.Divide(dst[:n], dst[:n], o.meanDivisor)
+	if o.roundToBF16 {
+		o.grad.RoundBF16(dst, offset)
 	}
-	if !finite(v[:n], v[n:]) {
-		o.infinite.Store(true)
+	if !isGradientFinite(dst[:n], dst[n:]) {
+		o.sawNonFinite.Store(true)
 	}
 }
 
-// Finite reports, as Optimizer.Mean does, whether all elements of a whole mean and all products of
-// its factors are finite. The empty gradient of an evaluation counts as finite.
-func Finite(f *gradient.Form, mean []float32) bool {
-	return len(mean) == 0 || finite(mean[:f.Sums], f.Rows(mean))
+// Finite reports whether all elements of a complete mean gradient are finite,
+// including the weight gradients that will be computed from per-example
+// factors. Optimizer.Mean uses the same test. The empty gradient of an
+// evaluation step counts as finite.
+func Finite(f *gradient.Form, meanGradient []float32) bool {
+	return len(meanGradient) == 0 || isGradientFinite(meanGradient[:f.Sums], f.Rows(meanGradient))
 }
 
-func finite(sums, rows []float32) bool { return floats.Finite(sums) && floats.Below(rows, maxFactor) }
+func isGradientFinite(sums, factorRows []float32) bool {
+	return floats.Finite(sums) && floats.Below(factorRows, factorMagnitudeLimitLog2)
+}
 
-// overState updates and digests all leaves of the state, as the call asks.
-func (o *Optimizer) overState() {
+// updateAndHashState makes one parallel pass over the training state. It
+// applies the optimizer step if shouldUpdateState is set, and hashes the
+// parameters and the optimizer state if shouldHashState is set.
+func (o *Optimizer) updateAndHashState() {
 	count := digest.Leaves(len(o.state.Params))
-	if o.digest {
-		for len(o.leaves) <= len(o.state.Slots) {
-			o.leaves = append(o.leaves, nil)
+	if o.shouldHashState {
+		for len(o.leafDigestsByVector) <= len(o.state.Slots) {
+			o.leafDigestsByVector = append(o.leafDigestsByVector, nil)
 		}
-		for i := range o.leaves {
-			o.leaves[i] = floats.Grown(o.leaves[i], count)
+		for i := range o.leafDigestsByVector {
+			o.leafDigestsByVector[i] = floats.Grown(o.leafDigestsByVector[i], count)
 		}
 	}
-	o.run(count, o.factors.span(), o.updates)
+	o.runLeafTasks(count, o.factoredLayers.leavesPerTask(), o.updateAndHashStateFunc)
 }
 
-// stateLeaves updates and digests a task's leaves.
-func (o *Optimizer) stateLeaves(task int) {
-	first, end := o.factors.part(task, len(o.state.Params))
+// updateAndHashTaskLeaves does one task's part of updateAndHashState: it
+// updates the task's range of parameters and optimizer state, and then hashes
+// that range while it is still in the CPU cache.
+func (o *Optimizer) updateAndHashTaskLeaves(task int) {
+	first, end := o.factoredLayers.taskParamRange(task, len(o.state.Params))
 	leaf, last := first/digest.LeafFloats, digest.Leaves(end)
-	if o.update && !o.ahead.did(task) && !o.state.fixed(first, end) {
+	if o.shouldUpdateState && !o.earlyUpdate.isTaskDone(task) && !o.state.isRangeFrozenInStage(first, end) {
 		for i := leaf; i < last; i++ {
-			o.state.keep(i)
+			o.state.copyLeafToSnapshots(i)
 		}
-		o.updateRange(first, end)
+		o.updateParamRange(first, end)
 	}
-	if !o.digest {
+	if !o.shouldHashState {
 		return
 	}
 	for i := leaf; i < last; i++ {
-		o.leaves[0][i] = digest.LeafOf(digest.LeafAt(o.state.Params, i))
+		o.leafDigestsByVector[0][i] = digest.LeafOf(digest.LeafAt(o.state.Params, i))
 		for slot, v := range o.state.Slots {
-			o.leaves[1+slot][i] = digest.LeafOf(digest.LeafAt(v, i))
+			o.leafDigestsByVector[1+slot][i] = digest.LeafOf(digest.LeafAt(v, i))
 		}
 	}
 }
 
-// sum combines the digests of the state's leaves.
-func (o *Optimizer) sum() digest.Sum {
+// finishStateDigest returns the digest of the whole training state, by
+// combining the hashes of the state's 64 KiB leaves.
+func (o *Optimizer) finishStateDigest() digest.Sum {
 	if o.state.stage != nil {
-		return o.stageDigest()
+		return o.stateDigestInStage()
 	}
-	o.hashed = append(o.hashed[:0], digest.Hashed{Name: "params", Len: len(o.state.Params), Leaves: o.leaves[0]})
+	o.hashedVectors = append(o.hashedVectors[:0], digest.Hashed{Name: "params", Len: len(o.state.Params), Leaves: o.leafDigestsByVector[0]})
 	for i, v := range o.state.Slots {
-		o.hashed = append(o.hashed, digest.Hashed{Name: o.state.slot(i), Len: len(v), Leaves: o.leaves[1+i]})
+		o.hashedVectors = append(o.hashedVectors, digest.Hashed{Name: o.state.slotName(i), Len: len(v), Leaves: o.leafDigestsByVector[1+i]})
 	}
-	return digest.OfLeaves(DigestTag, o.hashed...)
+	return digest.OfLeaves(DigestTag, o.hashedVectors...)
 }

@@ -2,38 +2,57 @@ package optim
 
 import "convoy/digest"
 
-// A small network has fewer leaves than a large machine has threads, and the digest of a leaf cannot be
-// divided. So its arithmetic runs first, in pieces of a leaf, and a second run digests the leaves.
+// A small network has fewer digest leaves (64 KiB pieces of a vector that are
+// hashed separately) than a large machine has threads, and one leaf's hash
+// cannot be divided among threads. For such a network, the Optimizer makes two
+// passes: the first does the arithmetic in pieces smaller than a leaf, and the
+// second hashes the leaves.
 const (
-	pieceFloats = digest.LeafFloats / 8
-	manyThreads = 8 // with fewer, that does not pay for moving the values between caches
+	// floatsPerLeafPiece is the number of floats in one task when a vector is
+	// too short to give each thread whole 64 KiB digest leaves.
+	floatsPerLeafPiece = digest.LeafFloats / 8
+	// minThreadsForSmallTasks is the smallest thread pool for which the
+	// Optimizer divides short vectors into small parallel tasks. With fewer
+	// threads, the speed-up does not pay for moving the values between CPU
+	// caches.
+	minThreadsForSmallTasks = 8
 )
 
-// threads returns the number of the runner's threads.
-func (o *Optimizer) threads() int {
+// numThreads returns the size of the Optimizer's thread pool, or 1 if there is
+// no pool or the pool does not report its size.
+func (o *Optimizer) numThreads() int {
 	if r, ok := o.runner.(interface{ Threads() int }); ok {
 		return r.Threads()
 	}
 	return 1
 }
 
-// inPieces reports whether a vector of n floats is too short to give each thread two leaves.
-func (o *Optimizer) inPieces(n int) bool {
-	return o.threads() >= manyThreads && n > pieceFloats && digest.Leaves(n) < 2*o.threads()
+// shouldSplitLeaves reports whether a vector of numFloats floats should be
+// processed in tasks smaller than a 64 KiB digest leaf. That is the case if the
+// thread pool is large and the vector is too short to give each thread two
+// leaves.
+func (o *Optimizer) shouldSplitLeaves(numFloats int) bool {
+	return o.numThreads() >= minThreadsForSmallTasks && numFloats > floatsPerLeafPiece && digest.Leaves(numFloats) < 2*o.numThreads()
 }
 
-func piecesOf(n int) int { return (n + pieceFloats - 1) / pieceFloats }
-
-// meanPiece computes a piece of the mean.
-func (o *Optimizer) meanPiece(i int) {
-	o.mean(o.grad.Data[i*pieceFloats:min((i+1)*pieceFloats, len(o.grad.Data))], i*pieceFloats)
+func numLeafPieces(numFloats int) int {
+	return (numFloats + floatsPerLeafPiece - 1) / floatsPerLeafPiece
 }
 
-// updatePiece updates a piece of the state, which must have neither factors nor an update ahead.
-func (o *Optimizer) updatePiece(i int) {
-	first, end := i*pieceFloats, min((i+1)*pieceFloats, len(o.state.Params))
-	if !o.state.fixed(first, end) {
-		o.state.keep(first / digest.LeafFloats)
-		o.updateRange(first, end)
+// computeMeanPiece computes piece i of the mean gradient. Each piece has
+// floatsPerLeafPiece elements.
+func (o *Optimizer) computeMeanPiece(i int) {
+	o.computeMeanRange(o.grad.Data[i*floatsPerLeafPiece:min((i+1)*floatsPerLeafPiece, len(o.grad.Data))], i*floatsPerLeafPiece)
+}
+
+// updateStatePiece applies the optimizer step to piece i of the parameter
+// vector; each piece has floatsPerLeafPiece parameters. The gradient must be
+// dense (no layer sent as per-example factors), and Ahead must not have begun
+// the step.
+func (o *Optimizer) updateStatePiece(i int) {
+	first, end := i*floatsPerLeafPiece, min((i+1)*floatsPerLeafPiece, len(o.state.Params))
+	if !o.state.isRangeFrozenInStage(first, end) {
+		o.state.copyLeafToSnapshots(first / digest.LeafFloats)
+		o.updateParamRange(first, end)
 	}
 }

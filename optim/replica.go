@@ -7,92 +7,114 @@ import (
 	"convoy/kernels"
 )
 
-// RuleFor returns the rule that takes a recipe's states to the next: that of its optimizer, or with
-// local steps the outer one. r.Optimizer must have passed Check.
+// RuleFor returns the update rule that advances a job's training state by one
+// step. That is the rule of the job's optimizer or, if the job uses local SGD,
+// the rule of the outer optimizer. r.Optimizer must have passed Check.
 func RuleFor(r job.Recipe) Rule {
 	if !r.Local() {
-		return withAverage(gradientRule(r), r.Optimizer.Average)
+		return withEMA(recipeRuleWithoutEMA(r), r.Optimizer.Average)
 	}
 	momentum := r.Outer.Momentum.Or(0)
-	return withAverage(outer{SGD{Momentum: momentum, Nesterov: momentum != 0}, r.Outer.LR.Or(1)}, r.Optimizer.Average)
+	return withEMA(localSGDOuterRule{SGD{Momentum: momentum, Nesterov: momentum != 0}, r.Outer.LR.Or(1)}, r.Optimizer.Average)
 }
 
-// outer is the rule of rounds. Its gradient is the replicas' mean change, which has the schedule's
-// rates in it already.
-type outer struct {
+// localSGDOuterRule is the outer optimizer of local SGD, which runs once per
+// round. Its gradient is the mean change of the replicas' parameters. That
+// change already includes the scheduled learning rates of the local steps, so
+// the outer optimizer uses the constant rate lr.
+type localSGDOuterRule struct {
 	SGD
 	lr float32
 }
 
-// Slots does not use SGD's name, so that a synchronous job never inherits this velocity.
-func (o outer) Slots() []string {
+// Slots returns the name of the outer optimizer's momentum buffer, if it has
+// momentum. The name differs from plain SGD's, so that a synchronous job that
+// continues a local SGD job never inherits this buffer.
+func (o localSGDOuterRule) Slots() []string {
 	if o.Momentum == 0 {
 		return nil
 	}
 	return []string{"outer_velocity"}
 }
 
-func (o outer) At(Step, gradient.Role) kernels.Scalars { return kernels.Scalars{Scale: 1, LR: o.lr} }
+func (o localSGDOuterRule) At(Step, gradient.Role) kernels.Scalars {
+	return kernels.Scalars{Scale: 1, LR: o.lr}
+}
 
-// A Replica takes the local steps of a round on its own copy of the parameters. Nothing of one
-// round reaches the next, so one Replica serves for all micro-batches and rounds of a stage.
+// A Replica is a model replica in local SGD: it takes the local optimizer steps
+// of a round on its own copy of the parameters. A Replica carries no state from
+// one round to the next, so one Replica can be reused for all micro-batches and
+// rounds of a training stage. It is not safe for concurrent use.
 type Replica struct {
 	optimizer *Optimizer
 	state     *State
 	form      *gradient.Form
-	steps     int // since Begin
+	// numLocalSteps counts the optimizer steps that the Replica has taken in
+	// the current round of local SGD.
+	numLocalSteps int
 
 	batchNormMomentum float32
 }
 
-// ReplicaRule returns the rule of a recipe's local steps. The outer rule keeps the average.
-func ReplicaRule(r job.Recipe) Rule { return gradientRule(r) }
+// ReplicaRule returns the inner update rule of local SGD, which replicas use
+// for their local steps. The rule has no exponential moving average of the
+// parameters, because the outer optimizer maintains that average.
+func ReplicaRule(r job.Recipe) Rule { return recipeRuleWithoutEMA(r) }
 
-// NewReplica returns a replica for a recipe with local steps. layout is that of the stage. It copies
-// the frozen parameters from params, once. runner is as for New.
+// NewReplica returns a model replica for a job that uses local SGD. layout
+// describes the tensors in the current training stage. NewReplica copies
+// params; later rounds refresh only the trainable parameters. runner is the
+// thread pool, and may be nil.
 func NewReplica(r job.Recipe, layout []gradient.Tensor, params []float32, runner Runner) *Replica {
-	rule, trained := ReplicaRule(r), &stage{form: r.Form(layout)}
+	rule, trained := ReplicaRule(r), &stageLayout{gradientForm: r.Form(layout)}
 	for _, t := range layout {
-		trained.layout = append(trained.layout, Tensor(t))
+		trained.tensors = append(trained.tensors, Tensor(t))
 	}
-	s := &State{Layout: trained.layout, Params: floats.Make(len(params)), Names: rule.Slots(), stage: trained}
+	s := &State{Layout: trained.tensors, Params: floats.Make(len(params)), Names: rule.Slots(), stage: trained}
 	copy(s.Params, params)
 	for range s.Names {
-		s.Slots = append(s.Slots, floats.Make(trained.form.Sums))
+		s.Slots = append(s.Slots, floats.Make(trained.gradientForm.Sums))
 	}
-	return &Replica{optimizer: New(rule, runner), state: s, form: trained.form, batchNormMomentum: r.Optimizer.BatchNormMomentum}
+	return &Replica{optimizer: New(rule, runner), state: s, form: trained.gradientForm, batchNormMomentum: r.Optimizer.BatchNormMomentum}
 }
 
-// Begin starts a round from params, with an optimizer that has seen no step.
-func (r *Replica) Begin(params []float32) {
-	r.trained(func(_ Tensor, low, high, _ int) { copy(r.state.Params[low:high], params[low:]) })
+// Begin starts a round of local SGD: it copies the trainable parameters from
+// roundStartParams, and resets the replica's optimizer state to zero.
+func (r *Replica) Begin(roundStartParams []float32) {
+	r.forEachTrainableTensor(func(_ Tensor, low, high, _ int) { copy(r.state.Params[low:high], roundStartParams[low:]) })
 	for _, slot := range r.state.Slots {
 		clear(slot)
 	}
-	r.steps = 0
+	r.numLocalSteps = 0
 }
 
-// Params returns the parameters of the next local step. The caller may only read them.
+// Params returns the replica's current parameters, with which the next local
+// step's gradient must be computed. The caller must not modify them.
 func (r *Replica) Params() []float32 { return r.state.Params }
 
-// Step takes a local step by the sum of some examples' gradients, in the recipe's form. It
-// overwrites the sum.
-func (r *Replica) Step(sum []float32, examples int, lr float32) {
-	// The rule divides all else as it scales, which saves a pass over the memory.
-	n, g := float32(examples), gradient.Vector{Form: r.form, Data: sum}
+// Step takes one local SGD step. gradientSum is the gradient summed over
+// numExamples examples, in the job's gradient layout (job.Recipe.Form). Step
+// overwrites gradientSum.
+func (r *Replica) Step(gradientSum []float32, numExamples int, lr float32) {
+	// Only the running statistics are divided by the number of examples here.
+	// For all other elements, the division is folded into the clip factor,
+	// which saves a pass over memory.
+	n, g := float32(numExamples), gradient.Vector{Form: r.form, Data: gradientSum}
 	for _, s := range r.form.Statistics {
-		kernels.Divide(sum[s.First:s.End], sum[s.First:s.End], n)
+		kernels.Divide(gradientSum[s.First:s.End], gradientSum[s.First:s.End], n)
 	}
-	r.optimizer.Apply(r.state, g, Step{Before: r.steps, LR: lr, Clip: r.optimizer.clip(g, examples) / n, BatchNormMomentum: r.batchNormMomentum}, false)
-	r.steps++
+	r.optimizer.Apply(r.state, g, Step{Before: r.numLocalSteps, LR: lr, Clip: r.optimizer.clipNormFactor(g, numExamples) / n, BatchNormMomentum: r.batchNormMomentum}, false)
+	r.numLocalSteps++
 }
 
-// Change writes the round's pseudo-gradient, scaled like a sum over its examples: examples ×
-// (start − parameter). For a statistic, its value replaces the difference.
-func (r *Replica) Change(dst, start []float32, examples int) {
-	n := float32(examples)
-	r.trained(func(t Tensor, low, high, at int) {
-		into, from := dst[at:][:high-low], start[low:high]
+// Change writes the pseudo-gradient of the current local SGD round, scaled like
+// a gradient that is summed over the round's examples: numExamples × (start
+// value − current value) for each trainable parameter. For a running mean or
+// variance, Change writes numExamples × the current value instead.
+func (r *Replica) Change(pseudoGradient, roundStartParams []float32, numExamples int) {
+	n := float32(numExamples)
+	r.forEachTrainableTensor(func(t Tensor, low, high, at int) {
+		into, from := pseudoGradient[at:][:high-low], roundStartParams[low:high]
 		for i, p := range r.state.Params[low:high] {
 			if t.Role != gradient.Statistic {
 				p = from[i] - p
@@ -102,9 +124,10 @@ func (r *Replica) Change(dst, start []float32, examples int) {
 	})
 }
 
-// trained calls f for each tensor that is not frozen, with its range among the parameters and its
-// place in a gradient.
-func (r *Replica) trained(f func(t Tensor, low, high, at int)) {
+// forEachTrainableTensor calls f for each tensor that is not frozen. [low,
+// high) is the tensor's range in the parameter vector, and at is the tensor's
+// offset in the gradient vector, which omits frozen tensors.
+func (r *Replica) forEachTrainableTensor(f func(t Tensor, low, high, at int)) {
 	low, at := 0, 0
 	for _, t := range r.state.Layout {
 		if !t.Frozen {

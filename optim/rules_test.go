@@ -95,7 +95,7 @@ parameter_groups:
 // BenchmarkRules updates as many parameters as PyTorch's MNIST example has.
 func BenchmarkRules(b *testing.B) {
 	const n = 1_200_000
-	for _, name := range slices.Sorted(maps.Keys(rules)) {
+	for _, name := range slices.Sorted(maps.Keys(ruleConstructorByType)) {
 		b.Run(name, func(b *testing.B) {
 			rule := RuleOf(job.Optimizer{Type: name})
 			o, s, grad := New(rule, nil), StateOf(rule, weights(n), wave(n, 1)), gradient.Summed(wave(n, 2))

@@ -6,24 +6,31 @@ import (
 	"convoy/kernels"
 )
 
-// SGD is stochastic gradient descent with momentum and weight decay as PyTorch's
-// torch.optim.SGD does it (Sutskever, Martens, Dahl and Hinton, "On the
-// importance of initialization and momentum in deep learning", 2013, with the
-// learning rate outside of the velocity), and clipping by norm as
-// torch.nn.utils.clip_grad_norm_ does it (Pascanu, Mikolov and Bengio, "On the
-// difficulty of training recurrent neural networks", 2013, algorithm 1). With
-// g = clip·grad + WeightDecay·p, a step is
+// SGD is stochastic gradient descent with momentum and weight decay, as in
+// torch.optim.SGD (Sutskever, Martens, Dahl and Hinton, "On the importance of
+// initialization and momentum in deep learning", 2013, with the learning rate
+// outside the velocity). It clips by norm like torch.nn.utils.clip_grad_norm_
+// (Pascanu, Mikolov and Bengio, "On the difficulty of training recurrent neural
+// networks", 2013, algorithm 1). With g = clip·grad + WeightDecay·p, a step is
 //
 //	v = Momentum·v + g
 //	p = p − lr·v                    or, with Nesterov, p − lr·(g + Momentum·v)
 //
-// and without a momentum p = p − lr·g.
+// Without momentum, a step is p = p − lr·g.
 type SGD struct {
-	Momentum    float32 // 0: without a velocity
-	WeightDecay float32 // times the parameter, added to its gradient
-	WeightsOnly bool    // biases and scales do not decay
-	Nesterov    bool    // look ahead along the velocity; needs a momentum
-	ClipNorm    float32 // longer gradients are scaled down to this norm; 0: none
+	// Momentum is SGD's momentum coefficient. With 0, SGD keeps no velocity
+	// buffer.
+	Momentum float32
+	// WeightDecay is the L2 penalty: SGD adds WeightDecay times each parameter
+	// to that parameter's gradient.
+	WeightDecay float32
+	// WeightsOnly exempts biases and normalisation scales from weight decay.
+	WeightsOnly bool
+	// Nesterov selects Nesterov momentum. It requires a non-zero Momentum.
+	Nesterov bool
+	// ClipNorm is the maximum L2 norm of the gradient; a gradient with a larger
+	// norm is scaled down. 0 disables clipping.
+	ClipNorm float32
 }
 
 func newSGD(o job.Optimizer) SGD {
@@ -33,7 +40,8 @@ func newSGD(o job.Optimizer) SGD {
 	}
 }
 
-// Slots returns the velocity's name, if there is a momentum.
+// Slots returns the name of SGD's only state vector, the velocity, or nil if
+// Momentum is 0.
 func (o SGD) Slots() []string {
 	if o.Momentum == 0 {
 		return nil
@@ -41,43 +49,47 @@ func (o SGD) Slots() []string {
 	return []string{"velocity"}
 }
 
-// MaxNorm returns ClipNorm.
+// MaxNorm returns ClipNorm, the threshold for gradient clipping by norm. 0
+// disables clipping.
 func (o SGD) MaxNorm() float32 { return o.ClipNorm }
 
-// At computes the scalars of a step.
-func (o SGD) At(s Step, r gradient.Role) kernels.Scalars {
-	return scalarsOf(s, r, o.WeightDecay, o.WeightsOnly)
+// At returns SGD's learning rate, weight decay and gradient clip factor in step
+// s, for tensors of the given role.
+func (o SGD) At(s Step, role gradient.Role) kernels.Scalars {
+	return baseScalars(s, role, o.WeightDecay, o.WeightsOnly)
 }
 
-// Update changes a block of parameters and their velocity.
+// Update applies one SGD step to the parameters in b and to their velocity.
 func (o SGD) Update(b *kernels.Block) { kernels.Descend(b, o.Momentum, o.Nesterov) }
 
-// dampened is SGD whose velocity gets only 1 − dampening of each g but the first.
-type dampened struct {
+// dampenedSGD is SGD with PyTorch's dampening: each step except the first adds
+// only (1 − dampening) times the gradient to the velocity.
+type dampenedSGD struct {
 	SGD
 	dampening float32
 }
 
-func sgdRule(o job.Optimizer) Rule {
+func newSGDRule(o job.Optimizer) Rule {
 	if o.Dampening != 0 && o.Momentum != 0 {
-		return dampened{newSGD(o), o.Dampening}
+		return dampenedSGD{newSGD(o), o.Dampening}
 	}
 	return newSGD(o)
 }
 
-// At puts the step's dampening into Own[0].
-func (o dampened) At(s Step, r gradient.Role) kernels.Scalars {
-	at := o.SGD.At(s, r)
-	if s.age() > 1 {
-		at.Own[0] = o.dampening
+// At returns SGD's hyperparameters for step s, with the momentum dampening in
+// Own[0]. The dampening is 0 in the first step.
+func (o dampenedSGD) At(s Step, role gradient.Role) kernels.Scalars {
+	scalars := o.SGD.At(s, role)
+	if s.optimizerStepCount() > 1 {
+		scalars.Own[0] = o.dampening
 	}
-	return at
+	return scalars
 }
 
-func (o dampened) Update(b *kernels.Block) {
-	given := b.Scalars
+func (o dampenedSGD) Update(b *kernels.Block) {
+	original := b.Scalars
 	b.Scale *= 1 - b.Own[0]
 	b.Decay *= 1 - b.Own[0]
 	o.SGD.Update(b)
-	b.Scalars = given
+	b.Scalars = original
 }

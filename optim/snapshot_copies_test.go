@@ -8,7 +8,7 @@ func TestFinishedSnapshotsAreForgottenWithoutAnUpdate(t *testing.T) {
 	for range 5 {
 		s.Snapshot().State()
 	}
-	if len(s.snapshots) > 1 {
-		t.Errorf("the state keeps %d copies alive", len(s.snapshots))
+	if len(s.pendingSnapshots) > 1 {
+		t.Errorf("the state keeps %d copies alive", len(s.pendingSnapshots))
 	}
 }

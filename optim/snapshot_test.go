@@ -13,8 +13,8 @@ import (
 
 // TestSnapshots: each stays what it was, whoever copies which leaf, while the state goes on.
 func TestSnapshots(t *testing.T) {
-	const n = 3*sharedLeaves*digest.LeafFloats + 77
-	pool := kernels.NewPool(manyThreads)
+	const n = 3*minLeavesForParallelRun*digest.LeafFloats + 77
+	pool := kernels.NewPool(minThreadsForSmallTasks)
 	defer pool.Close()
 	for _, runner := range []Runner{nil, pool} {
 		o := SGD{Momentum: 0.9}
@@ -30,8 +30,8 @@ func TestSnapshots(t *testing.T) {
 			late := s.Snapshot()
 			u.Apply(s, g, Step{LR: 0.1, Clip: 1}, false)
 			u.Apply(s, g, Step{LR: 0.1, Clip: 1}, false)
-			if len(s.snapshots) != 0 && step%3 == 0 {
-				t.Errorf("%d snapshots wait for what has been overwritten", len(s.snapshots))
+			if len(s.pendingSnapshots) != 0 && step%3 == 0 {
+				t.Errorf("%d snapshots wait for what has been overwritten", len(s.pendingSnapshots))
 			}
 			readers.Wait()
 			for _, c := range []*Snapshot{c, late} {
@@ -50,8 +50,8 @@ func TestDroppedSnapshot(t *testing.T) {
 	c := s.Snapshot()
 	c.Drop()
 	New(SGD{}, nil).Apply(s, gradient.Summed(wave(5, 2)), Step{LR: 0.1, Clip: 1}, false)
-	if c.left.Load() != 1 || len(s.snapshots) != 0 {
-		t.Errorf("%d leaves left, %d snapshots wait", c.left.Load(), len(s.snapshots))
+	if c.numUncopiedLeaves.Load() != 1 || len(s.pendingSnapshots) != 0 {
+		t.Errorf("%d leaves left, %d snapshots wait", c.numUncopiedLeaves.Load(), len(s.pendingSnapshots))
 	}
 }
 

@@ -8,95 +8,110 @@ import (
 	"convoy/kernels"
 )
 
-// A span is parameters that are updated alike, from the end of the span before to end.
-type span struct {
-	end int
-	treatment
+// A paramSpan is a range of the parameter vector that an optimizer step updates
+// with the same rule and hyperparameters. The range begins where the previous
+// paramSpan ends, and ends before endParam.
+type paramSpan struct {
+	endParam int
+	tensorUpdate
 }
 
-// A treatment is what a step does to a tensor.
-type treatment struct {
-	frozen, statistic bool
-	inBlocks          bool // updateBlock does it
-	group             *groupUpdate
-	scalars           kernels.Scalars
+// A tensorUpdate describes how one optimizer step updates a tensor: with which
+// update rule and hyperparameters, or not at all if the tensor is frozen.
+type tensorUpdate struct {
+	isFrozen, isRunningStatistic bool
+	// isMuonMatrix is true if Muon updates the tensor as a matrix, in
+	// updateMuonBlock. The element-wise update then skips the tensor.
+	isMuonMatrix bool
+	group        *paramGroupUpdate
+	scalars      kernels.Scalars
 }
 
-// setScalars computes the scalars of a step, and joins neighbours that have the same.
-func (o *Optimizer) setScalars(at Step) {
-	o.groups.prepare(o.rule, o.state, at)
+// buildParamSpans computes each tensor's hyperparameters for an optimizer step,
+// and merges adjacent tensors with equal hyperparameters into one entry of
+// o.paramSpans. For Muon, it also lists the matrix row blocks in o.muonBlocks.
+func (o *Optimizer) buildParamSpans(step Step) {
+	o.paramGroups.prepareStep(o.rule, o.state, step)
 	end := 0
-	o.spans, o.blocks = o.spans[:0], o.blocks[:0]
-	layout := o.state.training()
+	o.paramSpans, o.muonBlocks = o.paramSpans[:0], o.muonBlocks[:0]
+	layout := o.state.trainingLayout()
 	for i, t := range layout {
 		end += t.Len()
-		s := span{end: end}
+		s := paramSpan{endParam: end}
 		switch {
 		case t.Frozen:
-			s.frozen = true
-		case t.Role == gradient.Statistic && at.Round > 0: // the replicas have averaged it
-			s.statistic, s.scalars.LR = true, 1
+			s.isFrozen = true
+			// In local SGD, the replicas have already updated the running mean or
+			// variance, so the mean of their values replaces the old value.
+		case t.Role == gradient.Statistic && step.Round > 0:
+			s.isRunningStatistic, s.scalars.LR = true, 1
 		case t.Role == gradient.Statistic && t.Momentum == 0:
-			s.statistic, s.scalars.LR = true, 1/float32(at.Before+1)
+			s.isRunningStatistic, s.scalars.LR = true, 1/float32(step.Before+1)
 		case t.Role == gradient.Statistic:
-			s.statistic, s.scalars.LR = true, max(t.Momentum, at.BatchNormMomentum)
+			s.isRunningStatistic, s.scalars.LR = true, max(t.Momentum, step.BatchNormMomentum)
 		default:
-			s.group = o.groups.of(i)
-			s.scalars = s.group.scalars[t.Role]
+			s.group = o.paramGroups.updateForTensor(i)
+			s.scalars = s.group.scalarsByRole[t.Role]
 			s.scalars.LR *= cmp.Or(t.LRFactor, 1)
 			if t.NoDecay {
 				s.scalars.Decay = 0
 			}
-			s.inBlocks = o.muon != nil && isMatrix(layout, i)
-			if s.inBlocks {
-				o.addBlocks(t, end-t.Len(), s.scalars)
+			s.isMuonMatrix = o.muon != nil && isMuonMatrix(layout, i)
+			if s.isMuonMatrix {
+				o.addMuonBlocks(t, end-t.Len(), s.scalars)
 			} else if o.muon != nil {
-				s.scalars.LR *= adamShareOf(t)
+				s.scalars.LR *= muonAdamLRFactorFor(t)
 			}
 		}
-		if n := len(o.spans); n > 0 && o.spans[n-1].treatment == s.treatment {
-			o.spans[n-1].end = end
+		if n := len(o.paramSpans); n > 0 && o.paramSpans[n-1].tensorUpdate == s.tensorUpdate {
+			o.paramSpans[n-1].endParam = end
 		} else {
-			o.spans = append(o.spans, s)
+			o.paramSpans = append(o.paramSpans, s)
 		}
 	}
-	o.sortBlocks()
+	o.sortMuonBlocksLargestFirst()
 }
 
-// updateRange updates elements [low, high).
-func (o *Optimizer) updateRange(low, high int) {
-	for i := sort.Search(len(o.spans), func(i int) bool { return o.spans[i].end > low }); low < high; i++ {
-		s := &o.spans[i]
-		end := min(high, s.end)
-		if !s.inBlocks {
-			o.averaging.before(o.state, low, end)
+// updateParamRange applies the optimizer step to parameters [low, high), and
+// updates their exponential moving average. It does not update frozen
+// parameters or the matrices that Muon handles separately.
+func (o *Optimizer) updateParamRange(low, high int) {
+	for i := sort.Search(len(o.paramSpans), func(i int) bool { return o.paramSpans[i].endParam > low }); low < high; i++ {
+		s := &o.paramSpans[i]
+		end := min(high, s.endParam)
+		if !s.isMuonMatrix {
+			o.ema.initRangeIfNeeded(o.state, low, end)
 		}
-		if !s.inBlocks && !s.frozen {
-			o.updateAlike(s, low, end)
-			o.averaging.after(o.state, low, end)
+		if !s.isMuonMatrix && !s.isFrozen {
+			o.applyRuleToSpan(s, low, end)
+			o.ema.updateRange(o.state, low, end)
 		}
 		low = end
 	}
 }
 
-// updateAlike updates elements [low, high) of a span.
-func (o *Optimizer) updateAlike(s *span, low, high int) {
-	rule := kernels.Rule(statistics{})
-	if !s.statistic {
+// applyRuleToSpan runs the optimizer's update rule on parameters [low, high),
+// which must lie within the span s and so share the same hyperparameters.
+func (o *Optimizer) applyRuleToSpan(s *paramSpan, low, high int) {
+	rule := kernels.Rule(runningStatisticsRule{})
+	if !s.isRunningStatistic {
 		rule = s.group.rule
 	}
-	gap := low - o.state.slotAt(low) // parameters before the span that have no slots
+	// gap counts the frozen parameters before low that have no optimizer
+	// state. Skipping that many parameters aligns the parameters' indices
+	// with those of the optimizer state.
+	gap := low - o.state.slotOffset(low)
 	params := o.state.Params[gap:]
 	for low < high {
-		end, product := o.factors.next(low, high)
+		end, layer := o.factoredLayers.nextSegment(low, high)
 		switch {
-		case product == nil:
+		case layer == nil:
 			first, last := o.grad.Window(low, end)
 			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.grad.Data[first:last])
-		case o.kept.rows != nil:
-			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.kept.window(low, end))
+		case o.expandedGradientCache.sourceFactorsAddr != nil:
+			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.expandedGradientCache.gradientRange(low, end))
 		default:
-			product.Apply(rule, s.scalars, params, o.state.Slots, low-gap, end-low, low-product.first)
+			layer.Apply(rule, s.scalars, params, o.state.Slots, low-gap, end-low, low-layer.firstParam)
 		}
 		low = end
 	}

@@ -9,138 +9,162 @@ import (
 	"convoy/job"
 )
 
-// A stage is the shape of a state within a stage of its job. The slots then have elements only
-// for the tensors that the stage trains, and the other parameters do not change.
-type stage struct {
-	layout []Tensor
-	form   *gradient.Form
+// A stageLayout describes which tensors are trained in one stage of a
+// multi-stage job, for example a stage that trains only the head. During the
+// stage, the optimizer state has elements only for the trained tensors, and the
+// other parameters do not change.
+type stageLayout struct {
+	tensors      []Tensor
+	gradientForm *gradient.Form
 }
 
-// StateFor is StateOf for a recipe. With stages the state has no slots until Enter.
+// StateFor returns the initial training state of the job with recipe r, as
+// StateOf does for the job's update rule. If the job has several training
+// stages, the state has no optimizer slots until Enter is called.
 func StateFor(r job.Recipe, layout []Tensor, params []float32) *State {
 	if len(r.Stages) == 0 {
 		return StateOf(RuleFor(r), layout, params)
 	}
 	s := StateOf(SGD{}, layout, params)
-	s.recipe = &r
+	s.stagedRecipe = &r
 	return s
 }
 
-// Enter prepares a state that lies between two stages for step t: it gets slots of zeros for the
-// tensors that the step's stage trains. Enter does nothing with other states. It panics if the
-// stage does not fit the layout.
-func (s *State) Enter(t int) {
-	if s.recipe == nil || s.stage != nil {
+// Enter begins the training stage that contains step: it allocates zeroed
+// optimizer state for the tensors that the stage trains. Enter does nothing if
+// the job has no stages, or if s is already within a stage. It panics if the
+// stage's settings do not match the network's tensors.
+func (s *State) Enter(step int) {
+	if s.stagedRecipe == nil || s.stage != nil {
 		return
 	}
-	if err := s.enter(t); err != nil {
+	if err := s.enterStage(step); err != nil {
 		panic("optim: " + err.Error())
 	}
 }
 
-func (s *State) enter(t int) error {
-	layout, err := s.recipe.StageAt(t).Layout(s.Tensors())
+func (s *State) enterStage(t int) error {
+	layout, err := s.stagedRecipe.StageAt(t).Layout(s.Tensors())
 	if err != nil {
 		return err
 	}
-	s.stage = &stage{form: s.recipe.Form(layout)}
+	s.stage = &stageLayout{gradientForm: s.stagedRecipe.Form(layout)}
 	for _, t := range layout {
-		s.stage.layout = append(s.stage.layout, Tensor(t))
+		s.stage.tensors = append(s.stage.tensors, Tensor(t))
 	}
-	s.Names = RuleFor(*s.recipe).Slots()
+	s.Names = RuleFor(*s.stagedRecipe).Slots()
 	for range s.Names {
-		s.Slots = append(s.Slots, floats.Make(s.slotAt(len(s.Params))))
+		s.Slots = append(s.Slots, floats.Make(s.slotOffset(len(s.Params))))
 	}
 	return nil
 }
 
-// Leave ends a stage, and drops the slots. If it is the last one, the parameters become their
-// average, so that the state is the job's model and nothing else.
-func (s *State) Leave(last bool) {
-	if average := s.average(); last && average != nil {
+// Leave ends the current training stage and drops its optimizer state. After
+// the last stage, Leave first replaces the parameters by their exponential
+// moving average, if there is one, so that the state holds exactly the job's
+// final model.
+func (s *State) Leave(isLastStage bool) {
+	if average := s.emaParams(); isLastStage && average != nil {
 		for i := range digest.Leaves(len(s.Params)) {
-			s.keep(i)
+			s.copyLeafToSnapshots(i)
 		}
-		s.spread(average, s.Params)
+		s.scatterSlotToParams(average, s.Params)
 	}
-	s.leave()
+	s.dropStageAndSlots()
 }
 
-func (s *State) leave() { s.stage, s.Names, s.Slots, s.model = nil, nil, nil, nil }
+func (s *State) dropStageAndSlots() { s.stage, s.Names, s.Slots, s.emaModelBuffer = nil, nil, nil, nil }
 
-// Reshape gives s the slots that state t of a recipe has, to be read into. It does nothing if
-// the recipe has no stages.
-func (s *State) Reshape(r job.Recipe, t int) error {
+// Reshape allocates the optimizer state that a multi-stage job has before the
+// given step, so that a checkpoint of that step can be loaded into s. It does
+// nothing if the recipe r has no training stages.
+func (s *State) Reshape(r job.Recipe, step int) error {
 	if len(r.Stages) == 0 {
 		return nil
 	}
-	s.recipe = &r
-	if s.leave(); r.BetweenStages(t) {
+	s.stagedRecipe = &r
+	if s.dropStageAndSlots(); r.BetweenStages(step) {
 		return nil
 	}
-	return s.enter(t)
+	return s.enterStage(step)
 }
 
-// Slotted returns the tensors that each slot has elements for, in order.
+// Slotted returns the tensors that have optimizer state, in order. Within a
+// stage of a multi-stage job, those are the tensors that the stage trains.
+// Otherwise they are all tensors.
 func (s *State) Slotted() []Tensor {
 	if s.stage == nil {
 		return s.Layout
 	}
-	return slices.DeleteFunc(slices.Clone(s.stage.layout), func(t Tensor) bool { return t.Frozen })
+	return slices.DeleteFunc(slices.Clone(s.stage.tensors), func(t Tensor) bool { return t.Frozen })
 }
 
-// training returns the layout by which steps update the state.
-func (s *State) training() []Tensor {
+// trainingLayout returns the tensor descriptions that optimizer steps use:
+// those of the current training stage, with its frozen flags and learning-rate
+// factors, or s.Layout if no stage is active.
+func (s *State) trainingLayout() []Tensor {
 	if s.stage == nil {
 		return s.Layout
 	}
-	return s.stage.layout
+	return s.stage.tensors
 }
 
-// slotAt returns the place in a slot that belongs to a parameter, or to the next one that has one.
-func (s *State) slotAt(parameter int) int {
+// slotOffset converts an index in the parameter vector to an index in an
+// optimizer state vector, which omits the parameters that the current training
+// stage freezes. For a frozen parameter, it returns the index of the next
+// trained one.
+func (s *State) slotOffset(parameter int) int {
 	if s.stage == nil {
 		return parameter
 	}
-	return s.stage.form.Unfrozen(parameter)
+	return s.stage.gradientForm.Unfrozen(parameter)
 }
 
-// fixed reports whether parameters [low, high) have no slots, and keep their values in the stage.
-func (s *State) fixed(low, high int) bool { return s.slotAt(low) == s.slotAt(high) }
+// isRangeFrozenInStage reports whether the current training stage freezes all
+// of parameters [low, high). Such parameters have no optimizer state and keep
+// their values.
+func (s *State) isRangeFrozenInStage(low, high int) bool {
+	return s.slotOffset(low) == s.slotOffset(high)
+}
 
-// spread copies a slot's elements to their parameters' places in dst.
-func (s *State) spread(slot, dst []float32) {
+// scatterSlotToParams copies an optimizer state vector, which omits frozen
+// parameters, to the matching positions of the full-length parameter vector
+// dst. The frozen positions of dst keep their values.
+func (s *State) scatterSlotToParams(slot, dst []float32) {
 	for low := 0; low < len(dst); {
-		frozen := s.stage.form.Frozen(low, len(dst))
-		copy(dst[low:frozen.First], slot[s.slotAt(low):])
+		frozen := s.stage.gradientForm.Frozen(low, len(dst))
+		copy(dst[low:frozen.First], slot[s.slotOffset(low):])
 		low = frozen.End
 	}
 }
 
-// stageDigests are the digests of the leaves of a state within a stage. Those of frozen
-// parameters are computed once.
-type stageDigests struct {
-	of     *stage
-	hashed []digest.Hashed
+// stageDigestCache keeps the hashes of a training state's 64 KiB leaves for the
+// duration of one training stage, so that frozen parameters are hashed only
+// once.
+type stageDigestCache struct {
+	stage         *stageLayout
+	hashedVectors []digest.Hashed
 }
 
-// stageDigest is the digest of o.state, which is within a stage.
-func (o *Optimizer) stageDigest() digest.Sum {
-	s, d := o.state, &o.stageDigests
-	known := d.of == s.stage
+// stateDigestInStage returns the digest (hash) of o.state, which must be within
+// a stage of a multi-stage job. It reuses the cached hashes of frozen
+// parameters.
+func (o *Optimizer) stateDigestInStage() digest.Sum {
+	s, d := o.state, &o.stageDigestCache
+	known := d.stage == s.stage
 	if !known {
-		d.of, d.hashed = s.stage, nil
+		d.stage, d.hashedVectors = s.stage, nil
 		for i, name := range append([]string{"params"}, s.Names...) {
-			n := len(s.vector(i))
-			d.hashed = append(d.hashed, digest.Hashed{Name: name, Len: n, Leaves: make([]digest.Leaf, digest.Leaves(n))})
+			n := len(s.paramsOrSlot(i))
+			d.hashedVectors = append(d.hashedVectors, digest.Hashed{Name: name, Len: n, Leaves: make([]digest.Leaf, digest.Leaves(n))})
 		}
 	}
-	o.run(len(d.hashed[0].Leaves), 1, func(leaf int) {
-		for i, h := range d.hashed {
-			if leaf < len(h.Leaves) && (i > 0 || !known || !s.fixed(s.leaf(leaf))) {
-				h.Leaves[leaf] = digest.LeafOf(digest.LeafAt(s.vector(i), leaf))
+	o.runLeafTasks(len(d.hashedVectors[0].Leaves), 1, func(leaf int) {
+		for i, h := range d.hashedVectors {
+			if leaf < len(h.Leaves) && (i > 0 || !known || !s.isRangeFrozenInStage(s.leafParamRange(leaf))) {
+				h.Leaves[leaf] = digest.LeafOf(digest.LeafAt(s.paramsOrSlot(i), leaf))
 			}
 		}
 	})
-	return digest.OfLeaves(DigestTag, d.hashed...)
+	return digest.OfLeaves(DigestTag, d.hashedVectors...)
 }

@@ -10,40 +10,71 @@ import (
 	"convoy/job"
 )
 
-// DigestTag is the format under which a state's digest is taken.
+// DigestTag is the format tag that is hashed into the digest of every training
+// state.
 const DigestTag = "convoy state 1"
 
-// Tensor is a part of the vector of parameters, as gradient.Tensor describes it.
+// A Tensor describes one named tensor within the flat parameter vector. It has
+// the same fields as gradient.Tensor.
 type Tensor struct {
-	Name     string // PyTorch's, such as "0.weight"
-	Dims     []int
-	Role     gradient.Role
-	Factors  bool    // the gradient can travel as factors
-	Frozen   bool    // training does not change it
-	Momentum float32 // for a running statistic: the weight of each step's measurement; 0: all count alike
-	LRFactor float32 // multiplies the learning rate; 0 means 1
-	NoDecay  bool    // weight decay does not apply
+	// Name is the tensor's key in a PyTorch state_dict, such as "0.weight".
+	Name string
+	Dims []int
+	Role gradient.Role
+	// Factors marks the weights of a fully connected layer, whose gradient may
+	// be sent as per-example inputs and output gradients instead of their
+	// product.
+	Factors bool
+	// Frozen is true if training does not change the tensor.
+	Frozen bool
+	// Momentum applies to a running mean or variance: it is the weight of each
+	// step's measurement in the running average. With 0, all steps have equal
+	// weight.
+	Momentum float32
+	// LRFactor multiplies the learning rate for this tensor. 0 means 1.
+	LRFactor float32
+	// NoDecay exempts the tensor from weight decay.
+	NoDecay bool
 }
 
-// Len is the number of elements.
+// Len returns the number of elements in the tensor.
 func (t Tensor) Len() int { return gradient.Tensor(t).Len() }
 
-// State is everything that a training step changes.
+// State is the training state: the network's parameters and the optimizer's
+// state vectors (slots), which are all that a training step changes. Layout
+// lists the tensors in Params, in order and without gaps. A State is not safe
+// for concurrent use; take a Snapshot to read it while training continues.
 type State struct {
 	Layout []Tensor
 	Params []float32
-	Slots  [][]float32 // the optimizer's state vectors; each as long as Params, or within a stage as Slotted
-	Names  []string    // a name for each slot; unset: those of SGD
+	// Slots holds the optimizer's state vectors, such as Adam's moments. Each
+	// vector is as long as Params, except within a stage of a multi-stage job,
+	// where it covers only the trained tensors (see Slotted).
+	Slots [][]float32
+	// Names holds the name of each optimizer state vector in Slots. If Names is
+	// nil, SGD's names apply.
+	Names []string
 
-	snapshots []*Snapshot // that may not have all leaves yet
+	// pendingSnapshots lists the copy-on-write snapshots that may still need
+	// data from this state. An optimizer step copies data into them before
+	// overwriting it.
+	pendingSnapshots []*Snapshot
 
-	recipe *job.Recipe // if it has stages
-	stage  *stage      // nil without stages, and between two
-	model  []float32   // memory for the result of Model, within a stage
+	// stagedRecipe is the job's configuration if the job has several training
+	// stages, and nil otherwise.
+	stagedRecipe *job.Recipe
+	// stage describes which tensors the current training stage trains. It is
+	// nil between two stages, and in a job without stages.
+	stage *stageLayout
+	// emaModelBuffer is the buffer in which Model merges the frozen parameters
+	// with the exponential moving average of the trained ones. It is used only
+	// within a training stage.
+	emaModelBuffer []float32
 }
 
-// StateOf returns the state before the first step: params, which it keeps, and a rule's
-// slots of zeros. It panics unless layout adds up to the length of params.
+// StateOf returns the training state before the first step: the parameters
+// params, which it does not copy, and zeroed optimizer state for the update
+// rule r. It panics if the tensor sizes in layout do not add up to len(params).
 func StateOf(r Rule, layout []Tensor, params []float32) *State {
 	n := 0
 	for _, t := range layout {
@@ -59,10 +90,11 @@ func StateOf(r Rule, layout []Tensor, params []float32) *State {
 	return s
 }
 
-// Blank returns a state of zeros, into which another state of the same job can be read.
+// Blank allocates a zeroed training state for the same job as s, into which a
+// checkpoint or a transferred state can be loaded.
 func (s *State) Blank() *State {
-	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), recipe: s.recipe}
-	if s.recipe != nil {
+	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), stagedRecipe: s.stagedRecipe}
+	if s.stagedRecipe != nil {
 		return blank
 	}
 	blank.Names = s.Names
@@ -72,18 +104,22 @@ func (s *State) Blank() *State {
 	return blank
 }
 
-// Bytes is the size of the parameters and the slots.
+// Bytes returns the size of the parameters and the optimizer state, in bytes.
 func (s *State) Bytes() int64 {
-	return 4 * (int64(len(s.Params)) + int64(len(s.Slots))*int64(s.slotAt(len(s.Params))))
+	return 4 * (int64(len(s.Params)) + int64(len(s.Slots))*int64(s.slotOffset(len(s.Params))))
 }
 
-// Inherit makes s, whose slots are zeros, continue a state of the same network, whose memory it
-// takes over. Slots that from lacks, or has for a stage, stay zeros. A frozen tensor is its own average.
-func (s *State) Inherit(from *State) {
-	s.Params = from.Params
+// Inherit initialises s from the training state of an earlier run of the same
+// network, and takes over that state's memory. s gets the parameters, and each
+// optimizer state vector with a matching name. The other vectors of s must be
+// zeros and stay so, as do all vectors if previous is within a training stage.
+// For frozen tensors, Inherit sets the exponential moving average to the
+// parameters' values.
+func (s *State) Inherit(previous *State) {
+	s.Params = previous.Params
 	for i, name := range s.Names {
-		if j := slices.Index(from.Names, name); j >= 0 && from.stage == nil {
-			s.Slots[i] = from.Slots[j]
+		if j := slices.Index(previous.Names, name); j >= 0 && previous.stage == nil {
+			s.Slots[i] = previous.Slots[j]
 		}
 	}
 	model, first := s.Model(), 0
@@ -95,10 +131,13 @@ func (s *State) Inherit(from *State) {
 	}
 }
 
-// Form is gradient.New of the state's tensors. For a job use job.Recipe.Form.
-func (s *State) Form(batch int) *gradient.Form { return gradient.New(s.Tensors(), batch) }
+// Form returns the gradient layout for the state's tensors and a batch size, as
+// gradient.New computes it. For a job, use job.Recipe.Form, which also
+// considers the job's settings.
+func (s *State) Form(batchSize int) *gradient.Form { return gradient.New(s.Tensors(), batchSize) }
 
-// Tensors returns Layout as package gradient takes it.
+// Tensors returns a copy of the state's tensor descriptions (Layout), converted
+// to the type gradient.Tensor.
 func (s *State) Tensors() []gradient.Tensor {
 	layout := make([]gradient.Tensor, len(s.Layout))
 	for i, t := range s.Layout {
@@ -107,40 +146,47 @@ func (s *State) Tensors() []gradient.Tensor {
 	return layout
 }
 
-// vector returns the parameters for 0, and slot i−1 otherwise.
-func (s *State) vector(i int) []float32 {
-	if i == 0 {
+// paramsOrSlot returns the parameter vector if vectorIndex is 0, and otherwise
+// optimizer state vector vectorIndex−1.
+func (s *State) paramsOrSlot(vectorIndex int) []float32 {
+	if vectorIndex == 0 {
 		return s.Params
 	}
-	return s.Slots[i-1]
+	return s.Slots[vectorIndex-1]
 }
 
-// window returns the elements of vector i that belong to parameters [low, high).
-func (s *State) window(i, low, high int) []float32 {
-	if i == 0 {
+// vectorRange returns the elements that belong to parameters [low, high),
+// either in the parameter vector (vectorIndex 0) or in optimizer state vector
+// vectorIndex−1.
+func (s *State) vectorRange(vectorIndex, low, high int) []float32 {
+	if vectorIndex == 0 {
 		return s.Params[low:high]
 	}
-	return s.Slots[i-1][s.slotAt(low):s.slotAt(high)]
+	return s.Slots[vectorIndex-1][s.slotOffset(low):s.slotOffset(high)]
 }
 
-// leaf returns the range of the parameters in leaf i.
-func (s *State) leaf(i int) (low, high int) {
+// leafParamRange returns the range [low, high) of the parameters in digest leaf
+// i. A leaf is a 64 KiB piece of the parameter vector that is hashed
+// separately.
+func (s *State) leafParamRange(i int) (low, high int) {
 	return i * digest.LeafFloats, min((i+1)*digest.LeafFloats, len(s.Params))
 }
 
-// slot is the name of slot i in the state's digest.
-func (s *State) slot(i int) string {
+// slotName returns the name under which optimizer state vector i enters the
+// hash of the training state.
+func (s *State) slotName(i int) string {
 	if s.Names == nil {
 		return SGD{Momentum: 1}.Slots()[i]
 	}
 	return s.Names[i]
 }
 
-// Digest hashes the state: the parameters, then each slot.
+// Digest returns the hash of the training state: the parameters, followed by
+// each optimizer state vector.
 func (s *State) Digest() digest.Sum {
 	vectors := []digest.Vector{{Name: "params", Floats: s.Params}}
 	for i, v := range s.Slots {
-		vectors = append(vectors, digest.Vector{Name: s.slot(i), Floats: v})
+		vectors = append(vectors, digest.Vector{Name: s.slotName(i), Floats: v})
 	}
 	return digest.Tensors(DigestTag, vectors...)
 }

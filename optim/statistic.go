@@ -2,14 +2,16 @@ package optim
 
 import "convoy/kernels"
 
-// statistics is the rule of running means and variances, whatever the optimizer is:
+// runningStatisticsRule updates running means and variances, such as those of
+// batch normalisation, regardless of the job's optimizer:
 //
 //	p = p + LR·(g − p)
 //
-// Their gradient g is the value that the step measured.
-type statistics struct{}
+// For these tensors, the gradient vector carries in g the mean or variance that
+// the step measured, and LR is the momentum of the running average.
+type runningStatisticsRule struct{}
 
-func (statistics) Update(b *kernels.Block) {
+func (runningStatisticsRule) Update(b *kernels.Block) {
 	for i := range b.Rows {
 		kernels.Approach(b.Gradient(i), b.Row(b.Params, i), b.LR)
 	}

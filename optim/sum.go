@@ -7,19 +7,23 @@ import (
 	"convoy/gradient"
 )
 
-// ApplySum updates s with the sum of the gradients of some examples, as nn's Pass.Gradient
-// computes it. It divides the sum by their number, in place, and clips it as the rule
-// says. at needs no Clip. sum may have room for frozen tensors, which ApplySum removes.
-func (o *Optimizer) ApplySum(s *State, sum []float32, examples int, at Step) {
-	g := gradient.Vector{Form: s.Form(math.MaxInt), Data: sum} // without factors
-	if g.Sums < len(sum) {
-		g.Data = dropFrozen(g.Form, sum)
+// ApplySum performs one optimizer step on s with a gradient that is summed over
+// numExamples examples, as nn's Pass.Gradient computes it. ApplySum divides
+// gradientSum by numExamples in place, and clips it as the update rule
+// requires, so step.Clip is ignored. gradientSum may include elements for
+// frozen tensors, which ApplySum removes.
+func (o *Optimizer) ApplySum(s *State, gradientSum []float32, numExamples int, step Step) {
+	g := gradient.Vector{Form: s.Form(math.MaxInt), Data: gradientSum} // A huge batch size selects a dense gradient for every layer.
+	if g.Sums < len(gradientSum) {
+		g.Data = dropFrozen(g.Form, gradientSum)
 	}
-	_, at.Clip, _ = o.Mean(false, g, nil, digest.Sums{Examples: examples})
-	o.Apply(s, g, at, false)
+	_, step.Clip, _ = o.Mean(false, g, nil, digest.Sums{Examples: numExamples})
+	o.Apply(s, g, step, false)
 }
 
-// dropFrozen brings a vector with an element for each parameter into the form f, in place.
+// dropFrozen removes the elements of frozen parameters from the gradient v, in
+// place, and returns the shortened vector. v must have one element for each
+// parameter.
 func dropFrozen(f *gradient.Form, v []float32) []float32 {
 	kept := v[:0]
 	for low := 0; low < len(v); {

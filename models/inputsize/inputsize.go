@@ -1,5 +1,9 @@
-// Package inputsize has the error for images whose size a network cannot take. The network finds
-// the sizes that work, and each caller names the flag or key with which its user sets them.
+// Package inputsize defines [Error], the error for an image size that a network
+// cannot accept. Package models creates the error with the nearest sizes that
+// work. Each caller then uses Error.Remedy to tell its user which flag or
+// job-file key sets such a size.
+//
+// Its tests are in package models: go test ./models.
 package inputsize
 
 import (
@@ -10,28 +14,32 @@ import (
 	"convoy/nn"
 )
 
-// Error says why a network refuses the size of its input.
+// Error reports that a network cannot accept the size of its input images. It
+// wraps the cause, and records nearby sizes that work.
 type Error struct {
 	error
-	nearest  []nn.Shape
-	designed nn.Shape
+	nearestValidShapes []nn.Shape
+	nativeShape        nn.Shape
 }
 
-// Refuse marks err as caused by the size of the input. nearest has at least one shape that works.
-// designed is the input that the network was designed for, or zero if that is unknown.
-func Refuse(err error, designed nn.Shape, nearest ...nn.Shape) error {
-	designed.C = nearest[0].C
-	return Error{err, nearest, designed}
+// NewError wraps err in an Error, to mark it as caused by the size of the input
+// images. nearestValidShapes must contain at least one input shape that works.
+// nativeShape is the input shape that the network was designed for, or zero if
+// that is unknown.
+func NewError(err error, nativeShape nn.Shape, nearestValidShapes ...nn.Shape) error {
+	nativeShape.C = nearestValidShapes[0].C
+	return Error{err, nearestValidShapes, nativeShape}
 }
 
 func (e Error) Unwrap() error { return e.error }
 
-// Remedy names the settings that avoid the error. setting returns the flag and the value that give
-// the network an input of a shape.
-func (e Error) Remedy(setting func(input nn.Shape) string) string {
-	remedy := strings.Join(slices.Compact(lists.Map(e.nearest, setting)), " or ")
-	if e.designed.H > 0 && !slices.Contains(e.nearest, e.designed) {
-		remedy += ", or " + setting(e.designed) + " for the size that the network was designed for"
+// Remedy returns advice for the user on choosing an image size that the network
+// accepts, such as "use --resize 32". formatFlag returns the command-line flag
+// and value that select a given input shape.
+func (e Error) Remedy(formatFlag func(input nn.Shape) string) string {
+	remedy := strings.Join(slices.Compact(lists.Map(e.nearestValidShapes, formatFlag)), " or ")
+	if e.nativeShape.H > 0 && !slices.Contains(e.nearestValidShapes, e.nativeShape) {
+		remedy += ", or " + formatFlag(e.nativeShape) + " for the size that the network was designed for"
 	}
 	return "use " + remedy
 }

@@ -1,8 +1,15 @@
-// Package outputs relates the last layer of a network to the answers of its job, where PyTorch's
-// conventions differ from Convoy's.
+// Package outputs converts between a network's last layer and a job's
+// predictions, in the two cases where PyTorch's conventions differ from
+// Convoy's:
 //
-//	logit.go  one logit for two classes
-//	units.go  a regression head that answers in other units
+//   - logit.go handles binary classifiers with a single logit, which Convoy
+//     treats as networks with two classes.
+//   - units.go rescales a regression [Head] between standardised targets and
+//     the user's original units.
+//
+// This package is tested through its callers:
+//
+//	go test ./weights ./checkpoint/export ./train/...
 package outputs
 
 import (
@@ -13,20 +20,26 @@ import (
 	"convoy/nn"
 )
 
-// logitName names the layer that turns one logit z into the scores −z/2 and z/2. Their softmax is the
-// sigmoid of z, so cross-entropy is PyTorch's BCEWithLogitsLoss, and all other code sees two classes.
-// Unlike 0 and z, both scores depend on the image, so both classes have a class activation map.
-const logitName = "one_logit"
+// logitLayerName is the name of the layer that turns a binary classifier's
+// single logit z into the two class scores −z/2 and z/2. The softmax of these
+// scores is the sigmoid of z, so cross-entropy equals PyTorch's
+// BCEWithLogitsLoss, and all other code sees two classes. Unlike the scores 0
+// and z, both depend on the image, so both classes have a class activation map.
+const logitLayerName = "one_logit"
 
-// logitLayer returns that layer for the logit of class 0 or 1.
-func logitLayer(class int) job.Layer {
+// singleLogitToTwoClassLayer returns the layer that turns a single logit z into
+// two class scores: z/2 for the given class, which is 0 or 1, and −z/2 for the
+// other class.
+func singleLogitToTwoClassLayer(class int) job.Layer {
 	scores := nn.Chain{nn.Multiply{Factor: -0.5}, nn.Multiply{Factor: -0.5}}
 	scores[class] = nn.Multiply{Factor: 0.5}
-	return job.List(nn.Chain{nn.Named{Name: logitName, Layer: nn.Concat{Layers: scores}}})[0]
+	return job.List(nn.Chain{nn.Named{Name: logitLayerName, Layer: nn.Concat{Layers: scores}}})[0]
 }
 
-// WithLogit returns layers that end in one value as a network of two classes. The value is the logit of a
-// class, or after a final sigmoid its probability.
+// WithLogit converts a binary classifier with a single output into a network
+// with two class scores, by appending a layer. The single output must be the
+// logit of the given class, 0 or 1. If the layers end in a sigmoid, WithLogit
+// removes the sigmoid to get the logit.
 func WithLogit(layers []job.Layer, class int) []job.Layer {
 	layers = slices.Clone(layers)
 	last := len(layers) - 1
@@ -36,21 +49,25 @@ func WithLogit(layers []job.Layer, class int) []job.Layer {
 	if layers[last].Type == "sigmoid" {
 		layers = layers[:last]
 	}
-	return append(layers, logitLayer(class))
+	return append(layers, singleLogitToTwoClassLayer(class))
 }
 
-// LogitOf returns the class that WithLogit was given. ok is false for other layers.
+// LogitOf reports whether layers are a binary classifier with a single logit,
+// as WithLogit returns it. If so, class is the class (0 or 1) whose logit the
+// network computes.
 func LogitOf(layers []job.Layer) (class int, ok bool) {
 	if len(layers) == 0 {
 		return 0, false
 	}
-	class = slices.Index([]job.Layer{logitLayer(0), logitLayer(1)}, layers[len(layers)-1])
+	class = slices.Index([]job.Layer{singleLogitToTwoClassLayer(0), singleLogitToTwoClassLayer(1)}, layers[len(layers)-1])
 	return class, class >= 0
 }
 
-// Count returns the number of values that a network's head computes: 1 after WithLogit, else net.Classes.
+// Count returns the number of values that a network's head computes: 1 for a
+// binary classifier with a single logit (see WithLogit), and otherwise the
+// number of classes.
 func Count(net *nn.Net) int {
-	if layers := net.Layers(); strings.HasPrefix(layers[len(layers)-1].Name+".", logitName+".") {
+	if layers := net.Layers(); strings.HasPrefix(layers[len(layers)-1].Name+".", logitLayerName+".") {
 		return 1
 	}
 	return net.Classes()

@@ -9,30 +9,36 @@ import (
 	"convoy/nn"
 )
 
-// InUnits returns the scales of n outputs that are in the user's units.
+// InUnits returns n identity scales (mean 0, standard deviation 1). They
+// describe regression outputs that are in the user's original units, and not
+// standardised.
 func InUnits(n int) []target.Scale { return slices.Repeat([]target.Scale{{Std: 1}}, n) }
 
-// A Head is a last layer with weights whose values, times factor plus offset, are the network's outputs.
+// A Head is the last layer with weights in a regression network. The network's
+// outputs are that layer's values times outputFactor plus outputOffset, so
+// changing the layer's weights and bias can rescale the outputs.
 type Head struct {
-	Weights, Bias  nn.Tensor
-	factor, offset float64
+	Weights, Bias              nn.Tensor
+	outputFactor, outputOffset float64
 }
 
-// HeadOf returns the head of net, which was built from layers. The error names the layer that keeps the
-// network from answering in other units.
+// HeadOf returns the last layer with weights in the regression network net,
+// which was built from layers. It returns an error that names the obstructing
+// layer if changing the head's weights cannot rescale the outputs to other
+// units, for example because an activation follows the head.
 func HeadOf(layers nn.Chain, net *nn.Net) (Head, error) {
-	h := Head{factor: 1}
-	for _, l := range slices.Backward(flat(layers)) {
+	h := Head{outputFactor: 1}
+	for _, l := range slices.Backward(flattenLayers(layers)) {
 		switch l := l.(type) {
 		case nn.Linear, nn.StandardizedLinear, nn.Conv, nn.BatchNorm:
-			err := h.findTensors(net)
+			err := h.findWeightsAndBias(net)
 			return h, err
 		case nn.Multiply:
-			h.factor *= float64(l.Factor)
+			h.outputFactor *= float64(l.Factor)
 		case nn.Offset:
-			h.offset += float64(h.factor * float64(l.Value))
+			h.outputOffset += float64(h.outputFactor * float64(l.Value))
 		default:
-			if !keepsUnits(l) {
+			if !commutesWithAffineMap(l) {
 				return h, fmt.Errorf("it ends in %.60v, and not in one linear layer", l)
 			}
 		}
@@ -40,21 +46,24 @@ func HeadOf(layers nn.Chain, net *nn.Net) (Head, error) {
 	panic("outputs: a network without weights")
 }
 
-// flat returns the layers that follow each other in l.
-func flat(l nn.Layer) []nn.Layer {
+// flattenLayers expands nested sequential containers in l, and returns the
+// layers as one flat list in execution order.
+func flattenLayers(l nn.Layer) []nn.Layer {
 	switch l := l.(type) {
 	case nn.Chain:
-		return slices.Concat(lists.Map(l, flat)...)
+		return slices.Concat(lists.Map(l, flattenLayers)...)
 	case nn.Named:
-		return flat(l.Layer)
+		return flattenLayers(l.Layer)
 	case nn.Block:
-		return flat(l.Layers)
+		return flattenLayers(l.Layers)
 	}
 	return []nn.Layer{l}
 }
 
-// keepsUnits reports whether l(a·x + b) is a·l(x) + b in an evaluation, for all a above 0.
-func keepsUnits(l nn.Layer) bool {
+// commutesWithAffineMap reports whether the layer l satisfies l(a·x + b) =
+// a·l(x) + b in evaluation mode, for all a > 0. Such a layer does not prevent a
+// change of a regression's output units.
+func commutesWithAffineMap(l nn.Layer) bool {
 	switch l := l.(type) {
 	case nn.AvgPool:
 		return l.Pad == 0 && l.PadHW == nn.Sides{}
@@ -64,7 +73,7 @@ func keepsUnits(l nn.Layer) bool {
 	return false
 }
 
-func (h *Head) findTensors(net *nn.Net) error {
+func (h *Head) findWeightsAndBias(net *nn.Net) error {
 	layout := net.Layout()
 	layer := layout[len(layout)-1].Layer()
 	named := func(name string) nn.Tensor {
@@ -77,11 +86,14 @@ func (h *Head) findTensors(net *nn.Net) error {
 	return nil
 }
 
-// Convert changes the parameters so that the outputs mean with the scales to what they meant with from.
-func (h Head) Convert(params []float32, from, to []target.Scale) {
+// Convert rescales the regression head's weights and bias in params from one
+// target standardisation (mean and standard deviation) to another. The
+// predictions do not change: the new outputs, decoded with newScales, equal the
+// old outputs, decoded with oldScales.
+func (h Head) Convert(params []float32, oldScales, newScales []target.Scale) {
 	inputs := h.Weights.Len / h.Bias.Len
 	for i := range h.Bias.Len {
-		before, after := from[i].Applied(), to[i].Applied()
+		before, after := oldScales[i].Applied(), newScales[i].Applied()
 		gain, shift := before.Std/after.Std, (before.Mean-after.Mean)/after.Std
 		row, bias := params[h.Weights.Offset+i*inputs:][:inputs], &params[h.Bias.Offset+i]
 		if gain == 1 && shift == 0 {
@@ -90,6 +102,6 @@ func (h Head) Convert(params []float32, from, to []target.Scale) {
 		for k, w := range row {
 			row[k] = float32(gain * float64(w))
 		}
-		*bias = float32(float64(gain*float64(*bias)) + (float64((gain-1)*h.offset)+shift)/h.factor)
+		*bias = float32(float64(gain*float64(*bias)) + (float64((gain-1)*h.outputOffset)+shift)/h.outputFactor)
 	}
 }

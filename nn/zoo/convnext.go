@@ -6,35 +6,45 @@ import (
 	"convoy/nn"
 )
 
-// ConvNeXt (Liu, Mao, Wu, Feichtenhofer, Darrell and Xie, "A ConvNet for the 2020s", 2022):
-// ConvNeXt-T of table 9, and timm's smallest form. Names and initial weights are timm's.
+// These are the ConvNeXt models (Liu, Mao, Wu, Feichtenhofer, Darrell and Xie,
+// "A ConvNet for the 2020s", 2022): timm's smallest variant, Atto, and
+// ConvNeXt-T from table 9 of the paper. Their layer names and initial weights
+// follow timm.
 var (
-	convNeXtAtto = convNeXt{width: 40, depths: []int{2, 2, 6, 2}, drop: 0.1}.model("atto", "timm")
-	convNeXtTiny = convNeXt{width: 96, depths: []int{3, 3, 9, 3}, drop: 0.1, matrices: true}.model("tiny", "timm and torchvision")
+	convNeXtAtto = convNeXtConfig{firstStageChannels: 40, blocksPerStage: []int{2, 2, 6, 2}, maxDropPathRate: 0.1}.model("atto", "timm")
+	convNeXtTiny = convNeXtConfig{firstStageChannels: 96, blocksPerStage: []int{3, 3, 9, 3}, maxDropPathRate: 0.1, storesPointwiseConvAsLinear: true}.model("tiny", "timm and torchvision")
 )
 
-type convNeXt struct {
-	width    int     // of the first stage; each later one doubles it and halves the maps
-	depths   []int   // blocks of each stage
-	drop     float32 // the stochastic depth of the last block; it rises evenly from 0
-	matrices bool    // timm writes the 1×1 convolutions as fully connected layers
+// A convNeXtConfig holds the architecture settings that differ between the
+// sizes of ConvNeXt.
+type convNeXtConfig struct {
+	// firstStageChannels is the number of channels in ConvNeXt's first stage.
+	// Each later stage doubles the channels and halves the resolution.
+	firstStageChannels int
+	blocksPerStage     []int
+	// maxDropPathRate is the stochastic depth rate of the last block. The rate
+	// rises linearly from 0 in the first block.
+	maxDropPathRate float32
+	// storesPointwiseConvAsLinear is true if timm stores this variant's 1×1
+	// convolutions as fully connected layers, with two-dimensional weights.
+	storesPointwiseConvAsLinear bool
 }
 
-func (c convNeXt) model(size, programs string) Model {
-	names := torchvisionConvNeXt()
+func (c convNeXtConfig) model(size, programs string) Model {
+	names := torchvisionConvNeXtNames()
 	names.Timm = "convnext_" + size
 	return Model{
 		Name:     "convnext-" + size,
-		Doc:      fmt.Sprintf("ConvNeXt (2022) with %d blocks, as in %s; 224×224 images", c.blocks(), programs),
+		Doc:      fmt.Sprintf("ConvNeXt (2022) with %d blocks, as in %s; 224×224 images", c.numBlocks(), programs),
 		Defaults: Defaults{LR: 0.02, Momentum: 0.9, ClipNorm: 1, Schedule: "cosine", Init: "auto", Normalize: "dataset"},
-		Input:    imageNet,
+		Input:    imageNetInputShape,
 		Names:    names,
 		Layers:   c.layers,
 	}
 }
 
-func (c convNeXt) blocks() (n int) {
-	for _, depth := range c.depths {
+func (c convNeXtConfig) numBlocks() (n int) {
+	for _, depth := range c.blocksPerStage {
 		n += depth
 	}
 	return n
@@ -42,45 +52,49 @@ func (c convNeXt) blocks() (n int) {
 
 var layerNorm = nn.LayerNorm{Epsilon: 1e-6}
 
-func (c convNeXt) layers(classes int) nn.Chain {
+func (c convNeXtConfig) layers(classes int) nn.Chain {
 	var stages nn.Chain
-	before := 0 // blocks
-	for s, depth := range c.depths {
+	before := 0 // number of ConvNeXt blocks built so far, which sets the stochastic depth rate
+	for s, depth := range c.blocksPerStage {
 		var downsample, blocks nn.Chain
 		if s > 0 {
-			downsample = nn.Chain{named("downsample", block(layerNorm, nn.Conv{Out: c.width << s, Kernel: 2, Stride: 2}))}
+			downsample = nn.Chain{named("downsample", sequential(layerNorm, nn.Conv{Out: c.firstStageChannels << s, Kernel: 2, Stride: 2}))}
 		}
 		for range depth {
-			blocks = append(blocks, c.block(c.width<<s, c.drop*float32(before)/float32(c.blocks()-1)))
+			blocks = append(blocks, c.block(c.firstStageChannels<<s, c.maxDropPathRate*float32(before)/float32(c.numBlocks()-1)))
 			before++
 		}
-		stages = append(stages, block(downsample, named("blocks", block(blocks))))
+		stages = append(stages, sequential(downsample, named("blocks", sequential(blocks))))
 	}
 	return nn.Chain{
-		named("stem", block(nn.Conv{Out: c.width, Kernel: 4, Stride: 4}, layerNorm)),
-		named("stages", block(stages)),
-		named("head", block(globalPool, named("norm", layerNorm), named("fc", nn.Linear{Out: classes}))),
+		named("stem", sequential(nn.Conv{Out: c.firstStageChannels, Kernel: 4, Stride: 4}, layerNorm)),
+		named("stages", sequential(stages)),
+		named("head", sequential(globalPool, named("norm", layerNorm), named("fc", nn.Linear{Out: classes}))),
 	}.Initialised(nn.Gaussian(0.02, 0))
 }
 
-// block is the right block of figure 4.
-func (c convNeXt) block(width int, drop float32) nn.Residual {
+// block returns one ConvNeXt residual block, as on the right of figure 4 in the
+// paper: a 7×7 depthwise convolution, layer normalisation, an MLP and a layer
+// scale.
+func (c convNeXtConfig) block(width int, dropPathRate float32) nn.Residual {
 	layers := nn.Chain{
 		named("conv_dw", nn.Conv{Out: width, Kernel: 7, Pad: 3, Groups: width}),
 		named("norm", layerNorm),
-		named("mlp.fc1", nn.Conv{Out: 4 * width, Kernel: 1, Matrix: c.matrices}),
+		named("mlp.fc1", nn.Conv{Out: 4 * width, Kernel: 1, Matrix: c.storesPointwiseConvAsLinear}),
 		named("mlp.act", nn.GELU{}),
-		named("mlp.fc2", nn.Conv{Out: width, Kernel: 1, Matrix: c.matrices}),
+		named("mlp.fc2", nn.Conv{Out: width, Kernel: 1, Matrix: c.storesPointwiseConvAsLinear}),
 		named("scale", nn.LayerScale{OfBlock: true}),
 	}
-	if drop > 0 {
-		layers = append(layers, named("drop_path", nn.StochasticDepth{Rate: drop}))
+	if dropPathRate > 0 {
+		layers = append(layers, named("drop_path", nn.StochasticDepth{Rate: dropPathRate}))
 	}
 	return nn.Residual{Layers: layers}
 }
 
-// torchvisionConvNeXt has torchvision's names. It numbers stages and the layers between them in turn.
-func torchvisionConvNeXt() Names {
+// torchvisionConvNeXtNames returns the rules that convert torchvision's
+// ConvNeXt layer names to timm's. torchvision numbers the stages and the
+// downsampling layers between them in one alternating sequence.
+func torchvisionConvNeXtNames() Names {
 	renames := []Rename{
 		{`(^|\.)features\.0\.`, "${1}stem."},
 		{`\.block\.0$`, ".conv_dw"},

@@ -6,15 +6,16 @@ import (
 	"convoy/nn"
 )
 
-// EfficientNet-B0 (Tan and Le, "EfficientNet: rethinking model scaling for convolutional neural
-// networks", 2019). Names are timm's. The convolutions' initial weights and the rates of
-// stochastic depth are torchvision's.
+// efficientNetB0 is EfficientNet-B0 (Tan and Le, "EfficientNet: rethinking
+// model scaling for convolutional neural networks", 2019). Its layer names
+// follow timm. The convolutions' initial weights and the stochastic depth rates
+// follow torchvision.
 var efficientNetB0 = Model{
 	Name:     "efficientnet-b0",
 	Doc:      "EfficientNet-B0 (2019), as in timm; 224×224 images",
-	Defaults: batchNormalised(0.05, 20),
-	Input:    imageNet,
-	Names:    Names{Timm: "efficientnet_b0", Marker: `features\.1\.0\.block\.1\.fc1$`, Renames: torchvisionEfficientNet()},
+	Defaults: batchNormDefaults(0.05, 20),
+	Input:    imageNetInputShape,
+	Names:    Names{Timm: "efficientnet_b0", Marker: `features\.1\.0\.block\.1\.fc1$`, Renames: torchvisionEfficientNetRenames()},
 	Pretrained: Pin{
 		Repository: "timm/efficientnet_b0.ra_in1k", Commit: "1b5383e5f79cc0f7fc067e372f8f26a5fa73f26a", Licence: "apache-2.0",
 		SHA256: "d569899762ea9b1384ee07f4af64805cf8caa1c55f9253ebb1080dc40e87a2cd",
@@ -25,21 +26,23 @@ var efficientNetB0 = Model{
 		stages, in, depth := timmStages{}, stem, 0
 		for _, row := range efficientNetTable {
 			for i, stride := 0, row.stride; i < row.repeats; i, stride = i+1, 1 {
-				gate := excitation(nn.SqueezeExcite{Hidden: in / 4, SiLU: true})
-				layers := mbConv(in, channelwise(in*row.expansion, row.kernel, stride), nn.SiLU{}, gate, row.out)
+				gate := namedSqueezeExcite(nn.SqueezeExcite{Hidden: in / 4, SiLU: true})
+				layers := mbConv(in, depthwiseConv(in*row.expansion, row.kernel, stride), nn.SiLU{}, gate, row.out)
 				if i > 0 {
 					layers = append(layers, named("drop_path", nn.StochasticDepth{Rate: 0.2 * float32(depth) / blocks}))
 				}
-				stages.add(i == 0, i > 0, layers)
+				stages.addBlock(i == 0, i > 0, layers)
 				in, depth = row.out, depth+1
 			}
 		}
-		head := nn.Chain{convNorm("conv_head", conv(1280, 1, 1), "bn2", nn.SiLU{}), globalPool}
-		return stages.network(stem, nn.SiLU{}, head, classes)
+		head := nn.Chain{convNorm("conv_head", paddedConvNoBias(1280, 1, 1), "bn2", nn.SiLU{}), globalPool}
+		return stages.buildNetwork(stem, nn.SiLU{}, head, classes)
 	},
 }
 
-var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{ // table 1
+// efficientNetTable lists the MBConv stages of EfficientNet-B0, as in table 1
+// of the paper.
+var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{
 	{1, 3, 16, 1, 1},
 	{6, 3, 24, 2, 2},
 	{6, 5, 40, 2, 2},
@@ -49,12 +52,14 @@ var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{
 	{6, 3, 320, 1, 1},
 }
 
-// torchvisionEfficientNet renames torchvision's layers, whose stage 0 is the stem.
-func torchvisionEfficientNet() (renames []Rename) {
+// torchvisionEfficientNetRenames returns the rules that convert torchvision's
+// EfficientNet layer names to timm's. torchvision counts the stem as stage 0,
+// so its stage numbers are higher by one.
+func torchvisionEfficientNetRenames() (renames []Rename) {
 	for stage := range efficientNetTable {
 		renames = append(renames, Rename{fmt.Sprintf(`\bfeatures\.%d\.(\d+)\.block\.`, stage+1), fmt.Sprintf("blocks.%d.$1.", stage)})
 	}
-	return append(append(renames, torchvisionMBConv...),
+	return append(append(renames, torchvisionMBConvRenames...),
 		Rename{`\bfeatures\.8\.0$`, "conv_head"},
 		Rename{`\bfeatures\.8\.1$`, "bn2"},
 		Rename{`\bclassifier\.1$`, "classifier"},

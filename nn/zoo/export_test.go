@@ -9,32 +9,32 @@ import (
 
 // GoldenResNet is a golden case's network of two blocks.
 func GoldenResNet(c golden.Case) nn.Chain {
-	first, _ := basic(16, 1)
-	second, out := basic(32, 2)
+	first, _ := basicBlock(16, 1)
+	second, out := basicBlock(32, 2)
 	var shortcut nn.Chain
 	if c.Has("param.layer.0.conv3.weight") {
-		first, _ = bottleneck(16, 1)
-		second, out = bottleneck(16, 2)
-		shortcut = projection(out, 1)
+		first, _ = bottleneckBlock(16, 1)
+		second, out = bottleneckBlock(16, 2)
+		shortcut = projectionShortcut(out, 1)
 	}
 	return nn.Chain{
-		normalised(1, conv(16, 3, 1)),
+		convBatchNorm(1, paddedConvNoBias(16, 3, 1)),
 		nn.ReLU{},
-		named("layer.0", relu(nn.Residual{Layers: first, Shortcut: shortcut})),
-		named("layer.1", relu(nn.Residual{Layers: second, Shortcut: projection(out, 2)})),
+		named("layer.0", withReLU(nn.Residual{Layers: first, Shortcut: shortcut})),
+		named("layer.1", withReLU(nn.Residual{Layers: second, Shortcut: projectionShortcut(out, 2)})),
 		resNetHead(10),
 	}
 }
 
 // SmallConvNeXt is the network of bench/torch/golden_convnext.py.
 func SmallConvNeXt() nn.Chain {
-	return convNeXt{width: 9, depths: []int{1, 1}, matrices: true}.layers(4)
+	return convNeXtConfig{firstStageChannels: 9, blocksPerStage: []int{1, 1}, storesPointwiseConvAsLinear: true}.layers(4)
 }
 
 // SmallDINOv2 is the network of bench/torch/golden_tokens.py. It has few positions, and
 // Transformers' classifier.
 func SmallDINOv2() nn.Chain {
-	layers := dinoV2{width: 12, heads: 2, blocks: 2}.layers(4)
+	layers := dinoV2Config{embedDim: 12, numHeads: 2, numBlocks: 2}.layers(4)
 	layers[1], layers[len(layers)-1] = named("embeddings", nn.PositionEmbedding{Side: 5}), named("classifier", nn.Linear{Out: 4})
 	return layers
 }

@@ -2,62 +2,78 @@ package zoo
 
 import "convoy/nn"
 
-// Fast is a family of plain networks that reach an accuracy with little arithmetic. It follows airbench
-// (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU", 2024): whitened patches, pooling before
-// the normalisation, and GELU. It has no name in All, because its layers depend on the input: a job
-// with an effort lists them. Initial weights should be nn.Identity.
+// Fast configures a family of small convolutional networks without skip
+// connections, which reach a given accuracy with little computation. The design
+// follows airbench (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU",
+// 2024): patch whitening, pooling before batch normalisation, and GELU. The
+// networks should be initialised with nn.Identity.
+//
+// These networks are not in All, because their layers depend on the input size.
+// A job that sets the key effort gets them as an explicit list of layers.
 type Fast struct {
-	Widths [3]int // channels of the stem, and of the two stages
-	Deep   bool   // the stem has a 3×3 convolution too
+	// Widths holds the number of channels in the network's stem, first stage
+	// and second stage.
+	Widths [3]int
+	// Deep adds a 3×3 convolution to the network's stem, unless the stem
+	// already needs further convolutions to downsample large images.
+	Deep bool
 }
 
-// stageArea is the most pixels that the maps have when they enter the first stage.
-const stageArea = 24 * 24
+// maxFirstStagePixels is the largest area (height × width) that the feature
+// maps may have when they enter the network's first stage. The stem downsamples
+// until they fit.
+const maxFirstStagePixels = 24 * 24
 
-// Layers returns the network for an input. The stem halves larger images more often.
+// Layers returns the network's layers for the input shape in and a number of
+// classes. The larger the images, the more often the stem halves the
+// resolution.
 func (f Fast) Layers(in nn.Shape, classes int) nn.Chain {
 	patch := min(2, in.H, in.W)
-	b := fastBuilder{nn.Chain{nn.Whiten{Kernel: patch}}, in.H - patch + 1, in.W - patch + 1}
-	if b.h*b.w > 16*16 {
-		b.h, b.w = b.h/2+1, b.w/2+1
-		b.add(nn.Conv{Out: f.Widths[0], Kernel: 2, Stride: 2, Pad: 1, NoBias: true}, false)
+	b := fastNetBuilder{nn.Chain{nn.Whiten{Kernel: patch}}, in.H - patch + 1, in.W - patch + 1}
+	if b.featureMapHeight*b.featureMapWidth > 16*16 {
+		b.featureMapHeight, b.featureMapWidth = b.featureMapHeight/2+1, b.featureMapWidth/2+1
+		b.addConvBlock(nn.Conv{Out: f.Widths[0], Kernel: 2, Stride: 2, Pad: 1, NoBias: true}, false)
 	} else {
-		b.add(conv(f.Widths[0], 3, 1), false)
+		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), false)
 	}
-	if b.exceeds(stageArea) {
-		b.halve()
+	if b.canDownsampleAbove(maxFirstStagePixels) {
+		b.addMaxPool()
 	}
-	if f.Deep && !b.exceeds(stageArea) {
-		b.add(conv(f.Widths[0], 3, 1), false)
+	if f.Deep && !b.canDownsampleAbove(maxFirstStagePixels) {
+		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), false)
 	}
-	for b.exceeds(stageArea) {
-		b.add(conv(f.Widths[0], 3, 1), true)
+	for b.canDownsampleAbove(maxFirstStagePixels) {
+		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), true)
 	}
 	for _, width := range f.Widths[1:] {
-		b.add(conv(width, 3, 1), b.exceeds(4*4))
-		b.add(conv(width, 3, 1), false)
+		b.addConvBlock(paddedConvNoBias(width, 3, 1), b.canDownsampleAbove(4*4))
+		b.addConvBlock(paddedConvNoBias(width, 3, 1), false)
 	}
 	return append(b.layers, nn.GlobalAvgPool{}, nn.Flatten{}, nn.Linear{Out: classes})
 }
 
-// A fastBuilder has the layers so far, and the size of their maps.
-type fastBuilder struct {
-	layers nn.Chain
-	h, w   int
+// A fastNetBuilder accumulates the layers of a network, and tracks the height
+// and width of the last layer's feature maps.
+type fastNetBuilder struct {
+	layers                            nn.Chain
+	featureMapHeight, featureMapWidth int
 }
 
-// exceeds reports whether the maps have more than some pixels, and can be halved.
-func (b *fastBuilder) exceeds(area int) bool { return b.h*b.w > area && min(b.h, b.w) > 1 }
-
-func (b *fastBuilder) halve() {
-	b.layers = append(b.layers, nn.MaxPool{Kernel: 2, Ceil: b.h%2+b.w%2 > 0})
-	b.h, b.w = (b.h+1)/2, (b.w+1)/2
+// canDownsampleAbove reports whether the current feature maps have more than
+// maxPixels pixels, and both of their sides are long enough to be halved.
+func (b *fastNetBuilder) canDownsampleAbove(maxPixels int) bool {
+	return b.featureMapHeight*b.featureMapWidth > maxPixels && min(b.featureMapHeight, b.featureMapWidth) > 1
 }
 
-func (b *fastBuilder) add(c nn.Conv, pooled bool) {
+func (b *fastNetBuilder) addMaxPool() {
+	b.layers = append(b.layers, nn.MaxPool{Kernel: 2, Ceil: b.featureMapHeight%2+b.featureMapWidth%2 > 0})
+	b.featureMapHeight, b.featureMapWidth = (b.featureMapHeight+1)/2, (b.featureMapWidth+1)/2
+}
+
+func (b *fastNetBuilder) addConvBlock(c nn.Conv, pooled bool) {
 	b.layers = append(b.layers, c)
 	if pooled {
-		b.halve()
+		b.addMaxPool()
 	}
 	b.layers = append(b.layers, nn.BatchNorm{NoScale: true}, nn.GELU{})
 }

@@ -2,11 +2,13 @@ package zoo
 
 import "convoy/nn"
 
-// lenet is LeNet-5 (LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
-// document recognition", 1998) in the simplified form of today's textbooks: figure 2 with
-// a full C3, a plain output layer and, for inputs of 28×28, a padding of 2. Initial
-// weights: Xavier.
-func lenet(activation, pool nn.Layer) func(classes int) nn.Chain {
+// leNetLayersFunc returns a constructor for the simplified LeNet-5 of modern
+// textbooks, with the given activation and pooling layers. It follows figure 2
+// of LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
+// document recognition", 1998, but connects layer C3 to all input channels, has
+// a linear output layer, and pads 28×28 inputs by 2. It uses Xavier
+// initialisation.
+func leNetLayersFunc(activation, pool nn.Layer) func(classes int) nn.Chain {
 	return func(classes int) nn.Chain {
 		return nn.Chain{
 			nn.Conv{Out: 6, Kernel: 5, Pad: 2},
@@ -26,8 +28,8 @@ func lenet(activation, pool nn.Layer) func(classes int) nn.Chain {
 var leNet = Model{
 	Name:     "lenet",
 	Doc:      "LeNet-5 (1998) with sigmoids and average pooling; 28×28 grey images",
-	Defaults: balanced(0.1),
-	Layers:   lenet(nn.Sigmoid{}, nn.AvgPool{Kernel: 2}),
+	Defaults: balancedInitDefaults(0.1),
+	Layers:   leNetLayersFunc(nn.Sigmoid{}, nn.AvgPool{Kernel: 2}),
 	Input:    nn.Shape{C: 1, H: 28, W: 28},
 }
 
@@ -35,9 +37,10 @@ var leNetReLU = Model{
 	Name:     "lenet-relu",
 	Doc:      "LeNet-5 with today's ReLU and max pooling; learns many times faster",
 	Defaults: Plain,
-	Layers:   lenet(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
-	// This range works as well as the data set's mean and deviation, and lets the model run
-	// without the data set.
+	Layers:   leNetLayersFunc(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
+	// Mapping pixel values to the fixed range −2 to 2 works as well as
+	// standardising with the data set's mean and standard deviation, and lets
+	// the model run without the data set.
 	HardData: Defaults{LR: 0.12, Momentum: 0.9, ClipNorm: 1, Schedule: "cosine", Init: "auto", Normalize: "range", Low: -2, High: 2},
 	Input:    nn.Shape{C: 1, H: 28, W: 28},
 }
@@ -45,7 +48,7 @@ var leNetReLU = Model{
 var leNetBN = Model{
 	Name:     "lenet-bn",
 	Doc:      "LeNet-5 with batch normalisation (2015) before each sigmoid",
-	Defaults: batchNormalised(0.5, 2),
-	Layers:   lenet(nn.Chain{nn.BatchNorm{}, nn.Sigmoid{}}, nn.AvgPool{Kernel: 2}),
+	Defaults: batchNormDefaults(0.5, 2),
+	Layers:   leNetLayersFunc(nn.Chain{nn.BatchNorm{}, nn.Sigmoid{}}, nn.AvgPool{Kernel: 2}),
 	Input:    nn.Shape{C: 1, H: 28, W: 28},
 }

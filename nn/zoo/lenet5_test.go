@@ -12,8 +12,8 @@ import (
 // TestDigitCodes prints the glyphs, and holds their size and how far apart they
 // are.
 func TestDigitCodes(t *testing.T) {
-	codes := digitCodes(10)
-	if len(codes) != 10 || len(digitCodes(3)) != 3 || len(digitCodes(11)) != 10 {
+	codes := rbfDigitCodes(10)
+	if len(codes) != 10 || len(rbfDigitCodes(3)) != 3 || len(rbfDigitCodes(11)) != 10 {
 		t.Fatalf("%d codes, want 10", len(codes))
 	}
 	for digit, code := range codes {
@@ -74,15 +74,15 @@ func TestLeNet5(t *testing.T) {
 	if got, want := strings.Join(fields, ", "), "C1 5/1, S2 6/2, C3 14/2, S4 16/4, C5 32/4, F6 32/4, OUTPUT 32/4"; got != want {
 		t.Errorf("fields %s, want %s", got, want)
 	}
-	connections := strings.Count(strings.Join(table1, ""), "X")
+	connections := strings.Count(strings.Join(leNet5C3Connections, ""), "X")
 	if fixed != 840 || connections != 60 || net.Loss() != (nn.Discriminative{}) {
 		t.Errorf("%d fixed numbers, %d connections, loss %v; want 840, 60, rbf", fixed, connections, net.Loss())
 	}
-	trained, err := nn.Build(leNet5Trained.Layers(10), leNet5.Input, nn.Options{})
+	trained, err := nn.Build(leNet5TrainableCodes.Layers(10), leNet5.Input, nn.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	params, codes := make([]float32, trained.NumParams()), digitCodes(10)
+	params, codes := make([]float32, trained.NumParams()), rbfDigitCodes(10)
 	trained.Init(3, params)
 	if got := params[60000:]; trained.NumParams() != 60840 || !slices.Equal(got, slices.Concat(codes...)) {
 		t.Errorf("%d parameters, the last of them %v, want 60,840 that end in the codes", trained.NumParams(), got)

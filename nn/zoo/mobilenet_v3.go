@@ -6,10 +6,13 @@ import (
 	"convoy/nn"
 )
 
-// MobileNetV3 (Howard, Sandler, Chu, Chen, Chen, Tan, Wang, Zhu, Pang, Vasudevan, Le and Adam,
-// "Searching for MobileNetV3", 2019). Names and epsilon are timm's, initial weights torchvision's.
+// These are the MobileNetV3 models (Howard, Sandler, Chu, Chen, Chen, Tan,
+// Wang, Zhu, Pang, Vasudevan, Le and Adam, "Searching for MobileNetV3", 2019).
+// Their layer names and batch normalisation's epsilon follow timm. Their
+// initial weights follow torchvision.
 var (
-	mobileNetV3Small = mobileNetV3("small", `features\.1\.block\.1\.fc1$`, 576, 1024, []bneck{ // table 2
+	// mobileNetV3Small has the blocks of table 2 in the MobileNetV3 paper.
+	mobileNetV3Small = mobileNetV3("small", `features\.1\.block\.1\.fc1$`, 576, 1024, []mobileNetV3BlockSpec{
 		{3, 16, 16, 8, nn.ReLU{}, 2},
 		{3, 72, 24, 0, nn.ReLU{}, 2},
 		{3, 88, 24, 0, nn.ReLU{}, 1},
@@ -26,7 +29,8 @@ var (
 		SHA256: "46d2c063b18125884c48937afa4c49e18128869e52e8db96df48bf0a4d7ff697",
 	}, Scales{Features: 20, SmallFeatures: 24, Sensitivity: 5})
 
-	mobileNetV3Large = mobileNetV3("large", `features\.15\.block\.2\.fc1$`, 960, 1280, []bneck{ // table 1
+	// mobileNetV3Large has the blocks of table 1 in the MobileNetV3 paper.
+	mobileNetV3Large = mobileNetV3("large", `features\.15\.block\.2\.fc1$`, 960, 1280, []mobileNetV3BlockSpec{
 		{3, 16, 16, 0, nn.ReLU{}, 1},
 		{3, 64, 24, 0, nn.ReLU{}, 2},
 		{3, 72, 24, 0, nn.ReLU{}, 1},
@@ -48,23 +52,29 @@ var (
 	}, Scales{Features: 15, SmallFeatures: 13, Sensitivity: 3.1})
 )
 
-// bneck is a row of MobileNetV3's tables.
-type bneck struct {
-	kernel, expanded, out int
-	squeezed              int // channels within squeeze-and-excitation; 0 leaves it out
-	activation            nn.Layer
-	stride                int
+// A mobileNetV3BlockSpec describes one bottleneck block ("bneck") of
+// MobileNetV3, like one row of the paper's architecture tables.
+type mobileNetV3BlockSpec struct {
+	kernelSize, expandedChannels, outChannels int
+	// squeezeChannels is the number of hidden channels in the block's
+	// squeeze-and-excitation layer. 0 omits that layer.
+	squeezeChannels int
+	activation      nn.Layer
+	stride          int
 }
 
-// mobileNetV3 has last channels before the pooling, and hidden ones after it. marker matches a layer
-// that only this size has in torchvision.
-func mobileNetV3(size, marker string, last, hidden int, table []bneck, pin Pin, scales Scales) Model {
+// mobileNetV3 returns a MobileNetV3 model with the blocks in table. The network
+// has lastConvChannels channels before global pooling, and headChannels
+// channels after it. marker is a regular expression for a torchvision layer
+// name that only this size of the model has, and so identifies its weights
+// files.
+func mobileNetV3(size, marker string, lastConvChannels, headChannels int, table []mobileNetV3BlockSpec, pin Pin, scales Scales) Model {
 	return Model{
 		Name:       "mobilenet-v3-" + size,
 		Doc:        "MobileNetV3 (2019), " + size + ", as in timm; 224×224 images",
-		Defaults:   batchNormalised(0.1, 20),
-		Input:      imageNet,
-		Names:      Names{Timm: "mobilenetv3_" + size + "_100", Marker: marker, Renames: torchvisionV3(table), ExtraEpsilon: 1e-3 - 1e-5},
+		Defaults:   batchNormDefaults(0.1, 20),
+		Input:      imageNetInputShape,
+		Names:      Names{Timm: "mobilenetv3_" + size + "_100", Marker: marker, Renames: torchvisionMobileNetV3Renames(table), ExtraEpsilon: 1e-3 - 1e-5},
 		Pretrained: pin,
 		Scales:     scales,
 		Layers: func(classes int) nn.Chain {
@@ -72,31 +82,33 @@ func mobileNetV3(size, marker string, last, hidden int, table []bneck, pin Pin, 
 			stages, in := timmStages{}, stem
 			for i, row := range table {
 				var gate nn.Chain
-				if row.squeezed > 0 {
-					gate = excitation(nn.SqueezeExcite{Hidden: row.squeezed, Hard: true})
+				if row.squeezeChannels > 0 {
+					gate = namedSqueezeExcite(nn.SqueezeExcite{Hidden: row.squeezeChannels, Hard: true})
 				}
-				layers := mbConv(in, channelwise(row.expanded, row.kernel, row.stride), row.activation, gate, row.out)
-				stages.add(i == 0 || row.out != in, row.stride == 1 && row.out == in, layers)
-				in = row.out
+				layers := mbConv(in, depthwiseConv(row.expandedChannels, row.kernelSize, row.stride), row.activation, gate, row.outChannels)
+				stages.addBlock(i == 0 || row.outChannels != in, row.stride == 1 && row.outChannels == in, layers)
+				in = row.outChannels
 			}
-			stages.add(true, false, convNorm("conv", conv(last, 1, 1), "bn1", nn.HardSwish{}))
-			head := nn.Chain{globalPool, named("conv_head", nn.Conv{Out: hidden, Kernel: 1}), named("act2", nn.HardSwish{})}
-			return stages.network(stem, nn.HardSwish{}, head, classes)
+			stages.addBlock(true, false, convNorm("conv", paddedConvNoBias(lastConvChannels, 1, 1), "bn1", nn.HardSwish{}))
+			head := nn.Chain{globalPool, named("conv_head", nn.Conv{Out: headChannels, Kernel: 1}), named("act2", nn.HardSwish{})}
+			return stages.buildNetwork(stem, nn.HardSwish{}, head, classes)
 		},
 	}
 }
 
-// torchvisionV3 renames torchvision's layers, which are numbered without stages.
-func torchvisionV3(table []bneck) (renames []Rename) {
+// torchvisionMobileNetV3Renames returns the rules that convert torchvision's
+// MobileNetV3 layer names, which number all blocks consecutively, to timm's,
+// which number them by stage.
+func torchvisionMobileNetV3Renames(table []mobileNetV3BlockSpec) (renames []Rename) {
 	stage, index := -1, 0
 	for i, row := range table {
 		index++
-		if i == 0 || row.out != table[i-1].out {
+		if i == 0 || row.outChannels != table[i-1].outChannels {
 			stage, index = stage+1, 0
 		}
 		renames = append(renames, Rename{fmt.Sprintf(`\bfeatures\.%d\.block\.`, i+1), fmt.Sprintf("blocks.%d.%d.", stage, index)})
 	}
-	return append(append(renames, torchvisionMBConv...),
+	return append(append(renames, torchvisionMBConvRenames...),
 		Rename{fmt.Sprintf(`\bfeatures\.%d\.0$`, len(table)+1), fmt.Sprintf("blocks.%d.0.conv", stage+1)},
 		Rename{fmt.Sprintf(`\bfeatures\.%d\.1$`, len(table)+1), fmt.Sprintf("blocks.%d.0.bn1", stage+1)},
 		Rename{`\bclassifier\.0$`, "conv_head"},

@@ -2,12 +2,13 @@ package zoo
 
 import "convoy/nn"
 
-// nin is the network in network of Lin, Chen and Yan, 2014, with AlexNet's first kernels,
-// as in Zhang et al., "Dive into Deep Learning", section 8.3. Initial weights: Xavier.
+// nin is the Network in Network model (Lin, Chen and Yan, 2014) with AlexNet's
+// first kernel sizes, as in Zhang et al., "Dive into Deep Learning", section
+// 8.3. It uses Xavier initialisation.
 var nin = Model{
 	Name:     "nin",
 	Doc:      "Network in network (2014); 224×224 images",
-	Defaults: balanced(0.01),
+	Defaults: balancedInitDefaults(0.01),
 	Input:    nn.Shape{C: 1, H: 224, W: 224},
 	Layers:   ninLayers,
 }
@@ -24,9 +25,10 @@ func ninLayers(classes int) nn.Chain {
 	}
 }
 
-// mlpconv is a convolution followed by a small network at each pixel: two convolutions of
-// 1×1.
+// mlpconv returns a Network in Network block: the given convolution followed by
+// two 1×1 convolutions, which act as a small MLP at each pixel. Each
+// convolution has a ReLU.
 func mlpconv(first nn.Conv) nn.Chain {
 	each := nn.Conv{Out: first.Out, Kernel: 1}
-	return nn.Chain{relu(first), relu(each), relu(each)}
+	return nn.Chain{withReLU(first), withReLU(each), withReLU(each)}
 }

@@ -1,32 +1,45 @@
 package zoo
 
-// DefaultPretrained is the model of a job that asks for pretrained weights and names no model.
+// DefaultPretrained is the name of the model that a job uses if it asks for
+// pretrained weights without naming a model.
 const DefaultPretrained = "resnet18"
 
-// Pin identifies the weights on Hugging Face that model.pretrained takes.
+// A Pin identifies an exact version of pretrained weights on Hugging Face. A
+// job that sets model.pretrained downloads these weights.
 type Pin struct {
 	Repository, Commit string
-	SHA256             string // of model.safetensors; it decides, whichever server sends the file
-	Licence            string // as the model card states it
+	// SHA256 is the expected hash of model.safetensors. The hash alone decides
+	// whether a download is accepted, whichever server sent the file.
+	SHA256 string
+	// Licence is the licence of the pretrained weights, as their model card
+	// states it.
+	Licence string
 }
 
-// Address returns the pin as a value of model.weights.
+// Address returns the location of the pretrained weights as
+// "repository@commit", the format of the job-file key model.weights.
 func (p Pin) Address() string { return p.Repository + "@" + p.Commit }
 
-// published adds to a model what it is called in a config.json, and its pinned weights.
-func (m Model) published(timm, transformers string, pin Pin) Model {
-	m.Names.Timm, m.Names.Transformers, m.Pretrained = timm, transformers, pin
+// withPublishedWeights returns a copy of the model with its pretrained weights,
+// and with its architecture names in the config.json files of timm and
+// Transformers.
+func (m Model) withPublishedWeights(timmArchitecture, transformersArchitecture string, pin Pin) Model {
+	m.Names.Timm, m.Names.Transformers, m.Pretrained = timmArchitecture, transformersArchitecture, pin
 	return m
 }
 
-// Scales are sizes within a pretrained network, from which job/rules_scaled.go derives the rates of
-// fine-tuning. Adam's steps have the same size whatever the weights and the features are.
+// Scales holds measured magnitudes of a pretrained network's features and
+// gradients, from which job/rules_scaled.go derives the learning rates for
+// fine-tuning. The rates must be adapted, because the size of Adam's steps does
+// not depend on the size of the weights or features.
 type Scales struct {
-	// Features is the mean Euclidean norm of the head's input for photos of 224 pixels, and
-	// SmallFeatures for photos of 64. ResNet-18 has 7.5 and 14.
+	// Features is the mean L2 norm of the pretrained network's embedding (the
+	// head's input) for photos of 224 pixels. SmallFeatures is the same norm
+	// for photos of 64 pixels. ResNet-18 has 7.5 and 14.
 	Features, SmallFeatures float64
-	// Sensitivity is how much a step of Adam in the backbone changes the loss, as a multiple of
-	// ResNet-18's. It is the sum of the gradient's absolute values, with given statistics, photos of
-	// 128 pixels and a random head whose logits have the same size.
+	// Sensitivity is how much one Adam step in the backbone changes the loss,
+	// relative to ResNet-18. It is measured as the L1 norm of the gradient,
+	// with frozen batch normalisation statistics, photos of 128 pixels, and a
+	// random head scaled to give logits of the same size in each network.
 	Sensitivity float64
 }

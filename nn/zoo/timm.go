@@ -2,18 +2,21 @@ package zoo
 
 import "convoy/nn"
 
-// This file has the parts that MobileNetV3, MobileNetV4 and EfficientNet share, with timm's names.
+// This file has the building blocks that MobileNetV3, MobileNetV4 and
+// EfficientNet share. Their layers are named as in the timm library.
 
-// timmStages collects blocks as timm numbers them: block j of stage i is blocks.i.j.
+// timmStages collects a network's blocks by stage, so that they are named as in
+// the timm library: block j of stage i is blocks.i.j.
 type timmStages []nn.Chain
 
-// add appends a block, which may be the first of a new stage. A residual one adds its input to its
-// output.
-func (s *timmStages) add(first, residual bool, layers nn.Chain) {
-	if first {
+// addBlock appends a block of layers to the network's last stage, or to a new
+// stage if startsStage is true. If residual is true, the block gets a skip
+// connection that adds its input to its output.
+func (s *timmStages) addBlock(startsStage, residual bool, layers nn.Chain) {
+	if startsStage {
 		*s = append(*s, nil)
 	}
-	var b nn.Layer = block(layers)
+	var b nn.Layer = sequential(layers)
 	if residual {
 		b = nn.Residual{Layers: layers}
 	}
@@ -21,52 +24,62 @@ func (s *timmStages) add(first, residual bool, layers nn.Chain) {
 	*last = append(*last, b)
 }
 
-// network puts the stages between a stem and a classifier. head pools the last maps.
-func (s timmStages) network(stem int, activation nn.Layer, head nn.Chain, classes int) nn.Chain {
+// buildNetwork assembles the complete network: a convolutional stem, the
+// stages, the layers in head, dropout and a linear classifier. head must
+// include the global pooling of the last feature maps.
+func (s timmStages) buildNetwork(stemChannels int, activation nn.Layer, head nn.Chain, classes int) nn.Chain {
 	var stages nn.Chain
 	for _, stage := range s {
-		stages = append(stages, block(stage))
+		stages = append(stages, sequential(stage))
 	}
 	return nn.Chain{
-		convNorm("conv_stem", conv(stem, 3, 2), "bn1", activation),
-		named("blocks", block(stages)),
+		convNorm("conv_stem", paddedConvNoBias(stemChannels, 3, 2), "bn1", activation),
+		named("blocks", sequential(stages)),
 		head,
 		named("dropout", nn.Dropout{Rate: 0.2}),
-		// timm's rule gives large logits if there are few classes.
+		// The classifier starts with small Gaussian weights, because timm's
+		// initialisation gives large logits if there are few classes.
 		named("classifier", nn.Linear{Out: classes, Init: nn.Gaussian(0.01, 0)}),
 	}.Initialised(nn.HeFanOut)
 }
 
-// convNorm is a convolution and its normalisation. As in timm, an activation belongs to the latter.
-func convNorm(name string, c nn.Conv, norm string, activation ...nn.Layer) nn.Chain {
-	return nn.Chain{named(name, c), named(norm, append(nn.Chain{nn.BatchNorm{}}, activation...))}
+// convNorm returns a convolution followed by batch normalisation and an
+// optional activation. As in timm, the activation is part of the normalisation
+// module.
+func convNorm(convName string, c nn.Conv, normName string, activation ...nn.Layer) nn.Chain {
+	return nn.Chain{named(convName, c), named(normName, append(nn.Chain{nn.BatchNorm{}}, activation...))}
 }
 
 var globalPool = named("global_pool", nn.GlobalAvgPool{})
 
-// excitation gives squeeze-and-excitation its names.
-func excitation(l nn.SqueezeExcite) nn.Chain {
+// namedSqueezeExcite gives a squeeze-and-excitation layer and its two
+// convolutions the names that they have in timm.
+func namedSqueezeExcite(l nn.SqueezeExcite) nn.Chain {
 	l.FC1, l.FC2 = "conv_reduce", "conv_expand"
 	return nn.Chain{named("se", l)}
 }
 
-// mbConv is MobileNetV2's block with a gate, which may be empty. It expands the channels if the
-// depthwise convolution has more than the input. timm names the layers differently if it does not.
+// mbConv returns an MBConv block: MobileNetV2's inverted bottleneck with an
+// optional squeeze-and-excitation gate. The block starts with a 1×1 expansion
+// if the depthwise convolution has more channels than the input. A block
+// without expansion has different layer names, as in timm.
 func mbConv(in int, depthwise nn.Conv, activation nn.Layer, gate nn.Chain, out int) nn.Chain {
 	if depthwise.Out == in {
-		return nn.Chain{convNorm("conv_dw", depthwise, "bn1", activation), gate, convNorm("conv_pw", conv(out, 1, 1), "bn2")}
+		return nn.Chain{convNorm("conv_dw", depthwise, "bn1", activation), gate, convNorm("conv_pw", paddedConvNoBias(out, 1, 1), "bn2")}
 	}
 	return nn.Chain{
-		convNorm("conv_pw", conv(depthwise.Out, 1, 1), "bn1", activation),
+		convNorm("conv_pw", paddedConvNoBias(depthwise.Out, 1, 1), "bn1", activation),
 		convNorm("conv_dw", depthwise, "bn2", activation),
 		gate,
-		convNorm("conv_pwl", conv(out, 1, 1), "bn3"),
+		convNorm("conv_pwl", paddedConvNoBias(out, 1, 1), "bn3"),
 	}
 }
 
-// torchvisionMBConv renames torchvision's stem, and the numbered layers of blocks that have timm's
-// names already. Only the first block does not expand.
-var torchvisionMBConv = []Rename{
+// torchvisionMBConvRenames converts torchvision's names for the stem and for
+// the layers inside MBConv blocks to timm's names. The blocks themselves must
+// already have timm's names. The first block has separate rules, because it is
+// the only one without an expansion convolution.
+var torchvisionMBConvRenames = []Rename{
 	{`\bfeatures\.0\.0$`, "conv_stem"},
 	{`\bfeatures\.0\.1$`, "bn1"},
 	{`\.\d\.fc1$`, ".se.conv_reduce"},
