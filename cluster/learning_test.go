@@ -165,21 +165,21 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 	keeper.UseThreads(pool)
 	root := tree.Node{Low: 0, High: recipe.MicroBatches}
 	gradient := make([]float32, keeper.GradientLen(0))
-	for step := range j.Sequence.Len() {
+	for step := range j.StepSequence.Len() {
 		computer.Schedule(step, []tree.Node{root})
-		if j.Sequence.At(step).Evaluation {
+		if j.StepSequence.At(step).Evaluation {
 			sums := computer.ComputeBlock(keeper.State().Params, step, root, nil, nil)
 			accuracy = float64(sums.Correct) / float64(sums.Examples)
-			keeper.Apply(&state.Gradient{Row: keeper.NewRow(nil, sums)})
+			keeper.Apply(&state.Gradient{LedgerRow: keeper.NewLedgerRow(nil, sums)})
 			continue
 		}
 		g := gradient[:keeper.GradientLen(step)]
-		row, finite := keeper.Mean(g, nil, computer.ComputeBlock(keeper.State().Params, step, root, g, nil))
+		row, finite := keeper.AverageGradient(g, nil, computer.ComputeBlock(keeper.State().Params, step, root, g, nil))
 		if !finite {
 			t.Fatalf("step %d is not finite", step)
 		}
-		keeper.Apply(&state.Gradient{Row: row, Data: g})
-		keeper.DropRowsBefore(keeper.Step())
+		keeper.Apply(&state.Gradient{LedgerRow: row, Data: g})
+		keeper.DropLedgerRowsBefore(keeper.Step())
 	}
 	return accuracy
 }

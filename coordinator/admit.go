@@ -52,7 +52,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 		if err != nil {
 			return nil, err
 		}
-		issued := control.Key(state, request.Serial())
+		issued := control.FindKey(state, request.Serial())
 		if err := checkToken(t, issuer, state, issued, s.replica.FSM().TokenRecordsLost()); err != nil {
 			return nil, err
 		}
@@ -67,7 +67,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 			return nil, err
 		}
 		key := &api.KeyRecord{Name: name.name, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.origin == nameUnused && s.replica.FSM().HasLogVersion(control.PeopleVersion)}
+		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.origin == nameUnused && s.replica.FSM().HasLogVersion(control.PersonalTokensLogVersion)}
 		if name.origin == nameOfReplacedCoordinator {
 			if err := s.revokeCredentialsByName(ctx, name.name); err != nil {
 				return nil, err
@@ -84,7 +84,7 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 // key. issued is the key that an earlier request of the applicant got, or nil. recordsLost is true if
 // the cluster was restored from a backup without token records.
 func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, issued *api.KeyRecord, recordsLost bool) error {
-	known, used := control.Token(state, t.ID)
+	known, used := control.FindToken(state, t.ID)
 	advice := fmt.Sprintf("ask an admin for a new one from `coordinator token create --role %s`", t.Role)
 	if known.GetName() != "" {
 		advice = fmt.Sprintf("get a new one from `coordinator token create --name %s`, as that person or as an admin", known.Name)
@@ -117,7 +117,7 @@ func (s *tokenService) issueCertificate(issuer keys.Issuer, k *api.KeyRecord, re
 	if s.cfg.Keys.Revoked(k.Serial) {
 		return nil, status.Errorf(codes.PermissionDenied, "the key of %s is revoked: remove its folder, and join again", k.Name)
 	}
-	id, resp := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster, Uid: s.replica.UID()}
+	id, resp := keys.Identity{Role: keys.Role(k.Role), Name: k.Name}, &api.AdmitResponse{Cluster: s.cfg.Cluster, Uid: s.replica.ClusterUID()}
 	if resp.Certificate, resp.Renewer, err = s.cfg.Keys.Issue(issuer, id, request); err != nil {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func (s *serviceBase) datasetReadFilter(ctx context.Context) func(manifest strin
 	owned := map[string]bool{}
 	for _, r := range s.replica.FSM().Jobs() {
 		if r.Submit.Owner == who.Name {
-			for _, name := range control.SetsOf(r) {
+			for _, name := range control.AllManifestsOf(r) {
 				owned[name] = true
 			}
 		}

@@ -52,7 +52,7 @@ type operationsService struct {
 // in the meantime, Backup takes a newer snapshot and copies the additional files.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	format := backup.FormatFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().Tokens())
+	format := backup.FormatFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
 	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
 	c := backupCopier{s, backup.NewWriter(out, head)}
 	// Send the header immediately, because the client's timeout for the first message is short.
@@ -110,7 +110,7 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 	}
 	for _, sum := range backup.Sets(state) {
 		err := c.writer.Set(c.shards.store.Store, state, sum)
-		if err != nil && c.replica.FSM().Sets()[sum].Present {
+		if err != nil && c.replica.FSM().Datasets()[sum].StoredOnQuorum {
 			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.Set(c.shards.store.Store, state, sum))
 		}
 		if err != nil {
@@ -171,7 +171,7 @@ func (c backupCopier) copyLedger(j *api.JobRecord) error {
 	}
 	var part []*api.LedgerRow
 	cause := errors.New("it ends early")
-	for row, err := range c.replica.Rows(id, c.writer.NextRow(id)) {
+	for row, err := range c.replica.LedgerRows(id, c.writer.NextRow(id)) {
 		if err != nil {
 			cause = err
 			break

@@ -20,7 +20,7 @@ func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobS
 		return nil, err
 	}
 	fsm := s.replica.FSM()
-	for _, id := range slices.Concat([]string{j.Job}, jobIDs(fsm.Folds(j.Job))) {
+	for _, id := range slices.Concat([]string{j.Job}, jobIDs(fsm.FoldJobs(j.Job))) {
 		if r := fsm.Job(id); r == nil || r.Phase.Ended() {
 			continue
 		}

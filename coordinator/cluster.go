@@ -16,7 +16,7 @@ import (
 )
 
 func (s *jobService) Cluster(ctx context.Context, _ *api.ClusterRequest) (*api.ClusterStatus, error) {
-	return s.replica.Status(ctx), nil
+	return s.replica.ClusterStatus(ctx), nil
 }
 
 func (s *jobService) AddReplica(ctx context.Context, req *api.AddReplicaRequest) (*api.ClusterStatus, error) {
@@ -54,7 +54,7 @@ func (s *jobService) RemoveReplica(ctx context.Context, req *api.RemoveReplicaRe
 func (s *jobService) TransferLeader(ctx context.Context, req *api.TransferLeaderRequest) (*api.ClusterStatus, error) {
 	// If From names another coordinator, leadership has already moved and this call is a retry.
 	if req.GetFrom() != "" && req.GetFrom() != s.cfg.ID {
-		return s.replica.Status(ctx), nil
+		return s.replica.ClusterStatus(ctx), nil
 	}
 	return s.membershipChangeResponse(ctx, s.replica.TransferLeadership(ctx, req.GetId()))
 }
@@ -69,7 +69,7 @@ func (s *jobService) membershipChangeResponse(ctx context.Context, err error) (*
 	case err != nil:
 		return nil, err
 	}
-	return s.replica.Status(ctx), nil
+	return s.replica.ClusterStatus(ctx), nil
 }
 
 // logFaultTolerance logs how many coordinator failures the cluster can survive. It does so at the start

@@ -31,7 +31,7 @@ type datasetLocationService struct {
 
 func (s datasetLocationService) FindSet(_ context.Context, req *api.FindSetRequest) (*api.FindSetResponse, error) {
 	sum, err := parseDigest(req.GetManifestDigest())
-	return &api.FindSetResponse{Place: s.replica.FSM().Sets()[sum].Place}, err
+	return &api.FindSetResponse{Place: s.replica.FSM().Datasets()[sum].ExternalLocation}, err
 }
 
 func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetRequest) (*api.PlaceSetResponse, error) {
@@ -42,13 +42,13 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 	if m.Builtin() || m.IsBlob() {
 		return nil, status.Errorf(codes.InvalidArgument, "%s cannot lie at a place: only an imported data set can", m.Title())
 	}
-	reply, set := &api.PlaceSetResponse{NoPlaces: s.cfg.allowed.None()}, s.replica.FSM().Sets()[m.Digest()]
+	reply, set := &api.PlaceSetResponse{NoPlaces: s.cfg.allowed.None()}, s.replica.FSM().Datasets()[m.Digest()]
 	switch {
-	case set.Present && set.Place == "":
+	case set.StoredOnQuorum && set.ExternalLocation == "":
 		reply.Stored = true
 		return reply, nil
 	case req.GetPlace() == "":
-		return reply, cmp.Or(s.replicateAndCommitDataset(ctx, m, set.Deletions), s.shards.syncDatasetLocations())
+		return reply, cmp.Or(s.replicateAndCommitDataset(ctx, m, set.DeletionCount), s.shards.syncDatasetLocations())
 	}
 	location, err := s.openAndProbeLocation(ctx, m, req.GetPlace())
 	if errors.Is(err, place.ErrOutside) {
@@ -57,14 +57,14 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 	} else if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s cannot read %s: %v", s.cfg.ID, m.Title(), err)
 	}
-	if set.Present && set.Place == location.Name {
+	if set.StoredOnQuorum && set.ExternalLocation == location.Name {
 		return reply, nil
 	}
-	if err := s.storeManifestOnQuorum(ctx, m, set.Deletions); err != nil {
+	if err := s.storeManifestOnQuorum(ctx, m, set.DeletionCount); err != nil {
 		return nil, err
 	}
 	sum := m.Digest()
-	err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.Deletions, Place: location.Name}}})
+	err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.DeletionCount, Place: location.Name}}})
 	// The Raft log's version is too old for datasets that are read in place.
 	if status.Code(err) == codes.FailedPrecondition {
 		reply.Declined = status.Convert(err).Message()
@@ -113,8 +113,8 @@ func (s datasetLocationService) storeManifestOnQuorum(ctx context.Context, m cor
 func (s *shardService) syncDatasetLocations() (err error) {
 	s.locationSyncMu.Lock()
 	defer s.locationSyncMu.Unlock()
-	for sum, set := range s.replica.FSM().Sets() {
-		err = errors.Join(err, s.store.SetPlace(sum, set.Place))
+	for sum, set := range s.replica.FSM().Datasets() {
+		err = errors.Join(err, s.store.SetPlace(sum, set.ExternalLocation))
 	}
 	return err
 }
@@ -122,7 +122,7 @@ func (s *shardService) syncDatasetLocations() (err error) {
 // isReadInPlace reports whether a dataset's shards are read from a shared folder or S3 prefix, instead
 // of being stored on the coordinators.
 func (s *shardService) isReadInPlace(manifest digest.Sum) bool {
-	return s.replica.FSM().Sets()[manifest].Place != ""
+	return s.replica.FSM().Datasets()[manifest].ExternalLocation != ""
 }
 
 // withEarlierDeadline returns a context that expires after nine tenths of the time that ctx has left. A

@@ -26,12 +26,12 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 	fsm, reply := s.replica.FSM(), &api.Deletion{}
 	var ids []string
 	for _, name := range req.GetJobs() {
-		if fsm.Deleted(name) {
+		if fsm.IsJobDeleted(name) {
 			continue
 		}
 		r, err := findJobToDelete(fsm, name, req.GetDryRun())
 		denied := checkCallerOwns(ctx, "job "+r.GetSubmit().GetJob(), r.GetSubmit().GetOwner())
-		parent := fsm.FoldOf(r.GetSubmit().GetJob())
+		parent := fsm.ParentJobOfFold(r.GetSubmit().GetJob())
 		switch {
 		case err != nil:
 			return nil, err
@@ -41,14 +41,14 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 			return nil, denied
 		case !r.Phase.Ended():
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s has not ended: wait for it, or stop it with `coordinator job cancel %[1]s`", r.Submit.Job)
-		case !fsm.Deletable(r) && parent != nil:
+		case !fsm.IsJobDeletable(r) && parent != nil:
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a fold of job %s, which has not ended: wait for it, or stop it with `coordinator job cancel %[2]s`", r.Submit.Job, parent.Submit.Job)
-		case !fsm.Deletable(r):
+		case !fsm.IsJobDeletable(r):
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s is a trial of sweep %s, which has not ended: wait for it, or stop it with `coordinator job sweep cancel %[2]s`", r.Submit.Job, r.Submit.Sweep)
 		}
 		// Deleting a cross-validation also deletes the jobs of its folds.
-		for _, r := range append(fsm.Folds(r.Submit.Job), r) {
-			if id := r.Submit.Job; fsm.Deletable(r) && !slices.Contains(ids, id) {
+		for _, r := range append(fsm.FoldJobs(r.Submit.Job), r) {
+			if id := r.Submit.Job; fsm.IsJobDeletable(r) && !slices.Contains(ids, id) {
 				j := storedJob{JobRecord: r, diskBytes: s.jobSizes.diskBytes(s.cfg.Dir, r)}
 				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.usage()), reply.Bytes+j.diskBytes
 			}
@@ -64,7 +64,7 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 // cross-validation has not ended, or the job or its parent has the tag "keep". parent is the
 // cross-validation of which the job is a fold, or nil.
 func isProtectedFromDeletion(fsm *control.FSM, r, parent *api.JobRecord) bool {
-	return !fsm.Deletable(r) || control.Kept(r) || control.Kept(parent)
+	return !fsm.IsJobDeletable(r) || control.HasKeepTag(r) || control.HasKeepTag(parent)
 }
 
 // findJobToDelete finds a job by its full ID or, if byName is true, by a unique name. It accepts no
@@ -99,7 +99,7 @@ func (s *storageService) deleteJobs(ctx context.Context, ids []string, policy *a
 	}
 	var deleted []string
 	for _, id := range ids {
-		if s.replica.FSM().Deleted(id) {
+		if s.replica.FSM().IsJobDeleted(id) {
 			deleted = append(deleted, id)
 		}
 	}
@@ -113,7 +113,7 @@ func (s *storageService) deleteJobs(ctx context.Context, ids []string, policy *a
 func (s *jobService) unusedJobID(name, requestID string) string {
 	fsm, id := s.replica.FSM(), job.ID(name, requestID)
 	for n := 1; ; n++ {
-		if r := fsm.Job(id); r == nil && !fsm.Deleted(id) || r.GetSubmit().GetRequestId() == requestID {
+		if r := fsm.Job(id); r == nil && !fsm.IsJobDeleted(id) || r.GetSubmit().GetRequestId() == requestID {
 			return id
 		}
 		id = job.ID(name, fmt.Sprint(requestID, " ", n))
@@ -127,7 +127,7 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 			return nil, invalidArgument(err)
 		}
 		// If the dataset's deletion count has changed, it is already deleted and this call is a retry.
-		if s.replica.FSM().Sets()[sum].Deletions != req.GetDeletions() {
+		if s.replica.FSM().Datasets()[sum].DeletionCount != req.GetDeletions() {
 			return &api.Deletion{}, nil
 		}
 	}
@@ -204,7 +204,7 @@ func (s *storageService) deleteDataset(ctx context.Context, set *api.SetUsage, p
 	if err != nil {
 		return err
 	}
-	if s.replica.FSM().Sets()[sum].Deletions == set.Deletions {
+	if s.replica.FSM().Datasets()[sum].DeletionCount == set.Deletions {
 		return status.Errorf(codes.Aborted, "a new job needs %s: wait until it has ended", set.Title())
 	}
 	s.log.Info("data set deleted", zap.String("data", set.Name), zap.String("manifest", set.Manifest), zap.Bool("retention", policy != nil))

@@ -45,7 +45,7 @@ type fakeGroup struct {
 
 // fake is one replica's view of the group.
 type fake struct {
-	memory []ps.Room
+	memory []ps.ProcessMemoryLimit
 	api.UnimplementedReplicasServer
 	group *fakeGroup
 	id    string
@@ -88,7 +88,7 @@ func (g *fakeGroup) submits() (n int) {
 	return n
 }
 
-func (*fake) StateSwarm(context.Context, string) (*swarm.Swarm, error) {
+func (*fake) TrainStateSwarm(context.Context, string) (*swarm.Swarm, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -104,9 +104,9 @@ func (f *fake) Leader() (id, address string, term uint64) {
 	return id, id, 1
 }
 
-func (f *fake) UID() string { return f.FSM().UID() }
+func (f *fake) ClusterUID() string { return f.FSM().ClusterUID() }
 
-func (f *fake) Unready() string {
+func (f *fake) NotReadyReason() string {
 	if leader, _, _ := f.Leader(); leader == "" {
 		return "knows no leader: start those that are missing"
 	}
@@ -119,7 +119,7 @@ func (f *fake) IsLeader() bool {
 	return f.group.leader == f.id && f.believes == ""
 }
 
-func (f *fake) Fresh(context.Context) error {
+func (f *fake) ConfirmLeadership(context.Context) error {
 	f.group.mu.Lock()
 	defer f.group.mu.Unlock()
 	if f.deposed {
@@ -186,7 +186,7 @@ func (f *fake) Job(id string) (*api.JobStatus, bool) {
 
 func (f *fake) Jobs() []*api.JobRecord { return f.Control().GetJobs() }
 
-func (f *fake) StatusOf(r *api.JobRecord) *api.JobStatus {
+func (f *fake) JobStatusOf(r *api.JobRecord) *api.JobStatus {
 	j, _ := f.Job(r.Submit.Job)
 	return j
 }
@@ -197,7 +197,7 @@ func (f *fake) Changed() <-chan struct{} {
 	return f.group.changed
 }
 
-func (f *fake) Room(context.Context) []ps.Room { return f.memory }
+func (f *fake) MemoryLimits(context.Context) []ps.ProcessMemoryLimit { return f.memory }
 
 func (f *fake) Members() []raftnode.Member {
 	if f.group == nil {
@@ -243,15 +243,17 @@ func (f *fake) TransferLeadership(_ context.Context, id string) error {
 	return nil
 }
 
-// Status names the replica that responds, so that a test sees which did.
-func (f *fake) Status(context.Context) *api.ClusterStatus {
+// ClusterStatus names the replica that responds, so that a test sees which did.
+func (f *fake) ClusterStatus(context.Context) *api.ClusterStatus {
 	leader, _, _ := f.Leader()
 	return &api.ClusterStatus{Cluster: "answered by " + f.id, Leader: leader}
 }
 
-func (f *fake) Rows(_ string, from uint64) iter.Seq2[*api.LedgerRow, error] { return f.rows(from) }
+func (f *fake) LedgerRows(_ string, from uint64) iter.Seq2[*api.LedgerRow, error] {
+	return f.rows(from)
+}
 
-func (f *fake) Checkpoint(string) (string, *api.CheckpointRecord, bool) {
+func (f *fake) NewestCheckpoint(string) (string, *api.CheckpointRecord, bool) {
 	return f.checkpoint, f.record, f.checkpoint != ""
 }
 

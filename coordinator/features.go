@@ -156,7 +156,7 @@ func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
 		pause = featureCleanupInterval
 		switch deletions := s.countDatasetDeletions(); {
 		case deletions == s.deletionsAtLastGC:
-		case s.shards.replica.Unready() != "" && time.Since(waitingSince) < featureCleanupInterval:
+		case s.shards.replica.NotReadyReason() != "" && time.Since(waitingSince) < featureCleanupInterval:
 			pause = minShardAntiEntropyInterval
 		default:
 			failed := s.cache.Collect(func() (features.Images, error) { return s.listStoredImages(ctx) })
@@ -178,8 +178,8 @@ func (s *featureCacheService) countDatasetDeletions() (n uint64) {
 	if s.shards.cfg.InProcess || s.shards.cfg.FeatureCache != "" {
 		return 0
 	}
-	for _, set := range s.shards.replica.FSM().Sets() {
-		n += set.Deletions
+	for _, set := range s.shards.replica.FSM().Datasets() {
+		n += set.DeletionCount
 	}
 	return n
 }

@@ -48,12 +48,12 @@ func (c Config) resetDistributedRunMembers() error {
 	if !c.InProcess || len(c.Join) > 0 || !rundir.IsDistributed(c.Dir) {
 		return nil
 	}
-	return ps.Isolate(c.Dir, raftnode.Member{ID: c.ID, Address: inProcessAddress, Voter: true})
+	return ps.ForceSingleMemberCluster(c.Dir, raftnode.Member{ID: c.ID, Address: inProcessAddress, Voter: true})
 }
 
 // Remains opens the data folder of a stopped coordinator, and calls do with the cluster identity and
 // the Raft state that the folder holds. The folder is locked until do returns.
-func Remains(dir string, do func(*ps.Remains) error) (err error) {
+func Remains(dir string, do func(*ps.OfflineReplica) error) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)
 	}
@@ -62,7 +62,7 @@ func Remains(dir string, do func(*ps.Remains) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	r, err := ps.OpenRemains(dir)
+	r, err := ps.OpenOfflineReplica(dir)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (s *crossValidationService) hasTrainedFinalModel(r *api.JobRecord) bool {
 }
 
 func (s *crossValidationService) allFoldJobsEnded(id string) bool {
-	return !slices.ContainsFunc(s.jobs.replica.FSM().Folds(id), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
+	return !slices.ContainsFunc(s.jobs.replica.FSM().FoldJobs(id), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
 }
 
 func readPredictionsAt(path string, offset uint64) (*api.HeldOutResponse, error) {
@@ -169,8 +169,8 @@ func (s *crossValidationService) nextEvaluation() *foldEvaluation {
 		}
 	}
 	s.mu.Unlock()
-	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.HasLogVersion(control.FoldsVersion) {
-		for _, r := range slices.Backward(fsm.Unevaluated()) {
+	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.HasLogVersion(control.CrossValidationLogVersion) {
+		for _, r := range slices.Backward(fsm.JobsAwaitingFoldEvaluation()) {
 			if !s.allFoldJobsEnded(r.Submit.Job) {
 				continue
 			}
@@ -235,7 +235,7 @@ func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *foldE
 		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.jobID, err)
 	}
 	switch {
-	case stored.GetManifest() != "" || !fsm.HasLogVersion(control.FoldsVersion):
+	case stored.GetManifest() != "" || !fsm.HasLogVersion(control.CrossValidationLogVersion):
 		return nil
 	case err != nil:
 		return s.proposeFailure(ctx, e.jobID, err)
@@ -290,7 +290,7 @@ func (s *crossValidationService) replicatePredictions(ctx context.Context, id st
 	}
 	m, result := blob.Manifest(), h.Pooled()
 	result.Manifest, result.Bytes = m.Digest().String(), uint64(len(content))
-	deletions := s.jobs.replica.FSM().Sets()[m.Digest()].Deletions
+	deletions := s.jobs.replica.FSM().Datasets()[m.Digest()].DeletionCount
 	// Store the manifest first, because it protects its shards from garbage collection.
 	if err := s.jobs.shards.pinAndStoreManifest(m, deletions); err != nil {
 		return err

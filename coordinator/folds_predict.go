@@ -125,7 +125,7 @@ func (s *crossValidationService) openBlob(ctx context.Context, name string) (*co
 // while the replica fetches the file from other coordinators.
 func (s *crossValidationService) waitForModelFile(ctx context.Context, id string) (string, error) {
 	for began := time.Now(); ; {
-		if path, _, here := s.jobs.replica.Checkpoint(id); here {
+		if path, _, here := s.jobs.replica.NewestCheckpoint(id); here {
 			return path, nil
 		}
 		if len(s.jobs.otherMembers()) == 0 || time.Since(began) > time.Minute || !sleep.For(ctx, time.Second) {

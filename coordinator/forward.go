@@ -105,8 +105,8 @@ type leaderForwarder struct {
 	replica interface {
 		Leader() (id, address string, term uint64)
 		IsLeader() bool
-		Unready() string
-		Fresh(ctx context.Context) error
+		NotReadyReason() string
+		ConfirmLeadership(ctx context.Context) error
 		Changed() <-chan struct{}
 	}
 	getConn           func(address string) (grpc.ClientConnInterface, error)
@@ -185,7 +185,7 @@ func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progr
 		hasRemoteLeader := id != "" && id != f.selfID && address != ""
 		switch {
 		case f.replica.IsLeader():
-			if !leaderMethods[method].fresh || f.replica.Fresh(ctx) == nil {
+			if !leaderMethods[method].fresh || f.replica.ConfirmLeadership(ctx) == nil {
 				err = local(ctx)
 			}
 		case !forwarded && hasRemoteLeader:
@@ -263,7 +263,7 @@ func (f *leaderForwarder) notLeaderError(format string, args ...any) error {
 }
 
 func (f *leaderForwarder) leaderTimeoutError(id, address string, wait time.Duration, err error) error {
-	if why := f.replica.Unready(); id == "" && why != "" {
+	if why := f.replica.NotReadyReason(); id == "" && why != "" {
 		return f.notLeaderError("coordinator %s %s", f.selfID, why)
 	}
 	if id == "" || errors.Is(err, errLeaderMoved) {

@@ -33,15 +33,15 @@ func (s *shardService) pinAndStoreManifest(m core.Manifest, deletions uint64) er
 // removeDeletedDatasets removes the local files of the datasets that the Raft log has deleted. It pins
 // the datasets that are present. One of them may have been deleted and uploaded again, and a restart
 // may replay that old deletion.
-func (s *shardService) removeDeletedDatasets(sets map[digest.Sum]control.Set) (err error) {
+func (s *shardService) removeDeletedDatasets(sets map[digest.Sum]control.DatasetInfo) (err error) {
 	s.fileRemovalMu.Lock()
 	defer s.fileRemovalMu.Unlock()
 	deletions := map[digest.Sum]uint64{}
 	for sum, set := range sets {
-		if set.Present {
-			err = errors.Join(err, s.store.Pin(sum, set.Deletions))
+		if set.StoredOnQuorum {
+			err = errors.Join(err, s.store.Pin(sum, set.DeletionCount))
 		} else {
-			deletions[sum] = set.Deletions
+			deletions[sum] = set.DeletionCount
 		}
 	}
 	return errors.Join(err, s.store.RemoveDeleted(deletions), s.index.Tidy())
@@ -69,8 +69,8 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 // committedDatasets returns the manifest digests of the datasets that are committed according to the
 // local FSM, which may lag. It leaves out the built-in dataset, which is never stored.
 func (s *shardService) committedDatasets() (list []digest.Sum) {
-	for sum, set := range s.replica.FSM().Sets() {
-		if set.Present && !s.isBuiltinDataset(sum) {
+	for sum, set := range s.replica.FSM().Datasets() {
+		if set.StoredOnQuorum && !s.isBuiltinDataset(sum) {
 			list = append(list, sum)
 		}
 	}
@@ -78,8 +78,8 @@ func (s *shardService) committedDatasets() (list []digest.Sum) {
 }
 
 func (s *shardService) isDatasetDeleted(sum digest.Sum) bool {
-	set := s.replica.FSM().Sets()[sum]
-	return !set.Present && set.Deletions > 0
+	set := s.replica.FSM().Datasets()[sum]
+	return !set.StoredOnQuorum && set.DeletionCount > 0
 }
 
 // uploadGCInterval is the time between two garbage collections of abandoned uploads. A collection scans
@@ -92,7 +92,7 @@ const uploadGCInterval = 10 * time.Minute
 func (s *shardService) collectAbandonedUploads(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := s.replica.Fresh(ctx); err != nil {
+	if err := s.replica.ConfirmLeadership(ctx); err != nil {
 		return err
 	}
 	req := &api.CollectRequest{}

@@ -72,8 +72,8 @@ func (s *storageService) buildInventory() *storageInventory {
 	for _, r := range records {
 		results[r.CrossValidation.GetManifest()] = true
 	}
-	for sum, set := range fsm.Sets() {
-		if set.Present && !s.shards.isBuiltinDataset(sum) && !results[sum.String()] {
+	for sum, set := range fsm.Datasets() {
+		if set.StoredOnQuorum && !s.shards.isBuiltinDataset(sum) && !results[sum.String()] {
 			// A dataset whose manifest has not been fetched yet is listed without name, kind or size.
 			m, _ := s.shards.store.Manifest(sum)
 			v.addDataset(sum.String(), set, m)
@@ -86,15 +86,15 @@ func (s *storageService) buildInventory() *storageInventory {
 	v.linkDatasetVersions()
 	v.jobs = make([]storedJob, 0, len(records))
 	for _, r := range records {
-		v.addJob(r, fsm.Deletable(r), fsm.FoldOf(r.Submit.Job))
+		v.addJob(r, fsm.IsJobDeletable(r), fsm.ParentJobOfFold(r.Submit.Job))
 	}
 	return v
 }
 
-func (v *storageInventory) addDataset(manifest string, set control.Set, m core.Manifest) {
+func (v *storageInventory) addDataset(manifest string, set control.DatasetInfo, m core.Manifest) {
 	stored := storedDataset{
-		SetUsage:    &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.Deletions, UploadedUnixNanos: set.Committed, UsedUnixNanos: max(set.Committed, set.Used)},
-		committedAt: time.Unix(0, set.Committed), bytesByFile: map[string]int64{},
+		SetUsage:    &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.DeletionCount, UploadedUnixNanos: set.CommittedUnixNanos, UsedUnixNanos: max(set.CommittedUnixNanos, set.LastUsedUnixNanos)},
+		committedAt: time.Unix(0, set.CommittedUnixNanos), bytesByFile: map[string]int64{},
 	}
 	if m.IsBlob() {
 		stored.Kind, v.blobCount = api.SetKind_SET_KIND_BLOB, v.blobCount+1
@@ -103,8 +103,8 @@ func (v *storageInventory) addDataset(manifest string, set control.Set, m core.M
 		stored.SeveralLabels = m.Target == job.TargetSeveral
 		stored.Examples, stored.Unlabelled = uint32(m.Train+m.Val+m.Test), uint32(m.Unlabelled)
 	}
-	stored.Place = set.Place
-	if set.Place != "" {
+	stored.Place = set.ExternalLocation
+	if set.ExternalLocation != "" {
 		v.addFile(stored, manifest, int64(len(m.Canonical())))
 	} else {
 		for _, shard := range m.Shards {
@@ -128,8 +128,8 @@ func (v *storageInventory) addFile(set storedDataset, name string, bytes int64) 
 }
 
 func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobRecord) {
-	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.Kept(r), crossValidationJob: foldOf})
-	for _, name := range control.SetsOf(r) {
+	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.HasKeepTag(r), crossValidationJob: foldOf})
+	for _, name := range control.AllManifestsOf(r) {
 		if set, ok := v.datasetsByDigest[name]; ok {
 			set.Jobs++
 			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)

@@ -23,9 +23,9 @@ func TestDataSetThatResemblesABlob(t *testing.T) {
 			t.Errorf("%q is %v, %v: want %.12s of kind %v", name, set, err, want.Digest(), kind)
 		}
 	}
-	v.addDataset(weights.Digest().String(), control.Set{}, weights)
+	v.addDataset(weights.Digest().String(), control.DatasetInfo{}, weights)
 	finds(core.BlobName, weights, api.SetKind_SET_KIND_BLOB)
-	v.addDataset(images.Digest().String(), control.Set{}, images)
+	v.addDataset(images.Digest().String(), control.DatasetInfo{}, images)
 	finds(core.BlobName, images, api.SetKind_SET_KIND_DATA)
 	finds(weights.Digest().String()[:8], weights, api.SetKind_SET_KIND_BLOB)
 	if v.blobCount != 1 {

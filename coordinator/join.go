@@ -38,17 +38,17 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 	if err != nil {
 		return err
 	}
-	if folder.Replica != "" && folder.Replica != j.cfg.ID {
-		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", j.cfg.Dir, folder.Replica, folder.Cluster, j.cfg.ID)
+	if folder.ReplicaID != "" && folder.ReplicaID != j.cfg.ID {
+		return fmt.Errorf("data folder %s belongs to coordinator %s of cluster %s, this one is %s: give each its own folder", j.cfg.Dir, folder.ReplicaID, folder.ClusterName, j.cfg.ID)
 	}
 	// With OnePort, the folder's TLS key already ties the folder to one cluster.
-	boundByKey := j.cfg.OnePort && folder.UID != ""
+	boundByKey := j.cfg.OnePort && folder.ClusterUID != ""
 	if len(j.cfg.Join) == 0 || j.cfg.Rejoins || boundByKey {
 		return nil
 	}
 	cluster, err := j.callJoinAddresses(getClusterStatus)
 	switch {
-	case err != nil && folder.UID != "":
+	case err != nil && folder.ClusterUID != "":
 		j.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
 		return nil
 	case err != nil:
@@ -57,7 +57,7 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 	if err := j.checkCanJoin(cluster, folder, raft); err != nil {
 		return err
 	}
-	if folder.UID != "" {
+	if folder.ClusterUID != "" {
 		return nil
 	}
 	if j.cfg.OnePort {
@@ -65,7 +65,7 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 			return err
 		}
 	}
-	return ps.WriteIdentity(j.cfg.Dir, ps.Identity{Replica: j.cfg.ID, Cluster: cluster.Cluster, UID: cluster.Uid})
+	return ps.WriteIdentity(j.cfg.Dir, ps.Identity{ReplicaID: j.cfg.ID, ClusterName: cluster.Cluster, ClusterUID: cluster.Uid})
 }
 
 // addSelfAsMember asks the cluster to add this coordinator as a Raft member. It appends the addresses
@@ -138,9 +138,9 @@ func (j *clusterJoiner) checkCanJoin(cluster *api.ClusterStatus, folder ps.Ident
 		return fmt.Errorf("the cluster at %s is named %s, but this coordinator has --cluster %s: use the same name", strings.Join(j.cfg.Join, ","), cluster.Cluster, j.cfg.Cluster)
 	case cluster.ArithmeticVersion != job.ArithmeticVersion:
 		return fmt.Errorf("the cluster has arithmetic version %d, this coordinator %d: run the same release everywhere", cluster.ArithmeticVersion, job.ArithmeticVersion)
-	case folder.UID != "" && folder.UID != cluster.Uid:
-		return fmt.Errorf("data folder %s belongs to another cluster (%s): use an empty folder", dir, folder.Cluster)
-	case folder.UID == "" && raftnode.HasLog(dir):
+	case folder.ClusterUID != "" && folder.ClusterUID != cluster.Uid:
+		return fmt.Errorf("data folder %s belongs to another cluster (%s): use an empty folder", dir, folder.ClusterName)
+	case folder.ClusterUID == "" && raftnode.HasLog(dir):
 		return fmt.Errorf("data folder %s has the log of a cluster that cannot be joined: use an empty folder", dir)
 	}
 	for _, r := range cluster.Replicas {

@@ -28,13 +28,13 @@ func TestWhoMayJoin(t *testing.T) {
 	}{
 		"not added yet":             {},
 		"added":                     {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("joining", false, "h") }},
-		"comes back":                {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", false, "h") }, folder: ps.Identity{Replica: "d", UID: "this"}, log: true},
+		"comes back":                {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", false, "h") }, folder: ps.Identity{ReplicaID: "d", ClusterUID: "this"}, log: true},
 		"another name":              {cluster: func(s *api.ClusterStatus) { s.Cluster = "other" }, refused: []string{"is named other", "use the same name"}},
 		"another arithmetic":        {cluster: func(s *api.ClusterStatus) { s.ArithmeticVersion++ }, refused: []string{"arithmetic version", "run the same release"}},
-		"folder of another cluster": {folder: ps.Identity{Replica: "d", Cluster: "convoy", UID: "that"}, log: true, refused: []string{"belongs to another cluster", "use an empty folder"}},
+		"folder of another cluster": {folder: ps.Identity{ReplicaID: "d", ClusterName: "convoy", ClusterUID: "that"}, log: true, refused: []string{"belongs to another cluster", "use an empty folder"}},
 		"folder of nobody knows":    {log: true, refused: []string{"has the log", "use an empty folder"}},
 		"name taken":                {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", true, "elsewhere") }, refused: []string{"elsewhere:7070", "another name", "cluster remove d"}},
-		"runs already":              {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", true, "h") }, log: true, folder: ps.Identity{UID: "this"}, refused: []string{"runs already"}},
+		"runs already":              {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", true, "h") }, log: true, folder: ps.Identity{ClusterUID: "this"}, refused: []string{"runs already"}},
 		"voter that forgot":         {cluster: func(s *api.ClusterStatus) { s.Replicas = listed("voter", false, "h") }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestSameAddress(t *testing.T) {
 // TestFolderOfAnotherCoordinator: a coordinator does not start with the folder of another one.
 func TestFolderOfAnotherCoordinator(t *testing.T) {
 	dir := t.TempDir()
-	if err := ps.WriteIdentity(dir, ps.Identity{Replica: "a", Cluster: "convoy", UID: "one"}); err != nil {
+	if err := ps.WriteIdentity(dir, ps.Identity{ReplicaID: "a", ClusterName: "convoy", ClusterUID: "one"}); err != nil {
 		t.Fatal(err)
 	}
 	_, err := openFake(Config{ID: "b", Dir: dir, InProcess: true})

@@ -44,7 +44,7 @@ func (s *tokenService) chooseKeyName(ctx context.Context, state *api.TokenState,
 	if err := wanted.Check(); err != nil {
 		return assignedKeyName{}, invalidArgument(err)
 	}
-	if record, _ := control.Token(state, t.ID); record.GetName() != "" {
+	if record, _ := control.FindToken(state, t.ID); record.GetName() != "" {
 		if req.ExactName && req.Name != record.Name {
 			return assignedKeyName{}, status.Errorf(codes.InvalidArgument, "token %s is for %s, not for %s: leave out --name", t.ID, record.Name, req.Name)
 		}
@@ -108,7 +108,7 @@ type keyNameRegistry struct {
 }
 
 func (s *tokenService) buildKeyNameRegistry(state *api.TokenState) keyNameRegistry {
-	r := keyNameRegistry{takenReasonByName: map[string]string{}, jobOwners: s.replica.FSM().Owners(), preRestoreCoordinators: map[string]bool{}, tokenRecordsLost: s.replica.FSM().TokenRecordsLost()}
+	r := keyNameRegistry{takenReasonByName: map[string]string{}, jobOwners: s.replica.FSM().OwnerNames(), preRestoreCoordinators: map[string]bool{}, tokenRecordsLost: s.replica.FSM().TokenRecordsLost()}
 	markTaken := func(role keys.Role, name, reason string) {
 		r.takenIdentities, r.takenReasonByName[name] = append(r.takenIdentities, keys.Identity{Role: role, Name: name}), reason
 	}

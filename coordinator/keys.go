@@ -53,7 +53,7 @@ func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.Revo
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
-	if slices.ContainsFunc(s.replica.FSM().Revocations(), func(known []byte) bool { return bytes.Equal(known, req.List) }) {
+	if slices.ContainsFunc(s.replica.FSM().KeyRevocationLists(), func(known []byte) bool { return bytes.Equal(known, req.List) }) {
 		return &api.RevokeResponse{}, nil
 	}
 	s.tokens.keyNamesMu.Lock()
@@ -70,7 +70,7 @@ func (s *serviceBase) proposeRevocationList(ctx context.Context, list []byte) er
 	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_KeysRevoke{KeysRevoke: &api.KeysRevoke{List: list}}}); err != nil {
 		return err
 	}
-	_ = s.replica.Fresh(ctx) // another Raft round tells the followers that the revocation is committed
+	_ = s.replica.ConfirmLeadership(ctx) // another Raft round tells the followers that the revocation is committed
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (s *keyService) runKeyMaintenance(ctx context.Context) error {
 	next := coalesce.After(keyRefreshInterval)
 	for applied := 0; ; {
 		changed := s.replica.Changed()
-		if lists := s.replica.FSM().Revocations(); len(lists) > applied {
+		if lists := s.replica.FSM().KeyRevocationLists(); len(lists) > applied {
 			for _, list := range lists[applied:] {
 				_ = s.cfg.Keys.Revoke(list) // it fails for a list of a previous certificate authority
 			}

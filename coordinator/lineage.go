@@ -28,7 +28,7 @@ func (s *serviceBase) clusterUID() string {
 	if s.replica == nil {
 		return ""
 	}
-	return s.replica.UID()
+	return s.replica.ClusterUID()
 }
 
 // checkCallerClusterUID rejects a call whose header carries the unique ID of another cluster. The error
@@ -44,7 +44,7 @@ func (s *serviceBase) checkCallerClusterUID(ctx context.Context, method string) 
 	case lineage.Continues(uid, header[0]), uid == "" && slices.Contains(methodsAllowedBeforeJoin, method):
 		return nil
 	case uid == "":
-		return status.Errorf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, s.replica.Unready())
+		return status.Errorf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, s.replica.NotReadyReason())
 	case lineage.Continues(header[0], uid):
 		reason = "belongs to this key's cluster as it was before a recovery or a restore: stop it; if that was undone, use `coordinator login` with its address, or a new token"
 	}
@@ -75,14 +75,14 @@ func (s *serviceBase) checkClusterUIDStream(srv any, ss grpc.ServerStream, info 
 func (s *Server) FollowMembers(ctx context.Context, changed func(uid string, addresses []string)) {
 	var reported []string
 	for range watchChanges(ctx, s.replica.Changed) {
-		current := []string{s.replica.UID()}
+		current := []string{s.replica.ClusterUID()}
 		for _, m := range s.members() {
 			// Skip a member that has no host:port because another member has taken over its address.
 			if strings.Contains(m.Address, ":") {
 				current = append(current, m.Address)
 			}
 		}
-		if current[0] != "" && !slices.Equal(current, reported) && s.replica.Unready() == "" {
+		if current[0] != "" && !slices.Equal(current, reported) && s.replica.NotReadyReason() == "" {
 			reported = current
 			changed(current[0], slices.Clone(current[1:]))
 		}

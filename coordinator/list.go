@@ -53,9 +53,9 @@ func (s *jobService) queryJobs(records []*api.JobRecord, asked *api.JobQuery, to
 	}
 	if asked.GetWithoutFolds() {
 		fsm := s.replica.FSM()
-		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return fsm.FoldOf(r.Submit.Job) != nil })
+		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return fsm.ParentJobOfFold(r.Submit.Job) != nil })
 	}
-	page, err := q.Page(records, s.replica.StatusOf, token, int(min(cmp.Or(asked.GetPageSize(), maxJobsPerPage), maxJobsPerPage)))
+	page, err := q.Page(records, s.replica.JobStatusOf, token, int(min(cmp.Or(asked.GetPageSize(), maxJobsPerPage), maxJobsPerPage)))
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
@@ -68,7 +68,7 @@ func (s *jobService) queryJobs(records []*api.JobRecord, asked *api.JobQuery, to
 func (s *jobService) fillJobPage(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	size := 0
 	for i, r := range records {
-		j := s.replica.StatusOf(r)
+		j := s.replica.JobStatusOf(r)
 		if size += proto.Size(j); size > maxJobPageBytes && i > 0 {
 			break
 		}
@@ -83,7 +83,7 @@ func (s *jobService) fillJobPage(records []*api.JobRecord) (jobs []*api.JobStatu
 func (s *jobService) truncatedJobList(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	size, stripped := 0, false
 	for _, r := range slices.Backward(records) {
-		j := s.replica.StatusOf(r)
+		j := s.replica.JobStatusOf(r)
 		jobBytes := proto.Size(j) + 8 // 8 bytes cover the protobuf tag and length
 		if stripped = stripped || size+jobBytes > maxUnpagedListBytes*3/4; stripped {
 			j.Recipe, j.JobFile = "", ""

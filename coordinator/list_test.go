@@ -25,7 +25,7 @@ func (f full) Jobs() (all []*api.JobRecord) {
 	return all
 }
 
-func (f full) StatusOf(r *api.JobRecord) *api.JobStatus {
+func (f full) JobStatusOf(r *api.JobRecord) *api.JobStatus {
 	return &api.JobStatus{Job: r.Submit.Job, JobFile: strings.Repeat("a", f.files[r.Number-1]), Recipe: "{}"}
 }
 

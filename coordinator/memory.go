@@ -56,16 +56,16 @@ const (
 // memorySnapshot holds the memory limits of a cluster's coordinators and workers at one moment. A
 // submitted job is checked against it.
 type memorySnapshot struct {
-	coordinators, workers []ps.Room
+	coordinators, workers []ps.ProcessMemoryLimit
 	inProcess             bool
 	supportsFanInLimit    bool // all coordinators can limit how many workers' gradients the leader sums
 	log                   *zap.Logger
 }
 
 func (s *jobService) snapshotClusterMemory(ctx context.Context) memorySnapshot {
-	snapshot := memorySnapshot{inProcess: s.cfg.InProcess, supportsFanInLimit: s.replica.FSM().HasLogVersion(control.SummedVersion), log: s.log}
-	for _, p := range s.replica.Room(ctx) {
-		if p.Worker {
+	snapshot := memorySnapshot{inProcess: s.cfg.InProcess, supportsFanInLimit: s.replica.FSM().HasLogVersion(control.LeaderFanInLimitLogVersion), log: s.log}
+	for _, p := range s.replica.MemoryLimits(ctx) {
+		if p.IsWorker {
 			snapshot.workers = append(snapshot.workers, p)
 		} else {
 			snapshot.coordinators = append(snapshot.coordinators, p)
@@ -99,10 +99,10 @@ func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job
 		if m.inProcess {
 			who, bytes = "this machine", need.Together(1)
 		}
-		if err := models.Fits(who, bytes, c.Memory); err != nil {
+		if err := models.Fits(who, bytes, c.LimitBytes); err != nil {
 			return invalidArgument(err)
 		}
-		if maxWorkers := uint32(need.MostWorkers(c.Memory)); !m.inProcess && maxWorkers > 0 && maxWorkers < cmp.Or(*limit, math.MaxUint32) {
+		if maxWorkers := uint32(need.MostWorkers(c.LimitBytes)); !m.inProcess && maxWorkers > 0 && maxWorkers < cmp.Or(*limit, math.MaxUint32) {
 			*limit = maxWorkers
 			m.log.Warn("a coordinator's memory limits the workers whose gradients it can add", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", maxWorkers))
 		}
@@ -127,7 +127,7 @@ func (m memorySnapshot) checkWorkerMemory(need int64, minWorkers int) error {
 	var memoryErr error
 	fit := 0
 	for _, w := range m.workers {
-		if err := models.Fits("worker "+w.ID, need, w.Memory); err != nil {
+		if err := models.Fits("worker "+w.ID, need, w.LimitBytes); err != nil {
 			memoryErr = err
 		} else {
 			fit++

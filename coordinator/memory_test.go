@@ -26,9 +26,9 @@ func TestAdmissionByMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(submit *api.JobSubmit, coordinator int64, workers ...int64) error {
-		r := memorySnapshot{log: zap.NewNop(), coordinators: []ps.Room{{ID: "a", Memory: 1 << 40}, {ID: "b", Memory: coordinator}, {ID: "c"}}}
+		r := memorySnapshot{log: zap.NewNop(), coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: 1 << 40}, {ID: "b", LimitBytes: coordinator}, {ID: "c"}}}
 		for _, memory := range workers {
-			r.workers = append(r.workers, ps.Room{ID: "w", Worker: true, Memory: memory})
+			r.workers = append(r.workers, ps.ProcessMemoryLimit{ID: "w", IsWorker: true, LimitBytes: memory})
 		}
 		return r.checkAndRecordJobNeeds(submit, recipe, 1)
 	}
@@ -66,7 +66,7 @@ func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(workers int, memory int64) *api.JobSubmit {
-		r := memorySnapshot{log: zap.NewNop(), supportsFanInLimit: true, coordinators: []ps.Room{{ID: "a", Memory: memory}}, workers: make([]ps.Room, workers)}
+		r := memorySnapshot{log: zap.NewNop(), supportsFanInLimit: true, coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: memory}}, workers: make([]ps.ProcessMemoryLimit, workers)}
 		submit := &api.JobSubmit{}
 		if err := r.checkAndRecordJobNeeds(submit, recipe, 1); err != nil {
 			t.Fatal(err)

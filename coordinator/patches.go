@@ -46,15 +46,15 @@ func (s *shardService) choosePatchBases(ctx context.Context, m core.Manifest, mi
 	}
 	var all []candidate
 	selfDigest, readable := m.Digest(), s.datasetReadFilter(ctx)
-	for sum, set := range s.replica.FSM().Sets() {
-		if !set.Present || sum == selfDigest || !readable(sum.String()) {
+	for sum, set := range s.replica.FSM().Datasets() {
+		if !set.StoredOnQuorum || sum == selfDigest || !readable(sum.String()) {
 			continue
 		}
 		base, err := s.store.Manifest(sum)
 		if err != nil || base.IsBlob() || !hasSameImageSize(base, m) {
 			continue
 		}
-		c := candidate{Manifest: base, committedNanos: set.Committed}
+		c := candidate{Manifest: base, committedNanos: set.CommittedUnixNanos}
 		if base.Name != m.Name {
 			c.nameMismatch = 1
 		}

@@ -32,7 +32,7 @@ func unspentPersonalTokens(state *api.TokenState) []*api.TokenRecord {
 		if t.Name == "" || t.Revoked {
 			return false
 		}
-		_, used := control.Token(state, t.Id)
+		_, used := control.FindToken(state, t.Id)
 		return t.Uses == 0 || used < t.Uses
 	})
 }
@@ -61,7 +61,7 @@ func (s *tokenService) CreatePersonalToken(ctx context.Context, req *api.Persona
 	processKey := lists.Find(existingKeys, func(k *api.KeyRecord) bool { return !isHumanRole(keys.Role(k.Role)) })
 	// A user with no valid key on record may have been evicted during this call. A restored cluster
 	// may have lost the record, so there the user counts as unknown only if the name is revoked.
-	unknown := len(existingKeys) == 0 && (!s.replica.FSM().Restored() || s.cfg.Keys.Revoked(keys.NameSerial(who.Name)))
+	unknown := len(existingKeys) == 0 && (!s.replica.FSM().RestoredFromBackup() || s.cfg.Keys.Revoked(keys.NameSerial(who.Name)))
 	switch {
 	case !isHumanRole(person.Role):
 		return nil, status.Errorf(codes.InvalidArgument, "--name is for people, not for a %s: leave it out, or give --role user or admin", person.Role)
@@ -86,7 +86,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 	if err != nil {
 		return nil, err
 	}
-	known := s.replica.FSM().Owners()
+	known := s.replica.FSM().OwnerNames()
 	for _, k := range state.Keys {
 		known[k.Name] = true
 	}
@@ -94,7 +94,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 		known[t.Name] = t.Name != ""
 	}
 	for _, name := range req.GetNames() {
-		mayHaveKey := s.replica.FSM().Restored() && keys.Identity{Role: keys.User, Name: name}.Check() == nil
+		mayHaveKey := s.replica.FSM().RestoredFromBackup() && keys.Identity{Role: keys.User, Name: name}.Check() == nil
 		switch {
 		case s.isMember(name):
 			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s is a member: remove it first with `coordinator cluster remove %[1]s`", name)
@@ -111,7 +111,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 // revokeCredentialsByName revokes the personal tokens and all TLS keys of the names, including keys
 // that have no record in the Raft log. The caller must hold keyNamesMu.
 func (s *tokenService) revokeCredentialsByName(ctx context.Context, names ...string) error {
-	state := s.replica.FSM().Tokens()
+	state := s.replica.FSM().JoinTokenState()
 	var serials [][]byte
 	for _, name := range names {
 		serials = append(serials, keys.NameSerial(name))
@@ -137,7 +137,7 @@ func (s *tokenService) revokeDerivedCredentials(ctx context.Context, revoked [][
 	var serials [][]byte
 	for _, name := range names {
 		for _, k := range s.unrevokedKeys(state, name) {
-			if t, _ := control.Token(state, k.Token); t.GetName() != "" {
+			if t, _ := control.FindToken(state, k.Token); t.GetName() != "" {
 				serials = append(serials, k.Serial)
 			}
 		}

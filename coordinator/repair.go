@@ -25,7 +25,7 @@ const minShardAntiEntropyInterval = time.Second
 // antiEntropyResult is the outcome of one check for missing shards: the datasets that the FSM listed at
 // that time, and a description of the missing shards, or "".
 type antiEntropyResult struct {
-	checkedDatasets map[digest.Sum]control.Set
+	checkedDatasets map[digest.Sum]control.DatasetInfo
 	missingSummary  string
 }
 
@@ -33,7 +33,7 @@ type antiEntropyResult struct {
 // has all of them. If the datasets have changed since the last check, it reports that a check is
 // pending.
 func (s *shardService) missingDataSummary() string {
-	if result := s.lastAntiEntropy.Load(); result != nil && maps.Equal(result.checkedDatasets, s.replica.FSM().Sets()) {
+	if result := s.lastAntiEntropy.Load(); result != nil && maps.Equal(result.checkedDatasets, s.replica.FSM().Datasets()) {
 		return result.missingSummary
 	}
 	return "a check of its data sets"
@@ -54,11 +54,11 @@ func (s *shardService) triggerAntiEntropy() {
 func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 	loggedError := "" // the last error that was logged, to avoid repeating it
 	verified := map[digest.Sum]bool{}
-	var cleaned map[digest.Sum]control.Set // the FSM's datasets when deleted files were last removed
+	var cleaned map[digest.Sum]control.DatasetInfo // the FSM's datasets when deleted files were last removed
 	for pause := time.Duration(0); s.sleep(ctx, pause) == nil; pause = minShardAntiEntropyInterval {
 		changed := s.replica.Changed()
 		complete, missing := true, ""
-		sets := s.replica.FSM().Sets()
+		sets := s.replica.FSM().Datasets()
 		if !maps.Equal(sets, cleaned) {
 			err := errors.Join(s.syncDatasetLocations(), s.removeDeletedDatasets(sets))
 			s.features.requestCleanup()
@@ -70,7 +70,7 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 			}
 		}
 		for _, sum := range slices.SortedFunc(maps.Keys(sets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
-			if !sets[sum].Present || s.isBuiltinDataset(sum) {
+			if !sets[sum].StoredOnQuorum || s.isBuiltinDataset(sum) {
 				continue
 			}
 			err := s.fetchMissingData(ctx, sum)

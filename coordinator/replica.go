@@ -26,14 +26,14 @@ type replica interface {
 	// no leader is known.
 	Leader() (id, address string, term uint64)
 	IsLeader() bool
-	// UID returns the cluster's unique ID, or "" while the replica does not know it.
-	UID() string
-	// Unready returns the reason why this replica could not yet take over from a replica that stops. It
+	// ClusterUID returns the cluster's unique ID, or "" while the replica does not know it.
+	ClusterUID() string
+	// NotReadyReason returns the reason why this replica could not yet take over from a replica that stops. It
 	// returns "" if the replica is ready.
-	Unready() string
-	// Fresh returns nil once a quorum has confirmed that this replica is still the leader. The
+	NotReadyReason() string
+	// ConfirmLeadership returns nil once a quorum has confirmed that this replica is still the leader. The
 	// confirmation starts after the call, so a read of the FSM that follows is linearizable.
-	Fresh(ctx context.Context) error
+	ConfirmLeadership(ctx context.Context) error
 	// Propose appends e to the Raft log, and returns once this replica has applied it. Only the leader
 	// may call Propose.
 	Propose(ctx context.Context, e *api.Entry) error
@@ -41,26 +41,26 @@ type replica interface {
 	FSM() *control.FSM
 	Job(id string) (*api.JobStatus, bool)
 	Jobs() []*api.JobRecord
-	StatusOf(*api.JobRecord) *api.JobStatus
+	JobStatusOf(*api.JobRecord) *api.JobStatus
 	// Changed returns a channel that is closed at the next change of any job or of the leadership.
 	Changed() <-chan struct{}
-	Status(ctx context.Context) *api.ClusterStatus
+	ClusterStatus(ctx context.Context) *api.ClusterStatus
 	// Members lists the cluster's replicas, sorted by ID. The list is empty until this replica has been
 	// added to a cluster.
 	Members() []raftnode.Member
-	// Room returns the memory limit of each coordinator and worker that responds.
-	Room(ctx context.Context) []ps.Room
+	// MemoryLimits returns the memory limit of each coordinator and worker that responds.
+	MemoryLimits(ctx context.Context) []ps.ProcessMemoryLimit
 	// AddMember, RemoveMember and TransferLeadership return raftnode.ErrNotLeader on a follower. Their
 	// other errors are gRPC statuses.
 	AddMember(ctx context.Context, m raftnode.Member) error
 	RemoveMember(ctx context.Context, id string) error
 	TransferLeadership(ctx context.Context, id string) error
-	Rows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
-	// StateSwarm returns the swarm through which workers download a job's current training state from
+	LedgerRows(job string, from uint64) iter.Seq2[*api.LedgerRow, error]
+	// TrainStateSwarm returns the swarm through which workers download a job's current training state from
 	// each other. The swarm stays valid until ctx ends.
-	StateSwarm(ctx context.Context, job string) (*swarm.Swarm, error)
-	// Checkpoint returns a job's newest committed checkpoint whose file is on this replica's disk.
-	Checkpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
+	TrainStateSwarm(ctx context.Context, job string) (*swarm.Swarm, error)
+	// NewestCheckpoint returns a job's newest committed checkpoint whose file is on this replica's disk.
+	NewestCheckpoint(job string) (path string, record *api.CheckpointRecord, ok bool)
 	// RepairCheckpoint fetches the file of a committed checkpoint from another replica.
 	RepairCheckpoint(ctx context.Context, record *api.CheckpointRecord) error
 	// BestCheckpoint returns the committed checkpoint of a job's best epoch, if its file is on this
@@ -91,29 +91,29 @@ func openReplica(cfg Config, raftListener net.Listener, p *connPool) (replica, e
 		}
 	}
 	return ps.Open(ps.Config{
-		ID: cfg.ID, Cluster: cfg.Cluster, Release: cfg.Release, Page: cfg.Page, Dir: cfg.Dir,
+		ReplicaID: cfg.ID, ClusterName: cfg.Cluster, ReleaseVersion: cfg.Release, WebUI: cfg.Page, DataDir: cfg.Dir,
 		Transport:   cfg.carrier,
 		ChunkFloats: cfg.ChunkFloats,
-		Pool:        cfg.pool,
+		ThreadPool:  cfg.pool,
 		Raft: raftnode.Config{
-			Members: members, Announces: cfg.OnePort && !cfg.InProcess, Seed: cfg.seed, Listener: raftListener, Election: cfg.Election, Keys: cfg.Keys,
+			InitialMembers: members, MembersAnnounceAddresses: cfg.OnePort && !cfg.InProcess, SeedSnapshot: cfg.seed, Listener: raftListener, ElectionTimeout: cfg.Election, Keys: cfg.Keys,
 		},
-		Join:        cfg.Join,
-		Quarantined: cfg.quarantined,
-		Lacks:       cfg.lacks,
-		Fetch:       cfg.fetch,
-		Dial:        p.getConn,
-		Initial:     models.Initial,
-		Complete:    models.Complete,
-		Zeros:       models.ZerosFor,
-		Input:       models.InputOf,
-		Costs:       resolve.Costs,
-		Fits:        cfg.checkCoordinatorMemory,
-		Memory:      host.Memory(),
-		IdleMemory:  models.ProcessBytes,
-		OneJob:      cfg.InProcess,
-		Metrics:     cfg.Metrics,
-		Log:         cfg.Log,
+		JoinAddresses:           cfg.Join,
+		OnWorkerQuarantined:     cfg.quarantined,
+		DescribeMissingDatasets: cfg.lacks,
+		FetchBlob:               cfg.fetch,
+		Dial:                    p.getConn,
+		NewInitialState:         models.Initial,
+		InitMissingParams:       models.Complete,
+		NewZeroState:            models.ZerosFor,
+		ResolveModelInput:       models.InputOf,
+		StepTimeCosts:           resolve.Costs,
+		CheckJobFitsMemory:      cfg.checkCoordinatorMemory,
+		MemoryLimitBytes:        host.Memory(),
+		IdleMemoryBytes:         models.ProcessBytes,
+		SingleJobMode:           cfg.InProcess,
+		Metrics:                 cfg.Metrics,
+		Log:                     cfg.Log,
 	})
 }
 

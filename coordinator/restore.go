@@ -36,7 +36,7 @@ func CheckBackup(ctx context.Context, from io.Reader) (backup.Contents, error) {
 
 func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Contents, error) {
 	c, err := backup.Read(ctx, from, dir)
-	if err == nil && c.State.Version > control.Version {
+	if err == nil && c.State.Version > control.MaxLogVersion {
 		err = backup.ErrNewer
 	}
 	return c, err
@@ -45,7 +45,7 @@ func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Content
 // LacksTokens reports whether a backup comes from an older release that supported join tokens, but
 // omitted their records from backups. Such a backup does not say whether its cluster had any tokens.
 func LacksTokens(c backup.Contents) bool {
-	return c.State.Tokens == nil && c.State.Version >= control.TokensVersion && c.State.Version < control.PeopleVersion
+	return c.State.Tokens == nil && c.State.Version >= control.JoinTokensLogVersion && c.State.Version < control.PersonalTokensLogVersion
 }
 
 // Restore unpacks a backup into the empty folder dir, which becomes the data folder of a new cluster's
@@ -147,9 +147,9 @@ func (c Config) loadRestoredState() ([]byte, error) {
 		return nil, fmt.Errorf("data folder %s has a restored backup, which begins a new cluster: start without --join, or join with an empty folder", c.Dir)
 	}
 	id, err := ps.ReadIdentity(c.Dir)
-	if err == nil && id.UID == "" {
-		id = ps.Identity{Replica: c.ID, Cluster: c.Cluster}
-		if id.UID, err = c.deriveRestoredClusterUID(state); err == nil {
+	if err == nil && id.ClusterUID == "" {
+		id = ps.Identity{ReplicaID: c.ID, ClusterName: c.Cluster}
+		if id.ClusterUID, err = c.deriveRestoredClusterUID(state); err == nil {
 			err = ps.WriteIdentity(c.Dir, id)
 		}
 	}
@@ -157,7 +157,7 @@ func (c Config) loadRestoredState() ([]byte, error) {
 		return nil, err
 	}
 	// Appending overrides the backup's UID, because the last value of a protobuf field wins.
-	return proto.MarshalOptions{}.MarshalAppend(state, &api.Control{Uid: id.UID})
+	return proto.MarshalOptions{}.MarshalAppend(state, &api.Control{Uid: id.ClusterUID})
 }
 
 func (c Config) deriveRestoredClusterUID(state []byte) (string, error) {
@@ -184,14 +184,14 @@ func (j *clusterJoiner) confirmLeaderHasSameBackup(ctx context.Context) error {
 	for err == nil && j.sleep(ctx, leaderRetryDelay) == nil {
 		switch leader, uid := j.fetchLeaderClusterUID(ctx); uid {
 		case "":
-		case identity.UID:
-			if j.cfg.Keys == nil && j.replica.FSM().Tokens() != nil {
+		case identity.ClusterUID:
+			if j.cfg.Keys == nil && j.replica.FSM().JoinTokenState() != nil {
 				j.log.Warn("the backup is from a cluster with tokens, but this one has no keys: it takes no logins, and everybody may use all jobs",
 					zap.String("advice", "restart it with --init --id "+j.cfg.ID+", and with --authority to keep the logins"))
 			}
 			return os.Remove(filepath.Join(j.cfg.Dir, rundir.Restored))
 		default:
-			return ps.OtherBackup(leader, j.cfg.Dir)
+			return ps.BackupMismatchError(leader, j.cfg.Dir)
 		}
 	}
 	return err
@@ -202,7 +202,7 @@ func (j *clusterJoiner) confirmLeaderHasSameBackup(ctx context.Context) error {
 func (j *clusterJoiner) fetchLeaderClusterUID(ctx context.Context) (leader, uid string) {
 	leader, address, _ := j.replica.Leader()
 	if leader == j.cfg.ID {
-		return leader, j.replica.UID()
+		return leader, j.replica.ClusterUID()
 	}
 	if address == "" {
 		return "", ""

@@ -27,7 +27,7 @@ const (
 )
 
 func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*api.RetainResponse, error) {
-	policy := cmp.Or(req.GetPolicy(), s.replica.FSM().Retention(), &api.Retention{})
+	policy := cmp.Or(req.GetPolicy(), s.replica.FSM().RetentionPolicy(), &api.Retention{})
 	if min(policy.MaxAgeSeconds, policy.MaxJobs, policy.MaxBytes) < 0 {
 		return nil, status.Error(codes.InvalidArgument, "a limit of retention is negative: want 0 for no limit, or more")
 	}
@@ -62,7 +62,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 // applyRetention deletes the jobs and datasets that exceed the limits of the cluster's retention
 // policy.
 func (s *storageService) applyRetention(ctx context.Context, grace time.Duration) error {
-	policy := s.replica.FSM().Retention()
+	policy := s.replica.FSM().RetentionPolicy()
 	jobs, sets, err := s.selectForDeletion(ctx, policy, grace)
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (p *retentionPass) markJobForDeletion(j storedJob) {
 			p.markDatasetForDeletion(set)
 		}
 	}
-	for _, name := range control.BlobsOf(j.JobRecord) {
+	for _, name := range control.BlobManifestsOf(j.JobRecord) {
 		if blob, ok := p.datasetsByDigest[name]; ok {
 			if blob.Jobs--; blob.Jobs == 0 {
 				p.markDatasetForDeletion(blob)

@@ -24,7 +24,7 @@ func TestRetentionChooses(t *testing.T) {
 	} {
 		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
 		for _, name := range []string{"X", "Y"} {
-			v.addDataset(name, control.Set{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
+			v.addDataset(name, control.DatasetInfo{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
 		}
 		for i, r := range []*api.JobRecord{
 			{DataSet: "Y", EndedUnixNanos: second(100), Tags: []string{"keep"}},
@@ -58,12 +58,12 @@ func TestRetentionTakesACrossValidationWhole(t *testing.T) {
 		maxJobs int64
 		tags    []string
 		want    string
-	}{{2, nil, ""}, {1, nil, " a-fold1 a-fold2 a copy1 copy2"}, {1, []string{control.KeepTag}, ""}} {
+	}{{2, nil, ""}, {1, nil, " a-fold1 a-fold2 a copy1 copy2"}, {1, []string{control.RetentionKeepTag}, ""}} {
 		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
 		a := &api.JobRecord{Submit: &api.JobSubmit{Job: "a"}, EndedUnixNanos: 3, Tags: c.tags}
 		for fold := range 2 {
 			set := fmt.Sprint("copy", fold+1)
-			v.addDataset(set, control.Set{}, core.Manifest{})
+			v.addDataset(set, control.DatasetInfo{}, core.Manifest{})
 			v.addJob(&api.JobRecord{Submit: &api.JobSubmit{Job: job.FoldID("a", fold)}, DataSet: set, EndedUnixNanos: 1}, true, a)
 		}
 		v.addJob(a, true, nil)
@@ -106,7 +106,7 @@ func TestNextLeaderRetains(t *testing.T) {
 			t.Fatalf("%v, %v: want %s due", reply, err, older)
 		}
 		c.group.lead("r2")
-		if err := c.servers["r2"].storage.applyRetention(c.ctx(), 0); err != nil || c.group.fsm.Deleted(older) == dry || c.group.fsm.Deleted(newer) {
+		if err := c.servers["r2"].storage.applyRetention(c.ctx(), 0); err != nil || c.group.fsm.IsJobDeleted(older) == dry || c.group.fsm.IsJobDeleted(newer) {
 			t.Errorf("dry run %t: %v, %d jobs left", dry, err, len(c.group.fsm.Jobs()))
 		}
 	}

@@ -229,7 +229,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) watchHealth(ctx context.Context) {
 	for range watchChanges(ctx, s.replica.Changed) {
 		leader, _, _ := s.replica.Leader()
-		s.health.SetServingStatus("", servingStatus(s.replica.Unready() == ""))
+		s.health.SetServingStatus("", servingStatus(s.replica.NotReadyReason() == ""))
 		s.health.SetServingStatus(api.Jobs_ServiceDesc.ServiceName, servingStatus(leader != ""))
 	}
 }

@@ -72,7 +72,7 @@ func (s *serviceBase) jobStatus(id string) (*api.JobStatus, error) {
 		}
 		return j, nil
 	}
-	if s.replica.FSM().Deleted(id) {
+	if s.replica.FSM().IsJobDeleted(id) {
 		return nil, status.Errorf(codes.FailedPrecondition, "job %s was deleted, by a user or by retention: submit it again to train once more", id)
 	}
 	if id == "" {

@@ -86,7 +86,7 @@ func (s *jobService) Rows(req *api.RowsRequest, ss grpc.ServerStreamingServer[ap
 	if _, err := s.jobStatus(req.GetJob()); err != nil {
 		return err
 	}
-	for row, err := range s.replica.Rows(req.GetJob(), req.GetFrom()) {
+	for row, err := range s.replica.LedgerRows(req.GetJob(), req.GetFrom()) {
 		if err != nil {
 			return status.Errorf(codes.Internal, "coordinator %s: read the ledger of job %s: %v", s.cfg.ID, req.GetJob(), err)
 		}
@@ -196,7 +196,7 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 	if err != nil {
 		return err
 	}
-	find := s.replica.Checkpoint
+	find := s.replica.NewestCheckpoint
 	if req.GetBest() {
 		find = s.replica.BestCheckpoint
 	}

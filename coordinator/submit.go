@@ -95,7 +95,7 @@ func (s *jobService) validateJob(ctx context.Context, req *api.SubmitRequest) (t
 
 // findJobByRequestID returns the job that an earlier Submit call with this request ID created, or nil.
 func (s *jobService) findJobByRequestID(requestID string) *api.JobStatus {
-	id, _ := s.replica.FSM().Requested(requestID)
+	id, _ := s.replica.FSM().JobIDForRequest(requestID)
 	j, _ := s.replica.Job(id)
 	return j
 }
@@ -178,7 +178,7 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 	if len(owner) > maxOwnerNameBytes || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwnerNameBytes)
 	}
-	if _, deleted := s.replica.FSM().Requested(requestID); deleted {
+	if _, deleted := s.replica.FSM().JobIDForRequest(requestID); deleted {
 		return nil, status.Error(codes.AlreadyExists, "the job of this request has ended and was deleted: submit again with a new request id")
 	}
 	entry := &api.Entry{Body: &api.Entry_JobSubmit{JobSubmit: &api.JobSubmit{
@@ -202,8 +202,8 @@ func (s *jobService) ensureDatasetCommitted(ctx context.Context, m core.Manifest
 	if err := s.storage.checkQuorumDiskSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
-	if set := s.replica.FSM().Sets()[m.Digest()]; !set.Present {
-		return s.replicateAndCommitDataset(ctx, m, set.Deletions)
+	if set := s.replica.FSM().Datasets()[m.Digest()]; !set.StoredOnQuorum {
+		return s.replicateAndCommitDataset(ctx, m, set.DeletionCount)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (s *jobService) commitInitialState(ctx context.Context, r job.Recipe) error
 	if err != nil {
 		return invalidArgument(err)
 	}
-	if err := state.Check(r, blob, net.NumParams()); err != nil {
+	if err := state.VerifyStartBlob(r, blob, net.NumParams()); err != nil {
 		return invalidArgument(err)
 	}
 	return nil

@@ -47,7 +47,7 @@ func newSwarmService(n *serviceBase, features *featureCacheService) *swarmServic
 	return &swarmService{serviceBase: n, features: features, teacherSwarms: map[digest.Sum]teacherSwarm{}}
 }
 
-func (s *swarmService) JoinSwarm(stream swarm.Stream) error {
+func (s *swarmService) JoinSwarm(stream swarm.JoinStream) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (s *swarmService) JoinSwarm(stream swarm.Stream) error {
 	if err != nil {
 		return err
 	}
-	return found.Serve(ctx, stream, swarm.Source{Worker: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.Sent(metricLabel, bytes) })
+	return found.Serve(ctx, stream, swarm.Source{WorkerID: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.Sent(metricLabel, bytes) })
 }
 
 // findSwarm returns the swarm that a worker asks to join, and the label under which the metrics count
@@ -88,7 +88,7 @@ func (s *swarmService) findSwarm(ctx context.Context, wanted *api.SwarmWanted) (
 		}
 		return found, metrics.Features, err
 	}
-	found, err = s.replica.StateSwarm(ctx, wanted.Job)
+	found, err = s.replica.TrainStateSwarm(ctx, wanted.Job)
 	return found, metrics.State, err
 }
 
@@ -119,7 +119,7 @@ func (s *swarmService) getOrCreateTeacherSwarm(job string) (*swarm.Swarm, error)
 	if found == nil {
 		found = swarm.New(&api.SwarmHead{Name: "blob " + sum.String()}, func(piece int) ([]byte, error) { return store.Get(m.Shards[piece].Digest()) })
 		for _, shard := range m.Shards {
-			found.Add(shard.Digest(), shard.Bytes)
+			found.AddPiece(shard.Digest(), shard.Bytes)
 		}
 		found.Seal(nil)
 	}

@@ -31,7 +31,7 @@ func (s *jobService) SubmitSweep(ctx context.Context, req *api.SubmitSweepReques
 	}
 	id := job.SweepID(req.Plan.Name, req.RequestId)
 	if s.replica.FSM().Sweep(id) == nil {
-		if s.replica.FSM().Deleted(job.TrialID(id, 1, len(req.Trials))) {
+		if s.replica.FSM().IsJobDeleted(job.TrialID(id, 1, len(req.Trials))) {
 			return nil, status.Errorf(codes.AlreadyExists, "sweep %s has ended and was deleted: submit it again with a new request id", id)
 		}
 		if err := s.submitSweep(ctx, id, req); err != nil {

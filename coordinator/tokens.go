@@ -39,7 +39,7 @@ func (s *tokenService) tokenStateAndIssuer() (*api.TokenState, keys.Issuer, erro
 	if s.cfg.Keys == nil {
 		return nil, keys.Issuer{}, errTLSDisabled
 	}
-	state := s.replica.FSM().Tokens()
+	state := s.replica.FSM().JoinTokenState()
 	issuer, err := keys.ImportIssuer(state.GetIssuer())
 	// The Raft log may hold a previous certificate authority, which must not be used.
 	if err != nil || issuer.Pin() != s.cfg.Keys.Pin() {
@@ -63,7 +63,7 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s would keep the authority's key in its store: %v", s.cfg.ID, err)
 		}
 	}
-	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.Key(state, k.Serial) == nil }) {
+	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.FindKey(state, k.Serial) == nil }) {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: req}}); err != nil {
 			return nil, err
 		}
@@ -91,7 +91,7 @@ func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *ap
 		record.Name = name
 		// Try again if the ID is taken. Tokens with equal terms that are created in the same second
 		// share only a million possible IDs.
-		if known, _ := control.Token(s.replica.FSM().Tokens(), t.ID); known == nil {
+		if known, _ := control.FindToken(s.replica.FSM().JoinTokenState(), t.ID); known == nil {
 			return &api.CreateTokenResponse{Token: t.Text()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
 		}
 	}
@@ -102,7 +102,7 @@ func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api
 	if err != nil {
 		return nil, err
 	}
-	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys, Owners: slices.Sorted(maps.Keys(s.replica.FSM().Owners()))}
+	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys, Owners: slices.Sorted(maps.Keys(s.replica.FSM().OwnerNames()))}
 	for _, k := range state.Keys {
 		if s.cfg.Keys.Revoked(k.Serial) {
 			list.RevokedSerials = append(list.RevokedSerials, k.Serial)
@@ -121,9 +121,9 @@ func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRe
 	}
 	var revoked []*api.TokenRecord
 	for _, text := range req.GetTokens() {
-		known, _ := control.Token(state, text)
+		known, _ := control.FindToken(state, text)
 		if t, err := admission.ParseToken(text); err == nil && t.Verify(issuer) {
-			known, _ = control.Token(state, t.ID)
+			known, _ = control.FindToken(state, t.ID)
 			known = cmp.Or(known, t.Record())
 		}
 		if known == nil {

@@ -22,17 +22,17 @@ func (s *jobService) runWebhookNotifier(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.replica.Changed()
 		var entry api.Entry
-		due := s.replica.FSM().Reports()
-		hasUnreportedJob := enabled && due.Next != nil
+		due := s.replica.FSM().WebhookStatus()
+		hasUnreportedJob := enabled && due.NextJobToReport != nil
 		switch {
 		case !s.replica.IsLeader() || !s.replica.FSM().HasLogVersion(2):
-		case due.On != enabled:
+		case due.Enabled != enabled:
 			if !enabled {
 				s.rateLimitedLog.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")
 			}
 			entry.Body = &api.Entry_WebhookSwitch{WebhookSwitch: &api.WebhookSwitch{On: enabled}}
-		case hasUnreportedJob && (due.Next.Submit.Job == lastNotified || s.notifyJobEnded(ctx, due.Next)):
-			lastNotified = due.Next.Submit.Job
+		case hasUnreportedJob && (due.NextJobToReport.Submit.Job == lastNotified || s.notifyJobEnded(ctx, due.NextJobToReport)):
+			lastNotified = due.NextJobToReport.Submit.Job
 			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: lastNotified}}
 		}
 		if entry.Body == nil {
@@ -51,7 +51,7 @@ func (s *jobService) runWebhookNotifier(ctx context.Context) {
 func (s *jobService) notifyJobEnded(ctx context.Context, r *api.JobRecord) bool {
 	ctx, stop := s.contextWhile(ctx, s.replica.IsLeader)
 	defer stop()
-	switch err := s.cfg.Webhook(ctx, s.replica.StatusOf(r), s.replica.Rows(r.Submit.Job, 0)); {
+	switch err := s.cfg.Webhook(ctx, s.replica.JobStatusOf(r), s.replica.LedgerRows(r.Submit.Job, 0)); {
 	case err == nil:
 		s.cfg.Metrics.Delivered.Inc()
 		s.log.Info("webhook delivered", zap.String("job", r.Submit.Job))

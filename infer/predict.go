@@ -70,7 +70,7 @@ func (m *Model) scores() output {
 	return output{classes + 1, func(r onepass.Run, images, results []float32) {
 		n := len(results) / (classes + 1)
 		scores, features := make([]float32, n*classes), make([]float32, n*summary.Features)
-		r.Both(images, scores, features)
+		r.ScoresAndFeatures(images, scores, features)
 		for i := range n {
 			row := results[i*(classes+1):]
 			copy(row, scores[i*classes:][:classes])

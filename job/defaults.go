@@ -34,7 +34,7 @@ var defaultFile = Default()
 type Defaults zoo.Defaults
 
 // plain holds the values of Default.
-var plain = Defaults(zoo.Plain)
+var plain = Defaults(zoo.PlainSGDDefaults)
 
 // DefaultsFor returns the hyperparameters with which a named model learns a data set. It returns
 // the values of Default for a list of layers, and for lenet-relu on sets like MNIST or on unknown

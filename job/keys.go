@@ -344,7 +344,7 @@ var keys = []key{
 	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "Pretrained weights for transfer learning: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face. Their config.json, if any, sets the architecture and preprocessing.").
 		since(2).given(someLoaded).flag("weights", "source", "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"),
 	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them.").
-		since(3).when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "fine-tune published weights (default model "+zoo.DefaultPretrained+")"),
+		since(3).when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "fine-tune published weights (default model "+zoo.DefaultPretrainedModel+")"),
 	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits").
 		since(3).when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Key != "" }).given("model.weights=net").flag("weights-key", "key", "state dict to load if the weights file has several, such as teacher"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly.").

@@ -17,7 +17,7 @@ import (
 // A level is one value of effort. Each takes about three times the arithmetic of the one before.
 type level struct {
 	// These are for a job without a model.
-	network   zoo.Fast
+	network   zoo.FastNet
 	side      int     // larger images are reduced to about side × side pixels
 	epochs    int     // on levelExamples
 	smoothing float32 // of the labels; 0 means usualSmoothing
@@ -30,11 +30,11 @@ type level struct {
 }
 
 var levels = [...]level{
-	1: {network: zoo.Fast{Widths: [3]int{32, 64, 96}}, side: 64, epochs: 2, modelEpochs: 3, tuningEpochs: 3, resizedCrop: 0.7},
+	1: {network: zoo.FastNet{Widths: [3]int{32, 64, 96}}, side: 64, epochs: 2, modelEpochs: 3, tuningEpochs: 3, resizedCrop: 0.7},
 	// Level 2 is the longest one without shifts.
-	2: {network: zoo.Fast{Widths: [3]int{32, 64, 96}, Deep: true}, side: 64, epochs: 7, smoothing: 0.2, modelEpochs: 9, tuningEpochs: 9, resizedCrop: 0.5},
-	3: {network: zoo.Fast{Widths: [3]int{32, 96, 128}, Deep: true}, side: 72, epochs: 10, modelEpochs: 27, tuningEpochs: 27, resizedCrop: 0.35},
-	4: {network: zoo.Fast{Widths: [3]int{48, 128, 192}, Deep: true}, side: 128, epochs: 15, modelEpochs: 81, tuningEpochs: 81, resizedCrop: 0.25},
+	2: {network: zoo.FastNet{Widths: [3]int{32, 64, 96}, Deep: true}, side: 64, epochs: 7, smoothing: 0.2, modelEpochs: 9, tuningEpochs: 9, resizedCrop: 0.5},
+	3: {network: zoo.FastNet{Widths: [3]int{32, 96, 128}, Deep: true}, side: 72, epochs: 10, modelEpochs: 27, tuningEpochs: 27, resizedCrop: 0.35},
+	4: {network: zoo.FastNet{Widths: [3]int{48, 128, 192}, Deep: true}, side: 128, epochs: 15, modelEpochs: 81, tuningEpochs: 81, resizedCrop: 0.25},
 }
 
 // MaxEffort is the highest value of File.Effort.

@@ -31,7 +31,7 @@ func (f *draft) choosePinnedWeights() {
 		f.Pretrained = asked == named
 		return
 	}
-	f.publish(&jobfacts.Published{Model: zoo.DefaultPretrained})
+	f.publish(&jobfacts.Published{Model: zoo.DefaultPretrainedModel})
 	if m, _ := zoo.Find(f.Model); m.Pretrained != (zoo.Pin{}) {
 		f.claim(OriginModel, "model.weights")
 		f.Weights.From, f.Weights.Loaded, f.Pretrained = m.Pretrained.Address(), Loaded{}, false

@@ -34,7 +34,7 @@ var afterProbe = Stage{BackboneLRFactor: [2]float32{0.003, 0.03}, NoBackboneDeca
 func (f *draft) freezeBackbone() {
 	frozen := nn.Backbone
 	if f.Effort > 1 {
-		frozen = zoo.BeforeLastBlocks
+		frozen = zoo.DINOv2FreezeAllButLastTwoBlocks
 	}
 	choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{frozen})
 	if f.origin != nil && !f.origin.record { // the pass through the backbone takes nearly all of the time

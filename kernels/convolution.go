@@ -157,7 +157,7 @@ func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y 
 
 // Fuses reports whether ForwardFused can apply the activation a with this plan's algorithm.
 func (c *Convolution) Fuses(a FusedActivation) bool {
-	low, high, clamps := a.toInternal().Clamp()
+	low, high, clamps := a.toInternal().ClampBounds()
 	return c.algorithm.Strips() || clamps && c.algorithm.Fuses(tensor.Epilogue{Low: low, High: high})
 }
 
@@ -173,7 +173,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	if !c.Fuses(a) {
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.Algorithm(), a))
 	}
-	low, high, clamps := a.toInternal().Clamp()
+	low, high, clamps := a.toInternal().ClampBounds()
 	if e := (tensor.Epilogue{Shortcut: z.toInternal(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
 		e.Bias = padBias(op, p, c.shape.O, b, true)
 		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.toInternal()})
@@ -182,7 +182,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	if c.activator == nil {
 		c.activator = norm.NewActivator(c.shape.O)
 	}
-	defer c.activator.Forget()
+	defer c.activator.ReleaseMaps()
 	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, false), c.activator.Sink(a.toInternal(), z.toInternal(), y.toInternal()))
 }
 

@@ -47,7 +47,7 @@ func TestForwardFused(t *testing.T) {
 	for i := range 2 * len(all) {
 		s, kind := all[i/2], FusedKind(i/2%3)
 		if i%2 == 1 {
-			kind = FusedLeaky + FusedKind(i/2)%(norm.Kinds-FusedLeaky)
+			kind = FusedLeaky + FusedKind(i/2)%(norm.NumActivationKinds-FusedLeaky)
 		}
 		checkForwardFused(t, s, kind, i/2, s == manyWeights || s == manyChannels)
 	}

@@ -116,7 +116,7 @@ func TestInvertedResidualsByChance(t *testing.T) {
 		c := invertedCase{
 			c: 2 + r.IntN(24), h: 1 + r.IntN(9), w: 1 + i/4, first: []int{0, 1, 1, 1, 3}[r.IntN(5)], firstStride: 1,
 			mid: 2 + r.IntN(100), kernel: 3 + i%2*2, stride: 1 + i/2%2, out: 1 + r.IntN(40),
-			inner: FusedKind(r.IntN(norm.Kinds)), last: FusedKind(r.IntN(3)),
+			inner: FusedKind(r.IntN(norm.NumActivationKinds)), last: FusedKind(r.IntN(3)),
 		}
 		if c.first == 0 {
 			c.c = c.mid

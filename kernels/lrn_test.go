@@ -78,7 +78,7 @@ func referenceLRN(l LRN, x, gy []float32) (y, gx []float32) {
 			sum = isa.FMA(at(x, j), at(x, j), sum)
 		}
 		d := isa.FMA(share, sum, l.K)
-		power = append(power, (*norm.LRN)(&l).Power(d))
+		power = append(power, (*norm.LRN)(&l).PowerOfBeta(d))
 		y = append(y, v/power[c])
 		r = append(r, float32(gy[c]*y[c])/d)
 	}
@@ -98,7 +98,7 @@ func TestLRNPower(t *testing.T) {
 		l := LRN{Beta: beta}
 		for _, d := range []float32{1e-6, 0.5, 1, 2, 2.0001, 77, 1e9} {
 			want := math.Pow(float64(d), float64(beta))
-			if got := float64((*norm.LRN)(&l).Power(d)); math.Abs(got-want) > 2e-7*want {
+			if got := float64((*norm.LRN)(&l).PowerOfBeta(d)); math.Abs(got-want) > 2e-7*want {
 				t.Errorf("%g^%g = %g, want %g", d, beta, got, want)
 			}
 		}

@@ -48,7 +48,7 @@ func TestNormalisationHasOneResult(t *testing.T) {
 			}
 		})
 	}
-	for kind := range FusedKind(norm.Kinds) {
+	for kind := range FusedKind(norm.NumActivationKinds) {
 		check(Norm{C: 24, Pixels: 7, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, false)
 		check(Norm{C: 33, Pixels: 9, Groups: 3, Epsilon: 1e-5}, FusedActivation{kind, 0.1}, true)
 		for _, sum := range []bool{false, true} { // groups of rows, and rows that are left
@@ -82,7 +82,7 @@ func TestOneValueKeepsTheAssumedVariance(t *testing.T) {
 
 func TestNormalDistribution(t *testing.T) {
 	for u := float32(-12); u < 12; u += 1.0 / 64 {
-		if got, _ := norm.Gaussian(u); math.Abs(float64(got)-math.Erfc(-float64(u)/math.Sqrt2)/2) > 3e-7 {
+		if got, _ := norm.NormalCDFAndDensity(u); math.Abs(float64(got)-math.Erfc(-float64(u)/math.Sqrt2)/2) > 3e-7 {
 			t.Fatalf("Φ(%v) = %v, want %v", u, got, math.Erfc(-float64(u)/math.Sqrt2)/2)
 		}
 	}

@@ -60,9 +60,9 @@ func FuzzPooling(f *testing.F) {
 
 // TestPoolingPastTheCache: gradients of many maps are stored in another way.
 func TestPoolingPastTheCache(t *testing.T) {
-	before := pooling.Streamed
-	defer func() { pooling.Streamed = before }()
-	pooling.Streamed = 1
+	before := pooling.MinNonTemporalFloats
+	defer func() { pooling.MinNonTemporalFloats = before }()
+	pooling.MinNonTemporalFloats = 1
 	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, s := range poolings {
 			if s.C%16 != 0 {

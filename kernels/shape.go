@@ -213,7 +213,7 @@ func (s Pool2D) Out() int { return s.toInternal().Out() }
 
 // Count returns average pooling's divisor for the output (oh, ow). It is the number of the window's
 // pixels that lie in the input, or with CountPad in the padded input.
-func (s Pool2D) Count(oh, ow int) int { return (*pooling.Shape)(&s).Count(oh, ow) }
+func (s Pool2D) Count(oh, ow int) int { return (*pooling.Shape)(&s).AverageDivisor(oh, ow) }
 
 // ArgBytes returns the size of max pooling's argmax buffer (the argument arg) for one example.
 func (s Pool2D) ArgBytes() int { return s.toInternal().ArgBytes() }

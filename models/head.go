@@ -67,7 +67,7 @@ func checkFinalActivations(net *nn.Net, r job.Recipe) error {
 		switch {
 		case slices.Contains(headRuleOf(kind).forbiddenFinalLayerTypes, l.Type):
 			return kind.Refuse(target.OwnLoss, final)
-		case slices.Contains(nonNegativeActivations, l.Type) && outputs.Count(net) < net.Classes():
+		case slices.Contains(nonNegativeActivations, l.Type) && outputs.NumHeadOutputs(net) < net.Classes():
 			return fmt.Errorf("%s gives no negative values, but a single output needs them, as a logit or as a standardised target: remove that layer", final)
 		}
 	}

@@ -24,7 +24,7 @@ func lossForRecipe(r job.Recipe) nn.Loss {
 	}
 	// Binary cross-entropy on a single logit equals cross-entropy over two
 	// classes, so pos_weight becomes part of the positive class's weight.
-	if positive, ok := outputs.LogitOf(r.Layers); ok && r.Loss == job.LossBinary {
+	if positive, ok := outputs.SingleLogitClass(r.Layers); ok && r.Loss == job.LossBinary {
 		l.Of, l.Weight, l.PosWeight = nn.CrossEntropy{Smoothing: r.LabelSmoothing}, twoClassWeights(c.Weight), nil
 		l.Weight[positive] *= twoClassWeights(c.PosWeight)[positive]
 	}

@@ -15,12 +15,12 @@ import (
 // cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
 // are called a, b, c and so on, and can use eight workers.
 func cluster(workers string, jobs int) allocator.Cluster {
-	c := allocator.Cluster{ReplicaMemory: 100}
+	c := allocator.Cluster{ReplicaMemoryLimitBytes: 100}
 	for i, jobID := range strings.Split(workers, "") {
-		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), Job: strings.Trim(jobID, "-"), Memory: 1})
+		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), CurrentJobID: strings.Trim(jobID, "-"), MemoryBytes: 1})
 	}
 	for i := range jobs {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{Number: uint64(i)}, Active: true, MinWorkers: 1, InitialWorkers: 1, UsefulWorkers: 8, ComputeFraction: 1, Memory: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, Active: true, MinWorkers: 1, InitialWorkerCount: 1, MaxUsefulWorkers: 8, ComputeFraction: 1, ReplicaMemoryBytes: 1})
 	}
 	return c
 }
@@ -32,39 +32,41 @@ func TestShares(t *testing.T) {
 		change  func(j []allocator.Job, w []allocator.Worker)
 		want    string
 	}{
-		"equal shares":      {"aaaa", 2, func([]allocator.Job, []allocator.Worker) {}, "aabb"},
-		"the oldest first":  {"--", 3, func([]allocator.Job, []allocator.Worker) {}, "ab"},
-		"no needless move":  {"cb", 3, func([]allocator.Job, []allocator.Worker) {}, "cb"},
-		"priority":          {"aab", 3, func(j []allocator.Job, _ []allocator.Worker) { j[2].Priority, j[2].UsefulWorkers = 1, 2 }, "acc"},
-		"owners":            {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[3].Owner = "ada" }, "abdd"},
-		"a sweep is one":    {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[0].Sweep, j[1].Sweep, j[2].Sweep = "s", "s", "s" }, "abdd"},
+		"equal shares":     {"aaaa", 2, func([]allocator.Job, []allocator.Worker) {}, "aabb"},
+		"the oldest first": {"--", 3, func([]allocator.Job, []allocator.Worker) {}, "ab"},
+		"no needless move": {"cb", 3, func([]allocator.Job, []allocator.Worker) {}, "cb"},
+		"priority":         {"aab", 3, func(j []allocator.Job, _ []allocator.Worker) { j[2].Priority, j[2].MaxUsefulWorkers = 1, 2 }, "acc"},
+		"owners":           {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) { j[3].Owner = "ada" }, "abdd"},
+		"a sweep is one": {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) {
+			j[0].SweepID, j[1].SweepID, j[2].SweepID = "s", "s", "s"
+		}, "abdd"},
 		"the greater gain":  {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].ComputeFraction = 0.3 }, "abb"},
-		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].UsefulWorkers, w[0].Spare = 1, true }, "babb"},
-		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].UsefulWorkers, j[0].MaxWorkers = 1, 2 }, "aa-"},
-		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].InitialWorkers = 3 }, "aaab"},
-		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].MinWorkers, j[0].InitialWorkers = 3, 3 }, "bb"},
-		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemory, w[0].Memory = 2, 2 }, "ba"},
+		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].MaxUsefulWorkers, w[0].IsSpare = 1, true }, "babb"},
+		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].MaxUsefulWorkers, j[0].MaxWorkers = 1, 2 }, "aa-"},
+		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].InitialWorkerCount = 3 }, "aaab"},
+		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].MinWorkers, j[0].InitialWorkerCount = 3, 3 }, "bb"},
+		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemoryBytes, w[0].MemoryBytes = 2, 2 }, "ba"},
 		"the fastest cores": {"---", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].UsefulWorkers, j[0].MaxWorkers, w[1].Speed = 1, 1, 2
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, w[1].RelativeSpeed = 1, 1, 2
 		}, "-a-"},
 		"a good link for the small job": {"aaa", 2, func(j []allocator.Job, w []allocator.Worker) {
-			j[1].UsefulWorkers, w[0].Spare, w[0].Bandwidth, w[1].Bandwidth = 1, true, 1e6, 1e8
+			j[1].MaxUsefulWorkers, w[0].IsSpare, w[0].LinkBytesPerSecond, w[1].LinkBytesPerSecond = 1, true, 1e6, 1e8
 		}, "aba"},
 		"a short job keeps its worker": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].UsefulWorkers, j[0].MaxWorkers, w[1].Speed = 1, 1, 2
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, w[1].RelativeSpeed = 1, 1, 2
 		}, "a-"},
 		"a long job changes it": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].UsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].Speed = 1, 1, true, 2
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].RelativeSpeed = 1, 1, true, 2
 		}, "-a"},
 		"but not for a little": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].UsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].Speed = 1, 1, true, 1.3
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].RelativeSpeed = 1, 1, true, 1.3
 		}, "a-"},
 		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
 		got := ""
-		for _, jobID := range allocator.Decide(c).JobByWorker {
+		for _, jobID := range allocator.Decide(c).JobIDByWorkerIndex {
 			got += (jobID + "-")[:1]
 		}
 		if got != test.want {
@@ -75,15 +77,15 @@ func TestShares(t *testing.T) {
 
 func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 	c := cluster("aa", 5)
-	c.Jobs[0].Priority, c.Jobs[0].UsefulWorkers = 1, 1
-	c.Jobs[1].Memory, c.Jobs[1].Active = 100, false
-	c.Jobs[2].WorkerMemory = 2 << 30
+	c.Jobs[0].Priority, c.Jobs[0].MaxUsefulWorkers = 1, 1
+	c.Jobs[1].ReplicaMemoryBytes, c.Jobs[1].Active = 100, false
+	c.Jobs[2].WorkerMemoryBytes = 2 << 30
 	for jobID, want := range map[string]string{
 		"b": "of memory on the coordinators: in use by a and 1 more",
 		"c": "it needs 1, and 0 of 2 can work on it; each needs 2",
 		"e": "waiting for workers: in use by a and 1 more",
 	} {
-		if got := allocator.Decide(c).WaitReasons[jobID]; !strings.Contains(got, want) {
+		if got := allocator.Decide(c).WaitReasonByJobID[jobID]; !strings.Contains(got, want) {
 			t.Errorf("%s is %q, want %q", jobID, got, want)
 		}
 	}
@@ -92,14 +94,14 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 func drawCluster(t *rapid.T) allocator.Cluster {
 	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
 	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
-	c.ReplicaMemory = int64(draw(3, 9))
+	c.ReplicaMemoryLimitBytes = int64(draw(3, 9))
 	for i := range c.Workers {
-		c.Workers[i].Memory = int64(draw(1, 3))
+		c.Workers[i].MemoryBytes = int64(draw(1, 3))
 	}
 	for i := range c.Jobs {
 		j := &c.Jobs[i]
-		j.Active, j.Priority, j.Owner, j.UsefulWorkers, j.InitialWorkers = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
-		j.MinWorkers, j.Memory, j.WorkerMemory, j.ComputeFraction = draw(1, j.InitialWorkers), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
+		j.Active, j.Priority, j.Owner, j.MaxUsefulWorkers, j.InitialWorkerCount = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
+		j.MinWorkers, j.ReplicaMemoryBytes, j.WorkerMemoryBytes, j.ComputeFraction = draw(1, j.InitialWorkerCount), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
 	}
 	return c
 }
@@ -107,15 +109,15 @@ func drawCluster(t *rapid.T) allocator.Cluster {
 // executeAction applies a decision, and reports whether that changed anything.
 func carryOut(c allocator.Cluster, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
-		c.Jobs[i].Active = slices.Contains(d.Admit, j.ID) || j.Active && !slices.Contains(d.Yield, j.ID)
+		c.Jobs[i].Active = slices.Contains(d.JobsToAdmit, j.ID) || j.Active && !slices.Contains(d.JobsToEvict, j.ID)
 	}
-	for i, jobID := range d.JobByWorker {
-		if slices.Contains(d.Yield, jobID) {
+	for i, jobID := range d.JobIDByWorkerIndex {
+		if slices.Contains(d.JobsToEvict, jobID) {
 			jobID = ""
 		}
-		changed, c.Workers[i].Job = changed || c.Workers[i].Job != jobID, jobID
+		changed, c.Workers[i].CurrentJobID = changed || c.Workers[i].CurrentJobID != jobID, jobID
 	}
-	return changed || len(d.Admit)+len(d.Yield) > 0
+	return changed || len(d.JobsToAdmit)+len(d.JobsToEvict) > 0
 }
 
 // Whenever a job comes, the decisions soon stop changing, and the active jobs fit into memory.
@@ -129,10 +131,10 @@ func TestDecisionsSettle(t *testing.T) {
 				taken := int64(0)
 				for _, j := range c.Jobs {
 					if j.Active {
-						taken += j.Memory
+						taken += j.ReplicaMemoryBytes
 					}
 				}
-				if round > 8 || taken > c.ReplicaMemory {
+				if round > 8 || taken > c.ReplicaMemoryLimitBytes {
 					t.Fatalf("round %d, with %d bytes taken: %+v\nthen %+v", round, taken, c, allocator.Decide(c))
 				}
 			}
@@ -142,19 +144,19 @@ func TestDecisionsSettle(t *testing.T) {
 
 func BenchmarkDecide(b *testing.B) {
 	c := cluster(strings.Repeat("-", 256), 512)
-	c.ReplicaMemory = 1000
+	c.ReplicaMemoryLimitBytes = 1000
 	for b.Loop() {
 		allocator.Decide(c)
 	}
 }
 
 func TestLineGoesByPriorityAndThenByOwner(t *testing.T) {
-	c := allocator.Cluster{Workers: []allocator.Worker{{ID: "w", Job: "a1"}}}
+	c := allocator.Cluster{Workers: []allocator.Worker{{ID: "w", CurrentJobID: "a1"}}}
 	for i, id := range []string{"a1", "c1", "a2", "a3", "b1", "b2"} {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], QueuePosition: allocator.QueuePosition{Number: uint64(i)}, MinWorkers: 1, InitialWorkers: 1, UsefulWorkers: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, MinWorkers: 1, InitialWorkerCount: 1, MaxUsefulWorkers: 1})
 	}
 	c.Jobs[0].Active, c.Jobs[1].Priority = true, -1
-	if got, want := allocator.Decide(c).QueueFront, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
+	if got, want := allocator.Decide(c).NextWaitingJobIDs, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
 		t.Errorf("line %v, want %v", got, want)
 	}
 }

@@ -139,14 +139,14 @@ func (a *antiEntropy) run(ctx context.Context) {
 // complete. It first repairs the jobs that changed since the last pass, and
 // then works on the backlog for up to half of repairRetryInterval.
 func (a *antiEntropy) runRepairPass(ctx context.Context) (missing string) {
-	if a.node.Newcomer() {
-		return raftnode.LacksLog
+	if a.node.IsJoining() {
+		return raftnode.LogNameInStatusMessages
 	}
 	if err := a.writeIdentityFile(); err != nil {
 		return err.Error()
 	}
-	if !a.ledgers.raftLogReplayed.Load() && a.node.Replays(a.dirtyJobs.appliedIndex.Load()) {
-		return raftnode.LacksLog
+	if !a.ledgers.raftLogReplayed.Load() && a.node.HasUnreplayedCommands(a.dirtyJobs.appliedIndex.Load()) {
+		return raftnode.LogNameInStatusMessages
 	}
 	a.ledgers.raftLogReplayed.Store(true)
 	changed, needsFullScan := a.dirtyJobs.drain()
@@ -264,7 +264,7 @@ func (a *antiEntropy) repairNewestCheckpoint(ctx context.Context, j *api.JobReco
 	if j.Checkpoint == nil || files.checkpointStep == j.Checkpoint.Step {
 		return nil
 	}
-	if _, _, here := a.checkpoints.Checkpoint(j.Submit.Job); here {
+	if _, _, here := a.checkpoints.NewestCheckpoint(j.Submit.Job); here {
 		files.checkpointStep, files.checkpointMissingSince = j.Checkpoint.Step, time.Time{}
 		return nil
 	}

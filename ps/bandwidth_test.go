@@ -12,19 +12,21 @@ import (
 func scanLinks(t *testing.T, rates []float64, direct bool, disturb func(bandwidth.Probe) float64) (slow []int, waves int) {
 	t.Helper()
 	hosts := slices.Repeat([]bandwidth.Host{{Dialable: true}}, len(rates))
-	hosts[bandwidth.LeaderHost].Dialable = false
+	hosts[bandwidth.LeaderHostIndex].Dialable = false
 	s := bandwidth.NewScan(hosts, direct)
-	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+	for probes, _ := s.NextProbes(); len(probes) > 0; probes, _ = s.NextProbes() {
 		waves++
 		for i, p := range probes {
-			if slices.ContainsFunc(probes[:i], func(o bandwidth.Probe) bool { return o.Hosts[0] == p.Hosts[0] || o.Hosts[1] == p.Hosts[1] }) {
+			if slices.ContainsFunc(probes[:i], func(o bandwidth.Probe) bool {
+				return o.EndpointHosts[0] == p.EndpointHosts[0] || o.EndpointHosts[1] == p.EndpointHosts[1]
+			}) {
 				t.Fatalf("the probes %v share a link", probes)
 			}
-			s.Add(p, disturb(p)*min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+			s.RecordResult(p, disturb(p)*min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
 		}
 	}
 	for host := range hosts {
-		if s.Link(host).Slow() {
+		if s.Link(host).IsSlow() {
 			slow = append(slow, host)
 		}
 	}
@@ -38,7 +40,7 @@ func TestAScanBlamesOnlySlowLinks(t *testing.T) {
 	for range 300 {
 		rates, direct := slices.Repeat([]float64{100}, 3+r.IntN(7)), r.IntN(3) > 0
 		want := r.Perm(len(rates))[:r.IntN(len(rates)-1)]
-		want = slices.DeleteFunc(want, func(host int) bool { return !direct && host == bandwidth.LeaderHost })
+		want = slices.DeleteFunc(want, func(host int) bool { return !direct && host == bandwidth.LeaderHostIndex })
 		for _, host := range want {
 			rates[host] = 10
 		}
@@ -53,17 +55,17 @@ func TestBusyCoresAreNotASlowLink(t *testing.T) {
 	received := 0
 	for name, disturb := range map[string]func(bandwidth.Probe) float64{
 		"the probes of a host scatter": func(p bandwidth.Probe) float64 {
-			if p.Hosts[1] != 2 {
+			if p.EndpointHosts[1] != 2 {
 				return 1
 			}
 			received++
 			return []float64{0.3, 0.5, 0.2, 0.9}[received-1]
 		},
 		"all short probes of a host wait": func(p bandwidth.Probe) float64 {
-			return map[bool]float64{true: 0.2, false: 0.9}[!p.Long && slices.Contains(p.Hosts[:], 2)]
+			return map[bool]float64{true: 0.2, false: 0.9}[!p.LongDuration && slices.Contains(p.EndpointHosts[:], 2)]
 		},
 		"one probe seems too fast": func(p bandwidth.Probe) float64 {
-			return map[bool]float64{true: 2.5, false: 0.9}[!p.Long && p.Hosts == [2]int{1, 2}]
+			return map[bool]float64{true: 2.5, false: 0.9}[!p.LongDuration && p.EndpointHosts == [2]int{1, 2}]
 		},
 	} {
 		if slow, _ := scanLinks(t, slices.Repeat([]float64{30}, 5), true, disturb); slow != nil {
@@ -76,12 +78,12 @@ func TestBusyCoresAreNotASlowLink(t *testing.T) {
 func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
 	rates := []float64{100, 10, 10, 100}
 	s := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {}}, true)
-	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+	for probes, _ := s.NextProbes(); len(probes) > 0; probes, _ = s.NextProbes() {
 		for _, p := range probes {
-			s.Add(p, min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+			s.RecordResult(p, min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
 		}
 	}
-	if closed, open := s.Link(3), s.Link(1); closed.Rate(bandwidth.Up) != 100 || !open.Slow() {
+	if closed, open := s.Link(3), s.Link(1); closed.RateForPlanning(bandwidth.Uplink) != 100 || !open.IsSlow() {
 		t.Errorf("the closed host has %+v, and an open one %+v", closed, open)
 	}
 }
@@ -89,17 +91,17 @@ func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
 func TestACongestedLinkGetsASecondChance(t *testing.T) {
 	rates := []float64{100, 100, 100, 2}
 	s, congested := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {Dialable: true}}, true), true
-	for probes, _ := s.Next(); len(probes) > 0; probes, _ = s.Next() {
+	for probes, _ := s.NextProbes(); len(probes) > 0; probes, _ = s.NextProbes() {
 		for _, p := range probes {
-			if congested && slices.Contains(p.Hosts[:], 3) {
-				s.Fail(p)
+			if congested && slices.Contains(p.EndpointHosts[:], 3) {
+				s.RecordFailure(p)
 			} else {
-				s.Add(p, min(rates[p.Hosts[0]], rates[p.Hosts[1]]))
+				s.RecordResult(p, min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
 			}
 		}
 		congested = false
 	}
-	if link := s.Link(3); !link.Slow() {
+	if link := s.Link(3); !link.IsSlow() {
 		t.Errorf("the link is %+v", link)
 	}
 }

@@ -73,10 +73,10 @@ const (
 	replaceMemberTimeout = 15 * time.Second
 )
 
-// OtherBackup returns the error for a replica whose data folder dir was
+// BackupMismatchError returns the error for a replica whose data folder dir was
 // restored from a backup, but whose Raft leader did not start from the same
 // backup.
-func OtherBackup(leader, dir string) error {
+func BackupMismatchError(leader, dir string) error {
 	return fmt.Errorf("the leader %s did not begin with the backup in %s: stop all coordinators, restore the same file into a new folder on each, and start them with the same --peers", leader, dir)
 }
 
@@ -84,13 +84,13 @@ func OtherBackup(leader, dir string) error {
 // cannot vote yet. It returns "" once the replica has created a cluster or has
 // received its cluster's log.
 func (b *bootstrapper) describeWaitReason() string {
-	if !b.node.Newcomer() {
+	if !b.node.IsJoining() {
 		return ""
 	}
 	if why := b.waitReason.Load(); why != nil {
 		return *why
 	}
-	return "lacks " + raftnode.LacksLog
+	return "lacks " + raftnode.LogNameInStatusMessages
 }
 
 // run polls the peer coordinators and carries out the bootstrap decision. It
@@ -98,13 +98,13 @@ func (b *bootstrapper) describeWaitReason() string {
 // existing cluster's Raft log, or when ctx ends.
 func (b *bootstrapper) run(ctx context.Context) error {
 	b.peerIDByAddress = map[string]string{}
-	for _, address := range b.cfg.Join {
+	for _, address := range b.cfg.JoinAddresses {
 		b.peerIDByAddress[address] = ""
 	}
-	b.addPeers(b.cfg.Raft.Members)
+	b.addPeers(b.cfg.Raft.InitialMembers)
 	var d protocol.BootstrapDecision
 	var running, listened time.Duration
-	for started := time.Now(); b.node.Newcomer() && ctx.Err() == nil; {
+	for started := time.Now(); b.node.IsJoining() && ctx.Err() == nil; {
 		now := time.Since(started)
 		running, listened = now, listened+min(now-running, maxBootstrapListenTimePerPoll)
 		b.addPeers(b.members.readFromRaft())
@@ -118,8 +118,8 @@ func (b *bootstrapper) run(ctx context.Context) error {
 		case protocol.BootstrapReplaceMember:
 			pollErr = b.removeAndReAddSelf(ctx, d)
 		case protocol.BootstrapWrongCluster:
-			if b.policy.Restored {
-				return OtherBackup(d.Leader.Replica, b.cfg.Dir)
+			if b.policy.RestoredFromBackup {
+				return BackupMismatchError(d.Leader.Replica, b.cfg.DataDir)
 			}
 		}
 		b.recordWaitReason(d.WaitReason, pollErr, running)
@@ -147,7 +147,7 @@ func (b *bootstrapper) recordWaitReason(reason string, cause error, elapsed time
 
 func (b *bootstrapper) addPeers(list []raftnode.Member) {
 	for _, m := range list {
-		if m.ID != b.cfg.ID && m.ID != "" {
+		if m.ID != b.cfg.ReplicaID && m.ID != "" {
 			// Older releases stored only a member's Raft address in the Raft log,
 			// and not its gRPC address.
 			b.peerIDByAddress[cmp.Or(m.Address, m.RaftAddress)] = m.ID
@@ -161,7 +161,7 @@ func (b *bootstrapper) addPeers(list []raftnode.Member) {
 // of the failed calls. If verifyLeader is true, a leader confirms its
 // leadership with a quorum before it answers.
 func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers []protocol.PolledPeer, pollErr error) {
-	b.addPeers(b.node.Callers())
+	b.addPeers(b.node.RejectedCallers())
 	addresses := slices.Sorted(maps.Keys(b.peerIDByAddress))
 	responses, errs := make([]*api.HeldResponse, len(addresses)), make([]error, len(addresses))
 	var asked sync.WaitGroup
@@ -171,14 +171,14 @@ func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers 
 	asked.Wait()
 	// A coordinator may be known under several addresses. listed ensures
 	// that each replica ID appears only once in peers.
-	listed := map[string]bool{b.cfg.ID: true}
+	listed := map[string]bool{b.cfg.ReplicaID: true}
 	for i, h := range responses {
 		if h != nil && !listed[h.Replica] {
 			listed[h.Replica], peers = true, append(peers, protocol.PolledPeer{ID: h.Replica, Address: addresses[i], Status: h})
 		}
 		b.addPeers(membersInResponse(h))
 	}
-	b.addPeers(b.node.Callers())
+	b.addPeers(b.node.RejectedCallers())
 	for _, address := range slices.Sorted(maps.Keys(b.peerIDByAddress)) {
 		i, id := slices.Index(addresses, address), b.peerIDByAddress[address]
 		if !listed[id] && (id != "" || responses[i] == nil) {
@@ -195,14 +195,14 @@ func (b *bootstrapper) pollAddress(ctx context.Context, address string, verifyLe
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
-	if h.Cluster != "" && h.Cluster != b.cfg.Cluster {
-		return nil, fmt.Errorf("the coordinator at %s has --cluster %s, this one %s: use the same name", address, h.Cluster, b.cfg.Cluster)
+	if h.Cluster != "" && h.Cluster != b.cfg.ClusterName {
+		return nil, fmt.Errorf("the coordinator at %s has --cluster %s, this one %s: use the same name", address, h.Cluster, b.cfg.ClusterName)
 	}
 	return h, nil
 }
 
 func (b *bootstrapper) bootstrapNewCluster(ctx context.Context) error {
-	if err := b.node.Found(); err != nil {
+	if err := b.node.BootstrapCluster(); err != nil {
 		return err
 	}
 	b.cfg.Log.Info("no cluster exists, so a new one begins")
@@ -220,15 +220,15 @@ func (b *bootstrapper) bootstrapNewCluster(ctx context.Context) error {
 // append to this replica's log.
 func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse) error {
 	if b.policy.ClusterUID == "" && leader.Uid != "" {
-		if err := b.identity.write(Identity{Replica: b.cfg.ID, Cluster: b.cfg.Cluster, UID: leader.Uid}); err != nil {
+		if err := b.identity.write(Identity{ReplicaID: b.cfg.ReplicaID, ClusterName: b.cfg.ClusterName, ClusterUID: leader.Uid}); err != nil {
 			return err
 		}
 	}
 	b.waitReason.Store(nil)
 	b.cfg.Log.Info("joining the cluster without a vote", zap.String("leader", leader.Replica))
-	b.node.Join(leader.Term, leader.Applied)
+	b.node.StartFollowing(leader.Term, leader.Applied)
 	for ; ctx.Err() == nil; sleepWithJitter(ctx, 0) {
-		if joined, err := b.node.HasJoined(); joined || err != nil {
+		if joined, err := b.node.TryFinishJoining(); joined || err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse
 // nothing if another process with this replica's name answers at the member's
 // address.
 func (b *bootstrapper) removeAndReAddSelf(ctx context.Context, d protocol.BootstrapDecision) error {
-	if h, err := b.pollAddress(ctx, d.Member.Address, false); err != nil || h.Replica != b.cfg.ID || !protocol.MayHaveLostLog(h) {
+	if h, err := b.pollAddress(ctx, d.Member.Address, false); err != nil || h.Replica != b.cfg.ReplicaID || !protocol.MayHaveLostLog(h) {
 		return err
 	}
 	conn, err := b.cfg.Dial(d.Leader.LeaderAddress)
@@ -251,9 +251,9 @@ func (b *bootstrapper) removeAndReAddSelf(ctx context.Context, d protocol.Bootst
 	ctx, cancel := context.WithTimeout(ctx, replaceMemberTimeout)
 	defer cancel()
 	leader := api.NewJobsClient(conn)
-	_, err = leader.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: b.cfg.ID})
+	_, err = leader.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: b.cfg.ReplicaID})
 	if err == nil {
-		_, err = leader.AddReplica(ctx, &api.AddReplicaRequest{Id: b.cfg.ID, Address: d.Member.Address, RaftAddress: d.Member.RaftAddress})
+		_, err = leader.AddReplica(ctx, &api.AddReplicaRequest{Id: b.cfg.ReplicaID, Address: d.Member.Address, RaftAddress: d.Member.RaftAddress})
 	}
 	return err
 }

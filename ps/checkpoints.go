@@ -69,10 +69,10 @@ type checkpointStore struct {
 // has run out of disk space, so that retries do not keep filling the disk.
 const diskFullBackoff = 5 * time.Second
 
-// Checkpoint returns the path and record of a job's newest checkpoint that the
+// NewestCheckpoint returns the path and record of a job's newest checkpoint that the
 // Raft log has recorded. ok is true only if the file is on this replica's disk
 // and matches the recorded SHA-256.
-func (c *checkpointStore) Checkpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
+func (c *checkpointStore) NewestCheckpoint(jobID string) (path string, record *api.CheckpointRecord, ok bool) {
 	return c.findVerifiedCheckpoint(jobID, c.control.Job(jobID).GetCheckpoint())
 }
 
@@ -210,7 +210,7 @@ func (c *checkpointStore) sendFile(req *api.FetchCheckpointRequest, out grpc.Ser
 	if !jobIDPattern.MatchString(req.Job) || req.Step > 1<<40 {
 		return status.Errorf(codes.InvalidArgument, "%q at step %d is not a checkpoint of a job", req.Job, req.Step)
 	}
-	if _, record, ok := c.Checkpoint(req.Job); record.GetStep() == req.Step && !ok {
+	if _, record, ok := c.NewestCheckpoint(req.Job); record.GetStep() == req.Step && !ok {
 		return status.Errorf(codes.NotFound, "replica %s does not have the checkpoint of job %s at step %d as it was recorded: ask another one", c.members.selfID, req.Job, req.Step)
 	}
 	f, err := os.Open(c.path(req.Job, req.Step))

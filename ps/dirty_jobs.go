@@ -27,10 +27,10 @@ type dirtyJobSet struct {
 }
 
 func (s *dirtyJobSet) recordChange(c control.Change) {
-	for _, j := range c.Jobs {
+	for _, j := range c.UpdatedJobs {
 		s.add(j.Submit.Job, false)
 	}
-	for _, id := range c.Deleted {
+	for _, id := range c.DeletedJobIDs {
 		s.add(id, false)
 	}
 	s.mu.Lock()

@@ -44,13 +44,13 @@ func newToyJob() *toyJob {
 	all := tree.Node{Low: 0, High: r.MicroBatches}
 	toy, j := &toyJob{recipe: r}, state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
-	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
-	for t := range j.Sequence.Len() {
+	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
+	for t := range j.StepSequence.Len() {
 		data, sums := toyjob.Partial(j, t, all, ts.State().Params)
-		chain := ts.Chain()
+		chain := ts.ChainHash()
 		toy.partials = append(toy.partials, bus.Message{Data: data, Envelope: &api.Envelope{
 			Job: toyjob.ID, From: "w1", Body: &api.Envelope_Partial{Partial: &api.Partial{
-				RecipeHash: j.Hash[:], Step: uint64(t), Chain: chain[:], High: uint32(all.High), Chunks: 1, LossSum: sums.Loss,
+				RecipeHash: j.RecipeHash[:], Step: uint64(t), Chain: chain[:], High: uint32(all.High), Chunks: 1, LossSum: sums.Loss,
 				Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
 			}},
 		}})
@@ -58,7 +58,7 @@ func newToyJob() *toyJob {
 		for i := range g {
 			g[i] /= float32(sums.Examples)
 		}
-		ts.Apply(&state.Gradient{Row: ts.NewRow(g, sums), Data: g})
+		ts.Apply(&state.Gradient{LedgerRow: ts.NewLedgerRow(g, sums), Data: g})
 	}
 	toy.last = ts.State().Digest()
 	return toy
@@ -102,10 +102,10 @@ func (toy *toyJob) live(t *testing.T, dir string) error {
 	}
 	defer stop()
 	r, err := Open(Config{
-		ID: "r1", Cluster: toyCluster, Dir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}},
-		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errors.New("it is alone") },
-		Initial: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
-		Zeros: func(r job.Recipe) (*optim.State, error) {
+		ReplicaID: "r1", ClusterName: toyCluster, DataDir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{InitialMembers: []raftnode.Member{{ID: "r1"}}},
+		Dial:            func(string) (grpc.ClientConnInterface, error) { return nil, errors.New("it is alone") },
+		NewInitialState: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
+		NewZeroState: func(r job.Recipe) (*optim.State, error) {
 			return toyjob.Initial(state.NewJob(toyjob.ID, r)).Blank(), nil
 		},
 	})
@@ -150,11 +150,11 @@ func (toy *toyJob) check(t *testing.T, r *Replica) {
 	if record.Phase != api.Phase_PHASE_FINISHED || !bytes.Equal(record.LastDigest, toy.last[:]) {
 		t.Errorf("the job ends as %v (%s) with digest %x, want %s", record.Phase, record.Reason, record.LastDigest, toy.last)
 	}
-	if path, _, whole := r.Checkpoint(toyjob.ID); !whole {
+	if path, _, whole := r.NewestCheckpoint(toyjob.ID); !whole {
 		t.Errorf("the checkpoint %s is not what was recorded", path)
 	}
 	rows := 0
-	for _, err := range r.Rows(toyjob.ID, 0) {
+	for _, err := range r.LedgerRows(toyjob.ID, 0) {
 		if err != nil {
 			t.Errorf("ledger: %v", err)
 			break

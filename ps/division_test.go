@@ -30,7 +30,7 @@ func widths(workers []division.Worker, p division.Plan) string {
 	for _, w := range workers {
 		text := "-"
 		if blocks := p.BlocksOf(w.ID); blocks != nil {
-			text = fmt.Sprint(division.Share{Blocks: blocks}.Len())
+			text = fmt.Sprint(division.Share{Blocks: blocks}.MicroBatchCount())
 		}
 		all = append(all, text)
 	}
@@ -39,10 +39,10 @@ func widths(workers []division.Worker, p division.Plan) string {
 
 // check fails unless a plan has each micro-batch once, in nodes of whole units.
 func check(t *rapid.T, b division.Batch, p division.Plan) {
-	seen := make([]int, b.MicroBatches)
+	seen := make([]int, b.MicroBatchCount)
 	for _, s := range p {
 		for _, n := range s.Blocks {
-			if !n.Valid(b.MicroBatches) || n.High-n.Low < b.Unit {
+			if !n.Valid(b.MicroBatchCount) || n.High-n.Low < b.MinMicroBatchesPerBlock {
 				t.Fatalf("%v has the block %v", p, n)
 			}
 			for m := n.Low; m < n.High; m++ {
@@ -57,7 +57,7 @@ func check(t *rapid.T, b division.Batch, p division.Plan) {
 
 func drawBatch(t *rapid.T, logMost int) division.Batch {
 	logM := rapid.IntRange(0, logMost).Draw(t, "log M")
-	return division.Batch{MicroBatches: 1 << logM, Unit: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
+	return division.Batch{MicroBatchCount: 1 << logM, MinMicroBatchesPerBlock: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
 }
 
 func TestDivideEvenly(t *testing.T) {
@@ -66,19 +66,19 @@ func TestDivideEvenly(t *testing.T) {
 		workers[0].NeedsContiguousShare = rapid.Bool().Draw(t, "an earlier release")
 		p := b.EvenPlan(workers)
 		check(t, b, p)
-		if len(p) != min(len(workers), b.MicroBatches/b.Unit) {
+		if len(p) != min(len(workers), b.MicroBatchCount/b.MinMicroBatchesPerBlock) {
 			t.Fatalf("%v leaves workers out", p)
 		}
 		for _, s := range p {
-			if s.Len() > b.EvenShare(len(workers)) {
-				t.Fatalf("%v has a share above %d", p, b.EvenShare(len(workers)))
+			if s.MicroBatchCount() > b.MaxEvenShare(len(workers)) {
+				t.Fatalf("%v has a share above %d", p, b.MaxEvenShare(len(workers)))
 			}
-			if workers[0].NeedsContiguousShare && len(division.Ranges(s.Blocks)) != 1 || !workers[0].NeedsContiguousShare && len(s.Blocks) != bits.OnesCount(uint(s.Len())) {
-				t.Fatalf("%v has too many blocks for %s", p, s.Worker)
+			if workers[0].NeedsContiguousShare && len(division.MergeAdjacentBlocks(s.Blocks)) != 1 || !workers[0].NeedsContiguousShare && len(s.Blocks) != bits.OnesCount(uint(s.MicroBatchCount())) {
+				t.Fatalf("%v has too many blocks for %s", p, s.WorkerID)
 			}
 		}
 	})
-	if got := widths(equal(5), division.Batch{MicroBatches: 16, Unit: 1}.EvenPlan(equal(5))); got != "2 2 4 4 4" {
+	if got := widths(equal(5), division.Batch{MicroBatchCount: 16, MinMicroBatchesPerBlock: 1}.EvenPlan(equal(5))); got != "2 2 4 4 4" {
 		t.Errorf("five workers get %s", got)
 	}
 }
@@ -106,7 +106,7 @@ func TestDivideFastest(t *testing.T) {
 		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
 	} {
 		workers := workersOf(c.each...)
-		if got := widths(workers, division.Batch{MicroBatches: c.m, Unit: 1, PartialSeconds: c.node}.FastestPlan(workers)); got != c.want {
+		if got := widths(workers, division.Batch{MicroBatchCount: c.m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: c.node}.FastestPlan(workers)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
@@ -116,14 +116,14 @@ func TestDivideFastest(t *testing.T) {
 func TestFastestIsBest(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b := drawBatch(t, 4)
-		b.PartialSeconds = float64(rapid.IntRange(0, 5).Draw(t, "node"))
+		b.SendSecondsPerPartial = float64(rapid.IntRange(0, 5).Draw(t, "node"))
 		workers := equal(rapid.IntRange(1, 4).Draw(t, "workers"))
 		for i := range workers {
 			workers[i].SecondsPerMicroBatch = float64(rapid.IntRange(1, 9).Draw(t, "each"))
 		}
 		p := b.FastestPlan(workers)
 		check(t, b, p)
-		if got, want := b.StepSeconds(p, workers), exhaustive(b, workers, b.MicroBatches); got != want {
+		if got, want := b.StepSeconds(p, workers), exhaustive(b, workers, b.MicroBatchCount); got != want {
 			t.Fatalf("the slowest of %v takes %g, the best plan %g", p, got, want)
 		}
 	})
@@ -134,8 +134,8 @@ func exhaustive(b division.Batch, workers []division.Worker, left int) float64 {
 	if len(workers) == 0 && left == 0 {
 		return 0
 	}
-	for n := 0; n <= left && len(workers) > 0; n += b.Unit {
-		own := workers[0].SecondsPerMicroBatch*float64(n) + b.PartialSeconds*float64(bits.OnesCount(uint(n)))
+	for n := 0; n <= left && len(workers) > 0; n += b.MinMicroBatchesPerBlock {
+		own := workers[0].SecondsPerMicroBatch*float64(n) + b.SendSecondsPerPartial*float64(bits.OnesCount(uint(n)))
 		best = min(best, max(own, exhaustive(b, workers[1:], left-n)))
 	}
 	return best
@@ -146,7 +146,7 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 		b, all := drawBatch(t, 6), equal(8)
 		begun := b.EvenPlan(all[:rapid.IntRange(1, 8).Draw(t, "before")])
 		now := rapid.SliceOfNDistinct(rapid.SampledFrom(all), 1, 8, func(w division.Worker) string { return w.ID }).Draw(t, "now")
-		p := b.RepairPlan(begun, now)
+		p := b.ReassignLostBlocks(begun, now)
 		check(t, b, p)
 		for _, w := range now {
 			for _, n := range begun.BlocksOf(w.ID) {
@@ -156,8 +156,8 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 			}
 		}
 	})
-	b := division.Batch{MicroBatches: 8, Unit: 1}
-	if got := widths(equal(4), b.RepairPlan(b.EvenPlan(equal(4)), equal(3))); got != "3 3 2 -" {
+	b := division.Batch{MicroBatchCount: 8, MinMicroBatchesPerBlock: 1}
+	if got := widths(equal(4), b.ReassignLostBlocks(b.EvenPlan(equal(4)), equal(3))); got != "3 3 2 -" {
 		t.Errorf("without the fourth worker the shares are %s", got)
 	}
 }
@@ -165,12 +165,12 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 // busiest is what the busiest link of a worker carries in one direction, in gradients, with three
 // coordinators.
 func busiest(p division.Plan, workers []division.Worker) (most float64) {
-	loads, receivers := make([]division.Load, len(workers)), len(workers)+2
+	loads, receivers := make([]division.LinkLoad, len(workers)), len(workers)+2
 	for i, w := range workers {
-		loads[i].Nodes = len(p.BlocksOf(w.ID))
+		loads[i].PartialGradientCount = len(p.BlocksOf(w.ID))
 	}
-	for i, f := range division.OwnerFractions(division.OwnerWeights(loads, receivers), len(workers)) {
-		own := float64(loads[i].Nodes)
+	for i, f := range division.ChunkOwnerFractions(division.ChunkOwnerWeights(loads, receivers), len(workers)) {
+		own := float64(loads[i].PartialGradientCount)
 		most = max(most, own*(1-f)+f*float64(receivers), f*(float64(p.BlockCount())-own)+1-f)
 	}
 	return most
@@ -181,8 +181,8 @@ func busiest(p division.Plan, workers []division.Worker) (most float64) {
 func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 	for _, n := range []int{3, 5, 6, 7, 12} {
 		for _, m := range []int{8, 16, 32, 64} {
-			b := division.Batch{MicroBatches: m, Unit: 1, PartialSeconds: 0.064}
-			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.EvenShare(n))}, n)...)
+			b := division.Batch{MicroBatchCount: m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: 0.064}
+			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.MaxEvenShare(n))}, n)...)
 			p := b.EvenPlan(workers)
 			if m > 16 {
 				p = b.FastestPlan(workers)
@@ -198,7 +198,7 @@ func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 func TestFastestUsesManyWorkers(t *testing.T) {
 	workers := equal(256)
 	workers[7].SecondsPerMicroBatch = 2
-	b := division.Batch{MicroBatches: 1024, Unit: 1}
+	b := division.Batch{MicroBatchCount: 1024, MinMicroBatchesPerBlock: 1}
 	if p := b.FastestPlan(workers); len(p) != len(workers) || b.StepSeconds(p, workers) != 5 {
 		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.StepSeconds(p, workers), len(workers))
 	}

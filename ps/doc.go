@@ -70,7 +70,7 @@
 // leadership.go reports this replica as leader only after the replica has
 // applied the whole Raft log. Each jobDriver passes that to its state machine
 // as protocol.BecameLeader. Reads of jobs are linearizable: the leader answers
-// only after a quorum has confirmed its leadership (leadership.Fresh).
+// only after a quorum has confirmed its leadership (leadership.ConfirmLeadership).
 //
 // A leader that loses its NATS connection transfers leadership to a voter that
 // has NATS and the training state. If a job's messages are rejected

@@ -20,11 +20,11 @@ import (
 // watchRaft posts each change of the Raft membership or leader to the event
 // loop. It returns when ctx ends.
 func (r *Replica) watchRaft(ctx context.Context) {
-	r.node.Follow(ctx, func() {
+	r.node.WatchLeadership(ctx, func() {
 		if !slices.Equal(r.memberList.readFromRaft(), r.memberList.Members()) {
 			r.loop.post(r.refreshMembers)
 		}
-	}, func(now raftnode.Role) { r.loop.post(func() { r.handleRoleChange(now) }) })
+	}, func(now raftnode.LeadershipState) { r.loop.post(func() { r.handleRoleChange(now) }) })
 }
 
 // refreshMembers reloads the member list from Raft. If the list has changed, it
@@ -41,7 +41,7 @@ func (r *Replica) refreshMembers() {
 // jobs' state machines. If this replica has become the leader, it also proposes
 // a cluster UID if there is none, and corrects its own address in the Raft
 // configuration. It runs on the event loop.
-func (r *Replica) handleRoleChange(role raftnode.Role) {
+func (r *Replica) handleRoleChange(role raftnode.LeadershipState) {
 	becameLeader := r.leadership.setRole(role)
 	r.jobs.handleRoleChange()
 	if becameLeader {
@@ -56,10 +56,10 @@ func (r *Replica) handleRoleChange(role raftnode.Role) {
 // log, unless the cluster already has one. Every bus message carries that ID,
 // because another cluster may use the same name and NATS server.
 func (r *Replica) proposeClusterUID(ctx context.Context) {
-	if r.control.UID() != "" {
+	if r.control.ClusterUID() != "" {
 		return
 	}
-	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.New(), Version: control.Version}}}
+	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.New(), Version: control.MaxLogVersion}}}
 	if err := r.leadership.Propose(ctx, entry); err != nil && ctx.Err() == nil {
 		r.cfg.Log.Debug("the next leader names the cluster", zap.Error(err))
 	}
@@ -70,18 +70,18 @@ func (r *Replica) proposeClusterUID(ctx context.Context) {
 // the event loop. It runs on Raft's FSM goroutine, and blocks only while the
 // event loop's inbox or the ledger queue is full.
 func (r *Replica) handleAppliedEntry(c control.Change) {
-	if len(c.Rows) > 0 {
-		r.ledgers.appendRows(c.Jobs[0], c.Rows)
+	if len(c.CommittedLedgerRows) > 0 {
+		r.ledgers.appendRows(c.UpdatedJobs[0], c.CommittedLedgerRows)
 	}
 	r.scheduleFileMaintenance(c)
 	r.loop.post(func() {
 		r.changeNotifier.markChanged()
 		r.jobs.appliedIndex = max(r.jobs.appliedIndex, c.RaftIndex)
-		if len(c.Rows) > 0 {
-			r.jobs.updateTimeLeft(c.Jobs[0].Submit.Job, c.Rows)
+		if len(c.CommittedLedgerRows) > 0 {
+			r.jobs.updateTimeLeft(c.UpdatedJobs[0].Submit.Job, c.CommittedLedgerRows)
 		}
-		for _, record := range c.Jobs {
-			if text := phaseChangeMessage(record); text != "" && r.leadership.role.Leading {
+		for _, record := range c.UpdatedJobs {
+			if text := phaseChangeMessage(record); text != "" && r.leadership.role.IsLeader {
 				r.jobLog.writeLine(record.Submit.Job, logs.Event("job changed phase", zap.String("phase", record.Phase.Name()), zap.Uint64("step", record.Committed)),
 					&api.LogLine{Text: text, Ending: control.EndingOf(record)})
 			}
@@ -96,7 +96,7 @@ func (r *Replica) handleAppliedEntry(c control.Change) {
 func (r *Replica) handleMessage(m bus.Message) {
 	// An in-process transport echoes this replica's own gradient messages
 	// back to it. Drop those.
-	if m.From == r.cfg.ID && m.GetGradient() != nil {
+	if m.From == r.cfg.ReplicaID && m.GetGradient() != nil {
 		m.Buffer.Release()
 		r.messenger.countRejection(m.Reject(bus.Duplicate))
 		return
@@ -106,7 +106,7 @@ func (r *Replica) handleMessage(m bus.Message) {
 		// The release with log version 1 puts no cluster UID into its messages,
 		// so accept those during a rolling upgrade.
 		fromOlderRelease := m.Cluster == "" && r.control.AllowsVersion1Peers()
-		if err := m.CheckCluster(r.control.UID()); err != nil && !fromOlderRelease {
+		if err := m.CheckCluster(r.control.ClusterUID()); err != nil && !fromOlderRelease {
 			r.messenger.countRejection(m.Reject(err))
 			r.handleForeignMessage(m)
 			return
@@ -121,10 +121,10 @@ func (r *Replica) handleMessage(m bus.Message) {
 // this cluster's UID. It warns of another cluster with the same name, or
 // records that the sending worker runs an older release.
 func (r *Replica) handleForeignMessage(m bus.Message) {
-	switch uid := r.UID(); {
+	switch uid := r.ClusterUID(); {
 	// This replica has not applied the log entry with the cluster's UID
 	// yet, so it cannot judge the message.
-	case r.control.UID() == "":
+	case r.control.ClusterUID() == "":
 		// The message is from this cluster. Either this replica is still
 		// replaying its Raft log, or the sender has not yet learned the new UID
 		// after a disaster recovery.
@@ -145,7 +145,7 @@ func (r *Replica) tick() (idle bool) {
 	r.leadership.transferIfNATSLost()
 	r.membershipManager.pollJoiningReplicas(r.jobs)
 	r.registry.detectLostWorkers(r.jobs.describeReassignment)
-	if r.leadership.role.Leading {
+	if r.leadership.role.IsLeader {
 		r.registry.logNewlyLostWorkers(r.jobs.logLostWorker)
 	}
 	if r.changeNotifier.changePending || r.statusReporter.latestProgress.Load().isStale() {
@@ -153,7 +153,7 @@ func (r *Replica) tick() (idle bool) {
 		r.changeNotifier.wakeWaiters()
 	}
 	idle = r.isIdle()
-	r.node.Rest(idle)
+	r.node.SetIdle(idle)
 	return idle
 }
 
@@ -162,10 +162,10 @@ func (r *Replica) tick() (idle bool) {
 // version. Each of those begins with a call of changeNotifier.markChanged,
 // which triggers a tick immediately.
 func (r *Replica) isIdle() bool {
-	hasJobs := len(r.jobs.driversByJob) > 0 || len(r.control.Active()) > 0 || r.control.QueueLen() > 0
-	if hasJobs || r.leadership.role.Leader == "" {
+	hasJobs := len(r.jobs.driversByJob) > 0 || len(r.control.ActiveJobs()) > 0 || r.control.QueueLen() > 0
+	if hasJobs || r.leadership.role.LeaderID == "" {
 		return false
 	}
 	_, joining := r.memberList.votersAndJoining()
-	return len(joining) == 0 && r.control.HasLogVersion(control.Version)
+	return len(joining) == 0 && r.control.HasLogVersion(control.MaxLogVersion)
 }

@@ -44,11 +44,11 @@ func (r *Replica) FSM() *control.FSM { return r.control }
 // checking the files of changed jobs, and closing the ledgers of jobs that are
 // not active.
 func (r *Replica) scheduleFileMaintenance(c control.Change) {
-	if c.RaftIndex == 0 || len(c.Deleted) > 0 {
+	if c.RaftIndex == 0 || len(c.DeletedJobIDs) > 0 {
 		r.folderCleaner.deletedFoldersRemoved.Store(false)
 	}
 	r.dirtyJobs.recordChange(c)
-	for _, j := range c.Jobs {
+	for _, j := range c.UpdatedJobs {
 		if !j.Active && j.Start != nil {
 			r.ledgers.enqueue(func() { r.ledgers.closeIfUnused(j.Submit.Job) })
 		}
@@ -64,11 +64,11 @@ var errJobDeleted = errors.New("the job was deleted")
 // or be created again. writeUnlessDeleted then requests another cleanup pass.
 // In both cases it returns errJobDeleted.
 func (f *folderCleaner) writeUnlessDeleted(jobID string, write func() error) error {
-	if f.control.Deleted(jobID) {
+	if f.control.IsJobDeleted(jobID) {
 		return errJobDeleted
 	}
 	err := write()
-	if f.control.Deleted(jobID) {
+	if f.control.IsJobDeleted(jobID) {
 		f.deletedFoldersRemoved.Store(false)
 		return errJobDeleted
 	}
@@ -99,7 +99,7 @@ func (f *folderCleaner) removeDeletedJobFolders(ctx context.Context) error {
 	}
 	jobs, err := os.ReadDir(filepath.Join(f.dataDir, rundir.Jobs))
 	for _, e := range jobs {
-		if ctx.Err() == nil && f.control.Deleted(e.Name()) {
+		if ctx.Err() == nil && f.control.IsJobDeleted(e.Name()) {
 			if failed := os.RemoveAll(rundir.Job(f.dataDir, e.Name())); err == nil {
 				err = failed
 			}

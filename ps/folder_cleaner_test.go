@@ -21,7 +21,7 @@ import (
 func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
 	t.Helper()
 	transport := bus.NewLocal()
-	r, err := Open(Config{ID: "r1", Cluster: toyCluster, Dir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}}})
+	r, err := Open(Config{ReplicaID: "r1", ClusterName: toyCluster, DataDir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{InitialMembers: []raftnode.Member{{ID: "r1"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}

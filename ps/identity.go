@@ -19,11 +19,11 @@ import (
 // replica and cluster the folder belongs to. It guards against starting a
 // replica with the wrong folder, whose Raft log would contradict the cluster's.
 type Identity struct {
-	Replica string `json:"replica"`
-	// Cluster is the name that the operator gave the cluster.
-	Cluster string `json:"cluster"`
-	// UID is the cluster's unique ID, as the cluster's Raft log records it.
-	UID string `json:"uid"`
+	ReplicaID string `json:"replica"`
+	// ClusterName is the name that the operator gave the cluster.
+	ClusterName string `json:"cluster"`
+	// ClusterUID is the cluster's unique ID, as the cluster's Raft log records it.
+	ClusterUID string `json:"uid"`
 }
 
 func identityPath(dir string) string { return filepath.Join(dir, rundir.Identity) }
@@ -69,7 +69,7 @@ type identityFile struct {
 // file's ID is needed while the log is replayed: uidInLog may then be empty, or
 // date from before a disaster recovery.
 func (f *identityFile) clusterUID(uidInLog string) string {
-	uidInFile := f.current.Load().UID
+	uidInFile := f.current.Load().ClusterUID
 	if uidInLog == "" || lineage.Continues(uidInFile, uidInLog) {
 		return uidInFile
 	}
@@ -82,7 +82,7 @@ func (f *identityFile) clusterUID(uidInLog string) string {
 // write saves id in the data folder's identity file. It does nothing if id has
 // no cluster UID, or if the file already contains id.
 func (f *identityFile) write(id Identity) error {
-	if id.UID == "" || *f.current.Load() == id {
+	if id.ClusterUID == "" || *f.current.Load() == id {
 		return nil
 	}
 	if err := WriteIdentity(f.dataDir, id); err != nil {

@@ -21,7 +21,7 @@ func TestTheIdentityHoldsWhileTheLogIsReplayed(t *testing.T) {
 		"a run whose log has begun again":    {other, first, first, false},
 	} {
 		f := identityFile{overridesUIDInRaftLog: test.outranks}
-		f.current.Store(&Identity{UID: test.folder})
+		f.current.Store(&Identity{ClusterUID: test.folder})
 		if got := f.clusterUID(test.logged); got != test.want {
 			t.Errorf("%s: identity %q, want %q", name, got, test.want)
 		}

@@ -113,19 +113,19 @@ func newJobDriver(cfg jobDriverConfig, record *api.JobRecord, onFailure func(job
 	}
 	d := &jobDriver{
 		jobDriverConfig: cfg, job: state.NewJob(record.Submit.Job, recipe), record: record, onFailure: onFailure,
-		jobDir: rundir.Job(cfg.cfg.Dir, record.Submit.Job), checkpointRequests: make(chan protocol.WriteCheckpoint, 1),
+		jobDir: rundir.Job(cfg.cfg.DataDir, record.Submit.Job), checkpointRequests: make(chan protocol.WriteCheckpoint, 1),
 	}
 	if err := os.MkdirAll(rundir.Checkpoints(d.jobDir), 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the job: %w; give a data folder that this user may write", err)
 	}
 	voters, joining := d.members.votersAndJoining()
 	d.machine = protocol.NewMachine(protocol.MachineConfig{
-		Cluster: d.cfg.Cluster, Self: d.cfg.ID, Voters: voters, Joining: joining,
+		Cluster: d.cfg.ClusterName, Self: d.cfg.ReplicaID, Voters: voters, Joining: joining,
 		ChunkFloats: d.cfg.ChunkFloats,
 		Quarantined: d.registry.quarantined, LastPlanVersion: &d.registry.lastPlanVersion, Profiles: &d.registry.speedProfiles, Addresses: d.registry.hostAddresses,
 		CommittedChain: func(t int) (digest.Sum, bool) { c, ok := d.committedChainHashes[t]; return c, ok },
 	}, d.job, record)
-	d.unsubscribe, err = d.cfg.Transport.Subscribe(bus.GradientSubject(d.cfg.Cluster, d.job.ID), d.handleMessage)
+	d.unsubscribe, err = d.cfg.Transport.Subscribe(bus.GradientSubject(d.cfg.ClusterName, d.job.ID), d.handleMessage)
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to the job's gradients: %w", err)
 	}
@@ -184,8 +184,8 @@ func (d *jobDriver) postEvent(ev protocol.Event) {
 // term. When a leader is first known, it also starts loading the job's training
 // state. Loading waits for that because only a leader has applied the whole
 // Raft log and knows which steps are committed.
-func (d *jobDriver) handleRoleChange(role raftnode.Role) {
-	if role.Leader != "" && !d.trainStateLoadStarted {
+func (d *jobDriver) handleRoleChange(role raftnode.LeadershipState) {
+	if role.LeaderID != "" && !d.trainStateLoadStarted {
 		d.trainStateLoadStarted = true
 		record := d.record
 		d.goTask(func() { d.loadTrainState(record) })
@@ -193,11 +193,11 @@ func (d *jobDriver) handleRoleChange(role raftnode.Role) {
 	d.handleEvent(roleEvent(role))
 }
 
-func roleEvent(role raftnode.Role) protocol.Event {
-	if role.Leading {
+func roleEvent(role raftnode.LeadershipState) protocol.Event {
+	if role.IsLeader {
 		return protocol.BecameLeader{Term: role.Term}
 	}
-	return protocol.BecameFollower{Term: role.Term, Leader: role.Leader}
+	return protocol.BecameFollower{Term: role.Term, Leader: role.LeaderID}
 }
 
 // handleEvent passes an event to the job's state machine and executes the
@@ -231,8 +231,8 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 		}
 		ev = nil
 		for worker, q := range d.registry.quarantined {
-			if d.cfg.Quarantined != nil {
-				d.cfg.Quarantined(worker, q.Incarnation)
+			if d.cfg.OnWorkerQuarantined != nil {
+				d.cfg.OnWorkerQuarantined(worker, q.Incarnation)
 			}
 		}
 		for _, a := range actions {
@@ -404,7 +404,7 @@ func (d *jobDriver) updateRecordAndPruneCheckpoints(record *api.JobRecord) {
 			continue
 		}
 		keep--
-		if keep >= 0 || control.KeptAsBest(record, files[i].Step) {
+		if keep >= 0 || control.RetainsCheckpointAsBest(record, files[i].Step) {
 			continue
 		}
 		if err := os.Remove(files[i].Path); err != nil {

@@ -49,13 +49,13 @@ func (j *jobManager) handleJobFailure(jobID string, err error) {
 	}
 	if panicked {
 		j.log.Error("a job has panicked: please report it", zap.String("job", jobID), zap.Error(err), zap.String("text", caught.Stack))
-		err = fmt.Errorf("%w. Please report this with the job file and the log of coordinator %s", err, j.cfg.ID)
+		err = fmt.Errorf("%w. Please report this with the job file and the log of coordinator %s", err, j.cfg.ReplicaID)
 	}
 	j.stopDriver(jobID)
 	j.jobLog.write(jobID, logs.Event("this replica cannot take part", zap.Error(err)),
-		fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ID, err))
+		fmt.Sprintf("replica %s cannot take part: %v", j.cfg.ReplicaID, err))
 	j.failuresByJob[jobID] = failure
-	if !j.leadership.role.Leading {
+	if !j.leadership.role.IsLeader {
 		return
 	}
 	j.loop.goTask(func(ctx context.Context) {
@@ -108,12 +108,12 @@ func (j *jobManager) proposeJobFailed(ctx context.Context, jobID string, reason 
 // only if the need exceeds the limit by more than a quarter.
 func (j *jobManager) checkJobFitsMemory(record *api.JobRecord) error {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
-	if err != nil || j.cfg.Fits == nil || j.cfg.Fits(recipe, j.cfg.ID, memoryWithHeadroom(j.cfg.Memory)) == nil {
+	if err != nil || j.cfg.CheckJobFitsMemory == nil || j.cfg.CheckJobFitsMemory(recipe, j.cfg.ReplicaID, memoryWithHeadroom(j.cfg.MemoryLimitBytes)) == nil {
 		// An invalid recipe also passes this check, because newJobDriver
 		// reports the parse error.
 		return nil
 	}
-	return j.cfg.Fits(recipe, j.cfg.ID, j.cfg.Memory)
+	return j.cfg.CheckJobFitsMemory(recipe, j.cfg.ReplicaID, j.cfg.MemoryLimitBytes)
 }
 
 func memoryWithHeadroom(memoryBytes int64) int64 { return min(memoryBytes, math.MaxInt64/2) / 4 * 5 }
@@ -125,15 +125,15 @@ func memoryWithHeadroom(memoryBytes int64) int64 { return min(memoryBytes, math.
 // log.
 func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 	jobID := record.Submit.Job
-	if j.cfg.OneJob {
+	if j.cfg.SingleJobMode {
 		j.failReplica(fmt.Errorf("job %s: %w", jobID, reason))
 		return
 	}
 	if j.failuresByJob[jobID].outOfMemoryReason == "" {
 		j.jobLog.write(jobID, logs.Event("this replica cannot take part", zap.Error(reason)),
-			"replica "+j.cfg.ID+" cannot take part: "+reason.Error())
+			"replica "+j.cfg.ReplicaID+" cannot take part: "+reason.Error())
 	}
-	if !j.leadership.role.Leading {
+	if !j.leadership.role.IsLeader {
 		// A follower checks again at the next tick, because it may become the
 		// leader at any time, and must then act on the job.
 		j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(wire.TickInterval), outOfMemoryReason: reason.Error()}
@@ -144,7 +144,7 @@ func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 		recipe, err := job.ParseRecipe(record.Submit.Recipe)
 		voters, votersWithMemory := j.members.otherVoters(), 0
 		for i, resp := range j.members.queryStatuses(ctx, voters, &api.HeldRequest{}) {
-			if err == nil && resp != nil && j.cfg.Fits(recipe, voters[i].ID, memoryWithHeadroom(int64(resp.Memory))) == nil {
+			if err == nil && resp != nil && j.cfg.CheckJobFitsMemory(recipe, voters[i].ID, memoryWithHeadroom(int64(resp.Memory))) == nil {
 				votersWithMemory++
 			}
 		}

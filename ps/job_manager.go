@@ -45,7 +45,7 @@ type jobManager struct {
 func newJobManager(cfg jobDriverConfig, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
 	j := &jobManager{jobDriverConfig: cfg, control: fsm, leadership: l, isReplayingLog: isReplayingLog, driversByJob: map[string]*jobDriver{}, failuresByJob: map[string]jobFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
-		Cluster: j.cfg.Cluster, Self: j.cfg.ID, Quarantined: j.registry.quarantined, LastPlanVersion: &j.registry.lastPlanVersion, Profiles: &j.registry.speedProfiles,
+		Cluster: j.cfg.ClusterName, Self: j.cfg.ReplicaID, Quarantined: j.registry.quarantined, LastPlanVersion: &j.registry.lastPlanVersion, Profiles: &j.registry.speedProfiles,
 		FSM: fsm, Machine: j.stateMachineOf,
 	})
 	j.updateJobMemoryLimit(nil)
@@ -69,7 +69,7 @@ func (j *jobManager) reconcileDrivers() {
 		}
 	}
 	maps.DeleteFunc(j.failuresByJob, func(jobID string, _ jobFailure) bool { return !j.control.Job(jobID).GetActive() })
-	for _, record := range j.control.Active() {
+	for _, record := range j.control.ActiveJobs() {
 		switch d := j.driversByJob[record.Submit.Job]; {
 		case d == nil && time.Now().After(j.failuresByJob[record.Submit.Job].retryAt):
 			if err := panics.Catch(func() { j.startDriver(record) }); err != nil {
@@ -143,7 +143,7 @@ func (j *jobManager) dispatch(ev protocol.Event) {
 				if j.propose(ctx, a.Entry) == nil {
 					// Raft followers learn that an entry is committed only with the next
 					// entry, so append one immediately.
-					_ = j.leadership.Fresh(ctx)
+					_ = j.leadership.ConfirmLeadership(ctx)
 				}
 			})
 		default:
@@ -195,7 +195,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 
 func (j *jobManager) tick() {
 	for jobID, d := range j.driversByJob {
-		d.handleEvent(protocol.Tick{Received: j.messenger.directBytesReceived(jobID)})
+		d.handleEvent(protocol.Tick{DirectBytesReceived: j.messenger.directBytesReceived(jobID)})
 	}
 	j.abandonJobsStalledByRejections()
 	j.reconcileDrivers()
@@ -235,7 +235,7 @@ func (j *jobManager) describeMissingTrainState() string {
 // workers. It returns zero values for a worker without a job.
 func (j *jobManager) assignedBlocks(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m := j.stateMachineOf(j.dispatcher.JobOf(worker)); m != nil {
-		return m.Assigned(worker)
+		return m.AssignedMicroBatches(worker)
 	}
 	return nil, 0
 }
@@ -244,7 +244,7 @@ func (j *jobManager) assignedBlocks(worker string) (ranges []tree.Node, waited t
 // taken over the micro-batches of a lost worker.
 func (j *jobManager) describeReassignment(worker string) string {
 	if m := j.stateMachineOf(j.dispatcher.JobOf(worker)); m != nil {
-		return m.ReassignedTo(worker)
+		return m.ReassignmentText(worker)
 	}
 	return "it had no share of a job"
 }

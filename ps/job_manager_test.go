@@ -40,7 +40,7 @@ func startGroup(t *testing.T) *group {
 	}
 	for id, l := range listeners {
 		g.open(id, l)
-		if err := g.all[id].node.Found(); err != nil { // it cannot ask the others
+		if err := g.all[id].node.BootstrapCluster(); err != nil { // it cannot ask the others
 			t.Fatal(err)
 		}
 		g.restart(id) // as a voter that waits for its election timeout
@@ -58,11 +58,11 @@ func (g *group) listen(address string) net.Listener {
 
 func (g *group) open(id string, l net.Listener) {
 	r, err := Open(Config{
-		ID: id, Cluster: "test", Dir: g.dirs[id], Transport: bus.NewLocal(),
-		Raft:    raftnode.Config{Members: g.members, Listener: l, Election: time.Minute},
-		Initial: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
-		Dial:    func(string) (grpc.ClientConnInterface, error) { return nil, errReplicaStopping },
-		Log:     zaptest.NewLogger(g.t),
+		ReplicaID: id, ClusterName: "test", DataDir: g.dirs[id], Transport: bus.NewLocal(),
+		Raft:            raftnode.Config{InitialMembers: g.members, Listener: l, ElectionTimeout: time.Minute},
+		NewInitialState: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
+		Dial:            func(string) (grpc.ClientConnInterface, error) { return nil, errReplicaStopping },
+		Log:             zaptest.NewLogger(g.t),
 	})
 	if err != nil {
 		g.t.Fatal(err)
@@ -90,7 +90,7 @@ func (g *group) restart(id string) {
 // lead makes a replica stand for election in a group that has no leader.
 func (g *group) lead(id string) {
 	g.t.Helper()
-	if err := g.all[id].node.Stand(); err != nil {
+	if err := g.all[id].node.Campaign(); err != nil {
 		g.t.Fatal(err)
 	}
 	g.awaitAll(id)
@@ -115,7 +115,7 @@ func awaitLeader(t *testing.T, r *Replica, wanted func(leader string) bool) {
 		select {
 		case <-changed:
 		case <-timeout:
-			t.Fatalf("%s knows no such leader", r.cfg.ID)
+			t.Fatalf("%s knows no such leader", r.cfg.ReplicaID)
 		}
 	}
 }

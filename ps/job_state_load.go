@@ -44,7 +44,7 @@ func (d *jobDriver) loadTrainState(record *api.JobRecord) {
 	}
 	chainHashes := d.ledgers.chainHashesFrom(record, ts.Step())
 	pace := d.newTimeLeftEstimator(record)
-	ts.UseThreads(d.cfg.Pool)
+	ts.UseThreads(d.cfg.ThreadPool)
 	d.loop.post(func() {
 		if d.closed {
 			return
@@ -61,7 +61,7 @@ func (d *jobDriver) loadTrainState(record *api.JobRecord) {
 // replica if the local file is missing or corrupt. If the fetch fails, the
 // method logs that, and the job resumes from an older checkpoint.
 func (d *jobDriver) repairCheckpoint(record *api.JobRecord) {
-	if _, recorded, here := d.checkpoints.Checkpoint(d.jobID()); recorded == nil || here {
+	if _, recorded, here := d.checkpoints.NewestCheckpoint(d.jobID()); recorded == nil || here {
 		return
 	}
 	if err := d.checkpoints.fetchIfMissing(d.ctx, d.jobID(), record.Checkpoint); err != nil {
@@ -77,11 +77,11 @@ func (d *jobDriver) repairCheckpoint(record *api.JobRecord) {
 func (d *jobDriver) restoreNewestCheckpoint(record *api.JobRecord) (ts *state.TrainState, saved []protocol.CheckpointWritten) {
 	files := rundir.ListCheckpoints(d.jobDir)
 	for i := len(files) - 1; i >= 0; i-- {
-		if ts != nil && !control.MayBecomeBest(record, files[i].Step) {
+		if ts != nil && !control.MayBecomeBestCheckpoint(record, files[i].Step) {
 			continue
 		}
 		from, meta, err := d.readCheckpoint(files[i].Path)
-		if err == nil && meta.Recipe.Hash() != d.job.Hash {
+		if err == nil && meta.Recipe.Hash() != d.job.RecipeHash {
 			err = fmt.Errorf("%s belongs to another recipe", files[i].Path)
 		}
 		var sha digest.Sum
@@ -105,7 +105,7 @@ func (d *jobDriver) restoreNewestCheckpoint(record *api.JobRecord) (ts *state.Tr
 // readCheckpoint reads the checkpoint file at path into a newly allocated state
 // with the shape of the job's model.
 func (d *jobDriver) readCheckpoint(path string) (*optim.State, checkpoint.Meta, error) {
-	into, err := d.cfg.Zeros(d.job.Recipe)
+	into, err := d.cfg.NewZeroState(d.job.Recipe)
 	if err != nil {
 		return nil, checkpoint.Meta{}, err
 	}
@@ -138,7 +138,7 @@ func (d *jobDriver) newInitialTrainState(record *api.JobRecord) (*state.TrainSta
 	if err != nil {
 		return nil, fmt.Errorf("initial state: %w", err)
 	}
-	chain := digest.Chain0(d.job.Hash, first.Digest())
+	chain := digest.Chain0(d.job.RecipeHash, first.Digest())
 	if want, ok := control.InitialChainHash(record); ok && want != chain {
 		return nil, errors.New("it computes another initial state than the log has: run the same release everywhere")
 	}
@@ -157,12 +157,12 @@ const blobFetchRetryPeriod = 10 * time.Second
 // replica to download from.
 func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.State, error) {
 	manifest, err := digest.Parse(d.job.Recipe.Stored().Manifest)
-	if err != nil || d.cfg.Fetch == nil || len(d.members.others()) == 0 {
+	if err != nil || d.cfg.FetchBlob == nil || len(d.members.others()) == 0 {
 		return nil, missingErr
 	}
 	var failingSince time.Time
 	for {
-		err = d.cfg.Fetch(d.ctx, manifest)
+		err = d.cfg.FetchBlob(d.ctx, manifest)
 		if err == nil {
 			var first *optim.State
 			first, err = d.buildInitialState()
@@ -188,23 +188,23 @@ func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.Stat
 func (d *jobDriver) buildInitialState() (*optim.State, error) {
 	failpoint.PassIn(d.jobID(), failpoint.Initialise)
 	if d.job.Recipe.Stored() == (job.Start{}) {
-		return d.cfg.Initial(d.job.Recipe)
+		return d.cfg.NewInitialState(d.job.Recipe)
 	}
-	store, err := core.OpenStore(filepath.Join(d.cfg.Dir, rundir.Data))
+	store, err := core.OpenStore(filepath.Join(d.cfg.DataDir, rundir.Data))
 	if err != nil {
 		return nil, err
 	}
-	blob, err := state.StoredBlob(store, d.job.Recipe.Stored())
+	blob, err := state.OpenStartBlob(store, d.job.Recipe.Stored())
 	if err != nil {
 		return nil, err
 	}
-	first, err := d.cfg.Zeros(d.job.Recipe)
+	first, err := d.cfg.NewZeroState(d.job.Recipe)
 	if err != nil {
 		return nil, err
 	}
-	state.MarkAbsent(first.Params)
-	if err := state.Load(d.job.Recipe, blob, first); err != nil {
+	state.MarkWeightsAbsent(first.Params)
+	if err := state.LoadStartState(d.job.Recipe, blob, first); err != nil {
 		return nil, err
 	}
-	return first, d.cfg.Complete(d.job.Recipe, first.Params)
+	return first, d.cfg.InitMissingParams(d.job.Recipe, first.Params)
 }

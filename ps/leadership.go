@@ -36,10 +36,10 @@ type leadership struct {
 
 	// role has the current Raft leader and term, and says whether this replica
 	// leads. Only the event loop's goroutine may access it.
-	role raftnode.Role
+	role raftnode.LeadershipState
 	// atomicRole is a copy of the replica's Raft role that goroutines other
 	// than the event loop may read.
-	atomicRole atomic.Pointer[raftnode.Role]
+	atomicRole atomic.Pointer[raftnode.LeadershipState]
 
 	// natsConnectedAt is the last tick at which this replica was connected to
 	// NATS or was not the leader. It marks the start of a leader's NATS outage.
@@ -52,19 +52,19 @@ type leadership struct {
 
 // setRole records the replica's new Raft role, and reports whether the replica
 // has just become the leader. It runs on the event loop.
-func (l *leadership) setRole(role raftnode.Role) (becameLeader bool) {
-	becameLeader = role.Leading && !l.role.Leading
-	if role.Leader != l.role.Leader {
+func (l *leadership) setRole(role raftnode.LeadershipState) (becameLeader bool) {
+	becameLeader = role.IsLeader && !l.role.IsLeader
+	if role.LeaderID != l.role.LeaderID {
 		l.metrics.LeaderChanges.Inc()
 	}
 	l.metrics.Leads.Set(0)
-	if role.Leading {
+	if role.IsLeader {
 		l.metrics.Leads.Set(1)
 	}
 	l.role = role
 	l.atomicRole.Store(&role)
 	l.notifier.markChanged()
-	l.log.Debug("leadership", zap.String("leader", role.Leader), zap.Uint64("term", role.Term), zap.Bool("leading", role.Leading))
+	l.log.Debug("leadership", zap.String("leader", role.LeaderID), zap.Uint64("term", role.Term), zap.Bool("leading", role.IsLeader))
 	return becameLeader
 }
 
@@ -72,12 +72,12 @@ func (l *leadership) setRole(role raftnode.Role) (becameLeader bool) {
 // term. id and address are empty while no leader is known.
 func (l *leadership) Leader() (id, address string, term uint64) {
 	role := l.atomicRole.Load()
-	return role.Leader, l.members.address(role.Leader), role.Term
+	return role.LeaderID, l.members.address(role.LeaderID), role.Term
 }
 
 // IsLeader reports whether this replica is the Raft leader and has applied the
 // whole log.
-func (l *leadership) IsLeader() bool { return l.atomicRole.Load().Leading }
+func (l *leadership) IsLeader() bool { return l.atomicRole.Load().IsLeader }
 
 // Propose appends an entry to the Raft log, and returns once this replica has
 // applied it. On a follower it returns raftnode.ErrNotLeader. The FSM ignores
@@ -102,7 +102,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 // confirms its leadership may wait to be accepted into the Raft log.
 const confirmLeadershipTimeout = 5 * time.Second
 
-// Fresh confirms that this replica is still the Raft leader, so that a
+// ConfirmLeadership confirms that this replica is still the Raft leader, so that a
 // following read of the FSM is linearizable. It returns nil once a quorum has
 // accepted a log entry that was appended after the call, and this replica has
 // applied the log up to that entry. A deposed leader that was partitioned or
@@ -112,12 +112,12 @@ const confirmLeadershipTimeout = 5 * time.Second
 // quorum. But hashicorp/raft's VerifyLeader also counts responses to messages
 // that were sent before the call. Responses that lay unread while the process
 // was suspended have confirmed a deposed leader.
-func (l *leadership) Fresh(ctx context.Context) error {
+func (l *leadership) ConfirmLeadership(ctx context.Context) error {
 	role := l.atomicRole.Load()
-	if !role.Leading {
+	if !role.IsLeader {
 		return raftnode.ErrNotLeader
 	}
-	if err := l.node.Confirm(ctx, confirmLeadershipTimeout); err != nil {
+	if err := l.node.ConfirmLeadership(ctx, confirmLeadershipTimeout); err != nil {
 		return err
 	}
 	// If the term has changed, this replica lost leadership and was elected
@@ -145,7 +145,7 @@ const (
 // on the event loop at each tick.
 func (l *leadership) transferIfNATSLost() {
 	now := time.Now()
-	if l.isNATSConnected() || !l.role.Leading {
+	if l.isNATSConnected() || !l.role.IsLeader {
 		l.natsConnectedAt = now
 		return
 	}
@@ -168,7 +168,7 @@ func (l *leadership) transferToAnyVoter() {
 	if !l.IsLeader() || len(l.members.otherVoters()) == 0 {
 		return
 	}
-	if err := l.node.HandOver(); err != nil {
+	if err := l.node.TransferLeadership(); err != nil {
 		l.log.Warn("leadership not handed over, another replica will be elected", zap.Error(err))
 	}
 }
@@ -195,7 +195,7 @@ func (l *leadership) transferTo(ctx context.Context, targetID string) error {
 	}
 	l.log.Info("handing leadership over", zap.String("peer", to.ID))
 	for range maxLeaderTransferAttempts {
-		err = l.node.HandOverTo(ctx, to)
+		err = l.node.TransferLeadershipTo(ctx, to)
 		if err == nil || errors.Is(err, raftnode.ErrNotLeader) || ctx.Err() != nil {
 			break
 		}

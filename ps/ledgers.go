@@ -156,7 +156,7 @@ func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 	}
 	delete(l.pendingRowsByJob, jobID)
 	err := l.writeRows(job, rows)
-	if err == nil || l.control.Deleted(jobID) {
+	if err == nil || l.control.IsJobDeleted(jobID) {
 		delete(l.writeErrByJob, jobID)
 		return
 	}
@@ -171,7 +171,7 @@ func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 // durable. It ignores the errors of a deleted job, whose folder may vanish
 // during a write.
 func (l *ledgerStore) reportDiskError(jobID string, err error) {
-	if errors.Is(err, ledger.ErrDisk) && !l.control.Deleted(jobID) {
+	if errors.Is(err, ledger.ErrDisk) && !l.control.IsJobDeleted(jobID) {
 		l.onDiskError(err)
 	}
 }
@@ -210,7 +210,7 @@ func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep 
 
 func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 	jobID := job.Submit.Job
-	if l.control.Deleted(jobID) {
+	if l.control.IsJobDeleted(jobID) {
 		return nil, errJobDeleted
 	}
 	if led := l.openLedgersByJob[jobID]; led != nil {
@@ -403,10 +403,10 @@ func (l *ledgerStore) closeIfUnused(jobID string) {
 // dropDeletedJobs closes the ledger files of deleted jobs, and discards those
 // jobs' buffered rows and recorded write errors.
 func (l *ledgerStore) dropDeletedJobs() (err error) {
-	maps.DeleteFunc(l.writeErrByJob, func(jobID string, _ error) bool { return l.control.Deleted(jobID) })
-	maps.DeleteFunc(l.pendingRowsByJob, func(jobID string, _ []*api.LedgerRow) bool { return l.control.Deleted(jobID) })
+	maps.DeleteFunc(l.writeErrByJob, func(jobID string, _ error) bool { return l.control.IsJobDeleted(jobID) })
+	maps.DeleteFunc(l.pendingRowsByJob, func(jobID string, _ []*api.LedgerRow) bool { return l.control.IsJobDeleted(jobID) })
 	for jobID, led := range l.openLedgersByJob {
-		if l.control.Deleted(jobID) {
+		if l.control.IsJobDeleted(jobID) {
 			delete(l.openLedgersByJob, jobID)
 			err = errors.Join(err, led.Close())
 		}

@@ -51,11 +51,11 @@ const clusterNotUpgradedMessage = "a coordinator has an earlier release or has n
 // memory limits.
 func (j *jobManager) pollMembers() {
 	role, interval := j.leadership.role, memberPollInterval
-	upgrades := role.Leading && !j.control.HasLogVersion(control.Version)
+	upgrades := role.IsLeader && !j.control.HasLogVersion(control.MaxLogVersion)
 	if upgrades {
 		interval = logVersionUpgradePollInterval
 	}
-	if j.memberPoll.inFlight || role.Leader == "" || time.Since(j.memberPoll.lastPollAt) < interval {
+	if j.memberPoll.inFlight || role.LeaderID == "" || time.Since(j.memberPoll.lastPollAt) < interval {
 		return
 	}
 	j.memberPoll.inFlight = true
@@ -68,8 +68,8 @@ func (j *jobManager) pollMembers() {
 				memory[m.ID] = int64(responses[i].Memory)
 			}
 		}
-		if upgrades && !slices.ContainsFunc(responses, func(a *api.HeldResponse) bool { return a.GetLogVersion() < control.Version }) {
-			upgrade := &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: control.Version}}
+		if upgrades && !slices.ContainsFunc(responses, func(a *api.HeldResponse) bool { return a.GetLogVersion() < control.MaxLogVersion }) {
+			upgrade := &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: control.MaxLogVersion}}
 			// If the proposal of the upgrade fails, the next poll proposes it
 			// again.
 			_ = j.propose(ctx, &api.Entry{Body: upgrade})
@@ -85,7 +85,7 @@ func (j *jobManager) pollMembers() {
 // use in total. Every replica keeps the state of every active job, so the
 // replica with the smallest known memory limit determines that amount.
 func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) {
-	minBytes := j.cfg.Memory
+	minBytes := j.cfg.MemoryLimitBytes
 	for _, m := range memoryBytesByMember {
 		if m > 0 && (minBytes == 0 || m < minBytes) {
 			minBytes = m
@@ -94,7 +94,7 @@ func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) 
 	// Jobs get four fifths of the available memory. The rest is headroom
 	// for the garbage collector and for the FSM's job records.
 	if minBytes > 0 {
-		j.dispatch(protocol.ReplicaMemoryChanged{Bytes: max(1, (minBytes-j.cfg.IdleMemory)/5*4)})
+		j.dispatch(protocol.ReplicaMemoryChanged{Bytes: max(1, (minBytes-j.cfg.IdleMemoryBytes)/5*4)})
 	}
 }
 
@@ -105,7 +105,7 @@ func (l *leadership) awaitLogVersionForEntry(ctx context.Context, e *api.Entry) 
 	submits, alone := e.GetJobSubmit() != nil || e.GetSweepPart() != nil, len(l.members.others()) == 0
 	needs := control.RequiredLogVersion(e)
 	prefersVersion3 := needs < 3 && submits
-	if prefersVersion3 && (alone || l.control.UID() == "") {
+	if prefersVersion3 && (alone || l.control.ClusterUID() == "") {
 		// A new or single-member cluster is about to reach log version 3, so
 		// wait for that. A timeout is harmless: the job then only lacks
 		// per-example metrics and model cards.

@@ -21,8 +21,8 @@ import (
 // These texts appear as a replica's problem in the cluster status. They are
 // exported so that `coordinator doctor` can recognise them.
 const (
-	NoNATS         = "not connected to NATS"
-	EarlierRelease = "has an earlier release: upgrade it"
+	ProblemNoNATS       = "not connected to NATS"
+	ProblemOlderRelease = "has an earlier release: upgrade it"
 )
 
 // replicaStatuses queries all members concurrently, and returns one row of the
@@ -67,15 +67,15 @@ func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldRespo
 	}
 	switch at := s.peerMonitor.addressIfAliveButUnreachable(m.ID); {
 	case at != "" && resp.GetReplica() != m.ID:
-		return unreachablePeerMessage(s.cfg.ID, at)
+		return unreachablePeerMessage(s.cfg.ReplicaID, at)
 		// Compare the error's text, because gRPC does not preserve the type of
 		// a TLS error.
-	case s.cfg.Raft.Announces && strings.Contains(reason, keys.ErrOtherAuthority.Error()):
+	case s.cfg.Raft.MembersAnnounceAddresses && strings.Contains(reason, keys.ErrOtherAuthority.Error()):
 		return "has the key of another cluster: " + s.rejoinAdvice()
 	case resp == nil:
 		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)
 	case resp.Replica != m.ID:
-		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, %s", resp.Replica, raftnode.MovedAdvice(s.cfg.Raft.Announces), ifLost)
+		return fmt.Sprintf("is not at its address, where coordinator %s answers: %s; if it is lost, %s", resp.Replica, raftnode.AddressChangeAdvice(s.cfg.Raft.MembersAnnounceAddresses), ifLost)
 	case err != nil:
 		return "belongs to another cluster: " + s.rejoinAdvice()
 	}
@@ -86,7 +86,7 @@ func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldRespo
 // bootstrapped a separate cluster, for example after losing its data folder.
 func (s *statusReporter) rejoinAdvice() string {
 	const first = "it may have lost its folder and founded one; stop it, delete its data folder, and start it with "
-	if s.cfg.Raft.Announces {
+	if s.cfg.Raft.MembersAnnounceAddresses {
 		return first + "the line from `coordinator token create --role coordinator`"
 	}
 	return first + "--join or --peers"
@@ -121,9 +121,9 @@ func fillReplicaStatus(r *api.ReplicaStatus, m raftnode.Member, resp *api.HeldRe
 	case protocol.MayHaveLostLog(resp):
 		r.Stage = memberStageJoining
 	case !resp.Nats:
-		r.Problem = NoNATS
-	case resp.LogVersion < control.Version:
-		r.Problem = EarlierRelease
+		r.Problem = ProblemNoNATS
+	case resp.LogVersion < control.MaxLogVersion:
+		r.Problem = ProblemOlderRelease
 	case m.Voter:
 	case !slices.ContainsFunc(resp.Members, func(a *api.Member) bool { return a.Id == m.ID }):
 		r.Problem = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s/%s`", m.ID, m.Address, m.RaftAddress)

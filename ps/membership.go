@@ -45,12 +45,12 @@ func (mm *membershipManager) AddMember(ctx context.Context, added raftnode.Membe
 	if !mm.leadership.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if mm.node.Alone() {
+	if mm.node.IsStandalone() {
 		return status.Errorf(codes.FailedPrecondition, "coordinator %s runs without an address for Raft, where others could not reach it: start it again with --raft-listen HOST:PORT, then add others", mm.members.selfID)
 	}
 	for _, m := range mm.members.Members() {
 		switch {
-		case m.IsAt(added):
+		case m.HasSameIDAndAddresses(added):
 			return nil
 		case m.ID == added.ID:
 			return status.Errorf(codes.AlreadyExists, "coordinator %s is a member at %s/%s: remove that one first, or give the new one another name", added.ID, m.Address, m.RaftAddress)
@@ -168,7 +168,7 @@ func (mm *membershipManager) commitChange(ctx context.Context, description strin
 // updateOwnAddress writes this leader's current addresses into the Raft
 // configuration, if the leader has moved or an older release wrote its entry.
 func (mm *membershipManager) updateOwnAddress(ctx context.Context) {
-	if _, is := mm.members.find(mm.members.selfID); is && !mm.node.Alone() {
+	if _, is := mm.members.find(mm.members.selfID); is && !mm.node.IsStandalone() {
 		mm.updateMemberAddress(ctx, mm.node.Self())
 	}
 }
@@ -177,7 +177,7 @@ func (mm *membershipManager) updateOwnAddress(ctx context.Context) {
 // at a new address, provided that this replica is the leader. It returns when
 // ctx ends.
 func (mm *membershipManager) watchMovedMembers(ctx context.Context) {
-	mm.node.FollowMoved(ctx, func(now raftnode.Member) {
+	mm.node.WatchAddressChanges(ctx, func(now raftnode.Member) {
 		if mm.leadership.IsLeader() {
 			mm.updateMemberAddress(ctx, now)
 		}
@@ -187,7 +187,7 @@ func (mm *membershipManager) watchMovedMembers(ctx context.Context) {
 func (mm *membershipManager) updateMemberAddress(ctx context.Context, moved raftnode.Member) {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
-	for _, m := range mm.node.Corrections(moved) {
+	for _, m := range mm.node.ConfigUpdatesForMovedMember(moved) {
 		if !mm.leadership.IsLeader() {
 			return
 		}

@@ -39,7 +39,7 @@ type modelCardBuilder struct {
 
 func (d *jobDriver) newModelCardBuilder() *modelCardBuilder {
 	return &modelCardBuilder{
-		jobID: d.jobID(), recipe: d.job.Recipe, dataStoreDir: filepath.Join(d.cfg.Dir, rundir.Data), resolveInput: d.cfg.Input,
+		jobID: d.jobID(), recipe: d.job.Recipe, dataStoreDir: filepath.Join(d.cfg.DataDir, rundir.Data), resolveInput: d.cfg.ResolveModelInput,
 		ledgers: d.ledgers, jobLog: d.jobLog,
 	}
 }

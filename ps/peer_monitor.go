@@ -121,9 +121,9 @@ func (p *peerMonitor) addressesToPing(members []raftnode.Member, allReachable bo
 	for _, m := range members {
 		all = append(all, m.Address)
 	}
-	if p.cfg.Raft.Announces && !allReachable {
+	if p.cfg.Raft.MembersAnnounceAddresses && !allReachable {
 		p.mu.Lock()
-		all = slices.Concat(all, p.cfg.Join, slices.Collect(maps.Keys(p.peerAddressHints)))
+		all = slices.Concat(all, p.cfg.JoinAddresses, slices.Collect(maps.Keys(p.peerAddressHints)))
 		p.mu.Unlock()
 	}
 	slices.Sort(all)
@@ -139,7 +139,7 @@ func (p *peerMonitor) pingAll(ctx context.Context, addresses []string) map[strin
 	}
 	responses := map[string]*api.HeldResponse{}
 	for i, h := range p.members.queryStatuses(ctx, list, &api.HeldRequest{From: memberToProto(p.node.Self()), Uid: p.members.clusterUID()}) {
-		if h != nil && h.Replica != p.cfg.ID {
+		if h != nil && h.Replica != p.cfg.ReplicaID {
 			responses[addresses[i]] = h
 		}
 	}
@@ -155,7 +155,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 	// Skip the check for a replica that is joining or was just restored
 	// from a backup. The bootstrapper checks that such a replica is in the
 	// right cluster.
-	if p.node.Newcomer() || p.cfg.Raft.Seed != nil {
+	if p.node.IsJoining() || p.cfg.Raft.SeedSnapshot != nil {
 		return nil
 	}
 	for _, m := range members {
@@ -175,7 +175,7 @@ func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses m
 	allReachable = len(members) > 0
 	for _, h := range responses {
 		p.recordContact(h.Self, h.Members)
-		if ms, fails := h.UnreachedMs[p.cfg.ID]; fails {
+		if ms, fails := h.UnreachedMs[p.cfg.ReplicaID]; fails {
 			allReachable = false
 			if min(time.Duration(ms)*time.Millisecond, time.Since(p.startedAt)) >= peerUnreachableTimeout {
 				p.rateLimitedLog.Warn("this coordinator is out of reach", zap.String("text", unreachablePeerMessage(h.Replica, p.node.Self().Address)))
@@ -186,7 +186,7 @@ func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses m
 	defer p.mu.Unlock()
 	silent := map[string]pingFailureStreak{}
 	for _, m := range members {
-		if m.ID == p.cfg.ID || responses[m.Address].GetReplica() == m.ID {
+		if m.ID == p.cfg.ReplicaID || responses[m.Address].GetReplica() == m.ID {
 			continue
 		}
 		s := p.pingFailuresByMember[m.ID]
@@ -199,7 +199,7 @@ func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses m
 	p.pingFailuresByMember = silent
 	for _, h := range responses {
 		if s, fails := silent[h.Replica]; fails && min(s.lastFailureAt.Sub(s.firstFailureAt), peerUptime(h)) >= peerUnreachableTimeout {
-			p.rateLimitedLog.Warn("another coordinator is out of reach", zap.String("peer", h.Replica), zap.String("text", unreachablePeerMessage(p.cfg.ID, cmp.Or(h.GetSelf().GetAddress(), s.address))))
+			p.rateLimitedLog.Warn("another coordinator is out of reach", zap.String("peer", h.Replica), zap.String("text", unreachablePeerMessage(p.cfg.ReplicaID, cmp.Or(h.GetSelf().GetAddress(), s.address))))
 		}
 	}
 	return allReachable && len(silent) == 0
@@ -209,8 +209,8 @@ func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses m
 // address. It also keeps the addresses of from and others as hints for finding
 // members that have moved.
 func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
-	if _, is := p.members.find(from.GetId()); is && p.cfg.Raft.Announces {
-		p.node.Announced(memberFromProto(from))
+	if _, is := p.members.find(from.GetId()); is && p.cfg.Raft.MembersAnnounceAddresses {
+		p.node.RecordAnnouncedAddress(memberFromProto(from))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -85,16 +85,16 @@ type jobProgress struct {
 // currentProgress returns the job's current step, metrics, throughput and
 // estimated remaining time on this replica. It runs on the event loop.
 func (d *jobDriver) currentProgress() *jobProgress {
-	p := &jobProgress{gradientReductionText: d.machine.ReductionSummary(), workerScalingText: d.machine.ScalingSummary(), bandwidthProbePending: d.machine.MeasuresLinks(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
+	p := &jobProgress{gradientReductionText: d.machine.ReductionSummary(), workerScalingText: d.machine.ScalingSummary(), bandwidthProbePending: d.machine.IsBandwidthProbePending(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
 	if ts := d.trainState(); ts != nil {
 		p.step, p.trainingMetrics = ts.Step(), d.machine.TrainingMetrics()
-		p.imagesPerSecond = d.throughput.observe(time.Now(), imagesBeforeStep(ts.Job().Sequence, ts.Step()))
+		p.imagesPerSecond = d.throughput.observe(time.Now(), imagesBeforeStep(ts.Job().StepSequence, ts.Step()))
 	}
 	p.plannedWorkerCount, p.waitReason = d.machine.PlanStatus()
 	if p.plannedWorkerCount == 0 && p.waitReason != "" {
 		p.waitReason += d.registry.describeProblemReports()
 	}
-	p.featureExtraction = d.machine.Extraction()
+	p.featureExtraction = d.machine.FeatureExtractionProgress()
 	if p.featureExtraction == nil {
 		d.featureExtractionStart = featureExtractionStart{}
 	} else if d.timeLeftEstimator != nil {
@@ -132,10 +132,10 @@ const maxLedgerRowsForTimeEstimate = 4096
 // with the durations of the latest committed steps in the job's ledger.
 func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
 	var costs []steptime.Cost
-	if d.cfg.Costs != nil {
-		costs = d.cfg.Costs(d.job.Recipe)
+	if d.cfg.StepTimeCosts != nil {
+		costs = d.cfg.StepTimeCosts(d.job.Recipe)
 	}
-	p := pace.New(d.job.Recipe, costs, d.cfg.OneJob)
+	p := pace.New(d.job.Recipe, costs, d.cfg.SingleJobMode)
 	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
 		// Ignore read errors, because the job's next steps also give the
 		// estimator data.
@@ -168,11 +168,11 @@ const stepTimingRefreshInterval = 500 * time.Millisecond
 // no measurement is available.
 func (d *jobDriver) stepTimeBreakdown() *api.Timing {
 	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
-		d.stepTiming, d.stepTimingUpdatedAt = d.machine.Timing(), d.clock()
+		d.stepTiming, d.stepTimingUpdatedAt = d.machine.StepTiming(), d.clock()
 		if d.stepTiming != nil {
 			// In local training the workers run inside this process, so no bytes
 			// cross a network link.
-			if d.cfg.OneJob {
+			if d.cfg.SingleJobMode {
 				d.stepTiming.LinkBytes = 0
 			}
 			bottleneck.Explain(d.stepTiming, d.job.Recipe)
@@ -192,15 +192,15 @@ func (p *jobProgress) applyToStatus(j *api.JobStatus) {
 		j.SecondsLeft = p.timeLeft.Seconds()
 	}
 	f := p.trainingMetrics
-	if f.HasTrain {
+	if f.HasTrainLoss {
 		j.HasTrainLoss, j.TrainLoss = true, f.TrainLoss
 	}
 	if t := f.Test; t != nil {
 		j.HasTest, j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMeasured = true, t.Loss, t.Accuracy, t.Top5, t.Measured
 	}
 	j.Validation = cmp.Or(f.Validation, j.Validation)
-	if !f.Digest.IsZero() && uint64(f.DigestStep) >= j.DigestStep {
-		j.Digest, j.DigestStep = f.Digest.String(), uint64(f.DigestStep)
+	if !f.StateDigest.IsZero() && uint64(f.StateDigestStep) >= j.DigestStep {
+		j.Digest, j.DigestStep = f.StateDigest.String(), uint64(f.StateDigestStep)
 	}
 }
 

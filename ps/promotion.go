@@ -49,15 +49,15 @@ type promotionPollState struct {
 func (mm *membershipManager) pollJoiningReplicas(jobs *jobManager) {
 	p, now := &mm.promotionPoll, time.Now()
 	_, joining := mm.members.votersAndJoining()
-	if !mm.leadership.role.Leading || len(joining) == 0 {
+	if !mm.leadership.role.IsLeader || len(joining) == 0 {
 		return
 	}
 	pollDue := !p.inFlight && now.Sub(p.lastPollAt) >= promotionPollInterval
 	if !pollDue || jobs.describeMissingTrainState() != "" {
 		return
 	}
-	target := protocol.PromotionTarget{AppliedIndex: p.commitIndexAtLastPoll, Steps: jobs.trainStateStepsByJob()}
-	p.lastPollAt, p.commitIndexAtLastPoll = now, mm.node.Committed()
+	target := protocol.PromotionTarget{AppliedIndex: p.commitIndexAtLastPoll, StepByJob: jobs.trainStateStepsByJob()}
+	p.lastPollAt, p.commitIndexAtLastPoll = now, mm.node.CommitIndex()
 	if target.AppliedIndex == 0 {
 		// The first poll only records the commit index that the non-voters must
 		// have applied by the next poll.
@@ -73,7 +73,7 @@ func (mm *membershipManager) pollJoiningReplicas(jobs *jobManager) {
 func (mm *membershipManager) promoteCaughtUpReplicas(ctx context.Context, target protocol.PromotionTarget) {
 	joining := slices.DeleteFunc(mm.members.others(), func(m raftnode.Member) bool { return m.Voter })
 	for i, resp := range mm.members.queryStatuses(ctx, joining, &api.HeldRequest{Complete: true}) {
-		if !target.ReachedBy(resp) || resp.LogVersion < control.Version {
+		if !target.ReachedBy(resp) || resp.LogVersion < control.MaxLogVersion {
 			continue
 		}
 		if err := mm.promoteToVoter(ctx, joining[i]); err != nil {
@@ -100,7 +100,7 @@ func (mm *membershipManager) demoteVotersWithoutLog(ctx context.Context) {
 	for coalesce.Sleep(ctx, coalesce.Period) {
 		// An idle (quiesced) Raft group needs no poll: a voter without a log
 		// rejects Raft's calls, and that wakes the group up.
-		if !mm.leadership.IsLeader() || mm.node.Resting() {
+		if !mm.leadership.IsLeader() || mm.node.IsQuiescent() {
 			continue
 		}
 		voters := mm.members.otherVoters()
@@ -124,5 +124,5 @@ func (mm *membershipManager) demoteVoter(ctx context.Context, m raftnode.Member)
 	if err := mm.checkQuorumWithout(ctx, m.ID); err != nil {
 		return err
 	}
-	return mm.commitChange(ctx, m.ID+" has lost its log, and joins again", func(ctx context.Context) error { return mm.node.TakeVote(ctx, m.ID) })
+	return mm.commitChange(ctx, m.ID+" has lost its log, and joins again", func(ctx context.Context) error { return mm.node.DemoteVoter(ctx, m.ID) })
 }

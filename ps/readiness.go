@@ -43,10 +43,10 @@ type readinessProbe struct {
 // the replica reports readiness.
 const catchUpPollInterval = 100 * time.Millisecond
 
-// Unready returns the reason why this replica could not yet take over from a
+// NotReadyReason returns the reason why this replica could not yet take over from a
 // replica that stops. It returns "" if the replica knows a leader, is a voter,
 // and has caught up.
-func (r *readinessProbe) Unready() string {
+func (r *readinessProbe) NotReadyReason() string {
 	if why := r.notVotingReason(); why != "" {
 		return why
 	}
@@ -83,7 +83,7 @@ func (r *readinessProbe) run(ctx context.Context) {
 		changed := r.notifier.Changed()
 		if r.notVotingReason() != "" {
 			r.lagReason.Store(nil)
-		} else if r.Unready() != "" {
+		} else if r.NotReadyReason() != "" {
 			r.checkCaughtUp(ctx)
 			continue
 		}
@@ -103,7 +103,7 @@ func (r *readinessProbe) checkCaughtUp(ctx context.Context) {
 	for range 2 {
 		if !answered {
 			r.lagReason.Store(new("gets no answer from the leader"))
-		} else if r.loop.call(ctx, func() { r.updateLagReason(target) }) == nil && r.Unready() == "" {
+		} else if r.loop.call(ctx, func() { r.updateLagReason(target) }) == nil && r.NotReadyReason() == "" {
 			return
 		}
 		sleep.For(ctx, catchUpPollInterval)
@@ -120,17 +120,17 @@ func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protoco
 	if !answered {
 		asked = slices.DeleteFunc(asked, func(m raftnode.Member) bool { return m.ID != leader })
 	}
-	target.Steps = map[string]uint64{}
+	target.StepByJob = map[string]uint64{}
 	// An older release that runs one job at a time reports a step only for
 	// the job that the request names.
 	jobID := oldestActiveJobID(r.jobs.control)
 	for _, h := range r.members.queryStatuses(ctx, asked, &api.HeldRequest{Job: jobID, Complete: true}) {
 		answered, target.AppliedIndex = answered || h != nil, max(target.AppliedIndex, h.GetApplied())
 		if h.GetReady() {
-			target.Steps[jobID] = max(target.Steps[jobID], h.Step)
+			target.StepByJob[jobID] = max(target.StepByJob[jobID], h.Step)
 		}
 		for id, step := range h.GetSteps() {
-			target.Steps[id] = max(target.Steps[id], step)
+			target.StepByJob[id] = max(target.StepByJob[id], step)
 		}
 	}
 	return target, answered
@@ -140,10 +140,10 @@ func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protoco
 // states with target, and stores the result in lagReason. It runs on the event
 // loop.
 func (r *readinessProbe) updateLagReason(target protocol.PromotionTarget) {
-	held, needed, behind := r.jobs.trainStateStepsByJob(), slices.Sorted(maps.Keys(target.Steps)), ""
+	held, needed, behind := r.jobs.trainStateStepsByJob(), slices.Sorted(maps.Keys(target.StepByJob)), ""
 	// This replica needs a training state for every active job, even if no
 	// other replica has loaded one yet.
-	for _, record := range r.jobs.control.Active() {
+	for _, record := range r.jobs.control.ActiveJobs() {
 		needed = append(needed, record.Submit.Job)
 	}
 	for _, id := range needed {
@@ -151,8 +151,8 @@ func (r *readinessProbe) updateLagReason(target protocol.PromotionTarget) {
 			behind = cmp.Or(r.jobs.describeOutOfMemoryJob(), fmt.Sprintf("does not hold the state of job %s yet", id))
 		}
 	}
-	if r.node.Applied() < target.AppliedIndex || r.jobs.isReplayingLog(r.jobs.appliedIndex) {
-		behind = "has not applied " + raftnode.LacksLog + " yet"
+	if r.node.AppliedIndex() < target.AppliedIndex || r.jobs.isReplayingLog(r.jobs.appliedIndex) {
+		behind = "has not applied " + raftnode.LogNameInStatusMessages + " yet"
 	}
 	r.lagReason.Store(&behind)
 	if behind == "" {

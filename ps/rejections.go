@@ -48,7 +48,7 @@ func (j *jobManager) abandonJobsStalledByRejections() {
 	late := bus.TakeRefusal(j.cfg.Transport)
 	for jobID, d := range j.driversByJob {
 		d.messageRejections.Note(j.clock(), late)
-		leadsStalledJob := j.leadership.role.Leading && d.trainState() != nil && d.currentStep() == d.messageRejections.stalledStep
+		leadsStalledJob := j.leadership.role.IsLeader && d.trainState() != nil && d.currentStep() == d.messageRejections.stalledStep
 		if !leadsStalledJob || j.registry.hasBusyWorker(jobID) {
 			d.messageRejections = stepRejections{stalledStep: d.currentStep()}
 		}

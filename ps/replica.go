@@ -30,83 +30,83 @@ import (
 // Config has the settings of one parameter server replica, and the callbacks
 // through which the replica uses code outside this package. Open takes it.
 type Config struct {
-	// ID is this replica's name, unique in its cluster. It is also the
+	// ReplicaID is this replica's name, unique in its cluster. It is also the
 	// replica's Raft server ID.
-	ID string
-	// Cluster is the name that the operator gave the cluster. The subjects of
+	ReplicaID string
+	// ClusterName is the name that the operator gave the cluster. The subjects of
 	// the message bus contain it.
-	Cluster string
-	// Release is the version of this program, which the cluster status shows.
-	Release string
-	// Page describes this coordinator's web UI, for the cluster status. It may
+	ClusterName string
+	// ReleaseVersion is the version of this program, which the cluster status shows.
+	ReleaseVersion string
+	// WebUI describes this coordinator's web UI, for the cluster status. It may
 	// be nil.
-	Page *api.WebPage
-	// Dir is the data folder, with the Raft log, the job ledgers and the
+	WebUI *api.WebPage
+	// DataDir is the data folder, with the Raft log, the job ledgers and the
 	// checkpoints. No other replica may use the same folder.
-	Dir       string
+	DataDir   string
 	Transport bus.Transport
 	// Raft configures the Raft node. Its TLS keys also secure the replica's
 	// direct TCP connections to workers.
 	Raft raftnode.Config
-	// Join lists gRPC addresses of coordinators in an existing cluster that
+	// JoinAddresses lists gRPC addresses of coordinators in an existing cluster that
 	// this replica should join. If the list is not empty, the replica never
 	// bootstraps a new cluster.
-	Join []string
+	JoinAddresses []string
 	// Dial returns a connection to the gRPC API of the replica at address.
 	Dial func(address string) (grpc.ClientConnInterface, error)
-	// Initial returns the parameters and optimizer slots before a job's first
+	// NewInitialState returns the parameters and optimizer slots before a job's first
 	// step. The result must depend only on the job's recipe (network,
 	// hyperparameters and seed), so that all replicas compute the same state.
-	Initial func(job.Recipe) (*optim.State, error)
-	// Complete initializes the elements of params that the job's pretrained
-	// weights did not supply. It gives them the values that Config.Initial
+	NewInitialState func(job.Recipe) (*optim.State, error)
+	// InitMissingParams initializes the elements of params that the job's pretrained
+	// weights did not supply. It gives them the values that Config.NewInitialState
 	// would.
-	Complete func(r job.Recipe, params []float32) error
-	// Zeros returns a zero-filled training state (parameters and optimizer
+	InitMissingParams func(r job.Recipe, params []float32) error
+	// NewZeroState returns a zero-filled training state (parameters and optimizer
 	// slots) with the shape that a job's recipe needs. The replica reads
 	// checkpoints into such a state.
-	Zeros func(job.Recipe) (*optim.State, error)
-	// Input returns the input preprocessing settings of a job's recipe, with
+	NewZeroState func(job.Recipe) (*optim.State, error)
+	// ResolveModelInput returns the input preprocessing settings of a job's recipe, with
 	// the model's defaults filled in. The replica writes them into the model
 	// card of each checkpoint.
-	Input func(job.Recipe) (job.Input, error)
-	// Costs returns the compute cost of each training stage of a job's recipe,
+	ResolveModelInput func(job.Recipe) (job.Input, error)
+	// StepTimeCosts returns the compute cost of each training stage of a job's recipe,
 	// which the replica uses to estimate the job's remaining time. If the
 	// function is nil, all stages count as equally expensive.
-	Costs func(job.Recipe) []steptime.Cost
-	// Fits returns an error if the job with recipe r does not fit into the
+	StepTimeCosts func(job.Recipe) []steptime.Cost
+	// CheckJobFitsMemory returns an error if the job with recipe r does not fit into the
 	// memory of the coordinator named id. memory is that coordinator's limit in
 	// bytes, or 0 if unknown. If the function is nil, every job fits.
-	Fits func(r job.Recipe, id string, memory int64) error
-	// Memory is the number of bytes of memory that this process may use, or 0
+	CheckJobFitsMemory func(r job.Recipe, id string, memory int64) error
+	// MemoryLimitBytes is the number of bytes of memory that this process may use, or 0
 	// if unknown.
-	Memory int64
-	// IdleMemory is the number of bytes of memory that a coordinator process
+	MemoryLimitBytes int64
+	// IdleMemoryBytes is the number of bytes of memory that a coordinator process
 	// needs while it runs no jobs.
-	IdleMemory int64
-	// OneJob is true if the replica exists only to run a single job, as in
+	IdleMemoryBytes int64
+	// SingleJobMode is true if the replica exists only to run a single job, as in
 	// local training. Such a replica stops with an error if the job does not
 	// fit into its memory.
-	OneJob bool
+	SingleJobMode bool
 	// ChunkFloats is the number of gradient values that one message carries. 0
 	// selects the default.
 	ChunkFloats int
-	// Pool is the thread pool that parallelizes arithmetic on whole parameter
+	// ThreadPool is the thread pool that parallelizes arithmetic on whole parameter
 	// and gradient vectors. Nil means one thread.
-	Pool optim.Runner
-	// Lacks describes the data stored outside this package, such as dataset
+	ThreadPool optim.Runner
+	// DescribeMissingDatasets describes the data stored outside this package, such as dataset
 	// shards, that the replica must still fetch before it may become a Raft
 	// voter. It returns "" if nothing is missing. The function may be nil.
-	Lacks func() string
-	// Fetch copies the missing shards of a blob, such as pretrained weights,
+	DescribeMissingDatasets func() string
+	// FetchBlob copies the missing shards of a blob, such as pretrained weights,
 	// from other replicas into the local store. manifest is the digest that
 	// identifies the blob. The function may be nil.
-	Fetch func(ctx context.Context, manifest digest.Sum) error
-	// Quarantined, if not nil, is called for each worker that the leader has
+	FetchBlob func(ctx context.Context, manifest digest.Sum) error
+	// OnWorkerQuarantined, if not nil, is called for each worker that the leader has
 	// excluded for computing wrong results. It is called repeatedly for the
 	// same worker, and the first call precedes any message that tells other
 	// workers. It runs on the event loop, so it must not block.
-	Quarantined func(worker, incarnation string)
+	OnWorkerQuarantined func(worker, incarnation string)
 	// Metrics receives the replica's Prometheus metrics. If it is nil, the
 	// metrics are not exported.
 	Metrics *metrics.Replica
@@ -160,40 +160,40 @@ type Replica struct {
 // components. After Open succeeds, call Run, which releases those resources
 // when it returns.
 func Open(cfg Config) (*Replica, error) {
-	if err := os.MkdirAll(filepath.Join(cfg.Dir, rundir.Jobs), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(cfg.DataDir, rundir.Jobs), 0o755); err != nil {
 		return nil, fmt.Errorf("data folder: %w; give a folder that this user may write", err)
 	}
-	if err := removeTemporaryFilesIn(cfg.Dir); err != nil {
+	if err := removeTemporaryFilesIn(cfg.DataDir); err != nil {
 		return nil, fmt.Errorf("remove what a crash left behind: %w; give a folder that this user may write", err)
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewReplica()
 	}
-	identity, err := ReadIdentity(cfg.Dir)
+	identity, err := ReadIdentity(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	startsOwnCluster := cfg.Raft.Seed != nil || cfg.OneJob
-	folderWasUsed := identity.UID != "" || hasJobFolders(cfg.Dir)
-	cfg.Raft.Belongs = len(cfg.Join) > 0 || !startsOwnCluster && folderWasUsed
+	startsOwnCluster := cfg.Raft.SeedSnapshot != nil || cfg.SingleJobMode
+	folderWasUsed := identity.ClusterUID != "" || hasJobFolders(cfg.DataDir)
+	cfg.Raft.ClusterExists = len(cfg.JoinAddresses) > 0 || !startsOwnCluster && folderWasUsed
 	r := &Replica{
-		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dataDir: cfg.Dir, overridesUIDInRaftLog: !cfg.OneJob || len(cfg.Join) > 0},
+		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dataDir: cfg.DataDir, overridesUIDInRaftLog: !cfg.SingleJobMode || len(cfg.JoinAddresses) > 0},
 		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
 	}
 	r.identity.current.Store(&identity)
-	r.workerMesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.Cluster, cfg.ID), Receive: r.handleMessage, Keys: cfg.Raft.Keys, Log: cfg.Log})
+	r.workerMesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.ClusterName, cfg.ReplicaID), Receive: r.handleMessage, Keys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
 	bus.Show(cfg.Transport, &cfg.Metrics.Process, r.workerMesh)
-	r.memberList = &memberList{selfID: cfg.ID, clusterUID: r.UID, dial: cfg.Dial}
+	r.memberList = &memberList{selfID: cfg.ReplicaID, clusterUID: r.ClusterUID, dial: cfg.Dial}
 	r.memberList.cachedMembers.Store(&[]raftnode.Member{})
-	r.ledgers = newLedgerStore(r.loop.ctx, cfg.Dir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
+	r.ledgers = newLedgerStore(r.loop.ctx, cfg.DataDir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
 	r.control = control.New(r.handleAppliedEntry, r.ledgers.syncAll)
 	r.ledgers.control = r.control
-	r.folderCleaner = &folderCleaner{dataDir: cfg.Dir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
-	r.node, err = raftnode.Open(cfg.Raft, raftnode.Host{
-		ID: cfg.ID, Dir: cfg.Dir, FSM: r.control, Log: cfg.Log, Failed: r.fail, Cluster: r.UID, Identify: r.memberList.identifyPeer,
+	r.folderCleaner = &folderCleaner{dataDir: cfg.DataDir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
+	r.node, err = raftnode.Open(cfg.Raft, raftnode.Environment{
+		NodeID: cfg.ReplicaID, DataDir: cfg.DataDir, FSM: r.control, Logger: cfg.Log, OnWriteFailure: r.fail, ClusterID: r.ClusterUID, IdentifyPeer: r.memberList.identifyPeer,
 	})
 	if err != nil {
 		return nil, errors.Join(err, r.ledgers.close(), r.workerMesh.Close())
@@ -216,40 +216,40 @@ func (r *Replica) createComponents() {
 	r.leadership = &leadership{
 		loop: r.loop, node: r.node, members: r.memberList, notifier: r.changeNotifier, control: r.control, isNATSConnected: cfg.Transport.Connected, metrics: cfg.Metrics, log: cfg.Log,
 	}
-	r.leadership.atomicRole.Store(&raftnode.Role{})
+	r.leadership.atomicRole.Store(&raftnode.LeadershipState{})
 	r.membershipManager = &membershipManager{
 		loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, refreshMembers: r.refreshMembers, log: cfg.Log,
 	}
 	r.messenger = &messenger{
-		replicaID: cfg.ID, clusterName: cfg.Cluster, transport: cfg.Transport, workerMesh: r.workerMesh, clusterUID: r.control.UID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
+		replicaID: cfg.ReplicaID, clusterName: cfg.ClusterName, transport: cfg.Transport, workerMesh: r.workerMesh, clusterUID: r.control.ClusterUID, clock: clock, metrics: cfg.Metrics, log: cfg.Log,
 		directPeersByJob: map[string][]mesh.Peer{},
 	}
 	r.registry = newWorkerRegistry(clock, r.changeNotifier, cfg.Log)
-	r.jobLog = &jobEventLog{dataDir: cfg.Dir, replicaID: cfg.ID, enqueueWrite: r.ledgers.enqueue, isJobDeleted: r.control.Deleted, log: cfg.Log}
+	r.jobLog = &jobEventLog{dataDir: cfg.DataDir, replicaID: cfg.ReplicaID, enqueueWrite: r.ledgers.enqueue, isJobDeleted: r.control.IsJobDeleted, log: cfg.Log}
 	r.checkpointStore = &checkpointStore{
-		dataDir: cfg.Dir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
-		folderCleaner: r.folderCleaner, onDamagedFile: r.dirtyJobs.markDamaged, waitsForDiskSpace: !cfg.OneJob,
+		dataDir: cfg.DataDir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
+		folderCleaner: r.folderCleaner, onDamagedFile: r.dirtyJobs.markDamaged, waitsForDiskSpace: !cfg.SingleJobMode,
 	}
 	r.antiEntropy = &antiEntropy{
 		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpointStore, dirtyJobs: &r.dirtyJobs,
-		writeIdentityFile: r.writeIdentityFile, describeMissingDatasets: cfg.Lacks, log: cfg.Log,
+		writeIdentityFile: r.writeIdentityFile, describeMissingDatasets: cfg.DescribeMissingDatasets, log: cfg.Log,
 	}
 	r.jobs = newJobManager(jobDriverConfig{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.memberList, messenger: r.messenger, handleMessage: r.handleMessage,
 		propose: r.leadership.Propose, registry: r.registry, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog,
 		notifier: r.changeNotifier, failReplica: r.fail, metrics: cfg.Metrics, log: cfg.Log,
-	}, r.control, r.leadership, r.node.Replays)
+	}, r.control, r.leadership, r.node.HasUnreplayedCommands)
 	r.peerMonitor = newPeerMonitor(cfg, r.node, r.memberList, r.leadership)
 	r.statusReporter = &statusReporter{
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, registry: r.registry, jobs: r.jobs,
-		peerMonitor: r.peerMonitor, classNames: &classNameCache{dataStoreDir: filepath.Join(cfg.Dir, rundir.Data)},
+		peerMonitor: r.peerMonitor, classNames: &classNameCache{dataStoreDir: filepath.Join(cfg.DataDir, rundir.Data)},
 	}
 	r.statusReporter.latestProgress.Store(&progressSnapshot{})
 	r.bootstrapper = &bootstrapper{
 		cfg: cfg, node: r.node, members: r.memberList, identity: &r.identity,
 		policy: protocol.Bootstrap{
-			Self: cfg.ID, Addresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
-			ClusterUID: r.UID(), Restored: cfg.Raft.Seed != nil,
+			Self: cfg.ReplicaID, Addresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
+			ClusterUID: r.ClusterUID(), RestoredFromBackup: cfg.Raft.SeedSnapshot != nil,
 		},
 	}
 	r.readinessProbe = &readinessProbe{loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, notifier: r.changeNotifier, jobs: r.jobs, bootstrapper: r.bootstrapper}
@@ -257,26 +257,26 @@ func (r *Replica) createComponents() {
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, messenger: r.messenger,
 		registry: r.registry, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog, antiEntropy: r.antiEntropy,
 		bootstrapper: r.bootstrapper, readiness: r.readinessProbe, peerMonitor: r.peerMonitor,
-		snapshotLimiter: newSnapshotLimiter(cfg.Memory),
+		snapshotLimiter: newSnapshotLimiter(cfg.MemoryLimitBytes),
 	}
 	r.memberList.queryLocalStatus = r.replicaService.Held
 	cfg.Metrics.Cluster(r.statusReporter.scrapeMetrics)
 }
 
-// UID returns the cluster's unique ID, or "" if the cluster has none yet. After
+// ClusterUID returns the cluster's unique ID, or "" if the cluster has none yet. After
 // a restart, the identity file in the data folder supplies the ID until the
 // replica has applied the Raft log.
-func (r *Replica) UID() string { return r.identity.clusterUID(r.control.UID()) }
+func (r *Replica) ClusterUID() string { return r.identity.clusterUID(r.control.ClusterUID()) }
 
 // writeIdentityFile records the replica's ID and the cluster's name and UID in
 // the data folder, once the cluster has a UID. It writes nothing if this
 // replica has no Raft address: no other replica can join such a replica, so its
 // folder need not name the cluster.
 func (r *Replica) writeIdentityFile() error {
-	if r.node.Alone() {
+	if r.node.IsStandalone() {
 		return nil
 	}
-	return r.identity.write(Identity{Replica: r.cfg.ID, Cluster: r.cfg.Cluster, UID: r.UID()})
+	return r.identity.write(Identity{ReplicaID: r.cfg.ReplicaID, ClusterName: r.cfg.ClusterName, ClusterUID: r.ClusterUID()})
 }
 
 // fail stops the replica with an unrecoverable error, such as a disk error. It
@@ -294,7 +294,7 @@ func (r *Replica) fail(err error) {
 // the disk fails, a leader first transfers Raft leadership, unless the
 // context's cause is ErrKilled.
 func (r *Replica) Run(ctx context.Context) error {
-	r.jobs.cfg.ChunkFloats = state.ChunkFloatsOn(r.cfg.Transport, r.cfg.ChunkFloats)
+	r.jobs.cfg.ChunkFloats = state.ChunkFloatsForTransport(r.cfg.Transport, r.cfg.ChunkFloats)
 	unsubscribe, err := r.messenger.subscribe(r.handleMessage)
 	var fatalErr error
 	if err == nil {
@@ -313,7 +313,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		err = fatalErr
 	}
 	if err != nil {
-		return fmt.Errorf("replica %s: %w", r.cfg.ID, err)
+		return fmt.Errorf("replica %s: %w", r.cfg.ReplicaID, err)
 	}
 	return nil
 }
@@ -342,9 +342,9 @@ func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 		return nil
 	})
 	group.Go(func() error { r.watchRaft(loopCtx); return nil })
-	watch := &removalWatcher{members: r.memberList, currentLeader: r.leadership.Leader, startedWithJoin: len(r.cfg.Join) > 0}
+	watch := &removalWatcher{members: r.memberList, currentLeader: r.leadership.Leader, startedWithJoin: len(r.cfg.JoinAddresses) > 0}
 	r.startRemovalWatcher(watch.run)
-	if !r.cfg.OneJob && !r.node.Alone() {
+	if !r.cfg.SingleJobMode && !r.node.IsStandalone() {
 		r.startRemovalWatcher(r.peerMonitor.run)
 	}
 	r.loop.goTask(func(ctx context.Context) {
@@ -356,7 +356,7 @@ func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 	r.loop.goTask(r.membershipManager.demoteVotersWithoutLog)
 	r.loop.goTask(r.antiEntropy.run)
 	r.loop.goTask(r.folderCleaner.run)
-	r.loop.goTask(r.node.PaceSnapshots)
+	r.loop.goTask(r.node.TuneSnapshotThreshold)
 	r.loop.goTask(r.membershipManager.watchMovedMembers)
 	select {
 	case <-ctx.Done():

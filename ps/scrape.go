@@ -44,12 +44,12 @@ func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
 		return nil
 	}
 	voters, _ := s.members.votersAndJoining()
-	reports := s.control.Reports()
+	reports := s.control.WebhookStatus()
 	shown, phases := selectJobsForMetrics(s.control.Jobs(), time.Now())
-	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.On, Unreported: reports.PendingCalls}
+	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.Enabled, Unreported: reports.PendingCalls}
 	for _, r := range shown {
-		j := s.StatusOf(r)
-		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.Displaced(j.Reason), InRound: computing[j.Job]})
+		j := s.JobStatusOf(r)
+		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.IsWaitingForOtherJobs(j.Reason), InRound: computing[j.Job]})
 	}
 	return c
 }

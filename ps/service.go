@@ -52,11 +52,11 @@ type replicaService struct {
 // and workers use it to check that their heartbeats arrive.
 func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	resp := &api.HeldResponse{
-		Replica: s.cfg.ID, Cluster: s.cfg.Cluster, Uid: s.members.clusterUID(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.Memory),
-		LogVersion: control.Version, Release: s.cfg.Release, Page: s.cfg.Page, LogState: s.node.LogState(), Unready: s.readiness.Unready(),
+		Replica: s.cfg.ReplicaID, Cluster: s.cfg.ClusterName, Uid: s.members.clusterUID(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.MemoryLimitBytes),
+		LogVersion: control.MaxLogVersion, Release: s.cfg.ReleaseVersion, Page: s.cfg.WebUI, LogState: s.node.LogState(), Unready: s.readiness.NotReadyReason(),
 	}
 	if req.Verify {
-		resp.Verified = s.leadership.Fresh(ctx) == nil
+		resp.Verified = s.leadership.ConfirmLeadership(ctx) == nil
 	}
 	// Read the members only after the leadership check, so that a verified
 	// response has an up-to-date member list.
@@ -65,11 +65,11 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 		s.peerMonitor.handlePing(ctx, req, resp)
 	}
 	if req.Complete {
-		resp.Applied, resp.Lacks = s.node.Applied(), s.antiEntropy.describeMissingData()
+		resp.Applied, resp.Lacks = s.node.AppliedIndex(), s.antiEntropy.describeMissingData()
 	}
 	err := s.loop.call(ctx, func() {
 		role := s.leadership.role
-		resp.Leader, resp.Term, resp.LeaderAddress = role.Leader, role.Term, s.members.address(role.Leader)
+		resp.Leader, resp.Term, resp.LeaderAddress = role.LeaderID, role.Term, s.members.address(role.LeaderID)
 		if req.Worker == "" {
 			resp.Problem, resp.Steps = cmp.Or(s.bootstrapper.describeWaitReason(), s.messenger.describeRecentNameClash(), s.jobs.describeOutOfMemoryJob()), s.jobs.trainStateStepsByJob()
 		} else {
@@ -88,7 +88,7 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 // failed here. It runs on the event loop.
 func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldResponse) {
 	if ts := s.jobs.driverOf(req.Job).trainState(); ts != nil {
-		chain := ts.Chain()
+		chain := ts.ChainHash()
 		resp.Ready, resp.Step, resp.Chain = true, uint64(ts.Step()), chain[:]
 	}
 	resp.Panicked = s.jobs.hasRecurringFailure(req.Job)
@@ -105,26 +105,26 @@ func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.S
 	var g *state.Gradient
 	err := s.loop.call(out.Context(), func() {
 		if d := s.jobs.driverOf(req.Job); d != nil {
-			g = d.machine.Gradient(int(req.Step))
+			g = d.machine.RetainedGradient(int(req.Step))
 		}
 	})
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if g == nil {
-		return status.Errorf(codes.NotFound, "replica %s does not have gradient %d of job %s: fetch the state", s.cfg.ID, req.Step, req.Job)
+		return status.Errorf(codes.NotFound, "replica %s does not have gradient %d of job %s: fetch the state", s.cfg.ReplicaID, req.Step, req.Job)
 	}
 	defer g.Buffer.Release()
 	return g.Send(out.Send)
 }
 
 // FetchState streams a consistent snapshot of a job's training state to another
-// replica or a worker. Workers download large states through StateSwarm
+// replica or a worker. Workers download large states through TrainStateSwarm
 // instead, unless they run an older release.
 func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
 	done, err := s.reserveSnapshotMemory(out.Context(), req)
 	if errors.Is(err, errBusySendingSnapshot) {
-		return status.Errorf(codes.ResourceExhausted, "replica %s: %v", s.cfg.ID, err)
+		return status.Errorf(codes.ResourceExhausted, "replica %s: %v", s.cfg.ReplicaID, err)
 	}
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
@@ -152,10 +152,10 @@ func (s *replicaService) Acknowledge(_ context.Context, a *api.Ack) (*api.AckRes
 	return &api.AckResponse{}, nil
 }
 
-// Rows iterates over a job's ledger rows, one for each committed step, from
+// LedgerRows iterates over a job's ledger rows, one for each committed step, from
 // firstStep on. It first fetches from other replicas the committed rows that
 // this replica lacks.
-func (s *replicaService) Rows(jobID string, firstStep uint64) iter.Seq2[*api.LedgerRow, error] {
+func (s *replicaService) LedgerRows(jobID string, firstStep uint64) iter.Seq2[*api.LedgerRow, error] {
 	return s.readRows(jobID, firstStep, true)
 }
 

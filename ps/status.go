@@ -48,15 +48,15 @@ func (s *statusReporter) Jobs() []*api.JobRecord { return s.control.Jobs() }
 // such job.
 func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
 	if record := s.control.Job(jobID); record != nil {
-		return s.StatusOf(record), true
+		return s.JobStatusOf(record), true
 	}
 	return nil, false
 }
 
-// StatusOf returns a job's status for users. It combines the job's committed
+// JobStatusOf returns a job's status for users. It combines the job's committed
 // record from the Raft log with the job's live, uncommitted progress on this
 // replica.
-func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
+func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
 		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.EndingOf(record).GetCause(),
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
@@ -69,14 +69,14 @@ func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
 		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes, Unfamiliar: record.Unfamiliar,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep, DataWarnings: record.Submit.DataWarnings,
-		FoldOf: s.control.FoldOf(record.Submit.Job).GetSubmit().GetJob(), Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
+		FoldOf: s.control.ParentJobOfFold(record.Submit.Job).GetSubmit().GetJob(), Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := s.control.Recipe(record)
 	if err != nil {
 		j.Reason = err.Error()
 		return j
 	}
-	seq := control.Sequence(record, recipe.Sequence())
+	seq := control.StepSequenceWithEarlyStop(record, recipe.Sequence())
 	// The stored recipe is canonical JSON, so its digest is the recipe's
 	// hash without another encoding.
 	j.RecipeHash = digest.Of(record.Submit.Recipe).String()
@@ -108,7 +108,7 @@ func (s *statusReporter) StatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Place = uint32(slices.Index(s.latestProgress.Load().nextQueuedJobIDs, j.Job) + 1)
 	}
 	if recipe.CrossValidates() {
-		applyFoldsToStatus(j, record, s.control.Folds(j.Job))
+		applyFoldsToStatus(j, record, s.control.FoldJobs(j.Job))
 	}
 	top5 := recipe.Data.Classes > 5 && recipe.Data.Kind().Has(target.Ranking)
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
@@ -152,26 +152,26 @@ func finishedJobStatusText(r *api.JobRecord, stop job.EarlyStop) string {
 		}
 		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), apitext.Words(stop.Metric), by, r.Standing.Improved.GetEpoch()))
 	}
-	if control.UnrecordedBestStep(r) > 0 {
+	if control.UnrecordedBestCheckpointStep(r) > 0 {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))
 	}
 	return strings.Join(all, "; ")
 }
 
-// Status returns the cluster status: the Raft leader and term, the workers, and
+// ClusterStatus returns the cluster status: the Raft leader and term, the workers, and
 // one row for each replica. It queries every member over gRPC.
-func (s *statusReporter) Status(ctx context.Context) *api.ClusterStatus {
-	c := &api.ClusterStatus{Cluster: s.cfg.Cluster, ArithmeticVersion: job.ArithmeticVersion}
+func (s *statusReporter) ClusterStatus(ctx context.Context) *api.ClusterStatus {
+	c := &api.ClusterStatus{Cluster: s.cfg.ClusterName, ArithmeticVersion: job.ArithmeticVersion}
 	// Omit the cluster's UID if this replica has no Raft address, because
 	// no other coordinator can join such a cluster.
-	if !s.node.Alone() {
+	if !s.node.IsStandalone() {
 		c.Uid = s.members.clusterUID()
 	}
 	running := oldestActiveJobID(s.control)
 	// The call fails if the replica is stopping or ctx ends. The status
 	// then lacks the leader and the workers, but still lists the replicas.
 	_ = s.loop.call(ctx, func() {
-		c.Leader, c.Term = s.leadership.role.Leader, s.leadership.role.Term
+		c.Leader, c.Term = s.leadership.role.LeaderID, s.leadership.role.Term
 		c.Workers = s.registry.workerStatuses(s.jobs.assignedBlocks)
 	})
 	members := s.members.Members()
@@ -182,23 +182,23 @@ func (s *statusReporter) Status(ctx context.Context) *api.ClusterStatus {
 	return c
 }
 
-// Room is the memory limit of one coordinator or worker process in the cluster.
-type Room struct {
-	ID     string
-	Worker bool
-	// Memory is the number of bytes that the process may use, or 0 if the
+// ProcessMemoryLimit is the memory limit of one coordinator or worker process in the cluster.
+type ProcessMemoryLimit struct {
+	ID       string
+	IsWorker bool
+	// LimitBytes is the number of bytes that the process may use, or 0 if the
 	// process reports no limit.
-	Memory int64
+	LimitBytes int64
 }
 
-// Room returns the memory limits of the coordinators that answer a status
+// MemoryLimits returns the memory limits of the coordinators that answer a status
 // query, and of the workers that have sent a heartbeat recently.
-func (s *statusReporter) Room(ctx context.Context) []Room {
-	var all []Room
+func (s *statusReporter) MemoryLimits(ctx context.Context) []ProcessMemoryLimit {
+	var all []ProcessMemoryLimit
 	members := s.members.Members()
 	for i, resp := range s.members.queryStatuses(ctx, members, &api.HeldRequest{}) {
 		if resp != nil {
-			all = append(all, Room{ID: members[i].ID, Memory: int64(resp.Memory)})
+			all = append(all, ProcessMemoryLimit{ID: members[i].ID, LimitBytes: int64(resp.Memory)})
 		}
 	}
 	// The error is ignored: a replica that is stopping reports no workers.
@@ -210,7 +210,7 @@ func (s *statusReporter) Room(ctx context.Context) []Room {
 // or "" if no job is active. The replicas' progress is compared by their steps
 // in that job.
 func oldestActiveJobID(c *control.FSM) string {
-	if active := c.Active(); len(active) > 0 {
+	if active := c.ActiveJobs(); len(active) > 0 {
 		return active[0].Submit.Job
 	}
 	return ""

@@ -76,11 +76,11 @@ type trainStateInfo struct {
 	workersWithState []swarm.Source
 }
 
-// StateSwarm returns the swarm through which a worker downloads a job's
+// TrainStateSwarm returns the swarm through which a worker downloads a job's
 // training state, peer to peer. The swarm's snapshot is at least as new as this
 // replica's state at the time of the call. The snapshot stays in memory until
 // ctx ends, so the caller must cancel ctx. The error is a gRPC status.
-func (s *replicaService) StateSwarm(ctx context.Context, jobID string) (*swarm.Swarm, error) {
+func (s *replicaService) TrainStateSwarm(ctx context.Context, jobID string) (*swarm.Swarm, error) {
 	var current trainStateInfo
 	if err := s.withTrainState(ctx, jobID, func(ts *state.TrainState) { current = s.trainStateInfoOf(jobID, ts) }); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (s *replicaService) StateSwarm(ctx context.Context, jobID string) (*swarm.S
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
 	if g.err == nil && g.snapshotStep == current.step {
-		g.swarm.Hold(current.workersWithState)
+		g.swarm.AddSeeders(current.workersWithState)
 	}
 	return g.swarm, g.err
 }
@@ -118,18 +118,18 @@ func (s *replicaService) withTrainState(ctx context.Context, jobID string, f fun
 	case err != nil:
 		return status.Error(codes.Unavailable, err.Error())
 	case !held:
-		return status.Errorf(codes.FailedPrecondition, "replica %s holds no state of job %s: ask another one", s.cfg.ID, jobID)
+		return status.Errorf(codes.FailedPrecondition, "replica %s holds no state of job %s: ask another one", s.cfg.ReplicaID, jobID)
 	}
 	return nil
 }
 
 func (s *replicaService) trainStateInfoOf(jobID string, ts *state.TrainState) trainStateInfo {
-	p, now := trainStateInfo{step: ts.Step(), chainHash: ts.Chain(), sizeBytes: ts.StateBytes()}, s.registry.clock()
+	p, now := trainStateInfo{step: ts.Step(), chainHash: ts.ChainHash(), sizeBytes: ts.StateBytes()}, s.registry.clock()
 	for name, w := range s.registry.workers {
 		h := w.Heartbeat
 		hasState := w.Job == jobID && h.Ready && h.Step == uint64(p.step)
 		if hasState && now-w.HeartbeatAt < maxSnapshotSourceHeartbeatAge {
-			p.workersWithState = append(p.workersWithState, swarm.Source{Worker: name, Address: h.Address})
+			p.workersWithState = append(p.workersWithState, swarm.Source{WorkerID: name, Address: h.Address})
 		}
 	}
 	return p
@@ -204,29 +204,29 @@ func (s *replicaService) createGroupSwarm(g *transferGroup, jobID string, bytes 
 		snapshot, holders = ts.DeferredSnapshot(), s.trainStateInfoOf(jobID, ts).workersWithState
 		s.transferGroups.mu.Lock()
 		defer s.transferGroups.mu.Unlock()
-		g.snapshotTakenAt, g.snapshotStep, g.snapshotChainHash = time.Now(), ts.Step(), ts.Chain()
+		g.snapshotTakenAt, g.snapshotStep, g.snapshotChainHash = time.Now(), ts.Step(), ts.ChainHash()
 	})
 	if err != nil {
 		return nil, err
 	}
 	made := newSnapshotSwarm(jobID, snapshot())
-	made.Hold(holders)
+	made.AddSeeders(holders)
 	return made, nil
 }
 
 func newSnapshotSwarm(jobID string, c *state.Snapshot) *swarm.Swarm {
-	head := &api.SwarmHead{Name: c.Name(jobID), Step: uint64(c.Step), Chain: c.Chain[:], Bytes: uint64(c.State.Bytes())}
-	made := swarm.New(head, func(piece int) ([]byte, error) { return c.Append(nil, piece), nil })
-	sums := make([]digest.Sum, c.Pieces())
+	head := &api.SwarmHead{Name: c.SwarmName(jobID), Step: uint64(c.Step), Chain: c.ChainHash[:], Bytes: uint64(c.State.Bytes())}
+	made := swarm.New(head, func(piece int) ([]byte, error) { return c.AppendPiece(nil, piece), nil })
+	sums := make([]digest.Sum, c.PieceCount())
 	threads.Split(len(sums), 4, func(low, high int) {
 		var buffer []byte
 		for piece := low; piece < high; piece++ {
-			buffer = c.Append(buffer[:0], piece)
+			buffer = c.AppendPiece(buffer[:0], piece)
 			sums[piece] = digest.Of(buffer)
 		}
 	})
 	for _, sum := range sums {
-		made.Add(sum, swarm.PieceBytes(c.State.Bytes()))
+		made.AddPiece(sum, swarm.PieceBytes(c.State.Bytes()))
 	}
 	made.Seal(nil)
 	return made

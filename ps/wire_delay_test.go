@@ -24,7 +24,7 @@ type receiver struct {
 // waited ticks until now, and then takes a message.
 func (r *receiver) waited(now, sent time.Duration) time.Duration {
 	for r.out.Now < now {
-		r.out.Begin(min(now, r.out.Now+wire.TickInterval))
+		r.out.BeginEvent(min(now, r.out.Now+wire.TickInterval))
 	}
 	return r.clock.Measure(&r.out, uint64(sent))
 }
@@ -52,7 +52,7 @@ func TestClockIgnoresWhatIsNoQueue(t *testing.T) {
 		"no time":          func(r *receiver) time.Duration { return r.waited(first+time.Second, 0) },
 		"another clock":    func(r *receiver) time.Duration { return r.waited(first+2*maxDelay, first+1) },
 		"a pause of the receiver": func(r *receiver) time.Duration {
-			r.out.Begin(first + time.Second)
+			r.out.BeginEvent(first + time.Second)
 			return r.waited(r.out.Now, first+1)
 		},
 	} {
@@ -75,7 +75,7 @@ func TestDelayRisesAtOnceAndFades(t *testing.T) {
 		{2 * delayLasts, 150, 300},
 		{1000 * delayLasts, 0, 0},
 	} {
-		d.Add(s.now, s.waited)
+		d.Observe(s.now, s.waited)
 		if got := d.TimeoutMargin(s.now); got != s.margin {
 			t.Errorf("%+v: margin %v", s, got)
 		}

@@ -155,7 +155,7 @@ func (reg *workerRegistry) markAlive(worker string) {
 func (reg *workerRegistry) recordProblem(worker, incarnation, problem string) {
 	key := worker + " " + incarnation
 	before := reg.problemReports[key]
-	malformed := bus.CheckName(worker) != nil || len(incarnation) > protocol.MaxIncarnationBytes || len(problem) > wire.MaxProblemBytes
+	malformed := bus.CheckName(worker) != nil || len(incarnation) > protocol.MaxIncarnationBytes || len(problem) > wire.MaxErrorTextBytes
 	exceedsLimit := before == nil && len(reg.problemReports) >= maxTrackedProblemWorkers
 	if malformed || exceedsLimit {
 		return
@@ -266,11 +266,11 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 
 // memoryLimits returns the memory limit of each worker whose last heartbeat is
 // younger than maxRecentHeartbeatAge.
-func (reg *workerRegistry) memoryLimits() []Room {
-	var all []Room
+func (reg *workerRegistry) memoryLimits() []ProcessMemoryLimit {
+	var all []ProcessMemoryLimit
 	for _, name := range slices.Sorted(maps.Keys(reg.workers)) {
 		if w := reg.workers[name]; reg.clock()-w.HeartbeatAt < maxRecentHeartbeatAge {
-			all = append(all, Room{ID: name, Worker: true, Memory: int64(w.Heartbeat.Memory)})
+			all = append(all, ProcessMemoryLimit{ID: name, IsWorker: true, LimitBytes: int64(w.Heartbeat.Memory)})
 		}
 	}
 	return all

@@ -254,7 +254,7 @@ func (w *calibrator) score(ctx context.Context, s selection, l labelling, summar
 	classes := w.Net.Classes()
 	err := w.blocks(ctx, s, l, func(b block) error {
 		scores, features := make([]float32, len(b.labels)*classes), make([]float32, len(b.labels)*w.features)
-		w.pass.Both(b.images, scores, features)
+		w.pass.ScoresAndFeatures(b.images, scores, features)
 		if !floats.Finite(scores) {
 			return errDiverged
 		}
@@ -281,7 +281,7 @@ func (t *Network) EachOutput(ctx context.Context, pool *kernels.Pool, set *core.
 	w := calibrator{Network: t, pool: pool, pass: network.NewRun(pool), features: network.FeatureLen()}
 	return w.blocks(ctx, selection{set: set}.of(examples), labels, func(b block) error {
 		scores, features := make([]float32, len(b.labels)*classes), make([]float32, len(b.labels)*w.features)
-		w.pass.Both(b.images, scores, features)
+		w.pass.ScoresAndFeatures(b.images, scores, features)
 		for i, k := range b.indices {
 			see(k, scores[i*classes:][:classes], features[i*w.features:][:w.features])
 		}

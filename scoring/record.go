@@ -128,5 +128,5 @@ func Start(dir string, from job.Start) (*core.Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	return state.StoredBlob(store.Store, from)
+	return state.OpenStartBlob(store.Store, from)
 }

@@ -83,7 +83,7 @@ func (p *previousRun) matchScales(j gather.Job) error {
 	if err != nil || net.NumParams() != len(p.state.Params) { // start refuses another network
 		return err
 	}
-	head, err := outputs.HeadOf(model.Layers(m.Classes), net)
+	head, err := outputs.FindRegressionHead(model.Layers(m.Classes), net)
 	if err != nil {
 		return nil // no weights can do that, so the training adapts the network
 	}
@@ -94,9 +94,9 @@ func (p *previousRun) matchScales(j gather.Job) error {
 		}
 	}
 	if average := p.state.Model(); &average[0] != &p.state.Params[0] {
-		head.Convert(average, from, m.Scales)
+		head.ConvertTargetScales(average, from, m.Scales)
 	}
-	head.Convert(p.state.Params, from, m.Scales)
+	head.ConvertTargetScales(p.state.Params, from, m.Scales)
 	return nil
 }
 

@@ -141,8 +141,8 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, Cluster: runs.ClusterName, Threads: s.Threads, Beside: s.Workers, Data: sets.open, Places: sets.places, Features: kept(), Scores: s.scores,
-			Keys: ring, Replicas: cl.Connections, Log: log.With(zap.String("worker", id)),
+			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationScores: s.scores,
+			TLSKeys: ring, CoordinatorConns: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return localworker.Work(ctx, server, cfg) })
 	}

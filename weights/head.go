@@ -79,7 +79,7 @@ func (s *Source) KnowsTask(m data.Manifest) bool {
 // keepsHead reports whether a layer of the classifier starts from a file's layer.
 func (t recipient) keepsHead(from *layer) bool {
 	if t.classes.rows == nil {
-		return !t.classes.renewed && from.dims()[0] == outputs.Count(t.net)
+		return !t.classes.renewed && from.dims()[0] == outputs.NumHeadOutputs(t.net)
 	}
 	mixing := 0 // in a second such layer, as in NiN, the columns would have to move too
 	for _, other := range t.layers {
@@ -87,7 +87,7 @@ func (t recipient) keepsHead(from *layer) bool {
 			mixing++
 		}
 	}
-	return mixing == 1 && from.dims()[0] == t.classes.outputs && outputs.Count(t.net) == t.net.Classes()
+	return mixing == 1 && from.dims()[0] == t.classes.outputs && outputs.NumHeadOutputs(t.net) == t.net.Classes()
 }
 
 // takesHead reports whether the classifier starts from given weights.
@@ -97,14 +97,14 @@ func (p *mapping) takesHead() bool {
 
 // opposes reports whether the source and a recipe each have one logit, but for different classes.
 func (s *Source) opposes(r job.Recipe) bool {
-	given, hasOne := outputs.LogitOf(s.recipe.Layers)
-	wanted, wantsOne := outputs.LogitOf(r.Layers)
+	given, hasOne := outputs.SingleLogitClass(s.recipe.Layers)
+	wanted, wantsOne := outputs.SingleLogitClass(r.Layers)
 	return hasOne && wantsOne && given != wanted
 }
 
 // logitNotes says which class a network's one logit stands for, unless that is label 1.
 func logitNotes(r job.Recipe, classes []string) notice.List {
-	if class, ok := outputs.LogitOf(r.Layers); ok && classes[class] != "1" {
+	if class, ok := outputs.SingleLogitClass(r.Layers); ok && classes[class] != "1" {
 		return notice.List{notice.Notef("one_logit", "the network has one output, which is high for the class %.80q and low for %.80q", classes[class], classes[1-class])}
 	}
 	return nil

@@ -224,7 +224,7 @@ func keepsStatistics(r job.Recipe) bool {
 // p may be nil.
 func (l *loader) fill(p *mapping) error {
 	params := l.given.Params
-	state.MarkAbsent(params)
+	state.MarkWeightsAbsent(params)
 	if p != nil {
 		notes, err := l.source.suit(&l.Resolution, p, l.set.Manifest.Channels)
 		if err != nil {

@@ -109,7 +109,7 @@ func (l *loader) renewHead(cause string) {
 		return
 	}
 	for _, t := range head {
-		state.MarkAbsent(l.given.Params[t.Offset:][:t.Len])
+		state.MarkWeightsAbsent(l.given.Params[t.Offset:][:t.Len])
 	}
 	l.Notices.Add(notice.Notef("renewed_head", "%s starts from new weights, because %s", listed(names), cause))
 }

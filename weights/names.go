@@ -41,7 +41,7 @@ func spell(file []*layer, prefix string) (extraEpsilon float32) {
 			renames, extraEpsilon = append(renames, d.renames...), max(extraEpsilon, d.extraEpsilon)
 		}
 	}
-	rename := zoo.Renamer(renames)
+	rename := zoo.NewRenamer(renames)
 	for _, l := range file {
 		l.spelled = rename(strings.TrimPrefix(unwrapped(l.name), prefix))
 	}
@@ -58,7 +58,7 @@ func positionsOf(file []*layer) map[*layer][]string {
 			renames = m.Names.Order
 		}
 	}
-	all, rename := map[*layer][]string{}, zoo.Renamer(renames)
+	all, rename := map[*layer][]string{}, zoo.NewRenamer(renames)
 	for _, l := range file {
 		all[l] = token.FindAllString(rename(l.spelled), -1)
 	}

@@ -89,7 +89,7 @@ func (s *Source) convertedNetwork(f job.File) (n Network, err error) {
 	f.Input.Fit = cmp.Or(f.Input.Fit, job.FitSquash)
 	classes := s.Converted.Classes
 	if classes == 1 {
-		f.Layers, classes = outputs.WithLogit(f.Layers, 1), 2
+		f.Layers, classes = outputs.WithSingleLogitHead(f.Layers, 1), 2
 	}
 	if n.Recipe, err = s.publishedRecipe(f, s.Converted.Shape[0], classes); err != nil {
 		return n, err

@@ -23,7 +23,7 @@ func (s *Source) outputScales() []target.Scale {
 	if s.standardised {
 		return s.Scales
 	}
-	return outputs.InUnits(len(s.Scales))
+	return outputs.IdentityScales(len(s.Scales))
 }
 
 // standardise makes the source's whole network answer as its checkpoint did.
@@ -40,7 +40,7 @@ func (s *Source) standardise(n Network) error {
 	}
 	h, err := headOf(n.Recipe, net)
 	if err == nil {
-		h.Convert(n.Params, s.outputScales(), s.Scales)
+		h.ConvertTargetScales(n.Params, s.outputScales(), s.Scales)
 	}
 	return err
 }
@@ -89,7 +89,7 @@ func (l *loader) standardiseHead(p *mapping) error {
 		from, err = l.moduleScales()
 	}
 	if from != nil {
-		h.Convert(l.given.Params, from, to)
+		h.ConvertTargetScales(l.given.Params, from, to)
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func headOf(r job.Recipe, net *nn.Net) (outputs.Head, error) {
 	if err != nil {
 		return outputs.Head{}, err
 	}
-	return outputs.HeadOf(m.Layers(net.Classes()), net)
+	return outputs.FindRegressionHead(m.Layers(net.Classes()), net)
 }
 
 const (
@@ -131,7 +131,7 @@ func (l *loader) moduleScales() ([]target.Scale, error) {
 	case min(asGiven, inUnits) > farOff*guessing:
 		l.renewHead("the module's answers are far from these targets")
 	case inUnits < asGiven:
-		return outputs.InUnits(len(scales)), nil
+		return outputs.IdentityScales(len(scales)), nil
 	}
 	return nil, nil
 }

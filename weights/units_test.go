@@ -29,7 +29,7 @@ func TestHeadsOfRegression(t *testing.T) {
 		"no names":                  {Source{}, numeric, nil},
 		"for classes":               {Source{Classes: names, Scales: was}, data.Manifest{Classes: 2, ClassNames: names}, nil},
 		"other targets":             {Source{Classes: []string{"x", "y"}, Scales: was}, numeric, nil},
-		"an export":                 {Source{Classes: names, Scales: was}, numeric, outputs.InUnits(2)},
+		"an export":                 {Source{Classes: names, Scales: was}, numeric, outputs.IdentityScales(2)},
 		"one target of a run":       {Source{Classes: []string{"mass", "y"}, Scales: was, standardised: true}, numeric, []target.Scale{now[0], was[0]}},
 	} {
 		if h := c.given.headFor(c.set); h.renewed != (c.want == nil) || !slices.Equal(h.scales, c.want) {
@@ -77,7 +77,7 @@ func TestOneLogit(t *testing.T) {
 	const network = "model: {layers: [{type: flatten}, {type: linear, out: 1}, {type: %s}]}\nloss: binary-cross-entropy\n"
 	for want, positive := range []string{"positive: 0", ""} {
 		j, params := loaded(t, fmt.Sprintf(network, "sigmoid")+positive, source(t, "1=1x12"))
-		if class, ok := outputs.LogitOf(j.Recipe.Layers); !ok || class != want || len(j.Recipe.Layers) != 3 || params[0] != 1 {
+		if class, ok := outputs.SingleLogitClass(j.Recipe.Layers); !ok || class != want || len(j.Recipe.Layers) != 3 || params[0] != 1 {
 			t.Errorf("%q: the layers %v, and the first weight %v", positive, j.Recipe.Layers, params[0])
 		}
 		if again, _ := loaded(t, string(j.File.YAML()), source(t, "1=1x12")); again.Recipe.Hash() != j.Recipe.Hash() {

@@ -21,20 +21,20 @@ func (w *Worker) executeAction(a Action) {
 		w.sendDirect(a)
 	case Connect:
 		w.peerMesh.Connect(w.gate.clusterUID, a.Peers)
-	case Continue:
+	case ContinueEarlyUpdate:
 		w.startTask(func(context.Context) { w.postEvent(a) })
 	case JobLogLine:
 		a.Write(w.cfg.Log, zap.InfoLevel)
 	case bus.Rejection:
 		w.onMessageRejected(a)
-	case Join:
+	case PrepareJob:
 		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.Meter{BytesCounter: w.cfg.Metrics.DataBytes}
 		w.dataLoadMeter = meter
-		w.runJobTask(a.Job, func(context.Context) Event {
-			failpoint.PassIn(a.Job, failpoint.Build)
-			return w.prepareJob(prepareCtx, a.Job, meter)
+		w.runJobTask(a.JobID, func(context.Context) Event {
+			failpoint.PassIn(a.JobID, failpoint.Build)
+			return w.prepareJob(prepareCtx, a.JobID, meter)
 		})
-	case Drop:
+	case ReleaseJob:
 		w.jobSlot.abortPreparation()
 		w.dataLoadMeter = nil
 		if current := w.currentJob; current != nil {
@@ -46,12 +46,12 @@ func (w *Worker) executeAction(a Action) {
 		}
 	case FetchState:
 		current, skipSwarm := w.currentJob, w.fellBehindAfterStateFetch()
-		w.runJobTask(a.Job, func(ctx context.Context) Event { return w.fetchState(ctx, a.Job, current, skipSwarm) })
-	case Locate:
-		w.startStatusQuery(a.Job)
+		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchState(ctx, a.JobID, current, skipSwarm) })
+	case QueryCoordinatorStatus:
+		w.startStatusQuery(a.JobID)
 	case FetchGradient:
-		w.runJobTask(a.Job, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
-	case Compute:
+		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
+	case ComputeBlocks:
 		w.recorder.onComputeStarted(a.Step)
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runComputation(current, a) })
@@ -59,8 +59,8 @@ func (w *Worker) executeAction(a Action) {
 		w.recorder.endPhase(w.recorder.metrics.Waiting)
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runExtraction(current, a) })
-	case Listen:
-		w.setGradientSubscription(w.currentJob, a.On)
+	case SetGradientSubscription:
+		w.setGradientSubscription(w.currentJob, a.Subscribed)
 	default:
 		panic(fmt.Sprintf("worker: unknown action %T", a))
 	}
@@ -85,7 +85,7 @@ func (w *Worker) setGradientSubscription(lj *loadedJob, subscribed bool) {
 // because the worker may not take part in the cluster. It stores the last
 // heartbeat, so that repeatHeartbeatWhileBusy can send that heartbeat again.
 func (w *Worker) publish(a Send) {
-	if !w.gate.Out(w.uptime(), a.Message) {
+	if !w.gate.StampAndAllowOutgoing(w.uptime(), a.Message) {
 		w.lastHeartbeat.Store(nil)
 		a.Message.Buffer.Release()
 		return
@@ -108,7 +108,7 @@ func (w *Worker) publish(a Send) {
 // sendDirect sends a message over direct TCP connections, unless the
 // MessageGate blocks it because the worker may not take part in the cluster.
 func (w *Worker) sendDirect(a SendDirect) {
-	if !w.gate.Out(w.uptime(), a.Message) {
+	if !w.gate.StampAndAllowOutgoing(w.uptime(), a.Message) {
 		a.Message.Buffer.Release()
 		return
 	}

@@ -58,8 +58,8 @@ func (m *Machine) currentRoute() *allGatherRoute {
 // addRouteForPlan adds the all-gather route of a newly received plan, and updates the direct connections.
 func (m *Machine) addRouteForPlan() {
 	layout, before := m.plan.allReduceLayout, m.currentRoute()
-	r := &allGatherRoute{term: m.outbox.Term, planVersion: m.plan.version, layout: layout, peers: layoutPeers(m.cfg.Cluster, layout)}
-	r.selfIndex = slices.IndexFunc(layout.GetWorkers(), func(p *api.Peer) bool { return p.GetId() == m.cfg.Self })
+	r := &allGatherRoute{term: m.outbox.Term, planVersion: m.plan.version, layout: layout, peers: layoutPeers(m.cfg.ClusterName, layout)}
+	r.selfIndex = slices.IndexFunc(layout.GetWorkers(), func(p *api.Peer) bool { return p.GetId() == m.cfg.WorkerID })
 	if m.trainState != nil && len(layout.GetWorkers()) < len(before.layout.GetWorkers()) {
 		m.messageLossDetector.NoteSenderLost(m.trainState.Step())
 	}
@@ -109,7 +109,7 @@ func hasPeer(all []mesh.Peer, name string) bool {
 // returns at most wire.MaxUnreachablePeers names.
 func (m *Machine) unreachablePeers() (names []string) {
 	for _, p := range m.currentRoute().peers {
-		if len(names) < wire.MaxUnreachablePeers && slices.Contains(m.lastTick.Unreached, p.Name) {
+		if len(names) < wire.MaxUnreachablePeers && slices.Contains(m.lastTick.UnreachablePeers, p.Name) {
 			names = append(names, p.Name)
 		}
 	}
@@ -151,7 +151,7 @@ func (m *Machine) routeChunkViaOwner(r *allGatherRoute, msg bus.Message, ownerIn
 	m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_NONE, r.receiversFor(ownerIndex), true)
 	var relays []int
 	for group := range layout.Groups {
-		relays = append(relays, wire.Adder(layout, group, ownerIndex))
+		relays = append(relays, wire.ReducingWorkerIndex(layout, group, ownerIndex))
 	}
 	slices.Sort(relays)
 	m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_TO_GROUP, slices.Compact(relays), false)
@@ -168,7 +168,7 @@ func (r *allGatherRoute) receiversFor(chunkOwnerIndex int) (workers []int) {
 		}
 	}
 	for group, g := range layout.Groups {
-		if wire.Adder(layout, group, chunkOwnerIndex) == r.selfIndex {
+		if wire.ReducingWorkerIndex(layout, group, chunkOwnerIndex) == r.selfIndex {
 			for _, i := range g.Receivers {
 				workers = append(workers, int(i))
 			}
@@ -184,12 +184,12 @@ func (m *Machine) forwardChunk(r *allGatherRoute, msg bus.Message, ownerIndex in
 	var to []string
 	if includeReplicas {
 		for _, id := range r.layout.Replicas {
-			to = append(to, bus.ReplicaInbox(m.cfg.Cluster, id))
+			to = append(to, bus.ReplicaInbox(m.cfg.ClusterName, id))
 		}
 	}
 	for _, i := range workers {
-		if id := wire.Name(r.layout, i); id != "" && i != r.selfIndex {
-			to = append(to, bus.WorkerInbox(m.cfg.Cluster, id))
+		if id := wire.WorkerID(r.layout, i); id != "" && i != r.selfIndex {
+			to = append(to, bus.WorkerInbox(m.cfg.ClusterName, id))
 		}
 	}
 	if len(to) == 0 {
@@ -197,7 +197,7 @@ func (m *Machine) forwardChunk(r *allGatherRoute, msg bus.Message, ownerIndex in
 	}
 	p := msg.GetPart()
 	forwarded := &api.Part{RecipeHash: p.RecipeHash, Step: p.Step, Chain: p.Chain, Plan: p.Plan, First: p.First, Pass: forwarding, Owner: uint32(ownerIndex)}
-	msg.Envelope = &api.Envelope{Body: &api.Envelope_Part{Part: forwarded}, Term: msg.Term, Job: msg.Job, From: m.cfg.Self, Bf16: msg.Bf16, Exact: msg.Exact}
+	msg.Envelope = &api.Envelope{Body: &api.Envelope_Part{Part: forwarded}, Term: msg.Term, Job: msg.Job, From: m.cfg.WorkerID, Bf16: msg.Bf16, Exact: msg.Exact}
 	msg.Buffer.Retain()
 	m.outbox.Add(SendDirect{Step: int(p.Step), To: to, Message: msg})
 }

@@ -93,7 +93,7 @@ func checkAllReduceLayout(layout *api.Exchange, microBatches, denseFloats int) e
 		if int(s.Worker) >= len(layout.Workers) || !n.Valid(microBatches) || n.Low < end {
 			return fmt.Errorf("worker %d of %d is the source of %v, after micro-batch %d", s.Worker, len(layout.Workers), n, end)
 		}
-		if group := wire.Level(layout, i); group != wire.Top && (s.Low < layout.Groups[group].Low || s.High > layout.Groups[group].High) {
+		if group := wire.ReductionLevelOfInput(layout, i); group != wire.FinalReductionLevel && (s.Low < layout.Groups[group].Low || s.High > layout.Groups[group].High) {
 			return fmt.Errorf("source %v is in no group", n)
 		}
 		end = n.High
@@ -105,15 +105,15 @@ func checkAllReduceLayout(layout *api.Exchange, microBatches, denseFloats int) e
 // replays the chunks that were postponed because they arrived before their step or plan.
 func (m *Machine) restartAllReduceIfStale() {
 	ts, layout := m.trainState, m.plan.allReduceLayout
-	id := allReduceID{m.outbox.Term, m.plan.version, ts.Chain()}
+	id := allReduceID{m.outbox.Term, m.plan.version, ts.ChainHash()}
 	if id == m.allReduce.id {
 		return
 	}
 	m.allReduce = allReduceState{id: id}
 	t := ts.Step()
 	planUsesAllReduce := layout.GetOwners() > 0 && t >= m.plan.firstStep
-	if planUsesAllReduce && t < m.job.Sequence.Len() && ts.GradientLen(t) > 0 {
-		if err := checkAllReduceLayout(layout, m.job.Recipe.MicroBatches, ts.Form().Sums); err != nil {
+	if planUsesAllReduce && t < m.job.StepSequence.Len() && ts.GradientLen(t) > 0 {
+		if err := checkAllReduceLayout(layout, m.job.Recipe.MicroBatches, ts.GradientForm().Sums); err != nil {
 			m.outbox.Add(bus.Rejection{Kind: "plan", From: m.plan.leaderID, Err: err})
 		} else {
 			m.beginAllReduce(layout)
@@ -142,11 +142,11 @@ func (m *Machine) beginAllReduce(layout *api.Exchange) {
 // sums the chunk. It also broadcasts the inputs and output gradients of large
 // fully connected layers, which are not summed.
 func (m *Machine) scatterPartialGradients() {
-	e, denseFloats := &m.allReduce, m.trainState.Form().Sums
+	e, denseFloats := &m.allReduce, m.trainState.GradientForm().Sums
 	for i := range e.partials {
 		s := &e.partials[i]
 		result := m.results.findResult(s.block)
-		if result == nil || result.From > denseFloats {
+		if result == nil || result.FinishedFromOffset > denseFloats {
 			continue
 		}
 		if !s.gradientFactorsSent {
@@ -154,8 +154,8 @@ func (m *Machine) scatterPartialGradients() {
 			m.broadcastGradientFactors(s.sourceIndex, result)
 		}
 		for ; s.unsentChunks > 0; s.unsentChunks-- {
-			low, high := wire.Chunk(e.layout, denseFloats, s.unsentChunks-1)
-			if low < result.From && !m.cfg.Mutations.SendEarly {
+			low, high := wire.ChunkRange(e.layout, denseFloats, s.unsentChunks-1)
+			if low < result.FinishedFromOffset && !m.cfg.Mutations.SendUnfinishedChunks {
 				break
 			}
 			if low < high {
@@ -175,14 +175,14 @@ func (m *Machine) broadcastGradientFactors(sourceIndex int, result *blockResult)
 	via := owner
 	if owner >= int(layout.Owners) {
 		owner = sourceIndex % int(layout.Owners)
-		via = wire.Adder(layout, wire.Level(layout, sourceIndex), owner)
+		via = wire.ReducingWorkerIndex(layout, wire.ReductionLevelOfInput(layout, sourceIndex), owner)
 	}
-	form, before := m.trainState.Form(), 0
-	if result.Node.Low > 0 {
-		before = state.ExampleCount(m.job.Sequence, result.Step, 0, result.Node.Low)
+	form, before := m.trainState.GradientForm(), 0
+	if result.Block.Low > 0 {
+		before = state.ExampleCount(m.job.StepSequence, result.Step, 0, result.Block.Low)
 	}
 	first := form.Len(before)
-	for part := range slices.Chunk(form.Rows(result.Data), state.DirectChunkFloats(m.cfg.ChunkFloats)) {
+	for part := range slices.Chunk(form.Rows(result.Data), state.ChunkFloatsForAllReduce(m.cfg.ChunkFloats)) {
 		m.broadcastChunk(owner, via, first, part, result.Buffer)
 		first += len(part)
 	}
@@ -191,12 +191,12 @@ func (m *Machine) broadcastGradientFactors(sourceIndex int, result *blockResult)
 // sendToReducer sends one chunk of a partial gradient, or of a group's sum, to the worker that sums that
 // chunk. If that worker is this one, the chunk is handled locally.
 func (m *Machine) sendToReducer(inputIndex, chunkIndex, offset int, data []float32, buffer *floats.Buffer) {
-	e, chain := &m.allReduce, m.trainState.Chain()
-	msg := m.outbox.Message(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
+	e, chain := &m.allReduce, m.trainState.ChainHash()
+	msg := m.outbox.BuildMessage(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
 		Step: uint64(m.trainState.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(inputIndex), Chunk: uint32(chunkIndex),
 	}}}, offset, data, buffer)
-	if to := wire.Adder(e.layout, wire.Level(e.layout, inputIndex), chunkIndex%int(e.layout.Owners)); to != e.selfIndex {
-		m.outbox.Add(SendDirect{Step: m.trainState.Step(), To: []string{bus.WorkerInbox(m.cfg.Cluster, wire.Name(e.layout, to))}, Message: msg})
+	if to := wire.ReducingWorkerIndex(e.layout, wire.ReductionLevelOfInput(e.layout, inputIndex), chunkIndex%int(e.layout.Owners)); to != e.selfIndex {
+		m.outbox.Add(SendDirect{Step: m.trainState.Step(), To: []string{bus.WorkerInbox(m.cfg.ClusterName, wire.WorkerID(e.layout, to))}, Message: msg})
 		return
 	}
 	m.handleMessage(msg)
@@ -206,13 +206,13 @@ func (m *Machine) sendToReducer(inputIndex, chunkIndex, offset int, data []float
 // broadcastChunk delivers a finished range of the step's gradient to all workers and replicas, including
 // this worker. routeChunkViaOwner chooses the path.
 func (m *Machine) broadcastChunk(ownerIndex, viaWorkerIndex, offset int, data []float32, buffer *floats.Buffer) {
-	t, chain := m.trainState.Step(), m.trainState.Chain()
-	p := &api.Part{RecipeHash: m.job.Hash[:], Step: uint64(t), Chain: chain[:], Plan: m.plan.version, First: uint64(offset)}
-	m.routeChunkViaOwner(m.currentRoute(), m.outbox.Message(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, offset, data, buffer), ownerIndex, viaWorkerIndex)
+	t, chain := m.trainState.Step(), m.trainState.ChainHash()
+	p := &api.Part{RecipeHash: m.job.RecipeHash[:], Step: uint64(t), Chain: chain[:], Plan: m.plan.version, First: uint64(offset)}
+	m.routeChunkViaOwner(m.currentRoute(), m.outbox.BuildMessage(&api.Envelope{Body: &api.Envelope_Part{Part: p}}, offset, data, buffer), ownerIndex, viaWorkerIndex)
 	buffer.Release()
 	// The error is ignored, because this worker may already have received
 	// the same chunk in an earlier attempt at the all-reduce.
-	_ = m.trainState.AddPart(p, data)
+	_ = m.trainState.AddReducedChunk(p, data)
 }
 
 // compareWithCurrentPlan returns −1, 0 or +1 if the leader's plan (its
@@ -225,7 +225,7 @@ func (m *Machine) compareWithCurrentPlan(term, planVersion uint64) int {
 // postponeChunk buffers an all-reduce message that arrived before its step or plan, until the next
 // all-reduce begins. It drops the message if the buffer is full.
 func (m *Machine) postponeChunk(msg bus.Message) {
-	if len(m.postponedChunks) < maxPostponedMessages && !m.cfg.Mutations.DropAddends {
+	if len(m.postponedChunks) < maxPostponedMessages && !m.cfg.Mutations.DropEarlyChunks {
 		msg.Buffer.Retain()
 		m.postponedChunks = append(m.postponedChunks, msg)
 	}
@@ -240,7 +240,7 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 	e, t := &m.allReduce, uint64(m.trainState.Step())
 	planOrder := m.compareWithCurrentPlan(msg.Term, header.Plan)
 	switch {
-	case planOrder < 0 && !m.cfg.Mutations.AnyPlan:
+	case planOrder < 0 && !m.cfg.Mutations.AcceptStalePlanChunks:
 		return bus.StaleTerm
 	case header.Step < t || header.Step > t+state.MaxBufferedGradients:
 		return bus.WrongStep
@@ -252,8 +252,8 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 	case e.layout == nil:
 		return bus.Unexpected
 	}
-	level, owner := wire.Level(e.layout, int(min(header.Source, math.MaxInt32))), int(header.Chunk%e.layout.Owners)
-	if e.selfIndex < 0 || wire.Adder(e.layout, level, owner) != e.selfIndex {
+	level, owner := wire.ReductionLevelOfInput(e.layout, int(min(header.Source, math.MaxInt32))), int(header.Chunk%e.layout.Owners)
+	if e.selfIndex < 0 || wire.ReducingWorkerIndex(e.layout, level, owner) != e.selfIndex {
 		return bus.Unexpected
 	}
 	if e.reducersByLevel[level] == nil {
@@ -264,7 +264,7 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 		return err
 	}
 	defer sum.Release()
-	if level == wire.Top {
+	if level == wire.FinalReductionLevel {
 		m.broadcastChunk(owner, owner, first, sum.Floats, sum)
 	} else {
 		m.sendToReducer(len(e.layout.Sources)+level, int(header.Chunk), first, sum.Floats, sum)
@@ -281,6 +281,6 @@ func (m *Machine) maybeStartOptimizerEarly() {
 	busy := len(m.blocksInProgress) > 0 || m.earlyUpdateEventPending
 	if updatesEarly && !busy && m.trainState.UpdateFromArrivedChunks() {
 		m.earlyUpdateEventPending = true
-		m.outbox.Add(Continue{})
+		m.outbox.Add(ContinueEarlyUpdate{})
 	}
 }

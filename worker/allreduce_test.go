@@ -17,7 +17,7 @@ const (
 func unchanged[T any](T) {}
 
 // allReducePlan lets w1 and w2 compute one half each. w1 owns chunks 0 and 2.
-func allReducePlan(change func(*api.Exchange)) Received {
+func allReducePlan(change func(*api.Exchange)) MessageReceived {
 	ev := planFor(1, allReduceVersion, 0, 2)
 	ev.GetPlan().Exchange = &api.Exchange{
 		Replicas: []string{"r1"}, Workers: []*api.Peer{{Id: "w1", Address: "w1:1"}, {Id: "w2", Address: "w2:1"}},
@@ -28,16 +28,16 @@ func allReducePlan(change func(*api.Exchange)) Received {
 }
 
 // addendOf is w2's addend for chunk 0 under allReducePlan.
-func addendOf(ts *state.TrainState, floats int, change func(*api.Addend)) Received {
-	chain := ts.Chain()
+func addendOf(ts *state.TrainState, floats int, change func(*api.Addend)) MessageReceived {
+	chain := ts.ChainHash()
 	header := &api.Addend{Step: uint64(ts.Step()), Chain: chain[:], Plan: allReduceVersion, Source: 1}
 	change(header)
 	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Addend{Addend: header}}, make([]float32, floats))
 }
 
 // partOf is w2's mean of chunk 1 under allReducePlan.
-func partOf(ts *state.TrainState, floats int, change func(*api.Part)) Received {
-	hash, chain := ts.Job().Hash, ts.Chain()
+func partOf(ts *state.TrainState, floats int, change func(*api.Part)) MessageReceived {
+	hash, chain := ts.Job().RecipeHash, ts.ChainHash()
 	p := &api.Part{RecipeHash: hash[:], Step: uint64(ts.Step()), Chain: chain[:], Plan: allReduceVersion, First: allReduceChunk}
 	change(p)
 	return from("w2", 1, &api.Envelope{Body: &api.Envelope_Part{Part: p}}, make([]float32, floats))

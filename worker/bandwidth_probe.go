@@ -25,7 +25,7 @@ const (
 // bandwidthProbeState is the worker's state for the probes with which the leader measures the bandwidth
 // of links. A probe is a burst of messages whose arrival times the receiver measures.
 type bandwidthProbeState struct {
-	burstTimer    wire.BurstTimer
+	burstTimer    wire.BandwidthProbeTimer
 	peers         []mesh.Peer
 	lastRequestAt time.Duration
 }
@@ -34,11 +34,11 @@ type bandwidthProbeState struct {
 // the worker times it and reports the result to the leader. Otherwise the message is the leader's request
 // to connect to a peer, to send a burst, or both.
 func (m *Machine) handleBandwidthProbe(msg bus.Message, probe *api.Gauge) error {
-	leader := bus.ReplicaInbox(m.cfg.Cluster, m.plan.leaderID)
+	leader := bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID)
 	switch {
 	case probe.Messages > 0:
-		if result := m.bandwidthProbe.burstTimer.Add(m.outbox.Now, msg); result != nil {
-			m.outbox.SendBurstControl(leader, result)
+		if result := m.bandwidthProbe.burstTimer.ObserveMessage(m.outbox.Now, msg); result != nil {
+			m.outbox.SendProbeControl(leader, result)
 		}
 		return nil
 	case msg.From != m.plan.leaderID:
@@ -49,10 +49,10 @@ func (m *Machine) handleBandwidthProbe(msg bus.Message, probe *api.Gauge) error 
 	if !probe.Last {
 		return nil
 	}
-	if probe.MessageFloats == 0 || probe.MessageFloats > wire.BurstMessageFloats || probe.Floats > probe.MessageFloats*wire.MaxBurstMessages {
+	if probe.MessageFloats == 0 || probe.MessageFloats > wire.MaxProbeMessageFloats || probe.Floats > probe.MessageFloats*wire.MaxProbeMessages {
 		return fmt.Errorf("a burst of %d floats in messages of %d", probe.Floats, probe.MessageFloats)
 	}
-	m.outbox.SendBurst(leader, probe)
+	m.outbox.SendProbeTraffic(leader, probe)
 	return nil
 }
 

@@ -15,8 +15,8 @@ import (
 	"convoy/ps/wire"
 )
 
-func (m *Machine) handleFetchedGradient(ev FetchedGradient) {
-	if ev.Job != m.outbox.Job {
+func (m *Machine) handleFetchedGradient(ev GradientFetched) {
+	if ev.JobID != m.outbox.JobID {
 		return
 	}
 	m.catchUpFetchInFlight = false
@@ -53,7 +53,7 @@ func (m *Machine) applyReadyGradients() {
 		m.trainState.Apply(g)
 		// A worker drops the ledger rows of applied steps immediately. Only
 		// replicas must keep them until Raft commits them.
-		m.trainState.DropRowsBefore(m.trainState.Step())
+		m.trainState.DropLedgerRowsBefore(m.trainState.Step())
 		if len(m.results.computed) > 0 && m.trainState.Step() > m.joinedAtStep+1 {
 			m.consecutivePanics = 0
 		}
@@ -73,11 +73,11 @@ func (m *Machine) handleStateMismatch(err error) {
 		return
 	case m.stepAfterFetchedGradient != t+1:
 		m.catchUpFetchInFlight = true
-		m.outbox.Add(FetchGradient{m.outbox.Job, t})
+		m.outbox.Add(FetchGradient{m.outbox.JobID, t})
 		return
 	}
 	m.stateMismatchCount++
-	m.outbox.Add(logs.Event("fetching the state", zap.String("job", m.outbox.Job), zap.Int("step", t), zap.Error(err)))
+	m.outbox.Add(logs.Event("fetching the state", zap.String("job", m.outbox.JobID), zap.Int("step", t), zap.Error(err)))
 	if m.stateMismatchCount > 1 {
 		m.jobBlockedReason = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
 	}
@@ -102,7 +102,7 @@ func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
 // handleCoordinatorStatus handles a coordinator's response about the current leader. It also detects a cluster
 // whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale forever.
 func (m *Machine) handleCoordinatorStatus(r *api.HeldResponse) {
-	if r.Cluster == m.cfg.Cluster && r.Uid != "" {
+	if r.Cluster == m.cfg.ClusterName && r.Uid != "" {
 		if lineage.Differ(m.clusterUID, r.Uid) {
 			m.resetForNewCluster()
 		}
@@ -139,16 +139,16 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 	switch {
 	case term < m.outbox.Term:
 		return bus.StaleTerm
-	case !bytes.Equal(h.RecipeHash, m.job.Hash[:]):
+	case !bytes.Equal(h.RecipeHash, m.job.RecipeHash[:]):
 		return bus.WrongRecipe
-	case h.Step > uint64(m.job.Sequence.Len()):
+	case h.Step > uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
 	m.leaderHeardAt, m.leaderStep, m.leaderGradientsSent = m.outbox.Now, int(h.Step), wire.GradientsSent(h)
 	m.recordQuarantinedWorkers(h.Quarantined)
 	m.earlyStopStep = cmp.Or(int(min(h.StopStep, h.Step)), m.earlyStopStep)
-	if chain := m.trainState.Chain(); m.leaderStep == m.trainState.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
-		m.outbox.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.outbox.Job), zap.Int("step", m.leaderStep)))
+	if chain := m.trainState.ChainHash(); m.leaderStep == m.trainState.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
+		m.outbox.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.outbox.JobID), zap.Int("step", m.leaderStep)))
 		m.stateInvalid = true
 		m.requestStateFetch()
 		return nil
@@ -164,7 +164,7 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 // that the step need not be computed again. This is safe, because the gradient of a step is deterministic.
 func (m *Machine) sendLastGradientToLeader(leader string) {
 	g := m.trainState.LastGradient()
-	if m.cfg.Mutations.DropGradient {
+	if m.cfg.Mutations.WithholdGradientFromNewLeader {
 		g = nil
 	}
 	if g == nil || g.Step() != m.leaderStep || len(m.blocksInProgress) > 0 {
@@ -177,12 +177,12 @@ func (m *Machine) sendLastGradientToLeader(leader string) {
 		}
 		return
 	}
-	to := bus.ReplicaInbox(m.cfg.Cluster, leader)
-	for i := int(g.Row.Chunks) - 1; i >= 0; i-- {
+	to := bus.ReplicaInbox(m.cfg.ClusterName, leader)
+	for i := int(g.LedgerRow.Chunks) - 1; i >= 0; i-- {
 		m.outbox.SendChunk(to, g, i)
 	}
-	if g.Row.Chunks == 0 {
-		m.outbox.SendRow(to, g.Row)
+	if g.LedgerRow.Chunks == 0 {
+		m.outbox.SendLedgerRow(to, g.LedgerRow)
 	}
 }
 
@@ -193,10 +193,10 @@ func (m *Machine) catchUpIfBehind() {
 	switch {
 	case m.catchUpFetchInFlight || m.leaderGradientsSent <= t:
 		m.messageLossDetector.Reset()
-	case !m.messageLossDetector.ShouldFetch(m.outbox.Now, m.trainState, m.leaderGradientsSent, m.lastTick.Received):
+	case !m.messageLossDetector.ShouldFetch(m.outbox.Now, m.trainState, m.leaderGradientsSent, m.lastTick.DirectBytesReceived):
 	case m.leaderStep == t+1:
 		m.catchUpFetchInFlight = true
-		m.outbox.Add(FetchGradient{m.outbox.Job, t})
+		m.outbox.Add(FetchGradient{m.outbox.JobID, t})
 	default:
 		m.requestStateFetch()
 	}
@@ -213,6 +213,6 @@ func (m *Machine) requestStateFetch() {
 		m.rejoinJob()
 	default:
 		m.catchUpFetchInFlight = true
-		m.outbox.Add(FetchState{m.outbox.Job})
+		m.outbox.Add(FetchState{m.outbox.JobID})
 	}
 }

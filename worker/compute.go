@@ -68,7 +68,7 @@ func (l *poolLock) waitBrieflyForContender() bool {
 
 // runComputation computes the requested blocks of micro-batches, and posts the results as events. Then,
 // while the leader finishes the step, it prefetches the inputs that the same plan needs in the next step.
-func (w *Worker) runComputation(lj *loadedJob, c Compute) {
+func (w *Worker) runComputation(lj *loadedJob, c ComputeBlocks) {
 	// Read the total time spent waiting for data before taking the pool's
 	// lock, because a prefetch may hold that lock while it waits for
 	// examples.
@@ -76,18 +76,18 @@ func (w *Worker) runComputation(lj *loadedJob, c Compute) {
 	lj.poolLock.acquire()
 	defer lj.poolLock.release()
 	w.runOnPool(lj, func() {
-		lj.computer.StopAt(c.Stop)
+		lj.computer.StopAt(c.EarlyStopStep)
 		lj.computer.Simulate(c.EvenShareMicroBatches, c.SchedulingDelay)
 		lj.dropStaleFeatures(c.FeatureCacheGeneration)
 		lj.computer.SetShare(c.AssignedRanges)
-		lj.computer.Schedule(c.Step, c.Nodes)
+		lj.computer.Schedule(c.Step, c.Blocks)
 		failpoint.Step(lj.ctx, lj.job.ID, c.Step)
-		lj.computeBlocks(lj.ctx, c, func(done Computed) {
+		lj.computeBlocks(lj.ctx, c, func(done BlockComputed) {
 			done.DataWaitTime = lj.dataLoadMeter.TotalWait() - waited
 			w.postEvent(done)
 		})
 	})
-	w.postEvent(Idle{})
+	w.postEvent(ComputationFinished{})
 	// On a single core, yield so that the event loop sends the computed
 	// results before prefetching starts.
 	runtime.Gosched()
@@ -135,21 +135,21 @@ func (w *Worker) runOnPool(lj *loadedJob, f func()) {
 // computeBlocks computes the blocks of micro-batches one after the other. For each block it posts the
 // finished tail of the gradient during the backward pass, and then the complete result. Each result gets a
 // separate buffer, because the bus and a leader in the same process share that memory.
-func (lj *loadedJob) computeBlocks(ctx context.Context, c Compute, post func(Computed)) {
-	for _, n := range c.Nodes {
+func (lj *loadedJob) computeBlocks(ctx context.Context, c ComputeBlocks, post func(BlockComputed)) {
+	for _, n := range c.Blocks {
 		if ctx.Err() != nil {
 			return
 		}
-		done := Computed{Step: c.Step, Node: n}
+		done := BlockComputed{Step: c.Step, Block: n}
 		length := lj.computer.GradientLen(c.Step, n)
-		if c.Answers {
+		if c.WantPredictions {
 			length = lj.computer.PredictionsLen(c.Step, n)
 		}
 		if length > 0 {
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		done.Sums = lj.computer.ComputeBlock(lj.computer.Params(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
+		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.Params(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
 		if ctx.Err() != nil {
 			// The job was cancelled during the computation, so the partial gradient
 			// is invalid and is not posted.
@@ -162,9 +162,9 @@ func (lj *loadedJob) computeBlocks(ctx context.Context, c Compute, post func(Com
 // newProgressCallback returns a callback for the backward pass. The callback posts the unfinished result
 // whenever another chunk of the gradient is final, so that sending overlaps with computation. It is nil if
 // the result fits in one chunk, or holds predictions instead of a gradient.
-func newProgressCallback(ctx context.Context, c Compute, progress Computed, post func(Computed)) func(finalFromOffset int) {
+func newProgressCallback(ctx context.Context, c ComputeBlocks, progress BlockComputed, post func(BlockComputed)) func(finalFromOffset int) {
 	chunks := state.ChunkCount(len(progress.Data), c.ChunkFloats)
-	if chunks < 2 || c.Answers {
+	if chunks < 2 || c.WantPredictions {
 		return nil
 	}
 	// last is the index of the highest gradient chunk that the backward
@@ -184,7 +184,7 @@ func newProgressCallback(ctx context.Context, c Compute, progress Computed, post
 		// Progress is posted only if another gradient chunk is finished. A
 		// cancelled job posts nothing, because its results are invalid.
 		if last < before && ctx.Err() == nil {
-			progress.From = finalFromOffset
+			progress.FinishedFromOffset = finalFromOffset
 			post(progress)
 		}
 	}

@@ -33,7 +33,7 @@ func (s slow) Example(i int, pixels []byte) int {
 // TestJobsTakeTurns: a job that was dropped may still prepare inputs when the next one
 // begins to compute on the same pool.
 func TestJobsTakeTurns(t *testing.T) {
-	w, err := New(Config{ID: "w", Cluster: "c", Threads: 2, Replicas: func() []grpc.ClientConnInterface { return []grpc.ClientConnInterface{nil} }})
+	w, err := New(Config{ID: "w", ClusterName: "c", Threads: 2, CoordinatorConns: func() []grpc.ClientConnInterface { return []grpc.ClientConnInterface{nil} }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,11 +57,11 @@ func TestJobsTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		lj.ctx, lj.cancel = context.WithCancel(t.Context())
-		s := models.Zeros(net, j.Rule)
+		s := models.Zeros(net, j.UpdateRule)
 		all.Go(func() {
 			<-ready
 			for range 50 {
-				w.runComputation(lj, Compute{Step: 0, Nodes: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1})
+				w.runComputation(lj, ComputeBlocks{Step: 0, Blocks: []tree.Node{{Low: 0, High: 4}}, State: s, ChunkFloats: 1})
 			}
 		})
 	}
@@ -99,12 +99,12 @@ func TestPoolLock(t *testing.T) {
 func TestEarly(t *testing.T) {
 	ctx, end := context.WithCancel(context.Background())
 	var posted []int
-	post := func(c Computed) { posted = append(posted, c.From) }
-	part := Computed{Data: make([]float32, 40)}
-	if newProgressCallback(ctx, Compute{ChunkFloats: 40}, part, post) != nil {
+	post := func(c BlockComputed) { posted = append(posted, c.FinishedFromOffset) }
+	part := BlockComputed{Data: make([]float32, 40)}
+	if newProgressCallback(ctx, ComputeBlocks{ChunkFloats: 40}, part, post) != nil {
 		t.Error("one chunk is posted before it is final")
 	}
-	final := newProgressCallback(ctx, Compute{ChunkFloats: 10}, part, post)
+	final := newProgressCallback(ctx, ComputeBlocks{ChunkFloats: 10}, part, post)
 	for _, from := range []int{40, 31, 30, 25, 7} {
 		final(from)
 	}

@@ -39,8 +39,8 @@ func (d jobDataset) waitForLoads() {
 // streaming. In those cases it loads complete shards.
 func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMemoryBytes int64, meter *stream.Meter) (d jobDataset, err error) {
 	w.onDirectDatasetReadResult(nil)
-	if w.cfg.Data != nil {
-		d.set, d.lazyShards, err = w.cfg.Data(ctx, lifetime, r)
+	if w.cfg.OpenDataset != nil {
+		d.set, d.lazyShards, err = w.cfg.OpenDataset(ctx, lifetime, r)
 		if d.set != nil || err != nil {
 			return d, err
 		}
@@ -51,14 +51,14 @@ func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMem
 		if err != nil {
 			return d, err
 		}
-		direct, err := stream.NewLocationReader(ctx, m.Digest(), w.cfg.Replicas, w.allowedDatasetLocations, w.onDirectDatasetReadResult)
+		direct, err := stream.NewLocationReader(ctx, m.Digest(), w.cfg.CoordinatorConns, w.allowedDatasetLocations, w.onDirectDatasetReadResult)
 		if err != nil {
 			return d, err
 		}
 		if direct != nil {
 			sets.Shortcut = direct
 		}
-		if stream.ShouldStream(m, direct != nil) && stream.IsSupported(ctx, w.cfg.Replicas()) {
+		if stream.ShouldStream(m, direct != nil) && stream.IsSupported(ctx, w.cfg.CoordinatorConns()) {
 			d.stream = stream.New(lifetime, m, stream.Options{
 				CoordinatorConns: sets.Replicas, LocationReader: direct, MaxMemoryBytes: sets.Memory, DiskCache: w.openCache(), MaxDiskCacheBytes: sets.CacheBytes,
 				Meter: meter, OnFetchFailed: sets.Trouble, OnCacheWriteResult: sets.Cached,
@@ -77,7 +77,7 @@ func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMem
 func (w *Worker) newShardClient(maxMemoryBytes int64, meter *stream.Meter) client.Sets {
 	loaded := int64(0)
 	return client.Sets{
-		Replicas: w.cfg.Replicas, Cache: w.cfg.Cache, CacheBytes: w.cfg.CacheBytes, Store: w.cfg.Store, Memory: min(maxMemoryBytes, w.cfg.DataMemory),
+		Replicas: w.cfg.CoordinatorConns, Cache: w.cfg.CacheDir, CacheBytes: w.cfg.MaxCacheBytes, Store: w.cfg.ShardCache, Memory: min(maxMemoryBytes, w.cfg.MaxDatasetMemoryBytes),
 		Trouble: func(err error) {
 			w.cfg.Log.Warn("no coordinator gives the data, trying again: are they reachable?", zap.Error(err))
 		},
@@ -108,10 +108,10 @@ func (w *Worker) onDirectDatasetReadResult(err error) {
 
 // openCache returns the store in which client.Sets caches shards, or nil if the worker has no usable cache.
 func (w *Worker) openCache() client.ShardCache {
-	if w.cfg.Store != nil || w.cfg.Cache == "" {
-		return w.cfg.Store
+	if w.cfg.ShardCache != nil || w.cfg.CacheDir == "" {
+		return w.cfg.ShardCache
 	}
-	store, err := core.OpenStore(filepath.Join(w.cfg.Cache, "shards"))
+	store, err := core.OpenStore(filepath.Join(w.cfg.CacheDir, "shards"))
 	if err != nil {
 		w.onCacheWriteResult(err)
 		return nil

@@ -70,14 +70,14 @@ func (w *Worker) queryCoordinators(ctx context.Context, request *api.HeldRequest
 		ctx, cancel := context.WithTimeout(ctx, statusQueryTimeout)
 		defer cancel()
 		var calls sync.WaitGroup
-		for _, conn := range w.cfg.Replicas() {
+		for _, conn := range w.cfg.CoordinatorConns() {
 			// Errors are ignored. A coordinator that is down learns of the worker's
 			// problem from a later query.
 			calls.Go(func() { _, _ = ask(ctx, conn) })
 		}
 		calls.Wait()
 	}
-	return client.Ask(ctx, w.cfg.Replicas, statusQueryTimeout, ask)
+	return client.Ask(ctx, w.cfg.CoordinatorConns, statusQueryTimeout, ask)
 }
 
 func (w *Worker) handleStatusResponse(response *api.HeldResponse, err error) {
@@ -90,9 +90,9 @@ func (w *Worker) handleStatusResponse(response *api.HeldResponse, err error) {
 		return
 	}
 	w.statusQuery.lastQueryFailed = false
-	w.gate.Located(w.uptime(), response)
+	w.gate.HandleStatusResponse(w.uptime(), response)
 	w.logProblem(cmp.Or(w.gate.BlockedReason(w.uptime()), w.gate.problemFromCoordinator))
-	w.handleEvent(Located{response})
+	w.handleEvent(CoordinatorStatusReceived{response})
 	w.preferLeaderNATS(response)
 }
 
@@ -126,7 +126,7 @@ func (w *Worker) logProblem(problem string) {
 	case problem == q.loggedProblem && (problem == "" || time.Since(q.problemLoggedAt) < problemLogInterval):
 		return
 	case problem == "":
-		w.cfg.Log.Info("this worker takes part", zap.String("cluster", w.cfg.Cluster))
+		w.cfg.Log.Info("this worker takes part", zap.String("cluster", w.cfg.ClusterName))
 	default:
 		w.cfg.Log.Warn("this worker cannot take part", zap.String("error", problem))
 	}

@@ -35,16 +35,16 @@ func checkCacheWritable(folder string) error {
 func (w *Worker) onCacheWriteResult(err error) {
 	text := ""
 	if err != nil {
-		text = describeCacheError(w.cfg.Cache, err)
+		text = describeCacheError(w.cfg.CacheDir, err)
 	}
 	w.runInEventLoop(func() {
 		if text == w.warnings.cacheWriteWarning {
 			return
 		}
 		if text == "" {
-			w.cfg.Log.Info("the cache can be written again", zap.String("path", w.cfg.Cache))
+			w.cfg.Log.Info("the cache can be written again", zap.String("path", w.cfg.CacheDir))
 		} else {
-			w.cfg.Log.Warn("this worker goes on without its cache", zap.String("path", w.cfg.Cache), zap.String("error", text))
+			w.cfg.Log.Warn("this worker goes on without its cache", zap.String("path", w.cfg.CacheDir), zap.String("error", text))
 		}
 		w.warnings.cacheWriteWarning = text
 		w.updateWarning()

@@ -24,34 +24,34 @@ type (
 	// carries the latest statistics of the direct connections and of data
 	// loading.
 	Tick struct {
-		// Received is the total number of bytes that the worker has received
+		// DirectBytesReceived is the total number of bytes that the worker has received
 		// over direct TCP connections.
-		Received uint64
-		// Unreached names the peers to which the worker needs a direct TCP
+		DirectBytesReceived uint64
+		// UnreachablePeers names the peers to which the worker needs a direct TCP
 		// connection but has none.
-		Unreached        []string
+		UnreachablePeers []string
 		DataLoadingStats *api.Loading
 	}
-	// Continue is both an action and an event. The state machine returns it to
+	// ContinueEarlyUpdate is both an action and an event. The state machine returns it to
 	// run the next slice of an optimizer update later. The driver queues it
 	// behind the waiting events, and passes it back.
-	Continue struct{}
-	// Received is the event that delivers a message from the bus or from a
+	ContinueEarlyUpdate struct{}
+	// MessageReceived is the event that delivers a message from the bus or from a
 	// direct connection.
-	Received struct{ bus.Message }
-	// Joined is the event that ends the preparation of a job. Unless Err is
+	MessageReceived struct{ bus.Message }
+	// JobPrepared is the event that ends the preparation of a job. Unless Err is
 	// set, the job's dataset and network are loaded, and the worker has
 	// subscribed to the job's gradients.
-	Joined struct {
-		ID  string
-		Job *state.Job
+	JobPrepared struct {
+		JobID string
+		Job   *state.Job
 		// MaxBlockMicroBatches is the largest number of micro-batches that the
 		// worker has memory to compute at once. 0 means no limit.
 		MaxBlockMicroBatches int
-		// UpdateAhead lets the optimizer update parameters while the rest of
+		// AllowEarlyUpdate lets the optimizer update parameters while the rest of
 		// the gradient is still arriving. That needs memory for a second copy
 		// of the training state.
-		UpdateAhead bool
+		AllowEarlyUpdate bool
 		// HasSharedFeatureExtraction is true if some training stage begins with a pass in
 		// which the workers together compute the outputs of frozen layers or of
 		// a teacher model.
@@ -59,39 +59,39 @@ type (
 		MemoryLimits               MemoryLimits
 		Err                        error
 	}
-	// FetchedState is the event that delivers the snapshot of the training
+	// StateFetched is the event that delivers the snapshot of the training
 	// state that a FetchState action requested, or the error.
-	FetchedState struct {
-		Job string
+	StateFetched struct {
+		JobID string
 		*state.Snapshot
 		Err error
 	}
-	// FetchedGradient is the event that delivers the gradient that a
+	// GradientFetched is the event that delivers the gradient that a
 	// FetchGradient action requested, or the error.
-	FetchedGradient struct {
-		Job      string
+	GradientFetched struct {
+		JobID    string
 		Gradient *state.Gradient
 		Err      error
 	}
-	// Computed is the event that delivers the result of one block of
+	// BlockComputed is the event that delivers the result of one block of
 	// micro-batches: its partial gradient or its predictions. The backward pass
 	// finishes a gradient from its end to its beginning, so earlier events may
 	// deliver only the finished tail of the same gradient.
-	Computed struct {
-		Step int
-		Node tree.Node
+	BlockComputed struct {
+		Step  int
+		Block tree.Node
 		// Data is the partial gradient of the computed micro-batches, or their
 		// predictions in an evaluation step.
 		Data []float32
-		// From is the offset from which the backward pass has finished the
+		// FinishedFromOffset is the offset from which the backward pass has finished the
 		// partial gradient. 0 means that the entire result is complete.
-		From int
+		FinishedFromOffset int
 		// Buffer is the pooled, reference-counted memory that holds the
 		// result's floats, or nil.
 		Buffer *floats.Buffer
-		// Sums holds the total loss and the counts of examples and correct
+		// LossAndCounts holds the total loss and the counts of examples and correct
 		// predictions. It is set only once the result is complete.
-		Sums digest.Sums
+		LossAndCounts digest.Sums
 		// DataWaitTime is how long the computation has waited for training
 		// examples to load.
 		DataWaitTime time.Duration
@@ -107,25 +107,25 @@ type (
 		// ExtractFeatures action.
 		Finished bool
 	}
-	// Idle is the event that reports that the background computation has ended.
+	// ComputationFinished is the event that reports that the background computation has ended.
 	// The state machine may then modify the training state again.
-	Idle struct{}
-	// Panicked is the event that reports a panic in the worker's work for a
+	ComputationFinished struct{}
+	// JobPanicked is the event that reports a panic in the worker's work for a
 	// job. It replaces the result of loading the job or of a fetch. After a
 	// panic in a computation, a ComputationFinished event still follows.
-	Panicked struct {
-		Job string
-		Err error
+	JobPanicked struct {
+		JobID string
+		Err   error
 	}
-	// Located is the event that delivers a coordinator's response to a status
+	// CoordinatorStatusReceived is the event that delivers a coordinator's response to a status
 	// query: the cluster's identity, the current leader and its Raft term.
-	Located struct{ Response *api.HeldResponse }
+	CoordinatorStatusReceived struct{ Response *api.HeldResponse }
 	// WarningChanged is the event that sets the non-fatal problem that the
 	// worker's heartbeats report. An empty Text clears the warning.
 	WarningChanged struct{ Text string }
-	// Leave is the event that stops the worker. The state machine sends a final
+	// ShutdownRequested is the event that stops the worker. The state machine sends a final
 	// heartbeat, which tells the leader that the worker is leaving.
-	Leave struct{}
+	ShutdownRequested struct{}
 )
 
 // These are the actions that the worker's state machine returns from
@@ -139,37 +139,37 @@ type (
 	Send = wire.Send
 	// Connect is the action that replaces the list of peers to which the worker
 	// keeps direct TCP connections.
-	Connect = wire.Connect
+	Connect = wire.SetDirectPeers
 	// SendDirect is the action that sends a message of a training step over
 	// direct TCP connections instead of the bus.
 	SendDirect = wire.SendDirect
-	// Join is the action that prepares the worker for a job. The driver fetches
+	// PrepareJob is the action that prepares the worker for a job. The driver fetches
 	// the job's settings, opens its dataset, builds its network and subscribes
 	// to its gradients.
-	Join struct{ Job string }
-	// Drop is the action that cancels the worker's background work for its job,
+	PrepareJob struct{ JobID string }
+	// ReleaseJob is the action that cancels the worker's background work for its job,
 	// and frees the job's resources.
-	Drop struct{}
-	// Listen is the action that subscribes to the job's gradients again, or
+	ReleaseJob struct{}
+	// SetGradientSubscription is the action that subscribes to the job's gradients again, or
 	// cancels that subscription.
-	Listen struct{ On bool }
+	SetGradientSubscription struct{ Subscribed bool }
 	// FetchState is the action that downloads a snapshot of the job's training
 	// state from any replica.
-	FetchState struct{ Job string }
+	FetchState struct{ JobID string }
 	// FetchGradient is the action that downloads the averaged gradient of one
 	// step from any replica.
 	FetchGradient struct {
-		Job  string
-		Step int
+		JobID string
+		Step  int
 	}
-	// Compute is the action that computes blocks of micro-batches of one step
+	// ComputeBlocks is the action that computes blocks of micro-batches of one step
 	// in the background. The state machine does not modify the training state
 	// until the ComputationFinished event arrives.
-	Compute struct {
+	ComputeBlocks struct {
 		Step int
-		// Stop is the step at which early stopping ends the job, or 0.
-		Stop  int
-		Nodes []tree.Node
+		// EarlyStopStep is the step at which early stopping ends the job, or 0.
+		EarlyStopStep int
+		Blocks        []tree.Node
 		// AssignedRanges lists the micro-batches that the leader has assigned
 		// to this worker. Later steps have the same ranges, so their examples
 		// can be prefetched.
@@ -182,9 +182,9 @@ type (
 		// FeatureCacheGeneration changes whenever the cached outputs of frozen layers
 		// may be corrupt. The computation then discards that cache.
 		FeatureCacheGeneration int
-		// Answers is true if the step is an evaluation whose results must
+		// WantPredictions is true if the step is an evaluation whose results must
 		// contain each example's predictions.
-		Answers bool
+		WantPredictions bool
 		// EvenShareMicroBatches is the largest number of micro-batches that a
 		// worker would get if the batch were divided evenly. It scales the
 		// sleep of a simulated computation.
@@ -209,9 +209,9 @@ type (
 		// on, and so must download the features that other workers compute.
 		NeedsAllFeatures bool
 	}
-	// Locate is the action that asks any coordinator for the current leader and
+	// QueryCoordinatorStatus is the action that asks any coordinator for the current leader and
 	// the cluster's identity.
-	Locate struct{ Job string }
+	QueryCoordinatorStatus struct{ JobID string }
 	// JobLogLine is the action that writes a line to the worker's log.
 	JobLogLine = logs.Line
 )

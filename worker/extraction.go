@@ -101,7 +101,7 @@ func (w *Worker) runExtraction(lj *loadedJob, action ExtractFeatures) {
 			w.postEvent(done)
 		}
 	})
-	w.postEvent(Idle{})
+	w.postEvent(ComputationFinished{})
 }
 
 // needsRestart reports whether the action needs a new feature extraction pass:
@@ -127,7 +127,7 @@ func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeac
 	// The worker only says that it can download features from a
 	// peer-to-peer swarm. The leader decides whether to use one, because
 	// only the leader knows the total size of the features.
-	e.request.Swarm = w.shouldUseSwarm(swarm.MinBytes)
+	e.request.Swarm = w.shouldUseSwarm(swarm.MinDownloadBytes)
 	for _, s := range e.tables {
 		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
 		want := max(minExamplesPerFeatureClaim, lj.memoryBudget.Threads*max(4, int(featureClaimMACsPerThread/float64(s.MACs()))))
@@ -141,7 +141,7 @@ func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeac
 func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction, action ExtractFeatures) (_ *api.Extraction, finished bool) {
 	req := e.request
 	req.Download = action.NeedsAllFeatures
-	reply, err := client.Ask(lj.ctx, w.cfg.Replicas, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+	reply, err := client.Ask(lj.ctx, w.cfg.CoordinatorConns, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
 		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
 	})
 	if err == nil {

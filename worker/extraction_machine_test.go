@@ -16,7 +16,7 @@ func TestExtractionComesFirst(t *testing.T) {
 	next := func(events ...Event) Action {
 		return lists.Find(d.step(events...), func(a Action) bool {
 			_, extracts := a.(ExtractFeatures)
-			_, computes := a.(Compute)
+			_, computes := a.(ComputeBlocks)
 			return extracts || computes
 		})
 	}
@@ -29,15 +29,15 @@ func TestExtractionComesFirst(t *testing.T) {
 		return action
 	}
 	action := extract(false, Tick{})
-	action = extract(false, FeaturesExtracted{ExtractFeatures: action, Progress: &api.Extraction{Done: 1, Total: 2}}, Idle{})
-	if a := next(FeaturesExtracted{ExtractFeatures: action, Finished: true}, Idle{}); a != nil {
+	action = extract(false, FeaturesExtracted{ExtractFeatures: action, Progress: &api.Extraction{Done: 1, Total: 2}}, ComputationFinished{})
+	if a := next(FeaturesExtracted{ExtractFeatures: action, Finished: true}, ComputationFinished{}); a != nil {
 		t.Fatalf("without blocks it goes on with %v", a)
 	}
 	action = extract(true, planFor(1, 2, 0, 2))
 	quarantine := leaderHeartbeat(ts)
 	quarantine.GetHead().Quarantined = []*api.Quarantined{{Worker: "w2", Incarnation: "x"}}
-	again := extract(true, quarantine, FeaturesExtracted{ExtractFeatures: action, Finished: true}, Idle{})
-	if c, is := next(FeaturesExtracted{ExtractFeatures: again, Finished: true}, Idle{}).(Compute); !is || c.FeatureCacheGeneration != again.FeatureCacheGeneration || again.FeatureCacheGeneration == action.FeatureCacheGeneration {
+	again := extract(true, quarantine, FeaturesExtracted{ExtractFeatures: action, Finished: true}, ComputationFinished{})
+	if c, is := next(FeaturesExtracted{ExtractFeatures: again, Finished: true}, ComputationFinished{}).(ComputeBlocks); !is || c.FeatureCacheGeneration != again.FeatureCacheGeneration || again.FeatureCacheGeneration == action.FeatureCacheGeneration {
 		t.Errorf("after turns %d and %d: %v", action.FeatureCacheGeneration, again.FeatureCacheGeneration, d.got)
 	}
 }

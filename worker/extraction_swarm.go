@@ -69,7 +69,7 @@ func (w *Worker) startFeatureDownload(lj *loadedJob, into featureTables, session
 	wanted.Features = session
 	w.startTask(func(context.Context) {
 		defer close(d.done)
-		d.seed, d.err = client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+		d.seed, d.err = client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
 			// The worker tries each coordinator in turn. Only the leader knows the
 			// feature extraction, so the other coordinators fail the call.
 			return w.swarmPeer.Fetch(ctx, conn, wanted, d)
@@ -127,7 +127,7 @@ func (d *featureDownload) PutPiece(piece int, data []byte) error {
 	return d.tables.storeFeatures(got.Features)
 }
 
-func (d *featureDownload) Append(buffer []byte, piece int) []byte {
+func (d *featureDownload) AppendPiece(buffer []byte, piece int) []byte {
 	var all api.FeaturePiece
 	for _, e := range d.examplesByPiece[piece] {
 		s, first := d.tables.findTable(e.exampleIndex)

@@ -44,15 +44,15 @@ func (w *Worker) fellBehindAfterStateFetch() bool {
 }
 
 // fetchState downloads a snapshot of the job's state, through a peer-to-peer swarm if the state is large and
-// skipSwarm is false. It hands the FetchedState event to the event loop itself and returns nil, unless the
+// skipSwarm is false. It hands the StateFetched event to the event loop itself and returns nil, unless the
 // job is not loaded.
 func (w *Worker) fetchState(ctx context.Context, jobID string, lj *loadedJob, skipSwarm bool) Event {
 	if lj == nil {
-		return FetchedState{Job: jobID, Err: errors.New("the job is not joined")}
+		return StateFetched{JobID: jobID, Err: errors.New("the job is not joined")}
 	}
 	newEmptyState := func() *optim.State { return models.ZerosOf(lj.net, lj.job.Recipe) }
 	var seed *swarm.Seed
-	got, err := fetchFromIdleReplica(ctx, w.cfg.Replicas, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
+	got, err := fetchFromIdleReplica(ctx, w.cfg.CoordinatorConns, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
 		if err := cmp.Or(lj.ctx.Err(), lj.gradientSubscription.reconcile()); err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func (w *Worker) fetchState(ctx context.Context, jobID string, lj *loadedJob, sk
 	w.runInEventLoop(func() {
 		seed.Stop()
 		lj.stateFetchedAt = time.Now()
-		w.handleEvent(FetchedState{Job: jobID, Snapshot: got, Err: err})
+		w.handleEvent(StateFetched{JobID: jobID, Snapshot: got, Err: err})
 	})
 	return nil
 }
@@ -94,8 +94,8 @@ func fetchFromIdleReplica(ctx context.Context, replicas func() []grpc.ClientConn
 }
 
 func (w *Worker) fetchGradient(ctx context.Context, f FetchGradient) Event {
-	g, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Gradient, error) {
-		return state.FetchGradient(ctx, api.NewReplicasClient(conn), f.Job, f.Step)
+	g, err := client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Gradient, error) {
+		return state.FetchGradient(ctx, api.NewReplicasClient(conn), f.JobID, f.Step)
 	})
-	return FetchedGradient{Job: f.Job, Gradient: g, Err: err}
+	return GradientFetched{JobID: f.JobID, Gradient: g, Err: err}
 }

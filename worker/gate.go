@@ -18,12 +18,12 @@ const (
 	duplicateWorkerTimeout = 2 * time.Second
 )
 
-// Gate filters a worker's messages, to keep the worker in its own cluster and to keep worker IDs unique. It
+// MessageGate filters a worker's messages, to keep the worker in its own cluster and to keep worker IDs unique. It
 // blocks messages until a coordinator has told the cluster's unique ID over gRPC, and while an older process
 // uses the same worker ID. Like Machine, it has no clock and does no I/O. The event loop owns it.
-type Gate struct {
-	Cluster string
-	Self    string
+type MessageGate struct {
+	ClusterName string
+	WorkerID    string
 	// Incarnation is the unique ID of this worker process. The IDs sort by
 	// start time, so the older of two processes can be identified.
 	Incarnation string
@@ -51,9 +51,9 @@ type Gate struct {
 	problemFromCoordinator string
 }
 
-// Located records a coordinator's response to a status query: which cluster the coordinator belongs to, and
+// HandleStatusResponse records a coordinator's response to a status query: which cluster the coordinator belongs to, and
 // whether it receives this worker's heartbeats over NATS.
-func (g *Gate) Located(now time.Duration, r *api.HeldResponse) {
+func (g *MessageGate) HandleStatusResponse(now time.Duration, r *api.HeldResponse) {
 	g.wrongClusterReason, g.problemFromCoordinator = "", r.GetProblem()
 	// The coordinator's previous response is too old to show that the
 	// worker's heartbeats were lost all the time since.
@@ -64,7 +64,7 @@ func (g *Gate) Located(now time.Duration, r *api.HeldResponse) {
 	switch {
 	case r.GetCluster() == "":
 		g.wrongClusterReason = "the coordinators are of an earlier release: run the same release everywhere"
-	case r.GetCluster() != g.Cluster:
+	case r.GetCluster() != g.ClusterName:
 		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatMemberAddresses(r), r.GetCluster(), r.GetCluster())
 	case r.GetUid() != "" && r.GetUid() != g.clusterUID:
 		g.clusterUID = r.GetUid()
@@ -78,7 +78,7 @@ func (g *Gate) Located(now time.Duration, r *api.HeldResponse) {
 
 // HandleNoResponse clears the problems that earlier status responses showed, because no coordinator
 // responds. Other coordinators may be started at the same addresses.
-func (g *Gate) HandleNoResponse() {
+func (g *MessageGate) HandleNoResponse() {
 	g.wrongClusterReason, g.problemFromCoordinator, g.heartbeatsLostSince = "", "", 0
 }
 
@@ -97,12 +97,12 @@ func formatMemberAddresses(r *api.HeldResponse) string {
 }
 
 // BlockedReason explains why the worker cannot take part in the cluster. It returns "" if the worker can.
-func (g *Gate) BlockedReason(now time.Duration) string {
+func (g *MessageGate) BlockedReason(now time.Duration) string {
 	switch {
 	case g.wrongClusterReason != "":
 		return g.wrongClusterReason
 	case g.hasOlderDuplicateWorker(now):
-		return fmt.Sprintf("another worker called %s runs in this cluster: start this one with another --id", g.Self)
+		return fmt.Sprintf("another worker called %s runs in this cluster: start this one with another --id", g.WorkerID)
 	case g.heartbeatsLostSince > 0 && g.lastResponseAt-g.heartbeatsLostSince > heartbeatDeliveryTimeout:
 		return "the coordinators hear nothing from it over NATS: start it with the --nats that they have"
 	}
@@ -110,30 +110,30 @@ func (g *Gate) BlockedReason(now time.Duration) string {
 }
 
 // NeedsClusterID reports whether the worker has not yet learned its cluster's unique ID from a coordinator.
-func (g *Gate) NeedsClusterID() bool { return g.clusterUID == "" }
+func (g *MessageGate) NeedsClusterID() bool { return g.clusterUID == "" }
 
-func (g *Gate) hasOlderDuplicateWorker(now time.Duration) bool {
+func (g *MessageGate) hasOlderDuplicateWorker(now time.Duration) bool {
 	return g.duplicateWorkerSeenAt > 0 && now-g.duplicateWorkerSeenAt < duplicateWorkerTimeout
 }
 
-func (g *Gate) isOpen(now time.Duration) bool {
+func (g *MessageGate) isOpen(now time.Duration) bool {
 	return g.clusterUID != "" && g.wrongClusterReason == "" && !g.hasOlderDuplicateWorker(now)
 }
 
-// Out stamps an outgoing message with the cluster's unique ID, and reports whether it may be sent.
-func (g *Gate) Out(now time.Duration, m bus.Message) bool {
+// StampAndAllowOutgoing stamps an outgoing message with the cluster's unique ID, and reports whether it may be sent.
+func (g *MessageGate) StampAndAllowOutgoing(now time.Duration, m bus.Message) bool {
 	m.Cluster = g.clusterUID
 	return g.isOpen(now)
 }
 
-// In returns the reason to reject an incoming message, or nil. It accepts a worker heartbeat only if that
+// CheckIncoming returns the reason to reject an incoming message, or nil. It accepts a worker heartbeat only if that
 // has this worker's ID, and uses it to detect a duplicate worker. The process that started first keeps the ID.
-func (g *Gate) In(now time.Duration, m bus.Message) error {
-	if err := m.CheckCluster(g.clusterUID); err != nil && !g.Mutations.AnyCluster {
+func (g *MessageGate) CheckIncoming(now time.Duration, m bus.Message) error {
+	if err := m.CheckCluster(g.clusterUID); err != nil && !g.Mutations.AcceptForeignCluster {
 		return err
 	}
 	if h := m.GetHello(); h != nil {
-		if m.From != g.Self {
+		if m.From != g.WorkerID {
 			return bus.WrongSender
 		}
 		if h.GetIncarnation() < g.Incarnation && !h.GetLeaving() {

@@ -9,13 +9,13 @@ import (
 	"convoy/cluster/bus"
 )
 
-func gateOf(incarnation string) *Gate {
-	return &Gate{Cluster: "c", Self: "w1", Incarnation: incarnation}
+func gateOf(incarnation string) *MessageGate {
+	return &MessageGate{ClusterName: "c", WorkerID: "w1", Incarnation: incarnation}
 }
 
-func heartbeatOf(g *Gate, now time.Duration) bus.Message {
-	m := bus.Message{Envelope: &api.Envelope{From: g.Self, Body: &api.Envelope_Hello{Hello: &api.Hello{Incarnation: g.Incarnation}}}}
-	g.Out(now, m)
+func heartbeatOf(g *MessageGate, now time.Duration) bus.Message {
+	m := bus.Message{Envelope: &api.Envelope{From: g.WorkerID, Body: &api.Envelope_Hello{Hello: &api.Hello{Incarnation: g.Incarnation}}}}
+	g.StampAndAllowOutgoing(now, m)
 	return m
 }
 
@@ -24,14 +24,14 @@ func heartbeatOf(g *Gate, now time.Duration) bus.Message {
 func TestGateKeepsToItsCluster(t *testing.T) {
 	g := gateOf("1")
 	message := func(uid string) bus.Message { m := planFor(1, 1, 0, 1).Message; m.Cluster = uid; return m }
-	if !g.NeedsClusterID() || g.In(0, message("")) != bus.WrongCluster || g.Out(0, message("")) {
+	if !g.NeedsClusterID() || g.CheckIncoming(0, message("")) != bus.WrongCluster || g.StampAndAllowOutgoing(0, message("")) {
 		t.Error("a gate that knows no cluster is open")
 	}
-	g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
-	if g.NeedsClusterID() || g.In(0, message("u")) != nil || g.In(0, message("v")) != bus.WrongCluster || g.In(0, message("")) != bus.WrongCluster {
+	g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+	if g.NeedsClusterID() || g.CheckIncoming(0, message("u")) != nil || g.CheckIncoming(0, message("v")) != bus.WrongCluster || g.CheckIncoming(0, message("")) != bus.WrongCluster {
 		t.Error("messages of this cluster and of others are taken for each other")
 	}
-	if out := message(""); !g.Out(0, out) || out.Cluster != "u" {
+	if out := message(""); !g.StampAndAllowOutgoing(0, out) || out.Cluster != "u" {
 		t.Errorf("a message goes out as of cluster %q", out.Cluster)
 	}
 	for want, response := range map[string]*api.HeldResponse{
@@ -40,12 +40,12 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 		"--nats":          {Cluster: "c", Uid: "u", Nats: true},
 		"earlier release": {},
 	} {
-		g.Located(time.Minute, response)
+		g.HandleStatusResponse(time.Minute, response)
 		if want == "--nats" && g.BlockedReason(time.Minute) != "" {
 			t.Error("a hello that is on its way is missed")
 		}
 		for more := time.Duration(0); more <= 2*heartbeatDeliveryTimeout; more += time.Second {
-			g.Located(time.Minute+more, response)
+			g.HandleStatusResponse(time.Minute+more, response)
 		}
 		if got := g.BlockedReason(time.Minute + 2*heartbeatDeliveryTimeout); !strings.Contains(got, want) || (want == "") != (got == "") {
 			t.Errorf("problem %q, want %q", got, want)
@@ -58,7 +58,7 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 func TestAnOldAnswerIsNoProblem(t *testing.T) {
 	g := gateOf("1")
 	for _, now := range []time.Duration{time.Second, time.Minute} {
-		g.Located(now, &api.HeldResponse{Cluster: "c", Uid: "u", Nats: true})
+		g.HandleStatusResponse(now, &api.HeldResponse{Cluster: "c", Uid: "u", Nats: true})
 		if got := g.BlockedReason(now); got != "" {
 			t.Errorf("after %v: problem %q", now, got)
 		}
@@ -69,12 +69,12 @@ func TestAnOldAnswerIsNoProblem(t *testing.T) {
 // hears the other first. The second takes it over once the first is silent.
 func TestTheFirstKeepsTheName(t *testing.T) {
 	first, second := gateOf("1"), gateOf("2")
-	for _, g := range []*Gate{first, second} {
-		g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+	for _, g := range []*MessageGate{first, second} {
+		g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
 	}
-	for _, g := range []*Gate{first, second} {
-		for _, from := range []*Gate{second, first} {
-			if err := g.In(time.Second, heartbeatOf(from, 0)); err != nil {
+	for _, g := range []*MessageGate{first, second} {
+		for _, from := range []*MessageGate{second, first} {
+			if err := g.CheckIncoming(time.Second, heartbeatOf(from, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -84,10 +84,10 @@ func TestTheFirstKeepsTheName(t *testing.T) {
 	}
 	own := planFor(1, 1, 0, 1).Message
 	own.Cluster, own.GetPlan().Incarnation = "u", "1"
-	if first.In(time.Second, own) != nil || second.In(time.Minute, own) != bus.WrongSender {
+	if first.CheckIncoming(time.Second, own) != nil || second.CheckIncoming(time.Minute, own) != bus.WrongSender {
 		t.Error("a plan for one reaches the other")
 	}
-	if later := time.Second + duplicateWorkerTimeout; second.BlockedReason(later) != "" || !second.Out(later, own) {
+	if later := time.Second + duplicateWorkerTimeout; second.BlockedReason(later) != "" || !second.StampAndAllowOutgoing(later, own) {
 		t.Error("the name is not free after the first one has gone")
 	}
 }
@@ -96,14 +96,14 @@ func TestTheFirstKeepsTheName(t *testing.T) {
 // of this worker's subjects. This worker keeps its name.
 func TestOtherNamesAreNoTwins(t *testing.T) {
 	g, older := gateOf("2"), gateOf("1")
-	older.Self = "w0"
-	for _, g := range []*Gate{g, older} {
-		g.Located(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+	older.WorkerID = "w0"
+	for _, g := range []*MessageGate{g, older} {
+		g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
 	}
-	if err := g.In(time.Second, heartbeatOf(older, 0)); err != bus.WrongSender {
+	if err := g.CheckIncoming(time.Second, heartbeatOf(older, 0)); err != bus.WrongSender {
 		t.Errorf("the hello of another worker: %v, want %v", err, bus.WrongSender)
 	}
-	if got := g.BlockedReason(time.Second); got != "" || !g.Out(time.Second, heartbeatOf(g, 0)) {
+	if got := g.BlockedReason(time.Second); got != "" || !g.StampAndAllowOutgoing(time.Second, heartbeatOf(g, 0)) {
 		t.Errorf("the gate is closed, with problem %q", got)
 	}
 }

@@ -18,17 +18,17 @@ import (
 // TestRefusals: a worker gives the reason why a message is of no use.
 func TestRefusals(t *testing.T) {
 	ts := leaderState(2)
-	hash := ts.Job().Hash
-	other := func(job string, ev Received) Received { ev.Job = job; return ev }
-	want := func(request *api.Want) Received {
+	hash := ts.Job().RecipeHash
+	other := func(job string, ev MessageReceived) MessageReceived { ev.Job = job; return ev }
+	want := func(request *api.Want) MessageReceived {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: request}}, nil)
 	}
 	far := leaderHeartbeat(ts)
 	far.GetHead().Step = 1 << 63
-	short := broadcast(gradientOf(ts))[0].(Received)
+	short := broadcast(gradientOf(ts))[0].(MessageReceived)
 	short.Data = short.Data[1:]
 	for name, c := range map[string]struct {
-		message Received
+		message MessageReceived
 		want    error
 	}{
 		"fine":                   {leaderHeartbeat(ts), nil},
@@ -64,13 +64,13 @@ func checkRejection(t *testing.T, name string, actions []Action, want error) {
 // TestProblemsAreCut: a problem is cut to what a hello may hold.
 func TestProblemsAreCut(t *testing.T) {
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Err: errors.New(strings.Repeat("ä", wire.MaxProblemBytes))})
+	d.step(planFor(1, 1, 0, 2), JobPrepared{JobID: testID, Err: errors.New(strings.Repeat("ä", wire.MaxErrorTextBytes))})
 	d.now += heartbeatInterval
 	sent := asked[Send](d.step(Tick{}))
 	if len(sent) == 0 {
 		t.Fatal("no hello")
 	}
-	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxProblemBytes-1 || n > wire.MaxProblemBytes || !utf8.ValidString(d.m.jobBlockedReason) {
+	if n := len(sent[0].Message.GetHello().GetProblem()); n < wire.MaxErrorTextBytes-1 || n > wire.MaxErrorTextBytes || !utf8.ValidString(d.m.jobBlockedReason) {
 		t.Errorf("a problem of %d bytes", n)
 	}
 }
@@ -94,10 +94,10 @@ func TestWantsAreBounded(t *testing.T) {
 // before it has joined a job or after.
 func FuzzMachine(f *testing.F) {
 	ts := leaderState(2)
-	hash := ts.Job().Hash
+	hash := ts.Job().RecipeHash
 	messages := func(events ...Event) (all []bus.Message) {
 		for _, ev := range events {
-			all = append(all, ev.(Received).Message)
+			all = append(all, ev.(MessageReceived).Message)
 		}
 		return all
 	}
@@ -116,14 +116,14 @@ func FuzzMachine(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte, late bool) {
 		d := newDriver(t, 16)
-		d.step(planFor(1, 1, 0, 3), Joined{ID: testID, Job: ts.Job()})
-		fetched := FetchedState{Job: testID, Snapshot: ts.Snapshot()}
+		d.step(planFor(1, 1, 0, 3), JobPrepared{JobID: testID, Job: ts.Job()})
+		fetched := StateFetched{JobID: testID, Snapshot: ts.Snapshot()}
 		if !late {
 			d.settle(fetched)
 		}
 		for _, m := range wiretest.Messages(stream) {
 			d.now += wire.TickInterval
-			d.settle(Received{m})
+			d.settle(MessageReceived{m})
 			d.settle(Tick{})
 		}
 		if late {
@@ -136,21 +136,21 @@ func FuzzMachine(f *testing.F) {
 	})
 }
 
-func other(ev Received) Received { ev.Job = "job-2"; return ev }
+func other(ev MessageReceived) MessageReceived { ev.Job = "job-2"; return ev }
 
 // settle takes an event, and computes at once what the machine asks for.
 func (d *driver) settle(ev Event) {
 	for events := []Event{ev}; len(events) > 0; events = events[1:] {
-		for _, c := range asked[Compute](d.step(events[0])) {
-			for _, n := range c.Nodes {
+		for _, c := range asked[ComputeBlocks](d.step(events[0])) {
+			for _, n := range c.Blocks {
 				done := computed(c.Step, n.Low, n.High)
-				if d.m.job.Sequence.At(c.Step).Evaluation {
+				if d.m.job.StepSequence.At(c.Step).Evaluation {
 					done.Data = nil
 				}
-				done.Sums = digest.Sums{Examples: state.ExampleCount(d.m.job.Sequence, c.Step, n.Low, n.High)}
+				done.LossAndCounts = digest.Sums{Examples: state.ExampleCount(d.m.job.StepSequence, c.Step, n.Low, n.High)}
 				events = append(events, done)
 			}
-			events = append(events, Idle{})
+			events = append(events, ComputationFinished{})
 		}
 	}
 }

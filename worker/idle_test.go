@@ -10,17 +10,17 @@ import (
 )
 
 func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
-	m := NewMachine(MachineConfig{Cluster: "x", Self: "w"})
+	m := NewMachine(MachineConfig{ClusterName: "x", WorkerID: "w"})
 	plan := bus.Message{Envelope: &api.Envelope{Job: "j", Body: &api.Envelope_Plan{Plan: &api.Plan{Version: 1}}}}
 	for i, c := range []struct {
 		event Event
 		want  time.Duration
 	}{
 		{Tick{}, joblessTickInterval},
-		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
-		{Located{&api.HeldResponse{}}, joblessTickInterval},
-		{Located{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
-		{Received{plan}, wire.TickInterval},
+		{CoordinatorStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
+		{CoordinatorStatusReceived{&api.HeldResponse{}}, joblessTickInterval},
+		{CoordinatorStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
+		{MessageReceived{plan}, wire.TickInterval},
 	} {
 		if m.Step(0, c.event); m.TickInterval() != c.want {
 			t.Errorf("after event %d it ticks every %v, want %v", i, m.TickInterval(), c.want)
@@ -29,15 +29,15 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 }
 
 func TestWorkerTakesThePlansOfARestoredCluster(t *testing.T) {
-	m := NewMachine(MachineConfig{Cluster: "x", Self: "w"})
+	m := NewMachine(MachineConfig{ClusterName: "x", WorkerID: "w"})
 	plan := func(version uint64) {
-		m.Step(0, Received{bus.Message{Envelope: &api.Envelope{Job: "j", Term: 2, Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version}}}}})
+		m.Step(0, MessageReceived{bus.Message{Envelope: &api.Envelope{Job: "j", Term: 2, Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version}}}}})
 	}
 	for _, c := range []struct {
 		uid           string
 		version, want uint64
 	}{{"old", 7, 7}, {"old", 1, 7}, {"", 1, 7}, {"old.restored", 1, 1}} {
-		m.Step(0, Located{&api.HeldResponse{Cluster: "x", Uid: c.uid, Leader: "a", Term: 2}})
+		m.Step(0, CoordinatorStatusReceived{&api.HeldResponse{Cluster: "x", Uid: c.uid, Leader: "a", Term: 2}})
 		if plan(c.version); m.plan.version != c.want {
 			t.Errorf("after plan %d of cluster %q it has plan %d, want %d", c.version, c.uid, m.plan.version, c.want)
 		}

@@ -41,9 +41,9 @@ func (m *Machine) bufferUntilFirstState(msg bus.Message) error {
 		// gradient chunks and ledger rows.
 		return nil
 	case m.job == nil:
-	case !bytes.Equal(recipe, m.job.Hash[:]):
+	case !bytes.Equal(recipe, m.job.RecipeHash[:]):
 		return bus.WrongRecipe
-	case step >= uint64(m.job.Sequence.Len()):
+	case step >= uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
 	if len(m.messagesAwaitingSnapshot) >= maxPostponedMessages {
@@ -85,14 +85,14 @@ func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 	m.outbox.Term = term
 	m.plan = planFromProto(p)
 	m.addRouteForPlan()
-	if jobID == m.outbox.Job {
+	if jobID == m.outbox.JobID {
 		return nil
 	}
 	m.leaveJob()
-	m.outbox.Job = jobID
+	m.outbox.JobID = jobID
 	if jobID != "" {
 		m.joinInFlight = true
-		m.outbox.Add(Join{jobID})
+		m.outbox.Add(PrepareJob{jobID})
 	}
 	return nil
 }
@@ -100,10 +100,10 @@ func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 // leaveJob discards all that the state machine holds for its job. A background computation may still be
 // running, so advanceJob installs no new state before that computation has ended.
 func (m *Machine) leaveJob() {
-	if m.outbox.Job != "" {
-		m.outbox.Add(Drop{})
+	if m.outbox.JobID != "" {
+		m.outbox.Add(ReleaseJob{})
 	}
-	m.outbox.Job, m.job, m.isSpare, m.unsubscribedFromGradients = "", nil, false, false
+	m.outbox.JobID, m.job, m.isSpare, m.unsubscribedFromGradients = "", nil, false, false
 	m.joinInFlight, m.catchUpFetchInFlight, m.jobBlockedReason, m.stateMismatchCount, m.consecutivePanics, m.blockedByPanic = false, false, "", 0, 0, false
 	m.featureSharing = featureSharingState{}
 	m.dropState()
@@ -118,16 +118,16 @@ func (m *Machine) dropState() {
 
 // rejoinJob leaves the job and joins it again, which frees the old state's memory before a snapshot is fetched.
 func (m *Machine) rejoinJob() {
-	job, mismatches := m.outbox.Job, m.stateMismatchCount
+	job, mismatches := m.outbox.JobID, m.stateMismatchCount
 	m.leaveJob()
-	m.outbox.Job, m.stateMismatchCount, m.retryJoinAt = job, mismatches, m.outbox.Now
+	m.outbox.JobID, m.stateMismatchCount, m.retryJoinAt = job, mismatches, m.outbox.Now
 }
 
-func (m *Machine) handleJobPrepared(ev Joined) {
+func (m *Machine) handleJobPrepared(ev JobPrepared) {
 	switch {
 	// The leader has moved the worker off this job while the job was
 	// loading, so the result is ignored.
-	case ev.ID != m.outbox.Job:
+	case ev.JobID != m.outbox.JobID:
 		// The worker left the job and joined it again, and the other attempt to
 		// load the job has already succeeded.
 	case m.job != nil:
@@ -137,17 +137,17 @@ func (m *Machine) handleJobPrepared(ev Joined) {
 		m.job, m.maxBlockMicroBatches = ev.Job, cmp.Or(ev.MaxBlockMicroBatches, ev.Job.Recipe.MicroBatches)
 		m.jobBlockedReason, m.blockedByPanic = "", false
 		m.featureSharing = featureSharingState{enabled: ev.HasSharedFeatureExtraction, quarantinedIncarnations: map[string]bool{}}
-		m.allowEarlyUpdate, m.memoryLimits = ev.UpdateAhead, ev.MemoryLimits
+		m.allowEarlyUpdate, m.memoryLimits = ev.AllowEarlyUpdate, ev.MemoryLimits
 		m.joinInFlight = !m.plan.isSpare
 		if m.joinInFlight {
-			m.outbox.Add(FetchState{m.outbox.Job})
+			m.outbox.Add(FetchState{m.outbox.JobID})
 		}
 	}
 }
 
 // truncateProblemText shortens the description of a problem to the length that a worker heartbeat may carry.
 func truncateProblemText(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), wire.MaxProblemBytes)], "")
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxErrorTextBytes)], "")
 }
 
 // handleJoinFailure records why the job cannot be joined, and schedules another attempt.
@@ -155,12 +155,12 @@ func (m *Machine) handleJoinFailure(cause error) {
 	m.joinInFlight, m.retryJoinAt = false, m.outbox.Now+joinRetryDelay
 	if text := truncateProblemText(cause.Error()); text != m.jobBlockedReason {
 		m.jobBlockedReason, m.blockedByPanic = text, false
-		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", m.outbox.Job), zap.Error(cause)))
+		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", m.outbox.JobID), zap.Error(cause)))
 	}
 }
 
-func (m *Machine) handleFetchedState(ev FetchedState) {
-	if ev.Job != m.outbox.Job {
+func (m *Machine) handleFetchedState(ev StateFetched) {
+	if ev.JobID != m.outbox.JobID {
 		return
 	}
 	m.catchUpFetchInFlight = false
@@ -169,7 +169,7 @@ func (m *Machine) handleFetchedState(ev FetchedState) {
 	case ev.Err != nil && m.trainState == nil:
 		m.handleJoinFailure(ev.Err)
 	case ev.Err != nil:
-		m.outbox.Add(logs.Event("state not fetched, trying again", zap.String("job", m.outbox.Job), zap.Error(ev.Err)))
+		m.outbox.Add(logs.Event("state not fetched, trying again", zap.String("job", m.outbox.JobID), zap.Error(ev.Err)))
 	default:
 		m.pendingSnapshot = ev.Snapshot
 	}
@@ -181,7 +181,7 @@ func (m *Machine) installSnapshot() {
 	snapshot := m.pendingSnapshot
 	m.pendingSnapshot, m.joinInFlight, m.isSpare = nil, false, false
 	if m.trainState == nil {
-		m.trainState, m.joinedAtStep = state.NewTrainState(m.job, snapshot.State, snapshot.Step, snapshot.Chain), snapshot.Step
+		m.trainState, m.joinedAtStep = state.NewTrainState(m.job, snapshot.State, snapshot.Step, snapshot.ChainHash), snapshot.Step
 		m.trainState.UseThreads(m.cfg.OptimizerThreadPool)
 		// Only jobs with gradient clipping cache the products of gradient
 		// factors. Those jobs make no early optimizer updates, so the cache can
@@ -194,7 +194,7 @@ func (m *Machine) installSnapshot() {
 		// The worker has a state, so it stops reporting the error of an earlier
 		// failed download of a snapshot.
 		m.jobBlockedReason = ""
-		m.outbox.Add(logs.Event("job joined", zap.String("job", m.outbox.Job), zap.Int("step", snapshot.Step)))
+		m.outbox.Add(logs.Event("job joined", zap.String("job", m.outbox.JobID), zap.Int("step", snapshot.Step)))
 		buffered := m.messagesAwaitingSnapshot
 		m.messagesAwaitingSnapshot = nil
 		for i := 0; i < len(buffered) && m.trainState != nil; i++ {
@@ -216,6 +216,6 @@ func (m *Machine) installSnapshot() {
 	// Discard the stored partial gradients, which may have been computed
 	// from a diverged state of the same step.
 	m.results = stepResults{}
-	m.outbox.Add(logs.Event("state fetched", zap.String("job", m.outbox.Job), zap.Int("step", snapshot.Step)))
-	m.trainState.Restore(snapshot.State, snapshot.Step, snapshot.Chain, nil)
+	m.outbox.Add(logs.Event("state fetched", zap.String("job", m.outbox.JobID), zap.Int("step", snapshot.Step)))
+	m.trainState.Restore(snapshot.State, snapshot.Step, snapshot.ChainHash, nil)
 }

@@ -10,14 +10,14 @@ func TestAnotherJobInterruptsTheComputation(t *testing.T) {
 	d := joined(t, ts, 0, 0, 4)
 	next := planFor(1, 2, 0, 4)
 	next.Job = "job-2"
-	if d.step(next); len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 {
+	if d.step(next); len(asked[ReleaseJob](d.got)) != 1 || len(asked[PrepareJob](d.got)) != 1 {
 		t.Fatalf("a plan of another job: %v", d.got)
 	}
-	d.step(Joined{ID: next.Job, Job: ts.Job()}, FetchedState{Job: next.Job, Snapshot: ts.Snapshot()}, computed(2, 0, 4))
-	if len(partials(d.got))+len(asked[Compute](d.got)) > 0 {
+	d.step(JobPrepared{JobID: next.Job, Job: ts.Job()}, StateFetched{JobID: next.Job, Snapshot: ts.Snapshot()}, computed(2, 0, 4))
+	if len(partials(d.got))+len(asked[ComputeBlocks](d.got)) > 0 {
 		t.Fatalf("before the old computation has ended: %v", d.got)
 	}
-	if d.step(Idle{}); len(asked[Compute](d.got)) != 1 || len(partials(d.got)) > 0 {
+	if d.step(ComputationFinished{}); len(asked[ComputeBlocks](d.got)) != 1 || len(partials(d.got)) > 0 {
 		t.Errorf("after it: %v", d.got)
 	}
 }

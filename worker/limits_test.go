@@ -13,16 +13,16 @@ import (
 func TestOneStateAtATime(t *testing.T) {
 	ts, limits := leaderState(0), MemoryLimits{OnlyOneStateFits: true}
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 0), Joined{ID: testID, Job: ts.Job(), MemoryLimits: limits}, FetchedState{Job: testID, Snapshot: ts.Snapshot()})
+	d.step(planFor(1, 1, 0, 0), JobPrepared{JobID: testID, Job: ts.Job(), MemoryLimits: limits}, StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
 	ts = leaderState(3)
 	d.step(leaderHeartbeat(ts), Tick{})
-	d.now += wire.RepairDelay + 1
+	d.now += wire.MissingGradientFetchDelay + 1
 	d.step(Tick{})
-	if len(asked[Drop](d.got)) != 1 || len(asked[Join](d.got)) != 1 || len(asked[FetchState](d.got)) != 0 || d.m.trainState != nil {
+	if len(asked[ReleaseJob](d.got)) != 1 || len(asked[PrepareJob](d.got)) != 1 || len(asked[FetchState](d.got)) != 0 || d.m.trainState != nil {
 		t.Fatalf("three steps behind: %v", d.got)
 	}
-	d.step(Joined{ID: testID, Job: ts.Job(), MemoryLimits: limits}, FetchedState{Job: testID, Snapshot: ts.Snapshot()})
-	if d.m.trainState.Chain() != ts.Chain() {
+	d.step(JobPrepared{JobID: testID, Job: ts.Job(), MemoryLimits: limits}, StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
+	if d.m.trainState.ChainHash() != ts.ChainHash() {
 		t.Errorf("at step %d, want 3", d.m.trainState.Step())
 	}
 }
@@ -38,12 +38,12 @@ func TestGradientsAheadAreLimited(t *testing.T) {
 	}
 	for early, want := range map[int]int{3: 4, 2: 0} {
 		d := newDriver(t, 0)
-		d.step(planFor(1, 1, 0, 0), Joined{ID: testID, Job: ts.Job(), MemoryLimits: MemoryLimits{MaxBufferedGradients: 1, MaxGradientsBeforeFirstSnapshot: early}})
+		d.step(planFor(1, 1, 0, 0), JobPrepared{JobID: testID, Job: ts.Job(), MemoryLimits: MemoryLimits{MaxBufferedGradients: 1, MaxGradientsBeforeFirstSnapshot: early}})
 		d.step(gradients...)
 		if len(d.m.messagesAwaitingSnapshot) != early+1 {
 			t.Errorf("with room for %d more, it keeps %d gradients", early, len(d.m.messagesAwaitingSnapshot))
 		}
-		if d.step(FetchedState{Job: testID, Snapshot: leaderState(0).Snapshot()}); d.m.trainState.Step() != want {
+		if d.step(StateFetched{JobID: testID, Snapshot: leaderState(0).Snapshot()}); d.m.trainState.Step() != want {
 			t.Errorf("with room for %d more: at step %d, want %d", early, d.m.trainState.Step(), want)
 		}
 		if d.step(gradients[0]); early == 2 && d.m.trainState.Step() != 2 {

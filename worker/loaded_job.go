@@ -72,7 +72,7 @@ func (w *Worker) newLoadedJob(ctx context.Context, j *state.Job, net *nn.Net, d 
 	if err != nil {
 		return nil, err
 	}
-	c.Record(w.cfg.Scores)
+	c.Record(w.cfg.EvaluationScores)
 	if d.stream != nil {
 		c.LoadWith(d.stream)
 	}
@@ -102,15 +102,15 @@ func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.Met
 	case err != nil && ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return Joined{ID: jobID, Err: err}
+		return JobPrepared{JobID: jobID, Err: err}
 	}
 	b := lj.memoryBudget
-	return preparedJobEvent{Joined{ID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, UpdateAhead: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.Shares(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
+	return preparedJobEvent{JobPrepared{JobID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, AllowEarlyUpdate: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.Shares(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
 }
 
 // fetchRecipe asks a coordinator for the job's recipe: its network, dataset, hyperparameters and seed.
 func (w *Worker) fetchRecipe(ctx context.Context, jobID string) (job.Recipe, error) {
-	status, err := client.Ask(ctx, w.cfg.Replicas, 5*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.JobStatus, error) {
+	status, err := client.Ask(ctx, w.cfg.CoordinatorConns, 5*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.JobStatus, error) {
 		return api.NewJobsClient(conn).Status(ctx, &api.JobRequest{Job: jobID}, grpc.WaitForReady(true))
 	})
 	if err != nil {
@@ -169,12 +169,12 @@ func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.Meter)
 	// because the next job needs the cores.
 	lj.computer.AbandonWhen(lifetime.Done())
 	lj.gradientSubscription.subscribe = func() (func(), error) {
-		return w.cfg.Transport.Subscribe(bus.GradientSubject(w.cfg.Cluster, jobID), w.receiveMessage)
+		return w.cfg.Transport.Subscribe(bus.GradientSubject(w.cfg.ClusterName, jobID), w.receiveMessage)
 	}
 	if err := lj.gradientSubscription.reconcile(); err != nil {
 		return nil, err
 	}
-	lj.computer.UseFeatureCache(w.cfg.Features, budget.Features)
+	lj.computer.UseFeatureCache(w.cfg.FeatureCache, budget.Features)
 	lj.releaseBufferPool, done = floats.Keep(), true
 	return lj, nil
 }
@@ -197,10 +197,10 @@ func (w *Worker) memoryBudget(net *nn.Net, r job.Recipe) (models.Budget, error) 
 	if err != nil {
 		return models.Budget{}, err
 	}
-	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.Memory, core.Builtin(r.Data.Name)
+	who, memory, builtin := "worker "+w.cfg.ID, w.cfg.MemoryBytes, core.Builtin(r.Data.Name)
 	switch {
-	case w.cfg.Beside > 0:
-		memory = need.Share(memory, w.cfg.Beside)
+	case w.cfg.ColocatedWorkerCount > 0:
+		memory = need.Share(memory, w.cfg.ColocatedWorkerCount)
 	case !builtin && w.jobSlot.retainedDatasetBytes > 0:
 		who, memory = who+" (without the built-in digits, which it keeps until it is restarted)", memory-w.jobSlot.retainedDatasetBytes
 	}

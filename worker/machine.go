@@ -52,25 +52,25 @@ const (
 
 // MachineConfig holds the settings of a worker's state machine.
 type MachineConfig struct {
-	Cluster string
-	Self    string
+	ClusterName string
+	WorkerID    string
 	// Incarnation is the unique ID of this worker process. It is new at every
 	// start.
 	Incarnation string
-	// Address is the host:port at which other processes open direct TCP
+	// AdvertiseAddress is the host:port at which other processes open direct TCP
 	// connections to this worker, or "" if the worker accepts none.
-	Address string
-	Threads int
+	AdvertiseAddress string
+	Threads          int
 	// MemoryBytes is how much memory this worker process may use. Heartbeats
 	// report it to the leader.
 	MemoryBytes uint64
 	// ChunkFloats is the number of gradient floats in one message. 0 selects
 	// the default of package state.
 	ChunkFloats int
-	// OwnSum tells the leader that this worker can keep a gradient that it has
+	// CanReuseOwnGradient tells the leader that this worker can keep a gradient that it has
 	// computed alone. The leader then need not send that gradient back over the
 	// network.
-	OwnSum bool
+	CanReuseOwnGradient bool
 	// OptimizerThreadPool parallelises optimizer updates and digests of the training state. No other code may use it. If
 	// it is nil, that work runs in the state machine's goroutine.
 	OptimizerThreadPool optim.Runner
@@ -80,33 +80,33 @@ type MachineConfig struct {
 // Mutations disables safety rules of the worker's protocol, one for each field. Only the mutation tests in
 // ps/protocol set it, to show that the simulation fails without each rule.
 type Mutations struct {
-	// DropResults is a test mutation: the worker discards a partial gradient
+	// DiscardSentResults is a test mutation: the worker discards a partial gradient
 	// once it is sent, and so cannot retransmit it.
-	DropResults bool
-	// DropGradient is a test mutation: the worker does not send its last
+	DiscardSentResults bool
+	// WithholdGradientFromNewLeader is a test mutation: the worker does not send its last
 	// applied gradient to a new leader that lacks it.
-	DropGradient bool
-	// SendEarly is a test mutation: the worker sends gradient chunks before the
+	WithholdGradientFromNewLeader bool
+	// SendUnfinishedChunks is a test mutation: the worker sends gradient chunks before the
 	// backward pass has finished them.
-	SendEarly bool
-	// NoProbe is a test mutation: the worker retransmits a requested partial
+	SendUnfinishedChunks bool
+	// ResendWithoutProbe is a test mutation: the worker retransmits a requested partial
 	// gradient without first probing whether it was really lost.
-	NoProbe bool
-	// AnyCluster is a test mutation: the worker accepts messages from other
+	ResendWithoutProbe bool
+	// AcceptForeignCluster is a test mutation: the worker accepts messages from other
 	// clusters.
-	AnyCluster bool
-	// AddInTurn is a test mutation: an all-reduce sums the partial gradients
+	AcceptForeignCluster bool
+	// SumLeftToRight is a test mutation: an all-reduce sums the partial gradients
 	// from left to right, instead of in the order of the fixed reduction tree.
-	AddInTurn bool
-	// NoRounding is a test mutation: an all-reduce does not round its
+	SumLeftToRight bool
+	// SkipBF16Rounding is a test mutation: an all-reduce does not round its
 	// intermediate sums to bfloat16.
-	NoRounding bool
-	// AnyPlan is a test mutation: the worker accepts all-reduce chunks that
+	SkipBF16Rounding bool
+	// AcceptStalePlanChunks is a test mutation: the worker accepts all-reduce chunks that
 	// were sent under an outdated assignment of work (an earlier plan).
-	AnyPlan bool
-	// DropAddends is a test mutation: all-reduce chunks that arrive before
+	AcceptStalePlanChunks bool
+	// DropEarlyChunks is a test mutation: all-reduce chunks that arrive before
 	// their plan or step are dropped instead of buffered.
-	DropAddends bool
+	DropEarlyChunks bool
 }
 
 // Machine is the worker's side of the training protocol, as a pure state machine: it has no clock, goroutine,
@@ -251,41 +251,41 @@ type Machine struct {
 
 // NewMachine returns the state machine of a worker that has no job yet.
 func NewMachine(cfg MachineConfig) *Machine {
-	cfg.ChunkFloats = cmp.Or(cfg.ChunkFloats, state.ChunkFloats)
-	return &Machine{cfg: cfg, outbox: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, heartbeatSentAt: -heartbeatInterval}
+	cfg.ChunkFloats = cmp.Or(cfg.ChunkFloats, state.DefaultChunkFloats)
+	return &Machine{cfg: cfg, outbox: wire.Outbox{ClusterID: cfg.ClusterName, SenderID: cfg.WorkerID}, heartbeatSentAt: -heartbeatInterval}
 }
 
 // Step handles one event, and returns the actions that the driver must execute. now is the time since any
 // fixed starting point.
 func (m *Machine) Step(now time.Duration, ev Event) []Action {
-	m.outbox.Begin(now)
+	m.outbox.BeginEvent(now)
 	switch ev := ev.(type) {
 	case Tick:
 		m.lastTick = ev
 		m.handleTick()
-	case Continue:
+	case ContinueEarlyUpdate:
 		m.earlyUpdateEventPending = false
 		m.maybeStartOptimizerEarly()
-	case Received:
+	case MessageReceived:
 		m.handleMessage(ev.Message)
-	case Joined:
+	case JobPrepared:
 		m.handleJobPrepared(ev)
-	case FetchedState:
+	case StateFetched:
 		m.handleFetchedState(ev)
-	case FetchedGradient:
+	case GradientFetched:
 		m.handleFetchedGradient(ev)
-	case Computed:
+	case BlockComputed:
 		m.handleBlockComputed(ev)
 	case FeaturesExtracted:
 		m.handleFeaturesExtracted(ev)
-	case Idle:
+	case ComputationFinished:
 		m.blocksInProgress = nil
 		m.totalComputeTime += m.outbox.Now - m.computeStartedAt
-	case Panicked:
+	case JobPanicked:
 		m.handleJobPanicked(ev)
-	case Located:
+	case CoordinatorStatusReceived:
 		m.handleCoordinatorStatus(ev.Response)
-		m.isRegisteredWithoutJob = m.outbox.Job == "" && ev.Response.Heard
+		m.isRegisteredWithoutJob = m.outbox.JobID == "" && ev.Response.Heard
 		if !m.isRegisteredWithoutJob {
 			// No heartbeat leaves the worker until a coordinator has answered a
 			// status query, so send one as soon as the answer arrives.
@@ -293,7 +293,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		}
 	case WarningChanged:
 		m.warning = truncateProblemText(ev.Text)
-	case Leave:
+	case ShutdownRequested:
 		m.sendHeartbeat(true)
 		return m.outbox.Actions()
 	default:
@@ -307,7 +307,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 // TickInterval returns how often the driver must send Tick events. The interval may change with each Step.
 func (m *Machine) TickInterval() time.Duration {
 	switch {
-	case m.outbox.Job != "":
+	case m.outbox.JobID != "":
 		return wire.TickInterval
 	case m.isRegisteredWithoutJob:
 		return wire.IdleTickInterval
@@ -324,7 +324,7 @@ func (m *Machine) handleTick() {
 	}
 	if m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout && m.outbox.Now-m.statusQueriedAt >= queryInterval {
 		m.statusQueriedAt = m.outbox.Now
-		m.outbox.Add(Locate{m.outbox.Job})
+		m.outbox.Add(QueryCoordinatorStatus{m.outbox.JobID})
 	}
 	if m.outbox.Now-m.heartbeatSentAt >= heartbeatInterval {
 		m.sendHeartbeat(false)
@@ -346,18 +346,18 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
 		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.warning,
 		UpNanos: uint64(m.outbox.Now), ComputeNanos: uint64(spent), Memory: m.cfg.MemoryBytes,
-		Received: m.busBytesReceived + m.lastTick.Received, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
-		Ranges: true, OwnSum: m.cfg.OwnSum, Alone: m.computesEntireBatch(), Reserve: m.isSpare, Idle: m.isSpare && m.plan.isSpare,
-		Address: m.cfg.Address, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
+		Received: m.busBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
+		Ranges: true, OwnSum: m.cfg.CanReuseOwnGradient, Alone: m.computesEntireBatch(), Reserve: m.isSpare, Idle: m.isSpare && m.plan.isSpare,
+		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
 	}
-	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.Job != "" {
+	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {
 		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: truncateProblemText(l.Trouble)}
 	}
 	if m.trainState != nil {
 		h.Extraction = m.featureSharing.progress
 		h.Ready, h.Step, h.Idle = true, uint64(m.trainState.Step()), len(m.blocksInProgress) == 0
 	}
-	m.outbox.Send(bus.HeartbeatSubject(m.cfg.Cluster, m.cfg.Self), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
+	m.outbox.Send(bus.HeartbeatSubject(m.cfg.ClusterName, m.cfg.WorkerID), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
 }
 
 func (m *Machine) handleMessage(msg bus.Message) {
@@ -371,7 +371,7 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 	if p := msg.GetPlan(); p != nil {
 		return m.handlePlan(msg.Term, msg.Job, p)
 	}
-	if m.outbox.Job == "" || msg.Job != m.outbox.Job {
+	if m.outbox.JobID == "" || msg.Job != m.outbox.JobID {
 		return bus.WrongJob
 	}
 	if probe := msg.GetGauge(); probe != nil {
@@ -391,9 +391,9 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 		return m.handleGradientChunk(msg, body.Gradient)
 	case *api.Envelope_Row:
 		m.stepAfterFetchedGradient = 0
-		return m.trainState.AddRow(body.Row)
+		return m.trainState.AddLedgerRow(body.Row)
 	case *api.Envelope_Part:
-		return m.trainState.AddPart(body.Part, msg.Data)
+		return m.trainState.AddReducedChunk(body.Part, msg.Data)
 	case *api.Envelope_Addend:
 		return m.handleReduceScatterChunk(msg, body.Addend)
 	case *api.Envelope_Want:
@@ -415,16 +415,16 @@ func (m *Machine) advanceJob() {
 	if m.becomeSpareIfPlanned() {
 		return
 	}
-	needsState := m.outbox.Job != "" && m.trainState == nil
+	needsState := m.outbox.JobID != "" && m.trainState == nil
 	if needsState && !m.joinInFlight && m.outbox.Now >= m.retryJoinAt {
 		m.joinInFlight = true
 		if m.job == nil {
-			m.outbox.Add(Join{m.outbox.Job})
+			m.outbox.Add(PrepareJob{m.outbox.JobID})
 		} else {
 			// Subscribe to the gradients before fetching the snapshot, so that no
 			// later gradient is missed.
 			m.updateGradientSubscription()
-			m.outbox.Add(FetchState{m.outbox.Job})
+			m.outbox.Add(FetchState{m.outbox.JobID})
 		}
 	}
 	if m.pendingSnapshot != nil {
@@ -441,7 +441,7 @@ func (m *Machine) advanceJob() {
 	}
 	// Early stopping has replaced this training step with the final test
 	// evaluation, so the step's results are discarded.
-	if m.trainState.StopAt(m.earlyStopStep) {
+	if m.trainState.ApplyEarlyStop(m.earlyStopStep) {
 		m.results.resetForStep(m.trainState.Step())
 		m.allReduce = allReduceState{}
 	}
@@ -453,7 +453,7 @@ func (m *Machine) advanceJob() {
 // startComputation starts to compute the assigned micro-batches of the current step that have no result yet.
 // If the step needs features that have not been extracted, it starts the extraction instead.
 func (m *Machine) startComputation() {
-	t, seq := m.trainState.Step(), m.trainState.Job().Sequence
+	t, seq := m.trainState.Step(), m.trainState.Job().StepSequence
 	planApplies := m.plan.leaderID != "" && t >= m.plan.firstStep
 	if t >= seq.Len() || !planApplies || m.jobBlockedReason != "" {
 		return
@@ -463,12 +463,12 @@ func (m *Machine) startComputation() {
 		return
 	}
 	m.blocksInProgress, m.computeStartedAt = blocks, m.outbox.Now
-	c := Compute{Step: t, Stop: seq.Stop, Nodes: blocks, AssignedRanges: m.plan.microBatchRanges, State: m.trainState.State(), ChunkFloats: m.cfg.ChunkFloats, FeatureCacheGeneration: m.featureCacheGeneration()}
-	c.Answers, c.EvenShareMicroBatches = m.plan.wantPredictions && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShareMicroBatches
+	c := ComputeBlocks{Step: t, EarlyStopStep: seq.Stop, Blocks: blocks, AssignedRanges: m.plan.microBatchRanges, State: m.trainState.State(), ChunkFloats: m.cfg.ChunkFloats, FeatureCacheGeneration: m.featureCacheGeneration()}
+	c.WantPredictions, c.EvenShareMicroBatches = m.plan.wantPredictions && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShareMicroBatches
 	m.outbox.Add(c)
 }
 
-func (m *Machine) handleBlockComputed(ev Computed) {
+func (m *Machine) handleBlockComputed(ev BlockComputed) {
 	if m.trainState == nil || ev.Step != m.trainState.Step() {
 		return
 	}

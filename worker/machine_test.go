@@ -42,8 +42,8 @@ func testJob() *state.Job {
 // leaderState is the leader's TrainState, some steps into the job.
 func leaderState(steps int) *state.TrainState {
 	j := testJob()
-	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
-	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
+	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 	for range steps {
 		ts.Apply(gradientOf(ts))
 	}
@@ -55,34 +55,34 @@ func gradientOf(ts *state.TrainState) *state.Gradient {
 	for i := range data {
 		data[i] = float32(i + ts.Step())
 	}
-	g := &state.Gradient{Row: ts.NewRow(data, digest.Sums{Examples: ts.Job().Sequence.At(ts.Step()).Examples}), Data: data}
+	g := &state.Gradient{LedgerRow: ts.NewLedgerRow(data, digest.Sums{Examples: ts.Job().StepSequence.At(ts.Step()).Examples}), Data: data}
 	if len(data) > 0 {
-		g.Row.Chunks = 1
+		g.LedgerRow.Chunks = 1
 	}
 	return g
 }
 
-func from(id string, term uint64, e *api.Envelope, data []float32) Received {
+func from(id string, term uint64, e *api.Envelope, data []float32) MessageReceived {
 	e.From, e.Term, e.Job = id, term, testID
-	return Received{bus.Message{Envelope: e, Data: data}}
+	return MessageReceived{bus.Message{Envelope: e, Data: data}}
 }
 
-func planFor(term, version uint64, low, high int) Received {
+func planFor(term, version uint64, low, high int) MessageReceived {
 	return from("r1", term, &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "r1", Low: uint32(low), High: uint32(high)}}}, nil)
 }
 
-func leaderHeartbeat(ts *state.TrainState) Received {
-	hash, chain := ts.Job().Hash, ts.Chain()
+func leaderHeartbeat(ts *state.TrainState) MessageReceived {
+	hash, chain := ts.Job().RecipeHash, ts.ChainHash()
 	return from("r1", 1, &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r1", Step: uint64(ts.Step()), Chain: chain[:]}}}, nil)
 }
 
 // broadcast is a gradient as the leader sends it: one chunk with the row, or only the row.
 func broadcast(g *state.Gradient) []Event {
 	if len(g.Data) == 0 {
-		return []Event{from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: g.Row}}, nil)}
+		return []Event{from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: g.LedgerRow}}, nil)}
 	}
 	return []Event{from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{
-		Gradient: &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunks: 1, Row: g.Row},
+		Gradient: &api.Gradient{RecipeHash: g.LedgerRow.RecipeHash, Step: g.LedgerRow.Step, Chunks: 1, Row: g.LedgerRow},
 	}}, g.Data)}
 }
 
@@ -95,7 +95,7 @@ type driver struct {
 }
 
 func newDriver(t *testing.T, chunkFloats int) *driver {
-	return &driver{t: t, m: NewMachine(MachineConfig{Cluster: "c", Self: "w1", Incarnation: "i", Threads: 1, ChunkFloats: chunkFloats}), now: time.Minute}
+	return &driver{t: t, m: NewMachine(MachineConfig{ClusterName: "c", WorkerID: "w1", Incarnation: "i", Threads: 1, ChunkFloats: chunkFloats}), now: time.Minute}
 }
 
 func (d *driver) step(events ...Event) []Action {
@@ -111,8 +111,8 @@ func joined(t *testing.T, ts *state.TrainState, chunkFloats, low, high int) *dri
 	t.Helper()
 	d := newDriver(t, chunkFloats)
 	d.step(planFor(1, 1, low, high))
-	d.step(Joined{ID: testID, Job: ts.Job()})
-	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
+	d.step(JobPrepared{JobID: testID, Job: ts.Job()})
+	d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
 	return d
 }
 
@@ -134,33 +134,33 @@ func partials(actions []Action) (all []*api.Partial) {
 	return all
 }
 
-func computed(step, low, high int) Computed {
-	return Computed{Step: step, Node: tree.Node{Low: low, High: high}, Data: make([]float32, testFloats), Sums: digest.Sums{Examples: 1}}
+func computed(step, low, high int) BlockComputed {
+	return BlockComputed{Step: step, Block: tree.Node{Low: low, High: high}, Data: make([]float32, testFloats), LossAndCounts: digest.Sums{Examples: 1}}
 }
 
 // A plan for a job makes a worker join, fetch the state, compute and send.
 func TestJoinAndCompute(t *testing.T) {
 	ts := leaderState(2)
 	d := newDriver(t, 0)
-	if got := asked[Join](d.step(planFor(1, 1, 0, 3))); len(got) != 1 || got[0].Job != testID {
+	if got := asked[PrepareJob](d.step(planFor(1, 1, 0, 3))); len(got) != 1 || got[0].JobID != testID {
 		t.Fatalf("a plan: %v", d.got)
 	}
-	if got := asked[FetchState](d.step(Joined{ID: testID, Job: ts.Job()})); len(got) != 1 {
+	if got := asked[FetchState](d.step(JobPrepared{JobID: testID, Job: ts.Job()})); len(got) != 1 {
 		t.Fatalf("joined: %v", d.got)
 	}
-	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}))
-	if len(c) != 1 || c[0].Step != 2 || !slices.Equal(c[0].Nodes, tree.Cover(0, 3)) {
+	c := asked[ComputeBlocks](d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()}))
+	if len(c) != 1 || c[0].Step != 2 || !slices.Equal(c[0].Blocks, tree.Cover(0, 3)) {
 		t.Fatalf("with the state: %v", d.got)
 	}
 	p := partials(d.step(computed(2, 0, 2)))
-	chain := ts.Chain()
+	chain := ts.ChainHash()
 	if len(p) != 1 || p[0].High != 2 || string(p[0].Chain) != string(chain[:]) {
 		t.Fatalf("computed: %v", d.got)
 	}
-	if again := partials(d.step(computed(2, 2, 3), Idle{}, Tick{})); len(again) != 1 {
+	if again := partials(d.step(computed(2, 2, 3), ComputationFinished{}, Tick{})); len(again) != 1 {
 		t.Errorf("sent %d partials for one node", len(again))
 	}
-	if len(asked[Compute](d.got)) != 0 {
+	if len(asked[ComputeBlocks](d.got)) != 0 {
 		t.Error("computes the same again")
 	}
 }
@@ -169,14 +169,14 @@ func TestJoinAndCompute(t *testing.T) {
 func TestEarlyMessagesAreKept(t *testing.T) {
 	ts := leaderState(2)
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Job: ts.Job()})
+	d.step(planFor(1, 1, 0, 4), JobPrepared{JobID: testID, Job: ts.Job()})
 	fetched := ts.Snapshot()
 	for range 2 {
 		g := gradientOf(ts)
 		d.step(broadcast(g)...)
 		ts.Apply(g)
 	}
-	c := asked[Compute](d.step(FetchedState{Job: testID, Snapshot: fetched}))
+	c := asked[ComputeBlocks](d.step(StateFetched{JobID: testID, Snapshot: fetched}))
 	if len(c) != 1 || c[0].Step != 4 || c[0].State.Digest() != ts.State().Digest() {
 		t.Errorf("computes %v, want step 4", c)
 	}
@@ -191,12 +191,12 @@ func TestStateIsLeftAloneWhileComputing(t *testing.T) {
 	g := gradientOf(ts)
 	d.step(broadcast(g)...)
 	d.step(planFor(1, 2, 0, 1), Tick{})
-	if d.m.trainState.Step() != 0 || d.m.trainState.State().Digest() != before || len(asked[Compute](d.got)) != 0 {
+	if d.m.trainState.Step() != 0 || d.m.trainState.State().Digest() != before || len(asked[ComputeBlocks](d.got)) != 0 {
 		t.Fatal("the state moved under the computation")
 	}
 	ts.Apply(g)
-	c := asked[Compute](d.step(computed(0, 0, 4), Idle{}))
-	if d.m.trainState.State().Digest() != ts.State().Digest() || len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 1)) {
+	c := asked[ComputeBlocks](d.step(computed(0, 0, 4), ComputationFinished{}))
+	if d.m.trainState.State().Digest() != ts.State().Digest() || len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Blocks, tree.Cover(0, 1)) {
 		t.Errorf("afterwards: step %d, computes %v", d.m.trainState.Step(), c)
 	}
 }
@@ -205,7 +205,7 @@ func TestStateIsLeftAloneWhileComputing(t *testing.T) {
 // which maybe only the former leader had.
 func TestPlansOfOldAreIgnored(t *testing.T) {
 	d := joined(t, leaderState(0), 0, 0, 4)
-	d.step(computed(0, 0, 4), Idle{})
+	d.step(computed(0, 0, 4), ComputationFinished{})
 	d.step(planFor(1, 0, 0, 1))
 	d.step(planFor(0, 9, 0, 1))
 	if d.m.plan.microBatchRanges[0].High != 4 {
@@ -219,15 +219,15 @@ func TestPlansOfOldAreIgnored(t *testing.T) {
 // A request makes the worker send lost results again, and compute what was not planned.
 func TestWant(t *testing.T) {
 	d := joined(t, leaderState(0), 0, 0, 2)
-	d.step(computed(0, 0, 2), Idle{})
-	want := func(step uint64, low, high uint32) Received {
+	d.step(computed(0, 0, 2), ComputationFinished{})
+	want := func(step uint64, low, high uint32) MessageReceived {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: low, High: high}}}, nil)
 	}
 	sent := asked[Send](d.step(want(0, 0, 1)))
 	if len(sent) != 1 || sent[0].Message.GetProbe().GetHigh() != 2 {
 		t.Fatalf("wanted [0,1): %v, want a probe behind [0,2)", sent)
 	}
-	answer := func(lost uint32) Received {
+	answer := func(lost uint32) MessageReceived {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{High: 2, Lost: lost}}}, nil)
 	}
 	if p := partials(d.step(answer(0))); len(p) != 0 {
@@ -237,12 +237,12 @@ func TestWant(t *testing.T) {
 	if p := partials(d.step(lost, lost)); len(p) != 1 || p[0].High != 2 {
 		t.Errorf("two probes have found [0,2) lost: %v, want it once", p)
 	}
-	if c := asked[Compute](d.step(want(0, 2, 4))); len(c) != 1 || !slices.Equal(c[0].Nodes, tree.Cover(2, 4)) {
+	if c := asked[ComputeBlocks](d.step(want(0, 2, 4))); len(c) != 1 || !slices.Equal(c[0].Blocks, tree.Cover(2, 4)) {
 		t.Errorf("wanted [2,4): %v", c)
 	}
-	d.step(computed(0, 2, 4), Idle{})
-	for _, w := range []Received{want(1, 0, 2), want(0, 2, 2), want(0, 3, 1), want(0, 0, 5), want(0, 1<<31, 1<<31+1)} {
-		if got := d.step(w); len(partials(got))+len(asked[Compute](got)) != 0 {
+	d.step(computed(0, 2, 4), ComputationFinished{})
+	for _, w := range []MessageReceived{want(1, 0, 2), want(0, 2, 2), want(0, 3, 1), want(0, 0, 5), want(0, 1<<31, 1<<31+1)} {
+		if got := d.step(w); len(partials(got))+len(asked[ComputeBlocks](got)) != 0 {
 			t.Errorf("%v: %v", w.GetWant(), got)
 		}
 	}
@@ -252,23 +252,23 @@ func TestWant(t *testing.T) {
 // that wait.
 func TestPartialsKeepTheWindow(t *testing.T) {
 	d := joined(t, leaderState(0), 1, 0, 3)
-	credit := func(low, high, chunks uint32) Received {
+	credit := func(low, high, chunks uint32) MessageReceived {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Low: low, High: high, Chunks: chunks}}}, nil)
 	}
-	if n := len(partials(d.step(computed(0, 0, 2), computed(0, 2, 3), Idle{}))); n != wire.WindowChunks {
-		t.Fatalf("%d chunks without credit, want %d", n, wire.WindowChunks)
+	if n := len(partials(d.step(computed(0, 0, 2), computed(0, 2, 3), ComputationFinished{}))); n != wire.FlowControlWindowChunks {
+		t.Fatalf("%d chunks without credit, want %d", n, wire.FlowControlWindowChunks)
 	}
 	if n := len(partials(d.step(credit(0, 2, 8), credit(0, 2, 8), credit(1, 2, 40)))); n != 8 {
 		t.Errorf("%d chunks after 8 were acknowledged, want 8", n)
 	}
 	want := from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Low: 2, High: 3}}}, nil)
 	p := partials(d.step(want))
-	if len(p) != wire.WindowChunks || p[0].Low != 2 {
+	if len(p) != wire.FlowControlWindowChunks || p[0].Low != 2 {
 		t.Errorf("%d chunks after [2,3) was wanted: the credits of [0,2) hold it up", len(p))
 	}
 	p = partials(d.step(credit(2, 3, testFloats)))
-	if len(p) != testFloats-wire.WindowChunks || p[0].Low != 2 || p[0].Chunk != testFloats-1-wire.WindowChunks {
-		t.Errorf("%d chunks follow, want %d of [2,3)", len(p), testFloats-wire.WindowChunks)
+	if len(p) != testFloats-wire.FlowControlWindowChunks || p[0].Low != 2 || p[0].Chunk != testFloats-1-wire.FlowControlWindowChunks {
+		t.Errorf("%d chunks follow, want %d of [2,3)", len(p), testFloats-wire.FlowControlWindowChunks)
 	}
 }
 
@@ -277,7 +277,7 @@ func TestPartialsKeepTheWindow(t *testing.T) {
 func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	ts := leaderState(0)
 	d := joined(t, ts, 0, 0, 0)
-	behind := []Received{leaderHeartbeat(ts)}
+	behind := []MessageReceived{leaderHeartbeat(ts)}
 	for range 2 {
 		g := gradientOf(ts)
 		d.step(broadcast(g)...)
@@ -297,7 +297,7 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	if len(asked[FetchState](d.step(behind[0]))) != 1 {
 		t.Errorf("two steps behind: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: leaderState(0).Snapshot()})
+	d.step(StateFetched{JobID: testID, Snapshot: leaderState(0).Snapshot()})
 	if d.m.trainState.Step() != 0 {
 		t.Errorf("it stays at step %d", d.m.trainState.Step())
 	}
@@ -316,7 +316,7 @@ func TestRepair(t *testing.T) {
 		if len(asked[FetchGradient](d.got))+len(asked[FetchState](d.got)) != 0 {
 			t.Error("fetches at once")
 		}
-		d.now += wire.RepairDelay + 1
+		d.now += wire.MissingGradientFetchDelay + 1
 		d.step(Tick{})
 		if (len(asked[FetchState](d.got)) == 1) != c.state || (len(asked[FetchGradient](d.got)) == 1) == c.state {
 			t.Errorf("%d ahead: %v", c.ahead, d.got)
@@ -326,11 +326,11 @@ func TestRepair(t *testing.T) {
 			t.Error("fetches twice at a time")
 		}
 		if c.state {
-			d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
+			d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
 		} else {
-			d.step(FetchedGradient{Job: testID, Gradient: ts.LastGradient()})
+			d.step(GradientFetched{JobID: testID, Gradient: ts.LastGradient()})
 		}
-		if d.m.trainState.Step() != c.ahead || d.m.trainState.Chain() != ts.Chain() {
+		if d.m.trainState.Step() != c.ahead || d.m.trainState.ChainHash() != ts.ChainHash() {
 			t.Errorf("at step %d, want %d", d.m.trainState.Step(), c.ahead)
 		}
 	}
@@ -344,13 +344,13 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	d.step(leaderHeartbeat(ts), Tick{})
 	for i := range chunks - 1 {
 		low, high := state.ChunkRange(testFloats, chunks, i)
-		chunk := &api.Gradient{RecipeHash: ts.LastGradient().Row.RecipeHash, Chunk: uint32(i), Chunks: chunks}
-		d.now += wire.RepairDelay
+		chunk := &api.Gradient{RecipeHash: ts.LastGradient().LedgerRow.RecipeHash, Chunk: uint32(i), Chunks: chunks}
+		d.now += wire.MissingGradientFetchDelay
 		if d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, ts.LastGradient().Data[low:high]), Tick{}); len(asked[FetchGradient](d.got)) != 0 {
 			t.Fatalf("fetches the gradient after chunk %d", i)
 		}
 	}
-	d.now += wire.RepairDelay + 1
+	d.now += wire.MissingGradientFetchDelay + 1
 	if len(asked[FetchGradient](d.step(Tick{}))) != 1 {
 		t.Error("does not fetch the gradient of which a chunk is missing")
 	}
@@ -360,9 +360,9 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 func TestGoneGradient(t *testing.T) {
 	d := joined(t, leaderState(0), 0, 0, 0)
 	d.step(leaderHeartbeat(leaderState(1)), Tick{})
-	d.now += wire.RepairDelay + 1
+	d.now += wire.MissingGradientFetchDelay + 1
 	d.step(Tick{})
-	if len(asked[FetchState](d.step(FetchedGradient{Job: testID, Err: errors.New("gone")}))) != 1 {
+	if len(asked[FetchState](d.step(GradientFetched{JobID: testID, Err: errors.New("gone")}))) != 1 {
 		t.Errorf("got %v", d.got)
 	}
 }
@@ -371,20 +371,20 @@ func TestGoneGradient(t *testing.T) {
 func TestFailedJoinIsTriedAgain(t *testing.T) {
 	ts := leaderState(0)
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 4), Joined{ID: testID, Err: errors.New("no data")})
-	if d.m.jobBlockedReason == "" || len(asked[Join](d.step(Tick{}))) != 0 {
+	d.step(planFor(1, 1, 0, 4), JobPrepared{JobID: testID, Err: errors.New("no data")})
+	if d.m.jobBlockedReason == "" || len(asked[PrepareJob](d.step(Tick{}))) != 0 {
 		t.Error("the problem is not told, or there is no pause")
 	}
 	d.now += joinRetryDelay
-	if len(asked[Join](d.step(Tick{}))) != 1 {
+	if len(asked[PrepareJob](d.step(Tick{}))) != 1 {
 		t.Fatalf("not tried again: %v", d.got)
 	}
-	d.step(Joined{ID: testID, Job: ts.Job()}, FetchedState{Job: testID, Err: errors.New("no replica answers")})
+	d.step(JobPrepared{JobID: testID, Job: ts.Job()}, StateFetched{JobID: testID, Err: errors.New("no replica answers")})
 	d.now += joinRetryDelay
 	if len(asked[FetchState](d.step(Tick{}))) != 1 {
 		t.Fatalf("the state is not tried again: %v", d.got)
 	}
-	if d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}); len(asked[Compute](d.got)) != 1 || d.m.jobBlockedReason != "" {
+	if d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()}); len(asked[ComputeBlocks](d.got)) != 1 || d.m.jobBlockedReason != "" {
 		t.Errorf("problem %q after it joined; %v", d.m.jobBlockedReason, d.got)
 	}
 }
@@ -394,17 +394,17 @@ func TestAnswersOfAnotherJobAreIgnored(t *testing.T) {
 	d := joined(t, leaderState(0), 0, 0, 0)
 	other := planFor(1, 1, 0, 4)
 	other.Job = "job-2"
-	if len(asked[Drop](d.step(other))) != 1 || len(asked[Join](d.got)) != 1 {
+	if len(asked[ReleaseJob](d.step(other))) != 1 || len(asked[PrepareJob](d.got)) != 1 {
 		t.Fatalf("another job: %v", d.got)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: leaderState(1).Snapshot()}, Joined{ID: testID, Err: errors.New("late")},
-		FetchedGradient{Job: testID, Err: errors.New("late")})
+	d.step(StateFetched{JobID: testID, Snapshot: leaderState(1).Snapshot()}, JobPrepared{JobID: testID, Err: errors.New("late")},
+		GradientFetched{JobID: testID, Err: errors.New("late")})
 	if d.m.trainState != nil || d.m.jobBlockedReason != "" || !d.m.joinInFlight || len(asked[FetchState](d.got)) != 0 {
 		t.Errorf("keeper %v, problem %q, joining %v", d.m.trainState, d.m.jobBlockedReason, d.m.joinInFlight)
 	}
 	home := planFor(1, 2, 0, 0)
 	home.Job = ""
-	if len(asked[Drop](d.step(home))) != 1 || d.m.outbox.Job != "" {
+	if len(asked[ReleaseJob](d.step(home))) != 1 || d.m.outbox.JobID != "" {
 		t.Errorf("sent home: %v", d.got)
 	}
 }
@@ -416,23 +416,23 @@ func TestDifferingStateIsReplaced(t *testing.T) {
 	d := joined(t, ts, 0, 0, 0)
 	spoil := func() {
 		g := gradientOf(ts)
-		g.Row.StateDigest = make([]byte, 32)
+		g.LedgerRow.StateDigest = make([]byte, 32)
 		if len(asked[FetchGradient](d.step(broadcast(g)...))) != 1 || len(asked[FetchState](d.got)) != 0 {
 			t.Fatalf("a row from the bus is believed: %v", d.got)
 		}
-		d.step(FetchedGradient{Job: testID, Gradient: g})
+		d.step(GradientFetched{JobID: testID, Gradient: g})
 	}
 	spoil()
 	if len(asked[FetchState](d.got)) != 1 || d.m.jobBlockedReason != "" {
 		t.Fatalf("the first time: %v, problem %q", d.got, d.m.jobBlockedReason)
 	}
-	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()})
+	d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
 	spoil()
 	if d.m.jobBlockedReason == "" {
 		t.Error("the second time passes")
 	}
-	d.step(FetchedState{Job: testID, Snapshot: ts.Snapshot()}, planFor(1, 2, 0, 4))
-	if len(asked[Compute](d.got)) != 0 {
+	d.step(StateFetched{JobID: testID, Snapshot: ts.Snapshot()}, planFor(1, 2, 0, 4))
+	if len(asked[ComputeBlocks](d.got)) != 0 {
 		t.Error("it computes with a machine that errs")
 	}
 }
@@ -445,10 +445,10 @@ func TestForgedRowsAreHarmless(t *testing.T) {
 	for range 5 {
 		g := gradientOf(ts)
 		forged := *g
-		forged.Row = proto.CloneOf(g.Row)
-		forged.Row.StateDigest = make([]byte, 32)
+		forged.LedgerRow = proto.CloneOf(g.LedgerRow)
+		forged.LedgerRow.StateDigest = make([]byte, 32)
 		d.step(broadcast(&forged)...)
-		d.step(FetchedGradient{Job: testID, Gradient: g})
+		d.step(GradientFetched{JobID: testID, Gradient: g})
 		ts.Apply(g)
 		if d.m.jobBlockedReason != "" || d.m.stateMismatchCount != 0 || d.m.trainState.Step() != ts.Step() {
 			t.Fatalf("at step %d of %d, problem %q", d.m.trainState.Step(), ts.Step(), d.m.jobBlockedReason)
@@ -458,7 +458,7 @@ func TestForgedRowsAreHarmless(t *testing.T) {
 
 func TestLeaveSaysSo(t *testing.T) {
 	d := joined(t, leaderState(0), 0, 0, 4)
-	s := asked[Send](d.step(Leave{}))
+	s := asked[Send](d.step(ShutdownRequested{}))
 	if len(s) != 1 || !s[0].Message.GetHello().GetLeaving() {
 		t.Errorf("got %v", d.got)
 	}
@@ -473,11 +473,11 @@ func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 	idle := planFor(1, 2, 0, 0)
 	idle.Job = ""
 	d.step(planFor(1, 1, 0, 2), idle)
-	if joins := asked[Join](d.step(planFor(1, 3, 0, 2))); len(joins) != 1 {
+	if joins := asked[PrepareJob](d.step(planFor(1, 3, 0, 2))); len(joins) != 1 {
 		t.Fatalf("%d joins, want another one", len(joins))
 	}
-	d.step(Joined{ID: testID, Job: ts.Job()}, FetchedState{Job: testID, Snapshot: ts.Snapshot()})
-	d.step(Joined{ID: testID, Err: errors.New("no replica has it")})
+	d.step(JobPrepared{JobID: testID, Job: ts.Job()}, StateFetched{JobID: testID, Snapshot: ts.Snapshot()})
+	d.step(JobPrepared{JobID: testID, Err: errors.New("no replica has it")})
 	d.now += heartbeatInterval
 	var hellos []*api.Hello
 	for _, s := range asked[Send](d.step(Tick{})) {
@@ -495,20 +495,20 @@ func TestALateFailureToJoinIsNoProblem(t *testing.T) {
 func TestResultsOfAnotherStateAreForgotten(t *testing.T) {
 	other := leaderState(2)
 	strange := other.Snapshot()
-	strange.Chain[0]++
+	strange.ChainHash[0]++
 	d := newDriver(t, 0)
-	d.step(planFor(1, 1, 0, 2), Joined{ID: testID, Job: other.Job()}, FetchedState{Job: testID, Snapshot: strange})
-	if sent := partials(d.step(computed(2, 0, 2), Idle{})); len(sent) != 1 {
+	d.step(planFor(1, 1, 0, 2), JobPrepared{JobID: testID, Job: other.Job()}, StateFetched{JobID: testID, Snapshot: strange})
+	if sent := partials(d.step(computed(2, 0, 2), ComputationFinished{})); len(sent) != 1 {
 		t.Fatalf("%d partials, want one of the first state", len(sent))
 	}
 	if fetches := asked[FetchState](d.step(leaderHeartbeat(other))); len(fetches) != 1 {
 		t.Fatalf("%d states fetched, want the leader's", len(fetches))
 	}
-	d.step(FetchedState{Job: testID, Snapshot: other.Snapshot()})
+	d.step(StateFetched{JobID: testID, Snapshot: other.Snapshot()})
 	if sent := partials(d.got); len(sent) != 0 {
 		t.Errorf("partials of the state before are sent again: %v", sent)
 	}
-	if work := asked[Compute](d.got); len(work) != 1 || len(work[0].Nodes) != 1 {
+	if work := asked[ComputeBlocks](d.got); len(work) != 1 || len(work[0].Blocks) != 1 {
 		t.Errorf("it computes %v, want the node again", work)
 	}
 }

@@ -50,15 +50,15 @@ func (r *metricsRecorder) endPhase(secondsCounter interface{ Add(float64) }) {
 // recordEventMetrics updates the metrics for an event, before the state machine handles the event.
 func (w *Worker) recordEventMetrics(ev Event) {
 	switch ev := ev.(type) {
-	case Computed:
-		w.recorder.metrics.Images.Add(float64(ev.Sums.Examples))
-	case Idle:
+	case BlockComputed:
+		w.recorder.metrics.Images.Add(float64(ev.LossAndCounts.Examples))
+	case ComputationFinished:
 		w.recorder.endPhase(w.recorder.metrics.Computing)
-	case FetchedGradient:
+	case GradientFetched:
 		if ev.Err == nil {
 			w.recorder.metrics.Repaired(metrics.Gradient, 1)
 		}
-	case FetchedState:
+	case StateFetched:
 		// The repair metric counts only snapshots that replace a state, not the
 		// snapshot with which the worker joins a job.
 		if ev.Err == nil && w.machine.trainState != nil {

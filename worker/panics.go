@@ -16,17 +16,17 @@ const maxPanicBackoffDoublings = 7
 // handleJobPanicked discards the worker's state for the job, and joins the job again. If the job panics again
 // before a step is complete, the worker reports the problem to the leader, which gives the step to other
 // workers. The worker still retries with exponential backoff, because the others may get past that step.
-func (m *Machine) handleJobPanicked(ev Panicked) {
-	if ev.Job == "" || ev.Job != m.outbox.Job {
+func (m *Machine) handleJobPanicked(ev JobPanicked) {
+	if ev.JobID == "" || ev.JobID != m.outbox.JobID {
 		return
 	}
 	count := m.consecutivePanics + 1
 	m.leaveJob()
-	m.outbox.Job, m.consecutivePanics, m.retryJoinAt = ev.Job, count, m.outbox.Now
+	m.outbox.JobID, m.consecutivePanics, m.retryJoinAt = ev.JobID, count, m.outbox.Now
 	if count > 1 {
 		m.jobBlockedReason, m.blockedByPanic = truncateProblemText(ev.Err.Error()), true
 		m.retryJoinAt += joinRetryDelay << min(count, maxPanicBackoffDoublings)
-		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", ev.Job), zap.Error(ev.Err)))
+		m.outbox.Add(logs.Event("cannot work on the job", zap.String("job", ev.JobID), zap.Error(ev.Err)))
 	}
 	m.sendHeartbeat(false)
 }
@@ -34,7 +34,7 @@ func (m *Machine) handleJobPanicked(ev Panicked) {
 // logPanic logs a job's panic with its stack trace, and returns the event that reports the panic.
 func (w *Worker) logPanic(job string, err *panics.Error) Event {
 	w.cfg.Log.Error("a job has panicked: please report it", zap.String("job", job), zap.Error(err), zap.String("text", err.Stack))
-	return Panicked{Job: job, Err: err}
+	return JobPanicked{JobID: job, Err: err}
 }
 
 // runJobTask runs f in the background, and posts the event that f returns,
@@ -56,10 +56,10 @@ func (w *Worker) runJobTask(job string, f func(context.Context) Event) {
 // gradients and sums chunks, so it may panic. The actions from before a panic are still returned, because
 // the state machine assumes that they are executed.
 func (w *Worker) stepMachine(ev Event) (actions []Action) {
-	job := w.machine.outbox.Job
+	job := w.machine.outbox.JobID
 	err := panics.Catch(func() {
 		actions = w.machine.Step(w.uptime(), ev)
-		if m, ok := ev.(Received); ok && (m.ClosingRow() != nil || m.GetAddend() != nil) {
+		if m, ok := ev.(MessageReceived); ok && (m.ClosingRow() != nil || m.GetAddend() != nil) {
 			failpoint.PassIn(job, failpoint.WorkerUpdate)
 		}
 	})

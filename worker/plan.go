@@ -83,18 +83,18 @@ func (m *Machine) computesEntireBatch() bool {
 func (m *Machine) updateGradientSubscription() {
 	if unsubscribed := m.isSpare && m.plan.isSpare || m.computesEntireBatch(); unsubscribed != m.unsubscribedFromGradients {
 		m.unsubscribedFromGradients = unsubscribed
-		m.outbox.Add(Listen{!unsubscribed})
+		m.outbox.Add(SetGradientSubscription{!unsubscribed})
 	}
 }
 
 // useOwnGradient turns this worker's result into the step's gradient if the result covers the entire batch.
 // The gradient is still applied only after the leader's ledger row has confirmed it.
-func (m *Machine) useOwnGradient(c Computed) {
+func (m *Machine) useOwnGradient(c BlockComputed) {
 	if !m.computesEntireBatch() {
 		return
 	}
-	coversBatch := c.From == 0 && c.Node == (tree.Node{High: m.job.Recipe.MicroBatches})
-	if coversBatch && !m.trainState.Job().Sequence.At(c.Step).Evaluation {
+	coversBatch := c.FinishedFromOffset == 0 && c.Block == (tree.Node{High: m.job.Recipe.MicroBatches})
+	if coversBatch && !m.trainState.Job().StepSequence.At(c.Step).Evaluation {
 		m.trainState.SetGradientFromBatchSum(c.Data)
 	}
 }

@@ -39,7 +39,7 @@ type chunkReducer struct {
 func newChunkReducer(ts *state.TrainState, layout *api.Exchange, level int, mutations Mutations) *chunkReducer {
 	r := &chunkReducer{trainState: ts, layout: layout, hierarchyLevel: level, mutations: mutations, receivedByChunk: map[int][]bus.Message{}}
 	for i := range len(layout.Sources) + len(layout.Groups) {
-		if n := wire.Input(layout, i); n.Low < n.High && wire.Level(layout, i) == level && state.ExampleCount(ts.Job().Sequence, ts.Step(), n.Low, n.High) > 0 {
+		if n := wire.InputMicroBatchRange(layout, i); n.Low < n.High && wire.ReductionLevelOfInput(layout, i) == level && state.ExampleCount(ts.Job().StepSequence, ts.Step(), n.Low, n.High) > 0 {
 			r.expectedInputs = append(r.expectedInputs, i)
 		}
 	}
@@ -53,12 +53,12 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 	header := msg.GetAddend()
 	position, expected := slices.BinarySearch(r.expectedInputs, int(header.Source))
 	switch {
-	case !expected || wire.Name(r.layout, wire.Sender(r.layout, int(header.Source), int(header.Chunk%r.layout.Owners))) != msg.From:
+	case !expected || wire.WorkerID(r.layout, wire.SendingWorkerIndex(r.layout, int(header.Source), int(header.Chunk%r.layout.Owners))) != msg.From:
 		return nil, 0, bus.WrongSender
 	case header.Chunk >= r.layout.Chunks:
 		return nil, 0, fmt.Errorf("chunk %d of %d", header.Chunk, r.layout.Chunks)
 	}
-	offset, end := wire.Chunk(r.layout, r.trainState.Form().Sums, int(header.Chunk))
+	offset, end := wire.ChunkRange(r.layout, r.trainState.GradientForm().Sums, int(header.Chunk))
 	addends, begun := r.receivedByChunk[int(header.Chunk)]
 	switch {
 	case len(msg.Data) != end-offset || offset == end:
@@ -77,10 +77,10 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 	total = floats.GetBuffer(end - offset)
 	root := tree.Node{Low: 0, High: r.trainState.Job().Recipe.MicroBatches}
 	sum := func(dst []float32, offset int) { r.sumSubtree(dst, offset, root, addends) }
-	if r.hierarchyLevel == wire.Top {
+	if r.hierarchyLevel == wire.FinalReductionLevel {
 		// The worker ignores whether the mean is finite, because the leader
 		// checks the gradient for NaN and Inf.
-		r.trainState.MeanPart(total.Floats, offset, sum)
+		r.trainState.AverageGradientRange(total.Floats, offset, sum)
 	} else {
 		sum(total.Floats, offset)
 	}
@@ -100,9 +100,11 @@ func (r *chunkReducer) sumSubtree(dst []float32, offset int, n tree.Node, addend
 		return
 	}
 	left, right := n.Children()
-	cut := slices.IndexFunc(addends, func(m bus.Message) bool { return wire.Input(r.layout, int(m.GetAddend().Source)).Low >= right.Low })
+	cut := slices.IndexFunc(addends, func(m bus.Message) bool {
+		return wire.InputMicroBatchRange(r.layout, int(m.GetAddend().Source)).Low >= right.Low
+	})
 	switch {
-	case r.mutations.AddInTurn:
+	case r.mutations.SumLeftToRight:
 		cut, left = len(addends)-1, n
 	case cut < 0:
 		r.sumSubtree(dst, offset, left, addends)
@@ -123,7 +125,7 @@ func (r *chunkReducer) sumSubtree(dst []float32, offset int, n tree.Node, addend
 		high = other.Floats
 	}
 	floats.Sum(dst, low, high)
-	if r.trainState.Job().Recipe.BFloat16() && !r.mutations.NoRounding {
-		r.trainState.Form().RoundBF16(dst, offset)
+	if r.trainState.Job().Recipe.BFloat16() && !r.mutations.SkipBF16Rounding {
+		r.trainState.GradientForm().RoundBF16(dst, offset)
 	}
 }

@@ -35,7 +35,7 @@ func treeSum(ts *state.TrainState, seed uint64, n tree.Node) []float32 {
 			dst[i] /= float32(1 + r.IntN(99)) // so that the order of additions matters
 		}
 		dst[0] = math.Float32frombits(1 << 31) // adding a zero would lose the sign of −0
-		return state.ExampleCount(ts.Job().Sequence, ts.Step(), leaf, leaf+1) > 0
+		return state.ExampleCount(ts.Job().StepSequence, ts.Step(), leaf, leaf+1) > 0
 	}) {
 		return nil
 	}
@@ -51,9 +51,9 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 	j, start := state.NewJob(testID, recipe), leaderState(0)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 99))
-		ts := state.NewTrainState(j, start.State(), r.IntN(2), start.Chain())
+		ts := state.NewTrainState(j, start.State(), r.IntN(2), start.ChainHash())
 		layout := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
-		o, chunks, got := newChunkReducer(ts, layout, wire.Top, Mutations{}), int(layout.Chunks), make([]float32, testFloats)
+		o, chunks, got := newChunkReducer(ts, layout, wire.FinalReductionLevel, Mutations{}), int(layout.Chunks), make([]float32, testFloats)
 		for _, i := range r.Perm(len(layout.Sources) * chunks) {
 			sum := treeSum(ts, seed, wire.NodeFromProto(layout.Sources[i/chunks]))
 			if sum == nil {
@@ -74,7 +74,7 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 		}
 		want := treeSum(ts, seed, root)
 		for i := range want {
-			want[i] /= float32(j.Sequence.At(ts.Step()).Examples)
+			want[i] /= float32(j.StepSequence.At(ts.Step()).Examples)
 		}
 		if !bytes.Equal(floats.Bytes(got), floats.Bytes(want)) {
 			t.Fatalf("seed %d, sources %v:\n got %v\nwant %v", seed, layout.Sources, got, want)

@@ -34,7 +34,7 @@ type stepResults struct {
 // A blockResult is the partial gradient or the predictions of one block of micro-batches, with the progress
 // of sending it. Its chunks are sent from last to first, the order in which the backward pass finishes them.
 type blockResult struct {
-	Computed
+	BlockComputed
 	// sentInTerm is the Raft term of the leader to which this result's chunks
 	// were sent. Setting it to 0 makes the worker send all chunks again.
 	sentInTerm uint64
@@ -75,19 +75,19 @@ func (r *stepResults) resetForStep(step int) {
 // add stores the result of a block of micro-batches. If the block has a stored
 // result already, add updates it, because the backward pass has finished more
 // of the gradient.
-func (r *stepResults) add(c Computed, computeTime time.Duration) {
-	if result := r.findResult(c.Node); result != nil {
+func (r *stepResults) add(c BlockComputed, computeTime time.Duration) {
+	if result := r.findResult(c.Block); result != nil {
 		// The partial gradient is being computed again, so the hashes of its
 		// slices are stale.
-		if c.From > result.From || c.Buffer != result.Buffer {
+		if c.FinishedFromOffset > result.FinishedFromOffset || c.Buffer != result.Buffer {
 			result.leafDigests = nil
 		}
-		result.Computed, result.computeTime = c, computeTime
+		result.BlockComputed, result.computeTime = c, computeTime
 		return
 	}
-	r.computed = append(r.computed, &blockResult{Computed: c, computeTime: computeTime})
-	if slices.Contains(r.crossCheckBlocks, c.Node) {
-		r.markForResend(func(result *blockResult) bool { return result.Node == c.Node })
+	r.computed = append(r.computed, &blockResult{BlockComputed: c, computeTime: computeTime})
+	if slices.Contains(r.crossCheckBlocks, c.Block) {
+		r.markForResend(func(result *blockResult) bool { return result.Block == c.Block })
 	}
 }
 
@@ -104,7 +104,7 @@ func (r *stepResults) blocksToCompute(seq job.Sequence, ranges []tree.Node, unit
 	var open []int
 	for _, n := range slices.Concat(ranges, r.requestedRanges) {
 		for i := n.Low / unit * unit; n.Low < n.High && i < min(n.High, seq.MicroBatches); i += unit {
-			if !slices.ContainsFunc(r.computed, func(result *blockResult) bool { return result.Node.Low <= i && i < result.Node.High }) {
+			if !slices.ContainsFunc(r.computed, func(result *blockResult) bool { return result.Block.Low <= i && i < result.Block.High }) {
 				open = append(open, i)
 			}
 		}
@@ -135,7 +135,7 @@ func (r *stepResults) blocksToCompute(seq job.Sequence, ranges []tree.Node, unit
 // findResult returns the stored result for exactly the block of micro-batches
 // n, or nil.
 func (r *stepResults) findResult(n tree.Node) *blockResult {
-	return lists.Find(r.computed, func(result *blockResult) bool { return result.Node == n })
+	return lists.Find(r.computed, func(result *blockResult) bool { return result.Block == n })
 }
 
 // requestCrossCheck handles the leader's request to recompute the block of
@@ -143,7 +143,7 @@ func (r *stepResults) findResult(n tree.Node) *blockResult {
 // to be computed in one piece, or to be sent again if n has a result already.
 func (r *stepResults) requestCrossCheck(n tree.Node) {
 	if r.findResult(n) != nil {
-		r.markForResend(func(result *blockResult) bool { return result.Node == n })
+		r.markForResend(func(result *blockResult) bool { return result.Block == n })
 	} else if !slices.Contains(r.crossCheckBlocks, n) {
 		r.crossCheckBlocks = append(r.crossCheckBlocks, n)
 	}
@@ -152,7 +152,7 @@ func (r *stepResults) requestCrossCheck(n tree.Node) {
 // requestRange handles the leader's request for the micro-batches n. Stored results that overlap n are
 // marked to be sent again, and the remaining micro-batches are scheduled for computation.
 func (r *stepResults) requestRange(n tree.Node) {
-	r.markForResend(func(result *blockResult) bool { return result.Node.Overlaps(n) })
+	r.markForResend(func(result *blockResult) bool { return result.Block.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }
 	if slices.ContainsFunc(r.requestedRanges, func(e tree.Node) bool { return within(n, e) }) {
 		return
@@ -219,13 +219,13 @@ func (m *Machine) sendResultDigests() {
 		result.sentInTerm = 0
 		result.hashFinishedGradientLeaves()
 		upToDate := result.digestSentInAllReduce == m.allReduce.id && !result.resendRequested
-		if result.From > 0 || result.discardedByTestMutation || upToDate {
+		if result.FinishedFromOffset > 0 || result.discardedByTestMutation || upToDate {
 			continue
 		}
-		result.digestSentInAllReduce, result.resendRequested, result.discardedByTestMutation = m.allReduce.id, false, m.cfg.Mutations.DropResults
+		result.digestSentInAllReduce, result.resendRequested, result.discardedByTestMutation = m.allReduce.id, false, m.cfg.Mutations.DiscardSentResults
 		leaves := slices.Clone(result.leafDigests)
 		slices.Reverse(leaves)
-		sum := digest.OfGradientLeaves(leaves, result.Sums)
+		sum := digest.OfGradientLeaves(leaves, result.LossAndCounts)
 		m.sendPartial(result, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
 	}
 }
@@ -233,7 +233,7 @@ func (m *Machine) sendResultDigests() {
 // hashFinishedGradientLeaves hashes the fixed-size slices (leaves) of the gradient that the backward pass has finished,
 // so that little hashing remains when the block is complete.
 func (result *blockResult) hashFinishedGradientLeaves() {
-	for i := digest.Leaves(len(result.Data)) - 1 - len(result.leafDigests); i >= 0 && i*digest.LeafFloats >= result.From; i-- {
+	for i := digest.Leaves(len(result.Data)) - 1 - len(result.leafDigests); i >= 0 && i*digest.LeafFloats >= result.FinishedFromOffset; i-- {
 		result.leafDigests = append(result.leafDigests, digest.LeafOf(digest.LeafAt(result.Data, i)))
 	}
 }
@@ -254,13 +254,13 @@ func (m *Machine) sendResultsToLeader() {
 			r.sendAttempt++
 		}
 		chunks := max(1, state.ChunkCount(len(r.Data), m.cfg.ChunkFloats))
-		for ; r.sentChunks < chunks && (r.isNextChunkFinal(chunks) || m.cfg.Mutations.SendEarly); r.sentChunks++ {
-			if r.sentChunks >= r.ackedChunks+wire.WindowChunks {
+		for ; r.sentChunks < chunks && (r.isNextChunkFinal(chunks) || m.cfg.Mutations.SendUnfinishedChunks); r.sentChunks++ {
+			if r.sentChunks >= r.ackedChunks+wire.FlowControlWindowChunks {
 				return
 			}
 			m.sendNextChunk(r, chunks)
 		}
-		r.discardedByTestMutation = m.cfg.Mutations.DropResults && r.sentChunks == chunks
+		r.discardedByTestMutation = m.cfg.Mutations.DiscardSentResults && r.sentChunks == chunks
 	}
 }
 
@@ -273,11 +273,11 @@ func (m *Machine) sendDeliveryProbes() {
 		case !result.resendRequested || result.sentInTerm != m.outbox.Term || result.sentChunks == 0:
 			// A result without floats is as small as a probe message, so the worker
 			// resends it without probing.
-		case len(result.Data) == 0 || m.cfg.Mutations.NoProbe:
+		case len(result.Data) == 0 || m.cfg.Mutations.ResendWithoutProbe:
 			result.sentInTerm = 0
 		default:
-			m.outbox.Send(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
-				Step: uint64(result.Step), Low: uint32(result.Node.Low), High: uint32(result.Node.High), Sent: uint32(result.sentChunks), Attempt: result.sendAttempt,
+			m.outbox.Send(bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
+				Step: uint64(result.Step), Low: uint32(result.Block.Low), High: uint32(result.Block.High), Sent: uint32(result.sentChunks), Attempt: result.sendAttempt,
 			}}})
 		}
 		result.resendRequested = false
@@ -286,7 +286,7 @@ func (m *Machine) sendDeliveryProbes() {
 
 // isNextChunkFinal reports whether the backward pass has finished the next chunk that is to be sent.
 func (result *blockResult) isNextChunkFinal(chunks int) bool {
-	return state.ChunkStart(len(result.Data), chunks, chunks-1-result.sentChunks) >= result.From
+	return state.ChunkStart(len(result.Data), chunks, chunks-1-result.sentChunks) >= result.FinishedFromOffset
 }
 
 // sendNextChunk sends the next chunk of a partial gradient to the leader. Chunk
@@ -300,11 +300,11 @@ func (m *Machine) sendNextChunk(result *blockResult, chunks int) {
 // sendPartial sends one message of a partial gradient to the leader. It first
 // fills in the header fields of p that all messages of that result share.
 func (m *Machine) sendPartial(result *blockResult, p *api.Partial, offset int, data []float32, buffer *floats.Buffer) {
-	chain := m.trainState.Chain()
-	p.RecipeHash, p.Step, p.Chain = m.job.Hash[:], uint64(result.Step), chain[:]
-	p.Low, p.High, p.ComputeNanos = uint32(result.Node.Low), uint32(result.Node.High), uint64(result.computeTime)
+	chain := m.trainState.ChainHash()
+	p.RecipeHash, p.Step, p.Chain = m.job.RecipeHash[:], uint64(result.Step), chain[:]
+	p.Low, p.High, p.ComputeNanos = uint32(result.Block.Low), uint32(result.Block.High), uint64(result.computeTime)
 	p.DataNanos = uint64(min(result.DataWaitTime, result.computeTime))
-	p.LossSum, p.Correct, p.Top5, p.Examples = result.Sums.Loss, uint32(result.Sums.Correct), uint32(result.Sums.Top5), uint32(result.Sums.Examples)
-	p.Answers = len(data) > 0 && m.trainState.Job().Sequence.At(result.Step).Evaluation
-	m.outbox.SendFloats(bus.ReplicaInbox(m.cfg.Cluster, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, offset, data, buffer)
+	p.LossSum, p.Correct, p.Top5, p.Examples = result.LossAndCounts.Loss, uint32(result.LossAndCounts.Correct), uint32(result.LossAndCounts.Top5), uint32(result.LossAndCounts.Examples)
+	p.Answers = len(data) > 0 && m.trainState.Job().StepSequence.At(result.Step).Evaluation
+	m.outbox.SendFloats(bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, offset, data, buffer)
 }

@@ -14,7 +14,7 @@ import (
 
 // due returns what is planned or wanted, is not done, and has examples.
 func TestDue(t *testing.T) {
-	seq := testJob().Sequence
+	seq := testJob().StepSequence
 	const evaluation = 4 // 3 examples in 4 micro-batches: the first is absent
 	for _, c := range []struct {
 		name      string
@@ -38,7 +38,7 @@ func TestDue(t *testing.T) {
 		widest := cmp.Or(c.widest, seq.MicroBatches)
 		r := stepResults{step: c.step, requestedRanges: c.extra}
 		for _, n := range c.done {
-			r.add(Computed{Step: c.step, Node: n}, 0)
+			r.add(BlockComputed{Step: c.step, Block: n}, 0)
 		}
 		if got := r.blocksToCompute(seq, []tree.Node{{Low: c.low, High: c.high}}, 1, widest); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
@@ -50,23 +50,23 @@ func TestDue(t *testing.T) {
 // results that wait for credits, and again when it is wanted again.
 func TestCopies(t *testing.T) {
 	d := joined(t, leaderState(0), 1, 0, 2)
-	copied := func(step uint64, low, high uint32) Received {
+	copied := func(step uint64, low, high uint32) MessageReceived {
 		return from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: low, High: high, Copy: true}}}, nil)
 	}
-	d.step(computed(0, 0, 2), Idle{}) // its chunks get no credit
-	c := asked[Compute](d.step(copied(0, 0, 4), copied(0, 0, 4)))
-	if len(c) != 1 || !slices.Equal(c[0].Nodes, []tree.Node{{Low: 0, High: 4}}) {
+	d.step(computed(0, 0, 2), ComputationFinished{}) // its chunks get no credit
+	c := asked[ComputeBlocks](d.step(copied(0, 0, 4), copied(0, 0, 4)))
+	if len(c) != 1 || !slices.Equal(c[0].Blocks, []tree.Node{{Low: 0, High: 4}}) {
 		t.Fatalf("a copy of [0,4): %v", c)
 	}
-	if p := partials(d.step(computed(0, 0, 4))); len(p) != wire.WindowChunks || p[0].High != 4 {
-		t.Errorf("%d chunks of the copy, want %d of [0,4)", len(p), wire.WindowChunks)
+	if p := partials(d.step(computed(0, 0, 4))); len(p) != wire.FlowControlWindowChunks || p[0].High != 4 {
+		t.Errorf("%d chunks of the copy, want %d of [0,4)", len(p), wire.FlowControlWindowChunks)
 	}
 	lost := from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{High: 4, Lost: 1}}}, nil)
-	if p := partials(d.step(Idle{}, copied(0, 0, 4), lost)); len(p) != wire.WindowChunks || p[0].High != 4 {
+	if p := partials(d.step(ComputationFinished{}, copied(0, 0, 4), lost)); len(p) != wire.FlowControlWindowChunks || p[0].High != 4 {
 		t.Errorf("%d chunks when it is wanted again and was lost", len(p))
 	}
-	for _, w := range []Received{copied(0, 1, 3), copied(0, 2, 2), copied(0, 0, 8)} {
-		if got := d.step(w); len(asked[Compute](got)) != 0 {
+	for _, w := range []MessageReceived{copied(0, 1, 3), copied(0, 2, 2), copied(0, 0, 8)} {
+		if got := d.step(w); len(asked[ComputeBlocks](got)) != 0 {
 			t.Errorf("%v: %v", w.GetWant(), got)
 		}
 	}
@@ -80,7 +80,7 @@ func TestCopiesAreOfWholeUnits(t *testing.T) {
 	d := joined(t, ts, 1, 0, 0)
 	for high, want := range map[uint32]int{1: 0, 2: 1} {
 		got := d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{High: high, Copy: true}}}, nil))
-		if len(asked[Compute](got)) != want || len(asked[bus.Rejection](got)) != 1-want {
+		if len(asked[ComputeBlocks](got)) != want || len(asked[bus.Rejection](got)) != 1-want {
 			t.Errorf("a copy of [0,%d) with units of 2: %v", high, got)
 		}
 	}
@@ -90,7 +90,7 @@ func TestCopiesAreOfWholeUnits(t *testing.T) {
 func TestWantsOvertakeTheGradient(t *testing.T) {
 	ts := leaderState(0)
 	d := joined(t, ts, 0, 0, 1)
-	d.step(computed(0, 0, 1), Idle{})
+	d.step(computed(0, 0, 1), ComputationFinished{})
 	for _, step := range []uint64{1, 2, 1000} {
 		d.step(from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: step, Low: uint32(step) % 4, High: uint32(step)%4 + 1, Copy: true}}}, nil))
 	}
@@ -103,14 +103,14 @@ func TestWantsOvertakeTheGradient(t *testing.T) {
 		}
 		g := gradientOf(ts)
 		ts.Apply(g)
-		c := asked[Compute](d.step(broadcast(g)...))
-		if len(c) != 1 || !slices.Equal(c[0].Nodes, want) {
+		c := asked[ComputeBlocks](d.step(broadcast(g)...))
+		if len(c) != 1 || !slices.Equal(c[0].Blocks, want) {
 			t.Fatalf("step %d computes %v, want %v", step, c, want)
 		}
 		for _, n := range want {
 			d.step(computed(step, n.Low, n.High))
 		}
-		d.step(Idle{})
+		d.step(ComputationFinished{})
 	}
 	if len(d.m.postponedBlockRequests) != 0 {
 		t.Errorf("%d wants are left", len(d.m.postponedBlockRequests))
@@ -122,14 +122,14 @@ func TestWantsOvertakeTheGradient(t *testing.T) {
 func TestPlansForTheNextStep(t *testing.T) {
 	ts := leaderState(0)
 	d := joined(t, ts, 0, 0, 2)
-	d.step(computed(0, 0, 2), Idle{})
+	d.step(computed(0, 0, 2), ComputationFinished{})
 	next := planFor(1, 2, 0, 4)
 	next.GetPlan().Step = 1
-	if c := asked[Compute](d.step(next, Tick{})); len(c) != 0 {
+	if c := asked[ComputeBlocks](d.step(next, Tick{})); len(c) != 0 {
 		t.Fatalf("it computes %v of a step whose gradient is out", c)
 	}
-	c := asked[Compute](d.step(broadcast(gradientOf(ts))...))
-	if len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Nodes, tree.Cover(0, 4)) {
+	c := asked[ComputeBlocks](d.step(broadcast(gradientOf(ts))...))
+	if len(c) != 1 || c[0].Step != 1 || !slices.Equal(c[0].Blocks, tree.Cover(0, 4)) {
 		t.Errorf("it computes %v of step 1, want [0,4)", c)
 	}
 }
@@ -149,18 +149,18 @@ func TestPartialsUnderWay(t *testing.T) {
 			t.Errorf("sent chunks %v, want %v", got, want)
 		}
 	}
-	part.From = 31
+	part.FinishedFromOffset = 31
 	d.step(part)
 	chunks()
-	part.From = 20
+	part.FinishedFromOffset = 20
 	d.step(part, part)
 	chunks(3, 2)
 	d.step(planFor(2, 1, 0, 4))
 	chunks(3, 2)
-	part.From = 0
-	d.step(part, Idle{}, Tick{})
+	part.FinishedFromOffset = 0
+	d.step(part, ComputationFinished{}, Tick{})
 	chunks(1, 0)
-	if len(asked[Compute](d.got)) != 0 {
+	if len(asked[ComputeBlocks](d.got)) != 0 {
 		t.Error("computes the same again")
 	}
 }

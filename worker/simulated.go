@@ -16,7 +16,7 @@ func (w *Worker) stepMachineMeasuringCPUWait(ev Event) (actions []Action) {
 	began := time.Now()
 	busyTime := host.OwnTime(func() { actions = w.stepMachine(ev) })
 	for i, a := range actions {
-		if c, is := a.(Compute); is {
+		if c, is := a.(ComputeBlocks); is {
 			c.SchedulingDelay = max(0, time.Since(began)-busyTime)
 			actions[i] = c
 		}

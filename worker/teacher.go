@@ -38,7 +38,7 @@ func (w *Worker) reportExcludedExamples(lj *loadedJob, pass *api.ShareFeaturesRe
 	if req.Unfamiliar == 0 {
 		return
 	}
-	_, err := client.Ask(lj.ctx, w.cfg.Replicas, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+	_, err := client.Ask(lj.ctx, w.cfg.CoordinatorConns, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
 		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
 	})
 	if err != nil && lj.ctx.Err() == nil {

@@ -42,7 +42,7 @@ func (b *blobSwarmContent) PutPiece(piece int, data []byte) error {
 	return nil
 }
 
-func (b *blobSwarmContent) Append(buffer []byte, piece int) []byte {
+func (b *blobSwarmContent) AppendPiece(buffer []byte, piece int) []byte {
 	return append(buffer, b.dataByShard[piece]...)
 }
 
@@ -53,7 +53,7 @@ func (w *Worker) fetchTeacherFromSwarm(ctx, lifetime context.Context, job string
 	m, wanted := fallback.Manifest(), w.newSwarmRequest(job)
 	wanted.Teacher = true
 	into := &blobSwarmContent{m.Shards, make([][]byte, len(m.Shards)), meter}
-	seed, err := client.Ask(ctx, w.cfg.Replicas, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+	seed, err := client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
 		return w.swarmPeer.Fetch(ctx, conn, wanted, into)
 	})
 	if err != nil {

@@ -37,51 +37,51 @@ import (
 // Config holds the settings of a Worker.
 type Config struct {
 	// ID is the worker's name: one word that is unique in the cluster.
-	ID      string
-	Cluster string
+	ID          string
+	ClusterName string
 	// Threads is the number of compute threads, of which the worker uses at
 	// most one for each core. 0 means 1.
 	Threads int
-	// Cache is the folder in which the worker caches the examples and shards of
+	// CacheDir is the folder in which the worker caches the examples and shards of
 	// datasets. "" disables the disk cache.
-	Cache string
-	// CacheBytes limits the total size of the files in the disk cache. 0 means no limit.
-	CacheBytes int64
-	// Store, if not nil, caches the examples and shards of datasets in place of
+	CacheDir string
+	// MaxCacheBytes limits the total size of the files in the disk cache. 0 means no limit.
+	MaxCacheBytes int64
+	// ShardCache, if not nil, caches the examples and shards of datasets in place of
 	// the cache folder.
-	Store client.ShardCache
-	// DataMemory limits how many bytes of a dataset the worker holds in memory. 0 means
+	ShardCache client.ShardCache
+	// MaxDatasetMemoryBytes limits how many bytes of a dataset the worker holds in memory. 0 means
 	// core.MaxResidentBytes, which is also the maximum.
-	DataMemory int64
-	// Places lists the folders and s3://bucket/prefix addresses under which this worker may read datasets
+	MaxDatasetMemoryBytes int64
+	// AllowedDatasetLocations lists the folders and s3://bucket/prefix addresses under which this worker may read datasets
 	// directly. The worker downloads all other datasets from the coordinators.
-	Places []string
-	// Data, if not nil, opens a job's dataset like client.Sets.Open, bypassing the worker's disk cache and
+	AllowedDatasetLocations []string
+	// OpenDataset, if not nil, opens a job's dataset like client.Sets.Open, bypassing the worker's disk cache and
 	// memory limit. If it returns neither a dataset nor an error, the worker opens the dataset itself.
-	Data func(ctx, life context.Context, r job.Recipe) (*core.Set, *core.Lazy, error)
-	// Features caches the outputs of frozen layers. The workers of one process can share a cache, unless they
+	OpenDataset func(ctx, life context.Context, r job.Recipe) (*core.Set, *core.Lazy, error)
+	// FeatureCache caches the outputs of frozen layers. The workers of one process can share a cache, unless they
 	// audit each other's results. If it is nil, the worker creates a cache with the default limit.
-	Features *compute.FeatureCache
-	// Scores, if not nil, records the network's outputs for each example in
+	FeatureCache *compute.FeatureCache
+	// EvaluationScores, if not nil, records the network's outputs for each example in
 	// evaluation steps.
-	Scores *compute.Scores
-	// Memory is how many bytes this process may use. 0 means the limit that the operating system reports.
-	Memory int64
-	// Beside is the number of workers in this process if the process also runs a coordinator. They then
+	EvaluationScores *compute.Scores
+	// MemoryBytes is how many bytes this process may use. 0 means the limit that the operating system reports.
+	MemoryBytes int64
+	// ColocatedWorkerCount is the number of workers in this process if the process also runs a coordinator. They then
 	// share the memory. It is 0 if this worker has the process to itself.
-	Beside    int
-	Transport bus.Transport
-	// Listen is the host:port for direct TCP connections, over which workers all-reduce large gradients and
+	ColocatedWorkerCount int
+	Transport            bus.Transport
+	// ListenAddress is the host:port for direct TCP connections, over which workers all-reduce large gradients and
 	// send each other snapshots. If it is empty, the leader sums the gradients.
-	Listen string
-	// Advertise is the host:port at which other processes reach this worker. "" means the listener's address.
-	Advertise string
-	// Keys holds the TLS keys for the worker's direct TCP connections. nil
+	ListenAddress string
+	// AdvertiseAddress is the host:port at which other processes reach this worker. "" means the listener's address.
+	AdvertiseAddress string
+	// TLSKeys holds the TLS keys for the worker's direct TCP connections. nil
 	// disables TLS.
-	Keys *keys.Ring
-	// Replicas returns gRPC connections to some or all of the currently known coordinators. The worker
+	TLSKeys *keys.Ring
+	// CoordinatorConns returns gRPC connections to some or all of the currently known coordinators. The worker
 	// needs only one of them to respond.
-	Replicas func() []grpc.ClientConnInterface
+	CoordinatorConns func() []grpc.ClientConnInterface
 	// ChunkFloats is the number of floats in one gradient message, or 0 for the default. It is reduced if
 	// the transport's payload limit is smaller.
 	ChunkFloats int
@@ -91,21 +91,21 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// Check validates the configuration, and returns the first error that it finds.
-func (c *Config) Check() error {
+// Validate validates the configuration, and returns the first error that it finds.
+func (c *Config) Validate() error {
 	if err := bus.CheckName(c.ID); err != nil {
 		return fmt.Errorf("worker id: %w", err)
 	}
-	if err := bus.CheckName(c.Cluster); err != nil {
+	if err := bus.CheckName(c.ClusterName); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	if c.Threads < 0 || c.Threads > 1024 {
 		return fmt.Errorf("%d threads: give 1 to 1024", c.Threads)
 	}
-	if c.CacheBytes < 0 || c.DataMemory < 0 || c.DataMemory > core.MaxResidentBytes {
-		return fmt.Errorf("%d bytes of shards on disk and %d in memory: give 0 or more, and at most %d in memory", c.CacheBytes, c.DataMemory, int64(core.MaxResidentBytes))
+	if c.MaxCacheBytes < 0 || c.MaxDatasetMemoryBytes < 0 || c.MaxDatasetMemoryBytes > core.MaxResidentBytes {
+		return fmt.Errorf("%d bytes of shards on disk and %d in memory: give 0 or more, and at most %d in memory", c.MaxCacheBytes, c.MaxDatasetMemoryBytes, int64(core.MaxResidentBytes))
 	}
-	if c.Replicas == nil || len(c.Replicas()) == 0 {
+	if c.CoordinatorConns == nil || len(c.CoordinatorConns()) == 0 {
 		return errors.New("no coordinator to ask: give the address of at least one")
 	}
 	return nil
@@ -129,7 +129,7 @@ type Worker struct {
 	// to replicas.
 	peerMesh    *mesh.Mesh
 	swarmPeer   *swarm.Peer
-	gate        *Gate
+	gate        *MessageGate
 	statusQuery statusQueryState
 	computePool *kernels.Pool
 	poolLock    poolLock
@@ -164,39 +164,39 @@ type Worker struct {
 
 // New returns a worker whose port for direct connections is already open. After New succeeds, call Run.
 func New(cfg Config) (*Worker, error) {
-	if err := cfg.Check(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg.Threads = max(cfg.Threads, 1)
-	cfg.Memory = cmp.Or(cfg.Memory, host.Memory())
-	cfg.DataMemory = cmp.Or(cfg.DataMemory, core.MaxResidentBytes)
-	if cfg.Features == nil {
-		cfg.Features = compute.NewFeatureCache(compute.DefaultFeatureCacheBytes)
+	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, host.Memory())
+	cfg.MaxDatasetMemoryBytes = cmp.Or(cfg.MaxDatasetMemoryBytes, core.MaxResidentBytes)
+	if cfg.FeatureCache == nil {
+		cfg.FeatureCache = compute.NewFeatureCache(compute.DefaultFeatureCacheBytes)
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = metrics.NewWorker()
 	}
-	cfg.ChunkFloats = state.ChunkFloatsOn(cfg.Transport, cfg.ChunkFloats)
+	cfg.ChunkFloats = state.ChunkFloatsForTransport(cfg.Transport, cfg.ChunkFloats)
 	w := &Worker{poolLock: newPoolLock(), jobSlot: newJobSlot(), recorder: metricsRecorder{metrics: cfg.Metrics}, cfg: cfg, eventQueue: make(chan func(), 1024), done: make(chan struct{}), startedAt: time.Now()}
-	w.gate = &Gate{Cluster: cfg.Cluster, Self: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.startedAt.UnixNano(), rand.Text())}
+	w.gate = &MessageGate{ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.startedAt.UnixNano(), rand.Text())}
 	var err error
-	w.allowedDatasetLocations, err = place.Allow(cfg.Places...)
+	w.allowedDatasetLocations, err = place.Allow(cfg.AllowedDatasetLocations...)
 	if err != nil {
 		return nil, err
 	}
 	w.swarmPeer = w.newSwarmPeer()
-	w.peerMesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.Cluster, cfg.ID), Listen: cfg.Listen, Receive: w.receiveMessage, Answer: w.swarmPeer.ServeConn, Keys: cfg.Keys, Log: cfg.Log})
+	w.peerMesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.ClusterName, cfg.ID), Listen: cfg.ListenAddress, Receive: w.receiveMessage, Answer: w.swarmPeer.ServeConn, Keys: cfg.TLSKeys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
 	bus.Show(cfg.Transport, &cfg.Metrics.Process, w.peerMesh)
-	if cfg.Keys != nil {
-		cfg.Metrics.Key(cfg.Keys.SavedExpires)
+	if cfg.TLSKeys != nil {
+		cfg.Metrics.Key(cfg.TLSKeys.SavedExpires)
 	}
 	w.machine = NewMachine(MachineConfig{
-		MemoryBytes: uint64(cfg.Memory),
-		Cluster:     cfg.Cluster, Self: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, Address: cmp.Or(cfg.Advertise, w.peerMesh.Address()), OwnSum: bus.Copies(cfg.Transport),
+		MemoryBytes: uint64(cfg.MemoryBytes),
+		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
+		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.Address()), CanReuseOwnGradient: bus.Copies(cfg.Transport),
 	})
 	w.ctx, w.cancelTasks = context.WithCancel(context.Background())
 	return w, nil
@@ -229,8 +229,8 @@ func (w *Worker) Run(ctx context.Context) error {
 		statePool.Close()
 		return fmt.Errorf("worker %s: subscribe: %w", w.cfg.ID, errors.Join(err, w.peerMesh.Close()))
 	}
-	if w.cfg.Cache != "" {
-		w.startTask(func(context.Context) { w.onCacheWriteResult(checkCacheWritable(w.cfg.Cache)) })
+	if w.cfg.CacheDir != "" {
+		w.startTask(func(context.Context) { w.onCacheWriteResult(checkCacheWritable(w.cfg.CacheDir)) })
 	}
 	heartbeatTicker := time.NewTicker(heartbeatInterval)
 	defer heartbeatTicker.Stop()
@@ -290,7 +290,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // the worker can detect another process with the same ID.
 func (w *Worker) subscribeToInbox() (unsubscribe func(), err error) {
 	unsubscribe = func() {}
-	for _, subject := range []string{bus.WorkerInbox(w.cfg.Cluster, w.cfg.ID), bus.HeartbeatSubject(w.cfg.Cluster, w.cfg.ID)} {
+	for _, subject := range []string{bus.WorkerInbox(w.cfg.ClusterName, w.cfg.ID), bus.HeartbeatSubject(w.cfg.ClusterName, w.cfg.ID)} {
 		stop, err := w.cfg.Transport.Subscribe(subject, w.receiveMessage)
 		if err != nil {
 			return unsubscribe, err
@@ -333,7 +333,7 @@ func (w *Worker) runEventLoop(ctx context.Context, heartbeatTicker *time.Ticker)
 		select {
 		case <-ctx.Done():
 			if !wasKilled(ctx) {
-				w.handleEvent(Leave{})
+				w.handleEvent(ShutdownRequested{})
 			}
 			return nil
 		case f := <-w.eventQueue:
@@ -345,10 +345,10 @@ func (w *Worker) runEventLoop(ctx context.Context, heartbeatTicker *time.Ticker)
 				(<-w.eventQueue)()
 			}
 			if err := w.checkPersistentRejections(); err != nil {
-				w.handleEvent(Leave{})
+				w.handleEvent(ShutdownRequested{})
 				return err
 			}
-			w.handleEvent(Tick{Received: w.peerMesh.Stats().ReceivedBytes, Unreached: w.peerMesh.Unreached(), DataLoadingStats: w.dataLoadMeter.LoadingStats()})
+			w.handleEvent(Tick{DirectBytesReceived: w.peerMesh.Stats().ReceivedBytes, UnreachablePeers: w.peerMesh.Unreached(), DataLoadingStats: w.dataLoadMeter.LoadingStats()})
 			if w.gate.NeedsClusterID() && time.Since(w.statusQuery.lastQueryAt) >= clusterIDPollInterval {
 				w.startStatusQuery("")
 			}
@@ -387,11 +387,11 @@ func (w *Worker) repeatHeartbeatWhileBusy(ctx context.Context, ticks <-chan time
 func (w *Worker) receiveMessage(m bus.Message) {
 	w.runInEventLoop(func() {
 		defer m.Buffer.Release()
-		switch err := w.gate.In(w.uptime(), m); {
+		switch err := w.gate.CheckIncoming(w.uptime(), m); {
 		case err != nil:
 			w.onMessageRejected(m.Reject(err))
 		case m.GetHello() == nil:
-			w.handleEvent(Received{m})
+			w.handleEvent(MessageReceived{m})
 		}
 	})
 }
@@ -418,7 +418,7 @@ func (w *Worker) handleEvent(ev Event) {
 	defer w.eventStartedNanos.Store(0)
 	if j, ok := ev.(preparedJobEvent); ok {
 		w.installLoadedJob(j)
-		ev = j.Joined
+		ev = j.JobPrepared
 	}
 	w.recordEventMetrics(ev)
 	row := carriesLedgerRow(ev)
@@ -438,7 +438,7 @@ func (w *Worker) handleEvent(ev Event) {
 // record of a step. The row is the last message of a gradient, so the event
 // triggers the parameter update if all chunks have arrived.
 func carriesLedgerRow(ev Event) bool {
-	received, ok := ev.(Received)
+	received, ok := ev.(MessageReceived)
 	return ok && received.ClosingRow() != nil
 }
 
@@ -448,7 +448,7 @@ func (w *Worker) startTask(f func(ctx context.Context)) { w.backgroundTasks.Go(f
 // preparedJobEvent is the result of loading a job. It pairs the event for the state machine with the job's
 // resources, which the driver keeps.
 type preparedJobEvent struct {
-	Joined
+	JobPrepared
 	loaded *loadedJob
 }
 
@@ -458,7 +458,7 @@ func (w *Worker) installLoadedJob(j preparedJobEvent) {
 	if j.loaded == nil {
 		return
 	}
-	if j.Job.ID != w.machine.outbox.Job || w.currentJob != nil {
+	if j.Job.ID != w.machine.outbox.JobID || w.currentJob != nil {
 		w.startTask(func(context.Context) { j.loaded.close() })
 		return
 	}

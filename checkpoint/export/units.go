@@ -27,20 +27,20 @@ func (m *Model) InUnits() (*Model, map[string]string, error) {
 	if !target.Standardises(scales) {
 		return m, nil, nil
 	}
-	h, err := outputs.HeadOf(m.Layers, m.Net)
+	h, err := outputs.FindRegressionHead(m.Layers, m.Net)
 	if err != nil {
 		return nil, nil, fmt.Errorf("the weights cannot make this network answer in the targets' units, because %w: export it as ONNX", err)
 	}
-	other, units := *m, outputs.InUnits(len(scales))
+	other, units := *m, outputs.IdentityScales(len(scales))
 	other.Params = slices.Clone(m.Params)
-	h.Convert(other.Params, scales, units)
-	h.Convert(other.Params, units, scales)
+	h.ConvertTargetScales(other.Params, scales, units)
+	h.ConvertTargetScales(other.Params, units, scales)
 	var rounding []byte
 	for i := range placesOf(h) {
 		rounding = binary.AppendVarint(rounding, int64(math.Float32bits(m.Params[i]))-int64(math.Float32bits(other.Params[i])))
 		other.Params[i] = m.Params[i]
 	}
-	h.Convert(other.Params, scales, units)
+	h.ConvertTargetScales(other.Params, scales, units)
 	return &other, map[string]string{roundingKey: base64.StdEncoding.EncodeToString(rounding)}, nil
 }
 
@@ -50,11 +50,11 @@ func (m *Model) standardise(meta map[string]string) error {
 	if !target.Standardises(scales) {
 		return nil
 	}
-	h, err := outputs.HeadOf(m.Layers, m.Net)
+	h, err := outputs.FindRegressionHead(m.Layers, m.Net)
 	if err != nil {
 		return err
 	}
-	h.Convert(m.Params, outputs.InUnits(len(scales)), scales)
+	h.ConvertTargetScales(m.Params, outputs.IdentityScales(len(scales)), scales)
 	rounding := bufio.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(meta[roundingKey])))
 	for i := range placesOf(h) {
 		difference, err := binary.ReadVarint(rounding)

@@ -77,7 +77,7 @@ func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 		}}
 	case !weak(s), !m.Probe:
 	case !LacksImages(f, d, s):
-		return []Change{{What: "train the backbone's last two blocks too", Without: []string{"model.freeze"}, Flags: []string{"--freeze", zoo.BeforeLastBlocks}}}
+		return []Change{{What: "train the backbone's last two blocks too", Without: []string{"model.freeze"}, Flags: []string{"--freeze", zoo.DINOv2FreezeAllButLastTwoBlocks}}}
 	}
 	return nil
 }

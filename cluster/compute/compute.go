@@ -139,16 +139,16 @@ func (c *Computer) Schedule(t int, blocks []tree.Node) {
 // GradientLen returns the number of floats in the partial gradient of block n of step t.
 // It is 0 for an evaluation.
 func (c *Computer) GradientLen(t int, n tree.Node) int {
-	if c.job.Sequence.At(t).Evaluation {
+	if c.job.StepSequence.At(t).Evaluation {
 		return 0
 	}
-	return c.gradientFormAt(t).Len(state.ExampleCount(c.job.Sequence, t, n.Low, n.High))
+	return c.gradientFormAt(t).Len(state.ExampleCount(c.job.StepSequence, t, n.Low, n.High))
 }
 
 // Params returns the parameters with which step t computes. A training step uses the optimizer's current
 // parameters. An evaluation uses those of the model that the job would export (optim.State.Model).
 func (c *Computer) Params(s *optim.State, t int) []float32 {
-	if c.job.Sequence.At(t).Evaluation {
+	if c.job.StepSequence.At(t).Evaluation {
 		return s.Model()
 	}
 	return s.Params
@@ -167,13 +167,13 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 func (c *Computer) ComputeBlock(params []float32, t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	c.pass.StartAt(c.loader.cutAt(t))
 	switch {
-	case c.job.Sequence.At(t).Blank:
-		return digest.Sums{Examples: state.ExampleCount(c.job.Sequence, t, n.Low, n.High)}
+	case c.job.StepSequence.At(t).Blank:
+		return digest.Sums{Examples: state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)}
 	case c.simulatesWholeSteps():
 		return c.simulateBlock(t, n, grad, onFinal)
 	case c.loader.fetchOnly && c.loader.cutAt(t).Operators == 0:
 		return c.simulateBlockAtSpeed(t, n, grad, onFinal)
-	case c.job.Sequence.At(t).Evaluation:
+	case c.job.StepSequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
 		return digest.Sums(c.evaluateBlock(params, t, n, grad))
 	}
@@ -206,9 +206,9 @@ func (c *Computer) Stop() {
 // takeTrainingBatch returns the examples of block n of training step t. The block must be the next one in
 // the schedule.
 func (c *Computer) takeTrainingBatch(t int, n tree.Node) nn.Batch {
-	begin, _ := c.job.Sequence.Positions(t, 0)
+	begin, _ := c.job.StepSequence.Positions(t, 0)
 	first, end := c.loader.blockPositions(t, n)
-	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, n), Seed: c.job.Recipe.Seed, Step: c.job.Sequence.Overall(t), First: first - begin, Form: c.gradientForm}
+	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, n), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientForm}
 	if first < end {
 		c.takeNextInputs(&b)
 	}
@@ -251,6 +251,6 @@ func (c *Computer) evaluateBlock(params []float32, t int, n tree.Node, predictio
 // microBatchBoundsOf returns the offsets at which the micro-batches of block n begin and end, counted in
 // examples from the start of the block. The result is valid until the next call.
 func (c *Computer) microBatchBoundsOf(t int, n tree.Node) []int {
-	c.microBatchBounds = c.job.Sequence.Cuts(c.microBatchBounds[:0], t, n.Low, n.High)
+	c.microBatchBounds = c.job.StepSequence.Cuts(c.microBatchBounds[:0], t, n.Low, n.High)
 	return c.microBatchBounds
 }

@@ -256,7 +256,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 		grad := make([]float32, c.GradientLen(t, n))
 		return grad, c.ComputeBlock(params, t, n, grad, nil)
 	}
-	for step := range j.Sequence.Len() {
+	for step := range j.StepSequence.Len() {
 		c.Schedule(step, []tree.Node{root})
 		whole, sums := computed(step, root)
 		c.Rest(neverStop)
@@ -268,10 +268,10 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 			Loss: first.Loss + second.Loss, Correct: first.Correct + second.Correct,
 			Top5: first.Top5 + second.Top5, Examples: first.Examples + second.Examples,
 		}
-		if !slices.Equal(a, whole) || together != sums || sums.Examples != j.Sequence.At(step).Examples {
+		if !slices.Equal(a, whole) || together != sums || sums.Examples != j.StepSequence.At(step).Examples {
 			t.Errorf("step %d: the halves give %+v, the whole %+v", step, together, sums)
 		}
-		if evaluated := j.Sequence.At(step).Evaluation; evaluated != (len(whole) == 0) {
+		if evaluated := j.StepSequence.At(step).Evaluation; evaluated != (len(whole) == 0) {
 			t.Errorf("step %d: evaluation %t, a gradient of %d floats", step, evaluated, len(whole))
 		}
 	}

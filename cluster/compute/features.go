@@ -13,7 +13,7 @@ import (
 // Call UseFeatureCache before the first Schedule, and call Close when the job ends.
 func (c *Computer) UseFeatureCache(cache *FeatureCache, quotaBytes int64) {
 	if len(c.cacheableFeatures) > 0 && cache.maxBytes > 0 {
-		c.loader.featureCache, c.cacheQuotaBytes = cache.acquire(c.job.Hash, c.cacheableFeatures, quotaBytes), quotaBytes
+		c.loader.featureCache, c.cacheQuotaBytes = cache.acquire(c.job.RecipeHash, c.cacheableFeatures, quotaBytes), quotaBytes
 	}
 }
 

@@ -90,7 +90,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 			t.Fatal(err)
 		}
 		for _, tensor := range net.Tensors() {
-			if !tensor.Frozen && !f.job.Sequence.At(step).Evaluation {
+			if !tensor.Frozen && !f.job.StepSequence.At(step).Evaluation {
 				f.params[tensor.Offset+step%tensor.Len] += 0.125
 			}
 		}

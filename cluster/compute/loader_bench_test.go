@@ -52,7 +52,7 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 		c.loader.hasIdleCores, c.loader.nextBatch = false, c.loader.currentBatch
 	}
 	all := tree.Node{Low: 0, High: 8}
-	params := models.Zeros(net, j.Rule).Params
+	params := models.Zeros(net, j.UpdateRule).Params
 	for t := 0; b.Loop(); t++ {
 		c.Schedule(t, []tree.Node{all})
 		c.ComputeBlock(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it

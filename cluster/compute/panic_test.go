@@ -31,7 +31,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	params := models.Zeros(net, j.Rule).Params
+	params := models.Zeros(net, j.UpdateRule).Params
 	for i := range params {
 		params[i] = float32(i)
 	}

@@ -10,10 +10,10 @@ import (
 // example takes one row, whose layout (measure.Form) depends on the job's kind of target. The length is 0
 // for a training step, and for a blank step, which is an evaluation without test examples.
 func (c *Computer) PredictionsLen(t int, n tree.Node) int {
-	if step := c.job.Sequence.At(t); !step.Evaluation || step.Blank {
+	if step := c.job.StepSequence.At(t); !step.Evaluation || step.Blank {
 		return 0
 	}
-	return c.job.Recipe.Data.Answers().Row() * state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
+	return c.job.Recipe.Data.Answers().Row() * state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
 }
 
 // A predictionWriter converts the network's outputs for one evaluation batch into the per-example

@@ -18,7 +18,7 @@ func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	case criterion.Reduction == job.ReductionSum:
 		return float64(examples)
 	case c.lossWeightLabels != nil:
-		first, sum := c.job.Sequence.First(p.step.Index), 0.0
+		first, sum := c.job.StepSequence.First(p.step.Index), 0.0
 		for i := range examples {
 			sum += float64(criterion.Weight[int(c.lossWeightLabels[p.order.At(first+i)])%len(criterion.Weight)])
 		}

@@ -12,7 +12,7 @@ import (
 // replica. The replicas' weight changes are summed into dst along the fixed summation tree, and rounded to
 // bfloat16 like gradients if the job asks for that. depth is the number of rightChildBuffers in use.
 func (c *Computer) computeRound(params []float32, t int, n tree.Node, dst []float32, depth int) (sums digest.Sums) {
-	isEmpty := func(n tree.Node) bool { return state.ExampleCount(c.job.Sequence, t, n.Low, n.High) == 0 }
+	isEmpty := func(n tree.Node) bool { return state.ExampleCount(c.job.StepSequence, t, n.Low, n.High) == 0 }
 	if isEmpty(n) || c.isAbandoned() {
 		return sums
 	}
@@ -44,7 +44,7 @@ func (c *Computer) computeRound(params []float32, t int, n tree.Node, dst []floa
 // runLocalSteps runs the local SGD steps of replica m, and writes the replica's total weight change to dst.
 // The replica's batches must be the next ones in the schedule. During the steps, dst holds the gradient.
 func (c *Computer) runLocalSteps(params []float32, t, m int, dst []float32) (sums digest.Sums) {
-	seq, r := c.job.Sequence, c.localReplicaAt(params, t)
+	seq, r := c.job.StepSequence, c.localReplicaAt(params, t)
 	begin, _ := seq.Positions(t, 0)
 	r.Begin(params)
 	for k := 0; k < seq.Batches(t) && !c.isAbandoned(); k++ {

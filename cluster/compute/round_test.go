@@ -85,7 +85,7 @@ optimizer: `
 		for position := range g.positions {
 			g.positions[order.At(position)] = position
 		}
-		s := models.Zeros(net, c.job.Rule)
+		s := models.Zeros(net, c.job.UpdateRule)
 		for _, tensor := range net.Tensors() {
 			copy(s.Params[tensor.Offset:], g.Initial[tensor.Name])
 		}
@@ -94,8 +94,8 @@ optimizer: `
 			change := make([]float32, c.GradientLen(step, root))
 			c.Schedule(step, []tree.Node{root})
 			sums := c.ComputeBlock(keeper.State().Params, step, root, change, nil)
-			row, _ := keeper.Mean(change, nil, sums)
-			keeper.Apply(&state.Gradient{Row: row, Data: change})
+			row, _ := keeper.AverageGradient(change, nil, sums)
+			keeper.Apply(&state.Gradient{LedgerRow: row, Data: change})
 			where := fmt.Sprintf("%s, round %d: ", want.Optimizer, step)
 			golden.Near(t, where+"loss", []float32{float32(sums.Loss / float64(sums.Examples))}, []float32{round.Loss}, 1e-6)
 			for _, tensor := range net.Tensors() {
@@ -123,7 +123,7 @@ micro_batches: 2
 local_steps: %d`, localSteps), same(8))
 		params := make([]float32, net.NumParams())
 		net.Init(1, params)
-		for step := range c.job.Sequence.TrainingPerEpoch() {
+		for step := range c.job.StepSequence.TrainingPerEpoch() {
 			for m := range 2 {
 				_, loss := inNodes(c, params, step, tree.Node{Low: m, High: m + 1}, 1)
 				all = append(all, loss)

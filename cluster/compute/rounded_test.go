@@ -57,7 +57,7 @@ func testRounded(t *testing.T, threads int) {
 			t.Fatal(err)
 		}
 		set := &core.Set{Manifest: core.Manifest{Channels: 1, Height: 2, Width: 3, Train: 23}, Train: noisy(23), Test: noisy(3)}
-		form, params := net.Form(j.Recipe.Batch), models.Zeros(net, j.Rule).Params
+		form, params := net.Form(j.Recipe.Batch), models.Zeros(net, j.UpdateRule).Params
 		if len(form.Products) != 1 {
 			t.Fatalf("%d layers have factors, want 1", len(form.Products))
 		}
@@ -89,7 +89,7 @@ func testRounded(t *testing.T, threads int) {
 		plain.Recipe.Wire = job.WireFloat32
 		var sum func(step int, n tree.Node) ([]float32, digest.Sums)
 		sum = func(step int, n tree.Node) ([]float32, digest.Sums) {
-			if state.ExampleCount(j.Sequence, step, n.Low, n.High) == 0 {
+			if state.ExampleCount(j.StepSequence, step, n.Low, n.High) == 0 {
 				return nil, digest.Sums{}
 			}
 			if n.High-n.Low == unit {
@@ -112,9 +112,9 @@ func testRounded(t *testing.T, threads int) {
 			x.Loss, x.Correct, x.Top5, x.Examples = x.Loss+y.Loss, x.Correct+y.Correct, x.Top5+y.Top5, x.Examples+y.Examples
 			return a, x
 		}
-		for step := range j.Sequence.TrainingPerEpoch() {
+		for step := range j.StepSequence.TrainingPerEpoch() {
 			for _, n := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}, {Low: 1, High: 2}} {
-				if n.High-n.Low < unit || state.ExampleCount(j.Sequence, step, n.Low, n.High) == 0 {
+				if n.High-n.Low < unit || state.ExampleCount(j.StepSequence, step, n.Low, n.High) == 0 {
 					continue
 				}
 				got, sums := compute(j, step, n, true)

@@ -81,7 +81,7 @@ func (c *Computer) scoreCallback(t, first int) func(example int, scores []float3
 	if c.scoreCache == nil {
 		return c.writePrediction
 	}
-	step := c.job.Sequence.At(t)
+	step := c.job.StepSequence.At(t)
 	return func(example int, scores []float32) {
 		select {
 		case <-c.abandonCh: // the computation was cancelled, so the scores may be invalid

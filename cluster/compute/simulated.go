@@ -33,16 +33,16 @@ func (c *Computer) Simulate(evenShare int, cpuWait time.Duration) {
 // overhead apart from the arithmetic.
 func (c *Computer) simulateBlock(t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	s, r := &c.simulation, c.job.Recipe
-	examples := state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
-	batches := max(1, c.job.Sequence.Batches(t))
+	examples := state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
+	batches := max(1, c.job.StepSequence.Batches(t))
 	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // the block's size per batch, counted in full micro-batches
-	if c.job.Sequence.At(t).Evaluation {
+	if c.job.StepSequence.At(t).Evaluation {
 		microBatches = float64(n.High - n.Low) // a simulated evaluation takes as long as a training batch, whatever its size
 	}
 	batchTime := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.microBatchesPerStepTime, 1)))
 	defer s.clock.startComputation(grad)()
 	switch {
-	case r.Local() || c.job.Sequence.At(t).Evaluation:
+	case r.Local() || c.job.StepSequence.At(t).Evaluation:
 		for k := 0; k < batches && !c.isAbandoned(); k++ {
 			s.clock.sleep(batchTime) // a sleep cannot be cancelled, just as a real layer cannot
 		}

@@ -92,7 +92,7 @@ func (c *Computer) simulateGradient(_ []float32, b nn.Batch, grad []float32) nn.
 func (c *Computer) simulateBlockAtSpeed(t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	r, timePerImage := c.job.Recipe, failpoint.Speeds().Training
 	switch {
-	case c.job.Sequence.At(t).Evaluation:
+	case c.job.StepSequence.At(t).Evaluation:
 		timePerImage = failpoint.Speeds().Forward * time.Duration(r.Views(t).Len())
 	case r.Local():
 	case r.BFloat16():
@@ -102,7 +102,7 @@ func (c *Computer) simulateBlockAtSpeed(t int, n tree.Node, grad []float32, onFi
 		b.Final = onFinal
 		return digest.Sums(c.simulateGradient(nil, b, grad))
 	}
-	examples := state.ExampleCount(c.job.Sequence, t, n.Low, n.High)
+	examples := state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
 	for remaining := examples; remaining > 0 && !c.isAbandoned(); {
 		p := c.loader.takeBatch()
 		c.loader.ensurePrepared(p, 0, len(p.labels))

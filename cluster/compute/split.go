@@ -8,10 +8,10 @@ import (
 // StopAt tells the Computer that early stopping ends the job's training before step t. If t is 0, the job
 // does not stop early. See state.TrainState.StopAt. Call StopAt before Schedule.
 func (c *Computer) StopAt(t int) {
-	if t != c.job.Sequence.Stop {
+	if t != c.job.StepSequence.Stop {
 		c.loader.discardNextBatch() // the data loader may have prefetched a training batch for the step that becomes the final test
-		c.job = c.job.StoppedAt(t)
-		c.loader.sequence = c.job.Sequence
+		c.job = c.job.WithEarlyStop(t)
+		c.loader.sequence = c.job.StepSequence
 	}
 }
 

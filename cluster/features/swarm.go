@@ -64,7 +64,7 @@ func (c *Cache) maybeOfferSwarm(r *activePass, client uint64) bool {
 	if r.firstSwarmClient == 0 {
 		r.firstSwarmClient = client
 	}
-	if r.swarmSeeder == nil && r.firstSwarmClient != client && r.totalRecordBytes+r.downloadedBytes >= swarm.MinBytes {
+	if r.swarmSeeder == nil && r.firstSwarmClient != client && r.totalRecordBytes+r.downloadedBytes >= swarm.MinDownloadBytes {
 		r.swarmSeeder = &swarmSeeder{
 			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", r.sessionID)}, r.readPiece),
 			pieceBytes: max(swarm.PieceBytes(r.totalRecordBytes), int(min(r.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
@@ -95,7 +95,7 @@ func (p *extractionPass) publishPieces() {
 			s.sealWithError(err)
 			return
 		}
-		if s.swarm.Add(digest.Of(piece), len(piece)); last {
+		if s.swarm.AddPiece(digest.Of(piece), len(piece)); last {
 			s.sealed = true
 			s.swarm.Seal(nil)
 		}

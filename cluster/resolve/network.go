@@ -74,9 +74,9 @@ func expandSingleLogit(r job.Recipe, classes []string) []job.Layer {
 		return nil
 	}
 	if r.Positive == classes[0] {
-		return outputs.WithLogit(r.Layers, 0)
+		return outputs.WithSingleLogitHead(r.Layers, 0)
 	}
-	return outputs.WithLogit(r.Layers, 1)
+	return outputs.WithSingleLogitHead(r.Layers, 1)
 }
 
 // networkSizeFacts returns the facts about a network's size on which the Muon optimizer's defaults depend.

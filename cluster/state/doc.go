@@ -21,7 +21,7 @@
 // The bus may lose and reorder messages, and retransmissions and new leaders repeat them.
 //
 //   - A chunk that arrives twice changes nothing. Chunks are copied to their offsets, never added, and
-//     elements that have already arrived are skipped (Reassembler.Add, rangeAssembler.addRange).
+//     elements that have already arrived are skipped (Reassembler.AddChunk, rangeAssembler.addRange).
 //   - A gradient that arrives twice is rejected. Apply accepts only gradient t for state t, and advances to
 //     t+1 in the same call. From then on, every chunk and row of step t fails with bus.WrongStep
 //     (TrainState.checkRecipeAndStep).

@@ -20,12 +20,12 @@ func (ts *TrainState) UpdateFromArrivedChunks() (more bool) {
 	return ts.optimizer.Ahead(ts.state, ts.gradientVector(p.buffer.Floats), at, p.hasRange)
 }
 
-// MultiplyFactorsEarly computes the weight gradients of large fully connected
+// MultiplyArrivedGradientFactors computes the weight gradients of large fully connected
 // layers from their factors (inputs and output gradients) while the rest of the
 // gradient is still arriving. It acts only in jobs with gradient clipping,
 // where an early update leaves the parameters unchanged.
-func (ts *TrainState) MultiplyFactorsEarly() {
-	for ts.job.Rule.MaxNorm() != 0 && ts.UpdateFromArrivedChunks() {
+func (ts *TrainState) MultiplyArrivedGradientFactors() {
+	for ts.job.UpdateRule.MaxNorm() != 0 && ts.UpdateFromArrivedChunks() {
 	}
 }
 

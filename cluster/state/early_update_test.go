@@ -19,8 +19,8 @@ func longTrainState() *TrainState {
 	recipe := testJob().Recipe
 	recipe.Optimizer.ClipNorm = 0
 	j := NewJob("job-1", recipe)
-	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{longFloats}}}, make([]float32, longFloats))
-	return NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{longFloats}}}, make([]float32, longFloats))
+	return NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 }
 
 // updateAllEarly updates all that it can, and reports whether the state has changed.
@@ -41,7 +41,7 @@ func applyBoth(t *testing.T, leader, ts *TrainState, g *Gradient) {
 	}
 	ts.Apply(got)
 	leader.Apply(g)
-	if ts.State().Digest() != leader.State().Digest() || ts.Digest() != leader.Digest() {
+	if ts.State().Digest() != leader.State().Digest() || ts.StateDigest() != leader.StateDigest() {
 		t.Fatalf("states %d differ", ts.Step())
 	}
 }
@@ -52,7 +52,7 @@ func TestUpdateAheadChangesNoBit(t *testing.T) {
 	r, early := rand.New(rand.NewPCG(1, 2)), 0
 	for range 4 {
 		leader, ts := longTrainState(), longTrainState()
-		for ts.Step() < ts.Job().Sequence.Len() {
+		for ts.Step() < ts.Job().StepSequence.Len() {
 			g, want := nextGradient(leader), leader.State().Digest()
 			for n, i := range r.Perm(min(pieces, len(g.Data))) {
 				first, end := ChunkRange(longFloats, pieces, i)
@@ -82,12 +82,12 @@ func TestUpdateAheadByWrongPartsIsUndone(t *testing.T) {
 		},
 		"the leader sends the gradient": func(t *testing.T, _, ts *TrainState, g *Gradient) { feed(t, ts, g) },
 		"other parts arrive": func(t *testing.T, _, ts *TrainState, g *Gradient) {
-			ts.DropParts()
+			ts.DropReducedChunks()
 			addPart(t, ts, g, 0, longFloats)
 			updateAllEarly(ts)
 		},
 		"a state is fetched": func(_ *testing.T, leader, ts *TrainState, g *Gradient) {
-			ts.Restore(leader.Snapshot().State, leader.Step(), leader.Chain(), nil)
+			ts.Restore(leader.Snapshot().State, leader.Step(), leader.ChainHash(), nil)
 			updateAllEarly(ts)
 			ts.AddGradient(g)
 		},
@@ -95,7 +95,7 @@ func TestUpdateAheadByWrongPartsIsUndone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			leader, ts := longTrainState(), longTrainState()
 			g := nextGradient(leader)
-			addPart(t, ts, &Gradient{Row: g.Row, Data: slices.Repeat([]float32{-7}, longFloats)}, 0, longFloats)
+			addPart(t, ts, &Gradient{LedgerRow: g.LedgerRow, Data: slices.Repeat([]float32{-7}, longFloats)}, 0, longFloats)
 			if !updateAllEarly(ts) {
 				t.Fatal("nothing was updated ahead")
 			}

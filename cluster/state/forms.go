@@ -7,17 +7,17 @@ import (
 	"convoy/job"
 )
 
-// Forms holds the layout (gradient.Form) of a job's gradients for each training
+// GradientForms holds the layout (gradient.Form) of a job's gradients for each training
 // stage. A stage's gradients omit the layers that the stage freezes.
-type Forms struct {
+type GradientForms struct {
 	recipe       *job.Recipe
 	formsByStage []*gradient.Form
 }
 
 // NewGradientForms returns the gradient layouts for the training stages of a job, given
 // the tensors of its network. It panics if a stage does not fit the network.
-func NewGradientForms(r job.Recipe, layout []gradient.Tensor) *Forms {
-	f := &Forms{recipe: &r}
+func NewGradientForms(r job.Recipe, layout []gradient.Tensor) *GradientForms {
+	f := &GradientForms{recipe: &r}
 	for _, s := range r.Stages {
 		trained, err := s.Layout(layout)
 		if err != nil {
@@ -34,7 +34,7 @@ func NewGradientForms(r job.Recipe, layout []gradient.Tensor) *Forms {
 }
 
 // ForStep returns the layout of the given step's gradient.
-func (f *Forms) ForStep(step int) *gradient.Form {
+func (f *GradientForms) ForStep(step int) *gradient.Form {
 	if len(f.formsByStage) == 1 {
 		return f.formsByStage[0]
 	}
@@ -42,10 +42,10 @@ func (f *Forms) ForStep(step int) *gradient.Form {
 }
 
 // ForStage returns the layout of the gradients in the given training stage.
-func (f *Forms) ForStage(stage int) *gradient.Form { return f.formsByStage[stage] }
+func (f *GradientForms) ForStage(stage int) *gradient.Form { return f.formsByStage[stage] }
 
 // Any reports whether the gradient layout of at least one training stage
 // satisfies the predicate.
-func (f *Forms) Any(has func(*gradient.Form) bool) bool {
+func (f *GradientForms) Any(has func(*gradient.Form) bool) bool {
 	return slices.ContainsFunc(f.formsByStage, has)
 }

@@ -14,27 +14,27 @@ import (
 type Job struct {
 	ID     string
 	Recipe job.Recipe
-	// Hash is the digest of the job's recipe, which is all settings that
+	// RecipeHash is the digest of the job's recipe, which is all settings that
 	// determine the model. Gradient messages carry it, so that messages of
 	// other jobs are rejected.
-	Hash     digest.Sum
-	Sequence job.Sequence
-	// Rule is the optimizer's update rule. In local SGD, it is the rule of the
+	RecipeHash   digest.Sum
+	StepSequence job.Sequence
+	// UpdateRule is the optimizer's update rule. In local SGD, it is the rule of the
 	// outer optimizer.
-	Rule optim.Rule
+	UpdateRule optim.Rule
 }
 
 // NewJob returns the definition of the job with the given ID and recipe (the
 // settings that determine its model).
 func NewJob(id string, r job.Recipe) *Job {
-	return &Job{ID: id, Recipe: r, Hash: r.Hash(), Sequence: r.Sequence(), Rule: optim.RuleFor(r)}
+	return &Job{ID: id, Recipe: r, RecipeHash: r.Hash(), StepSequence: r.Sequence(), UpdateRule: optim.RuleFor(r)}
 }
 
 // optimizerStep returns the optimizer's inputs for step t: the learning rate,
 // the clip factor, and the step's position within the job or its training
 // stage.
 func (j *Job) optimizerStep(t int, lr, clip float32) optim.Step {
-	s := j.Sequence
+	s := j.StepSequence
 	at := optim.Step{Before: s.BatchesBefore(t), Steps: s.BatchesBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
 	at.BatchNormMomentum = j.Recipe.Optimizer.BatchNormMomentum
 	if len(j.Recipe.Stages) > 0 {
@@ -47,30 +47,30 @@ func (j *Job) optimizerStep(t int, lr, clip float32) optim.Step {
 	return at
 }
 
-// ChunkFloats is the default number of gradient floats in one message. That is
+// DefaultChunkFloats is the default number of gradient floats in one message. That is
 // 512 kB, well below the payload limit of NATS.
-const ChunkFloats = 128 << 10
+const DefaultChunkFloats = 128 << 10
 
-// ChunkFloatsOn returns the number of gradient floats to send in one message on
+// ChunkFloatsForTransport returns the number of gradient floats to send in one message on
 // the given transport. configuredFloats is the user's setting, or 0 for the
 // default. Within one process the default is the whole gradient: the receiver
 // then shares the sender's memory, whereas one thread would have to copy
 // smaller chunks.
-func ChunkFloatsOn(transport bus.Transport, configuredFloats int) int {
+func ChunkFloatsForTransport(transport bus.Transport, configuredFloats int) int {
 	if _, local := transport.(*bus.Local); local && configuredFloats == 0 {
 		return unlimitedChunkFloats
 	}
-	return bus.FitChunk(transport, cmp.Or(configuredFloats, ChunkFloats))
+	return bus.FitChunk(transport, cmp.Or(configuredFloats, DefaultChunkFloats))
 }
 
 const unlimitedChunkFloats = 1 << 30
 
-// DirectChunkFloats returns the number of gradient floats in one message on the
+// ChunkFloatsForAllReduce returns the number of gradient floats in one message on the
 // direct TCP connections of an all-reduce. It equals the chunk size on the bus,
 // unless the in-process bus has no limit; then it is the default size.
-func DirectChunkFloats(busChunkFloats int) int {
+func ChunkFloatsForAllReduce(busChunkFloats int) int {
 	if busChunkFloats == unlimitedChunkFloats {
-		return ChunkFloats
+		return DefaultChunkFloats
 	}
 	return busChunkFloats
 }

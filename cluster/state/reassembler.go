@@ -33,20 +33,20 @@ func NewReassembler(chunkCount int) *Reassembler {
 	return &Reassembler{chunkReceived: make([]bool, chunkCount), contiguousFromChunk: chunkCount}
 }
 
-// Chunks returns the total number of chunks of the vector, including those that
+// ChunkCount returns the total number of chunks of the vector, including those that
 // have not arrived.
-func (r *Reassembler) Chunks() int { return len(r.chunkReceived) }
+func (r *Reassembler) ChunkCount() int { return len(r.chunkReceived) }
 
-// ReceivedChunks returns the number of different chunks of the vector that have
+// ReceivedChunkCount returns the number of different chunks of the vector that have
 // arrived.
-func (r *Reassembler) ReceivedChunks() int { return r.receivedCount }
+func (r *Reassembler) ReceivedChunkCount() int { return r.receivedCount }
 
-// Complete reports whether all chunks of the vector have arrived.
-func (r *Reassembler) Complete() bool { return r.receivedCount == len(r.chunkReceived) }
+// IsComplete reports whether all chunks of the vector have arrived.
+func (r *Reassembler) IsComplete() bool { return r.receivedCount == len(r.chunkReceived) }
 
-// ContiguousFrom returns the lowest element offset from which the vector has
+// ReceivedSuffixStart returns the lowest element offset from which the vector has
 // arrived up to its end. It is 0 if the vector is complete.
-func (r *Reassembler) ContiguousFrom() int {
+func (r *Reassembler) ReceivedSuffixStart() int {
 	return ChunkStart(len(r.data), len(r.chunkReceived), r.contiguousFromChunk)
 }
 
@@ -62,15 +62,15 @@ func (r *Reassembler) Buffer() *floats.Buffer { return r.buffer }
 // vector uses that memory. That is the case only if the vector arrived in a
 // single chunk.
 func (r *Reassembler) RetainMessageBuffer(b *floats.Buffer) {
-	if len(r.chunkReceived) == 1 && r.Complete() && r.buffer == nil {
+	if len(r.chunkReceived) == 1 && r.IsComplete() && r.buffer == nil {
 		b.Retain()
 		r.buffer = b
 	}
 }
 
-// Add stores one chunk of a vector of vectorLen floats, and reports whether the
+// AddChunk stores one chunk of a vector of vectorLen floats, and reports whether the
 // chunk was new. A repeated chunk is ignored.
-func (r *Reassembler) Add(vectorLen, chunkCount, chunkIndex int, chunk []float32) (isNew bool, err error) {
+func (r *Reassembler) AddChunk(vectorLen, chunkCount, chunkIndex int, chunk []float32) (isNew bool, err error) {
 	if chunkCount != len(r.chunkReceived) || chunkIndex < 0 || chunkIndex >= chunkCount {
 		return false, fmt.Errorf("chunk %d of %d for a vector of %d chunks", chunkIndex, chunkCount, len(r.chunkReceived))
 	}

@@ -24,13 +24,13 @@ func TestAssemblyTakesAnyOrder(t *testing.T) {
 		seen := map[int]bool{}
 		for _, i := range order {
 			low, high := ChunkRange(n, chunks, i)
-			isNew, err := a.Add(n, chunks, i, want[low:high])
+			isNew, err := a.AddChunk(n, chunks, i, want[low:high])
 			if err != nil || isNew == seen[i] {
 				t.Fatalf("chunk %d, seen before: %v: fresh %v, %v", i, seen[i], isNew, err)
 			}
 			seen[i] = true
-			if a.ReceivedChunks() != len(seen) || a.Complete() != (len(seen) == chunks) {
-				t.Fatalf("%d different chunks of %d: count %d, complete %v", len(seen), chunks, a.ReceivedChunks(), a.Complete())
+			if a.ReceivedChunkCount() != len(seen) || a.IsComplete() != (len(seen) == chunks) {
+				t.Fatalf("%d different chunks of %d: count %d, complete %v", len(seen), chunks, a.ReceivedChunkCount(), a.IsComplete())
 			}
 		}
 		if !slices.Equal(a.Data(), want) {
@@ -58,8 +58,8 @@ func TestAssemblyRefuses(t *testing.T) {
 		"the wrong length": {3, 2, 3}, // the last of 11 floats has 4
 	} {
 		a := NewReassembler(3)
-		if isNew, err := a.Add(11, c.chunks, c.i, make([]float32, c.floats)); err == nil || isNew || a.ReceivedChunks() != 0 {
-			t.Errorf("%s: fresh %v, %v, count %d", name, isNew, err, a.ReceivedChunks())
+		if isNew, err := a.AddChunk(11, c.chunks, c.i, make([]float32, c.floats)); err == nil || isNew || a.ReceivedChunkCount() != 0 {
+			t.Errorf("%s: fresh %v, %v, count %d", name, isNew, err, a.ReceivedChunkCount())
 		}
 	}
 }
@@ -72,7 +72,7 @@ func TestAssemblyHoldsWhatItUses(t *testing.T) {
 		a, message := NewReassembler(chunks), floats.GetBuffer(8)
 		for i := range chunks {
 			low, high := ChunkRange(8, chunks, i)
-			if _, err := a.Add(8, chunks, i, message.Floats[low:high]); err != nil {
+			if _, err := a.AddChunk(8, chunks, i, message.Floats[low:high]); err != nil {
 				t.Fatal(err)
 			}
 			a.RetainMessageBuffer(message)

@@ -56,10 +56,10 @@ func (a *rangeAssembler) addRange(offset int, data []float32) (isNew bool) {
 	return isNew
 }
 
-// AddPart buffers a range of the averaged gradient that a worker has broadcast
+// AddReducedChunk buffers a range of the averaged gradient that a worker has broadcast
 // in an all-reduce, or returns the reason to reject it. A range that arrives
 // twice changes nothing, and returns bus.Duplicate.
-func (ts *TrainState) AddPart(p *api.Part, data []float32) error {
+func (ts *TrainState) AddReducedChunk(p *api.Part, data []float32) error {
 	if err := ts.checkRecipeAndStep(p.RecipeHash, p.Step); err != nil {
 		return err
 	}
@@ -91,9 +91,9 @@ func (ts *TrainState) HasReducedChunks() bool {
 	return in != nil && in.allReduceChunks != nil
 }
 
-// AwaitsParts reports whether some all-reduce chunks of the current step's
+// AwaitsReducedChunks reports whether some all-reduce chunks of the current step's
 // gradient have arrived, and others are still missing.
-func (ts *TrainState) AwaitsParts() bool {
+func (ts *TrainState) AwaitsReducedChunks() bool {
 	return ts.HasReducedChunks() && len(ts.incomingByStep[ts.step].allReduceChunks.missingRanges) > 0
 }
 
@@ -104,25 +104,25 @@ func (ts *TrainState) SetGradientFromBatchSum(sum []float32) {
 	mean := floats.GetBuffer(len(sum))
 	// The result of the check for NaN and Inf is ignored, because the
 	// leader checks the gradient.
-	ts.MeanPart(mean.Floats, 0, func(dst []float32, first int) { copy(dst, sum[first:]) })
+	ts.AverageGradientRange(mean.Floats, 0, func(dst []float32, first int) { copy(dst, sum[first:]) })
 	ts.incomingFor(ts.step).allReduceChunks = &rangeAssembler{buffer: mean}
 }
 
-// TakeParts returns the current step's gradient if all its all-reduce chunks
+// TakeReducedGradient returns the current step's gradient if all its all-reduce chunks
 // have arrived, and removes it from the buffer. Otherwise it returns nil. The
 // returned gradient has no ledger row yet.
-func (ts *TrainState) TakeParts() *Gradient {
-	if !ts.HasReducedChunks() || ts.AwaitsParts() {
+func (ts *TrainState) TakeReducedGradient() *Gradient {
+	if !ts.HasReducedChunks() || ts.AwaitsReducedChunks() {
 		return nil
 	}
 	b := ts.incomingByStep[ts.step].allReduceChunks.buffer
-	ts.DropParts()
+	ts.DropReducedChunks()
 	return &Gradient{Data: b.Floats, Buffer: b}
 }
 
-// DropParts discards the all-reduce chunks that have arrived for the current
+// DropReducedChunks discards the all-reduce chunks that have arrived for the current
 // step's gradient.
-func (ts *TrainState) DropParts() {
+func (ts *TrainState) DropReducedChunks() {
 	if ts.HasReducedChunks() {
 		ts.incomingByStep[ts.step].allReduceChunks = nil
 	}

@@ -13,8 +13,8 @@ import (
 // addPart gives a TrainState elements [first, end) of a gradient.
 func addPart(t *testing.T, ts *TrainState, g *Gradient, first, end int) {
 	t.Helper()
-	p := &api.Part{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chain: g.Row.Chain, First: uint64(first)}
-	if err := ts.AddPart(p, g.Data[first:end]); err != nil {
+	p := &api.Part{RecipeHash: g.LedgerRow.RecipeHash, Step: g.LedgerRow.Step, Chain: g.LedgerRow.Chain, First: uint64(first)}
+	if err := ts.AddReducedChunk(p, g.Data[first:end]); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -55,13 +55,13 @@ func TestTakePartsNeedsAll(t *testing.T) {
 	ts := trainStateAt(t, 1)
 	g := nextGradient(ts)
 	addPart(t, ts, g, 0, 4)
-	ts.DropParts()
+	ts.DropReducedChunks()
 	addPart(t, ts, g, 4, testFloats)
-	if ts.TakeParts() != nil {
+	if ts.TakeReducedGradient() != nil {
 		t.Fatal("a dropped part still counts")
 	}
 	addPart(t, ts, g, 0, 6)
-	if got := ts.TakeParts(); got == nil || !slices.Equal(got.Data, g.Data) || ts.HasReducedChunks() {
+	if got := ts.TakeReducedGradient(); got == nil || !slices.Equal(got.Data, g.Data) || ts.HasReducedChunks() {
 		t.Errorf("took %v, want %v; parts are left: %v", got, g.Data, ts.HasReducedChunks())
 	}
 }
@@ -93,7 +93,7 @@ func TestWrongPartIsNotApplied(t *testing.T) {
 
 // withRow is Next after the row of g has arrived.
 func withRow(ts *TrainState, g *Gradient) (*Gradient, error) {
-	if err := ts.AddRow(g.Row); err != nil {
+	if err := ts.AddLedgerRow(g.LedgerRow); err != nil {
 		return nil, err
 	}
 	return ts.NextGradient()

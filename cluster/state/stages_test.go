@@ -43,7 +43,7 @@ func stagedTrainState(clip float32) *TrainState {
 		params[i] = float32(i%13) - 6
 	}
 	s := optim.StateFor(j.Recipe, stagedLayout, params)
-	return NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	return NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 }
 
 // Each stage does what a new optimizer does to a network with those layers frozen.
@@ -51,7 +51,7 @@ func TestStagesBeginAgain(t *testing.T) {
 	const want = "2ba1bd970a8193752b125ea31dfa2ad761fbc3006405db6455969b8c6e3e949f"
 	ts := stagedTrainState(2)
 	r, plain := ts.Job().Recipe, &optim.State{Params: slices.Clone(ts.State().Params)}
-	for ts.Step() < ts.Job().Sequence.Len() {
+	for ts.Step() < ts.Job().StepSequence.Len() {
 		step, g := ts.Step(), nextGradient(ts)
 		stage := r.StageAt(step)
 		n := r.Sequence().TrainingBefore(step) - stage.First
@@ -64,11 +64,11 @@ func TestStagesBeginAgain(t *testing.T) {
 			for _, t := range layout {
 				tensors = append(tensors, optim.Tensor(t))
 			}
-			plain = optim.StateOf(ts.Job().Rule, tensors, plain.Params)
+			plain = optim.StateOf(ts.Job().UpdateRule, tensors, plain.Params)
 		}
 		if len(g.Data) > 0 {
-			at := optim.Step{Before: n, Steps: stage.End - stage.First, LR: g.Row.LearningRate, Clip: g.Row.ClipFactor}
-			optim.New(ts.Job().Rule, nil).Apply(plain, ts.gradientVector(g.Data), at, false)
+			at := optim.Step{Before: n, Steps: stage.End - stage.First, LR: g.LedgerRow.LearningRate, Clip: g.LedgerRow.ClipFactor}
+			optim.New(ts.Job().UpdateRule, nil).Apply(plain, ts.gradientVector(g.Data), at, false)
 		}
 		ts.Apply(g)
 		model := plain.Model()
@@ -78,11 +78,11 @@ func TestStagesBeginAgain(t *testing.T) {
 		if !slices.Equal(ts.State().Model(), model) {
 			t.Fatalf("state %d has another model than a new optimizer gives", ts.Step())
 		}
-		if sum := ts.Digest(); !sum.IsZero() && sum != ts.State().Digest() {
+		if sum := ts.StateDigest(); !sum.IsZero() && sum != ts.State().Digest() {
 			t.Fatalf("state %d has another digest than the keeper says", ts.Step())
 		}
 	}
-	if got := ts.Digest().String(); got != want {
+	if got := ts.StateDigest().String(); got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
 }
@@ -106,11 +106,11 @@ func TestStagedStatesTravel(t *testing.T) {
 		if _, err := checkpoint.Write(path, fetched.State, checkpoint.Meta{Recipe: ts.Job().Recipe, Step: step, Digest: s.Digest()}); err != nil {
 			t.Fatal(err)
 		}
-		loaded := optim.StateOf(ts.Job().Rule, stagedLayout, make([]float32, params))
+		loaded := optim.StateOf(ts.Job().UpdateRule, stagedLayout, make([]float32, params))
 		if _, err := checkpoint.Load(path, loaded); err != nil {
 			t.Fatal(err)
 		}
-		other, g := NewTrainState(ts.Job(), loaded, step, ts.Chain()), nextGradient(ts)
+		other, g := NewTrainState(ts.Job(), loaded, step, ts.ChainHash()), nextGradient(ts)
 		other.Apply(g)
 		if ts.Apply(g); other.State().Digest() != ts.State().Digest() {
 			t.Fatalf("state %d continues differently after a transfer and a checkpoint", step)
@@ -126,18 +126,18 @@ func TestStagedStatesTravel(t *testing.T) {
 // An update that begins early is undone, or finished, as without stages.
 func TestStagesUpdateAhead(t *testing.T) {
 	ts, plain := stagedTrainState(0), stagedTrainState(0)
-	for ts.Step() < ts.Job().Sequence.Len() {
-		g, chain := nextGradient(plain), ts.Chain()
+	for ts.Step() < ts.Job().StepSequence.Len() {
+		g, chain := nextGradient(plain), ts.ChainHash()
 		if len(g.Data) > 0 {
-			if err := ts.AddPart(&api.Part{RecipeHash: ts.Job().Hash[:], Step: uint64(ts.Step()), Chain: chain[:]}, g.Data); err != nil {
+			if err := ts.AddReducedChunk(&api.Part{RecipeHash: ts.Job().RecipeHash[:], Step: uint64(ts.Step()), Chain: chain[:]}, g.Data); err != nil {
 				t.Fatal(err)
 			}
 			if ts.UpdateFromArrivedChunks(); ts.State().Digest() != plain.State().Digest() {
 				t.Fatalf("the update of state %d was not undone", ts.Step())
 			}
 			ts.UpdateFromArrivedChunks()
-			parts := ts.TakeParts()
-			parts.Row = g.Row
+			parts := ts.TakeReducedGradient()
+			parts.LedgerRow = g.LedgerRow
 			ts.Apply(parts)
 		} else {
 			ts.Apply(g)

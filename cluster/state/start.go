@@ -18,9 +18,9 @@ import (
 // NaN, which no real weight can be.
 var AbsentWeight = math.Float32frombits(0x7fc00000)
 
-// MarkAbsent sets all parameters to AbsentWeight, the NaN that marks parameters
+// MarkWeightsAbsent sets all parameters to AbsentWeight, the NaN that marks parameters
 // without a pretrained value.
-func MarkAbsent(params []float32) {
+func MarkWeightsAbsent(params []float32) {
 	threads.Split(len(params), 1<<19, func(low, high int) {
 		for i := low; i < high; i++ {
 			params[i] = AbsentWeight
@@ -36,9 +36,9 @@ func ToBlob(s *optim.State) (*core.Blob, error) {
 	return core.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
 }
 
-// StoredBlob opens the stored training state or pretrained weights from which a
+// OpenStartBlob opens the stored training state or pretrained weights from which a
 // job starts.
-func StoredBlob(store *core.Store, from job.Start) (*core.Blob, error) {
+func OpenStartBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return nil, err
@@ -50,11 +50,11 @@ func StoredBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	return blob, nil
 }
 
-// Load overwrites a job's freshly initialised state with the stored values from
+// LoadStartState overwrites a job's freshly initialised state with the stored values from
 // which the job starts. blob is the blob that r.Stored names: the state of the
 // job that r continues, or pretrained weights. Parameters without a pretrained
 // value keep their initial values.
-func Load(r job.Recipe, blob *core.Blob, initial *optim.State) error {
+func LoadStartState(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	vectors, continues := append([][]float32{initial.Params}, initial.Slots...), r.Schedule.Start != job.Start{}
 	return readStartBlob(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
 		into := digest.LeafAt(vectors[vector], leaf)
@@ -70,10 +70,10 @@ func Load(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	})
 }
 
-// Check verifies the size and the digest of the stored state or pretrained
+// VerifyStartBlob verifies the size and the digest of the stored state or pretrained
 // weights from which a job starts. It returns the error that loading them would
 // return for a network with paramCount parameters, without allocating a state.
-func Check(r job.Recipe, blob *core.Blob, paramCount int) error {
+func VerifyStartBlob(r job.Recipe, blob *core.Blob, paramCount int) error {
 	return readStartBlob(r, blob, paramCount, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
 }
 

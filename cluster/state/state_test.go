@@ -40,8 +40,8 @@ func trainStateAt(t testing.TB, steps int) *TrainState {
 	for i := range params {
 		params[i] = float32(i)
 	}
-	s := optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
-	ts := NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
+	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
+	ts := NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 	for range steps {
 		ts.Apply(nextGradient(ts))
 	}
@@ -54,9 +54,9 @@ func nextGradient(ts *TrainState) *Gradient {
 	for i := range data {
 		data[i] = float32(i+1) / float32(ts.Step()+1)
 	}
-	g := &Gradient{Row: ts.NewRow(data, digest.Sums{Loss: 1.5, Correct: 2, Top5: 3, Examples: ts.Job().Sequence.At(ts.Step()).Examples}), Data: data}
+	g := &Gradient{LedgerRow: ts.NewLedgerRow(data, digest.Sums{Loss: 1.5, Correct: 2, Top5: 3, Examples: ts.Job().StepSequence.At(ts.Step()).Examples}), Data: data}
 	if len(data) > 0 {
-		g.Row.Chunks = testChunks
+		g.LedgerRow.Chunks = testChunks
 	}
 	return g
 }
@@ -66,7 +66,7 @@ const testChunks = 3
 // chunk is chunk i of a gradient as it comes off the stream.
 func chunk(g *Gradient, i int) (*api.Gradient, []float32) {
 	low, high := ChunkRange(len(g.Data), testChunks, i)
-	return &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: testChunks}, g.Data[low:high]
+	return &api.Gradient{RecipeHash: g.LedgerRow.RecipeHash, Step: g.LedgerRow.Step, Chunk: uint32(i), Chunks: testChunks}, g.Data[low:high]
 }
 
 // feed gives a TrainState a whole gradient off the stream.
@@ -81,7 +81,7 @@ func feed(t testing.TB, ts *TrainState, g *Gradient) {
 			t.Fatal(err)
 		}
 	}
-	if err := ts.AddRow(g.Row); err != nil {
+	if err := ts.AddLedgerRow(g.LedgerRow); err != nil {
 		t.Fatal(err)
 	}
 }

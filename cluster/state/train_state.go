@@ -28,8 +28,8 @@ var ErrStateDiffers = errors.New("the state differs from the leader's")
 // Gradient is the averaged gradient of one step, with its ledger row (the
 // leader's record of the step). Neither is modified after it has been created.
 type Gradient struct {
-	Row  *api.StepRow
-	Data []float32
+	LedgerRow *api.StepRow
+	Data      []float32
 	// Buffer is the reference-counted memory that holds the gradient's floats,
 	// or nil. The TrainState releases it after applying the next gradient, so
 	// other readers of the floats must retain it.
@@ -37,7 +37,7 @@ type Gradient struct {
 }
 
 // Step returns the index of the training step to which the gradient belongs.
-func (g *Gradient) Step() int { return int(g.Row.Step) }
+func (g *Gradient) Step() int { return int(g.LedgerRow.Step) }
 
 // TrainState holds a job's parameters and optimizer state before step t, and
 // buffers the gradients of step t and later steps. Replicas and workers each
@@ -51,7 +51,7 @@ func (g *Gradient) Step() int { return int(g.Row.Step) }
 //     state is read.
 type TrainState struct {
 	job           *Job
-	gradientForms *Forms
+	gradientForms *GradientForms
 	// microBatchBounds caches the example offsets at which the current step's
 	// micro-batches begin and end. It is empty until the offsets are needed.
 	microBatchBounds []int
@@ -98,7 +98,7 @@ type incomingGradient struct {
 // completeData returns the gradient's floats if all have arrived, else nil.
 func (in *incomingGradient) completeData() ([]float32, *floats.Buffer) {
 	switch {
-	case in.singleSenderChunks != nil && in.singleSenderChunks.Complete():
+	case in.singleSenderChunks != nil && in.singleSenderChunks.IsComplete():
 		return in.singleSenderChunks.Data(), in.singleSenderChunks.Buffer()
 	case in.allReduceChunks != nil && len(in.allReduceChunks.missingRanges) == 0:
 		return in.allReduceChunks.buffer.Floats, in.allReduceChunks.buffer
@@ -115,10 +115,10 @@ func NewTrainState(j *Job, s *optim.State, step int, chain digest.Sum) *TrainSta
 	return ts
 }
 
-// NewTrainStateWithoutRows returns a TrainState at step 0 for training that
+// NewTrainStateWithoutLedger returns a TrainState at step 0 for training that
 // keeps no ledger of its steps, such as a cross-validation fold. It never
 // hashes the parameters.
-func NewTrainStateWithoutRows(j *Job, s *optim.State) *TrainState {
+func NewTrainStateWithoutLedger(j *Job, s *optim.State) *TrainState {
 	ts := newTrainState(j, s)
 	ts.skipStateDigests = true
 	ts.Restore(s, 0, digest.Sum{}, nil)
@@ -126,17 +126,17 @@ func NewTrainStateWithoutRows(j *Job, s *optim.State) *TrainState {
 }
 
 func newTrainState(j *Job, s *optim.State) *TrainState {
-	return &TrainState{job: j, gradientForms: NewGradientForms(j.Recipe, s.Tensors()), optimizer: optim.New(j.Rule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
+	return &TrainState{job: j, gradientForms: NewGradientForms(j.Recipe, s.Tensors()), optimizer: optim.New(j.UpdateRule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
 }
 
 func (ts *TrainState) isStateDigestDue() bool {
-	return !ts.skipStateDigests && ts.job.Sequence.DigestDue(ts.step)
+	return !ts.skipStateDigests && ts.job.StepSequence.DigestDue(ts.step)
 }
 
 // UseThreads parallelises optimizer updates and hashing over the threads of r.
 // The results stay the same, bit for bit. No other code may use r while a
 // method of the TrainState runs.
-func (ts *TrainState) UseThreads(r optim.Runner) { ts.optimizer = optim.New(ts.job.Rule, r) }
+func (ts *TrainState) UseThreads(r optim.Runner) { ts.optimizer = optim.New(ts.job.UpdateRule, r) }
 
 // CacheFactorProducts lets the optimizer cache the weight gradients that it
 // computes from factors (the inputs and output gradients of large layers). That
@@ -155,8 +155,8 @@ func (ts *TrainState) LimitBufferedGradients(gradients int) {
 // snapshot's step and of later steps.
 func (ts *TrainState) Restore(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
 	ts.undoEarlyUpdate()
-	if step < ts.job.Sequence.Stop {
-		ts.job = ts.job.StoppedAt(0)
+	if step < ts.job.StepSequence.Stop {
+		ts.job = ts.job.WithEarlyStop(0)
 	}
 	ts.state, ts.step, ts.chainHash, ts.lastGradient, ts.uncommittedRows = s, step, chain, nil, rows
 	ts.updateStateDigest()
@@ -170,13 +170,13 @@ func (ts *TrainState) Job() *Job { return ts.job }
 // index of the next step.
 func (ts *TrainState) Step() int { return ts.step }
 
-// Chain returns the running hash of all applied gradients, which identifies the
+// ChainHash returns the running hash of all applied gradients, which identifies the
 // current training state.
-func (ts *TrainState) Chain() digest.Sum { return ts.chainHash }
+func (ts *TrainState) ChainHash() digest.Sum { return ts.chainHash }
 
-// Digest returns the hash of the parameters and optimizer slots. It returns
+// StateDigest returns the hash of the parameters and optimizer slots. It returns
 // zero unless the job records a state digest at the current step.
-func (ts *TrainState) Digest() digest.Sum { return ts.stateDigest }
+func (ts *TrainState) StateDigest() digest.Sum { return ts.stateDigest }
 
 // State returns the parameters and optimizer slots without copying them, after
 // undoing any early update. The caller may only read them, and not while Apply
@@ -190,40 +190,40 @@ func (ts *TrainState) State() *optim.State {
 // been applied since the state was created or restored.
 func (ts *TrainState) LastGradient() *Gradient { return ts.lastGradient }
 
-// UncommittedRows returns the ledger rows of the applied steps that Raft has
+// UncommittedLedgerRows returns the ledger rows of the applied steps that Raft has
 // not committed yet, in step order.
-func (ts *TrainState) UncommittedRows() []*api.StepRow { return ts.uncommittedRows }
+func (ts *TrainState) UncommittedLedgerRows() []*api.StepRow { return ts.uncommittedRows }
 
-// DropRowsBefore discards the stored ledger rows (the records of applied steps)
+// DropLedgerRowsBefore discards the stored ledger rows (the records of applied steps)
 // of all steps before the given step.
-func (ts *TrainState) DropRowsBefore(step int) {
+func (ts *TrainState) DropLedgerRowsBefore(step int) {
 	for len(ts.uncommittedRows) > 0 && int(ts.uncommittedRows[0].Step) < step {
 		ts.uncommittedRows = ts.uncommittedRows[1:]
 	}
 }
 
-// Form returns the layout of the current step's gradient.
-func (ts *TrainState) Form() *gradient.Form { return ts.gradientForms.ForStep(ts.step) }
+// GradientForm returns the layout of the current step's gradient.
+func (ts *TrainState) GradientForm() *gradient.Form { return ts.gradientForms.ForStep(ts.step) }
 
-// Forms returns the layouts of the job's gradients in all training stages.
-func (ts *TrainState) Forms() *Forms { return ts.gradientForms }
+// GradientForms returns the layouts of the job's gradients in all training stages.
+func (ts *TrainState) GradientForms() *GradientForms { return ts.gradientForms }
 
 // gradientVector wraps the floats of the current step's gradient with their
 // layout and micro-batch boundaries. data is empty for an evaluation step.
 func (ts *TrainState) gradientVector(data []float32) gradient.Vector {
 	if len(data) == 0 {
-		return gradient.Vector{Form: ts.Form()}
+		return gradient.Vector{Form: ts.GradientForm()}
 	}
 	if len(ts.microBatchBounds) == 0 {
-		ts.microBatchBounds = ts.job.Sequence.Cuts(ts.microBatchBounds, ts.step, 0, ts.job.Recipe.MicroBatches)
+		ts.microBatchBounds = ts.job.StepSequence.Cuts(ts.microBatchBounds, ts.step, 0, ts.job.Recipe.MicroBatches)
 	}
-	return gradient.Vector{Form: ts.Form(), Cuts: ts.microBatchBounds, Data: data}
+	return gradient.Vector{Form: ts.GradientForm(), Cuts: ts.microBatchBounds, Data: data}
 }
 
 // GradientLen returns the number of floats in the gradient of the given step.
 // It is 0 for an evaluation step.
 func (ts *TrainState) GradientLen(stepIndex int) int {
-	step := ts.job.Sequence.At(stepIndex)
+	step := ts.job.StepSequence.At(stepIndex)
 	if step.Evaluation {
 		return 0
 	}
@@ -246,38 +246,38 @@ func (ts *TrainState) AddChunk(c *api.Gradient, data []float32) (receivedChunkCo
 		return 0, fmt.Errorf("gradient %d comes in %d chunks", c.Step, c.Chunks)
 	}
 	in := ts.incomingFor(int(c.Step))
-	if in.singleSenderChunks == nil || in.singleSenderChunks.Chunks() != int(c.Chunks) {
+	if in.singleSenderChunks == nil || in.singleSenderChunks.ChunkCount() != int(c.Chunks) {
 		// Start reassembling the gradient at its first chunk. Also start again
 		// if the number of chunks has changed, because another sender splits
 		// the gradient differently.
 		in.singleSenderChunks = NewReassembler(int(c.Chunks))
 	}
-	isNew, err := in.singleSenderChunks.Add(ts.GradientLen(int(c.Step)), int(c.Chunks), int(c.Chunk), data)
+	isNew, err := in.singleSenderChunks.AddChunk(ts.GradientLen(int(c.Step)), int(c.Chunks), int(c.Chunk), data)
 	if err != nil {
 		return 0, fmt.Errorf("gradient %d: %w", c.Step, err)
 	}
 	if c.Row != nil {
-		err = ts.AddRow(c.Row)
+		err = ts.AddLedgerRow(c.Row)
 	}
 	if !isNew {
 		err = bus.Duplicate
 	}
-	return in.singleSenderChunks.ReceivedChunks(), err
+	return in.singleSenderChunks.ReceivedChunkCount(), err
 }
 
-// Retain keeps a message's pooled buffer alive if the TrainState uses that
+// RetainChunkBuffer keeps a message's pooled buffer alive if the TrainState uses that
 // memory instead of a copy. Call it after AddChunk, with the chunk's step and
 // buffer.
-func (ts *TrainState) Retain(step int, b *floats.Buffer) {
+func (ts *TrainState) RetainChunkBuffer(step int, b *floats.Buffer) {
 	if in := ts.incomingByStep[step]; in != nil && in.singleSenderChunks != nil {
 		in.singleSenderChunks.RetainMessageBuffer(b)
 	}
 }
 
-// AddRow buffers a ledger row, the leader's record of a step, against which the
+// AddLedgerRow buffers a ledger row, the leader's record of a step, against which the
 // step's gradient is verified. It returns an error if the row belongs to
 // another job, to an applied step, or to a step too far ahead.
-func (ts *TrainState) AddRow(r *api.StepRow) error {
+func (ts *TrainState) AddLedgerRow(r *api.StepRow) error {
 	if err := ts.checkRecipeAndStep(r.RecipeHash, r.Step); err != nil {
 		return err
 	}
@@ -288,11 +288,11 @@ func (ts *TrainState) AddRow(r *api.StepRow) error {
 // AddGradient buffers a complete gradient that was fetched from a replica. It
 // ignores a gradient that is not needed or has the wrong length.
 func (ts *TrainState) AddGradient(g *Gradient) {
-	if ts.AddRow(g.Row) != nil || len(g.Data) != ts.GradientLen(g.Step()) {
+	if ts.AddLedgerRow(g.LedgerRow) != nil || len(g.Data) != ts.GradientLen(g.Step()) {
 		return
 	}
 	whole := NewReassembler(1)
-	if _, err := whole.Add(len(g.Data), 1, 0, g.Data); err == nil {
+	if _, err := whole.AddChunk(len(g.Data), 1, 0, g.Data); err == nil {
 		ts.incomingFor(g.Step()).singleSenderChunks = whole
 	}
 }
@@ -303,7 +303,7 @@ func (ts *TrainState) AddGradient(g *Gradient) {
 // repeated gradient from being applied twice.
 func (ts *TrainState) checkRecipeAndStep(recipeHash []byte, step uint64) error {
 	switch {
-	case !bytes.Equal(recipeHash, ts.job.Hash[:]):
+	case !bytes.Equal(recipeHash, ts.job.RecipeHash[:]):
 		return bus.WrongRecipe
 	case !ts.acceptsStep(step):
 		return bus.WrongStep
@@ -312,7 +312,7 @@ func (ts *TrainState) checkRecipeAndStep(recipeHash []byte, step uint64) error {
 }
 
 func (ts *TrainState) acceptsStep(step uint64) bool {
-	return step >= uint64(ts.step) && step <= uint64(ts.step+ts.maxBufferedGradients) && step < uint64(ts.job.Sequence.Len())
+	return step >= uint64(ts.step) && step <= uint64(ts.step+ts.maxBufferedGradients) && step < uint64(ts.job.StepSequence.Len())
 }
 
 func (ts *TrainState) incomingFor(step int) *incomingGradient {
@@ -334,7 +334,7 @@ func (ts *TrainState) NextGradient() (*Gradient, error) {
 	if in == nil || in.ledgerRow == nil {
 		return nil, nil
 	}
-	g := &Gradient{Row: in.ledgerRow}
+	g := &Gradient{LedgerRow: in.ledgerRow}
 	if ts.GradientLen(ts.step) > 0 {
 		g.Data, g.Buffer = in.completeData()
 		if g.Data == nil {
@@ -349,7 +349,7 @@ func (ts *TrainState) NextGradient() (*Gradient, error) {
 }
 
 func (ts *TrainState) verifyGradient(g *Gradient) error {
-	r := g.Row
+	r := g.LedgerRow
 	sum, clip := ts.optimizer.Gradient(ts.gradientVector(g.Data), sumsFromRow(r))
 	next := digest.Next(ts.chainHash, sum)
 	switch {
@@ -370,7 +370,7 @@ func (ts *TrainState) verifyGradient(g *Gradient) error {
 // job's settings and the gradient, because Apply uses them unchecked.
 func (ts *TrainState) checkLedgerRow(r *api.StepRow, clip float32, gradientLen int) error {
 	m := uint32(ts.job.Recipe.MicroBatches)
-	examples, lr := ts.job.Sequence.At(ts.step).Examples, ts.job.Recipe.LearningRate(ts.step)
+	examples, lr := ts.job.StepSequence.At(ts.step).Examples, ts.job.Recipe.LearningRate(ts.step)
 	switch {
 	case r.LearningRate != lr || r.ClipFactor != clip:
 		return fmt.Errorf("its row has learning rate %g and clip factor %g, want %g and %g", r.LearningRate, r.ClipFactor, lr, clip)
@@ -384,7 +384,7 @@ func (ts *TrainState) checkLedgerRow(r *api.StepRow, clip float32, gradientLen i
 			return fmt.Errorf("its row gives micro-batches [%d,%d) to worker %d of %d", s.Low, s.High, s.Worker, len(r.Workers))
 		}
 	}
-	return CheckMetrics(ts.job.Recipe.Data.Answers(), ts.job.Sequence.At(ts.step), r.Measured)
+	return CheckMetrics(ts.job.Recipe.Data.Answers(), ts.job.StepSequence.At(ts.step), r.Measured)
 }
 
 // Apply runs the optimizer with the current step's gradient, and advances the
@@ -399,18 +399,18 @@ func (ts *TrainState) Apply(g *Gradient) {
 		ts.undoEarlyUpdate()
 	}
 	ts.earlyUpdateGradient = nil
-	evaluated, v := ts.job.Sequence.At(ts.step).Evaluation, ts.gradientVector(g.Data)
-	at := ts.job.optimizerStep(ts.step, g.Row.LearningRate, g.Row.ClipFactor)
+	evaluated, v := ts.job.StepSequence.At(ts.step).Evaluation, ts.gradientVector(g.Data)
+	at := ts.job.optimizerStep(ts.step, g.LedgerRow.LearningRate, g.LedgerRow.ClipFactor)
 	if len(g.Data) > 0 {
 		ts.state.Enter(ts.step)
 	}
 	ts.step++
-	ts.chainHash = digest.Sum(g.Row.ChainNext)
+	ts.chainHash = digest.Sum(g.LedgerRow.ChainNext)
 	if ts.lastGradient != nil {
 		ts.lastGradient.Buffer.Release()
 	}
 	ts.lastGradient = g
-	ts.uncommittedRows = append(ts.uncommittedRows, g.Row)
+	ts.uncommittedRows = append(ts.uncommittedRows, g.LedgerRow)
 	switch due := ts.isStateDigestDue(); {
 	case len(g.Data) > 0 && ts.job.Recipe.BetweenStages(ts.step):
 		ts.optimizer.Apply(ts.state, v, at, false)
@@ -440,34 +440,34 @@ func (ts *TrainState) dropPastSteps() {
 	maps.DeleteFunc(ts.incomingByStep, func(t int, _ *incomingGradient) bool { return t < ts.step })
 }
 
-// NewRow returns the ledger row (the record with digests, loss and learning
+// NewLedgerRow returns the ledger row (the record with digests, loss and learning
 // rate) for the current step and its averaged gradient. data is empty for an
 // evaluation step.
-func (ts *TrainState) NewRow(data []float32, sums digest.Sums) *api.StepRow {
+func (ts *TrainState) NewLedgerRow(data []float32, sums digest.Sums) *api.StepRow {
 	g, clip := ts.optimizer.Gradient(ts.gradientVector(data), sums)
 	return ts.buildLedgerRow(g, clip, sums)
 }
 
-// Mean divides the sum of the current step's partial gradients by the number of
+// AverageGradient divides the sum of the current step's partial gradients by the number of
 // examples, rounds it to the wire format, and writes it to mean. It returns the
 // step's ledger row, and whether all elements are finite. writeSum supplies the
 // sum; if it is nil, mean must already hold the sum.
-func (ts *TrainState) Mean(mean []float32, writeSum optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
+func (ts *TrainState) AverageGradient(mean []float32, writeSum optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
 	g, clip, finite := ts.optimizer.Mean(ts.job.Recipe.BFloat16(), ts.gradientVector(mean), writeSum, sums)
 	return ts.buildLedgerRow(g, clip, sums), finite
 }
 
-// MeanPart computes the range of the averaged gradient that begins at offset,
+// AverageGradientRange computes the range of the averaged gradient that begins at offset,
 // before the rest of the sum has arrived. writeSum supplies the summed
-// gradient. MeanPart reports whether all elements of the range are finite.
-func (ts *TrainState) MeanPart(part []float32, offset int, writeSum optim.Total) (finite bool) {
-	return ts.optimizer.MeanPart(ts.job.Recipe.BFloat16(), ts.Form(), part, offset, writeSum, ts.job.Sequence.At(ts.step).Examples)
+// gradient. AverageGradientRange reports whether all elements of the range are finite.
+func (ts *TrainState) AverageGradientRange(part []float32, offset int, writeSum optim.Total) (finite bool) {
+	return ts.optimizer.MeanPart(ts.job.Recipe.BFloat16(), ts.GradientForm(), part, offset, writeSum, ts.job.StepSequence.At(ts.step).Examples)
 }
 
 func (ts *TrainState) buildLedgerRow(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {
 	next := digest.Next(ts.chainHash, sum)
 	row := &api.StepRow{
-		RecipeHash: ts.job.Hash[:], Step: uint64(ts.step),
+		RecipeHash: ts.job.RecipeHash[:], Step: uint64(ts.step),
 		Chain: bytes.Clone(ts.chainHash[:]), ChainNext: next[:], GradientDigest: sum[:],
 		LossSum: sums.Loss, Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
 		LearningRate: ts.job.Recipe.LearningRate(ts.step), ClipFactor: clip,

@@ -18,7 +18,7 @@ import (
 // is, evaluations included.
 func TestKeeperFollows(t *testing.T) {
 	leader, ts := trainStateAt(t, 0), trainStateAt(t, 0)
-	for leader.Step() < leader.Job().Sequence.Len() {
+	for leader.Step() < leader.Job().StepSequence.Len() {
 		g := nextGradient(leader)
 		leader.Apply(g)
 		if early, err := ts.NextGradient(); early != nil || err != nil {
@@ -30,14 +30,14 @@ func TestKeeperFollows(t *testing.T) {
 			t.Fatalf("step %d: %v, %v", ts.Step(), got, err)
 		}
 		ts.Apply(got)
-		if ts.Chain() != leader.Chain() || ts.State().Digest() != leader.State().Digest() || ts.Digest() != leader.Digest() {
+		if ts.ChainHash() != leader.ChainHash() || ts.State().Digest() != leader.State().Digest() || ts.StateDigest() != leader.StateDigest() {
 			t.Fatalf("states %d differ", ts.Step())
 		}
-		if ts.LastGradient() != got || len(ts.UncommittedRows()) != ts.Step() {
-			t.Fatalf("step %d: last %v, %d rows", ts.Step(), ts.LastGradient(), len(ts.UncommittedRows()))
+		if ts.LastGradient() != got || len(ts.UncommittedLedgerRows()) != ts.Step() {
+			t.Fatalf("step %d: last %v, %d rows", ts.Step(), ts.LastGradient(), len(ts.UncommittedLedgerRows()))
 		}
 	}
-	if ts.Digest().IsZero() {
+	if ts.StateDigest().IsZero() {
 		t.Error("the last state has no digest")
 	}
 }
@@ -45,17 +45,17 @@ func TestKeeperFollows(t *testing.T) {
 // An evaluation is a step without a gradient: it leaves the state alone.
 func TestEvaluationChangesNoState(t *testing.T) {
 	ts := trainStateAt(t, 4)
-	if !ts.Job().Sequence.At(4).Evaluation || ts.GradientLen(4) != 0 || ts.GradientLen(3) != testFloats {
+	if !ts.Job().StepSequence.At(4).Evaluation || ts.GradientLen(4) != 0 || ts.GradientLen(3) != testFloats {
 		t.Fatal("step 4 should be the evaluation")
 	}
-	before, chain, sum := ts.State().Digest(), ts.Chain(), ts.Digest()
+	before, chain, sum := ts.State().Digest(), ts.ChainHash(), ts.StateDigest()
 	feed(t, ts, nextGradient(ts))
 	g, err := ts.NextGradient()
 	if err != nil || g == nil {
 		t.Fatal(g, err)
 	}
 	ts.Apply(g)
-	if ts.State().Digest() != before || ts.Digest() != sum || sum != before || ts.Chain() == chain {
+	if ts.State().Digest() != before || ts.StateDigest() != sum || sum != before || ts.ChainHash() == chain {
 		t.Error("the state or its digest changed, or the chain did not")
 	}
 }
@@ -65,28 +65,28 @@ func TestNextRefuses(t *testing.T) {
 		change func(g *Gradient)
 		want   string
 	}{
-		"another chain":        {func(g *Gradient) { g.Row.Chain[0]++ }, "its chain is"},
-		"no chain":             {func(g *Gradient) { g.Row.Chain = nil }, "its chain is"},
+		"another chain":        {func(g *Gradient) { g.LedgerRow.Chain[0]++ }, "its chain is"},
+		"no chain":             {func(g *Gradient) { g.LedgerRow.Chain = nil }, "its chain is"},
 		"a flipped bit":        {func(g *Gradient) { g.Data[3] = math.Float32frombits(math.Float32bits(g.Data[3]) ^ 1) }, "its digest"},
-		"another loss":         {func(g *Gradient) { g.Row.LossSum++ }, "its digest"},
-		"another digest":       {func(g *Gradient) { g.Row.GradientDigest[0]++ }, "its digest"},
-		"another next chain":   {func(g *Gradient) { g.Row.ChainNext[0]++ }, "next chain"},
-		"a short next chain":   {func(g *Gradient) { g.Row.ChainNext = g.Row.ChainNext[:31] }, "next chain"},
-		"another state digest": {func(g *Gradient) { g.Row.StateDigest[0]++ }, "differs from the leader's"},
-		"another rate":         {func(g *Gradient) { g.Row.LearningRate *= 2 }, "learning rate"},
-		"no clip factor":       {func(g *Gradient) { g.Row.ClipFactor = 0 }, "clip factor"},
-		"not clipped":          {func(g *Gradient) { g.Row.ClipFactor = 1 }, "clip factor"},
-		"no number":            {func(g *Gradient) { g.Row.ClipFactor = float32(math.NaN()) }, "clip factor"},
+		"another loss":         {func(g *Gradient) { g.LedgerRow.LossSum++ }, "its digest"},
+		"another digest":       {func(g *Gradient) { g.LedgerRow.GradientDigest[0]++ }, "its digest"},
+		"another next chain":   {func(g *Gradient) { g.LedgerRow.ChainNext[0]++ }, "next chain"},
+		"a short next chain":   {func(g *Gradient) { g.LedgerRow.ChainNext = g.LedgerRow.ChainNext[:31] }, "next chain"},
+		"another state digest": {func(g *Gradient) { g.LedgerRow.StateDigest[0]++ }, "differs from the leader's"},
+		"another rate":         {func(g *Gradient) { g.LedgerRow.LearningRate *= 2 }, "learning rate"},
+		"no clip factor":       {func(g *Gradient) { g.LedgerRow.ClipFactor = 0 }, "clip factor"},
+		"not clipped":          {func(g *Gradient) { g.LedgerRow.ClipFactor = 1 }, "clip factor"},
+		"no number":            {func(g *Gradient) { g.LedgerRow.ClipFactor = float32(math.NaN()) }, "clip factor"},
 		"top 5 below correct":  {func(g *Gradient) { resum(g, 3, 2, 10) }, "within the top 5"},
 		"top 5 above all":      {func(g *Gradient) { resum(g, 3, 11, 10) }, "within the top 5"},
-		"too many chunks":      {func(g *Gradient) { g.Row.Chunks = testFloats + 1 }, "chunks"},
-		"an unknown worker":    {func(g *Gradient) { g.Row.Shares = []*api.Share{{Worker: 1, High: 1}} }, "micro-batches"},
-		"a share beyond M":     {func(g *Gradient) { g.Row.Workers, g.Row.Shares = []string{"w"}, []*api.Share{{High: 5}} }, "micro-batches"},
+		"too many chunks":      {func(g *Gradient) { g.LedgerRow.Chunks = testFloats + 1 }, "chunks"},
+		"an unknown worker":    {func(g *Gradient) { g.LedgerRow.Shares = []*api.Share{{Worker: 1, High: 1}} }, "micro-batches"},
+		"a share beyond M":     {func(g *Gradient) { g.LedgerRow.Workers, g.LedgerRow.Shares = []string{"w"}, []*api.Share{{High: 5}} }, "micro-batches"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ts := trainStateAt(t, 1)
 			good := nextGradient(ts)
-			bad := &Gradient{Row: proto.CloneOf(good.Row), Data: slices.Clone(good.Data)}
+			bad := &Gradient{LedgerRow: proto.CloneOf(good.LedgerRow), Data: slices.Clone(good.Data)}
 			c.change(bad)
 			before := ts.State().Digest()
 			feed(t, ts, bad)
@@ -108,11 +108,11 @@ func TestNextRefuses(t *testing.T) {
 
 // resum gives a gradient of the second step other counts, and their digests.
 func resum(g *Gradient, correct, top5, examples int) {
-	sums := digest.Sums{Loss: g.Row.LossSum, Correct: correct, Top5: top5, Examples: examples}
+	sums := digest.Sums{Loss: g.LedgerRow.LossSum, Correct: correct, Top5: top5, Examples: examples}
 	sum := digest.OfGradient(g.Data, sums)
-	next := digest.Next(digest.Sum(g.Row.Chain), sum)
-	g.Row.GradientDigest, g.Row.ChainNext = sum[:], next[:]
-	g.Row.Correct, g.Row.Top5, g.Row.Examples = uint32(correct), uint32(top5), uint32(examples)
+	next := digest.Next(digest.Sum(g.LedgerRow.Chain), sum)
+	g.LedgerRow.GradientDigest, g.LedgerRow.ChainNext = sum[:], next[:]
+	g.LedgerRow.Correct, g.LedgerRow.Top5, g.LedgerRow.Examples = uint32(correct), uint32(top5), uint32(examples)
 }
 
 // Chunks of another run, of steps that are done or far away, repeated and malformed
@@ -169,11 +169,11 @@ func TestAnotherCutBeginsAnew(t *testing.T) {
 	if _, err := ts.AddChunk(c, data); err != nil {
 		t.Fatal(err)
 	}
-	whole := &api.Gradient{RecipeHash: g.Row.RecipeHash, Chunks: 1}
+	whole := &api.Gradient{RecipeHash: g.LedgerRow.RecipeHash, Chunks: 1}
 	if n, err := ts.AddChunk(whole, g.Data); n != 1 || err != nil {
 		t.Fatal(n, err)
 	}
-	if err := ts.AddRow(g.Row); err != nil {
+	if err := ts.AddLedgerRow(g.LedgerRow); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := ts.NextGradient(); got == nil || err != nil {
@@ -186,10 +186,10 @@ func TestAnotherCutBeginsAnew(t *testing.T) {
 func TestAddGradient(t *testing.T) {
 	ts := trainStateAt(t, 1)
 	g := nextGradient(ts)
-	ts.AddGradient(&Gradient{Row: g.Row, Data: g.Data[1:]})
-	old := proto.CloneOf(g.Row)
+	ts.AddGradient(&Gradient{LedgerRow: g.LedgerRow, Data: g.Data[1:]})
+	old := proto.CloneOf(g.LedgerRow)
 	old.Step = 0
-	ts.AddGradient(&Gradient{Row: old, Data: g.Data})
+	ts.AddGradient(&Gradient{LedgerRow: old, Data: g.Data})
 	if got, err := ts.NextGradient(); got != nil || err != nil {
 		t.Fatalf("a short or old gradient is taken: %v, %v", got, err)
 	}
@@ -202,13 +202,13 @@ func TestAddGradient(t *testing.T) {
 // Adopt moves to a fetched state and keeps the gradients that came meanwhile.
 func TestAdoptKeepsWhatArrived(t *testing.T) {
 	leader, ts := trainStateAt(t, 2), trainStateAt(t, 0)
-	leader.DropRowsBefore(1)
+	leader.DropLedgerRowsBefore(1)
 	fetched := leader.Snapshot()
 	g := nextGradient(leader)
 	feed(t, ts, g)
-	ts.Restore(fetched.State, fetched.Step, fetched.Chain, fetched.Rows)
-	if ts.Step() != 2 || ts.Chain() != leader.Chain() || ts.Digest() != leader.Digest() || ts.LastGradient() != nil || len(ts.UncommittedRows()) != 1 {
-		t.Fatalf("adopted step %d, last %v, %d rows", ts.Step(), ts.LastGradient(), len(ts.UncommittedRows()))
+	ts.Restore(fetched.State, fetched.Step, fetched.ChainHash, fetched.UncommittedLedgerRows)
+	if ts.Step() != 2 || ts.ChainHash() != leader.ChainHash() || ts.StateDigest() != leader.StateDigest() || ts.LastGradient() != nil || len(ts.UncommittedLedgerRows()) != 1 {
+		t.Fatalf("adopted step %d, last %v, %d rows", ts.Step(), ts.LastGradient(), len(ts.UncommittedLedgerRows()))
 	}
 	got, err := ts.NextGradient()
 	if got == nil || err != nil {
@@ -216,8 +216,8 @@ func TestAdoptKeepsWhatArrived(t *testing.T) {
 	}
 	ts.Apply(got)
 	leader.Apply(g)
-	if ts.State().Digest() != leader.State().Digest() || len(ts.UncommittedRows()) != 2 || ts.UncommittedRows()[0].Step != 1 {
-		t.Errorf("after the gradient: rows %v", ts.UncommittedRows())
+	if ts.State().Digest() != leader.State().Digest() || len(ts.UncommittedLedgerRows()) != 2 || ts.UncommittedLedgerRows()[0].Step != 1 {
+		t.Errorf("after the gradient: rows %v", ts.UncommittedLedgerRows())
 	}
 }
 
@@ -225,13 +225,13 @@ func TestAdoptKeepsWhatArrived(t *testing.T) {
 func TestCommitted(t *testing.T) {
 	ts := trainStateAt(t, 4)
 	for _, n := range []int{0, 1, 1, 3, 2, 9} {
-		ts.DropRowsBefore(n)
+		ts.DropLedgerRowsBefore(n)
 		want := max(0, 4-n)
 		if n == 2 {
 			want = 1 // what is gone is gone
 		}
-		if len(ts.UncommittedRows()) != want || (want > 0 && int(ts.UncommittedRows()[0].Step) != 4-want) {
-			t.Errorf("committed %d: rows %v", n, ts.UncommittedRows())
+		if len(ts.UncommittedLedgerRows()) != want || (want > 0 && int(ts.UncommittedLedgerRows()[0].Step) != 4-want) {
+			t.Errorf("committed %d: rows %v", n, ts.UncommittedLedgerRows())
 		}
 	}
 }
@@ -261,9 +261,9 @@ func FuzzAddChunk(f *testing.F) {
 		for i, b := range data {
 			floats[i] = float32(b)
 		}
-		hash := ts.Job().Hash
+		hash := ts.Job().RecipeHash
 		_, _ = ts.AddChunk(&api.Gradient{RecipeHash: hash[:], Step: step, Chunk: i, Chunks: chunks}, floats)
-		_ = ts.AddRow(&api.StepRow{RecipeHash: hash[:], Step: step, Chain: data, ChainNext: data, GradientDigest: data, StateDigest: data})
+		_ = ts.AddLedgerRow(&api.StepRow{RecipeHash: hash[:], Step: step, Chain: data, ChainNext: data, GradientDigest: data, StateDigest: data})
 		if g, err := ts.NextGradient(); g != nil {
 			t.Fatalf("taken for a gradient: %v, %v", g, err)
 		}
@@ -280,7 +280,7 @@ func FuzzAddChunk(f *testing.F) {
 }
 
 func TestExamples(t *testing.T) {
-	seq := testJob().Sequence
+	seq := testJob().StepSequence
 	for step := range seq.Len() {
 		sum := 0
 		for m := range seq.MicroBatches {
@@ -300,13 +300,13 @@ func TestNewRowNamesTheState(t *testing.T) {
 	ts := trainStateAt(t, 0)
 	data := make([]float32, ts.GradientLen(0))
 	data[0] = 1
-	row := ts.NewRow(data, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
+	row := ts.NewLedgerRow(data, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
 	sum := digest.OfGradient(data, digest.Sums{Loss: 2, Correct: 1, Top5: 2, Examples: 3})
-	next := digest.Next(ts.Chain(), sum)
+	next := digest.Next(ts.ChainHash(), sum)
 	if string(row.GradientDigest) != string(sum[:]) || string(row.ChainNext) != string(next[:]) || len(row.StateDigest) != 32 {
 		t.Errorf("row %v", row)
 	}
-	if row := trainStateAt(t, 6).NewRow(nil, digest.Sums{}); len(row.StateDigest) != 0 {
+	if row := trainStateAt(t, 6).NewLedgerRow(nil, digest.Sums{}); len(row.StateDigest) != 0 {
 		t.Error("state 6 has a digest, which is not due")
 	}
 }

@@ -20,12 +20,12 @@ import (
 // replica sends it to a worker or another replica that joins the job or has
 // fallen behind.
 type Snapshot struct {
-	State *optim.State
-	Step  int
-	Chain digest.Sum
-	// Rows holds the ledger rows of the steps before the snapshot that the
+	State     *optim.State
+	Step      int
+	ChainHash digest.Sum
+	// UncommittedLedgerRows holds the ledger rows of the steps before the snapshot that the
 	// sender has not seen Raft commit.
-	Rows []*api.StepRow
+	UncommittedLedgerRows []*api.StepRow
 }
 
 // Snapshot returns a copy of the parameters and optimizer slots, with the step,
@@ -36,7 +36,7 @@ func (ts *TrainState) Snapshot() *Snapshot { return ts.DeferredSnapshot()() }
 // for the copy. The returned function makes the copy, and may run in another
 // goroutine while training continues.
 func (ts *TrainState) DeferredSnapshot() func() *Snapshot {
-	now, c := ts.State().Snapshot(), &Snapshot{Step: ts.step, Chain: ts.chainHash, Rows: lists.Map(ts.uncommittedRows, proto.CloneOf)}
+	now, c := ts.State().Snapshot(), &Snapshot{Step: ts.step, ChainHash: ts.chainHash, UncommittedLedgerRows: lists.Map(ts.uncommittedRows, proto.CloneOf)}
 	return func() *Snapshot {
 		c.State = now.State()
 		return c
@@ -60,7 +60,7 @@ const streamMessageFloats = 256 << 10
 // The first piece also carries the step, the hashes and the ledger rows.
 func (s *Snapshot) Send(send func(*api.StatePiece) error) error {
 	sum := s.State.Digest()
-	piece := &api.StatePiece{Step: uint64(s.Step), Chain: s.Chain[:], Digest: sum[:], Rows: s.Rows}
+	piece := &api.StatePiece{Step: uint64(s.Step), Chain: s.ChainHash[:], Digest: sum[:], Rows: s.UncommittedLedgerRows}
 	for i, v := range append([][]float32{s.State.Params}, s.State.Slots...) {
 		for first := 0; first < len(v); first += streamMessageFloats {
 			piece.Vector, piece.First = uint32(i), uint64(first)
@@ -144,7 +144,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStat
 	if header.Step > maxSteps {
 		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", header.Step)
 	}
-	return &Snapshot{State: into, Step: int(header.Step), Chain: chain, Rows: header.Rows}, nil
+	return &Snapshot{State: into, Step: int(header.Step), ChainHash: chain, UncommittedLedgerRows: header.Rows}, nil
 }
 
 func copyPieceInto(vectors [][]float32, p *api.StatePiece) (int, error) {
@@ -162,7 +162,7 @@ func copyPieceInto(vectors [][]float32, p *api.StatePiece) (int, error) {
 // Send streams the gradient to another process, by calling send for each piece.
 // The first piece also carries the ledger row.
 func (g *Gradient) Send(send func(*api.GradientPiece) error) error {
-	piece := &api.GradientPiece{Row: g.Row}
+	piece := &api.GradientPiece{Row: g.LedgerRow}
 	for first := 0; first < len(g.Data) || first == 0; first += streamMessageFloats {
 		piece.First = uint64(first)
 		piece.Data = floats.Bytes(g.Data[first:min(first+streamMessageFloats, len(g.Data))])
@@ -196,7 +196,7 @@ func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, ste
 	g := &Gradient{}
 	err = rpc.Each(stream, func(piece *api.GradientPiece) error {
 		resetTimer()
-		g.Row = cmp.Or(g.Row, piece.Row)
+		g.LedgerRow = cmp.Or(g.LedgerRow, piece.Row)
 		v, err := floats.Decode(piece.Data)
 		if err != nil || piece.First != uint64(len(g.Data)) || len(g.Data)+len(v) > maxGradientFloats {
 			return fmt.Errorf("a piece at %d does not follow on %d floats", piece.First, len(g.Data))
@@ -207,7 +207,7 @@ func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, ste
 	if err != nil {
 		return nil, fmt.Errorf("fetch gradient %d: %w", step, cmp.Or(context.Cause(ctx), err))
 	}
-	if g.Row == nil || g.Row.Step != uint64(step) {
+	if g.LedgerRow == nil || g.LedgerRow.Step != uint64(step) {
 		return nil, fmt.Errorf("fetch gradient %d: the answer has no row of that step", step)
 	}
 	return g, nil

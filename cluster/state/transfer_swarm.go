@@ -18,16 +18,16 @@ import (
 // of its parameters, followed by those of each optimizer slot. These bytes are
 // cut into pieces of swarm.PieceBytes.
 
-// Name returns the name of the peer-to-peer swarm that distributes this
+// SwarmName returns the name of the peer-to-peer swarm that distributes this
 // snapshot. The name is derived from the job, the step, the chain hash and the
 // size, so equal snapshots have the same name.
-func (s *Snapshot) Name(job string) string {
-	return fmt.Sprintf("state %s", digest.Of(fmt.Appendf(nil, "%q %d %x %d", job, s.Step, s.Chain[:], s.State.Bytes())))
+func (s *Snapshot) SwarmName(job string) string {
+	return fmt.Sprintf("state %s", digest.Of(fmt.Appendf(nil, "%q %d %x %d", job, s.Step, s.ChainHash[:], s.State.Bytes())))
 }
 
-// Pieces returns the number of pieces into which a peer-to-peer swarm divides
+// PieceCount returns the number of pieces into which a peer-to-peer swarm divides
 // the snapshot.
-func (s *Snapshot) Pieces() int {
+func (s *Snapshot) PieceCount() int {
 	size := int64(swarm.PieceBytes(s.State.Bytes()))
 	return int((s.State.Bytes() + size - 1) / size)
 }
@@ -50,9 +50,9 @@ func (s *Snapshot) pieceSlices(piece int) iter.Seq[[]byte] {
 	}
 }
 
-// Append appends the bytes of one piece of the snapshot to buffer, for a
+// AppendPiece appends the bytes of one piece of the snapshot to buffer, for a
 // peer-to-peer download. It is a swarm.PieceReader.
-func (s *Snapshot) Append(buffer []byte, piece int) []byte {
+func (s *Snapshot) AppendPiece(buffer []byte, piece int) []byte {
 	for part := range s.pieceSlices(piece) {
 		buffer = append(buffer, part...)
 	}
@@ -66,7 +66,7 @@ func (ts *TrainState) SnapshotWithoutCopy() *Snapshot {
 	if ts.earlyUpdateGradient != nil {
 		return nil
 	}
-	return &Snapshot{State: ts.state, Step: ts.step, Chain: ts.chainHash}
+	return &Snapshot{State: ts.state, Step: ts.step, ChainHash: ts.chainHash}
 }
 
 // A snapshotReceiver assembles a snapshot from the pieces of a peer-to-peer
@@ -85,7 +85,7 @@ func (r *snapshotReceiver) Prepare(head *api.SwarmHead) error {
 	if !ok || head.Step > maxSteps {
 		return fmt.Errorf("the coordinator offers a state of step %d with a chain of %d bytes", head.Step, len(head.Chain))
 	}
-	r.Snapshot = Snapshot{State: r.newEmptyState(), Step: int(head.Step), Chain: chain}
+	r.Snapshot = Snapshot{State: r.newEmptyState(), Step: int(head.Step), ChainHash: chain}
 	if head.Bytes > uint64(r.State.Bytes()) {
 		// The snapshot is larger than an empty state, so it includes the
 		// optimizer slots of a training stage. Allocate those slots.

@@ -63,17 +63,17 @@ func sent(t *testing.T, ts *TrainState) []*api.StatePiece {
 
 func TestStateIsFetched(t *testing.T) {
 	ts := trainStateAt(t, 3)
-	ts.DropRowsBefore(1)
+	ts.DropLedgerRowsBefore(1)
 	c, err := FetchState(t.Context(), &fakeReplica{states: sent(t, ts)}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Step != 3 || c.Chain != ts.Chain() || c.State.Digest() != ts.State().Digest() || len(c.Rows) != 2 || c.Rows[0].Step != 1 {
+	if c.Step != 3 || c.ChainHash != ts.ChainHash() || c.State.Digest() != ts.State().Digest() || len(c.UncommittedLedgerRows) != 2 || c.UncommittedLedgerRows[0].Step != 1 {
 		t.Errorf("fetched %+v", c)
 	}
 	c.State.Params[0]++
-	c.Rows[0].Step = 77
-	if ts.State().Params[0] == c.State.Params[0] || ts.UncommittedRows()[0].Step == 77 {
+	c.UncommittedLedgerRows[0].Step = 77
+	if ts.State().Params[0] == c.State.Params[0] || ts.UncommittedLedgerRows()[0].Step == 77 {
 		t.Error("the copy shares memory with the state")
 	}
 }
@@ -107,7 +107,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 // sentGradient are the pieces of a gradient of two messages and a bit.
 func sentGradient(t *testing.T) (*Gradient, []*api.GradientPiece) {
 	t.Helper()
-	g := &Gradient{Row: &api.StepRow{Step: 7}, Data: make([]float32, 2*streamMessageFloats+5)}
+	g := &Gradient{LedgerRow: &api.StepRow{Step: 7}, Data: make([]float32, 2*streamMessageFloats+5)}
 	for i := range g.Data {
 		g.Data[i] = float32(i)
 	}
@@ -121,8 +121,8 @@ func sentGradient(t *testing.T) (*Gradient, []*api.GradientPiece) {
 func TestGradientIsFetched(t *testing.T) {
 	want, pieces := sentGradient(t)
 	g, err := FetchGradient(t.Context(), &fakeReplica{gradients: pieces}, "job-1", 7)
-	if err != nil || !slices.Equal(g.Data, want.Data) || g.Row.Step != 7 {
-		t.Errorf("%d floats, row %v, %v", len(g.Data), g.Row, err)
+	if err != nil || !slices.Equal(g.Data, want.Data) || g.LedgerRow.Step != 7 {
+		t.Errorf("%d floats, row %v, %v", len(g.Data), g.LedgerRow, err)
 	}
 	evaluation := []*api.GradientPiece{{Row: &api.StepRow{Step: 7}}}
 	if g, err := FetchGradient(t.Context(), &fakeReplica{gradients: evaluation}, "job-1", 7); err != nil || len(g.Data) != 0 {

@@ -36,10 +36,10 @@ const (
 	// MaxPieceBytes is the size limit of one piece of a peer-to-peer download.
 	// It lets a piece and its header fit into a gRPC message of 4 MiB.
 	MaxPieceBytes = 4<<20 - 4096
-	// MinBytes is the smallest download for which a peer-to-peer swarm is used.
+	// MinDownloadBytes is the smallest download for which a peer-to-peer swarm is used.
 	// For smaller downloads, the swarm's extra round trips cost more than it
 	// saves.
-	MinBytes = 1 << 20
+	MinDownloadBytes = 1 << 20
 )
 
 // PieceBytes returns the size of the pieces for a peer-to-peer download of

@@ -33,9 +33,9 @@ type PieceStore interface {
 	// data. It is called once for each piece, after the piece's digest has been
 	// verified. No other call to the store overlaps with it.
 	PutPiece(piece int, data []byte) error
-	// Append appends a stored piece to buffer, so that the piece can be sent to
+	// AppendPiece appends a stored piece to buffer, so that the piece can be sent to
 	// another worker.
-	Append(buffer []byte, piece int) []byte
+	AppendPiece(buffer []byte, piece int) []byte
 }
 
 // A fetchSession is one worker's download from one swarm. One goroutine
@@ -109,7 +109,7 @@ func (p *Peer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, 
 	if err := store.Prepare(first.Head); err != nil {
 		return nil, err
 	}
-	f := &fetchSession{peer: p, stream: stream, pieceStore: store, seed: p.startSeeding(name, store.Append), cancelWithError: fail}
+	f := &fetchSession{peer: p, stream: stream, pieceStore: store, seed: p.startSeeding(name, store.AppendPiece), cancelWithError: fail}
 	err = f.executeOrders(ctx)
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)

@@ -43,7 +43,7 @@ const (
 
 // A Source identifies a worker from which other workers may download pieces.
 type Source struct {
-	Worker string
+	WorkerID string
 	// Address is the host:port at which the worker serves pieces to other
 	// workers, or "" if it serves none.
 	Address string

@@ -109,7 +109,7 @@ func (s *scheduler) addPiece(bytes int) {
 
 // findMember returns the swarm member with the given worker ID, or nil.
 func (s *scheduler) findMember(worker string) *member {
-	if i := slices.IndexFunc(s.members, func(m *member) bool { return m.Worker == worker }); i >= 0 {
+	if i := slices.IndexFunc(s.members, func(m *member) bool { return m.WorkerID == worker }); i >= 0 {
 		return s.members[i]
 	}
 	return nil
@@ -126,7 +126,7 @@ func (s *scheduler) addSeeders(sources []Source) {
 		}
 	}
 	for _, from := range sources {
-		if freeSlots > 0 && from.Address != "" && s.findMember(from.Worker) == nil {
+		if freeSlots > 0 && from.Address != "" && s.findMember(from.WorkerID) == nil {
 			s.members = append(s.members, &member{Source: from, isSeeder: true, heldPieces: slices.Clone(s.allPieces)})
 			freeSlots--
 		}
@@ -137,7 +137,7 @@ func (s *scheduler) addSeeders(sources []Source) {
 // transfers. If the worker is already listed with all pieces, the new member
 // replaces that entry.
 func (s *scheduler) addMember(worker Source) *member {
-	if before := s.findMember(worker.Worker); before != nil && before.missingPieceCount == 0 {
+	if before := s.findMember(worker.WorkerID); before != nil && before.missingPieceCount == 0 {
 		s.removeMember(before)
 	}
 	m := &member{Source: worker, piecesToRequest: slices.Clone(s.allPieces), missingPieceCount: len(s.transferCountByPiece)}

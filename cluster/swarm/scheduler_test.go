@@ -78,7 +78,7 @@ func simulate(t *testing.T, machines []*simulatedHost) *network {
 		m.up, m.down, m.hops = cmp.Or(m.up, gigabit), cmp.Or(m.down, gigabit), map[int]int{}
 		if m.computing {
 			n.addSeeders([]Source{m.source(i)})
-			m.member = cmp.Or(n.findMember(m.source(i).Worker), &member{})
+			m.member = cmp.Or(n.findMember(m.source(i).WorkerID), &member{})
 			n.of[m.member] = m
 		}
 	}
@@ -98,7 +98,7 @@ func simulate(t *testing.T, machines []*simulatedHost) *network {
 
 func (m *simulatedHost) source(i int) Source {
 	if m.unlisted {
-		return Source{Worker: fmt.Sprint(i)}
+		return Source{WorkerID: fmt.Sprint(i)}
 	}
 	return Source{fmt.Sprint(i), "somewhere"}
 }

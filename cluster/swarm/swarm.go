@@ -65,7 +65,7 @@ func (s *Swarm) updateScheduler(f func()) {
 	for _, t := range s.scheduler.undispatchedTransfers {
 		order := &api.PieceOrder{Id: t.id, Piece: uint32(t.piece), Sha256: s.pieceDigests[t.piece][:]}
 		if t.from != nil {
-			order.Worker, order.Address = t.from.Worker, t.from.Address
+			order.Worker, order.Address = t.from.WorkerID, t.from.Address
 		}
 		out := s.outboxes[t.to]
 		out.orders = append(out.orders, order)
@@ -74,9 +74,9 @@ func (s *Swarm) updateScheduler(f func()) {
 	s.scheduler.undispatchedTransfers = nil
 }
 
-// Add appends a piece with the given digest and size to the content that the
+// AddPiece appends a piece with the given digest and size to the content that the
 // swarm distributes. Workers may already have joined the swarm.
-func (s *Swarm) Add(pieceDigest digest.Sum, bytes int) {
+func (s *Swarm) AddPiece(pieceDigest digest.Sum, bytes int) {
 	s.updateScheduler(func() {
 		s.pieceDigests = append(s.pieceDigests, pieceDigest)
 		s.scheduler.addPiece(bytes)
@@ -98,9 +98,11 @@ func (s *Swarm) Seal(err error) {
 	})
 }
 
-// Hold registers workers that already have all pieces as sources, although they
+// AddSeeders registers workers that already have all pieces as sources, although they
 // have not joined the swarm. Call it only after Seal.
-func (s *Swarm) Hold(sources []Source) { s.updateScheduler(func() { s.scheduler.addSeeders(sources) }) }
+func (s *Swarm) AddSeeders(sources []Source) {
+	s.updateScheduler(func() { s.scheduler.addSeeders(sources) })
+}
 
 func (s *Swarm) tick() {
 	s.updateScheduler(func() {
@@ -113,15 +115,15 @@ func (s *Swarm) tick() {
 	})
 }
 
-// Stream is the coordinator's end of the gRPC stream Swarms.JoinSwarm, on which
+// JoinStream is the coordinator's end of the gRPC stream Swarms.JoinSwarm, on which
 // a worker receives orders to fetch pieces and reports their outcomes.
-type Stream = grpc.BidiStreamingServer[api.SwarmRequest, api.SwarmResponse]
+type JoinStream = grpc.BidiStreamingServer[api.SwarmRequest, api.SwarmResponse]
 
 // Serve adds a worker to the swarm, and sends it orders to fetch pieces. The
 // caller must have read the stream's first request. Serve returns once the
 // worker has all pieces, or ctx has ended. It calls onPieceSent with the size
 // of each piece that the coordinator sends itself.
-func (s *Swarm) Serve(ctx context.Context, stream Stream, worker Source, onPieceSent func(bytes int)) error {
+func (s *Swarm) Serve(ctx context.Context, stream JoinStream, worker Source, onPieceSent func(bytes int)) error {
 	if err := stream.Send(&api.SwarmResponse{Head: s.header}); err != nil {
 		return err
 	}
@@ -156,7 +158,7 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, worker Source, onPiece
 			orders, out.orders = out.orders, nil
 			complete, err = s.hasAllPieces(m), s.sealErr
 			if m.hasLeft {
-				err = status.Errorf(codes.Aborted, "%s has joined again", worker.Worker)
+				err = status.Errorf(codes.Aborted, "%s has joined again", worker.WorkerID)
 			}
 		})
 		if err != nil || complete {
@@ -178,7 +180,7 @@ func (s *Swarm) Serve(ctx context.Context, stream Stream, worker Source, onPiece
 
 func (s *Swarm) hasAllPieces(m *member) bool { return s.sealed && m.missingPieceCount == 0 }
 
-func (s *Swarm) sendOrders(stream Stream, orders []*api.PieceOrder, onPieceSent func(bytes int)) (err error) {
+func (s *Swarm) sendOrders(stream JoinStream, orders []*api.PieceOrder, onPieceSent func(bytes int)) (err error) {
 	for _, order := range orders {
 		if order.Worker == "" {
 			order.Data, err = s.readPiece(int(order.Piece))
@@ -194,7 +196,7 @@ func (s *Swarm) sendOrders(stream Stream, orders []*api.PieceOrder, onPieceSent 
 	return nil
 }
 
-func (s *Swarm) readReports(stream Stream, m *member) error {
+func (s *Swarm) readReports(stream JoinStream, m *member) error {
 	for {
 		req, err := stream.Recv()
 		if err != nil {

@@ -42,7 +42,7 @@ func (m memory) PutPiece(piece int, data []byte) error {
 	return nil
 }
 
-func (m memory) Append(buffer []byte, piece int) []byte { return append(buffer, m[piece]...) }
+func (m memory) AppendPiece(buffer []byte, piece int) []byte { return append(buffer, m[piece]...) }
 
 // A rig has a coordinator with one swarm, and workers that reach each other through pipes.
 type rig struct {
@@ -83,7 +83,7 @@ func inRig(t *testing.T, test func(*rig)) {
 	})
 }
 
-func (r *rig) JoinSwarm(stream Stream) error {
+func (r *rig) JoinSwarm(stream JoinStream) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (r *rig) JoinSwarm(stream Stream) error {
 func (r *rig) publish(pause time.Duration) {
 	for piece := range testPieces {
 		time.Sleep(pause)
-		r.swarm.Add(digest.Of(r.pieces[piece]), testPiece)
+		r.swarm.AddPiece(digest.Of(r.pieces[piece]), testPiece)
 	}
 	r.swarm.Seal(nil)
 }
@@ -174,7 +174,7 @@ func TestBadSources(t *testing.T) {
 	} {
 		inRig(t, func(r *rig) {
 			r.publish(0)
-			if r.swarm.Hold([]Source{{"bad", "bad"}}); answer != nil {
+			if r.swarm.AddSeeders([]Source{{"bad", "bad"}}); answer != nil {
 				r.answers.Store("bad", answer)
 			}
 			begun := time.Now()
@@ -204,7 +204,7 @@ func TestALoanEnds(t *testing.T) {
 func TestCoordinatorFails(t *testing.T) {
 	for want, fail := range map[codes.Code]func(*rig){
 		codes.Aborted: func(r *rig) { r.swarm.Seal(status.Error(codes.Aborted, "no more")) },
-		codes.Unknown: func(r *rig) { r.swarm.Add(digest.Sum{1}, testPiece) }, // its own piece is damaged
+		codes.Unknown: func(r *rig) { r.swarm.AddPiece(digest.Sum{1}, testPiece) }, // its own piece is damaged
 	} {
 		inRig(t, func(r *rig) {
 			time.AfterFunc(time.Second, func() { fail(r) })

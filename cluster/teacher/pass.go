@@ -56,7 +56,7 @@ func (p *Pass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{},
 		} else {
 			width = summary.Features
 			p.embeddingBuffer = floats.Grown(p.embeddingBuffer, n*width)
-			p.inferenceRun.Both(p.inputBuffer, p.outputBuffer, p.embeddingBuffer)
+			p.inferenceRun.ScoresAndFeatures(p.inputBuffer, p.outputBuffer, p.embeddingBuffer)
 		}
 		for k, index := range batch {
 			visit(index, labels[k], t.calibratedLogits(p.outputBuffer[k*t.numOutputs:][:t.numOutputs], p.embeddingBuffer[k*width:][:width]))

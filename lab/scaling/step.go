@@ -104,7 +104,7 @@ func (s Step) sendThroughLeader(send func(from, to int, bytes float64)) {
 // process.
 func (s Step) sendAmongWorkers(send func(from, to int, bytes float64)) {
 	loads := s.loads()
-	parts := division.OwnerFractions(division.OwnerWeights(loads, s.replicas+s.workers-1), s.workers)
+	parts := division.ChunkOwnerFractions(division.ChunkOwnerWeights(loads, s.replicas+s.workers-1), s.workers)
 	for w, load := range loads {
 		sums, rows := s.partials(load)
 		for owner, part := range parts {
@@ -117,21 +117,21 @@ func (s Step) sendAmongWorkers(send func(from, to int, bytes float64)) {
 }
 
 // loads returns what each worker computes under the leader's plan for equally fast workers.
-func (s Step) loads() []division.Load {
-	workers, loads := make([]division.Worker, s.workers), make([]division.Load, s.workers)
+func (s Step) loads() []division.LinkLoad {
+	workers, loads := make([]division.Worker, s.workers), make([]division.LinkLoad, s.workers)
 	for w := range workers {
 		workers[w].ID = strconv.Itoa(w)
 	}
 	rows := (s.bytes(s.batch) - s.bytes(0)) / s.bytes(0)
-	for w, share := range (division.Batch{MicroBatches: s.microBatches, Unit: 1}).EvenPlan(workers) {
-		loads[w] = division.Load{Nodes: len(share.Blocks), Rows: rows * float64(share.Len()) / float64(s.microBatches)}
+	for w, share := range (division.Batch{MicroBatchCount: s.microBatches, MinMicroBatchesPerBlock: 1}).EvenPlan(workers) {
+		loads[w] = division.LinkLoad{PartialGradientCount: len(share.Blocks), FactorToDenseSizeRatio: rows * float64(share.MicroBatchCount()) / float64(s.microBatches)}
 	}
 	return loads
 }
 
 // partials returns the bytes of the sums and of the rows in all nodes of a worker.
-func (s Step) partials(load division.Load) (sums, rows float64) {
-	return float64(float64(load.Nodes) * s.bytes(0)), float64(load.Rows * s.bytes(0))
+func (s Step) partials(load division.LinkLoad) (sums, rows float64) {
+	return float64(float64(load.PartialGradientCount) * s.bytes(0)), float64(load.FactorToDenseSizeRatio * s.bytes(0))
 }
 
 // linkSeconds is the time that the busiest link needs.

@@ -214,7 +214,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 		Optimizer: job.Optimizer{LR: 0.001},
 		Wire:      job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
 	}.WithFactors(net.Layout()))
-	initial := models.Zeros(net, j.Rule)
+	initial := models.Zeros(net, j.UpdateRule)
 	net.Init(seed, initial.Params)
 	s := &stepper{
 		pool:   (*threads.Pool)(pool),
@@ -222,7 +222,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 		pass:   net.NewPass(pool),
 		batch:  randomBatch(net, o.Batch, o.MicroBatches),
 	}
-	s.batch.Form = s.keeper.Form()
+	s.batch.Form = s.keeper.GradientForm()
 	s.grad = make([]float32, s.keeper.GradientLen(steadyState))
 	s.keeper.UseThreads(pool)
 	return s
@@ -246,9 +246,9 @@ func (s *stepper) step() {
 	s.batch.Step = s.keeper.Step()
 	sums := s.pass.Gradient(s.keeper.State().Params, s.batch, s.grad)
 	s.pool.Begin("mean and digest of the gradient", "")
-	row, _ := s.keeper.Mean(s.grad, nil, digest.Sums(sums))
+	row, _ := s.keeper.AverageGradient(s.grad, nil, digest.Sums(sums))
 	s.pool.Begin("update", "")
-	s.keeper.Apply(&state.Gradient{Row: row, Data: s.grad})
-	s.keeper.DropRowsBefore(s.keeper.Step())
+	s.keeper.Apply(&state.Gradient{LedgerRow: row, Data: s.grad})
+	s.keeper.DropLedgerRowsBefore(s.keeper.Step())
 	s.loss = sums.Loss / float64(sums.Examples)
 }

@@ -36,11 +36,11 @@ func singleLogitToTwoClassLayer(class int) job.Layer {
 	return job.List(nn.Chain{nn.Named{Name: logitLayerName, Layer: nn.Concat{Layers: scores}}})[0]
 }
 
-// WithLogit converts a binary classifier with a single output into a network
+// WithSingleLogitHead converts a binary classifier with a single output into a network
 // with two class scores, by appending a layer. The single output must be the
-// logit of the given class, 0 or 1. If the layers end in a sigmoid, WithLogit
+// logit of the given class, 0 or 1. If the layers end in a sigmoid, WithSingleLogitHead
 // removes the sigmoid to get the logit.
-func WithLogit(layers []job.Layer, class int) []job.Layer {
+func WithSingleLogitHead(layers []job.Layer, class int) []job.Layer {
 	layers = slices.Clone(layers)
 	last := len(layers) - 1
 	for last > 0 && layers[last].Type == "flatten" {
@@ -52,10 +52,10 @@ func WithLogit(layers []job.Layer, class int) []job.Layer {
 	return append(layers, singleLogitToTwoClassLayer(class))
 }
 
-// LogitOf reports whether layers are a binary classifier with a single logit,
-// as WithLogit returns it. If so, class is the class (0 or 1) whose logit the
+// SingleLogitClass reports whether layers are a binary classifier with a single logit,
+// as WithSingleLogitHead returns it. If so, class is the class (0 or 1) whose logit the
 // network computes.
-func LogitOf(layers []job.Layer) (class int, ok bool) {
+func SingleLogitClass(layers []job.Layer) (class int, ok bool) {
 	if len(layers) == 0 {
 		return 0, false
 	}
@@ -63,10 +63,10 @@ func LogitOf(layers []job.Layer) (class int, ok bool) {
 	return class, class >= 0
 }
 
-// Count returns the number of values that a network's head computes: 1 for a
-// binary classifier with a single logit (see WithLogit), and otherwise the
+// NumHeadOutputs returns the number of values that a network's head computes: 1 for a
+// binary classifier with a single logit (see WithSingleLogitHead), and otherwise the
 // number of classes.
-func Count(net *nn.Net) int {
+func NumHeadOutputs(net *nn.Net) int {
 	if layers := net.Layers(); strings.HasPrefix(layers[len(layers)-1].Name+".", logitLayerName+".") {
 		return 1
 	}

@@ -9,10 +9,10 @@ import (
 	"convoy/nn"
 )
 
-// InUnits returns n identity scales (mean 0, standard deviation 1). They
+// IdentityScales returns n identity scales (mean 0, standard deviation 1). They
 // describe regression outputs that are in the user's original units, and not
 // standardised.
-func InUnits(n int) []target.Scale { return slices.Repeat([]target.Scale{{Std: 1}}, n) }
+func IdentityScales(n int) []target.Scale { return slices.Repeat([]target.Scale{{Std: 1}}, n) }
 
 // A Head is the last layer with weights in a regression network. The network's
 // outputs are that layer's values times outputFactor plus outputOffset, so
@@ -22,11 +22,11 @@ type Head struct {
 	outputFactor, outputOffset float64
 }
 
-// HeadOf returns the last layer with weights in the regression network net,
+// FindRegressionHead returns the last layer with weights in the regression network net,
 // which was built from layers. It returns an error that names the obstructing
 // layer if changing the head's weights cannot rescale the outputs to other
 // units, for example because an activation follows the head.
-func HeadOf(layers nn.Chain, net *nn.Net) (Head, error) {
+func FindRegressionHead(layers nn.Chain, net *nn.Net) (Head, error) {
 	h := Head{outputFactor: 1}
 	for _, l := range slices.Backward(flattenLayers(layers)) {
 		switch l := l.(type) {
@@ -86,11 +86,11 @@ func (h *Head) findWeightsAndBias(net *nn.Net) error {
 	return nil
 }
 
-// Convert rescales the regression head's weights and bias in params from one
+// ConvertTargetScales rescales the regression head's weights and bias in params from one
 // target standardisation (mean and standard deviation) to another. The
 // predictions do not change: the new outputs, decoded with newScales, equal the
 // old outputs, decoded with oldScales.
-func (h Head) Convert(params []float32, oldScales, newScales []target.Scale) {
+func (h Head) ConvertTargetScales(params []float32, oldScales, newScales []target.Scale) {
 	inputs := h.Weights.Len / h.Bias.Len
 	for i := range h.Bias.Len {
 		before, after := oldScales[i].Applied(), newScales[i].Applied()

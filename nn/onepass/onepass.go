@@ -81,10 +81,10 @@ func (f Inference) NewRun(pool *kernels.Pool) Run {
 	return r
 }
 
-// Both computes the class scores and the embeddings of images, with the same
+// ScoresAndFeatures computes the class scores and the embeddings of images, with the same
 // results as calling Scores and Features. It runs the backbone only once if the
 // network allows that.
-func (r Run) Both(images, scores, features []float32) {
+func (r Run) ScoresAndFeatures(images, scores, features []float32) {
 	r.Features(images, features)
 	if r.classifierHead != nil {
 		r.classifierHead.Scores(features, scores)

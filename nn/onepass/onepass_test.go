@@ -44,7 +44,7 @@ func TestBothHasTheBitsOfTwoPasses(t *testing.T) {
 		f := New(net, params, c.views)
 		run, split := f.NewRun(pool), n*net.Classes()
 		got, want := make([]float32, split+n*f.FeatureLen()), make([]float32, split+n*f.FeatureLen())
-		run.Both(images, got[:split], got[split:])
+		run.ScoresAndFeatures(images, got[:split], got[split:])
 		run.Scores(images, want[:split])
 		run.Features(images, want[split:])
 		if !slices.Equal(floats.Bytes(got), floats.Bytes(want)) || (f.classifierHead != nil) != c.onePass {

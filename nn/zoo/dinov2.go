@@ -94,6 +94,6 @@ func (d dinoV2Config) transformerBlock() nn.Chain {
 	}
 }
 
-// BeforeLastBlocks is the value of the job-file key model.freeze that freezes
+// DINOv2FreezeAllButLastTwoBlocks is the value of the job-file key model.freeze that freezes
 // all layers of a DINOv2 model before its last two transformer blocks.
-const BeforeLastBlocks = "..encoder.layer.9"
+const DINOv2FreezeAllButLastTwoBlocks = "..encoder.layer.9"

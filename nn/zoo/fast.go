@@ -2,7 +2,7 @@ package zoo
 
 import "convoy/nn"
 
-// Fast configures a family of small convolutional networks without skip
+// FastNet configures a family of small convolutional networks without skip
 // connections, which reach a given accuracy with little computation. The design
 // follows airbench (Jordan, "94% on CIFAR-10 in 3.29 seconds on a single GPU",
 // 2024): patch whitening, pooling before batch normalisation, and GELU. The
@@ -10,7 +10,7 @@ import "convoy/nn"
 //
 // These networks are not in All, because their layers depend on the input size.
 // A job that sets the key effort gets them as an explicit list of layers.
-type Fast struct {
+type FastNet struct {
 	// Widths holds the number of channels in the network's stem, first stage
 	// and second stage.
 	Widths [3]int
@@ -27,7 +27,7 @@ const maxFirstStagePixels = 24 * 24
 // Layers returns the network's layers for the input shape in and a number of
 // classes. The larger the images, the more often the stem halves the
 // resolution.
-func (f Fast) Layers(in nn.Shape, classes int) nn.Chain {
+func (f FastNet) Layers(in nn.Shape, classes int) nn.Chain {
 	patch := min(2, in.H, in.W)
 	b := fastNetBuilder{nn.Chain{nn.Whiten{Kernel: patch}}, in.H - patch + 1, in.W - patch + 1}
 	if b.featureMapHeight*b.featureMapWidth > 16*16 {

@@ -36,7 +36,7 @@ var leNet = Model{
 var leNetReLU = Model{
 	Name:     "lenet-relu",
 	Doc:      "LeNet-5 with today's ReLU and max pooling; learns many times faster",
-	Defaults: Plain,
+	Defaults: PlainSGDDefaults,
 	Layers:   leNetLayersFunc(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
 	// Mapping pixel values to the fixed range −2 to 2 works as well as
 	// standardising with the data set's mean and standard deviation, and lets

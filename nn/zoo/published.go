@@ -1,8 +1,8 @@
 package zoo
 
-// DefaultPretrained is the name of the model that a job uses if it asks for
+// DefaultPretrainedModel is the name of the model that a job uses if it asks for
 // pretrained weights without naming a model.
-const DefaultPretrained = "resnet18"
+const DefaultPretrainedModel = "resnet18"
 
 // A Pin identifies an exact version of pretrained weights on Hugging Face. A
 // job that sets model.pretrained downloads these weights.

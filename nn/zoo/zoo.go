@@ -117,10 +117,10 @@ type Defaults struct {
 	MicroBatch int
 }
 
-// Plain holds the default hyperparameters for SGD without momentum at a
+// PlainSGDDefaults holds the default hyperparameters for SGD without momentum at a
 // constant learning rate. They also apply to networks that a job file defines
 // as a list of layers.
-var Plain = Defaults{LR: 0.2, Schedule: "constant", Init: "auto", Normalize: "auto"}
+var PlainSGDDefaults = Defaults{LR: 0.2, Schedule: "constant", Init: "auto", Normalize: "auto"}
 
 func momentumSGDDefaults(lr, clipNorm float32, init string) Defaults {
 	return Defaults{LR: lr, Momentum: 0.9, ClipNorm: clipNorm, Schedule: "cosine", Init: init, Normalize: "dataset"}
@@ -184,9 +184,9 @@ type Names struct {
 // regular expression Pattern by With, as regexp's ReplaceAllString does.
 type Rename struct{ Pattern, With string }
 
-// Renamer compiles the renames, and returns a function that applies them to a
+// NewRenamer compiles the renames, and returns a function that applies them to a
 // layer name in order.
-func Renamer(renames []Rename) func(name string) string {
+func NewRenamer(renames []Rename) func(name string) string {
 	patterns := make([]*regexp.Regexp, len(renames))
 	for i, r := range renames {
 		patterns[i] = regexp.MustCompile(r.Pattern)

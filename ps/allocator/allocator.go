@@ -36,62 +36,62 @@ type Cluster struct {
 	// Jobs lists all active jobs, and at least those queued jobs that could be
 	// admitted next.
 	Jobs []Job
-	// ReplicaMemory is the memory, in bytes, that each coordinator can use for
+	// ReplicaMemoryLimitBytes is the memory, in bytes, that each coordinator can use for
 	// active jobs.
-	ReplicaMemory int64
-	Mutations     Mutations
+	ReplicaMemoryLimitBytes int64
+	Mutations               Mutations
 }
 
 // Worker describes one worker to the allocator: its current job, its memory and
 // its speed.
 type Worker struct {
 	ID string
-	// Job is the ID of the job to which the worker is currently assigned, or ""
+	// CurrentJobID is the ID of the job to which the worker is currently assigned, or ""
 	// if the worker is idle.
-	Job string
-	// Memory is the worker's memory in bytes, or 0 if it is unknown.
-	Memory int64
-	// Unfit is true if the worker cannot compute for any job, for example
+	CurrentJobID string
+	// MemoryBytes is the worker's memory in bytes, or 0 if it is unknown.
+	MemoryBytes int64
+	// UnfitForAnyJob is true if the worker cannot compute for any job, for example
 	// because it is quarantined.
-	Unfit bool
-	// Spare is true if the worker's current job gives it no micro-batches to
+	UnfitForAnyJob bool
+	// IsSpare is true if the worker's current job gives it no micro-batches to
 	// compute.
-	Spare bool
+	IsSpare bool
 
-	// Speed is the worker's compute speed relative to the other workers. Higher
+	// RelativeSpeed is the worker's compute speed relative to the other workers. Higher
 	// is faster, and 0 counts as 1.
-	Speed float64
+	RelativeSpeed float64
 	// SpeedIsGuess is true if the worker's compute speed is an estimate rather
 	// than a recent measurement.
 	SpeedIsGuess bool
-	// Bandwidth is the bandwidth of the worker's network link in bytes per
+	// LinkBytesPerSecond is the bandwidth of the worker's network link in bytes per
 	// second, or 0 if it is unknown.
-	Bandwidth float64
+	LinkBytesPerSecond float64
 }
 
 // Job describes an active or queued training job to the allocator: its
 // priority, and its demand for workers and memory.
 type Job struct {
-	ID, Owner, Sweep string
-	Priority         int
-	QueuePosition    QueuePosition
+	ID, Owner, SweepID string
+	Priority           int
+	QueuePosition      QueuePosition
 
 	// Active is true if the job has been admitted, and so occupies memory on
 	// the coordinators.
 	Active bool
-	// Leaving is true if the job is pausing or finishing, and so will soon free
+	// Deactivating is true if the job is pausing or finishing, and so will soon free
 	// its memory on the coordinators.
-	Leaving bool
+	Deactivating bool
 
 	// MinWorkers is the number of workers without which the job cannot run. The
 	// job gets at least that many workers, or none.
 	MinWorkers int
-	// InitialWorkers is the number of workers that the job gets in its first
+	// InitialWorkerCount is the number of workers that the job gets in its first
 	// grant, if that many are free. Later grants add one worker at a time.
-	InitialWorkers int
-	// UsefulWorkers is the number of workers beyond which the job gets no
+	InitialWorkerCount int
+	// MaxUsefulWorkers is the number of workers beyond which the job gets no
 	// faster. It is 0 if the job has nothing to compute.
-	UsefulWorkers int
+	MaxUsefulWorkers int
 	// MaxWorkers limits the number of workers that the job gets, including
 	// spares. Zero means no limit.
 	MaxWorkers int
@@ -108,15 +108,15 @@ type Job struct {
 	// worker, and can afford to try an idle worker for comparison.
 	WantsSecondWorker bool
 
-	// Memory is the number of bytes that the job needs on each coordinator
-	// while it is active. It must not exceed Cluster.ReplicaMemory.
-	Memory int64
-	// WorkerMemory is the number of bytes that the job needs on each of its
+	// ReplicaMemoryBytes is the number of bytes that the job needs on each coordinator
+	// while it is active. It must not exceed Cluster.ReplicaMemoryLimitBytes.
+	ReplicaMemoryBytes int64
+	// WorkerMemoryBytes is the number of bytes that the job needs on each of its
 	// workers.
-	WorkerMemory int64
-	// ExcludedWorkers lists the IDs of the workers that have failed to join the
+	WorkerMemoryBytes int64
+	// ExcludedWorkerIDs lists the IDs of the workers that have failed to join the
 	// job. They do not count towards the job's share of workers.
-	ExcludedWorkers []string
+	ExcludedWorkerIDs []string
 }
 
 // A QueuePosition orders jobs of equal priority in the queue. Positions are
@@ -124,62 +124,62 @@ type Job struct {
 // its owner's other jobs move to the back of the queue, so that owners take
 // turns.
 type QueuePosition struct {
-	// Behind is the submission number of the job behind which this job was
+	// BehindJobNumber is the submission number of the job behind which this job was
 	// moved in the queue. For a job that was never moved, it is the job's own
 	// number.
-	Behind uint64
-	// Lap orders jobs that were moved behind the same job in the queue: a later
+	BehindJobNumber uint64
+	// RequeueSequence orders jobs that were moved behind the same job in the queue: a later
 	// move has a higher value. It is 0 for a job that was never moved.
-	Lap uint64
-	// Number is the job's own submission number, which breaks the remaining
+	RequeueSequence uint64
+	// JobNumber is the job's own submission number, which breaks the remaining
 	// ties in the queue.
-	Number uint64
+	JobNumber uint64
 }
 
 // Mutations switches off scheduling rules of the allocator, one for each field.
 // Only the simulation tests in ps/protocol set these fields, to show that each
 // rule is needed.
 type Mutations struct {
-	// NoPriority makes the allocator treat all jobs as if they had the same
+	// IgnorePriorities makes the allocator treat all jobs as if they had the same
 	// priority.
-	NoPriority bool
-	// NoOwners makes the allocator treat all jobs as if one user owned them,
+	IgnorePriorities bool
+	// NoFairShareByOwner makes the allocator treat all jobs as if one user owned them,
 	// which disables fair sharing between users.
-	NoOwners bool
-	// NoPassing disables backfilling: a job that cannot run blocks all jobs
+	NoFairShareByOwner bool
+	// NoBackfill disables backfilling: a job that cannot run blocks all jobs
 	// behind it in the queue.
-	NoPassing bool
-	// NoKeeping lets the allocator move a worker to another job even if the
+	NoBackfill bool
+	// NoWorkerAffinity lets the allocator move a worker to another job even if the
 	// worker's current job keeps its number of workers.
-	NoKeeping bool
-	// NoClaim makes a job that needs several workers wait until that many are
+	NoWorkerAffinity bool
+	// NoPreemptionForMinWorkers makes a job that needs several workers wait until that many are
 	// idle, instead of taking workers from jobs that are later in the queue.
-	NoClaim bool
-	// NoYield disables eviction: an active job without workers keeps its
+	NoPreemptionForMinWorkers bool
+	// NoEviction disables eviction: an active job without workers keeps its
 	// coordinator memory even if another job needs that memory.
-	NoYield bool
-	// NoUrgency makes a pausing or finishing job that must recompute lost steps
+	NoEviction bool
+	// NoPriorityForDeactivatingJobs makes a pausing or finishing job that must recompute lost steps
 	// wait for workers like any other job, instead of being served first.
-	NoUrgency bool
+	NoPriorityForDeactivatingJobs bool
 }
 
 // A Decision is the allocator's output: the job of each worker, and the jobs to
 // admit to or evict from the coordinators' memory.
 type Decision struct {
-	// JobByWorker holds, for each entry of Cluster.Workers, the ID of the
+	// JobIDByWorkerIndex holds, for each entry of Cluster.Workers, the ID of the
 	// active job that gets the worker, or "" if the worker stays idle.
-	JobByWorker []string
-	// Admit lists the IDs of the queued jobs that should become active.
-	Admit []string
-	// Yield lists the IDs of the active jobs that should be evicted from the
+	JobIDByWorkerIndex []string
+	// JobsToAdmit lists the IDs of the queued jobs that should become active.
+	JobsToAdmit []string
+	// JobsToEvict lists the IDs of the active jobs that should be evicted from the
 	// coordinators' memory, to make room for other jobs.
-	Yield []string
-	// WaitReasons maps the ID of each waiting job to a message for users that
+	JobsToEvict []string
+	// WaitReasonByJobID maps the ID of each waiting job to a message for users that
 	// says why the job is not running.
-	WaitReasons map[string]string
-	// QueueFront lists the IDs of the first jobs that have no workers, in the
+	WaitReasonByJobID map[string]string
+	// NextWaitingJobIDs lists the IDs of the first jobs that have no workers, in the
 	// order in which those jobs would get additional workers.
-	QueueFront []string
+	NextWaitingJobIDs []string
 }
 
 // Decide divides the workers and the coordinators' memory among the jobs. It is
@@ -187,18 +187,20 @@ type Decision struct {
 func Decide(c Cluster) Decision {
 	a := newAllocation(c)
 	a.grantWorkers()
-	d := Decision{JobByWorker: a.assignWorkers(), WaitReasons: a.waitReasons()}
-	d.Admit, d.Yield = a.planAdmissions()
-	d.QueueFront = a.predictQueueFront()
+	d := Decision{JobIDByWorkerIndex: a.assignWorkers(), WaitReasonByJobID: a.waitReasons()}
+	d.JobsToAdmit, d.JobsToEvict = a.planAdmissions()
+	d.NextWaitingJobIDs = a.predictQueueFront()
 	return d
 }
 
 // CanUse reports whether the worker w is able to compute and has enough memory
 // for the job.
-func (j *Job) CanUse(w *Worker) bool { return !w.Unfit && !j.exceedsMemoryOf(w) }
+func (j *Job) CanUse(w *Worker) bool { return !w.UnfitForAnyJob && !j.exceedsMemoryOf(w) }
 
 func (j *Job) acceptsWorker(w *Worker) bool {
-	return j.CanUse(w) && !slices.Contains(j.ExcludedWorkers, w.ID)
+	return j.CanUse(w) && !slices.Contains(j.ExcludedWorkerIDs, w.ID)
 }
 
-func (j *Job) exceedsMemoryOf(w *Worker) bool { return w.Memory > 0 && w.Memory < j.WorkerMemory }
+func (j *Job) exceedsMemoryOf(w *Worker) bool {
+	return w.MemoryBytes > 0 && w.MemoryBytes < j.WorkerMemoryBytes
+}

@@ -9,11 +9,11 @@ func (a *allocation) assignWorkers() []string {
 	m, workerCountByJob := newWorkerMatching(a.Workers), map[*jobShare]int{}
 	for _, spare := range []bool{false, true} {
 		for i, w := range a.Workers {
-			j := a.sharesByJobID[w.Job]
-			if j == nil || w.Spare != spare {
+			j := a.sharesByJobID[w.CurrentJobID]
+			if j == nil || w.IsSpare != spare {
 				continue
 			}
-			if workerCountByJob[j] < j.grantedWorkerCount && j.acceptsWorker(&w) && !a.Mutations.NoKeeping {
+			if workerCountByJob[j] < j.grantedWorkerCount && j.acceptsWorker(&w) && !a.Mutations.NoWorkerAffinity {
 				m.assignFreeWorker(i, j)
 				workerCountByJob[j]++
 			}
@@ -31,7 +31,7 @@ func (a *allocation) assignWorkers() []string {
 		// The worker's new job has not been admitted yet, so the worker stays
 		// with its current job.
 		if j != nil && !j.Active {
-			j = a.sharesByJobID[a.Workers[i].Job]
+			j = a.sharesByJobID[a.Workers[i].CurrentJobID]
 		}
 		if j != nil && j.Active {
 			jobs[i] = j.ID
@@ -58,10 +58,10 @@ func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob ma
 		}
 	}
 	for i, w := range a.Workers {
-		offer(i, a.sharesByJobID[w.Job])
+		offer(i, a.sharesByJobID[w.CurrentJobID])
 	}
 	for _, j := range a.jobShares {
-		if !j.Active || j.UsefulWorkers <= 0 {
+		if !j.Active || j.MaxUsefulWorkers <= 0 {
 			continue
 		}
 		for i := 0; i < len(a.Workers) && m.freeWorkerCount > 0; i++ {
@@ -76,13 +76,13 @@ func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob ma
 // If no job is active or can run, it admits the first job in the queue, so that
 // the job is ready when workers arrive.
 func (a *allocation) planAdmissions() (admit, evict []string) {
-	free, freeAfterDeactivations, clusterIdle := a.ReplicaMemory, a.ReplicaMemory-a.scheduledMemoryBytes, len(a.scheduledJobs) == 0
+	free, freeAfterDeactivations, clusterIdle := a.ReplicaMemoryLimitBytes, a.ReplicaMemoryLimitBytes-a.scheduledMemoryBytes, len(a.scheduledJobs) == 0
 	for _, j := range a.jobShares {
 		if j.Active {
-			free, clusterIdle = free-j.Memory, false
+			free, clusterIdle = free-j.ReplicaMemoryBytes, false
 		}
 		if j.holdsMemoryWithoutWorkers() {
-			freeAfterDeactivations -= j.Memory
+			freeAfterDeactivations -= j.ReplicaMemoryBytes
 		}
 	}
 	if clusterIdle && len(a.jobShares) > 0 {
@@ -92,14 +92,14 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 		if j.Active {
 			continue
 		}
-		free -= j.Memory
+		free -= j.ReplicaMemoryBytes
 		if free >= 0 {
 			admit = append(admit, j.ID)
 		}
 	}
 	for _, j := range slices.Backward(a.jobShares) {
-		if freeAfterDeactivations < 0 && j.holdsMemoryWithoutWorkers() && !a.Mutations.NoYield {
-			evict, freeAfterDeactivations = append(evict, j.ID), freeAfterDeactivations+j.Memory
+		if freeAfterDeactivations < 0 && j.holdsMemoryWithoutWorkers() && !a.Mutations.NoEviction {
+			evict, freeAfterDeactivations = append(evict, j.ID), freeAfterDeactivations+j.ReplicaMemoryBytes
 		}
 	}
 	return admit, evict
@@ -109,5 +109,5 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 // eviction: it occupies coordinator memory, was granted no workers, and is not
 // about to free that memory itself.
 func (j *jobShare) holdsMemoryWithoutWorkers() bool {
-	return j.Active && j.grantedWorkerCount == 0 && !j.Leaving
+	return j.Active && j.grantedWorkerCount == 0 && !j.Deactivating
 }

@@ -31,7 +31,7 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobSha
 		if holder != nil {
 			continue
 		}
-		isPreferred := best < 0 || m.workers[best].Job != "" && m.workers[i].Job == ""
+		isPreferred := best < 0 || m.workers[best].CurrentJobID != "" && m.workers[i].CurrentJobID == ""
 		if isPreferred && j.acceptsWorker(&m.workers[i]) {
 			best = i
 		}

@@ -64,29 +64,29 @@ func newAllocation(c Cluster) *allocation {
 	a := &allocation{Cluster: c, sharesByJobID: map[string]*jobShare{}, feasibilityMatching: newWorkerMatching(c.Workers)}
 	owners, sweeps := map[string]*fairShareGroup{}, map[string]*fairShareGroup{}
 	for _, j := range c.Jobs {
-		if c.Mutations.NoPriority {
+		if c.Mutations.IgnorePriorities {
 			j.Priority = 0
 		}
-		if c.Mutations.NoOwners {
+		if c.Mutations.NoFairShareByOwner {
 			j.Owner = ""
 		}
 		if owners[j.Owner] == nil {
 			owners[j.Owner] = &fairShareGroup{}
 			a.ownerGroups = append(a.ownerGroups, owners[j.Owner])
 		}
-		if j.Sweep == "" || sweeps[j.Sweep] == nil {
-			sweeps[j.Sweep] = &fairShareGroup{}
+		if j.SweepID == "" || sweeps[j.SweepID] == nil {
+			sweeps[j.SweepID] = &fairShareGroup{}
 		}
 		// A job that is pausing or finishing only recomputes steps that were
 		// lost. It gets workers first, because other jobs may be waiting for
 		// its memory.
-		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.Sweep], takesNoMoreWorkers: j.UsefulWorkers == 0, outranksAllPriorities: j.Leaving && !c.Mutations.NoUrgency}
+		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.SweepID], takesNoMoreWorkers: j.MaxUsefulWorkers == 0, outranksAllPriorities: j.Deactivating && !c.Mutations.NoPriorityForDeactivatingJobs}
 		a.jobShares = append(a.jobShares, share)
 		share.ownerGroup.jobShares = append(share.ownerGroup.jobShares, share)
 		a.sharesByJobID[j.ID] = share
 	}
 	for _, w := range c.Workers {
-		if j := a.sharesByJobID[w.Job]; j != nil && j.acceptsWorker(&w) {
+		if j := a.sharesByJobID[w.CurrentJobID]; j != nil && j.acceptsWorker(&w) {
 			j.currentWorkerCount++
 		}
 	}
@@ -101,9 +101,9 @@ func newAllocation(c Cluster) *allocation {
 func (a *allocation) sortQueue() {
 	slices.SortFunc(a.jobShares, func(x, y *jobShare) int {
 		return cmp.Or(y.Priority-x.Priority,
-			cmp.Compare(x.QueuePosition.Behind, y.QueuePosition.Behind), cmp.Compare(x.QueuePosition.Lap, y.QueuePosition.Lap), cmp.Compare(x.QueuePosition.Number, y.QueuePosition.Number))
+			cmp.Compare(x.QueuePosition.BehindJobNumber, y.QueuePosition.BehindJobNumber), cmp.Compare(x.QueuePosition.RequeueSequence, y.QueuePosition.RequeueSequence), cmp.Compare(x.QueuePosition.JobNumber, y.QueuePosition.JobNumber))
 	})
-	foundFirstWaitingJob := a.Mutations.NoClaim
+	foundFirstWaitingJob := a.Mutations.NoPreemptionForMinWorkers
 	for i, j := range a.jobShares {
 		j.queueIndex = i
 		waitsForMinimum := !j.takesNoMoreWorkers && j.currentWorkerCount < j.MinWorkers
@@ -142,8 +142,8 @@ func (a *allocation) grantWorkers() {
 		j.grantedWorkerCount += n
 		j.ownerGroup.grantedWorkerCount += n
 		j.sweepGroup.grantedWorkerCount += n
-		j.takesNoMoreWorkers = n == 0 || j.grantedWorkerCount >= j.UsefulWorkers
-		if j.grantedWorkerCount == 0 && a.Mutations.NoPassing {
+		j.takesNoMoreWorkers = n == 0 || j.grantedWorkerCount >= j.MaxUsefulWorkers
+		if j.grantedWorkerCount == 0 && a.Mutations.NoBackfill {
 			return
 		}
 	}
@@ -153,18 +153,18 @@ func (a *allocation) grantWorkers() {
 // its first workers, and returns their number. If the memory or the job's
 // minimum number of workers is not available, it grants nothing and returns 0.
 func (a *allocation) grantInitialWorkers(j *jobShare) (n int) {
-	j.blockedByMemory = a.scheduledMemoryBytes+j.Memory > a.ReplicaMemory
+	j.blockedByMemory = a.scheduledMemoryBytes+j.ReplicaMemoryBytes > a.ReplicaMemoryLimitBytes
 	if j.blockedByMemory {
 		return 0
 	}
-	for n < j.InitialWorkers && a.feasibilityMatching.addWorkerTo(j) {
+	for n < j.InitialWorkerCount && a.feasibilityMatching.addWorkerTo(j) {
 		n++
 	}
 	if n < j.MinWorkers {
 		a.feasibilityMatching.releaseWorkersOf(j)
 		return 0
 	}
-	a.scheduledJobs, a.scheduledMemoryBytes = append(a.scheduledJobs, j), a.scheduledMemoryBytes+j.Memory
+	a.scheduledJobs, a.scheduledMemoryBytes = append(a.scheduledJobs, j), a.scheduledMemoryBytes+j.ReplicaMemoryBytes
 	return n
 }
 

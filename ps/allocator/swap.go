@@ -32,7 +32,7 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 		var replaceable, available []int
 		for i, holder := range m.jobByWorker {
 			switch w := &a.Workers[i]; {
-			case holder == j && (w.Job != j.ID || j.LongRunning):
+			case holder == j && (w.CurrentJobID != j.ID || j.LongRunning):
 				replaceable = append(replaceable, i)
 			case (holder == nil || order(j, holder) < 0) && j.acceptsWorker(w):
 				available = append(available, i)
@@ -63,8 +63,8 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	var fastest, bestBandwidth float64
 	known := 0
 	for _, w := range a.Workers {
-		fastest, bestBandwidth = max(fastest, cmp.Or(w.Speed, 1)), max(bestBandwidth, w.Bandwidth)
-		if w.Bandwidth > 0 {
+		fastest, bestBandwidth = max(fastest, cmp.Or(w.RelativeSpeed, 1)), max(bestBandwidth, w.LinkBytesPerSecond)
+		if w.LinkBytesPerSecond > 0 {
 			known++
 		}
 	}
@@ -73,10 +73,10 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	}
 	costs := make([]float64, len(a.Workers))
 	for i, w := range a.Workers {
-		costs[i] = fastest/cmp.Or(w.Speed, 1) + cmp.Or(j.BytesPerComputeSecond, defaultBytesPerComputeSecond)/cmp.Or(w.Bandwidth, bestBandwidth)
-		if w.Job == j.ID {
+		costs[i] = fastest/cmp.Or(w.RelativeSpeed, 1) + cmp.Or(j.BytesPerComputeSecond, defaultBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
+		if w.CurrentJobID == j.ID {
 			costs[i] *= minSwapSpeedup / minSpeedupToReplaceLoadedWorker
-		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.Job == "" {
+		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.CurrentJobID == "" {
 			// Discount an idle worker whose speed is unmeasured, so that the job
 			// tries it even if it seems only as fast as the job's current worker.
 			costs[i] /= minSpeedupToReplaceLoadedWorker * minSwapSpeedup

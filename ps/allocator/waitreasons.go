@@ -15,7 +15,7 @@ import (
 func (a *allocation) waitReasons() map[string]string {
 	all := map[string]string{}
 	for _, j := range a.jobShares {
-		waitsForOtherJobs := j.grantedWorkerCount == 0 && j.UsefulWorkers > 0 && len(a.scheduledJobs) > 0
+		waitsForOtherJobs := j.grantedWorkerCount == 0 && j.MaxUsefulWorkers > 0 && len(a.scheduledJobs) > 0
 		if !j.Active || waitsForOtherJobs {
 			all[j.ID] = a.waitReason(j)
 		}
@@ -30,21 +30,23 @@ func (a *allocation) waitReason(j *jobShare) string {
 	if eligible := a.countEligibleWorkers(j); eligible < j.MinWorkers {
 		text := fmt.Sprintf("waiting for workers: it needs %d, and %d of %d can work on it", j.MinWorkers, eligible, len(a.Workers))
 		if slices.ContainsFunc(a.Workers, func(w Worker) bool { return j.exceedsMemoryOf(&w) }) {
-			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemory))
+			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemoryBytes))
 		}
 		return text
 	}
 	if j.blockedByMemory {
-		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.Memory), a.describeScheduledJobs(j))
+		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.ReplicaMemoryBytes), a.describeScheduledJobs(j))
 	}
 	return "waiting for workers" + a.describeScheduledJobs(j)
 }
 
 const workersInUseReasonText = ": in use by "
 
-// Displaced reports whether a wait reason from the allocator says that the job
+// IsWaitingForOtherJobs reports whether a wait reason from the allocator says that the job
 // waits only because other jobs use the workers or the memory.
-func Displaced(waitReason string) bool { return strings.Contains(waitReason, workersInUseReasonText) }
+func IsWaitingForOtherJobs(waitReason string) bool {
+	return strings.Contains(waitReason, workersInUseReasonText)
+}
 
 // describeScheduledJobs returns the end of the job j's wait reason, which names
 // the jobs that have the workers instead of j. It returns "" if no job has
@@ -64,7 +66,7 @@ func (a *allocation) describeScheduledJobs(j *jobShare) string {
 }
 
 // maxQueueFrontJobs limits the number of waiting jobs whose order the allocator
-// predicts in Decision.QueueFront.
+// predicts in Decision.NextWaitingJobIDs.
 const maxQueueFrontJobs = 32
 
 // predictQueueFront returns the IDs of the first waiting jobs, in the order in
@@ -73,7 +75,7 @@ const maxQueueFrontJobs = 32
 // it must be the last step of an allocation.
 func (a *allocation) predictQueueFront() (front []string) {
 	for _, j := range a.jobShares {
-		j.takesNoMoreWorkers = j.grantedWorkerCount > 0 || j.UsefulWorkers == 0
+		j.takesNoMoreWorkers = j.grantedWorkerCount > 0 || j.MaxUsefulWorkers == 0
 	}
 	for j := a.nextJobToServe(); j != nil && len(front) < maxQueueFrontJobs; j = a.nextJobToServe() {
 		front, j.takesNoMoreWorkers = append(front, j.ID), true

@@ -30,10 +30,10 @@ const (
 	// slowLinkBandwidthRatio is the fraction of the fast links' bandwidth below
 	// which a network link counts as slow.
 	slowLinkBandwidthRatio = 0.6
-	// VerySlowRatio is the fraction of the fast links' bandwidth below which a
+	// VerySlowLinkBandwidthRatio is the fraction of the fast links' bandwidth below which a
 	// link counts as very slow. Busy CPUs are unlikely to explain such a low
 	// result, and probing such a link takes a long time.
-	VerySlowRatio = 0.125
+	VerySlowLinkBandwidthRatio = 0.125
 	// maxNoiseRateRatio is the largest ratio between two bandwidth measurements
 	// of one link that still counts as measurement noise.
 	maxNoiseRateRatio = 1.3
@@ -44,13 +44,13 @@ const (
 type Direction int
 
 const (
-	// Up is the direction of the traffic that a machine sends.
-	Up Direction = iota
-	// Down is the direction of the traffic that a machine receives.
-	Down
+	// Uplink is the direction of the traffic that a machine sends.
+	Uplink Direction = iota
+	// Downlink is the direction of the traffic that a machine receives.
+	Downlink
 )
 
-var bothDirections = [2]Direction{Up, Down}
+var bothDirections = [2]Direction{Uplink, Downlink}
 
 // BandwidthByDirection holds a link's bandwidth in bytes per second, indexed by Direction.
 // Zero means that the bandwidth is unknown.
@@ -58,45 +58,45 @@ type BandwidthByDirection [2]float64
 
 func (r BandwidthByDirection) String() string {
 	switch {
-	case r[Down] == 0:
-		return "sends " + steptime.Rate(8*r[Up])
-	case r[Up] == 0:
-		return "receives " + steptime.Rate(8*r[Down])
+	case r[Downlink] == 0:
+		return "sends " + steptime.Rate(8*r[Uplink])
+	case r[Uplink] == 0:
+		return "receives " + steptime.Rate(8*r[Downlink])
 	}
-	return fmt.Sprintf("sends %s and receives %s", steptime.Rate(8*r[Up]), steptime.Rate(8*r[Down]))
+	return fmt.Sprintf("sends %s and receives %s", steptime.Rate(8*r[Uplink]), steptime.Rate(8*r[Downlink]))
 }
 
 // A Link is the result of a bandwidth scan for one machine's network link.
 type Link struct {
-	Rates BandwidthByDirection
+	MeasuredRates BandwidthByDirection
 	// FastLinkRates is the typical bandwidth of the fast links in the same
 	// scan, with which this link is compared.
 	FastLinkRates BandwidthByDirection
-	// ToleratedSecondsPerByte is how many seconds longer a byte may take on
+	// ToleratedExtraSecondsPerByte is how many seconds longer a byte may take on
 	// this link than on a fast link without slowing the job down. A link within
 	// this tolerance does not count as slow, because small differences between
 	// fast links mostly come from busy CPUs.
-	ToleratedSecondsPerByte float64
+	ToleratedExtraSecondsPerByte float64
 }
 
-// SlowIn reports whether the link's bandwidth in the direction d is clearly
+// IsSlowIn reports whether the link's bandwidth in the direction d is clearly
 // lower than that of the fast links, by enough to slow the job down.
-func (l Link) SlowIn(d Direction) bool {
-	rate, fastRate := l.Rates[d], l.FastLinkRates[d]
-	harmful := rate < VerySlowRatio*fastRate || 1/rate-1/fastRate > l.ToleratedSecondsPerByte
+func (l Link) IsSlowIn(d Direction) bool {
+	rate, fastRate := l.MeasuredRates[d], l.FastLinkRates[d]
+	harmful := rate < VerySlowLinkBandwidthRatio*fastRate || 1/rate-1/fastRate > l.ToleratedExtraSecondsPerByte
 	return rate > 0 && rate < slowLinkBandwidthRatio*fastRate && harmful
 }
 
-// Slow reports whether the link is clearly slower than the fast links in either
+// IsSlow reports whether the link is clearly slower than the fast links in either
 // direction.
-func (l Link) Slow() bool { return l.SlowIn(Up) || l.SlowIn(Down) }
+func (l Link) IsSlow() bool { return l.IsSlowIn(Uplink) || l.IsSlowIn(Downlink) }
 
-// Rate returns the bandwidth, in bytes per second, that planning should assume
+// RateForPlanning returns the bandwidth, in bytes per second, that planning should assume
 // for the link in the direction d. That is the measured bandwidth for a slow
 // link, and the common bandwidth of the fast links for any other link.
-func (l Link) Rate(d Direction) float64 {
-	if l.SlowIn(d) {
-		return l.Rates[d]
+func (l Link) RateForPlanning(d Direction) float64 {
+	if l.IsSlowIn(d) {
+		return l.MeasuredRates[d]
 	}
 	return l.FastLinkRates[d]
 }
@@ -106,16 +106,16 @@ func (l Link) Rate(d Direction) float64 {
 // link with unknown bandwidth would count as fast.
 func (l Link) WithFallback(earlier Link) Link {
 	for _, d := range bothDirections {
-		l.Rates[d], l.FastLinkRates[d] = cmp.Or(l.Rates[d], earlier.Rates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
+		l.MeasuredRates[d], l.FastLinkRates[d] = cmp.Or(l.MeasuredRates[d], earlier.MeasuredRates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
 	}
 	return l
 }
 
-// Resembles reports whether the scan results l and o differ only by measurement
+// EqualWithinNoise reports whether the scan results l and o differ only by measurement
 // noise.
-func (l Link) Resembles(o Link) bool {
+func (l Link) EqualWithinNoise(o Link) bool {
 	for _, d := range bothDirections {
-		if l.SlowIn(d) != o.SlowIn(d) || !withinFactor(l.Rate(d), o.Rate(d), maxNoiseRateRatio) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseRateRatio) {
+		if l.IsSlowIn(d) != o.IsSlowIn(d) || !withinFactor(l.RateForPlanning(d), o.RateForPlanning(d), maxNoiseRateRatio) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseRateRatio) {
 			return false
 		}
 	}

@@ -28,49 +28,49 @@ const (
 	minMessageGap = 250 * time.Microsecond
 )
 
-// A Burst is the amount of traffic that a bandwidth probe sends back to back.
+// A ProbeSize is the amount of traffic that a bandwidth probe sends back to back.
 // The amount starts small, and grows until the transfer takes long enough to be
 // timed.
-type Burst struct {
-	Messages int
-	// Floats is the number of float32 values in each message of the probe.
-	Floats              int
+type ProbeSize struct {
+	MessageCount int
+	// FloatsPerMessage is the number of float32 values in each message of the probe.
+	FloatsPerMessage    int
 	maxFloatsPerMessage int
 }
 
-// FirstBurst returns the size with which a bandwidth probe starts: the minimum
+// InitialProbeSize returns the size with which a bandwidth probe starts: the minimum
 // number of messages, each a sixteenth of a full message.
-func FirstBurst(maxFloatsPerMessage int) Burst {
-	return Burst{minProbeMessages, max(1, maxFloatsPerMessage/16), maxFloatsPerMessage}
+func InitialProbeSize(maxFloatsPerMessage int) ProbeSize {
+	return ProbeSize{minProbeMessages, max(1, maxFloatsPerMessage/16), maxFloatsPerMessage}
 }
 
-// Rate returns the bandwidth in bytes per second that a probe of this size has
+// BytesPerSecond returns the bandwidth in bytes per second that a probe of this size has
 // measured, given the mean time between the arrivals of its messages.
-func (b Burst) Rate(messageGap time.Duration) float64 {
-	return min(float64(4*b.Floats)/messageGap.Seconds(), float64(4*b.maxFloatsPerMessage)/minMessageGap.Seconds())
+func (b ProbeSize) BytesPerSecond(messageGap time.Duration) float64 {
+	return min(float64(4*b.FloatsPerMessage)/messageGap.Seconds(), float64(4*b.maxFloatsPerMessage)/minMessageGap.Seconds())
 }
 
-// Long reports whether a probe of this size, with the given mean time between
+// QualifiesAsLongProbe reports whether a probe of this size, with the given mean time between
 // its messages, has lasted long enough to count as a long probe.
-func (b Burst) Long(messageGap time.Duration) bool {
-	return messageGap*time.Duration(b.Messages) >= longProbeDuration
+func (b ProbeSize) QualifiesAsLongProbe(messageGap time.Duration) bool {
+	return messageGap*time.Duration(b.MessageCount) >= longProbeDuration
 }
 
-// Grow enlarges the traffic of the probe p if its last transfer was too short
+// GrowIfTooShort enlarges the traffic of the probe p if its last transfer was too short
 // to be timed reliably. It returns true if it has done so, and the caller must
 // then repeat the probe.
-func (b *Burst) Grow(p Probe, messageGap time.Duration) bool {
-	duration, target := messageGap*time.Duration(b.Messages), shortProbeDuration
-	if p.Long {
+func (b *ProbeSize) GrowIfTooShort(p Probe, messageGap time.Duration) bool {
+	duration, target := messageGap*time.Duration(b.MessageCount), shortProbeDuration
+	if p.LongDuration {
 		target = longProbeDuration
 	}
 	switch {
-	case duration >= sufficientProbeDuration, b.Messages == maxProbeMessages, b.Messages > minProbeMessages && duration >= target:
+	case duration >= sufficientProbeDuration, b.MessageCount == maxProbeMessages, b.MessageCount > minProbeMessages && duration >= target:
 		return false
-	case b.Floats < b.maxFloatsPerMessage:
-		b.Floats = min(4*b.Floats, b.maxFloatsPerMessage)
+	case b.FloatsPerMessage < b.maxFloatsPerMessage:
+		b.FloatsPerMessage = min(4*b.FloatsPerMessage, b.maxFloatsPerMessage)
 	default:
-		b.Messages *= 2
+		b.MessageCount *= 2
 	}
 	return true
 }

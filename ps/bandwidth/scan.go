@@ -25,8 +25,8 @@ const (
 	maxAgreeingProbeRatio = 1.1
 )
 
-// LeaderHost is the index of the leader's machine among the hosts of a Scan.
-const LeaderHost = 0
+// LeaderHostIndex is the index of the leader's machine among the hosts of a Scan.
+const LeaderHostIndex = 0
 
 // A Host describes one machine whose network link a Scan measures.
 type Host struct {
@@ -36,22 +36,22 @@ type Host struct {
 	// PreviousLink is the host's result from the previous scan. If that result
 	// was slow, one long probe with the same bandwidth is enough to confirm it.
 	PreviousLink Link
-	// Idle is true if the host's link was very slow in the previous scan and
+	// ProbeInBackground is true if the host's link was very slow in the previous scan and
 	// carries no gradients. Such a host is probed last, while training
 	// continues.
-	Idle bool
+	ProbeInBackground bool
 }
 
 // A Probe is one bandwidth measurement of the network path from one host to
 // another.
 type Probe struct {
-	// Hosts holds the indexes of the probe's two hosts: the sender first, and
+	// EndpointHosts holds the indexes of the probe's two hosts: the sender first, and
 	// then the receiver. So a Direction selects the host whose link the probe
 	// uses in that direction.
-	Hosts [2]int
-	// Long is true for a probe that sends traffic for a longer time, to decide
+	EndpointHosts [2]int
+	// LongDuration is true for a probe that sends traffic for a longer time, to decide
 	// whether a suspect link is really slow.
-	Long bool
+	LongDuration bool
 }
 
 // A probeResult is a completed probe with the bandwidth that it has measured.
@@ -91,7 +91,7 @@ func NewScan(hosts []Host, allowsDirect bool) *Scan {
 	s.failureCountByHost = make([]int, len(hosts))
 	var ring []int
 	for i, h := range hosts {
-		if !h.Idle {
+		if !h.ProbeInBackground {
 			ring = append(ring, i)
 		}
 	}
@@ -102,7 +102,7 @@ func NewScan(hosts []Host, allowsDirect bool) *Scan {
 	for shift := 1; shift < len(ring); shift++ {
 		for i, from := range ring {
 			if to := ring[(i+shift)%len(ring)]; s.canProbe(from, to) && (!allowsDirect || shift <= partners) {
-				s.pendingProbes = append(s.pendingProbes, Probe{Hosts: [2]int{from, to}})
+				s.pendingProbes = append(s.pendingProbes, Probe{EndpointHosts: [2]int{from, to}})
 			}
 		}
 	}
@@ -113,37 +113,37 @@ func (s *Scan) canProbe(a, b int) bool {
 	if max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) >= 2*maxDirectFailures {
 		return false
 	}
-	involvesLeader := a == LeaderHost || b == LeaderHost
-	return a != b && (involvesLeader || s.Direct(Probe{Hosts: [2]int{a, b}}))
+	involvesLeader := a == LeaderHostIndex || b == LeaderHostIndex
+	return a != b && (involvesLeader || s.UsesDirectConnection(Probe{EndpointHosts: [2]int{a, b}}))
 }
 
-// Direct reports whether the probe p uses a direct connection between its
+// UsesDirectConnection reports whether the probe p uses a direct connection between its
 // hosts. Otherwise one of the hosts is the leader's, and the probe travels over
 // the message bus.
-func (s *Scan) Direct(p Probe) bool {
-	a, b := p.Hosts[Up], p.Hosts[Down]
+func (s *Scan) UsesDirectConnection(p Probe) bool {
+	a, b := p.EndpointHosts[Uplink], p.EndpointHosts[Downlink]
 	canConnect := s.allowsDirectConnections && (s.hosts[a].Dialable || s.hosts[b].Dialable)
 	return canConnect && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxDirectFailures
 }
 
-// Add records the bandwidth that the probe p has measured.
-func (s *Scan) Add(p Probe, bytesPerSecond float64) {
-	for d, host := range p.Hosts {
+// RecordResult records the bandwidth that the probe p has measured.
+func (s *Scan) RecordResult(p Probe, bytesPerSecond float64) {
+	for d, host := range p.EndpointHosts {
 		s.resultsByHost[host][d] = append(s.resultsByHost[host][d], probeResult{p, bytesPerSecond})
 	}
 }
 
-// Fail records that none of the messages of the probe p have arrived.
-func (s *Scan) Fail(p Probe) {
-	s.failureCountByHost[p.Hosts[Up]]++
-	s.failureCountByHost[p.Hosts[Down]]++
+// RecordFailure records that none of the messages of the probe p have arrived.
+func (s *Scan) RecordFailure(p Probe) {
+	s.failureCountByHost[p.EndpointHosts[Uplink]]++
+	s.failureCountByHost[p.EndpointHosts[Downlink]]++
 }
 
 // failuresWithoutSuccess returns the number of failed probes of a worker's
 // host. It returns 0 if any probe of that host has succeeded, and for the
 // leader's host.
 func (s *Scan) failuresWithoutSuccess(host int) int {
-	if host == LeaderHost || s.bestRate(host, Up)+s.bestRate(host, Down) > 0 {
+	if host == LeaderHostIndex || s.bestRate(host, Uplink)+s.bestRate(host, Downlink) > 0 {
 		return 0
 	}
 	return s.failureCountByHost[host]
@@ -157,7 +157,7 @@ type concurrentProbes struct {
 }
 
 func (c *concurrentProbes) tryAdd(p Probe) bool {
-	from, to := &c.linkInUse[p.Hosts[Up]][Up], &c.linkInUse[p.Hosts[Down]][Down]
+	from, to := &c.linkInUse[p.EndpointHosts[Uplink]][Uplink], &c.linkInUse[p.EndpointHosts[Downlink]][Downlink]
 	if *from || *to {
 		return false
 	}
@@ -166,24 +166,24 @@ func (c *concurrentProbes) tryAdd(p Probe) bool {
 	return true
 }
 
-// Next returns the bandwidth probes to run concurrently next. Call it only
+// NextProbes returns the bandwidth probes to run concurrently next. Call it only
 // after all earlier probes have ended. If needsQuietNetwork is true, no
 // gradients may be sent while the probes run. The scan is complete when no
 // probes are returned.
-func (s *Scan) Next() (probes []Probe, needsQuietNetwork bool) {
-	s.fastLinkRates = BandwidthByDirection{s.medianFastRate(Up), s.medianFastRate(Down)}
+func (s *Scan) NextProbes() (probes []Probe, needsQuietNetwork bool) {
+	s.fastLinkRates = BandwidthByDirection{s.medianFastRate(Uplink), s.medianFastRate(Downlink)}
 	batch := concurrentProbes{linkInUse: make([][2]bool, len(s.hosts))}
 	s.pendingProbes = slices.DeleteFunc(s.pendingProbes, func(p Probe) bool {
-		from, to := p.Hosts[Up], p.Hosts[Down]
-		seemsSlow := len(s.slowResultsWithFastPeer(from, Up)) > 0 || len(s.slowResultsWithFastPeer(to, Down)) > 0
+		from, to := p.EndpointHosts[Uplink], p.EndpointHosts[Downlink]
+		seemsSlow := len(s.slowResultsWithFastPeer(from, Uplink)) > 0 || len(s.slowResultsWithFastPeer(to, Downlink)) > 0
 		return seemsSlow || !s.canProbe(from, to) || batch.tryAdd(p)
 	})
 	if p, shouldRepeat := s.findFastOutlier(); shouldRepeat && len(batch.probes) == 0 {
 		s.outlierRetryCount++
-		for d, host := range p.Hosts {
+		for d, host := range p.EndpointHosts {
 			s.resultsByHost[host][d] = slices.DeleteFunc(s.resultsByHost[host][d], func(x probeResult) bool { return x.Probe == p })
 		}
-		return []Probe{{p.Hosts, true}}, true
+		return []Probe{{p.EndpointHosts, true}}, true
 	}
 	if len(batch.probes) == 0 {
 		s.addLongProbes(&batch, false)
@@ -202,11 +202,11 @@ func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
 	var fastest probeResult
 	fastMinusSlowCount := 0
 	for _, samples := range s.resultsByHost {
-		for _, x := range samples[Up] {
+		for _, x := range samples[Uplink] {
 			switch {
-			case x.bytesPerSecond < slowLinkBandwidthRatio*min(s.fastLinkRates[Up], s.fastLinkRates[Down]):
+			case x.bytesPerSecond < slowLinkBandwidthRatio*min(s.fastLinkRates[Uplink], s.fastLinkRates[Downlink]):
 				fastMinusSlowCount--
-			case x.Long:
+			case x.LongDuration:
 				return p, false
 			default:
 				fastMinusSlowCount++
@@ -226,12 +226,12 @@ func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
 func (s *Scan) addLongProbes(batch *concurrentProbes, background bool) {
 	for host, h := range s.hosts {
 		for _, d := range bothDirections {
-			if h.Idle != background || s.longProbeCounts[host][d] == maxLongProbesPerLink || s.isClassified(host, d) {
+			if h.ProbeInBackground != background || s.longProbeCounts[host][d] == maxLongProbesPerLink || s.isClassified(host, d) {
 				continue
 			}
 			for i := range s.hosts {
-				p, partner := Probe{Long: true}, (host+1+s.longProbeCounts[host][d]+i)%len(s.hosts)
-				p.Hosts[d], p.Hosts[1-d] = host, partner
+				p, partner := Probe{LongDuration: true}, (host+1+s.longProbeCounts[host][d]+i)%len(s.hosts)
+				p.EndpointHosts[d], p.EndpointHosts[1-d] = host, partner
 				if s.canProbe(host, partner) && s.bestRate(partner, 1-d) >= s.minFastRate(host, d) && batch.tryAdd(p) {
 					s.longProbeCounts[host][d]++
 					break
@@ -259,7 +259,7 @@ func (s *Scan) medianFastRate(d Direction) float64 {
 	var rates []float64
 	for host, samples := range s.resultsByHost {
 		for _, x := range samples[d] {
-			if host != LeaderHost || s.allowsDirectConnections {
+			if host != LeaderHostIndex || s.allowsDirectConnections {
 				rates = append(rates, x.bytesPerSecond)
 			}
 		}
@@ -276,8 +276,8 @@ func (s *Scan) medianFastRate(d Direction) float64 {
 // link is compared. The two directions are swapped for the leader's host,
 // because the leader receives what the workers send.
 func (s *Scan) referenceRates(host int) BandwidthByDirection {
-	if host == LeaderHost {
-		return BandwidthByDirection{s.fastLinkRates[Down], s.fastLinkRates[Up]}
+	if host == LeaderHostIndex {
+		return BandwidthByDirection{s.fastLinkRates[Downlink], s.fastLinkRates[Uplink]}
 	}
 	return s.fastLinkRates
 }
@@ -296,7 +296,7 @@ func (s *Scan) isFast(host int, d Direction) bool {
 // returns nothing if any probe has shown the link to be fast.
 func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResult) {
 	for _, x := range s.resultsByHost[host][d] {
-		if !s.isFast(host, d) && s.bestRate(x.Hosts[1-d], 1-d) >= s.minFastRate(host, d) {
+		if !s.isFast(host, d) && s.bestRate(x.EndpointHosts[1-d], 1-d) >= s.minFastRate(host, d) {
 			found = append(found, x)
 		}
 	}
@@ -309,14 +309,14 @@ func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResu
 // results stays unclassified until it has used up its long probes.
 func (s *Scan) isClassified(host int, d Direction) bool {
 	slowResults, rate := s.slowResultsWithFastPeer(host, d), s.bestRate(host, d)
-	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.Long }) {
+	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.LongDuration }) {
 		return s.isFast(host, d)
 	}
-	if doubtful := rate > VerySlowRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbesPerLink {
+	if doubtful := rate > VerySlowLinkBandwidthRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbesPerLink {
 		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return maxAgreeingProbeRatio*x.bytesPerSecond < rate })
 	}
 	previous := s.hosts[host].PreviousLink
-	return len(slowResults) >= 2 || previous.SlowIn(d) && withinFactor(previous.Rates[d], rate, maxAgreeingProbeRatio)
+	return len(slowResults) >= 2 || previous.IsSlowIn(d) && withinFactor(previous.MeasuredRates[d], rate, maxAgreeingProbeRatio)
 }
 
 // Link returns the measured bandwidths of a host's network link. Call it once
@@ -326,7 +326,7 @@ func (s *Scan) Link(host int) Link {
 	l := Link{FastLinkRates: s.referenceRates(host)}
 	for _, d := range bothDirections {
 		if s.isClassified(host, d) {
-			l.Rates[d] = s.bestRate(host, d)
+			l.MeasuredRates[d] = s.bestRate(host, d)
 		}
 	}
 	return l

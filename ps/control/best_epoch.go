@@ -5,40 +5,40 @@ import (
 	"convoy/job"
 )
 
-// Sequence returns seq, the planned sequence of a job's training and evaluation
+// StepSequenceWithEarlyStop returns seq, the planned sequence of a job's training and evaluation
 // steps, shortened if the job's committed evaluations have triggered early
 // stopping.
-func Sequence(r *api.JobRecord, seq job.Sequence) job.Sequence {
+func StepSequenceWithEarlyStop(r *api.JobRecord, seq job.Sequence) job.Sequence {
 	seq.Stop = int(r.Standing.GetStopStep())
 	return seq
 }
 
-// UnrecordedBestStep returns the step of the job's best committed evaluation,
+// UnrecordedBestCheckpointStep returns the step of the job's best committed evaluation,
 // if the Raft log has not recorded that step's checkpoint as the best one yet.
 // Otherwise it returns 0.
-func UnrecordedBestStep(r *api.JobRecord) uint64 {
+func UnrecordedBestCheckpointStep(r *api.JobRecord) uint64 {
 	if best := r.Standing.GetBest().GetStep(); best != r.Best.GetStep() {
 		return best
 	}
 	return 0
 }
 
-// MayBecomeBest reports whether the Raft log may still record the checkpoint at
+// MayBecomeBestCheckpoint reports whether the Raft log may still record the checkpoint at
 // step as the job's best checkpoint. That is possible if the job keeps a best
 // checkpoint, and the step is either uncommitted or has the best evaluation so
 // far.
-func MayBecomeBest(r *api.JobRecord, step int) bool {
+func MayBecomeBestCheckpoint(r *api.JobRecord, step int) bool {
 	if r.Submit.CheckpointBest == "" {
 		return false
 	}
-	return uint64(step) > r.Committed || step > 0 && uint64(step) == UnrecordedBestStep(r)
+	return uint64(step) > r.Committed || step > 0 && uint64(step) == UnrecordedBestCheckpointStep(r)
 }
 
-// KeptAsBest reports whether a replica must keep the checkpoint at step when it
+// RetainsCheckpointAsBest reports whether a replica must keep the checkpoint at step when it
 // prunes old checkpoints, because that checkpoint is the job's best one or may
 // still become it.
-func KeptAsBest(r *api.JobRecord, step int) bool {
-	return uint64(step) == r.Best.GetStep() || MayBecomeBest(r, step)
+func RetainsCheckpointAsBest(r *api.JobRecord, step int) bool {
+	return uint64(step) == r.Best.GetStep() || MayBecomeBestCheckpoint(r, step)
 }
 
 // recordCheckpoint applies a CheckpointRecord entry: it records the file as a
@@ -49,7 +49,7 @@ func (c *FSM) recordCheckpoint(file *api.CheckpointRecord) {
 	if r == nil {
 		return
 	}
-	if file.Step > 0 && file.Step == UnrecordedBestStep(r) {
+	if file.Step > 0 && file.Step == UnrecordedBestCheckpointStep(r) {
 		r.Best, r.BestCheckpoint = r.Standing.Best, file
 		c.jobs.put(r)
 	}

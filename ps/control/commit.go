@@ -24,7 +24,7 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 	if err != nil {
 		return nil
 	}
-	seq := Sequence(r, recipe.Sequence())
+	seq := StepSequenceWithEarlyStop(r, recipe.Sequence())
 	if int(s.First)+len(s.Rows) > seq.Len() || slices.ContainsFunc(s.Rows, isMalformedLedgerRow) {
 		return nil
 	}

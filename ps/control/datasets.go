@@ -11,41 +11,41 @@ import (
 	"convoy/job"
 )
 
-// Set is the FSM's information about one dataset, or about one blob that is
+// DatasetInfo is the FSM's information about one dataset, or about one blob that is
 // stored like a dataset, such as pretrained weights. api.DataRecord is its form
 // in Raft snapshots.
-type Set struct {
-	// Present is true if the dataset is committed and not deleted, so that a
+type DatasetInfo struct {
+	// StoredOnQuorum is true if the dataset is committed and not deleted, so that a
 	// quorum of replicas has it on disk.
-	Present bool
-	// Place is the shared folder or S3 prefix from which the dataset is read in
+	StoredOnQuorum bool
+	// ExternalLocation is the shared folder or S3 prefix from which the dataset is read in
 	// place. The replicas then store only its manifest. It is "" if the
 	// replicas store the dataset's shards.
-	Place     string
-	Deletions uint64
-	// Committed is when the Raft log recorded the dataset, in Unix nanoseconds, or 0
+	ExternalLocation string
+	DeletionCount    uint64
+	// CommittedUnixNanos is when the Raft log recorded the dataset, in Unix nanoseconds, or 0
 	// if unknown.
-	Committed int64
-	// Used is the latest end time, in Unix nanoseconds, of a deleted job that used the
+	CommittedUnixNanos int64
+	// LastUsedUnixNanos is the latest end time, in Unix nanoseconds, of a deleted job that used the
 	// dataset, or 0 if there is none.
-	Used int64
+	LastUsedUnixNanos int64
 }
 
-// Sets returns all datasets and blobs that were ever committed, including
+// Datasets returns all datasets and blobs that were ever committed, including
 // deleted ones, by the digests of their manifests.
-func (c *FSM) Sets() map[digest.Sum]Set {
+func (c *FSM) Datasets() map[digest.Sum]DatasetInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	sets := map[digest.Sum]Set{}
+	sets := map[digest.Sum]DatasetInfo{}
 	for name, r := range c.state.Sets {
 		if sum, err := digest.Parse(name); err == nil {
-			sets[sum] = Set{Place: r.Place, Deletions: r.Deletions, Committed: r.CommittedUnixNanos, Used: r.UsedUnixNanos}
+			sets[sum] = DatasetInfo{ExternalLocation: r.Place, DeletionCount: r.Deletions, CommittedUnixNanos: r.CommittedUnixNanos, LastUsedUnixNanos: r.UsedUnixNanos}
 		}
 	}
 	for _, b := range c.state.Manifests {
 		if sum, ok := digest.FromBytes(b); ok {
 			set := sets[sum]
-			set.Present = true
+			set.StoredOnQuorum = true
 			sets[sum] = set
 		}
 	}
@@ -63,16 +63,16 @@ func recipeManifests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
 	return r.Data.Manifest, r.Stored().Manifest, r.Teacher.Loaded.Manifest
 }
 
-// BlobsOf returns the manifest digests, in hex, of a job's stored blobs: its
+// BlobManifestsOf returns the manifest digests, in hex, of a job's stored blobs: its
 // starting weights, its teacher model, and its cross-validation's held-out
 // predictions, as far as the job has them.
-func BlobsOf(r *api.JobRecord) []string {
+func BlobManifestsOf(r *api.JobRecord) []string {
 	return slices.DeleteFunc([]string{r.StartSet, r.TeacherSet, r.CrossValidation.GetManifest()}, func(name string) bool { return name == "" })
 }
 
-// SetsOf returns the manifest digests, in hex, of all stored data that a job
+// AllManifestsOf returns the manifest digests, in hex, of all stored data that a job
 // refers to: its dataset, and its blobs such as starting weights.
-func SetsOf(r *api.JobRecord) []string { return append(BlobsOf(r), r.DataSet) }
+func AllManifestsOf(r *api.JobRecord) []string { return append(BlobManifestsOf(r), r.DataSet) }
 
 // mutableDatasetRecord returns the FSM's record of a dataset, and creates the
 // record if there is none. The caller may change it in place.
@@ -112,7 +112,7 @@ func (c *FSM) commitDataset(d *api.DataCommit, nowUnixNanos int64) {
 
 func (c *FSM) deleteDatasetIfUnused(d *api.DataDelete) {
 	needsDataset := func(r *api.JobRecord) bool {
-		return slices.Contains(SetsOf(r), d.Manifest) && (d.Policy != nil || !c.isDeletable(r))
+		return slices.Contains(AllManifestsOf(r), d.Manifest) && (d.Policy != nil || !c.isDeletable(r))
 	}
 	if c.state.Sets[d.Manifest].GetDeletions() == d.Deletions && !c.isStaleRetentionPolicy(d.Policy) && !slices.ContainsFunc(c.jobs.all, needsDataset) {
 		c.dropDataset(d.Manifest)
@@ -145,7 +145,7 @@ func (c *FSM) releaseDatasets(deleted []*api.JobRecord) {
 		if len(unused) == 0 {
 			return
 		}
-		for _, name := range SetsOf(r) {
+		for _, name := range AllManifestsOf(r) {
 			delete(unused, name)
 		}
 	}

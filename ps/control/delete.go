@@ -9,9 +9,9 @@ import (
 	"convoy/api"
 )
 
-// KeepTag is the job tag that exempts a job from automatic deletion by the
+// RetentionKeepTag is the job tag that exempts a job from automatic deletion by the
 // retention policy.
-const KeepTag = "keep"
+const RetentionKeepTag = "keep"
 
 // A tombstone is an 8-byte hash of the job ID or the submission request ID of a
 // deleted job. The FSM keeps tombstones forever. So no ID is used twice, and a
@@ -40,18 +40,18 @@ func (c *FSM) hasTombstone(kind, id string) bool {
 	return len(c.jobs.tombstones) > 0 && c.jobs.tombstones[tombstoneOf(kind, id)]
 }
 
-// Deleted reports whether the job with this ID once existed and has been
+// IsJobDeleted reports whether the job with this ID once existed and has been
 // deleted. It returns false for an unknown ID.
-func (c *FSM) Deleted(jobID string) bool {
+func (c *FSM) IsJobDeleted(jobID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(jobID) == nil && c.hasTombstone(jobIDTombstone, jobID)
 }
 
-// Requested returns the ID of the job that the submission with requestID
+// JobIDForRequest returns the ID of the job that the submission with requestID
 // created, which lets a retried submission find its job. The ID is "" if no
 // such job exists, and deleted is true if the job existed but has been deleted.
-func (c *FSM) Requested(requestID string) (jobID string, deleted bool) {
+func (c *FSM) JobIDForRequest(requestID string) (jobID string, deleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.jobIDByRequestID[requestID], c.hasTombstone(requestIDTombstone, requestID)
@@ -67,29 +67,29 @@ func (c *FSM) canSubmit(s *api.JobSubmit) bool {
 	return isNew && !inputDeleted
 }
 
-// Deletable reports whether a job may be deleted: the job has ended, and so has
+// IsJobDeletable reports whether a job may be deleted: the job has ended, and so has
 // the hyperparameter sweep or cross-validation that it belongs to, if any.
-func (c *FSM) Deletable(r *api.JobRecord) bool {
+func (c *FSM) IsJobDeletable(r *api.JobRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.isDeletable(r)
 }
 
 func (c *FSM) isDeletable(r *api.JobRecord) bool {
-	if r == nil || !r.Phase.Ended() && !c.Mutations.DeleteRunning {
+	if r == nil || !r.Phase.Ended() && !c.Mutations.DeleteUnfinishedJobs {
 		return false
 	}
-	neededBySweep := c.isTrialOfUnfinishedSweep(r) && !c.Mutations.DeleteTrials
+	neededBySweep := c.isTrialOfUnfinishedSweep(r) && !c.Mutations.DeleteTrialsOfUnfinishedSweep
 	return !neededBySweep && !c.isFoldOfUnfinishedJob(r)
 }
 
-// Kept reports whether a job has the tag KeepTag, which exempts it from
+// HasKeepTag reports whether a job has the tag RetentionKeepTag, which exempts it from
 // deletion by the retention policy.
-func Kept(r *api.JobRecord) bool { return slices.Contains(r.GetTags(), KeepTag) }
+func HasKeepTag(r *api.JobRecord) bool { return slices.Contains(r.GetTags(), RetentionKeepTag) }
 
-// Retention returns the cluster's policy for deleting old jobs and datasets
+// RetentionPolicy returns the cluster's policy for deleting old jobs and datasets
 // automatically, or nil if none was ever set.
-func (c *FSM) Retention() *api.Retention {
+func (c *FSM) RetentionPolicy() *api.Retention {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Retention
@@ -112,7 +112,7 @@ func (c *FSM) deleteJobs(d *api.JobDelete) (deleted []string) {
 	var records []*api.JobRecord
 	for _, id := range d.Jobs {
 		r := c.jobs.find(id)
-		protectedByTag := d.Policy != nil && Kept(r)
+		protectedByTag := d.Policy != nil && HasKeepTag(r)
 		if c.isDeletable(r) && !c.hasTombstone(jobIDTombstone, id) && !protectedByTag {
 			c.addTombstone(jobIDTombstone, id)
 			c.addTombstone(requestIDTombstone, r.Submit.RequestId)

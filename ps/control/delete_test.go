@@ -54,11 +54,11 @@ func TestDeletions(t *testing.T) {
 		"no job without its weights":      {story{dropJobs(nil, "a"), fineTune("b", "2")}, "", true, false},
 		"a commit from before a deletion": {story{dropPictures(0, nil), upload(pictures, 0)}, "a", false, true},
 		"a deletion from before a commit": {story{dropPictures(0, nil), upload(pictures, 1), dropPictures(0, nil), sweepOver("b")}, "ab", true, true},
-		"retention spares keep and data":  {story{fineTune("b", "2", KeepTag), cancelEntry("b"), dropJobs(policy, "a", "b"), dropPictures(0, policy)}, "b", true, true},
+		"retention spares keep and data":  {story{fineTune("b", "2", RetentionKeepTag), cancelEntry("b"), dropJobs(policy, "a", "b"), dropPictures(0, policy)}, "b", true, true},
 		"an earlier policy":               {story{dropJobs(&api.Retention{MaxJobs: 2}, "a")}, "a", true, true},
 	} {
 		f := newFSM()
-		give(f, &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}},
+		give(f, &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: MaxLogVersion}}},
 			&api.Entry{Body: &api.Entry_Retention{Retention: policy}}, upload(pictures, 0), upload(givenWeights, 0), fineTune("a", "1"), cancelEntry("a"))
 		for _, e := range c.story {
 			give(f, e)
@@ -76,7 +76,7 @@ func TestDeletions(t *testing.T) {
 		for _, r := range f.Jobs() {
 			jobs += r.Submit.Job
 		}
-		if p, w := f.Sets()[pictures].Present, f.Sets()[givenWeights].Present; jobs != c.jobs || p != c.pictures || w != c.weights {
+		if p, w := f.Datasets()[pictures].StoredOnQuorum, f.Datasets()[givenWeights].StoredOnQuorum; jobs != c.jobs || p != c.pictures || w != c.weights {
 			t.Errorf("%s: jobs %q, pictures %t, weights %t; want %q, %t, %t", name, jobs, p, w, c.jobs, c.pictures, c.weights)
 		}
 	}

@@ -32,7 +32,7 @@ func (c *FSM) endJobNow(jobID string, e *api.Ending, nowUnixNanos int64) {
 // while the log version is below 3.
 func (c *FSM) endJobAfterCheckpoint(jobID string, e *api.Ending, nowUnixNanos int64) {
 	switch r := c.cloneRunningJob(jobID); {
-	case r == nil || c.state.Version < 3 || c.Mutations.EndUnsaved:
+	case r == nil || c.state.Version < 3 || c.Mutations.EndJobsWithoutCheckpoint:
 		c.endJobNow(jobID, e, nowUnixNanos)
 	case r.Ending == nil:
 		r.Ending = e

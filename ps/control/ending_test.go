@@ -56,7 +56,7 @@ func TestACancelledSweepEndsWithItsLastTrial(t *testing.T) {
 	runTrial(c, "s1", 1)
 	give(c, trialSteps(c.Job("s2"), 2, 1)...)
 	give(c, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: "s"}}})
-	if s := c.Sweep("s"); s.Ended || c.Job("s2").Ending == nil || len(c.Queue()) > 0 {
+	if s := c.Sweep("s"); s.Ended || c.Job("s2").Ending == nil || len(c.QueuedJobs()) > 0 {
 		t.Errorf("while a trial saves its state: ended %v, %s", s.Ended, formatSweepTable(s))
 	}
 	give(c, checkpointEntry("s2", 2), endEntry("s2"))

@@ -11,7 +11,7 @@ import (
 )
 
 // A k-fold cross-validation consists of a parent job, which trains the final
-// model, and possibly one more job for each fold. From log version FoldsVersion
+// model, and possibly one more job for each fold. From log version CrossValidationLogVersion
 // on, the fold jobs pause, resume and end with their parent, and the parent
 // finishes only when a quorum stores the cross-validation's result. So the
 // rules that protect an unfinished job from deletion also protect the datasets
@@ -33,15 +33,17 @@ func needsFoldEvaluation(r *api.JobRecord) bool {
 	return modelTrained && r.CrossValidation == nil && isCrossValidation(r.Submit)
 }
 
-// Unevaluated returns the cross-validation parent jobs whose final model is
+// JobsAwaitingFoldEvaluation returns the cross-validation parent jobs whose final model is
 // trained but which have no cross-validation result yet, in the order of
 // submission. The leader evaluates their folds once the fold jobs have ended.
-func (c *FSM) Unevaluated() []*api.JobRecord { return c.cloneJobList(&c.jobs.awaitingFoldEvaluation) }
+func (c *FSM) JobsAwaitingFoldEvaluation() []*api.JobRecord {
+	return c.cloneJobList(&c.jobs.awaitingFoldEvaluation)
+}
 
-// Folds returns the fold jobs of a cross-validation's parent job, in the order
+// FoldJobs returns the fold jobs of a cross-validation's parent job, in the order
 // of the folds. It omits folds that have not been submitted, or have been
 // deleted.
-func (c *FSM) Folds(parentJobID string) []*api.JobRecord {
+func (c *FSM) FoldJobs(parentJobID string) []*api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.foldJobs(parentJobID)
@@ -56,10 +58,10 @@ func (c *FSM) foldJobs(parentJobID string) (all []*api.JobRecord) {
 	return all
 }
 
-// FoldOf returns the parent job of the cross-validation in which the job
+// ParentJobOfFold returns the parent job of the cross-validation in which the job
 // foldJobID trains one fold. It returns nil if that job is not a fold, or if
 // its parent does not exist because the submission was abandoned.
-func (c *FSM) FoldOf(foldJobID string) *api.JobRecord {
+func (c *FSM) ParentJobOfFold(foldJobID string) *api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.find(rundir.FoldOf(foldJobID))
@@ -67,9 +69,9 @@ func (c *FSM) FoldOf(foldJobID string) *api.JobRecord {
 
 // dependentFoldJobs returns the cross-validation fold jobs that must pause,
 // resume or end together with their parent job. It returns nil while the log
-// version is below FoldsVersion, because fold jobs are then independent.
+// version is below CrossValidationLogVersion, because fold jobs are then independent.
 func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
-	if c.state.Version < FoldsVersion {
+	if c.state.Version < CrossValidationLogVersion {
 		return nil
 	}
 	return c.foldJobs(parentJobID)
@@ -140,8 +142,8 @@ func (c *FSM) recordCrossValidation(e *api.JobCrossValidated, nowUnixNanos int64
 // job's blobs (starting weights, teacher model and held-out predictions) and,
 // for a cross-validation's fold job, its copy of the dataset.
 func (c *FSM) manifestsOwnedBy(r *api.JobRecord) []string {
-	if c.state.Version >= FoldsVersion && rundir.IsFold(r.Submit.Job) {
-		return SetsOf(r)
+	if c.state.Version >= CrossValidationLogVersion && rundir.IsFold(r.Submit.Job) {
+		return AllManifestsOf(r)
 	}
-	return BlobsOf(r)
+	return BlobManifestsOf(r)
 }

@@ -44,11 +44,11 @@ func describeFolds(c *FSM) string {
 		word  string
 		holds bool
 	}{
-		{"data", c.Sets()[pictures].Present},
-		{"copy", c.Sets()[foldCopy].Present},
-		{"result", c.Sets()[predictions].Present},
+		{"data", c.Datasets()[pictures].StoredOnQuorum},
+		{"copy", c.Datasets()[foldCopy].StoredOnQuorum},
+		{"result", c.Datasets()[predictions].StoredOnQuorum},
 		{"problem", c.Job("a").GetCrossValidation().GetProblem() != ""},
-		{"unevaluated", len(c.Unevaluated()) > 0},
+		{"unevaluated", len(c.JobsAwaitingFoldEvaluation()) > 0},
 		{"admissible", c.QueueLen() > 0},
 	} {
 		if fact.holds {
@@ -70,27 +70,27 @@ func TestACrossValidationIsOneJob(t *testing.T) {
 		story
 		want string
 	}{
-		"pause":                     {FoldsVersion, story{finishEntry("a-fold1", 3), pauseEntry("a", 0)}, "finished pausing pausing data copy"},
-		"resume":                    {FoldsVersion, story{pauseEntry("a", 0), resumeEntry("a", 1)}, "running running running data copy"},
-		"a late pause":              {FoldsVersion, story{pauseEntry("a", 0), resumeEntry("a", 1), pauseEntry("a", 0)}, "running running running data copy"},
-		"pause after its last step": {FoldsVersion, story{finishEntry("a", 3), pauseEntry("a", 0)}, "pausing pausing paused data copy"},
-		"pause at its last step":    {FoldsVersion, story{pauseEntry("a", 0), finishEntry("a", 3)}, "pausing pausing paused data copy"},
-		"cancel":                    {FoldsVersion, story{finishEntry("a-fold1", 3), finishEntry("a", 3), cancelEntry("a"), resultEntry(0)}, "finished cancelled cancelled data copy"},
-		"failure":                   {FoldsVersion, story{failEntry("a")}, "cancelled cancelled failed data copy"},
-		"it waits for its result":   {FoldsVersion, trained(all, dropPictures(0, nil)), "finished finished queued data copy unevaluated"},
-		"a result from before":      {FoldsVersion, trained(resultEntry(1)), "finished finished queued data copy unevaluated"},
-		"it outlasts its data":      {FoldsVersion, trained(resultEntry(0), dropPictures(0, nil), problemEntry), "finished finished finished copy result"},
-		"a problem":                 {FoldsVersion, trained(problemEntry), "finished finished finished data copy problem"},
-		"a problem is not final":    {FoldsVersion, trained(problemEntry, resultEntry(0)), "finished finished finished data copy result"},
-		"deletion":                  {FoldsVersion, trained(resultEntry(0), all), "data"},
+		"pause":                     {CrossValidationLogVersion, story{finishEntry("a-fold1", 3), pauseEntry("a", 0)}, "finished pausing pausing data copy"},
+		"resume":                    {CrossValidationLogVersion, story{pauseEntry("a", 0), resumeEntry("a", 1)}, "running running running data copy"},
+		"a late pause":              {CrossValidationLogVersion, story{pauseEntry("a", 0), resumeEntry("a", 1), pauseEntry("a", 0)}, "running running running data copy"},
+		"pause after its last step": {CrossValidationLogVersion, story{finishEntry("a", 3), pauseEntry("a", 0)}, "pausing pausing paused data copy"},
+		"pause at its last step":    {CrossValidationLogVersion, story{pauseEntry("a", 0), finishEntry("a", 3)}, "pausing pausing paused data copy"},
+		"cancel":                    {CrossValidationLogVersion, story{finishEntry("a-fold1", 3), finishEntry("a", 3), cancelEntry("a"), resultEntry(0)}, "finished cancelled cancelled data copy"},
+		"failure":                   {CrossValidationLogVersion, story{failEntry("a")}, "cancelled cancelled failed data copy"},
+		"it waits for its result":   {CrossValidationLogVersion, trained(all, dropPictures(0, nil)), "finished finished queued data copy unevaluated"},
+		"a result from before":      {CrossValidationLogVersion, trained(resultEntry(1)), "finished finished queued data copy unevaluated"},
+		"it outlasts its data":      {CrossValidationLogVersion, trained(resultEntry(0), dropPictures(0, nil), problemEntry), "finished finished finished copy result"},
+		"a problem":                 {CrossValidationLogVersion, trained(problemEntry), "finished finished finished data copy problem"},
+		"a problem is not final":    {CrossValidationLogVersion, trained(problemEntry, resultEntry(0)), "finished finished finished data copy result"},
+		"deletion":                  {CrossValidationLogVersion, trained(resultEntry(0), all), "data"},
 
-		"an earlier log pauses one job":   {FoldsVersion - 1, story{pauseEntry("a", 0)}, "running running pausing data copy"},
-		"an earlier log keeps the copies": {FoldsVersion - 1, trained(all), "data copy"},
+		"an earlier log pauses one job":   {CrossValidationLogVersion - 1, story{pauseEntry("a", 0)}, "running running pausing data copy"},
+		"an earlier log keeps the copies": {CrossValidationLogVersion - 1, trained(all), "data copy"},
 		"an earlier job gets its result": {
-			FoldsVersion - 1, trained(&api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: FoldsVersion}}}, resultEntry(0)),
+			CrossValidationLogVersion - 1, trained(&api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: CrossValidationLogVersion}}}, resultEntry(0)),
 			"finished finished finished data copy result",
 		},
-		"an earlier job lacks its result": {FoldsVersion - 1, trained(), "finished finished finished data copy unevaluated"},
+		"an earlier job lacks its result": {CrossValidationLogVersion - 1, trained(), "finished finished finished data copy unevaluated"},
 	} {
 		log := crossValidation(c.version)
 		for i, e := range c.story {

@@ -79,14 +79,14 @@ type Change struct {
 	// RaftIndex is the index of the applied log entry, or 0 if a Raft snapshot
 	// replaced the whole state.
 	RaftIndex uint64
-	// Jobs has the new records of the jobs that the log entry changed. The
+	// UpdatedJobs has the new records of the jobs that the log entry changed. The
 	// first record is that of the job that the entry names.
-	Jobs []*api.JobRecord
-	// Rows has one ledger row for each step that the log entry committed. The
-	// rows belong to the first job in Change.Jobs.
-	Rows []*api.LedgerRow
-	// Deleted lists the IDs of the jobs that the log entry deleted.
-	Deleted []string
+	UpdatedJobs []*api.JobRecord
+	// CommittedLedgerRows has one ledger row for each step that the log entry committed. The
+	// rows belong to the first job in Change.UpdatedJobs.
+	CommittedLedgerRows []*api.LedgerRow
+	// DeletedJobIDs lists the IDs of the jobs that the log entry deleted.
+	DeletedJobIDs []string
 }
 
 // New returns an empty FSM. The FSM calls onChange, which must not block, after
@@ -108,17 +108,17 @@ func (c *FSM) State() *api.Control {
 	return state
 }
 
-// UID returns the cluster's unique ID, or "" until the cluster's first leader
+// ClusterUID returns the cluster's unique ID, or "" until the cluster's first leader
 // has committed one.
-func (c *FSM) UID() string {
+func (c *FSM) ClusterUID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Uid
 }
 
-// Revocations returns the X.509 certificate revocation lists that the cluster
+// KeyRevocationLists returns the X.509 certificate revocation lists that the cluster
 // has committed, each encoded as DER.
-func (c *FSM) Revocations() [][]byte {
+func (c *FSM) KeyRevocationLists() [][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clip(c.state.Revocations)
@@ -145,13 +145,13 @@ func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
 // Jobs returns the records of all jobs, in the order of submission.
 func (c *FSM) Jobs() []*api.JobRecord { return c.cloneJobList(&c.jobs.all) }
 
-// Active returns the admitted jobs, whose training states every replica keeps
+// ActiveJobs returns the admitted jobs, whose training states every replica keeps
 // in memory, in the order of submission.
-func (c *FSM) Active() []*api.JobRecord { return c.cloneJobList(&c.jobs.active) }
+func (c *FSM) ActiveJobs() []*api.JobRecord { return c.cloneJobList(&c.jobs.active) }
 
-// Queue returns the jobs that wait for admission and are eligible for it, in
+// QueuedJobs returns the jobs that wait for admission and are eligible for it, in
 // the order of submission.
-func (c *FSM) Queue() []*api.JobRecord { return c.cloneJobList(&c.jobs.queued) }
+func (c *FSM) QueuedJobs() []*api.JobRecord { return c.cloneJobList(&c.jobs.queued) }
 
 // QueueLen returns the number of jobs that wait for admission and are eligible
 // for it.
@@ -161,10 +161,10 @@ func (c *FSM) QueueLen() int {
 	return len(c.jobs.queued)
 }
 
-// QueueChanges returns a counter that increases whenever the queue of jobs that
+// QueueRevision returns a counter that increases whenever the queue of jobs that
 // wait for admission changes. Callers use it to detect changes without copying
 // the queue.
-func (c *FSM) QueueChanges() uint64 {
+func (c *FSM) QueueRevision() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.queueRevision
@@ -191,7 +191,7 @@ func (c *FSM) Apply(l *raft.Log) any {
 	c.updateSweeps(entry.UnixNanos)
 	c.autoAdmitJobUnderLogVersion1()
 	c.updateIdleTimes(entry.UnixNanos)
-	change.RaftIndex, change.Jobs = l.Index, c.jobs.takeChanged()
+	change.RaftIndex, change.UpdatedJobs = l.Index, c.jobs.takeChanged()
 	c.mu.Unlock()
 	failpoint.Pass(failpoint.AfterCommit)
 	c.onChange(change)
@@ -239,7 +239,7 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_JobStart:
 		c.startJob(b.JobStart, e.UnixNanos)
 	case *api.Entry_StepCommit:
-		change.Rows = c.commitSteps(b.StepCommit, e.UnixNanos)
+		change.CommittedLedgerRows = c.commitSteps(b.StepCommit, e.UnixNanos)
 	case *api.Entry_CheckpointRecord:
 		c.recordCheckpoint(b.CheckpointRecord)
 	case *api.Entry_JobPause:
@@ -271,7 +271,7 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_WebhookDone:
 		c.completeWebhookCall(b.WebhookDone.Job)
 	case *api.Entry_JobDelete:
-		change.Deleted = c.deleteJobs(b.JobDelete)
+		change.DeletedJobIDs = c.deleteJobs(b.JobDelete)
 	}
 	return change
 }

@@ -252,7 +252,7 @@ func TestEntriesOutOfTurnAreNoOps(t *testing.T) {
 		give(c, submitEntry("done"), startEntry("done"), cancelEntry("done"), submitEntry("a"), startEntry("a"), commitEntry("a", 0, 2), checkpointEntry("a", 1))
 		before := c.State()
 		told := false
-		c.onChange = func(made Change) { told = len(made.Jobs) > 0 || len(made.Rows) > 0 }
+		c.onChange = func(made Change) { told = len(made.UpdatedJobs) > 0 || len(made.CommittedLedgerRows) > 0 }
 		give(c, e)
 		if !proto.Equal(before, c.State()) || told {
 			t.Errorf("%s: told %v, %v", name, told, c.State())
@@ -386,7 +386,7 @@ func TestQueueOfPausedJobs(t *testing.T) {
 		for _, r := range c.Jobs() {
 			got += r.Submit.Job + " " + strings.ToLower(strings.TrimPrefix(r.Phase.String(), "PHASE_")) + ", "
 		}
-		for _, r := range c.Active() {
+		for _, r := range c.ActiveJobs() {
 			got += r.Submit.Job
 		}
 		if got != want {
@@ -411,7 +411,7 @@ func TestCommitHandsOutRows(t *testing.T) {
 	c := newFSM()
 	give(c, submitEntry("a"), startEntry("a"))
 	var rows []*api.LedgerRow
-	c.onChange = func(made Change) { rows = append(rows, made.Rows...) }
+	c.onChange = func(made Change) { rows = append(rows, made.CommittedLedgerRows...) }
 	give(c, commitEntry("a", 0, 3), commitEntry("a", 0, 3), commitEntry("a", 3, 2))
 	if len(rows) != 5 || rows[4].Step != 4 || rows[0].Workers[0] != "w1" {
 		t.Fatalf("rows %v", rows)
@@ -459,8 +459,8 @@ func TestTheFirstNameOfAClusterStays(t *testing.T) {
 	for _, uid := range []string{"first", "second"} {
 		give(c, &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: uid}}})
 	}
-	if c.UID() != "first" {
-		t.Errorf("the cluster is called %q", c.UID())
+	if c.ClusterUID() != "first" {
+		t.Errorf("the cluster is called %q", c.ClusterUID())
 	}
 }
 
@@ -469,7 +469,7 @@ func TestSuspectJobsHaveEnded(t *testing.T) {
 	c := newFSM()
 	give(c, submitEntry("a"), startEntry("a"), suspectEntry("a"))
 	r := c.Job("a")
-	if r.Phase != api.Phase_PHASE_SUSPECT || r.Reason != "w1 and w2 differ" || !r.Phase.Ended() || len(c.Active()) > 0 {
+	if r.Phase != api.Phase_PHASE_SUSPECT || r.Reason != "w1 and w2 differ" || !r.Phase.Ended() || len(c.ActiveJobs()) > 0 {
 		t.Errorf("the job is %v: %s", r.Phase, r.Reason)
 	}
 }
@@ -505,7 +505,7 @@ func FuzzEntry(f *testing.F) {
 				c.Apply(&raft.Log{Index: 1, Data: entry})
 			}
 			if restored == nil {
-				c.Active()
+				c.ActiveJobs()
 				c.Job("a")
 			}
 			states = append(states, c.State())

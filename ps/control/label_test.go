@@ -15,7 +15,7 @@ func TestLabels(t *testing.T) {
 	submit.GetJobSubmit().Tags = []string{"old", "x"}
 	give(c, submit, cancelEntry("a"))
 	c.onChange = func(made Change) {
-		if len(made.Jobs) > 0 {
+		if len(made.UpdatedJobs) > 0 {
 			t.Error("the replica is told of the job's end again")
 		}
 	}

@@ -38,7 +38,7 @@ func TestMeasuringIsDecidedAtSubmission(t *testing.T) {
 		}
 	}
 	c := newFSM()
-	give(c, submitEntry("a"), &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}})
+	give(c, submitEntry("a"), &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: MaxLogVersion}}})
 	if got := c.Job("a").Measuring; got != api.Measuring_MEASURING_NEVER {
 		t.Errorf("a job from before the upgrade is %v", got)
 	}

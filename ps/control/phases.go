@@ -41,17 +41,17 @@ func (c *FSM) submitJob(s *api.JobSubmit, sweep *api.SweepPlan, nowUnixNanos int
 		c.jobs.put(&api.JobRecord{
 			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: nowUnixNanos, Tags: s.Tags, Notes: s.Notes,
 			Measuring: c.chooseMetricsMode(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newTrainingCurve(),
-			AwaitsFolds:    c.state.Version >= FoldsVersion && isCrossValidation(s),
+			AwaitsFolds:    c.state.Version >= CrossValidationLogVersion && isCrossValidation(s),
 			DescribesFiles: c.state.Version >= ModelCardFilesLogVersion && s.Card.GetFiles() != "",
 		})
 	}
 }
 
-// ReplicaMemory returns the number of bytes that an active job reserves on each
+// JobMemoryPerReplica returns the number of bytes that an active job reserves on each
 // replica, out of the limitBytes that all jobs share. A job that declares no
 // memory need, or needs more than the limit, reserves all of limitBytes and so
 // runs alone.
-func ReplicaMemory(r *api.JobRecord, limitBytes uint64) uint64 {
+func JobMemoryPerReplica(r *api.JobRecord, limitBytes uint64) uint64 {
 	if r.Submit.Needs == nil {
 		return limitBytes
 	}
@@ -67,9 +67,9 @@ func (c *FSM) admitJob(a *api.JobAdmit) {
 	if r == nil || !isAdmissible(r) || r.Admissions != a.Admissions {
 		return
 	}
-	usedBytes := ReplicaMemory(r, a.Room)
+	usedBytes := JobMemoryPerReplica(r, a.Room)
 	for _, other := range c.jobs.active {
-		usedBytes += ReplicaMemory(other, a.Room)
+		usedBytes += JobMemoryPerReplica(other, a.Room)
 	}
 	if usedBytes <= a.Room {
 		r.Admissions++

@@ -19,7 +19,7 @@ func TestAdmitAndYield(t *testing.T) {
 		t.Helper()
 		give(c, entries...)
 		got := ""
-		for _, r := range c.Active() {
+		for _, r := range c.ActiveJobs() {
 			got += r.Submit.Job
 		}
 		if got = fmt.Sprint(got, " and ", c.QueueLen()); got != want {
@@ -31,7 +31,7 @@ func TestAdmitAndYield(t *testing.T) {
 		e.GetJobSubmit().Needs = &api.Needs{Coordinator: 1}
 		give(c, e)
 	}
-	upgrade := &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}}
+	upgrade := &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: MaxLogVersion}}}
 	if RequiredLogVersion(upgrade) != 1 || RequiredLogVersion(startEntry("a")) != 1 || RequiredLogVersion(admit("a", 0)) != 2 {
 		t.Error("version 1 has the wrong kinds of entries")
 	}
@@ -53,7 +53,7 @@ func TestWaitsAfterTheStartAreTimed(t *testing.T) {
 		}
 		give(c, entries...)
 	}
-	at(1, submitEntry("a"), &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: Version}}})
+	at(1, submitEntry("a"), &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: MaxLogVersion}}})
 	at(5, startEntry("a"), commitEntry("a", 0, 2), pauseEntry("a", 0))
 	at(10, pausedEntry("a", 2), checkpointEntry("a", 2))
 	at(20, resumeEntry("a", 1))

@@ -89,7 +89,7 @@ func stepSequenceOf(r *api.JobRecord) job.Sequence {
 // the best ones and prunes the rest. If all trials have ended, it ends the
 // sweep and chooses the winner.
 func (c *FSM) advanceSweep(s *api.SweepRecord, nowUnixNanos int64) {
-	if len(trialsWithOutcome(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideEarly {
+	if len(trialsWithOutcome(s, api.Outcome_OUTCOME_PENDING)) > 0 && !c.Mutations.DecideSweepRungEarly {
 		return
 	}
 	waiting := rankTrials(s, api.Outcome_OUTCOME_WAITING)

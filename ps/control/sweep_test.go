@@ -31,7 +31,7 @@ func partEntry(id, metric string, first, n int) *api.Entry {
 
 func sweepFSM(entries ...*api.Entry) *FSM {
 	c := newFSM()
-	give(c, &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: "u", Version: Version}}})
+	give(c, &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: "u", Version: MaxLogVersion}}})
 	give(c, entries...)
 	return c
 }
@@ -84,8 +84,8 @@ func TestSweepIgnoresTiming(t *testing.T) {
 			skip.Case(t, metric == "accuracy")
 			property.Check(t, func(t *rapid.T) {
 				c := sweepFSM(partEntry("s", metric, 0, 6))
-				for len(c.Queue()) > 0 {
-					r := rapid.SampledFrom(c.Queue()).Draw(t, "next")
+				for len(c.QueuedJobs()) > 0 {
+					r := rapid.SampledFrom(c.QueuedJobs()).Draw(t, "next")
 					if id := r.Submit.Job; id == "s3" && r.Committed > 0 {
 						give(c, append(trialSteps(r, rapid.IntRange(0, 5).Draw(t, "committed"), 6), failEntry(id))...)
 					} else {
@@ -182,8 +182,8 @@ func TestSweepAndItsUsers(t *testing.T) {
 		t.Error(got)
 	}
 	give(c, pauseEntry("s1", 0), pauseEntry("s5", 0), cancelEntry("s6"), remove("s5", "s6"))
-	if len(c.Jobs()) != 6 || len(c.Queue()) != 3 {
-		t.Errorf("%d jobs, %d in the queue: want 6 and 3", len(c.Jobs()), len(c.Queue()))
+	if len(c.Jobs()) != 6 || len(c.QueuedJobs()) != 3 {
+		t.Errorf("%d jobs, %d in the queue: want 6 and 3", len(c.Jobs()), len(c.QueuedJobs()))
 	}
 	give(c, &api.Entry{Body: &api.Entry_SweepCancel{SweepCancel: &api.SweepCancel{Sweep: "s"}}}, remove("s1", "s2", "s4", "s5", "s6"))
 	if got := formatSweepTable(c.Sweep("s")); got != "cancelled 1, cancelled 1, cancelled 1, cancelled 1, stopped 1, cancelled 0, winner 0" {

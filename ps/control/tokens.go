@@ -8,20 +8,20 @@ import (
 	"convoy/internal/lists"
 )
 
-// Tokens returns the state with which the cluster admits new machines and
+// JoinTokenState returns the state with which the cluster admits new machines and
 // users: its certificate authority, its join tokens, and the TLS keys that it
 // has issued. It returns nil if join tokens are not enabled. The value is
 // immutable, so callers may keep it.
-func (c *FSM) Tokens() *api.TokenState {
+func (c *FSM) JoinTokenState() *api.TokenState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Tokens
 }
 
-// Restored reports whether the cluster was restored from a backup. Such a
+// RestoredFromBackup reports whether the cluster was restored from a backup. Such a
 // cluster has no records of the TLS keys that were issued after the backup was
 // made.
-func (c *FSM) Restored() bool {
+func (c *FSM) RestoredFromBackup() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.Restored
@@ -35,9 +35,9 @@ func (c *FSM) TokenRecordsLost() bool {
 	return c.state.TokenRecordsLost
 }
 
-// Owners returns the set of the user names that own at least one job or
+// OwnerNames returns the set of the user names that own at least one job or
 // hyperparameter sweep.
-func (c *FSM) Owners() map[string]bool {
+func (c *FSM) OwnerNames() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ownerNames()
@@ -55,10 +55,10 @@ func (c *FSM) ownerNames() map[string]bool {
 	return names
 }
 
-// Token returns the record of the join token with the given ID, or nil if there
+// FindToken returns the record of the join token with the given ID, or nil if there
 // is none. useCount is the number of TLS keys that have been issued with that
 // token.
-func Token(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
+func FindToken(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
 	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == tokenID }); i >= 0 {
 		record = s.Tokens[i]
 	}
@@ -70,9 +70,9 @@ func Token(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount
 	return record, useCount
 }
 
-// Key returns the record of the issued TLS key whose certificate has the given
+// FindKey returns the record of the issued TLS key whose certificate has the given
 // serial number, or nil if there is none.
-func Key(s *api.TokenState, serial []byte) *api.KeyRecord {
+func FindKey(s *api.TokenState, serial []byte) *api.KeyRecord {
 	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) })
 }
 
@@ -88,7 +88,7 @@ func (c *FSM) enableTokens(e *api.TokensEnable) {
 		next.Tokens, next.Keys = current.GetTokens(), slices.Clone(current.GetKeys())
 	}
 	for _, k := range e.Keys {
-		if Key(next, k.Serial) == nil {
+		if FindKey(next, k.Serial) == nil {
 			next.Keys = append(next.Keys, k)
 		}
 	}
@@ -99,7 +99,7 @@ func (c *FSM) enableTokens(e *api.TokensEnable) {
 // permanent: a later entry cannot make the token valid again.
 func (c *FSM) putToken(t *api.TokenRecord) {
 	current := c.state.Tokens
-	known, _ := Token(current, t.GetId())
+	known, _ := FindToken(current, t.GetId())
 	isDuplicate := known != nil && !t.GetRevoked()
 	if current == nil || t == nil || isDuplicate {
 		return
@@ -121,7 +121,7 @@ func (c *FSM) putToken(t *api.TokenRecord) {
 func (c *FSM) useToken(u *api.TokenUse) {
 	c.putToken(u.Token)
 	current := c.state.Tokens
-	t, used := Token(current, u.Token.GetId())
+	t, used := FindToken(current, u.Token.GetId())
 	usedUp := t.GetUses() > 0 && used >= t.GetUses()
 	tokenValid := t != nil && !t.Revoked && !usedUp
 	if !tokenValid || u.Key == nil || u.KeysBefore != uint64(len(current.Keys)) {

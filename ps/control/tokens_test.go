@@ -21,7 +21,7 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 	expect := func(want ...string) {
 		t.Helper()
 		var names []string
-		for _, k := range c.Tokens().GetKeys() {
+		for _, k := range c.JoinTokenState().GetKeys() {
 			names = append(names, k.Name)
 		}
 		if !slices.Equal(names, want) {
@@ -31,7 +31,7 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 	use(open, "too early", 0)
 	expect()
 	enable("first")
-	before := c.Tokens()
+	before := c.JoinTokenState()
 	use(twice, "a", 1)
 	use(twice, "named without knowing of a", 1)
 	use(twice, "b", 2)
@@ -55,13 +55,13 @@ func TestANewcomerGetsNoOwnersName(t *testing.T) {
 	c.sweeps.put(&api.SweepRecord{Sweep: "sweep", Owner: "bob"})
 	for _, name := range []string{"ada", "bob", "eve"} {
 		use := &api.TokenUse{Token: &api.TokenRecord{Id: "shared"}, Key: &api.KeyRecord{Name: name}, UnlessOwner: true}
-		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); RequiredLogVersion(e) != PeopleVersion {
+		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); RequiredLogVersion(e) != PersonalTokensLogVersion {
 			t.Errorf("the entry waits for version %d", RequiredLogVersion(e))
 		}
 		c.useToken(use)
 	}
 	c.useToken(&api.TokenUse{Token: &api.TokenRecord{Id: "personal"}, Key: &api.KeyRecord{Name: "ada"}, KeysBefore: 1})
-	if got := c.Tokens().Keys; len(got) != 2 || got[0].Name != "eve" || got[1].Name != "ada" {
+	if got := c.JoinTokenState().Keys; len(got) != 2 || got[0].Name != "eve" || got[1].Name != "ada" {
 		t.Errorf("keys %v, want those of eve and then ada", got)
 	}
 }
@@ -71,7 +71,7 @@ func TestRestoredRecordsBelongToTheirAuthority(t *testing.T) {
 		c := New(func(Change) {}, nil)
 		c.state.Tokens = &api.TokenState{Pin: []byte("old"), Tokens: []*api.TokenRecord{{Id: "t"}}, Keys: []*api.KeyRecord{{Name: "ada"}, {Name: "b", Former: true}}}
 		c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer"), Pin: []byte(pin)})
-		if got := c.Tokens(); [2]int{len(got.Tokens), len(got.Keys)} != want {
+		if got := c.JoinTokenState(); [2]int{len(got.Tokens), len(got.Keys)} != want {
 			t.Errorf("with the %s authority: %v, want %v tokens and keys", pin, got, want)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"convoy/internal/jobkeys"
 )
 
-// Version is the newest format version of the Raft log that this release
+// MaxLogVersion is the newest format version of the Raft log that this release
 // supports. A replica ignores entries and fields that it does not know, and its
 // FSM would diverge from then on. So a cluster raises its log version only when
 // all members support the new one.
@@ -27,24 +27,24 @@ import (
 //
 // A job key, layer or augmentation step that declares a later version
 // (job/log_version.go) raises this value automatically.
-var Version = max(FoldsVersion, jobkeys.NewestLogVersion())
+var MaxLogVersion = max(CrossValidationLogVersion, jobkeys.NewestLogVersion())
 
 const (
-	// TokensVersion is the first format version of the Raft log that supports
+	// JoinTokensLogVersion is the first format version of the Raft log that supports
 	// join tokens.
-	TokensVersion = 4
-	// PeopleVersion is the first format version of the Raft log that supports
+	JoinTokensLogVersion = 4
+	// PersonalTokensLogVersion is the first format version of the Raft log that supports
 	// personal tokens, which give one named user another TLS key. All releases
 	// that support this version include the records of tokens and keys in their
 	// backups.
-	PeopleVersion = 6
-	// FoldsVersion is the first format version of the Raft log that records the
+	PersonalTokensLogVersion = 6
+	// CrossValidationLogVersion is the first format version of the Raft log that records the
 	// results of cross-validations, and ties fold jobs to their parent job.
-	FoldsVersion = 8
-	// SummedVersion is the first format version of the Raft log in which every
+	CrossValidationLogVersion = 8
+	// LeaderFanInLimitLogVersion is the first format version of the Raft log in which every
 	// leader obeys api.Needs.Summed, a job's limit on the number of workers
 	// whose partial gradients the leader sums itself.
-	SummedVersion = 8
+	LeaderFanInLimitLogVersion = 8
 	// ModelCardFilesLogVersion is the first format version of the Raft log in
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
@@ -83,15 +83,15 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 	version := uint32(1)
 	switch {
 	case e.GetJobCrossValidated() != nil:
-		version = FoldsVersion
+		version = CrossValidationLogVersion
 	case e.GetTokenPut().GetName() != "", e.GetTokenUse().GetUnlessOwner():
-		version = PeopleVersion
+		version = PersonalTokensLogVersion
 	case e.GetDataCommit().GetPlace() != "":
 		version = 5
 		// The other kinds of token entries need no case, because they can only
 		// follow a TokensEnable entry.
 	case e.GetTokensEnable() != nil:
-		version = TokensVersion
+		version = JoinTokensLogVersion
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
 		version = 2
 	}

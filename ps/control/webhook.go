@@ -20,21 +20,21 @@ const maxPendingWebhookCalls = 2000
 // WebhookStatus says whether the webhook that reports ended jobs is enabled,
 // and which calls the leader still has to make.
 type WebhookStatus struct {
-	On           bool
+	Enabled      bool
 	PendingCalls int
-	// Next is the record of the oldest ended job that has not been reported to
+	// NextJobToReport is the record of the oldest ended job that has not been reported to
 	// the webhook, or nil if no call is pending.
-	Next *api.JobRecord
+	NextJobToReport *api.JobRecord
 }
 
-// Reports returns whether the webhook for ended jobs is enabled, the number of
+// WebhookStatus returns whether the webhook for ended jobs is enabled, the number of
 // pending calls, and the next job to report.
-func (c *FSM) Reports() WebhookStatus {
+func (c *FSM) WebhookStatus() WebhookStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := WebhookStatus{On: c.state.Webhook, PendingCalls: len(c.state.Unreported)}
+	r := WebhookStatus{Enabled: c.state.Webhook, PendingCalls: len(c.state.Unreported)}
 	if r.PendingCalls > 0 {
-		r.Next = c.state.Unreported[0]
+		r.NextJobToReport = c.state.Unreported[0]
 	}
 	return r
 }

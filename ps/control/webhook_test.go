@@ -16,7 +16,7 @@ func TestUnreportedEnds(t *testing.T) {
 	}
 	want := func(next string, pending int) {
 		t.Helper()
-		if r := c.Reports(); r.Next.GetSubmit().GetJob() != next || r.PendingCalls != pending {
+		if r := c.WebhookStatus(); r.NextJobToReport.GetSubmit().GetJob() != next || r.PendingCalls != pending {
 			t.Fatalf("%+v, want %d with %q first", r, pending, next)
 		}
 	}

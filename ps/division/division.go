@@ -60,11 +60,11 @@ type Worker struct {
 	// range of micro-batches, as workers of earlier releases do.
 	NeedsContiguousShare bool
 
-	// Link is the time that the worker's network link needs to transfer one
+	// SlowLinkSeconds is the time that the worker's network link needs to transfer one
 	// dense gradient. It is zero in each direction in which the link is as fast
 	// as the best link.
-	Link         TransferSeconds
-	Reachability Reachability
+	SlowLinkSeconds TransferSeconds
+	Reachability    Reachability
 	// OnLeaderHost is true if the worker runs on the same machine as the
 	// leader.
 	OnLeaderHost bool
@@ -73,12 +73,12 @@ type Worker struct {
 // A Share is the set of micro-batches that one worker computes in each step, as
 // blocks (aligned ranges of micro-batches) in ascending order.
 type Share struct {
-	Worker string
-	Blocks []tree.Node
+	WorkerID string
+	Blocks   []tree.Node
 }
 
-// Len returns the number of micro-batches in the worker's share.
-func (s Share) Len() (n int) {
+// MicroBatchCount returns the number of micro-batches in the worker's share.
+func (s Share) MicroBatchCount() (n int) {
 	for _, b := range s.Blocks {
 		n += b.High - b.Low
 	}
@@ -94,7 +94,7 @@ type Plan []Share
 // worker, or nil if the worker gets none.
 func (p Plan) BlocksOf(worker string) []tree.Node {
 	for _, s := range p {
-		if s.Worker == worker {
+		if s.WorkerID == worker {
 			return s.Blocks
 		}
 	}
@@ -113,14 +113,14 @@ func (p Plan) BlockCount() (n int) {
 // Equal reports whether both plans assign the same blocks of micro-batches to
 // the same workers.
 func (p Plan) Equal(q Plan) bool {
-	return slices.EqualFunc(p, q, func(a, b Share) bool { return a.Worker == b.Worker && slices.Equal(a.Blocks, b.Blocks) })
+	return slices.EqualFunc(p, q, func(a, b Share) bool { return a.WorkerID == b.WorkerID && slices.Equal(a.Blocks, b.Blocks) })
 }
 
 func (p Plan) String() string {
 	var shares []string
 	for _, s := range p {
-		text := s.Worker
-		for _, r := range Ranges(s.Blocks) {
+		text := s.WorkerID
+		for _, r := range MergeAdjacentBlocks(s.Blocks) {
 			text += fmt.Sprint(" ", r)
 		}
 		shares = append(shares, text)
@@ -128,10 +128,10 @@ func (p Plan) String() string {
 	return strings.Join(shares, ", ")
 }
 
-// Ranges merges adjacent blocks of micro-batches into contiguous ranges. The
+// MergeAdjacentBlocks merges adjacent blocks of micro-batches into contiguous ranges. The
 // blocks must be in ascending order. Unlike a block, a merged range need not be
 // aligned.
-func Ranges(blocks []tree.Node) (ranges []tree.Node) {
+func MergeAdjacentBlocks(blocks []tree.Node) (ranges []tree.Node) {
 	for _, b := range blocks {
 		if last := len(ranges) - 1; last >= 0 && ranges[last].High == b.Low {
 			ranges[last].High = b.High
@@ -145,31 +145,31 @@ func Ranges(blocks []tree.Node) (ranges []tree.Node) {
 // Batch describes the batch of one training step, whose micro-batches are
 // divided among workers, and the cost of sending the step's gradients.
 type Batch struct {
-	// MicroBatches is the number of micro-batches in the batch. It is a power
+	// MicroBatchCount is the number of micro-batches in the batch. It is a power
 	// of two.
-	MicroBatches int
-	// Unit is the smallest number of micro-batches that a worker can be given.
+	MicroBatchCount int
+	// MinMicroBatchesPerBlock is the smallest number of micro-batches that a worker can be given.
 	// Every worker's share is a multiple of this number.
-	Unit int
-	// PartialSeconds is the time that a worker needs to send one partial
+	MinMicroBatchesPerBlock int
+	// SendSecondsPerPartial is the time that a worker needs to send one partial
 	// gradient.
-	PartialSeconds float64
+	SendSecondsPerPartial float64
 
-	// FastLink is the time that the fastest worker's network link needs to
+	// FastestLinkSeconds is the time that the fastest worker's network link needs to
 	// transfer one dense gradient.
-	FastLink TransferSeconds
-	// LeaderLink is the time that the leader's network link needs to transfer
+	FastestLinkSeconds TransferSeconds
+	// LeaderLinkSeconds is the time that the leader's network link needs to transfer
 	// one dense gradient. It is zero in each direction in which that link is
 	// not slow.
-	LeaderLink TransferSeconds
-	// FactorRatio is the size of the whole batch's gradient factors, divided by
+	LeaderLinkSeconds TransferSeconds
+	// FactorToDenseSizeRatio is the size of the whole batch's gradient factors, divided by
 	// the size of the dense gradient. Factors are the per-example inputs and
 	// output gradients that large fully connected layers send instead of their
 	// weight gradient.
-	FactorRatio float64
-	// Replicas is the number of coordinators that receive each gradient,
+	FactorToDenseSizeRatio float64
+	// ReplicaCount is the number of coordinators that receive each gradient,
 	// including the leader.
-	Replicas int
+	ReplicaCount int
 }
 
 // EvenPlan divides the micro-batches among workers that are assumed to be
@@ -178,7 +178,7 @@ type Batch struct {
 // gradients: five workers get 2, 2, 4, 4 and 4 of 16 micro-batches. If there
 // are too many workers, the last ones get nothing.
 func (b Batch) EvenPlan(workers []Worker) Plan {
-	units := b.MicroBatches / b.Unit
+	units := b.MicroBatchCount / b.MinMicroBatchesPerBlock
 	workers = workers[:min(len(workers), units)]
 	counts := make([]int, len(workers))
 	for i := range counts {
@@ -194,15 +194,15 @@ func (b Batch) EvenPlan(workers []Worker) Plan {
 		slices.Sort(counts)
 	}
 	for i := range counts {
-		counts[i] *= b.Unit
+		counts[i] *= b.MinMicroBatchesPerBlock
 	}
 	return layOutBlocks(workers, counts)
 }
 
-// EvenShare returns the number of micro-batches in the largest share when the
+// MaxEvenShare returns the number of micro-batches in the largest share when the
 // batch is divided evenly among workerCount workers.
-func (b Batch) EvenShare(workerCount int) int {
-	return (b.MicroBatches/b.Unit + workerCount - 1) / workerCount * b.Unit
+func (b Batch) MaxEvenShare(workerCount int) int {
+	return (b.MicroBatchCount/b.MinMicroBatchesPerBlock + workerCount - 1) / workerCount * b.MinMicroBatchesPerBlock
 }
 
 func anyNeedsContiguousShare(workers []Worker) bool {
@@ -215,43 +215,43 @@ func anyNeedsContiguousShare(workers []Worker) bool {
 // rounded to fewer partial gradients if their traffic costs more than better
 // balance gains. A worker that would slow the step down gets nothing.
 func (b Batch) FastestPlan(workers []Worker) Plan {
-	unit := b.Unit
-	for b.MicroBatches/unit > maxSearchUnits && b.MicroBatches/(2*unit) >= minUnitsPerWorker*len(workers) {
+	unit := b.MinMicroBatchesPerBlock
+	for b.MicroBatchCount/unit > maxSearchUnits && b.MicroBatchCount/(2*unit) >= minUnitsPerWorker*len(workers) {
 		unit *= 2
 	}
 	costs, limit := make([][]float64, len(workers)), b.stepSecondsUpperBound(workers, unit)
 	for i, w := range workers {
-		for n := 0; n <= b.MicroBatches && float64(w.SecondsPerMicroBatch*float64(n)) <= limit; n += unit {
+		for n := 0; n <= b.MicroBatchCount && float64(w.SecondsPerMicroBatch*float64(n)) <= limit; n += unit {
 			costs[i] = append(costs[i], b.shareSeconds(w, n))
 		}
 	}
-	worst, _ := minCostSplit(costs, b.MicroBatches/unit, limit, func(worst, x float64) float64 { return max(worst, x) })
-	_, counts := minCostSplit(costs, b.MicroBatches/unit, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
+	worst, _ := minCostSplit(costs, b.MicroBatchCount/unit, limit, func(worst, x float64) float64 { return max(worst, x) })
+	_, counts := minCostSplit(costs, b.MicroBatchCount/unit, worst, func(sum, x float64) float64 { return sum + float64(x*x) })
 	for i := range counts {
 		counts[i] *= unit
 	}
 	return layOutBlocks(workers, counts)
 }
 
-// SamplingPlan gives the smallest possible share of micro-batches to each
+// SpeedSamplingPlan gives the smallest possible share of micro-batches to each
 // worker for which sampled returns true, which is enough to measure that
 // worker's speed. The other workers divide the remaining micro-batches, and
 // there must be at least one such worker.
-func (b Batch) SamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
-	counts, remaining := make([]int, len(workers)), b.MicroBatches
+func (b Batch) SpeedSamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
+	counts, remaining := make([]int, len(workers)), b.MicroBatchCount
 	var others []int
 	for i, w := range workers {
 		if !sampled(w) {
 			others = append(others, i)
-		} else if remaining > b.Unit || b.MicroBatches == remaining {
-			counts[i], remaining = b.Unit, remaining-b.Unit
+		} else if remaining > b.MinMicroBatchesPerBlock || b.MicroBatchCount == remaining {
+			counts[i], remaining = b.MinMicroBatchesPerBlock, remaining-b.MinMicroBatchesPerBlock
 		}
 	}
-	for ; remaining > 0; remaining -= b.Unit {
+	for ; remaining > 0; remaining -= b.MinMicroBatchesPerBlock {
 		next := slices.MinFunc(others, func(i, j int) int {
-			return cmp.Compare(b.SecondsWithLinkDelay(workers[i], counts[i]+b.Unit), b.SecondsWithLinkDelay(workers[j], counts[j]+b.Unit))
+			return cmp.Compare(b.SecondsWithLinkDelay(workers[i], counts[i]+b.MinMicroBatchesPerBlock), b.SecondsWithLinkDelay(workers[j], counts[j]+b.MinMicroBatchesPerBlock))
 		})
-		counts[next] += b.Unit
+		counts[next] += b.MinMicroBatchesPerBlock
 	}
 	return layOutBlocks(workers, counts)
 }
@@ -265,8 +265,8 @@ func (b Batch) stepSecondsUpperBound(workers []Worker, unit int) (seconds float6
 		rate += 1 / w.SecondsPerMicroBatch
 	}
 	for _, w := range workers {
-		share := int(float64(b.MicroBatches)/(w.SecondsPerMicroBatch*rate)) + unit
-		for n := unit; n <= min(share, b.MicroBatches); n += unit {
+		share := int(float64(b.MicroBatchCount)/(w.SecondsPerMicroBatch*rate)) + unit
+		for n := unit; n <= min(share, b.MicroBatchCount); n += unit {
 			seconds = max(seconds, b.shareSeconds(w, n))
 		}
 	}
@@ -281,7 +281,7 @@ func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
 		for _, n := range share.Blocks {
 			partials += w.minPartialCount(n.High - n.Low)
 		}
-		slowest = max(slowest, b.shareSecondsWithPartials(w, share.Len(), partials))
+		slowest = max(slowest, b.shareSecondsWithPartials(w, share.MicroBatchCount(), partials))
 	}
 	return slowest
 }
@@ -298,7 +298,7 @@ func (b Batch) shareSeconds(w Worker, microBatches int) float64 {
 // delay.
 func (b Batch) shareSecondsWithPartials(w Worker, microBatches, partials int) float64 {
 	compute, delay := float64(w.SecondsPerMicroBatch*float64(microBatches)), b.slowLinkDelay(w, partials)
-	return max(compute+float64(delay/2), compute/3+delay) + float64(b.PartialSeconds*float64(partials))
+	return max(compute+float64(delay/2), compute/3+delay) + float64(b.SendSecondsPerPartial*float64(partials))
 }
 
 // minPartialCount returns the smallest number of partial gradients in which the
@@ -370,9 +370,9 @@ func layOutBlocks(workers []Worker, microBatchCounts []int) Plan {
 // into the largest aligned ones, and drops empty shares.
 func normalizePlan(p Plan, workers []Worker) Plan {
 	for i := range p {
-		p[i].Worker = workers[i].ID
+		p[i].WorkerID = workers[i].ID
 		slices.SortFunc(p[i].Blocks, func(a, b tree.Node) int { return cmp.Compare(a.Low, b.Low) })
-		ranges := Ranges(p[i].Blocks)
+		ranges := MergeAdjacentBlocks(p[i].Blocks)
 		p[i].Blocks = nil
 		// Split each contiguous range into the same aligned blocks that the
 		// worker will derive from that range.

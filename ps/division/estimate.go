@@ -26,26 +26,26 @@ const (
 	Partitioned
 )
 
-// SlowLink reports whether the worker's network link is slower than the best
+// HasSlowLink reports whether the worker's network link is slower than the best
 // link in either direction.
-func (w Worker) SlowLink() bool { return w.Link != TransferSeconds{} }
+func (w Worker) HasSlowLink() bool { return w.SlowLinkSeconds != TransferSeconds{} }
 
 // effectiveLink returns the time that the worker's link needs to transfer one
 // dense gradient. For a direction that is not slow, it uses the time of the
 // fastest link.
 func (b Batch) effectiveLink(w Worker) TransferSeconds {
-	return TransferSeconds{max(w.Link.Up, b.FastLink.Up), max(w.Link.Down, b.FastLink.Down)}
+	return TransferSeconds{max(w.SlowLinkSeconds.Up, b.FastestLinkSeconds.Up), max(w.SlowLinkSeconds.Down, b.FastestLinkSeconds.Down)}
 }
 
 // slowLinkDelay returns how many seconds longer the worker w needs than a
 // worker with the fastest link, to send the given number of partial gradients
 // while it receives the summed gradient.
 func (b Batch) slowLinkDelay(w Worker, partials int) float64 {
-	if partials == 0 || !w.SlowLink() {
+	if partials == 0 || !w.HasSlowLink() {
 		return 0
 	}
 	link := b.effectiveLink(w)
-	return max((link.Up-b.FastLink.Up)*float64(partials), (link.Down-b.FastLink.Down)*(1+b.FactorRatio))
+	return max((link.Up-b.FastestLinkSeconds.Up)*float64(partials), (link.Down-b.FastestLinkSeconds.Down)*(1+b.FactorToDenseSizeRatio))
 }
 
 // SecondsWithLinkDelay returns the time that the worker w needs to compute some
@@ -55,14 +55,14 @@ func (b Batch) SecondsWithLinkDelay(w Worker, microBatches int) float64 {
 	return float64(w.SecondsPerMicroBatch*float64(microBatches)) + b.slowLinkDelay(w, 1)
 }
 
-// Load describes the traffic on the link of the worker w, if the worker
+// LinkLoadOf describes the traffic on the link of the worker w, if the worker
 // computes the given numbers of partial gradients and micro-batches. The result
 // excludes the traffic of the all-reduce chunks that the worker owns.
-func (b Batch) Load(w Worker, partials, microBatches int) Load {
-	load := Load{Nodes: partials, Rows: b.FactorRatio * float64(microBatches) / float64(b.MicroBatches), CannotOwnChunks: w.Reachability != Dialable}
-	if w.SlowLink() {
+func (b Batch) LinkLoadOf(w Worker, partials, microBatches int) LinkLoad {
+	load := LinkLoad{PartialGradientCount: partials, FactorToDenseSizeRatio: b.FactorToDenseSizeRatio * float64(microBatches) / float64(b.MicroBatchCount), CannotOwnChunks: w.Reachability != Dialable}
+	if w.HasSlowLink() {
 		link := b.effectiveLink(w)
-		load.ExtraTransferTimeRatio = TransferSeconds{link.Up/b.FastLink.Up - 1, link.Down/b.FastLink.Down - 1}
+		load.ExtraTransferTimeRatio = TransferSeconds{link.Up/b.FastestLinkSeconds.Up - 1, link.Down/b.FastestLinkSeconds.Down - 1}
 	}
 	return load
 }
@@ -70,7 +70,7 @@ func (b Batch) Load(w Worker, partials, microBatches int) Load {
 // LinkSlowdown returns the transfer time of the worker's link divided by that
 // of the fastest link, in the worse direction. It is 1 for a fast link.
 func (b Batch) LinkSlowdown(w Worker) float64 {
-	return max(b.effectiveLink(w).Up/b.FastLink.Up, b.effectiveLink(w).Down/b.FastLink.Down)
+	return max(b.effectiveLink(w).Up/b.FastestLinkSeconds.Up, b.effectiveLink(w).Down/b.FastestLinkSeconds.Down)
 }
 
 // canAllReduce reports whether the workers can run an all-reduce: there are at
@@ -86,7 +86,7 @@ func canAllReduce(workers []Worker) bool {
 // a fast link.
 func HasFewChunkOwners(workers []Worker) bool {
 	dialable := lists.Where(workers, func(w Worker) bool { return w.Reachability == Dialable })
-	fast := lists.Where(dialable, func(w Worker) bool { return !w.SlowLink() })
+	fast := lists.Where(dialable, func(w Worker) bool { return !w.HasSlowLink() })
 	return canAllReduce(workers) && len(dialable) < len(workers) && 2*len(fast) <= len(workers)
 }
 
@@ -109,23 +109,23 @@ type StepEstimate struct {
 func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 	leaderReduces = leaderReduces || !canAllReduce(workers)
 	p := b.FastestPlan(workers)
-	loads, computes := make([]Load, len(workers)), make([]float64, len(workers))
+	loads, computes := make([]LinkLoad, len(workers)), make([]float64, len(workers))
 	for i, w := range workers {
 		share := Share{Blocks: p.BlocksOf(w.ID)}
-		loads[i], computes[i] = b.Load(w, len(share.Blocks), share.Len()), float64(w.SecondsPerMicroBatch*float64(share.Len()))
+		loads[i], computes[i] = b.LinkLoadOf(w, len(share.Blocks), share.MicroBatchCount()), float64(w.SecondsPerMicroBatch*float64(share.MicroBatchCount()))
 	}
 	longest := slices.Max(computes)
 	if !slices.ContainsFunc(workers, func(w Worker) bool { return !w.OnLeaderHost }) {
 		return StepEstimate{p, longest, longest}
 	}
-	receivers, fractions := len(workers)-1+b.Replicas, make([]float64, len(workers))
+	receivers, fractions := len(workers)-1+b.ReplicaCount, make([]float64, len(workers))
 	if !leaderReduces {
-		fractions = OwnerFractions(OwnerWeights(loads, receivers), len(workers))
+		fractions = ChunkOwnerFractions(ChunkOwnerWeights(loads, receivers), len(workers))
 	}
 	var seconds float64
 	var leader TransferSeconds
 	for i, w := range workers {
-		up, down := loads[i].relativeTraffic(fractions[i], float64(p.BlockCount()), b.FactorRatio, float64(receivers))
+		up, down := loads[i].relativeTraffic(fractions[i], float64(p.BlockCount()), b.FactorToDenseSizeRatio, float64(receivers))
 		switch {
 		case leaderReduces && w.OnLeaderHost:
 			up, down = 0, 0
@@ -137,11 +137,11 @@ func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 		leader.Up, leader.Down = leader.Up+up, leader.Down+down
 		seconds = max(seconds, overlappedStepSeconds(computes[i], max(up*b.effectiveLink(w).Up, down*b.effectiveLink(w).Down)))
 	}
-	leader.Down += float64(float64(max(0, b.Replicas-1)) * (1 + b.FactorRatio))
+	leader.Down += float64(float64(max(0, b.ReplicaCount-1)) * (1 + b.FactorToDenseSizeRatio))
 	if !leaderReduces {
-		leader = TransferSeconds{Up: 1 + b.FactorRatio}
+		leader = TransferSeconds{Up: 1 + b.FactorToDenseSizeRatio}
 	}
-	transfer := max(leader.Up*max(b.FastLink.Up, b.LeaderLink.Down), leader.Down*max(b.FastLink.Down, b.LeaderLink.Up))
+	transfer := max(leader.Up*max(b.FastestLinkSeconds.Up, b.LeaderLinkSeconds.Down), leader.Down*max(b.FastestLinkSeconds.Down, b.LeaderLinkSeconds.Up))
 	return StepEstimate{p, max(seconds, overlappedStepSeconds(longest, transfer)), longest}
 }
 

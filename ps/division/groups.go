@@ -6,11 +6,11 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// Groups partitions blocks of micro-batches into the relay groups of a
+// PartitionIntoSubtrees partitions blocks of micro-batches into the relay groups of a
 // two-level all-reduce. It returns the largest subtrees of root, a node of the
 // reduction tree, that contain between 1 and maxBlocks of the blocks. The
 // blocks must be in ascending order and must not overlap.
-func Groups(root tree.Node, blocks []tree.Node, maxBlocks int) []tree.Node {
+func PartitionIntoSubtrees(root tree.Node, blocks []tree.Node, maxBlocks int) []tree.Node {
 	switch {
 	case len(blocks) == 0:
 		return nil
@@ -19,5 +19,5 @@ func Groups(root tree.Node, blocks []tree.Node, maxBlocks int) []tree.Node {
 	}
 	left, right := root.Children()
 	cut, _ := slices.BinarySearchFunc(blocks, right.Low, func(n tree.Node, low int) int { return n.Low - low })
-	return append(Groups(left, blocks[:cut], maxBlocks), Groups(right, blocks[cut:], maxBlocks)...)
+	return append(PartitionIntoSubtrees(left, blocks[:cut], maxBlocks), PartitionIntoSubtrees(right, blocks[cut:], maxBlocks)...)
 }

@@ -10,17 +10,17 @@ import (
 // resolution of 0.1 %.
 const totalOwnerWeight = 1000
 
-// Load describes how much gradient data one worker produces in a step, and how
+// LinkLoad describes how much gradient data one worker produces in a step, and how
 // fast the worker's link is. It determines how much of an all-reduce the worker
 // should sum.
-type Load struct {
-	// Nodes is the number of partial gradients that the worker computes in a
+type LinkLoad struct {
+	// PartialGradientCount is the number of partial gradients that the worker computes in a
 	// step.
-	Nodes int
-	// Rows is the size of the worker's gradient factors (the per-example inputs
+	PartialGradientCount int
+	// FactorToDenseSizeRatio is the size of the worker's gradient factors (the per-example inputs
 	// and output gradients of large fully connected layers), divided by the
 	// size of the dense gradient.
-	Rows float64
+	FactorToDenseSizeRatio float64
 	// ExtraTransferTimeRatio is the extra transfer time of the worker's link, as a
 	// multiple of the fastest link's time. Zero means equally fast, and 1 means
 	// that a transfer takes twice as long.
@@ -34,16 +34,16 @@ type Load struct {
 // all-reduce, in multiples of the dense gradient's size, if the worker sums
 // ownedFraction of the gradient. totalPartials and totalFactorSize are the
 // totals over all workers.
-func (l Load) relativeTraffic(ownedFraction, totalPartials, totalFactorSize, receivers float64) (up, down float64) {
-	k := float64(l.Nodes)
-	up = k + l.Rows
+func (l LinkLoad) relativeTraffic(ownedFraction, totalPartials, totalFactorSize, receivers float64) (up, down float64) {
+	k := float64(l.PartialGradientCount)
+	up = k + l.FactorToDenseSizeRatio
 	if ownedFraction > 0 {
-		up = float64(k*(1-ownedFraction)) + float64((ownedFraction+l.Rows)*receivers)
+		up = float64(k*(1-ownedFraction)) + float64((ownedFraction+l.FactorToDenseSizeRatio)*receivers)
 	}
-	return up, float64((totalPartials-k)*ownedFraction) + 1 - ownedFraction + totalFactorSize - l.Rows
+	return up, float64((totalPartials-k)*ownedFraction) + 1 - ownedFraction + totalFactorSize - l.FactorToDenseSizeRatio
 }
 
-// OwnerWeights returns the relative share of the gradient that each chunk owner
+// ChunkOwnerWeights returns the relative share of the gradient that each chunk owner
 // should sum in an all-reduce, so that the busiest link takes the least time.
 // It returns nil if all owners have the same load, which means equal shares.
 // receiverCount is the number of other processes that receive the gradient. At
@@ -53,13 +53,13 @@ func (l Load) relativeTraffic(ownedFraction, totalPartials, totalFactorSize, rec
 // the fraction f that computes k of all K partial gradients sends k(1−f) to the
 // other owners, and sends f and its own factors to each receiver. It receives
 // (K−k)f, and the rest of the summed gradient.
-func OwnerWeights(owners []Load, receiverCount int) []uint32 {
-	if !slices.ContainsFunc(owners, func(s Load) bool { return s != owners[0] }) {
+func ChunkOwnerWeights(owners []LinkLoad, receiverCount int) []uint32 {
+	if !slices.ContainsFunc(owners, func(s LinkLoad) bool { return s != owners[0] }) {
 		return nil
 	}
 	var allPartials, allFactors, slower float64
 	for _, s := range owners {
-		allPartials, allFactors = allPartials+float64(s.Nodes), allFactors+s.Rows
+		allPartials, allFactors = allPartials+float64(s.PartialGradientCount), allFactors+s.FactorToDenseSizeRatio
 		slower = max(slower, s.ExtraTransferTimeRatio.Up, s.ExtraTransferTimeRatio.Down)
 	}
 	fractions, r := make([]float64, len(owners)), float64(receiverCount)
@@ -71,8 +71,8 @@ func OwnerWeights(owners []Load, receiverCount int) []uint32 {
 			if s.CannotOwnChunks {
 				continue
 			}
-			k := float64(s.Nodes)
-			fractions[i] = min(maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Up), k+float64(s.Rows*r), r-k), maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Down), 1+allFactors-s.Rows, allPartials-k-1))
+			k := float64(s.PartialGradientCount)
+			fractions[i] = min(maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Up), k+float64(s.FactorToDenseSizeRatio*r), r-k), maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Down), 1+allFactors-s.FactorToDenseSizeRatio, allPartials-k-1))
 			sum += fractions[i]
 		}
 		return sum
@@ -105,10 +105,10 @@ func maxFractionWithin(limit, base, slope float64) float64 {
 	return max(0, (limit-base)/slope)
 }
 
-// OwnerFractions converts the weights of an all-reduce's chunk owners to the
+// ChunkOwnerFractions converts the weights of an all-reduce's chunk owners to the
 // fraction of the gradient that each owner sums. Nil weights mean equal
 // fractions for ownerCount owners.
-func OwnerFractions(weights []uint32, ownerCount int) []float64 {
+func ChunkOwnerFractions(weights []uint32, ownerCount int) []float64 {
 	if weights == nil {
 		weights = slices.Repeat([]uint32{1}, ownerCount)
 	}

@@ -6,11 +6,11 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// RepairPlan reassigns the micro-batches of lost workers in the middle of a
+// ReassignLostBlocks reassigns the micro-batches of lost workers in the middle of a
 // step that has begun under originalPlan. The remaining workers keep their own
 // micro-batches, so none of their work is wasted. Each orphaned micro-batch
 // goes to the worker that would finish it first.
-func (b Batch) RepairPlan(originalPlan Plan, workers []Worker) Plan {
+func (b Batch) ReassignLostBlocks(originalPlan Plan, workers []Worker) Plan {
 	if anyNeedsContiguousShare(workers) {
 		return b.EvenPlan(workers)
 	}
@@ -20,14 +20,16 @@ func (b Batch) RepairPlan(originalPlan Plan, workers []Worker) Plan {
 	}
 	var orphaned []tree.Node
 	for _, s := range originalPlan {
-		if slices.ContainsFunc(workers, func(w Worker) bool { return w.ID == s.Worker }) {
+		if slices.ContainsFunc(workers, func(w Worker) bool { return w.ID == s.WorkerID }) {
 			continue
 		}
 		for _, n := range s.Blocks {
-			orphaned = append(orphaned, tree.CoverUpTo(n.Low, n.High, b.Unit)...)
+			orphaned = append(orphaned, tree.CoverUpTo(n.Low, n.High, b.MinMicroBatchesPerBlock)...)
 		}
 	}
-	finishTime := func(i int) float64 { return workers[i].SecondsPerMicroBatch * float64(p[i].Len()+(counts[i]+1)*b.Unit) }
+	finishTime := func(i int) float64 {
+		return workers[i].SecondsPerMicroBatch * float64(p[i].MicroBatchCount()+(counts[i]+1)*b.MinMicroBatchesPerBlock)
+	}
 	for range orphaned {
 		first := 0
 		for i := range workers {

@@ -31,23 +31,23 @@ const (
 // allocatorInput describes the live workers and the given jobs in the form that
 // package allocator needs to divide the workers among the jobs.
 func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator.Cluster {
-	c := allocator.Cluster{ReplicaMemory: d.replicaMemoryBytes, Mutations: d.cfg.mutations.allocator}
+	c := allocator.Cluster{ReplicaMemoryLimitBytes: d.replicaMemoryBytes, Mutations: d.cfg.mutations.allocator}
 	for id := range sortedKeys(d.workers) {
 		if d.isWorkerSilentFor(id, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkers {
 			continue
 		}
 		own := d.describeWorker(id)
 		if m := d.machineByWorker[id]; m != nil {
-			ranges, _ := m.Assigned(id)
-			own.Job, own.Spare = m.job.ID, len(ranges) == 0
+			ranges, _ := m.AssignedMicroBatches(id)
+			own.CurrentJobID, own.IsSpare = m.job.ID, len(ranges) == 0
 		}
 		c.Workers = append(c.Workers, own)
 	}
 	for id := range sortedKeys(records) {
 		r := records[id]
 		j := describeJob(r, d.cfg.Machine(id))
-		j.QueuePosition, j.Memory = d.queue.positionOf(r), int64(control.ReplicaMemory(r, uint64(d.replicaMemoryBytes)))
-		j.ExcludedWorkers = d.excludedWorkers(r)
+		j.QueuePosition, j.ReplicaMemoryBytes = d.queue.positionOf(r), int64(control.JobMemoryPerReplica(r, uint64(d.replicaMemoryBytes)))
+		j.ExcludedWorkerIDs = d.excludedWorkers(r)
 		c.Jobs = append(c.Jobs, j)
 	}
 	return c
@@ -59,15 +59,15 @@ func (d *Dispatcher) describeWorker(id string) allocator.Worker {
 	w := d.workers[id]
 	_, quarantined := d.cfg.Quarantined.Has(id, w)
 	return allocator.Worker{
-		ID: id, Memory: int64(w.Heartbeat.Memory), Unfit: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
-		Speed: d.cfg.Profiles.relativeSpeed(d.out.Now, id, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, id), Bandwidth: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, id),
+		ID: id, MemoryBytes: int64(w.Heartbeat.Memory), UnfitForAnyJob: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
+		RelativeSpeed: d.cfg.Profiles.relativeSpeed(d.out.Now, id, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, id), LinkBytesPerSecond: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, id),
 	}
 }
 
 // hasStepsToCompute reports whether an active job still needs workers. It is
 // false once the job is pausing or has published its last step.
 func (d *Dispatcher) hasStepsToCompute(r *api.JobRecord) bool {
-	return !describeJob(r, d.cfg.Machine(r.Submit.Job)).Leaving
+	return !describeJob(r, d.cfg.Machine(r.Submit.Job)).Deactivating
 }
 
 // describeJob tells the allocator how many workers a job needs and how many it
@@ -76,8 +76,8 @@ func (d *Dispatcher) hasStepsToCompute(r *api.JobRecord) bool {
 func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	s := r.Submit
 	j := allocator.Job{
-		ID: s.Job, Owner: s.Owner, Sweep: s.Sweep, Priority: int(s.Priority), Active: r.Active, Leaving: control.PausePending(r),
-		MinWorkers: 1, InitialWorkers: minActiveWorkers(s), UsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), ComputeFraction: 1, WorkerMemory: int64(s.Needs.GetWorker()),
+		ID: s.Job, Owner: s.Owner, SweepID: s.Sweep, Priority: int(s.Priority), Active: r.Active, Deactivating: control.PausePending(r),
+		MinWorkers: 1, InitialWorkerCount: minActiveWorkers(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
 	}
 	if r.Committed == 0 {
 		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
@@ -87,19 +87,19 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	}
 	if s.WorkersMax > 0 {
 		j.MaxWorkers = int(s.WorkersMax)
-		j.InitialWorkers, j.UsefulWorkers = min(j.InitialWorkers, j.MaxWorkers), min(j.UsefulWorkers, j.MaxWorkers)
+		j.InitialWorkerCount, j.MaxUsefulWorkers = min(j.InitialWorkerCount, j.MaxWorkers), min(j.MaxUsefulWorkers, j.MaxWorkers)
 	}
 	switch {
 	case m == nil || m.leader == nil || !m.leader.recovery.done:
-		if j.Leaving {
-			j.UsefulWorkers = 0
+		if j.Deactivating {
+			j.MaxUsefulWorkers = 0
 		}
 	case m.leader.isDrainingForPause() || !m.hasNextStep():
-		j.Leaving, j.UsefulWorkers = true, 0
+		j.Deactivating, j.MaxUsefulWorkers = true, 0
 	default:
 		schedule := &m.leader.scheduler
-		step := schedule.selector.Baseline()
-		j.UsefulWorkers, j.ComputeFraction = min(j.UsefulWorkers, schedule.usefulWorkerCount()), step.ComputeFraction()
+		step := schedule.selector.BaselineStepTiming()
+		j.MaxUsefulWorkers, j.ComputeFraction = min(j.MaxUsefulWorkers, schedule.usefulWorkerCount()), step.ComputeFraction()
 		if step.Compute > 0 {
 			j.BytesPerComputeSecond, j.LongRunning = schedule.denseGradientBytes(m.trainState.Step())/step.Compute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
 			j.WantsSecondWorker = schedule.wantsSecondWorker()

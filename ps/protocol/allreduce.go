@@ -56,12 +56,12 @@ func (l *leader) planReduction(step int) {
 // chooseExchange returns the layout of the all-reduce for the scheduler's plan from a step on, or nil if
 // the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
 func (l *leader) chooseExchange(step int) *api.Exchange {
-	s, form := &l.scheduler, l.machine.trainState.Forms().ForStep(step)
+	s, form := &l.scheduler, l.machine.trainState.GradientForms().ForStep(step)
 	s.leaderMustSum = l.reduction.policy.audited || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
 	return l.reduction.planExchange(reductionRequest{
 		step: step, committedSteps: int(l.machine.record.Committed), gradientLayout: form,
 		assigned: s.plan.assigned, sampledWorkers: s.plan.sampledWorkers,
-		workersLimited: s.maxLeaderSumWorkers > 0, preferLeader: s.selector.PrefersLeaderSums(),
+		workersLimited: s.maxLeaderSumWorkers > 0, preferLeader: s.selector.PrefersLeaderReduce(),
 	})
 }
 
@@ -84,7 +84,7 @@ func (l *leader) replanReduction() {
 // that the leader has accepted.
 func (l *leader) dropReducedChunks() {
 	if !l.machine.cfg.mutations.keepStaleReducedChunks {
-		l.machine.trainState.DropParts()
+		l.machine.trainState.DropReducedChunks()
 	}
 }
 
@@ -106,7 +106,7 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 	case !l.scheduler.plan.isChunkOwner(msg.From):
 		return bus.WrongSender
 	}
-	err := l.machine.trainState.AddPart(p, msg.Data)
+	err := l.machine.trainState.AddReducedChunk(p, msg.Data)
 	if err == nil {
 		l.liveness.recordChunkProgress(l.machine.workers[msg.From])
 	}
@@ -132,12 +132,12 @@ func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contrib
 		l.dropReducedChunks()
 		return nil
 	}
-	g := ts.TakeParts()
+	g := ts.TakeReducedGradient()
 	if g == nil {
 		l.retryIfStalled()
 		return nil
 	}
-	if !optim.Finite(ts.Form(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
+	if !optim.Finite(ts.GradientForm(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
 		// A worker may have added wrongly, so the leader sums this step's
 		// gradients itself.
 		l.reduction.leaderSumsBeforeStep = ts.Step() + 1
@@ -146,7 +146,7 @@ func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contrib
 	}
 	l.reduction.suspensionBackoff = 0
 	l.scheduler.observeAllReduceTime(l.machine.out.Now - l.lastProgressAt)
-	g.Row = ts.NewRow(g.Data, total.lossAndCounts)
+	g.LedgerRow = ts.NewLedgerRow(g.Data, total.lossAndCounts)
 	return g
 }
 
@@ -168,7 +168,7 @@ func (l *leader) plannedAllReduceInputs() (all []contribution) {
 // stalls twice, the leader suspends all-reduce and sums the gradients itself
 // for a while.
 func (l *leader) retryIfStalled() {
-	if !l.liveness.noTrafficFor(wire.StallTimeout) || !l.liveness.timedOut(l.scheduler.plan.revisedAt, wire.StallTimeout) || l.machine.cfg.mutations.skipAllReduceRetry {
+	if !l.liveness.noTrafficFor(wire.DirectConnectionStallTimeout) || !l.liveness.timedOut(l.scheduler.plan.revisedAt, wire.DirectConnectionStallTimeout) || l.machine.cfg.mutations.skipAllReduceRetry {
 		return
 	}
 	if l.results.allReduceStalled {
@@ -206,7 +206,7 @@ func (m *Machine) updateDirectConnections() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
-	if !m.trainState.Forms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
+	if !m.trainState.GradientForms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
 	if m.leader != nil {

@@ -81,7 +81,7 @@ type bandwidthProber struct {
 	// resultsExpireAt is when the last scan's results become too old, so that
 	// the links should be scanned again.
 	resultsExpireAt time.Duration
-	budget          selection.Budget
+	budget          selection.MeasurementBudget
 
 	isDelayingStep bool
 	delayStartedAt time.Duration
@@ -220,8 +220,8 @@ func (p *bandwidthProber) tick(job probedJob) {
 // One worker on each host sends and receives the probes.
 func (p *bandwidthProber) beginScan(job probedJob, step finishedStep) {
 	direct := false
-	hosts, ids := []bandwidth.Host{bandwidth.LeaderHost: {}}, []string{bandwidth.LeaderHost: ""}
-	p.scanHosts = []string{bandwidth.LeaderHost: leaderHostName}
+	hosts, ids := []bandwidth.Host{bandwidth.LeaderHostIndex: {}}, []string{bandwidth.LeaderHostIndex: ""}
+	p.scanHosts = []string{bandwidth.LeaderHostIndex: leaderHostName}
 	for id := range sortedKeys(p.workers) {
 		if host := p.links.hostOf(id); p.workers[id].hasLoadedJob() && job.canProbe(id) && !slices.Contains(p.scanHosts, host) {
 			target := job.probeTarget(id)
@@ -235,21 +235,21 @@ func (p *bandwidthProber) beginScan(job probedJob, step finishedStep) {
 }
 
 func slowerDirectionRate(l bandwidth.Link) float64 {
-	return min(l.Rate(bandwidth.Up), l.Rate(bandwidth.Down))
+	return min(l.RateForPlanning(bandwidth.Uplink), l.RateForPlanning(bandwidth.Downlink))
 }
 
 // advanceScan starts the next probes of the bandwidth scan. If none are left,
 // it ends the scan and stores the results.
 func (p *bandwidthProber) advanceScan(job probedJob) {
 	var probes []bandwidth.Probe
-	if probes, p.needsIdleLinks = p.scan.Next(); len(probes) > 0 {
+	if probes, p.needsIdleLinks = p.scan.NextProbes(); len(probes) > 0 {
 		p.probes.start(probes)
 		return
 	}
 	found := map[string]bandwidth.Link{}
 	for i, host := range p.scanHosts {
 		link := p.scan.Link(i)
-		link.ToleratedSecondsPerByte = p.toleratedSecondsPerByte
+		link.ToleratedExtraSecondsPerByte = p.toleratedSecondsPerByte
 		found[host] = link
 	}
 	p.scan, p.resultsExpireAt, p.accumulatedSlowdown, p.probes.directPeers = nil, p.out.Now+max(minRescanInterval, minStepsBetweenScans*job.lastStepTime()), 0, nil
@@ -262,7 +262,7 @@ func (p *bandwidthProber) advanceScan(job probedJob) {
 func (p *bandwidthProber) storeScanResults(job probedJob, found map[string]bandwidth.Link) {
 	for id := range p.workers {
 		host, before := p.links.hostOf(id), p.links.linkOf(id)
-		if before.Slow() {
+		if before.IsSlow() {
 			found[host] = found[host].WithFallback(before)
 		}
 		// Scanning a slow link uses up much of the budget. Allow another scan
@@ -271,10 +271,10 @@ func (p *bandwidthProber) storeScanResults(job probedJob, found map[string]bandw
 			p.budget.MakeAvailableBy(p.out.Now + minRescanInterval)
 		}
 	}
-	if !maps.EqualFunc(found, p.links.byHost, bandwidth.Link.Resembles) {
+	if !maps.EqualFunc(found, p.links.byHost, bandwidth.Link.EqualWithinNoise) {
 		for id := range sortedKeys(p.workers) {
-			if link := found[p.links.hostOf(id)]; link.Slow() && !link.Resembles(p.links.linkOf(id)) {
-				p.out.Log(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.Rates, link.FastLinkRates)
+			if link := found[p.links.hostOf(id)]; link.IsSlow() && !link.EqualWithinNoise(p.links.linkOf(id)) {
+				p.out.Log(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.MeasuredRates, link.FastLinkRates)
 			}
 		}
 		p.links.byHost = found

@@ -39,13 +39,13 @@ type bandwidthProbes struct {
 	// lastBurstID is the sequence number of the most recent burst. It matches
 	// responses to requests.
 	lastBurstID uint64
-	timer       wire.BurstTimer
+	timer       wire.BandwidthProbeTimer
 
 	scan *bandwidth.Scan
 	// workerIDByHost has, for each host index of the scan, the worker that
 	// sends and receives that host's probes. It is "" for the leader's host.
 	workerIDByHost []string
-	initialBurst   bandwidth.Burst
+	initialBurst   bandwidth.ProbeSize
 	inFlight       []*activeProbe
 	// directPeers are the workers that the leader has dialled for the probes of
 	// the current scan.
@@ -63,7 +63,7 @@ type probeMonitor interface {
 // Its burst of messages grows until it takes long enough to be timed.
 type activeProbe struct {
 	bandwidth.Probe
-	burst                bandwidth.Burst
+	burst                bandwidth.ProbeSize
 	usesDirectConnection bool
 	burstID              uint64
 	sentAt               time.Duration
@@ -73,14 +73,14 @@ type activeProbe struct {
 }
 
 func (b *bandwidthProbes) setScan(scan *bandwidth.Scan, workers []string, messageFloats int) {
-	b.scan, b.workerIDByHost, b.initialBurst = scan, workers, bandwidth.FirstBurst(messageFloats)
+	b.scan, b.workerIDByHost, b.initialBurst = scan, workers, bandwidth.InitialProbeSize(messageFloats)
 }
 
 func (b *bandwidthProbes) anyInFlight() bool { return len(b.inFlight) > 0 }
 
 func (b *bandwidthProbes) start(probes []bandwidth.Probe) {
 	for _, p := range probes {
-		f := &activeProbe{Probe: p, burst: b.initialBurst, usesDirectConnection: b.scan.Direct(p), sentAt: b.out.Now}
+		f := &activeProbe{Probe: p, burst: b.initialBurst, usesDirectConnection: b.scan.UsesDirectConnection(p), sentAt: b.out.Now}
 		b.inFlight = append(b.inFlight, f)
 		b.sendNewBurst(f)
 	}
@@ -89,10 +89,10 @@ func (b *bandwidthProbes) start(probes []bandwidth.Probe) {
 // peerOfHost returns the process that represents a host in the bandwidth scan.
 // The peer's ID is the process's inbox subject.
 func (b *bandwidthProbes) peerOfHost(host int) *api.Peer {
-	if host == bandwidth.LeaderHost {
-		return &api.Peer{Id: bus.ReplicaInbox(b.out.Cluster, b.out.From)}
+	if host == bandwidth.LeaderHostIndex {
+		return &api.Peer{Id: bus.ReplicaInbox(b.out.ClusterID, b.out.SenderID)}
 	}
-	p := &api.Peer{Id: bus.WorkerInbox(b.out.Cluster, b.workerIDByHost[host])}
+	p := &api.Peer{Id: bus.WorkerInbox(b.out.ClusterID, b.workerIDByHost[host])}
 	if w := b.workers[b.workerIDByHost[host]]; w != nil {
 		p.Address = w.Heartbeat.Address
 	}
@@ -103,8 +103,8 @@ func (b *bandwidthProbes) peerOfHost(host int) *api.Peer {
 // with the process on peerHost.
 func (b *bandwidthProbes) connectHosts(host, peerHost int) {
 	other := b.peerOfHost(peerHost)
-	if host != bandwidth.LeaderHost {
-		b.out.SendBurstControl(b.peerOfHost(host).Id, &api.Gauge{Peer: other})
+	if host != bandwidth.LeaderHostIndex {
+		b.out.SendProbeControl(b.peerOfHost(host).Id, &api.Gauge{Peer: other})
 		return
 	}
 	if peer := (mesh.Peer{Name: other.Id, Address: other.Address}); !slices.Contains(b.directPeers, peer) {
@@ -116,7 +116,7 @@ func (b *bandwidthProbes) connectHosts(host, peerHost int) {
 func (b *bandwidthProbes) sendNewBurst(f *activeProbe) {
 	b.lastBurstID++
 	f.burstID = b.lastBurstID
-	b.requestBurst(f, f.burst.Messages)
+	b.requestBurst(f, f.burst.MessageCount)
 }
 
 // requestBurst makes the sending host of a probe transmit a burst of the given
@@ -124,49 +124,51 @@ func (b *bandwidthProbes) sendNewBurst(f *activeProbe) {
 func (b *bandwidthProbes) requestBurst(f *activeProbe, messages int) {
 	f.echoedAt = b.out.Now
 	if f.usesDirectConnection && f.burst == b.initialBurst {
-		b.connectHosts(f.Hosts[bandwidth.Down], f.Hosts[bandwidth.Up])
-		b.connectHosts(f.Hosts[bandwidth.Up], f.Hosts[bandwidth.Down])
+		b.connectHosts(f.EndpointHosts[bandwidth.Downlink], f.EndpointHosts[bandwidth.Uplink])
+		b.connectHosts(f.EndpointHosts[bandwidth.Uplink], f.EndpointHosts[bandwidth.Downlink])
 	}
 	request := &api.Gauge{
 		Train: f.burstID, Last: true, Step: uint64(b.currentStep()),
-		Floats: uint32(messages * f.burst.Floats), MessageFloats: uint32(f.burst.Floats),
+		Floats: uint32(messages * f.burst.FloatsPerMessage), MessageFloats: uint32(f.burst.FloatsPerMessage),
 	}
-	from, to := f.Hosts[bandwidth.Up], b.peerOfHost(f.Hosts[bandwidth.Down])
+	from, to := f.EndpointHosts[bandwidth.Uplink], b.peerOfHost(f.EndpointHosts[bandwidth.Downlink])
 	if f.usesDirectConnection {
 		request.Peer = to
 	}
-	if from == bandwidth.LeaderHost {
-		b.out.SendBurst(to.Id, request)
+	if from == bandwidth.LeaderHostIndex {
+		b.out.SendProbeTraffic(to.Id, request)
 	} else {
-		b.out.SendBurstControl(b.peerOfHost(from).Id, request)
+		b.out.SendProbeControl(b.peerOfHost(from).Id, request)
 	}
 }
 
 // handleProbeMessage handles one message of a burst that the leader itself
 // receives and times, or a worker's report of the time that a burst took.
 func (b *bandwidthProbes) handleProbeMessage(msg bus.Message, g *api.Gauge) {
-	end := bandwidth.Down
+	end := bandwidth.Downlink
 	if g.Messages > 0 {
-		end = bandwidth.Up
+		end = bandwidth.Uplink
 	}
-	i := slices.IndexFunc(b.inFlight, func(f *activeProbe) bool { return f.burstID == g.Train && b.workerIDByHost[f.Hosts[end]] == msg.From })
+	i := slices.IndexFunc(b.inFlight, func(f *activeProbe) bool {
+		return f.burstID == g.Train && b.workerIDByHost[f.EndpointHosts[end]] == msg.From
+	})
 	if i < 0 {
 		return
 	}
 	b.liveness.recordChunkProgress(nil)
 	if g.Messages > 0 {
-		g = b.timer.Add(b.out.Now, msg)
+		g = b.timer.ObserveMessage(b.out.Now, msg)
 	}
 	switch f, gap := b.inFlight[i], time.Duration(min(g.GetGapNanos(), uint64(burstTimeout))); {
 	case g == nil:
 	case gap == 0:
 		b.sendNewBurst(f)
-	case f.burst.Grow(f.Probe, gap):
+	case f.burst.GrowIfTooShort(f.Probe, gap):
 		f.sentAt = b.out.Now
 		b.sendNewBurst(f)
 	default:
-		f.Long = f.Long || f.burst.Long(gap)
-		b.scan.Add(f.Probe, f.burst.Rate(gap))
+		f.LongDuration = f.LongDuration || f.burst.QualifiesAsLongProbe(gap)
+		b.scan.RecordResult(f.Probe, f.burst.BytesPerSecond(gap))
 		b.inFlight = slices.Delete(b.inFlight, i, i+1)
 	}
 }
@@ -178,14 +180,14 @@ func (b *bandwidthProbes) handleProbeMessage(msg bus.Message, g *api.Gauge) {
 // slow link.
 func (b *bandwidthProbes) tick(stepTime time.Duration) {
 	b.inFlight = slices.DeleteFunc(b.inFlight, func(f *activeProbe) bool {
-		lost := slices.ContainsFunc(f.Hosts[:], b.isHostLost)
+		lost := slices.ContainsFunc(f.EndpointHosts[:], b.isHostLost)
 		waited := b.out.Now - f.sentAt
 		queued := f.burst == b.initialBurst && waited < burstTimeout+stepTime && !b.liveness.noTrafficFor(burstTimeout/2)
 		overdue := waited > burstTimeout && !queued
 		if overdue && f.burst != b.initialBurst {
-			b.scan.Add(f.Probe, f.burst.Rate(burstTimeout/time.Duration(f.burst.Messages)))
+			b.scan.RecordResult(f.Probe, f.burst.BytesPerSecond(burstTimeout/time.Duration(f.burst.MessageCount)))
 		} else if lost || overdue {
-			b.scan.Fail(f.Probe)
+			b.scan.RecordFailure(f.Probe)
 		} else if b.out.Now-f.echoedAt >= burstEchoInterval {
 			b.requestBurst(f, 0)
 		}
@@ -196,7 +198,7 @@ func (b *bandwidthProbes) tick(stepTime time.Duration) {
 // isHostLost reports whether the worker that represents a host in the bandwidth
 // scan has left the job or failed.
 func (b *bandwidthProbes) isHostLost(host int) bool {
-	if host == bandwidth.LeaderHost {
+	if host == bandwidth.LeaderHostIndex {
 		return false
 	}
 	w := b.workers[b.workerIDByHost[host]]

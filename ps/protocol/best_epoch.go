@@ -17,7 +17,7 @@ func (m *Machine) currentStanding() (s *api.Standing, complete bool) {
 	if m.cfg.mutations.ignoreUncommittedEvaluations {
 		return s, true
 	}
-	for _, row := range m.trainState.UncommittedRows() {
+	for _, row := range m.trainState.UncommittedLedgerRows() {
 		if row.Step == next {
 			s, next = ledger.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
 		}
@@ -27,17 +27,17 @@ func (m *Machine) currentStanding() (s *api.Standing, complete bool) {
 
 // stepSequence returns the job's schedule of training and evaluation steps,
 // shortened if early stopping has been decided.
-func (m *Machine) stepSequence() job.Sequence { return m.trainState.Job().Sequence }
+func (m *Machine) stepSequence() job.Sequence { return m.trainState.Job().StepSequence }
 
 // applyEarlyStopping replaces the next training step with the final test if the
 // validation results call for an early stop. Workers do not read evaluation
 // results, so they learn of the stop from the leader's heartbeat.
 func (m *Machine) applyEarlyStopping() {
-	if m.job.Sequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
+	if m.job.StepSequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
 		return
 	}
 	s, _ := m.currentStanding()
-	if stop := int(s.GetStopStep()); m.trainState.StopAt(stop) {
+	if stop := int(s.GetStopStep()); m.trainState.ApplyEarlyStop(stop) {
 		m.checkpoints.dropAfter(stop)
 	}
 }
@@ -60,8 +60,8 @@ func (m *Machine) hasNextStep() bool {
 	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.mutations.trainPastSweepRung {
 		return false
 	}
-	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.Sequence.EndsEpoch(t) {
-		if s, complete := m.currentStanding(); !complete || s.GetStopStep() == uint64(t) && m.job.Sequence.Val == 0 {
+	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.StepSequence.EndsEpoch(t) {
+		if s, complete := m.currentStanding(); !complete || s.GetStopStep() == uint64(t) && m.job.StepSequence.Val == 0 {
 			return false
 		}
 	}
@@ -73,7 +73,7 @@ func (m *Machine) hasNextStep() bool {
 // stops early.
 func (m *Machine) mayBeBestOrLastState() bool {
 	t := m.trainState.Step()
-	if !m.job.Sequence.EndsEpoch(t) {
+	if !m.job.StepSequence.EndsEpoch(t) {
 		return false
 	}
 	s, complete := m.currentStanding()
@@ -85,7 +85,7 @@ func (m *Machine) mayBeBestOrLastState() bool {
 // replica with the file is enough: replicas that skipped that state never write
 // it, and download the file instead.
 func (p *logProposer) lateBestCheckpointRecord(r *api.JobRecord) *api.CheckpointRecord {
-	step := control.UnrecordedBestStep(r)
+	step := control.UnrecordedBestCheckpointStep(r)
 	if step == 0 || step > r.Checkpoint.GetStep() || p.mutations.recordOnlyNewestCheckpoint {
 		return nil
 	}
@@ -108,5 +108,5 @@ func (p *logProposer) awaitsBestCheckpoint(r *api.JobRecord) bool {
 			written++
 		}
 	}
-	return control.UnrecordedBestStep(r) > 0 && written < p.members.quorumSize() && !p.mutations.finishWithoutBestCheckpoint
+	return control.UnrecordedBestCheckpointStep(r) > 0 && written < p.members.quorumSize() && !p.mutations.finishWithoutBestCheckpoint
 }

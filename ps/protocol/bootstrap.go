@@ -34,9 +34,9 @@ type Bootstrap struct {
 	// ClusterUID identifies the cluster to which the replica's data directory
 	// belongs. It is "" if the directory does not say.
 	ClusterUID string
-	// Restored is true if the data directory holds a restored backup, from
+	// RestoredFromBackup is true if the data directory holds a restored backup, from
 	// which a new cluster will start.
-	Restored bool
+	RestoredFromBackup bool
 
 	mutations mutations
 	// unconfirmedLeader is the leader's response in the previous poll, if that
@@ -226,7 +226,7 @@ func (b *Bootstrap) hasHadElection(h *api.HeldResponse) bool {
 		return false
 	case api.LogState_LOG_STATE_UNSPECIFIED:
 		justBootstrapped := h.Term == 1 && h.Uid == ""
-		justRestored := h.Term == 2 && b.Restored && h.Uid == b.ClusterUID
+		justRestored := h.Term == 2 && b.RestoredFromBackup && h.Uid == b.ClusterUID
 		return !justBootstrapped && !justRestored
 	}
 	return true

@@ -50,7 +50,7 @@ func TestWhoFounds(t *testing.T) {
 		"it has another backup":         {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "v"}, {LogState: founded, Uid: "v"}}, "the same file"},
 		"its backup was restored again": {"u", emptyLog, []*held{{LogState: wholeLog, Uid: "u"}, {LogState: founded, Uid: "u"}}, "for a leader"},
 	} {
-		a := Bootstrap{Self: "a", ClusterUID: c.uid, Restored: c.uid != ""}
+		a := Bootstrap{Self: "a", ClusterUID: c.uid, RestoredFromBackup: c.uid != ""}
 		if d := a.Decide(BootstrapListenTime-1, c.own, peersWith(c.answers...)); d.Action != BootstrapWait {
 			t.Errorf("%s: it does not listen first", name)
 		}

@@ -72,7 +72,7 @@ type gradientReceiver struct {
 // chunks as the flow-control window allows.
 func (b *gradientBroadcast) enqueue(g *state.Gradient, to receiverLister) {
 	g.Buffer.Retain()
-	if b.isPartlySent(g.Row) {
+	if b.isPartlySent(g.LedgerRow) {
 		b.queue[0].Buffer.Release()
 		b.queue[0], b.pendingChunks = g, 0
 	} else {
@@ -89,14 +89,14 @@ func (b *gradientBroadcast) enqueue(g *state.Gradient, to receiverLister) {
 // have already distributed the gradient by all-reduce.
 func (b *gradientBroadcast) sendRowOnly(row *api.StepRow) {
 	b.abandonPartlySent()
-	b.out.SendRow(b.subject(), row)
+	b.out.SendLedgerRow(b.subject(), row)
 	b.lastFinishedAt = b.out.Now
 }
 
 // isPartlySent reports whether sendFinishedChunks has already begun to send the
 // gradient that the ledger row r describes.
 func (b *gradientBroadcast) isPartlySent(r *api.StepRow) bool {
-	return b.pendingChunks > 0 && b.queue[0].Row.Step == r.Step && b.queue[0].Row.Chunks == r.Chunks
+	return b.pendingChunks > 0 && b.queue[0].LedgerRow.Step == r.Step && b.queue[0].LedgerRow.Chunks == r.Chunks
 }
 
 // abandonPartlySent drops a gradient whose first chunks were sent early, but
@@ -113,11 +113,11 @@ func (b *gradientBroadcast) abandonPartlySent() {
 func (b *gradientBroadcast) beginNextGradient(to receiverLister) {
 	b.sentChunks, b.lastProgressAt = 0, b.out.Now
 	b.ackedChunksByReceiver = map[string]int{}
-	if len(b.queue) == 0 || b.queue[0].Row.Chunks <= wire.WindowChunks {
+	if len(b.queue) == 0 || b.queue[0].LedgerRow.Chunks <= wire.FlowControlWindowChunks {
 		// The gradient fits into one window, so it needs no flow control.
 		return
 	}
-	step := b.queue[0].Row.Step
+	step := b.queue[0].LedgerRow.Step
 	for _, l := range to.gradientReceivers() {
 		// Do not wait for a receiver that already has this gradient, or is too
 		// far behind to buffer it. A receiver that has stalled before must
@@ -168,7 +168,7 @@ func (b *gradientBroadcast) isQueueFull() bool { return len(b.queue) >= maxQueue
 func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
 	for len(b.queue) > 0 {
 		g := b.queue[0]
-		chunks := int(g.Row.Chunks)
+		chunks := int(g.LedgerRow.Chunks)
 		for ; b.sentChunks < chunks; b.sentChunks++ {
 			if b.sentChunks == chunks-b.pendingChunks {
 				// The broadcast is waiting for the workers' backward pass, so no
@@ -176,7 +176,7 @@ func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
 				b.lastProgressAt = b.out.Now
 				return
 			}
-			if b.sentChunks >= b.minAckedChunks()+wire.WindowChunks {
+			if b.sentChunks >= b.minAckedChunks()+wire.FlowControlWindowChunks {
 				if b.out.Now-b.lastProgressAt < receiverStallTimeout || !b.traffic.noTrafficFor(receiverStallTimeout/2) {
 					return
 				}
@@ -185,7 +185,7 @@ func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
 			b.out.SendChunk(b.subject(), g, chunks-1-b.sentChunks)
 		}
 		if chunks == 0 {
-			b.out.SendRow(b.subject(), g.Row)
+			b.out.SendLedgerRow(b.subject(), g.LedgerRow)
 		}
 		g.Buffer.Release()
 		b.queue, b.lastFinishedAt = b.queue[1:], b.out.Now
@@ -193,7 +193,9 @@ func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
 	}
 }
 
-func (b *gradientBroadcast) subject() string { return bus.GradientSubject(b.out.Cluster, b.out.Job) }
+func (b *gradientBroadcast) subject() string {
+	return bus.GradientSubject(b.out.ClusterID, b.out.JobID)
+}
 
 // minAckedChunks returns the number of chunks that the slowest receiver has
 // acknowledged, or the number of sent chunks if the broadcast waits for no
@@ -231,7 +233,7 @@ func (b *gradientBroadcast) handleCredit(from string, c *api.Credit, to receiver
 	if b.stalledReceivers[from] {
 		b.stalledReceivers[from] = false
 	}
-	if len(b.queue) == 0 || c.Step != b.queue[0].Row.Step || c.High != 0 {
+	if len(b.queue) == 0 || c.Step != b.queue[0].LedgerRow.Step || c.High != 0 {
 		return
 	}
 	if n, ok := b.ackedChunksByReceiver[from]; ok && int(c.Chunks) > n {

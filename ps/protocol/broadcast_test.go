@@ -16,8 +16,8 @@ import (
 func toyGradient(m *Machine, chunks uint32) *state.Gradient {
 	k := m.trainState
 	data, sums := toyjob.Partial(m.job, k.Step(), tree.Node{Low: 0, High: m.job.Recipe.MicroBatches}, k.State().Params)
-	g := &state.Gradient{Row: k.NewRow(data, sums), Data: data}
-	g.Row.Chunks = chunks
+	g := &state.Gradient{LedgerRow: k.NewLedgerRow(data, sums), Data: data}
+	g.LedgerRow.Chunks = chunks
 	return g
 }
 
@@ -26,7 +26,7 @@ func toyGradient(m *Machine, chunks uint32) *state.Gradient {
 func fanning(t *testing.T) (m *Machine, sent int) {
 	t.Helper()
 	m = leading(t, 1)
-	m.out.Begin(wire.TickInterval)
+	m.out.BeginEvent(wire.TickInterval)
 	m.leader.broadcast.enqueue(toyGradient(m, toyjob.Floats), m.leader)
 	return m, len(bodies[*api.Envelope_Gradient](m.out.Actions()))
 }
@@ -40,8 +40,8 @@ func credit(from string, chunks uint32) Received {
 // The fan-out keeps a window ahead of the slowest receiver, and ends with the row.
 func TestFanoutKeepsTheWindow(t *testing.T) {
 	m, sent := fanning(t)
-	if sent != wire.WindowChunks {
-		t.Fatalf("%d chunks before any credit, want %d", sent, wire.WindowChunks)
+	if sent != wire.FlowControlWindowChunks {
+		t.Fatalf("%d chunks before any credit, want %d", sent, wire.FlowControlWindowChunks)
 	}
 	for _, c := range []struct {
 		from   string
@@ -81,7 +81,7 @@ func TestStalledReceiversAreLeftBehind(t *testing.T) {
 		t.Fatalf("%d chunks after r3 was dropped, want 16", n)
 	}
 	begin := func() map[string]int {
-		m.out.Begin(m.out.Now)
+		m.out.BeginEvent(m.out.Now)
 		m.leader.broadcast.queue = []*state.Gradient{toyGradient(m, toyjob.Floats)}
 		m.leader.broadcast.beginNextGradient(m.leader)
 		return m.leader.broadcast.ackedChunksByReceiver
@@ -118,7 +118,7 @@ func TestFanoutWaitsForThoseOnly(t *testing.T) {
 		{"dead", 1, 2 * receiverStallTimeout, false},
 	} {
 		m.out.Now = 10 * second
-		m.out.Begin(m.out.Now)
+		m.out.BeginEvent(m.out.Now)
 		ack("r2", c.received)
 		m.out.Now += c.silent
 		m.leader.broadcast.queue = []*state.Gradient{toyGradient(m, toyjob.Floats)}

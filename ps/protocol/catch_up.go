@@ -98,12 +98,12 @@ func (m *Machine) handleFetchResult(ev Event) {
 // from another replica, and acknowledges the new step.
 func (m *Machine) restoreFetchedState(ev FetchedState) {
 	m.out.Log(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
-	m.trainState.Restore(ev.State, ev.Step, ev.Chain, ev.Rows)
+	m.trainState.Restore(ev.State, ev.Step, ev.ChainHash, ev.UncommittedLedgerRows)
 	m.dropCommittedRows()
 	m.applyEarlyStopping()
 	m.catchUp.stateDiverged = false
 	m.checkpointIfDue()
-	m.updateTrainingMetrics(lastRow(ev.Rows))
+	m.updateTrainingMetrics(lastRow(ev.UncommittedLedgerRows))
 	m.sendAck()
 }
 
@@ -114,10 +114,10 @@ func lastRow(rows []*api.StepRow) *api.StepRow {
 	return rows[len(rows)-1]
 }
 
-// Gradient returns the gradient of step t for a peer that has missed it, or nil
+// RetainedGradient returns the gradient of step t for a peer that has missed it, or nil
 // unless it is the last one that this replica has applied. The caller must
 // release the gradient's buffer.
-func (m *Machine) Gradient(t int) *state.Gradient {
+func (m *Machine) RetainedGradient(t int) *state.Gradient {
 	if m.trainState == nil || m.cfg.mutations.discardAppliedGradient {
 		return nil
 	}

@@ -23,15 +23,15 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	const chunks = 8
 	g := toyGradient(m, chunks)
 	head := func() {
-		from(&api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: g.Row.RecipeHash, Leader: "r2", Step: g.Row.Step + 1}}}, nil)
+		from(&api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: g.LedgerRow.RecipeHash, Leader: "r2", Step: g.LedgerRow.Step + 1}}}, nil)
 	}
 	for i := range chunks - 1 {
 		head()
 		low, high := state.ChunkRange(len(g.Data), chunks, i)
 		from(&api.Envelope{Body: &api.Envelope_Gradient{Gradient: &api.Gradient{
-			RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(i), Chunks: chunks,
+			RecipeHash: g.LedgerRow.RecipeHash, Step: g.LedgerRow.Step, Chunk: uint32(i), Chunks: chunks,
 		}}}, g.Data[low:high])
-		for range wire.RepairDelay / wire.TickInterval {
+		for range wire.MissingGradientFetchDelay / wire.TickInterval {
 			now += wire.TickInterval
 			if fetches := asked[FetchGradient](m.Step(now, Tick{})); len(fetches) != 0 {
 				t.Fatalf("fetches the gradient after chunk %d", i)

@@ -80,7 +80,7 @@ func (q *checkpointQueue) coversStep(t int) bool {
 }
 
 func snapshotForCheckpoint(ts *state.TrainState) WriteCheckpoint {
-	return WriteCheckpoint{State: ts.State().Snapshot(), Step: ts.Step(), Chain: ts.Chain()}
+	return WriteCheckpoint{State: ts.State().Snapshot(), Step: ts.Step(), Chain: ts.ChainHash()}
 }
 
 func (q *checkpointQueue) enqueue(out *wire.Outbox, w WriteCheckpoint, bestStep int) {
@@ -132,9 +132,9 @@ func (q *checkpointQueue) handleWritten(c CheckpointWritten) {
 // written it and the Raft log has not recorded it, or else nil. It also forgets
 // the files that can no longer become the best.
 func (q *checkpointQueue) unrecordedBestFile(r *api.JobRecord) *api.CheckpointRecord {
-	q.bestCandidates = slices.DeleteFunc(q.bestCandidates, func(c CheckpointWritten) bool { return !control.MayBecomeBest(r, c.Step) })
+	q.bestCandidates = slices.DeleteFunc(q.bestCandidates, func(c CheckpointWritten) bool { return !control.MayBecomeBestCheckpoint(r, c.Step) })
 	for _, c := range q.bestCandidates {
-		if uint64(c.Step) == control.UnrecordedBestStep(r) {
+		if uint64(c.Step) == control.UnrecordedBestCheckpointStep(r) {
 			return &api.CheckpointRecord{Step: uint64(c.Step), Sha256: c.SHA256[:]}
 		}
 	}

@@ -193,7 +193,7 @@ func (c *connectivity) isReportComplete(p *peerReachability) bool {
 func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) string {
 	h, p, now := c.workers[id].Heartbeat, c.byWorker[id], c.out.Now
 	lacks := func(replica string) bool {
-		return p.missingPeersSince > 0 && c.isReportCredible(p, job) && slices.Contains(h.Unreached, bus.ReplicaInbox(c.out.Cluster, replica))
+		return p.missingPeersSince > 0 && c.isReportCredible(p, job) && slices.Contains(h.Unreached, bus.ReplicaInbox(c.out.ClusterID, replica))
 	}
 	describe := func(replica string) string {
 		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", id, h.Address, replica, openPortsAdvice)
@@ -201,8 +201,8 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 	switch {
 	case h.Address == "":
 		return id + " accepts no direct connections"
-	case lacks(c.out.From):
-		return describe(c.out.From)
+	case lacks(c.out.SenderID):
+		return describe(c.out.SenderID)
 	case len(h.Unreached) > 0 && len(job.exchange.GetGroups()) == 0:
 		for _, follower := range job.followers {
 			if !lacks(follower.id) {
@@ -225,7 +225,7 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 func (c *connectivity) partitionedWorkers(reporting []string, assigned division.Plan) map[string]string {
 	byInbox, lacks, why := map[string]string{}, map[string][]string{}, map[string]string{}
 	for _, id := range reporting {
-		byInbox[bus.WorkerInbox(c.out.Cluster, id)] = id
+		byInbox[bus.WorkerInbox(c.out.ClusterID, id)] = id
 	}
 	for _, id := range reporting {
 		for _, inbox := range c.workers[id].Heartbeat.Unreached {
@@ -238,7 +238,7 @@ func (c *connectivity) partitionedWorkers(reporting []string, assigned division.
 				continue
 			}
 			theirs := c.workers[other].Heartbeat.Unreached
-			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(c.out.Cluster, id)) {
+			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(c.out.ClusterID, id)) {
 				lacks[id], lacks[other] = append(lacks[id], other), append(lacks[other], id)
 			}
 		}

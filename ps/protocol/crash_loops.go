@@ -70,7 +70,7 @@ func (d *Dispatcher) detectCrashLoops(active []*api.JobRecord) {
 		}
 		// Feature extraction can take hours. While it advances, the job is
 		// making progress, so lost workers do not count.
-		if x := m.Extraction(); isExtractionAhead(x, w.extractionProgress) {
+		if x := m.FeatureExtractionProgress(); isExtractionAhead(x, w.extractionProgress) {
 			w.extractionProgress, w.losses.counted = x, nil
 		}
 		if w.failureReason == "" {

@@ -12,10 +12,10 @@ import (
 // detection of stragglers and crash loops counts feature extraction as
 // progress.
 
-// Extraction returns the progress of the pass in which workers compute and
+// FeatureExtractionProgress returns the progress of the pass in which workers compute and
 // cache the features of frozen layers or a teacher's logits. It returns nil if
 // no step waits for such a pass.
-func (m *Machine) Extraction() (mostAdvanced *api.Extraction) {
+func (m *Machine) FeatureExtractionProgress() (mostAdvanced *api.Extraction) {
 	for _, w := range m.workers {
 		x := w.Heartbeat.Extraction
 		worksOnJob := w.Job == m.job.ID && !w.declaredFailed

@@ -143,7 +143,7 @@ type admissionKey struct {
 // yet.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
-		cfg: cfg, out: wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self}, replicaMemoryBytes: unlimitedMemoryBytes, workers: Workers{},
+		cfg: cfg, out: wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self}, replicaMemoryBytes: unlimitedMemoryBytes, workers: Workers{},
 		machineByWorker: map[string]*Machine{}, refusals: jobRefusals{}, admissionProposedAt: map[admissionKey]time.Duration{},
 		failureWatchByJob: map[string]*stepFailureWatch{}, shutdownTimerByJob: map[string]*shutdownTimer{},
 		queue: jobQueue{positionByOwner: map[string]allocator.QueuePosition{}, skipFairQueueing: cfg.mutations.skipFairQueueing},
@@ -154,10 +154,10 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 // out. now must come from the same clock as the times passed to the jobs'
 // Machines.
 func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
-	d.out.Begin(now)
+	d.out.BeginEvent(now)
 	switch ev := ev.(type) {
 	case Tick:
-		active := d.cfg.FSM.Active()
+		active := d.cfg.FSM.ActiveJobs()
 		d.enforceShutdownDeadlines(active)
 		d.detectCrashLoops(active)
 		d.lastTickAt = now
@@ -206,12 +206,12 @@ func (d *Dispatcher) JobOf(worker string) string {
 
 // QueueFront returns the IDs of the first jobs that wait for workers, in queue
 // order. Callers must not change the slice.
-func (d *Dispatcher) QueueFront() []string { return d.allocation.QueueFront }
+func (d *Dispatcher) QueueFront() []string { return d.allocation.NextWaitingJobIDs }
 
 // WaitReasons returns, by job ID, a text for users that says why the job has no
 // workers. It omits jobs that are far back in the queue.
 func (d *Dispatcher) WaitReasons() map[string]string {
-	waits := maps.Clone(d.allocation.WaitReasons)
+	waits := maps.Clone(d.allocation.WaitReasonByJobID)
 	for job, why := range waits {
 		switch refusing, old := d.refusals.refusingWorkers(job, d.out.Now), d.outdatedWorkers(d.cfg.FSM.Job(job)); {
 		case why == "":
@@ -318,12 +318,12 @@ func (d *Dispatcher) allocateWorkers() {
 		d.lastAllocatorInput, d.allocation = input, allocator.Decide(input)
 	}
 	for i, w := range d.lastAllocatorInput.Workers {
-		d.assignWorker(w.ID, d.cfg.Machine(d.allocation.JobByWorker[i]))
+		d.assignWorker(w.ID, d.cfg.Machine(d.allocation.JobIDByWorkerIndex[i]))
 	}
-	for _, id := range d.allocation.Yield {
+	for _, id := range d.allocation.JobsToEvict {
 		d.proposeAdmitOrYield(records[id])
 	}
-	for _, id := range d.allocation.Admit {
+	for _, id := range d.allocation.JobsToAdmit {
 		d.proposeAdmitOrYield(records[id])
 	}
 }

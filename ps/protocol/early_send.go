@@ -25,7 +25,7 @@ func (b *gradientBroadcast) sendFinishedChunks(row *api.StepRow, gradientLen int
 	if !b.isPartlySent(row) {
 		b.abandonPartlySent()
 		buffer := floats.GetBuffer(gradientLen)
-		b.queue, b.pendingChunks = []*state.Gradient{{Row: row, Data: buffer.Floats, Buffer: buffer}}, chunks
+		b.queue, b.pendingChunks = []*state.Gradient{{LedgerRow: row, Data: buffer.Floats, Buffer: buffer}}, chunks
 		b.beginNextGradient(to)
 	}
 	data := b.queue[0].Data
@@ -58,8 +58,8 @@ func (l *leader) publishFinishedChunks() {
 	if total == nil {
 		return
 	}
-	row := &api.StepRow{RecipeHash: l.machine.job.Hash[:], Step: uint64(t), Chunks: uint32(chunks)}
+	row := &api.StepRow{RecipeHash: l.machine.job.RecipeHash[:], Step: uint64(t), Chunks: uint32(chunks)}
 	l.broadcast.sendFinishedChunks(row, n, l, func(dst []float32, low int) bool {
-		return low >= from && ts.MeanPart(dst, low, total.writeTo)
+		return low >= from && ts.AverageGradientRange(dst, low, total.writeTo)
 	})
 }

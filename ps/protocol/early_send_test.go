@@ -14,11 +14,11 @@ import (
 func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 	k := m.trainState
 	data, sums := toyjob.Partial(m.job, k.Step(), n, k.State().Params)
-	chain, chunks := k.Chain(), state.ChunkCount(len(data), 10)
+	chain, chunks := k.ChainHash(), state.ChunkCount(len(data), 10)
 	for i := chunks - 1; i >= 0; i-- {
 		low, high := state.ChunkRange(len(data), chunks, i)
 		p := &api.Partial{
-			RecipeHash: m.job.Hash[:], Step: uint64(k.Step()), Chain: chain[:],
+			RecipeHash: m.job.RecipeHash[:], Step: uint64(k.Step()), Chain: chain[:],
 			Low: uint32(n.Low), High: uint32(n.High), Chunk: uint32(i), Chunks: uint32(chunks),
 		}
 		if i == 0 {
@@ -35,7 +35,7 @@ func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 func TestPublishPart(t *testing.T) {
 	m := leadingOn(t, toyjob.Recipe(4), 10)
 	c := m.trainState.Snapshot()
-	follower := state.NewTrainState(m.job, c.State, c.Step, c.Chain)
+	follower := state.NewTrainState(m.job, c.State, c.Step, c.ChainHash)
 	for i, ev := range underWay(m, "w1", tree.Node{Low: 0, High: 4}) {
 		rows := 0
 		for _, a := range m.Step(m.out.Now, ev) {

@@ -84,7 +84,7 @@ func (l *leader) requestMetrics() {
 	if step.Final && r.Committed < uint64(t) && !l.machine.cfg.mutations.testWithStaleThresholds {
 		return
 	}
-	m := ComputeMetrics{row: l.gradient.Row, recipe: &l.machine.job.Recipe, step: step, thresholds: r.Thresholds}
+	m := ComputeMetrics{row: l.gradient.LedgerRow, recipe: &l.machine.job.Recipe, step: step, thresholds: r.Thresholds}
 	for _, n := range l.predictions {
 		n.buffer.Retain()
 		m.predictions, m.buffers = append(m.predictions, n.data), append(m.buffers, n.buffer)
@@ -97,7 +97,7 @@ func (l *leader) requestMetrics() {
 // which can then be published. Invalid predictions are handled like a loss that
 // is NaN.
 func (l *leader) handleMetricsComputed(ev MetricsComputed) {
-	if !l.phase.awaitsMetrics() || ev.row != l.gradient.Row {
+	if !l.phase.awaitsMetrics() || ev.row != l.gradient.LedgerRow {
 		return
 	}
 	l.setPhase(phaseReady, l.gradient)

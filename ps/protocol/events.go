@@ -17,7 +17,7 @@ type (
 	// Tick is the periodic timer event, which drives heartbeats and timeouts.
 	// It carries the total number of bytes received over direct connections,
 	// which shows whether data still flows.
-	Tick struct{ Received uint64 }
+	Tick struct{ DirectBytesReceived uint64 }
 	// Continue is both an action and an event. When Step returns it, the driver
 	// carries out the other actions and then passes Continue to Step. So the
 	// leader sends a gradient before it spends time on applying the gradient
@@ -99,7 +99,7 @@ type (
 	SendDirect = wire.SendDirect
 	// Connect replaces the set of peers to which this replica keeps direct TCP
 	// connections.
-	Connect = wire.Connect
+	Connect = wire.SetDirectPeers
 	// SendAckOverGRPC sends an acknowledgement to the leader over gRPC. A
 	// follower uses it while it hears nothing from the leader over NATS.
 	SendAckOverGRPC struct {

@@ -49,5 +49,5 @@ func (l *leader) matchesCommittedChain(root *blockResult) bool {
 		return false
 	}
 	g, finite := meanGradient(l.machine.trainState, root)
-	return finite && string(want[:]) == string(g.Row.ChainNext)
+	return finite && string(want[:]) == string(g.LedgerRow.ChainNext)
 }

@@ -51,12 +51,12 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 		return bus.StaleTerm
 	case !m.members.isMember(h.Leader):
 		return bus.WrongSender
-	case h.Step > uint64(m.job.Sequence.Len()):
+	case h.Step > uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
 	m.leaderHeardAt, m.leaderStep = m.out.Now, wire.GradientsSent(h)
 	if h.Leader == m.leaderID {
-		m.leaderPeakDelay.Add(m.out.Now, m.leaderDelayMeter.Measure(&m.out, h.UpNanos))
+		m.leaderPeakDelay.Observe(m.out.Now, m.leaderDelayMeter.Measure(&m.out, h.UpNanos))
 	}
 	m.cfg.Quarantined.mergeFromLeader(h.Quarantined)
 	m.sendAck()
@@ -84,7 +84,7 @@ func (m *Machine) applyGradient(g *state.Gradient) {
 	m.trainState.Apply(g)
 	m.dropCommittedRows()
 	m.applyEarlyStopping()
-	m.updateTrainingMetrics(g.Row)
+	m.updateTrainingMetrics(g.LedgerRow)
 	m.checkpointIfDue()
 }
 
@@ -93,9 +93,9 @@ func (m *Machine) applyGradient(g *state.Gradient) {
 // the leader.
 func (m *Machine) dropCommittedRows() {
 	if m.cfg.mutations.dropUncommittedRows && m.leader == nil {
-		m.trainState.DropRowsBefore(m.trainState.Step())
+		m.trainState.DropLedgerRowsBefore(m.trainState.Step())
 	}
-	m.trainState.DropRowsBefore(int(m.record.Committed))
+	m.trainState.DropLedgerRowsBefore(int(m.record.Committed))
 }
 
 func (m *Machine) sendAck() {
@@ -115,7 +115,7 @@ func (m *Machine) sendAckForGradients(received int) {
 		Best: m.checkpoints.unrecordedBestFile(m.record),
 	}
 	if m.trainState.Step() == 0 {
-		d := m.trainState.Digest()
+		d := m.trainState.StateDigest()
 		a.Digest = d[:]
 	}
 	switch {

@@ -24,7 +24,7 @@ const defaultGroupSize = 32
 func (rp *reductionPlanner) assignGroups(x *api.Exchange, relayCount int) {
 	size, end := rp.groupSize, uint32(rp.job.Recipe.MicroBatches)
 	x.Groups = nil
-	for _, n := range division.Groups(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.NodeFromProto(s) }), size) {
+	for _, n := range division.PartitionIntoSubtrees(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.NodeFromProto(s) }), size) {
 		g := &api.Group{Low: uint32(n.Low), High: uint32(n.High)}
 		// Assign relays round-robin. The chunk owners are first in the list and
 		// already have work, so they are used last.
@@ -36,7 +36,7 @@ func (rp *reductionPlanner) assignGroups(x *api.Exchange, relayCount int) {
 	}
 	served := make([]bool, len(x.Workers))
 	for i, s := range x.Sources {
-		if g := x.Groups[wire.Level(x, i)]; !served[s.Worker] {
+		if g := x.Groups[wire.ReductionLevelOfInput(x, i)]; !served[s.Worker] {
 			g.Receivers, served[s.Worker] = append(g.Receivers, s.Worker), true
 		}
 	}

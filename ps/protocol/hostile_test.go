@@ -24,7 +24,7 @@ func sent(from string, e *api.Envelope, data []float32) bus.Message {
 
 // partialFrom is a worker's result of a node at the machine's step.
 func partialFrom(id string, k *state.TrainState, n tree.Node) bus.Message {
-	hash, chain := k.Job().Hash, k.Chain()
+	hash, chain := k.Job().RecipeHash, k.ChainHash()
 	data, sums := toyjob.Partial(k.Job(), k.Step(), n, k.State().Params)
 	return sent(id, &api.Envelope{Body: &api.Envelope_Partial{Partial: &api.Partial{
 		RecipeHash: hash[:], Step: uint64(k.Step()), Chain: chain[:], Low: uint32(n.Low), High: uint32(n.High), Chunks: 1,
@@ -67,7 +67,7 @@ func TestRefusals(t *testing.T) {
 		"no worker":          {partial(func(m *bus.Message, _ *api.Partial) { m.From = "w2" }), bus.WrongSender},
 		"no node":            {partial(func(_ *bus.Message, p *api.Partial) { p.Low = 1 }), bus.Malformed},
 		"too few floats":     {partial(func(m *bus.Message, _ *api.Partial) { m.Data = m.Data[1:] }), bus.Malformed},
-		"a long hello":       {hello(&api.Hello{Problem: string(make([]byte, wire.MaxProblemBytes+1))}), bus.Malformed},
+		"a long hello":       {hello(&api.Hello{Problem: string(make([]byte, wire.MaxErrorTextBytes+1))}), bus.Malformed},
 		"no coordinator":     {ack(&api.Ack{Job: toyjob.ID, Replica: "r4"}), bus.WrongSender},
 		"a later term":       {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 2}), bus.StaleTerm},
 		"a step that is not": {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Received: 1 << 63}), bus.WrongStep},
@@ -105,15 +105,15 @@ func FuzzMachine(f *testing.F) {
 	recipe := toyjob.Recipe(4)
 	j := state.NewJob(toyjob.ID, recipe)
 	k := state.NewTrainState(j, toyjob.Initial(j), 0, simTruth(recipe, 0)[0].chain)
-	hash := j.Hash
+	hash := j.RecipeHash
 	whole := partialFrom("w1", k, tree.Node{Low: 0, High: 4})
 	sums := whole.GetPartial()
 	g := &state.Gradient{Data: slices.Clone(whole.Data)}
-	g.Row, _ = k.Mean(g.Data, nil, digest.Sums{Loss: sums.LossSum, Correct: int(sums.Correct), Top5: int(sums.Top5), Examples: int(sums.Examples)})
-	g.Row.Chunks = 1
+	g.LedgerRow, _ = k.AverageGradient(g.Data, nil, digest.Sums{Loss: sums.LossSum, Correct: int(sums.Correct), Top5: int(sums.Top5), Examples: int(sums.Examples)})
+	g.LedgerRow.Chunks = 1
 	gradient := []bus.Message{
 		sent("r2", &api.Envelope{Body: &api.Envelope_Gradient{Gradient: &api.Gradient{RecipeHash: hash[:], Chunks: 1}}}, g.Data),
-		sent("r2", &api.Envelope{Body: &api.Envelope_Row{Row: g.Row}}, nil),
+		sent("r2", &api.Envelope{Body: &api.Envelope_Row{Row: g.LedgerRow}}, nil),
 	}
 	others := []bus.Message{
 		hello("w2", 0).Message,
@@ -168,7 +168,7 @@ func checkBounds(t *testing.T, m *Machine) {
 			t.Errorf("%d parts, %d copies and %d nodes of %d workers", len(c.incomplete), len(c.redundantCopies), len(c.accepted), len(m.workers))
 		}
 	}
-	if n := len(m.leader.proposer.checkpointHashesByStep); n > m.job.Sequence.Len() {
+	if n := len(m.leader.proposer.checkpointHashesByStep); n > m.job.StepSequence.Len() {
 		t.Errorf("checkpoints of %d steps", n)
 	}
 }

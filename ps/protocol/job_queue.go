@@ -39,16 +39,16 @@ type jobQueue struct {
 // isStale reports whether jobs have entered or left the queue, or an active job
 // has computed its last step, since the last call of schedulableJobs.
 func (q *jobQueue) isStale(fsm *control.FSM, hasStepsToCompute func(*api.JobRecord) bool) bool {
-	return q.seenQueueVersion != fsm.QueueChanges() || slices.ContainsFunc(q.computingJobs, func(r *api.JobRecord) bool { return !hasStepsToCompute(r) })
+	return q.seenQueueVersion != fsm.QueueRevision() || slices.ContainsFunc(q.computingJobs, func(r *api.JobRecord) bool { return !hasStepsToCompute(r) })
 }
 
 // schedulableJobs returns, by ID, the active jobs and those queued jobs that
 // could get one of workerCount workers. It also moves an owner to the end of
 // the queue when one of that owner's jobs has stopped computing.
 func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsToCompute func(*api.JobRecord) bool) map[string]*api.JobRecord {
-	if changes := fsm.QueueChanges(); changes != q.seenQueueVersion || workerCount >= q.maxCandidatesPerClass {
+	if changes := fsm.QueueRevision(); changes != q.seenQueueVersion || workerCount >= q.maxCandidatesPerClass {
 		q.seenQueueVersion, q.maxCandidatesPerClass = changes, workerCount+1
-		q.selectCandidates(fsm.Queue())
+		q.selectCandidates(fsm.QueuedJobs())
 	}
 	before, all := q.computingJobs, map[string]*api.JobRecord{}
 	if fsm.HasLogVersion(2) {
@@ -57,7 +57,7 @@ func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsTo
 		}
 	}
 	q.computingJobs = nil
-	for _, r := range fsm.Active() {
+	for _, r := range fsm.ActiveJobs() {
 		all[r.Submit.Job] = r
 		if hasStepsToCompute(r) {
 			q.computingJobs = append(q.computingJobs, r)
@@ -65,7 +65,7 @@ func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsTo
 	}
 	for _, r := range before {
 		if current := all[r.Submit.Job]; (current == nil || !hasStepsToCompute(current)) && !q.skipFairQueueing {
-			q.tailPosition.Lap++
+			q.tailPosition.RequeueSequence++
 			q.positionByOwner[r.Submit.Owner] = q.tailPosition
 		}
 	}
@@ -92,15 +92,15 @@ func (q *jobQueue) selectCandidates(jobs []*api.JobRecord) {
 		if seen[k]++; seen[k] <= q.maxCandidatesPerClass {
 			q.candidates = append(q.candidates, r)
 		}
-		q.tailPosition.Behind = max(q.tailPosition.Behind, r.Number)
+		q.tailPosition.BehindJobNumber = max(q.tailPosition.BehindJobNumber, r.Number)
 	}
 }
 
 func (q *jobQueue) positionOf(r *api.JobRecord) allocator.QueuePosition {
 	t := q.positionByOwner[r.Submit.Owner]
-	if t.Behind < r.Number {
-		t = allocator.QueuePosition{Behind: r.Number}
+	if t.BehindJobNumber < r.Number {
+		t = allocator.QueuePosition{BehindJobNumber: r.Number}
 	}
-	t.Number = r.Number
+	t.JobNumber = r.Number
 	return t
 }

@@ -135,10 +135,10 @@ func newLeader(m *Machine) *leader {
 		out: &m.out, job: m.job, submission: m.record.Submit, metricsMode: m.record.Measuring,
 		members: &m.members, workers: m.workers, quarantine: m.cfg.Quarantined,
 		profiles: m.cfg.Profiles, lastPlanVersion: m.cfg.LastPlanVersion,
-		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.Forms { return m.trainState.Forms() },
+		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.GradientForms { return m.trainState.GradientForms() },
 		connectivity:             connectivity{out: &m.out, workers: m.workers, byWorker: map[string]*peerReachability{}},
 		prober:                   l.newProber(),
-		reassignmentTextByWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.Reason{},
+		reassignmentTextByWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.SpareReason{},
 	}
 	l.reduction = reductionPlanner{
 		out: &m.out, job: m.job, members: &m.members, workers: m.workers,
@@ -155,7 +155,7 @@ func (l *leader) newProber() bandwidthProber {
 	m := l.machine
 	return bandwidthProber{
 		out: &m.out, workers: m.workers, profiles: m.cfg.Profiles,
-		messageFloats: min(m.cfg.ChunkFloats, wire.BurstMessageFloats),
+		messageFloats: min(m.cfg.ChunkFloats, wire.MaxProbeMessageFloats),
 		links:         linkTable{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, leaderAddresses: m.cfg.Addresses},
 		probes: bandwidthProbes{
 			out: &m.out, workers: m.workers, liveness: &l.liveness, lastBurstID: uint64(m.out.Now),
@@ -311,7 +311,7 @@ func (l *leader) takeExistingGradient() {
 // for the step of the current training state.
 func (l *leader) beginStep() {
 	ts, before := l.machine.trainState, l.results
-	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.Form())
+	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.GradientForm())
 	l.results.mutations, l.results.usesAllReduce = l.machine.cfg.mutations, l.usesAllReduce()
 	l.dropReducedChunks()
 	l.expectPredictions()
@@ -349,7 +349,7 @@ func (l *leader) reduceResults() {
 	if g == nil {
 		return
 	}
-	row := g.Row
+	row := g.LedgerRow
 	row.Chunks = uint32(state.ChunkCount(len(g.Data), l.machine.cfg.ChunkFloats))
 	recordContributions(row, shares)
 	row.Audited = l.redundancy.countAgreed()
@@ -398,11 +398,11 @@ func (l *leader) committedChainAfter(t int) (digest.Sum, bool) {
 func meanGradient(ts *state.TrainState, root *blockResult) (g *state.Gradient, finite bool) {
 	length := ts.GradientLen(ts.Step())
 	if length == 0 { // An evaluation step has a ledger row, but no gradient.
-		return &state.Gradient{Row: ts.NewRow(nil, root.lossAndCounts)}, !isNaNOrInf(root.lossAndCounts.Loss)
+		return &state.Gradient{LedgerRow: ts.NewLedgerRow(nil, root.lossAndCounts)}, !isNaNOrInf(root.lossAndCounts.Loss)
 	}
 	buffer := floats.GetBuffer(length)
 	g = &state.Gradient{Data: buffer.Floats, Buffer: buffer}
-	g.Row, finite = ts.Mean(g.Data, root.writeTo, root.lossAndCounts)
+	g.LedgerRow, finite = ts.AverageGradient(g.Data, root.writeTo, root.lossAndCounts)
 	return g, finite && !isNaNOrInf(root.lossAndCounts.Loss)
 }
 
@@ -434,14 +434,14 @@ func (l *leader) publish() {
 	l.setPhase(phasePublished, g)
 	l.recordStepTiming()
 	for _, inbox := range l.scheduler.rowOnlyInboxes() {
-		l.machine.out.SendRow(inbox, g.Row)
+		l.machine.out.SendLedgerRow(inbox, g.LedgerRow)
 	}
 	l.scheduler.rebalance(t + 1)
 	if l.scheduler.plan.version > 0 {
 		l.planReduction(t + 1)
 	}
 	if l.gradientWasAllReduced {
-		l.broadcast.sendRowOnly(g.Row)
+		l.broadcast.sendRowOnly(g.LedgerRow)
 	} else {
 		l.broadcast.enqueue(g, l)
 	}
@@ -498,11 +498,11 @@ func (l *leader) sendCredit(worker string, c *api.Credit) {
 // that the worker computed it from the leader's training state.
 func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) error {
 	ts, w := l.machine.trainState, l.machine.workers[worker]
-	chain := ts.Chain()
+	chain := ts.ChainHash()
 	_, quarantined := l.machine.cfg.Quarantined.Has(worker, w)
 	acceptsResults := l.results != nil && l.phase != phasePublished && l.results.step == ts.Step()
 	switch {
-	case !bytes.Equal(p.RecipeHash, l.machine.job.Hash[:]):
+	case !bytes.Equal(p.RecipeHash, l.machine.job.RecipeHash[:]):
 		return bus.WrongRecipe
 	case !acceptsResults || p.Step != uint64(ts.Step()):
 		return bus.WrongStep
@@ -582,9 +582,9 @@ func (l *leader) inviteWorkers() {
 // Followers and workers compare them with their own to detect lost messages.
 func (l *leader) sendHeartbeat() {
 	l.heartbeatSentAt = l.machine.out.Now
-	chain := l.machine.trainState.Chain()
+	chain := l.machine.trainState.ChainHash()
 	heartbeat := &api.Head{
-		RecipeHash: l.machine.job.Hash[:], Leader: l.machine.cfg.Self,
+		RecipeHash: l.machine.job.RecipeHash[:], Leader: l.machine.cfg.Self,
 		Step: uint64(l.machine.trainState.Step()), Chain: chain[:], Unsent: uint32(l.broadcast.unsentGradientsBefore(l.machine.trainState.Step())), UpNanos: uint64(l.machine.out.Now),
 		Plan: l.scheduler.plan.version, Committed: l.machine.record.Committed, Quarantined: l.machine.cfg.Quarantined.currentEntries(l.machine.workers),
 		StopStep: uint64(l.machine.stepSequence().Stop),

@@ -53,7 +53,7 @@ func (l *linkTable) leaderLink() bandwidth.Link { return l.byHost[leaderHostName
 // isFastLinkMeasured reports whether a bandwidth scan has measured the rate of
 // the cluster's fast links in both directions.
 func (l *linkTable) isFastLinkMeasured() bool {
-	return min(l.leaderLink().FastLinkRates[bandwidth.Up], l.leaderLink().FastLinkRates[bandwidth.Down]) > 0
+	return min(l.leaderLink().FastLinkRates[bandwidth.Uplink], l.leaderLink().FastLinkRates[bandwidth.Downlink]) > 0
 }
 
 // fastLinkSeconds returns how long a worker with a fast link needs to upload
@@ -63,18 +63,18 @@ func (l *linkTable) fastLinkSeconds(bytes float64) division.TransferSeconds {
 		return division.TransferSeconds{Up: bytes / defaultBytesPerSecond, Down: bytes / defaultBytesPerSecond}
 	}
 	leader := l.leaderLink().FastLinkRates
-	return division.TransferSeconds{Up: bytes / leader[bandwidth.Down], Down: bytes / leader[bandwidth.Up]}
+	return division.TransferSeconds{Up: bytes / leader[bandwidth.Downlink], Down: bytes / leader[bandwidth.Uplink]}
 }
 
 // slowLinkSeconds returns how long a link needs to transfer the given number of
 // bytes in each direction in which it is slow. The time is zero for a direction
 // that is not slow.
 func slowLinkSeconds(l bandwidth.Link, bytes float64) (seconds division.TransferSeconds) {
-	if l.SlowIn(bandwidth.Up) {
-		seconds.Up = bytes / l.Rates[bandwidth.Up]
+	if l.IsSlowIn(bandwidth.Uplink) {
+		seconds.Up = bytes / l.MeasuredRates[bandwidth.Uplink]
 	}
-	if l.SlowIn(bandwidth.Down) {
-		seconds.Down = bytes / l.Rates[bandwidth.Down]
+	if l.IsSlowIn(bandwidth.Downlink) {
+		seconds.Down = bytes / l.MeasuredRates[bandwidth.Downlink]
 	}
 	return seconds
 }

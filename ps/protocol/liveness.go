@@ -56,7 +56,7 @@ func (t *livenessTracker) observeHeartbeat(w *Worker) {
 	if t.ignoreQueueingDelay {
 		return
 	}
-	t.queueingDelay.Add(t.out.Now, w.heartbeatDelayMeter.Measure(t.out, w.Heartbeat.UpNanos))
+	t.queueingDelay.Observe(t.out.Now, w.heartbeatDelayMeter.Measure(t.out, w.Heartbeat.UpNanos))
 	if w.isReceivingChunks {
 		t.lastChunkAt = t.out.Now
 	}
@@ -78,7 +78,7 @@ func (t *livenessTracker) recordChunkProgress(w *Worker) {
 // an outage.
 func (t *livenessTracker) timedOut(since, limit time.Duration) bool {
 	step := max(t.stepStartedAt-t.previousStepStartedAt, t.lastChunkAt-t.stepStartedAt)
-	margin := min(t.queueingDelay.TimeoutMargin(t.out.Now), wire.StallTimeout+2*step)
+	margin := min(t.queueingDelay.TimeoutMargin(t.out.Now), wire.DirectConnectionStallTimeout+2*step)
 	// Every timeout already allows for the small delays of a busy machine.
 	if margin < minStragglerTimeout {
 		margin = 0

@@ -94,7 +94,7 @@ type MachineConfig struct {
 }
 
 func (c *MachineConfig) setDefaults() {
-	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.ChunkFloats)
+	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.DefaultChunkFloats)
 	c.AllReduceMinFloats = cmp.Or(c.AllReduceMinFloats, defaultAllReduceMinFloats)
 	c.GroupSize = cmp.Or(c.GroupSize, defaultGroupSize)
 	c.WorkerTimeout = cmp.Or(c.WorkerTimeout, 300*time.Millisecond)
@@ -176,17 +176,17 @@ func NewMachine(cfg MachineConfig, j *state.Job, record *api.JobRecord) *Machine
 	return &Machine{
 		cfg: cfg, job: j, record: record, workers: Workers{},
 		members: membership{selfID: cfg.Self, voters: cfg.Voters, nonVoters: cfg.Joining},
-		out:     wire.Outbox{Cluster: cfg.Cluster, From: cfg.Self, Job: j.ID},
+		out:     wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self, JobID: j.ID},
 	}
 }
 
 // Step handles one event and returns the actions that the caller must carry
 // out, in order. now is a monotonic time since any fixed start.
 func (m *Machine) Step(now time.Duration, ev Event) []Action {
-	m.out.Begin(now)
+	m.out.BeginEvent(now)
 	switch ev := ev.(type) {
 	case Tick:
-		m.tick(ev.Received)
+		m.tick(ev.DirectBytesReceived)
 	case Continue:
 	case Received:
 		m.receiveMessage(ev.Message)
@@ -253,7 +253,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	if m.trainState != nil {
 		// The factors of large fully connected layers arrive first. Multiply
 		// them while the workers still compute the other layers.
-		m.trainState.MultiplyFactorsEarly()
+		m.trainState.MultiplyArrivedGradientFactors()
 	}
 	committed := m.record.Committed
 	if m.cfg.mutations.checkpointBeforeCommit {
@@ -330,9 +330,9 @@ func (m *Machine) handleMessage(msg bus.Message) error {
 		if m.leader != nil {
 			return m.leader.handleReducedChunk(msg, body.Part)
 		}
-		return m.trainState.AddPart(body.Part, msg.Data)
+		return m.trainState.AddReducedChunk(body.Part, msg.Data)
 	case *api.Envelope_Row:
-		return m.trainState.AddRow(body.Row)
+		return m.trainState.AddLedgerRow(body.Row)
 	case *api.Envelope_Ack:
 		return m.handleAck(body.Ack)
 	case *api.Envelope_Partial:
@@ -378,7 +378,7 @@ func (m *Machine) handleWorkerHeartbeat(msg bus.Message) error {
 // handleAck validates a replica's acknowledgement, which may have come over the
 // bus or over gRPC, and passes it to the leader role.
 func (m *Machine) handleAck(a *api.Ack) error {
-	end := uint64(m.job.Sequence.Len())
+	end := uint64(m.job.StepSequence.Len())
 	switch {
 	case !m.members.isMember(a.Replica):
 		return bus.WrongSender
@@ -440,8 +440,8 @@ func (m *Machine) logPhaseChange(r *api.JobRecord) {
 	case r.Phase == api.Phase_PHASE_RUNNING && before.Running():
 		m.out.Log(logs.Event("pause cancelled", zap.Uint64("step", r.Committed)), "the pause was cancelled: the job continues")
 	case r.Phase == api.Phase_PHASE_RUNNING:
-		m.out.Log(logs.Event("job started", zap.Stringer("recipe_hash", m.job.Hash)),
-			"started: recipe %s, initial state %x", m.job.Hash, r.Start.StateDigest)
+		m.out.Log(logs.Event("job started", zap.Stringer("recipe_hash", m.job.RecipeHash)),
+			"started: recipe %s, initial state %x", m.job.RecipeHash, r.Start.StateDigest)
 	}
 }
 

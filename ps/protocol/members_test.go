@@ -9,7 +9,7 @@ import (
 	"convoy/test/toyjob"
 )
 
-// gradientOf is the gradient of the keeper's step, as one worker computes it.
+// gradientOf is the gradient of the training state's step, as one worker computes it.
 func gradientOf(m *Machine) *state.Gradient {
 	k := m.trainState
 	root := tree.Node{Low: 0, High: m.job.Recipe.MicroBatches}
@@ -17,13 +17,13 @@ func gradientOf(m *Machine) *state.Gradient {
 	for i := range data {
 		data[i] /= float32(sums.Examples)
 	}
-	row := k.NewRow(data, sums)
+	row := k.NewLedgerRow(data, sums)
 	row.Chunks = uint32(state.ChunkCount(len(data), m.cfg.ChunkFloats))
 	recordContributions(row, []contribution{{"w1", root}})
-	return &state.Gradient{Row: row, Data: data}
+	return &state.Gradient{LedgerRow: row, Data: data}
 }
 
-// acked is a receipt for the first received gradients.
+// acked is an ack for the first received gradients.
 func acked(id string, received int) Received {
 	return AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: uint64(received)})
 }

@@ -96,7 +96,7 @@ func (l *leader) recordStepTiming() {
 	}
 	step := profiledStep{duration: now - s.lastPublishedAt, publishDelay: now - w.gradientReadyAt, workers: make([]workerStepTimes, len(w.assigned))}
 	arrived := func(i int) time.Duration {
-		if id := w.assigned[i].Worker; s.progress.finishedWorkers[id] || !s.progress.backedUpStragglers[id] {
+		if id := w.assigned[i].WorkerID; s.progress.finishedWorkers[id] || !s.progress.backedUpStragglers[id] {
 			return max(s.progress.lastChunkAtByWorker[id], s.progress.startedAt)
 		}
 		return w.gradientReadyAt // A backup worker finished this share first.
@@ -107,8 +107,8 @@ func (l *leader) recordStepTiming() {
 		}
 	}
 	for i, a := range w.assigned {
-		step.workers[i] = workerStepTimes{s.progress.computeTimeByWorker[a.Worker], arrived(step.slowestWorkerIndex) - arrived(i) + step.publishDelay, w.dataWaitByWorker[a.Worker]}
-		if s.progress.backedUpStragglers[a.Worker] && !s.progress.finishedWorkers[a.Worker] {
+		step.workers[i] = workerStepTimes{s.progress.computeTimeByWorker[a.WorkerID], arrived(step.slowestWorkerIndex) - arrived(i) + step.publishDelay, w.dataWaitByWorker[a.WorkerID]}
+		if s.progress.backedUpStragglers[a.WorkerID] && !s.progress.finishedWorkers[a.WorkerID] {
 			step.workers[i].computeTime = w.gradientReadyAt - s.progress.startedAt
 		}
 	}
@@ -118,10 +118,10 @@ func (l *leader) recordStepTiming() {
 	}
 }
 
-// Timing returns the average times of the recent training steps, for the job
+// StepTiming returns the average times of the recent training steps, for the job
 // and for each worker. The caller diagnoses the bottleneck from them. It
 // returns nil unless this replica is the leader and has profiled some steps.
-func (m *Machine) Timing() *api.Timing {
+func (m *Machine) StepTiming() *api.Timing {
 	if m.leader == nil || len(m.leader.profiler.steps) == 0 || len(m.workers) == 0 {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (m *Machine) Timing() *api.Timing {
 		t.EnoughWorkers = uint32(enough)
 	}
 	t.Leader, t.LeaderSums = m.cfg.Self, m.leader.scheduler.plan.exchange.GetOwners() == 0
-	if link := m.leader.scheduler.prober.links.leaderLink(); link.Slow() {
+	if link := m.leader.scheduler.prober.links.leaderLink(); link.IsSlow() {
 		t.SlowLeaderBandwidth = 8 * slowerDirectionRate(link)
 	}
 	lasts := make([]int, len(w.assigned))
@@ -139,12 +139,12 @@ func (m *Machine) Timing() *api.Timing {
 		t.HoldSeconds += step.publishDelay.Seconds() / n
 		lasts[step.slowestWorkerIndex]++
 	}
-	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].Worker
+	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].WorkerID
 	for id := range sortedKeys(m.workers) {
 		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.trainSecondsPerExample}
 		m.leader.scheduler.addRoleAndLink(own)
 		t.Workers = append(t.Workers, own)
-		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.Worker == id })
+		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.WorkerID == id })
 		if i < 0 {
 			continue
 		}
@@ -153,7 +153,7 @@ func (m *Machine) Timing() *api.Timing {
 			own.DataSeconds += step.workers[i].dataWait.Seconds() / n
 			own.WaitSeconds += step.workers[i].barrierWait.Seconds() / n
 		}
-		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].Len())
+		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].MicroBatchCount())
 		if id != slowest {
 			own.WaitsFor = slowest
 		}
@@ -167,15 +167,15 @@ func (m *Machine) Timing() *api.Timing {
 func (l *leader) busiestLinkBytes() uint64 {
 	remote, results := false, 0
 	for _, a := range l.profiler.assigned {
-		if l.machine.workers[a.Worker] != nil {
-			remote = remote || !l.scheduler.prober.links.isOnLeaderHost(a.Worker)
+		if l.machine.workers[a.WorkerID] != nil {
+			remote = remote || !l.scheduler.prober.links.isOnLeaderHost(a.WorkerID)
 		}
 		results += len(a.Blocks)
 	}
 	if !remote {
 		return 0
 	}
-	form, width := l.machine.trainState.Form(), steptime.FloatBytes(l.machine.job.Recipe.BFloat16())
+	form, width := l.machine.trainState.GradientForm(), steptime.FloatBytes(l.machine.job.Recipe.BFloat16())
 	whole, others := form.Len(l.machine.job.Recipe.Batch), len(l.machine.members.voters)-1
 	if l.scheduler.plan.exchange.GetOwners() > 0 {
 		return uint64(width * 2 * whole)

@@ -84,7 +84,7 @@ func (s *scheduler) timeSinceAssignment() time.Duration {
 func (s *scheduler) recordResultChunk(id string, n tree.Node, computeTime time.Duration) {
 	s.progress.lastChunkAtByWorker[id], s.progress.maxComputeTime = s.out.Now, max(s.progress.maxComputeTime, computeTime)
 	s.progress.computeTimeByWorker[id] = max(s.progress.computeTimeByWorker[id], computeTime)
-	a := division.Share{Worker: id, Blocks: s.plan.assigned.BlocksOf(id)}
+	a := division.Share{WorkerID: id, Blocks: s.plan.assigned.BlocksOf(id)}
 	// computeTime may include the worker's other blocks, so this is an
 	// upper bound.
 	if s.results.resultOf(id, n) != nil {
@@ -116,13 +116,13 @@ func (s *scheduler) finishStep() {
 		s.barrierWaitByWorker[id] += s.out.Now - at
 	}
 	for _, a := range s.plan.assigned {
-		if s.progress.finishedWorkers[a.Worker] {
+		if s.progress.finishedWorkers[a.WorkerID] {
 			continue
 		}
-		if s.timeSinceAssignment() > s.expectedDuration(a.Worker, a.Blocks) {
+		if s.timeSinceAssignment() > s.expectedDuration(a.WorkerID, a.Blocks) {
 			s.updateWorkerSpeed(a, 0)
 		}
-		if w := s.workers[a.Worker]; w != nil && s.progress.backedUpStragglers[a.Worker] {
+		if w := s.workers[a.WorkerID]; w != nil && s.progress.backedUpStragglers[a.WorkerID] {
 			w.speed.timeoutDoublings, w.speed.overtakenByBackup = max(w.speed.timeoutDoublings-1, 0), true
 		}
 	}
@@ -151,8 +151,8 @@ func (s *scheduler) mayRespondInTime(r blockRequest) bool {
 func (s *scheduler) plannedRequests(n tree.Node) (all []blockRequest) {
 	for _, a := range s.plan.assigned {
 		if slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return b.Low <= n.Low && n.High <= b.High }) {
-			takes := s.expectedDuration(a.Worker, a.Blocks)
-			all = append(all, blockRequest{a.Worker, s.workStartedAt() + s.stragglerTimeout(a.Worker, takes), takes == 0})
+			takes := s.expectedDuration(a.WorkerID, a.Blocks)
+			all = append(all, blockRequest{a.WorkerID, s.workStartedAt() + s.stragglerTimeout(a.WorkerID, takes), takes == 0})
 		}
 	}
 	return all
@@ -174,7 +174,7 @@ func (s *scheduler) requestBlock(id string, n tree.Node) blockRequest {
 func (s *scheduler) expectedIdleAt(id string) time.Duration {
 	free := s.progress.busyUntilByWorker[id]
 	for _, a := range s.plan.assigned {
-		if a.Worker == id && !s.progress.finishedWorkers[id] {
+		if a.WorkerID == id && !s.progress.finishedWorkers[id] {
 			free = max(free, s.workStartedAt()+s.expectedDuration(id, a.Blocks))
 		}
 	}

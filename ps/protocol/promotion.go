@@ -11,16 +11,16 @@ type PromotionTarget struct {
 	// AppliedIndex is the index in the Raft log that the joining replica must
 	// have applied.
 	AppliedIndex uint64
-	// Steps has, by job ID, the training step that the leader had reached when
+	// StepByJob has, by job ID, the training step that the leader had reached when
 	// it set the target.
-	Steps map[string]uint64
+	StepByJob map[string]uint64
 }
 
 // ReachedBy reports whether a joining replica's status shows that it has
 // reached the target, and lacks no data by its own account. a is nil if the
 // replica did not respond.
 func (w PromotionTarget) ReachedBy(a *api.HeldResponse) bool {
-	for job := range w.Steps {
+	for job := range w.StepByJob {
 		if !w.JobCaughtUp(a.GetSteps(), job) {
 			return false
 		}
@@ -32,5 +32,5 @@ func (w PromotionTarget) ReachedBy(a *api.HeldResponse) bool {
 // close enough to the target in one job to follow that job's gradients.
 func (w PromotionTarget) JobCaughtUp(steps map[string]uint64, job string) bool {
 	has, is := steps[job]
-	return is && has+state.MaxBufferedGradients >= w.Steps[job]
+	return is && has+state.MaxBufferedGradients >= w.StepByJob[job]
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestReadiness(t *testing.T) {
-	want := PromotionTarget{AppliedIndex: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
+	want := PromotionTarget{AppliedIndex: 10, StepByJob: map[string]uint64{"i": 0, "j": 20}}
 	ready := func(change func(*api.HeldResponse)) *api.HeldResponse {
 		a := &api.HeldResponse{Applied: 10, Steps: map[string]uint64{"i": 0, "j": 20}}
 		change(a)

@@ -191,7 +191,7 @@ func (p *logProposer) proposeJobStart(ts *state.TrainState) {
 	if ts.Step() != 0 {
 		return
 	}
-	own := ts.Digest()
+	own := ts.StateDigest()
 	ok, dissenter := p.acks.quorumAgreesOnInitialState(own)
 	if !ok {
 		if dissenter != "" && p.acks.allVotersAcked() {
@@ -199,9 +199,9 @@ func (p *logProposer) proposeJobStart(ts *state.TrainState) {
 		}
 		return
 	}
-	chain := digest.Chain0(p.job.Hash, own)
+	chain := digest.Chain0(p.job.RecipeHash, own)
 	p.propose(&api.Entry{Body: &api.Entry_JobStart{JobStart: &api.JobStart{
-		Job: p.job.ID, RecipeHash: p.job.Hash[:], ArithmeticVersion: job.ArithmeticVersion,
+		Job: p.job.ID, RecipeHash: p.job.RecipeHash[:], ArithmeticVersion: job.ArithmeticVersion,
 		StateDigest: own[:], Chain: chain[:],
 	}}})
 }
@@ -210,8 +210,8 @@ func (p *logProposer) proposeJobStart(ts *state.TrainState) {
 // quorum holds. It returns nil if there are none, or if it is better to wait
 // for a larger batch.
 func (p *logProposer) nextStepCommit(ts *state.TrainState, r *api.JobRecord) *api.StepCommit {
-	ts.DropRowsBefore(int(r.Committed))
-	rows, held := ts.UncommittedRows(), p.acks.gradientsHeldByQuorum(ts.Step())
+	ts.DropLedgerRowsBefore(int(r.Committed))
+	rows, held := ts.UncommittedLedgerRows(), p.acks.gradientsHeldByQuorum(ts.Step())
 	if p.mutations.proposeWithoutQuorum {
 		held = ts.Step()
 	}
@@ -222,7 +222,7 @@ func (p *logProposer) nextStepCommit(ts *state.TrainState, r *api.JobRecord) *ap
 	if n == 0 || rows[0].Step != r.Committed {
 		return nil
 	}
-	last := int(rows[n-1].Step)+1 >= ts.Job().Sequence.ModelStep() || rows[n-1].Step+1 == r.HoldStep
+	last := int(rows[n-1].Step)+1 >= ts.Job().StepSequence.ModelStep() || rows[n-1].Step+1 == r.HoldStep
 	batchCanGrow := n < commitBatchRows && len(p.uncommittedSteps) > 0 && p.commitLag() < maxCommitBatchDelay
 	urgent := last || control.PausePending(r)
 	if batchCanGrow && !urgent {
@@ -329,13 +329,13 @@ func (p *logProposer) nextCheckpointRecord(r *api.JobRecord) *api.CheckpointReco
 // jobFinishedEntry returns the Raft entry that finishes the job once its last
 // step is committed and its final model is on disk, and nil before that.
 func (p *logProposer) jobFinishedEntry(ts *state.TrainState, r *api.JobRecord) *api.JobFinished {
-	seq := control.Sequence(r, p.job.Sequence)
+	seq := control.StepSequenceWithEarlyStop(r, p.job.StepSequence)
 	end, model := uint64(seq.Len()), seq.ModelStep()
 	modelIsSaved := r.Checkpoint.GetStep() >= uint64(model) && ts.Step() >= model
 	if r.Committed < end || !modelIsSaved || p.awaitsBestCheckpoint(r) {
 		return nil
 	}
-	d := ts.Digest()
+	d := ts.StateDigest()
 	return &api.JobFinished{Job: p.job.ID, Step: end, StateDigest: d[:]}
 }
 
@@ -348,10 +348,10 @@ func (p *logProposer) jobPausedEntry(ts *state.TrainState, r *api.JobRecord) *ap
 		return nil
 	}
 	alreadyRecorded := at > 0 && r.RestStep == at
-	if alreadyRecorded || int(at) >= control.Sequence(r, p.job.Sequence).Len() {
+	if alreadyRecorded || int(at) >= control.StepSequenceWithEarlyStop(r, p.job.StepSequence).Len() {
 		return nil
 	}
-	d := ts.Digest()
+	d := ts.StateDigest()
 	return &api.JobPaused{Job: p.job.ID, Step: at, StateDigest: d[:]}
 }
 

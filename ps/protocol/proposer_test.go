@@ -133,15 +133,15 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 	}
 	record := toyRecord(m.job.Recipe)
 	record.Committed = 3
-	if c := proposed(JobRecordChanged{record}); c != nil || len(m.trainState.UncommittedRows()) != 0 || m.leader.proposer.commitLag() != 0 {
-		t.Errorf("all is committed: %v, %d rows, lag %v", c, len(m.trainState.UncommittedRows()), m.leader.proposer.commitLag())
+	if c := proposed(JobRecordChanged{record}); c != nil || len(m.trainState.UncommittedLedgerRows()) != 0 || m.leader.proposer.commitLag() != 0 {
+		t.Errorf("all is committed: %v, %d rows, lag %v", c, len(m.trainState.UncommittedLedgerRows()), m.leader.proposer.commitLag())
 	}
 }
 
 // The job starts once a majority has the same initial state, and fails if all have
 // answered and differ.
 func TestStartNeedsAgreement(t *testing.T) {
-	own := func(m *Machine) []byte { d := m.trainState.Digest(); return d[:] }
+	own := func(m *Machine) []byte { d := m.trainState.StateDigest(); return d[:] }
 	for name, c := range map[string]struct {
 		digests func(m *Machine) [2][]byte // of r2 and r3
 		want    string

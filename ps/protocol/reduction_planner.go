@@ -249,12 +249,12 @@ func (rp *reductionPlanner) allReduceObstacle(req reductionRequest, healthy, mem
 func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []contribution) {
 	for _, a := range assigned {
 		widest := rp.job.Recipe.MicroBatches
-		for w := rp.workers[a.Worker]; w != nil && !w.hasMemoryFor(tree.Node{High: widest}); {
+		for w := rp.workers[a.WorkerID]; w != nil && !w.hasMemoryFor(tree.Node{High: widest}); {
 			widest /= 2
 		}
 		for _, block := range a.Blocks {
 			for _, n := range tree.CoverUpTo(block.Low, block.High, widest) {
-				all = append(all, contribution{a.Worker, n})
+				all = append(all, contribution{a.WorkerID, n})
 			}
 		}
 	}
@@ -276,13 +276,13 @@ func (rp *reductionPlanner) chooseChunkOwners(req reductionRequest, healthy []st
 	b := rp.pool.batchCostsAt(req.step)
 	workers := lists.Map(healthy, func(id string) division.Worker { return rp.pool.describeWorker(id, req.step) })
 	rp.excludeStragglersFromOwners(workers, req.sampledWorkers)
-	loads := lists.Map(workers, func(w division.Worker) division.Load { return b.Load(w, nodes[w.ID], microBatches[w.ID]) })
-	all := division.OwnerWeights(loads, len(healthy)+extraReceivers+b.Replicas-1)
+	loads := lists.Map(workers, func(w division.Worker) division.LinkLoad { return b.LinkLoadOf(w, nodes[w.ID], microBatches[w.ID]) })
+	all := division.ChunkOwnerWeights(loads, len(healthy)+extraReceivers+b.ReplicaCount-1)
 	if all == nil {
 		return healthy, nil
 	}
 	for i, w := range workers {
-		worthOwning := !w.SlowLink() || all[i] > slices.Max(all)/maxOwnerWeightRatio
+		worthOwning := !w.HasSlowLink() || all[i] > slices.Max(all)/maxOwnerWeightRatio
 		if !allCanRelay || w.Reachability == division.Dialable && worthOwning {
 			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
@@ -312,7 +312,7 @@ func (rp *reductionPlanner) excludeStragglersFromOwners(workers []division.Worke
 // chunks.
 func (rp *reductionPlanner) setChunkCount(x *api.Exchange, sums int) {
 	owners := int(x.Owners)
-	chunks := owners * rp.chunksPerOwner(int(slices.Max(division.OwnerFractions(x.Weights, owners))*float64(sums)))
+	chunks := owners * rp.chunksPerOwner(int(slices.Max(division.ChunkOwnerFractions(x.Weights, owners))*float64(sums)))
 	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !rp.workers[p.Id].Heartbeat.Ranges }) {
 		x.Weights, chunks = nil, min(sums, owners*rp.chunksPerOwner(sums/owners))
 	}
@@ -323,7 +323,7 @@ func (rp *reductionPlanner) setChunkCount(x *api.Exchange, sums int) {
 // number of floats: enough for each chunk to fit into a message, and up to
 // targetChunksPerOwner if the chunks stay reasonably large.
 func (rp *reductionPlanner) chunksPerOwner(floats int) int {
-	maxChunkFloats := state.DirectChunkFloats(rp.chunkFloats)
+	maxChunkFloats := state.ChunkFloatsForAllReduce(rp.chunkFloats)
 	return max((floats+maxChunkFloats)/maxChunkFloats, min(targetChunksPerOwner, floats/max(1, maxChunkFloats/targetChunksPerOwner)))
 }
 

@@ -107,7 +107,7 @@ func TestAuditedShare(t *testing.T) {
 	s := newStory(t, 1, func(s *api.JobSubmit) { s.Audit = 0.25 })
 	count := 0
 	for step := range 1000 {
-		s.m.leader.redundancy.results = newStepResults(job.Sequence{Train: 40000, Test: 5, Epochs: 1, Batch: 10, MicroBatches: 4}, step, s.m.trainState.Form())
+		s.m.leader.redundancy.results = newStepResults(job.Sequence{Train: 40000, Test: 5, Epochs: 1, Batch: 10, MicroBatches: 4}, step, s.m.trainState.GradientForm())
 		for _, n := range tree.Cover(1, 4) {
 			if s.m.leader.redundancy.isSelectedForAudit(n) {
 				count++
@@ -157,7 +157,7 @@ func TestTheOddOneIsQuarantined(t *testing.T) {
 		}
 		got = append(got, s.pass(wire.TickInterval)...)
 	}
-	if s.m.trainState.Chain() != chain {
+	if s.m.trainState.ChainHash() != chain {
 		t.Error("the step ends with another result than the true one")
 	}
 	heads := bodies[*api.Envelope_Head](s.pass(leaderHeartbeatInterval))
@@ -237,7 +237,7 @@ func (s *story) inLogAs(chain digest.Sum) {
 // trueChain is the chain after the machine's step.
 func (s *story) trueChain() digest.Sum {
 	data, sums := toyjob.Partial(s.m.job, s.m.trainState.Step(), tree.Node{Low: 0, High: s.m.job.Recipe.MicroBatches}, s.m.trainState.State().Params)
-	row, _ := s.m.trainState.Mean(data, nil, sums)
+	row, _ := s.m.trainState.AverageGradient(data, nil, sums)
 	return digest.Sum(row.ChainNext)
 }
 

@@ -73,7 +73,7 @@ func (s *scheduler) requestMissingBlocks(id string, copies []tree.Node) bool {
 // sendBlockRequest asks a worker for its result for block n. If redundant is
 // set, the leader wants the result even if it already has another worker's.
 func (s *scheduler) sendBlockRequest(id string, n tree.Node, redundant bool) {
-	s.out.Send(bus.WorkerInbox(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
+	s.out.Send(bus.WorkerInbox(s.out.ClusterID, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
 		Step: uint64(s.results.step), Low: uint32(n.Low), High: uint32(n.High), Copy: redundant,
 	}}})
 }

@@ -42,16 +42,16 @@ func minActiveWorkers(submit *api.JobSubmit) int {
 // selector, which decides who computes from the given step on.
 func (s *scheduler) updateRoles(step int) {
 	units, minWorkers := steptime.Units(s.job.Recipe), minActiveWorkers(s.submission)
-	c := selection.Cluster{
-		Now: s.out.Now, Step: step, Batch: s.batchCostsAt(step), LeaderSums: s.leaderMustSum, Audits: s.submission.Audit > 0, Probing: s.isProbePending(),
+	c := selection.JobView{
+		Now: s.out.Now, Step: step, Batch: s.batchCostsAt(step), RequiresLeaderReduce: s.leaderMustSum, AuditsEnabled: s.submission.Audit > 0, LinkProbePending: s.isProbePending(),
 		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxWorkers), cmp.Or(s.maxLeaderSumWorkers, maxWorkers)),
-		UsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))),
-		StepsLeft:     s.job.Recipe.StageAt(step).End - s.job.Sequence.TrainingBefore(step),
+		MaxUsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))),
+		StepsLeftInStage: s.job.Recipe.StageAt(step).End - s.job.StepSequence.TrainingBefore(step),
 	}
 	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > probeNewWorkersAfter
 	stepping := s.results == nil || s.out.Now-s.progress.startedAt < minTimeLeftForScan+stragglerTimeFactor*s.lastStepDuration
 	newWorkersMayWait := stepping && !s.job.Recipe.Local()
-	waitsForProbes := newWorkersMayWait && (c.Probing || s.prober.canAffordScan(s))
+	waitsForProbes := newWorkersMayWait && (c.LinkProbePending || s.prober.canAffordScan(s))
 	rated, _ := s.describeWorkersWithSpeeds(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
 	for _, r := range rated {
@@ -65,13 +65,13 @@ func (s *scheduler) updateRoles(step int) {
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker:                   r,
 			Incarnation:              w.Heartbeat.Incarnation,
-			Present:                  healthy || w.Heartbeat.Reserve && s.isAliveAndCapable(r.ID),
-			Ready:                    healthy && !w.Heartbeat.Reserve,
+			IsAvailable:              healthy || w.Heartbeat.Reserve && s.isAliveAndCapable(r.ID),
+			HasTrainState:            healthy && !w.Heartbeat.Reserve,
 			AwaitsLinkProbe:          mustBeProbedFirst && s.prober.needsFirstProbe(s, r.ID),
 			SpeedIsGuess:             s.isSpeedUnknown(r.ID),
 			BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.bestTrainSecondsPerExample / cmp.Or(w.speed.trainSecondsPerExample, 1),
 			StateStep:                reached,
-			HasNoShare:               isPlanned && s.plan.assigned.BlocksOf(r.ID) == nil,
+			HasNoMicroBatches:        isPlanned && s.plan.assigned.BlocksOf(r.ID) == nil,
 		})
 	}
 	s.selector.Update(c)
@@ -82,7 +82,7 @@ func (s *scheduler) updateRoles(step int) {
 // the job loaded, but holds no training state and receives no gradients.
 // Workers of the first release do not support standby.
 func (s *scheduler) updateStandbyWorkers(step int) {
-	idle, holds := s.selector.IdleWorkers(), func(w selection.Worker) bool { return w.Ready && !s.isOnStandby(w.ID) }
+	idle, holds := s.selector.WorkersNeedingNoState(), func(w selection.Worker) bool { return w.HasTrainState && !s.isOnStandby(w.ID) }
 	idle = append(lists.Where(idle, holds), slices.DeleteFunc(idle, holds)...)
 	// A worker that fetches the state can buffer only a few gradients
 	// meanwhile, and steps may be much faster than the fetch. So spares start
@@ -94,8 +94,8 @@ func (s *scheduler) updateStandbyWorkers(step int) {
 		follows := rank < fetchers || rank < holders && holds(w)
 		// A congested link makes its worker look failed. Keep such a worker on
 		// standby, or the gradients would keep its link congested.
-		concerned := s.isAliveAndCapable(w.ID) || s.isOnStandby(w.ID) || w.SlowLink()
-		needsNoGradients := !follows || !w.Usable() || w.AwaitsLinkProbe
+		concerned := s.isAliveAndCapable(w.ID) || s.isOnStandby(w.ID) || w.HasSlowLink()
+		needsNoGradients := !follows || !w.HasGoodConnectivity() || w.AwaitsLinkProbe
 		if s.workers[w.ID].Heartbeat.Ranges && concerned && needsNoGradients {
 			ids = append(ids, w.ID)
 		}
@@ -120,12 +120,12 @@ func (s *scheduler) stateHolderCount(step, withinSteps int) int {
 	switch {
 	case s.awaitsFeatureExtraction(form):
 		return maxWorkers
-	case next >= len(recipe.Stages) || s.selector.StepsLeft > min(withinSteps, form.Params/form.Len(recipe.Batch)):
+	case next >= len(recipe.Stages) || s.selector.StepsLeftInStage > min(withinSteps, form.Params/form.Len(recipe.Batch)):
 		return 0
 	case s.awaitsFeatureExtraction(s.gradientLayouts().ForStage(next)):
 		return maxWorkers
 	}
-	return s.selector.UsefulWorkers
+	return s.selector.MaxUsefulWorkers
 }
 
 // awaitsFeatureExtraction reports whether the training stage with this gradient
@@ -145,7 +145,7 @@ func (s *scheduler) enterStage(form *gradient.Form) bool {
 	if before == nil || before == form {
 		return false
 	}
-	s.selector.Reset()
+	s.selector.ResetForNewStage()
 	s.speeds = stageSpeeds{}
 	// Clearing the list makes the next replan divide the micro-batches
 	// again.

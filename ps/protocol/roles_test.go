@@ -20,13 +20,13 @@ func (s *story) takeSteps(steps int, computes func(id string) time.Duration, ove
 		plan := slices.Clone(s.m.leader.scheduler.plan.assigned)
 		longest := time.Duration(0)
 		for _, a := range plan {
-			longest = max(longest, computes(a.Worker)*time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)))
+			longest = max(longest, computes(a.WorkerID)*time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)))
 		}
 		s.pass(longest + time.Duration(len(plan))*overhead)
 		for _, a := range plan {
 			for _, node := range a.Blocks {
-				r := s.result(a.Worker, node, false)
-				r.GetPartial().ComputeNanos = uint64(computes(a.Worker)) * uint64(r.GetPartial().Examples)
+				r := s.result(a.WorkerID, node, false)
+				r.GetPartial().ComputeNanos = uint64(computes(a.WorkerID)) * uint64(r.GetPartial().Examples)
 				s.step(r)
 			}
 		}
@@ -41,7 +41,7 @@ func computing(d time.Duration) func(string) time.Duration {
 func (s *story) roles() string {
 	var active []string
 	for _, a := range s.m.leader.scheduler.plan.assigned {
-		active = append(active, a.Worker)
+		active = append(active, a.WorkerID)
 	}
 	return fmt.Sprint(active, s.m.leader.scheduler.plan.standbyWorkers)
 }
@@ -123,7 +123,7 @@ func TestATrivialStageTakesOneWorker(t *testing.T) {
 	}
 	left := func() int {
 		step := s.m.trainState.Step()
-		return s.m.job.Recipe.StageAt(0).End - s.m.job.Sequence.TrainingBefore(step)
+		return s.m.job.Recipe.StageAt(0).End - s.m.job.StepSequence.TrainingBefore(step)
 	}
 	for left() > 3 {
 		s.takeSteps(1, computing(brief), overhead)

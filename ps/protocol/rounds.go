@@ -63,7 +63,7 @@ func (s *scheduler) repairRoundPlan(ids []string, step int) {
 	// Always revise the plan, because a new worker must be part of the
 	// all-reduce before it can back up another one.
 	s.beginPlanRevision(step)
-	s.setPlan(ids, s.batchShape().RepairPlan(s.plan.originalRoundAssignment, workers), step)
+	s.setPlan(ids, s.batchShape().ReassignLostBlocks(s.plan.originalRoundAssignment, workers), step)
 }
 
 // roundTimeout returns the longest time that a worker may need to compute the

@@ -70,7 +70,7 @@ type scheduler struct {
 	// lastGradientSentAt returns when the broadcast of the last gradient ended.
 	// Workers cannot start the next step before that.
 	lastGradientSentAt func() time.Duration
-	gradientLayouts    func() *state.Forms
+	gradientLayouts    func() *state.GradientForms
 
 	// outgoingPlanVersion is the version in the plan messages that the
 	// scheduler sends, including the empty plans that invite workers before the
@@ -80,7 +80,7 @@ type scheduler struct {
 	selector            selection.Selector
 	// loggedSpareReasons has the reason that the job's log has last given for
 	// each spare worker, to avoid repeating it.
-	loggedSpareReasons map[string]selection.Reason
+	loggedSpareReasons map[string]selection.SpareReason
 	// leaderMustSum is true if the job cannot use all-reduce with any choice of
 	// workers, because it has audits or small gradients.
 	leaderMustSum bool
@@ -205,7 +205,7 @@ func (s *scheduler) isAliveAndCapable(id string) bool {
 // micro-batches and all-reduce chunks: those that are healthy and not spares.
 func (s *scheduler) eligibleWorkers() (ids []string) {
 	for id, w := range s.workers {
-		if s.selector.Computes(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
+		if s.selector.MayCompute(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
 			ids = append(ids, id)
 		}
 	}
@@ -228,7 +228,7 @@ func (s *scheduler) workersCatchingUp(eligible []string) (ids []string) {
 	return ids
 }
 
-func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.linkOf(id).Slow() }
+func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.linkOf(id).IsSlow() }
 
 // containsSorted reports whether the sorted list ids contains id, by binary
 // search.
@@ -289,14 +289,14 @@ func (s *scheduler) assignFromScratch(ids []string, step int) {
 	workers, _ := s.describeWorkersWithSpeeds(ids, step)
 	s.plan.originalRoundAssignment, s.plan.sampledWorkers = nil, s.workersToSample(ids)
 	if len(s.plan.sampledWorkers) > 0 {
-		s.setPlan(ids, s.batchCostsAt(step).SamplingPlan(workers, func(w division.Worker) bool { return containsSorted(s.plan.sampledWorkers, w.ID) }), step)
+		s.setPlan(ids, s.batchCostsAt(step).SpeedSamplingPlan(workers, func(w division.Worker) bool { return containsSorted(s.plan.sampledWorkers, w.ID) }), step)
 		return
 	}
 	s.setPlan(ids, s.fasterPlanOr(ids, s.batchShape().EvenPlan(workers), step), step)
 }
 
 func (s *scheduler) batchShape() division.Batch {
-	return division.Batch{MicroBatches: s.job.Recipe.MicroBatches, Unit: s.job.Recipe.Unit()}
+	return division.Batch{MicroBatchCount: s.job.Recipe.MicroBatches, MinMicroBatchesPerBlock: s.job.Recipe.Unit()}
 }
 
 // batchCostsAt returns the batch's shape together with the transfer times of
@@ -304,16 +304,16 @@ func (s *scheduler) batchShape() division.Batch {
 // plan's steps take.
 func (s *scheduler) batchCostsAt(step int) division.Batch {
 	b, form := s.batchShape(), s.gradientLayouts().ForStep(step)
-	b.FastLink, b.Replicas = s.prober.links.fastLinkSeconds(s.denseGradientBytes(step)), len(s.members.voters)+len(s.members.nonVoters)
-	b.LeaderLink = slowLinkSeconds(s.prober.links.leaderLink(), s.denseGradientBytes(step))
-	b.FactorRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
+	b.FastestLinkSeconds, b.ReplicaCount = s.prober.links.fastLinkSeconds(s.denseGradientBytes(step)), len(s.members.voters)+len(s.members.nonVoters)
+	b.LeaderLinkSeconds = slowLinkSeconds(s.prober.links.leaderLink(), s.denseGradientBytes(step))
+	b.FactorToDenseSizeRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
 	if s.results != nil {
-		b.PartialSeconds = s.denseGradientTransferSeconds()
+		b.SendSecondsPerPartial = s.denseGradientTransferSeconds()
 	}
 	// The observed transfers may have been delayed by one slow link, so the
 	// probed rate of a fast link caps the estimate.
 	if s.prober.links.isFastLinkMeasured() {
-		b.PartialSeconds = min(b.PartialSeconds, b.FastLink.Up)
+		b.SendSecondsPerPartial = min(b.SendSecondsPerPartial, b.FastestLinkSeconds.Up)
 	}
 	return b
 }
@@ -345,7 +345,7 @@ func (s *scheduler) unfitWorkerNote() string {
 func (s *scheduler) rebalance(nextStep int) {
 	first := s.lastPublishedLayout != s.results.gradientLayout
 	s.lastPublishedLayout, s.firstPublishedAt = s.results.gradientLayout, cmp.Or(s.firstPublishedAt, s.out.Now)
-	if nextStep == s.job.Sequence.Len() {
+	if nextStep == s.job.StepSequence.Len() {
 		return
 	}
 	stageChanged := s.enterStage(s.gradientLayouts().ForStep(nextStep))
@@ -368,11 +368,11 @@ func (s *scheduler) rebalance(nextStep int) {
 // published to the bandwidth prober, the worker profiles and the worker
 // selector.
 func (s *scheduler) observeTrainingStep(nextStep int) {
-	step := selection.StepTiming{Total: s.out.Now - s.lastPublishedAt, Compute: s.progress.maxComputeTime, Workers: len(s.plan.assigned)}
+	step := selection.StepTiming{Total: s.out.Now - s.lastPublishedAt, Compute: s.progress.maxComputeTime, WorkerCount: len(s.plan.assigned)}
 	if s.progress.delayedByProbes {
 		step.Total = s.lastStepDuration
 	}
-	whole := 10*s.results.exampleCount(s.results.rootBlock()) >= 7*s.job.Sequence.At(0).Examples
+	whole := 10*s.results.exampleCount(s.results.rootBlock()) >= 7*s.job.StepSequence.At(0).Examples
 	undisturbed := !s.progress.delayedByProbes && len(s.plan.sampledWorkers) == 0
 	typical := whole && undisturbed && step.Total > 0
 	if typical && s.lastPublishedAt > s.plan.assignmentChangedAt {
@@ -381,7 +381,7 @@ func (s *scheduler) observeTrainingStep(nextStep int) {
 	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
 	s.updateRoles(nextStep)
 	if s.selector.ObserveStep(step, typical) {
-		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.results.step)), "step %d: %s", s.results.step, s.selector.Summary(s.job.Recipe.Batch))
+		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.results.step)), "step %d: %s", s.results.step, s.selector.ScalingSummary(s.job.Recipe.Batch))
 	}
 }
 
@@ -391,7 +391,7 @@ func (s *scheduler) timeLeft() time.Duration {
 	if s.results == nil {
 		return 0
 	}
-	return s.lastStepDuration * time.Duration(min(s.job.Sequence.Len()-s.results.step, 1e6))
+	return s.lastStepDuration * time.Duration(min(s.job.StepSequence.Len()-s.results.step, 1e6))
 }
 
 // recordPublication updates the moving average of the time between published
@@ -482,16 +482,16 @@ func (s *scheduler) recordReassignments(next division.Plan) {
 		clear(s.reassignmentTextByWorker)
 	}
 	for _, old := range s.plan.assigned {
-		if next.BlocksOf(old.Worker) != nil {
+		if next.BlocksOf(old.WorkerID) != nil {
 			continue
 		}
 		var successors []string
 		for _, a := range next {
 			if slices.ContainsFunc(a.Blocks, func(n tree.Node) bool { return slices.ContainsFunc(old.Blocks, n.Overlaps) }) {
-				successors = append(successors, a.Worker)
+				successors = append(successors, a.WorkerID)
 			}
 		}
-		s.reassignmentTextByWorker[old.Worker] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
+		s.reassignmentTextByWorker[old.WorkerID] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
 	}
 }
 
@@ -507,7 +507,7 @@ func (s *scheduler) reassignmentText(id string) string {
 // formatMicroBatchRanges formats blocks of micro-batches as inclusive ranges
 // for users, such as "0-3,8-11".
 func formatMicroBatchRanges(blocks []tree.Node) string {
-	all := lists.Map(division.Ranges(blocks), func(r tree.Node) string { return fmt.Sprintf("%d-%d", r.Low, r.High-1) })
+	all := lists.Map(division.MergeAdjacentBlocks(blocks), func(r tree.Node) string { return fmt.Sprintf("%d-%d", r.Low, r.High-1) })
 	return strings.Join(all, ",")
 }
 
@@ -540,15 +540,15 @@ func (s *scheduler) sendPlanIfMissing(id string, step int) {
 
 func (s *scheduler) sendPlan(id string, step int) {
 	p := &api.Plan{
-		Version: s.outgoingPlanVersion, Leader: s.out.From, Answers: s.metricsMode != api.Measuring_MEASURING_NEVER,
-		RecipeHash: s.job.Hash[:], Step: uint64(max(s.plan.firstStep, step)),
-		Ranges: wire.BlocksToProto(division.Ranges(s.plan.assigned.BlocksOf(id))), Reserve: s.isOnStandby(id), Alone: s.computesWholeStep(id),
+		Version: s.outgoingPlanVersion, Leader: s.out.SenderID, Answers: s.metricsMode != api.Measuring_MEASURING_NEVER,
+		RecipeHash: s.job.RecipeHash[:], Step: uint64(max(s.plan.firstStep, step)),
+		Ranges: wire.BlocksToProto(division.MergeAdjacentBlocks(s.plan.assigned.BlocksOf(id))), Reserve: s.isOnStandby(id), Alone: s.computesWholeStep(id),
 	}
 	if w := s.workers[id]; w != nil {
 		p.Incarnation = w.Heartbeat.Incarnation
 	}
 	if len(p.Ranges) > 0 {
-		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().EvenShare(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assigned))))
+		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().MaxEvenShare(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assigned))))
 	}
 	if i, takesPart := s.plan.exchangeIndexByWorker[id]; takesPart && !p.Reserve {
 		p.Exchange = s.plan.exchange
@@ -556,5 +556,5 @@ func (s *scheduler) sendPlan(id string, step int) {
 			p.Exchange = wire.ExchangeForWorker(p.Exchange, i)
 		}
 	}
-	s.out.Send(bus.WorkerInbox(s.out.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
+	s.out.Send(bus.WorkerInbox(s.out.ClusterID, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

@@ -30,8 +30,8 @@ func (s *scheduler) canProbe(id string) bool {
 // marked idle, so that no step waits for its probes.
 func (s *scheduler) probeTarget(id string) bandwidth.Host {
 	link := s.prober.links.linkOf(id)
-	verySlow := slowerDirectionRate(link) < bandwidth.VerySlowRatio*link.FastLinkRates[bandwidth.Up]
-	return bandwidth.Host{Dialable: s.connectivity.reachabilityOf(id) == division.Dialable, Idle: s.isOnStandby(id) && verySlow, PreviousLink: link}
+	verySlow := slowerDirectionRate(link) < bandwidth.VerySlowLinkBandwidthRatio*link.FastLinkRates[bandwidth.Uplink]
+	return bandwidth.Host{Dialable: s.connectivity.reachabilityOf(id) == division.Dialable, ProbeInBackground: s.isOnStandby(id) && verySlow, PreviousLink: link}
 }
 
 func (s *scheduler) lastStepTime() time.Duration { return s.lastStepDuration }

@@ -21,7 +21,7 @@ func TestWorkersAreCalled(t *testing.T) {
 	idle.Job = ""
 	m.Step(0, idle)
 	s := toyjob.Initial(j)
-	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
 	m.Step(0, BecameLeader{Term: 1})
 	begun := toyRecord(toyjob.Recipe(4))
 	begun.Start = &api.JobStart{}
@@ -40,7 +40,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 		m.Step(now, Tick{})
 		var have []string
 		for _, a := range m.leader.scheduler.plan.assigned {
-			have = append(have, a.Worker)
+			have = append(have, a.WorkerID)
 		}
 		if fmt.Sprint(have) != fmt.Sprint(workers) {
 			t.Errorf("%s: the plan has %v, want %v", what, have, workers)
@@ -93,7 +93,7 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 		m.Step(now, hello("w2", 1))
 		m.Step(now, Tick{})
 	}
-	if p := m.leader.scheduler.plan.assigned; len(p) != 1 || p[0].Worker != "w2" {
+	if p := m.leader.scheduler.plan.assigned; len(p) != 1 || p[0].WorkerID != "w2" {
 		t.Errorf("after 3 s the plan is %+v", p)
 	}
 	m.Step(now, hello("w1", 1))
@@ -103,7 +103,7 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 	}
 }
 
-// The plan answers hellos that do not know it, and no others.
+// The plan answers heartbeats that do not know it, and no others.
 func TestHellosAreAnswered(t *testing.T) {
 	m := leading(t, 0)
 	now := m.leader.scheduler.plan.version

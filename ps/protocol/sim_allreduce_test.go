@@ -63,13 +63,13 @@ var linkScenarios = map[string]scenario{
 }
 
 var linkMutations = map[string]mutation{
-	"owners add from left to right":   {"", func(p *scenario) { p.adders, p.workerRules.AddInTurn = workersAdd, true }, "I2: "},
-	"owners add rounded sums exactly": {"", func(p *scenario) { p.adders, p.workerRules.NoRounding = workersAdd, true }, "I2: "},
+	"owners add from left to right":   {"", func(p *scenario) { p.adders, p.workerRules.SumLeftToRight = workersAdd, true }, "I2: "},
+	"owners add rounded sums exactly": {"", func(p *scenario) { p.adders, p.workerRules.SkipBF16Rounding = workersAdd, true }, "I2: "},
 	"addends of earlier plans accepted": {
-		"addends arrive under the next plan", func(p *scenario) { p.workerRules.AnyPlan = true }, "I2: ",
+		"addends arrive under the next plan", func(p *scenario) { p.workerRules.AcceptStalePlanChunks = true }, "I2: ",
 	},
 	"early addends dropped": {
-		"addends overtake the row before them", func(p *scenario) { p.workerRules.DropAddends = true }, "stalled: ",
+		"addends overtake the row before them", func(p *scenario) { p.workerRules.DropEarlyChunks = true }, "stalled: ",
 	},
 	"owners add the planned results, whichever count": {
 		"a worker sends wrong chunks and hangs", func(p *scenario) { p.mutations.keepStaleAllReduceSources = true }, "I2: ",
@@ -84,7 +84,7 @@ var linkMutations = map[string]mutation{
 		"an owner adds wrongly in a job with audits", func(p *scenario) { p.mutations.allReduceDespiteAudits = true }, "I2: ",
 	},
 	"results sent again without a probe": {
-		"links to the leader are slow", func(p *scenario) { p.workerRules.NoProbe = true }, "waste: ",
+		"links to the leader are slow", func(p *scenario) { p.workerRules.ResendWithoutProbe = true }, "waste: ",
 	},
 	"timeouts that ignore queues": {
 		"links to the leader are slow", func(p *scenario) { p.mutations.ignoreQueueingDelay = true }, "waste: ",

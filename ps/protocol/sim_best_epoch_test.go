@@ -42,7 +42,7 @@ func (j *simJob) bestStep() int {
 }
 
 // best is I8, when a leader finishes the job.
-func (v *invariants) best(r *simShell) {
+func (v *invariants) best(r *simDriver) {
 	sim, j, file := v.sim, r.job, r.record.BestCheckpoint
 	if file != nil && !bytes.Equal(file.Sha256, j.truth[file.Step].digest[:]) {
 		sim.violated("I8: the best checkpoint is not the file of state %d", file.Step)
@@ -56,7 +56,7 @@ func (v *invariants) best(r *simShell) {
 
 // electWithoutBest has a replica pass over the best state. Each leader that proposes that state's
 // record dies, until the last checkpoint is recorded. Then that replica is elected, and gets no
-// receipts for a moment.
+// acks for a moment.
 func electWithoutBest(sim *simulation) {
 	late := sim.replicas[sim.rng.IntN(len(sim.replicas))]
 	var keepAway func()

@@ -49,7 +49,7 @@ func (sim *simulation) loseDisk(r *simReplica, back time.Duration) {
 	sim.invariants.lostDisks++
 	sim.forget(r, back)
 	r.raft = simRaft{r: r, young: true}
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		s.final = nil
 	}
 }

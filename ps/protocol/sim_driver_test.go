@@ -14,8 +14,8 @@ import (
 	"convoy/test/toyjob"
 )
 
-// simShell is what a replica has of one job.
-type simShell struct {
+// simDriver is what a replica has of one job.
+type simDriver struct {
 	*simReplica
 	job *simJob
 
@@ -45,9 +45,9 @@ type simFile struct {
 }
 
 // at returns what another replica has of the same job.
-func (r *simShell) at(replica string) *simShell { return r.sim.replica(replica).shell(r.job.id) }
+func (r *simDriver) at(replica string) *simDriver { return r.sim.replica(replica).driver(r.job.id) }
 
-func (r *simShell) applyRole() {
+func (r *simDriver) applyRole() {
 	if r.machine == nil {
 		return
 	}
@@ -58,7 +58,7 @@ func (r *simShell) applyRole() {
 }
 
 // refresh follows the job's record, and reports whether the machine came or went.
-func (r *simShell) refresh() (changed bool) {
+func (r *simDriver) refresh() (changed bool) {
 	record, before := r.fsm.Job(r.job.id), r.machine
 	switch {
 	case !record.GetActive():
@@ -74,15 +74,15 @@ func (r *simShell) refresh() (changed bool) {
 }
 
 // prune removes the checkpoints that a recorded one replaces, as package ps does.
-func (r *simShell) prune() {
+func (r *simDriver) prune() {
 	for t := range r.disk {
-		if uint64(t) < r.record.Checkpoint.GetStep() && r.disk[int(r.record.Checkpoint.Step)] != nil && !control.KeptAsBest(r.record, t) {
+		if uint64(t) < r.record.Checkpoint.GetStep() && r.disk[int(r.record.Checkpoint.Step)] != nil && !control.RetainsCheckpointAsBest(r.record, t) {
 			delete(r.disk, t)
 		}
 	}
 }
 
-func (r *simShell) open(record *api.JobRecord) {
+func (r *simDriver) open(record *api.JobRecord) {
 	j := state.NewJob(r.job.id, r.job.recipe)
 	voters, joining := r.sides()
 	r.runner++
@@ -102,7 +102,7 @@ func (r *simShell) open(record *api.JobRecord) {
 }
 
 // prepare finds the first state once it is known who leads, as package ps does.
-func (r *simShell) prepare() {
+func (r *simDriver) prepare() {
 	if r.begun {
 		return
 	}
@@ -117,13 +117,13 @@ func (r *simShell) prepare() {
 		}
 		if at < 0 {
 			s := toyjob.Initial(j)
-			r.step(StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))})
+			r.step(StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
 			return
 		}
 		c := r.disk[at]
 		r.sim.trace("%v: %s goes on from its checkpoint at step %d", r.sim.now, r.id, at)
 		for t := at; t > 0; t-- {
-			if f := r.disk[t]; t == at || f != nil && !f.damaged && control.MayBecomeBest(r.record, t) {
+			if f := r.disk[t]; t == at || f != nil && !f.damaged && control.MayBecomeBestCheckpoint(r.record, t) {
 				r.step(CheckpointWritten{Step: t, SHA256: f.state.Digest()})
 			}
 		}
@@ -132,7 +132,7 @@ func (r *simShell) prepare() {
 }
 
 // answer runs do after a while, unless the machine that asked is gone.
-func (r *simShell) answer(d time.Duration, do func()) {
+func (r *simDriver) answer(d time.Duration, do func()) {
 	runner := r.runner
 	r.later(d, func() {
 		if r.machine != nil && r.runner == runner {
@@ -141,7 +141,7 @@ func (r *simShell) answer(d time.Duration, do func()) {
 	})
 }
 
-func (r *simShell) step(ev Event) {
+func (r *simDriver) step(ev Event) {
 	for ev != nil && r.machine != nil {
 		m := r.machine
 		actions := timed(r.load, m.Step, r.clock(), ev)
@@ -164,7 +164,7 @@ func (r *simShell) step(ev Event) {
 	}
 }
 
-func (r *simShell) carryOut(a Action) {
+func (r *simDriver) carryOut(a Action) {
 	sim := r.sim
 	switch a := a.(type) {
 	case Send:
@@ -220,16 +220,16 @@ func (r *simShell) carryOut(a Action) {
 	}
 }
 
-func (r *simShell) status() *api.HeldResponse {
+func (r *simDriver) status() *api.HeldResponse {
 	h := r.about()
 	if r.machine != nil && r.machine.TrainState() != nil {
-		chain := r.machine.TrainState().Chain()
+		chain := r.machine.TrainState().ChainHash()
 		h.Ready, h.Step, h.Chain = true, uint64(r.machine.TrainState().Step()), chain[:]
 	}
 	return h
 }
 
-func (r *simShell) fetchGradient(a FetchGradient) {
+func (r *simDriver) fetchGradient(a FetchGradient) {
 	from, runner := r.at(a.From), r.runner
 	give := func(g *state.Gradient, err error) func() {
 		return func() {
@@ -247,22 +247,22 @@ func (r *simShell) fetchGradient(a FetchGradient) {
 }
 
 // known returns a gradient for another process. Its memory may have failed.
-func (r *simShell) known(t int) *state.Gradient {
+func (r *simDriver) known(t int) *state.Gradient {
 	if r.machine == nil {
 		return nil
 	}
-	g := r.machine.Gradient(t)
+	g := r.machine.RetainedGradient(t)
 	if g != nil && len(g.Data) > 0 && r.sim.bitFlips && r.sim.now < r.sim.repairedAt && r.sim.chance(0.5) {
 		r.sim.trace("%v: %s gives gradient %d with a bit flipped", r.sim.now, r.id, t)
 		r.sim.occurred++
 		data := append([]float32(nil), g.Data...)
 		data[r.sim.rng.IntN(len(data))] += 1
-		return &state.Gradient{Row: g.Row, Data: data}
+		return &state.Gradient{LedgerRow: g.LedgerRow, Data: data}
 	}
 	return g
 }
 
-func (r *simShell) fetchState(a FetchState) {
+func (r *simDriver) fetchState(a FetchState) {
 	from, runner := r.at(a.From), r.runner
 	give := func(c *state.Snapshot, err error) func() {
 		return func() {
@@ -283,7 +283,7 @@ func (r *simShell) fetchState(a FetchState) {
 }
 
 // proposeOwn proposes an entry of the machine, and gives it the answer.
-func (r *simShell) proposeOwn(e *api.Entry) {
+func (r *simDriver) proposeOwn(e *api.Entry) {
 	r.sim.invariants.proposal(r, e)
 	runner := r.runner
 	r.propose(e, func(err error) {

@@ -40,8 +40,8 @@ func (k *simWorker) suffers(job string, step int) bool {
 	k.later(k.sim.between(time.Millisecond, 200*time.Millisecond), func() {
 		if b.back > 0 {
 			k.crash(b.back)
-		} else if k.step(worker.Panicked{Job: job, Err: errors.New("a bug")}); step != joining {
-			k.step(worker.Idle{})
+		} else if k.step(worker.JobPanicked{JobID: job, Err: errors.New("a bug")}); step != joining {
+			k.step(worker.ComputationFinished{})
 		}
 		if b.after != nil {
 			b.after()
@@ -75,7 +75,7 @@ func doom(reason string, b bane) func(*simulation) {
 // failsAt demands that the first job fails with so many steps.
 func failsAt(steps uint64) func(*simulation) string {
 	return func(sim *simulation) string {
-		if r := sim.replicas[0].shells[0].final; r.Phase != api.Phase_PHASE_FAILED || r.Committed != steps {
+		if r := sim.replicas[0].drivers[0].final; r.Phase != api.Phase_PHASE_FAILED || r.Committed != steps {
 			return fmt.Sprintf("the job is %v after %d steps, want it failed after %d", r.Phase, r.Committed, steps)
 		}
 		return ""
@@ -84,7 +84,7 @@ func failsAt(steps uint64) func(*simulation) string {
 
 // savesInTime demands that the first job does not need its limit.
 func savesInTime(sim *simulation) string {
-	if r := sim.replicas[0].shells[0].final; r.Checkpoint.GetStep() != r.Committed {
+	if r := sim.replicas[0].drivers[0].final; r.Checkpoint.GetStep() != r.Committed {
 		return fmt.Sprintf("cancelled at step %d with the checkpoint of step %d", r.Committed, r.Checkpoint.GetStep())
 	}
 	return ""
@@ -205,7 +205,7 @@ var endingScenarios = map[string]scenario{
 		k := sim.workers[0]
 		k.bane = &bane{from: 3, times: 2, back: 400 * time.Millisecond}
 		sim.inject = func(p *process, a any) bool {
-			if _, computes := a.(worker.Compute); computes && k.lives == 3 {
+			if _, computes := a.(worker.ComputeBlocks); computes && k.lives == 3 {
 				sim.inject = nil
 				sim.natsFails(15 * time.Second)
 			}
@@ -216,7 +216,7 @@ var endingScenarios = map[string]scenario{
 
 var endingMutations = map[string]mutation{
 	"jobs end without saving": {
-		"a user cancels, and all replicas lose power", func(p *scenario) { p.logRules.EndUnsaved = true }, "I11: ",
+		"a user cancels, and all replicas lose power", func(p *scenario) { p.logRules.EndJobsWithoutCheckpoint = true }, "I11: ",
 	},
 	"no limit on saving": {
 		"a user cancels, and the state is lost for good", func(p *scenario) { p.mutations.noShutdownDeadline = true }, "I6: the jobs have not ended",

@@ -30,7 +30,7 @@ func (sim *simulation) randomFault() {
 		func() { r.freeze(mended); k.freeze(mended) },
 		func() { sim.transfer() },
 		func() { k.leave(mended) },
-		func() { sim.diskTrouble(r.shell(j.id), mended) },
+		func() { sim.diskTrouble(r.driver(j.id), mended) },
 		func() { r.lag = mended / 8; sim.after(mended, func() { r.lag = 0 }) },
 		func() { sim.powerLoss(mended) },
 		func() { sim.rollingRestart(mended / 2) },
@@ -57,7 +57,7 @@ func (sim *simulation) crashSoon(p *process, back time.Duration) {
 // forget crashes a replica and deletes its checkpoints. Raft's own disk survives.
 func (sim *simulation) forget(r *simReplica, back time.Duration) {
 	sim.trace("%v: %s loses its checkpoints", sim.now, r.id)
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		clear(s.disk)
 		s.mayLackBest = true
 	}
@@ -115,7 +115,7 @@ func (sim *simulation) transfer() {
 
 // diskTrouble fills a replica's disk for a while, or damages its newest checkpoint, which
 // the digest shows at the next start.
-func (sim *simulation) diskTrouble(r *simShell, d time.Duration) {
+func (sim *simulation) diskTrouble(r *simDriver, d time.Duration) {
 	if sim.chance(0.5) {
 		sim.trace("%v: the disk of %s is full for %v", sim.now, r.id, d)
 		r.diskFull = true

@@ -29,7 +29,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 	h := &history{r: r, kinds: map[*simWorker]machineKind{}, usual: map[*simWorker]machineKind{}}
 	h.shape = clusterShape{replicas: oneOf(r, 1, 1, 3), microBatches: oneOf(r, 4, 8, 16), steps: 2500, by: oneOf(r, workersAdd, workersAdd, workersAdd, leaderAdds)}
 	h.each = oneOf[time.Duration](r, 500, 1500, 4000, 8000) * time.Millisecond / time.Duration(h.shape.microBatches)
-	h.shape.tick = 90 * time.Millisecond // most of the work is ticks and hellos
+	h.shape.tick = 90 * time.Millisecond // most of the work is ticks and heartbeats
 	kinds := make([]machineKind, 2+r.IntN(7))
 	for i := range kinds {
 		kinds[i] = h.drawKind()
@@ -164,7 +164,7 @@ func (h *history) fixedSetBelow(limit time.Duration) (best []machineKind, _ time
 			u.pass(time.Millisecond)
 		}
 		u.slowCoordinators(h.links)
-		for u.take(1, 0); u.machine().MeasuresLinks(); {
+		for u.take(1, 0); u.machine().IsBandwidthProbePending(); {
 			u.take(1, 0)
 		}
 		if u.take(2, time.Second); u.take(1, 0) < limit*11/10 {
@@ -198,7 +198,7 @@ func TestHistories(t *testing.T) {
 			step := h.take(15, 15*time.Second)
 			t.Logf("seed %d: the last steps take %.4f s, and all steps %.4f s on average", seed, step.Seconds(), h.now.Seconds()/float64(len(h.publishedAt)))
 			if kinds, best := h.fixedSetBelow(step * 100 / 115); kinds != nil {
-				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().Timing())
+				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().StepTiming())
 			}
 		})
 	}

@@ -12,11 +12,11 @@ import (
 // takes no more steps. It leaves memory once its last step is on a majority's disks, so that
 // nothing is computed again when it resumes.
 func (v *invariants) decided(r *simReplica, c control.Change) {
-	if len(c.Rows) > 0 && !c.Jobs[0].Phase.Running() {
-		v.sim.violated("I1: %s takes %d steps into a job that is %v", r.id, len(c.Rows), c.Jobs[0].Phase)
+	if len(c.CommittedLedgerRows) > 0 && !c.UpdatedJobs[0].Phase.Running() {
+		v.sim.violated("I1: %s takes %d steps into a job that is %v", r.id, len(c.CommittedLedgerRows), c.UpdatedJobs[0].Phase)
 	}
-	for _, j := range c.Jobs {
-		if own := r.shell(j.Submit.Job).job; j.Ending != nil && own.endingSince == 0 {
+	for _, j := range c.UpdatedJobs {
+		if own := r.driver(j.Submit.Job).job; j.Ending != nil && own.endingSince == 0 {
 			own.endingSince = v.sim.now
 		}
 		if !j.Active && !j.Phase.Ended() && j.Committed != j.Checkpoint.GetStep() {
@@ -24,15 +24,15 @@ func (v *invariants) decided(r *simReplica, c control.Change) {
 		}
 	}
 	taken := int64(0)
-	for _, j := range r.fsm.Active() {
+	for _, j := range r.fsm.ActiveJobs() {
 		taken += int64(j.Submit.Needs.Coordinator)
 	}
 	if v.sim.room > 0 && taken > v.sim.room {
 		v.sim.violated("I9: the active jobs take %d of %d bytes", taken, v.sim.room)
 	}
-	for _, id := range c.Deleted {
-		for _, s := range r.shells {
-			if s.final == nil && (s.job.id == id || s.job.trial && r.shell(id).job.trial) {
+	for _, id := range c.DeletedJobIDs {
+		for _, s := range r.drivers {
+			if s.final == nil && (s.job.id == id || s.job.trial && r.driver(id).job.trial) {
 				v.sim.violated("I10: %s is deleted before %s has ended", id, s.job.id)
 			}
 		}
@@ -42,7 +42,7 @@ func (v *invariants) decided(r *simReplica, c control.Change) {
 // seated is the first half of I9.
 func (v *invariants) seated(r *simReplica, worker string) {
 	jobs := 0
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		if s.machine != nil && s.machine.workers[worker] != nil {
 			jobs++
 		}
@@ -54,7 +54,7 @@ func (v *invariants) seated(r *simReplica, worker string) {
 
 // rests: a leader that knows that the job is to be paused publishes no new gradient. One
 // that is published already may still be sent.
-func (v *invariants) rests(r *simShell, m bus.Message) {
+func (v *invariants) rests(r *simDriver, m bus.Message) {
 	record, k := r.machine.record, r.machine.TrainState()
 	if row := m.ClosingRow(); row != nil && (record.Phase == api.Phase_PHASE_PAUSING || record.Yielding || record.Ending != nil) && row.Step == uint64(k.Step()) && row.Step >= record.Committed {
 		v.sim.violated("pause: %s publishes step %d of a job that is pausing with %d committed", r.id, row.Step, record.Committed)

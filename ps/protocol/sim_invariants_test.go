@@ -53,7 +53,7 @@ const stall = 8 * time.Second
 
 // state is I2. It is checked after every event of a replica; the large layer of toyjob.Wide
 // once for each state.
-func (v *invariants) state(r *simShell) {
+func (v *invariants) state(r *simDriver) {
 	k := r.machine.TrainState()
 	if k == nil {
 		return
@@ -69,14 +69,14 @@ func (v *invariants) state(r *simShell) {
 	if r.digested != k.State() || r.digestedAt != k.Step() {
 		same, r.digested, r.digestedAt = k.State().Digest() == want.digest, k.State(), k.Step()
 	}
-	if k.Chain() != want.chain || !same {
-		v.sim.violated("I2: %s holds another state %d: chain %v, state %v", r.id, k.Step(), k.Chain() == want.chain, same)
+	if k.ChainHash() != want.chain || !same {
+		v.sim.violated("I2: %s holds another state %d: chain %v, state %v", r.id, k.Step(), k.ChainHash() == want.chain, same)
 	}
 }
 
 // recorded is I1, I5 and I7 for the steps that a replica's log commits: each once, in
 // order, with the true chain, and with every micro-batch in one share.
-func (v *invariants) recorded(r *simShell, rows []*api.LedgerRow) {
+func (v *invariants) recorded(r *simDriver, rows []*api.LedgerRow) {
 	for i, row := range rows {
 		t := len(r.rows) + i
 		if row.Step != uint64(t) || t+1 >= len(r.job.truth) {
@@ -103,7 +103,7 @@ func (v *invariants) recorded(r *simShell, rows []*api.LedgerRow) {
 	v.servedJob(r.job)
 }
 
-func (v *invariants) shares(r *simShell, t int, row *api.LedgerRow) {
+func (v *invariants) shares(r *simDriver, t int, row *api.LedgerRow) {
 	seen := make([]int, r.job.recipe.MicroBatches)
 	for _, s := range row.Shares {
 		for m := s.Low; m < s.High; m++ {
@@ -132,11 +132,11 @@ func (v *invariants) servedJob(j *simJob) {
 		return
 	}
 	unbroken := func(id string) bool {
-		r := v.sim.replica(id).shell(j.id)
+		r := v.sim.replica(id).driver(j.id)
 		return r.up && r.memorySince <= j.publishedAt[head-1]
 	}
 	holds := func(m simMember) bool {
-		r := v.sim.replica(m.id).shell(j.id)
+		r := v.sim.replica(m.id).driver(j.id)
 		return unbroken(m.id) && (r.machine == nil || (r.machine.TrainState() != nil && r.machine.TrainState().Step() >= head)) // without a machine the job has ended or rests
 	}
 	if voters := j.voters[head-1]; majorityOf(voters, unbroken) && !slices.ContainsFunc(voters, holds) {
@@ -146,17 +146,17 @@ func (v *invariants) servedJob(j *simJob) {
 
 // checkpoint is the other half of I4: a replica that starts from a checkpoint finds all
 // steps before it in the log.
-func (v *invariants) checkpoint(r *simShell, step int) {
+func (v *invariants) checkpoint(r *simDriver, step int) {
 	if step > len(r.job.rows) {
 		v.sim.violated("I4: %s writes state %d while %d steps are committed", r.id, step, len(r.job.rows))
 	}
 }
 
-// publication notes published gradients, and finds repeated steps. By the receipt rule a
+// publication notes published gradients, and finds repeated steps. By the quorum-ack rule a
 // new leader repeats at most the step published last: a majority held the gradient before
 // it, and one of those replicas has answered. That holds unless a replica has lost its
 // memory.
-func (v *invariants) publication(r *simShell, m bus.Message) {
+func (v *invariants) publication(r *simDriver, m bus.Message) {
 	t := -1
 	if g := m.GetGradient(); g != nil {
 		t = int(g.Step)
@@ -169,7 +169,7 @@ func (v *invariants) publication(r *simShell, m bus.Message) {
 }
 
 // out notes that gradient t is available.
-func (v *invariants) out(r *simShell, t int) {
+func (v *invariants) out(r *simDriver, t int) {
 	for t >= len(r.job.publishedAt) {
 		r.job.publishedAt, r.job.publishedBy = append(r.job.publishedAt, v.sim.now), append(r.job.publishedBy, r.machine.members.voters)
 		v.recordChunkProgress()
@@ -177,7 +177,7 @@ func (v *invariants) out(r *simShell, t int) {
 }
 
 // again checks a gradient whose row a leader publishes.
-func (v *invariants) again(r *simShell, t int) {
+func (v *invariants) again(r *simDriver, t int) {
 	l := r.machine.leader
 	if l.results == nil || l.results.step != t || !l.results.isComplete(l.results.rootBlock()) {
 		return // a worker had it
@@ -223,7 +223,7 @@ func (sim *simulation) String() string {
 	var b strings.Builder
 	for _, r := range sim.replicas {
 		fmt.Fprintf(&b, "%s: up %v, role %+v, waits %v\n", r.id, r.up, r.role, r.dispatcher.WaitReasons())
-		for _, s := range r.shells {
+		for _, s := range r.drivers {
 			record := r.fsm.Job(s.job.id)
 			fmt.Fprintf(&b, "  %s: holds step %d, ready %v; the log: %v, %d committed, checkpoint %d",
 				s.job.id, s.status().Step, s.status().Ready, record.GetPhase(), record.GetCommitted(), record.GetCheckpoint().GetStep())
@@ -237,7 +237,7 @@ func (sim *simulation) String() string {
 }
 
 // end is I7.
-func (v *invariants) end(r *simShell) {
+func (v *invariants) end(r *simDriver) {
 	j, record := r.job, r.final
 	switch last := j.truth[len(j.truth)-1].digest; {
 	case record.Phase == api.Phase_PHASE_CANCELLED && j.cancelled, record.Phase == api.Phase_PHASE_FAILED && j.fails != "" && strings.Contains(record.Reason, j.fails):
@@ -254,15 +254,15 @@ func (v *invariants) end(r *simShell) {
 
 // memory bounds what a replica's machine keeps. It looks at every eighth event: what grows
 // too large stays so.
-func (v *invariants) memory(r *simShell) {
+func (v *invariants) memory(r *simDriver) {
 	m := r.machine
 	if v.looks++; v.looks%8 != 0 || m == nil || m.trainState == nil {
 		return
 	}
-	v.bound(r.id, "rows", len(m.trainState.UncommittedRows()), max(0, m.trainState.Step()-int(m.record.Committed)))
+	v.bound(r.id, "rows", len(m.trainState.UncommittedLedgerRows()), max(0, m.trainState.Step()-int(m.record.Committed)))
 	v.bound(r.id, "states for the disk", len(m.checkpoints.queued), maxQueuedCheckpoints+1)
 	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers))
-	v.bound(r.id, "gradients from the bus", length(m.trainState, "incoming"), state.MaxBufferedGradients+1)
+	v.bound(r.id, "gradients from the bus", length(m.trainState, "incomingByStep"), state.MaxBufferedGradients+1)
 	if l := m.leader; l != nil {
 		v.bound(r.id, "gradients on their way", len(l.broadcast.queue), maxQueuedGradients)
 		v.bound(r.id, "proposals", len(l.proposer.uncommittedSteps), maxUncommittedSteps+1)
@@ -283,12 +283,12 @@ func (v *invariants) workerMemory(k *simWorker) {
 	if v.looks++; v.looks%8 != 0 || k.job == nil {
 		return
 	}
-	v.bound(k.id, "early messages", length(k.machine, "early"), maxEarly)
-	v.bound(k.id, "early addends", length(k.machine, "addends"), maxEarly)
-	v.bound(k.id, "results", length(k.machine, "results", "done"), 2*k.job.Recipe.MicroBatches)
-	v.bound(k.id, "wanted nodes", length(k.machine, "results", "wanted"), wantedAtMost)
-	v.bound(k.id, "wanted copies", length(k.machine, "results", "copies"), 2*k.job.Recipe.MicroBatches)
-	v.bound(k.id, "wants of steps that come", length(k.machine, "requests"), wantedAtMost)
+	v.bound(k.id, "early messages", length(k.machine, "messagesAwaitingSnapshot"), maxEarly)
+	v.bound(k.id, "early addends", length(k.machine, "postponedChunks"), maxEarly)
+	v.bound(k.id, "results", length(k.machine, "results", "computed"), 2*k.job.Recipe.MicroBatches)
+	v.bound(k.id, "wanted nodes", length(k.machine, "results", "requestedRanges"), wantedAtMost)
+	v.bound(k.id, "wanted copies", length(k.machine, "results", "crossCheckBlocks"), 2*k.job.Recipe.MicroBatches)
+	v.bound(k.id, "wants of steps that come", length(k.machine, "postponedBlockRequests"), wantedAtMost)
 }
 
 // wantedAtMost bounds the requests for lost results that a worker keeps. The leader

@@ -11,7 +11,7 @@ import (
 
 // measured is I7 for the metrics of a row. It lacks them only if a worker of an earlier release has
 // computed a part, which no job with several labels allows.
-func (v *invariants) measured(r *simShell, row *api.LedgerRow) {
+func (v *invariants) measured(r *simDriver, row *api.LedgerRow) {
 	want := r.job.truth[row.Step+1].measured
 	earlier := func(k *simWorker) bool { return k.earlier && slices.Contains(row.Workers, k.id) }
 	if slices.ContainsFunc(v.sim.workers, earlier) {

@@ -94,7 +94,7 @@ func (r *simReplica) noteMembers() {
 	if now := r.raft.members; !slices.Equal(now, r.members) {
 		r.members = now
 		voters, joining := r.sides()
-		for _, s := range r.shells {
+		for _, s := range r.drivers {
 			s.step(MembersChanged{voters, joining})
 		}
 	}
@@ -136,7 +136,7 @@ func (r *simReplica) promoteReady() {
 		return
 	}
 	var all bool
-	if want.Steps, all = r.steps(); !all {
+	if want.StepByJob, all = r.steps(); !all {
 		return
 	}
 	_, joining := r.sides()
@@ -305,8 +305,8 @@ func overlap(a, b []string) bool {
 }
 
 // majority is I3 of what a replica proposes: a majority has it, by the members that its
-// shell knows of. Those are in the newest configuration of its log, or in the one before.
-func (v *invariants) majority(r *simShell, what string, have func(*simShell) bool) {
+// driver knows of. Those are in the newest configuration of its log, or in the one before.
+func (v *invariants) majority(r *simDriver, what string, have func(*simDriver) bool) {
 	now, before := r.raft.configurations()
 	if r.role.term == r.raft.term && !slices.Equal(r.members, now) && !slices.Equal(r.members, before) {
 		v.sim.violated("I3: %s counts by %v, its log has %v after %v", r.id, r.members, now, before)
@@ -318,10 +318,10 @@ func (v *invariants) majority(r *simShell, what string, have func(*simShell) boo
 
 // proposal is I3. A replica that has held a gradient, or written a file, may have lost it
 // since.
-func (v *invariants) proposal(r *simShell, e *api.Entry) {
+func (v *invariants) proposal(r *simDriver, e *api.Entry) {
 	if c := e.GetStepCommit(); c != nil {
 		end := int(c.First) + len(c.Rows)
-		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simShell) bool { return o.gradientsHeldByQuorum >= end })
+		v.majority(r, fmt.Sprintf("steps up to %d", end), func(o *simDriver) bool { return o.gradientsHeldByQuorum >= end })
 		for t := int(c.First); t < end; t++ {
 			r.job.voters[t] = r.members
 		}
@@ -330,6 +330,6 @@ func (v *invariants) proposal(r *simShell, e *api.Entry) {
 		v.best(r)
 	}
 	if c := e.GetCheckpointRecord(); c.GetStep() > r.record.Checkpoint.GetStep() {
-		v.majority(r, fmt.Sprintf("the checkpoint at step %d", c.Step), func(o *simShell) bool { return o.written[int(c.Step)] })
+		v.majority(r, fmt.Sprintf("the checkpoint at step %d", c.Step), func(o *simDriver) bool { return o.written[int(c.Step)] })
 	}
 }

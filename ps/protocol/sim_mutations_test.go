@@ -56,18 +56,18 @@ var mutationCases = map[string]mutation{
 	},
 	"results dropped when they are sent": {
 		"leader dies and is back with nothing before the election",
-		func(p *scenario) { p.workerRules = worker.Mutations{DropResults: true} }, "I6: nothing has moved",
+		func(p *scenario) { p.workerRules = worker.Mutations{DiscardSentResults: true} }, "I6: nothing has moved",
 	},
 	"gradients dropped when they are applied": {
 		"leader dies with a gradient that workers alone hold",
 		func(p *scenario) {
-			p.mutations.discardAppliedGradient, p.workerRules = true, worker.Mutations{DropGradient: true}
+			p.mutations.discardAppliedGradient, p.workerRules = true, worker.Mutations{WithholdGradientFromNewLeader: true}
 		}, "1 steps were done again",
 	},
 	"messages of another cluster taken": {
 		"another cluster has the same name and NATS server",
 		func(p *scenario) {
-			p.mutations.acceptOtherClusters, p.workerRules = true, worker.Mutations{AnyCluster: true}
+			p.mutations.acceptOtherClusters, p.workerRules = true, worker.Mutations{AcceptForeignCluster: true}
 		}, "I6: nothing has moved",
 	},
 	"proposals without a majority": {
@@ -135,7 +135,7 @@ var mutationCases = map[string]mutation{
 		func(p *scenario) { p.mutations.bootstrapWithMajority = true }, "I12: ",
 	},
 	"chunks sent before they are computed": {
-		"", func(p *scenario) { p.workerRules = worker.Mutations{SendEarly: true} }, "I7: ",
+		"", func(p *scenario) { p.workerRules = worker.Mutations{SendUnfinishedChunks: true} }, "I7: ",
 	},
 	"rounded sums added up exactly": {
 		"", func(p *scenario) { p.mutations.skipBFloat16Rounding = true }, "I2: ",
@@ -157,7 +157,7 @@ func applyChunk(m *Machine, c *api.Gradient, data []float32) {
 	for _, v := range k.State().Slots {
 		part.Slots = append(part.Slots, v[low:high])
 	}
-	optim.New(m.job.Rule, nil).Apply(part, gradient.Summed(data), optim.Step{LR: m.job.Recipe.LearningRate(k.Step()), Clip: 1}, false)
+	optim.New(m.job.UpdateRule, nil).Apply(part, gradient.Summed(data), optim.Step{LR: m.job.Recipe.LearningRate(k.Step()), Clip: 1}, false)
 }
 
 // believe accepts a fetched gradient whatever its digest is.
@@ -165,11 +165,11 @@ func believe(m *Machine, g *state.Gradient) *state.Gradient {
 	if g.Step() != m.trainState.Step() || len(g.Data) == 0 {
 		return g
 	}
-	row := m.trainState.NewRow(slices.Clone(g.Data), digest.Sums{
-		Loss: g.Row.LossSum, Correct: int(g.Row.Correct), Top5: int(g.Row.Top5), Examples: int(g.Row.Examples),
+	row := m.trainState.NewLedgerRow(slices.Clone(g.Data), digest.Sums{
+		Loss: g.LedgerRow.LossSum, Correct: int(g.LedgerRow.Correct), Top5: int(g.LedgerRow.Top5), Examples: int(g.LedgerRow.Examples),
 	})
-	row.Chunks, row.Workers, row.Shares = g.Row.Chunks, g.Row.Workers, g.Row.Shares
-	return &state.Gradient{Row: row, Data: g.Data}
+	row.Chunks, row.Workers, row.Shares = g.LedgerRow.Chunks, g.LedgerRow.Workers, g.LedgerRow.Shares
+	return &state.Gradient{LedgerRow: row, Data: g.Data}
 }
 
 // TestMutations: without any one of the rules, the simulation finds the damage. So each

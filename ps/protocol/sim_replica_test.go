@@ -14,7 +14,7 @@ import (
 	"convoy/ps/wire"
 )
 
-// Timing of a replica's shell, as in package ps.
+// Timing of a replica's driver, as in package ps.
 const (
 	simNATSLostFor   = time.Second
 	simHandOverAtMin = 5 * time.Second
@@ -40,7 +40,7 @@ func (l leadership) event() Event {
 	return BecameFollower{l.term, l.leader}
 }
 
-// simReplica is a replica's shell around the machines under test.
+// simReplica is a replica's driver around the machines under test.
 type simReplica struct {
 	process
 	raft       simRaft
@@ -49,7 +49,7 @@ type simReplica struct {
 	pumping    bool
 	lag        time.Duration // extra time to apply an entry
 	dispatcher *Dispatcher
-	shells     []*simShell // one for each of the simulation's jobs
+	drivers    []*simDriver // one for each of the simulation's jobs
 	role       leadership
 	ledSince,
 	connectedAt, handedAt time.Duration
@@ -58,7 +58,7 @@ type simReplica struct {
 	quarantined Quarantine
 	profiles    Profiles
 
-	members         []simMember // as the shell knows them
+	members         []simMember // as the driver knows them
 	changing        bool        // a change is under way
 	asked           uint64      // what was committed when joining replicas were last asked
 	leaderlessSince time.Duration
@@ -71,12 +71,12 @@ type simReplica struct {
 func newSimReplica(sim *simulation, id string) *simReplica {
 	r := &simReplica{process: process{sim: sim, id: id}}
 	for _, j := range sim.jobs {
-		r.shells = append(r.shells, &simShell{simReplica: r, job: j, disk: map[int]*simFile{}, written: map[int]bool{}})
+		r.drivers = append(r.drivers, &simDriver{simReplica: r, job: j, disk: map[int]*simFile{}, written: map[int]bool{}})
 	}
 	r.raft.r, r.inbox, r.receives = r, bus.ReplicaInbox(simCluster, id), r.received
 	sim.byInbox[r.inbox] = &r.process
 	r.boot, r.die = r.start, func() {
-		for _, s := range r.shells {
+		for _, s := range r.drivers {
 			s.machine = nil
 		}
 	}
@@ -90,7 +90,7 @@ func (r *simReplica) start() {
 	r.fsm.Mutations = r.sim.scenario.logRules
 	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
 	r.connectedAt, r.handedAt, r.profiles = r.sim.now, 0, Profiles{}
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		s.rows, s.final, s.wanted, s.partBytes, s.memorySince = nil, nil, nil, 0, r.sim.now
 	}
 	r.dispatcher = NewDispatcher(DispatcherConfig{
@@ -135,20 +135,20 @@ func (r *simReplica) pump() {
 }
 
 func (r *simReplica) watch(c control.Change) {
-	if len(c.Rows) > 0 {
-		s := r.shell(c.Jobs[0].Submit.Job)
-		r.sim.invariants.recorded(s, c.Rows)
-		s.rows = append(s.rows, c.Rows...)
+	if len(c.CommittedLedgerRows) > 0 {
+		s := r.driver(c.UpdatedJobs[0].Submit.Job)
+		r.sim.invariants.recorded(s, c.CommittedLedgerRows)
+		s.rows = append(s.rows, c.CommittedLedgerRows...)
 	}
-	for _, record := range c.Jobs {
-		s := r.shell(record.Submit.Job)
+	for _, record := range c.UpdatedJobs {
+		s := r.driver(record.Submit.Job)
 		if s.job.inLog = true; record.Phase.Ended() {
 			s.final = record
 		}
 	}
 	r.sim.invariants.decided(r, c)
-	for _, id := range c.Deleted {
-		clear(r.shell(id).disk)
+	for _, id := range c.DeletedJobIDs {
+		clear(r.driver(id).disk)
 	}
 	r.later(100*time.Microsecond, r.refresh)
 }
@@ -159,7 +159,7 @@ func (r *simReplica) learnRole() {
 		if now := r.raft.seen(); now != r.role {
 			r.role = now
 			r.ledSince = r.sim.now
-			for _, s := range r.shells {
+			for _, s := range r.drivers {
 				s.applyRole()
 			}
 			r.dispatch(now.event())
@@ -186,7 +186,7 @@ func (r *simReplica) handOverIfCutOff() {
 // handOver gives leadership to the first replica that can take it.
 func (r *simReplica) handOver() {
 	for _, o := range r.sim.replicas {
-		if held, all := o.steps(); o != r && r.raft.votes(o.id) && o.up && !o.deaf && !o.mute && all && (len(held) > 0 || len(r.fsm.Active()) == 0) {
+		if held, all := o.steps(); o != r && r.raft.votes(o.id) && o.up && !o.deaf && !o.mute && all && (len(held) > 0 || len(r.fsm.ActiveJobs()) == 0) {
 			r.raft.transfer(o)
 			return
 		}
@@ -196,7 +196,7 @@ func (r *simReplica) handOver() {
 // refresh starts and stops the machines of the jobs.
 func (r *simReplica) refresh() {
 	changed := false
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		changed = r.up && s.refresh() || changed
 	}
 	if changed {
@@ -207,16 +207,16 @@ func (r *simReplica) refresh() {
 
 func (r *simReplica) reconnect() {
 	var peers []mesh.Peer
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		peers = append(peers, s.wanted...)
 	}
 	r.connect(peers)
 }
 
 func (r *simReplica) tick() {
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		if s.machine != nil {
-			s.step(Tick{Received: s.partBytes})
+			s.step(Tick{DirectBytesReceived: s.partBytes})
 		}
 	}
 	if r.sim.natsDown || r.deaf {
@@ -232,7 +232,7 @@ func (r *simReplica) dispatch(ev Event) {
 	}
 	for _, a := range timed(r.load, r.dispatcher.Step, r.clock(), ev) {
 		if tell, is := a.(DeliverToJob); is {
-			r.shell(tell.Job).step(tell.Event)
+			r.driver(tell.Job).step(tell.Event)
 			continue
 		}
 		if !r.up || r.crashes(a) {
@@ -250,9 +250,9 @@ func (r *simReplica) dispatch(ev Event) {
 	}
 }
 
-// shell returns what the replica has of a job, nil if no such job is simulated.
-func (r *simReplica) shell(job string) *simShell {
-	for _, s := range r.shells {
+// driver returns what the replica has of a job, nil if no such job is simulated.
+func (r *simReplica) driver(job string) *simDriver {
+	for _, s := range r.drivers {
 		if s.job.id == job {
 			return s
 		}
@@ -261,7 +261,7 @@ func (r *simReplica) shell(job string) *simShell {
 }
 
 func (r *simReplica) machineOf(job string) *Machine {
-	if s := r.shell(job); s != nil {
+	if s := r.driver(job); s != nil {
 		return s.machine
 	}
 	return nil
@@ -277,7 +277,7 @@ func (r *simReplica) publish(subject string, m bus.Message) {
 }
 
 func (r *simReplica) received(m bus.Message) {
-	switch s := r.shell(m.Job); {
+	switch s := r.driver(m.Job); {
 	case m.CheckCluster(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
 	case m.GetHello() != nil:
 		r.dispatch(Received{m})
@@ -300,12 +300,12 @@ func (r *simReplica) about() *api.HeldResponse {
 }
 
 // status answers Held for the first job.
-func (r *simReplica) status() *api.HeldResponse { return r.shells[0].status() }
+func (r *simReplica) status() *api.HeldResponse { return r.drivers[0].status() }
 
 // steps returns the states that are here, and whether each active job has one.
 func (r *simReplica) steps() (held map[string]uint64, all bool) {
 	held, all = map[string]uint64{}, true
-	for _, s := range r.shells {
+	for _, s := range r.drivers {
 		switch {
 		case s.machine == nil:
 		case s.machine.TrainState() == nil:

@@ -66,14 +66,14 @@ func (sim *simulation) keepOnly(workers int) {
 			continue
 		}
 		for range 100 {
-			c := s.selector.Cluster
-			c.MinWorkers, c.StepsLeft, c.Probing = max(workers, c.MinWorkers), 1000, false
+			c := s.selector.JobView
+			c.MinWorkers, c.StepsLeftInStage, c.LinkProbePending = max(workers, c.MinWorkers), 1000, false
 			for i := range c.Workers {
 				c.Workers[i].SecondsPerMicroBatch = 1
 			}
 			s.selector.Update(c)
 			n := len(s.eligibleWorkers())
-			s.selector.ObserveStep(selection.StepTiming{Total: time.Duration(n) * time.Hour, Compute: 1, Workers: n}, true)
+			s.selector.ObserveStep(selection.StepTiming{Total: time.Duration(n) * time.Hour, Compute: 1, WorkerCount: n}, true)
 		}
 		sim.trace("%v: only %v compute %s", sim.now, s.eligibleWorkers(), job)
 	}
@@ -86,7 +86,7 @@ func (sim *simulation) schedulers() iter.Seq2[string, *scheduler] {
 		if l == nil {
 			return
 		}
-		for _, s := range l.shells {
+		for _, s := range l.drivers {
 			if s.machine != nil && s.machine.leader != nil && !yield(s.job.id, &s.machine.leader.scheduler) {
 				return
 			}
@@ -127,7 +127,7 @@ func TestLongRounds(t *testing.T) {
 		return func(sim *simulation) { sim.after(time.Minute/2, func() { do(sim) }) }
 	}
 	underWay := func(sim *simulation) {
-		if m := sim.leader().shells[0].machine; !m.RoundInProgress() || m.leader.waitReason() != "" {
+		if m := sim.leader().drivers[0].machine; !m.RoundInProgress() || m.leader.waitReason() != "" {
 			sim.violated("computing: %v, and the status says %q", m.RoundInProgress(), m.leader.waitReason())
 		}
 	}
@@ -178,7 +178,7 @@ func withReserve(fault func(*simulation)) scenario {
 	s.script = func(sim *simulation) {
 		sim.after(from, func() { // the faults aim at the first worker
 			for _, r := range sim.schedulers() {
-				i := max(0, slices.IndexFunc(sim.workers, func(k *simWorker) bool { return r.selector.Computes(k.id) }))
+				i := max(0, slices.IndexFunc(sim.workers, func(k *simWorker) bool { return r.selector.MayCompute(k.id) }))
 				sim.workers[0], sim.workers[i] = sim.workers[i], sim.workers[0]
 			}
 		})
@@ -186,7 +186,7 @@ func withReserve(fault func(*simulation)) scenario {
 		sim.after(quiet, func() {
 			sim.inject = func(p *process, a any) bool {
 				for _, r := range sim.schedulers() {
-					swapped = swapped || len(r.eligibleWorkers()) > 1 || !r.selector.Computes(sim.workers[0].id)
+					swapped = swapped || len(r.eligibleWorkers()) > 1 || !r.selector.MayCompute(sim.workers[0].id)
 				}
 				if swapped {
 					return false

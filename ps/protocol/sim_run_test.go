@@ -154,7 +154,7 @@ func (sim *simulation) startReplicas(n int, empty bool) {
 	for i := range n {
 		members = append(members, simMember{newSimReplica(sim, fmt.Sprintf("r%d", i+1)).id, true})
 	}
-	begin := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: simUID, Version: control.Version}}}
+	begin := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: simUID, Version: control.MaxLogVersion}}}
 	sim.firstLog = []simEntry{{term: 1, members: members}, {term: 1, data: encode(begin)}, {term: 1, data: encode(sim.entry())}}
 	for _, r := range sim.replicas {
 		if r.told, r.raft.young = members, empty; !empty {
@@ -217,7 +217,7 @@ func (sim *simulation) run() string {
 		sim.invariants.progress()
 		if sim.ended() {
 			for _, r := range sim.replicas {
-				for _, s := range r.shells {
+				for _, s := range r.drivers {
 					sim.invariants.end(s)
 				}
 			}
@@ -232,7 +232,7 @@ func (sim *simulation) run() string {
 
 func (sim *simulation) ended() bool {
 	for _, r := range sim.replicas {
-		if !r.up || slices.ContainsFunc(r.shells, func(s *simShell) bool { return s.final == nil }) {
+		if !r.up || slices.ContainsFunc(r.drivers, func(s *simDriver) bool { return s.final == nil }) {
 			return false
 		}
 	}

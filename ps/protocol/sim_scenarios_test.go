@@ -130,7 +130,7 @@ var scenarios = map[string]scenario{
 		replicas: 3, calm: true, script: func(sim *simulation) {
 			sim.atLeader(func(*simReplica) {
 				for _, r := range sim.replicas {
-					clear(r.shells[0].disk)
+					clear(r.drivers[0].disk)
 				}
 				sim.powerLoss(300 * time.Millisecond)
 			})
@@ -440,7 +440,7 @@ var deadly = map[string]func(sim *simulation, p *process) bool{
 
 // TestDeathAtEveryAction kills the leader, a follower or a worker before each of its
 // actions in turn, from the job's first step to its first evaluation: between the chunks
-// of a gradient, before its row, a receipt, a proposal, a checkpoint.
+// of a gradient, before its row, an ack, a proposal, a checkpoint.
 func TestDeathAtEveryAction(t *testing.T) {
 	skip.Long(t)
 	const seed, last = 3, 6

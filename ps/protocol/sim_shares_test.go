@@ -121,7 +121,7 @@ var shareScenarios = map[string]scenario{
 
 var shareMutations = map[string]mutation{
 	"no priorities": {
-		"a job with a higher priority comes", func(p *scenario) { p.mutations.allocator.NoPriority = true }, "late: ",
+		"a job with a higher priority comes", func(p *scenario) { p.mutations.allocator.IgnorePriorities = true }, "late: ",
 	},
 	"a job keeps a worker that has moved": {
 		"a job with a higher priority comes", func(p *scenario) { p.mutations.skipWorkerRevocation = true }, "I9: ",
@@ -130,28 +130,28 @@ var shareMutations = map[string]mutation{
 		"a job with a higher priority comes", func(p *scenario) { p.mutations.keepStalePlanVersion = true }, "I6: nothing has moved",
 	},
 	"no job yields": {
-		"a job with a higher priority needs the memory", func(p *scenario) { p.mutations.allocator.NoYield = true }, "late: ",
+		"a job with a higher priority needs the memory", func(p *scenario) { p.mutations.allocator.NoEviction = true }, "late: ",
 	},
 	"no workers for a job that yields": {
-		"everything loses power while a job yields", func(p *scenario) { p.mutations.allocator.NoUrgency = true }, "I6: nothing has moved",
+		"everything loses power while a job yields", func(p *scenario) { p.mutations.allocator.NoPriorityForDeactivatingJobs = true }, "I6: nothing has moved",
 	},
 	"the log admits any job": {
 		"two admissions for one place are on their way", func(p *scenario) { p.mutations.admitWithoutMemoryCheck = true }, "I9: ",
 	},
 	"no shares for owners": {
-		"a second owner comes", func(p *scenario) { p.mutations.allocator.NoOwners = true }, "late: ",
+		"a second owner comes", func(p *scenario) { p.mutations.allocator.NoFairShareByOwner = true }, "late: ",
 	},
 	"owners do not take turns": {
 		"two owners have one worker", func(p *scenario) { p.mutations.skipFairQueueing = true }, "late: ",
 	},
 	"no job passes another": {
-		"the first job needs more workers than there are", func(p *scenario) { p.mutations.allocator.NoPassing = true }, "late: ",
+		"the first job needs more workers than there are", func(p *scenario) { p.mutations.allocator.NoBackfill = true }, "late: ",
 	},
 	"a large job waits for idle workers": {
-		"a job needs all workers, and small ones keep coming", func(p *scenario) { p.mutations.allocator.NoClaim = true }, "late: ",
+		"a job needs all workers, and small ones keep coming", func(p *scenario) { p.mutations.allocator.NoPreemptionForMinWorkers = true }, "late: ",
 	},
 	"workers do not stay with their jobs": {
-		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.allocator.NoKeeping = true }, "moved: ",
+		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.allocator.NoWorkerAffinity = true }, "moved: ",
 	},
 	"a new leader divides the workers again": {
 		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.forgetWorkerAssignments = true }, "moved: ",
@@ -163,13 +163,13 @@ var shareMutations = map[string]mutation{
 		"one worker cannot join a job", func(p *scenario) { p.mutations.ignoreWorkerRefusals = true }, "I6: nothing has moved",
 	},
 	"running jobs deleted": {
-		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteRunning = true }, "I10: ",
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteUnfinishedJobs = true }, "I10: ",
 	},
 	"trials deleted during their sweep": {
-		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteTrials = true }, "I10: ",
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DeleteTrialsOfUnfinishedSweep = true }, "I10: ",
 	},
 	"rungs decided by the first trials": {
-		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DecideEarly = true }, "I7: ",
+		"a user deletes all jobs during a sweep", func(p *scenario) { p.logRules.DecideSweepRungEarly = true }, "I7: ",
 	},
 	"trials stop once their rung is committed": {
 		"a user deletes all jobs during a sweep", func(p *scenario) { p.mutations.trainPastSweepRung = true }, "I7: ",

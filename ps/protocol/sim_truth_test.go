@@ -58,12 +58,12 @@ func simTruth(r job.Recipe, stop int) []truth {
 func computeTruth(r job.Recipe, stop int) []truth {
 	j := state.NewJob(toyjob.ID, r)
 	s := toyjob.Initial(j)
-	k := state.NewTrainState(j, s, 0, digest.Chain0(j.Hash, s.Digest()))
-	all := []truth{{k.Chain(), k.State().Digest(), beginning(k.State()), nil}}
+	k := state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
+	all := []truth{{k.ChainHash(), k.State().Digest(), beginning(k.State()), nil}}
 	var thresholds []float32
-	for t := range j.StoppedAt(stop).Sequence.Len() {
-		k.StopAt(stop)
-		data, sums := toyjob.Partial(j.StoppedAt(stop), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
+	for t := range j.WithEarlyStop(stop).StepSequence.Len() {
+		k.ApplyEarlyStop(stop)
+		data, sums := toyjob.Partial(j.WithEarlyStop(stop), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 		if len(data) > 0 {
 			for i := range min(len(data), toyjob.Floats) {
 				data[i] /= float32(sums.Examples)
@@ -73,7 +73,7 @@ func computeTruth(r job.Recipe, stop int) []truth {
 			floats.RoundBF16(data)
 		}
 		var measured *api.Measured
-		if step, form := k.Job().Sequence.At(t), r.Data.Answers(); step.Evaluation {
+		if step, form := k.Job().StepSequence.At(t), r.Data.Answers(); step.Evaluation {
 			answers := toyjob.Answers(k.Job(), t, tree.Node{Low: 0, High: r.MicroBatches}, k.State().Params)
 			result := form.Of(answers, thresholds)
 			if step.Validation {
@@ -82,8 +82,8 @@ func computeTruth(r job.Recipe, stop int) []truth {
 			}
 			measured = api.NewMeasured(result)
 		}
-		k.Apply(&state.Gradient{Row: k.NewRow(data, sums), Data: data})
-		all = append(all, truth{k.Chain(), k.State().Digest(), beginning(k.State()), measured})
+		k.Apply(&state.Gradient{LedgerRow: k.NewLedgerRow(data, sums), Data: data})
+		all = append(all, truth{k.ChainHash(), k.State().Digest(), beginning(k.State()), measured})
 	}
 	return all
 }

@@ -124,13 +124,13 @@ func (u unequal) machine() *Machine { return u.leader().machineOf(u.id) }
 
 func (u unequal) computing() (ids []string) {
 	for _, a := range u.machine().leader.scheduler.plan.assigned {
-		ids = append(ids, a.Worker)
+		ids = append(ids, a.WorkerID)
 	}
 	return ids
 }
 
 func (u unequal) why() *api.Timing {
-	t := u.machine().Timing()
+	t := u.machine().StepTiming()
 	bottleneck.Explain(t, u.recipe)
 	return t
 }
@@ -224,13 +224,13 @@ func TestAHarmlessLinkIsNotBlamed(t *testing.T) {
 func TestTheStatusSaysWhileLinksAreMeasured(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4))
 	u.pass(3 * time.Second)
-	if !u.machine().MeasuresLinks() {
+	if !u.machine().IsBandwidthProbePending() {
 		t.Fatal("the links are known at once")
 	}
-	for u.machine().MeasuresLinks() && u.now < time.Minute {
+	for u.machine().IsBandwidthProbePending() && u.now < time.Minute {
 		u.pass(100 * time.Millisecond)
 	}
-	if u.machine().MeasuresLinks() || !u.machine().leader.scheduler.prober.links.linkOf("w4").Slow() {
+	if u.machine().IsBandwidthProbePending() || !u.machine().leader.scheduler.prober.links.linkOf("w4").IsSlow() {
 		t.Errorf("after %v the leader is not done, or has missed the slow link", u.now)
 	}
 }

@@ -17,11 +17,11 @@ import (
 	"convoy/worker"
 )
 
-// simWorker is a worker's shell around its machine.
+// simWorker is a worker's driver around its machine.
 type simWorker struct {
 	process
 	machine      *worker.Machine
-	gate         *worker.Gate
+	gate         *worker.MessageGate
 	job          *state.Job // nil without one
 	wants        string     // the job that it has joined, or is joining
 	unsubscribed bool       // from its gradients
@@ -57,10 +57,10 @@ func (k *simWorker) start() {
 	if k.address = incarnation; k.portless {
 		k.address = ""
 	}
-	k.gate = &worker.Gate{Cluster: simCluster, Self: k.id, Incarnation: incarnation, Mutations: k.sim.scenario.workerRules}
+	k.gate = &worker.MessageGate{ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Mutations: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
-		Cluster: simCluster, Self: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
-		Mutations: k.sim.scenario.workerRules, Address: k.address, OwnSum: true,
+		ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
+		Mutations: k.sim.scenario.workerRules, AdvertiseAddress: k.address, CanReuseOwnGradient: true,
 	})
 	k.locate()
 	var tickedAt time.Duration
@@ -69,7 +69,7 @@ func (k *simWorker) start() {
 			return
 		}
 		tickedAt = k.clock()
-		k.step(worker.Tick{Received: k.bytesIn, Unreached: k.unreached()})
+		k.step(worker.Tick{DirectBytesReceived: k.bytesIn, UnreachablePeers: k.unreached()})
 		if k.gate.NeedsClusterID() {
 			k.locate()
 		}
@@ -80,7 +80,7 @@ func (k *simWorker) start() {
 func (k *simWorker) leave(back time.Duration) {
 	if k.up {
 		k.sim.trace("%v: %s leaves", k.sim.now, k.id)
-		k.step(worker.Leave{})
+		k.step(worker.ShutdownRequested{})
 		k.crash(back)
 	}
 }
@@ -94,8 +94,8 @@ func (k *simWorker) received(m bus.Message) {
 			k.sim.violated("%s has an earlier release, and cannot follow %v", k.id, p)
 		}
 	}
-	if k.gate.In(k.clock(), m) == nil {
-		k.step(worker.Received{Message: m})
+	if k.gate.CheckIncoming(k.clock(), m) == nil {
+		k.step(worker.MessageReceived{Message: m})
 	}
 }
 
@@ -104,8 +104,8 @@ func (k *simWorker) locate() {
 	k.ask(func(r *simReplica) func() {
 		answer := r.about()
 		return func() {
-			k.gate.Located(k.clock(), answer)
-			k.step(worker.Located{Response: answer})
+			k.gate.HandleStatusResponse(k.clock(), answer)
+			k.step(worker.CoordinatorStatusReceived{Response: answer})
 		}
 	}, func() {})
 }
@@ -130,44 +130,44 @@ func (k *simWorker) carryOut(a worker.Action) {
 		if h := a.Message.GetHello(); h != nil && k.earlier {
 			h.Answers, h.Ranges, h.OwnSum, h.Relays, h.TimesBursts = false, false, false, false, false
 		}
-		if k.gate.Out(k.clock(), a.Message) {
+		if k.gate.StampAndAllowOutgoing(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)
 		}
 	case worker.SendDirect:
 		if k.addsWrongly && a.Message.GetPart() != nil {
 			flipBit(a.Message.Data, nil, 1)
 		}
-		if k.gate.Out(k.clock(), a.Message) {
+		if k.gate.StampAndAllowOutgoing(k.clock(), a.Message) {
 			k.sendDirect(a)
 		}
 	case worker.Connect:
 		k.connect(a.Peers)
-	case worker.Continue:
+	case worker.ContinueEarlyUpdate:
 		k.later(time.Millisecond, func() { k.step(a) })
 	case worker.JobLogLine:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Message)
-	case worker.Join:
-		if !k.suffers(a.Job, joining) {
-			k.join(a.Job)
+	case worker.PrepareJob:
+		if !k.suffers(a.JobID, joining) {
+			k.join(a.JobID)
 		}
-	case worker.Drop:
+	case worker.ReleaseJob:
 		k.job, k.wants, k.unsubscribed = nil, "", false
-	case worker.Listen:
-		k.unsubscribed = !a.On
+	case worker.SetGradientSubscription:
+		k.unsubscribed = !a.Subscribed
 	case worker.FetchState:
 		k.fetchState(a)
 	case worker.FetchGradient:
 		k.ask(func(r *simReplica) func() {
-			g := r.shell(a.Job).known(a.Step)
+			g := r.driver(a.JobID).known(a.Step)
 			if g == nil {
 				return nil
 			}
-			return func() { k.step(worker.FetchedGradient{Job: a.Job, Gradient: g}) }
-		}, func() { k.step(worker.FetchedGradient{Job: a.Job, Err: errNobody}) })
-	case worker.Locate:
+			return func() { k.step(worker.GradientFetched{JobID: a.JobID, Gradient: g}) }
+		}, func() { k.step(worker.GradientFetched{JobID: a.JobID, Err: errNobody}) })
+	case worker.QueryCoordinatorStatus:
 		k.locate()
-	case worker.Compute:
-		k.computes, k.truth = k.job, sim.replicas[0].shell(k.job.ID).job.truth
+	case worker.ComputeBlocks:
+		k.computes, k.truth = k.job, sim.replicas[0].driver(k.job.ID).job.truth
 		same := a.State.Digest() == k.truth[a.Step].digest
 		if k.onOther = k.onOther && !same; !same && !k.onOther {
 			sim.violated("I2: %s computes on another state %d", k.id, a.Step)
@@ -188,20 +188,20 @@ func (k *simWorker) join(id string) {
 			return nil
 		}
 		return func() {
-			j := state.NewJob(id, r.shell(id).job.recipe)
+			j := state.NewJob(id, r.driver(id).job.recipe)
 			if k.wants == id && k.job == nil {
 				k.job = j
 			}
-			k.step(worker.Joined{ID: id, Job: j, UpdateAhead: true})
+			k.step(worker.JobPrepared{JobID: id, Job: j, AllowEarlyUpdate: true})
 		}
-	}, func() { k.step(worker.Joined{ID: id, Err: errNobody}) })
+	}, func() { k.step(worker.JobPrepared{JobID: id, Err: errNobody}) })
 }
 
 // fetchState gets a state from a replica. It may be that of another history, from a
 // replica whose memory had failed: everything fits but the chain.
 func (k *simWorker) fetchState(a worker.FetchState) {
 	k.ask(func(r *simReplica) func() {
-		m := r.machineOf(a.Job)
+		m := r.machineOf(a.JobID)
 		if m == nil || m.TrainState() == nil {
 			return nil
 		}
@@ -212,13 +212,13 @@ func (k *simWorker) fetchState(a worker.FetchState) {
 			k.joinsOther, strange = false, true
 			k.sim.occurred++
 			c.State.Params[3] += 1
-			c.Chain[0]++
+			c.ChainHash[0]++
 		}
 		return func() {
 			k.onOther = k.onOther || strange
-			k.step(worker.FetchedState{Job: a.Job, Snapshot: c})
+			k.step(worker.StateFetched{JobID: a.JobID, Snapshot: c})
 		}
-	}, func() { k.step(worker.FetchedState{Job: a.Job, Err: errNobody}) })
+	}, func() { k.step(worker.StateFetched{JobID: a.JobID, Err: errNobody}) })
 }
 
 var errNobody = errors.New("no replica has it")
@@ -245,37 +245,37 @@ func (k *simWorker) askNext(at, left int, give func(*simReplica) func(), failed 
 }
 
 // compute computes nodes one after the other.
-func (k *simWorker) compute(c worker.Compute, i int) {
-	if i == len(c.Nodes) || k.job != k.computes {
-		k.step(worker.Idle{})
+func (k *simWorker) compute(c worker.ComputeBlocks, i int) {
+	if i == len(c.Blocks) || k.job != k.computes {
+		k.step(worker.ComputationFinished{})
 		return
 	}
 	if k.stuck {
 		return
 	}
 	j := k.computes
-	k.later(k.takes(j.StoppedAt(c.Stop), c.Step, c.Nodes[i]), func() {
-		data, sums := toyjob.Partial(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
-		if c.Answers && !k.earlier {
-			data = toyjob.Answers(j.StoppedAt(c.Stop), c.Step, c.Nodes[i], c.State.Params)
+	k.later(k.takes(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i]), func() {
+		data, sums := toyjob.Partial(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i], c.State.Params)
+		if c.WantPredictions && !k.earlier {
+			data = toyjob.Answers(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i], c.State.Params)
 		}
 		if k.errorRate > 0 && k.sim.chance(k.errorRate) {
-			if k.errors++; c.Answers && k.errors%2 == 0 {
+			if k.errors++; c.WantPredictions && k.errors%2 == 0 {
 				flipBit(nil, &sums, k.errors)
 			} else {
 				flipBit(data, &sums, k.errors)
 			}
 		}
-		if k.hangs && len(data) > 0 && !c.Answers {
+		if k.hangs && len(data) > 0 && !c.WantPredictions {
 			k.hangs = false
 			data[toyjob.Floats-2] = 1
-			part := worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: data, From: 1}
+			part := worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], Data: data, FinishedFromOffset: 1}
 			k.step(part)
 			k.later(time.Second, func() { k.backward(c, i, part, data, sums) })
 			return
 		}
 		known := slices.Repeat([]float32{float32(math.NaN())}, len(data))
-		k.backward(c, i, worker.Computed{Step: c.Step, Node: c.Nodes[i], Data: known, From: len(data)}, data, sums)
+		k.backward(c, i, worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], Data: known, FinishedFromOffset: len(data)}, data, sums)
 	})
 }
 
@@ -285,8 +285,8 @@ func (k *simWorker) takes(j *state.Job, t int, n tree.Node) time.Duration {
 		return k.steady * time.Duration(n.High-n.Low)
 	}
 	takes := k.sim.between(time.Millisecond, 40*time.Millisecond)
-	if step := j.Sequence.At(t); j.Recipe.Local() && !step.Evaluation {
-		examples := state.ExampleCount(j.Sequence, t, n.Low, n.High)
+	if step := j.StepSequence.At(t); j.Recipe.Local() && !step.Evaluation {
+		examples := state.ExampleCount(j.StepSequence, t, n.Low, n.High)
 		k.computed += examples
 		whole := k.sim.scenario.roundTime * time.Duration(examples) / time.Duration(step.Examples)
 		takes += k.sim.between(whole*3/4, whole*5/4)
@@ -297,18 +297,18 @@ func (k *simWorker) takes(j *state.Job, t int, n tree.Node) time.Duration {
 // backward computes a node from its end to its beginning, in pieces of random sizes.
 // Floats that are not computed yet are NaN, so sending them too early shows. So does a
 // change of the state before the end.
-func (k *simWorker) backward(c worker.Compute, i int, part worker.Computed, data []float32, sums digest.Sums) {
+func (k *simWorker) backward(c worker.ComputeBlocks, i int, part worker.BlockComputed, data []float32, sums digest.Sums) {
 	if c.State.Digest() != k.truth[c.Step].digest && !k.onOther {
 		k.sim.violated("%s: state %d changed while it was computed on", k.id, c.Step)
 	}
-	if part.From > 0 && k.sim.chance(0.7) {
-		part.From = k.sim.rng.IntN(part.From)
+	if part.FinishedFromOffset > 0 && k.sim.chance(0.7) {
+		part.FinishedFromOffset = k.sim.rng.IntN(part.FinishedFromOffset)
 	} else {
-		part.From = 0
+		part.FinishedFromOffset = 0
 	}
-	copy(part.Data[part.From:], data[part.From:])
-	if part.From == 0 {
-		part.Sums = sums
+	copy(part.Data[part.FinishedFromOffset:], data[part.FinishedFromOffset:])
+	if part.FinishedFromOffset == 0 {
+		part.LossAndCounts = sums
 		k.step(part)
 		k.compute(c, i+1)
 		return

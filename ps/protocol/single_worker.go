@@ -20,7 +20,7 @@ func (s *scheduler) computesWholeStep(id string) bool {
 	if w == nil || !w.Heartbeat.OwnSum {
 		return false
 	}
-	hasOnlyBlock := p.BlockCount() == 1 && p[0].Worker == id && w.hasMemoryFor(p[0].Blocks[0])
+	hasOnlyBlock := p.BlockCount() == 1 && p[0].WorkerID == id && w.hasMemoryFor(p[0].Blocks[0])
 	return hasOnlyBlock && s.plan.exchange.GetOwners() == 0
 }
 
@@ -39,7 +39,7 @@ func (s *scheduler) receivesOnlyRows(id string) bool {
 func (s *scheduler) rowOnlyInboxes() (subjects []string) {
 	for id := range s.workers {
 		if s.receivesOnlyRows(id) {
-			subjects = append(subjects, bus.WorkerInbox(s.out.Cluster, id))
+			subjects = append(subjects, bus.WorkerInbox(s.out.ClusterID, id))
 		}
 	}
 	slices.Sort(subjects)

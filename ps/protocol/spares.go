@@ -23,7 +23,7 @@ import (
 // usefulWorkerCount returns the number of workers beyond which the job gets no
 // faster. The allocator may give the remaining workers to other jobs.
 func (s *scheduler) usefulWorkerCount() int {
-	return cmp.Or(s.selector.SufficientWorkers(), steptime.Units(s.job.Recipe))
+	return cmp.Or(s.selector.SufficientWorkerCount(), steptime.Units(s.job.Recipe))
 }
 
 // spareReason tells users why a worker is a spare that gets no micro-batches.
@@ -32,20 +32,20 @@ func (s *scheduler) spareReason(id string) string {
 	switch state := s.selector.State(id); {
 	case state.Role != selection.Spare:
 		return ""
-	case state.Reason == selection.NotNeeded && s.maxLeaderSumWorkers > 0 && s.maxLeaderSumWorkers < s.selector.UsefulWorkers:
+	case state.Reason == selection.NotNeeded && s.maxLeaderSumWorkers > 0 && s.maxLeaderSumWorkers < s.selector.MaxUsefulWorkers:
 		return "the leader sums the gradients of at most " + text.NumberOf(s.maxLeaderSumWorkers, "worker")
-	case state.Reason == selection.SlowFetch:
+	case state.Reason == selection.SlowStateFetch:
 		return "it took too long to download the model"
 	case state.Reason == selection.NotNeeded:
-		return "the job has work for only " + text.NumberOf(min(s.selector.UsefulWorkers, s.selector.MaxWorkers), "worker")
+		return "the job has work for only " + text.NumberOf(min(s.selector.MaxUsefulWorkers, s.selector.MaxWorkers), "worker")
 	case state.Reason == selection.Partitioned:
 		return s.connectivity.unreachableReason(id)
 	case state.Reason == selection.SlowLink:
-		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.linkOf(id).Rates)
+		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.linkOf(id).MeasuredRates)
 	case state.Reason == selection.SlowCores:
 		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.trainSecondsPerExample)
-	case state.StepTimeWith > 0:
-		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.StepTimeWith.Seconds(), 1000*state.StepTimeWithout.Seconds())
+	case state.StepTimeWithWorker > 0:
+		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.StepTimeWithWorker.Seconds(), 1000*state.StepTimeWithoutWorker.Seconds())
 	}
 	return "its share would save less time than its gradients cost"
 }
@@ -60,14 +60,14 @@ func (s *scheduler) spareRetryAt(id string) time.Duration {
 	case selection.SlowLink:
 		return s.prober.nextScanAt()
 	}
-	return s.selector.NextTrial(id)
+	return s.selector.NextTrialAt(id)
 }
 
 // addRoleAndLink fills in a worker's role, link bandwidths and reason for being
 // a spare, for the job's timing report.
 func (s *scheduler) addRoleAndLink(w *api.WorkerTiming) {
 	link := s.prober.links.linkOf(w.Worker)
-	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.Rates[bandwidth.Up], 8*link.Rates[bandwidth.Down], link.Slow()
+	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.MeasuredRates[bandwidth.Uplink], 8*link.MeasuredRates[bandwidth.Downlink], link.IsSlow()
 	if w.Role, w.Spare = string(s.selector.State(w.Worker).Role), s.spareReason(w.Worker); w.Spare == "" {
 		return
 	}
@@ -103,7 +103,7 @@ func (s *scheduler) sparesSummary() string {
 // logNewSpares writes a line to the job's log for each worker that has become a
 // spare. It writes no second line if a later trial confirms the same reason.
 func (s *scheduler) logNewSpares() {
-	maps.DeleteFunc(s.loggedSpareReasons, func(id string, why selection.Reason) bool { return s.selector.State(id).Reason != why })
+	maps.DeleteFunc(s.loggedSpareReasons, func(id string, why selection.SpareReason) bool { return s.selector.State(id).Reason != why })
 	for _, id := range s.sparesDespiteWork() {
 		if s.loggedSpareReasons[id] == 0 {
 			s.loggedSpareReasons[id] = s.selector.State(id).Reason

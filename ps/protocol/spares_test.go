@@ -23,7 +23,7 @@ func (s *story) runFor(d, overhead time.Duration) {
 		s.pass(slices.Max(lists.Map(plan, computes)) + n*overhead)
 		for _, a := range plan {
 			for _, node := range a.Blocks {
-				r := s.result(a.Worker, node, false)
+				r := s.result(a.WorkerID, node, false)
 				r.GetPartial().ComputeNanos = uint64(computes(a))
 				s.step(r)
 			}
@@ -63,12 +63,12 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 	}
 	s.workers = s.workers[:1]
 	s.pass(time.Second)
-	if got := describeJob(s.m.record, s.m).UsefulWorkers; got != 1 {
+	if got := describeJob(s.m.record, s.m).MaxUsefulWorkers; got != 1 {
 		t.Errorf("the job asks for %d workers, but one is as fast", got)
 	}
 	s.now += 5 * time.Minute
 	s.pass(time.Second)
-	if got := describeJob(s.m.record, s.m).UsefulWorkers; got != 4 {
+	if got := describeJob(s.m.record, s.m).MaxUsefulWorkers; got != 4 {
 		t.Errorf("much later it asks for %d workers, want 4", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 func TestTheReserveReplacesALostWorker(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)
-	only := s.m.leader.scheduler.plan.assigned[0].Worker
+	only := s.m.leader.scheduler.plan.assigned[0].WorkerID
 	s.workers = slices.DeleteFunc(s.workers, func(id string) bool { return id == only })
 	s.pass(400 * time.Millisecond)
 	if got := s.m.leader.scheduler.plan.eligibleWorkers; len(got) != 1 || got[0] == only {

@@ -140,7 +140,7 @@ func (s *scheduler) observeAllReduceTime(took time.Duration) {
 // having computed for its share a. If computeTime is 0, the time since the
 // worker got the share is used instead.
 func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duration) {
-	w := s.workers[a.Worker]
+	w := s.workers[a.WorkerID]
 	examples := s.exampleCount(a.Blocks)
 
 	if w == nil || examples == 0 {
@@ -148,7 +148,7 @@ func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duratio
 	}
 	// If the assignment changed during the step, the worker may have had results before that, so its time
 	// means little. But a worker that a backup has beaten twice in a row is slow under any plan.
-	overtakenAgain := w.speed.overtakenByBackup && !s.progress.finishedWorkers[a.Worker]
+	overtakenAgain := w.speed.overtakenByBackup && !s.progress.finishedWorkers[a.WorkerID]
 	if s.plan.assignmentChangedAt > s.progress.startedAt && !overtakenAgain {
 		return
 	}
@@ -158,7 +158,7 @@ func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duratio
 	took := computeTime.Seconds()
 	// The elapsed time says nothing about the worker's speed if one of its
 	// messages was lost.
-	if computeTime <= 0 && s.progress.retransmitByWorker[a.Worker] == nil {
+	if computeTime <= 0 && s.progress.retransmitByWorker[a.WorkerID] == nil {
 		took = s.timeSinceAssignment().Seconds()
 		took = max(took-float64(s.resultTransferSeconds()*float64(len(a.Blocks))), took/4)
 	}
@@ -166,10 +166,10 @@ func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duratio
 		return
 	}
 	perExample := took / float64(examples)
-	if !s.isEvaluationStep() && containsSorted(s.plan.sampledWorkers, a.Worker) {
+	if !s.isEvaluationStep() && containsSorted(s.plan.sampledWorkers, a.WorkerID) {
 		// A backup worker finished first, so the measured time is only a lower
 		// bound.
-		if !s.progress.finishedWorkers[a.Worker] {
+		if !s.progress.finishedWorkers[a.WorkerID] {
 			perExample = max(perExample, w.speed.trainSecondsPerExample)
 		}
 		w.speed.trainSecondsPerExample = 0
@@ -212,7 +212,7 @@ func (s *scheduler) expectedDuration(id string, blocks []tree.Node) time.Duratio
 	evaluation := s.isEvaluationStep()
 	// A sampled worker should count as a straggler soon after the other
 	// workers have finished, because waiting longer gains nothing.
-	if others := s.selector.Baseline().Compute; others > 0 && !evaluation && containsSorted(s.plan.sampledWorkers, id) {
+	if others := s.selector.BaselineStepTiming().Compute; others > 0 && !evaluation && containsSorted(s.plan.sampledWorkers, id) {
 		return others*6/5/stragglerTimeFactor + time.Millisecond
 	}
 	perExample := 0.0
@@ -264,7 +264,7 @@ func (s *scheduler) describeWorker(id string, step int) division.Worker {
 	w := s.workers[id]
 	return division.Worker{
 		ID: id, MaxBlockSize: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
-		Link: slowLinkSeconds(s.prober.links.linkOf(id), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(id), OnLeaderHost: s.prober.links.isOnLeaderHost(id),
+		SlowLinkSeconds: slowLinkSeconds(s.prober.links.linkOf(id), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(id), OnLeaderHost: s.prober.links.isOnLeaderHost(id),
 	}
 }
 

@@ -60,9 +60,9 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 		t.Errorf("plan %s", got)
 	}
 	s.pass(300 * time.Millisecond)
-	before := s.m.trainState.Chain()
+	before := s.m.trainState.ChainHash()
 	s.publishesNothing("a zombie's partial", s.step(zombie))
-	if s.m.trainState.Chain() != before {
+	if s.m.trainState.ChainHash() != before {
 		t.Error("a zombie's partial moved the state")
 	}
 	s.workers = append(s.workers, stopped...)

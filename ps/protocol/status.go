@@ -27,26 +27,26 @@ func (m *Machine) PlanStatus() (workers int, waiting string) {
 		return 0, ""
 	}
 	for _, a := range m.leader.scheduler.plan.assigned {
-		if m.workers[a.Worker] != nil {
+		if m.workers[a.WorkerID] != nil {
 			workers++
 		}
 	}
 	return workers, m.leader.waitReason()
 }
 
-// Assigned returns the ranges of micro-batches that the current plan gives a
+// AssignedMicroBatches returns the ranges of micro-batches that the current plan gives a
 // worker, and the total time that the worker has waited for slower workers.
 // Both are zero unless this replica is the leader.
-func (m *Machine) Assigned(worker string) (ranges []tree.Node, waited time.Duration) {
+func (m *Machine) AssignedMicroBatches(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m.leader == nil {
 		return nil, 0
 	}
-	return division.Ranges(m.leader.scheduler.plan.assigned.BlocksOf(worker)), m.leader.scheduler.barrierWaitByWorker[worker]
+	return division.MergeAdjacentBlocks(m.leader.scheduler.plan.assigned.BlocksOf(worker)), m.leader.scheduler.barrierWaitByWorker[worker]
 }
 
-// ReassignedTo tells users which workers have taken over the micro-batches of a
+// ReassignmentText tells users which workers have taken over the micro-batches of a
 // lost worker.
-func (m *Machine) ReassignedTo(worker string) string {
+func (m *Machine) ReassignmentText(worker string) string {
 	if m.leader == nil {
 		return "it had no share of a job"
 	}
@@ -70,12 +70,12 @@ func (m *Machine) ScalingSummary() string {
 		return ""
 	}
 	s := &m.leader.scheduler
-	return strings.Join(lists.Where([]string{s.selector.Summary(m.job.Recipe.Batch), s.sparesSummary()}, func(text string) bool { return text != "" }), "; ")
+	return strings.Join(lists.Where([]string{s.selector.ScalingSummary(m.job.Recipe.Batch), s.sparesSummary()}, func(text string) bool { return text != "" }), "; ")
 }
 
-// MeasuresLinks reports whether this replica leads the job, and has yet to
+// IsBandwidthProbePending reports whether this replica leads the job, and has yet to
 // finish a bandwidth scan that the job needs.
-func (m *Machine) MeasuresLinks() bool {
+func (m *Machine) IsBandwidthProbePending() bool {
 	hasPlan := m.leader != nil && m.leader.scheduler.plan.version > 0
 	return hasPlan && m.isRunning() && m.leader.scheduler.isProbePending()
 }

@@ -15,8 +15,8 @@ func TestOnlyClustersWaitForAMajority(t *testing.T) {
 		watch := func(sim *simulation) {
 			for when := time.Duration(0); when < 20*time.Second; when += 50 * time.Millisecond {
 				sim.after(when, func() {
-					if l := sim.leader(); l != nil && len(l.shells) > 0 && l.shells[0].machine != nil {
-						_, waiting := l.shells[0].machine.PlanStatus()
+					if l := sim.leader(); l != nil && len(l.drivers) > 0 && l.drivers[0].machine != nil {
+						_, waiting := l.drivers[0].machine.PlanStatus()
 						said[waiting] = true
 					}
 				})

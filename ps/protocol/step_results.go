@@ -103,9 +103,9 @@ const bandwidthWindowChunks = 4
 // recordArrival records the arrival time of a new chunk, and updates
 // fastestWindow.
 func (in *incomingResult) recordArrival(now time.Duration) {
-	before := &in.arrivalTimes[in.ReceivedChunks()%bandwidthWindowChunks]
+	before := &in.arrivalTimes[in.ReceivedChunkCount()%bandwidthWindowChunks]
 	took := now - *before
-	isValidSample := in.ReceivedChunks() > bandwidthWindowChunks && took > 0
+	isValidSample := in.ReceivedChunkCount() > bandwidthWindowChunks && took > 0
 	if isValidSample && (in.fastestWindow == 0 || took < in.fastestWindow) {
 		in.fastestWindow = took
 	}
@@ -178,10 +178,10 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 		return int(p.Chunks), false, nil
 	}
 	in := c.incomplete[key]
-	if in == nil || in.Chunks() != int(p.Chunks) {
+	if in == nil || in.ChunkCount() != int(p.Chunks) {
 		in = &incomingResult{Reassembler: state.NewReassembler(int(p.Chunks))}
 	}
-	if fresh, err = in.Add(c.payloadLen(n, p), int(p.Chunks), int(p.Chunk), data); err != nil {
+	if fresh, err = in.AddChunk(c.payloadLen(n, p), int(p.Chunks), int(p.Chunk), data); err != nil {
 		return 0, false, fmt.Errorf("node %v: %w", n, err)
 	}
 	c.incomplete[key] = in
@@ -191,7 +191,7 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 	if fresh && p.Chunk == 0 {
 		in.sums = digest.Sums{Loss: p.LossSum, Correct: int(p.Correct), Top5: int(p.Top5), Examples: c.exampleCount(n)}
 	}
-	if in.Complete() {
+	if in.IsComplete() {
 		delete(c.incomplete, key)
 		c.updateBandwidth(in)
 		result := &blockResult{data: in.Data(), buffer: in.Buffer(), worker: worker, lossAndCounts: in.sums, hasDigest: c.usesAllReduce}
@@ -209,7 +209,7 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 			c.redundantCopies[key] = result
 		}
 	}
-	return in.ReceivedChunks(), fresh, nil
+	return in.ReceivedChunkCount(), fresh, nil
 }
 
 // hasPlausibleCounts reports whether a partial covers the expected number of examples, and its counts of
@@ -263,8 +263,8 @@ func (c *stepResults) chunksAccountedFor(key resultKey, sentChunks int) (count i
 	case in == nil:
 		return 0
 	}
-	in.hadRetransmission = in.hadRetransmission || in.ReceivedChunks() < sentChunks
-	return in.ReceivedChunks()
+	in.hadRetransmission = in.hadRetransmission || in.ReceivedChunkCount() < sentChunks
+	return in.ReceivedChunkCount()
 }
 
 // needsResult reports whether the leader would keep a worker's result for a
@@ -285,7 +285,7 @@ func (c *stepResults) updateBandwidth(in *incomingResult) {
 		// retransmission.
 		return
 	}
-	c.addBandwidthSample(float64(4*len(in.Data())) * bandwidthWindowChunks / float64(in.Chunks()) / in.fastestWindow.Seconds())
+	c.addBandwidthSample(float64(4*len(in.Data())) * bandwidthWindowChunks / float64(in.ChunkCount()) / in.fastestWindow.Seconds())
 }
 
 func (c *stepResults) addBandwidthSample(speed float64) {
@@ -411,12 +411,12 @@ func (c *stepResults) totalOfFinishedChunks(plan division.Plan) (root *blockResu
 	inProgress := map[tree.Node]*blockResult{}
 	for _, a := range plan {
 		for _, n := range a.Blocks {
-			in := c.incomplete[resultKey{a.Worker, n}]
+			in := c.incomplete[resultKey{a.WorkerID, n}]
 			// Wait until all per-example factors at the end of the result have
 			// arrived, because they have another offset in the total.
-			if in != nil && in.ContiguousFrom() <= c.gradientLayout.Sums {
+			if in != nil && in.ReceivedSuffixStart() <= c.gradientLayout.Sums {
 				inProgress[n] = &blockResult{data: in.Data(), lossAndCounts: digest.Sums{Examples: c.exampleCount(n)}}
-				from = max(from, in.ContiguousFrom())
+				from = max(from, in.ReceivedSuffixStart())
 			}
 		}
 	}

@@ -66,13 +66,13 @@ func (s *story) step(ev Event) (actions []Action) {
 		actions = append(actions, got...)
 	}
 	if len(closing(actions)) > 0 {
-		actions = append(actions, s.receipts()...)
+		actions = append(actions, s.acks()...)
 	}
 	return actions
 }
 
-// receipts acknowledges all published gradients for the other replicas.
-func (s *story) receipts() (actions []Action) {
+// acks acknowledges all published gradients for the other replicas.
+func (s *story) acks() (actions []Action) {
 	n := uint64(s.m.trainState.Step())
 	for _, id := range []string{"r2", "r3"} {
 		actions = append(actions, s.step(AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n}))...)
@@ -90,7 +90,7 @@ func (s *story) appended(e *api.Entry) {
 	}
 }
 
-// pass lets time pass, with ticks, hellos of all workers and receipts of all replicas, and
+// pass lets time pass, with ticks, heartbeats of all workers and acks of all replicas, and
 // returns what the machine did.
 func (s *story) pass(d time.Duration) (actions []Action) {
 	for end := s.now + d; s.now < end; {
@@ -98,7 +98,7 @@ func (s *story) pass(d time.Duration) (actions []Action) {
 		for _, id := range s.workers {
 			actions = append(actions, s.step(hello(id, uint64(s.m.trainState.Step())))...)
 		}
-		actions = append(actions, s.receipts()...)
+		actions = append(actions, s.acks()...)
 		actions = append(actions, s.step(Tick{})...)
 	}
 	return actions
@@ -111,9 +111,9 @@ func (s *story) result(id string, n tree.Node, spoilt bool) Received {
 	if spoilt {
 		flipBit(data, &sums, 1)
 	}
-	chain := k.Chain()
+	chain := k.ChainHash()
 	return Received{bus.Message{Envelope: &api.Envelope{From: id, Job: toyjob.ID, Term: 1, Body: &api.Envelope_Partial{Partial: &api.Partial{
-		RecipeHash: s.m.job.Hash[:], Step: uint64(k.Step()), Chain: chain[:], Low: uint32(n.Low), High: uint32(n.High), Chunks: 1,
+		RecipeHash: s.m.job.RecipeHash[:], Step: uint64(k.Step()), Chain: chain[:], Low: uint32(n.Low), High: uint32(n.High), Chunks: 1,
 		LossSum: sums.Loss, Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
 	}}}, Data: data}}
 }
@@ -185,7 +185,7 @@ func (s *story) run(steps int, each time.Duration) {
 		plan, begun := slices.Clone(s.m.leader.scheduler.plan.assigned), s.now
 		took := func(a division.Share) time.Duration {
 			examples := time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks))
-			if a.Worker == "w2" {
+			if a.WorkerID == "w2" {
 				return examples * 4 * time.Millisecond
 			}
 			return examples * each
@@ -196,7 +196,7 @@ func (s *story) run(steps int, each time.Duration) {
 				s.pass(left)
 			}
 			for _, n := range a.Blocks {
-				r := s.result(a.Worker, n, false)
+				r := s.result(a.WorkerID, n, false)
 				r.GetPartial().ComputeNanos = uint64(took(a))
 				s.step(r)
 			}

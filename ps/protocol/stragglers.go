@@ -52,18 +52,18 @@ type overdueBlock struct {
 // their straggler timeout, unless network queues explain the delay.
 func (s *scheduler) overdueBlocks() (all []overdueBlock) {
 	for _, a := range s.plan.assigned {
-		expected, began := s.expectedDuration(a.Worker, a.Blocks), s.workStartedAt()
-		if w := s.workers[a.Worker]; w != nil {
+		expected, began := s.expectedDuration(a.WorkerID, a.Blocks), s.workStartedAt()
+		if w := s.workers[a.WorkerID]; w != nil {
 			began = max(began, w.lastProgressAt)
 		}
-		if s.progress.finishedWorkers[a.Worker] || expected == 0 {
+		if s.progress.finishedWorkers[a.WorkerID] || expected == 0 {
 			continue
 		}
-		if !s.liveness.timedOut(began, s.stragglerTimeout(a.Worker, expected)) || s.mayBeDelayedByNetwork(a.Worker) {
+		if !s.liveness.timedOut(began, s.stragglerTimeout(a.WorkerID, expected)) || s.mayBeDelayedByNetwork(a.WorkerID) {
 			continue
 		}
 		for _, n := range s.missingBlocks(a.Blocks) {
-			all = append(all, overdueBlock{n, a.Worker})
+			all = append(all, overdueBlock{n, a.WorkerID})
 		}
 	}
 	return all

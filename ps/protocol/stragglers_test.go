@@ -26,9 +26,9 @@ func TestLateBlocksAreComputedTwice(t *testing.T) {
 	if !slices.Equal(row.Workers, []string{"w2"}) || len(row.Shares) != 2 {
 		t.Errorf("the row gives %v to %v", row.Shares, row.Workers)
 	}
-	before := s.m.trainState.Chain()
+	before := s.m.trainState.ChainHash()
 	s.publishesNothing("the late copy", s.step(late))
-	if s.m.trainState.Chain() != before || s.m.trainState.Step() != 2 {
+	if s.m.trainState.ChainHash() != before || s.m.trainState.Step() != 2 {
 		t.Error("the late copy moved the state")
 	}
 }

@@ -17,8 +17,8 @@ import (
 // that this replica has applied.
 type TrainingMetrics struct {
 	// Epoch is the epoch of the last applied step, counted from 1.
-	Epoch    int
-	HasTrain bool
+	Epoch        int
+	HasTrainLoss bool
 	// TrainLoss is the mean loss over the examples of the last training step.
 	TrainLoss float64
 	// Validation has the scores of the latest evaluation on the validation
@@ -27,10 +27,10 @@ type TrainingMetrics struct {
 	// Test has the scores of the latest evaluation on the test split, or nil
 	// before the first one.
 	Test *api.Scores
-	// Digest is the hash of the last training state that was hashed. Only the
+	// StateDigest is the hash of the last training state that was hashed. Only the
 	// states at certain steps are.
-	Digest     digest.Sum
-	DigestStep int
+	StateDigest     digest.Sum
+	StateDigestStep int
 }
 
 // loggedMetrics makes zap log a list of evaluation metrics as one object, with
@@ -49,8 +49,8 @@ func (all loggedMetrics) MarshalLogObject(to zapcore.ObjectEncoder) error {
 // writes the scores to the job's log.
 func (m *Machine) updateTrainingMetrics(r *api.StepRow) {
 	latest := &m.metrics
-	if d := m.trainState.Digest(); !d.IsZero() {
-		latest.Digest, latest.DigestStep = d, m.trainState.Step()
+	if d := m.trainState.StateDigest(); !d.IsZero() {
+		latest.StateDigest, latest.StateDigestStep = d, m.trainState.Step()
 	}
 	if r == nil || r.Examples == 0 {
 		return
@@ -62,7 +62,7 @@ func (m *Machine) updateTrainingMetrics(r *api.StepRow) {
 	accuracy, loss := zap.Float64("test_accuracy", scores.Accuracy), zap.Float64("test_loss", scores.Loss)
 	switch {
 	case !step.Evaluation:
-		latest.HasTrain, latest.TrainLoss = true, scores.Loss
+		latest.HasTrainLoss, latest.TrainLoss = true, scores.Loss
 		return
 	case step.Blank:
 		return
@@ -85,6 +85,6 @@ func (m *Machine) updateTrainingMetrics(r *api.StepRow) {
 	if step.Final {
 		m.out.Log(logs.Event("model tested", fields...), "the model after epoch %d: %s", latest.Epoch, results)
 	} else {
-		m.out.Log(logs.Event("epoch finished", fields...), "epoch %d of %d: %s", latest.Epoch, m.job.Sequence.Epochs, results)
+		m.out.Log(logs.Event("epoch finished", fields...), "epoch %d of %d: %s", latest.Epoch, m.job.StepSequence.Epochs, results)
 	}
 }

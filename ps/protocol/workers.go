@@ -125,7 +125,7 @@ func (all Workers) CheckHeartbeat(from string, h *api.Hello, now time.Duration) 
 // exceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
 func exceedsSizeLimits(h *api.Hello) bool {
 	identityTooLong := len(h.Incarnation) > MaxIncarnationBytes || len(h.Address) > maxAddressBytes
-	problemTooLong := max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxProblemBytes
+	problemTooLong := max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxErrorTextBytes
 	return identityTooLong || problemTooLong || len(h.Unreached) > wire.MaxUnreachablePeers
 }
 

@@ -71,11 +71,11 @@ const (
 	lookupGracePeriod = 100 * time.Millisecond
 )
 
-func newAddressBook(self Member, cfg Config, env Host) *addressBook {
-	b := &addressBook{self: self, keyRing: cfg.Keys, membersAnnounce: cfg.Announces, addressHintsByID: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.Cluster, identifyPeer: env.Identify}
-	for _, m := range cfg.Members {
+func newAddressBook(self Member, cfg Config, env Environment) *addressBook {
+	b := &addressBook{self: self, keyRing: cfg.Keys, membersAnnounce: cfg.MembersAnnounceAddresses, addressHintsByID: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.ClusterID, identifyPeer: env.IdentifyPeer}
+	for _, m := range cfg.InitialMembers {
 		hasAddresses := m.Address != "" && m.RaftAddress != ""
-		if m.ID != self.ID && hasAddresses && env.Identify != nil {
+		if m.ID != self.ID && hasAddresses && env.IdentifyPeer != nil {
 			b.addressHintsByID[m.ID] = withoutVote(m)
 		}
 	}
@@ -109,10 +109,10 @@ func (b *addressBook) getAddressHints() map[string]Member {
 	return b.addressHintsByID
 }
 
-// Announced records the addresses that another member has announced as its own.
+// RecordAnnouncedAddress records the addresses that another member has announced as its own.
 // The node uses these addresses only after the member has identified itself
 // there.
-func (n *Node) Announced(m Member) {
+func (n *Node) RecordAnnouncedAddress(m Member) {
 	b := n.addressBook
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -151,7 +151,7 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 	if addresses, unambiguous := b.candidateAddresses(m); m.ID != "" && !unambiguous {
 		found := b.locateMember(m.ID, addresses)
 		if found.ID == "" {
-			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, MovedAdvice(b.membersAnnounce))
+			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, AddressChangeAdvice(b.membersAnnounce))
 		}
 		raftAddress = found.RaftAddress
 	} else if m.ID != b.self.ID && b.isAddressTakenByOther(m) {
@@ -164,10 +164,10 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 	return memberConn{conn, b, to, m.ID}, nil
 }
 
-// MovedAdvice returns instructions for an operator whose coordinators cannot
+// AddressChangeAdvice returns instructions for an operator whose coordinators cannot
 // find each other after an address change. announces says whether the members
 // announce their addresses (--join) or use a fixed list (--peers).
-func MovedAdvice(announces bool) string {
+func AddressChangeAdvice(announces bool) string {
 	if announces {
 		return "restart each coordinator that has moved, with the present address of another one in --join"
 	}
@@ -294,12 +294,12 @@ func (b *addressBook) isAddressTakenByOther(m Member) bool {
 	return err == nil && !b.matchesIdentity(m, id, cluster)
 }
 
-// FollowMoved polls for members whose addresses have changed, until ctx ends.
+// WatchAddressChanges polls for members whose addresses have changed, until ctx ends.
 // In each round it calls onMoved for every member that answers at its
 // configured or announced address while Raft's configuration has another one.
 // It returns at once if the node has no such addresses and expects no
 // announcements.
-func (n *Node) FollowMoved(ctx context.Context, onMoved func(Member)) {
+func (n *Node) WatchAddressChanges(ctx context.Context, onMoved func(Member)) {
 	b := n.addressBook
 	for b.membersAnnounce || len(b.getAddressHints()) > 0 {
 		for _, m := range b.getRaftConfigMembers() {
@@ -317,12 +317,12 @@ func (n *Node) FollowMoved(ctx context.Context, onMoved func(Member)) {
 	}
 }
 
-// Corrections returns the member records that the leader must write, in order,
+// ConfigUpdatesForMovedMember returns the member records that the leader must write, in order,
 // to give the member moved its new addresses in Raft's configuration. Raft
 // rejects duplicate addresses. So if another member is still listed at the new
 // address, the first record gives that member a placeholder address, provided
 // that an address hint or an announcement can locate it again.
-func (n *Node) Corrections(moved Member) (records []Member) {
+func (n *Node) ConfigUpdatesForMovedMember(moved Member) (records []Member) {
 	b := n.addressBook
 	for _, m := range b.getRaftConfigMembers() {
 		_, hasHint := b.getAddressHints()[m.ID]
@@ -333,7 +333,7 @@ func (n *Node) Corrections(moved Member) (records []Member) {
 		}
 	}
 	for _, m := range b.getRaftConfigMembers() {
-		if m.ID == moved.ID && !m.IsAt(moved) {
+		if m.ID == moved.ID && !m.HasSameIDAndAddresses(moved) {
 			moved.Voter = m.Voter
 			records = append(records, moved)
 		}

@@ -15,17 +15,17 @@ import (
 // A node that starts without a Raft log is a joining replica. It cannot know
 // whether it has voted or acknowledged entries under the same ID before, on a
 // disk that has been lost. So it takes no part in Raft (see joinGate) until its
-// owner has consulted the other coordinators and has called Node.Found or
-// Node.Join. A joining replica keeps that status across restarts.
+// owner has consulted the other coordinators and has called Node.BootstrapCluster or
+// Node.StartFollowing. A joining replica keeps that status across restarts.
 
 // joiningFlagKey is the key of a flag in Raft's stable store. The flag is 1
 // while the node is a joining replica, which has started without a log and may
 // not vote yet.
 var joiningFlagKey = []byte("Newcomer")
 
-// LacksLog is the phrase that status messages use for the Raft log when they
+// LogNameInStatusMessages is the phrase that status messages use for the Raft log when they
 // report that a replica has not received or applied all of it.
-const LacksLog = "the cluster's log"
+const LogNameInStatusMessages = "the cluster's log"
 
 // disabledElectionTimeout is an election timeout so long that the node never
 // becomes a candidate. A joining replica needs it: the replica's incomplete log
@@ -55,10 +55,10 @@ func (n *Node) initJoinGate() error {
 // snapshot when it was opened.
 func (n *Node) wasEmptyAtOpen() bool { return n.lastLogIndexAtOpen == 0 && n.snapshotIndexAtOpen == 0 }
 
-// Newcomer reports whether this node is a joining replica: it started without a
+// IsJoining reports whether this node is a joining replica: it started without a
 // Raft log, so it may lack entries that it once acknowledged, and may not vote
 // yet.
-func (n *Node) Newcomer() bool { return n.joinGate != nil && !n.joinGate.getPermissions().mayVote }
+func (n *Node) IsJoining() bool { return n.joinGate != nil && !n.joinGate.getPermissions().mayVote }
 
 // LogState reports how much of the cluster's Raft log this node has: nothing,
 // only the bootstrap state, a possibly incomplete part, or every entry that the
@@ -67,13 +67,13 @@ func (n *Node) LogState() api.LogState {
 	// These are the last log index and the term of a group that has been
 	// bootstrapped but has held no election.
 	var index, term uint64 = 1, 1
-	if n.cfg.Seed != nil {
+	if n.cfg.SeedSnapshot != nil {
 		index, term = seedSnapshotIndex, seedTerm
 	}
-	joining := n.Newcomer()
+	joining := n.IsJoining()
 	pastBootstrap := n.raft.CurrentTerm() > term || n.raft.LastIndex() > index
 	switch {
-	case joining && (pastBootstrap || n.cfg.Belongs):
+	case joining && (pastBootstrap || n.cfg.ClusterExists):
 		return api.LogState_LOG_STATE_PARTIAL
 	case joining:
 		return api.LogState_LOG_STATE_EMPTY
@@ -83,19 +83,19 @@ func (n *Node) LogState() api.LogState {
 	return api.LogState_LOG_STATE_FOUNDED
 }
 
-// Callers returns the nodes whose Raft RPCs this joining replica has rejected.
+// RejectedCallers returns the nodes whose Raft RPCs this joining replica has rejected.
 // Those nodes list this replica as a member of their group. Only call this
 // method on a node that started as a joining replica.
-func (n *Node) Callers() []Member {
+func (n *Node) RejectedCallers() []Member {
 	n.joinGate.mu.Lock()
 	defer n.joinGate.mu.Unlock()
 	return slices.Collect(maps.Values(n.joinGate.rejectedCallersByID))
 }
 
-// Found bootstraps a new Raft group of the configured members, and lets this
+// BootstrapCluster bootstraps a new Raft group of the configured members, and lets this
 // joining replica vote in it. The node does not become a candidate until
 // AllowElections is called.
-func (n *Node) Found() error {
+func (n *Node) BootstrapCluster() error {
 	err := n.raft.BootstrapCluster(n.initialConfiguration(n.peerTransport)).Error()
 	// ErrCantBootstrap is harmless: the node starts from a backup's
 	// snapshot, or it crashed after an earlier bootstrap.
@@ -105,21 +105,21 @@ func (n *Node) Found() error {
 	return n.enableVoting()
 }
 
-// Join lets a joining replica accept entries from leaders of the given term or
+// StartFollowing lets a joining replica accept entries from leaders of the given term or
 // later. The replica may vote once it has applied the log up to index. The
 // caller must know that a committed Raft configuration at or before index gives
 // this node no vote.
-func (n *Node) Join(term, index uint64) {
+func (n *Node) StartFollowing(term, index uint64) {
 	n.joinGate.updatePermissions(func(p *raftPermissions) { p.mayFollow, p.minLeaderTerm, p.catchUpIndex = true, term, index })
 }
 
-// HasJoined checks whether a joining replica has applied the log up to the
-// index that was passed to Node.Join. If so, it lets the replica vote and
+// TryFinishJoining checks whether a joining replica has applied the log up to the
+// index that was passed to Node.StartFollowing. If so, it lets the replica vote and
 // campaign, and returns true. Voting is then safe, because the replica's log
 // makes it reject candidates whose older configuration still counts its former
 // vote.
-func (n *Node) HasJoined() (bool, error) {
-	if p := n.joinGate.getPermissions(); !p.mayFollow || n.Applied() < p.catchUpIndex {
+func (n *Node) TryFinishJoining() (bool, error) {
+	if p := n.joinGate.getPermissions(); !p.mayFollow || n.AppliedIndex() < p.catchUpIndex {
 		return false, nil
 	}
 	if err := n.enableVoting(); err != nil {

@@ -40,7 +40,7 @@ func listen(t *testing.T, address string) net.Listener {
 // bootstrapNode makes a joining replica a founder, as its owner does after asking the others.
 func bootstrapNode(t *testing.T, n *Node) {
 	t.Helper()
-	if err := errors.Join(n.Found(), n.AllowElections()); err != nil {
+	if err := errors.Join(n.BootstrapCluster(), n.AllowElections()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -56,7 +56,7 @@ func closeNode(t *testing.T, n *Node) {
 type rpcCaller struct{ from, to *Node }
 
 func (c rpcCaller) header() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.from.env.ID), Addr: []byte(c.from.peerTransport.LocalAddr())}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.from.env.NodeID), Addr: []byte(c.from.peerTransport.LocalAddr())}
 }
 
 // grantsVote asks for a candidate whose log is as long as can be.
@@ -64,7 +64,7 @@ func (c rpcCaller) grantsVote(t *testing.T) bool {
 	t.Helper()
 	vote := &raft.RequestVoteResponse{}
 	ask := &raft.RequestVoteRequest{RPCHeader: c.header(), Term: c.to.Term() + 1, LastLogIndex: 1 << 40, LastLogTerm: 1 << 40, LeadershipTransfer: true}
-	if err := c.from.peerTransport.RequestVote(raft.ServerID(c.to.env.ID), c.to.Self().serverAddress(), ask, vote); err != nil {
+	if err := c.from.peerTransport.RequestVote(raft.ServerID(c.to.env.NodeID), c.to.Self().serverAddress(), ask, vote); err != nil {
 		t.Fatal(err)
 	}
 	return vote.Granted
@@ -75,7 +75,7 @@ func (c rpcCaller) acceptsAppend(term uint64, entries ...*raft.Log) bool {
 	answer := &raft.AppendEntriesResponse{}
 	ask := &raft.AppendEntriesRequest{RPCHeader: c.header(), Term: term, Entries: entries}
 	return retryOnStaleConn(func() error {
-		return c.from.peerTransport.AppendEntries(raft.ServerID(c.to.env.ID), c.to.Self().serverAddress(), ask, answer)
+		return c.from.peerTransport.AppendEntries(raft.ServerID(c.to.env.NodeID), c.to.Self().serverAddress(), ask, answer)
 	}) == nil && answer.Success
 }
 
@@ -85,10 +85,10 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 	at, leads := testports.Listen(t), testports.Listen(t)
 	address, dir := at.Addr().String(), t.TempDir()
 	first := Member{ID: "a", RaftAddress: leads.Addr().String()}
-	a := openNetworkedNode(t, t.TempDir(), "a", leads, Config{Members: []Member{first}})
+	a := openNetworkedNode(t, t.TempDir(), "a", leads, Config{InitialMembers: []Member{first}})
 	defer closeNode(t, a)
 	bootstrapNode(t, a)
-	own := Config{Members: []Member{{ID: "b", RaftAddress: address}}}
+	own := Config{InitialMembers: []Member{{ID: "b", RaftAddress: address}}}
 	b := openNetworkedNode(t, dir, "b", at, own)
 	restart := func() rpcCaller {
 		closeNode(t, b)
@@ -97,25 +97,25 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 	}
 	defer func() { closeNode(t, b) }()
 	c := restart()
-	if c.grantsVote(t) || c.acceptsAppend(2) || c.acceptsAppend(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Stand() == nil {
+	if c.grantsVote(t) || c.acceptsAppend(2) || c.acceptsAppend(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Campaign() == nil {
 		t.Error("it takes part with an empty log")
 	}
-	if got := b.Callers(); b.LogState() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].IsAt(first) {
+	if got := b.RejectedCallers(); b.LogState() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].HasSameIDAndAddresses(first) {
 		t.Errorf("it is %v, and was called by %v", b.LogState(), got)
 	}
 	if err := errors.Join(applyAll(a, "a command"), a.PutMember(t.Context(), Member{ID: "b", RaftAddress: address})); err != nil {
 		t.Fatal(err)
 	}
-	b.Join(a.Term(), 1<<40)
+	b.StartFollowing(a.Term(), 1<<40)
 	if c.acceptsAppend(a.Term()-1) || !c.acceptsAppend(a.Term()) || c.grantsVote(t) {
 		t.Error("it must follow the leader, and no earlier one, and must not vote")
 	}
 	if c = restart(); c.acceptsAppend(a.Term()) || b.LogState() != api.LogState_LOG_STATE_PARTIAL {
 		t.Errorf("after a restart it follows, or is %v", b.LogState())
 	}
-	b.Join(a.Term(), a.Applied())
-	for look := time.Tick(10 * time.Millisecond); b.Newcomer(); <-look {
-		if _, err := b.HasJoined(); err != nil {
+	b.StartFollowing(a.Term(), a.AppliedIndex())
+	for look := time.Tick(10 * time.Millisecond); b.IsJoining(); <-look {
+		if _, err := b.TryFinishJoining(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -128,14 +128,14 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 // the snapshot has it as the only voter.
 func TestSnapshotWithoutLog(t *testing.T) {
 	at, dir := testports.Listen(t), t.TempDir()
-	own := Config{Members: []Member{{ID: "a", RaftAddress: at.Addr().String()}}, Election: 20 * time.Millisecond}
+	own := Config{InitialMembers: []Member{{ID: "a", RaftAddress: at.Addr().String()}}, ElectionTimeout: 20 * time.Millisecond}
 	a := openNetworkedNode(t, dir, "a", at, own)
 	bootstrapNode(t, a)
 	if err := errors.Join(applyAll(a, "a command"), a.Snapshot(), a.Close(),
 		os.RemoveAll(filepath.Join(dir, rundir.Raft)), os.Remove(filepath.Join(dir, rundir.RaftSeal))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenStopped(dir); err == nil {
+	if _, err := OpenOfflineLog(dir); err == nil {
 		t.Error("a cluster can be recovered from it")
 	}
 	a = openNetworkedNode(t, dir, "a", listen(t, at.Addr().String()), own)
@@ -146,7 +146,7 @@ func TestSnapshotWithoutLog(t *testing.T) {
 }
 
 func TestAloneBeginsNoSecondCluster(t *testing.T) {
-	_, err := Open(Config{Members: []Member{{ID: "a"}}, Belongs: true}, testEnvironment(t.TempDir(), "a", &commandListFSM{}, zap.NewNop()))
+	_, err := Open(Config{InitialMembers: []Member{{ID: "a"}}, ClusterExists: true}, testEnvironment(t.TempDir(), "a", &commandListFSM{}, zap.NewNop()))
 	if err == nil || !strings.Contains(err.Error(), "restore a backup") {
 		t.Errorf("a folder with the files of a cluster and no log: %v", err)
 	}

@@ -11,25 +11,25 @@ import (
 	"convoy/internal/system/coalesce"
 )
 
-// Role is this node's view of Raft leadership: the current term, the leader,
+// LeadershipState is this node's view of Raft leadership: the current term, the leader,
 // and whether this node is ready to act as the leader.
-type Role struct {
+type LeadershipState struct {
 	Term uint64
-	// Leader is the ID of the Raft leader, or "" while this node knows no
+	// LeaderID is the ID of the Raft leader, or "" while this node knows no
 	// leader.
-	Leader string
-	// Leading is true if this node is the Raft leader and has applied all
+	LeaderID string
+	// IsLeader is true if this node is the Raft leader and has applied all
 	// entries of earlier terms to its FSM.
-	Leading bool
+	IsLeader bool
 }
 
-// Follow tracks Raft leadership until ctx ends, and calls onChange whenever the
+// WatchLeadership tracks Raft leadership until ctx ends, and calls onChange whenever the
 // term or the leader changes. It calls onPoll before each onChange, and also
 // ten times a second, or less often while the node is quiescent. onPoll lets
 // the caller read the member list, which a new leader must know before its
 // first decision. While another node leads, this method also watches for the
 // exit of that node's process (see watchLeader).
-func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
+func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func(LeadershipState)) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -44,19 +44,19 @@ func (n *Node) Follow(ctx context.Context, onPoll func(), onChange func(Role)) {
 	defer watches.Wait()
 	endWatch := func() {}
 	defer func() { endWatch() }()
-	var last Role
+	var last LeadershipState
 	for lastTermWithLeader := n.Term(); ; {
 		current := n.currentRole(ctx, last)
-		if current.Leader != "" {
+		if current.LeaderID != "" {
 			lastTermWithLeader = current.Term
 		}
 		n.backOffElectionTimeout(current.Term - lastTermWithLeader)
 		onPoll()
 		// While no leader is known, keep the watch on the previous leader,
 		// because that watch may still have to start an election.
-		if current.Leader != "" && current.Leader != last.Leader {
+		if current.LeaderID != "" && current.LeaderID != last.LeaderID {
 			endWatch()
-			endWatch = n.watchLeader(ctx, current.Leader, &watches)
+			endWatch = n.watchLeader(ctx, current.LeaderID, &watches)
 		}
 		if current != last {
 			last = current
@@ -93,7 +93,7 @@ func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
 		return
 	}
 	if err := n.reloadConfig(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }); err != nil {
-		n.env.Log.Debug("elections keep their timeout", zap.Error(err))
+		n.env.Logger.Debug("elections keep their timeout", zap.Error(err))
 	}
 }
 
@@ -101,33 +101,33 @@ func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
 // just become the leader, currentRole first waits on a Raft barrier until the
 // FSM has applied the whole log, so that the node does not repeat its
 // predecessor's decisions.
-func (n *Node) currentRole(ctx context.Context, last Role) Role {
+func (n *Node) currentRole(ctx context.Context, last LeadershipState) LeadershipState {
 	_, id := n.raft.LeaderWithID()
-	current := Role{Term: n.raft.CurrentTerm(), Leader: string(id)}
-	if current.Leader != n.env.ID || n.raft.State() != raft.Leader {
-		if current.Leader == n.env.ID || n.hasLostLeaderContact() {
-			current.Leader = ""
+	current := LeadershipState{Term: n.raft.CurrentTerm(), LeaderID: string(id)}
+	if current.LeaderID != n.env.NodeID || n.raft.State() != raft.Leader {
+		if current.LeaderID == n.env.NodeID || n.hasLostLeaderContact() {
+			current.LeaderID = ""
 		}
 		return current
 	}
-	if last.Leading && last.Term == current.Term {
+	if last.IsLeader && last.Term == current.Term {
 		return last
 	}
 	if err := n.raft.Barrier(5 * time.Second).Error(); err != nil {
 		if ctx.Err() == nil {
-			n.env.Log.Debug("not leading yet", zap.Error(err))
+			n.env.Logger.Debug("not leading yet", zap.Error(err))
 		}
-		current.Leader = ""
+		current.LeaderID = ""
 		return current
 	}
-	current.Leading = true
+	current.IsLeader = true
 	return current
 }
 
-// Stand makes this node start a Raft election immediately. The node sends
+// Campaign makes this node start a Raft election immediately. The node sends
 // itself TimeoutNow, the RPC of a leadership transfer, so the other voters
 // grant their votes even if they still know a leader.
-func (n *Node) Stand() error {
+func (n *Node) Campaign() error {
 	return n.peerTransport.TimeoutNow("", n.peerTransport.LocalAddr(), &raft.TimeoutNowRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
 	}, &raft.TimeoutNowResponse{})

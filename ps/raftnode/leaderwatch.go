@@ -38,7 +38,7 @@ import (
 func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.WaitGroup) (end func()) {
 	members, _ := n.Members()
 	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == leader })
-	if i < 0 || leader == n.env.ID || n.Alone() {
+	if i < 0 || leader == n.env.NodeID || n.IsStandalone() {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -95,7 +95,7 @@ func waitForClose(ctx context.Context, conn net.Conn, deadline time.Time) bool {
 func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCandidates <-chan raft.Observation) {
 	members, _ := n.Members()
 	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter || m.ID == lostLeader })
-	turn := slices.IndexFunc(voters, func(m Member) bool { return m.ID == n.env.ID })
+	turn := slices.IndexFunc(voters, func(m Member) bool { return m.ID == n.env.NodeID })
 	if turn < 0 {
 		return
 	}
@@ -111,9 +111,9 @@ func (n *Node) campaignInTurn(ctx context.Context, lostLeader string, rejectedCa
 		// the leader.
 		return
 	}
-	n.env.Log.Info("the leader's process is gone; standing for election", zap.String("leader", lostLeader))
-	if err := n.Stand(); err != nil {
-		n.env.Log.Debug("not standing for election", zap.Error(err))
+	n.env.Logger.Info("the leader's process is gone; standing for election", zap.String("leader", lostLeader))
+	if err := n.Campaign(); err != nil {
+		n.env.Logger.Debug("not standing for election", zap.Error(err))
 	}
 }
 

@@ -25,8 +25,8 @@ type group struct {
 // follower is a node that runs.
 type follower struct {
 	*Node
-	roles chan Role
-	known Role
+	roles chan LeadershipState
+	known LeadershipState
 	kill  func()
 }
 
@@ -40,7 +40,7 @@ func startGroup(t *testing.T) *group {
 	}
 	for id, l := range listeners {
 		g.open(id, l)
-		if err := g.nodes[id].Found(); err != nil {
+		if err := g.nodes[id].BootstrapCluster(); err != nil {
 			t.Fatal(err)
 		}
 		g.restart(id) // as a voter that waits for its election timeout
@@ -50,16 +50,16 @@ func startGroup(t *testing.T) *group {
 
 func (g *group) open(id string, l net.Listener) {
 	g.t.Helper()
-	n, err := Open(Config{Members: g.members, Listener: l, Election: time.Minute}, testEnvironment(g.dirs[id], id, &commandListFSM{}, zaptest.NewLogger(g.t)))
+	n, err := Open(Config{InitialMembers: g.members, Listener: l, ElectionTimeout: time.Minute}, testEnvironment(g.dirs[id], id, &commandListFSM{}, zaptest.NewLogger(g.t)))
 	if err != nil {
 		g.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(g.t.Context())
-	f := &follower{Node: n, roles: make(chan Role, 100)}
+	f := &follower{Node: n, roles: make(chan LeadershipState, 100)}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.Follow(ctx, func() {}, func(r Role) { f.roles <- r })
+		n.WatchLeadership(ctx, func() {}, func(r LeadershipState) { f.roles <- r })
 	}()
 	f.kill = func() {
 		cancel()
@@ -87,7 +87,7 @@ func (g *group) reopen(id string) {
 // elect makes a node stand for election in a group that has no leader.
 func (g *group) elect(id string) {
 	g.t.Helper()
-	if err := g.nodes[id].Stand(); err != nil {
+	if err := g.nodes[id].Campaign(); err != nil {
 		g.t.Fatal(err)
 	}
 	g.awaitAll(id)
@@ -104,11 +104,11 @@ func (g *group) awaitAll(id string) {
 func (f *follower) await(t *testing.T, wanted func(leader string) bool) {
 	t.Helper()
 	timeout := time.After(patience.Limit)
-	for f.known.Leader == "" || !wanted(f.known.Leader) {
+	for f.known.LeaderID == "" || !wanted(f.known.LeaderID) {
 		select {
 		case f.known = <-f.roles:
 		case <-timeout:
-			t.Fatalf("%s knows no such leader", f.env.ID)
+			t.Fatalf("%s knows no such leader", f.env.NodeID)
 		}
 	}
 }
@@ -127,7 +127,7 @@ func TestTheNextNodeLeadsAtOnce(t *testing.T) {
 func TestARestartedNodeVotesAtOnce(t *testing.T) {
 	g := startGroup(t)
 	g.elect("r2")
-	if err := g.nodes["r2"].HandOverTo(t.Context(), g.members[0]); err != nil {
+	if err := g.nodes["r2"].TransferLeadershipTo(t.Context(), g.members[0]); err != nil {
 		t.Fatal(err)
 	}
 	g.awaitAll("r1")

@@ -58,7 +58,7 @@ func slowNodes(t *testing.T, by, write time.Duration) (nodes []*Node) {
 		for _, to := range transports {
 			transports[i].Connect(to.LocalAddr(), to.InmemTransport)
 		}
-		n := &Node{logStore: new(logStore), cfg: Config{Listener: noListener{}}, env: Host{ID: string(s.ID), Log: zap.NewNop()}, addressBook: &addressBook{}}
+		n := &Node{logStore: new(logStore), cfg: Config{Listener: noListener{}}, env: Environment{NodeID: string(s.ID), Logger: zap.NewNop()}, addressBook: &addressBook{}}
 		settings := n.raftConfig(newHCLogAdapter(zap.NewNop()))
 		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		err := raft.BootstrapCluster(settings, store, store, snapshots, transports[i], group)
@@ -102,8 +102,8 @@ func TestSlowVotersElect(t *testing.T) {
 		var all sync.WaitGroup
 		for _, n := range nodes {
 			all.Go(func() {
-				n.Follow(ctx, func() {}, func(r Role) {
-					if r.Leading {
+				n.WatchLeadership(ctx, func() {}, func(r LeadershipState) {
+					if r.IsLeader {
 						elected()
 					}
 				})

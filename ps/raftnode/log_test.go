@@ -60,14 +60,14 @@ func (s commandListSnapshot) Persist(sink raft.SnapshotSink) error {
 func (commandListSnapshot) Release() {}
 
 // testEnvironment is what a node in a test runs in.
-func testEnvironment(dir, id string, fsm raft.FSM, log *zap.Logger) Host {
-	return Host{ID: id, Dir: dir, FSM: fsm, Log: log, Failed: func(error) {}, Cluster: func() string { return "" }}
+func testEnvironment(dir, id string, fsm raft.FSM, log *zap.Logger) Environment {
+	return Environment{NodeID: id, DataDir: dir, FSM: fsm, Logger: log, OnWriteFailure: func(error) {}, ClusterID: func() string { return "" }}
 }
 
 // openStandaloneNode opens a node alone in dir.
 func openStandaloneNode(dir string) (*Node, *commandListFSM, error) {
 	l := &commandListFSM{}
-	n, err := Open(Config{Members: []Member{{ID: "r1"}}}, testEnvironment(dir, "r1", l, zap.NewNop()))
+	n, err := Open(Config{InitialMembers: []Member{{ID: "r1"}}}, testEnvironment(dir, "r1", l, zap.NewNop()))
 	return n, l, err
 }
 

@@ -27,9 +27,9 @@ type Member struct {
 	Voter bool
 }
 
-// IsAt reports whether the members m and o have the same ID and addresses. It
+// HasSameIDAndAddresses reports whether the members m and o have the same ID and addresses. It
 // ignores whether they are voters.
-func (m Member) IsAt(o Member) bool {
+func (m Member) HasSameIDAndAddresses(o Member) bool {
 	m.Voter = o.Voter
 	return m == o
 }
@@ -56,9 +56,9 @@ func memberFromServer(s raft.Server) Member {
 // Self returns this node's own Member record, with the addresses that it
 // advertises to other nodes.
 func (n *Node) Self() Member {
-	self := Member{ID: n.env.ID}
-	for _, m := range n.cfg.Members {
-		if m.ID == n.env.ID {
+	self := Member{ID: n.env.NodeID}
+	for _, m := range n.cfg.InitialMembers {
+		if m.ID == n.env.NodeID {
 			self = m
 		}
 	}
@@ -80,8 +80,8 @@ func (n *Node) Members() (all []Member, known bool) {
 	}
 	for _, s := range future.Configuration().Servers {
 		m := memberFromServer(s)
-		if i := slices.IndexFunc(n.cfg.Members, func(c Member) bool { return c.ID == m.ID }); m.Address == "" && i >= 0 {
-			m.Address = n.cfg.Members[i].Address
+		if i := slices.IndexFunc(n.cfg.InitialMembers, func(c Member) bool { return c.ID == m.ID }); m.Address == "" && i >= 0 {
+			m.Address = n.cfg.InitialMembers[i].Address
 		}
 		all = append(all, m)
 	}
@@ -108,9 +108,9 @@ func (n *Node) PutMember(ctx context.Context, m Member) error {
 	})
 }
 
-// TakeVote demotes a voter to a non-voter in Raft's configuration. The leader
+// DemoteVoter demotes a voter to a non-voter in Raft's configuration. The leader
 // then forgets which log entries that member has acknowledged.
-func (n *Node) TakeVote(ctx context.Context, id string) error {
+func (n *Node) DemoteVoter(ctx context.Context, id string) error {
 	return n.changeConfiguration(ctx, func() raft.Future { return n.raft.DemoteVoter(raft.ServerID(id), 0, configChangeTimeout) })
 }
 

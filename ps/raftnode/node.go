@@ -21,50 +21,50 @@ import (
 
 // Config holds the settings with which a node takes part in its Raft group.
 type Config struct {
-	// Members lists the voters of a new Raft group, including this node. Once
+	// InitialMembers lists the voters of a new Raft group, including this node. Once
 	// the Raft log exists, the log's configuration defines the members, and
 	// this list only supplies further addresses at which to look for them.
-	Members []Member
-	// Announces is true if the members of the Raft group tell each other their
+	InitialMembers []Member
+	// MembersAnnounceAddresses is true if the members of the Raft group tell each other their
 	// current addresses. The node's owner passes such addresses to
-	// Node.Announced.
-	Announces bool
-	// Belongs is true if this node's Raft group is known to exist already. A
+	// Node.RecordAnnouncedAddress.
+	MembersAnnounceAddresses bool
+	// ClusterExists is true if this node's Raft group is known to exist already. A
 	// node with an empty log must then not bootstrap a new group.
-	Belongs bool
-	// Seed is the FSM snapshot with which a new Raft group starts, such as a
+	ClusterExists bool
+	// SeedSnapshot is the FSM snapshot with which a new Raft group starts, such as a
 	// restored backup. Nil means that the group starts with an empty FSM.
-	Seed []byte
+	SeedSnapshot []byte
 	// Listener accepts Raft connections from other nodes. If Listener is nil,
 	// the node runs as a single-node group and opens no socket.
 	Listener net.Listener
-	// Election is Raft's election timeout: how long a follower waits to hear
+	// ElectionTimeout is Raft's election timeout: how long a follower waits to hear
 	// from a leader before it becomes a candidate. Zero means 500 ms, or 50 ms
 	// for a node without a Listener.
-	Election time.Duration
+	ElectionTimeout time.Duration
 	// Keys holds the TLS keys for Raft connections. If Keys is set, the node
 	// accepts only peers with a coordinator's certificate. Nil means plain TCP.
 	Keys *keys.Ring
 }
 
-// Host holds the identity, folder, FSM and callbacks that the surrounding
+// Environment holds the identity, folder, FSM and callbacks that the surrounding
 // process gives to its Raft node.
-type Host struct {
-	ID string
-	// Dir is the data folder, which holds the Raft log and the snapshots.
-	Dir string
-	FSM raft.FSM
-	Log *zap.Logger
-	// Failed is called when a write to the Raft log or to a snapshot fails. The
+type Environment struct {
+	NodeID string
+	// DataDir is the data folder, which holds the Raft log and the snapshots.
+	DataDir string
+	FSM     raft.FSM
+	Logger  *zap.Logger
+	// OnWriteFailure is called when a write to the Raft log or to a snapshot fails. The
 	// callback must not block.
-	Failed func(error)
-	// Cluster returns the ID of this node's cluster, or "" while the node has
+	OnWriteFailure func(error)
+	// ClusterID returns the ID of this node's cluster, or "" while the node has
 	// not learned that ID.
-	Cluster func() string
-	// Identify asks the coordinator at a gRPC address for its node ID and its
+	ClusterID func() string
+	// IdentifyPeer asks the coordinator at a gRPC address for its node ID and its
 	// cluster ID. If this callback is nil, the node dials members only at the
 	// addresses in Raft's configuration.
-	Identify func(ctx context.Context, address string) (id, cluster string, err error)
+	IdentifyPeer func(ctx context.Context, address string) (id, cluster string, err error)
 }
 
 // walSegmentBytes is the size of the segment files that raft-wal preallocates.
@@ -81,7 +81,7 @@ var ErrNotLeader = errors.New("this replica does not lead")
 // they do not change afterwards.
 type Node struct {
 	cfg             Config
-	env             Host
+	env             Environment
 	raft            *raft.Raft
 	logStore        *logStore
 	snapshots       *snapshotStore
@@ -121,27 +121,27 @@ type Node struct {
 // empty, a node without a listener bootstraps a single-node group, and any
 // other node starts as a joining replica, which may not vote yet. Open returns
 // an error if the log is corrupt.
-func Open(cfg Config, env Host) (*Node, error) {
-	logger := newHCLogAdapter(env.Log.Named("raft"))
-	wal := filepath.Join(env.Dir, rundir.Raft)
+func Open(cfg Config, env Environment) (*Node, error) {
+	logger := newHCLogAdapter(env.Logger.Named("raft"))
+	wal := filepath.Join(env.DataDir, rundir.Raft)
 	if err := os.MkdirAll(wal, 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the Raft log: %w", err)
 	}
-	store, err := openLog(wal, logger, env.Failed)
+	store, err := openLog(wal, logger, env.OnWriteFailure)
 	if err != nil {
-		return nil, withRecoveryAdvice(env.Dir, fmt.Errorf("open the Raft log in %s: %w", wal, err))
+		return nil, withRecoveryAdvice(env.DataDir, fmt.Errorf("open the Raft log in %s: %w", wal, err))
 	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(env.Dir, 2, logger.Named("snapshot"))
+	files, err := raft.NewFileSnapshotStoreWithLogger(env.DataDir, 2, logger.Named("snapshot"))
 	if err == nil {
-		err = removeUnfinishedSnapshots(env.Dir)
+		err = removeUnfinishedSnapshots(env.DataDir)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", env.Dir, err), store.Close())
+		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", env.DataDir, err), store.Close())
 	}
-	snapshots := &snapshotStore{files, env.Dir, env.Failed}
+	snapshots := &snapshotStore{files, env.DataDir, env.OnWriteFailure}
 	snapshotIndex, lastLogIndex, err := store.checkSnapshotCoverage(snapshots)
 	if err != nil {
-		return nil, errors.Join(withRecoveryAdvice(env.Dir, err), store.Close())
+		return nil, errors.Join(withRecoveryAdvice(env.DataDir, err), store.Close())
 	}
 	n := &Node{cfg: cfg, env: env, logStore: store, snapshots: snapshots, snapshotIndexAtOpen: snapshotIndex, lastLogIndexAtOpen: lastLogIndex}
 	n.addressBook = newAddressBook(n.Self(), cfg, env)
@@ -197,14 +197,14 @@ func withRecoveryAdvice(dir string, err error) error {
 
 func (n *Node) electionTimeout() time.Duration {
 	if n.cfg.Listener == nil {
-		return cmp.Or(n.cfg.Election, 50*time.Millisecond)
+		return cmp.Or(n.cfg.ElectionTimeout, 50*time.Millisecond)
 	}
-	return cmp.Or(n.cfg.Election, 500*time.Millisecond)
+	return cmp.Or(n.cfg.ElectionTimeout, 500*time.Millisecond)
 }
 
 func (n *Node) raftConfig(logger *hclogAdapter) *raft.Config {
 	c, election := raft.DefaultConfig(), n.electionTimeout()
-	c.LocalID = raft.ServerID(n.env.ID)
+	c.LocalID = raft.ServerID(n.env.NodeID)
 	// The leader lease is as long as the followers' election timeout. With a
 	// shorter lease, a leader on a busy host would step down repeatedly,
 	// although all followers still accept that leader.
@@ -236,18 +236,18 @@ func (n *Node) reloadConfig(change func(*raft.ReloadableConfig)) error {
 // writes the seed snapshot if the configuration has one. Otherwise it
 // bootstraps only a node that has no listener and an empty log.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
-	if n.cfg.Seed != nil {
+	if n.cfg.SeedSnapshot != nil {
 		return n.writeSeedSnapshot(snapshots, transport)
 	}
-	if !n.Alone() || !n.wasEmptyAtOpen() {
+	if !n.IsStandalone() || !n.wasEmptyAtOpen() {
 		return nil
 	}
-	if n.cfg.Belongs {
+	if n.cfg.ClusterExists {
 		return fmt.Errorf("data folder %s has files of a cluster, but not its log: start this coordinator with --peers or --join to copy the log from others, "+
-			"or restore a backup into an empty folder; a new cluster needs an empty folder too", n.env.Dir)
+			"or restore a backup into an empty folder; a new cluster needs an empty folder too", n.env.DataDir)
 	}
 	boot := raft.DefaultConfig()
-	boot.LocalID = raft.ServerID(n.env.ID)
+	boot.LocalID = raft.ServerID(n.env.NodeID)
 	boot.Logger = newHCLogAdapter(zap.NewNop())
 	if err := raft.BootstrapCluster(boot, n.logStore, n.logStore, snapshots, transport, n.initialConfiguration(transport)); err != nil {
 		return fmt.Errorf("begin the Raft group: %w", err)
@@ -257,9 +257,9 @@ func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) err
 
 func (n *Node) initialConfiguration(transport raft.Transport) raft.Configuration {
 	var group raft.Configuration
-	for _, m := range n.cfg.Members {
+	for _, m := range n.cfg.InitialMembers {
 		address := m.serverAddress()
-		if m.ID == n.env.ID {
+		if m.ID == n.env.NodeID {
 			address = transport.LocalAddr()
 		}
 		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: address})
@@ -267,26 +267,26 @@ func (n *Node) initialConfiguration(transport raft.Transport) raft.Configuration
 	return group
 }
 
-// Alone reports whether this node runs without a network listener, so that no
+// IsStandalone reports whether this node runs without a network listener, so that no
 // other Raft node can reach it.
-func (n *Node) Alone() bool { return n.peerTransport == nil }
+func (n *Node) IsStandalone() bool { return n.peerTransport == nil }
 
-// Applied returns the index of the last log entry that Raft has applied to the
+// AppliedIndex returns the index of the last log entry that Raft has applied to the
 // FSM.
-func (n *Node) Applied() uint64 { return n.raft.AppliedIndex() }
+func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
 
-// Committed returns the index of the last log entry that this node knows to be
+// CommitIndex returns the index of the last log entry that this node knows to be
 // committed.
-func (n *Node) Committed() uint64 { return n.raft.CommitIndex() }
+func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 
 // Term returns this node's current Raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// Replays reports whether the FSM, which has applied the log up to the index
+// HasUnreplayedCommands reports whether the FSM, which has applied the log up to the index
 // applied, has yet to replay commands that were in the log when the node was
 // opened. Uncommitted entries that a new leader has truncated since then do not
 // count.
-func (n *Node) Replays(applied uint64) bool {
+func (n *Node) HasUnreplayedCommands(applied uint64) bool {
 	for i := max(applied, n.snapshotIndexAtOpen) + 1; i <= min(n.lastLogIndexAtOpen, n.raft.LastIndex()); i++ {
 		var e raft.Log
 		if err := n.logStore.GetLog(i, &e); err == nil && e.Type == raft.LogCommand {
@@ -310,7 +310,7 @@ func (n *Node) Snapshot() error {
 func (n *Node) Close() error {
 	// End quiescence first, because Raft's shutdown waits for the RPCs that
 	// quiescence delays.
-	n.Rest(false)
+	n.SetIdle(false)
 	n.drainRequests()
 	return errors.Join(n.raft.Shutdown().Error(), n.transportCloser.Close(), n.logStore.Close())
 }

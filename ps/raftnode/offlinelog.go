@@ -19,24 +19,24 @@ func HasLog(dir string) bool {
 	return err == nil && len(entries) > 0
 }
 
-// Stopped gives access to the Raft log of a node that is not running, for
+// OfflineLog gives access to the Raft log of a node that is not running, for
 // disaster recovery. Among the logs of several nodes, the one whose last entry
 // has the highest term, and then the highest index, contains every entry that
 // those nodes know to be committed. It is not safe for concurrent use.
-type Stopped struct {
+type OfflineLog struct {
 	Members []Member
-	// Term is the Raft term of the log's last entry.
-	Term uint64
-	// Index is the index of the Raft log's last entry.
-	Index uint64
+	// LastLogTerm is the Raft term of the log's last entry.
+	LastLogTerm uint64
+	// LastLogIndex is the index of the Raft log's last entry.
+	LastLogIndex uint64
 
 	store *logStore
 }
 
-// OpenStopped opens the Raft log in the data folder of a node that is not
+// OpenOfflineLog opens the Raft log in the data folder of a node that is not
 // running. The caller must close the result.
-func OpenStopped(dir string) (l *Stopped, err error) {
-	l = new(Stopped)
+func OpenOfflineLog(dir string) (l *OfflineLog, err error) {
+	l = new(OfflineLog)
 	logger := newHCLogAdapter(zap.NewNop())
 	if l.store, err = openLog(filepath.Join(dir, rundir.Raft), logger, func(error) {}); err != nil {
 		return nil, withRecoveryAdvice(dir, err)
@@ -48,14 +48,14 @@ func OpenStopped(dir string) (l *Stopped, err error) {
 }
 
 // Close closes the Raft log, so that another process can open the data folder.
-func (l *Stopped) Close() error { return l.store.Close() }
+func (l *OfflineLog) Close() error { return l.store.Close() }
 
 // loadLastEntryAndMembers reads the index and term of the last log entry, and
 // the latest Raft configuration. If the configuration entry has been compacted
 // away, the newest snapshot supplies the configuration. The method returns an
 // error if the node had not finished joining its cluster, because the log may
 // then be incomplete.
-func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) error {
+func (l *OfflineLog) loadLastEntryAndMembers(dir string, logger *hclogAdapter) error {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
 	if err != nil {
 		return err
@@ -69,19 +69,19 @@ func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) erro
 		return err
 	}
 	if len(list) > 0 {
-		l.Index, l.Term = list[0].Index, list[0].Term
+		l.LastLogIndex, l.LastLogTerm = list[0].Index, list[0].Term
 		l.setMembers(list[0].Configuration)
 	}
 	first, last, err := l.store.indexRange()
 	if err != nil {
 		return err
 	}
-	for i := max(first, l.Index+1); i <= last; i++ {
+	for i := max(first, l.LastLogIndex+1); i <= last; i++ {
 		var e raft.Log
 		if err := l.store.GetLog(i, &e); err != nil {
 			return err
 		}
-		l.Index, l.Term = e.Index, e.Term
+		l.LastLogIndex, l.LastLogTerm = e.Index, e.Term
 		if e.Type == raft.LogConfiguration {
 			l.setMembers(raft.DecodeConfiguration(e.Data))
 		}
@@ -98,14 +98,14 @@ func (l *Stopped) loadLastEntryAndMembers(dir string, logger *hclogAdapter) erro
 	return nil
 }
 
-func (l *Stopped) setMembers(c raft.Configuration) {
+func (l *OfflineLog) setMembers(c raft.Configuration) {
 	l.Members = lists.Map(c.Servers, memberFromServer)
 }
 
-// Reset appends two entries to the offline Raft log: a configuration in which
+// ForceSingleMemberCluster appends two entries to the offline Raft log: a configuration in which
 // the member id is the only voter, and then command. The node can then restart
 // as a single-node cluster.
-func (l *Stopped) Reset(id string, command []byte) error {
+func (l *OfflineLog) ForceSingleMemberCluster(id string, command []byte) error {
 	var self raft.Server
 	for _, m := range l.Members {
 		if m.ID == id {
@@ -120,7 +120,7 @@ func (l *Stopped) Reset(id string, command []byte) error {
 		return err
 	}
 	return l.store.StoreLogs([]*raft.Log{
-		{Index: l.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})},
-		{Index: l.Index + 2, Term: term, Type: raft.LogCommand, Data: command},
+		{Index: l.LastLogIndex + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})},
+		{Index: l.LastLogIndex + 2, Term: term, Type: raft.LogCommand, Data: command},
 	})
 }

@@ -56,10 +56,10 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 	}
 }
 
-// Confirm verifies that this node is still the leader, with a Raft barrier. It
+// ConfirmLeadership verifies that this node is still the leader, with a Raft barrier. It
 // returns once a quorum has committed an entry that was appended after the call
 // began, and the local FSM has applied the log up to that entry.
-func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
+func (n *Node) ConfirmLeadership(ctx context.Context, timeout time.Duration) error {
 	_, done, err := startRequest(n, func() raft.Future { return n.raft.Barrier(timeout) })
 	if err != nil {
 		return err
@@ -75,8 +75,8 @@ func (n *Node) Confirm(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// HandOver transfers Raft leadership to the voter with the most up-to-date log.
-func (n *Node) HandOver() error {
+// TransferLeadership transfers Raft leadership to the voter with the most up-to-date log.
+func (n *Node) TransferLeadership() error {
 	_, done, err := startRequest(n, n.raft.LeadershipTransfer)
 	if err != nil {
 		return err
@@ -89,8 +89,8 @@ func (n *Node) HandOver() error {
 	}
 }
 
-// HandOverTo transfers Raft leadership to the given voter.
-func (n *Node) HandOverTo(ctx context.Context, to Member) error {
+// TransferLeadershipTo transfers Raft leadership to the given voter.
+func (n *Node) TransferLeadershipTo(ctx context.Context, to Member) error {
 	_, done, err := startRequest(n, func() raft.Future {
 		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.serverAddress())
 	})

@@ -51,11 +51,11 @@ type appendRPCKey struct {
 	commitIndex uint64
 }
 
-// Rest tells the node whether its owner is idle. An idle node becomes
+// SetIdle tells the node whether its owner is idle. An idle node becomes
 // quiescent, which means that as leader it sends fewer RPCs. Call this method
 // regularly, because every new log entry and every failed AppendEntries RPC
 // ends quiescence.
-func (n *Node) Rest(idle bool) {
+func (n *Node) SetIdle(idle bool) {
 	if idle {
 		n.logStore.quiescence.tryBegin()
 	} else {
@@ -63,9 +63,9 @@ func (n *Node) Rest(idle bool) {
 	}
 }
 
-// Resting reports whether the node is quiescent: it is idle, and as leader
+// IsQuiescent reports whether the node is quiescent: it is idle, and as leader
 // delays the AppendEntries RPCs that carry nothing new.
-func (n *Node) Resting() bool { return n.logStore.quiescence.endedChan() != nil }
+func (n *Node) IsQuiescent() bool { return n.logStore.quiescence.endedChan() != nil }
 
 func (q *quiescence) tryBegin() {
 	q.mu.Lock()

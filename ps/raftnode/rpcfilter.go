@@ -45,7 +45,7 @@ func recipientLabelField(command any) *[]byte {
 // the same request to several members.
 func withRecipientLabel[Call any](from *Node, to raft.ServerID, call *Call) *Call {
 	call = new(*call)
-	*recipientLabelField(call) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.Cluster())
+	*recipientLabelField(call) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.ClusterID())
 	return call
 }
 
@@ -58,9 +58,9 @@ func (n *Node) checkRecipient(command any) error {
 		return nil
 	}
 	switch id, cluster, _ := strings.Cut(string((*field)[len(recipientLabelPrefix):]), " "); {
-	case id != n.env.ID:
-		return fmt.Errorf("this is coordinator %s, not %s", n.env.ID, id)
-	case lineage.Differ(cluster, n.env.Cluster()):
+	case id != n.env.NodeID:
+		return fmt.Errorf("this is coordinator %s, not %s", n.env.NodeID, id)
+	case lineage.Differ(cluster, n.env.ClusterID()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil

@@ -17,13 +17,13 @@ func TestMisdirectedCallsCountForNothing(t *testing.T) {
 	callers.Store("ours")
 	open := func(id string, cluster func() string) *Node {
 		l, h := testports.Listen(t), testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop())
-		h.Cluster = cluster
-		n, err := Open(Config{Listener: l, Members: []Member{{ID: id, RaftAddress: l.Addr().String()}}}, h)
+		h.ClusterID = cluster
+		n, err := Open(Config{Listener: l, InitialMembers: []Member{{ID: id, RaftAddress: l.Addr().String()}}}, h)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { closeNode(t, n) })
-		if err := n.Found(); err != nil {
+		if err := n.BootstrapCluster(); err != nil {
 			t.Fatal(err)
 		}
 		return n

@@ -18,7 +18,7 @@ const (
 	seedTerm = 2
 )
 
-// writeSeedSnapshot stores the snapshot in Config.Seed as the initial state of
+// writeSeedSnapshot stores the snapshot in Config.SeedSnapshot as the initial state of
 // a new Raft group. It does nothing if the node already has a term. The term is
 // written last, so a restart after a crash repeats the whole operation.
 func (n *Node) writeSeedSnapshot(snapshots *snapshotStore, transport raft.Transport) error {
@@ -29,7 +29,7 @@ func (n *Node) writeSeedSnapshot(snapshots *snapshotStore, transport raft.Transp
 	if err != nil {
 		return err
 	}
-	if _, err := sink.Write(n.cfg.Seed); err != nil {
+	if _, err := sink.Write(n.cfg.SeedSnapshot); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {

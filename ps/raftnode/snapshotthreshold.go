@@ -26,13 +26,13 @@ const (
 	snapshotBytesPerEntry = 16 << 10
 )
 
-// PaceSnapshots periodically adapts the number of log entries between Raft
+// TuneSnapshotThreshold periodically adapts the number of log entries between Raft
 // snapshots to the size of the last snapshot. It suspends snapshots while the
 // disk has too little free space for one. It returns when ctx ends.
-func (n *Node) PaceSnapshots(ctx context.Context) {
+func (n *Node) TuneSnapshotThreshold(ctx context.Context) {
 	for {
 		if err := n.updateSnapshotThreshold(); err != nil {
-			n.env.Log.Warn("snapshots keep their pace", zap.Error(err))
+			n.env.Logger.Warn("snapshots keep their pace", zap.Error(err))
 		}
 		if !coalesce.Sleep(ctx, 6*coalesce.Period) {
 			return
@@ -50,7 +50,7 @@ func (n *Node) updateSnapshotThreshold() error {
 		size = list[0].Size
 	}
 	threshold := uint64(max(minEntriesPerSnapshot, size/snapshotBytesPerEntry))
-	if space, err := disk.Measure(n.env.Dir); err == nil && space.Free < 2*(size+walSegmentBytes) {
+	if space, err := disk.Measure(n.env.DataDir); err == nil && space.Free < 2*(size+walSegmentBytes) {
 		threshold = math.MaxUint64
 	}
 	return n.reloadConfig(func(c *raft.ReloadableConfig) { c.SnapshotThreshold = threshold })

@@ -17,11 +17,11 @@ import (
 func openTLSNode(t *testing.T, id string, ring *keys.Ring) *Node {
 	l := listen(t, "127.0.0.1:0")
 	self := Member{ID: id, RaftAddress: l.Addr().String()}
-	n, err := Open(Config{Members: []Member{self}, Listener: l, Election: time.Minute, Keys: ring}, testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop()))
+	n, err := Open(Config{InitialMembers: []Member{self}, Listener: l, ElectionTimeout: time.Minute, Keys: ring}, testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Join(0, 1)
+	n.StartFollowing(0, 1)
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error(err)
@@ -33,7 +33,7 @@ func openTLSNode(t *testing.T, id string, ring *keys.Ring) *Node {
 // respondsToRPC reports whether a call of Raft gets an answer.
 func respondsToRPC(from, to *Node) bool {
 	ask := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	return from.peerTransport.AppendEntries(raft.ServerID(to.env.ID), to.Self().serverAddress(), ask, new(raft.AppendEntriesResponse)) == nil
+	return from.peerTransport.AppendEntries(raft.ServerID(to.env.NodeID), to.Self().serverAddress(), ask, new(raft.AppendEntriesResponse)) == nil
 }
 
 func TestOnlyCoordinatorsSpeakRaft(t *testing.T) {

@@ -2,11 +2,11 @@ package selection
 
 import "time"
 
-// A Budget is a token bucket that limits the fraction of a job's time that
+// A MeasurementBudget is a token bucket that limits the fraction of a job's time that
 // measurements, such as trials and bandwidth probes, may cost. A full bucket
 // holds that fraction of budgetRefillTime, and one expense may overdraw the
 // bucket. The zero value is a full bucket.
-type Budget struct {
+type MeasurementBudget struct {
 	// fullAt is the time at which the token bucket will be full again, because
 	// all costs spent so far will have been repaid.
 	fullAt time.Duration
@@ -19,14 +19,16 @@ const budgetRefillTime = 2 * time.Minute
 
 // Spend takes the time cost out of the token bucket. The bucket refills at the
 // rate fraction, so the cost is repaid after cost/fraction.
-func (b *Budget) Spend(now, cost time.Duration, fraction float64) {
+func (b *MeasurementBudget) Spend(now, cost time.Duration, fraction float64) {
 	b.fullAt = max(b.fullAt, now) + time.Duration(float64(cost)/fraction)
 }
 
 // AvailableAt returns the time from which the token bucket is not overdrawn, so
 // that another measurement may start.
-func (b *Budget) AvailableAt() time.Duration { return b.fullAt - budgetRefillTime }
+func (b *MeasurementBudget) AvailableAt() time.Duration { return b.fullAt - budgetRefillTime }
 
 // MakeAvailableBy forgives as much of the token bucket's debt as is needed for
 // another measurement to start at the time at.
-func (b *Budget) MakeAvailableBy(at time.Duration) { b.fullAt = min(b.fullAt, at+budgetRefillTime) }
+func (b *MeasurementBudget) MakeAvailableBy(at time.Duration) {
+	b.fullAt = min(b.fullAt, at+budgetRefillTime)
+}

@@ -66,7 +66,7 @@ func (s *Selector) newWorkerSet(workers []Worker, preferLeaderReduce bool) worke
 	workers = slices.SortedFunc(slices.Values(workers), func(a, b Worker) int { return cmp.Compare(a.ID, b.ID) })
 	plain := lists.Map(workers, func(w Worker) division.Worker { return w.Worker })
 	preferLeaderReduce = preferLeaderReduce && division.HasFewChunkOwners(plain)
-	return workerSet{workers, preferLeaderReduce, s.Batch.EstimateStep(plain, preferLeaderReduce || s.LeaderSums)}
+	return workerSet{workers, preferLeaderReduce, s.Batch.EstimateStep(plain, preferLeaderReduce || s.RequiresLeaderReduce)}
 }
 
 func (s *Selector) baselineSet() workerSet {
@@ -74,7 +74,7 @@ func (s *Selector) baselineSet() workerSet {
 }
 
 func (s *Selector) selectedSet() workerSet {
-	return s.newWorkerSet(s.workersWithRole(Active, OnTrial), s.PrefersLeaderSums())
+	return s.newWorkerSet(s.workersWithRole(Active, OnTrial), s.PrefersLeaderReduce())
 }
 
 func (a workerSet) equal(b workerSet) bool {
@@ -173,7 +173,7 @@ func (s *Selector) candidateSets(active workerSet) (all []workerSet) {
 // workers of pool. It omits a set if a smaller set has about the same estimated
 // step time and compute time, or better ones.
 func (s *Selector) prefixSets(pool []Worker, preferLeaderReduce bool) (all []workerSet) {
-	largest := min(len(pool), s.MaxWorkers, 2*s.UsefulWorkers)
+	largest := min(len(pool), s.MaxWorkers, 2*s.MaxUsefulWorkers)
 	sizes := []int{s.MinWorkers, s.countWithRole(Active), largest}
 	for n := s.MinWorkers; n <= largest; n++ {
 		if n > maxExhaustiveSetSize && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
@@ -196,8 +196,8 @@ func (s *Selector) prefixSets(pool []Worker, preferLeaderReduce bool) (all []wor
 func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 	busy := lists.Where(active.workers, func(w Worker) bool {
 		reason := s.diagnoseSpareReason(w, active.workers)
-		canAudit := s.Audits && reason != SlowLink && reason != SlowCores
-		return !w.HasNoShare || canAudit
+		canAudit := s.AuditsEnabled && reason != SlowLink && reason != SlowCores
+		return !w.HasNoMicroBatches || canAudit
 	})
 	if len(busy) == len(active.workers) || len(busy) < s.MinWorkers {
 		return false
@@ -218,7 +218,7 @@ func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 // an unmeasured set. It requires a measured step time of the active workers.
 func (s *Selector) maybeBeginTrial() {
 	steps := max(minWindowSteps, min(overheadBoundWindowSteps, int(minWindowDuration/s.baselineTiming.Total)))
-	if s.Probing || s.StepsLeft < 2*steps {
+	if s.LinkProbePending || s.StepsLeftInStage < 2*steps {
 		return
 	}
 	s.nextCandidateSearchAt = s.Now + minWindowDuration/2
@@ -245,7 +245,7 @@ func (s *Selector) maybeBeginTrial() {
 	// of its steps plus the cost of switching workers. A trial switches workers
 	// twice, and each switch disturbs one step.
 	cost := float64(max(0, exploreSeconds/baseline-1)*max(minWindowSteps*baseline, minWindowDuration.Seconds()/4)) + max(baseline/4, minTrialCostSeconds)
-	canAffordExploration := cost < explorationTimeFraction*min((s.Now-s.lastExplorationAt).Seconds(), float64(s.StepsLeft)*baseline)
+	canAffordExploration := cost < explorationTimeFraction*min((s.Now-s.lastExplorationAt).Seconds(), float64(s.StepsLeftInStage)*baseline)
 	// An exploration must leave enough budget for the next retry of the spare workers, and enough
 	// time to measure the baseline step time before that retry.
 	leavesRoomForRetry := s.Now >= s.trialBudget.AvailableAt()+budgetRefillTime/2 && s.Now+firstSpareRetryDelay < s.nextSpareRetryAt

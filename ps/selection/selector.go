@@ -32,14 +32,14 @@ const (
 	Spare Role = "spare"
 )
 
-// A Reason says why a worker is a spare instead of computing. The zero value
+// A SpareReason says why a worker is a spare instead of computing. The zero value
 // means that the worker has no such reason.
-type Reason int
+type SpareReason int
 
 const (
 	// NotNeeded means that the worker is a spare because the job already has as
 	// many active workers as it can use.
-	NotNeeded Reason = iota + 1
+	NotNeeded SpareReason = iota + 1
 	// Partitioned means that the worker is a spare because it lacks direct
 	// connections that an all-reduce needs.
 	Partitioned
@@ -49,9 +49,9 @@ const (
 	// SlowCores means that the worker is a spare because it computes much more
 	// slowly than every active worker.
 	SlowCores
-	// SlowFetch means that the worker is a spare because it did not fetch the
+	// SlowStateFetch means that the worker is a spare because it did not fetch the
 	// training state in time for its trial.
-	SlowFetch
+	SlowStateFetch
 	// NoSpeedup means that the worker is a spare because training steps were not
 	// faster with it.
 	NoSpeedup
@@ -62,15 +62,15 @@ const (
 // measured.
 type WorkerState struct {
 	Role   Role
-	Reason Reason
-	// StepTimeWith is the step time that was measured with this worker, in the
+	Reason SpareReason
+	// StepTimeWithWorker is the step time that was measured with this worker, in the
 	// trial that made the worker a spare. It is 0 if there was no such
 	// measurement.
-	StepTimeWith time.Duration
-	// StepTimeWithout is the step time that was measured without this worker,
+	StepTimeWithWorker time.Duration
+	// StepTimeWithoutWorker is the step time that was measured without this worker,
 	// in the trial that made the worker a spare. It is 0 if there was no such
 	// measurement.
-	StepTimeWithout time.Duration
+	StepTimeWithoutWorker time.Duration
 }
 
 // A workerTracker is the Selector's record of one worker process. The Selector
@@ -119,12 +119,12 @@ func (t *workerTracker) afterDropout(step int) *workerTracker {
 type Worker struct {
 	division.Worker
 	Incarnation string
-	// Present is true if the worker has loaded the job, and either has the
+	// IsAvailable is true if the worker has loaded the job, and either has the
 	// training state or is able to fetch it.
-	Present bool
-	// Ready is true if the worker has the current training state, so that it
+	IsAvailable bool
+	// HasTrainState is true if the worker has the current training state, so that it
 	// can compute at once.
-	Ready bool
+	HasTrainState bool
 	// StateStep is the step of the worker's training state. For a spare without
 	// a state it is the job's current step, because the spare would fetch the
 	// current state.
@@ -138,14 +138,14 @@ type Worker struct {
 	// SpeedIsGuess is true if the worker's compute speed was never measured, or
 	// if the measurement has expired.
 	SpeedIsGuess bool
-	// HasNoShare is true if the worker is allowed to compute, but the leader's
+	// HasNoMicroBatches is true if the worker is allowed to compute, but the leader's
 	// current plan assigns it no micro-batches.
-	HasNoShare bool
+	HasNoMicroBatches bool
 }
 
-// Cluster is the Selector's input: a snapshot of one job's workers, limits and
+// JobView is the Selector's input: a snapshot of one job's workers, limits and
 // progress.
-type Cluster struct {
+type JobView struct {
 	Now  time.Duration
 	Step int
 	// Workers lists all workers of the job, including spares, sorted by ID.
@@ -156,22 +156,22 @@ type Cluster struct {
 	MinWorkers int
 	// MaxWorkers limits the number of workers that compute at the same time.
 	MaxWorkers int
-	// UsefulWorkers is the number of workers that the job's micro-batches and
+	// MaxUsefulWorkers is the number of workers that the job's micro-batches and
 	// audits can keep busy. Further workers can only help by summing chunks in
 	// the all-reduce.
-	UsefulWorkers int
-	// Audits is true if the job lets workers without micro-batches of their own
+	MaxUsefulWorkers int
+	// AuditsEnabled is true if the job lets workers without micro-batches of their own
 	// recompute other workers' gradients, to check those gradients.
-	Audits bool
-	// LeaderSums is true if the job cannot use an all-reduce, so that the
+	AuditsEnabled bool
+	// RequiresLeaderReduce is true if the job cannot use an all-reduce, so that the
 	// leader must sum the gradients whichever workers compute.
-	LeaderSums bool
-	// StepsLeft is the number of training steps that remain in the job's
+	RequiresLeaderReduce bool
+	// StepsLeftInStage is the number of training steps that remain in the job's
 	// current training stage.
-	StepsLeft int
-	// Probing is true if bandwidth probes of the workers' links are pending. No
+	StepsLeftInStage int
+	// LinkProbePending is true if bandwidth probes of the workers' links are pending. No
 	// trial of another worker set is proposed meanwhile.
-	Probing bool
+	LinkProbePending bool
 }
 
 // A Selector decides which of one job's workers compute, and holds the role of
@@ -181,7 +181,7 @@ type Cluster struct {
 // After each Update, trackersByWorkerID has exactly one entry for each of
 // Workers. Workers have the roles OnTrial and [PausedForTrial] only while a trial runs.
 type Selector struct {
-	Cluster
+	JobView
 	trackersByWorkerID map[string]*workerTracker
 	// baselineUsesLeaderReduce is true if, outside of trials, the leader sums
 	// the gradients instead of an all-reduce. A trial can choose that when few
@@ -199,50 +199,50 @@ func (s *Selector) State(id string) WorkerState {
 	return WorkerState{Role: Joining}
 }
 
-// Computes reports whether the worker with the given ID may currently be
+// MayCompute reports whether the worker with the given ID may currently be
 // assigned micro-batches.
-func (s *Selector) Computes(id string) bool {
+func (s *Selector) MayCompute(id string) bool {
 	return s.trackersByWorkerID[id] != nil && s.trackersByWorkerID[id].getsMicroBatches
 }
 
-// PrefersLeaderSums reports whether the leader should sum the gradients, even
+// PrefersLeaderReduce reports whether the leader should sum the gradients, even
 // if the workers could run an all-reduce.
-func (s *Selector) PrefersLeaderSums() bool {
+func (s *Selector) PrefersLeaderReduce() bool {
 	if s.currentTrial != nil {
 		return s.currentTrial.usesLeaderReduce
 	}
 	return s.baselineUsesLeaderReduce
 }
 
-// IdleWorkers returns the workers that will not compute soon, and so need not
+// WorkersNeedingNoState returns the workers that will not compute soon, and so need not
 // keep the training state up to date. The fastest worker comes first.
-func (s *Selector) IdleWorkers() []Worker {
+func (s *Selector) WorkersNeedingNoState() []Worker {
 	full := s.countWithRole(Active, OnTrial) >= s.activeWorkerLimit()
 	return s.rankByShareTime(lists.Where(s.Workers, func(w Worker) bool {
 		switch tracker := s.trackersByWorkerID[w.ID]; {
 		case tracker.computesOrIsSelected():
 			return false
 		case tracker.Role == Joining:
-			cannotStartYet := full || w.AwaitsLinkProbe || w.SlowLink()
-			return !w.Ready && cannotStartYet
+			cannotStartYet := full || w.AwaitsLinkProbe || w.HasSlowLink()
+			return !w.HasTrainState && cannotStartYet
 		case tracker.Role == PausedForTrial:
-			return !s.currentTrial.pausedWorkersKeepState || !w.Usable()
+			return !s.currentTrial.pausedWorkersKeepState || !w.HasGoodConnectivity()
 		}
 		return true
 	}))
 }
 
-func (s *Selector) activeWorkerLimit() int { return min(s.UsefulWorkers, s.MaxWorkers) }
+func (s *Selector) activeWorkerLimit() int { return min(s.MaxUsefulWorkers, s.MaxWorkers) }
 
 // workersWithRole returns the workers that have one of the given roles. It
 // omits workers that have not loaded the job or have dropped out.
 func (s *Selector) workersWithRole(roles ...Role) []Worker {
-	return lists.Where(s.Workers, func(w Worker) bool { return w.Present && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) })
+	return lists.Where(s.Workers, func(w Worker) bool { return w.IsAvailable && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) })
 }
 
 func (s *Selector) countWithRole(roles ...Role) (n int) {
 	for i := range s.Workers {
-		if w := &s.Workers[i]; w.Present && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) {
+		if w := &s.Workers[i]; w.IsAvailable && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) {
 			n++
 		}
 	}
@@ -254,8 +254,8 @@ func (s *Selector) countWithRole(roles ...Role) (n int) {
 // enforces the job's minimum and maximum worker counts. A new worker computes
 // at once, unless its link is slow or about to be measured, or the job has
 // enough workers.
-func (s *Selector) Update(c Cluster) {
-	s.Cluster = c
+func (s *Selector) Update(c JobView) {
+	s.JobView = c
 	lost := s.syncTrackers()
 	if s.countWithRole(Active, OnTrial) > s.MaxWorkers {
 		s.abortTrialAndDropBaseline()
@@ -264,7 +264,7 @@ func (s *Selector) Update(c Cluster) {
 	replaced := s.admitWaitingWorkers()
 	if missing := min(s.MinWorkers, s.MaxWorkers) - s.countWithRole(Active, OnTrial); lost > replaced || missing > 0 {
 		for i, w := range s.rankByShareTime(s.workersWithRole(Spare, Joining)) {
-			hasProvenLink := w.Usable() && !w.AwaitsLinkProbe
+			hasProvenLink := w.HasGoodConnectivity() && !w.AwaitsLinkProbe
 			replacesLostWorker := i < lost-replaced && hasProvenLink && s.countWithRole(Active) < s.activeWorkerLimit()
 			if i < missing || replacesLostWorker {
 				s.abortTrialAndDropBaseline()
@@ -274,9 +274,11 @@ func (s *Selector) Update(c Cluster) {
 	}
 }
 
-// Usable reports whether the worker has a fast network link and all the
+// HasGoodConnectivity reports whether the worker has a fast network link and all the
 // connections that an all-reduce needs.
-func (w Worker) Usable() bool { return !w.SlowLink() && w.Reachability != division.Partitioned }
+func (w Worker) HasGoodConnectivity() bool {
+	return !w.HasSlowLink() && w.Reachability != division.Partitioned
+}
 
 // syncTrackers creates records for new and restarted workers, and resets or
 // drops the records of workers that have dropped out. It ends a trial that
@@ -291,7 +293,7 @@ func (s *Selector) syncTrackers() (lostActiveCount int) {
 		tracker := before[w.ID]
 		if tracker == nil || tracker.incarnation != w.Incarnation {
 			tracker = &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
-		} else if !w.Present && (tracker.computesOrIsSelected() || tracker.Role == PausedForTrial) {
+		} else if !w.IsAvailable && (tracker.computesOrIsSelected() || tracker.Role == PausedForTrial) {
 			tracker = tracker.afterDropout(s.Step)
 		}
 		if w.Reachability == division.Partitioned && !tracker.wasPartitioned {
@@ -317,7 +319,7 @@ func (s *Selector) syncTrackers() (lostActiveCount int) {
 		}
 		s.enableSelectedWorkers()
 	}
-	if len(newlyPartitioned) > 0 && len(lists.Where(s.workersWithRole(Active, OnTrial), Worker.Usable)) >= max(2, s.MinWorkers) {
+	if len(newlyPartitioned) > 0 && len(lists.Where(s.workersWithRole(Active, OnTrial), Worker.HasGoodConnectivity)) >= max(2, s.MinWorkers) {
 		s.abortTrialAndDropBaseline()
 		s.makeSpares(newlyPartitioned, Partitioned)
 	}
@@ -334,13 +336,13 @@ func (s *Selector) admitWaitingWorkers() (admitted int) {
 		case NotNeeded:
 			return free > 0
 		case SlowLink, Partitioned:
-			return w.Usable()
+			return w.HasGoodConnectivity()
 		}
 		return s.trackersByWorkerID[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.trackersByWorkerID[w.ID].rejoinStep
 	})
 	for _, w := range s.rankByShareTime(waiting) {
 		switch {
-		case w.SlowLink() && !s.trackersByWorkerID[w.ID].wasActive:
+		case w.HasSlowLink() && !s.trackersByWorkerID[w.ID].wasActive:
 			s.makeSpares([]Worker{w}, SlowLink)
 		case admitted >= free:
 			s.makeSpares([]Worker{w}, NotNeeded)
@@ -360,7 +362,7 @@ func (s *Selector) startComputing(w Worker, role Role) {
 	tracker.WorkerState, tracker.getsMicroBatches, tracker.wasActive = WorkerState{Role: role}, true, false
 }
 
-func (s *Selector) makeSpares(workers []Worker, reason Reason) {
+func (s *Selector) makeSpares(workers []Worker, reason SpareReason) {
 	for _, w := range workers {
 		tracker := s.trackersByWorkerID[w.ID]
 		tracker.WorkerState, tracker.getsMicroBatches = WorkerState{Role: Spare, Reason: reason}, false
@@ -374,16 +376,16 @@ func (s *Selector) RecallSpares() {
 	s.abortTrialAndDropBaseline()
 	active, spares := s.countWithRole(Active), s.rankByShareTime(s.workersWithRole(Spare, Joining))
 	for i, w := range spares[:min(len(spares), max(0, s.MaxWorkers-active))] {
-		if w.Usable() || active+i == 1 {
+		if w.HasGoodConnectivity() || active+i == 1 {
 			s.startComputing(w, Active)
 		}
 	}
 }
 
-// Reset discards all step-time measurements, because the job enters another
+// ResetForNewStage discards all step-time measurements, because the job enters another
 // training stage whose steps take a different time. All spares except the
 // partitioned ones become joining workers again.
-func (s *Selector) Reset() {
+func (s *Selector) ResetForNewStage() {
 	s.abortTrialAndDropBaseline()
 	s.stageMeasurements = stageMeasurements{}
 	for _, tracker := range s.trackersByWorkerID {
@@ -402,14 +404,14 @@ const switchPenaltyFactor = 1.1
 // each would need for an even share of the micro-batches. That time includes
 // the delay of a slow link, and a penalty for workers that are not active.
 func (s *Selector) rankByShareTime(workers []Worker) []Worker {
-	share := s.Batch.EvenShare(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
+	share := s.Batch.MaxEvenShare(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
 	return s.sortWithSwitchPenalty(workers, func(w Worker) float64 { return s.Batch.SecondsWithLinkDelay(w.Worker, share) })
 }
 
 func (s *Selector) sortWithSwitchPenalty(workers []Worker, seconds func(Worker) float64) []Worker {
 	cost := func(w Worker) float64 {
 		switch {
-		case !w.Ready:
+		case !w.HasTrainState:
 			return switchPenaltyFactor * switchPenaltyFactor * seconds(w)
 		case s.trackersByWorkerID[w.ID].Role != Active:
 			return switchPenaltyFactor * seconds(w)

@@ -22,49 +22,49 @@ func (s *Selector) updateSufficientWorkerCount() {
 	}
 }
 
-// SufficientWorkers returns the number of active workers beyond which adding
+// SufficientWorkerCount returns the number of active workers beyond which adding
 // healthy workers has recently brought no speedup. It returns 0 if no such
 // limit is known.
-func (s *Selector) SufficientWorkers() int {
+func (s *Selector) SufficientWorkerCount() int {
 	if s.Now-s.sufficientCountConfirmedAt > sufficientWorkerCountTTL {
 		return 0
 	}
 	return s.sufficientWorkerCount
 }
 
-// Baseline returns the measured step timing of the job's active workers. The
+// BaselineStepTiming returns the measured step timing of the job's active workers. The
 // timing is zero until the first measurement is complete.
-func (s *Selector) Baseline() StepTiming { return s.baselineTiming }
+func (s *Selector) BaselineStepTiming() StepTiming { return s.baselineTiming }
 
-// Summary returns a sentence for users that says how long a training step
+// ScalingSummary returns a sentence for users that says how long a training step
 // takes, and how much more workers would speed it up. batchSize appears only in
 // the text. The result is "" while there is nothing to report.
-func (s *Selector) Summary(batchSize int) string {
+func (s *Selector) ScalingSummary(batchSize int) string {
 	const needsMore = "more workers need more micro_batches (--plan-for)"
 	step, loser, computeFraction := s.baselineTiming, s.losingSetTiming, s.baselineTiming.ComputeFraction()
 	if step.Total == 0 {
-		return text.If(s.countWithRole(Active, Spare) > s.UsefulWorkers, needsMore)
+		return text.If(s.countWithRole(Active, Spare) > s.MaxUsefulWorkers, needsMore)
 	}
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Total.Seconds(), 100*computeFraction)
 	gain := loser.Total.Seconds() / step.Total.Seconds()
-	switch fewer := s.SufficientWorkers() > 0 && step.Workers < loser.Workers; {
+	switch fewer := s.SufficientWorkerCount() > 0 && step.WorkerCount < loser.WorkerCount; {
 	case fewer && step.isOverheadBound():
-		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", formatWorkersAre(step.Workers), loser.Workers, costs)
+		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", formatWorkersAre(step.WorkerCount), loser.WorkerCount, costs)
 	case fewer && gain > clearSlowdownRatio:
 		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
-			formatWorkersAre(step.Workers), loser.Workers, 100*(1-loser.ComputeFraction()), batchSize, costs)
+			formatWorkersAre(step.WorkerCount), loser.WorkerCount, 100*(1-loser.ComputeFraction()), batchSize, costs)
 	case fewer:
-		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkersAre(step.Workers), loser.Workers, batchSize, costs)
-	case loser.Workers > 0 && loser.Workers < step.Workers:
-		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", formatWorkersAre(step.Workers), gain, loser.Workers, costs)
+		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkersAre(step.WorkerCount), loser.WorkerCount, batchSize, costs)
+	case loser.WorkerCount > 0 && loser.WorkerCount < step.WorkerCount:
+		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", formatWorkersAre(step.WorkerCount), gain, loser.WorkerCount, costs)
 	}
-	if step.Workers >= s.Batch.MicroBatches/s.Batch.Unit {
+	if step.WorkerCount >= s.Batch.MicroBatchCount/s.Batch.MinMicroBatchesPerBlock {
 		return costs + "; " + needsMore
 	}
 	// This is Amdahl's bound for one more worker: at best the computation
 	// divides evenly among the workers, and the rest of the step takes as long
 	// as before.
-	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*computeFraction/(float64(step.Workers+1)-computeFraction))
+	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*computeFraction/(float64(step.WorkerCount+1)-computeFraction))
 }
 
 func formatWorkersAre(n int) string {

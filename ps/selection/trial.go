@@ -146,7 +146,7 @@ type stageMeasurements struct {
 type trialSchedule struct {
 	// trialBudget limits the time that trials lose to slower steps to
 	// trialBudgetFraction of the job's running time.
-	trialBudget Budget
+	trialBudget MeasurementBudget
 	// unchargedTrialCost is how much longer than the baseline step time the
 	// recent trial and warm-up steps have taken in total. It is charged to
 	// trialBudget when a trial ends or the baseline is updated. It is negative
@@ -197,9 +197,9 @@ type trial struct {
 	awaitsSpareSpeeds bool
 }
 
-// NextTrial returns the earliest time at which the spare worker with the given
+// NextTrialAt returns the earliest time at which the spare worker with the given
 // ID will be tried again.
-func (s *Selector) NextTrial(id string) time.Duration {
+func (s *Selector) NextTrialAt(id string) time.Duration {
 	if !s.isSpeedInDoubt(lists.Find(s.Workers, func(w Worker) bool { return w.ID == id })) {
 		return max(s.earliestSpareRetryTime(), s.lastAllSparesRetryAt+trialResultTTL)
 	}
@@ -301,7 +301,7 @@ func (s *Selector) ObserveStep(step StepTiming, typical bool) (trialDecided bool
 // takes too long to fetch the state, the running trial fails. The method
 // returns true only if exactly those workers were computing already.
 func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
-	if late := lists.Where(s.workersWithRole(Active, OnTrial), func(w Worker) bool { return !w.Ready }); len(late) > 0 {
+	if late := lists.Where(s.workersWithRole(Active, OnTrial), func(w Worker) bool { return !w.HasTrainState }); len(late) > 0 {
 		if s.Now-s.selectionChangedAt < s.stateFetchTimeout() {
 			s.warmUpStepDone = false
 			return false
@@ -309,7 +309,7 @@ func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
 		if s.currentTrial != nil {
 			s.recordTrialResult(s.selectedSet(), s.Now-s.selectionChangedAt)
 			late = lists.Where(late, func(w Worker) bool { return s.trackersByWorkerID[w.ID].Role == OnTrial })
-			s.makeSpares(late, SlowFetch)
+			s.makeSpares(late, SlowStateFetch)
 			s.endTrial(StepTiming{}, false)
 			s.stateFetchTimeoutCount++
 			return false
@@ -428,8 +428,8 @@ func (s *Selector) endTrial(measured StepTiming, accepted bool) {
 	}
 	s.demoteLosers(losers, s.workersWithRole(Active), measured.Total)
 	s.currentTrial = nil
-	showsScaling := measured.Total > 0 && measured.Workers != s.baselineTiming.Workers
-	supersedesLastLoser := measured.Workers > s.losingSetTiming.Workers || s.losingSetTiming.Workers <= s.baselineTiming.Workers
+	showsScaling := measured.Total > 0 && measured.WorkerCount != s.baselineTiming.WorkerCount
+	supersedesLastLoser := measured.WorkerCount > s.losingSetTiming.WorkerCount || s.losingSetTiming.WorkerCount <= s.baselineTiming.WorkerCount
 	if showsScaling && supersedesLastLoser {
 		s.losingSetTiming = measured
 	}
@@ -455,18 +455,18 @@ func (s *Selector) demoteLosers(losers, active []Worker, losingStepTime time.Dur
 		tracker := s.trackersByWorkerID[w.ID]
 		tracker.Role, tracker.Reason, tracker.demotedAt = Spare, s.diagnoseSpareReason(w, active), s.Now
 		if losingStepTime > 0 {
-			tracker.StepTimeWith, tracker.StepTimeWithout = losingStepTime, s.baselineTiming.Total
+			tracker.StepTimeWithWorker, tracker.StepTimeWithoutWorker = losingStepTime, s.baselineTiming.Total
 		}
 	}
 }
 
 // diagnoseSpareReason returns the most likely reason why the worker w does not
 // speed up the steps of the given active workers.
-func (s *Selector) diagnoseSpareReason(w Worker, active []Worker) Reason {
+func (s *Selector) diagnoseSpareReason(w Worker, active []Worker) SpareReason {
 	switch {
 	case w.Reachability == division.Partitioned:
 		return Partitioned
-	case w.SlowLink():
+	case w.HasSlowLink():
 		return SlowLink
 	case !s.baselineTiming.isOverheadBound() && !slices.ContainsFunc(active, func(a Worker) bool { return w.SecondsPerMicroBatch < slowCoresTimeRatio*a.SecondsPerMicroBatch }):
 		return SlowCores

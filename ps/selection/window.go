@@ -48,8 +48,8 @@ type StepTiming struct {
 	// Compute is the time that the slowest worker spent computing its gradients
 	// in the step.
 	Compute time.Duration
-	// Workers is the number of workers that had micro-batches in the step.
-	Workers int
+	// WorkerCount is the number of workers that had micro-batches in the step.
+	WorkerCount int
 }
 
 // ComputeFraction returns the fraction of the step time that is computation, or
@@ -64,7 +64,7 @@ func (s StepTiming) ComputeFraction() float64 {
 // isOverheadBound reports whether the compute time of all workers added
 // together is less than the step's overhead, the time that is not computation.
 func (s StepTiming) isOverheadBound() bool {
-	return time.Duration(s.Workers)*s.Compute < s.Total-s.Compute
+	return time.Duration(s.WorkerCount)*s.Compute < s.Total-s.Compute
 }
 
 // A stepWindow collects the timings of consecutive training steps until there

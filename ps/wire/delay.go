@@ -61,9 +61,9 @@ func (m *QueueDelayMeter) Measure(o *Outbox, sentAtNanos uint64) time.Duration {
 // zero value is ready for use.
 type PeakDelay struct{ peak, observedAt time.Duration }
 
-// Add records the queueing delay of one message. The delay becomes the new peak
+// Observe records the queueing delay of one message. The delay becomes the new peak
 // if it is at least as long as the decayed old peak.
-func (d *PeakDelay) Add(now, waited time.Duration) {
+func (d *PeakDelay) Observe(now, waited time.Duration) {
 	if 2*waited >= d.TimeoutMargin(now) {
 		d.peak, d.observedAt = waited, now
 	}

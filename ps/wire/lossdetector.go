@@ -54,8 +54,8 @@ func (d *LossDetector) ShouldFetch(now time.Duration, ts *state.TrainState, grad
 		d.waitingSince, d.awaitedStep, d.directBytesReceived = now, ts.Step(), directBytesReceived
 		return false
 	}
-	if isNearLeader && ts.AwaitsParts() && ts.Step() >= d.firstStepAfterSenderLoss {
-		return now-d.waitingSince > StallTimeout
+	if isNearLeader && ts.AwaitsReducedChunks() && ts.Step() >= d.firstStepAfterSenderLoss {
+		return now-d.waitingSince > DirectConnectionStallTimeout
 	}
-	return now-d.waitingSince > RepairDelay
+	return now-d.waitingSince > MissingGradientFetchDelay
 }

@@ -7,10 +7,10 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// Chunk returns the element range [first, end) of one chunk of the all-reduce
+// ChunkRange returns the element range [first, end) of one chunk of the all-reduce
 // x. denseLen is the length of the gradient's dense part, which the all-reduce
 // sums. If the chunk owners have different weights, the range may be empty.
-func Chunk(x *api.Exchange, denseLen, chunkIndex int) (first, end int) {
+func ChunkRange(x *api.Exchange, denseLen, chunkIndex int) (first, end int) {
 	if len(x.Weights) == 0 {
 		return state.ChunkRange(denseLen, int(x.Chunks), chunkIndex)
 	}

@@ -14,40 +14,40 @@ import (
 // bandwidth of the network path (packet-train dispersion; Dovrolis et al.,
 // 2004).
 const (
-	// BurstMessageFloats is the maximum number of floats in one message of a
+	// MaxProbeMessageFloats is the maximum number of floats in one message of a
 	// bandwidth probe. The messages are small, because a NATS server forwards a
 	// message only after it has received all of it.
-	BurstMessageFloats = 16 << 10
-	// MaxBurstMessages is the maximum number of messages in one bandwidth
+	MaxProbeMessageFloats = 16 << 10
+	// MaxProbeMessages is the maximum number of messages in one bandwidth
 	// probe.
-	MaxBurstMessages = 256
+	MaxProbeMessages = 256
 )
 
 // probePayload returns the payload of the messages of a bandwidth probe. The
 // values are random, because a network tunnel might compress regular data.
 var probePayload = sync.OnceValue(func() []float32 {
-	r, data := rng.At(0, rng.Initial, 0, 0), make([]float32, BurstMessageFloats)
+	r, data := rng.At(0, rng.Initial, 0, 0), make([]float32, MaxProbeMessageFloats)
 	for i := range data {
 		data[i] = r.Float32()
 	}
 	return data
 })
 
-// SendBurstControl sends the request for a bandwidth probe, or the result of
+// SendProbeControl sends the request for a bandwidth probe, or the result of
 // one, to an inbox on the message bus. The message has no payload.
-func (o *Outbox) SendBurstControl(inbox string, g *api.Gauge) {
+func (o *Outbox) SendProbeControl(inbox string, g *api.Gauge) {
 	o.Send(inbox, &api.Envelope{Body: &api.Envelope_Gauge{Gauge: g}})
 }
 
-// SendBurst sends the train of messages of the bandwidth probe that request
+// SendProbeTraffic sends the train of messages of the bandwidth probe that request
 // describes. The messages go over a direct connection if the request names a
 // peer, and otherwise to inbox on the message bus.
-func (o *Outbox) SendBurst(inbox string, request *api.Gauge) {
+func (o *Outbox) SendProbeTraffic(inbox string, request *api.Gauge) {
 	size := request.MessageFloats
 	count := max(1, (request.Floats+size-1)/size)
 	for i := range count {
 		header := &api.Gauge{Train: request.Train, Messages: count, Last: i == count-1}
-		m := o.Message(&api.Envelope{Body: &api.Envelope_Gauge{Gauge: header}}, 0, nil, nil)
+		m := o.BuildMessage(&api.Envelope{Body: &api.Envelope_Gauge{Gauge: header}}, 0, nil, nil)
 		// Attach the payload only after building the message, so that the
 		// payload is not rounded to bfloat16.
 		m.Data = probePayload()[:min(size, request.Floats-i*size)]
@@ -59,10 +59,10 @@ func (o *Outbox) SendBurst(inbox string, request *api.Gauge) {
 	}
 }
 
-// A BurstTimer times the arrivals of the messages of a bandwidth probe at the
+// A BandwidthProbeTimer times the arrivals of the messages of a bandwidth probe at the
 // receiver. It tracks one probe at a time, and the first message of another
 // probe resets it. The zero value is ready for use.
-type BurstTimer struct {
+type BandwidthProbeTimer struct {
 	probeID          uint64
 	messagesReceived uint32
 	// firstHalfMessages is the number of messages in the first half of the
@@ -74,7 +74,7 @@ type BurstTimer struct {
 	lastArrivalAt     time.Duration
 }
 
-// Add records the arrival of one message of a bandwidth probe. After the
+// ObserveMessage records the arrival of one message of a bandwidth probe. After the
 // probe's last message it returns the result, the mean gap between arrivals,
 // and before that it returns nil. A last message without payload asks for the
 // result again. The result has no gap if half or more of the messages were
@@ -84,11 +84,11 @@ type BurstTimer struct {
 // the sustained bandwidth of a link that lets short bursts pass faster. The
 // mean of the whole probe is right if a busy receiver has read the queued
 // messages all at once.
-func (t *BurstTimer) Add(now time.Duration, msg bus.Message) *api.Gauge {
+func (t *BandwidthProbeTimer) ObserveMessage(now time.Duration, msg bus.Message) *api.Gauge {
 	g := msg.GetGauge()
 	if len(msg.Data) > 0 {
 		if g.Train != t.probeID {
-			*t = BurstTimer{probeID: g.Train, firstHalfMessages: max(1, g.Messages/2), firstArrivalAt: now}
+			*t = BandwidthProbeTimer{probeID: g.Train, firstHalfMessages: max(1, g.Messages/2), firstArrivalAt: now}
 		}
 		t.messagesReceived++
 		t.lastArrivalAt = now

@@ -14,28 +14,28 @@ import (
 // results. The functions in this file number the inputs of these sums: first
 // the sources, and then the groups.
 
-// Top is the final level of an all-reduce, at which the chunk owners sum. Every
+// FinalReductionLevel is the final level of an all-reduce, at which the chunk owners sum. Every
 // other level is the index of a group whose relay workers sum first.
-const Top = -1
+const FinalReductionLevel = -1
 
-// Level returns the level of the all-reduce x at which the given input is
-// summed: the index of the input's group, or [Top] if the chunk owners sum the
+// ReductionLevelOfInput returns the level of the all-reduce x at which the given input is
+// summed: the index of the input's group, or [FinalReductionLevel] if the chunk owners sum the
 // input directly.
-func Level(x *api.Exchange, input int) int {
+func ReductionLevelOfInput(x *api.Exchange, input int) int {
 	if len(x.Groups) == 0 || input >= len(x.Sources) {
-		return Top
+		return FinalReductionLevel
 	}
 	i, _ := slices.BinarySearchFunc(x.Groups, x.Sources[input].Low, func(g *api.Group, low uint32) int { return int(g.High) - 1 - int(low) })
 	return min(i, len(x.Groups)-1)
 }
 
-// Adder returns the index of the worker that sums the chunks of the given chunk
+// ReducingWorkerIndex returns the index of the worker that sums the chunks of the given chunk
 // owner at one level of the all-reduce x. That worker is the owner itself at
 // the final level, and a relay within a group. The result is −1 if x omits that
 // relay.
-func Adder(x *api.Exchange, level, owner int) int {
+func ReducingWorkerIndex(x *api.Exchange, level, owner int) int {
 	switch {
-	case level == Top:
+	case level == FinalReductionLevel:
 		return owner
 	case owner >= len(x.Groups[level].Relays):
 		return -1
@@ -43,29 +43,29 @@ func Adder(x *api.Exchange, level, owner int) int {
 	return int(x.Groups[level].Relays[owner])
 }
 
-// Input returns the range of micro-batches that an input of the all-reduce x
+// InputMicroBatchRange returns the range of micro-batches that an input of the all-reduce x
 // covers. An input is a worker's partial gradient, or the sum of a group of
 // partial gradients.
-func Input(x *api.Exchange, input int) tree.Node {
+func InputMicroBatchRange(x *api.Exchange, input int) tree.Node {
 	if input < len(x.Sources) {
 		return NodeFromProto(x.Sources[input])
 	}
 	return NodeFromProto(x.Groups[input-len(x.Sources)])
 }
 
-// Sender returns the index of the worker that sends an input of the all-reduce
+// SendingWorkerIndex returns the index of the worker that sends an input of the all-reduce
 // x, for the chunks of the given chunk owner. That worker has computed the
 // partial gradient, or is the relay that has summed the group.
-func Sender(x *api.Exchange, input, owner int) int {
+func SendingWorkerIndex(x *api.Exchange, input, owner int) int {
 	if input < len(x.Sources) {
 		return int(x.Sources[input].Worker)
 	}
-	return Adder(x, input-len(x.Sources), owner)
+	return ReducingWorkerIndex(x, input-len(x.Sources), owner)
 }
 
-// Name returns the ID of the worker with the given index in the all-reduce x,
+// WorkerID returns the ID of the worker with the given index in the all-reduce x,
 // or "" if x omits that worker.
-func Name(x *api.Exchange, worker int) string {
+func WorkerID(x *api.Exchange, worker int) string {
 	if worker < 0 || worker >= len(x.Workers) {
 		return ""
 	}

@@ -32,13 +32,13 @@ import (
 )
 
 const (
-	// WindowChunks is the flow-control window: the number of gradient chunks
+	// FlowControlWindowChunks is the flow-control window: the number of gradient chunks
 	// that a sender may have sent without an acknowledgement from the receiver.
-	WindowChunks = 16
+	FlowControlWindowChunks = 16
 	// ChunksPerCredit is the number of gradient chunks after which a receiver
 	// sends a flow-control acknowledgement. It is half of the window, so that
 	// the sender need not stop and wait.
-	ChunksPerCredit = WindowChunks / 2
+	ChunksPerCredit = FlowControlWindowChunks / 2
 	// TickInterval is the time between two timer events of a replica's or
 	// worker's state machine.
 	TickInterval = 20 * time.Millisecond
@@ -48,21 +48,21 @@ const (
 	// worker no job, and a replica concludes that its own process was
 	// suspended.
 	IdleTickInterval = coalesce.Period
-	// RepairDelay is how long a process waits for a gradient that, according to
+	// MissingGradientFetchDelay is how long a process waits for a gradient that, according to
 	// the leader's heartbeat, has already been sent. After this delay the
 	// process fetches the gradient over gRPC.
-	RepairDelay = 150 * time.Millisecond
-	// StallTimeout is how long the direct connections between processes may
+	MissingGradientFetchDelay = 150 * time.Millisecond
+	// DirectConnectionStallTimeout is how long the direct connections between processes may
 	// deliver no data before the awaited gradient chunks count as lost. It
 	// covers the 1.4 s that TCP needs if the same packet is lost three times in
 	// a row.
-	StallTimeout = 1500 * time.Millisecond
+	DirectConnectionStallTimeout = 1500 * time.Millisecond
 	// MaxUnreachablePeers limits the number of unreachable peers that a worker
 	// lists in its heartbeat.
 	MaxUnreachablePeers = 16
-	// MaxProblemBytes limits the length of the error text that a worker reports
+	// MaxErrorTextBytes limits the length of the error text that a worker reports
 	// to the leader.
-	MaxProblemBytes = 1024
+	MaxErrorTextBytes = 1024
 )
 
 // These types are actions that the state machines of both replicas and workers
@@ -74,10 +74,10 @@ type (
 		Subject string
 		Message bus.Message
 	}
-	// Connect is the action of replacing the set of peers to which this process
+	// SetDirectPeers is the action of replacing the set of peers to which this process
 	// keeps direct TCP connections. Each peer is identified by its inbox on the
 	// message bus.
-	Connect struct{ Peers []mesh.Peer }
+	SetDirectPeers struct{ Peers []mesh.Peer }
 	// SendDirect is the action of sending a message that belongs to a training
 	// step to some peers over direct TCP connections, bypassing the message
 	// bus.
@@ -103,20 +103,20 @@ type (
 type Outbox struct {
 	// Now is the time of the event that the state machine is handling, on the
 	// process's monotonic clock.
-	Now     time.Duration
-	Cluster string
-	// From is the ID of the replica or worker that sends the messages.
-	From string
-	// Job is the ID of the job that outgoing messages belong to, or "" if the
+	Now       time.Duration
+	ClusterID string
+	// SenderID is the ID of the replica or worker that sends the messages.
+	SenderID string
+	// JobID is the ID of the job that outgoing messages belong to, or "" if the
 	// state machine has no job.
-	Job string
+	JobID string
 	// Term is the latest Raft term of the leader that this process knows.
 	// Outgoing messages carry this term.
 	Term uint64
 
 	// bfloat16Forms holds the job's gradient layouts if gradients are sent as
 	// bfloat16. It is nil if gradients are sent as float32.
-	bfloat16Forms *state.Forms
+	bfloat16Forms *state.GradientForms
 	actions       []any
 	// runningSince is the time at which the process last resumed after a
 	// suspension, which is detected as a long gap between two events.
@@ -128,13 +128,13 @@ type Outbox struct {
 func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
 	o.bfloat16Forms = nil
 	if ts.Job().Recipe.BFloat16() {
-		o.bfloat16Forms = ts.Forms()
+		o.bfloat16Forms = ts.GradientForms()
 	}
 }
 
-// Begin prepares the outbox for the state machine's next event. It sets the
+// BeginEvent prepares the outbox for the state machine's next event. It sets the
 // current time, and drops the actions of the previous event.
-func (o *Outbox) Begin(now time.Duration) {
+func (o *Outbox) BeginEvent(now time.Duration) {
 	if now-o.Now > suspensionThreshold {
 		o.runningSince = now
 	}
@@ -162,16 +162,16 @@ func (o *Outbox) Send(subject string, e *api.Envelope) { o.SendFloats(subject, e
 // the message bus. data is the slice of a gradient vector that begins at the
 // element first. buffer is the reference-counted memory behind data, or nil.
 func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []float32, buffer *floats.Buffer) {
-	o.Add(Send{subject, o.Message(e, first, data, buffer)})
+	o.Add(Send{subject, o.BuildMessage(e, first, data, buffer)})
 }
 
-// Message builds a bus message from the envelope e and the payload data, which
+// BuildMessage builds a bus message from the envelope e and the payload data, which
 // begins at the element first of a gradient. It stamps the envelope with the
 // job, the sender and the term, and takes a reference to buffer. If the payload
 // is sent as bfloat16, the batch-normalisation statistics in it are also
 // attached at full precision.
-func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
-	e.Job, e.From, e.Term = o.Job, o.From, o.Term
+func (o *Outbox) BuildMessage(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
+	e.Job, e.From, e.Term = o.JobID, o.SenderID, o.Term
 	e.Bf16 = len(data) > 0 && o.bfloat16Forms != nil && !e.GetPartial().GetAnswers()
 	if end := first + len(data); e.Bf16 {
 		form := o.bfloat16Forms.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
@@ -187,19 +187,19 @@ func (o *Outbox) Message(e *api.Envelope, first int, data []float32, buffer *flo
 // also carries the step's ledger row, with which the receiver verifies the
 // gradient.
 func (o *Outbox) SendChunk(subject string, g *state.Gradient, chunkIndex int) {
-	chunks := int(g.Row.Chunks)
+	chunks := int(g.LedgerRow.Chunks)
 	low, high := state.ChunkRange(len(g.Data), chunks, chunkIndex)
-	chunk := &api.Gradient{RecipeHash: g.Row.RecipeHash, Step: g.Row.Step, Chunk: uint32(chunkIndex), Chunks: g.Row.Chunks}
+	chunk := &api.Gradient{RecipeHash: g.LedgerRow.RecipeHash, Step: g.LedgerRow.Step, Chunk: uint32(chunkIndex), Chunks: g.LedgerRow.Chunks}
 	if chunkIndex == 0 {
-		chunk.Row = g.Row
+		chunk.Row = g.LedgerRow
 	}
 	o.SendFloats(subject, &api.Envelope{Body: &api.Envelope_Gradient{Gradient: chunk}}, low, g.Data[low:high], g.Buffer)
 }
 
-// SendRow adds an action that publishes only the ledger row of a step, without
+// SendLedgerRow adds an action that publishes only the ledger row of a step, without
 // gradient chunks. Receivers that have the gradient's data use the row to
 // verify and complete the gradient.
-func (o *Outbox) SendRow(subject string, row *api.StepRow) {
+func (o *Outbox) SendLedgerRow(subject string, row *api.StepRow) {
 	o.Send(subject, &api.Envelope{Body: &api.Envelope_Row{Row: row}})
 }
 
@@ -210,12 +210,12 @@ func (o *Outbox) SendRow(subject string, row *api.StepRow) {
 func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, sendCredits bool) (chunkCount int, err error) {
 	c := msg.GetGradient()
 	chunkCount, err = ts.AddChunk(c, msg.Data)
-	ts.Retain(int(c.Step), msg.Buffer)
+	ts.RetainChunkBuffer(int(c.Step), msg.Buffer)
 	if chunkCount > 0 && int(c.Step) == ts.Step() {
 		detector.Reset()
 	}
 	if sendCredits && chunkCount > 0 && chunkCount%ChunksPerCredit == 0 {
-		o.Send(bus.ReplicaInbox(o.Cluster, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
+		o.Send(bus.ReplicaInbox(o.ClusterID, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
 			Credit: &api.Credit{Step: c.Step, Chunks: uint32(chunkCount)},
 		}})
 	}

@@ -167,7 +167,7 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	defer c.Close()
 	c.Preload(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
 	copy(h.params, h.initial.Params)
-	keeper := state.NewTrainStateWithoutRows(j, optim.StateFor(r, h.initial.Layout, h.params))
+	keeper := state.NewTrainStateWithoutLedger(j, optim.StateFor(r, h.initial.Layout, h.params))
 	if err := train(ctx, c, keeper, nil); err != nil {
 		return nil, err
 	}

@@ -22,8 +22,8 @@ import (
 // initialState returns state 0 of a recipe that starts from a blob of weights.
 func initialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, error) {
 	s := models.ZerosOf(net, r)
-	state.MarkAbsent(s.Params)
-	if err := state.Load(r, weights, s); err != nil {
+	state.MarkWeightsAbsent(s.Params)
+	if err := state.LoadStartState(r, weights, s); err != nil {
 		return nil, err
 	}
 	return s, models.Complete(r, s.Params)
@@ -32,22 +32,22 @@ func initialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, 
 // train computes all training steps of a job. It calls stepped, unless that is nil, with the share that is done.
 func train(ctx context.Context, c *compute.Computer, k *state.TrainState, stepped func(share float64)) error {
 	var grad []float32
-	root, steps := tree.Node{High: k.Job().Recipe.MicroBatches}, k.Job().Sequence.Len()
+	root, steps := tree.Node{High: k.Job().Recipe.MicroBatches}, k.Job().StepSequence.Len()
 	for t := 0; t < steps && ctx.Err() == nil; t++ {
 		g := &state.Gradient{}
 		if length := k.GradientLen(t); length == 0 {
-			g.Row = k.NewRow(nil, digest.Sums{})
+			g.LedgerRow = k.NewLedgerRow(nil, digest.Sums{})
 		} else {
 			grad = floats.Grown(grad, length)
 			c.Schedule(t, []tree.Node{root})
-			row, finite := k.Mean(grad, nil, c.ComputeBlock(k.State().Params, t, root, grad, nil))
+			row, finite := k.AverageGradient(grad, nil, c.ComputeBlock(k.State().Params, t, root, grad, nil))
 			if !finite && ctx.Err() == nil {
 				return ErrDiverged
 			}
-			g.Row, g.Data = row, grad
+			g.LedgerRow, g.Data = row, grad
 		}
 		k.Apply(g)
-		k.DropRowsBefore(k.Step())
+		k.DropLedgerRowsBefore(k.Step())
 		if stepped != nil {
 			stepped(float64(t+1) / float64(steps))
 		}
@@ -81,7 +81,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	if err != nil {
 		return nil, err
 	}
-	keeper := state.NewTrainStateWithoutRows(state.NewJob("", r), initial)
+	keeper := state.NewTrainStateWithoutLedger(state.NewJob("", r), initial)
 	c, err := compute.New(ctx, keeper.Job(), net, set, nil, j.Pool)
 	if err != nil {
 		return nil, err

@@ -183,21 +183,21 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	c.started++
 	id := fmt.Sprintf("w%d", c.started)
 	cfg := worker.Config{
-		ID: id, Cluster: Name, Threads: c.cfg.Threads, Log: c.log, ChunkFloats: c.cfg.ChunkFloats,
-		Cache: filepath.Join(c.Dir, id), DataMemory: c.cfg.DataMemory, CacheBytes: c.cfg.DataMemory, Replicas: c.Client.Connections,
-		Metrics: metrics.NewWorker(), Places: c.cfg.Places,
+		ID: id, ClusterName: Name, Threads: c.cfg.Threads, Log: c.log, ChunkFloats: c.cfg.ChunkFloats,
+		CacheDir: filepath.Join(c.Dir, id), MaxDatasetMemoryBytes: c.cfg.DataMemory, MaxCacheBytes: c.cfg.DataMemory, CoordinatorConns: c.Client.Connections,
+		Metrics: metrics.NewWorker(), AllowedDatasetLocations: c.cfg.Places,
 	}
 	if c.cfg.Keys {
-		cfg.Keys = c.Authority.Key(keys.Worker, id)
-		cfg.Replicas = c.keep(cfg.Keys).Connections
+		cfg.TLSKeys = c.Authority.Key(keys.Worker, id)
+		cfg.CoordinatorConns = c.keep(cfg.TLSKeys).Connections
 	}
 	var own bus.Transport
 	if c.cfg.Replicas == 1 {
 		cfg.Transport = c.Replicas["r1"].server.Carrier()
 	} else {
-		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.Keys, Worker: id, Log: c.log})
+		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.TLSKeys, Worker: id, Log: c.log})
 		c.Must(err, "dial NATS")
-		own, cfg.Transport, cfg.Listen = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
+		own, cfg.Transport, cfg.ListenAddress = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
 	}
 	if c.cfg.Wrap != nil {
 		cfg.Transport = c.cfg.Wrap(id, cfg.Transport)

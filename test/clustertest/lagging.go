@@ -26,7 +26,7 @@ func (c *Cluster) waitWhole() {
 		c.waitReady(m.ID)
 		c.Eventually("identity of "+m.ID, func(context.Context) bool {
 			folder, err := ps.ReadIdentity(filepath.Join(c.Dir, m.ID))
-			return err == nil && folder.UID != ""
+			return err == nil && folder.ClusterUID != ""
 		})
 	}
 	c.Eventually("hello of each worker", func(context.Context) bool {

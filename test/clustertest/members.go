@@ -65,11 +65,11 @@ func (c *Cluster) Recover(id string, keep bool) {
 		}
 	}
 	dir := filepath.Join(c.Dir, id)
-	c.Must(coordinator.Remains(dir, func(r *ps.Remains) error {
-		if r.Replica != id || len(r.Members) != len(c.Members) || r.Term < 2 || r.Index < 2 {
+	c.Must(coordinator.Remains(dir, func(r *ps.OfflineReplica) error {
+		if r.ReplicaID != id || len(r.Members) != len(c.Members) || r.LastLogTerm < 2 || r.LastLogIndex < 2 {
 			c.T.Errorf("the folder of %s has %+v", id, r)
 		}
-		return r.Recover(dir)
+		return r.ForceNewCluster(dir)
 	}), "recover %s", id)
 	c.Restart(id)
 }

@@ -70,7 +70,7 @@ func badFiles(c *clustertest.Cluster, good []byte) map[string][][]byte {
 	return map[string][][]byte{
 		"not a backup":  {nil, []byte("name: lenet\n"), rest},
 		"cut off":       {head, good[:block+9], good[:len(good)/2], good[:len(good)-1]},
-		"newer release": {only(backup.Format+1, nil), only(backup.Format, &api.Control{Version: control.Version + 1})},
+		"newer release": {only(backup.Format+1, nil), only(backup.Format, &api.Control{Version: control.MaxLogVersion + 1})},
 		"does not belong": {
 			with(tar.Header{Name: "../outside"}), with(tar.Header{Name: filepath.Join(c.Dir, "outside")}), with(tar.Header{Name: "jobs/../events.log"}),
 			with(tar.Header{Name: "jobs/a/events.log", Typeflag: tar.TypeSymlink, Linkname: "../../../outside"}),

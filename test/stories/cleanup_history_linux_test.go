@@ -87,15 +87,15 @@ func (r *recorder) Apply(l *raft.Log) any {
 // grow repeats the entries and the folder of the first job under other IDs, and takes snapshots.
 func (h *pastJobs) grow(first string, jobs int) {
 	log := &recorder{FSM: control.New(func(control.Change) {}, func() error { return nil }), first: first}
-	node, err := raftnode.Open(raftnode.Config{Members: []raftnode.Member{{ID: "r1"}}}, raftnode.Host{
-		ID: "r1", Dir: h.dir, FSM: log, Log: zap.NewNop(), Failed: func(err error) { h.b.Error(err) }, Cluster: log.UID,
+	node, err := raftnode.Open(raftnode.Config{InitialMembers: []raftnode.Member{{ID: "r1"}}}, raftnode.Environment{
+		NodeID: "r1", DataDir: h.dir, FSM: log, Logger: zap.NewNop(), OnWriteFailure: func(err error) { h.b.Error(err) }, ClusterID: log.ClusterUID,
 	})
 	must(h.b, err)
 	defer func() { must(h.b, node.Close()) }()
 	ctx, elected := context.WithCancel(h.b.Context())
 	defer elected()
-	node.Follow(ctx, func() {}, func(r raftnode.Role) {
-		if r.Leading {
+	node.WatchLeadership(ctx, func() {}, func(r raftnode.LeadershipState) {
+		if r.IsLeader {
 			elected()
 		}
 	})
@@ -117,7 +117,7 @@ func (h *pastJobs) grow(first string, jobs int) {
 		h.b.Fatalf("%d finished jobs, want %d", n, jobs)
 	}
 	for range repeats {
-		must(h.b, node.Confirm(h.b.Context(), time.Minute)) // a new index for the snapshot's name
+		must(h.b, node.ConfirmLeadership(h.b.Context(), time.Minute)) // a new index for the snapshot's name
 		h.timed("snapshot", node.Snapshot)
 	}
 	h.note("snapshot-MB", float64(disk.Size(filepath.Join(h.dir, rundir.Snapshots)))/2e6) // two are kept

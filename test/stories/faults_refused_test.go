@@ -141,7 +141,7 @@ func firstEnd(t *testing.T, o *server.Options, payload int32) string {
 	running.Go(func() { ends <- s.Run(ctx) })
 	for _, id := range []string{"w1", "w2"} { // a single one needs no gradients
 		// The leader measures no link on loopback, so the first long message is a worker's.
-		w, err := worker.New(worker.Config{ID: id, Cluster: clustertest.Name, Transport: carrier, Listen: "127.0.0.1:0", Replicas: cl.Connections, Log: zap.NewNop()})
+		w, err := worker.New(worker.Config{ID: id, ClusterName: clustertest.Name, Transport: carrier, ListenAddress: "127.0.0.1:0", CoordinatorConns: cl.Connections, Log: zap.NewNop()})
 		must(err, "set up a worker")
 		running.Go(func() { ends <- w.Run(ctx) })
 	}

@@ -77,7 +77,7 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3})
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cluster = "other" })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.ClusterName = "other" })
 	waitSign(c, "w1", "start it with --cluster "+clustertest.Name)
 	id := c.Submit(clustertest.Job(1, 1), clustertest.Small())
 	c.WaitFor(id, func(s *api.JobStatus) bool { return strings.Contains(s.Reason, "w1 cannot take part") })
@@ -92,8 +92,8 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 	waitSign(c, "w2", "--nats")
 
 	c.AddWorkerWith(func(cfg *worker.Config) { // below a file there is no folder, for root neither
-		cfg.Cache = filepath.Join(c.Dir, "file")
-		c.Must(writeFile(cfg.Cache), "a file")
+		cfg.CacheDir = filepath.Join(c.Dir, "file")
+		c.Must(writeFile(cfg.CacheDir), "a file")
 	})
 	waitSign(c, "w3", "--cache")
 	if used := c.WaitDone(id).WorkersUsed; len(used) != 1 || used["w3"] == 0 {

@@ -137,7 +137,7 @@ func TestLeftOutReplicasComeBack(t *testing.T) {
 	c.Eventually("a new identity", func(ctx context.Context) bool {
 		s, err := c.SeenBy(ctx, id)
 		uid = s.GetUid()
-		return err == nil && s.Leader == id && uid != "" && uid != before.UID
+		return err == nil && s.Leader == id && uid != "" && uid != before.ClusterUID
 	})
 	for _, p := range c.Members {
 		if p.ID != id {

@@ -47,11 +47,11 @@ func TestAnUnreachableWorkerOwnsNothing(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	for reason, change := range map[string]func(*clustertest.Cluster, *worker.Config){
-		"w3 accepts no direct connections": func(_ *clustertest.Cluster, w *worker.Config) { w.Listen = "" },
+		"w3 accepts no direct connections": func(_ *clustertest.Cluster, w *worker.Config) { w.ListenAddress = "" },
 		"have no direct connection": func(c *clustertest.Cluster, w *worker.Config) {
 			l := c.Listen("127.0.0.1:0") // never accepts; it stays open, so that no other test gets the port
 			c.T.Cleanup(func() { c.Must(l.Close(), "close the port") })
-			w.Advertise = l.Addr().String()
+			w.AdvertiseAddress = l.Addr().String()
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestALinkIsMeasured(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2, Workers: 1, Keys: true})
-	far := c.AddWorkerWith(func(w *worker.Config) { w.Listen = "" })
+	far := c.AddWorkerWith(func(w *worker.Config) { w.ListenAddress = "" })
 	id := c.Submit(clustertest.OnWorkers(2, clustertest.AllReduceJob(longEpochs)), clustertest.Small())
 	c.WaitFor(id, func(s *api.JobStatus) bool {
 		return slices.ContainsFunc(s.Timing.GetWorkers(), func(w *api.WorkerTiming) bool {
@@ -89,7 +89,7 @@ func checkFactors(c *clustertest.Cluster, id string) {
 	c.Must(err, "read the recipe")
 	net, err := models.ForRecipe(recipe)
 	c.Must(err, "build the network")
-	if form := models.Zeros(net, state.NewJob(id, recipe).Rule).Form(recipe.Batch); form.Sums == form.Params {
+	if form := models.Zeros(net, state.NewJob(id, recipe).UpdateRule).Form(recipe.Batch); form.Sums == form.Params {
 		c.T.Fatal("no layer sends factors")
 	}
 }

@@ -29,12 +29,12 @@ func TestLittleMemory(t *testing.T) {
 	c.Must(err, "read the recipe")
 	need, err := models.NeedOf(recipe)
 	c.Must(err, "reckon with memory")
-	short := c.AddWorkerWith(func(cfg *worker.Config) { cfg.Memory = need.Worker - 1 })
+	short := c.AddWorkerWith(func(cfg *worker.Config) { cfg.MemoryBytes = need.Worker - 1 })
 	c.Eventually("a reason why "+short+" takes no part", func(ctx context.Context) bool {
 		s, err := c.Client.Cluster(ctx)
 		return err == nil && len(s.Workers) == 1 && strings.Contains(s.Workers[0].Problem, "of memory on worker "+short)
 	})
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Memory, cfg.Threads = need.Worker, 2 })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.MemoryBytes, cfg.Threads = need.Worker, 2 })
 	done := c.WaitDone(id)
 	if want := clustertest.Alone(t, wideJob); done.Digest != want {
 		t.Errorf("digest %s, want %s", done.Digest, want)

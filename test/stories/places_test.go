@@ -154,7 +154,7 @@ func TestChangedAndMovedSet(t *testing.T) {
 			c, set := clustertest.Start(t, clustertest.Config{Places: []string{root}, DataMemory: 300_000}), at(t, dir)
 			job := c.Submit(streamedJob, set)
 			undo := damage(t, dir)
-			c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cache = "" })
+			c.AddWorkerWith(func(cfg *worker.Config) { cfg.CacheDir = "" })
 			waitReason(c, job, dir, "has changed since the import")
 			undo()
 			wantDigest(t, c.WaitDone(job), streamedJob, set)
@@ -162,7 +162,7 @@ func TestChangedAndMovedSet(t *testing.T) {
 			c.StopWorker("w1")
 			job = c.Submit(streamedJob, set)
 			damage(t, dir)
-			c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cache, cfg.DataMemory = "", 0 })
+			c.AddWorkerWith(func(cfg *worker.Config) { cfg.CacheDir, cfg.MaxDatasetMemoryBytes = "", 0 })
 			waitReason(c, job, dir, "has changed since the import")
 			undo()
 			c.WaitDone(job)
@@ -183,7 +183,7 @@ func TestWorkerWithoutThePlace(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	c, set := clustertest.Start(t, clustertest.Config{Places: []string{root}, Workers: 1}), packedAt(t, filepath.Join(root, "set"))
-	id := c.AddWorkerWith(func(cfg *worker.Config) { cfg.Places = []string{root + "-other"} })
+	id := c.AddWorkerWith(func(cfg *worker.Config) { cfg.AllowedDatasetLocations = []string{root + "-other"} })
 	done := c.WaitDone(c.Submit(clustertest.OnWorkers(2, streamedJob), set))
 	wantDigest(t, done, streamedJob, set)
 	c.Eventually("the worker says why", func(ctx context.Context) bool {
@@ -302,7 +302,7 @@ func TestFaultsOfS3(t *testing.T) {
 		permits.Store(300)
 	}
 	after(http.StatusNotFound, "NoSuchBucket")
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Cache = "" })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.CacheDir = "" })
 	waitReason(c, job, `has no bucket "sets"`)
 	first := c.Status(job).Step
 	after(http.StatusForbidden, "InvalidAccessKeyId")

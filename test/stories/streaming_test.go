@@ -87,8 +87,8 @@ func (c tapped) Invoke(ctx context.Context, method string, in, out any, options 
 func (p *tap) addWorkers(c *clustertest.Cluster, n int) {
 	for range n {
 		c.AddWorkerWith(func(cfg *worker.Config) {
-			id, replicas := cfg.ID, cfg.Replicas
-			cfg.Replicas = func() []grpc.ClientConnInterface {
+			id, replicas := cfg.ID, cfg.CoordinatorConns
+			cfg.CoordinatorConns = func() []grpc.ClientConnInterface {
 				return lists.Map(replicas(), func(conn grpc.ClientConnInterface) grpc.ClientConnInterface { return tapped{conn, p, id} })
 			}
 			p.metrics = append(p.metrics, cfg.Metrics)
@@ -113,8 +113,8 @@ func (p *tap) counts() (bytes, features int64) {
 func plainDigest(t *testing.T, file string, set *data.Set) string {
 	c := clustertest.Start(t, clustertest.Config{})
 	c.AddWorkerWith(func(cfg *worker.Config) {
-		cfg.Features = compute.NewFeatureCache(0)
-		cfg.Data = func(context.Context, context.Context, job.Recipe) (*data.Set, *data.Lazy, error) {
+		cfg.FeatureCache = compute.NewFeatureCache(0)
+		cfg.OpenDataset = func(context.Context, context.Context, job.Recipe) (*data.Set, *data.Lazy, error) {
 			return set, nil, nil
 		}
 	})

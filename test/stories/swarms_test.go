@@ -39,8 +39,8 @@ func passedOn(c *clustertest.Cluster) float64 {
 
 // addClosedWorkers adds a worker without a port for peers, and one whose port never answers.
 func addClosedWorkers(c *clustertest.Cluster) {
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Listen = "" })
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Advertise = testports.Listen(c.T).Addr().String() })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.ListenAddress = "" })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.AdvertiseAddress = testports.Listen(c.T).Addr().String() })
 }
 
 // TestWorkersPassTheStateOn: a cluster with keys starts a job whose state needs a swarm. Then a worker

@@ -118,7 +118,7 @@ func submitStudent(c *clustertest.Cluster, j gather.Job) string {
 // uncached returns a cluster whose only worker keeps no answers, so that each block asks the teacher.
 func uncached(t *testing.T) *clustertest.Cluster {
 	c := clustertest.Start(t, clustertest.Config{})
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Features = compute.NewFeatureCache(0) })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.FeatureCache = compute.NewFeatureCache(0) })
 	return c
 }
 

@@ -80,14 +80,14 @@ func TestLoss(epoch int) float64 { return [...]float64{9, 7, 8, 6.5, 6.5, 8, 5, 
 // Partial returns what a worker computes for the micro-batches of n at step t: the sum
 // of their gradients, nil for an evaluation, and their figures.
 func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32, sums digest.Sums) {
-	sums.Examples = state.ExampleCount(j.Sequence, t, n.Low, n.High)
+	sums.Examples = state.ExampleCount(j.StepSequence, t, n.Low, n.High)
 	for m := n.Low; m < n.High; m++ {
-		examples := state.ExampleCount(j.Sequence, t, m, m+1)
+		examples := state.ExampleCount(j.StepSequence, t, m, m+1)
 		sums.Loss += float64(examples*(t+m)) / 8
 		sums.Correct += examples / 2
 		sums.Top5 += examples/2 + m%2*(examples-examples/2)
 	}
-	if step := j.Sequence.At(t); step.Final { // it would be the best evaluation, if it counted
+	if step := j.StepSequence.At(t); step.Final { // it would be the best evaluation, if it counted
 		sums.Loss = float64(sums.Examples)
 		return nil, sums
 	} else if step.Evaluation {
@@ -100,7 +100,7 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 		scratch[i] = make([]float32, Floats)
 	}
 	leaf := func(m int, dst []float32) bool {
-		examples := state.ExampleCount(j.Sequence, t, m, m+1)
+		examples := state.ExampleCount(j.StepSequence, t, m, m+1)
 		for i, x := range params[:Floats] {
 			dst[i] = float32(examples) * (float32(x*0.3) + 1/float32(1+i+7*m+3*t))
 			if i%8 == 7 { // the gradient of a unit that is off: −0 + 0 would change its sign
@@ -120,7 +120,7 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 	if j.Recipe.Model != Wide {
 		return data, sums
 	}
-	first, _ := j.Sequence.Positions(t, n.Low)
+	first, _ := j.StepSequence.Positions(t, n.Low)
 	for e := range sums.Examples {
 		data = append(data, factors(t, first+e, params)...)
 	}
@@ -134,8 +134,8 @@ func Partial(j *state.Job, t int, n tree.Node, params []float32) (data []float32
 // all examples have class 0, whose best threshold is another one in each epoch.
 func Answers(j *state.Job, t int, n tree.Node, params []float32) []float32 {
 	form := j.Recipe.Data.Answers()
-	first, _ := j.Sequence.Positions(t, n.Low)
-	answers := make([]float32, form.Row()*state.ExampleCount(j.Sequence, t, n.Low, n.High))
+	first, _ := j.StepSequence.Positions(t, n.Low)
+	answers := make([]float32, form.Row()*state.ExampleCount(j.StepSequence, t, n.Low, n.High))
 	for i := range len(answers) / form.Row() {
 		position := first + i
 		classes := []int32{int32(position % 2)}

@@ -195,7 +195,7 @@ func (c *itemCheck) trainedTowards(label, length int) []float64 {
 	for _, class := range value.Classes {
 		row[class] = 1
 	}
-	if class, ok := outputs.LogitOf(c.Recipe.Layers); ok {
+	if class, ok := outputs.SingleLogitClass(c.Recipe.Layers); ok {
 		return row[class : class+1]
 	}
 	if length == 1 && kind.Has(target.Ranking) {

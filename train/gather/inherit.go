@@ -22,7 +22,7 @@ func (g *initialWeights) resolveWithRun(r *resolve.Resolution) error {
 	r.Facts.WeightsUnmirrored = isOurs && !trained.Augment.Mirrors()
 	if run, ok := g.run(); ok {
 		r.Facts.Run = &run
-		_, r.Facts.RunHasLogit = outputs.LogitOf(run.Layers)
+		_, r.Facts.RunHasLogit = outputs.SingleLogitClass(run.Layers)
 	}
 	return r.Resolve()
 }

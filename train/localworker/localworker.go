@@ -21,7 +21,7 @@ func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) er
 	}
 	cfg.Transport = carrier
 	if server.Host() != "" {
-		cfg.Listen = net.JoinHostPort(server.Host(), "0")
+		cfg.ListenAddress = net.JoinHostPort(server.Host(), "0")
 	}
 	w, err := worker.New(cfg)
 	if err == nil {

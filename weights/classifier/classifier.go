@@ -51,7 +51,7 @@ func split(name string) (layer, tensor string) {
 // Layers returns the names of the last layers of a network that have an output for each class, or its
 // one logit.
 func Layers(net *nn.Net) (names []string) {
-	for _, l := range head(net.Tensors(), outputs.Count(net)) {
+	for _, l := range head(net.Tensors(), outputs.NumHeadOutputs(net)) {
 		names = append(names, l.name)
 	}
 	return names

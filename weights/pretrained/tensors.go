@@ -20,7 +20,7 @@ func renamer(names zoo.Names, library string) func(tensor string) (layer, rest s
 	if library == hub.Transformers {
 		renames = names.ToTransformers
 	}
-	rename := zoo.Renamer(renames)
+	rename := zoo.NewRenamer(renames)
 	return func(tensor string) (string, string) {
 		dot := strings.LastIndexByte(tensor, '.')
 		return rename(tensor[:dot]), tensor[dot:]

@@ -84,7 +84,7 @@ func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*co
 // that is 0. An evaluation gets its Measured if measured is true, a final test with the thresholds.
 func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.StepRow {
 	t := m.keeper.Step()
-	if m.keeper.StopAt(stop) {
+	if m.keeper.ApplyEarlyStop(stop) {
 		m.computer.StopAt(stop)
 	}
 	m.computer.Schedule(t, []tree.Node{m.root})
@@ -96,20 +96,20 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	}
 	sums := m.computer.ComputeBlock(m.computer.Params(m.keeper.State(), t), t, m.root, out, nil)
 	if length > 0 {
-		row, _ := m.keeper.Mean(m.grad, nil, sums) // records only have finite gradients
+		row, _ := m.keeper.AverageGradient(m.grad, nil, sums) // records only have finite gradients
 		return row
 	}
-	row := m.keeper.NewRow(nil, sums)
+	row := m.keeper.NewLedgerRow(nil, sums)
 	if measured { // answers that are not valid give an empty Measured, which differs from any record
-		row.Measured = cmp.Or(state.ComputeMetrics(&j.Recipe, j.Sequence.At(t), out, thresholds), &api.Measured{})
+		row.Measured = cmp.Or(state.ComputeMetrics(&j.Recipe, j.StepSequence.At(t), out, thresholds), &api.Measured{})
 	}
 	return row
 }
 
 // apply applies the step that compute has just computed.
 func (m *machine) apply(row *api.StepRow) {
-	m.keeper.Apply(&state.Gradient{Row: row, Data: m.grad})
-	m.keeper.DropRowsBefore(m.keeper.Step()) // rows need no commit here
+	m.keeper.Apply(&state.Gradient{LedgerRow: row, Data: m.grad})
+	m.keeper.DropLedgerRowsBefore(m.keeper.Step()) // rows need no commit here
 }
 
 // ledgerRow converts a computed row to the ledger's form, without workers and times.

@@ -14,12 +14,12 @@ func TestFrozenLayersSeeEachImageOnce(t *testing.T) {
 	r := recipe(t, s, "model={layers: [{type: conv, out: 32, kernel: 3}, {type: conv, out: 32, kernel: 3}, {type: gap}, {type: linear, out: 10}]}",
 		"model.freeze=backbone", "augment.shift=0")
 	j, from := state.NewJob("job", r), initial(t, r)
-	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.Hash, from.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer m.computer.Close()
-	for range j.Sequence.Len() {
+	for range j.StepSequence.Len() {
 		m.apply(m.compute(0, false, nil))
 	}
 	if got, want := m.computer.Forwarded(), r.Data.Train+r.Data.Test; got != want {

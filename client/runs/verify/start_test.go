@@ -37,13 +37,13 @@ func through(t testing.TB, r job.Recipe, s *core.Set, from *optim.State) (*optim
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	j := state.NewJob("job", r)
-	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.Hash, from.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer m.computer.Close()
 	var rows []*api.StepRow
-	for range j.Sequence.Len() {
+	for range j.StepSequence.Len() {
 		rows = append(rows, m.compute(0, false, nil))
 		m.apply(rows[len(rows)-1])
 	}
@@ -85,7 +85,7 @@ func TestContinuedIsTheSame(t *testing.T) {
 			middle, _ := through(t, short, s, initial(t, short))
 			rest, blob := continued(t, whole, 2, middle)
 			from := initial(t, rest)
-			if err := state.Load(rest, blob, from); err != nil {
+			if err := state.LoadStartState(rest, blob, from); err != nil {
 				t.Fatal(err)
 			}
 			got, later := through(t, rest, s, from)

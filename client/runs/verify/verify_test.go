@@ -92,7 +92,7 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	j := state.NewJob("job", r)
-	m, err := newMachine(t.Context(), j, begin{initial, 0}, digest.Chain0(j.Hash, initial.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{initial, 0}, digest.Chain0(j.RecipeHash, initial.Digest()), s, nil, pool)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,13 +100,13 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 	var head []byte
 	var thresholds []float32
 	entry := &api.StepCommit{}
-	for step := range j.Sequence.Len() {
+	for step := range j.StepSequence.Len() {
 		row := m.compute(0, true, thresholds)
 		forge(row)
 		if row.Measured != nil {
 			thresholds = row.Measured.Thresholds
 		}
-		next := digest.Next(m.keeper.Chain(), digest.Gradient(row.GradientDigest))
+		next := digest.Next(m.keeper.ChainHash(), digest.Gradient(row.GradientDigest))
 		row.ChainNext = next[:]
 		if len(entry.Rows) == 0 {
 			entry = &api.StepCommit{First: row.Step, ChainBefore: row.Chain, Workers: []string{"w1"}}
@@ -115,14 +115,14 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 			GradientDigest: row.GradientDigest, StateDigest: row.StateDigest, LossSum: row.LossSum,
 			Correct: row.Correct, Top5: row.Top5, Examples: row.Examples, Shares: []*api.Share{{High: 4}}, Measured: row.Measured,
 		})
-		if len(entry.Rows) == 5 || step+1 == j.Sequence.Len() {
+		if len(entry.Rows) == 5 || step+1 == j.StepSequence.Len() {
 			head = ledger.RecordChain(head, entry, int64(1e9*step))
-			run.rows = append(run.rows, ledger.FromCommit(j.Sequence, entry, int64(1e9*step), head)...)
+			run.rows = append(run.rows, ledger.FromCommit(j.StepSequence, entry, int64(1e9*step), head)...)
 			entry = &api.StepCommit{}
 		}
 		m.apply(row)
 		if at := step + 1; at == 8 || at == 16 {
-			about := checkpoint.Meta{Recipe: r, Step: at, Chain: m.keeper.Chain(), Digest: m.keeper.State().Digest()}
+			about := checkpoint.Meta{Recipe: r, Step: at, Chain: m.keeper.ChainHash(), Digest: m.keeper.State().Digest()}
 			if _, err := checkpoint.Write(run.file(at), m.keeper.State(), about); err != nil {
 				t.Fatal(err)
 			}

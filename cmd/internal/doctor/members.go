@@ -109,7 +109,7 @@ func health(m *api.Member, held *api.HeldResponse, leader, shown string) (all []
 		}
 		all = append(all, found("cluster", "%s is not connected to NATS", who).is(Problem, remedy))
 	}
-	if shown != ps.NoNATS && shown != held.Problem {
+	if shown != ps.ProblemNoNATS && shown != held.Problem {
 		all = append(all, reported(who, shown)...)
 	}
 	all = append(all, reported(who, held.Problem)...)
@@ -125,7 +125,7 @@ func reported(who, problem string) []Finding {
 	switch problem {
 	case "":
 		return nil
-	case ps.EarlierRelease: // the cluster works during an upgrade
+	case ps.ProblemOlderRelease: // the cluster works during an upgrade
 		return []Finding{found("cluster", "%s has an earlier release", who).is(Warning, "upgrade it")}
 	}
 	remedy := "see its log, and whether this lasts"

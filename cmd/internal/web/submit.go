@@ -34,7 +34,7 @@ const (
 // cluster that holds none.
 var jobTemplates = []struct{ parameter, file, data string }{
 	{"effort", "data: %s\neffort: 2\n", "digits"},
-	{"pretrained", "model:\n  name: " + zoo.DefaultPretrained + "\n  pretrained: true\ndata: %s\n", "photos"},
+	{"pretrained", "model:\n  name: " + zoo.DefaultPretrainedModel + "\n  pretrained: true\ndata: %s\n", "photos"},
 	{"auto", "model: auto\neffort: 1\ndata: %s\n", "photos"},
 }
 

@@ -52,7 +52,7 @@ func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
 	if middle == 1 && stages[0].GroupCount() > 1 || !filtersStrips(d.Conv) || sums && !r.projects() {
 		return nil
 	}
-	if _, _, clamps := last.Activation.Clamp(); r.projects() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
+	if _, _, clamps := last.Activation.ClampBounds(); r.projects() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
 		return nil
 	}
 	return r
@@ -86,7 +86,7 @@ func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 	}
 	c.Pack(p, w)
 	c.call.Bias = tensor.PadBias(new([]float32), s.O, b, positive)
-	c.call.Low, c.call.High, _ = s.Activation.Clamp()
+	c.call.Low, c.call.High, _ = s.Activation.ClampBounds()
 	if stage < r.middle {
 		c.outputs, r.expansion = r.width, &c
 	} else {
@@ -99,7 +99,7 @@ func (r *InvertedResidual) packDepthwise(w, b []float32, positive bool) {
 	r.filter = depthwise.NewForwardPass(s.Conv)
 	r.filter.Pack(s.Conv, w)
 	tensor.PadBias(&r.epilogue.Bias, r.width, b, positive)
-	r.epilogue.Low, r.epilogue.High, _ = s.Activation.Clamp()
+	r.epilogue.Low, r.epilogue.High, _ = s.Activation.ClampBounds()
 	r.smooth = norm.NewActivator(r.width)
 }
 
@@ -132,7 +132,7 @@ func (r *InvertedResidual) Forward(p *threads.Pool, n int, x, z, y tensor.Maps) 
 
 // activate applies an activation to a row, unless the loops have done it.
 func (r *InvertedResidual) activate(l *local, a norm.Activation, row tensor.Maps, pixels, channels int) {
-	if _, _, clamps := a.Clamp(); !clamps {
+	if _, _, clamps := a.ClampBounds(); !clamps {
 		r.smooth.Apply(l.th, a, row, pixels, channels)
 	}
 }

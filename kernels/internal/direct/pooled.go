@@ -19,7 +19,7 @@ type PooledConvolution struct {
 	// The state of the current call.
 	x, y     tensor.Maps
 	arg      []uint8
-	gradient pooling.MaxGradient
+	gradient pooling.LazyMaxPoolGradient
 	epilogue tensor.Epilogue
 	bands    split.Partition // divides an example's pooled rows among tasks
 }
@@ -35,7 +35,7 @@ const stripFloats = 64 << 10
 
 // PoolingPays reports whether the input of s exceeds the cache, and both d and s can compute strips of rows.
 func (d *Plan) PoolingPays(s pooling.Shape) bool {
-	return d.forthBands == nil && !s.Wide() && s.In() > 2*stripFloats
+	return d.forthBands == nil && !s.NeedsWideArgmax() && s.In() > 2*stripFloats
 }
 
 // NewPooledConvolution plans the pooling s of c's output, with the weights that c has at each call.
@@ -60,14 +60,16 @@ func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e ten
 }
 
 // Trains reports whether q has BackwardWeights. Its pieces must be whole rows.
-func (q *PooledConvolution) Trains() bool { return q.s.SpreadsRows() && q.s.W <= split.Piece }
+func (q *PooledConvolution) Trains() bool {
+	return q.s.SupportsLazyMaxGradient() && q.s.W <= split.Piece
+}
 
 // BackwardWeights takes the gradient of the pooled maps, and spreads it piece by piece.
 func (q *PooledConvolution) BackwardWeights(p *threads.Pool, x, gy tensor.Maps, arg []uint8, cuts []int, gw, gb []float32) {
-	q.gradient = pooling.MaxGradient{Shape: q.s, Gy: gy, Arg: arg}
+	q.gradient = pooling.LazyMaxPoolGradient{Shape: q.s, Gy: gy, Arg: arg}
 	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, Formula: &q.gradient} // without a pitch, nothing is prefetched
 	q.conv.Backward(p, cuts[len(cuts)-1], strips.Input{Maps: x}, spread, cuts, gw, gb, strips.Sink{}, false)
-	q.gradient = pooling.MaxGradient{}
+	q.gradient = pooling.LazyMaxPoolGradient{}
 }
 
 // A pooledJob computes a band of one example per task.
@@ -81,8 +83,8 @@ func (j *pooledJob) Do(th *threads.Thread, task int) {
 	top, end := 0, 0 // the convolution's rows that the strip has
 	for row := first; row < first+rows; row += q.Rows {
 		n := min(q.Rows, first+rows-row)
-		low, _ := pooling.Window(row, s.StrideH, s.PadH, s.KH, s.H)
-		_, high := pooling.Window(row+n-1, s.StrideH, s.PadH, s.KH, s.H)
+		low, _ := pooling.WindowInputRange(row, s.StrideH, s.PadH, s.KH, s.H)
+		_, high := pooling.WindowInputRange(row+n-1, s.StrideH, s.PadH, s.KH, s.H)
 		kept := max(end-low, 0) // windows overlap
 		copy(t.strip, t.strip[(end-top-kept)*line:][:kept*line])
 		top, end = low, high
@@ -95,7 +97,7 @@ func (j *pooledJob) Do(th *threads.Thread, task int) {
 		if arg != nil {
 			arg = arg[pixel*s.C:]
 		}
-		pooling.MaxRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From(pixel), arg)
+		pooling.MaxPoolRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From(pixel), arg)
 	}
 }
 

@@ -125,9 +125,9 @@ func (a *Activator) Sink(activation Activation, z, y tensor.Maps) strips.Sink {
 	return strips.Sink{Maps: y, Read: z, Listener: a}
 }
 
-// Forget drops the Activator's references to the feature maps that were passed
+// ReleaseMaps drops the Activator's references to the feature maps that were passed
 // to Sink.
-func (a *Activator) Forget() { a.pass.operands = [numOperands]tensor.Maps{} }
+func (a *Activator) ReleaseMaps() { a.pass.operands = [numOperands]tensor.Maps{} }
 
 func (*Activator) Begin() {}
 

@@ -108,7 +108,7 @@ func (f loopFormula) variantIf(addsOperand bool) loopFormula {
 // A columnLoopTable holds one instruction set's inner loops of normalisation,
 // indexed by formula and by activation. The formulas for the statistics and for
 // the input gradient need only the identity activation.
-type columnLoopTable [numLoopFormulas][Kinds]struct {
+type columnLoopTable [numLoopFormulas][NumActivationKinds]struct {
 	whole  func(a *columns) // the loop for rows whose length is a multiple of 16 floats
 	ragged func(a *columns) // the loop for rows of any length, which handles a partial last SIMD vector
 }
@@ -128,7 +128,7 @@ func columnArgsOfThread(th *threads.Thread) *columns {
 
 func genericColumnLoops() (v columnLoopTable) {
 	for f := range loopFormula(numLoopFormulas) {
-		for kind := range Kind(Kinds) {
+		for kind := range Kind(NumActivationKinds) {
 			v[f][kind].whole = func(a *columns) {
 				for i := range a.rows {
 					for j := range int(a.n) {
@@ -395,14 +395,14 @@ const (
 	GELUTanh
 	HardSigmoid
 	HardSwish
-	Kinds = iota
+	NumActivationKinds = iota
 )
 
-// Clamp returns the lower and upper bound with which the epilogue of a GEMM
+// ClampBounds returns the lower and upper bound with which the epilogue of a GEMM
 // micro-kernel computes the activation. A high of 0 means no upper bound. ok is
 // true only for the identity, ReLU and ReLU6. For other activations, the bounds
 // clamp nothing.
-func (a Activation) Clamp() (low, high float32, ok bool) {
+func (a Activation) ClampBounds() (low, high float32, ok bool) {
 	switch a.Kind {
 	case ReLU:
 		return 0, 0, true
@@ -475,7 +475,7 @@ func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
 		gate = elementwise.SigmoidOf(float32(u*isa.FMA(geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)), 0)
 		return gate, float32(gate*(1-gate)) * isa.FMA(3*geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)
 	}
-	return Gaussian(u)
+	return NormalCDFAndDensity(u)
 }
 
 // These are the constants of GELU's tanh approximation, which is computed as
@@ -485,12 +485,12 @@ const (
 	geluTanhCubicCoefficient  = 0.044715 * geluTanhLinearCoefficient
 )
 
-// Gaussian returns the cumulative distribution function and the density of the
+// NormalCDFAndDensity returns the cumulative distribution function and the density of the
 // standard normal distribution at u. It uses formula 26.2.17 of Abramowitz and
 // Stegun, "Handbook of Mathematical Functions", 1964, whose error is below
 // 7.5e-8. Beyond ±8.9 it returns a density of 0, so that no subnormal numbers
 // slow down later layers.
-func Gaussian(u float32) (distribution, density float32) {
+func NormalCDFAndDensity(u float32) (distribution, density float32) {
 	if exponent := float32(float32(u*u) * -0.5); exponent > -40 {
 		scale, p := elementwise.ExpParts(exponent)
 		density = isa.FMA(p, scale, scale) * (1 / (math.Sqrt2 * math.SqrtPi))

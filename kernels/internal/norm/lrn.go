@@ -205,12 +205,12 @@ func (a *channels) lrnDenominator(c int) (d, power float32) {
 		sum = isa.FMA(v, v, sum)
 	}
 	d = isa.FMA(a.share, sum, a.k)
-	return d, a.lrnParams.Power(d)
+	return d, a.lrnParams.PowerOfBeta(d)
 }
 
-// Power returns d raised to the exponent Beta of the local response
+// PowerOfBeta returns d raised to the exponent Beta of the local response
 // normalisation. For a Beta of 0.75 it computes √d·√√d, as the assembly does.
-func (l *LRN) Power(d float32) float32 {
+func (l *LRN) PowerOfBeta(d float32) float32 {
 	if l.Beta == 0.75 {
 		root := sqrt(d)
 		return root * sqrt(root)

@@ -20,7 +20,7 @@ import (
 // convolution's local buffer. A loop that sums the convolution's output reads
 // that buffer, and also stores its values to the first feature maps of the
 // strips.Sweep.
-var sweepLoops isa.Table[[numLoopFormulas][Kinds]func(s *strips.Sweep)]
+var sweepLoops isa.Table[[numLoopFormulas][NumActivationKinds]func(s *strips.Sweep)]
 
 func (p *fusedStripPass) CanSweep() bool {
 	for _, m := range p.sweepOperands() {

@@ -81,7 +81,7 @@ func (j *poolingJob) divideGradsByWindowSize(th *threads.Thread, example, low, h
 			pixel := (oh-top)*j.outW + ow
 			*a = windows{
 				x: j.out.At(to.firstPixel+pixel, 0), xStep: uintptr(4 * j.out.Pitch), y: to.At(pixel, 0), yStep: uintptr(4 * s.C),
-				rows: 1, cols: 1, pixels: run, n: s.C, count: float32(s.Count(oh, ow)),
+				rows: 1, cols: 1, pixels: run, n: s.C, count: float32(s.AverageDivisor(oh, ow)),
 			}
 			a.runLoop(Avg, plain)
 		}

@@ -64,13 +64,13 @@ const (
 	wideArgmaxBytes = 4
 )
 
-// Wide reports whether a pooling window has more than 255 positions, so that
+// NeedsWideArgmax reports whether a pooling window has more than 255 positions, so that
 // its argmax index needs four bytes instead of one. The byte value 255 is
 // reserved for noGradientArgmax.
-func (s Shape) Wide() bool { return s.KH*s.KW > noGradientArgmax }
+func (s Shape) NeedsWideArgmax() bool { return s.KH*s.KW > noGradientArgmax }
 
 func (s Shape) ArgBytes() int {
-	if s.Wide() {
+	if s.NeedsWideArgmax() {
 		return wideArgmaxBytes * s.Out()
 	}
 	return s.Out()
@@ -83,22 +83,22 @@ func (s Shape) windowsTileInput() bool {
 	return rows && columns
 }
 
-// Window returns the input positions [low, high) that pooling window i covers
+// WindowInputRange returns the input positions [low, high) that pooling window i covers
 // along one axis. The range excludes the padding.
-func Window(i, stride, pad, kernel, size int) (low, high int) {
+func WindowInputRange(i, stride, pad, kernel, size int) (low, high int) {
 	low = i*stride - pad
 	return max(low, 0), min(low+kernel, size)
 }
 
-// Count returns the number by which average pooling divides the sum of the
+// AverageDivisor returns the number by which average pooling divides the sum of the
 // window at output position (oh, ow). It is the number of the window's pixels,
 // including the padding only if CountPad is set.
-func (s *Shape) Count(oh, ow int) int {
+func (s *Shape) AverageDivisor(oh, ow int) int {
 	if s.CountPad {
 		return min(s.KH, s.H+2*s.PadH-oh*s.StrideH) * min(s.KW, s.W+2*s.PadW-ow*s.StrideW)
 	}
-	h0, h1 := Window(oh, s.StrideH, s.PadH, s.KH, s.H)
-	w0, w1 := Window(ow, s.StrideW, s.PadW, s.KW, s.W)
+	h0, h1 := WindowInputRange(oh, s.StrideH, s.PadH, s.KH, s.H)
+	w0, w1 := WindowInputRange(ow, s.StrideW, s.PadW, s.KW, s.W)
 	return (h1 - h0) * (w1 - w0)
 }
 
@@ -163,7 +163,7 @@ func (j *poolingJob) chooseLoop() {
 			j.variant = streamed
 		}
 	}
-	if j.argmax != nil && j.shape.Wide() {
+	if j.argmax != nil && j.shape.NeedsWideArgmax() {
 		j.variant = wide
 	}
 	switch {
@@ -178,15 +178,15 @@ func (j *poolingJob) chooseLoop() {
 
 func (j *poolingJob) isGatherBackward() bool { return j.op == MaxBackward || j.op == AvgBackward }
 
-// Streamed is the size, in floats, from which pooling's backward pass writes
+// MinNonTemporalFloats is the size, in floats, from which pooling's backward pass writes
 // the input gradient with non-temporal stores, unless it adds to the gradient.
 // A gradient of this size would not stay in the cache, and non-temporal stores
 // avoid reading its cache lines first. It is a variable so that tests can lower
 // it.
-var Streamed = 1 << 23
+var MinNonTemporalFloats = 1 << 23
 
 func (j *poolingJob) usesNonTemporalStores() bool {
-	return !j.accumulate && j.numExamples*j.shape.In() >= Streamed && j.in.Pitch%tensor.VectorGroup == 0 && j.shape.C%tensor.VectorGroup == 0 &&
+	return !j.accumulate && j.numExamples*j.shape.In() >= MinNonTemporalFloats && j.in.Pitch%tensor.VectorGroup == 0 && j.shape.C%tensor.VectorGroup == 0 &&
 		uintptr(unsafe.Pointer(unsafe.SliceData(j.in.V)))%floats.Alignment == 0
 }
 
@@ -214,7 +214,7 @@ func (j *poolingJob) Do(th *threads.Thread, task int) {
 // one, that one call of an inner loop can compute: all remaining complete
 // windows of the row, or 1 if the image's edge cuts the window.
 func (s *Shape) windowColumnRun(ow int) (w0, w1, numWindows int) {
-	if w0, w1 = Window(ow, s.StrideW, s.PadW, s.KW, s.W); w1-w0 < s.KW {
+	if w0, w1 = WindowInputRange(ow, s.StrideW, s.PadW, s.KW, s.W); w1-w0 < s.KW {
 		return w0, w1, 1
 	}
 	return w0, w1, (s.W+s.PadW-s.KW)/s.StrideW - ow + 1
@@ -224,7 +224,7 @@ func (s *Shape) windowColumnRun(ow int) (w0, w1, numWindows int) {
 // oh of one example.
 func (j *poolingJob) runWindowRow(a *windows, example, oh int) {
 	s := &j.shape
-	h0, h1 := Window(oh, s.StrideH, s.PadH, s.KH, s.H)
+	h0, h1 := WindowInputRange(oh, s.StrideH, s.PadH, s.KH, s.H)
 	argStep, none := s.C, int32(noGradientArgmax)
 	if j.variant == wide {
 		argStep, none = wideArgmaxBytes*s.C, -1
@@ -240,7 +240,7 @@ func (j *poolingJob) runWindowRow(a *windows, example, oh int) {
 			y: j.out.At(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
 			rows: h1 - h0, cols: w1 - w0, pixels: run, n: s.C,
 			k: int32(k), kCol: 1, kSeg: int32(s.KW - w1 + w0),
-			count: float32(s.Count(oh, ow)), add: isa.Flag(j.accumulate),
+			count: float32(s.AverageDivisor(oh, ow)), add: isa.Flag(j.accumulate),
 		}
 		if s.ReLU {
 			a.none = none
@@ -265,8 +265,8 @@ func (j *poolingJob) zeroUncoveredInputGrad(a *windows, example, oh int) {
 			a.runLoop(AvgBackward, plain)
 		}
 	}
-	h0, h1 := Window(oh, s.StrideH, s.PadH, s.KH, s.H)
-	_, right := Window(j.outW-1, s.StrideW, s.PadW, s.KW, s.W)
+	h0, h1 := WindowInputRange(oh, s.StrideH, s.PadH, s.KH, s.H)
+	_, right := WindowInputRange(j.outW-1, s.StrideW, s.PadW, s.KW, s.W)
 	for ih := h0; ih < h1; ih++ {
 		empty(ih, right, s.W-right)
 	}

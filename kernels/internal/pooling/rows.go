@@ -11,10 +11,10 @@ import (
 // This file lets a convolution fuse the max pooling after it. The functions
 // compute a few rows at a time, on the calling thread.
 
-// MaxRows computes max pooling for the first numRows output rows of one
+// MaxPoolRows computes max pooling for the first numRows output rows of one
 // example, on the calling thread. It writes the positions of the maxima to
 // argmax, unless argmax is nil.
-func MaxRows(th *threads.Thread, s Shape, numRows int, x, y tensor.Maps, argmax []uint8) {
+func MaxPoolRows(th *threads.Thread, s Shape, numRows int, x, y tensor.Maps, argmax []uint8) {
 	j := poolingJob{shape: s, in: x, out: y, argmax: argmax, op: Max, outW: s.OutW()}
 	j.chooseLoop()
 	for row := range numRows {
@@ -22,25 +22,25 @@ func MaxRows(th *threads.Thread, s Shape, numRows int, x, y tensor.Maps, argmax 
 	}
 }
 
-// SpreadsRows reports whether a MaxGradient can compute the input gradient of
+// SupportsLazyMaxGradient reports whether a LazyMaxPoolGradient can compute the input gradient of
 // the max pooling s row by row. The windows must tile the input without
 // padding, must all be complete, and must have one-byte argmax indices.
-func (s Shape) SpreadsRows() bool {
+func (s Shape) SupportsLazyMaxGradient() bool {
 	whole := s.PadH == 0 && s.PadW == 0 && s.OutH()*s.KH <= s.H && s.OutW()*s.KW <= s.W
-	return s.windowsTileInput() && whole && !s.Wide()
+	return s.windowsTileInput() && whole && !s.NeedsWideArgmax()
 }
 
-// A MaxGradient lazily computes the input gradient of max pooling from the
+// A LazyMaxPoolGradient lazily computes the input gradient of max pooling from the
 // output gradient Gy and the argmax indices Arg. It is a strips.Formula, so a
 // convolution can read that gradient without storing it. Each requested strip
 // must consist of whole image rows.
-type MaxGradient struct {
+type LazyMaxPoolGradient struct {
 	Shape
 	Gy  tensor.Maps
 	Arg []uint8
 }
 
-func (g *MaxGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
+func (g *LazyMaxPoolGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
 	a, outH, outW, pitch := &scratchByThread.Of(th).loopArgs, g.OutH(), g.OutW(), uintptr(4*dst.Pitch)
 	for done := 0; done < s.Pixels; {
 		row := (s.Pixel + done) / g.W

@@ -144,7 +144,7 @@ func startWorker(t *testing.T, address, natsURL string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := worker.New(worker.Config{ID: "w1", Cluster: "convoy", Threads: 1, Cache: t.TempDir(), Transport: carrier, Replicas: cl.Connections, Log: zap.NewNop()})
+	w, err := worker.New(worker.Config{ID: "w1", ClusterName: "convoy", Threads: 1, CacheDir: t.TempDir(), Transport: carrier, CoordinatorConns: cl.Connections, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

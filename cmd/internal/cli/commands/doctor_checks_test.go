@@ -111,7 +111,7 @@ func (a ailing) Held(context.Context, *api.HeldRequest) (*api.HeldResponse, erro
 
 func (ailing) Cluster(context.Context, *api.ClusterRequest) (*api.ClusterStatus, error) {
 	return &api.ClusterStatus{Replicas: []*api.ReplicaStatus{
-		{Id: "exact", Problem: "is odd: very: run `mend: it`"}, {Id: "ahead", Problem: "lacks a log"}, {Id: "old", Problem: ps.EarlierRelease}, {Id: "own", Problem: "does not answer"},
+		{Id: "exact", Problem: "is odd: very: run `mend: it`"}, {Id: "ahead", Problem: "lacks a log"}, {Id: "old", Problem: ps.ProblemOlderRelease}, {Id: "own", Problem: "does not answer"},
 	}}, nil
 }
 

@@ -152,9 +152,9 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 		// The run's key covers the names that begin with its own.
 		id := fmt.Sprintf("%s-task%d-%s", runs.ReplicaID, g.Task.Number, strings.ToLower(rand.Text()[:4]))
 		cfg := worker.Config{
-			ID: id, Cluster: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), Beside: workers,
-			Cache: g.cache.dir, CacheBytes: g.cache.limit, Store: g.cache, Features: compute.NewFeatureCache(g.FeatureMemory / int64(workers)),
-			Places: n.Places, Keys: g.ring, Replicas: cl.Connections, Log: g.log.With(zap.String("worker", id)),
+			ID: id, ClusterName: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), ColocatedWorkerCount: workers,
+			CacheDir: g.cache.dir, MaxCacheBytes: g.cache.limit, ShardCache: g.cache, FeatureCache: compute.NewFeatureCache(g.FeatureMemory / int64(workers)),
+			AllowedDatasetLocations: n.Places, TLSKeys: g.ring, CoordinatorConns: cl.Connections, Log: g.log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return runWorker(ctx, cl, cfg) })
 	}
@@ -162,11 +162,11 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 }
 
 func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error {
-	carrier, err := bus.Await(ctx, bus.Options{Through: cl.Known, Name: cfg.Cluster + " worker " + cfg.ID, Keys: cfg.Keys, Worker: cfg.ID, Log: cfg.Log})
+	carrier, err := bus.Await(ctx, bus.Options{Through: cl.Known, Name: cfg.ClusterName + " worker " + cfg.ID, Keys: cfg.TLSKeys, Worker: cfg.ID, Log: cfg.Log})
 	if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.Listen = carrier, net.JoinHostPort(carrier.LocalHost(), "0")
+	cfg.Transport, cfg.ListenAddress = carrier, net.JoinHostPort(carrier.LocalHost(), "0")
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)

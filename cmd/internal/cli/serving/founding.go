@@ -103,8 +103,8 @@ func (f Flags) enrol(ctx context.Context, cfg *coordinator.Config) (m *joining.M
 	if err != nil {
 		return nil, err
 	}
-	if folder, _ := ps.ReadIdentity(cfg.Dir); folder.UID != "" && f.one.saved == nil && (token != nil || !f.one.named) {
-		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store; if it is the only coordinator, keep its jobs with --init --id %[2]s; or give its cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.Replica)
+	if folder, _ := ps.ReadIdentity(cfg.Dir); folder.ClusterUID != "" && f.one.saved == nil && (token != nil || !f.one.named) {
+		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store; if it is the only coordinator, keep its jobs with --init --id %[2]s; or give its cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.ReplicaID)
 	}
 	if cfg.Listener, err = coordinator.Listen(cfg.Listen); err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
 	switch folder, _ := ps.ReadIdentity(cfg.Dir); { // enrol has read it
 	case err != nil:
 		return nil, failure.Usage(err)
-	case before == nil || folder.UID != "" || rundir.Exists(filepath.Join(cfg.Dir, rundir.Restored)):
+	case before == nil || folder.ClusterUID != "" || rundir.Exists(filepath.Join(cfg.Dir, rundir.Restored)):
 	case len(before.Others) > 0:
 		name, m.Learned = cmp.Or(f.wantedName(), before.Name), before.Others
 		cfg.Log.Warn("the data folder is empty, so this founder waits for its cluster's other coordinators", zap.String("address", strings.Join(before.Others, ",")),

@@ -102,8 +102,8 @@ func (f Flags) inviteOnceReady(ctx context.Context, cl *client.Client, address s
 func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, cl *client.Client) error {
 	id := cfg.ID + "-worker"
 	return localworker.Work(ctx, server, worker.Config{
-		ID: id, Cluster: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Beside: 1,
-		Cache: cli.DefaultCache(), CacheBytes: cli.DefaultCacheBytes, Features: compute.NewFeatureCache(w.features),
-		Places: cfg.Places, Keys: cfg.Keys, Replicas: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),
+		ID: id, ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), ColocatedWorkerCount: 1,
+		CacheDir: cli.DefaultCache(), MaxCacheBytes: cli.DefaultCacheBytes, FeatureCache: compute.NewFeatureCache(w.features),
+		AllowedDatasetLocations: cfg.Places, TLSKeys: cfg.Keys, CoordinatorConns: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),
 	})
 }

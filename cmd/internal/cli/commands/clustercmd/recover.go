@@ -34,7 +34,7 @@ tokens, give all the new addresses in --peers instead.`,
 		Example: "  coordinator cluster recover --store /var/lib/convoy",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return coordinator.Remains(dir, func(r *ps.Remains) error {
+			return coordinator.Remains(dir, func(r *ps.OfflineReplica) error {
 				return recoverCluster(c, o, r, dir, yes)
 			})
 		},
@@ -55,11 +55,11 @@ type RecoveryJSON struct {
 	Recovered bool     `json:"recovered"`
 }
 
-func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, yes bool) error {
-	j := RecoveryJSON{Cluster: r.Cluster, Replica: r.Replica, Term: r.Term, Index: r.Index, Recovered: yes}
+func recoverCluster(c *cobra.Command, o cli.Output, r *ps.OfflineReplica, dir string, yes bool) error {
+	j := RecoveryJSON{Cluster: r.ClusterName, Replica: r.ReplicaID, Term: r.LastLogTerm, Index: r.LastLogIndex, Recovered: yes}
 	var others []string
 	for _, m := range r.Members {
-		if m.ID != r.Replica {
+		if m.ID != r.ReplicaID {
 			j.Removed, others = append(j.Removed, m.ID), append(others, fmt.Sprintf("%s (%s)", m.ID, m.Address))
 		}
 	}
@@ -78,26 +78,26 @@ func recoverCluster(c *cobra.Command, o cli.Output, r *ps.Remains, dir string, y
 		}
 		return err
 	}
-	if err := r.Recover(dir); err != nil {
+	if err := r.ForceNewCluster(dir); err != nil {
 		return err
 	}
 	if tokens {
 		return o.Print(c, j, "coordinator %s is the only member: start it with `%s` or its usual command; `coordinator token create --role coordinator` then prints the line that adds others",
-			r.Replica, platform.Coordinator("serve", "--store", dir))
+			r.ReplicaID, platform.Coordinator("serve", "--store", dir))
 	}
-	return o.Print(c, j, "coordinator %s is the only member: start it with `coordinator serve`, its usual flags and --raft-listen, without --join and --peers", r.Replica)
+	return o.Print(c, j, "coordinator %s is the only member: start it with `coordinator serve`, its usual flags and --raft-listen, without --join and --peers", r.ReplicaID)
 }
 
 // warnOfRecovery prints what a data folder has, and what happens to the other members.
-func warnOfRecovery(w io.Writer, r *ps.Remains, others []string, tokens bool) error {
+func warnOfRecovery(w io.Writer, r *ps.OfflineReplica, others []string, tokens bool) error {
 	out := cli.Printer{To: w}
-	out.Printf("coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.Replica, r.Cluster, r.Index, r.Term)
+	out.Printf("coordinator %s of cluster %s: its log ends with entry %d of term %d\n", r.ReplicaID, r.ClusterName, r.LastLogIndex, r.LastLogTerm)
 	if len(others) > 0 {
 		out.Printf(`WARNING: the cluster will continue without %s.
   - Decisions that this coordinator has not received are lost. Recover from the folder whose log ends with the highest term, and then with the highest entry.
   - Delete the other folders. Coordinators that start with them stop if they reach this one, and otherwise form a second cluster with the same jobs.
   - If only the addresses changed, %s instead. Then nothing is lost.
-`, strings.Join(others, " and "), raftnode.MovedAdvice(tokens))
+`, strings.Join(others, " and "), raftnode.AddressChangeAdvice(tokens))
 	}
 	return out.Err
 }

@@ -179,18 +179,18 @@ func (f options) run(ctx context.Context) error {
 	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
-			ID: f.id, Cluster: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Cache: f.cache, CacheBytes: f.cacheSize, DataMemory: f.memory,
-			Features: compute.NewFeatureCache(f.features), Places: f.places, Advertise: f.peerAdvertise, Keys: ring, Replicas: cl.Connections, Metrics: count, Log: log,
+			ID: f.id, ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
+			FeatureCache: compute.NewFeatureCache(f.features), AllowedDatasetLocations: f.places, AdvertiseAddress: f.peerAdvertise, TLSKeys: ring, CoordinatorConns: cl.Connections, Metrics: count, Log: log,
 		})
 	})
 }
 
 // work waits for NATS, and then runs a worker until ctx ends.
 func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config) error {
-	if err := cfg.Check(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	nats := bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.Keys, Worker: f.id, Log: cfg.Log}
+	nats := bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.TLSKeys, Worker: f.id, Log: cfg.Log}
 	if f.join != "" {
 		nats.Through = cl.Known
 	}
@@ -200,7 +200,7 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 	} else if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.Listen = carrier, f.peerAddress(carrier.LocalHost())
+	cfg.Transport, cfg.ListenAddress = carrier, f.peerAddress(carrier.LocalHost())
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)

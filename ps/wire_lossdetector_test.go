@@ -22,9 +22,9 @@ func keeperWith(t *testing.T, floats int) *state.TrainState {
 		Optimizer: job.Optimizer{LR: 1}, Wire: job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
 	})
 	var chain digest.Sum
-	ts := state.NewTrainState(j, optim.StateOf(j.Rule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
+	ts := state.NewTrainState(j, optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
 	for i := range uint64(floats) {
-		if err := ts.AddPart(&api.Part{RecipeHash: j.Hash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
+		if err := ts.AddReducedChunk(&api.Part{RecipeHash: j.RecipeHash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,11 +39,11 @@ func TestMissingIsLateAfter(t *testing.T) {
 		chunksFor    time.Duration // the bus brings chunks
 		want         time.Duration
 	}{
-		"nothing arrives": {sent: 1, want: wire.RepairDelay},
-		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + wire.RepairDelay},
-		"parts stall":     {floats: 1, sent: 1, want: wire.StallTimeout},
-		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.StallTimeout},
-		"far behind":      {floats: 1, sent: state.MaxBufferedGradients, bytesFor: busy, want: wire.RepairDelay},
+		"nothing arrives": {sent: 1, want: wire.MissingGradientFetchDelay},
+		"chunks arrive":   {sent: 1, chunksFor: busy, want: busy + wire.MissingGradientFetchDelay},
+		"parts stall":     {floats: 1, sent: 1, want: wire.DirectConnectionStallTimeout},
+		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.DirectConnectionStallTimeout},
+		"far behind":      {floats: 1, sent: state.MaxBufferedGradients, bytesFor: busy, want: wire.MissingGradientFetchDelay},
 	} {
 		var m wire.LossDetector
 		ts := keeperWith(t, c.floats)
@@ -63,7 +63,7 @@ func TestMissingWaitsAgainForEachStep(t *testing.T) {
 	var m wire.LossDetector
 	ts := keeperWith(t, 0)
 	m.ShouldFetch(time.Second, ts, 2, 0)
-	ts.Restore(ts.State(), 1, ts.Chain(), nil)
+	ts.Restore(ts.State(), 1, ts.ChainHash(), nil)
 	if m.ShouldFetch(time.Minute, ts, 2, 0) {
 		t.Error("the wait for gradient 0 counts for gradient 1")
 	}
